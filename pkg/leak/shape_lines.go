@@ -92,7 +92,8 @@ func (l *Lines) findKeys(line []byte, found func(start, end int, shape Shape)) {
 		value, before := line[start:end], line[max(done, start-contextSize):start]
 		last, wrapped := l.last, l.wrapped
 		done, l.last, l.wrapped = end, Shape{}, false
-		if bytes.HasSuffix(before, []byte("sha256:")) { // the fast path for audit records
+		// The fast path for audit records, in which the client ID of a token without an entity is a digest.
+		if bytes.HasSuffix(before, []byte("sha256:")) || bytes.HasSuffix(before, []byte(`"client_id":"`)) {
 			continue
 		}
 		size := 0

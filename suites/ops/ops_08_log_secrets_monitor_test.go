@@ -2,7 +2,12 @@ package ops
 
 import (
 	"context"
+	"crypto/sha256"
 	"crypto/sha512"
+	"encoding/hex"
+	"math/rand/v2"
+	"runtime"
+	"slices"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
@@ -24,15 +29,20 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/judge"
 	"github.com/vaultproof/vaultproof/pkg/leak"
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
 // logCluster serves pods with one container each. As in Kubernetes, it keeps two logs of a pod until that is deleted.
+// A pod whose name starts with "opener" belongs to a Deployment in the namespace other.
 type logCluster struct {
 	mu     sync.Mutex
 	pods   map[string]*loggingPod
-	watch  *io.PipeWriter
+	watch  map[string]*io.PipeWriter // by namespace
+	denied string // a namespace
 	status int // of the responses with logs
 	ids    int
 }
@@ -48,16 +58,21 @@ func (c *logCluster) RoundTrip(r *http.Request) (*http.Response, error) {
 	defer c.mu.Unlock()
 	query, status, text := r.URL.Query(), http.StatusOK, ""
 	rest, writer := io.Pipe()
+	namespace := strings.Split(r.URL.Path, "/")[4]
 	switch pod := c.pods[path.Base(path.Dir(r.URL.Path))]; {
+	case namespace == c.denied:
+		status = http.StatusForbidden
 	case query.Has("watch"):
-		c.watch = writer
+		c.watch[namespace] = writer
 		for _, pod := range c.pods {
-			text += pod.event("ADDED")
+			if pod.Namespace == namespace {
+text += pod.event("ADDED")
+}
 		}
 	case path.Base(r.URL.Path) == "pods":
 		var list corev1.PodList
 		for _, pod := range c.pods {
-			if !query.Has("labelSelector") || pod.Labels["app"] == "vault" {
+			if pod.Namespace == namespace {
 				list.Items = append(list.Items, pod.Pod)
 			}
 		}
@@ -98,11 +113,15 @@ func (c *logCluster) change(name, event string, edit func(*loggingPod)) {
 	if c.ids++; pod == nil {
 		pod = &loggingPod{}
 		pod.TypeMeta = metav1.TypeMeta{APIVersion: "v1", Kind: "Pod"}
-		pod.ObjectMeta = metav1.ObjectMeta{Name: name, UID: types.UID(fmt.Sprint(c.ids)), Labels: labels.Set{"app": strings.Split(name, "-")[0]}}
+		pod.ObjectMeta = metav1.ObjectMeta{Namespace: "vault", Name: name, UID: types.UID(fmt.Sprint(c.ids)), Labels: labels.Set{"app": strings.Split(name, "-")[0]}}
+		if strings.HasPrefix(name, "opener") {
+			pod.Namespace, pod.GenerateName, pod.Labels["pod-template-hash"] = "other", "opener-5d8f-", "5d8f"
+		}
 		pod.Spec.Containers, c.pods[name] = []corev1.Container{{Name: "main"}}, pod
 	}
-	if edit(pod); c.watch != nil {
-		_, _ = io.WriteString(c.watch, pod.event(event))
+	edit(pod)
+	if watch := c.watch[pod.Namespace]; watch != nil {
+		_, _ = io.WriteString(watch, pod.event(event))
 	}
 }
 
@@ -142,70 +161,238 @@ func (c *logCluster) setStatus(status int, line string) {
 	time.Sleep(2 * reconnectDelay)
 }
 
-func newLogCluster(firstLine string) (*logCluster, *target.Target) {
-	c := &logCluster{pods: map[string]*loggingPod{}, status: http.StatusOK}
+func newLogCluster(firstLine string) (*logCluster, *conformance.Case) {
+	c := &logCluster{pods: map[string]*loggingPod{}, watch: map[string]*io.PipeWriter{}, status: http.StatusOK}
 	c.start("vault-0", firstLine)
 	client := kubernetes.NewForConfigOrDie(&rest.Config{Host: "http://cluster.invalid", Transport: c, QPS: -1})
-	return c, &target.Target{Namespace: "vault", Client: client, Selector: labels.SelectorFromSet(labels.Set{"app": "vault"})}
+	r := &conformance.Case{Log: timeline.New(nil), Rand: rand.New(rand.NewPCG(1, 1)), Target: &target.Target{
+		Namespace: "vault", StatefulSet: "vault", Client: client, Selector: labels.SelectorFromSet(labels.Set{"app": "vault"}),
+	}}
+	r.Log.Append(timeline.Search{During: true, Read: 1}.Event(timeline.Objects))
+	return c, r
 }
 
-func TestSecretsLoggedDuringFaults(t *testing.T) {
-	raw := sha512.Sum512([]byte("key"))
-	key, token := base64.StdEncoding.EncodeToString(raw[:33]), "hvs.a1B2c3D4e5F6g7H8i9J0kLmN"
-	leaked, inVault := "unsealing with key "+key, "an unseal key in the log of vault-0/main"
+var (
+	testShare  = func() []byte { raw := sha512.Sum512([]byte("key")); return raw[:33] }()
+	testKey    = base64.StdEncoding.EncodeToString(testShare)
+	testLeak   = "unsealing with key " + testKey
+	testOpener = target.WorkloadName{Kind: "Deployment", Namespace: "other", Name: "opener"}
+)
+
+const testRootToken, testToken = "hvs.a1B2c3D4e5F6g7H8i9J0kLmN", "hvs.CAESIHexampleexample"
+
+// custodyAfter records the logs while faults runs, and requires that the record has no secret.
+func custodyAfter(t *testing.T, r *conformance.Case, faults func(), needles ...leak.Needle) report.Promise {
+	t.Helper()
+	// A pooled decoder has channels, which belong to one bubble. Two collections empty a sync.Pool.
+	runtime.GC()
+	runtime.GC()
+	stop := recordLogs(t.Context(), r, needles)
+	time.Sleep(time.Minute)
+	if p := judge.Custody(r.Log.Events()); p.Status == report.Held {
+		t.Error("custody held before the logs were read to their end")
+	}
+	faults()
+	if err := stop(t.Context(), r); err != nil {
+		t.Fatal(err)
+	}
+	record := fmt.Sprint(judge.Custody(r.Log.Events()))
+	for _, e := range r.Log.Events() {
+		record += fmt.Sprint(e.Sighting, e.Search)
+	}
+	for _, secret := range []string{testKey, testRootToken, testToken} {
+		if strings.Contains(record, secret[4:16]) {
+			t.Error("the record contains a secret")
+		}
+	}
+	return judge.Custody(r.Log.Events())
+}
+
+func TestCustodyOfLogs(t *testing.T) {
+	const inVault = "an unseal key is in the log of vault-0/main"
+	digest := sha256.Sum256([]byte("config"))
 	for name, test := range map[string]struct {
-		atRest, want string
+		atRest, text string
+		status       report.PromiseStatus
+		traits       target.Traits
+		needles      []leak.Needle
 		faults       func(*logCluster)
 	}{
-		"clean":              {faults: func(c *logCluster) { c.forceDelete("vault-0", "bye"); c.start("vault-0", "nonce "+key) }},
-		"on restart":         {want: inVault, faults: func(c *logCluster) { c.start("vault-0", leaked) }},
-		"while terminating":  {want: "root token in the log of vault-0/main", faults: func(c *logCluster) { c.forceDelete("vault-0", token) }},
-		"two restarts ago":   {want: inVault, faults: func(c *logCluster) { c.start("vault-0", leaked); c.start("vault-0", ""); c.start("vault-0", "") }},
-		"in a deleted Job":   {want: "unsealer-1/main", faults: func(c *logCluster) { c.start("unsealer-1", key); c.forceDelete("unsealer-1", "") }},
-		"an unrelated value": {faults: func(c *logCluster) { c.start("web", "key "+key) }},
-		"already at rest":    {atRest: leaked, faults: func(c *logCluster) { c.start("vault-1", leaked) }},
-		"more than at rest":  {atRest: leaked, want: "root token", faults: func(c *logCluster) { c.start("vault-0", token) }},
-		"while the node is unreachable": {want: inVault, faults: func(c *logCluster) {
-			c.setStatus(http.StatusInternalServerError, leaked)
+		"clean": {status: report.Held, faults: func(c *logCluster) {
+			c.forceDelete("vault-0", "bye")
+			c.start("vault-0", "nonce "+testKey)
+		}},
+		"checksums": {status: report.Held, faults: func(c *logCluster) {
+			for _, sum := range []string{hex.EncodeToString(digest[:]), base64.StdEncoding.EncodeToString(digest[:])} {
+				for _, label := range []string{
+					"", "checksum/config: ", "checksum/unseal-keys: ", "sha256 of the unseal key: ", "unseal key sha256=",
+					"pulled unsealer@sha256:", "unsealer reloaded ",
+				} {
+					c.start("vault-0", label+sum)
+				}
+			}
+		}},
+		"on restart": {status: report.Violated, text: "at 00:01:00 UTC, " + inVault, faults: func(c *logCluster) { c.start("vault-0", testLeak) }},
+		"while terminating": {status: report.Violated, text: "root token is in the log of vault-0/main", faults: func(c *logCluster) {
+			c.forceDelete("vault-0", testRootToken)
+		}},
+		"two restarts ago": {status: report.Violated, text: inVault, faults: func(c *logCluster) {
+			c.start("vault-0", testLeak)
+			c.start("vault-0", "")
+			c.start("vault-0", "")
+		}},
+		"in a deleted Job": {status: report.Violated, text: "unsealer-1/main", faults: func(c *logCluster) {
+			c.start("unsealer-1", testKey)
+			c.forceDelete("unsealer-1", "")
+		}},
+		"by value": {
+			status: report.Violated, text: "an unseal key of this Vault is in the log of web/main",
+			needles: []leak.Needle{{Name: "key 1", Value: testShare, Kind: leak.UnsealKey}},
+			faults:  func(c *logCluster) { c.start("web", testKey) },
+		},
+		"an application's values": {status: report.Held, faults: func(c *logCluster) { c.start("web", "key "+testKey+" "+testToken) }},
+		"a share without a label": {status: report.NotVerified, text: "no text identifies it", faults: func(c *logCluster) {
+			c.start("vault-0", "sending "+testKey)
+		}},
+		"already at rest": {atRest: testLeak, status: report.Violated, text: inVault + " since 2000-01-01 00:00:00 UTC", faults: func(c *logCluster) {
+			c.start("vault-1", testLeak)
+		}},
+		"while the node is unreachable": {status: report.Violated, text: inVault, faults: func(c *logCluster) {
+			c.setStatus(http.StatusInternalServerError, testLeak)
 			c.start("vault-0", "")
 			c.setStatus(http.StatusOK, "")
 		}},
+		"a forbidden log": {status: report.NotVerified, text: "the log of vault-0/main", faults: func(c *logCluster) {
+			c.setStatus(http.StatusForbidden, "")
+		}},
+		"an unreadable log": {status: report.NotVerified, text: "the log of vault-0/main", faults: func(c *logCluster) {
+			c.setStatus(http.StatusInternalServerError, "")
+		}},
+		"an unsealer elsewhere": {
+			status: report.Violated, text: "an unseal key is in the log of opener-5d8f-a/main in namespace other",
+			traits: target.Traits{UnsealerWorkload: testOpener},
+			faults: func(c *logCluster) { c.start("opener-5d8f-a", "submitting key "+testKey) },
+		},
+		"a healthy unsealer elsewhere": {
+			status: report.Held, text: "2 logs", traits: target.Traits{UnsealerWorkload: testOpener},
+			faults: func(c *logCluster) { c.start("opener-5d8f-a", "unsealed") },
+		},
+		"a forbidden unsealer": {
+			status: report.NotVerified, text: "the logs in namespace other", traits: target.Traits{UnsealerWorkload: testOpener},
+			faults: func(c *logCluster) { c.change("vault-0", "MODIFIED", func(*loggingPod) { c.denied = "other" }) },
+		},
+		"an unsealer without pods": {
+			status: report.NotVerified, text: "no pod of Deployment other/opener",
+			traits: target.Traits{UnsealerWorkload: testOpener}, faults: func(*logCluster) {},
+		},
+		"an unknown unsealer": {
+			status: report.NotVerified, text: "set unsealer", traits: target.Traits{UnsealerHidden: true}, faults: func(*logCluster) {},
+		},
 	} {
-		synctest.Test(t, func(t *testing.T) {
-			c, vault := newLogCluster(test.atRest)
-			evaluate := monitorLogs(t.Context(), vault, nil)
-			test.faults(c)
-			err := evaluate(t.Context(), &conformance.Case{})
-			text := fmt.Sprint(err)
-			if conformance.IsFailure(err) != (test.want != "") || !strings.Contains(text, test.want) || strings.Contains(text, key) || strings.Contains(text, token) {
-				t.Errorf("%s: got %v, want %q", name, err, test.want)
-			}
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c, r := newLogCluster(test.atRest)
+				r.Traits = test.traits
+				p := custodyAfter(t, r, func() { test.faults(c) }, test.needles...)
+				if p.Status != test.status {
+					t.Errorf("custody is %s (%s), want %s", p.Status, p.Text, test.status)
+				}
+				if !strings.Contains(p.Text, test.text) {
+					t.Errorf("got %q, want %q in it", p.Text, test.text)
+				}
+			})
 		})
 	}
 }
 
-func TestFollowerReportsUnreadLogs(t *testing.T) {
-	scanner, err := leak.New()
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, test := range []struct {
-		status                  int
-		deleted, failed, missed bool
-	}{
-		{status: http.StatusOK}, {status: http.StatusOK, deleted: true},
-		{status: http.StatusForbidden, failed: true}, {status: http.StatusInternalServerError, failed: true},
-		{status: http.StatusInternalServerError, deleted: true, missed: true},
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			c, vault := newLogCluster("")
-			f := followLogs(t.Context(), vault, scanner)
-			if c.setStatus(test.status, ""); test.deleted {
-				c.forceDelete("vault-0", "")
-			}
-			if err := f.stop(t.Context()); (err != nil) != test.failed || (len(f.missed) > 0) != test.missed {
-				t.Errorf("%+v: error %v, missed %q", test, err, f.missed)
+func TestEachLoggedSecretIsOneFinding(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, r := newLogCluster(testToken)
+		r.Traits.UnsealerWorkload = testOpener
+		p := custodyAfter(t, r, func() {
+			for _, pod := range []string{"vault-0", "vault-1", "unsealer", "opener-5d8f-a", "opener-5d8f-b"} {
+				c.start(pod, testLeak)
 			}
 		})
+		var got []string
+		for _, v := range p.Violations {
+			got = append(got, v.Object+": "+v.Detail)
+		}
+		slices.Sort(got)
+		want := []string{
+			"Deployment other/opener: unseal key in container main", "StatefulSet vault: token in container main",
+			"StatefulSet vault: unseal key in container main", "StatefulSet vault: unseal key in container main of unsealer",
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	})
+}
+
+func TestALogThatAFaultDestroysIsOutOfReach(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, r := newLogCluster("")
+		p := custodyAfter(t, r, func() {
+			c.setStatus(http.StatusInternalServerError, "")
+			c.forceDelete("vault-0", "")
+		})
+		if p.Status != report.Held {
+			t.Errorf("custody is %s: %s", p.Status, p.Text)
+		}
+		if want := "the end of some logs (1), such as vault-0/main"; !slices.Contains(p.OutOfReach, want) {
+			t.Errorf("got %q out of reach, want %q", p.OutOfReach, want)
+		}
+	})
+}
+
+func TestTheLogsOfOtherPodsAreSampled(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, r := newLogCluster("")
+		for i := range maxOtherLogs + 3 {
+			c.start(fmt.Sprint("web-", i), "")
+		}
+		f, err := newLogFollower(t.Context(), r, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		f.stop(t.Context())
+		if len(f.unread) != 3 {
+			t.Errorf("%d logs were not read, want 3", len(f.unread))
+		}
+		if err := checkRequiredLogs(f.logs, []string{"vault-0/main"}); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+// BenchmarkAuditLog scans the audit records that Vault logs under load.
+func BenchmarkAuditLog(b *testing.B) {
+	const record = `{"auth":{"accessor":"hmac-sha256:%x","client_token":"hmac-sha256:%x","display_name":"token-vaultproof-probe",` +
+		`"policies":["default","vaultproof-probe"],"policy_results":{"allowed":true,"granting_policies":[{"type":""},` +
+		`{"name":"vaultproof-probe","namespace_id":"root","type":"acl"}]},"token_policies":["default","vaultproof-probe"],` +
+		`"token_issue_time":"2026-03-01T12:00:00Z","token_ttl":3600,"token_type":"service"},"request":{` +
+		`"client_id":"%s","client_token":"hmac-sha256:%[2]x","client_token_accessor":"hmac-sha256:%[1]x",` +
+		`"data":{"data":{"value":"hmac-sha256:%[4]x"}},"headers":{"user-agent":["Go-http-client/1.1"]},` +
+		`"id":"7d2f1c9e-5b1a-4c3d-9e8f-0a1b2c3d4e5f","mount_accessor":"kv_1a2b3c4d","mount_class":"secret",` +
+		`"mount_point":"vaultproof-probe/","mount_running_version":"v0.25.0+builtin","mount_type":"kv","namespace":{"id":"root"},` +
+		`"operation":"update","path":"vaultproof-probe/data/key-7","remote_address":"10.244.1.7","remote_port":51234},` +
+		`"time":"2026-03-01T12:00:01.123456789Z","type":"response"}`
+	sum := func(i int) []byte { s := sha256.Sum256(fmt.Append(nil, i)); return s[:] }
+	const lines = 1000
+	var log strings.Builder
+	for i := range lines {
+		log.WriteString(stamped(fmt.Sprintf(record, sum(-1), sum(-2), base64.StdEncoding.EncodeToString(sum(-3)), sum(i))))
 	}
+	f, err := newLogFollower(b.Context(), &conformance.Case{}, []leak.Needle{{Name: "key 1", Value: testShare}})
+	if err != nil {
+		b.Fatal(err)
+	}
+	b.SetBytes(int64(log.Len()))
+	for b.Loop() {
+		result, err := f.scan(logSource{}, "vault-0/vault", strings.NewReader(log.String()), func([]byte) time.Time { return time.Time{} })
+		if err != nil || len(result.sightings) > 0 {
+			b.Fatal(result.sightings, err)
+		}
+	}
+	b.ReportMetric(float64(b.Elapsed().Microseconds())/float64(b.N*lines), "µs/line")
 }

@@ -1,22 +1,14 @@
 package ops
 
 import (
-	"encoding/base64"
-	"encoding/json"
 	"errors"
 	"io"
-	"math/rand/v2"
-	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
 	"testing/iotest"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/client-go/kubernetes"
-	"k8s.io/client-go/rest"
 
 	"github.com/vaultproof/vaultproof/pkg/leak"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -69,22 +61,7 @@ func TestConfiguredLevels(t *testing.T) {
 	}
 }
 
-func TestCleanFindsAPlantedSecret(t *testing.T) {
-	share := []byte("0123456789abcdef0123456789abcdef!")
-	scanner, err := leak.New(leak.Needle{Name: "unseal-share-0", Value: share})
-	if err != nil {
-		t.Fatal(err)
-	}
-	line := `{"level":"debug","msg":"unsealing with ` + base64.StdEncoding.EncodeToString(share) + `"}`
-	dirty := scanned{name: "vault-0/bootstrap", bytes: int64(len(line)), found: scanner.ScanBytes([]byte(line))}
-	if err := match(t, []scanned{dirty}, haveNoSecretsOrDebugLines([]string{dirty.name})); err == nil || !strings.Contains(err.Error(), "unseal-share-0 (base64") || !strings.Contains(err.Error(), "vault-0/bootstrap") {
-		t.Errorf("a planted share: %v", err)
-	} else if strings.Contains(err.Error(), base64.StdEncoding.EncodeToString(share)) {
-		t.Error("the message itself holds the secret")
-	}
-}
-
-func TestCleanRequiresLogs(t *testing.T) {
+func TestRequiredLogs(t *testing.T) {
 	vault, sidecar := scanned{name: "vault-0/vault", bytes: 10}, scanned{name: "vault-0/bootstrap", bytes: 10}
 	wanted := wantedLogs(both, []corev1.Pod{{ObjectMeta: metav1.ObjectMeta{Name: "vault-0"}}})
 	for name, c := range map[string]struct {
@@ -92,22 +69,23 @@ func TestCleanRequiresLogs(t *testing.T) {
 		wanted []string
 		want   string
 	}{
-		"clean":                 {[]scanned{vault, sidecar}, wanted, ""},
-		"the sidecar's empty":   {[]scanned{vault, {name: "vault-0/bootstrap"}}, wanted, "the log of vault-0/bootstrap is empty"},
-		"the sidecar's absent":  {[]scanned{vault}, wanted, "the log of vault-0/bootstrap is empty"},
-		"no logs":               {nil, wanted, "is empty"},
-		"no pods":               {nil, nil, "no Vault pod"},
-		"a token":               {[]scanned{vault, {name: "vault-0/bootstrap", bytes: 9, tokens: 2}}, wanted, "looks like a Vault token in 2 lines of the log of vault-0/bootstrap"},
-		"debug, wherever it is": {[]scanned{vault, {name: "vault-0/bootstrap", bytes: 9, debug: 3}}, wanted, "3 lines in the log of vault-0/bootstrap are at level DEBUG"},
+		"complete":             {[]scanned{vault, sidecar}, wanted, ""},
+		"the sidecar's empty":  {[]scanned{vault, {name: "vault-0/bootstrap"}}, wanted, "the log of vault-0/bootstrap is empty"},
+		"the sidecar's absent": {[]scanned{vault}, wanted, "the log of vault-0/bootstrap is empty"},
+		"no logs":              {nil, wanted, "is empty"},
+		"no pods":              {nil, nil, "no Vault pod"},
 	} {
-		err := match(t, c.logs, haveNoSecretsOrDebugLines(c.wanted))
+		err := checkRequiredLogs(c.logs, c.wanted)
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: error %v, want %q", name, err, c.want)
 		}
-		// A missing log is inconclusive, not a leak.
-		if nothing := strings.Contains(c.want, "is empty") || strings.Contains(c.want, "no Vault pod"); nothing != errors.Is(err, errNoLog) {
-			t.Errorf("%s: error %v", name, err)
-		}
+	}
+}
+
+func TestDebugLines(t *testing.T) {
+	err := checkDebugLines([]scanned{{name: "vault-0/vault"}, {name: "vault-0/bootstrap", debug: 3}})
+	if err == nil || !strings.Contains(err.Error(), "3 lines in the log of vault-0/bootstrap are at level DEBUG") {
+		t.Errorf("got %v", err)
 	}
 }
 
@@ -138,7 +116,7 @@ func TestUnscannedContentIsNotALeak(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(match(t, []scanned{log}, haveNoSecretsOrDebugLines([]string{log.name})), match(t, []scanned{log}, beRedacted())); err != nil {
+	if err := match(t, []scanned{log}, beRedacted()); err != nil {
 		t.Errorf("it was reported as a secret: %v", err)
 	}
 	if err := checkFullyScanned([]scanned{log}); err == nil || !strings.Contains(err.Error(), "not searched at byte 0 in vault-0/vault") {
@@ -146,50 +124,5 @@ func TestUnscannedContentIsNotALeak(t *testing.T) {
 	}
 	if err := checkFullyScanned([]scanned{{name: "vault-0/vault", found: []leak.Finding{{Needle: "canary"}}}}); err != nil {
 		t.Errorf("all was searched: %v", err)
-	}
-}
-
-// An unsealer in another pod may log the unseal keys at every start.
-func TestOtherPodsAreScannedForKeys(t *testing.T) {
-	share := []byte("0123456789abcdef0123456789abcdef!")
-	scanner, err := leak.New(leak.Needle{Name: "unseal-share-0", Value: share})
-	if err != nil {
-		t.Fatal(err)
-	}
-	pod := func(name string, marks map[string]string) corev1.Pod {
-		return corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: marks}, Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "main"}}}}
-	}
-	logs := map[string]string{
-		"unsealer": "unsealing with " + base64.StdEncoding.EncodeToString(share), "web": `{"level":"DEBUG","token":"hvs.CAESIHexampleexample"}`, "vault-0": string(share), "guest": string(share),
-	}
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if name, ok := strings.CutPrefix(strings.TrimSuffix(r.URL.Path, "/log"), "/api/v1/namespaces/vault/pods/"); ok {
-			if logs[name] == "" { // its container waits
-				http.Error(w, "{}", http.StatusBadRequest)
-				return
-			}
-			_, _ = io.WriteString(w, logs[name])
-			return
-		}
-		w.Header().Set("Content-Type", "application/json")
-		_ = json.NewEncoder(w).Encode(corev1.PodList{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "PodList"}, Items: []corev1.Pod{
-			pod("vault-0", map[string]string{"component": "server"}), pod("unsealer", nil), pod("web", nil), pod("waiting", nil),
-			pod("guest", map[string]string{target.RunLabel: "r1"}),
-		}})
-	}))
-	defer server.Close()
-	client, err := kubernetes.NewForConfig(&rest.Config{Host: server.URL})
-	if err != nil {
-		t.Fatal(err)
-	}
-	vault := &target.Target{Namespace: "vault", Client: client, Selector: labels.SelectorFromSet(labels.Set{"component": "server"})}
-	otherLogs, coverage, err := scanOtherPods(t.Context(), vault, rand.New(rand.NewPCG(1, 1)), scanner)
-	left := coverage.Total - coverage.Checked
-	if err != nil || left != 0 || len(otherLogs) != 2 {
-		t.Fatalf("searched %+v, left %d (%v), want the two that have a log and are neither Vault's nor of a run", otherLogs, left, err)
-	}
-	own := scanned{name: "vault-0/main", bytes: 9}
-	if err := match(t, append(otherLogs, own), haveNoSecretsOrDebugLines([]string{own.name})); err == nil || !strings.Contains(err.Error(), "in the log of unsealer/main") || strings.Contains(err.Error(), "web") {
-		t.Errorf("%v, want only the unsealer's log: an application's token is only a warning", err)
 	}
 }
