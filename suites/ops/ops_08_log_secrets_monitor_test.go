@@ -4,17 +4,17 @@ import (
 	"context"
 	"crypto/sha256"
 	"crypto/sha512"
-	"encoding/hex"
-	"math/rand/v2"
-	"runtime"
-	"slices"
 	"encoding/base64"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net/http"
 	"path"
+	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -32,8 +32,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/judge"
 	"github.com/vaultproof/vaultproof/pkg/leak"
 	"github.com/vaultproof/vaultproof/pkg/report"
-	"github.com/vaultproof/vaultproof/pkg/timeline"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
 // logCluster serves pods with one container each. As in Kubernetes, it keeps two logs of a pod until that is deleted.
@@ -42,8 +42,8 @@ type logCluster struct {
 	mu     sync.Mutex
 	pods   map[string]*loggingPod
 	watch  map[string]*io.PipeWriter // by namespace
-	denied string // a namespace
-	status int // of the responses with logs
+	denied string                    // a namespace
+	status int                       // of the responses with logs
 	ids    int
 }
 
@@ -66,8 +66,8 @@ func (c *logCluster) RoundTrip(r *http.Request) (*http.Response, error) {
 		c.watch[namespace] = writer
 		for _, pod := range c.pods {
 			if pod.Namespace == namespace {
-text += pod.event("ADDED")
-}
+				text += pod.event("ADDED")
+			}
 		}
 	case path.Base(r.URL.Path) == "pods":
 		var list corev1.PodList
