@@ -43,6 +43,8 @@ type Lines struct {
 	HandlesKeys bool
 	// Shapes has the strongest shape of each kind so far.
 	Shapes []Shape
+	// Share means that a value had the size of a key share, which no common digest has.
+	Share bool
 
 	previous []byte // the end of the previous line, which may introduce a list
 	last     Shape  // of the latest value in this line or the previous one
@@ -90,7 +92,8 @@ func (l *Lines) findKeys(line []byte, found func(start, end int, shape Shape)) {
 		value, before := line[start:end], line[max(done, start-contextSize):start]
 		last, wrapped := l.last, l.wrapped
 		done, l.last, l.wrapped = end, Shape{}, false
-		if bytes.HasSuffix(before, []byte("sha256:")) { // the fast path for audit records
+		// The fast path for audit records, in which the client ID of a token without an entity is a digest.
+		if bytes.HasSuffix(before, []byte("sha256:")) || bytes.HasSuffix(before, []byte(`"client_id":"`)) {
 			continue
 		}
 		size := 0
@@ -149,6 +152,7 @@ func (l *Lines) classify(c keyCandidate) Shape {
 	}
 	named, topical := keyFollows.MatchString(c.label), aboutKeys.MatchString(c.label+" "+c.context)
 	share := c.size == shareSize
+	l.Share = l.Share || share && !c.audited
 	switch {
 	case !share && derivedValue.MatchString(c.label):
 	case !share && kind == RecoveryKey && !l.HandlesKeys: // other products have recovery keys too
