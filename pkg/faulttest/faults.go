@@ -18,7 +18,7 @@ type State struct {
 	Selector labels.Selector
 }
 
-// Choose returns the fault to inject, which can be any fault from package fault:
+// Choose returns the fault to inject, which can be any fault from package fault, or your own [fault.Terminator]:
 //
 //	func(now faulttest.State) (fault.Fault, error) {
 //		return &fault.ProcessStop{Env: now.Faults, Pod: now.Active.Pod.Name, Duration: 20 * time.Second}, nil

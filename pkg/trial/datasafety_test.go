@@ -144,3 +144,64 @@ func TestPodsWithEphemeralDataAreNotDeleted(t *testing.T) {
 		t.Errorf("the pod is gone: %v", err)
 	}
 }
+
+// declaredFault is a user's fault that terminates one pod.
+type declaredFault struct {
+	fakeInjected
+	pod string
+}
+
+func (f declaredFault) Terminates(p corev1.Pod) bool { return p.Name == f.pod }
+
+// partitionWith inherits the declaration of a partition, but also injects another fault.
+type partitionWith struct {
+	*fault.ZonePartition
+	other fault.Fault
+}
+
+func (p partitionWith) Unwrap() fault.Fault { return p.other }
+
+func TestUndeclaredFaultsAreRefusedWhereDataIsEphemeral(t *testing.T) {
+	deletion := &fault.PodDelete{Pod: "vault-0"}
+	for name, f := range map[string]fault.Fault{
+		"a user's type":            fakeInjected{},
+		"a wrapper of it":          wrappedFault{fakeInjected{}},
+		"a wrapper without Unwrap": struct{ fault.Fault }{deletion},
+		"a part of an overlap":     &schedule.Overlap{First: deletion, Second: fakeInjected{}},
+		"inside a declared fault":  partitionWith{&fault.ZonePartition{}, fakeInjected{}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			err := checkDataSafety(t.Context(), vaultOn("raft", 3, onNode), f)
+			if !errors.Is(err, fault.ErrUnavailable) {
+				t.Fatalf("on an emptyDir: got %v, want ErrUnavailable", err)
+			}
+			if !strings.Contains(err.Error(), "Terminates(corev1.Pod) bool") {
+				t.Errorf("the error does not name the method to add: %v", err)
+			}
+			if err := checkDataSafety(t.Context(), vaultOn("raft", 3, onClaim), f); err != nil {
+				t.Errorf("on a PVC: %v", err)
+			}
+			if err := checkDataSafety(t.Context(), vaultOn("postgresql", 3, onNode), f); err != nil {
+				t.Errorf("with external storage: %v", err)
+			}
+		})
+	}
+}
+
+func TestDeclarationsDecideWhetherAFaultIsRefused(t *testing.T) {
+	for name, c := range map[string]struct {
+		fault fault.Fault
+		want  error
+	}{
+		"a user's type that terminates nothing": {declaredFault{}, nil},
+		"a user's type that terminates the pod": {declaredFault{pod: "vault-0"}, fault.ErrUnavailable},
+		"a wrapped partition":                   {wrappedFault{&fault.QuorumLoss{}}, nil},
+		"an embedded deletion":                  {struct{ *fault.PodDelete }{&fault.PodDelete{Pod: "vault-0"}}, fault.ErrUnavailable},
+		"a deletion inside a partition":         {partitionWith{&fault.ZonePartition{}, &fault.PodDelete{Pod: "vault-0"}}, fault.ErrUnavailable},
+		"a full disk":                           {&fault.DiskFull{Pod: "vault-0"}, fault.ErrUnavailable},
+	} {
+		if err := checkDataSafety(t.Context(), vaultOn("file", 1, onNode), c.fault); !errors.Is(err, c.want) {
+			t.Errorf("%s: got %v, want %v", name, err, c.want)
+		}
+	}
+}

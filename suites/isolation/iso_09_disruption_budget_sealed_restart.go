@@ -23,9 +23,10 @@ type sealedRestart struct {
 	pod, replacement *corev1.Pod
 }
 
-func (*sealedRestart) Kind() string            { return "sealed-restart" }
-func (s *sealedRestart) Target() string        { return s.pod.Name }
-func (*sealedRestart) Patience() time.Duration { return sealedWithin }
+func (*sealedRestart) Kind() string                   { return "sealed-restart" }
+func (s *sealedRestart) Target() string               { return s.pod.Name }
+func (*sealedRestart) Patience() time.Duration        { return sealedWithin }
+func (s *sealedRestart) Terminates(p corev1.Pod) bool { return p.Name == s.pod.Name }
 
 // Inject leaves no hold if it fails.
 func (s *sealedRestart) Inject(ctx context.Context) (_ fault.Injected, err error) {

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/vault/api"
 	"github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/alert"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
@@ -143,8 +144,9 @@ type auditLoss struct {
 	from, blocked time.Time // when one device failed, and when all failed
 }
 
-func (*auditLoss) Kind() string     { return "audit-loss" }
-func (l *auditLoss) Target() string { return l.pod }
+func (*auditLoss) Kind() string               { return "audit-loss" }
+func (l *auditLoss) Target() string           { return l.pod }
+func (*auditLoss) Terminates(corev1.Pod) bool { return false }
 
 // Patience implements fault.SlowWitness. It allows for the last two attempts of await.
 func (*auditLoss) Patience() time.Duration { return recordedWithin + 2*attemptTimeout }

@@ -42,6 +42,9 @@ func (o *Overlap) Target() string {
 	return fmt.Sprintf("%s (%s), then %s (%s)", o.First.Target(), o.First.Kind(), o.Second.Target(), o.Second.Kind())
 }
 
+// Unwrap returns both faults, whose declarations determine what the overlap terminates. See fault.Terminator.
+func (o *Overlap) Unwrap() []fault.Fault { return []fault.Fault{o.First, o.Second} }
+
 // Inject injects the first fault, waits for Moment and injects the second. If either step fails, it undoes the first.
 func (o *Overlap) Inject(ctx context.Context) (fault.Injected, error) {
 	first, err := o.First.Inject(ctx)

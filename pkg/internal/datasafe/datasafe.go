@@ -10,7 +10,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
-	"github.com/vaultproof/vaultproof/pkg/fault/schedule"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -21,17 +20,17 @@ type Vault interface {
 }
 
 // Check verifies that Vault's data survives a fault. It returns fault.ErrUnavailable if the data does not outlive the
-// pods, unless a Raft majority keeps running and can restore it.
+// pods, unless a Raft majority keeps running and can restore it. A fault that does not declare what it terminates
+// counts as terminating every pod.
 func Check(ctx context.Context, v Vault, traits func(context.Context) (target.Traits, error), f fault.Fault) error {
-	ends := terminates(f)
-	if ends == nil {
-		return nil
-	}
 	pods, err := v.Pods(ctx)
 	if err != nil {
 		return err
 	}
-	spared := len(slices.DeleteFunc(slices.Clone(pods), ends))
+	declared, undeclared := declarations(f)
+	spared := len(slices.DeleteFunc(slices.Clone(pods), func(p corev1.Pod) bool {
+		return len(undeclared) > 0 || slices.ContainsFunc(declared, func(d fault.Terminator) bool { return d.Terminates(p) })
+	}))
 	if spared == len(pods) {
 		return nil
 	}
@@ -51,49 +50,31 @@ func Check(ctx context.Context, v Vault, traits func(context.Context) (target.Tr
 	if why == "" {
 		return nil
 	}
+	if len(undeclared) > 0 {
+		return fmt.Errorf("%w: %s of %s could destroy all of Vault's data, because type %T does not declare which pods it "+
+			"terminates (add the method Terminates(corev1.Pod) bool of fault.Terminator), and %s",
+			fault.ErrUnavailable, f.Kind(), f.Target(), undeclared[0], why)
+	}
 	return fmt.Errorf("%w: %s of %s leaves only %d of %d pods running, which could destroy all of Vault's data: %s", fault.ErrUnavailable, f.Kind(), f.Target(), spared, len(pods), why)
 }
 
-// terminates returns a predicate for the pods, or their Vault containers, that a fault terminates, or nil if none.
-func terminates(f fault.Fault) func(corev1.Pod) bool {
-	named := func(names ...string) func(corev1.Pod) bool {
-		return func(p corev1.Pod) bool { return slices.Contains(names, p.Name) }
+// declarations returns the declarations of f and of the faults that it wraps, and the faults that lack one. A wrapper's
+// own declaration adds to those of its parts, because it may be inherited from an embedded fault.
+func declarations(f fault.Fault) (declared []fault.Terminator, undeclared []fault.Fault) {
+	var parts []fault.Fault
+	if wrapper, ok := f.(interface{ Unwrap() fault.Fault }); ok {
+		parts = []fault.Fault{wrapper.Unwrap()}
+	} else if wrapper, ok := f.(interface{ Unwrap() []fault.Fault }); ok {
+		parts = wrapper.Unwrap()
 	}
-	on := func(node string) func(corev1.Pod) bool {
-		return func(p corev1.Pod) bool { return p.Spec.NodeName == node }
+	if d, ok := f.(fault.Terminator); ok {
+		declared = append(declared, d)
+	} else if len(parts) == 0 {
+		undeclared = append(undeclared, f)
 	}
-	switch f := f.(type) {
-	case *fault.AllPodsDelete:
-		return named(f.Pods...)
-	case *fault.PodDelete:
-		return named(f.Pod)
-	case *fault.ProcessKill:
-		return named(f.Pod)
-	case *fault.ProcessEnd:
-		return named(f.Pod)
-	case *fault.KeyServiceOutage:
-		return named(f.Pod)
-	case *fault.CrashLoop:
-		return named(f.Pod)
-	case *fault.ContainerKill:
-		if f.Env != nil && f.Container == f.Env.Container {
-			return named(f.Pod)
-		}
-	case *fault.NodeDrain:
-		return on(f.Node)
-	case *fault.PowerOff:
-		return on(f.Node)
-	case interface{ Unwrap() fault.Fault }:
-		return terminates(f.Unwrap())
-	case *schedule.Overlap:
-		first, second := terminates(f.First), terminates(f.Second)
-		switch {
-		case first == nil:
-			return second
-		case second == nil:
-			return first
-		}
-		return func(p corev1.Pod) bool { return first(p) || second(p) }
+	for _, part := range parts {
+		d, u := declarations(part)
+		declared, undeclared = append(declared, d...), append(undeclared, u...)
 	}
-	return nil
+	return declared, undeclared
 }

@@ -51,9 +51,6 @@ type deletion struct {
 	meanwhile func() error
 }
 
-// Unwrap lets trial.Apply verify that Vault's data survives the deletion.
-func (d deletion) Unwrap() fault.Fault { return d.PodDelete }
-
 func (d deletion) Inject(ctx context.Context) (fault.Injected, error) {
 	deleted, err := d.PodDelete.Inject(ctx)
 	if err == nil && d.meanwhile != nil {
