@@ -151,7 +151,7 @@ func ofNextStart(check func(context.Context, nextRestart) nextstart.Report) func
 		return static.OfConfig(func(r *conformance.Case, start *nextstart.Start) error {
 			found := check(ctx, withoutPods(ctx, r, start))
 			for _, warning := range found.Warnings {
-				if !strings.Contains(warning, "cannot be verified") {
+				if !slices.Contains(found.Unverified, warning) {
 					r.Warn("%s", warning)
 				}
 			}

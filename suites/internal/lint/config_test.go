@@ -252,3 +252,11 @@ func TestUnreadableScriptNamesItsContainer(t *testing.T) {
 		t.Errorf("TLS-05 is %s: %s", c.Status, c.Reason)
 	}
 }
+
+// The result of OPS-26 already states that a part of it requires a cluster.
+func TestUnverifiableJoinIsNoWarning(t *testing.T) {
+	text := edited(t, raftPath, raftPath+"\n      retry_join { leader_api_addr = \"https://vault.example.com\" }")
+	if result := run(t, text, Options{}); len(result.Findings) > 0 {
+		t.Errorf("want no finding:%s", describe(result.Findings))
+	}
+}

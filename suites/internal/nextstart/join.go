@@ -94,7 +94,9 @@ func (s *Start) checkJoins(r *Report, c Cluster, next stanzas, live *Running, wh
 		switch {
 		case errors.Is(err, errUnknown):
 			certain = false
-			r.warn("%s: %s %v", where, name, err)
+			warning := fmt.Sprintf("%s: %s %v", where, name, err)
+			r.warn("%s", warning)
+			r.Unverified = append(r.Unverified, warning)
 		case err != nil:
 			broken, cause = append(broken, name+": "+err.Error()), cmp.Or(joinCause(err, peers), cause)
 		default:

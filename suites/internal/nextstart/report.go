@@ -62,6 +62,8 @@ type Report struct {
 	Gaps    []Gap
 	// Warnings are advice, and differences that are not proven to be harmful.
 	Warnings []string
+	// Unverified are the Warnings that only state that the available objects cannot confirm a setting.
+	Unverified []string
 }
 
 func (r *Report) warn(format string, args ...any) {
