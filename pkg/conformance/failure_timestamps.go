@@ -2,8 +2,6 @@ package conformance
 
 import (
 	"context"
-	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -11,49 +9,37 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-var (
-	// clockIn matches a time of day. A message that contains one needs no further timestamps.
-	clockIn = regexp.MustCompile(`\d\d:\d\d:\d\d`)
-	// objectIn matches a Kubernetes object in a message, such as "node a" or "Ingress ingress/vault".
-	objectIn = regexp.MustCompile(`\b(node|Service|ConfigMap|Ingress|StatefulSet) "?([a-z0-9](?:[-a-z0-9./]*[a-z0-9])?)`)
-)
-
-// dated appends timestamps for the objects that a failure reason mentions: for a pod, when Vault started; for other
-// objects, when and by which manager they were last changed. It omits objects that cannot be read.
-func dated(ctx context.Context, t *target.Target, reason string) string {
-	if clockIn.MatchString(reason) {
-		return reason
-	}
-	var words []string
-	if pods, err := t.Pods(ctx); err == nil {
-		for i := range pods {
-			if at := started(&pods[i], t.Container); mentionsPod(reason, pods[i].Name) && !at.IsZero() {
-				words = append(words, fmt.Sprintf("%s started at %s", pods[i].Name, at.UTC().Format(time.RFC3339)))
-			}
-		}
-	}
-	for _, match := range objectIn.FindAllStringSubmatch(reason, -1) {
-		object, err := named(ctx, t, match[1], match[2])
-		if err != nil {
+// dated returns the reason of a failure, followed by when and by which manager the objects of its findings were last
+// changed. Vault's workload is the default object, so it is included only for a ReadOnly check, together with the start
+// of the oldest Vault process, which may precede that change. It omits objects that cannot be read.
+func dated(ctx context.Context, t *target.Target, manner Manner, result report.Check) string {
+	var objects, notes []string
+	for _, f := range result.Findings {
+		if slices.Contains(objects, f.Object) || f.Object == t.Workload() && manner != ReadOnly {
 			continue
 		}
-		word := match[1] + " " + match[2] + " was last changed at " + changed(object)
-		if !slices.Contains(words, word) {
-			words = append(words, word)
+		objects = append(objects, f.Object)
+		if object, err := named(ctx, t, f.Object); object != nil && err == nil {
+			notes = append(notes, f.Object+" was last changed at "+changed(object))
 		}
 	}
-	if len(words) == 0 {
-		return reason
+	if slices.Contains(objects, t.Workload()) {
+		pods, _ := t.Pods(ctx) // the failure is reported without this note
+		start := func(p corev1.Pod) time.Time { return started(&p, t.Container) }
+		pods = slices.DeleteFunc(pods, func(p corev1.Pod) bool { return start(p).IsZero() })
+		if len(pods) > 0 {
+			oldest := slices.MinFunc(pods, func(a, b corev1.Pod) int { return start(a).Compare(start(b)) })
+			notes = append(notes, oldest.Name+" started at "+start(oldest).UTC().Format(time.RFC3339))
+		}
 	}
-	return reason + " (" + strings.Join(words, ", ") + ")"
-}
-
-// mentionsPod reports whether text contains the pod's name as a separate word.
-func mentionsPod(text, pod string) bool {
-	return regexp.MustCompile(`(^|[^-\w])` + regexp.QuoteMeta(pod) + `($|[^-\w])`).MatchString(text)
+	if len(notes) == 0 {
+		return result.Reason
+	}
+	return result.Reason + " (" + strings.Join(notes, ", ") + ")"
 }
 
 // started returns the last start time of a container, or zero if it is not running.
@@ -66,14 +52,16 @@ func started(pod *corev1.Pod, container string) time.Time {
 	return time.Time{}
 }
 
-// named gets an object by kind and name. The name may have a namespace prefix; the default is Vault's namespace.
-func named(ctx context.Context, t *target.Target, kind, name string) (metav1.Object, error) {
+// named gets the object of a finding, such as "Ingress edge/vault". The default namespace is Vault's. It returns nil for
+// an unsupported kind.
+func named(ctx context.Context, t *target.Target, object string) (metav1.Object, error) {
+	kind, name, _ := strings.Cut(object, " ")
 	namespace := t.Namespace
 	if before, after, both := strings.Cut(name, "/"); both {
 		namespace, name = before, after
 	}
 	switch get := (metav1.GetOptions{}); kind {
-	case "node":
+	case "Node":
 		return t.Client.CoreV1().Nodes().Get(ctx, name, get)
 	case "Service":
 		return t.Client.CoreV1().Services(namespace).Get(ctx, name, get)
@@ -81,9 +69,10 @@ func named(ctx context.Context, t *target.Target, kind, name string) (metav1.Obj
 		return t.Client.CoreV1().ConfigMaps(namespace).Get(ctx, name, get)
 	case "Ingress":
 		return t.Client.NetworkingV1().Ingresses(namespace).Get(ctx, name, get)
-	default:
+	case "StatefulSet":
 		return t.Client.AppsV1().StatefulSets(namespace).Get(ctx, name, get)
 	}
+	return nil, nil
 }
 
 // changed describes when and by which field manager an object was last changed, ignoring its status.

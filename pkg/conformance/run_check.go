@@ -164,7 +164,7 @@ func (s *session) evaluate(ctx ginkgo.SpecContext, c registered, r *Case) report
 			}
 			s.breakDown(fmt.Sprintf("during %s: %v", c.check.ID, apiErr))
 		} else {
-			result.Reason = dated(context.WithoutCancel(ctx), s.target, result.Reason)
+			result.Reason = dated(context.WithoutCancel(ctx), s.target, c.check.Manner, result)
 			if !failed {
 				result.Advice = new(clientsAdvice)
 			}
