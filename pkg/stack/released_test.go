@@ -8,18 +8,20 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// TestReleasedVolumeAnnotations reads a PVC that release 994a0ac annotated before it removed Vault 1.20.4.
+// TestReleasedVolumeAnnotations reads the PVCs that releases annotated before they removed Vault.
 func TestReleasedVolumeAnnotations(t *testing.T) {
-	text, err := os.ReadFile("testdata/994a0ac/pvc.json")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var pvc corev1.PersistentVolumeClaim
-	if err := json.Unmarshal(text, &pvc); err != nil {
-		t.Fatal(err)
-	}
-	image, version, err := imageFromPVCs(t.Context(), client("", &pvc), "vault")
-	if err != nil || image != "hashicorp/vault:1.20.4" || version.String() != "1.20.4" {
-		t.Errorf("got image %q and version %v (%v), want Vault 1.20.4", image, version, err)
+	for release, want := range map[string]string{"994a0ac": "1.20.4", "632afa0": "2.0.4"} {
+		text, err := os.ReadFile("testdata/" + release + "/pvc.json")
+		if err != nil {
+			t.Fatal(err)
+		}
+		var pvc corev1.PersistentVolumeClaim
+		if err := json.Unmarshal(text, &pvc); err != nil {
+			t.Fatal(err)
+		}
+		image, version, err := imageFromPVCs(t.Context(), client("", &pvc), "vault")
+		if err != nil || image != "hashicorp/vault:"+want || version.String() != want {
+			t.Errorf("%s: got image %q and version %v (%v), want Vault %s", release, image, version, err, want)
+		}
 	}
 }

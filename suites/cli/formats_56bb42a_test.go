@@ -18,19 +18,25 @@ import (
 // findings.json, which its package report wrote from sample data.
 const files56bb42a = "testdata/56bb42a"
 
-// An accepted findings file keeps working only if the same defect keeps its check, cause and object.
+// An accepted findings file keeps working only if the same defect keeps its check, cause, object and detail.
 func TestReleasedCauses(t *testing.T) {
-	isolate(t)
 	requireOutput[lint.Result](t, files56bb42a, "lint.json")
+	for _, dir := range []string{files56bb42a, files632afa0} {
+		t.Run(filepath.Base(dir), func(t *testing.T) { requireCauses(t, dir) })
+	}
+}
+
+func requireCauses(t *testing.T, dir string) {
+	isolate(t)
 	var ids []string
 	for _, check := range conformance.Checks() {
 		ids = append(ids, check.ID)
 	}
-	then, err := report.LoadAccepted(filepath.Join(files56bb42a, "accepted.yaml"), ids, "")
+	then, err := report.LoadAccepted(filepath.Join(dir, "accepted.yaml"), ids, "")
 	if err != nil {
 		t.Fatal(err)
 	}
-	requireFields(t, files56bb42a, "accepted.yaml", then)
+	requireFields(t, dir, "accepted.yaml", then)
 
 	written := filepath.Join(t.TempDir(), "accepted.yaml")
 	_, _, lintErr := execute(t, "lint", "--write-accepted", written, filepath.Join(files56bb42a, "vault.yaml"))
@@ -40,7 +46,7 @@ func TestReleasedCauses(t *testing.T) {
 	}
 	for _, a := range then {
 		if !slices.ContainsFunc(now, func(b report.Acceptance) bool {
-			return a.Check == b.Check && a.Cause == b.Cause && a.Object == b.Object
+			return a.Check == b.Check && a.Cause == b.Cause && a.Object == b.Object && (a.Detail == "" || a.Detail == b.Detail)
 		}) {
 			t.Errorf("%s no longer reports the cause %s for %s", a.Check, a.Cause, a.Object)
 		}

@@ -37,16 +37,22 @@ func requireOutput[T any](t *testing.T, dir, name string) (output T) {
 }
 
 func TestReleasedJSONOutputs(t *testing.T) {
-	requireOutput[describedJSON](t, files994a0ac, "describe.json")
+	for _, dir := range []string{files994a0ac, files632afa0} {
+		t.Run(filepath.Base(dir), func(t *testing.T) { requireJSONOutputs(t, dir) })
+	}
+}
+
+func requireJSONOutputs(t *testing.T, dir string) {
+	requireOutput[describedJSON](t, dir, "describe.json")
 	answers := []upgrade.Answer{
-		requireOutput[rehearse.Result](t, files994a0ac, "upgrade-rehearse.json").Answer,
-		requireOutput[checkJSON](t, files994a0ac, "upgrade-check.json").Answer,
-		requireOutput[rollout.Result](t, files994a0ac, "upgrade-run.json").Answer, // also of watch, and of rehearse --manifests
+		requireOutput[rehearse.Result](t, dir, "upgrade-rehearse.json").Answer,
+		requireOutput[checkJSON](t, dir, "upgrade-check.json").Answer,
+		requireOutput[rollout.Result](t, dir, "upgrade-run.json").Answer, // also of watch, and of rehearse --manifests
 	}
 	if want := []upgrade.Answer{upgrade.Go, upgrade.No, upgrade.Unsure}; !slices.Equal(answers, want) {
 		t.Errorf("the released answers are %q, the current ones %q", answers, want)
 	}
-	then := requireOutput[lint.Result](t, files994a0ac, "lint.json")
+	then := requireOutput[lint.Result](t, dir, "lint.json")
 	now := executeJSON[lint.Result](t, "lint", "-o", "json", "../internal/lint/testdata/vault.yaml")
 	if then.Schema != now.Schema || then.Verdict != lint.Failed || then.Findings[0].Severity != lint.Error {
 		t.Errorf("the released lint output has schema %q (now %q), verdict %q and severity %q", then.Schema, now.Schema, then.Verdict, then.Findings[0].Severity)
@@ -87,6 +93,12 @@ func TestReleasedJournal(t *testing.T) {
 }
 
 func TestReleasedInputFiles(t *testing.T) {
+	for _, dir := range []string{files994a0ac, files632afa0} {
+		t.Run(filepath.Base(dir), func(t *testing.T) { requireInputFiles(t, dir) })
+	}
+}
+
+func requireInputFiles(t *testing.T, dir string) {
 	isolate(t)
 	must := func(err error) {
 		t.Helper()
@@ -94,29 +106,29 @@ func TestReleasedInputFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	file, err := target.LoadFile(file994a0ac("target.yaml"))
+	file, err := target.LoadFile(filepath.Join(dir, "target.yaml"))
 	must(err)
-	requireFields(t, files994a0ac, "target.yaml", file)
+	requireFields(t, dir, "target.yaml", file)
 
 	var ids []string
 	for _, check := range conformance.Checks() {
 		ids = append(ids, check.ID)
 	}
-	accepted, err := report.LoadAccepted(file994a0ac("accepted.yaml"), ids, "")
+	accepted, err := report.LoadAccepted(filepath.Join(dir, "accepted.yaml"), ids, "")
 	must(err)
-	requireFields(t, files994a0ac, "accepted.yaml", accepted)
+	requireFields(t, dir, "accepted.yaml", accepted)
 
-	changes, err := upgrade.Changes(file994a0ac("changes.yaml"))
+	changes, err := upgrade.Changes(filepath.Join(dir, "changes.yaml"))
 	must(err)
-	requireFields(t, files994a0ac, "changes.yaml", changes[len(changes)-1:])
+	requireFields(t, dir, "changes.yaml", changes[len(changes)-1:])
 
-	budgets, err := conformance.LoadBudgets(file994a0ac("budgets.yaml"))
+	budgets, err := conformance.LoadBudgets(filepath.Join(dir, "budgets.yaml"))
 	must(err)
 	if a, b := budgets["RES-01"], budgets["RES-02"]; a.P95 != 8*time.Second || a.Median != 2*time.Second || b.P95 != 12*time.Second {
 		t.Errorf("the budgets of RES-01 and RES-02 are %+v and %+v", a, b)
 	}
 
-	list, _, err := execute(t, "certify", "--list", "--profiles", file994a0ac("profiles.yaml"), "--profile", "release")
+	list, _, err := execute(t, "certify", "--list", "--profiles", filepath.Join(dir, "profiles.yaml"), "--profile", "release")
 	must(err)
 	for id, want := range map[string]bool{"BOOT-08": true, "ACT-04": true, "ACT-05": false} {
 		if strings.Contains("\n"+list, "\n"+id+" ") != want {

@@ -14,12 +14,17 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/vault"
 )
 
-// released contains what the packages of release 994a0ac stored for a temporary Vault: every version of every secret
-// in the key store, a snapshot with its drill result, and marker files. The keys protect nothing but that snapshot.
-const released = "testdata/994a0ac"
+// forEachRelease runs a test with each directory of testdata that is named after a release. It contains what the
+// packages of that release stored for a temporary Vault: every version of every secret in the key store, a snapshot
+// with its drill result, and marker files. The keys protect nothing but that snapshot.
+func forEachRelease(t *testing.T, test func(t *testing.T, released string)) {
+	for _, release := range []string{"994a0ac", "632afa0"} {
+		t.Run(release, func(t *testing.T) { test(t, filepath.Join("testdata", release)) })
+	}
+}
 
 // releasedScene loads the released secrets into a key store, and copies the released snapshots.
-func releasedScene(t *testing.T) *scene {
+func releasedScene(t *testing.T, released string) *scene {
 	t.Helper()
 	ground := realvault.New(t)
 	s := &scene{Ground: ground, Custody: ground.Custody()}
@@ -40,8 +45,10 @@ func releasedScene(t *testing.T) *scene {
 	return s
 }
 
-func TestReleasedSecretsAreRead(t *testing.T) {
-	ring := releasedScene(t).Ring
+func TestReleasedSecretsAreRead(t *testing.T) { forEachRelease(t, readSecrets) }
+
+func readSecrets(t *testing.T, released string) {
+	ring := releasedScene(t, released).Ring
 	claim, err := ring.ReadClaim(t.Context())
 	if err != nil || claim.Holder != keys.Holder("vault-0", "vault", "68fe6986") || claim.Phase != keys.Stored || claim.At.IsZero() {
 		t.Errorf("the claim is %+v (%v), want that vault-0 has stored the keys", claim, err)
@@ -57,8 +64,10 @@ func TestReleasedSecretsAreRead(t *testing.T) {
 	}
 }
 
-func TestReleasedSnapshotIsRestored(t *testing.T) {
-	s := releasedScene(t)
+func TestReleasedSnapshotIsRestored(t *testing.T) { forEachRelease(t, restoreSnapshot) }
+
+func restoreSnapshot(t *testing.T, released string) {
+	s := releasedScene(t, released)
 	newest, err := snapshot.Newest(t.Context(), s.store)
 	must(t, err)
 	s.cluster = newest[0].Cluster
@@ -75,7 +84,7 @@ func TestReleasedSnapshotIsRestored(t *testing.T) {
 		must(t, err)
 		secret, err := client.Logical().Read("kv/release")
 		must(t, err)
-		read = secret != nil && secret.Data["commit"] == "994a0ac"
+		read = secret != nil && secret.Data["commit"] == filepath.Base(released)
 	}
 	must(t, d.run(t.Context()))
 	if after := s.outcome(t); !read || after.Restored != name {
@@ -83,7 +92,9 @@ func TestReleasedSnapshotIsRestored(t *testing.T) {
 	}
 }
 
-func TestReleasedMarkersAreRead(t *testing.T) {
+func TestReleasedMarkersAreRead(t *testing.T) { forEachRelease(t, readMarkers) }
+
+func readMarkers(t *testing.T, released string) {
 	for purpose, want := range map[storage.Purpose]struct{ loaded, rebuild bool }{
 		storage.Init:    {rebuild: true},
 		storage.Restore: {loaded: true},

@@ -9,9 +9,15 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 )
 
-// TestReleasedUpgradeAnnotations reads a StatefulSet whose upgrade release 994a0ac started and did not finish.
+// TestReleasedUpgradeAnnotations reads a StatefulSet whose upgrade a release started and did not finish.
 func TestReleasedUpgradeAnnotations(t *testing.T) {
-	text, err := os.ReadFile("testdata/994a0ac/statefulset.json")
+	for _, release := range []string{"994a0ac", "632afa0"} {
+		t.Run(release, func(t *testing.T) { readUpgradeAnnotations(t, release) })
+	}
+}
+
+func readUpgradeAnnotations(t *testing.T, release string) {
+	text, err := os.ReadFile("testdata/" + release + "/statefulset.json")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,0 +1,1 @@
+release: [audit, ACT-0*, "!ACT-05"]
