@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
+	"runtime"
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/probe"
@@ -21,8 +22,10 @@ const (
 	// roomToDouble is the highest contention at which the load is doubled.
 	roomToDouble = 1.25
 	// maxLoadDivisor limits the reduction of the load to one in this many operations, which still measures an outage
-	// to within 40 ms.
-	maxLoadDivisor = 4
+	// to within 80 ms.
+	maxLoadDivisor = 8
+	// fewCPUs is the size of a machine on which any more load would take CPU time from a failover.
+	fewCPUs = 2
 )
 
 // setShare sets the base rate to one in n operations.
@@ -44,7 +47,11 @@ func (t *Traffic) Shed(ctx context.Context) (restore func()) {
 
 // fit measures the spare CPU capacity under load before any fault, and raises the load as far as that allows.
 func (t *Traffic) fit(ctx context.Context, log *timeline.Log) (report.Capacity, error) {
-	share, c, err := fitted(func(n int) (float64, error) {
+	limit := 1
+	if !t.Apart && runtime.NumCPU() <= fewCPUs {
+		limit = maxLoadDivisor
+	}
+	share, c, err := fitted(limit, func(n int) (float64, error) {
 		if err := t.setShare(ctx, n); err != nil {
 			return 0, err
 		}
@@ -67,10 +74,10 @@ func (t *Traffic) fit(ctx context.Context, log *timeline.Log) (report.Capacity, 
 	return c, nil
 }
 
-// fitted returns the highest load, as one in n operations, that the machine can sustain. It starts with the lowest,
-// because the full load can itself cause an outage on a busy machine.
-func fitted(try func(n int) (contention float64, err error)) (share int, c report.Capacity, err error) {
-	for n := maxLoadDivisor; n >= 1; n /= 2 {
+// fitted returns the highest load, up to one in limit operations, that the machine can sustain. It starts with
+// the lowest, because the full load can itself cause an outage on a busy machine.
+func fitted(limit int, try func(n int) (contention float64, err error)) (share int, c report.Capacity, err error) {
+	for n := maxLoadDivisor; n >= limit; n /= 2 {
 		contention, err := try(n)
 		if err != nil {
 			return n, c, err

@@ -22,7 +22,7 @@ const (
 	// API server backs off for up to 30 s, and then waits 5 s for its next attempt.
 	routingRecovery = 45 * time.Second
 	// pollEvery is how often the pods are read for the record, and pollTimeout how long that may take or keep failing.
-	pollEvery, pollTimeout = time.Second, 15 * time.Second
+	pollEvery, pollTimeout = 2 * time.Second, 15 * time.Second
 )
 
 // startRecord records, until stopRecord is called, what routing and re-unseal are evaluated over.

@@ -85,8 +85,8 @@ type session struct {
 	// trafficStopped waits until the load has stopped. It is nil unless the shutdown began before the end of the run.
 	trafficStopped func() error
 
-	stopRecord     func(context.Context) // nil if the run disrupts nothing
-	watchesRouting bool                  // the record has the labels and the endpoints without the load
+	stopRecord     func(context.Context)        // nil if the run disrupts nothing
+	watchesRouting bool                         // the record has the labels and the endpoints without the load
 	sampler        atomic.Pointer[probe.Prober] // while it samples the pods
 	history        atomic.Pointer[judge.Judgement]
 

@@ -77,9 +77,9 @@ func (r *replay) unverifiable() string {
 // lapse is a period in which the promised state did not hold. length excludes its interruptions.
 type lapse struct {
 	what, leader string
-	from, to time.Time
-	length   time.Duration
-	bound    time.Duration
+	from, to     time.Time
+	length       time.Duration
+	bound        time.Duration
 }
 
 // extend adds the time since the last event.

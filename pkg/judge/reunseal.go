@@ -18,9 +18,9 @@ var staysSealed = report.Finding{Cause: "stays-sealed", Formerly: report.OtherCa
 func Reunseal(events []timeline.Event) report.Promise {
 	r := &replay{promise: report.Reunseal, events: events}
 	var lapses []*lapse
-	open := map[string]*lapse{} // by pod
+	open := map[string]*lapse{}   // by pod
 	stopping := map[string]bool{} // the pods that sealed without a restart
-	var first time.Time // of the containers that were already running
+	var first time.Time           // of the containers that were already running
 	started, unsealed := 0, 0
 	r.each(func(e timeline.Event, elapsed time.Duration) {
 		for _, pod := range r.subjects(timeline.Seal, "sealed") {

@@ -20,7 +20,7 @@ const (
 	// cannot be attributed to the fault.
 	healthFloor = 0.99
 	// minOperations is the minimum number of operations in each part of a span, at any rate. Fewer prove nothing.
-	minOperations = 20
+	minOperations = 10
 )
 
 // ErrTraffic marks a span with too little traffic to evaluate a fault. The result is then inconclusive.

@@ -30,9 +30,9 @@ type Promise struct {
 	// Text is the evidence, the first violation, or the reason why the promise is not verified.
 	Text string `json:"text"`
 	// BoundMS is how long the promised state may take to return, in milliseconds. It is 0 if time does not matter.
-	BoundMS    float64     `json:"boundMs,omitempty"`
+	BoundMS float64 `json:"boundMs,omitempty"`
 	// LongestMS is the longest time that it did take.
-	LongestMS float64 `json:"longestMs,omitempty"`
+	LongestMS  float64     `json:"longestMs,omitempty"`
 	Violations []Violation `json:"violations,omitempty"`
 	// OutOfReach describes what the record does not cover.
 	OutOfReach []string `json:"outOfReach,omitempty"`

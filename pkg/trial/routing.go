@@ -35,14 +35,14 @@ func awaitRouting(ctx context.Context, r *conformance.Case) report.Promise {
 
 // RoutingConverged waits until the Service follows the leader, and returns the violations of the routing promise so far.
 func RoutingConverged(ctx context.Context, r *conformance.Case) error {
-	if err := timeline.Sleep(ctx, recordDelay); err != nil {
-		return r.ObservationError(err)
+	if r.Traffic == nil && timeline.Sleep(ctx, recordDelay) != nil {
+		return r.ObservationError(ctx.Err())
 	}
 	return asOwn(r, awaitRouting(ctx, r))
 }
 
 // recordDelay is how long the state of a pod may take to reach the record while no load is running.
-const recordDelay = 1500 * time.Millisecond
+const recordDelay = 2500 * time.Millisecond
 
 // asOwn returns the violations of a promise as the error of the running check.
 func asOwn(r *conformance.Case, p report.Promise) error {

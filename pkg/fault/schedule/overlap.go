@@ -43,7 +43,12 @@ func (o *Overlap) Target() string {
 }
 
 // Obstacles returns those of both faults.
-func (o *Overlap) Obstacles() fault.Obstacle { return fault.ObstaclesOf(o.First) | fault.ObstaclesOf(o.Second) }
+func (o *Overlap) Obstacles() fault.Obstacle {
+	return fault.ObstaclesOf(o.First) | fault.ObstaclesOf(o.Second)
+}
+
+// Unwrap returns both faults, whose declarations determine what the overlap terminates. See fault.Terminator.
+func (o *Overlap) Unwrap() []fault.Fault { return []fault.Fault{o.First, o.Second} }
 
 // Inject injects the first fault, waits for Moment and injects the second. If either step fails, it undoes the first.
 func (o *Overlap) Inject(ctx context.Context) (fault.Injected, error) {

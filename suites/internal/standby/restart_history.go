@@ -28,8 +28,8 @@ type Restarted struct {
 
 // restarts records the standby restarts of a run.
 type restarts struct {
-	mu    sync.Mutex
-	done  []Restarted
+	mu   sync.Mutex
+	done []Restarted
 }
 
 // restartsOf returns the record that the checks of a run share.

@@ -8,8 +8,8 @@ import (
 
 // sealTimer measures how long a restarted standby reports that it is sealed.
 type sealTimer struct {
-	Pod string
-	For time.Duration
+	Pod   string
+	For   time.Duration
 	since time.Time // zero while the pod is not known to be sealed
 	// restarts holds the earlier restart counts of the containers, if the pod was not replaced.
 	restarts map[string]int32

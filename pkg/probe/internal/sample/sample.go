@@ -41,15 +41,16 @@ type Sampler struct {
 
 	sealEvery time.Duration
 
-	mu     sync.Mutex
-	ctx    context.Context // set by Run
-	pods   wire.Pods
-	loops  map[string]loop
-	states map[string]map[string]state // pod, kind
-	known  map[string]int64            // until when it is known whether a pod is active
-	index  map[string]appliedIndex     // by pod
-	hosts  map[string]string           // by pod, the host name in its responses
-	wg     sync.WaitGroup
+	mu         sync.Mutex
+	ctx        context.Context // set by Run
+	pods       wire.Pods
+	loops      map[string]loop
+	states     map[string]map[string]state // pod, kind
+	known      map[string]int64            // until when it is known whether a pod is active
+	index      map[string]appliedIndex     // by pod
+	hosts      map[string]string           // by pod, the host name in its responses
+	lastChange time.Time                   // of any pod's state
+	wg         sync.WaitGroup
 }
 
 type loop struct {
@@ -140,7 +141,7 @@ func (s *Sampler) set(at int64, pod, kind string, now state) (isNew bool) {
 	if known && (old == now || (old.value == now.value && now.value == Unreachable)) {
 		return false
 	}
-	s.states[pod][kind] = now
+	s.states[pod][kind], s.lastChange = now, time.Now()
 	s.emit(wire.Sample{At: at, Pod: pod, Kind: kind, Value: now.value, Detail: now.detail})
 	return true
 }
@@ -177,11 +178,32 @@ func (s *Sampler) watch(ctx context.Context, pod, ip string) {
 				began := time.Now()
 				s.ask(ctx, client, pod, q)
 				took := time.Since(began)
-				timer.Reset(q.next(took) - took)
+				if s.steady() {
+					timer.Reset(steadyFactor*q.every - took)
+				} else {
+					timer.Reset(q.next(took) - took)
+				}
 			}
 		})
 	}
 	both.Wait()
+}
+
+// steadyFactor lengthens every interval while the cluster is steady. Each query costs Vault CPU time, and a leader is
+// seen to fail or step down well before its successor is active.
+const steadyFactor = 5
+
+// steady reports whether one pod is active, and no state has changed for a second.
+func (s *Sampler) steady() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	active := 0
+	for _, states := range s.states {
+		if states[wire.Leader].value == Active {
+			active++
+		}
+	}
+	return active == 1 && time.Since(s.lastChange) > time.Second
 }
 
 // sealEvery is the interval between seal status queries while a pod's leader status is unchanged. With high
@@ -238,7 +260,7 @@ func (s *Sampler) ask(ctx context.Context, client *http.Client, pod string, q qu
 		return
 	}
 	if q.kind == wire.Leader {
-		s.follow(pod, at, answered)
+		s.follow(pod, at, answered, got.state.value != s.states[pod][wire.Leader].value)
 	}
 	if s.set(at, pod, q.kind, got.state) {
 		select {
@@ -255,10 +277,14 @@ func (s *Sampler) ask(ctx context.Context, client *http.Client, pod string, q qu
 }
 
 // follow records that a pod's role is known between from and until, and reports the preceding gap if it is long enough.
-// The caller holds s.mu.
-func (s *Sampler) follow(pod string, from, until int64) {
+// The interval of a steady cluster is a gap only if the role changed in it. The caller holds s.mu.
+func (s *Sampler) follow(pod string, from, until int64, changed bool) {
 	last, before := s.known[pod]
-	if gap := from - last; before && gap > int64(wire.Blind*s.cfg.SampleEvery) {
+	limit := (wire.Blind + steadyFactor) * s.cfg.SampleEvery
+	if changed {
+		limit = (steadyFactor - 1) * s.cfg.SampleEvery
+	}
+	if gap := from - last; before && gap > int64(limit) {
 		s.emit(wire.Sample{At: last, For: gap, Pod: pod, Kind: wire.Gap})
 	}
 	s.known[pod] = until

@@ -36,7 +36,7 @@ const (
 	// RouteDefaultClient is the route of its records. It is not a valid pod name.
 	RouteDefaultClient = "default client"
 	// DefaultClientEvery is the interval between its requests.
-	DefaultClientEvery = 100 * time.Millisecond
+	DefaultClientEvery = 200 * time.Millisecond
 )
 
 // QueryTimeout is an optional parameter of PathFinal: the duration after which the prober responds with the part of
