@@ -91,11 +91,7 @@ func blockedGroups(r *Report) []blockedGroup {
 }
 
 func (g blockedGroup) ids() []string {
-	var ids []string
-	for _, c := range g.checks {
-		ids = append(ids, c.ID)
-	}
-	return ids
+	return textsOf(g.checks, func(c Check) string { return c.ID })
 }
 
 // denies reports whether the group keeps the run from passing. That does not depend on the result of

@@ -16,6 +16,8 @@ type explanation struct {
 	Notes, Inapplicable []reasonText
 	// Tolerated are the headlines of the findings that do not affect the verdict.
 	Tolerated []string
+	// NextStep is the remediation of the first finding in Denying that has one.
+	NextStep string
 	// Conditions and LeftOut limit what the verdict covers.
 	Conditions, LeftOut []string
 	Categories          []categoryView
@@ -23,44 +25,37 @@ type explanation struct {
 }
 
 func explain(r *Report) explanation {
-	r = r.reworded()
 	e := explanation{Findings: findingsOf(r), Conditions: sentences(r.Conditions), Categories: categoryViews(r)}
 	e.Promises = promiseViews(r)
 	for _, group := range r.LeftOut {
 		e.LeftOut = append(e.LeftOut, sentence(list(group.Checks)+": "+group.Reason))
 	}
-	// Reasons is one list in report.json, so the notes in it are identified by deriving them again.
+	// report.json has the reasons and the notes in one list, in the wording of its release, so both are derived again.
+	verdict, reasons := r.evaluate()
+	if verdict != r.Verdict {
+		reasons = r.Reasons
+	}
 	notes := notesOf(r.judged())
 	isNote := func(reason string) bool { return r.Verdict == Certified || slices.Contains(notes, reason) }
 	notApplicable := inapplicable(r.judged())
 	isInapplicable := func(reason string) bool { return slices.Contains(notApplicable, reason) }
-	e.Notes = otherReasons(e.Findings, without(r.Reasons, func(reason string) bool { return !isNote(reason) || isInapplicable(reason) }))
-	e.Inapplicable = otherReasons(nil, without(r.Reasons, func(reason string) bool { return !isInapplicable(reason) }))
-	e.Others = otherReasons(e.Findings, without(r.Reasons, isNote))
+	start := func(note string) string { return first(fewerIDs(note)) }
+	e.Notes = otherReasons(e.Findings, without(reasons, func(s string) bool { return !isNote(s) || isInapplicable(s) }), start)
+	e.Inapplicable = otherReasons(nil, without(reasons, func(s string) bool { return !isInapplicable(s) }), start)
+	// A reason for the verdict ends with its cause and the advice, so only its list of checks is shortened.
+	e.Others = otherReasons(e.Findings, without(reasons, isNote), fewerIDs)
 	if r.Verdict == Infrastructure { // why the run failed matters more than any finding
 		e.First, e.Others = e.Others, nil
 	}
 	for _, f := range e.Findings {
 		if f.denies() {
-			e.Denying = append(e.Denying, f)
+			f.Problem = cmp.Or(f.reason, f.Problem)
+			e.Denying, e.NextStep = append(e.Denying, f), cmp.Or(e.NextStep, f.nextStep())
 		} else {
 			e.Tolerated = append(e.Tolerated, f.Headline())
 		}
 	}
 	return e
-}
-
-// reworded returns r with its reasons in the wording of this release. Notes are recognized by their text, so those
-// in a report from another release would otherwise be shown as reasons for the verdict.
-func (r *Report) reworded() *Report {
-	verdict, reasons := r.evaluate()
-	missing := func(reason string) bool { return !slices.Contains(r.Reasons, reason) }
-	if verdict != r.Verdict || !slices.ContainsFunc(reasons, missing) {
-		return r
-	}
-	current := *r
-	current.Reasons = reasons
-	return &current
 }
 
 // mostSerious returns the first n findings that prevent certification, and a sentence that names the rest.
@@ -77,12 +72,8 @@ func (e explanation) mostSerious(n int) (top []finding, more string) {
 
 // reasonLines returns the reasons for the verdict as terminal lines, with the findings grouped by risk.
 func (e explanation) reasonLines() (lines []string) {
-	for i, reason := range e.First {
-		if i == 0 { // the cause is at the end of an error, so it is never shortened
-			reason.Head = string(redact([]byte(cmp.Or(reason.Rest, reason.Head))))
-		}
-		lines = append(lines, "- "+reason.Head)
-	}
+	item := func(reason reasonText) string { return "- " + reason.Head }
+	lines = textsOf(e.First, item)
 	group := ""
 	for _, f := range e.Denying {
 		if f.Group() != group {
@@ -94,8 +85,5 @@ func (e explanation) reasonLines() (lines []string) {
 	if group != "" && len(e.Others) > 0 {
 		lines = append(lines, "Other reasons:")
 	}
-	for _, reason := range e.Others {
-		lines = append(lines, "- "+reason.Head)
-	}
-	return lines
+	return append(lines, textsOf(e.Others, item)...)
 }

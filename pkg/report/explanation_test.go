@@ -53,7 +53,7 @@ func TestOnlyReasonsAreShownWithTheVerdict(t *testing.T) {
 
 func TestOutagesWithoutABudget(t *testing.T) {
 	r := failoverRun("TLS-05")
-	if want := "node-off, 2 trials: outage median 41 s, p95 52 s (no budget), longest 52 s"; r.Verdict != Certified || !strings.Contains(summaryOf(t, r), want) {
+	if want := "node-off ×2 41 s 52 s – – – none"; r.Verdict != Certified || !strings.Contains(words(summaryOf(t, r)), want) {
 		t.Errorf("want a certificate and %q:\n%s", want, summaryOf(t, r))
 	}
 	if !strings.Contains(text(parsed(t, r, nil)), "measured only, no budget") {
@@ -92,7 +92,7 @@ func inThisOrder(t *testing.T, text string, parts ...string) {
 func TestFindingsAreListedByRisk(t *testing.T) {
 	r := chartRun()
 	ranked := []string{"Data at risk", "TLS-05", "BOOT-07", "OPS-02", "Outage risk", "ISO-09", "Missing safeguard", "ISO-04", "ISO-08", "Other failures", "OWN-01"}
-	inThisOrder(t, summaryOf(t, r), append(ranked, "resilience  passed", "hardening   failed", "vaultproof explain BOOT-07")...)
+	inThisOrder(t, summaryOf(t, r), append(ranked, "Next step:", "vaultproof explain BOOT-07", "resilience  passed", "hardening   failed")...)
 	sections := elements(parsed(t, r, nil), "section")
 	inThisOrder(t, text(sections[0]), "7 findings prevent certification.", "TLS-05", "BOOT-07", "OPS-02", "ISO-09", "ISO-04", "2 more under Findings: ISO-08 and OWN-01.")
 	inThisOrder(t, text(sections[1]), "resilience passed", "hardening failed")

@@ -67,9 +67,7 @@ func (f Fault) description() string {
 	default:
 		return text + "; clients saw no outage"
 	}
-	if f.BudgetMS > 0 {
-		text += budgetNote(f.BudgetMS)
-	}
+	text += budgetNote(f.BudgetMS, f.Limits)
 	if f.unjudged() {
 		text += ", unreliable timing"
 	}

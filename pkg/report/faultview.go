@@ -1,9 +1,6 @@
 package report
 
-import (
-	"fmt"
-	"slices"
-)
+import "fmt"
 
 // trialsView is a part of the table of faults: the trials of one kind of fault.
 type trialsView struct {
@@ -20,12 +17,13 @@ type trialsView struct {
 
 // outageView shows how long clients were not served.
 type outageView struct {
-	Median, P95, Max string
-	Budget           string
-	DefaultClient    string  // empty if it was not measured
-	Measured         bool    // there was an outage, and no budget applies to it
-	Limit            float64 // position of the budget on the scale, in percent
-	Dots             []dot
+	Median, P95, Max     string
+	Budget               string
+	DefaultClient        string  // empty if it was not measured
+	Failed, ClientFailed string  // requests of the prober and the default client; empty if they were not counted
+	Measured             bool    // there was an outage, and no budget applies to it
+	Limit                float64 // position of the budget on the scale, in percent
+	Dots                 []dot
 }
 
 // dot is one trial on the scale.
@@ -90,9 +88,10 @@ func trialsViewOf(t Trials, scale float64) trialsView {
 	prober, client := t.outages()
 	v.Outage.Median, v.Outage.P95 = outageText(prober.quantile(.5)), outageText(prober.quantile(.95))
 	v.Outage.Max, v.Outage.DefaultClient = outageText(prober.quantile(1)), client.summary()
+	v.Outage.Failed, v.Outage.ClientFailed = prober.failed(), client.failed()
 	v.Outage.Measured = budget == 0 && slowest.OutageMS > 0
 	if budget > 0 {
-		v.Outage.Budget, v.Outage.Limit = span(budget), round(budget/scale*100)
+		v.Outage.Budget, v.Outage.Limit = span(budget)+t.limits().suffix(), round(budget/scale*100)
 	}
 	for _, m := range t.Faults[0].Milestones()[1:] {
 		phase := phaseView{Name: m.Name}
@@ -101,19 +100,14 @@ func trialsViewOf(t Trials, scale float64) trialsView {
 		}
 		v.Phases = append(v.Phases, phase)
 	}
-	v.Proved = fmt.Sprintf("%d of %d confirmed", proved, len(t.Faults))
-	if evaluated := len(t.reliable().Faults); evaluated < len(t.Faults) {
-		v.Proved += fmt.Sprintf(", %d with unreliable timing", len(t.Faults)-evaluated)
-	}
-	if i := slices.IndexFunc(t.Faults, Fault.unwitnessed); i >= 0 {
+	v.Proved = fmt.Sprintf("%d of %d confirmed%s", proved, len(t.Faults), t.unreliable())
+	if proved < len(t.Faults) {
 		v.Tone = "bad"
 	} else {
 		v.Witness = slowest.Witness
 	}
 	return v
 }
-
-func (f Fault) unwitnessed() bool { return !f.Witnessed() }
 
 func (f Fault) unjudged() bool { return f.Unjudged != "" }
 

@@ -2,6 +2,7 @@ package report
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 )
@@ -20,6 +21,7 @@ type finding struct {
 	Tone                        string
 	rank                        int
 	id                          string // of the check whose remediation the finding shows
+	reason                      string // the full reason, if Problem is only its start
 }
 
 // findingsOf returns the findings of a report, most serious first: those that prevent certification, then warnings, then
@@ -69,10 +71,12 @@ func withBlocked(r *Report, all []finding, g blockedGroup) []finding {
 // denies reports whether the finding keeps the run from passing.
 func (f finding) denies() bool { return f.Tone == "bad" }
 
-// builtIn reports whether the finding is about one of vaultproof's own checks.
-func (f finding) builtIn() bool {
-	prefix, _, _ := strings.Cut(f.id, "-")
-	return f.Mend != "" && categoryByPrefix[prefix] != ""
+// nextStep returns the remediation and, for one of vaultproof's own checks, the command that explains it.
+func (f finding) nextStep() string {
+	if prefix, _, _ := strings.Cut(f.id, "-"); f.Mend == "" || categoryByPrefix[prefix] == "" {
+		return f.Mend
+	}
+	return fmt.Sprintf("%s For details, run `vaultproof explain %s`.", sentence(f.Mend), f.id)
 }
 
 // Group is the heading under which the finding is listed.
@@ -124,10 +128,13 @@ const (
 
 func findingOf(r *Report, c Check) finding {
 	f := finding{Checks: []string{c.ID}, Category: c.Category(), Level: c.Level, Problem: problemOf(c), Tone: "bad", rank: rankUnknown, id: c.findingID()}
-	for _, reason := range r.Reasons {
-		if strings.HasPrefix(reason, c.ID+" failed") {
-			f.Seen = append(f.Seen, reason)
-		}
+	// The verdict on only this check starts with the sentence that the run's verdict has for it.
+	blocking, notes := failed(&Report{Checks: []Check{c}, Required: r.Required, Accepted: r.Accepted, Ended: r.Ended})
+	if own := append(blocking, notes...); len(own) > 0 {
+		f.Seen = []string{own[0]}
+	}
+	if c.Advice == nil || c.Advice.Problem == "" {
+		f.reason = strings.Join(strings.Fields(reasonOf(c)), " ")
 	}
 	if a := c.Advice; a != nil {
 		f.Cost, f.Mend, f.Change = a.Cost, a.Mend, a.Change
@@ -154,20 +161,17 @@ func (f *finding) merge(other finding) {
 	f.Checks, f.Seen = ids, seen
 }
 
-// reasonText is a reason for display. If it is long, Head is shortened and Rest has the full text.
+// reasonText is a reason for display. If Head is shortened, Rest has the full text.
 type reasonText struct{ Head, Rest string }
 
-// otherReasons returns the reasons that no finding covers.
-func otherReasons(findings []finding, reasons []string) []reasonText {
+// otherReasons returns the reasons that no finding covers. It calls shorten for those that are longer than a line.
+func otherReasons(findings []finding, reasons []string, shorten func(string) string) []reasonText {
 	var rest []reasonText
 	for _, reason := range reasons {
-		covered := slices.ContainsFunc(findings, func(f finding) bool {
-			return slices.Contains(f.Seen, reason) || slices.ContainsFunc(f.Checks, func(id string) bool { return strings.HasPrefix(reason, id+" failed") })
-		})
 		switch {
-		case covered:
-		case len([]rune(reason)) > longestLine:
-			rest = append(rest, reasonText{Head: first(fewerIDs(reason)), Rest: reason})
+		case slices.ContainsFunc(findings, func(f finding) bool { return slices.Contains(f.Seen, reason) }):
+		case len([]rune(reason)) > longestLine && shorten(reason) != reason:
+			rest = append(rest, reasonText{Head: shorten(reason), Rest: reason})
 		default:
 			rest = append(rest, reasonText{Head: reason})
 		}

@@ -37,7 +37,8 @@ func TestFindingsAreSortedAndGrouped(t *testing.T) {
 
 func TestOtherReasonsExcludeFindings(t *testing.T) {
 	long := strings.Repeat("x", longestLine) + " and more."
-	got := otherReasons([]finding{{Checks: []string{"TLS-05"}}}, []string{"TLS-05 failed: plain HTTP.", "TLS-06 was skipped: no ingress.", long})
+	got := otherReasons([]finding{{Seen: []string{"TLS-05 failed: plain HTTP."}}},
+		[]string{"TLS-05 failed: plain HTTP.", "TLS-06 was skipped: no ingress.", long}, first)
 	if len(got) != 2 || got[0].Head != "TLS-06 was skipped: no ingress." || got[0].Rest != "" || got[1].Rest != long || len(got[1].Head) >= len(long) {
 		t.Errorf("reasons other than the findings: %+v", got)
 	}

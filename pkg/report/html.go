@@ -252,6 +252,9 @@ func checkViewOf(c Check) checkView {
 	if c.Seconds > 0 {
 		v.Took = span(c.Seconds * 1000)
 	}
+	if c.BudgetMS > 0 {
+		v.Measurements = []fact{{"budget", span(c.BudgetMS) + c.suffix()}}
+	}
 	for _, name := range slices.Sorted(maps.Keys(c.Measurements)) {
 		m := measured(name, c.Measurements[name])
 		if trialName.MatchString(name) {

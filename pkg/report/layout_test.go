@@ -78,7 +78,7 @@ func TestSummaryShowsFaultsBeforeNotesAndWarnings(t *testing.T) {
 	}
 	before, after, _ := strings.Cut(summary.String(), "\n  notes ")
 	for _, trials := range TrialsOf(r.Faults) {
-		if !strings.Contains(before, trials.line()) || !strings.Contains(trials.line(), "budget") {
+		if !strings.Contains(before, trials.row()) {
 			t.Errorf("the outage and budget of %s do not precede the notes:\n%s", trials.Check, &summary)
 		}
 	}

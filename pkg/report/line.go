@@ -19,7 +19,7 @@ const textColumn = 23
 // or of a warning.
 func Line(c Check) string {
 	took := span(1000 * c.Seconds)
-	if strings.Contains(took, "min") { // too wide for the column
+	if c.Seconds >= 59.95 { // minutes are too wide for the column
 		took = fmt.Sprintf("%.0f s", c.Seconds)
 	}
 	line := fmt.Sprintf("  %s %-8s %8s", markOf(c), c.ID, took)
@@ -30,7 +30,7 @@ func Line(c Check) string {
 			}
 			line += "  " + bounded.Printable(title)
 		}
-		return line + bounded.Printable(qualifications(c))
+		return line + budgetNote(c.BudgetMS, c.Limits) + bounded.Printable(qualifications(c))
 	}
 	outcome := c.Outcome()
 	if c.blocked() {

@@ -3,6 +3,7 @@ package report
 import (
 	"cmp"
 	"slices"
+	"strconv"
 )
 
 // outages holds one client's outages in a group of trials, shortest first. It includes trials with unreliable timing,
@@ -10,7 +11,7 @@ import (
 type outages []ClientOutage
 
 func (f Fault) outage() ClientOutage {
-	return ClientOutage{OutageMS: f.OutageMS, LowerBound: f.LowerBound}
+	return ClientOutage{OutageMS: f.OutageMS, LowerBound: f.LowerBound, FailedRequests: f.FailedRequests}
 }
 
 // outages returns the outages of the prober, and those of the default client where it was measured.
@@ -46,6 +47,19 @@ func (all outages) summary() string {
 	}
 }
 
+// failed returns the number of failed requests, or "" unless every trial counted them.
+func (all outages) failed() (text string) {
+	sum := 0
+	for _, o := range all {
+		if o.FailedRequests == nil {
+			return ""
+		}
+		sum += *o.FailedRequests
+		text = strconv.Itoa(sum)
+	}
+	return text
+}
+
 func (o ClientOutage) text() string {
 	if o.LowerBound {
 		return "≥ " + span(o.OutageMS)
@@ -61,6 +75,13 @@ func (t Trials) budget() (ms float64) {
 	return ms
 }
 
+// limits returns the limits that apply in addition to the budget.
+func (t Trials) limits() Limits {
+	return slices.MaxFunc(t.Faults, func(a, b Fault) int {
+		return cmp.Or(cmp.Compare(a.MedianBudgetMS, b.MedianBudgetMS), cmp.Compare(a.InconclusiveMS, b.InconclusiveMS))
+	}).Limits
+}
+
 // overBudget reports whether the prober's outages miss a budget.
 func (t Trials) overBudget() bool {
 	all, _ := t.outages()
@@ -71,6 +92,14 @@ func (t Trials) overBudget() bool {
 func (t Trials) reliable() Trials {
 	t.Faults = slices.DeleteFunc(slices.Clone(t.Faults), Fault.unjudged)
 	return t
+}
+
+// unreliable counts the other trials, as the end of a line.
+func (t Trials) unreliable() string {
+	if n := len(t.Faults) - len(t.reliable().Faults); n > 0 {
+		return ", " + strconv.Itoa(n) + " with unreliable timing"
+	}
+	return ""
 }
 
 // tone is empty without a budget, and if only trials with unreliable timing miss it.

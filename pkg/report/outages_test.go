@@ -22,12 +22,11 @@ func TestSummaryHidesNoTrial(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
-		"node-drain (active pod), 2 trials: outage median 800 ms, p95 900 ms",
-		"node-drain (standby), 3 trials: outage median 0 ms",
-		"median 4.95 s, p95 10.30 s (budget 8 s), longest 10.30 s, 1 with unreliable timing",
-		"default client: median 5 s, longest ≥ 14 s",
+		"node-drain ×2 800 ms 900 ms – – – 8 s",
+		"zone-partition ×3 4.95 s 10.30 s – ≥ 14 s – 8 s, 1 with unreliable timing",
+		"No client recorded an outage in 3 of 8 faults.",
 	} {
-		if !strings.Contains(out.String(), want) {
+		if !strings.Contains(words(out.String()), want) {
 			t.Errorf("the summary lacks %q:\n%s", want, &out)
 		}
 	}

@@ -206,6 +206,9 @@ type Check struct {
 	Warnings []string `json:"warnings,omitempty"`
 	// MeasuredOnly means that the check has no budget for this Vault, so a pass does not prove its Assertion.
 	MeasuredOnly bool `json:"measuredOnly,omitempty"`
+	// BudgetMS is the check's budget for this Vault in milliseconds, or 0 if it has none.
+	BudgetMS float64 `json:"budgetMs,omitempty"`
+	Limits
 	// Coverage lists the collections of which the check examined only a sample.
 	Coverage []Coverage `json:"coverage,omitempty"`
 	// Expiries are the end dates and capacities that the check found.
@@ -256,11 +259,14 @@ type Fault struct {
 	OutageMS float64 `json:"outageMs"`
 	// LowerBound means that the outage lasted until the run undid the fault or ended the trial. It never meets a budget.
 	LowerBound bool `json:"lowerBound,omitempty"`
+	// FailedRequests counts the prober's requests that got an error or no response. Older reports lack it.
+	FailedRequests *int `json:"failedRequests,omitempty"`
 	// DefaultClient is the outage of a vault/api client with the default transport, which keeps connections that the
 	// prober discards. No budget applies to it. It is nil if it was not measured.
 	DefaultClient *ClientOutage `json:"defaultClient,omitempty"`
 	// BudgetMS is the longest allowed outage in milliseconds, or 0 if there is no budget.
 	BudgetMS float64 `json:"budgetMs,omitempty"`
+	Limits
 	// Unjudged is the reason why this fault's timings are inconclusive: the load was incomplete, or the outage is over
 	// budget by no more than an overloaded machine can explain. It is empty if the timings count.
 	Unjudged string `json:"unjudged,omitempty"`
@@ -275,8 +281,9 @@ type Fault struct {
 
 // ClientOutage is how long one client was not served in a trial. Its fields are like those of [Fault].
 type ClientOutage struct {
-	OutageMS   float64 `json:"outageMs"`
-	LowerBound bool    `json:"lowerBound,omitempty"`
+	OutageMS       float64 `json:"outageMs"`
+	LowerBound     bool    `json:"lowerBound,omitempty"`
+	FailedRequests *int    `json:"failedRequests,omitempty"`
 }
 
 // Phases are the milestones of a recovery, in milliseconds after the fault

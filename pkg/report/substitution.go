@@ -24,10 +24,3 @@ func (s Substitution) String() string {
 	// Names come from the manifests.
 	return bounded.Printable(strings.Join(strings.Fields(line), " "))
 }
-
-func substitutionLines(substitutions []Substitution) (lines []string) {
-	for _, s := range substitutions {
-		lines = append(lines, s.String())
-	}
-	return lines
-}

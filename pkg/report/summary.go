@@ -1,7 +1,6 @@
 package report
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"path/filepath"
@@ -60,6 +59,8 @@ type counted struct {
 	word string
 }
 
+func nouns(n int, noun string) counted { return counted{n, plural(n, noun, noun+"s")} }
+
 // countsOf lists the counts that are not zero.
 func countsOf(all []counted) string {
 	var parts []string
@@ -87,14 +88,14 @@ func (v Verdict) title() string {
 	}
 }
 
-// Summary writes the results for a terminal: the verdict and its reasons, the promises, the categories, one line per
-// kind of fault, the notes and counts, and the path of the HTML page if r was written or loaded.
+// screenLines is the height above which the summary only counts its notes and warnings.
+const screenLines = 40
+
+// Summary writes the results for a terminal: the verdict with its reasons and the next step, the promises, the
+// categories, the outages, the notes and counts, and the path of the page if r was written or loaded.
 func Summary(w io.Writer, r *Report) error {
-	var failed []error
-	write := func(text string) {
-		_, err := io.WriteString(w, text+"\n")
-		failed = append(failed, err)
-	}
+	var lines []string
+	write := func(text string) { lines = append(lines, text) }
 	paint, indent := PainterFor(w), 6 // of the continuations of a wrapped line
 	line := func(format string, args ...any) {
 		write(paint.Wrap(bounded.Printable(string(redact(fmt.Appendf(nil, format, args...)))), indent))
@@ -111,6 +112,9 @@ func Summary(w io.Writer, r *Report) error {
 	write("  " + paint.Verdict(r.Verdict, strings.ToUpper(r.Verdict.title())))
 	for _, row := range e.reasonLines() {
 		line("    %s", row)
+	}
+	if e.NextStep != "" {
+		line("    Next step: %s", e.NextStep)
 	}
 	for _, condition := range e.Conditions {
 		line("    Condition: %s", condition)
@@ -131,38 +135,22 @@ func Summary(w io.Writer, r *Report) error {
 		line("%s", strings.TrimRight(fmt.Sprintf("  %-11s %-13s %s", c.Name, c.Result, c.Counts), " "))
 	}
 	line("")
-	var faults []string
-	for _, t := range trialsByRole(r.Faults) {
-		faults = append(faults, t.line())
-		var details []string
-		if f := t.Faults[0]; len(t.Faults) == 1 && f.Successor != "" {
-			details = append(details, f.takeover())
-		}
-		if _, client := t.outages(); len(client) > 0 && client.quantile(1).OutageMS > 0 {
-			details = append(details, "default client: "+client.summary())
-		}
-		if len(details) > 0 {
-			faults = append(faults, fmt.Sprintf("%-10s   %s", "", strings.Join(details, "; ")))
-		}
-	}
-	section("faults", faults...)
-	if len(faults) > 0 {
-		line("")
+	for _, row := range faultTable(r.Faults) {
+		line("  %s", row)
 	}
 	indent = 13
-	notes := e.Tolerated
-	for _, note := range e.Notes {
-		notes = append(notes, note.Head)
-	}
+	notes := append(e.Tolerated, textsOf(e.Notes, func(note reasonText) string { return note.Head })...)
 	if len(e.Inapplicable) == 1 {
 		notes = append(notes, e.Inapplicable[0].Head)
 	} else if len(e.Inapplicable) > 1 {
 		notes = append(notes, "The report lists the checks that do not apply to this Vault, with the reasons.")
 	}
+	from := len(lines)
 	section("notes", notes...)
-	section("warnings", r.warningLines()...)
+	section("warnings", textsOf(r.Warnings(), func(w Warning) string { return w.Check + ": " + first(w.Text) })...)
 	section("coverage", r.Samples()...)
-	section("adapted", substitutionLines(r.Substitutions)...)
+	section("adapted", textsOf(r.Substitutions, Substitution.String)...)
+	to := len(lines)
 	section("checks", tallyOf(r.Checks).String())
 	if vault := r.Target.vault(); vault != "" {
 		section("vault", vault)
@@ -171,11 +159,22 @@ func Summary(w io.Writer, r *Report) error {
 	if r.dir != "" {
 		line("  page     %s", filepath.Join(r.dir, HTMLFile))
 	}
-	if i := slices.IndexFunc(e.Denying, finding.builtIn); i >= 0 {
-		line("  help     run `vaultproof explain %s` for the impact and remediation of a check", e.Denying[i].id)
-	}
 	line("")
-	return errors.Join(failed...)
+	if to > from+1 && paint.height(lines) > screenLines {
+		lines = slices.Replace(lines, from, to, "  see page "+countsOf([]counted{
+			nouns(len(notes), "note"), nouns(len(r.Warnings()), "warning"),
+			nouns(len(r.Samples()), "sampled check"), nouns(len(r.Substitutions), "adaptation"),
+		}))
+	}
+	_, err := io.WriteString(w, strings.Join(lines, "\n")+"\n")
+	return err
+}
+
+func textsOf[T any](all []T, text func(T) string) (texts []string) {
+	for _, one := range all {
+		texts = append(texts, text(one))
+	}
+	return texts
 }
 
 // vault names the version and the build that were tested, as far as they are known.
@@ -184,57 +183,6 @@ func (t Target) vault() string {
 		return t.VaultVersion + t.VaultBuild
 	}
 	return t.VaultVersion + ", " + t.VaultBuild
-}
-
-// budgetNote follows an outage in the terminal.
-func budgetNote(ms float64) string {
-	if ms <= 0 {
-		return " (no budget)"
-	}
-	return fmt.Sprintf(" (budget %s)", span(ms))
-}
-
-// line summarizes the trials for the terminal.
-func (t Trials) line() string {
-	if len(t.Faults) == 1 {
-		only := t.Faults[0]
-		only.Kind = t.Kind
-		return faultLine(only)
-	}
-	unwitnessed, lost := 0, 0
-	for _, f := range t.Faults {
-		lost += f.AckedWritesLost
-		if !f.Witnessed() {
-			unwitnessed++
-		}
-	}
-	prober, _ := t.outages()
-	s := fmt.Sprintf("%-10s %s, %s: outage median %s, p95 %s%s, longest %s", t.Check, t.Kind, count(len(t.Faults), "trial"),
-		prober.quantile(.5).text(), prober.quantile(.95).text(), budgetNote(t.budget()), prober.quantile(1).text())
-	if evaluated := len(t.reliable().Faults); evaluated < len(t.Faults) {
-		s += fmt.Sprintf(", %d with unreliable timing", len(t.Faults)-evaluated)
-	}
-	if unwitnessed > 0 {
-		s += fmt.Sprintf(", %d without a witness", unwitnessed)
-	}
-	if lost > 0 {
-		s += fmt.Sprintf(", %s lost", count(lost, "acknowledged write"))
-	}
-	return s
-}
-
-func faultLine(f Fault) string {
-	s := fmt.Sprintf("%-10s %s of %s: outage %s", f.ID, f.Kind, f.Target, f.outage().text()) + budgetNote(f.BudgetMS)
-	if f.unjudged() {
-		s += ", unreliable timing"
-	}
-	if !f.Witnessed() {
-		s += ", no witness"
-	}
-	if f.AckedWritesLost > 0 {
-		s += fmt.Sprintf(", %s lost", count(f.AckedWritesLost, "acknowledged write"))
-	}
-	return s
 }
 
 // span formats a duration in milliseconds for display: 340 ms, 2.31 s, 1 min 12 s.

@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"regexp"
 	"strings"
 	"unicode/utf8"
@@ -41,4 +42,12 @@ func (p Painter) Wrap(line string, indent int) string {
 		column += utf8.RuneCountInString(word)
 	}
 	return out.String()
+}
+
+// height returns how many rows the wrapped lines take. Without a terminal, it assumes 100 columns.
+func (p Painter) height(lines []string) (rows int) {
+	for line := range strings.SplitSeq(strings.Join(lines, "\n"), "\n") {
+		rows += 1 + (utf8.RuneCountInString(line)-1)/cmp.Or(p.width, 100)
+	}
+	return rows
 }

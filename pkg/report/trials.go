@@ -50,7 +50,7 @@ func trialsByRole(faults []Fault) []Trials {
 	for _, t := range TrialsOf(faults) {
 		parts := t.ByRole()
 		if len(parts) == 2 {
-			parts[0].Kind += " (active pod)"
+			parts[0].Kind += " (active)"
 			parts[1].Kind += " (standby)"
 		}
 		all = append(all, parts...)

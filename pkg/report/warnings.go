@@ -38,11 +38,7 @@ func (c Check) Sampled() string {
 	if len(c.Coverage) == 0 {
 		return ""
 	}
-	var parts []string
-	for _, part := range c.Coverage {
-		parts = append(parts, part.String())
-	}
-	return "sampled " + strings.Join(parts, ", ")
+	return "sampled " + strings.Join(textsOf(c.Coverage, Coverage.String), ", ")
 }
 
 // Samples returns one phrase for each check that examined only a sample, such as "BOOT-08 sampled 1000 of 50000
@@ -55,20 +51,4 @@ func (r *Report) Samples() []string {
 		}
 	}
 	return all
-}
-
-// terminalWarnings is how many warnings the terminal summary lists.
-const terminalWarnings = 12
-
-// warningLines lists the warnings for a terminal.
-func (r *Report) warningLines() []string {
-	all := r.Warnings()
-	var lines []string
-	for _, w := range all[:min(len(all), terminalWarnings)] {
-		lines = append(lines, w.Check+": "+first(w.Text))
-	}
-	if more := len(all) - len(lines); more > 0 {
-		lines = append(lines, fmt.Sprintf("and %d more in the report", more))
-	}
-	return lines
 }

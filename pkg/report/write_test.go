@@ -315,7 +315,7 @@ func TestSummary(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{"NOT CERTIFIED", "RES-05 failed: the outage lasted 11.24 s", "10 passed, 2 failed, 1 inconclusive, 1 skipped",
-		"RES-02#1   process-kill of vault-1", filepath.Join(dir, HTMLFile), "seed 20261123"} {
+		"process-kill ×1", filepath.Join(dir, HTMLFile), "seed 20261123"} {
 		if !strings.Contains(b.String(), want) {
 			t.Errorf("the summary lacks %q:\n%s", want, b.String())
 		}
@@ -330,11 +330,11 @@ func TestSummaryOfManyTrials(t *testing.T) {
 	if err := Summary(&b, r); err != nil {
 		t.Fatal(err)
 	}
-	if n := strings.Count(b.String(), "20 trials: outage median"); n != len(longKinds) {
-		t.Errorf("%d lines of trials, want %d:\n%s", n, len(longKinds), b.String())
+	if n := strings.Count(b.String(), " ×"); n != len(longKinds)-1 { // two checks power off a node
+		t.Errorf("%d rows of trials, want %d:\n%s", n, len(longKinds)-1, b.String())
 	}
-	for _, want := range []string{"RES-01     pod-delete, 20 trials: outage median 918 ms, p95 1.32 s (budget 1.26 s), longest 1.57 s, 1 without a witness, 2 acknowledged writes lost"} {
-		if !strings.Contains(b.String(), want) {
+	for _, want := range []string{"pod-delete ×20 918 ms 1.57 s – – – 1.26 s", "has no witness", "lost 2 writes"} {
+		if !strings.Contains(words(b.String()), want) {
 			t.Errorf("the summary lacks %q:\n%s", want, b.String())
 		}
 	}

@@ -1,0 +1,54 @@
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+const faultColumns = "%-23s %7s %9s %6s %9s %6s  %s"
+
+// faultTable returns the summary's lines on faults: a row for each kind that clients noticed, and a count of the rest.
+func faultTable(faults []Fault) (lines []string) {
+	var noticed []Fault
+	for _, t := range trialsByRole(faults) {
+		if slices.ContainsFunc(t.Faults, Fault.noticed) { // the others would lower the median of their kind
+			noticed = append(noticed, t.Faults...)
+		}
+	}
+	for i := range noticed {
+		noticed[i].Check = "" // so that the checks that inject the same kind share a row
+	}
+	if len(noticed) > 0 {
+		lines = append(lines, fmt.Sprintf("%25s%-23s %s", "", "prober ────────────────", "default client ─"),
+			fmt.Sprintf(faultColumns, "outages", "median", "longest", "failed", "longest", "failed", "budget"))
+	}
+	lines = append(lines, textsOf(trialsByRole(noticed), Trials.row)...)
+	if n := len(faults) - len(noticed); n > 0 {
+		lines = append(lines, fmt.Sprintf("No client recorded an outage in %d of %s.", n, count(len(faults), "fault")))
+	}
+	return lines
+}
+
+func (f Fault) noticed() bool {
+	return f.OutageMS > 0 || f.DefaultClient != nil && f.DefaultClient.OutageMS > 0
+}
+
+func (t Trials) row() string {
+	budgets := textsOf(t.Faults, func(f Fault) string {
+		if f.BudgetMS <= 0 {
+			return "none"
+		}
+		return span(f.BudgetMS)
+	})
+	slices.Sort(budgets)
+	limits := strings.Join(slices.Compact(budgets), " or ") + t.limits().suffix() + t.unreliable()
+	prober, client := t.outages()
+	longest := "–"
+	if len(client) > 0 {
+		longest = client.quantile(1).text()
+	}
+	return fmt.Sprintf(faultColumns, fmt.Sprintf("%s ×%d", t.Kind, len(t.Faults)), prober.quantile(.5).text(),
+		prober.quantile(1).text(), cmp.Or(prober.failed(), "–"), longest, cmp.Or(client.failed(), "–"), limits)
+}

@@ -1,0 +1,108 @@
+package report
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// words removes the padding of a table.
+func words(text string) string { return strings.Join(strings.Fields(text), " ") }
+
+// fullRun has the faults of the profile full, and more notes and warnings than fit on a screen.
+func fullRun() *Report {
+	r := &Report{RunID: "20261230t134412-413b", Profile: "full", Target: Target{VaultVersion: "2.0.1"}, dir: "artifacts/latest"}
+	for i := range 126 {
+		area := []string{"RES", "TLS", "OPS"}[i%3]
+		r.Checks = append(r.Checks, Check{ID: fmt.Sprintf("%s-%02d", area, i/3+1), Level: Must, Status: Passed})
+		if i < 9 {
+			r.Checks[i].Warnings = []string{strings.Repeat("a long warning ", 12)}
+			r.Remarks = append(r.Remarks, fmt.Sprint(i, strings.Repeat(" a long note", 12)))
+		}
+	}
+	add := func(check, kind string, trials int, ms, budget float64, limits Limits) {
+		for n := range trials {
+			r.Faults = append(r.Faults, Fault{
+				ID: fmt.Sprintf("%s#%d", check, n+1), Check: check, Kind: kind, Witness: "seen", Active: "vault-0",
+				OutageMS: ms, BudgetMS: budget, Limits: limits, FailedRequests: new(int(ms / 100)),
+				DefaultClient: &ClientOutage{OutageMS: 3 * ms, FailedRequests: new(int(ms / 1000))},
+			})
+		}
+	}
+	graceful := Limits{MedianBudgetMS: 2000, MedianNoiseMS: 1000}
+	add("RES-01", "pod-delete", 5, 1900, 8000, graceful)
+	add("RES-02", "process-kill", 5, 2500, 7000, Limits{})
+	add("RES-03", "node-drain", 3, 2007, 8000, graceful)
+	for _, kind := range strings.Fields("node-power-off zone-partition all-pods-delete") {
+		add("RES-04", kind, 5, 9800, 20000, Limits{})
+	}
+	for _, kind := range strings.Fields("zone-loss quorum-loss process-stop disk-full crash-loop api-partition pod-partition") {
+		add("RES-06", kind, 1, 3700, 8000, Limits{})
+	}
+	for _, kind := range strings.Fields("process-kill node-drain zone-partition") {
+		add("TEN-11", kind, 1, 2200, 8000, Limits{})
+	}
+	for i := range 17 {
+		add("RES-09", fmt.Sprint("unnoticed-", i%12), 1, 0, 0, Limits{})
+	}
+	Judge(r, nil)
+	return r
+}
+
+func TestSummaryOfAFullRunFitsOneScreen(t *testing.T) {
+	summary := summaryOf(t, fullRun())
+	if got := (Painter{}).height([]string{strings.TrimSuffix(summary, "\n")}); got > 40 {
+		t.Errorf("the summary takes %d lines at 100 columns, want at most 40:\n%s", got, summary)
+	}
+	inThisOrder(t, words(summary),
+		"pod-delete ×5 1.90 s 1.90 s 95 5.70 s 5 8 s, median 2 s + 1 s noise",
+		"process-kill ×6 2.50 s 2.50 s 147 7.50 s 12 7 s or 8 s",
+		"No client recorded an outage in 17 of 55 faults.", "see page 9 notes, 9 warnings")
+}
+
+func TestEveryLimitIsPrintedWithTheBudget(t *testing.T) {
+	limits := Limits{MedianBudgetMS: 2000, MedianNoiseMS: 1000, InconclusiveMS: 24000}
+	f := Fault{ID: "RES-01#1", Check: "RES-01", Witness: "seen", OutageMS: 900, BudgetMS: 8000, Limits: limits}
+	c := Check{ID: "RES-01", Status: Passed, BudgetMS: 8000, Limits: limits}
+	r := &Report{Faults: []Fault{f}}
+	for where, got := range map[string]string{
+		"the trial's line": Painter{}.Fault(f), "the check's line": Line(c), "the summary": summaryOf(t, r),
+		"the page's faults": text(parsed(t, r, nil)), "the page's checks": text(parsed(t, &Report{Checks: []Check{c}}, nil)),
+	} {
+		if want := "8 s, inconclusive for 24 s more, median 2 s + 1 s noise"; !strings.Contains(got, want) {
+			t.Errorf("%s lacks %q", where, want)
+		}
+	}
+}
+
+func TestPageShowsFailedRequestsOnlyIfTheyWereCounted(t *testing.T) {
+	r := &Report{Faults: []Fault{{OutageMS: 900, DefaultClient: &ClientOutage{OutageMS: 800}}}}
+	if strings.Contains(text(parsed(t, r, nil)), "failed requests:") {
+		t.Error("the page shows a count that the report lacks")
+	}
+	r.Faults[0].FailedRequests, r.Faults[0].DefaultClient.FailedRequests = new(18), new(0)
+	inThisOrder(t, text(parsed(t, r, nil)), "failed requests: 18", "default client: 800 ms", "failed requests: 0")
+}
+
+func TestCauseAndAdviceAreNeverCutOff(t *testing.T) {
+	const end = "but the machine was overloaded. Rerun with less load on it"
+	for _, status := range []Status{Inconclusive, Failed} {
+		r := &Report{Checks: []Check{{ID: "RES-03", Level: Must, Status: status, Reason: strings.Repeat("slow; ", 50) + end}}}
+		Judge(r, nil)
+		head, _, _ := strings.Cut(summaryOf(t, r), "\n\n")
+		if !strings.Contains(head, end) {
+			t.Errorf("%s: the terminal cuts the reason off:\n%s", status, head)
+		}
+		if collapsed(t, parsed(t, r, nil), "li", end) {
+			t.Errorf("%s: the page collapses the reason", status)
+		}
+	}
+}
+
+func TestRemarkThatResemblesAFailureStaysANote(t *testing.T) {
+	r := &Report{Checks: []Check{failing("TLS-05", Must, "plain HTTP", nil)}, Remarks: []string{"TLS-05 failed last week too"}}
+	Judge(r, nil)
+	if got := explain(r).Notes; len(got) != 1 {
+		t.Errorf("got the notes %v, want the remark", got)
+	}
+}
