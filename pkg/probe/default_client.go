@@ -31,6 +31,8 @@ type ClientOutages struct {
 	Measured bool
 	// Windows are the outages, as [Outages] defines them.
 	Windows []Window
+	// Failed counts the requests that got an error after the client's retries, or had no response in the span.
+	Failed int
 	// Served reports whether the client was served at the end of the span.
 	Served bool
 }
@@ -85,13 +87,14 @@ func (p *collector) defaultClientSince(from time.Time) (events []timeline.Event,
 
 func clientOutages(events []timeline.Event, from, to, known time.Time) ClientOutages {
 	events = withOverdue(events, known)
-	if Measure(events, from.Add(-servedWithin), from).OK == 0 || Measure(events, from, to).Total == 0 {
+	all := Measure(events, from, to)
+	if Measure(events, from.Add(-servedWithin), from).OK == 0 || all.Total == 0 {
 		return ClientOutages{}
 	}
 	windows := Outages(events, from, to)
 	open := slices.ContainsFunc(windows, func(w Window) bool { return w.Open })
 	recent := Measure(events, timeline.Later(from, to.Add(-servedWithin)), to)
-	return ClientOutages{Measured: true, Windows: windows, Served: !open && recent.OK > 0}
+	return ClientOutages{Measured: true, Windows: windows, Failed: all.Total - all.OK, Served: !open && recent.OK > 0}
 }
 
 // withOverdue adds a failure for each scheduled request that had been pending for longer than Patience at known. A

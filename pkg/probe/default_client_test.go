@@ -44,6 +44,9 @@ func TestClientOutages(t *testing.T) {
 		for _, w := range got.Windows {
 			outage += w.Length()
 		}
+		if failed := int(want.outage / wire.DefaultClientEvery); !strings.Contains(seconds, " ") && got.Failed != failed {
+			t.Errorf("%q: %d requests failed, want %d", seconds, got.Failed, failed)
+		}
 		if got.Measured != want.measured || got.Served != want.served || outage != want.outage {
 			t.Errorf("%q: got %+v, want %+v", seconds, got, want)
 		}

@@ -35,7 +35,7 @@ func measureDefaultClient(ctx context.Context, r *conformance.Case, n int, res R
 			return true, nil
 		})
 	}
-	return &report.ClientOutage{OutageMS: sum.MS(), LowerBound: sum.LowerBound()}
+	return &report.ClientOutage{OutageMS: sum.MS(), LowerBound: sum.LowerBound(), FailedRequests: new(seen.Failed)}
 }
 
 // muchLonger reports whether the default client's outage was more than twice the prober's, or did not end by itself
