@@ -21,7 +21,8 @@ type Budget struct {
 	// P95 limits the 95th percentile of the trials, which is the longest one if there are fewer than twenty.
 	P95 time.Duration
 	// Median limits the median of three or more trials, where the typical outage must be much shorter than P95. Zero
-	// means no limit. It is extended for a Vault without the sidecar, and for storage whose lock the pods poll.
+	// means no limit. It is extended for a Vault without the sidecar, and for storage whose lock the pods poll. See
+	// also [MedianNoise].
 	Median time.Duration
 	// Election is the part of P95 that pods spend waiting for Raft's timers, before a follower requests votes and before
 	// it retries. The heartbeat and election timeouts are 1s times performance_multiplier, and each timer runs for one
@@ -37,6 +38,10 @@ type Budget struct {
 	// when clients are served, so they are extended on a cluster that is slow to apply a change of a Service.
 	BeforeRouting bool
 }
+
+// MedianNoise is the margin above a built-in limit on a median that counts as noise. A graceful failover includes up
+// to one sync period of kube-proxy, and takes about 1 s longer on two busy cores than on idle ones.
+const MedianNoise = time.Second
 
 // Budgets maps check IDs to their budgets.
 type Budgets map[string]Budget

@@ -50,6 +50,8 @@ type Case struct {
 	Budget time.Duration
 	// Usual is the longest allowed median outage, or 0 if the median is not limited.
 	Usual time.Duration
+	// Noise is [MedianNoise] if Usual is a built-in limit, and 0 if it is from a budgets file and therefore exact.
+	Noise time.Duration
 	// Unsure is the margin above Budget in which an outage is inconclusive instead of a failure. It is 0 unless the
 	// target's election time is unknown.
 	Unsure time.Duration
@@ -141,6 +143,15 @@ func (r *Case) Selected(id string) bool { return slices.Contains(r.session.selec
 
 // BudgetOf returns the outage budget of another check, or 0 if that check has none.
 func (r *Case) BudgetOf(id string) time.Duration { return r.session.budgets[id].P95 }
+
+// Limits returns the limits that apply to a number of trials in addition to Budget. A median needs three trials.
+func (r *Case) Limits(trials int) report.Limits {
+	limits := report.Limits{InconclusiveMS: float64(r.Unsure.Milliseconds())}
+	if r.Usual > 0 && trials >= 3 {
+		limits.MedianBudgetMS, limits.MedianNoiseMS = float64(r.Usual.Milliseconds()), float64(r.Noise.Milliseconds())
+	}
+	return limits
+}
 
 // BaseBudgetOf is like BudgetOf, but excludes the extra time allowed for this Vault's elections.
 func (r *Case) BaseBudgetOf(id string) time.Duration { return r.session.promised[id].P95 }

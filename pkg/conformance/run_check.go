@@ -90,12 +90,16 @@ func (s *session) supervise(ctx ginkgo.SpecContext, c registered, undo *cleanUps
 func (s *session) newCase(check Check, later func(func(context.Context) error)) *Case {
 	h := fnv.New64a()
 	_, _ = h.Write([]byte(check.ID))
+	noise := MedianNoise
+	if s.ownBudgets[check.ID].Median > 0 {
+		noise = 0
+	}
 	return &Case{
 		Check: check, Target: s.target, Log: s.log, Trials: cmp.Or(s.opts.Trials, check.Trials, 1), Walk: s.opts.Walk, Faults: s.faults,
 		Traits: s.traits, audit: s.target != nil && s.target.ReadsOnly(),
 		Budget: s.budgets[check.ID].P95, Usual: s.budgets[check.ID].Median, Unsure: s.budgets[check.ID].Unsure, ID: s.runID, Dir: s.dir, session: s, later: later, steps: s.steps[check.ID],
 		CustodySwitch: s.opts.CustodySwitch, Power: s.opts.Power, Tenants: s.opts.Tenants,
-		Proofs: s.opts.Proofs, RoutingDelay: s.routing,
+		Proofs: s.opts.Proofs, RoutingDelay: s.routing, Noise: noise,
 		ProberImage: probe.ChooseImage(s.proberImage(), nil), Registry: s.opts.Registry,
 		Rand:         rand.New(rand.NewPCG(uint64(s.seed), h.Sum64())),
 		measurements: map[string]float64{},
@@ -184,7 +188,7 @@ func (r *Case) result(err error, took time.Duration) report.Check {
 		Status: status, Reason: withoutKeys(r.forProduct(reason)), Seconds: took.Seconds(), Measurements: maps.Clone(r.measurements), Repeated: slices.Clone(r.tries),
 		Warnings: slices.Clone(r.warnings), Coverage: slices.Clone(r.coverage), Expiries: slices.Clone(r.expiries),
 		Inapplicable: status == report.Skipped && errors.As(err, new(notApplicableError)), Denied: status == report.Inconclusive && onlyDenied(err),
-		Excused: slices.Clone(r.excused),
+		Excused: slices.Clone(r.excused), BudgetMS: float64(r.Budget.Milliseconds()), Limits: r.Limits(r.Trials),
 	}.WithCause(err)
 	if result.Status != report.Failed {
 		return result

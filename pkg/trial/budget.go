@@ -20,10 +20,13 @@ func HeldToBudget(r *conformance.Case, results []Result, budget time.Duration) e
 
 func heldToBudget(r *conformance.Case, results []Result, budget, median time.Duration) error {
 	evaluate := func(results []Result, budget time.Duration) error {
-		return errors.Join(WithinBudget(results, budget), checkMedian(results, median))
+		return errors.Join(WithinBudget(results, budget), checkMedian(results, median, r.Noise))
 	}
 	err := evaluate(results, budget)
 	if err == nil {
+		if exact := checkMedian(results, median, 0); exact != nil {
+			r.Warn("the median outage is over its limit, but the trials do not show that beyond noise: %v", exact)
+		}
 		return nil
 	}
 	if own := evaluate(atBest(results), budget); own != nil {
@@ -35,23 +38,30 @@ func heldToBudget(r *conformance.Case, results []Result, budget, median time.Dur
 	return excused(r, results, err)
 }
 
-// checkMedian checks the median outage. It needs at least three trials, because one may be an outlier. Raft can
-// transfer leadership to a pod that gets no votes, as often as one time in five after many faults, and only our
-// sidecar detects that quickly. Without the sidecar, one fast transfer in five is enough to show that transfers work.
-func checkMedian(results []Result, usual time.Duration) error {
+// checkMedian checks the median outage. It needs at least three trials, because one may be an outlier.
+//
+// With a margin for noise, it is a sign test: more than four fifths of the trials must exceed the limit plus the margin,
+// which a true median within that sum causes in at most one run of 8. The margin is fixed, so overload never helps.
+// A Vault without our sidecar always gets that rank. Raft can transfer leadership to a pod that gets no votes, as often
+// as one time in five after many faults, and only the sidecar detects that quickly.
+func checkMedian(results []Result, usual, noise time.Duration) error {
+	results = withoutStandbys(results)
 	if usual <= 0 || len(results) < 3 {
 		return nil
 	}
-	part, rank := "half", 0.5
-	if v := results[0].Vault; HasTraits(v) && !v.Fence && v.Lock() == (target.Lock{}) {
+	part, rank, limit := "half", 0.5, usual.String()
+	if v := results[0].Vault; noise > 0 || HasTraits(v) && !v.Fence && v.Lock() == (target.Lock{}) {
 		part, rank = "four fifths", 0.2
 	}
+	if noise > 0 {
+		limit = fmt.Sprintf("%s at the median, plus %s of noise", usual, noise)
+	}
 	one := report.Rank(byOutage(results), rank)
-	if one.Outage.Length() <= usual {
+	if one.Outage.Length() <= usual+noise {
 		return nil
 	}
 	return fmt.Errorf("%s of %d outages lasted %s (%s of %s, %s) or longer, want at most %s%s%s",
-		part, len(results), one.lasted(), one.Kind, one.Target, one.ID, usual, describeMilestones(one.Phases), one.slowRecoveryHint())
+		part, len(results), one.lasted(), one.Kind, one.Target, one.ID, limit, describeMilestones(one.Phases), one.slowRecoveryHint())
 }
 
 // WithinBudget checks the 95th percentile of the outages against budget. With fewer than twenty trials,

@@ -21,16 +21,13 @@ var milestones = []struct {
 }
 
 // spread returns the median and 95th percentile of the outages, and of each milestone over the trials that reached
-// it. Each name ends in its unit. The result is empty for a single trial. If some faults hit the active pod, those
-// that hit only standbys are left out, because they cause no outage and would hide the others.
+// it. Each name ends in its unit. The result is empty for a single trial.
 func spread(results []Result) map[string]float64 {
 	figures := map[string]float64{}
 	if len(results) < 2 {
 		return figures
 	}
-	if active := slices.DeleteFunc(slices.Clone(results), func(res Result) bool { return res.Standby }); len(active) > 0 {
-		results = active
-	}
+	results = withoutStandbys(results)
 	put := func(name string, ms []float64) {
 		if len(ms) == 0 {
 			return
@@ -54,4 +51,12 @@ func spread(results []Result) map[string]float64 {
 		put(m.name, reached)
 	}
 	return figures
+}
+
+// withoutStandbys omits the trials that hit only standbys, unless all did. They cause no outage and would hide the rest.
+func withoutStandbys(results []Result) []Result {
+	if active := slices.DeleteFunc(slices.Clone(results), func(res Result) bool { return res.Standby }); len(active) > 0 {
+		return active
+	}
+	return results
 }

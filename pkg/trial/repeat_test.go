@@ -81,6 +81,41 @@ func TestCheckMedian(t *testing.T) {
 	}
 }
 
+func TestBuiltInMedianDecidesOnlyBeyondNoise(t *testing.T) {
+	for name, c := range map[string]struct {
+		ms         []int // 0 is a trial that hit only a standby
+		noise      time.Duration
+		contention float64
+		want       string
+	}{
+		"just over":             {[]int{980, 2007, 2030}, time.Second, 1, "pass"},
+		"just over, overloaded": {[]int{980, 2007, 2030}, time.Second, 8, "pass"},
+		"just over, exact":      {[]int{980, 2007, 2030}, 0, 1, "fail"},
+		"two stuck handovers":   {[]int{900, 4000, 4000}, time.Second, 1, "pass"},
+		"always slow":           {[]int{4000, 4000, 4000}, time.Second, 1, "fail"},
+		"slow, overloaded":      {[]int{4000, 4000, 4000}, time.Second, 8, "inconclusive"},
+		"slow, with standbys":   {[]int{0, 4000, 0, 4000, 0, 4000}, time.Second, 1, "fail"},
+		"exact, with standbys":  {[]int{0, 2100, 0, 2100, 0, 2100}, 0, 1, "fail"},
+	} {
+		var results []Result
+		for _, ms := range c.ms {
+			res := outage(time.Duration(ms) * time.Millisecond)
+			res.Standby, res.Contention = ms == 0, c.contention
+			results = append(results, res)
+		}
+		err := HeldToBudget(&conformance.Case{Usual: 2 * time.Second, Noise: c.noise}, results, 8*time.Second)
+		got := "pass"
+		if conformance.IsFailure(err) {
+			got = "fail"
+		} else if err != nil {
+			got = "inconclusive"
+		}
+		if got != c.want {
+			t.Errorf("%s: got %s (%v), want %s", name, got, err, c.want)
+		}
+	}
+}
+
 func TestMilestonesOfAResult(t *testing.T) {
 	at := time.Date(2026, 5, 1, 12, 0, 0, 0, time.UTC)
 	res := Result{At: at, Phases: report.Phases{Elected: report.MS(1800)}}

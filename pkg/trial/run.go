@@ -47,6 +47,9 @@ func Run(ctx context.Context, r *conformance.Case, n int, p Plan) (Result, error
 	span.Fault, res.At = in.At(), in.At()
 	hit := ActiveFault{Trial: n, At: res.At, Active: res.Active}
 	record.Standby = res.Standby
+	if p.Outage > 0 {
+		record.Limits = r.Limits(max(r.Trials, n))
+	}
 	held := holdOnCluster(r, p.Outage)
 	if p.Hold != nil && p.Outage > 0 {
 		p.Hold = held.after(p.Hold)
@@ -104,8 +107,10 @@ func Run(ctx context.Context, r *conformance.Case, n int, p Plan) (Result, error
 	expired := r.Traffic.Expired(span.End)
 	slowErr := onlySlow(res, func(from time.Time) string { return Overload(r, from, span.End) })
 	record.Unjudged = unjudged(errors.Join(expired, flowErr, trafficErr, slowErr), res, p.Outage, r.Unsure)
+	requests := probe.Measure(res.Events, span.Fault, span.End)
+	record.FailedRequests = new(requests.Total - requests.OK)
 	r.Fault(*record)
-	measure(r, n, res, probe.Measure(res.Events, span.Fault, span.End))
+	measure(r, n, res, requests)
 	for _, a := range r.Traffic.Latencies(span) {
 		if a.During.Count > 0 {
 			r.Measure(Name(r, n, fmt.Sprintf("%s_%s_p99_ms", a.Series.Kind, a.Series.Route)), math.Round(a.During.P99))

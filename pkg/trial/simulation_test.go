@@ -83,7 +83,7 @@ var healthyStack = []faultModel{
 	{"ACT-08", 1, 7 * time.Second, 0, election, 0.1},
 	{"RES-01", 5, 8 * time.Second, 2 * time.Second, handover, 0.2},
 	{"RES-02", 5, 7 * time.Second, 0, election, 0.3},
-	{"RES-03", 2, 8 * time.Second, 0, handover, 0.3}, // the drains of the active pod
+	{"RES-03", 3, 8 * time.Second, 2 * time.Second, handover, 0.3}, // the drains of the active pod
 	{"RES-04", 5, 8 * time.Second, 0, election, 0.6},
 	{"RES-05", 5, 8 * time.Second, 0, election, 0.5},
 	{"RES-06", 1, 8 * time.Second, 0, election, 0.5},
@@ -96,7 +96,7 @@ func passes(t *testing.T, seed uint64, stack []faultModel, machine machineModel)
 	vault, host := rand.New(rand.NewPCG(seed, 1)), rand.New(rand.NewPCG(seed, 2))
 	for _, f := range stack {
 		r := simulatedCase(f.trials)
-		r.Usual = f.median
+		r.Usual, r.Noise = f.median, conformance.MedianNoise
 		results, err := simulatedRunner(r, func(ctx context.Context, n int) (Result, error) {
 			var before conformance.Machine
 			a := admission{r: r, id: r.FaultID(f.check, n), overload: func(_, _ time.Time) string {
@@ -158,6 +158,53 @@ func TestOverloadNeverHelpsASlowStack(t *testing.T) {
 		t.Logf("passes in %d runs: %v", simulatedRuns, passed)
 		if got := passed["idle"]; got < 55 || got > 100 {
 			t.Errorf("%d of %d runs passed on an idle machine, want about 78", got, simulatedRuns)
+		}
+	})
+}
+
+// halfLoaded is twoCores with a busy loop that takes half a core.
+func halfLoaded(random *rand.Rand, duringFault bool) conformance.Machine {
+	if duringFault {
+		return conformance.Machine{Contention: between(random, 5, 12)}
+	}
+	return conformance.Machine{Contention: between(random, 2, 4.5)}
+}
+
+// gracefulFaults are the deletions and the drains of the active pod in a full run.
+func gracefulFaults(timers func(*rand.Rand) float64, cpu float64) []faultModel {
+	return []faultModel{
+		{"RES-01", 5, 8 * time.Second, 2 * time.Second, timers, cpu},
+		{"RES-03", 3, 8 * time.Second, 2 * time.Second, timers, cpu},
+	}
+}
+
+// On this machine, a healthy handover takes 1.4 to 2.5 s, so about half of the medians are over 2 s.
+func TestHealthyStackMeetsItsMediansOnAHalfLoadedMachine(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		passed := 0
+		for seed := range uint64(simulatedRuns) {
+			if passes(t, seed, gracefulFaults(handover, 0.45), halfLoaded) {
+				passed++
+			}
+		}
+		t.Logf("%d of %d runs passed", passed, simulatedRuns)
+		if passed < simulatedRuns*97/100 {
+			t.Errorf("%d of %d runs passed, want at least 97%%", passed, simulatedRuns)
+		}
+	})
+}
+
+func TestSlowStackNeverMeetsItsMedians(t *testing.T) {
+	machines := map[string]machineModel{"idle": idle, "half loaded": halfLoaded, "overloaded": overloadedOften}
+	synctest.Test(t, func(t *testing.T) {
+		for _, f := range gracefulFaults(func(random *rand.Rand) float64 { return between(random, 3.1, 4.5) }, 0) {
+			for name, machine := range machines {
+				for seed := range uint64(simulatedRuns) {
+					if passes(t, seed, []faultModel{f}, machine) {
+						t.Fatalf("%s passes with seed %d on the machine %q", f.check, seed, name)
+					}
+				}
+			}
 		}
 	})
 }

@@ -144,10 +144,11 @@ func (e explanation) budget() string {
 	}
 	text := fmt.Sprintf("%g s at the 95th percentile", e.Budget)
 	if e.MedianBudget > 0 {
-		text += fmt.Sprintf(", %g s at the median", e.MedianBudget)
+		text += fmt.Sprintf(", %g s at the median plus %g s of noise", e.MedianBudget, conformance.MedianNoise.Seconds())
 	}
 	if e.Election > 0 {
-		text += fmt.Sprintf(". Of the 95th percentile, %g s is for the Raft election and scales with performance_multiplier", e.Election)
+		text += fmt.Sprintf(". Of the 95th percentile, %g s is for the Raft election and scales with performance_multiplier"+
+			"; if that value is unknown, an outage within the budget for its default, 5, is inconclusive", e.Election)
 	}
 	return text + ". Override the budget with `certify --budgets`."
 }
