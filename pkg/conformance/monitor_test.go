@@ -23,6 +23,7 @@ func TestMonitorResults(t *testing.T) {
 		body         MonitorResult
 		findings     int
 		remark       string
+		recorder     bool
 	}{
 		"clean":                  {atRest: report.Passed, body: unchecked(nil), want: report.Passed},
 		"leak":                   {atRest: report.Passed, body: leaks, want: report.Failed, findings: 1},
@@ -31,9 +32,11 @@ func TestMonitorResults(t *testing.T) {
 		"clean after no result":  {atRest: report.Inconclusive, body: unchecked(nil), want: report.Inconclusive},
 		"failed request":         {atRest: report.Passed, body: unchecked(context.DeadlineExceeded), want: report.Inconclusive},
 		"not selected":           {body: leaks},
-		"failover, clean":        {globs: failover, body: unchecked(nil), remark: "nothing new"},
+		"failover, clean":        {globs: failover, body: unchecked(nil)},
 		"failover, leak":         {globs: failover, body: leaks, want: report.Failed, findings: 1},
 		"failover, denied":       {globs: failover, body: denied, remark: "lacks permission to list secrets"},
+		"recorder, not selected": {recorder: true, body: leaks, want: report.Failed, findings: 1},
+		"recorder, but excluded": {recorder: true, globs: []string{"*", "!OWN-08"}, body: leaks},
 		"failover, but excluded": {globs: []string{failoverProfile, "!OWN-*"}, body: leaks},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -41,6 +44,9 @@ func TestMonitorResults(t *testing.T) {
 			s, check, starts := newTestSession(t), checkOf("OWN-08", ReadOnly, passes), 0
 			catalogue = append(catalogue, check)
 			Monitor(check.check, func(context.Context, *target.Target, []leak.Needle) MonitorResult { starts++; return c.body })
+			if c.recorder {
+				Recorder(check.check, monitorFuncs["OWN-08"].start)
+			}
 			defer delete(monitorFuncs, "OWN-08")
 			s.parallel, s.globs, s.failover = newParallelRunner(t.Context(), nil, nil), c.globs, c.globs != nil
 			if c.atRest != "" {

@@ -26,18 +26,16 @@ func TestUnsealedInTime(t *testing.T) {
 		want   string
 	}{
 		"at once":            {[]timeline.Event{seal("unreachable", time.Second), seal("sealed", 3*time.Second), seal("unsealed", 4*time.Second)}, ""},
-		"a minute later":     {[]timeline.Event{seal("sealed", 3*time.Second), seal("unsealed", 58*time.Second)}, "pod vault-0 stayed sealed for 55s, starting at 12:00:03.000"},
+		"a minute later":     {[]timeline.Event{seal("sealed", 3*time.Second), seal("unsealed", 58*time.Second)}, "pod vault-0 stayed sealed, for 55s from 12:00:03"},
 		"only slow to start": {[]timeline.Event{seal("unreachable", time.Second), seal("unsealed", time.Minute)}, ""},
 		"it was so before":   {[]timeline.Event{seal("sealed", -time.Hour), seal("unsealed", -time.Minute)}, ""},
 		"never":              {nil, ""},
 	} {
-		err := reopened(Result{ID: "RES-02#1", Kind: "process-kill", Target: "vault-0", At: at, Events: c.events}, "vault-0", 20*time.Second)
+		events := append([]timeline.Event{{Kind: timeline.Bound, Subject: timeline.BoundSealed, Value: "20s"}}, c.events...)
+		err := UnsealedInTime(simulatedCase(1), Result{At: at, Events: events}, "vault-0")
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
-	}
-	if reopened(Result{}, "vault-0", 0) == nil {
-		t.Error("without a budget everything passes")
 	}
 }
 

@@ -126,7 +126,12 @@ func TestAdmissionWaitsForTheMachine(t *testing.T) {
 				}
 				return ""
 			}}
+			var shedFor time.Duration
+			a.shed = func(context.Context) func() { return func() { shedFor = time.Since(began) } }
 			discarded, err := a.wait(t.Context())
+			if shedFor != c.wait {
+				t.Errorf("%s: the load was reduced for %s, want %s", name, shedFor, c.wait)
+			}
 			if waited := time.Since(began); statusOf(err) != c.want || waited != c.wait || errors.Is(err, errNotAdmitted) != (err != nil) {
 				t.Errorf("%s: got %v after %s, want %s after %s", name, err, waited, c.want, c.wait)
 			}

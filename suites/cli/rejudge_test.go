@@ -93,6 +93,41 @@ func TestRejudge(t *testing.T) {
 	}
 }
 
+func TestRejudgeEvaluatesEveryPromise(t *testing.T) {
+	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	const sealed = `{"at":"1970-01-01T00:00:01Z","kind":"bound","subject":"sealed","value":"20s"}
+{"at":"1970-01-01T00:00:10Z","kind":"seal","subject":"vault-1","value":"sealed"}
+`
+	accepted := &report.Report{
+		Accepted: []report.Acceptance{{Check: "REH-06", Cause: "stays-sealed", Until: "2999-01-01"}},
+		Promises: []report.Promise{{Name: report.Reunseal, Status: report.Violated, Violations: []report.Violation{
+			{Check: "REH-06", Finding: report.Finding{Cause: "stays-sealed"}},
+		}}},
+	}
+	for name, c := range map[string]struct {
+		change func(dir string) error
+		code   int
+	}{
+		"violated":   {func(string) error { return nil }, 1},
+		"no history": {func(dir string) error { return os.Remove(filepath.Join(dir, history.File)) }, 1},
+		"accepted":   {func(dir string) error { report.Judge(accepted, nil); return report.Write(dir, accepted, nil) }, 0},
+	} {
+		dir := storedRun(t, 100)
+		path := filepath.Join(dir, timeline.File)
+		stored, err := os.ReadFile(path)
+		if err := errors.Join(err, os.WriteFile(path, append(stored, sealed...), 0o600), c.change(dir)); err != nil {
+			t.Fatal(err)
+		}
+		out, _, err := execute(t, "rejudge", dir)
+		if ExitCode(err) != c.code {
+			t.Errorf("%s: exit code %d (%v), want %d", name, ExitCode(err), err, c.code)
+		}
+		if !strings.Contains(out, "re-unseal  violated: pod vault-1 stayed sealed, for 1m30s") {
+			t.Errorf("%s: the output lacks the violation:\n%s", name, out)
+		}
+	}
+}
+
 func TestRejudgeDamagedRun(t *testing.T) {
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	countInFinal := func(dir string) error {

@@ -342,3 +342,29 @@ func TestEveryLostLeaseIsFound(t *testing.T) {
 		}
 	})
 }
+
+// A pending request keeps a standby from becoming active. One that is pending on a frozen leader finds its stale reads.
+func TestOnlyDirectRequestsToAStandbyEndEarly(t *testing.T) {
+	for standby, want := range map[bool]time.Duration{true: standbyTimeout, false: 2 * time.Second} {
+		bubble(t, func(t *testing.T) {
+			b := newBench(t, func(c *wire.Config) {
+				c.Rate, c.Streams = 1, []wire.Stream{{Kind: wire.Register, Route: "vault-1", Pod: "vault-1", Rate: 1}}
+			})
+			b.load.IsStandby = func(string) bool { return standby }
+			records := b.run(2*time.Second, func(ctx context.Context) {
+				pause(ctx, 500*time.Millisecond)
+				t.Cleanup(b.server.Stall())
+			})
+			longest := map[string]time.Duration{}
+			for _, r := range records {
+				longest[r.Route] = max(longest[r.Route], time.Duration(r.Return-r.Due))
+			}
+			if longest["vault-1"] != want {
+				t.Errorf("standby %t: a direct request took %s, want %s", standby, longest["vault-1"], want)
+			}
+			if longest[""] != 2*time.Second {
+				t.Errorf("standby %t: a request through the Service took %s, want 2s", standby, longest[""])
+			}
+		})
+	}
+}

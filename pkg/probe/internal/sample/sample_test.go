@@ -244,17 +244,42 @@ func TestGaps(t *testing.T) {
 		known: map[string]int64{}, loops: map[string]loop{}, states: map[string]map[string]state{}, clock: wire.NewTicker(),
 	}
 	ms := func(n int64) int64 { return n * int64(time.Millisecond) }
-	s.follow("vault-0", ms(1000), ms(1000)) // the first sample has no gap before it
-	s.follow("vault-0", ms(1050), ms(1050))
-	s.follow("vault-0", ms(1060), ms(1460)) // unreachable from the query to the timeout
-	s.follow("vault-0", ms(1470), ms(1470))
+	s.follow("vault-0", ms(1000), ms(1000), true)  // the first sample has no gap before it
+	s.follow("vault-0", ms(1050), ms(1050), false) // the interval of a steady cluster
+	s.follow("vault-0", ms(1060), ms(1460), true)  // unreachable from the query to the timeout
+	s.follow("vault-0", ms(1470), ms(1470), true)
 	if len(got) != 0 {
 		t.Fatalf("there are the gaps %+v", got)
 	}
-	s.follow("vault-1", ms(1800), ms(1800))
-	s.follow("vault-0", ms(1521), ms(1521))
-	if want := (wire.Sample{At: ms(1470), For: ms(51), Pod: "vault-0", Kind: wire.Gap}); len(got) != 1 || got[0] != want {
+	s.follow("vault-1", ms(1800), ms(1800), true)
+	s.follow("vault-0", ms(1520), ms(1520), true) // the role changed at some point of the interval
+	s.follow("vault-0", ms(1621), ms(1621), false)
+	want := []wire.Sample{
+		{At: ms(1470), For: ms(50), Pod: "vault-0", Kind: wire.Gap}, {At: ms(1520), For: ms(101), Pod: "vault-0", Kind: wire.Gap},
+	}
+	if !slices.Equal(got, want) {
 		t.Errorf("gaps %+v, want %+v", got, want)
+	}
+}
+
+func TestOnlyOneUnchangedLeaderIsSteady(t *testing.T) {
+	for name, c := range map[string]struct {
+		roles     []string
+		unchanged time.Duration
+		want      bool
+	}{
+		"one leader":    {[]string{Active, Standby, Unreachable}, time.Minute, true},
+		"recent change": {[]string{Active, Standby}, -time.Minute, false},
+		"an election":   {[]string{Unreachable, Standby}, time.Minute, false},
+		"two leaders":   {[]string{Active, Active}, time.Minute, false},
+	} {
+		s := &Sampler{states: map[string]map[string]state{}, lastChange: time.Now().Add(-c.unchanged)}
+		for i, role := range c.roles {
+			s.states[strconv.Itoa(i)] = map[string]state{wire.Leader: {value: role}}
+		}
+		if got := s.steady(); got != c.want {
+			t.Errorf("%s: got %t, want %t", name, got, c.want)
+		}
 	}
 }
 

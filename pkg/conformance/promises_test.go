@@ -1,0 +1,63 @@
+package conformance
+
+import (
+	"testing"
+	"time"
+
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
+)
+
+func TestAViolationIsNeverCertifiedUnlessAccepted(t *testing.T) {
+	accept := func(cause string) []report.Acceptance {
+		return []report.Acceptance{{Check: "REH-06", Cause: cause, Object: "StatefulSet vault", Owner: "sre", Until: "2999-01-01"}}
+	}
+	for name, c := range map[string]struct {
+		unregistered, partial bool
+		earlier               report.Status
+		contention            string
+		accepted              []report.Acceptance
+		want                  report.Verdict
+	}{
+		"the check is not in the profile":   {want: report.NotCertified},
+		"the check passed earlier":          {earlier: report.Passed, want: report.NotCertified},
+		"the check was skipped":             {earlier: report.Skipped, want: report.NotCertified},
+		"the program lacks the check":       {unregistered: true, want: report.NotCertified},
+		"other checks were selected":        {partial: true, want: report.NotCertified},
+		"accepted":                          {accepted: accept("stays-sealed"), want: report.Certified},
+		"accepted, other checks selected":   {partial: true, accepted: accept("stays-sealed"), want: report.VerdictPassed},
+		"another cause is accepted":         {accepted: accept("unrelated"), want: report.NotCertified},
+		"overloaded":                        {contention: "7", want: report.VerdictInconclusive},
+		"overloaded, other checks selected": {partial: true, contention: "7", want: report.VerdictInconclusive},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withCatalogue(t)
+			catalogue = append(catalogue, checkOf("OWN-01", ReadOnly, passes))
+			if !c.unregistered {
+				catalogue = append(catalogue, checkOf("REH-06", ReadOnly, passes))
+			}
+			s, began := newTestSession(t), time.Now().Add(-30*time.Second)
+			s.target, s.accepted = &target.Target{Namespace: "vault", StatefulSet: "vault"}, c.accepted
+			s.required, s.selected = []string{"OWN-01"}, []string{"OWN-01"}
+			if c.partial {
+				s.required = append(s.required, "OWN-02")
+			}
+			s.store(report.Check{ID: "OWN-01", Status: report.Passed})
+			if c.earlier != "" {
+				s.store(report.Check{ID: "REH-06", Status: c.earlier})
+			}
+			s.log.Append(timeline.Event{At: began, Kind: timeline.Bound, Subject: timeline.BoundSealed, Value: "20s"})
+			s.log.Append(timeline.Event{At: began, Kind: timeline.Seal, Subject: "vault-0", Value: "sealed"})
+			s.log.Append(timeline.Event{At: began, Kind: timeline.Contention, Value: c.contention})
+
+			promises := s.evaluatePromises()
+			r := s.report(time.Now())
+			r.Promises = promises
+			report.Judge(r, s.required)
+			if r.Verdict != c.want {
+				t.Errorf("the verdict is %s, want %s: %q", r.Verdict, c.want, r.Reasons)
+			}
+		})
+	}
+}
