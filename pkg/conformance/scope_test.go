@@ -64,7 +64,7 @@ func TestAPassWithoutABudgetDoesNotClaimItsTitle(t *testing.T) {
 		want    string
 	}{
 		{NeedFence, 0, "  only measured whether a standby takes over"},
-		{NeedFence, time.Second, "  a standby takes over"},
+		{NeedFence, time.Second, "  a standby takes over (budget 1 s)"},
 		{0, 0, "  a standby takes over"},
 	} {
 		r := &Case{Check: Check{Title: "a standby takes over", MeasuredWithout: c.without}, Budget: c.budget}
