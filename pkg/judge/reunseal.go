@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"time"
 
@@ -64,7 +65,7 @@ func Reunseal(events []timeline.Event) report.Promise {
 	if restarts == 0 {
 		unverified = cmp.Or(unverified, "no Vault process was restarted")
 	}
-	held := fmt.Sprintf("after %s, no pod stayed sealed for more than %.1fs (bound %s)",
-		amount(restarts, "restart"), p.LongestMS/1000, r.bound(timeline.BoundSealed))
+	held := fmt.Sprintf("Vault was unsealed within %.0fs after %s (bound %s)",
+		math.Floor(p.LongestMS/1000)+1, amount(restarts, "restart"), r.bound(timeline.BoundSealed))
 	return conclude(p, held, unverified)
 }

@@ -18,7 +18,7 @@ func TestReunseal(t *testing.T) {
 		want   report.PromiseStatus
 		text   string
 	}{
-		"unsealed":                        {healthy, report.Held, "after 1 restart, no pod stayed sealed for more than 1.5s (bound 20s)"},
+		"unsealed":                        {healthy, report.Held, "Vault was unsealed within 2s after 1 restart (bound 20s)"},
 		"no restart":                      {newRecord(), report.NotVerified, "no Vault process was restarted"},
 		"no record":                       {record{}, report.NotVerified, "no restart and no fault"},
 		"auto-unseal between two samples": {newRecord().at(10, timeline.Process, "a", "second"), report.Held, "1 restart"},
@@ -28,7 +28,7 @@ func TestReunseal(t *testing.T) {
 		"slow to start":                   {seal(seal(healthy, 30, "unreachable"), 150, "unsealed"), report.Held, ""},
 		"slow to stop":                    {seal(healthy, 30, "sealed").restart(46, "a", 15), report.Held, ""},
 		"joins with an empty volume":      {seal(empty, 90, "unsealed"), report.Held, ""},
-		"the key store is down":           {healthy.suspend(29, 120, "re-unseal").restart(30, "a", 100), report.Held, "10.0s"},
+		"the key store is down":           {healthy.suspend(29, 120, "re-unseal").restart(30, "a", 100), report.Held, "within 11s"},
 		"still sealed after the undo":     {healthy.suspend(29, 120, "re-unseal").restart(30, "a", 115), report.Violated, "from 12:02:00"},
 		"too late before the fault":       {healthy.suspend(60, 120, "re-unseal").restart(30, "a", 95), report.Violated, "for 30s"},
 		"sealed when the run ends":        {killedBy(healthy, 190), report.NotVerified, "before pod a was unsealed"},

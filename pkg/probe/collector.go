@@ -198,7 +198,7 @@ func (p *collector) samples(ctx context.Context) {
 
 // pollEvery is how often a list is read while no caller waits for it. Each request passes through the API server, a
 // kubelet and the container runtime, which on kind share their CPUs with Vault.
-const pollEvery = 500 * time.Millisecond
+const pollEvery = time.Second
 
 // refresh reads both lists now. It waits for at most one poll interval, because a fault may block the prober.
 func (p *collector) refresh(ctx context.Context) {

@@ -200,7 +200,7 @@ func TestCheckTraffic(t *testing.T) {
 			"only 90.0 %"},
 		"an empty part": {traffic(0, 8000, outage), Span{at(0), at(3000), at(3000), at(8000)}, 100, "during the fault is empty"},
 		"no rate":       {traffic(0, 8000, outage), span, 0, "invalid rate"},
-		"a short part":  {traffic(0, 8000, outage), Span{at(0), at(100), at(5000), at(8000)}, 100, "want at least 20"},
+		"a short part":  {traffic(0, 8000, outage), Span{at(0), at(50), at(5000), at(8000)}, 100, "want at least 10"},
 	} {
 		err := CheckTraffic(test.events, test.span, test.rate)
 		if !errors.Is(err, ErrTraffic) || !strings.Contains(err.Error(), test.want) {

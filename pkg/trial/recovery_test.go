@@ -114,7 +114,7 @@ func TestWatchReturn(t *testing.T) {
 }
 
 func TestTheSealedPodIsNamedOnce(t *testing.T) {
-	r, states := simulatedCase(1), threePods("")
+	r, states := simulatedCase(1), threePods()
 	r.Target = &target.Target{}
 	r.Target.RelyOn("the sidecar")
 	states[1].Initialized, states[1].Sealed = true, true

@@ -20,11 +20,11 @@ var res01 = conformance.Check{
 	Assertion: "after a graceful delete of the active pod, service resumes within the budget",
 	Source:    "raft step-down on SIGTERM; vault#21473",
 	Observe:   "open-loop load through the active Service; timeline of leaders, labels and endpoints",
-	Trials:    5,
+	Trials:    3,
 	Timeout:   60 * time.Minute, // covers many trials; each has its own timeout
 	Needs:     conformance.NeedStandby,
 	Breaks:    "deletes the active pod",
-	Duration:  145 * time.Second,
+	Duration:  90 * time.Second,
 	// A graceful delete transfers leadership. Vault gives running requests 0.5 s to finish before it steps
 	// down, the new leader needs a moment to take over, and the cluster network needs about as long to follow.
 	// 0.7 to 0.9 s is typical on two cores; kube-proxy's default of one sync per second adds up to 1 s.

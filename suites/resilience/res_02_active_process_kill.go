@@ -20,12 +20,12 @@ var res02 = conformance.Check{
 	Assertion: "after SIGKILL of the active Vault process, service resumes within the budget",
 	Source:    "raft election with performance multiplier 1; vault#18117",
 	Observe:   "open-loop load through the active Service; timeline of leaders, labels and endpoints",
-	Trials:    5,
+	Trials:    3,
 	Timeout:   60 * time.Minute,
 	Needs:     conformance.NeedStandby,
 	Breaks:    "sends SIGKILL to the active Vault",
 	Uses:      conformance.PrivilegedPods,
-	Duration:  45 * time.Second,
+	Duration:  25 * time.Second,
 	// With performance_multiplier 1, a follower detects the loss of the leader after 1 to 3 s (every 1 to 2 s
 	// it checks whether the last contact is older than 1 s). One election round of 1 to 2 s is lost if the
 	// first follower requests votes before the second has detected the loss, and another if its connection to

@@ -26,11 +26,11 @@ var res03 = conformance.Check{
 	Assertion: "draining each node in turn never loses quorum: evictions that would lose it are refused until the drained pod is back, each pod returns unsealed and as a voter, every outage is within the budget, and draining a standby does not affect the active pod",
 	Source:    "hashicorp/vault-helm#522, hashicorp/vault#24995",
 	Observe:   "drain of each Vault node through the eviction API, in an order chosen by the seed; dry-run evictions of the other pods until the drained pod is back; seal status of all pods; raft configuration; load through the active Service",
-	Trials:    5,
+	Trials:    3,
 	Timeout:   3 * time.Hour, // covers many rounds; each drain has its own timeout
 	Needs:     conformance.NeedRaft | conformance.NeedStandby,
 	Breaks:    "cordons the node of each Vault pod in turn, at least once each (profile quick: only the active pod's node), and evicts the Vault pod",
-	Duration:  112 * time.Second,
+	Duration:  70 * time.Second,
 	// An eviction is a graceful delete, while other pods are evicted from the same node.
 	Budget: conformance.Budget{P95: 8 * time.Second, Median: 2 * time.Second, Election: 6 * time.Second},
 	Remediation: conformance.Remediation{

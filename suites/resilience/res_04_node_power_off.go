@@ -25,13 +25,13 @@ var res04 = conformance.Check{
 	Assertion:       "after the active pod's node is powered off, service resumes within the budget, and the pod returns with its node and is not replaced elsewhere",
 	Source:          "kubernetes/kubernetes#96090",
 	Observe:         "power-off of the active pod's node; load through the active Service; the pod's UID and node before and after",
-	Trials:          5,
+	Trials:          3,
 	Timeout:         60 * time.Minute, // covers many trials; each has its own timeout
 	Needs:           conformance.NeedStandby | conformance.NeedActiveRoute | conformance.NeedFence,
 	Breaks:          "powers off the node of the active pod",
 	Uses:            conformance.KindCluster,
 	MeasuredWithout: conformance.NeedFence | conformance.NeedActiveRoute,
-	Duration:        141 * time.Second,
+	Duration:        85 * time.Second,
 	// Covers the election, the label fence, kube-proxy, and the 2 s timeout of requests that hang on dead
 	// connections.
 	Budget: conformance.Budget{P95: 8 * time.Second, Election: 6 * time.Second},

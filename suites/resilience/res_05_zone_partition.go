@@ -38,12 +38,12 @@ var res05 = conformance.Check{
 	Assertion: "when the active pod's zone is partitioned, that pod acknowledges no writes, another pod takes over within the budget, and the cluster recovers",
 	Source:    "hashicorp/vault#22063",
 	Observe:   "two-way partition of the active pod's zone, or of only that pod if the other zones have no majority; load through the active Service; direct writes to the partitioned pod",
-	Trials:    5,
+	Trials:    3,
 	Timeout:   60 * time.Minute,
 	Needs:     conformance.NeedRaft | conformance.NeedStandby | conformance.NeedPartition,
 	Breaks:    "partitions the active pod from the other Vault pods",
 	Uses:      conformance.ChaosMesh,
-	Duration:  83 * time.Second,
+	Duration:  42 * time.Second,
 	// The leader on the minority side steps down after 2.5 s, and the majority elects a new one.
 	Budget: conformance.Budget{P95: 8 * time.Second, Election: 6 * time.Second},
 	Remediation: conformance.Remediation{

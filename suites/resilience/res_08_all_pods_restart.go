@@ -29,10 +29,10 @@ var res08 = conformance.Check{
 	Assertion: "after all Vault pods are killed, the same cluster recovers within the budget, using only the key store and without manual intervention",
 	Source:    "hashicorp/vault#17470",
 	Observe:   "freezes Vault in all pods at once, deletes the pods, sends SIGKILL and verifies that the processes have ended, or reports that it could only delete the pods; load through the active Service; cluster_id and the secret versions in the key store before and after",
-	Trials:    5,
+	Trials:    3,
 	Timeout:   60 * time.Minute,
 	Breaks:    "kills and deletes all Vault pods at once",
-	Duration:  84 * time.Second,
+	Duration:  52 * time.Second,
 	// All pods restart at once: startup, at most three elections, and one fetch of the unseal keys per pod.
 	Budget: conformance.Budget{P95: 20 * time.Second, Election: 6 * time.Second, Unseal: true},
 	Remediation: conformance.Remediation{

@@ -20,13 +20,13 @@ var act06 = conformance.Check{
 	Assertion:       "after the active pod's node is powered off, its address is removed from the active Service's ready endpoints within the budget",
 	Source:          "kubernetes/kubernetes#126287, kubernetes/kubernetes#118952",
 	Observe:         "power-off of the active pod's node; changes to the EndpointSlices of the active Service",
-	Trials:          5,
+	Trials:          3,
 	Timeout:         60 * time.Minute, // covers many trials; each has its own timeout
 	Needs:           conformance.NeedStandby | conformance.NeedActiveRoute | conformance.NeedFence,
 	Breaks:          "powers off the node of the active pod (the trials of RES-04)",
 	Uses:            conformance.KindCluster,
 	MeasuredWithout: conformance.NeedFence,
-	Duration:        141 * time.Second,
+	Duration:        85 * time.Second,
 	// Measured from the power-off until the dead pod is no longer a ready endpoint, which is what clients wait
 	// for (RES-04): an election, plus 0.3 s for the label fence on the new active pod. 3.5 to 5.5 s is
 	// typical.

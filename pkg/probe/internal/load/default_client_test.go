@@ -46,7 +46,7 @@ func TestDefaultClientLeavesAFailedConnection(t *testing.T) {
 		silent, pings bool
 		min, max      time.Duration
 	}{
-		"silent, until 250 requests are unanswered": {true, false, 24 * time.Second, 26 * time.Second},
+		"silent, until 250 requests are unanswered": {true, false, 49 * time.Second, 51 * time.Second},
 		"silent, with pings":                        {true, true, 3 * time.Second, 5 * time.Second},
 		"errors, until the first request gives up":  {false, false, time.Second, 3 * time.Second},
 	} {
@@ -70,7 +70,7 @@ func TestDefaultClientLeavesAFailedConnection(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			ctx, cancel := context.WithTimeout(t.Context(), 40*time.Second)
+			ctx, cancel := context.WithTimeout(t.Context(), 60*time.Second)
 			defer cancel()
 			time.AfterFunc(950*time.Millisecond, fail)
 			s.run(ctx)
@@ -107,7 +107,7 @@ func TestDefaultClientKeepsItsConnectionUntilItIsReplaced(t *testing.T) {
 				t.Error(err)
 			}
 		})
-		for outcome, want := range map[history.Outcome]int{history.OK: 20, history.Fail: 100} {
+		for outcome, want := range map[history.Outcome]int{history.OK: 10, history.Fail: 50} {
 			if n := count(records, func(r wire.Record) bool { return r.Route == wire.RouteDefaultClient && r.Outcome == outcome }); n != want {
 				t.Errorf("%d requests have the outcome %s, want %d", n, outcome, want)
 			}
