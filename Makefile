@@ -127,7 +127,7 @@ leakscan: tool ## Search objects, logs, node disks and artifacts for Vault's uns
 	$(VP) $(WHICH) $(ARGS) leakscan
 
 .PHONY: rejudge
-rejudge: tool ## Evaluate the client history of a stored run again, without a cluster (RUN=artifacts/ID)
+rejudge: tool ## Evaluate the promises of a stored run again, without a cluster (RUN=artifacts/ID)
 	$(TOOL) rejudge "$(RUN)"
 
 .PHONY: checks

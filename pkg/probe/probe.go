@@ -113,7 +113,8 @@ type Options struct {
 	PodPort int
 	// PodDomain, if set, makes requests to a pod name the host POD.PodDomain, as a service mesh requires.
 	PodDomain string
-	// SampleEvery is the longest interval between two samples of whether a pod is active; 0 means 50 ms. The interval
+	// SampleEvery is the longest interval between two samples of whether a pod is active, in a failover; 0 means 50 ms.
+	// It is five times as long in a steady cluster. The interval
 	// drops to 10 ms if responses arrive within 0.4 ms. It is the resolution of Route for pod states; the resolution
 	// for responding pods is the load's interval, 10 ms at 100 operations per second. With an entire cluster on two
 	// cores, where a response takes about 2 ms, sampling three pods every 10 ms used a third of a core and made

@@ -29,7 +29,7 @@ var act04 = conformance.Check{
 	Assertion: "during every failover, only the active pod returns successful responses; while there is a leader, the Service routes to no other pod for longer than this check's budget; " +
 		"outages stay within the fault's budget, or within this check's budget when no fault is injected",
 	Source: "hashicorp/vault#21473, hashicorp/vault#8522",
-	Observe: "sys/leader of every pod every 10 ms (up to 50 ms if responses are slow), labels, EndpointSlices and the X-Vault-Hostname header of every response, on one clock: " +
+	Observe: "sys/leader of every pod every 250 ms, and every 10 to 50 ms during a failover, labels, EndpointSlices and the X-Vault-Hostname header of every response, on one clock: " +
 		"which pod responded and which was active, and how long no pod or two pods were active; if responses name no pod, responses while no pod was active and stale reads; outages that began while no check was disrupting Vault",
 	Last:  true,
 	Needs: conformance.NeedStandby,
