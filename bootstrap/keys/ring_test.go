@@ -387,3 +387,24 @@ func TestErrorsHoldNoPayload(t *testing.T) {
 		}
 	}
 }
+
+func TestOlderOmitsTheNewestAndDisabledVersions(t *testing.T) {
+	r, _, _ := newRing(t)
+	for _, payload := range []string{"1", "2", "3", "4", "5"} {
+		if err := r.Put(t.Context(), r.Share(0), []byte(payload)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, version := range []string{"2", "5"} {
+		if err := r.Disable(t.Context(), r.Share(0), version); err != nil {
+			t.Fatal(err)
+		}
+	}
+	older, err := r.Older(t.Context(), r.Share(0))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := fmt.Sprintf("%s", older); got != "[3 1]" {
+		t.Errorf("older versions %s, want [3 1]", got)
+	}
+}

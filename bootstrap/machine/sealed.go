@@ -44,7 +44,8 @@ var sealedRows = []Row{
 		Trouble: func(f Facts) Trouble { return Trouble{Kind: strings.Join(f.Missing, ","), Text: f.Custody.Text} }, Why: tooFew},
 	{Name: "sealed-bad-shares", State: Blocked, Step: Unseal, Pace: Slow, When: func(f Facts) bool { return f.Sealed && f.BadShares.Is() },
 		Trouble: func(f Facts) Trouble { return f.BadShares }, Why: func(f Facts) string {
-			return "Vault is sealed and cannot be unsealed: " + f.BadShares.Text + ". Restore the versions of secrets " + f.Prefix + "-unseal-share-* that belong to this Vault's data"
+			return "Vault is sealed and cannot be unsealed: " + f.BadShares.Text + ". Enable the versions of secrets " + f.Prefix +
+				"-unseal-share-* that belong to this pod's data. Keep newer versions enabled: the sidecar also tries older ones"
 		}},
 	{Name: "sealed", State: KeysStored, Step: Unseal, Pace: Now, When: func(f Facts) bool { return f.Sealed },
 		Trouble: sealed, Why: func(f Facts) string {

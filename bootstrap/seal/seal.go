@@ -63,6 +63,10 @@ type Opener struct {
 	Vault  Door
 	Shares Source
 	N      int // number of unseal keys in the key store
+	// Older, if set, returns a key's older enabled versions, newest first. Open tries them if Vault rejects the newest.
+	Older func(ctx context.Context, id string) ([][]byte, error)
+	// UsedOlder, if set, is called after Vault has accepted older versions.
+	UsedOlder func()
 
 	mu      sync.Mutex
 	held    map[int][]byte // share number to share
@@ -203,18 +207,15 @@ func (o *Opener) Open(ctx context.Context, t int, at vault.Seal, now time.Time) 
 		return false, err
 	}
 	defer o.wipe()
-	order := make([][]byte, 0, t)
-	for i := 0; i < o.N && len(order) < t; i++ {
-		if s, ok := o.held[i]; ok {
-			order = append(order, s)
-		}
+	numbers := o.numbers()[:t]
+	order := make([][]byte, t)
+	for at, i := range numbers {
+		order[at] = o.held[i]
 	}
-	for range attempts {
-		opened, err = o.submit(ctx, order, at.Progress != 0)
-		if !errors.Is(err, ErrDisturbed) {
-			break
-		}
-		at.Progress = 1 // unknown: reset before the next attempt
+	opened, err = o.submitUndisturbed(ctx, order, at.Progress != 0)
+	// A malformed key is no sign of a rekey, and older keys would hang a Vault that is joining its cluster.
+	if errors.Is(err, ErrWrong) && !vault.NoShare(err) && o.Older != nil {
+		opened, err = o.submitOlder(ctx, numbers, err)
 	}
 	var silent *SilentError
 	switch {
@@ -222,6 +223,18 @@ func (o *Opener) Open(ctx context.Context, t int, at vault.Seal, now time.Time) 
 		ceremony.NextSet(o.set, o.N)
 	case errors.As(err, &silent):
 		err = o.diagnose(ctx, t, silent.Err)
+	}
+	return opened, err
+}
+
+// submitUndisturbed repeats a submission that another client disturbs.
+func (o *Opener) submitUndisturbed(ctx context.Context, shares [][]byte, reset bool) (opened bool, err error) {
+	for range attempts {
+		opened, err = o.submit(ctx, shares, reset)
+		if !errors.Is(err, ErrDisturbed) {
+			break
+		}
+		reset = true // Vault's progress is unknown
 	}
 	return opened, err
 }

@@ -109,9 +109,13 @@ type Sidecar struct {
 // New returns a Sidecar.
 func New(o Options) *Sidecar {
 	o.Holder = cmp.Or(o.Holder, o.Pod)
+	usedOlder := func() {
+		o.Log.Warn("Vault rejected the newest unseal keys and accepted older versions. This is expected if a rekey is in "+
+			"progress, or if this pod missed one. After a canceled rekey, disable the versions that it added", "pod", o.Pod)
+	}
 	s := &Sidecar{
 		o:      o,
-		opener: &seal.Opener{Vault: o.Vault, Shares: o.Ring, N: o.Shares},
+		opener: &seal.Opener{Vault: o.Vault, Shares: o.Ring, N: o.Shares, Older: o.Ring.Older, UsedOlder: usedOlder},
 		facts: machine.Facts{Pod: o.Pod, Holder: o.Holder, Namespace: o.Namespace, Ordinal: o.Ordinal, Shares: o.Shares,
 			Threshold: o.Threshold, Prefix: o.Ring.Prefix, Markers: o.Markers != nil, CanRestart: o.Self != nil},
 		silences: silentAfter, // until the first answer
