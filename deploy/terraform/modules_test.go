@@ -200,21 +200,31 @@ func TestAWrongModuleIsCaught(t *testing.T) {
 	}
 }
 
-// Each project has a workflow, whose stages read the token with a command so that it is never stored.
-func TestAtlantis(t *testing.T) {
-	text, err := fs.ReadFile(FS, "atlantis.yaml")
+// readYAML fails the test if the embedded file has a field that config lacks.
+func readYAML(t *testing.T, name string, config any) {
+	t.Helper()
+	text, err := fs.ReadFile(FS, name)
 	if err != nil {
 		t.Fatal(err)
 	}
+	if err := yaml.UnmarshalStrict(text, config); err != nil {
+		t.Fatalf("%s: %v", name, err)
+	}
+}
+
+// A pull request can change atlantis.yaml, so that file must not define or select a workflow.
+func TestAtlantisProjects(t *testing.T) {
 	var config struct {
-		Version  int
-		Projects []struct{ Dir, Workspace, Workflow string }
-		// Steps are words or maps of one key.
-		Workflows map[string]map[string]struct{ Steps []any }
+		Version       int
+		ParallelPlan  bool `json:"parallel_plan"`
+		ParallelApply bool `json:"parallel_apply"`
+		Automerge     bool
+		Projects      []struct {
+			Name, Dir, Workspace string
+			Autoplan             any
+		}
 	}
-	if err := yaml.Unmarshal(text, &config); err != nil {
-		t.Fatal(err)
-	}
+	readYAML(t, "atlantis.yaml", &config)
 	if config.Version != 3 || len(config.Projects) == 0 {
 		t.Fatalf("read %+v", config)
 	}
@@ -222,18 +232,50 @@ func TestAtlantis(t *testing.T) {
 		if project.Workspace == "" || project.Workspace == "default" {
 			t.Errorf("project %+v shares its state with others", project)
 		}
-		stages := config.Workflows[project.Workflow]
-		if len(stages) != 2 {
-			t.Fatalf("workflow %s has stages %v, want plan and apply", project.Workflow, stages)
+	}
+}
+
+// The server's workflow runs only after a review, and reads the token with a command so that it is never stored.
+func TestAtlantisServer(t *testing.T) {
+	var config struct {
+		Repos []struct {
+			ID, Branch, Workflow string
+			Plan                 []string `json:"plan_requirements"`
+			Apply                []string `json:"apply_requirements"`
+			Import               []string `json:"import_requirements"`
+			Overrides            []string `json:"allowed_overrides"`
+			CustomWorkflows      bool     `json:"allow_custom_workflows"`
 		}
-		for stage, s := range stages {
-			if !readsToken(s.Steps) {
-				t.Errorf("stage %s of workflow %s does not read VAULT_TOKEN by a command", stage, project.Workflow)
-			}
+		// Steps are words or maps of one key.
+		Workflows map[string]map[string]struct{ Steps []any }
+	}
+	readYAML(t, "atlantis-server.yaml", &config)
+	if len(config.Repos) != 1 {
+		t.Fatalf("repositories %+v, want one", config.Repos)
+	}
+	repo := config.Repos[0]
+	if len(repo.Overrides) > 0 || repo.CustomWorkflows {
+		t.Error("a pull request can override the server's configuration")
+	}
+	if repo.Branch == "" {
+		t.Error("a pull request to an unprotected branch is mergeable without a review")
+	}
+	for command, required := range map[string][]string{"plan": repo.Plan, "apply": repo.Apply, "import": repo.Import} {
+		if !slices.Contains(required, "approved") || !slices.Contains(required, "mergeable") {
+			t.Errorf("%s requires %v, want approved and mergeable", command, required)
 		}
-		if !keepsState(stages["plan"].Steps) {
-			t.Errorf("workflow %s loses the state: nothing gives it a backend before init", project.Workflow)
+	}
+	stages := config.Workflows[repo.Workflow]
+	if len(stages) != 2 {
+		t.Fatalf("workflow %s has stages %v, want plan and apply", repo.Workflow, stages)
+	}
+	for stage, s := range stages {
+		if !readsToken(s.Steps) {
+			t.Errorf("stage %s of workflow %s does not read VAULT_TOKEN by a command", stage, repo.Workflow)
 		}
+	}
+	if !keepsState(stages["plan"].Steps) {
+		t.Errorf("workflow %s loses the state: nothing gives it a backend before init", repo.Workflow)
 	}
 }
 

@@ -16,9 +16,9 @@ const (
 	GKE    = "gke"
 )
 
-// FS holds one directory per module, and atlantis.yaml. Local state and providers are not embedded.
+// FS holds one directory per module, and the templates for Atlantis. Local state and providers are not embedded.
 //
-//go:embed tenant/*.tf admin/*.tf gke/*.tf atlantis.yaml
+//go:embed tenant/*.tf admin/*.tf gke/*.tf atlantis.yaml atlantis-server.yaml
 var FS embed.FS
 
 // Module returns the directory of one module.
