@@ -135,7 +135,7 @@ func TestBreakGlassAfterARestore(t *testing.T) {
 		}
 	})
 	t.Run("none is known", func(t *testing.T) {
-		r.must(r.store.Destroy(t.Context(), r.ring.Handover(), "1"))
+		r.must(r.custody.Operator().Destroy(t.Context(), r.ring.Handover(), "1"))
 		_, err := r.run()
 		if err == nil || !strings.Contains(err.Error(), "enable_unauthenticated_access") || strings.Contains(err.Error(), "might accept") {
 			t.Errorf("error %v, want one that names the setting, and no version", err)

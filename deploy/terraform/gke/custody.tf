@@ -30,6 +30,9 @@ resource "google_secret_manager_secret" "custody" {
 
   # Vault's data cannot be recovered without its unseal keys.
   deletion_protection = var.protected
+  # A destroyed unseal key can be restored for as long as a deleted snapshot. Deleting the entire
+  # secret is not delayed.
+  version_destroy_ttl = startswith(each.value, "${var.name}-unseal-share-") ? "${30 * 24 * 3600}s" : null
 }
 
 locals {
@@ -37,18 +40,17 @@ locals {
   made = formatdate("YYYYMMDDhhmmss", timestamp())
 }
 
-# The sidecar's permissions on its secrets. Google's predefined roles either cannot destroy a
-# version or can change the secret's IAM policy.
+# The sidecar's permissions on its secrets. Google's predefined roles that can disable a version can
+# also destroy it.
 resource "google_project_iam_custom_role" "keeper" {
   project     = var.project
   role_id     = "${replace(var.name, "-", "_")}_keeper_${local.made}"
   title       = "Vault's bootstrap sidecar, on each of its secrets"
-  description = "Reads, adds, disables and destroys versions. Cannot delete a secret or change its IAM policy."
+  description = "Reads, adds and disables versions. Cannot destroy them, delete a secret or change its IAM policy."
   permissions = [
     "secretmanager.secrets.get",
     "secretmanager.versions.access",
     "secretmanager.versions.add",
-    "secretmanager.versions.destroy",
     "secretmanager.versions.disable",
     "secretmanager.versions.get",
     "secretmanager.versions.list",
@@ -65,6 +67,27 @@ resource "google_secret_manager_secret_iam_member" "vault" {
   project   = var.project
   secret_id = each.value.secret_id
   role      = google_project_iam_custom_role.keeper.id
+  member    = local.vault
+}
+
+# The sidecar destroys the root token's version after revoking the token. Every container in Vault's
+# pods has the sidecar's identity, so this permission must not extend to the unseal keys.
+resource "google_project_iam_custom_role" "destroyer" {
+  project     = var.project
+  role_id     = "${replace(var.name, "-", "_")}_destroyer_${local.made}"
+  title       = "Vault's bootstrap sidecar, on the root token"
+  description = "Destroys versions."
+  permissions = ["secretmanager.versions.destroy"]
+
+  lifecycle {
+    ignore_changes = [role_id]
+  }
+}
+
+resource "google_secret_manager_secret_iam_member" "root" {
+  project   = var.project
+  secret_id = google_secret_manager_secret.custody["${var.name}-root-token"].secret_id
+  role      = google_project_iam_custom_role.destroyer.id
   member    = local.vault
 }
 

@@ -3,6 +3,10 @@ mock_provider "google" {
   mock_data "google_project" {
     defaults = { number = "123456789" }
   }
+  # The provider rejects a generated string as an IAM member.
+  mock_resource "google_service_account" {
+    defaults = { member = "serviceAccount:nodes@example.iam.gserviceaccount.com" }
+  }
 }
 
 variables {
@@ -157,6 +161,14 @@ run "custody" {
   assert {
     condition     = google_secret_manager_secret_iam_member.handover.secret_id == "vault-handover-token" && !contains(google_project_iam_custom_role.keeper.permissions, "secretmanager.versions.enable")
     error_message = "Vault's pods must be able to enable versions of the handover token, and of no other secret."
+  }
+  assert {
+    condition     = !contains(google_project_iam_custom_role.keeper.permissions, "secretmanager.versions.destroy") && google_secret_manager_secret_iam_member.root.secret_id == "vault-root-token"
+    error_message = "Vault's pods must be able to destroy versions of the root token, and of no other secret."
+  }
+  assert {
+    condition     = [for name, secret in google_secret_manager_secret.custody : name if secret.version_destroy_ttl == "2592000s"] == [for i in range(5) : "vault-unseal-share-${i}"]
+    error_message = "Destruction must be delayed by 30 days for the unseal keys, and for no other secret."
   }
   assert {
     condition     = google_project_iam_custom_role.maker.permissions == toset(["secretmanager.secrets.create"])
