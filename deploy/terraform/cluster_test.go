@@ -19,7 +19,7 @@ type workstation struct {
 }
 
 // standIns keep their state in files: Terraform's "region" output and resources, the cluster, and Vault's claim secret.
-// A file named "fault" makes creation and deletion fail.
+// A file named "fault" makes creation and deletion fail. The real engine evaluates expressions.
 var standIns = map[string]string{
 	"gcloud": `case $* in
 *print-access-token) [[ -e $DESK/login ]] ;;
@@ -36,6 +36,7 @@ esac`,
 "output -raw registry") echo r-docker.pkg.dev/p/vault ;;
 "output -raw stack") printf '"custody":\n  "project": "%s"\n"with":\n- "ingress"\n"zones": 3\n' "$(cat "$DESK/project")" ;;
 "state pull") [[ ! -e $DESK/resources ]] || cat "$DESK/resources" ;;
+-chdir=*" console") CHECKPOINT_DISABLE=1 exec "$DESK/engine" "$@" ;;
 *)
   echo "terraform[${TF_WORKSPACE:-}] $*" >>"$DESK/calls"
   case $* in
@@ -49,7 +50,7 @@ esac`,
   destroy*) rm -f "$DESK/resources" "$DESK/cluster" ;;
   esac
   if [[ $* == apply* ]]; then
-    echo '{"mode": "managed", "type": "google_container_node_pool"}, {"deletion_protection": '$protected'}' >"$DESK/resources"
+    cat "$DESK/protected-$protected" >"$DESK/resources"
     [[ $* == *target* ]] || echo RUNNING >"$DESK/cluster"
   fi
   ;;
@@ -60,6 +61,13 @@ esac`,
 	"gke-gcloud-auth-plugin": "",
 }
 
+// stateWith returns a state with a cluster and its nodes. Like OpenTofu's, it has no spaces.
+func stateWith(protected bool) string {
+	return fmt.Sprintf(`{"version":4,"resources":[`+
+		`{"mode":"managed","type":"google_container_cluster","instances":[{"attributes":{"deletion_protection":%t}}]},`+
+		`{"mode":"managed","type":"google_container_node_pool","instances":[{"attributes":{"name":"vault"}}]}]}`, protected)
+}
+
 func newWorkstation(t *testing.T) *workstation {
 	t.Helper()
 	d := &workstation{t, t.TempDir()}
@@ -68,6 +76,12 @@ func newWorkstation(t *testing.T) *workstation {
 		if err := os.Symlink(path, filepath.Join(d.dir, name)); err != nil {
 			t.Fatal(err)
 		}
+	}
+	if err := os.Symlink(testprogram.Terraform(t), filepath.Join(d.dir, "engine")); err != nil {
+		t.Fatal(err)
+	}
+	for _, protected := range []bool{false, true} {
+		d.write(fmt.Sprint("protected-", protected), stateWith(protected))
 	}
 	for name, text := range standIns {
 		d.write(name, "#!"+filepath.Join(d.dir, "bash")+"\nset -e\n"+text+"\n")
@@ -155,13 +169,18 @@ func TestClusterUpAndDown(t *testing.T) {
 			{fixed, "up", false, up.calls}},
 		"no machines at all": {{fault, "up", true, []string{enables, initial, makes}},
 			{fixed, "down", false, []string{initial, destroys}}},
-		"a login that lapses": {up, {func(d *workstation) { d.write("resources", `"deletion_protection": false`); fault(d) }, "down", true, []string{initial, reaches, removes, destroys}},
+		"a login that lapses": {up, {func(d *workstation) { d.write("resources", stateWith(false)); fault(d) }, "down", true, []string{initial, reaches, removes, destroys}},
 			{fixed, "down", false, []string{initial, reaches, removes, destroys, forgets}}},
 		"a cluster deleted by hand": {up, {func(d *workstation) { d.without("cluster") }, "down", false, []string{initial, makes + kept, destroys, forgets}}},
 		"a cluster that broke": {up, {func(d *workstation) { d.write("cluster", "ERROR") }, "down", false,
 			[]string{initial, "gcloud container clusters delete vault --location europe-west1 --project my-project --quiet", makes + kept, destroys, forgets}}},
 		"a mistyped region": {{fault, "up", true, []string{enables, initial, makes}},
-			{func(d *workstation) { fixed(d); d.without("region"); d.write("out/my-project/region", "europe-west99") }, "up", false, up.calls}},
+			{func(d *workstation) {
+				fixed(d)
+				d.without("region")
+				d.write("out/my-project/region", "europe-west99")
+				d.write("resources", `{"resources": [{"mode": "data", "type": "google_project", "instances": [{"attributes": {}}]}]}`)
+			}, "up", false, up.calls}},
 	} {
 		d := newWorkstation(t)
 		for i, s := range steps {
@@ -224,7 +243,8 @@ func TestMissingPrerequisitesCreateNothing(t *testing.T) {
 		"nothing installed": {func(d *workstation) { d.without("gcloud", "terraform", "gke-gcloud-auth-plugin") }, "up", asked,
 			[]string{"Terraform is missing", "gcloud is missing", "gke-gcloud-auth-plugin is missing"}},
 		"not logged in":   {func(d *workstation) { d.without("login") }, "up", asked, []string{"gcloud auth login", "gcloud auth application-default login"}},
-		"another region":  {func(d *workstation) { d.write("region", "us-central1"); d.write("resources", `"mode": "managed"`) }, "up", asked, []string{"already has a cluster in us-central1"}},
+		"another region":  {func(d *workstation) { d.write("region", "us-central1"); d.write("resources", stateWith(true)) }, "up", asked, []string{"already has a cluster in us-central1"}},
+		"a corrupt state": {func(d *workstation) { d.write("resources", "{") }, "up", asked, []string{"Cannot read the Terraform state"}},
 		"not confirmed":   {nil, "down", asked, []string{"permanently deletes", "DELETE=my-project"}},
 		"never made":      {nil, "down", []string{"DELETE=my-project"}, []string{"No Terraform state for project my-project"}},
 		"no such command": {nil, "sideways", nil, []string{"usage: cluster up|down"}},
