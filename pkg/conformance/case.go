@@ -72,6 +72,7 @@ type Case struct {
 	measurements map[string]float64
 	tries        []string // why attempts were discarded
 	warnings     []string
+	warnedAbout  map[string]string // the objects of WarnAbout, by warning
 	unchecked    []error
 	proven       []error
 	excused      []string // see report.Check.Excused

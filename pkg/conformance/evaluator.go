@@ -40,6 +40,7 @@ func (e *Evaluator) Evaluate(ctx context.Context, id string) (report.Check, erro
 		return report.Check{}, fmt.Errorf("check %s disrupts Vault or evaluates an entire run: use Run", id)
 	}
 	s.selected, s.results, s.shared.fixtures = []string{id}, map[string]report.Check{}, nil
+	s.log = timeline.New(nil)
 	s.runParallel(ctx, c)
 	result, _ := s.result(id)
 	return result, nil

@@ -157,7 +157,7 @@ func (o *Options) flags() []runFlag {
 		boolFlag(&o.Yes, "yes", "do not prompt before disrupting your cluster; the prompt appears only on a terminal").unshared(),
 
 		countFlag(&o.Seed, "seed", "seed for the order, targets and timing of faults (default: from the clock)"),
-		countFlag(&o.Trials, "trials", "number of times to inject each fault (default: 5 for the loss of a pod, its process, a node, a zone or all pods; 1 for the others)"),
+		countFlag(&o.Trials, "trials", "number of times to inject each fault (default: 3 for the loss of a pod, its process, a node, a zone or all pods; 1 for the others)"),
 		countFlag(&o.Load, "load", "additional load in operations per second, not used to measure outages"),
 		durationFlag(&o.Walk, time.Minute, longestWalk, "walk", "duration of the random walk through all faults (RES-13), at one fault per minute"),
 		boolFlag(&o.ReplaceVolume, "replace-volume", "let REH-02 delete the PVC of one standby, which must then replicate its data from the other pods; always on for the stack that vaultproof deployed, unless its volumes are retained"),

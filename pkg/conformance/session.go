@@ -199,13 +199,12 @@ func runID(now time.Time) string {
 	return now.UTC().Format("20060102t150405") + "-" + hex.EncodeToString(tail[:])
 }
 
-// learnSecrets reads the secrets to redact from the run's files. If they are unavailable, the files are only redacted
-// by pattern.
+// learnSecrets reads the secrets to search for and to redact from the run's files. Those that are unavailable are only
+// recognized by pattern.
 func (s *session) learnSecrets(ctx context.Context) {
 	needles, err := s.target.Needles(ctx)
 	if err != nil {
-		slog.Warn("cannot read Vault's keys and tokens, so diagnostics are only redacted by pattern", "reason", err.Error())
-		return
+		slog.Warn("cannot read all of Vault's keys and tokens, so some are only redacted by pattern", "reason", err.Error())
 	}
 	s.keepSecret(needles...)
 }

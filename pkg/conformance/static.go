@@ -50,6 +50,8 @@ type StaticResult struct {
 	Defects []string
 	// Settings is copied from [Static].
 	Settings []string
+	// WarningObjects has the object of each warning from [Case.WarnAbout].
+	WarningObjects map[string]string
 }
 
 // RunStatic evaluates every registered check, in the order of their IDs, against a target from
@@ -114,7 +116,7 @@ func (s *session) runStatic(ctx context.Context, c registered) (StaticResult, er
 	if checks[0].Status == report.Failed { // sorting the catalog for every check would take a fifth of a run
 		advise(checks, Checks())
 	}
-	result := StaticResult{Check: checks[0], Settings: static.Settings}
+	result := StaticResult{Check: checks[0], Settings: static.Settings, WarningObjects: r.warnedAbout}
 	for _, f := range result.Findings {
 		result.Defects = append(result.Defects, f.Observed...)
 	}

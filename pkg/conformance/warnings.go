@@ -10,13 +10,20 @@ import (
 // Warn records advice, or something that cannot be known. Warnings are shown and exported with the check's result, and
 // change neither that result nor the verdict. A repeated warning is recorded once. For a failed request, use
 // [Case.Unchecked].
-func (r *Case) Warn(format string, args ...any) {
+func (r *Case) Warn(format string, args ...any) { r.WarnAbout("", format, args...) }
+
+// WarnAbout is like Warn for one object, such as "Secret vault/keys". See [StaticResult.WarningObjects].
+func (r *Case) WarnAbout(object, format string, args ...any) {
 	warning := withoutKeys(fmt.Sprintf(format, args...))
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !slices.Contains(r.warnings, warning) {
 		r.warnings = append(r.warnings, warning)
 	}
+	if r.warnedAbout == nil {
+		r.warnedAbout = map[string]string{}
+	}
+	r.warnedAbout[warning] = object
 }
 
 // Cover records that the check examined only a sample of a collection, which qualifies its result. It does nothing

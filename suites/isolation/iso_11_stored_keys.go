@@ -94,8 +94,12 @@ func recordStoredKeys(ctx context.Context, r *conformance.Case, finder *storedke
 		}
 		r.Log.Append(s.Event(timeline.Objects))
 	}
-	for _, warning := range describeFirst(warnings, "objects", describe) {
-		r.Warn("%s", warning)
+	for i, warning := range describeFirst(warnings, "objects", describe) {
+		if i < mostFindings {
+			r.WarnAbout(warnings[i].holder.objectID.String(), "%s", warning)
+		} else {
+			r.Warn("%s", warning)
+		}
 	}
 	return search
 }

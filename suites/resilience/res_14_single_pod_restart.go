@@ -22,13 +22,13 @@ var res14 = conformance.Check{
 	Assertion: "after a graceful restart, a single-pod Vault is unsealed, has its data and serves clients again",
 	Source:    "konstructio/kubefirst#1906",
 	Observe:   "graceful delete of the pod; load through the Service; cluster_id before and after. The outage is reported, and has no budget unless --budgets sets one",
-	Trials:    5,
+	Trials:    3,
 	Timeout:   60 * time.Minute, // covers many trials; each has its own timeout
 	Needs:     conformance.NeedOnePod,
 	Breaks:    "deletes the only pod",
 
 	FailoverOnly: true,
-	Duration:     75 * time.Second,
+	Duration:     45 * time.Second,
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskOutage,
 		Problem: "The only pod does not recover from a restart",

@@ -32,14 +32,14 @@ var res15 = conformance.Check{
 	Assertion: "without a raft quorum to protect, the active pod's node can be drained and service resumes: on a standby within the budget, or on the only pod when it returns",
 	Source:    "Kubernetes documentation, Safely Drain a Node",
 	Observe:   "dry-run eviction, then cordon and eviction of the active pod; load through the Service; the node of the new pod. With one pod the outage is reported, and has no budget unless --budgets sets one",
-	Trials:    5,
+	Trials:    3,
 	Timeout:   60 * time.Minute, // covers many trials; each has its own timeout
 	Needs:     conformance.NeedNoQuorum | conformance.NeedStandby,
 	Breaks:    "cordons the node of the active pod, and evicts the Vault pod",
 
 	MeasuredWithout: conformance.NeedStandby,
 	FailoverOnly:    true,
-	Duration:        75 * time.Second,
+	Duration:        45 * time.Second,
 	// The same eviction as in RES-03, for storage other than raft. With one pod, the outage is only measured.
 	Budget: conformance.Budget{P95: 8 * time.Second, Median: 2 * time.Second, Election: 6 * time.Second},
 	Remediation: conformance.Remediation{

@@ -66,7 +66,7 @@ func (b *builder) failDisclosedKeys(set *manifest.Set, r *conformance.StaticResu
 		default:
 			continue
 		}
-		r.Warnings = slices.DeleteFunc(r.Warnings, func(warning string) bool { return strings.HasPrefix(warning, object+" ") })
+		r.Warnings = slices.DeleteFunc(r.Warnings, func(warning string) bool { return r.WarningObjects[warning] == object })
 		r.Status, r.Reason, r.Settings = report.Failed, cmp.Or(r.Reason, message), append([]string{"unsealConfig"}, r.Settings...)
 		r.Findings = append(r.Findings, report.Finding{
 			Cause: "keys-stored-in-object", Object: short, Detail: plain(storedkeys.Places(hits)),
