@@ -93,17 +93,17 @@ var _ = conformance.Assert(tls05, conformance.Conformance, func(ctx ginkgo.SpecC
 })
 
 var _ = conformance.Lint(tls05, conformance.Static{
-	Body: staticPlaintext, Remaining: "the responses of the pods to plain HTTP", Settings: []string{"tls_disable", "args"},
+	Body: staticPlaintext, Remaining: "the responses of the pods to plain HTTP", Settings: []string{"tls_disable", "args", "mode"},
 })
 
 func staticPlaintext(ctx context.Context, r *conformance.Case) error {
+	if r.Target.Plaintext && r.Traits.Mesh != "" {
+		return withExposure(ctx, r, staticMesh(ctx, r))
+	}
 	return withExposure(ctx, r, static.OfConfig(staticListeners)(ctx, r))
 }
 
 func staticListeners(r *conformance.Case, start *nextstart.Start) error {
-	if r.Target.Plaintext && r.Traits.Mesh != "" {
-		return r.Skip("Vault leaves TLS to the service mesh %s, and only a cluster shows whether the mesh enforces it", r.Traits.Mesh)
-	}
 	if err := noPlainListenerIn(start.ConfigTexts()); err != nil {
 		return err
 	}

@@ -89,7 +89,7 @@ func podOf(set *appsv1.StatefulSet, ordinal int, namespace *unstructured.Unstruc
 		})
 	}
 	marks := labels.Merge(labels.Merge(namespace.GetLabels(), namespace.GetAnnotations()), labels.Merge(pod.Labels, pod.Annotations))
-	if proxy := injectedProxy(marks); proxy != "" {
+	if proxy := injectedProxy(marks); proxy != "" && !pod.Spec.HostNetwork { // a mesh skips such pods
 		pod.Spec.Containers = append(pod.Spec.Containers, corev1.Container{Name: proxy})
 	}
 	return pod
@@ -98,6 +98,8 @@ func podOf(set *appsv1.StatefulSet, ordinal int, namespace *unstructured.Unstruc
 // injectedProxy returns the container that a service mesh adds for these labels and annotations; empty if none does.
 func injectedProxy(marks labels.Set) string {
 	switch istio := marks["sidecar.istio.io/inject"]; {
+	case marks["istio-injection"] == "disabled" && istio == "true": // the namespace overrides the pod
+		return ""
 	case istio == "true", istio != "false" && (marks["istio-injection"] == "enabled" || marks["istio.io/rev"] != ""):
 		return "istio-proxy"
 	case marks["linkerd.io/inject"] == "enabled":

@@ -170,6 +170,7 @@ func evaluate(ctx context.Context, set *manifest.Set, file target.File) (*builde
 		}
 	}
 	b.addMaintenance(traits)
+	b.noteExemptions(traits)
 	return b, nil
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/manifest"
 	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
 )
 
@@ -89,4 +90,16 @@ func notesOf(set *manifest.Set, s subject) (notes []string) {
 		notes = append(notes, fmt.Sprintf("Skipped %d more files and directories that are not rendered manifests", len(set.Skipped)-most))
 	}
 	return notes
+}
+
+// noteExemptions prints what the run takes on trust, because it would otherwise look like a pass.
+func (b *builder) noteExemptions(traits target.Traits) {
+	exemptible := []string{"ISO-01", "ISO-04", "ISO-05", "ISO-06", "TLS-05"} // something outside the manifests may do their job
+	exempt := slices.DeleteFunc(b.checksWith(NotChecked), func(c Check) bool { return c.Reason == "" || !slices.Contains(exemptible, c.ID) })
+	for _, line := range byReason(exempt, "") {
+		b.Notes = append(b.Notes, "Not checked: "+line)
+	}
+	if traits.Unsealer != "" && !traits.AutoUnseal() {
+		b.Notes = append(b.Notes, plain("Not checked: OPS-19: only a cluster shows whether "+traits.Unsealer+" unseals a restarted pod"))
+	}
 }

@@ -3,6 +3,7 @@ package static
 
 import (
 	"context"
+	"encoding/json"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -43,3 +44,13 @@ func UnlessHidden(evaluate func(context.Context, *conformance.Case) (failure, hi
 
 // FirstPod returns the name of a pod for messages that need one.
 func FirstPod(t *target.Target) string { return t.StatefulSet + t.Deployment + "-0" }
+
+// List returns the custom resources in the manifests, from all namespaces and of any version. A field with another
+// type than in T keeps its zero value.
+func List[T any](ctx context.Context, r *conformance.Case, group, resource string) []T {
+	var list struct{ Items []T }
+	// The request fails only if the manifests have no such object.
+	text, _ := r.Target.Client.CoreV1().RESTClient().Get().AbsPath("/apis", group, "v1", resource).DoRaw(ctx)
+	_ = json.Unmarshal(text, &list)
+	return list.Items
+}
