@@ -1,8 +1,10 @@
 package ingress
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 
@@ -19,8 +21,8 @@ type Proxy struct {
 	// Object is as in [Door]. LoadBalancer is true if it is a Service.
 	Object       string
 	LoadBalancer bool
-	// Terminates is true if the object shows that the proxy can read the requests.
-	Terminates bool
+	// Terminates is true if the object shows that the proxy decrypts the requests, and Plain if it accepts plain HTTP.
+	Terminates, Plain bool
 }
 
 // proxyKind is a proxy-specific custom resource that routes clients to Services.
@@ -74,13 +76,50 @@ func (f *finder) proxies(ctx context.Context) ([]string, error) {
 			for i := range list.Items {
 				if o := &list.Items[i]; fromOutside(kind, o) && f.proxied(kind, o.GetNamespace(), o.Object["spec"]) {
 					found = append(found, fmt.Sprintf("%s %s/%s (%s) routes to Vault", o.GetKind(), o.GetNamespace(), o.GetName(), kind.group))
-					f.unnamed = append(f.unnamed, Proxy{Object: o.GetKind() + " " + o.GetNamespace() + "/" + o.GetName(), Terminates: f.terminates(kind, o)})
+					plain, secure := f.schemes(ctx, kind, o)
+					reads := f.terminates(kind, o)
+					f.unnamed = append(f.unnamed, Proxy{
+						Object: o.GetKind() + " " + o.GetNamespace() + "/" + o.GetName(), Terminates: reads && (secure || !plain), Plain: reads && plain,
+					})
 				}
 			}
 		}
 	}
 	slices.Sort(found)
 	return found, nil
+}
+
+// schemes reports whether an object is known to serve plain HTTP, and whether it may also serve TLS. Only [ToAnyPod]
+// reads Istio's Gateways, because the documented roles cannot.
+func (f *finder) schemes(ctx context.Context, kind proxyKind, object *unstructured.Unstructured) (plain, secure bool) {
+	spec, _ := object.Object["spec"].(map[string]any)
+	if kind.group != istioGroup || f.vault.moreKinds == nil {
+		host, isRoot := spec["virtualhost"].(map[string]any)
+		return isRoot && host["tls"] == nil || kind.resource == "virtualservers" && spec["tls"] == nil, false
+	}
+	hosts, _, _ := unstructured.NestedStringSlice(spec, "hosts")
+	names, _, _ := unstructured.NestedStringSlice(spec, "gateways")
+	for _, name := range slices.DeleteFunc(names, func(name string) bool { return name == "mesh" }) {
+		namespace, name := path.Split(name)
+		gateway, err := f.dynamic.Resource(object.GroupVersionKind().GroupVersion().WithResource("gateways")).
+			Namespace(cmp.Or(strings.TrimSuffix(namespace, "/"), object.GetNamespace())).Get(ctx, name, metav1.GetOptions{})
+		if err != nil { // a platform team usually defines it elsewhere, with TLS
+			secure = true
+			continue
+		}
+		for _, server := range items(gateway.Object, "spec", "servers") {
+			protocol, _, _ := unstructured.NestedString(server, "port", "protocol")
+			redirects, _, _ := unstructured.NestedBool(server, "tls", "httpsRedirect")
+			patterns, _, _ := unstructured.NestedStringSlice(server, "hosts") // each may start with a namespace
+			serves := slices.ContainsFunc(patterns, func(pattern string) bool {
+				name := path.Base(pattern)
+				return name == "*" || slices.Contains(hosts, "*") || slices.ContainsFunc(hosts, Door{Host: name, AnyDepth: true}.Serves)
+			})
+			isHTTP := strings.EqualFold(protocol, "HTTP")
+			plain, secure = plain || serves && isHTTP && !redirects, secure || serves && !isHTTP
+		}
+	}
+	return plain, secure
 }
 
 // terminates reports whether an object routes HTTP requests to Vault, or decrypts its connections.

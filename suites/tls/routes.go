@@ -142,21 +142,12 @@ func onRoute(cause conformance.Cause, d ingress.Door) conformance.Cause {
 
 const noRoutes = "no Ingress, Gateway route or OpenShift Route in the manifests points to Vault"
 
-// declaredRoutes returns the routes to Vault in the manifests. Its error is the check's result.
-func declaredRoutes(ctx context.Context, r *conformance.Case) (ingress.Ways, error) {
-	ways, err := ingress.ToAnyPod(ctx, r.Target)
-	if err == nil && len(ways.Doors)+len(ways.Plain) == 0 {
-		return ways, r.Skip(noRoutes)
-	}
-	return ways, r.ObservationError(err)
-}
-
 // ofIngresses returns a static body that evaluates each declared route.
 func ofIngresses(evaluate func(*conformance.Case, ingress.Door) error) func(context.Context, *conformance.Case) error {
 	return func(ctx context.Context, r *conformance.Case) error {
-		ways, err := declaredRoutes(ctx, r)
-		if err != nil {
-			return err
+		ways := conformance.Observe(ingress.ToAnyPod(ctx, r.Target))
+		if len(ways.Doors)+len(ways.Plain) == 0 {
+			return r.Skip(noRoutes)
 		}
 		var errs []error
 		for _, d := range ways.Doors {

@@ -90,11 +90,18 @@ var _ = conformance.Assert(tls04, conformance.Conformance, func(ctx ginkgo.SpecC
 var _ = conformance.Lint(tls04, conformance.Static{Body: staticPlainRoutes, Remaining: "the response of the ingress to plain HTTP"})
 
 func staticPlainRoutes(ctx context.Context, r *conformance.Case) error {
-	ways, err := declaredRoutes(ctx, r)
-	if err != nil {
-		return err
+	ways := conformance.Observe(ingress.ToAnyPod(ctx, r.Target))
+	failure, cause := noPlainRoute(ways.Plain), plainRoute
+	cause.Legacy = false
+	for _, p := range ways.Proxies {
+		if p.Plain {
+			failure = errors.Join(failure, cause.Errorf(p.Object, "%s serves Vault over plain HTTP, so tokens cross the network unencrypted", p.Object))
+		}
 	}
-	return noPlainRoute(ways.Plain)
+	if failure == nil && len(ways.Doors) == 0 {
+		return r.Skip(noRoutes)
+	}
+	return failure
 }
 
 // capturable returns the routes whose traffic a packet capture at the Vault pods can identify, and warns of the others.
