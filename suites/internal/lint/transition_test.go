@@ -43,6 +43,7 @@ func TestTransitions(t *testing.T) {
 	const sharedRole = "{apiVersion: rbac.authorization.k8s.io/v1, kind: RoleBinding, metadata: {name: new}, roleRef: {kind: ClusterRole, name: shared}, subjects: [{kind: ServiceAccount, name: vault}]}"
 	terminated, onlyUI := []string{"ssl-passthrough", "ssl-redirect"}, []string{"{path: /, ", "{path: /ui, "}
 	balancer := func(fields string) []string { return service("type: LoadBalancer, ports: [{port: 8200}], " + fields) }
+	annotated := func(text string) []string { return []string{"{name: api}", "{name: api, annotations: {" + text + "}}"} }
 	const port, peers = "ports: [{port: 8200}]", `"*.vault-internal"`
 	const clientRule = "\"true\"}}}]\n      ports: [{port: "
 	podID, onClaim, certificate := fieldEnv("VAULT_RAFT_NODE_ID", "metadata.name"), dataOn("persistentVolumeClaim: {claimName: store}"), secret()
@@ -117,6 +118,11 @@ func TestTransitions(t *testing.T) {
 		"other ingress class":    {next: []string{"  rules:\n    - host", "  ingressClassName: new\n  rules:\n    - host"}, want: "warning DNS record"},
 		"other load balancer IP": {base: balancer("loadBalancerIP: 10.0.0.1"), next: balancer("loadBalancerIP: 10.0.0.2"), want: "warning old address"},
 		"first source range":     {base: balancer(""), next: balancer("loadBalancerSourceRanges: [10.0.0.0/16]"), want: "warning every client"},
+		"IP family removed":      {base: service(port + ", ipFamilies: [IPv4, IPv6]"), next: service(port + ", ipFamilies: [IPv4]"), want: "warning ipFamilies"},
+		"IP family added":        {base: service(port + ", ipFamilies: [IPv4]"), next: service(port + ", ipFamilies: [IPv4, IPv6]")},
+		"internal load balancer": {both: balancer(""), next: annotated("networking.gke.io/load-balancer-type: Internal"), want: "warning another address"},
+		"load balancer tags":     {both: balancer(""), next: annotated("service.beta.kubernetes.io/aws-load-balancer-additional-resource-tags: a=b")},
+		"other TLS Secret":       {next: []string{"secretName: vault-tls", "secretName: new"}, want: "warning same names and CA"},
 		"source range added":     {both: balancer("loadBalancerSourceRanges: [10.7.0.0/16]"), next: []string{"10.7.0.0/16", "10.7.0.0/16, 10.8.0.0/16"}},
 
 		"Service added":         {next: service(port)},
@@ -171,5 +177,15 @@ func TestOnlyItsOwnAcceptanceCoversATransition(t *testing.T) {
 	}
 	if opts.Base = parse(t, edited(t, scaledTo(5)...)); run(t, next, opts).Verdict != Failed {
 		t.Error("the acceptance covers another change")
+	}
+}
+
+func TestEveryChangeOfAServiceIsReported(t *testing.T) {
+	base := publicService("type: LoadBalancer, loadBalancerIP: 10.0.0.1")
+	next := slices.Concat(publicService("type: LoadBalancer, loadBalancerIP: 10.0.0.2, loadBalancerSourceRanges: [10.0.0.0/16]"),
+		addListener(`tls_disable_client_certs = true, tls_min_version = "tls13"`))
+	result := run(t, edited(t, next...), Options{Base: parse(t, edited(t, base...))})
+	for _, want := range []string{"cert auth method", "TLS 1.3", "old address", "every client"} {
+		wantMessage(t, result, Warning, "next-start", want)
 	}
 }

@@ -98,10 +98,10 @@ func (s *Start) checkReplacement(r *Report, next stanzas, live *Running, now tim
 	if used := uncovered(names); used != "" {
 		r.fail("certificate-lacks-name", TLS, f.Name(), "the certificate is not valid for %s, unlike the one that pod %s serves, so clients and peers would reject a restarted pod", used, live.pods[i].pod.Name)
 	} else if other := uncovered(slices.Clone(served[0].DNSNames)); other != "" {
-		r.warn("%s: the certificate is not valid for %s, unlike the one that pod %s serves; clients that use such a name would reject a restarted pod", f.Name(), other, live.pods[i].pod.Name)
+		r.Warn("%s: the certificate is not valid for %s, unlike the one that pod %s serves; clients that use such a name would reject a restarted pod", f.Name(), other, live.pods[i].pod.Name)
 	}
 	if issuer := chain[0].Issuer.String(); len(r.Defects) == defects && issuer != served[0].Issuer.String() {
-		r.warn("%s: the certificate's issuer changes from %q to %q; confirm that all clients trust it before a pod restarts", f.Name(), served[0].Issuer, issuer)
+		r.Warn("%s: the certificate's issuer changes from %q to %q; confirm that all clients trust it before a pod restarts", f.Name(), served[0].Issuer, issuer)
 	}
 }
 
@@ -217,9 +217,9 @@ func (s *Start) reportStale(r *Report, l vaulthcl.Listener, pods []*running, fil
 	reloader := s.reloader(pods[0].pod)
 	switch {
 	case file.leaf.NotAfter.Before(served.NotAfter) && file.leaf.NotBefore.Before(served.NotBefore):
-		r.warn("%s %s; the next reload or restart returns to the older certificate", file.where, facts)
+		r.Warn("%s %s; the next reload or restart returns to the older certificate", file.where, facts)
 	case reloader != "" && now.Sub(file.changed) < reloadWithin:
-		r.warn("%s %s; it changed less than %d minutes ago, and %s is expected to reload it", file.where, facts, int(reloadWithin.Minutes()), reloader)
+		r.Warn("%s %s; it changed less than %d minutes ago, and %s is expected to reload it", file.where, facts, int(reloadWithin.Minutes()), reloader)
 	default:
 		r.fail("certificate-not-reloaded", TLS, file.where, "%s; %s", facts, s.howToReload(l, pods[0]))
 	}

@@ -26,7 +26,7 @@ func (s *Start) CheckConfig(ctx context.Context, c Cluster, live *Running, rejec
 		r.skip(Settings, entireConfig, next.incomplete)
 	}
 	if generators := s.Generators(); len(generators) > 0 && len(config.Files) > 0 {
-		r.warn("init container %s writes Vault's configuration, so only its template (%s) was checked", generators[0].Name, config.Files[len(config.Files)-1].Name())
+		r.Warn("init container %s writes Vault's configuration, so only its template (%s) was checked", generators[0].Name, config.Files[len(config.Files)-1].Name())
 	}
 	for _, err := range []error{live.stateErr, live.serversErr} {
 		if err != nil {
@@ -41,7 +41,7 @@ func (s *Start) CheckConfig(ctx context.Context, c Cluster, live *Running, rejec
 	if len(live.pods) == 0 { // a running pod disproves these
 		s.checkClaimWritable(&r, c)
 		if config.ownEntrypoint {
-			r.warn("the entrypoint of Vault's image is unknown: the official one also passes the configuration directory, so Vault would load its listeners twice and exit; set command to rule that out")
+			r.Warn("the entrypoint of Vault's image is unknown: the official one also passes the configuration directory, so Vault would load its listeners twice and exit; set command to rule that out")
 		}
 	}
 	s.checkMlockPermitted(ctx, &r, next, live)

@@ -82,7 +82,7 @@ func checkForwardedHeaders(r *Report, l vaulthcl.Listener) {
 	case l.Attributes["x_forwarded_for_client_cert_header"] != "":
 		r.failFor(forgedCertificate.Of(l.Address), Credentials, l.File.Name, "%s of the listener on %s includes every address, so any client can log in with another's certificate by sending it in x_forwarded_for_client_cert_header", setting, l.Address)
 	default:
-		r.warn("%s: %s of the listener on %s includes every address, so any client can forge its address for the audit log and for CIDR restrictions", l.File.Name, setting, l.Address)
+		r.Warn("%s: %s of the listener on %s includes every address, so any client can forge its address for the audit log and for CIDR restrictions", l.File.Name, setting, l.Address)
 	}
 }
 
@@ -150,7 +150,7 @@ func (s *Start) checkConnection(r *Report, b vaulthcl.Block, next stanzas, live 
 	const message = "%s %s, which sends %s over the network unencrypted"
 	// For manifests it is always a finding, so that an accepted TLS-05 does not let a change add such a connection.
 	if listeners := vaulthcl.TCPListeners(next.Listeners); len(live.pods) > 0 && len(listeners) > 0 && !slices.ContainsFunc(listeners, func(l vaulthcl.Listener) bool { return !l.Plaintext }) {
-		r.warn("%s: "+message, b.File.Name, b, how, exposed) // TLS-05 reports that this Vault does not use TLS at all
+		r.Warn("%s: "+message, b.File.Name, b, how, exposed) // TLS-05 reports that this Vault does not use TLS at all
 	} else {
 		r.failFor(unencrypted.Of(b.Type).With(b.Name), Credentials, b.File.Name, message, b, how, exposed)
 	}

@@ -190,6 +190,6 @@ func (s *Start) checkClaimWritable(r *Report, c Cluster) {
 	case slices.Equal(claims[0].Spec.AccessModes, []corev1.PersistentVolumeAccessMode{corev1.ReadOnlyMany}):
 		r.failFor(readOnlyData.Of("access-mode"), Storage, s.workloadName(), "accessModes of claim %s is ReadOnlyMany, so Vault could not store its data", claims[0].Name)
 	case s.user() != 0 && (pod == nil || pod.FSGroup == nil) && !s.scriptsMention("chown") && !s.scriptsMention("chmod"):
-		r.warn("securityContext has runAsUser %d and no fsGroup, but most drivers create volumes that only root can write to; set fsGroup", s.user())
+		r.Warn("securityContext has runAsUser %d and no fsGroup, but most drivers create volumes that only root can write to; set fsGroup", s.user())
 	}
 }

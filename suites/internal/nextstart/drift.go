@@ -28,10 +28,10 @@ func (s *Start) checkDrift(r *Report, config Config, next stanzas, live *Running
 	switch {
 	case oldest.hasConfig() && next.incomplete == nil && (len(changed) > 0 || !s.upToDate(oldest.pod)):
 		if found := differences(flatten(oldest.config), flatten(next)); len(found) > 0 {
-			r.warn("the next start changes settings that pod %s runs with: %s", oldest.pod.Name, strings.Join(found, "; "))
+			r.Warn("the next start changes settings that pod %s runs with: %s", oldest.pod.Name, strings.Join(found, "; "))
 		}
 	case len(changed) > 0:
-		r.warn("%s was modified at %s, after pod %s started; the pod has no readable copy of its configuration, so only the settings that Vault reports were compared",
+		r.Warn("%s was modified at %s, after pod %s started; the pod has no readable copy of its configuration, so only the settings that Vault reports were compared",
 			changed[0].Source, s.Contents[changed[0].Source].changed.UTC().Format(time.RFC3339), oldest.pod.Name)
 	}
 	s.checkVariableDrift(r, oldest)
@@ -51,7 +51,7 @@ func (s *Start) checkVariableDrift(r *Report, current *running) {
 		case v.Err != nil:
 			r.skip(Settings, "the variables", v.Err)
 		case observed && before != v.Value:
-			r.warn("%s has changed since pod %s started; confirm that the new value works before a pod restarts", v.origin(), current.pod.Name)
+			r.Warn("%s has changed since pod %s started; confirm that the new value works before a pod restarts", v.origin(), current.pod.Name)
 		case !observed && s.Contents[v.Source].changed.After(current.started()):
 			r.skip(Settings, "the variables from "+v.Source.String(), errors.New("it was modified after pod "+current.pod.Name+" started, and the running values require pods/exec"))
 		}

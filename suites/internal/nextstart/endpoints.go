@@ -54,9 +54,9 @@ func (s *Start) checkEndpoints(r *Report, c Cluster, next stanzas, live *Running
 		case changed && err != nil && !errors.Is(err, errUnknown):
 			r.fail("host-unreachable/"+e.name, Settings, now.where, "%s of %s names host %s, but the pods run with %s, and %v", e.name, one, to.Host, from.Host, err)
 		case changed:
-			r.warn("%s: %s of %s names host %s, but the pods run with %s; confirm that it leads to the same data before a pod restarts", now.where, e.name, one, to.Host, from.Host)
+			r.Warn("%s: %s of %s names host %s, but the pods run with %s; confirm that it leads to the same data before a pod restarts", now.where, e.name, one, to.Host, from.Host)
 		case err != nil && !errors.Is(err, errUnknown):
-			r.warn("%s: %s of %s names host %s, but %v", now.where, e.name, one, to.Host, err)
+			r.Warn("%s: %s of %s names host %s, but %v", now.where, e.name, one, to.Host, err)
 		}
 	}
 }

@@ -57,7 +57,7 @@ func (s *Start) CheckJoin(c Cluster, live *Running, now time.Time) Report {
 	case len(joins) == 0 && s.joinsByScript():
 		r.skip(Join, "the join", errors.New("a container of the pod appears to run it instead of retry_join"))
 	case len(joins) == 0:
-		r.warn("%s has no retry_join, so a pod with an empty volume stays uninitialized until an operator runs `vault operator raft join`; add a retry_join block for each pod", storage.File.Name)
+		r.Warn("%s has no retry_join, so a pod with an empty volume stays uninitialized until an operator runs `vault operator raft join`; add a retry_join block for each pod", storage.File.Name)
 	default:
 		s.checkJoins(&r, c, next, live, storage.File.Name, now)
 		joinsOwnPods := func(join vaulthcl.RetryJoin) bool { _, _, err := s.joinDestination(c, live, join); return err == nil }
@@ -94,7 +94,7 @@ func (s *Start) checkJoins(r *Report, c Cluster, next stanzas, live *Running, wh
 		switch {
 		case errors.Is(err, errUnknown):
 			certain = false
-			r.warn("%s: %s %v", where, name, err)
+			r.Warn("%s: %s %v", where, name, err)
 		case err != nil:
 			broken, cause = append(broken, name+": "+err.Error()), cmp.Or(joinCause(err, peers), cause)
 		default:
@@ -112,9 +112,9 @@ func (s *Start) checkJoins(r *Report, c Cluster, next stanzas, live *Running, wh
 	case certain && len(stranded) > 0 && len(broken) > 0:
 		r.failFor(cause, Join, where, "with an empty volume, %s could not join the Raft cluster: %s", strings.Join(stranded, ", "), problems)
 	case certain && len(stranded) > 0:
-		r.warn("%s: retry_join names no other pod than %s, which therefore cannot join with an empty volume; add a retry_join block for each pod", where, strings.Join(stranded, ", "))
+		r.Warn("%s: retry_join names no other pod than %s, which therefore cannot join with an empty volume; add a retry_join block for each pod", where, strings.Join(stranded, ", "))
 	case len(broken) > 0:
-		r.warn("%s: %d of %d retry_join blocks cannot work: %s", where, len(broken), len(joinsOf(next)), problems)
+		r.Warn("%s: %d of %d retry_join blocks cannot work: %s", where, len(broken), len(joinsOf(next)), problems)
 	}
 }
 
@@ -158,12 +158,12 @@ func deniesDirect(l vaulthcl.Listener) bool {
 // warnAboutFirstJoin reports what may keep new pods from forming one cluster. A running cluster disproves it.
 func (s *Start) warnAboutFirstJoin(r *Report, next stanzas) {
 	if all := vaulthcl.TCPListeners(next.Listeners); len(all) == 1 && deniesDirect(all[0]) && !strings.Contains(all[0].Attributes["proxy_protocol_authorized_addrs"], "/0") {
-		r.warn("%s: proxy_protocol_behavior is deny_unauthorized, so no pod can join unless proxy_protocol_authorized_addrs includes the pod network; use allow_authorized", all[0].File.Name)
+		r.Warn("%s: proxy_protocol_behavior is deny_unauthorized, so no pod can join unless proxy_protocol_authorized_addrs includes the pod network; use allow_authorized", all[0].File.Name)
 	}
 	for _, c := range s.Spec.Containers {
 		for _, script := range []string{s.script(c), s.postStart(c)} {
 			if strings.Contains(strings.ReplaceAll(script, "init -status", ""), "operator init") && !selectsOnePod.MatchString(script) {
-				r.warn("container %s runs operator init in each of the %d pods, so a pod with an empty volume can start a separate Vault; initialize only from one pod or a Job", c.Name, s.workload.replicas)
+				r.Warn("container %s runs operator init in each of the %d pods, so a pod with an empty volume can start a separate Vault; initialize only from one pod or a Job", c.Name, s.workload.replicas)
 			}
 		}
 	}
@@ -341,7 +341,7 @@ func (s *Start) checkStorageClasses(r *Report, c Cluster) {
 		if err == nil && claim.Annotations["volume.kubernetes.io/storage-provisioner"]+claim.Annotations["volume.beta.kubernetes.io/storage-provisioner"] != "" {
 			r.fail("claim-not-provisioned/"+template.Name, Volumes, s.workloadName(), "volumeClaimTemplate %s %s, so a new PVC would stay Pending", template.Name, problem)
 		} else if err == nil || len(classes) > 0 { // manifests have neither
-			r.warn("%s: volumeClaimTemplate %s %s, so a new PVC stays Pending until an administrator creates a PersistentVolume", s.workloadName(), template.Name, problem)
+			r.Warn("%s: volumeClaimTemplate %s %s, so a new PVC stays Pending until an administrator creates a PersistentVolume", s.workloadName(), template.Name, problem)
 		}
 	}
 }

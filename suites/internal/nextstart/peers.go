@@ -169,7 +169,7 @@ func (s *Start) checkAPIAddress(r *Report, c Cluster, next stanzas, live *Runnin
 	}
 	to := destination{[]string{pod.Name}, portOf(u.Host)}
 	if host := u.Hostname(); vaulthcl.IsLoopback(host) || host == "0.0.0.0" {
-		r.warn("%s: api_addr is %q, so a standby that cannot forward a request redirects the client to the client's own host", address.where, u.Redacted())
+		r.Warn("%s: api_addr is %q, so a standby that cannot forward a request redirects the client to the client's own host", address.where, u.Redacted())
 		return
 	} else if host != podIP {
 		if to, err = s.resolve(c, live, host, to.port); err != nil {
@@ -181,7 +181,7 @@ func (s *Start) checkAPIAddress(r *Report, c Cluster, next stanzas, live *Runnin
 	switch {
 	case !known || !found:
 	case !slices.Contains(to.pods, pod.Name):
-		r.warn("%s: api_addr of pod %s leads to pod %s, so standbys redirect clients to that pod even if it is not active", address.where, pod.Name, to.pods[0])
+		r.Warn("%s: api_addr of pod %s leads to pod %s, so standbys redirect clients to that pod even if it is not active", address.where, pod.Name, to.pods[0])
 	case l.Plaintext: // TLS-05 reports it
 	case u.Scheme == "http":
 		r.failFor(wrongAPIAddress.Of("scheme"), Settings, address.where, "api_addr starts with http://, but the listener on port %d uses TLS, so clients cannot follow a standby's redirect", l.Port)

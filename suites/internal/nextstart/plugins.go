@@ -161,7 +161,7 @@ func (s *Start) checkPluginDirectory(ctx context.Context, r *Report, next stanza
 		if problems[i] != "" && p.mounted {
 			r.fail("plugin-cannot-start/"+p.name, Plugins, "plugin "+p.name, "could not start in a restarted pod: %s", problems[i])
 		} else if problems[i] != "" {
-			r.warn("plugin %s, which no mount uses, could not start in a restarted pod: %s", p.name, problems[i])
+			r.Warn("plugin %s, which no mount uses, could not start in a restarted pod: %s", p.name, problems[i])
 		}
 	}
 }

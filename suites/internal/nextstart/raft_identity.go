@@ -34,7 +34,7 @@ func (s *Start) checkRaftIdentity(r *Report, c Cluster, next stanzas, live *Runn
 		id := s.nextValue(pod, current, nodeIDVariable, storage.Attributes["node_id"], storage.File)
 		id.known = id.known && !s.scriptsMention("node_id") && (id.where != storage.File.Name || !s.substitutes(id.value))
 		if strings.Contains(id.value, nodeName) && !s.pinnedToNode() {
-			r.warn("%s: node_id is the name of the node, so a pod that moves to another node does not return as the same Raft server; use the pod's name, unless its volume is local", id.where)
+			r.Warn("%s: node_id is the name of the node, so a pod that moves to another node does not return as the same Raft server; use the pod's name, unless its volume is local", id.where)
 		}
 		if id.known && s.changesWithPod(id.value) {
 			r.failFor(changingNodeID, Settings, id.where, "node_id is a name or an address that changes when a pod is recreated, so that pod would not return as the same Raft server, and could neither vote nor lead")
@@ -114,7 +114,7 @@ func (s *Start) checkClusterAddress(r *Report, c Cluster, next stanzas, live *Ru
 			return
 		}
 		if current == live.current() {
-			r.warn("%s: cluster_addr is %q, but pod %s runs with %q; the Raft configuration keeps the old address, which must remain valid", address.where, address.value, pod.Name, before)
+			r.Warn("%s: cluster_addr is %q, but pod %s runs with %q; the Raft configuration keeps the old address, which must remain valid", address.where, address.value, pod.Name, before)
 		}
 	}
 	// A Service may map the advertised port to another, so only a port that matches now is compared.

@@ -22,11 +22,11 @@ func (s *Start) CheckRenewal(c Cluster, jobs []Job) (r Report) {
 		switch name, reloader := s.requestedCertificate(c, l).Metadata.Name, s.reloader(s.pods()[0]); {
 		case name == "" || l.Plaintext || byJob || l.Enabled("tls_auto_reload"):
 		case reloader == "":
-			r.warn(stale, name, "nothing sends SIGHUP or restarts the pods; add a loop that sends SIGHUP when the file changes")
+			r.Warn(stale, name, "nothing sends SIGHUP or restarts the pods; add a loop that sends SIGHUP when the file changes")
 		case strings.HasPrefix(reloader, "container") && mount.SubPath != "":
-			r.warn(stale, name, "the kubelet does not update a file that is mounted with subPath; mount the directory")
+			r.Warn(stale, name, "the kubelet does not update a file that is mounted with subPath; mount the directory")
 		case strings.HasPrefix(reloader, "the controller") && s.workload.onDelete:
-			r.warn(stale, name, "with updateStrategy OnDelete, "+reloader+" restarts no pod; send SIGHUP when the file changes")
+			r.Warn(stale, name, "with updateStrategy OnDelete, "+reloader+" restarts no pod; send SIGHUP when the file changes")
 		}
 	}
 	return r
@@ -37,9 +37,9 @@ func (s *Start) CheckSealLifetime() (r Report) {
 	for _, seal := range s.Config().stanzas().Seals {
 		switch {
 		case seal.Type == "transit" && seal.Enabled("disable_renewal") && len(s.Sidecars()) == 0:
-			r.warn("%s: with disable_renewal, the seal's token expires unless another program renews it, and then no pod unseals: remove the setting", seal.File.Name)
+			r.Warn("%s: with disable_renewal, the seal's token expires unless another program renews it, and then no pod unseals: remove the setting", seal.File.Name)
 		case seal.Type == "awskms" && (seal.Has("session_token") || s.variable("AWS_SESSION_TOKEN").Name != ""):
-			r.warn("%s: the seal uses an AWS session token, which expires within 36 hours: use workload identity", seal.File.Name)
+			r.Warn("%s: the seal uses an AWS session token, which expires within 36 hours: use workload identity", seal.File.Name)
 		}
 	}
 	return r

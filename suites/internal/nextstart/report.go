@@ -64,7 +64,8 @@ type Report struct {
 	Warnings []string
 }
 
-func (r *Report) warn(format string, args ...any) {
+// Warn adds a warning, unless the report already has it.
+func (r *Report) Warn(format string, args ...any) {
 	if warning := fmt.Sprintf(format, args...); !slices.Contains(r.Warnings, warning) {
 		r.Warnings = append(r.Warnings, warning)
 	}

@@ -21,18 +21,27 @@ type certificateRequest struct {
 	}
 }
 
-// requestedCertificate returns the Certificate in the manifests from which cert-manager creates a listener's Secret.
-func (s *Start) requestedCertificate(c Cluster, l vaulthcl.Listener) certificateRequest {
+// absentSecret returns the name of the Secret with a listener's certificate, if the manifests lack it.
+func (s *Start) absentSecret(l vaulthcl.Listener) string {
 	mount, _ := MountOf(s.Vault(), l.Attributes[listenerTLS.cert])
 	if mount == nil {
-		return certificateRequest{}
+		return ""
 	}
 	sources := volumeReferences(volumeNamed(s.Spec, mount.Name), s.Namespace)
 	if len(sources) != 1 || sources[0].Kind != Secret || !errors.Is(s.Contents[sources[0].Object].Err, ErrNotInManifests) {
+		return ""
+	}
+	return sources[0].Name
+}
+
+// requestedCertificate returns the Certificate in the manifests from which cert-manager creates a listener's Secret.
+func (s *Start) requestedCertificate(c Cluster, l vaulthcl.Listener) certificateRequest {
+	secret := s.absentSecret(l)
+	if secret == "" {
 		return certificateRequest{}
 	}
 	for _, one := range c.certificates() {
-		if one.Spec.SecretName == sources[0].Name {
+		if one.Spec.SecretName == secret {
 			return one
 		}
 	}

@@ -95,7 +95,7 @@ func (s *Start) checkTypes(r *Report, next stanzas, current running) {
 		case community:
 			r.failFor(unknownType.Of(b.Name).With(b.Type), Settings, b.File.Name, "has a %s of the unknown type %q, so Vault would not start: check its spelling", b.Name, b.Type)
 		default:
-			r.warn("%s has a %s of the unknown type %q, with which Vault would not start: check its spelling", b.File.Name, b.Name, b.Type)
+			r.Warn("%s has a %s of the unknown type %q, with which Vault would not start: check its spelling", b.File.Name, b.Name, b.Type)
 		}
 	}
 }

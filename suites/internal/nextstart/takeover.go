@@ -57,7 +57,7 @@ func (s *Start) checkStandbys(ctx context.Context, r *Report, live *Running, dev
 			r.skip(Settings, "pod "+standby.pod.Name, standby.err)
 			continue
 		case standby.status.Sealed:
-			r.warn("pod %s is sealed, so it cannot become active until it is unsealed", standby.pod.Name)
+			r.Warn("pod %s is sealed, so it cannot become active until it is unsealed", standby.pod.Name)
 		}
 		checkAuditFiles(ctx, r, standby, devices)
 		for j, problem := range s.pluginProblemsOf(ctx, r, standby, plugins) {
@@ -68,7 +68,7 @@ func (s *Start) checkStandbys(ctx context.Context, r *Report, live *Running, dev
 		compareWithActive(r, standby, active)
 		if server, found := serverOf(standby, live.traits.Servers); found && !server.Voter {
 			if live.traits.MayHaveSpares() || now.Sub(standby.started()) < promotedWithin {
-				r.warn("pod %s is not a Raft voter, so it cannot become active until it is promoted", standby.pod.Name)
+				r.Warn("pod %s is not a Raft voter, so it cannot become active until it is promoted", standby.pod.Name)
 			} else {
 				r.fail("standby-not-voter", Voters, "pod "+standby.pod.Name, "is not a Raft voter, so it cannot become active; find the reason with `vault operator raft autopilot state`")
 			}
@@ -174,10 +174,10 @@ func compareWithActive(r *Report, standby, active *running) {
 	case own.LessThan(other):
 		r.fail("standby-version-differs", Version, name, "runs Vault %s, and must not take over from the active pod, which runs %s", standby.status.Version, active.status.Version)
 	case other.LessThan(own):
-		r.warn("%s runs Vault %s and the active pod runs %s, so the next failover upgrades Vault", name, standby.status.Version, active.status.Version)
+		r.Warn("%s runs Vault %s and the active pod runs %s, so the next failover upgrades Vault", name, standby.status.Version, active.status.Version)
 	default: // versions differ in what they report
 		if standby.status.Type != active.status.Type && (standby.status.Migration || active.status.Migration) {
-			r.warn("%s runs with seal %q and the active pod with %q, so the next failover continues a seal migration", name, standby.status.Type, active.status.Type)
+			r.Warn("%s runs with seal %q and the active pod with %q, so the next failover continues a seal migration", name, standby.status.Type, active.status.Type)
 		} else if standby.status.Type != active.status.Type {
 			r.fail("standby-seal-differs", Seal, name, "runs with seal %q, but the active pod runs with %q", standby.status.Type, active.status.Type)
 		}
@@ -187,7 +187,7 @@ func compareWithActive(r *Report, standby, active *running) {
 	}
 	if standby.hasConfig() && active.hasConfig() {
 		if found := differences(active.sharedSettings(), standby.sharedSettings()); len(found) > 0 {
-			r.warn("a failover to %s changes settings: %s", name, strings.Join(found, "; "))
+			r.Warn("a failover to %s changes settings: %s", name, strings.Join(found, "; "))
 		}
 	}
 }

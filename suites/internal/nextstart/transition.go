@@ -136,7 +136,7 @@ func (t *transition) checkMembers() {
 		t.failFor(quorumLost.Of(fmt.Sprintf("%d-to-%d", before, len(kept))), Voters, where,
 			"the change keeps %d of %d replicas, but the removed pods remain Raft voters, so Raft loses its quorum of %d", len(kept), before, quorum)
 	case len(kept) < before:
-		t.warn("%s: the change keeps %d of %d replicas, but Raft's quorum remains %d: run `vault operator raft remove-peer` for each removed pod before another pod restarts", where, len(kept), before, quorum)
+		t.Warn("%s: the change keeps %d of %d replicas, but Raft's quorum remains %d: run `vault operator raft remove-peer` for each removed pod before another pod restarts", where, len(kept), before, quorum)
 	}
 	if len(kept) > 0 { // the pods share the template
 		t.checkNodeID(kept[0])
@@ -193,15 +193,15 @@ func (t *transition) checkDependencies() {
 	where := t.next.workloadName()
 	for _, m := range t.old.Vault().VolumeMounts {
 		if now, _ := MountOf(t.next.Vault(), m.MountPath); now == nil && !m.ReadOnly && strings.Contains(m.Name+m.MountPath, "audit") {
-			t.warn("%s: volumeMounts no longer has %s: first disable any audit device that writes there, because Vault serves no request if all devices fail", where, m.MountPath)
+			t.Warn("%s: volumeMounts no longer has %s: first disable any audit device that writes there, because Vault serves no request if all devices fail", where, m.MountPath)
 		}
 	}
 	before, _ := t.old.config.Setting("plugin_directory")
 	if now, _ := t.next.config.Setting("plugin_directory"); before != "" && now == "" && t.next.config.incomplete == nil {
-		t.warn("%s: plugin_directory is removed, so the mounts of external plugins stop working: disable them first", where)
+		t.Warn("%s: plugin_directory is removed, so the mounts of external plugins stop working: disable them first", where)
 	}
 	if from, to := t.old.serviceAccount(), t.next.serviceAccount(); from != to && t.next.Traits.AutoUnseal() && t.next.Traits.Seal != "transit" {
-		t.warn("%s: serviceAccountName changes from %s to %s: if the seal uses workload identity, first give the new account access to the key", where, from, to)
+		t.Warn("%s: serviceAccountName changes from %s to %s: if the seal uses workload identity, first give the new account access to the key", where, from, to)
 	}
 	for _, s := range []setting{{name: "kms_key_id", variable: "VAULT_AWSKMS_SEAL_KEY_ID"}, {name: "region", variable: "AWS_REGION"}} {
 		value := func(v Revision) string {
@@ -209,10 +209,10 @@ func (t *transition) checkDependencies() {
 			return cmp.Or(v.variable(s.variable).Value, seal.Attributes[s.name])
 		}
 		if from, to := value(t.old), value(t.next); from != "" && to != "" && from != to && t.next.Traits.Seal == "awskms" {
-			t.warn("%s: %s of the seal changes, but a restarted pod unseals only if it can still decrypt with the old key: keep that key enabled, permitted and available in the seal's region", where, s.name)
+			t.Warn("%s: %s of the seal changes, but a restarted pod unseals only if it can still decrypt with the old key: keep that key enabled, permitted and available in the seal's region", where, s.name)
 		}
 	}
 	if from, to := t.old.user(), t.next.user(); from != 0 && to != 0 && from != to && t.old.Traits.DataInFolder() {
-		t.warn("%s: runAsUser changes from %d to %d, but only their owner can read Vault's files: change their owner, unless the volume's driver applies fsGroup", where, from, to)
+		t.Warn("%s: runAsUser changes from %d to %d, but only their owner can read Vault's files: change their owner, unless the volume's driver applies fsGroup", where, from, to)
 	}
 }

@@ -79,14 +79,12 @@ func compareRoute(r *nextstart.Report, old ingress.Door, routes []ingress.Door) 
 	routes = slices.DeleteFunc(slices.Clone(routes), func(now ingress.Door) bool {
 		return now.Host != "" && old.Host != "" && !now.Serves(old.Name()) || servesAPI(old) && !servesAPI(now)
 	})
-	moved := fmt.Sprintf("%s: host %s moves to another ingress class or Gateway: confirm that its DNS record follows", old.Object, host)
 	if len(routes) == 0 {
 		r.Defects = append(r.Defects, nextstart.Defect{
 			Cause: nextstart.AddressLost.Of(host), Where: old.Object, What: "no route leads from host " + host + " to Vault's API any longer",
 		})
-	} else if !slices.Contains(r.Warnings, moved) &&
-		!slices.ContainsFunc(routes, func(now ingress.Door) bool { return now.Parent == old.Parent || now.Object != old.Object }) {
-		r.Warnings = append(r.Warnings, moved)
+	} else if !slices.ContainsFunc(routes, func(now ingress.Door) bool { return now.Parent == old.Parent || now.Object != old.Object }) {
+		r.Warn("%s: host %s moves to another ingress class or Gateway: confirm that its DNS record follows", old.Object, host)
 	}
 }
 
