@@ -95,3 +95,8 @@ func (c *Client) Foreign(ctx context.Context, objects Objects) ([]error, error) 
 	}
 	return all, nil
 }
+
+// ServiceAccountGroups returns the groups of every service account token in a namespace.
+func ServiceAccountGroups(namespace string) []string {
+	return []string{"system:serviceaccounts", "system:serviceaccounts:" + namespace, "system:authenticated"}
+}

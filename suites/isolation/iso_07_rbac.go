@@ -19,6 +19,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -216,9 +217,8 @@ func reviewAll(ctx context.Context, t *target.Target, account string, all []acce
 func reviewAccess(ctx context.Context, t *target.Target, account string, q accessRequest) (accessReview, error) {
 	review, err := t.Client.AuthorizationV1().SubjectAccessReviews().Create(ctx, &authorizationv1.SubjectAccessReview{
 		Spec: authorizationv1.SubjectAccessReviewSpec{
-			User: "system:serviceaccount:" + t.Namespace + ":" + account,
-			// The groups of every token of this service account.
-			Groups:             []string{"system:serviceaccounts", "system:serviceaccounts:" + t.Namespace, "system:authenticated"},
+			User:               "system:serviceaccount:" + t.Namespace + ":" + account,
+			Groups:             kube.ServiceAccountGroups(t.Namespace),
 			ResourceAttributes: &q.ResourceAttributes,
 		},
 	}, metav1.CreateOptions{})

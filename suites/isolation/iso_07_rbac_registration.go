@@ -17,6 +17,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
+	"github.com/vaultproof/vaultproof/suites/internal/static"
 )
 
 var (
@@ -143,7 +144,7 @@ func declaredPodRole(ctx context.Context, t *target.Target, account string) (str
 		}
 	}
 	for ref := range ofVault {
-		if _, declared := rules[ref]; !declared && ref.Kind == "ClusterRole" && ref.Name != "system:auth-delegator" {
+		if _, declared := rules[ref]; !declared && static.MayBeShared(ref) {
 			return "", false // a shared role may grant the rest
 		}
 	}

@@ -18,6 +18,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/fixtures/tenant/workload"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/tenancy"
 )
@@ -167,7 +168,7 @@ func (e *Env) review(ctx context.Context, tenant tenancy.Tenant) ([]accessResult
 	for _, each := range expectedPermissions(tenant) {
 		review, err := e.Cluster.Client.AuthorizationV1().SubjectAccessReviews().Create(ctx, &authorizationv1.SubjectAccessReview{
 			Spec: authorizationv1.SubjectAccessReviewSpec{
-				User: userOf(tenant), Groups: groupsOf(tenant),
+				User: userOf(tenant), Groups: kube.ServiceAccountGroups(tenant.Namespace),
 				ResourceAttributes: &authorizationv1.ResourceAttributes{
 					Verb: each.Verb, Group: each.Group, Resource: each.Resource, Subresource: each.Subresource, Namespace: each.Namespace,
 				},
@@ -183,10 +184,6 @@ func (e *Env) review(ctx context.Context, tenant tenancy.Tenant) ([]accessResult
 
 func userOf(tenant tenancy.Tenant) string {
 	return "system:serviceaccount:" + tenant.Namespace + ":" + tenant.ServiceAccount
-}
-
-func groupsOf(tenant tenancy.Tenant) []string {
-	return []string{"system:serviceaccounts", "system:serviceaccounts:" + tenant.Namespace, "system:authenticated"}
 }
 
 // matchExpectedPermissions checks that the account has exactly the expected permissions.

@@ -11,6 +11,9 @@ import (
 	rbacv1 "k8s.io/api/rbac/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/component-helpers/auth/rbac/validation"
+
+	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/suites/internal/static"
 )
 
 // grant is a role together with one of its bindings.
@@ -56,7 +59,7 @@ func (s *store) readGrants() error {
 					return invalid(declared.source, err)
 				}
 			}
-			shared := role.Rules == nil && binding.RoleRef.Kind == "ClusterRole" && binding.RoleRef.Name != "system:auth-delegator"
+			shared := role.Rules == nil && static.MayBeShared(binding.RoleRef)
 			s.grants = append(s.grants, grant{
 				namespace: binding.Namespace, subjects: binding.Subjects, rules: role.Rules, shared: shared,
 				role: binding.RoleRef.Kind + " " + binding.RoleRef.Name, binding: binding.Kind + " " + binding.Name,
@@ -104,7 +107,7 @@ func (s subject) labelGrant() *grant {
 	namespace := s.store.namespace
 	review := authorizationv1.SubjectAccessReviewSpec{
 		User:   "system:serviceaccount:" + namespace + ":" + cmp.Or(s.start.Spec.ServiceAccountName, "default"),
-		Groups: []string{"system:serviceaccounts", "system:serviceaccounts:" + namespace},
+		Groups: kube.ServiceAccountGroups(namespace),
 	}
 	for _, g := range s.store.grants {
 		if (g.namespace == "" || g.namespace == namespace) && g.appliesTo(review) && (g.shared ||

@@ -41,6 +41,7 @@ func TestTransitions(t *testing.T) {
 		return []string{"kind: " + kind + "\nmetadata: {name: vault-labels}", "kind: " + kind + "\nmetadata: {name: other, namespace: other}"}
 	}
 	const sharedRole = "{apiVersion: rbac.authorization.k8s.io/v1, kind: RoleBinding, metadata: {name: new}, roleRef: {kind: ClusterRole, name: shared}, subjects: [{kind: ServiceAccount, name: vault}]}"
+	toGroup := []string{"shared}, subjects: [{kind: ServiceAccount, name: vault}", "shared}, subjects: [{kind: Group, name: 'system:authenticated'}"}
 	terminated, onlyUI := []string{"ssl-passthrough", "ssl-redirect"}, []string{"{path: /, ", "{path: /ui, "}
 	balancer := func(fields string) []string { return service("type: LoadBalancer, ports: [{port: 8200}], " + fields) }
 	annotated := func(text string) []string { return []string{"{name: api}", "{name: api, annotations: {" + text + "}}"} }
@@ -108,6 +109,7 @@ func TestTransitions(t *testing.T) {
 		"label role removed":      {next: removed("Role"), want: "error label-permission-removed"},
 		"label binding removed":   {next: and(removed("Role"), removed("RoleBinding")), want: "error label-permission-removed"},
 		"label role replaced":     {next: and(removed("Role"), removed("RoleBinding"), withObjects(sharedRole))},
+		"role for all accounts":   {next: and(removed("Role"), removed("RoleBinding"), withObjects(sharedRole), toGroup)},
 		"image without a version": {next: image("hashicorp/vault:latest"), want: "warning not a version"},
 
 		"only the UI":            {both: terminated, next: onlyUI, want: "error client-address-removed/vault.example.com"},

@@ -5,6 +5,8 @@ import (
 	"context"
 	"encoding/json"
 
+	rbacv1 "k8s.io/api/rbac/v1"
+
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
@@ -53,4 +55,9 @@ func List[T any](ctx context.Context, r *conformance.Case, group, resource strin
 	text, _ := r.Target.Client.CoreV1().RESTClient().Get().AbsPath("/apis", group, "v1", resource).DoRaw(ctx)
 	_ = json.Unmarshal(text, &list)
 	return list.Items
+}
+
+// MayBeShared reports whether a role that the manifests lack may be defined elsewhere, with access to pods.
+func MayBeShared(role rbacv1.RoleRef) bool {
+	return role.Kind == "ClusterRole" && role.Name != "system:auth-delegator"
 }
