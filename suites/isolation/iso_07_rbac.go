@@ -195,6 +195,8 @@ type accessReview struct {
 	accessRequest
 	allowed bool
 	reason  string
+	// everywhere means that an excessive permission in one namespace is also granted in all others.
+	everywhere bool
 }
 
 // reviewAll runs the access reviews concurrently and returns the results in the order of the requests.
@@ -225,7 +227,14 @@ func reviewAccess(ctx context.Context, t *target.Target, account string, q acces
 	if err != nil {
 		return accessReview{}, fmt.Errorf("checking whether service account %s/%s can %s: %w", t.Namespace, account, q, err)
 	}
-	return accessReview{q, review.Status.Allowed, review.Status.Reason}, nil
+	result := accessReview{accessRequest: q, allowed: review.Status.Allowed, reason: review.Status.Reason}
+	if result.allowed && !q.may && q.Namespace != "" {
+		q.Namespace = ""
+		wider, err := reviewAccess(ctx, t, account, q)
+		result.everywhere = wider.allowed
+		return result, err
+	}
+	return result, nil
 }
 
 // allowOnlyOwnLabels is the matcher for checkPermissions, which lint also uses.
@@ -289,11 +298,16 @@ func grouped(all []accessReview) string {
 	var objects []string
 	verbs := map[string][]string{}
 	for _, a := range all {
+		if a.everywhere { // only in the message, because accepted files identify a finding by its requests
+			a.Namespace = ""
+		}
 		object := a.object()
 		if verbs[object] == nil {
 			objects = append(objects, object)
 		}
-		verbs[object] = append(verbs[object], a.Verb)
+		if !slices.Contains(verbs[object], a.Verb) {
+			verbs[object] = append(verbs[object], a.Verb)
+		}
 	}
 	for i, object := range objects {
 		objects[i] = strings.Join(verbs[object], ", ") + " " + object

@@ -29,7 +29,7 @@ func TestPermissionOnOneSecretIsDetected(t *testing.T) {
 	client.PrependReactor("create", "subjectaccessreviews", func(action kubetesting.Action) (bool, runtime.Object, error) {
 		review := action.(kubetesting.CreateAction).GetObject().(*authorizationv1.SubjectAccessReview)
 		asked := review.Spec.ResourceAttributes
-		review.Status.Allowed = asked.Resource == "secrets" && asked.Verb == "get" && slices.Contains(named, asked.Name)
+		review.Status.Allowed = asked.Namespace == "vault" && asked.Resource == "secrets" && asked.Verb == "get" && slices.Contains(named, asked.Name)
 		return true, review, nil
 	})
 	vault := &target.Target{Namespace: "vault", Client: client}

@@ -24,7 +24,7 @@ func labeledPod(name string) corev1.Pod {
 // answered returns the review results of an API server that authorizes by rule.
 func answered(rule func(accessRequest) bool) (all []accessReview) {
 	for _, q := range accessRequests("vault", target.ActiveLabel, []corev1.Pod{labeledPod("vault-0"), labeledPod("vault-1")}) {
-		all = append(all, accessReview{q, rule(q), `allowed by RoleBinding "discovery/vault"`})
+		all = append(all, accessReview{accessRequest: q, allowed: rule(q), reason: `allowed by RoleBinding "discovery/vault"`})
 	}
 	return all
 }
