@@ -147,8 +147,6 @@ var (
 	singleHosts = regexp.MustCompile(`^([\d.]+(/32)?[, ]*)+$`)
 	// podHost matches the DNS name of a pod, with its StatefulSet, its Service and its namespace.
 	podHost = regexp.MustCompile(`^([\w-]+)-\d+\.([\w-]+)(?:\.([\w-]+))?`)
-	// selectsOnePod matches what a script uses to run a command in only one pod.
-	selectsOnePod = regexp.MustCompile(`(?i)-0\b|hostname|pod_?(name|index)|ordinal|\block|lease`)
 )
 
 func deniesDirect(l vaulthcl.Listener) bool {
@@ -160,11 +158,9 @@ func (s *Start) warnAboutFirstJoin(r *Report, next stanzas) {
 	if all := vaulthcl.TCPListeners(next.Listeners); len(all) == 1 && deniesDirect(all[0]) && !strings.Contains(all[0].Attributes["proxy_protocol_authorized_addrs"], "/0") {
 		r.Warn("%s: proxy_protocol_behavior is deny_unauthorized, so no pod can join unless proxy_protocol_authorized_addrs includes the pod network; use allow_authorized", all[0].File.Name)
 	}
-	for _, c := range s.Spec.Containers {
-		for _, script := range []string{s.script(c), s.postStart(c)} {
-			if strings.Contains(strings.ReplaceAll(script, "init -status", ""), "operator init") && !selectsOnePod.MatchString(script) {
-				r.Warn("container %s runs operator init in each of the %d pods, so a pod with an empty volume can start a separate Vault; initialize only from one pod or a Job", c.Name, s.workload.replicas)
-			}
+	for _, c := range slices.Concat(s.Spec.InitContainers, s.Spec.Containers) {
+		if s.initializesEveryPod(c) {
+			r.Warn("container %s runs operator init in each of the %d pods, so a pod with an empty volume can start a separate Vault; initialize only from one pod or a Job", c.Name, s.workload.replicas)
 		}
 	}
 }

@@ -33,6 +33,8 @@ func ReadManifests(ctx context.Context, t *target.Target) (*Start, error) {
 	for o, content := range s.Contents {
 		if content.missing() {
 			s.Contents[o] = Content{Err: AbsentError{o}}
+		} else if o.Kind == ConfigMap && content.Err == nil && !s.usedByVault()[o] { // it may have a sidecar's script
+			s.Contents[o] = get(ctx, t.Client, o)
 		}
 	}
 	return s, nil

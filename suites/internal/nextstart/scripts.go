@@ -194,3 +194,56 @@ func (s *Start) writerOf(paths []string) (corev1.Container, bool) {
 	}
 	return corev1.Container{}, false
 }
+
+const podIdentity = `hostname|pod_?(name|index)|ordinal|-0\b`
+
+var (
+	// inertText matches comments and messages.
+	inertText = regexp.MustCompile(`(?m)(^|\s)#.*|\b(echo|printf|log\w*) +("[^"$]*"|'[^']*')`)
+	initCall  = regexp.MustCompile(`operator\s+init\b[^\n;|&]*|\b(curl|wget)\s[^\n;|&]*/sys/init\b[^\n;|&]*`)
+	// initializes and onlyReads classify a match of initCall.
+	initializes = regexp.MustCompile(`^operator|(PUT|POST)\b|\s(-d|--data|--post-)`)
+	onlyReads   = regexp.MustCompile(`\s--?(status|help)\b`)
+	// coordinated matches a lock, and a default address that makes all pods initialize the same one.
+	coordinated = regexp.MustCompile(`(?i)\b(f?lock|leases?)\b|(VAULT|BAO)_ADDR=\S*-0\b`)
+	firstPod    = regexp.MustCompile(`[a-z]-0\b`)
+	urlInText   = regexp.MustCompile(`https?://\S+`)
+	podVariable = regexp.MustCompile(`(?i)(\w+)=\S*(` + podIdentity + `)`)
+)
+
+// initializesEveryPod reports whether a container's command, hook or probe initializes Vault, without a condition on
+// the pod's name.
+func (s *Start) initializesEveryPod(c corev1.Container) bool {
+	script := strings.Join(slices.Concat(c.Command, c.Args), " ") + "\n" + s.postStart(c)
+	for _, probe := range []*corev1.Probe{c.StartupProbe, c.ReadinessProbe, c.LivenessProbe} {
+		if probe != nil && probe.Exec != nil {
+			script += "\n" + strings.Join(probe.Exec.Command, " ")
+		}
+	}
+	files, _ := s.mountedFiles(c)
+	for _, f := range slices.Concat(files, files) { // a script may run one that comes before it
+		if f.isScript() && strings.Contains(script, path.Base(f.Path)) {
+			script += "\n" + string(f.Data)
+		}
+	}
+	script = inertText.ReplaceAllString(strings.ReplaceAll(script, "\\\n", " "), " ")
+	identity := podIdentity
+	for _, e := range c.Env {
+		script += "\n" + e.Name + "=" + urlInText.FindString(e.Value)
+		if e.ValueFrom != nil && e.ValueFrom.FieldRef != nil {
+			identity += `|\$\{?` + regexp.QuoteMeta(e.Name) + `\b`
+		}
+	}
+	// An address that contains the pod's name does not select a pod.
+	logic := urlInText.ReplaceAllString(script, "")
+	for _, m := range podVariable.FindAllStringSubmatch(logic, -1) {
+		identity += `|\$\{?` + m[1] + `\b`
+	}
+	selectsPod := regexp.MustCompile(`(?i)(\[|\btest|\bcase|\(\(|\bgrep)\s[^\n;&]*(` + identity + `)|(` + identity + `)[^\n;&]*\| *grep`)
+	if coordinated.MatchString(script) || selectsPod.MatchString(logic) {
+		return false
+	}
+	return slices.ContainsFunc(initCall.FindAllString(script, -1), func(call string) bool {
+		return initializes.MatchString(call) && !onlyReads.MatchString(call) && !firstPod.MatchString(call)
+	})
+}
