@@ -40,6 +40,8 @@ type Door struct {
 	Parent string
 	// Passthrough is true if the object requests TLS passthrough. Only a handshake shows the actual behavior.
 	Passthrough bool
+	// BackendTLS is true if the object requests TLS to Vault. Certain means that no other object or flag can change that.
+	BackendTLS, Certain bool
 	// AllowsHTTP is true if an Ingress or an OpenShift Route does not request a redirect to HTTPS.
 	AllowsHTTP bool
 	// Secrets are the TLS Secrets that the object refers to, as "namespace/name".

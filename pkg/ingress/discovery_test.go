@@ -186,7 +186,7 @@ func TestIngressesThatPassTLSThrough(t *testing.T) {
 		"nginx.ingress.kubernetes.io/backend-protocol=HTTPS": false,
 	} {
 		name, value, _ := strings.Cut(annotation, "=")
-		if got := asksPassthrough(map[string]string{name: value}); got != want {
+		if got := hasAnnotation(map[string]string{name: value}, passthrough); got != want {
 			t.Errorf("%s: passes TLS through: %t, want %t", annotation, got, want)
 		}
 	}

@@ -94,7 +94,7 @@ func (f *finder) route(ctx context.Context, kind routeKind, route *unstructured.
 				d := Door{
 					Object: kind.name + " " + route.GetNamespace() + "/" + route.GetName(), Namespace: route.GetNamespace(),
 					Host: host, AnyDepth: true, Passthrough: l.passthrough, Secrets: l.secrets,
-					Paths: paths, Parent: orDefault(parent, "name", ""),
+					Paths: paths, Parent: orDefault(parent, "name", ""), BackendTLS: l.passthrough, Certain: l.passthrough,
 				}
 				if err := f.addEntries(ctx, &d, l.way); err != nil {
 					return nil, err

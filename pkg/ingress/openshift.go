@@ -56,7 +56,7 @@ func (f *finder) doorOf(route *unstructured.Unstructured) Door {
 	d := Door{
 		Object: "Route " + route.GetNamespace() + "/" + route.GetName(), Namespace: route.GetNamespace(),
 		Host: host, Passthrough: tls["termination"] == "passthrough", Foreign: true,
-		AllowsHTTP: tls["insecureEdgeTerminationPolicy"] == "Allow",
+		AllowsHTTP: tls["insecureEdgeTerminationPolicy"] == "Allow", BackendTLS: secure && tls["termination"] != "edge", Certain: true,
 	}
 	path, _, _ := unstructured.NestedString(route.Object, "spec", "path")
 	d.Addresses, d.Paths = []string{host}, []string{path}

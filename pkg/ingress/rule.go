@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 
 	networkingv1 "k8s.io/api/networking/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -17,12 +18,17 @@ import (
 // PassthroughAnnotation enables TLS passthrough in ingress-nginx, and in Traefik when it replaces ingress-nginx.
 const PassthroughAnnotation = "nginx.ingress.kubernetes.io/ssl-passthrough"
 
-// passthrough matches the TLS passthrough annotations of ingress-nginx, HAProxy, Cilium and OpenShift, as name=value.
-var passthrough = regexp.MustCompile(`^([a-z.-]+/(ssl|tls)-passthrough=(true|enabled)|route\.openshift\.io/termination=passthrough)$`)
+var (
+	// passthrough matches the TLS passthrough annotations of ingress-nginx, HAProxy, Cilium and OpenShift, as name=value.
+	passthrough = regexp.MustCompile(`^([a-z.-]+/(ssl|tls)-passthrough=(true|enabled)|route\.openshift\.io/termination=passthrough)$`)
+	// reencrypt matches those that request TLS to the backend, and snippet those that can override any other.
+	reencrypt = regexp.MustCompile(`(?i)/(backend-protocol=(https|grpcs|h[12]-ssl)|(server-ssl|secure-backends)=true|ssl-services=|termination=reencrypt)`)
+	snippet   = regexp.MustCompile(`-snippets?=`)
+)
 
-func asksPassthrough(annotations map[string]string) bool {
+func hasAnnotation(annotations map[string]string, pattern *regexp.Regexp) bool {
 	for name, value := range annotations {
-		if passthrough.MatchString(name + "=" + value) {
+		if pattern.MatchString(name + "=" + value) {
 			return true
 		}
 	}
@@ -50,9 +56,13 @@ func (f *finder) ingresses(ctx context.Context) ([]Door, error) {
 		for _, host := range hosts {
 			d := Door{
 				Object: "Ingress " + ing.Namespace + "/" + ing.Name, Namespace: ing.Namespace, Host: host,
-				Paths: paths[host], Parent: classOf(ing), Passthrough: asksPassthrough(ing.Annotations),
+				Paths: paths[host], Parent: classOf(ing), Passthrough: hasAnnotation(ing.Annotations, passthrough),
 				AllowsHTTP: len(ing.Spec.TLS) == 0 || ing.Annotations["nginx.ingress.kubernetes.io/ssl-redirect"] == "false",
 			}
+			// Other controllers also read the Service, and passthrough requires a flag of the controller.
+			d.BackendTLS = d.Passthrough || hasAnnotation(ing.Annotations, reencrypt)
+			nginx := strings.Contains(d.Parent, "nginx") || d.Parent == "" && strings.Contains(fmt.Sprint(ing.Annotations), "nginx.ingress.")
+			d.Certain = (nginx || d.Parent == "alb") && !d.Passthrough && !hasAnnotation(ing.Annotations, snippet)
 			for _, t := range ing.Spec.TLS {
 				if t.SecretName != "" && (len(t.Hosts) == 0 || slices.Contains(t.Hosts, host)) {
 					d.Secrets = append(d.Secrets, ing.Namespace+"/"+t.SecretName)

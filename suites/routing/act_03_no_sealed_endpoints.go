@@ -54,7 +54,7 @@ var _ = conformance.Assert(act03, conformance.Conformance, func(ctx ginkgo.SpecC
 var _ = conformance.Lint(act03, conformance.Static{
 	Decisive: true, Settings: []string{"publishNotReadyAddresses", "readinessProbe", "targetPort", "protocol", "selector", "backend"},
 	Body: static.UnlessHidden(func(ctx context.Context, r *conformance.Case) (failure, hidden error) {
-		routing := r.Proven(declaredRouting(ctx, r.Target))
+		routing := r.Proven(errors.Join(declaredRouting(ctx, r.Target), declaredClients(ctx, r)))
 		if failure, hidden = checkServices(ctx, r); failure == nil || conformance.IsFailure(failure) {
 			failure = errors.Join(failure, routing)
 		}

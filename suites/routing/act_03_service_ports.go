@@ -1,11 +1,16 @@
 package routing
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
+	"path"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 
@@ -16,10 +21,12 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/ingress"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
 	"github.com/vaultproof/vaultproof/suites/internal/podports"
+	"github.com/vaultproof/vaultproof/suites/internal/static"
 )
 
 var (
@@ -178,4 +185,51 @@ func missingBackendPort(in networkingv1.Ingress, s corev1.Service) string {
 		}
 	}
 	return ""
+}
+
+const clientResources = "apps/deployments apps/daemonsets apps/statefulsets batch/jobs batch/cronjobs " +
+	"external-secrets.io/secretstores external-secrets.io/clustersecretstores secrets.hashicorp.com/vaultconnections " +
+	"secrets-store.csi.x-k8s.io/secretproviderclasses cert-manager.io/issuers cert-manager.io/clusterissuers"
+
+var (
+	// clientAddress matches the variables and the fields with Vault's address in JSON, with its scheme, host and port.
+	clientAddress = regexp.MustCompile(`(?:(?:VAULT|BAO)_ADDR","value|"(?:server|address|vaultAddress|vault.hashicorp.com/service))":"(https?)://([\w.-]+)(?::(\d+))?[/"]`)
+	otherAddress  = regexp.MustCompile(`-address[= "]|_ADDR=`)
+	otherName     = regexp.MustCompile(`(?i)skip[_-]?(tls)?verify|server[_-]?name`)
+)
+
+// declaredClients follows the routes and the clients in the manifests to Vault's listener.
+func declaredClients(ctx context.Context, r *conformance.Case) error {
+	t, start := r.Target, conformance.Observe(nextstart.ReadManifests(ctx, r.Target))
+	var found nextstart.Report
+	cluster := nextstart.NewCluster(ctx, t.Client, t.Namespace)
+	hasPolicy := len(static.List[struct{}](ctx, r, "gateway.networking.k8s.io", "backendtlspolicies")) > 0
+	for _, d := range conformance.Observe(ingress.ToAnyPod(ctx, t)).Doors {
+		if t.Plaintext && d.Passthrough && !d.Certain && d.Parent == "" {
+			continue // an unknown controller may ignore the annotation, and TLS-05 reports this route
+		}
+		start.CheckClient(&found, cluster, r.Traits, nextstart.Client{
+			Object: d.Object, Host: d.Name(), Verifies: d.Passthrough && d.Host != "", Certain: d.Certain,
+			TLS: d.BackendTLS || hasPolicy && d.AnyDepth, // only Gateway API routes match any depth
+		})
+	}
+	for resource := range strings.FieldsSeq(clientResources) {
+		for _, text := range static.List[json.RawMessage](ctx, r, path.Dir(resource), path.Base(resource)) {
+			var o metav1.PartialObjectMetadata
+			conformance.Prepare(json.Unmarshal(text, &o))
+			local := o.Namespace == t.Namespace
+			for _, m := range clientAddress.FindAllStringSubmatch(string(text), -1) {
+				// OPS-38 and the probes' checks evaluate Vault's own pods. A short name resolves in the client's namespace.
+				if local && o.Name == t.StatefulSet+t.Deployment && strings.HasPrefix(resource, "apps/") || !local && !strings.Contains(m[2]+".", "."+t.Namespace+".") {
+					continue
+				}
+				port, _ := strconv.Atoi(cmp.Or(m[3], map[string]string{"http": "80", "https": "443"}[m[1]]))
+				start.CheckClient(&found, cluster, r.Traits, nextstart.Client{
+					Object: o.Kind + " " + o.Namespace + "/" + o.Name, Host: m[2], Port: port,
+					TLS: m[1] == "https", Verifies: !otherName.Match(text), Certain: !otherAddress.Match(text),
+				})
+			}
+		}
+	}
+	return static.Record(r, found)
 }

@@ -18,7 +18,7 @@ import (
 var (
 	internalHTTP      = slices.Concat(withoutTLS(), []string{"service: {name: vault-active", "service: {name: other"})
 	keepsCapabilities = []string{"drop: [ALL]", "drop: []"}
-	terminated        = []string{passthrough, `ssl-passthrough: "false"`}
+	terminated        = []string{passthrough, `ssl-passthrough: "false", ` + reencrypted}
 )
 
 func publicService(spec string) []string {

@@ -56,7 +56,7 @@ service_registration "kubernetes" {}
 }
 
 func withCertificate(names string) []string {
-	return []string{"", "{apiVersion: cert-manager.io/v1, kind: Certificate, metadata: {name: server}, spec: {secretName: vault-tls, dnsNames: [" + names + "]}}"}
+	return []string{"", "{apiVersion: cert-manager.io/v1, kind: Certificate, metadata: {name: server}, spec: {secretName: vault-tls, commonName: vault.example.com, dnsNames: [" + names + "]}}"}
 }
 
 func fieldEnv(name, field string) []string {
@@ -142,8 +142,8 @@ func TestConfigurationDefects(t *testing.T) {
 		"a local cluster port":       {addListener(`cluster_address = "127.0.0.1:8201"`), "OPS-11", "only local connections", ""},
 		"a redirect without TLS":     {[]string{`VAULT_API_ADDR, value: "https`, `VAULT_API_ADDR, value: "http`}, "OPS-11", "starts with http://", "VAULT_API_ADDR"},
 		"a redirect to another name": {withCertificate("vault-0.vault-internal"), "OPS-11", "does not request the name vault-2.vault-internal", ""},
-		"a server name that is not requested": {and(withCertificate(`"*.vault-internal"`), []string{joinLeader, joinLeader + "\n        leader_tls_servername = \"vault.example.com\""}),
-			"OPS-26", "Certificate server does not request the name vault.example.com", ""},
+		"a server name that is not requested": {and(withCertificate(`"*.vault-internal"`), []string{joinLeader, joinLeader + "\n        leader_tls_servername = \"other.example.com\""}),
+			"OPS-26", "Certificate server does not request the name other.example.com", ""},
 		"another serviceName":                 {[]string{"serviceName: vault-internal", "serviceName: vault"}, "OPS-11", "pods have DNS names only in Service vault,", ""},
 		"only non-voters join":                {[]string{raftPath, raftPath + "\n      retry_join_as_non_voter = true"}, "OPS-26", "the only voter", ""},
 		"a join without a client certificate": {addListener("tls_require_and_verify_client_cert = true"), "OPS-26", "no leader_client_cert_file", "retry_join"},

@@ -38,7 +38,7 @@ func plainListener(address string) []string {
 }
 
 func secondIngress(name string) []string {
-	return []string{"", "{apiVersion: networking.k8s.io/v1, kind: Ingress, metadata: {name: " + name + "}, spec: {tls: [{secretName: public}], " +
+	return []string{"", "{apiVersion: networking.k8s.io/v1, kind: Ingress, metadata: {name: " + name + ", annotations: {" + reencrypted + "}}, spec: {tls: [{secretName: public}], " +
 		"rules: [{host: " + name + ".example.com, http: {paths: [{path: /, pathType: Prefix, backend: {service: {name: vault-active, port: {number: 8200}}}}]}}]}}"}
 }
 
@@ -83,7 +83,7 @@ func TestOneCauseIsOneFinding(t *testing.T) {
 		"error OPS-18+OPS-11+OPS-26":        {listener, `address = "127.0.0.1:8200"`},
 		"error OPS-11+ACT-03+OPS-26":        {"selector: {app: vault}", "selector: {app: other}"},
 		"error ISO-05+ISO-06":               {"podSelector: {matchLabels: {app: vault}}", "podSelector: {matchLabels: {app: other}}"},
-		"error TLS-05+TLS-05+TLS-05+TLS-02": slices.Concat(withoutTLS(), secondIngress("first")),
+		"error TLS-05+TLS-05+TLS-05+TLS-02": slices.Concat(withoutTLS(), secondIngress("first"), []string{reencrypted, ""}),
 		"error TLS-05+TLS-05":               slices.Concat(plainListener("127.0.0.1:8100"), plainListener("127.0.0.1:8300")),
 	} {
 		if got := outline(run(t, edited(t, edits...), Options{})); got != want {

@@ -59,7 +59,7 @@ func TestFormats(t *testing.T) {
 func TestManifestTextIsEscaped(t *testing.T) {
 	const token = "hvs.CAESIJlWh3mTqLkQ7vYxAbCdEfGhIjKl"
 	host := `"x\n::error::[a](https://example.com) <img> | @team \e[31m ` + token + `"`
-	set, err := manifest.Parse("a,b: c.yaml", []byte(edited(t, passthrough, `x: "y"`, "vault.example.com", host)))
+	set, err := manifest.Parse("a,b: c.yaml", []byte(edited(t, passthrough, "backend-protocol: HTTPS", "vault.example.com", host)))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -51,7 +51,7 @@ func withObjects(objects ...string) (edits []string) {
 func sidecarIngress(container string) []string {
 	return slices.Concat(withSidecar(container, "ports: [{name: web, containerPort: 9000}], "), withObjects(
 		"{apiVersion: v1, kind: Service, metadata: {name: web}, spec: {selector: {app: vault}, ports: [{port: 80, targetPort: web}]}}",
-		"{apiVersion: networking.k8s.io/v1, kind: Ingress, metadata: {name: web}, spec: {rules: [{host: web.example.com, http: {paths: [{backend: {service: {name: web, port: {number: 80}}}}]}}]}}"))
+		"{apiVersion: networking.k8s.io/v1, kind: Ingress, metadata: {name: web, annotations: {"+reencrypted+"}}, spec: {rules: [{host: web.example.com, http: {paths: [{backend: {service: {name: web, port: {number: 80}}}}]}}]}}"))
 }
 
 func initJob(container string) []string {

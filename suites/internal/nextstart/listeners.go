@@ -1,8 +1,12 @@
 package nextstart
 
 import (
+	"errors"
+	"fmt"
 	"slices"
 
+	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
@@ -66,5 +70,47 @@ func checkListeners(r *Report, next stanzas, live *Running) {
 		r.fail("listener-address-changed", Settings, l.File.Name, "the listener's address is %q, but the pods run with %q, so clients could not reach a restarted pod", l.Address, before.Address)
 	case !l.Plaintext && l.Enabled("tls_require_and_verify_client_cert"): // the pods have just responded to a client without one
 		r.fail("client-certificate-required", Settings, l.File.Name, "tls_require_and_verify_client_cert of the listener on port %d is true, but the pods run with false, so a restarted pod would reject clients without a certificate", port)
+	}
+}
+
+var cannotConnect = conformance.Cause{
+	ID: "client-cannot-connect", Risk: conformance.RiskOutage, Problem: "Every request of a client or a route fails",
+	Fix: "Use the scheme of Vault's listener (backend-protocol in ingress-nginx), a port of its Service and a name in its certificate.",
+}
+
+// Client is an object in the manifests that connects to Vault.
+type Client struct {
+	// Port is a port of the Service in Host. It is 0 for a route to Vault's API, whose Host is the public name.
+	Object, Host string
+	Port         int
+	// Verifies means that the certificate must cover Host. Without Certain, another setting may make the client work.
+	TLS, Verifies, Certain bool
+}
+
+// CheckClient reports a client that cannot work with the Service, the listener or the certificate that it reaches.
+func (s *Start) CheckClient(r *Report, c Cluster, traits target.Traits, client Client) {
+	listeners, known := tcpListeners(s.Config().stanzas().Listeners)
+	// A proxy in the pod may change the scheme, and a route may lead to another listener.
+	certain := client.Certain && !s.proxied(NotRunning(traits))
+	to, err := destination{port: traits.Port}, error(nil)
+	if client.Port != 0 {
+		to, err = s.resolve(c, NotRunning(traits), client.Host, client.Port)
+		certain = certain && len(to.pods) > 0 // other manifests may have the Service
+	}
+	switch l, found := listenerOn(listeners, to.port); {
+	case errors.Is(err, errUnknown), errors.Is(err, errNoClusterDNS), err == nil && (!known || !found):
+		return
+	case err != nil:
+	case l.Plaintext == client.TLS:
+		uses := map[bool]string{true: "TLS", false: "plain HTTP"}
+		err = fmt.Errorf("it connects with %s, but the listener on port %d uses %s", uses[client.TLS], l.Port, uses[!l.Plaintext])
+		certain = certain && (client.Port != 0 || len(listeners) == 1)
+	case client.TLS && client.Verifies:
+		err, certain = s.requestedCertificate(c, l).lacks(client.Host), certain && client.Port == 0
+	}
+	if err != nil && certain {
+		r.failFor(cannotConnect.Of(client.Object), Settings, client.Object, "%v, so every request fails", err)
+	} else if err != nil {
+		r.Warn("%s: %v, so its requests fail unless a setting that lint does not see corrects that", client.Object, err)
 	}
 }
