@@ -71,6 +71,11 @@ var _ = conformance.Assert(ops29, conformance.Conformance, func(ctx ginkgo.SpecC
 var _ = conformance.Lint(ops29, conformance.Static{
 	Remaining: "the injector's endpoints, and the pods that request an agent", Settings: []string{"replicas"},
 	Body: func(ctx context.Context, r *conformance.Case) error {
+		for _, injector := range conformance.Observe(conformance.Observe(clients.Of(r.Target)).Injectors(ctx)) {
+			if injector.Risk != "" && injector.Ownership != clients.Other {
+				r.Warn("%s", injector.Risk)
+			}
+		}
 		var result assess.Result
 		for _, d := range conformance.Observe(r.Target.Client.AppsV1().Deployments(r.Target.Namespace).List(ctx, metav1.ListOptions{})).Items {
 			if conflict := clients.CertificateConflict(&d); conflict != "" {
@@ -104,6 +109,8 @@ func evaluateInjection(injectors []clients.Injector, pods []clients.AgentPod) (r
 			add(injector.Ownership, noLeader, injector.Conflict)
 		case injector.State != clients.Working && injector.Ownership != clients.Other && injector.Err == nil:
 			result.Warn("cannot verify the %s", injector.String())
+		case injector.Risk != "" && injector.Ownership == clients.Ours:
+			result.Warn("%s", injector.Risk)
 		}
 	}
 	for _, ownership := range []clients.Ownership{clients.Ours, clients.Unclear} {

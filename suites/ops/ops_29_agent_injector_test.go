@@ -14,6 +14,8 @@ func TestEvaluateInjection(t *testing.T) {
 		return []clients.AgentPod{{Name: "shop/web", Ownership: ownership, Webhook: "injector cfg", Stuck: stuck}}
 	}
 	healthy := injector(clients.Working, clients.Ours)
+	single := injector(clients.Working, clients.Ours)
+	single[0].Risk = "one injector replica"
 	for name, c := range map[string]struct {
 		injectors        []clients.Injector
 		pods             []clients.AgentPod
@@ -25,6 +27,7 @@ func TestEvaluateInjection(t *testing.T) {
 		"another Vault's":   {injector(clients.Broken, clients.Other), pod(clients.Other, false), "", ""},
 		"unknown owner":     {injector(clients.Broken, clients.Unclear), pod(clients.Unclear, false), "", "shop/web (this may concern another Vault)"},
 		"no permission":     {injector(clients.Unknown, clients.Ours), nil, "", "cannot verify the injector cfg"},
+		"single replica":    {single, nil, "", "one injector replica"},
 		"stuck agent":       {healthy, pod(clients.Ours, true), "", "init container does not finish"},
 	} {
 		warnings, err := warningsAndFailure(evaluateInjection(c.injectors, c.pods))

@@ -34,6 +34,8 @@ type Injector struct {
 	FailsOpen bool
 	// Conflict is the result of [CertificateConflict].
 	Conflict string
+	// Risk describes a single replica that fails open; empty for any other injector.
+	Risk string
 	// Err holds the failed requests that may have left the state or the ownership unknown.
 	Err error
 
@@ -112,7 +114,7 @@ func Expiry(bundle []*x509.Certificate) (last time.Time) {
 }
 
 // readDeployment returns the Vault address that the injector behind a Service gives to agents; empty if it is unknown.
-// It reads the Deployment, because an injector that is down may have no pod. It also sets Conflict.
+// It reads the Deployment, because an injector that is down may have no pod. It also sets Conflict and Risk.
 func (v *Vault) readDeployment(ctx context.Context, injector *Injector, service *corev1.Service) (address string, err error) {
 	if len(service.Spec.Selector) == 0 {
 		return "", nil
@@ -123,6 +125,10 @@ func (v *Vault) readDeployment(ctx context.Context, injector *Injector, service 
 			return nil
 		}
 		injector.Conflict = cmp.Or(injector.Conflict, CertificateConflict(d))
+		if injector.FailsOpen && (d.Spec.Replicas == nil || *d.Spec.Replicas == 1) {
+			injector.Risk = fmt.Sprintf("Deployment %s/%s has one injector replica and its webhook has failurePolicy Ignore, "+
+				"so pods that are drained with it start without their secrets: run two replicas", d.Namespace, d.Name)
+		}
 		for _, container := range d.Spec.Template.Spec.Containers {
 			for _, variable := range container.Env {
 				if strings.HasPrefix(variable.Name, "AGENT_INJECT_") && (strings.HasSuffix(variable.Name, "_VAULT_ADDR") || strings.HasSuffix(variable.Name, "_BAO_ADDR")) {

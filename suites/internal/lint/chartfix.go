@@ -28,8 +28,8 @@ func (b *builder) addChartFix() error {
 	open := map[string]bool{} // by check and by cause
 	for _, first := range b.Findings {
 		for _, f := range append([]Finding{first}, first.Related...) {
-			// A missing retry_join is only advice, which cannot be accepted, so it is fixed only along with a finding.
-			if kind, _, _ := strings.Cut(f.Cause, "/"); f.Severity != Accepted && (kind != "" || f.Check == "OPS-26" && len(open) > 0) {
+			// A missing retry_join and a single injector are advice, which cannot be accepted, so only a finding adds their fixes.
+			if kind, _, _ := strings.Cut(f.Cause, "/"); f.Severity != Accepted && (kind != "" || (f.Check == "OPS-26" || f.Check == "OPS-29") && len(open) > 0) {
 				open[f.Check], open[kind] = true, true
 			}
 		}

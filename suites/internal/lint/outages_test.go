@@ -3,6 +3,7 @@ package lint
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -64,4 +65,23 @@ func TestReportedOutages(t *testing.T) {
 		"unknown pod":           {[]string{"https://vault-0.", "https://bao-0."}, "OPS-26", "no StatefulSet"},
 		"pod of another set":    {edits: and([]string{"https://vault-0.", "https://old-0."}, withObjects("{apiVersion: apps/v1, kind: StatefulSet, metadata: {name: old}}"))},
 	})
+}
+
+func TestSingleInjectorThatFailsOpen(t *testing.T) {
+	withWebhook := func(replicas int, policy string) []string {
+		return slices.Concat(injector(replicas, "{name: AGENT_INJECT_USE_LEADER_ELECTOR, value: 'true'}"),
+			[]string{"template: {spec: {containers: [{name: injector", "template: {metadata: {labels: {app: injector}}, spec: {containers: [{name: injector"},
+			withObjects("{apiVersion: v1, kind: Service, metadata: {name: injector}, spec: {selector: {app: injector}}}",
+				"{apiVersion: admissionregistration.k8s.io/v1, kind: MutatingWebhookConfiguration, metadata: {name: cfg}, webhooks: "+
+					"[{name: vault.hashicorp.com, failurePolicy: "+policy+", clientConfig: {service: {namespace: vault, name: injector}}}]}"))
+	}
+	runWorkloadCases(t, map[string]workloadCase{
+		"one replica":  {withWebhook(1, "Ignore"), "OPS-29", "drained with it start without their secrets"},
+		"two replicas": {edits: withWebhook(2, "Ignore")},
+		"fails closed": {edits: withWebhook(1, "Fail")},
+	})
+	chart := strings.ReplaceAll(edited(t, append(withWebhook(1, "Ignore"), "maxUnavailable: 1", "maxUnavailable: 2")...), "vault.hcl", "extraconfig-from-values.hcl")
+	if fix := run(t, chart, Options{}).FixValues; !strings.Contains(fix, "injector: {replicas: 2}") {
+		t.Errorf("the fix keeps one replica:\n%s", fix)
+	}
 }
