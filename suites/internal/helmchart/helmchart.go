@@ -59,7 +59,7 @@ func withChart(ctx context.Context, set *manifest.Set, opts Options) (*manifest.
 		r = &release{}
 	}
 	r.skipSchema = r.skipSchema || opts.Optional // the change may be the one that corrects the base
-	in := &inputs{set: set, chart: c, unused: set.Values, variable: map[string]bool{}}
+	in := &inputs{set: set, chart: c, unused: set.Values, variable: map[string]bool{}, shadowed: map[string]field{}}
 	if err := in.collect(r); err != nil {
 		return nil, err
 	}

@@ -153,8 +153,8 @@ func TestPrecedenceOfValues(t *testing.T) {
 		from  string
 	}{
 		"last file":              {[]string{"a.yaml", two, "b.yaml", three, "c.yaml", "server: {tag: x}"}, "b.yaml"},
-		"order of valueFiles":    {[]string{"app.yaml", argo + "      valueFiles: [$values/b.yaml, ../a.yaml]\n", "a.yaml", three, "b.yaml", two}, "a.yaml"},
-		"inline over valueFiles": {[]string{"app.yaml", argo + "      valueFiles: [values.yaml, a.yaml]\n      valuesObject: {" + three + "      }\n", "a.yaml", two}, "app.yaml"},
+		"order of valueFiles":    {[]string{"app.yaml", argo + "      valueFiles: [$values/b.yaml, $values/a.yaml]\n", "a.yaml", three, "b.yaml", two}, "a.yaml"},
+		"inline over valueFiles": {[]string{"app.yaml", argo + "      valueFiles: [values.yaml, $values/a.yaml]\n      valuesObject: {" + three + "      }\n", "a.yaml", two}, "app.yaml"},
 		"parameters over inline": {[]string{"app.yaml", argo + "      parameters: [{name: server.replicas, value: '3'}]\n      values: '" + two + "       '\n"}, "app.yaml"},
 		"file for valuesFrom":    {[]string{"hr.yaml", flux + "  valuesFrom: [{kind: ConfigMap, name: generated}]\n", "a.yaml", three}, "a.yaml"},
 		"inline over valuesFrom": {[]string{"hr.yaml", flux + "  valuesFrom: [{kind: ConfigMap, name: generated}]\n  values:\n    " + three, "a.yaml", two}, "hr.yaml"},
@@ -164,6 +164,29 @@ func TestPrecedenceOfValues(t *testing.T) {
 		file, _ := set.Origin(vault.File, vault.FieldLine("spec", "replicas"))
 		if got := rootOf(vault.Object).at("spec", "replicas").text(); got != "3" || filepath.Base(file) != c.from {
 			t.Errorf("%s: got %s replicas from %s, want 3 from %s", name, got, file, c.from)
+		}
+	}
+}
+
+func TestValuesFileOfAPackagedChartIsReadInsideIt(t *testing.T) {
+	fromRepository := strings.Replace(flux, "version:", "valuesFiles: [values.yaml], version:", 1)
+	for name, c := range map[string]struct {
+		release string
+		used    bool
+	}{
+		"HelmRepository":      {fromRepository, false},
+		"GitRepository":       {strings.Replace(fromRepository, "HelmRepository", "GitRepository", 1), true},
+		"generated ConfigMap": {fromRepository + "  valuesFrom: [{kind: ConfigMap, name: generated}]\n", true},
+		"Argo CD":             {argo + "      valueFiles: [values.yaml]\n", false},
+		"Argo CD with ref":    {argo + "      valueFiles: [$values/values.yaml]\n", true},
+	} {
+		set, vault := render(t, "release.yaml", c.release, "values.yaml", "server: {replicas: 7}")
+		if got := rootOf(vault.Object).at("spec", "replicas").text(); (got == "7") != c.used {
+			t.Errorf("%s: got %s replicas", name, got)
+		}
+		warned := slices.ContainsFunc(set.Warnings, func(w manifest.Warning) bool { return strings.Contains(w.Message, "read inside the chart") })
+		if warned == c.used {
+			t.Errorf("%s: got the warnings %v", name, set.Warnings)
 		}
 	}
 }
@@ -199,7 +222,8 @@ func TestInvalidInput(t *testing.T) {
 		{testChart, flux + "  valuesFrom: [{kind: Secret, name: s}]", "in.yaml:7: the values in Secret s are not in the input"},
 		{testChart, flux + "  values: [" + canary + "]", "spec.values must be a mapping"},
 		{testChart, argo + "    plugin: {name: a}", "plugin changes the manifests"},
-		{testChart, argo + "      valueFiles: [" + outside + "]", "outside.yaml is not in the input"},
+		{testChart, argo + "      valueFiles: [$values" + outside + "]", "outside.yaml is not in the input"},
+		{testChart, argo + "      valueFiles: [" + outside + "]", "in.yaml:11: this path is read inside the chart, which has no such file"},
 		{testChart, argo + "      values: " + canary, "does not contain Helm values"},
 		{testChart, argo + "      parameters: [{name: 'a[x]', value: " + canary + "}]", "in.yaml:11: this parameter cannot be set"},
 		{testChart, values + "---\n" + values, "has no apiVersion and kind"},

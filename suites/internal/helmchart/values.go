@@ -40,6 +40,8 @@ type inputs struct {
 	chart *localChart
 	// unused are the values files in the input that are not layers yet.
 	unused []manifest.Object
+	// shadowed has the fields that name a file of the chart, by the values file in the input that has the same path.
+	shadowed map[string]field
 	// layers are in the order of increasing precedence.
 	layers []layer
 	// start is the position of the release, or of the first values file.
@@ -57,7 +59,7 @@ func (in *inputs) collect(r *release) (err error) {
 	switch {
 	case r.object.value == nil:
 	case kindOf(r.object.Object) == fluxRelease:
-		err = in.collectFlux(r.object.at("spec"))
+		err = in.collectFlux(r.object.at("spec"), r.chart != "")
 	default:
 		err = in.collectArgo(r.source)
 	}
@@ -77,14 +79,18 @@ func (in *inputs) collect(r *release) (err error) {
 
 func (in *inputs) addUnused() {
 	for _, o := range in.unused {
-		in.layers = append(in.layers, layerOf(rootOf(o)))
+		if name, shadowed := in.shadowed[o.File]; shadowed {
+			in.warnAt(name.File, name.line(), o.File+" is unused, because this path is read inside the chart: "+outsideChart)
+		} else {
+			in.layers = append(in.layers, layerOf(rootOf(o)))
+		}
 	}
 	in.unused = nil
 }
 
 const notRendered = "%s changes the manifests in a way that vaultproof does not reproduce: pass the rendered manifests, such as the output of %s"
 
-func (in *inputs) collectFlux(spec field) error {
+func (in *inputs) collectFlux(spec field, packaged bool) error {
 	in.warnMisplaced(rootOf(spec.Object))
 	in.warnMisplaced(spec, "values", "valuesFrom")
 	in.warnMisplaced(spec.at("chart"))
@@ -93,7 +99,7 @@ func (in *inputs) collectFlux(spec field) error {
 		return renderers.errorf(notRendered, "postRenderers", "helm get manifest")
 	}
 	for _, name := range spec.at("chart", "spec", "valuesFiles").items() {
-		if err := in.addFile(name, spec.at("chart", "spec", "ignoreMissingValuesFiles").value == true); err != nil {
+		if err := in.addFile(name, packaged, spec.at("chart", "spec", "ignoreMissingValuesFiles").value == true); err != nil {
 			return err
 		}
 	}
@@ -163,7 +169,8 @@ func (in *inputs) collectArgo(source field) error {
 		}
 	}
 	for _, name := range helm.at("valueFiles").items() {
-		if err := in.addFile(name, helm.at("ignoreMissingValueFiles").value == true); err != nil {
+		packaged := source.at("chart").text() != "" && !strings.HasPrefix(name.text(), "$") && !strings.Contains(name.text(), "://")
+		if err := in.addFile(name, packaged, helm.at("ignoreMissingValueFiles").value == true); err != nil {
 			return err
 		}
 	}
@@ -191,17 +198,22 @@ func (in *inputs) collectArgo(source field) error {
 	return err
 }
 
+const outsideChart = "for a file in Git, use valuesFrom in Flux, or a source with ref in Argo CD"
+
 // pathPrefix matches the part of a path that is relative to a repository, such as $values/ or ../../.
 var pathPrefix = regexp.MustCompile(`^(\$[^/]*/|\.\./|/)+`)
 
-// addFile adds a values file that a release names. It must be in the input or in the chart.
-func (in *inputs) addFile(name field, optional bool) error {
+// addFile adds a values file that a release names. It must be in the input or in the chart. Flux and Argo CD look for
+// the files of a packaged chart only inside it.
+func (in *inputs) addFile(name field, packaged, optional bool) error {
 	wanted := pathPrefix.ReplaceAllString(path.Clean(name.text()), "")
 	i := slices.IndexFunc(in.unused, func(o manifest.Object) bool {
 		absolute, err := filepath.Abs(o.File)
 		return err == nil && strings.HasSuffix(filepath.ToSlash(absolute), "/"+wanted)
 	})
-	if i >= 0 {
+	if i >= 0 && packaged {
+		in.shadowed[in.unused[i].File] = name
+	} else if i >= 0 {
 		in.layers, in.unused = append(in.layers, layerOf(rootOf(in.unused[i]))), slices.Delete(slices.Clone(in.unused), i, i+1)
 		return nil
 	}
@@ -214,7 +226,10 @@ func (in *inputs) addFile(name field, optional bool) error {
 			return err
 		}
 	}
-	if !optional {
+	switch {
+	case !optional && packaged:
+		return name.errorf("this path is read inside the chart, which has no such file: %s", outsideChart)
+	case !optional:
 		return name.errorf("the values file %s is not in the input: pass it as well", shellWord(wanted, "on this line"))
 	}
 	in.notef("The optional values file %s is not in the input, and was not used", shellWord(wanted, fmt.Sprintf("on line %d", name.line())))
