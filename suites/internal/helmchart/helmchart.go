@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/util/validation"
@@ -48,9 +49,16 @@ func withChart(ctx context.Context, set *manifest.Set, opts Options) (*manifest.
 		return nil, err
 	}
 	r, err := selectRelease(set, opts.Namespace, c.Name())
+	other := slices.IndexFunc(set.Objects, func(o manifest.Object) bool {
+		return (o.GetKind() == "ApplicationSet" || kindOf(o) == "HelmChart.helm.cattle.io") &&
+			strings.Contains(fmt.Sprint(o.Object["spec"]), c.Name())
+	})
 	switch {
 	case err != nil:
 		return nil, err
+	case r == nil && other >= 0:
+		return nil, rootOf(set.Objects[other]).errorf("%s is not evaluated: pass only its Helm values in a file or, "+
+			"for an ApplicationSet, the output of argocd appset generate -o yaml", set.Objects[other])
 	case r == nil && len(set.Values) == 0 && opts.Optional:
 		return set, nil
 	case r == nil && len(set.Values) == 0:

@@ -217,6 +217,8 @@ func TestInvalidInput(t *testing.T) {
 		{"hashicorp/vault", values, "hashicorp/vault does not exist"},
 		{"testdata", values, "testdata is not a Helm chart"},
 		{testChart, strings.Replace(flux, "chart: vault", "chart: other", 1), "no HelmRelease or Application for chart vault"},
+		{testChart, strings.Replace(argo, "Application", "ApplicationSet", 1), "in.yaml:1: ApplicationSet argocd/store is not evaluated: pass"},
+		{testChart, "{apiVersion: helm.cattle.io/v1, kind: HelmChart, metadata: {name: a}, spec: {chart: vault}}", "HelmChart a is not evaluated"},
 		{testChart, flux + "---\n" + argo, "both install the chart"},
 		{testChart, flux + "  postRenderers: [{kustomize: {}}]", "in.yaml:7: postRenderers changes the manifests"},
 		{testChart, flux + "  valuesFrom: [{kind: Secret, name: s}]", "in.yaml:7: the values in Secret s are not in the input"},
