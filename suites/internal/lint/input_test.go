@@ -86,3 +86,17 @@ func TestEachDefectIsOneFinding(t *testing.T) {
 		t.Errorf("want a finding of OPS-17, and one of OPS-18 for each setting:%s", describe(result.Findings))
 	}
 }
+
+func TestObjectForVaultInAnotherNamespaceIsNamed(t *testing.T) {
+	object := func(version, kind, spec string) []string {
+		return withObjects("{apiVersion: " + version + ", kind: " + kind + ", metadata: {name: a, namespace: openbao}, spec: {" + spec + "}}")
+	}
+	budget := object("policy/v1", "PodDisruptionBudget", "selector: {matchLabels: {app.kubernetes.io/name: openbao}}")
+	runWorkloadCases(t, map[string]workloadCase{
+		"budget":          {budget, inputID, "PodDisruptionBudget openbao/a is ignored"},
+		"policy":          {object("networking.k8s.io/v1", "NetworkPolicy", "podSelector: {matchLabels: {app: vault}}"), inputID, "--namespace openbao"},
+		"Service":         {object("v1", "Service", "selector: {app: vault}"), inputID, "Service openbao/a is ignored"},
+		"other pods":      {edits: object("v1", "Service", "selector: {app: vault-secrets-operator}")},
+		"with a workload": {edits: append(object("apps/v1", "Deployment", ""), budget...)},
+	})
+}

@@ -51,6 +51,7 @@ func newStore(set *manifest.Set, vault manifest.Vault, namespace string) (*store
 	for _, d := range set.Duplicates(namespace) {
 		s.warnAt(locationOf(d.Object, d.Line), d.Message)
 	}
+	s.warnAboutOtherNamespaces(set)
 	for _, source := range set.Objects {
 		// Only the metadata and top-level fields are changed, so the rest is shared with the manifests.
 		o := &unstructured.Unstructured{Object: maps.Clone(source.Object)}

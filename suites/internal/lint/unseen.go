@@ -3,6 +3,7 @@ package lint
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -103,3 +104,23 @@ func (b *builder) noteExemptions(traits target.Traits) {
 		b.Notes = append(b.Notes, plain("Not checked: OPS-19: only a cluster shows whether "+traits.Unsealer+" unseals a restarted pod"))
 	}
 }
+
+// warnAboutOtherNamespaces reports the objects that select Vault's pods by name from a namespace without any workload.
+// They were most likely meant for Vault's namespace.
+func (s *store) warnAboutOtherNamespaces(set *manifest.Set) {
+	used := map[string]bool{"": true, s.namespace: true}
+	for _, o := range set.Objects {
+		used[o.GetNamespace()] = used[o.GetNamespace()] || o.GroupVersionKind().Group == "apps"
+	}
+	for _, o := range set.Objects {
+		spec, _ := o.Object["spec"].(map[string]any)
+		if !used[o.GetNamespace()] && slices.Contains([]string{"PodDisruptionBudget", "NetworkPolicy", "Service"}, o.GetKind()) &&
+			selectsVault.MatchString(fmt.Sprint(spec["selector"], spec["podSelector"])) {
+			s.warn(o, []string{"metadata", "namespace"}, "%s is ignored, because Vault is in namespace %s: "+
+				"correct its namespace or, if Vault is deployed there, pass --namespace %s", o, s.namespace, o.GetNamespace())
+		}
+	}
+}
+
+// selectsVault matches a printed selector with the product's name as a value.
+var selectsVault = regexp.MustCompile(`[:\[](vault|openbao)[ \]]`)
