@@ -208,7 +208,7 @@ func unrendered(dir string) error {
 			delete(fields, inert)
 		}
 		if err != nil || len(fields) > 0 {
-			return fmt.Errorf("%s is a kustomization that has not been rendered: pass the output of kubectl kustomize", dir)
+			return fmt.Errorf("%s is a kustomization that has not been rendered: pass the output of kubectl kustomize --enable-helm", dir)
 		}
 	}
 	return nil

@@ -1,6 +1,6 @@
 // Package helmchart reads manifests in the form in which Git has them: a values file, a Flux HelmRelease or an Argo CD
-// Application. It renders a local chart with the Helm SDK, and neither contacts a host nor opens a path that the input
-// names. Only the program imports it, so that users of the library do not compile Helm.
+// Application, also in a kustomization. It renders a local chart with the Helm SDK, and neither contacts a host nor
+// opens a path that the values name. Only the program imports it, so that users of the library do not compile Helm.
 package helmchart
 
 import (
@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/vaultproof/vaultproof/pkg/manifest"
+	"github.com/vaultproof/vaultproof/suites/internal/kustomization"
 )
 
 // Options configures [Read].
@@ -30,17 +31,39 @@ type Options struct {
 // Read is like [manifest.Read], and adds the objects that the chart renders from the values in the input.
 func Read(ctx context.Context, stdin io.Reader, opts Options, paths ...string) (*manifest.Set, error) {
 	if opts.Chart == "" {
-		set, err := manifest.Read(stdin, paths...)
+		set, err := readBuilt(ctx, stdin, manifest.Read, paths)
 		if err != nil {
 			return nil, err
 		}
 		return set, requireNoChart(set, opts.Namespace)
 	}
-	set, err := manifest.ReadWithValues(stdin, paths...)
+	set, err := readBuilt(ctx, stdin, manifest.ReadWithValues, paths)
 	if err != nil {
 		return nil, err
 	}
 	return limited(ctx, func() (*manifest.Set, error) { return withChart(ctx, set, opts) })
+}
+
+// readBuilt builds the paths that are kustomizations, and reads the others.
+func readBuilt(ctx context.Context, stdin io.Reader, read func(io.Reader, ...string) (*manifest.Set, error), paths []string) (all *manifest.Set, err error) {
+	isFile := func(path string) bool { return path == "-" || kustomization.File(path) == "" }
+	all, others := &manifest.Set{}, slices.DeleteFunc(slices.Clone(paths), func(path string) bool { return !isFile(path) })
+	if len(others) > 0 || len(paths) == 0 {
+		if all, err = read(stdin, others...); err != nil {
+			return nil, err
+		}
+	}
+	for _, dir := range slices.DeleteFunc(slices.Clone(paths), isFile) {
+		set, err := limited(ctx, func() (*manifest.Set, error) { return kustomization.Build(dir) })
+		if err != nil {
+			if set, _ = manifest.Read(nil, dir); set == nil { // one that only lists resources is read as a directory
+				return nil, err
+			}
+			set.Skipped = append(set.Skipped, err.Error())
+		}
+		all.Objects, all.Skipped = append(set.Objects, all.Objects...), append(all.Skipped, set.Skipped...)
+	}
+	return all, nil
 }
 
 func withChart(ctx context.Context, set *manifest.Set, opts Options) (*manifest.Set, error) {
