@@ -44,6 +44,9 @@ var _ = conformance.Assert(iso01, conformance.Conformance, func(ctx ginkgo.SpecC
 	vault := conformance.Observe(r.Target.Pods(ctx))
 	nodes := conformance.Observe(r.Target.Nodes(ctx))
 	template := conformance.Observe(admittedTemplate(ctx, r.Target, vault))
+	if r.Target.ReadsOnly() && len(vault) > 0 {
+		warnInAudit(ctx, r, vault[0], template)
+	}
 	if own := ownNodes(vault, nodes); own != "" {
 		r.Note("%s runs each pod on its own node, so there is no node pool to check", own)
 		return nil
