@@ -83,14 +83,8 @@ func staticPermissions(ctx context.Context, r *conformance.Case) error {
 	spec := pods[0].Spec
 	account := cmp.Or(spec.ServiceAccountName, "default")
 	all := slices.DeleteFunc(accessRequests(r.Target.Namespace, target.ActiveLabel, pods), func(q accessRequest) bool { return q.may })
-	reviews, err := reviewAll(ctx, r.Target, account, all)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	single, err := reviewSecrets(ctx, r, account, spec, reviews)
-	if err != nil {
-		return r.ObservationError(err)
-	}
+	reviews := conformance.Observe(reviewAll(ctx, r.Target, account, all))
+	single := conformance.Observe(reviewSecrets(ctx, r, account, spec, reviews))
 	return errors.Join(
 		checkRegistration(ctx, r, pods, func(account string) (string, bool) { return declaredPodRole(ctx, r.Target, account) }),
 		checkPermissions(r.Target.Namespace+"/"+account, withoutAutoJoin(ctx, r, append(reviews, single...))),

@@ -28,22 +28,13 @@ const policiesEnforced = "whether the CNI enforces the policies"
 // ofPolicies evaluates the NetworkPolicies as they are written. Their result is void if a CNI's own policies apply too.
 func ofPolicies(evaluate func(context.Context, *conformance.Case, surroundings, corev1.PodTemplateSpec) error) func(context.Context, *conformance.Case) error {
 	return func(ctx context.Context, r *conformance.Case) error {
-		template, err := r.Target.Template(ctx)
-		if err != nil {
-			return r.ObservationError(err)
-		}
-		around, err := survey(ctx, r.Target)
-		if err != nil {
-			return r.ObservationError(err)
-		}
+		template := conformance.Observe(r.Target.Template(ctx))
+		around := conformance.Observe(survey(ctx, r.Target))
 		finding := evaluate(ctx, r, around, template)
 		if finding == nil {
 			return nil
 		}
-		foreign, err := foreignPolicy(ctx, r.Target.Client, r.Target.Namespace)
-		if err != nil {
-			return r.ObservationError(err)
-		}
+		foreign := conformance.Observe(foreignPolicy(ctx, r.Target.Client, r.Target.Namespace))
 		if foreign != "" || hasGroup(r, "projectcalico.org") { // the group that manifests use, unlike the one that stores them
 			return r.Skip("the manifests contain network policies of Cilium, Calico or the administrator, which only a cluster can evaluate")
 		}

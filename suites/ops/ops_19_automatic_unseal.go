@@ -96,10 +96,7 @@ var _ = conformance.Assert(ops19, conformance.Conformance, func(ctx ginkgo.SpecC
 var _ = conformance.Lint(ops19, conformance.Static{Body: staticUnsealer, Remaining: "whether the keys are available, and the objects that the pods mount exist", Settings: []string{"storage"}})
 
 func staticUnsealer(ctx context.Context, r *conformance.Case) error {
-	start, err := nextstart.ReadManifests(ctx, r.Target)
-	if err != nil {
-		return r.ObservationError(err)
-	}
+	start := conformance.Observe(nextstart.ReadManifests(ctx, r.Target))
 	switch _, hidden := start.DeclaredSeal(); {
 	case start.DevMode():
 		return r.NotApplicable("Vault runs in dev mode, which unseals itself")

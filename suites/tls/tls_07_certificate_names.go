@@ -92,12 +92,9 @@ func staticJoins(r *conformance.Case, start *nextstart.Start) error {
 	if err := blockedByPlaintext(r.Target, "clients and peers cannot verify Vault's identity"); err != nil {
 		return err
 	}
-	joins, err := joinsIn(start.ConfigTexts())
-	if err != nil {
-		return r.ObservationError(err)
-	}
+	joins := conformance.Observe(joinsIn(start.ConfigTexts()))
 	// A start script may replace any other address.
-	_, err = peerNames(slices.DeleteFunc(joins, func(j vaulthcl.RetryJoin) bool { return !strings.HasPrefix(j.LeaderAddress, "http://") }))
+	_, err := peerNames(slices.DeleteFunc(joins, func(j vaulthcl.RetryJoin) bool { return !strings.HasPrefix(j.LeaderAddress, "http://") }))
 	return err
 }
 

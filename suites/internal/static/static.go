@@ -16,10 +16,7 @@ import (
 // not in the manifests, the check is skipped, because the defect may be in that part.
 func OfConfig(evaluate func(*conformance.Case, *nextstart.Start) error) func(context.Context, *conformance.Case) error {
 	return func(ctx context.Context, r *conformance.Case) error {
-		start, err := nextstart.ReadManifests(ctx, r.Target)
-		if err != nil {
-			return r.ObservationError(err)
-		}
+		start := conformance.Observe(nextstart.ReadManifests(ctx, r.Target))
 		if err := evaluate(r, start); err != nil {
 			return err
 		}
