@@ -19,6 +19,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -82,14 +83,8 @@ func staticPermissions(ctx context.Context, r *conformance.Case) error {
 	spec := pods[0].Spec
 	account := cmp.Or(spec.ServiceAccountName, "default")
 	all := slices.DeleteFunc(accessRequests(r.Target.Namespace, target.ActiveLabel, pods), func(q accessRequest) bool { return q.may })
-	reviews, err := reviewAll(ctx, r.Target, account, all)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	single, err := reviewSecrets(ctx, r, account, spec, reviews)
-	if err != nil {
-		return r.ObservationError(err)
-	}
+	reviews := conformance.Observe(reviewAll(ctx, r.Target, account, all))
+	single := conformance.Observe(reviewSecrets(ctx, r, account, spec, reviews))
 	return errors.Join(
 		checkRegistration(ctx, r, pods, func(account string) (string, bool) { return declaredPodRole(ctx, r.Target, account) }),
 		checkPermissions(r.Target.Namespace+"/"+account, withoutAutoJoin(ctx, r, append(reviews, single...))),
@@ -194,6 +189,8 @@ type accessReview struct {
 	accessRequest
 	allowed bool
 	reason  string
+	// everywhere means that an excessive permission in one namespace is also granted in all others.
+	everywhere bool
 }
 
 // reviewAll runs the access reviews concurrently and returns the results in the order of the requests.
@@ -216,16 +213,22 @@ func reviewAll(ctx context.Context, t *target.Target, account string, all []acce
 func reviewAccess(ctx context.Context, t *target.Target, account string, q accessRequest) (accessReview, error) {
 	review, err := t.Client.AuthorizationV1().SubjectAccessReviews().Create(ctx, &authorizationv1.SubjectAccessReview{
 		Spec: authorizationv1.SubjectAccessReviewSpec{
-			User: "system:serviceaccount:" + t.Namespace + ":" + account,
-			// The groups of every token of this service account.
-			Groups:             []string{"system:serviceaccounts", "system:serviceaccounts:" + t.Namespace, "system:authenticated"},
+			User:               "system:serviceaccount:" + t.Namespace + ":" + account,
+			Groups:             kube.ServiceAccountGroups(t.Namespace),
 			ResourceAttributes: &q.ResourceAttributes,
 		},
 	}, metav1.CreateOptions{})
 	if err != nil {
 		return accessReview{}, fmt.Errorf("checking whether service account %s/%s can %s: %w", t.Namespace, account, q, err)
 	}
-	return accessReview{q, review.Status.Allowed, review.Status.Reason}, nil
+	result := accessReview{accessRequest: q, allowed: review.Status.Allowed, reason: review.Status.Reason}
+	if result.allowed && !q.may && q.Namespace != "" {
+		q.Namespace = ""
+		wider, err := reviewAccess(ctx, t, account, q)
+		result.everywhere = wider.allowed
+		return result, err
+	}
+	return result, nil
 }
 
 // allowOnlyOwnLabels is the matcher for checkPermissions, which lint also uses.
@@ -289,11 +292,16 @@ func grouped(all []accessReview) string {
 	var objects []string
 	verbs := map[string][]string{}
 	for _, a := range all {
+		if a.everywhere { // only in the message, because accepted files identify a finding by its requests
+			a.Namespace = ""
+		}
 		object := a.object()
 		if verbs[object] == nil {
 			objects = append(objects, object)
 		}
-		verbs[object] = append(verbs[object], a.Verb)
+		if !slices.Contains(verbs[object], a.Verb) {
+			verbs[object] = append(verbs[object], a.Verb)
+		}
 	}
 	for i, object := range objects {
 		objects[i] = strings.Join(verbs[object], ", ") + " " + object

@@ -3,6 +3,9 @@ package static
 
 import (
 	"context"
+	"encoding/json"
+
+	rbacv1 "k8s.io/api/rbac/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -13,10 +16,7 @@ import (
 // not in the manifests, the check is skipped, because the defect may be in that part.
 func OfConfig(evaluate func(*conformance.Case, *nextstart.Start) error) func(context.Context, *conformance.Case) error {
 	return func(ctx context.Context, r *conformance.Case) error {
-		start, err := nextstart.ReadManifests(ctx, r.Target)
-		if err != nil {
-			return r.ObservationError(err)
-		}
+		start := conformance.Observe(nextstart.ReadManifests(ctx, r.Target))
 		if err := evaluate(r, start); err != nil {
 			return err
 		}
@@ -43,3 +43,18 @@ func UnlessHidden(evaluate func(context.Context, *conformance.Case) (failure, hi
 
 // FirstPod returns the name of a pod for messages that need one.
 func FirstPod(t *target.Target) string { return t.StatefulSet + t.Deployment + "-0" }
+
+// List returns the custom resources in the manifests, from all namespaces and of any version. A field with another
+// type than in T keeps its zero value.
+func List[T any](ctx context.Context, r *conformance.Case, group, resource string) []T {
+	var list struct{ Items []T }
+	// The request fails only if the manifests have no such object.
+	text, _ := r.Target.Client.CoreV1().RESTClient().Get().AbsPath("/apis", group, "v1", resource).DoRaw(ctx)
+	_ = json.Unmarshal(text, &list)
+	return list.Items
+}
+
+// MayBeShared reports whether a role that the manifests lack may be defined elsewhere, with access to pods.
+func MayBeShared(role rbacv1.RoleRef) bool {
+	return role.Kind == "ClusterRole" && role.Name != "system:auth-delegator"
+}
