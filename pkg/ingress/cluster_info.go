@@ -26,6 +26,8 @@ type facts struct {
 	vault netip.Addr
 	// open lists the public networks from which the load balancer currently accepts connections.
 	open []string
+	// internal reports whether the load balancer exists and is internal.
+	internal bool
 }
 
 // documented holds the facts for rendering without a cluster. Its addresses are reserved for documentation.
@@ -39,7 +41,7 @@ func look(ctx context.Context, client kubernetes.Interface, opts Options) (f fac
 	if f.servers, err = kube.APIServers(ctx, client); err != nil {
 		return f, "", err
 	}
-	if f.open, err = openTo(ctx, client); err != nil {
+	if err := f.readBalancer(ctx, client); err != nil {
 		return f, "", err
 	}
 	if gap, err = GatewayGap(client.Discovery()); err != nil || gap != "" {

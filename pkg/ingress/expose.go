@@ -29,8 +29,8 @@ const (
 var sharedSpace = netip.MustParsePrefix("100.64.0.0/10")
 
 // expose restricts the load balancer to the networks in AllowFrom, if there are any. A public network makes it an
-// external load balancer.
-func expose(objects kube.Objects, opts Options) error {
+// external load balancer, which is an error if an internal one exists.
+func expose(objects kube.Objects, opts Options, f facts) error {
 	if len(opts.AllowFrom) == 0 {
 		return nil
 	}
@@ -46,29 +46,37 @@ func expose(objects kube.Objects, opts Options) error {
 		if err != nil {
 			return fmt.Errorf("invalid ingress AllowFrom entry %q: must be a CIDR block such as 198.51.100.0/24", network)
 		}
-		if !parsed.Addr().IsPrivate() && !sharedSpace.Contains(parsed.Addr()) {
-			annotations := service.GetAnnotations()
-			delete(annotations, balancerType)
-			service.SetAnnotations(annotations)
+		if parsed.Addr().IsPrivate() || sharedSpace.Contains(parsed.Addr()) {
+			continue
 		}
+		if f.internal && opts.Overlay == overlayGKE {
+			return fmt.Errorf("allowing the public network %s would replace Vault's internal load balancer with a public one "+
+				"at another address, and disconnect its clients: remove that network from allowFrom or, to make Vault public, "+
+				"run `kubectl delete service -n %s %s` and deploy again", network, Namespace, doorService)
+		}
+		annotations := service.GetAnnotations()
+		delete(annotations, balancerType)
+		service.SetAnnotations(annotations)
 	}
 	return unstructured.SetNestedStringSlice(service.Object, opts.AllowFrom, "spec", "loadBalancerSourceRanges")
 }
 
-// openTo returns the public networks from which the load balancer accepts connections, or nil if it is not external.
-func openTo(ctx context.Context, client kubernetes.Interface) ([]string, error) {
+// readBalancer records whether the existing load balancer is internal, or else the networks to which it is open.
+func (f *facts) readBalancer(ctx context.Context, client kubernetes.Interface) error {
 	service, err := client.CoreV1().Services(Namespace).Get(ctx, doorService, metav1.GetOptions{})
 	switch {
 	case apierrors.IsNotFound(err):
-		return nil, nil
 	case err != nil:
-		return nil, fmt.Errorf("reading Service %s/%s: %w", Namespace, doorService, err)
-	case service.Spec.Type != corev1.ServiceTypeLoadBalancer || strings.EqualFold(service.Annotations[balancerType], "Internal"):
-		return nil, nil
+		return fmt.Errorf("reading Service %s/%s: %w", Namespace, doorService, err)
+	case service.Spec.Type != corev1.ServiceTypeLoadBalancer:
+	case strings.EqualFold(service.Annotations[balancerType], "Internal"):
+		f.internal = true
 	case len(service.Spec.LoadBalancerSourceRanges) == 0:
-		return []string{allAddresses}, nil
+		f.open = []string{allAddresses}
+	default:
+		f.open = service.Spec.LoadBalancerSourceRanges
 	}
-	return service.Spec.LoadBalancerSourceRanges, nil
+	return nil
 }
 
 // stillOpen returns the networks to allow. If none are specified, an external load balancer keeps its current ones,

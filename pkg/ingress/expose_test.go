@@ -7,6 +7,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes/fake"
 )
 
@@ -58,9 +59,41 @@ func TestExternalLoadBalancerStaysExternal(t *testing.T) {
 		if c.there != nil {
 			client = fake.NewClientset(c.there)
 		}
-		open, err := openTo(t.Context(), client)
-		if got := (facts{open: open}).stillOpen(Options{Overlay: "gke", AllowFrom: c.asked}); err != nil || !slices.Equal(got, c.want) {
+		var f facts
+		err := f.readBalancer(t.Context(), client)
+		if got := f.stillOpen(Options{Overlay: "gke", AllowFrom: c.asked}); err != nil || !slices.Equal(got, c.want) {
 			t.Errorf("%s: open to %v (%v), want %v", name, got, err, c.want)
+		}
+	}
+}
+
+// A public load balancer has another address, so the clients of the internal one would lose access to Vault.
+func TestInternalLoadBalancerStaysInternal(t *testing.T) {
+	service := func(balancer string) *corev1.Service {
+		meta := metav1.ObjectMeta{Namespace: Namespace, Name: doorService, Annotations: map[string]string{balancerType: balancer}}
+		return &corev1.Service{ObjectMeta: meta, Spec: corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer}}
+	}
+	const intranet, office = "10.0.0.0/8", "198.51.100.0/24"
+	for name, c := range map[string]struct {
+		there   []runtime.Object
+		allow   []string
+		refused bool
+	}{
+		"internal, with a public network":  {[]runtime.Object{service("Internal")}, []string{intranet, office}, true},
+		"internal, with a private network": {[]runtime.Object{service("Internal")}, []string{intranet}, false},
+		"already public":                   {[]runtime.Object{service("")}, []string{office}, false},
+		"new":                              {nil, []string{office}, false},
+	} {
+		f := documented
+		if err := f.readBalancer(t.Context(), fake.NewClientset(c.there...)); err != nil {
+			t.Fatal(err)
+		}
+		_, err := render(Options{Overlay: "gke", AllowFrom: c.allow}.withDefaults(), f)
+		if (err != nil) != c.refused {
+			t.Errorf("%s: error %v, want a refusal: %t", name, err, c.refused)
+		}
+		if err != nil && !strings.Contains(err.Error(), office) {
+			t.Errorf("%s: error %v does not name the public network", name, err)
 		}
 	}
 }

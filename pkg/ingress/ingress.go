@@ -51,6 +51,7 @@ type Options struct {
 	VaultNamespace, VaultService string
 	// AllowFrom lists the CIDR blocks that the load balancer allows, if the overlay has one; default all that can
 	// reach it. On GKE the load balancer is internal, unless one of these blocks is public. 0.0.0.0/0 allows everyone.
+	// Deploy refuses to make an existing internal load balancer public.
 	AllowFrom []string
 	// CA is the PEM bundle that verifies Vault's certificate. If it is set, readiness also requires that every route
 	// presents Vault's own certificate. Otherwise, readiness depends only on the Kubernetes status.

@@ -50,7 +50,7 @@ func render(opts Options, f facts) (kube.Objects, error) {
 	if err := setHost(objects, opts.Host); err != nil {
 		return nil, err
 	}
-	if err := expose(objects, opts); err != nil {
+	if err := expose(objects, opts, f); err != nil {
 		return nil, err
 	}
 	return objects, stamp(objects)
