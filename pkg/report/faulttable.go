@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-const faultColumns = "%-23s %7s %9s %6s %9s %6s  %s"
+const faultColumns = "%-21s %9s %9s %6s %9s %6s  %s"
 
 // faultTable returns the summary's lines on faults: a row for each kind that clients noticed, and a count of the rest.
 func faultTable(faults []Fault) (lines []string) {

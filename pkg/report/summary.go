@@ -161,7 +161,7 @@ func Summary(w io.Writer, r *Report) error {
 	}
 	line("")
 	if to > from+1 && paint.height(lines) > screenLines {
-		lines = slices.Replace(lines, from, to, "  see page "+countsOf([]counted{
+		lines = slices.Replace(lines, from, to, "  omitted  see the page for "+countsOf([]counted{
 			nouns(len(notes), "note"), nouns(len(r.Warnings()), "warning"),
 			nouns(len(r.Samples()), "sampled check"), nouns(len(r.Substitutions), "adaptation"),
 		}))

@@ -57,7 +57,7 @@ func TestSummaryOfAFullRunFitsOneScreen(t *testing.T) {
 	inThisOrder(t, words(summary),
 		"pod-delete ×5 1.90 s 1.90 s 95 5.70 s 5 8 s, median 2 s + 1 s noise",
 		"process-kill ×6 2.50 s 2.50 s 147 7.50 s 12 7 s or 8 s",
-		"No client recorded an outage in 17 of 55 faults.", "see page 9 notes, 9 warnings")
+		"No client recorded an outage in 17 of 55 faults.", "see the page for 9 notes, 9 warnings")
 }
 
 func TestEveryLimitIsPrintedWithTheBudget(t *testing.T) {

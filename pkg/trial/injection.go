@@ -126,6 +126,8 @@ func (in *Injection) Report(ctx context.Context) {
 			outage = totalUntilUndo(probe.Outages(in.r.Log.Events(), in.At(), time.Now()), in.ending)
 		}
 		in.record.OutageMS, in.record.LowerBound = outage.MS(), outage.LowerBound()
+		requests := probe.Measure(in.r.Log.Since(in.At()), in.At(), time.Now())
+		in.record.FailedRequests = new(requests.Total - requests.OK)
 		in.record.Active, in.record.Successor = leadersAround(in.r.Log.Events(), in.At(), "")
 	}
 	in.r.Fault(in.record)
