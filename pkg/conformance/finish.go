@@ -32,10 +32,7 @@ func (s *session) finish(ctx context.Context) (report.Verdict, error) {
 	if s.stopUnsealing != nil {
 		s.stopUnsealing(ctx)
 	}
-	if s.stopRecord != nil {
-		s.stopRecord(ctx)
-	}
-	promises := s.evaluatePromises()
+	s.endRecord(ctx)
 	if err := s.shared.clear(ctx); err != nil {
 		s.breakDown("cleaning up after all checks: " + err.Error())
 	}
@@ -53,6 +50,7 @@ func (s *session) finish(ctx context.Context) (report.Verdict, error) {
 	}
 	s.release(ctx)
 	errs = append(errs, s.log.Close(), s.journal.Close())
+	promises := s.evaluatePromises()
 	r := s.report(time.Now())
 	r.Promises = promises
 	if s.baseline != nil {

@@ -1,6 +1,7 @@
 package conformance
 
 import (
+	"context"
 	"slices"
 
 	"github.com/vaultproof/vaultproof/pkg/judge"
@@ -11,16 +12,27 @@ import (
 // KeepHistoryResult makes the evaluation of the client history the evidence for the promise about writes.
 func (r *Case) KeepHistoryResult(j judge.Judgement) { r.session.history.Store(&j) }
 
-// evaluatePromises ends the record and evaluates the promises over it. Each violation becomes a finding of its check,
+// endRecord stops observing the pods and the Services.
+func (s *session) endRecord(ctx context.Context) {
+	if s.stopRecord != nil {
+		s.stopRecord(ctx)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.interrupted != "" || len(s.broken) > 0 {
+		s.note(timeline.End, "", "stopped early")
+	} else {
+		s.note(timeline.End, "", "")
+	}
+}
+
+// evaluatePromises evaluates the promises over the record. Each violation becomes a finding of its check,
 // whether or not that check ran, so that it is reported and accepted like any other.
 func (s *session) evaluatePromises() []report.Promise {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.target == nil {
 		return nil
-	}
-	if s.interrupted == "" && len(s.broken) == 0 {
-		s.note(timeline.Complete, "", "")
 	}
 	promises := judge.Promises(s.log.Events(), s.history.Load())
 	for _, p := range promises {

@@ -51,6 +51,7 @@ func TestAViolationIsNeverCertifiedUnlessAccepted(t *testing.T) {
 			s.log.Append(timeline.Event{At: began, Kind: timeline.Seal, Subject: "vault-0", Value: "sealed"})
 			s.log.Append(timeline.Event{At: began, Kind: timeline.Contention, Value: c.contention})
 
+			s.endRecord(t.Context())
 			promises := s.evaluatePromises()
 			r := s.report(time.Now())
 			r.Promises = promises

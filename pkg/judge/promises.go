@@ -11,12 +11,16 @@ import (
 // Promises evaluates the four promises over the record of a run, whose events must be in time order. j is the
 // evaluation of its client history, or nil if there is none.
 func Promises(events []timeline.Event, j *Judgement) []report.Promise {
+	end := slices.IndexFunc(events, func(e timeline.Event) bool { return e.Kind == timeline.End })
+	complete := end >= 0 && events[end].Value == ""
+	if end >= 0 { // the load runs a little longer than the other observers
+		events = events[:end+1]
+	}
 	routing, _ := Routing(events)
 	all := []report.Promise{routing, Reunseal(events), Custody(events), writes(events, j)}
-	complete := slices.ContainsFunc(events, func(e timeline.Event) bool { return e.Kind == timeline.Complete })
 	for i, p := range all {
 		if p.Status == report.Held && !complete {
-			all[i].Status, all[i].Text = report.NotVerified, "the record does not reach the end of the run"
+			all[i].Status, all[i].Text = report.NotVerified, "the run did not finish"
 		}
 	}
 	return all

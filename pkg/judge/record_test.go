@@ -64,7 +64,7 @@ func (r record) suspend(from, to float64, promise string) record {
 
 // until ends the record.
 func (r record) until(second float64) []timeline.Event {
-	events := r.at(second, timeline.Complete, "", "")
+	events := r.at(second, timeline.End, "", "")
 	timeline.Sort(events)
 	return events
 }

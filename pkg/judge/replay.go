@@ -87,6 +87,11 @@ func (l *lapse) extend(r *replay, elapsed time.Duration) {
 	l.length, l.to = l.length+elapsed, r.now.Add(elapsed)
 }
 
+// explainedBy reports whether the lapse might be within its bound on a machine without this contention.
+func (l *lapse) explainedBy(contention float64) bool {
+	return float64(l.length) <= float64(l.bound)*probe.Slowdown(contention)
+}
+
 // result reports the lapses that exceed their bounds as findings of a check. bound names the main one.
 func (r *replay) result(lapses []*lapse, bound, check string, finding report.Finding) report.Promise {
 	p := report.Promise{Name: r.promise, BoundMS: float64(r.bound(bound).Milliseconds())}
@@ -98,7 +103,7 @@ func (r *replay) result(lapses []*lapse, bound, check string, finding report.Fin
 		v := report.Violation{At: l.from, Check: check, Finding: finding}
 		v.Observed = []string{fmt.Sprintf("%s, for %s from %s (bound %s)", l.what, rounded(l.length), clock(l.from), l.bound)}
 		contention := probe.Contention(r.events, l.from, l.to)
-		if float64(l.length) <= float64(l.bound)*probe.Slowdown(contention) {
+		if l.explainedBy(contention) {
 			v.Unjudged = fmt.Sprintf("the machine was overloaded (contention %.1f): run again with less load on it", contention)
 		}
 		p.Violations = append(p.Violations, v)

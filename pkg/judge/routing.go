@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
@@ -21,14 +22,14 @@ var RoutingLost = report.Finding{Cause: "routing-does-not-follow-leader", Advice
 
 // Routing evaluates that, while there is a leader, the active Service points nowhere else for longer than a bound.
 // Responses cannot show this, because a standby forwards requests and returns the leader's headers. pending means that
-// routing is wrong at the end of the record, but still within its bound.
+// routing is wrong at the end of the record, but not yet for long enough to prove a violation.
 func Routing(events []timeline.Event) (p report.Promise, pending bool) {
 	r := &replay{promise: report.Routing, events: events}
-	var lapses []*lapse
+	var lapses, current []*lapse
 	open := map[[2]string]*lapse{}  // by Service and bound
 	recovering := map[string]bool{} // the Services that have been wrong since routing was suspended
 	r.each(func(_ timeline.Event, elapsed time.Duration) {
-		pending = false
+		current = current[:0]
 		for _, service := range slices.Sorted(maps.Keys(r.latest[timeline.Service])) {
 			leader := r.leader()
 			bound := r.misrouted(service, leader)
@@ -49,9 +50,11 @@ func Routing(events []timeline.Event) (p report.Promise, pending bool) {
 				l.what = r.describeRouting(service, leader)
 			}
 			l.extend(r, elapsed)
-			pending = pending || l.length <= l.bound
+			current = append(current, l)
 		}
 	})
+	// The margin on the contention keeps later samples from casting doubt on a violation.
+	pending = slices.ContainsFunc(current, func(l *lapse) bool { return l.explainedBy(1.5 * probe.Contention(events, l.from, l.to)) })
 	p = r.result(lapses, timeline.BoundWrongPod, "ACT-04", RoutingLost)
 	followed, missed := failovers(events)
 	held := fmt.Sprintf("clients followed the active pod through %s (bound %s)", amount(followed, "failover"), r.bound(timeline.BoundWrongPod))

@@ -3,7 +3,6 @@ package judge
 import (
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
@@ -68,12 +67,18 @@ func TestRouting(t *testing.T) {
 	}
 }
 
-func TestRoutingIsPendingOnlyWithinItsBound(t *testing.T) {
-	wrong := newRecord().elect(10, "b")
-	for end, want := range map[float64]bool{9: false, 12: true, 19: false} {
-		events := timeline.Between(wrong.until(end), recordStart, recordStart.Add(time.Duration(end)*time.Second+1))
-		if _, got := Routing(events); got != want {
-			t.Errorf("after %g s: pending is %t, want %t", end, got, want)
+func TestRoutingIsPendingUntilAViolationIsProven(t *testing.T) {
+	for _, c := range []struct {
+		contention string
+		end        float64
+		want       bool
+	}{{"1", 17, true}, {"1", 19, false}, {"4", 19, true}, {"7", 25, true}, {"7", 28, false}} {
+		events := newRecord().elect(10, "b").at(11, timeline.Contention, "", c.contention).until(c.end)
+		if _, got := Routing(events); got != c.want {
+			t.Errorf("%+v: pending is %t", c, got)
 		}
+	}
+	if _, pending := Routing(newRecord().failover(10, "b").until(12)); pending {
+		t.Error("correct routing is pending")
 	}
 }

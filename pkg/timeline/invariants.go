@@ -14,8 +14,8 @@ const (
 	Resumed   Kind = "resumed"
 	// Unverifiable means that the record cannot prove a promise. Subject is the promise, and Value the reason.
 	Unverifiable Kind = "unverifiable"
-	// Complete is the last event of a run that was not interrupted.
-	Complete Kind = "complete"
+	// End is the end of the record. Value is empty unless the run stopped early.
+	End Kind = "end"
 )
 
 // The subjects of Bound.

@@ -90,7 +90,7 @@ func rejudgePromises(dir string, stored *report.Report, j *judge.Judgement) (tex
 	}
 	defer file.Close()
 	events, _ := timeline.Read(file)
-	if !slices.ContainsFunc(events, func(e timeline.Event) bool { return e.Kind == timeline.Bound || e.Kind == timeline.Complete }) {
+	if !slices.ContainsFunc(events, func(e timeline.Event) bool { return e.Kind == timeline.Bound || e.Kind == timeline.End }) {
 		return "", false
 	}
 	for _, p := range judge.Promises(events, j) {
