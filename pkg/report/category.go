@@ -122,7 +122,11 @@ func (r *Report) only(category Category) *Report {
 	part := *r
 	part.Checks = without(r.Checks, func(c Check) bool { return c.Category() != category })
 	part.Required = without(r.Required, other)
-	part.Faults, part.Promises = nil, nil // violations are among the findings
+	part.Faults, part.Promises = nil, nil
+	for _, p := range r.Promises {
+		p.Violations = without(p.Violations, func(v Violation) bool { return other(v.Check) })
+		part.Promises = append(part.Promises, p)
+	}
 	for _, f := range r.Faults {
 		// A lost write is a failure of resilience, whichever check injected the fault.
 		lost := f.AckedWritesLost > 0

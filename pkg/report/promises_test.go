@@ -1,6 +1,7 @@
 package report
 
 import (
+	"slices"
 	"strings"
 	"testing"
 )
@@ -32,5 +33,25 @@ func TestPromisesAreShownWithTheirOwnEvidence(t *testing.T) {
 		if !strings.Contains(text(parsed(t, &c.report, nil)), c.want) {
 			t.Errorf("the page lacks %q", c.want)
 		}
+	}
+}
+
+func TestAViolationFailsOnlyItsCategory(t *testing.T) {
+	r := &Report{
+		Chosen: []string{"RES-01", "ISO-01"},
+		Checks: []Check{{ID: "RES-01", Status: Passed}, {ID: "ISO-01", Status: Passed}},
+		Promises: []Promise{{Name: Routing, Status: Violated, Violations: []Violation{
+			{Check: "ACT-04", Finding: Finding{Cause: "wrong-pod", Observed: []string{"a standby"}}},
+		}}},
+	}
+	Judge(r, r.Chosen)
+	var failed []Category
+	for _, c := range r.Categories {
+		if c.Result == CategoryFailed {
+			failed = append(failed, c.Category)
+		}
+	}
+	if !slices.Equal(failed, []Category{Resilience}) {
+		t.Errorf("the failed categories are %q, want only %s", failed, Resilience)
 	}
 }
