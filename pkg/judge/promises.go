@@ -1,6 +1,7 @@
 package judge
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -33,7 +34,8 @@ func writes(events []timeline.Event, j *Judgement) report.Promise {
 		return conclude(p, "", "the run did not evaluate a client history")
 	}
 	for _, broken := range j.Broken() {
-		finding := report.Finding{Cause: report.OtherCause, Legacy: true, Observed: []string{broken.Sentence()}}
+		text := fmt.Sprintf("%q failed %s; first: %s", broken.Text, times(len(broken.Broken)), broken.Broken[0])
+		finding := report.Finding{Cause: report.OtherCause, Legacy: true, Observed: []string{text}}
 		p.Violations = append(p.Violations, report.Violation{Check: "RES-10", Finding: finding})
 	}
 	unverified := strings.Join(j.Gaps, "; ")
