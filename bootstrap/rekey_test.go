@@ -1,6 +1,8 @@
 package main
 
 import (
+	"bytes"
+	"os"
 	"strings"
 	"testing"
 
@@ -12,6 +14,10 @@ func TestPodThatMissedARekey(t *testing.T) {
 	parallel(t)
 	r := newRig(t, 3)
 	for _, p := range r.pods {
+		// While one pod is down, a stall of another that outlasts the leader's lease would cancel the rekey.
+		config, err := os.ReadFile(p.Config())
+		must(t, err)
+		r.File(p.Name+".hcl", bytes.Replace(config, []byte(`multiplier = "1"`), []byte(`multiplier = "5"`), 1))
 		p.startVault()
 		p.startSidecar()
 	}
