@@ -112,6 +112,9 @@ func TestALapseAtAnyTimeViolatesItsPromise(t *testing.T) {
 		if leader == "" || len(standbys) == 0 || !r.onlyLabeled(leader) || r.misrouted("vault-active", leader) != "" {
 			continue // in a failover
 		}
+		if len(r.subjects(timeline.Seal, "sealed")) > 0 {
+			continue // the delay would keep that pod sealed
+		}
 		wrong := timeline.Event{Kind: timeline.Endpoints, Subject: "vault-active", Value: standbys[0]}
 		right, bound := timeline.Event{Kind: timeline.Endpoints, Subject: "vault-active", Value: leader}, timeline.BoundWrongPod
 		if r.promise == report.Reunseal {
