@@ -87,7 +87,7 @@ func TestQuickInjectsThreeFaultsOnce(t *testing.T) {
 	for want, options := range map[string]conformance.Options{
 		"REH-01×1 RES-02×1 RES-03×1 RES-05×1": {Profile: "quick"},
 		"REH-01×1 RES-02×2 RES-03×3 RES-05×2": {Profile: "quick", Trials: 2},
-		"RES-02×5 RES-03×5":                   {Profile: "quick", Profiles: own}, // the user's profile takes precedence
+		"RES-02×3 RES-03×3":                   {Profile: "quick", Profiles: own}, // the user's profile takes precedence
 	} {
 		plan, _ := planOf(t, options, "the-hardened-stack")
 		var got []string
