@@ -169,6 +169,9 @@ func startOriginal(t *testing.T, l launch) (*original, *api.Client) {
 		// A new kv engine upgrades itself first.
 		must(t, c.until(t.Context(), time.Minute, c.names[0], made.RootToken, path+" is written", func(ctx context.Context, client *api.Client) error {
 			_, err := client.Logical().WriteWithContext(ctx, path, data)
+			if err != nil && strings.Contains(err.Error(), "path is already in use") {
+				return nil // an attempt that timed out has created the mount
+			}
 			return err
 		}))
 	}
