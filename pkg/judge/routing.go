@@ -56,10 +56,10 @@ func Routing(events []timeline.Event) (p report.Promise, pending bool) {
 	// The margin on the contention keeps later samples from casting doubt on a violation.
 	pending = slices.ContainsFunc(current, func(l *lapse) bool { return l.explainedBy(1.5 * probe.Contention(events, l.from, l.to)) })
 	p = r.result(lapses, timeline.BoundWrongPod, "ACT-04", RoutingLost)
-	followed, missed := failovers(events)
+	followed, suspended := failovers(events)
 	held := fmt.Sprintf("clients followed the active pod through %s (bound %s)", amount(followed, "failover"), r.bound(timeline.BoundWrongPod))
-	if missed > 0 {
-		p.OutOfReach = []string{amount(missed, "failover") + " during a fault that kept the labels from changing"}
+	if suspended > 0 {
+		p.OutOfReach = []string{amount(suspended, "failover") + " while a fault froze the labels"}
 	}
 	unverified := r.unverifiable()
 	if pending {
@@ -115,8 +115,9 @@ func (r *replay) onlyLabeled(pod string) bool {
 }
 
 // failovers counts the changes of the leader that clients followed: a request succeeded while the Service routed only to
-// the new leader. missed counts those that they had not followed when a fault that suspended routing was undone.
-func failovers(events []timeline.Event) (followed, missed int) {
+// the new leader. Those during a fault that suspends routing are counted apart, because its undo may be what moved the
+// clients.
+func failovers(events []timeline.Event) (followed, suspended int) {
 	r := &replay{promise: report.Routing, events: events}
 	last, waiting := "", false
 	r.each(func(e timeline.Event, _ time.Duration) {
@@ -127,12 +128,12 @@ func failovers(events []timeline.Event) (followed, missed int) {
 		routed := func(service string) bool { return r.misrouted(service, leader) == "" }
 		switch {
 		case !waiting:
-		case r.concerns(e, timeline.Resumed):
-			missed, waiting = missed+1, false
+		case r.faults > 0:
+			suspended, waiting = suspended+1, false
 		case e.Kind == timeline.Operation && e.OK && leader != "" &&
 			slices.ContainsFunc(r.subjects(timeline.Service, timeline.ActiveOnly), routed):
 			followed, waiting = followed+1, false
 		}
 	})
-	return followed, missed
+	return followed, suspended
 }

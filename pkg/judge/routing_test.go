@@ -47,6 +47,8 @@ func TestRouting(t *testing.T) {
 			"through 1 failover (bound 8s); out of reach: 1 failover"},
 		"only a measured failover": {newRecord().suspend(9, 70, "routing").failover(10, "b").route(10.7, "a").route(71, "b").served(72),
 			report.NotVerified, "no failover"},
+		"followed while the fault is undone": {newRecord().suspend(9, 70, "routing").elect(10, "b").route(69, "b").served(69.5),
+			report.NotVerified, "no failover"},
 		"not corrected after the undo":   {failed.suspend(19, 70, "routing"), report.Violated, "from 12:01:10 UTC (bound 45s)"},
 		"wrong again after the recovery": {healthy.suspend(15, 20, "routing").route(30, "a,b").route(45, "b"), report.Violated, "(bound 8s)"},
 		"another promise is suspended":   {healthy.suspend(15, 70, "re-unseal").route(20, "a"), report.Violated, ""},
