@@ -87,7 +87,11 @@ var _ = conformance.Assert(act07, conformance.Chaos, func(ctx ginkgo.SpecContext
 			trial.RemarkIfNotBypassed(r, []trial.Result{res})
 			return expectAll(ctx, r, cut, serveNothing(r, r.Traffic.Operations()), endPartitionOutage())
 		}
-		return expectAll(ctx, r, cut, leaveService(r.Target.ActiveService, r.Budget), receiveNoTraffic(r, r.Traffic.Operations(), r.Budget), endPartitionOutage())
+		ops := r.Traffic.Operations()
+		return trial.InTime(r, res, r.Budget, func(budget time.Duration) error {
+			return expectAll(ctx, r, cut, leaveService(r.Target.ActiveService, budget),
+				receiveNoTraffic(r, ops, budget), endPartitionOutage())
+		})
 	})
 	return err
 })
