@@ -10,7 +10,7 @@ import (
 )
 
 // Promises evaluates the four promises over the record of a run, whose events must be in time order. j is the
-// evaluation of its client history, or nil if there is none.
+// evaluation of its client history, or nil if the run has no history.
 func Promises(events []timeline.Event, j *Judgement) []report.Promise {
 	end := slices.IndexFunc(events, func(e timeline.Event) bool { return e.Kind == timeline.End })
 	complete := end >= 0 && events[end].Value == ""

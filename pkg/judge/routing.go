@@ -30,8 +30,8 @@ func Routing(events []timeline.Event) (p report.Promise, pending bool) {
 	recovering := map[string]bool{} // the Services that have been wrong since routing was suspended
 	r.each(func(_ timeline.Event, elapsed time.Duration) {
 		current = current[:0]
+		leader := r.leader()
 		for _, service := range slices.Sorted(maps.Keys(r.latest[timeline.Service])) {
-			leader := r.leader()
 			bound := r.misrouted(service, leader)
 			recovering[service] = r.faults > 0 || recovering[service] && (bound != "" || !r.onlyLabeled(leader))
 			if bound == "" || r.faults > 0 {
