@@ -110,6 +110,13 @@ func (c *config) connect(ctx context.Context, board *status.Board, used func(), 
 		p.close()
 		return parts{}, err
 	}
+	if p.registrar != nil {
+		role := &handover.Role{Files: handover.Files{Done: c.handoverDone}, Log: log.With("pod", c.pod)}
+		for _, peer := range peers {
+			role.Peers = append(role.Peers, peer)
+		}
+		p.registrar.Role = role.Announced
+	}
 	return p, nil
 }
 

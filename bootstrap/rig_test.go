@@ -115,8 +115,10 @@ func (p *pod) startCommand() string {
 	if len(command) != 3 || command[0] != "/bin/sh" || command[1] != "-c" {
 		r.T.Fatalf("Vault's container is started by %q, want a shell command", command)
 	}
+	r.File("extra.hcl", nil)
 	for path, here := range map[string]string{"/vault/data": p.Data(), "/vault/tls": r.Dir, "/vault/audit": r.Path("audit"),
-		"/bin/vault ": p.Binary() + " ", "/vault/config/vault.hcl": p.Config(),
+		"/bin/vault ": p.Binary() + " ", "/vault/config/vault.hcl": p.Config(), "/vault/config/extra.hcl": r.Path("extra.hcl"),
+		"/tmp/vault.hcl": r.Path(p.Name + ".d/vault.hcl"), "/run/handover": r.Path(p.Name + ".d"),
 		// The script would otherwise end Vault after another test on this machine has closed port 8200.
 		"/proc/net": r.Dir,
 		// The sidecar puts its certificate there, where it plays the API server for Vault.

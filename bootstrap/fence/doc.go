@@ -24,8 +24,8 @@
 // A terminating pod leaves its own true to its successor. It is no longer a ready endpoint, but kube-proxy uses it while
 // the Service has no other, and its Vault forwards requests. Without the label, a kube-proxy that syncs before the
 // successor is labeled would refuse all connections until its next sync, which on GKE is ten seconds later.
-// For the same reason, an unsealed Vault that announces a step-down keeps its label for up to a second. It closes the
-// connections on which it returns an error, so those clients need an endpoint to reconnect to.
+// For the same reason, an unsealed Vault that announces a step-down keeps its label for up to five seconds. It closes
+// its connections, so its clients need an endpoint to reconnect to.
 //
 // The majority is counted over all pods of the StatefulSet, including this one. A pod counts if its sys/leader,
 // queried over TLS, reports this Vault's API address.
@@ -41,7 +41,7 @@
 //
 //	Vault announces                     write
 //	active: true                        nothing yet; the local Vault is polled until it responds
-//	active: false                       local pod false, without a query; if unsealed, after a second
+//	active: false                       local pod false, without a query; if unsealed, after five seconds
 //	any other label                     that label, once vault-active is correct
 //
 // This goroutine is then the only writer of the pod's labels within the pod. With fencing disabled it runs for the

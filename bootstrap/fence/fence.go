@@ -39,8 +39,9 @@ const (
 	// update, considers its cache stale, and delays the Service by a second (kubernetes,
 	// pkg/controller/endpointslice, defaultSyncBackOff).
 	peerDelay = 100 * time.Millisecond
-	// successorWait is how long a pod keeps its label after a step-down, unless its successor clears it sooner.
-	successorWait = time.Second
+	// successorWait is how long a pod keeps its label after a step-down, unless its successor clears it sooner. It
+	// covers an election, which takes up to four seconds if it needs two rounds.
+	successorWait = 5 * time.Second
 	// roundLimit is the age at which labels are too old to act on. It is only
 	// exceeded if this process was stopped in the middle of a round.
 	roundLimit = 5 * time.Second

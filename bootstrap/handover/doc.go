@@ -9,10 +9,27 @@
 // keeps voting. Stopping an active pod takes that much longer, which the grace period must allow for, so there is no
 // handover when only the sidecar restarts.
 //
-// Raft may pick a successor whose connections to both other pods are stale because they were restarted. It gets no
-// votes, the stopping Vault remains Raft leader while it sleeps, and no pod is active for ten seconds. In that case
-// Vault is killed with SIGQUIT, the one signal that it does not handle. As a standby it has nothing to lose, and the
-// other pods elect a leader as soon as they notice.
+// # No failed requests
+//
+// Requests queue behind Vault's state lock while it steps down. Vault would release that lock just before its successor
+// is known, and fail them all with status 500. But it announces the step-down to the registrar after the Raft transfer
+// and before it releases the lock (vault/ha.go). [Role] delays the response until a peer is active, so that Vault
+// forwards the queued requests. Without a successor after three seconds, they fail. An unplanned step-down is not
+// delayed, because clients of a partitioned pod need the error in order to reconnect.
+//
+// Clients that see no error keep their connections, on which Vault would return 503 once it stops. The script in Vault's
+// container therefore makes every former leader close each connection after its next response. That also removes the
+// forwarded requests that would delay this pod's next takeover from a silent leader by up to 30 s.
+//
+// # Failed transfers
+//
+// Raft may pick a successor whose connections to both other pods are stale because they were restarted, and which gets
+// no votes. Vault's hook lengthens the Raft timeouts of the stopping Vault, so that a peer wins the next election. If
+// the stopping Vault remains Raft leader while it sleeps, no pod would be active for ten seconds. In that case Vault is
+// killed with SIGQUIT, the one signal that it does not handle. As a standby it has nothing to lose, and the other pods
+// elect a leader as soon as they notice.
+//
+// # Files
 //
 // The pod's two containers coordinate through files in a shared directory. The kubelet runs their preStop hooks
 // concurrently, and sends SIGTERM to each container when its hook ends:
@@ -25,6 +42,9 @@
 // Without stopping, only the sidecar is restarting and leadership stays. Without begun, only Vault is restarting and
 // its hook does not wait.
 //
-// One more file is unrelated to stopping: the sidecar writes hung when Vault hangs while sealing itself, and the
-// script in Vault's container then kills Vault.
+// The sidecar writes three more files for the script in Vault's container:
+//
+//	active  Vault is active: stop it if the sidecar stays down, because the pod is then not in the Service
+//	former  Vault has stepped down: close its connections
+//	hung    Vault hangs while sealing itself: kill it
 package handover

@@ -20,6 +20,8 @@ type Files struct {
 	Done string // path
 }
 
+func (f Files) active() string   { return filepath.Join(filepath.Dir(f.Done), "active") }
+func (f Files) former() string   { return filepath.Join(filepath.Dir(f.Done), "former") }
 func (f Files) begun() string    { return filepath.Join(filepath.Dir(f.Done), "begun") }
 func (f Files) hung() string     { return filepath.Join(filepath.Dir(f.Done), "hung") }
 func (f Files) stuck() string    { return filepath.Join(filepath.Dir(f.Done), "stuck") }
@@ -53,6 +55,25 @@ func (f Files) Hung() error { return f.touch(f.hung()) }
 
 // End tells Vault's hook that Vault may be stopped.
 func (f Files) End() error { return f.touch(f.Done) }
+
+// setRole records whether Vault is active, and reports whether it has just stepped down. The files keep that state
+// across restarts of the sidecar.
+func (f Files) setRole(active bool) (steppedDown bool, err error) {
+	if active {
+		return false, f.touch(f.active())
+	}
+	err = os.Rename(f.active(), f.former())
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// inProgress reports whether Vault is stopping and still waits for the handover.
+func (f Files) inProgress() bool {
+	_, err := os.Stat(f.Done)
+	return errors.Is(err, fs.ErrNotExist) && f.StopBegun()
+}
 
 func (f Files) touch(path string) error {
 	if err := os.WriteFile(path, nil, 0o644); err != nil {

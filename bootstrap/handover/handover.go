@@ -41,7 +41,7 @@ const (
 // ErrStuck means that Vault stepped down and no pod took over; see the package documentation.
 var ErrStuck = errors.New("Vault stepped down, but no new leader was elected")
 
-// Vault is the local Vault.
+// Vault is the local Vault, or one of its peers.
 type Vault interface {
 	Leader(ctx context.Context) (vault.Leader, error)
 	StepDown(ctx context.Context, token []byte) error
@@ -83,12 +83,13 @@ func (h *Handover) Run(ctx context.Context) (string, error) {
 		return "", fmt.Errorf("leadership was not handed over: %w", err)
 	}
 	took := time.Since(begin)
-	h.settle(ctx)
+	sleep(ctx, h.Settle)
 	return fmt.Sprintf("leadership handed over to %s in %d ms", next, took.Milliseconds()), nil
 }
 
-func (h *Handover) settle(ctx context.Context) {
-	timer := time.NewTimer(h.Settle)
+// sleep waits for d, or until ctx is done.
+func sleep(ctx context.Context, d time.Duration) {
+	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {
 	case <-timer.C:

@@ -9,7 +9,8 @@
 // not exit.
 //
 // The registrar answers registration's two calls, "get" and "patch" of the local pod, immediately and from memory.
-// Package fence writes the labels to the API server and retries as needed.
+// Package fence writes the labels to the API server and retries as needed. Only a planned step-down is delayed, until
+// another pod is active; see package handover.
 //
 // # Vault's container
 //

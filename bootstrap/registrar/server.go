@@ -1,6 +1,7 @@
 package registrar
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -20,6 +21,8 @@ type Server struct {
 	Namespace, Pod string
 	Memory         *Memory
 	Log            *slog.Logger
+	// Role, if set, is called with each announcement of vault-active. Vault is blocked until it returns.
+	Role func(ctx context.Context, active bool)
 }
 
 // CheckAddress refuses an address that could be reached from outside the pod.
@@ -34,7 +37,7 @@ func CheckAddress(address string) error {
 	return nil
 }
 
-// ServeHTTP implements http.Handler. It blocks only on the client.
+// ServeHTTP implements http.Handler. It blocks only on the client and on Role.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	namespace, pod, isPod := podPath(r.URL.Path)
 	switch {
@@ -92,6 +95,10 @@ func (s *Server) patch(w http.ResponseWriter, r *http.Request) {
 	}
 	s.Memory.Announce(labels)
 	s.Log.Debug("vault announced labels", "pod", s.Pod, "labels", labels)
+	role, announced := labels[Active]
+	if announced && s.Role != nil {
+		s.Role(r.Context(), role == "true")
+	}
 	s.answer(w)
 }
 

@@ -4,10 +4,12 @@ import (
 	"errors"
 	"net/http"
 	"net/http/httptrace"
+	"path/filepath"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/vault/api"
+	"github.com/onsi/gomega"
 )
 
 // A client with the default transport keeps one HTTP/2 connection, and reaches another pod only if Vault closes it.
@@ -48,8 +50,30 @@ func TestVaultClosesConnectionsWhenItCannotServe(t *testing.T) {
 	expect("sys/mounts", http.StatusOK, false)
 	expect("missing/secret", http.StatusNotFound, false)
 	expect("sys/health", http.StatusInternalServerError, true)
+
+	// The script follows the role that the sidecar records.
+	for _, role := range []struct {
+		file   string
+		closes bool
+	}{{"former", true}, {"active", false}} {
+		write(t, filepath.Join(p.dir, role.file), "")
+		gomega.NewWithT(t).Eventually(p.closesConnections, time.Minute, 50*time.Millisecond).Should(gomega.Equal(role.closes))
+		expect("sys/mounts", http.StatusOK, role.closes)
+	}
+
 	if err := client.Sys().Seal(); err != nil {
 		t.Fatal(err)
 	}
 	expect("sys/mounts", http.StatusServiceUnavailable, true)
+}
+
+// closesConnections reports whether Vault closes an HTTP/1.1 connection after a successful response.
+func (p *podVault) closesConnections() (bool, error) {
+	transport := &http.Transport{TLSClientConfig: p.trust()}
+	defer transport.CloseIdleConnections()
+	response, err := (&http.Client{Transport: transport}).Get("https://" + p.address + "/v1/sys/seal-status")
+	if err != nil {
+		return false, err
+	}
+	return response.Close, response.Body.Close()
 }

@@ -12,12 +12,14 @@ import (
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
 )
 
 // Lines of /proc/net/tcp.
 const (
 	listensOnAPI     = "   0: 00000000:2008 00000000:0000 0A 00000000:00000000 00:00000000 00000000   100\n"
 	listensOnCluster = "   1: 00000000:2009 00000000:0000 0A 00000000:00000000 00:00000000 00000000   100\n"
+	sidecarListens   = "   3: 0100007F:2013 00000000:0000 0A 00000000:00000000 00:00000000 00000000   100\n"
 	servesAClient    = "   2: 0100007F:2008 0100007F:C001 01 00000000:00000000 00:00000000 00000000   100\n"
 )
 
@@ -34,20 +36,28 @@ func TestContainerSupervisesVault(t *testing.T) {
 		rounds = "12"
 		asked  = "touch hung"
 		closes = "cp closed tcp"
+		alone  = "cp alone tcp"
 	)
 	command := vaultCommand(t, typed(t, rendered(t), "StatefulSet", statefulSetName, &appsv1.StatefulSet{}).Spec.Template.Spec)
+	config := typed(t, rendered(t), "ConfigMap", configMap, &corev1.ConfigMap{}).Data["vault.hcl"]
 	for name, c := range map[string]struct {
 		before, inRound2 string // shell commands, run in the test's directory
 		wantOutput       string
 		inRound          string // the iteration in which Vault exits; the last if it should keep running
 		wantHosts        string // empty if the file should not change
+		wantSignal       syscall.Signal
 	}{
-		"the sidecar requests a restart":         {inRound2: asked, wantOutput: "Vault hangs as it seals itself, and is ended", inRound: "2"},
-		"Vault has closed its port":              {inRound2: closes, wantOutput: "Vault hangs as it stops, and is ended", inRound: "7"},
+		"the sidecar requests a restart":         {inRound2: asked, wantOutput: "Vault hangs as it seals itself, and is ended", inRound: "2", wantSignal: syscall.SIGQUIT},
+		"Vault has closed its port":              {inRound2: closes, wantOutput: "Vault hangs as it stops, and is ended", inRound: "7", wantSignal: syscall.SIGQUIT},
 		"Vault serves":                           {inRound: rounds},
 		"the request was for an earlier process": {before: asked, inRound: rounds},
 		"Vault has not listened yet":             {before: closes, inRound: rounds},
 		"the sockets cannot be read":             {inRound2: "rm tcp", inRound: rounds},
+		"an active Vault has its sidecar":        {inRound2: "touch active", inRound: rounds},
+		"a standby has no sidecar":               {inRound2: alone, inRound: rounds},
+		"an active Vault has no sidecar": {inRound2: "touch active; " + alone, inRound: "4", wantSignal: syscall.SIGTERM,
+			wantOutput: "the sidecar is not running, so Vault stops and another pod takes over"},
+		"stopping Vault could lose the quorum": {inRound2: "touch active vault-2.sealed; " + alone, inRound: rounds},
 		"the sidecar is killed or frozen": {inRound2: "rm sidecar", inRound: rounds, wantHosts: kubeletHosts,
 			wantOutput: "the sidecar is not running, so Vault resolves its peers through DNS"},
 	} {
@@ -55,27 +65,30 @@ func TestContainerSupervisesVault(t *testing.T) {
 			dir := t.TempDir()
 			for file, content := range map[string]string{
 				"data/.keep": "", "tls/tls.crt": "pem", "round": "0", "sidecar": "", "hosts": kubeletHosts + sidecarHosts,
-				"tcp":    listensOnAPI + listensOnCluster + servesAClient,
-				"closed": listensOnCluster + servesAClient,
+				"tcp":              listensOnAPI + listensOnCluster + servesAClient + sidecarListens,
+				"alone":            listensOnAPI + listensOnCluster + servesAClient,
+				"config/vault.hcl": config,
+				"closed":           listensOnCluster + servesAClient,
 				// The fake sleep kills everything after the last iteration.
-				"bin/sleep": "#!/bin/sh\ncd " + dir + "\nn=$(($(cat round)+1)); echo $n > round\n" +
+				"bin/sleep": "#!/bin/sh\ncd " + dir + "\n" +
+					// Only the script removes that file, when it stops Vault.
+					"if [ -e active ]; then touch was-active; elif [ -e was-active ]; then exit 1; fi\n" +
+					"n=$(($(cat round)+1)); echo $n > round\n" +
 					"[ ! -e sidecar ] || touch -d @$n hosts\n" +
 					"if [ $n = 2 ]; then :; " + c.inRound2 + "\nfi\nif [ $n = " + rounds + " ]; then kill -KILL 0; fi\n",
-				"bin/vault": "#!/bin/sh\nexec /bin/sleep 600\n",
+				"bin/vault": "#!/bin/sh\nif [ $1 = status ]; then pod=${2#*//}; [ ! -e " + dir + "/${pod%%.*}.sealed ]; exit; fi\n" +
+					"exec /bin/sleep 600\n",
 			} {
 				write(t, filepath.Join(dir, file), content)
 			}
 			script := movedTo(dir, dir+"/bin/vault").Replace(command[2])
 			cmd := exec.Command(command[0], command[1], c.before+"\n"+script)
-			cmd.Dir, cmd.Env = dir, []string{"PATH=" + dir + "/bin:" + os.Getenv("PATH")}
+			cmd.Dir, cmd.Env = dir, []string{"PATH=" + dir + "/bin:" + os.Getenv("PATH"), "KUBERNETES_SERVICE_PORT=8211"}
 			cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 			var out bytes.Buffer
 			cmd.Stdout, cmd.WaitDelay = &out, time.Minute
 			_ = cmd.Run() // it always exits on a signal
-			want := syscall.SIGKILL
-			if c.inRound != rounds {
-				want = syscall.SIGQUIT
-			}
+			want := cmp.Or(c.wantSignal, syscall.SIGKILL)
 			wantHosts := cmp.Or(c.wantHosts, kubeletHosts+sidecarHosts)
 			if hosts, err := os.ReadFile(filepath.Join(dir, "hosts")); string(hosts) != wantHosts {
 				t.Errorf("the hosts file contains %q (%v), want %q", hosts, err, wantHosts)

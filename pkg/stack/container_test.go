@@ -57,6 +57,7 @@ func (v *volume) write(files map[string][]byte) {
 // podVault runs the Vault container locally, with the command and configuration from the manifests.
 type podVault struct {
 	t       *testing.T
+	dir     string // replaces the container's directories; see movedTo
 	address string
 	ca      *issuer.CA
 	tls     *volume
@@ -73,7 +74,7 @@ func startPodVault(t *testing.T, change ...func(*exec.Cmd)) *podVault {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &podVault{t: t, ca: ca, tls: &volume{t: t, dir: filepath.Join(dir, "tls")}, ended: make(chan struct{})}
+	p := &podVault{t: t, dir: dir, ca: ca, tls: &volume{t: t, dir: filepath.Join(dir, "tls")}, ended: make(chan struct{})}
 	p.rotate()
 	for _, name := range []string{"data", "config", "audit"} {
 		if err := os.MkdirAll(filepath.Join(dir, name), 0o700); err != nil {
@@ -82,7 +83,9 @@ func startPodVault(t *testing.T, change ...func(*exec.Cmd)) *podVault {
 	}
 	p.address = testprogram.Address(t)
 	objects := rendered(t)
-	config := typed(t, objects, "ConfigMap", configMap, &corev1.ConfigMap{}).Data["vault.hcl"]
+	files := typed(t, objects, "ConfigMap", configMap, &corev1.ConfigMap{}).Data
+	write(t, filepath.Join(dir, "config", "extra.hcl"), files["extra.hcl"])
+	config := files["vault.hcl"]
 	// Run a single node outside Kubernetes.
 	config = regexp.MustCompile(`(?ms)^  retry_join \{.*?^  \}\n`).ReplaceAllString(config, "")
 	config = strings.NewReplacer(`service_registration "kubernetes" {}`, "", "0.0.0.0:8200", p.address, "0.0.0.0:8201", testprogram.Address(t), "/vault/", dir+"/").Replace(config)
@@ -160,7 +163,7 @@ func vaultCommand(t *testing.T, pod corev1.PodSpec) []string {
 // its script touches nothing else on this machine.
 func movedTo(dir, binary string) *strings.Replacer {
 	return strings.NewReplacer("/vault/", dir+"/", "/bin/vault", binary, "/etc/hosts", dir+"/hosts",
-		handoverDir, dir, "/proc/net", dir, "/var/run/secrets/kubernetes.io/serviceaccount", dir)
+		"/tmp/vault.hcl", dir+"/copy.hcl", handoverDir, dir, "/proc/net", dir, "/var/run/secrets/kubernetes.io/serviceaccount", dir)
 }
 
 // rotate replaces the certificate, as a renewed Secret does, and returns its serial number.

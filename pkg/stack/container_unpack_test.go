@@ -25,10 +25,11 @@ func TestSnapshotIsUnpackedOnTheDataVolume(t *testing.T) {
 	here := movedTo(dir, filepath.Join(dir, "vault"))
 	unpacked := here.Replace(vault.Env[at].Value)
 	for name, content := range map[string]string{
-		"vault":          "#!/bin/sh\nls -A \"$TMPDIR\" > " + filepath.Join(dir, "seen") + "\n", // the fake Vault
-		"tls/tls.crt":    "a certificate",
-		"data/vault.db":  "data",
-		"data/raft/logs": "more",
+		"vault":            "#!/bin/sh\nls -A \"$TMPDIR\" > " + filepath.Join(dir, "seen") + "\n", // the fake Vault
+		"tls/tls.crt":      "a certificate",
+		"config/vault.hcl": "",
+		"data/vault.db":    "data",
+		"data/raft/logs":   "more",
 	} {
 		write(t, filepath.Join(dir, name), content)
 	}

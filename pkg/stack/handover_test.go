@@ -110,3 +110,25 @@ func TestVaultWaitsForTheHandover(t *testing.T) {
 		t.Errorf("without the folder the hook fails: %v, %s", err, out)
 	}
 }
+
+func TestStoppingLeaderLengthensItsRaftTimeouts(t *testing.T) {
+	objects := rendered(t)
+	_, command := hookOf(t, typed(t, objects, "StatefulSet", "vault", &appsv1.StatefulSet{}).Spec.Template.Spec, "vault")
+	dir := t.TempDir()
+	config := typed(t, objects, "ConfigMap", configMap, &corev1.ConfigMap{}).Data["vault.hcl"]
+	for name, content := range map[string]string{"copy.hcl": config, "active": "", "begun": "", "done": ""} {
+		write(t, filepath.Join(dir, name), content)
+	}
+	const fakeKill = `kill() { echo "$@"; }; `
+	out, err := exec.CommandContext(t.Context(), command[0], "-c", fakeKill+movedTo(dir, "").Replace(command[2])).CombinedOutput()
+	if err != nil || string(out) != "-HUP 1\n" {
+		t.Fatalf("the hook sent %q (%v), want SIGHUP to Vault", out, err)
+	}
+	loaded, err := os.ReadFile(filepath.Join(dir, "copy.hcl"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if want := `performance_multiplier = "3"`; !strings.Contains(string(loaded), want) {
+		t.Errorf("the configuration lacks %s:\n%s", want, loaded)
+	}
+}

@@ -23,7 +23,7 @@ func TestVaultWaitsForTheRegistrar(t *testing.T) {
 	for _, comes := range []bool{true, false} {
 		dir := t.TempDir()
 		polls := filepath.Join(dir, "polls") // grows by one byte each time that the script sleeps
-		for name, content := range map[string]string{"data/.keep": "", "tls/tls.crt": "pem",
+		for name, content := range map[string]string{"data/.keep": "", "tls/tls.crt": "pem", "config/vault.hcl": "",
 			"bin/sleep": fmt.Sprintf("#!/bin/sh\necho >>'%s'\nexec '%s' \"$@\"\n", polls, testprogram.System(t, "sleep")),
 			"bin/nc":    "#!/bin/sh\nexit 0\n", "bin/vault": "#!/bin/sh\necho Vault runs\n"} {
 			if err := os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o700); err != nil {

@@ -157,14 +157,28 @@ spec:
               #   hexadecimal). SIGQUIT logs Vault's goroutines.
               # - The sidecar touches the hosts file every second. If it is killed or frozen, its
               #   entries are removed, because they would override DNS with outdated addresses.
+              # - After a step-down ("former"), Vault closes each connection after a response, so
+              #   that clients move to the active pod. That lasts 100 s, longer than Go clients keep
+              #   an idle connection.
+              # - A pod whose sidecar is down is not in the Service, for as long as the restart
+              #   backoff lasts. An active Vault is therefore stopped after about 5 s without its
+              #   sidecar, which transfers leadership. It cannot be unsealed again without the
+              #   sidecar, so all pods must be unsealed.
               # Kubernetes would replace two consecutive dollar signs with one.
               vault=${$}
               trap '' HUP
               served=$(cat /vault/tls/tls.crt) || exit 1
               audit=/vault/audit/audit.log
-              rm -f /run/handover/hung
+              rm -f /run/handover/hung /run/handover/active /run/handover/former
               closed=
               touched=
+              draining=0
+              alone=0
+              all_unsealed() {
+                for peer in $(awk -F'"' '/^ *leader_api_addr/ {print $2}' /tmp/vault.hcl); do
+                  VAULT_CLIENT_TIMEOUT=2 VAULT_MAX_RETRIES=0 /bin/vault status -address="$peer" >/dev/null 2>&1 || return 1
+                done
+              }
               while sleep 2 && kill -0 $vault; do
                 if [ -e /run/handover/hung ]; then
                   echo "Vault hangs as it seals itself, and is ended"; kill -QUIT $vault; break
@@ -176,6 +190,23 @@ spec:
                 esac
                 if [ "$closed" = 6 ]; then
                   echo "Vault hangs as it stops, and is ended"; kill -QUIT $vault; break
+                fi
+                if [ -e /run/handover/former ] && rm /run/handover/former; then
+                  [ $draining != 0 ] || { sed -i '/# draining$/s/#//' /tmp/vault.hcl && kill -HUP $vault; }
+                  draining=50
+                fi
+                if [ $draining = 1 ] || { [ $draining != 0 ] && [ -e /run/handover/active ]; }; then
+                  sed -i '/# draining$/s/"/#"/' /tmp/vault.hcl && kill -HUP $vault
+                  draining=0
+                fi
+                [ $draining = 0 ] || draining=$((draining-1))
+                listening=0
+                if [ -e /run/handover/active ]; then
+                  grep -qs ":$(printf %04X "$KUBERNETES_SERVICE_PORT") 00000000:0000 0A" /proc/net/tcp; listening=$?
+                fi
+                if [ $listening = 1 ]; then alone=$((alone+1)); else alone=0; fi
+                if [ $alone -ge 3 ] && all_unsealed && rm /run/handover/active; then
+                  echo "the sidecar is not running, so Vault stops and another pod takes over"; kill -TERM $vault
                 fi
                 before=$touched; touched=$(stat -c %Y /etc/hosts)
                 if [ "$touched" = "$before" ] && grep -qs '^# Vault peers' /etc/hosts && hosts=$(cat /etc/hosts); then
@@ -189,7 +220,9 @@ spec:
                   mv $audit $audit.1 && kill -HUP $vault && echo "the audit file is full, Vault begins a new one"
                 fi
               done &
-              exec /bin/vault server -config=/vault/config/vault.hcl
+              # The loop and the preStop hook change this copy.
+              cp /vault/config/vault.hcl /tmp/vault.hcl || exit 1
+              exec /bin/vault server -config=/tmp/vault.hcl -config=/vault/config/extra.hcl
           ports:
             - name: https
               containerPort: 8200
@@ -250,7 +283,8 @@ spec:
           # hangs), no handover starts within 2 s and Vault is stopped immediately. The file
           # "stopping" signals to the sidecar that Vault is stopping. The sidecar writes "stuck" if
           # Vault stepped down and no pod took over: Vault would lead Raft for ten more seconds
-          # without serving, so it is killed. The hook never fails, so Vault always stops.
+          # without serving, so it is killed. Longer Raft timeouts keep it from winning an election
+          # meanwhile. The hook never fails, so Vault always stops.
           lifecycle:
             preStop:
               exec:
@@ -259,6 +293,9 @@ spec:
                   - -c
                   - |
                     cd /run/handover || exit 0
+                    if [ -e active ]; then
+                      sed -i '/^ *performance_multiplier/s/"1"/"3"/' /tmp/vault.hcl && kill -HUP 1
+                    fi
                     echo > stopping
                     n=0
                     until [ -e begun ]; do
@@ -436,8 +473,8 @@ spec:
           # seconds to contact a returning pod, and evicting the next pod before then would block
           # writes.
           # Each probe queries Vault directly, so key store or provisioning errors do not remove the
-          # pod from the Services. A crash-looping sidecar does, like any stopped container; that
-          # pod could not unseal again either. Ten consecutive failures allow ample time for the
+          # pod from the Services. A crash-looping sidecar does, like any stopped container, and
+          # Vault's script then gives up leadership. Ten consecutive failures allow ample time for the
           # sidecar to re-exec (0.1 s) or for a busy node; the probe above detects a sealed Vault
           # sooner. The period is one second so that it does not delay startup.
           readinessProbe:
@@ -521,7 +558,7 @@ spec:
           emptyDir:
             medium: Memory
             sizeLimit: 1Mi
-        # The two preStop hooks synchronize through three empty files here.
+        # The two containers synchronize through empty files here.
         - name: handover
           emptyDir:
             medium: Memory

@@ -50,8 +50,10 @@ listener "tcp" {
 
   custom_response_headers {
     # HSTS: browsers do not fall back to plain HTTP for one year.
+    # After a step-down, the container's script enables the second header, so that clients reconnect.
     "default" = {
       "Strict-Transport-Security" = ["max-age=31536000; includeSubDomains"]
+      #"Connection" = ["close"] # draining
     }
     # A Service routes only new connections, so clients would stay with a former leader that has
     # lost its peers (500) or is sealed (503). On HTTP/2, Vault sends GOAWAY instead of this header,
@@ -65,7 +67,7 @@ storage "raft" {
   path = "/vault/data"
 
   # The default multiplies Raft's timeouts (1 s for heartbeat and election) by five. With 1, a
-  # failed active pod is detected in 1 to 2 s.
+  # failed active pod is detected in 1 to 2 s. The preStop hook raises it on a pod that is stopping.
   performance_multiplier = "1"
 
   # Every pod lists all three, so they can start in any order. The certificate is verified for the

@@ -17,6 +17,8 @@ import (
 var (
 	configFlag = regexp.MustCompile(`\s--?config[= ]\s*["']?([^\s"';&|]+)`)
 	appendsTo  = regexp.MustCompile(`>>\s*["']?([^\s"';&|]+)`)
+	// copiedAtStart matches a copy directly before the start of Vault, which therefore loads it unchanged.
+	copiedAtStart = regexp.MustCompile(`(?m)^\s*cp (/[\w./-]+) (/[\w./-]+)(?: \|\| exit 1)?\n\s*exec \S*vault server\b`)
 	// viaEntrypoint matches the commands to which the official entrypoint adds its configuration directory.
 	viaEntrypoint = regexp.MustCompile(`^\s*(server\s|$)|entrypoint\.sh\s+server\s`)
 	// literalServer matches a start of Vault without variables, so that all of its flags are visible.
@@ -75,10 +77,15 @@ func (s *Start) ScriptsStorageOrSeal(c corev1.Container) bool {
 	return writesStanza.MatchString(s.script(c))
 }
 
-// configPaths returns the files and directories that a start command passes to Vault.
+// configPaths returns the files and directories that a start command passes to Vault. For an unchanged copy of a
+// file, it returns the original.
 func configPaths(script string) (named, implied []string) {
+	originals := map[string]string{}
+	for _, match := range copiedAtStart.FindAllStringSubmatch(script, -1) {
+		originals[match[2]] = match[1]
+	}
 	for _, match := range configFlag.FindAllStringSubmatch(" "+script, -1) {
-		named = append(named, path.Clean(match[1]))
+		named = append(named, path.Clean(cmp.Or(originals[match[1]], match[1])))
 	}
 	if viaEntrypoint.MatchString(script) {
 		implied = entrypointDirs

@@ -140,3 +140,19 @@ func TestReadEnvironment(t *testing.T) {
 		t.Errorf("got %q", r.environment)
 	}
 }
+
+func TestOnlyAnUnchangedCopyStandsForItsOriginal(t *testing.T) {
+	const (
+		copies = "cp /vault/config/vault.hcl /tmp/vault.hcl || exit 1\n"
+		starts = "exec /bin/vault server -config=/tmp/vault.hcl -config=/vault/config/extra.hcl\n"
+	)
+	for script, want := range map[string]string{
+		copies + starts: "/vault/config/vault.hcl /vault/config/extra.hcl",
+		copies + "sed -i s/POD/$HOSTNAME/ /tmp/vault.hcl\n" + starts: "/tmp/vault.hcl /vault/config/extra.hcl",
+	} {
+		named, _ := configPaths(script)
+		if got := strings.Join(named, " "); got != want {
+			t.Errorf("the script\n%sloads %s, want %s", script, got, want)
+		}
+	}
+}
