@@ -20,7 +20,7 @@ const crashLoopRestarts = 2
 const backOff = "CrashLoopBackOff"
 
 // CrashLoop sends SIGKILL to the Vault process of a pod, and to each restarted process as soon as it runs,
-// for Duration.
+// for Duration. The first restarted process is killed even if it starts later, because one kill is no loop.
 type CrashLoop struct {
 	Env *Env
 	Pod string
@@ -45,9 +45,9 @@ func (f *CrashLoop) Inject(ctx context.Context) (Injected, error) {
 	if err := c.kill(ctx); err != nil {
 		return nil, err
 	}
-	lasting, stop := context.WithTimeout(context.WithoutCancel(ctx), f.Duration)
+	lasting, stop := context.WithTimeout(context.WithoutCancel(ctx), c.Patience())
 	c.stop = stop
-	go c.loop(lasting)
+	go c.loop(lasting, time.Now().Add(f.Duration))
 	return c, nil
 }
 
@@ -62,17 +62,22 @@ type crashing struct {
 	problem error // the error of the last kill request
 }
 
-// loop kills each new container once.
-func (c *crashing) loop(ctx context.Context) {
+// loop kills each new container once, until end.
+func (c *crashing) loop(ctx context.Context, end time.Time) {
 	defer close(c.over)
 	killed := map[string]bool{c.before.ContainerID: true}
 	_ = wait.PollUntilContextCancel(ctx, pollEvery, true, func(ctx context.Context) (bool, error) {
+		if len(killed) >= crashLoopRestarts && time.Now().After(end) {
+			return true, nil
+		}
 		status, err := c.fault.Env.vaultStatus(ctx, c.fault.Pod)
 		if err != nil || status.State.Running == nil || killed[status.ContainerID] {
 			return false, nil
 		}
 		err = c.kill(ctx)
-		killed[status.ContainerID] = err == nil
+		if err == nil {
+			killed[status.ContainerID] = true
+		}
 		c.mu.Lock()
 		c.problem = err
 		c.mu.Unlock()

@@ -52,6 +52,11 @@ func daemonAt(node string) *corev1.Pod {
 }
 
 func TestEachSuccessorIsKilledOnceAndAllIsRemoved(t *testing.T) {
+	t.Run("within the duration", func(t *testing.T) { testSuccessorIsKilled(t, time.Minute) })
+	t.Run("the first restart is late", func(t *testing.T) { testSuccessorIsKilled(t, 0) })
+}
+
+func testSuccessorIsKilled(t *testing.T, duration time.Duration) {
 	running := func(id string) []corev1.ContainerStatus {
 		return []corev1.ContainerStatus{{Name: "vault", ContainerID: id, State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}}}
 	}
@@ -59,7 +64,7 @@ func TestEachSuccessorIsKilledOnceAndAllIsRemoved(t *testing.T) {
 	client := fake.NewClientset(pod, daemonAt("n"))
 	chaos := ctrlfake.NewClientBuilder().WithScheme(chaosScheme(t)).Build()
 	env := &Env{Client: client, Chaos: chaos, Namespace: "vault", Container: "vault", RunID: "r"}
-	injected, err := (&CrashLoop{Env: env, Pod: "vault-0", Duration: time.Minute}).Inject(t.Context())
+	injected, err := (&CrashLoop{Env: env, Pod: "vault-0", Duration: duration}).Inject(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
