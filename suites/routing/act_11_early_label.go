@@ -20,7 +20,7 @@ var act11 = conformance.Check{
 	Profiles:  conformance.ProfileQuick,
 	Assertion: "a pod can serve requests within the budget after it is labeled vault-active=true, and no operation fails on it in between",
 	Source:    "hashicorp/vault vault/ha.go: advertiseLeader comes before postUnseal",
-	Observe:   "every change of the label to true during the run, compared with the pod's sys/leader and the first response that names the pod",
+	Observe:   "every change of the label to true under load, compared with the pod's sys/leader and the first response that names the pod",
 	Last:      true,
 	Needs:     conformance.NeedStandby | conformance.NeedActiveRoute | conformance.NeedFence,
 	Budget:    conformance.Budget{P95: time.Second},
@@ -40,8 +40,11 @@ var _ = conformance.Assert(act11, conformance.Chaos, func(ctx ginkgo.SpecContext
 	events := r.Log.Events()
 	published := publications(events)
 	r.Measure("labels_published_total", float64(len(published)))
-	g.Expect(len(published)).To(BeNumerically(">", 1), // the first is the initial state
-		r.Inconclusive("no pod was newly labeled active in this run: run this check together with checks that inject faults, such as RES-*"))
+	const noFailover = "no pod was newly labeled active under load in this run: run this check together with checks that " +
+		"inject faults, such as RES-*"
+	g.Expect(len(published)).To(BeNumerically(">", 1), r.Inconclusive(noFailover)) // the first is the initial state
+	published = underLoad(events, published)
+	g.Expect(len(published)).To(BeNumerically(">", 0), r.Inconclusive(noFailover))
 
 	r.By("checking when each could serve requests")
 	worst := time.Duration(0)
@@ -88,6 +91,16 @@ func publications(events []timeline.Event) []publication {
 		}
 	}
 	return found
+}
+
+// underLoad returns the publications that began while clients sent requests. Without requests, as in a rehearsal's
+// step-down, only the roles show when a pod serves, and they are sampled less often than the budget requires.
+func underLoad(events []timeline.Event, all []publication) []publication {
+	return slices.DeleteFunc(slices.Clone(all), func(p publication) bool {
+		return !slices.ContainsFunc(events, func(e timeline.Event) bool {
+			return e.Kind == timeline.Operation && e.At.Before(p.at.Add(time.Second)) && e.End().After(p.at)
+		})
+	})
 }
 
 // watch finds when the pod could first serve, and the operations that failed on it before that.

@@ -57,3 +57,18 @@ func TestPublicationsAreCounted(t *testing.T) {
 		t.Errorf("%d publications in an empty timeline", len(got))
 	}
 }
+
+// After a rehearsal's step-down, the next sample of the roles can come two seconds after the label.
+func TestLabelsWithoutLoadAreNotEvaluated(t *testing.T) {
+	events := []timeline.Event{
+		label("a", "true", 10), leader("a", "active", 11.8), label("a", "false", 30),
+		label("b", "true", 31), op("b", true, 31.1, 20), event(timeline.Note, "end", "", 60),
+	}
+	var pods []string
+	for _, p := range underLoad(events, publications(events)) {
+		pods = append(pods, p.pod)
+	}
+	if got := strings.Join(pods, ","); got != "b" {
+		t.Errorf("evaluated the labels of %q, want b", got)
+	}
+}
