@@ -43,7 +43,7 @@ type Options struct {
 	Overlay string
 	// Registry is a registry, with an optional path, that mirrors the traefik image; default Docker Hub.
 	Registry string
-	// Digests, if not nil, maps official image names such as traefik:v3.6.12 to their digests in that registry.
+	// Digests, if not nil, maps official image names such as traefik:v3.7.1 to their digests in that registry.
 	Digests map[string]string
 	// Host is the public name of Vault.
 	Host string
