@@ -277,9 +277,8 @@ func testStaysUntilClientsHaveFollowed(t *testing.T) {
 		t.Errorf("a standby waited %s for nothing", took)
 	}
 	ended, cancel := context.WithCancel(t.Context())
-	h := &Handover{Settle: time.Hour}
 	cancel()
-	h.settle(ended) // returns at once, or the test hangs
+	sleep(ended, time.Hour) // returns at once, or the test hangs
 }
 
 // yielding is a Vault that steps down on request.
