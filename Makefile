@@ -368,7 +368,7 @@ machine:
 ##@ End-to-end tests
 
 # Every end-to-end test that `make smoke` does not run. The matrix in .github/workflows/e2e.yml has the same names.
-E2E_NAMES := plain foreign reports upgrade-check rehearse gateway sabotage takeover upgrade install deploy own-cluster shapes oracle audit manifests examples pull
+E2E_NAMES := plain foreign reports upgrade-check rehearse gateway sabotage takeover upgrade restarts install deploy own-cluster shapes oracle audit manifests examples pull
 # The target of a name is NAME-test, with these exceptions.
 E2E_TARGET_sabotage := sabotage
 E2E_TARGET_reports  := foreign-test
@@ -433,6 +433,10 @@ rehearse-test: up ## Test that an upgrade rehearsal detects a lost policy and op
 .PHONY: upgrade-test
 upgrade-test: cluster ## Test an upgrade of Vault 1.20.4 under load with a pod killed, its rollback, and a version that cannot start (ARGS=--from=1.19.0)
 	go test -count=1 -timeout 30m -tags e2e ./suites/internal/e2e/upgrade -v -args --kubeconfig "$$($(VP) kubeconfig)" --cluster $(CLUSTER) --images $(IMAGES) $(ARGS)
+
+.PHONY: restarts-test
+restarts-test: go ## Test that deletions, drains and an upgrade fail no request; recreates the stack (ARGS="-test.run=TestRestarts/drains --restarts 2")
+	$(COMPILE) test -count=1 -timeout 0 -ldflags='-s -w' -tags e2e ./suites/internal/e2e/restarts -v -args --cluster $(CLUSTER) --images $(IMAGES) $(ARGS)
 
 .PHONY: takeover-test
 takeover-test: cluster ## Test that `make up` takes over the stack of commit RELEASE with its data; requires a cluster without a stack

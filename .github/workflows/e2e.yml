@@ -25,6 +25,7 @@ jobs:
           - sabotage
           - takeover
           - upgrade
+          - restarts
           - install
           - deploy
           - own-cluster

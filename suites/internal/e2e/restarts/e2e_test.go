@@ -1,0 +1,114 @@
+//go:build e2e
+
+package e2e
+
+import (
+	"cmp"
+	"context"
+	"flag"
+	"fmt"
+	"os"
+	"os/signal"
+	"syscall"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/vaultproof/vaultproof/fixtures/cluster"
+	"github.com/vaultproof/vaultproof/fixtures/images"
+	"github.com/vaultproof/vaultproof/fixtures/suite"
+	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/stack"
+)
+
+var (
+	clusterName = flag.String("cluster", cluster.DefaultName, "name of the kind cluster")
+	mode        = flag.String("images", string(images.Auto), "source of images: auto, pull or build")
+	older       = flag.String("from", images.PortableVault, "version of Vault on the older release line")
+	restarts    = flag.Uint("restarts", 0, "restarts in each series; 0 means 10, or 5 with --from's version or --kubeconfig")
+	namespace   = flag.String("namespace", stack.DefaultNamespace, "namespace of the stack, with --kubeconfig")
+
+	// kubeconfig selects a cluster that already has a stack, instead of the kind cluster.
+	kubeconfig = suite.KubeconfigFlag()
+)
+
+// TestRestarts requires that planned restarts of the active pod fail no request. The order of the subtests lets them
+// share one stack, and each deploys the version that it needs.
+func TestRestarts(t *testing.T) {
+	// Without this, an interrupt would leave the changed settings of kube-proxy and the kubelet in the cluster.
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	t.Cleanup(stop)
+	if kubeconfig() != "" {
+		s := newScene(ctx, t, kubeconfig())
+		s.find(t, *namespace)
+		t.Run("deletions", func(t *testing.T) { s.restartActive(t, 5, s.deletion) })
+		return
+	}
+	k := newKindStack(ctx, t)
+	k.useDefaultSyncPeriod(t)
+	run := func(name, version string, test func(*testing.T)) {
+		if ctx.Err() != nil {
+			t.Fatal("the test was interrupted")
+		}
+		t.Run(name, func(t *testing.T) {
+			k.use(t, version)
+			test(t)
+		})
+	}
+	run("older-release", *older, func(t *testing.T) { k.restartActive(t, 5, k.deletion) })
+	run("upgrade", *older, k.upgrade)
+	run("deletions", k.defaultVersion, func(t *testing.T) { k.restartActive(t, 10, k.deletion) })
+	run("drains", k.defaultVersion, func(t *testing.T) { k.restartActive(t, 10, k.drain) })
+	run("sidecar", k.defaultVersion, k.crashSidecar)
+}
+
+func (s *scene) deletion(active corev1.Pod) fault.Fault {
+	return &fault.PodDelete{Env: s.faults, Pod: active.Name}
+}
+
+func (s *scene) drain(active corev1.Pod) fault.Fault {
+	return &fault.NodeDrain{Env: s.faults, Node: active.Spec.NodeName, Pods: s.vault.Selector}
+}
+
+// restartActive restarts the active pod repeatedly under load, each time as soon as Vault is healthy again.
+func (s *scene) restartActive(t *testing.T, defaultCount uint, choose func(active corev1.Pod) fault.Fault) {
+	count := cmp.Or(*restarts, defaultCount)
+	active := s.waitHealthy(t)
+	l := s.startLoad(t)
+	for i := range count {
+		f, start := choose(active.Pod), time.Now()
+		logs := s.followLogs(t, active.Pod.Name, start)
+		injected, undo := s.inject(t, f)
+		if _, err := fault.AwaitWitness(s.ctx, injected); err != nil {
+			t.Fatal(err)
+		}
+		if err := undo(s.ctx); err != nil {
+			t.Fatal(err)
+		}
+		former := active.Pod.Name
+		active = s.waitHealthy(t)
+		step := fmt.Sprintf("%s %d of %d, %s to %s", f.Kind(), i+1, count, former, active.Pod.Name)
+		if !l.logStep(t, step, start) {
+			t.Log(logs())
+			s.logPods(t, start)
+		}
+	}
+	l.stop(t).requireNoFailure(t, fmt.Sprintf("%d restarts on Vault %s", count, active.Version))
+}
+
+// upgrade rolls out the default version as `vaultproof up --vault-version` does.
+func (k *kindStack) upgrade(t *testing.T) {
+	// Building the image under load would take CPU time from Vault.
+	if _, err := k.environment(t, "").Builder().Vault(k.ctx, k.mode, k.defaultVersion); err != nil {
+		t.Fatal(err)
+	}
+	k.waitHealthy(t)
+	l := k.startLoad(t)
+	start := time.Now()
+	k.deploy(t, k.defaultVersion)
+	if !l.logStep(t, "rolling upgrade", start) {
+		k.logPods(t, start)
+	}
+	l.stop(t).requireNoFailure(t, fmt.Sprintf("upgrade from %s to %s", *older, k.defaultVersion))
+}

@@ -1,0 +1,130 @@
+//go:build e2e
+
+package e2e
+
+import (
+	"context"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/wait"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
+
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
+	"github.com/vaultproof/vaultproof/fixtures/cluster"
+	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/target"
+)
+
+const (
+	// runID marks the faults, so that `vaultproof recover` undoes those of a killed test.
+	runID = "e2e-restarts"
+	// stepTimeout limits each wait for the cluster, and each cleanup.
+	stepTimeout  = 3 * time.Minute
+	pollInterval = 250 * time.Millisecond
+)
+
+// scene is a cluster with the hardened stack.
+type scene struct {
+	ctx     context.Context // ends with an interrupt
+	config  *rest.Config
+	client  kubernetes.Interface
+	journal *fault.Journal
+	// program is the path of the load's program on this machine.
+	program string
+
+	// find sets these.
+	vault  *target.Target
+	faults *fault.Env
+}
+
+func newScene(ctx context.Context, t *testing.T, kubeconfig string) *scene {
+	t.Helper()
+	config, err := cluster.NewExisting(kubeconfig, "").Config()
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := &scene{ctx: ctx, config: kube.Fast(config), program: testprogram.Build(t, "load/cmd/load")}
+	if s.client, err = kubernetes.NewForConfig(s.config); err != nil {
+		t.Fatal(err)
+	}
+	if s.journal, err = fault.OpenJournal(filepath.Join(t.TempDir(), fault.JournalFile), runID); err != nil {
+		t.Fatal(err)
+	}
+	cleanup(t, func(context.Context) error { return s.journal.Close() })
+	return s
+}
+
+// cleanup runs undo at the end of the test, even after an interrupt.
+func cleanup(t *testing.T, undo func(context.Context) error) {
+	t.Cleanup(func() {
+		ctx, cancel := context.WithTimeout(context.Background(), stepTimeout)
+		defer cancel()
+		if err := undo(ctx); err != nil {
+			t.Errorf("cleaning up: %v", err)
+		}
+	})
+}
+
+// find discovers the stack. A recreated stack has another CA, so it must be discovered again.
+func (s *scene) find(t *testing.T, namespace string) {
+	t.Helper()
+	var err error
+	if s.vault, err = target.Find(s.ctx, s.config, target.Options{Namespace: namespace}); err != nil {
+		t.Fatal(err)
+	}
+	if s.faults, err = fault.NewEnv(s.config, namespace, s.vault.Container, runID, s.journal); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// inject injects a fault. The end of the test undoes it, unless the caller has.
+func (s *scene) inject(t *testing.T, f fault.Fault) (injected fault.Injected, undo func(context.Context) error) {
+	t.Helper()
+	injected, err := f.Inject(s.ctx)
+	if err != nil {
+		t.Fatal(err)
+	}
+	undo = fault.Undo(injected)
+	cleanup(t, undo)
+	return injected, undo
+}
+
+// waitHealthy waits until all pods are ready, unsealed and Raft voters, and returns the active one.
+func (s *scene) waitHealthy(t *testing.T) target.PodState {
+	t.Helper()
+	start := time.Now()
+	var states []target.PodState
+	err := poll(s.ctx, func(ctx context.Context) (err error) {
+		if states, err = s.vault.WaitHealthy(ctx); err != nil {
+			return err
+		}
+		servers, err := s.vault.RaftServers(ctx)
+		if err != nil {
+			return err
+		}
+		return target.AllVote(servers, s.vault.Replicas)
+	})
+	if err != nil {
+		s.logPods(t, start)
+		t.Fatalf("Vault is not healthy: %v", err)
+	}
+	active, err := target.OnlyActive(states)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return active
+}
+
+// poll calls check until it succeeds. After stepTimeout, it returns the last error.
+func poll(ctx context.Context, check func(context.Context) error) error {
+	var last error
+	_ = wait.PollUntilContextTimeout(ctx, pollInterval, stepTimeout, true, func(ctx context.Context) (bool, error) {
+		last = check(ctx)
+		return last == nil, nil
+	})
+	return last
+}

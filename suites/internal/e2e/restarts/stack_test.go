@@ -1,0 +1,169 @@
+//go:build e2e
+
+package e2e
+
+import (
+	"context"
+	"os"
+	"strings"
+	"testing"
+
+	"k8s.io/apimachinery/pkg/util/version"
+
+	"github.com/vaultproof/vaultproof/fixtures/environment"
+	"github.com/vaultproof/vaultproof/fixtures/images"
+	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
+	"github.com/vaultproof/vaultproof/fixtures/secretmanager/container"
+	"github.com/vaultproof/vaultproof/pkg/custody"
+	"github.com/vaultproof/vaultproof/pkg/stack"
+	"github.com/vaultproof/vaultproof/pkg/target"
+)
+
+// kindStack is the stack of `make up`, whose version the test changes.
+type kindStack struct {
+	*scene
+	mode images.Mode
+	// defaultVersion is the version that a new stack gets on this machine.
+	defaultVersion string
+	// deployed is the version that the test last deployed.
+	deployed string
+}
+
+// newKindStack creates the kind cluster unless it exists, and locks it until the test ends.
+func newKindStack(ctx context.Context, t *testing.T) *kindStack {
+	t.Helper()
+	source, err := images.ParseMode(*mode)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := images.CheckVaultVersion(*older); err != nil {
+		t.Fatalf("invalid --from: %v", err)
+	}
+	k := &kindStack{mode: source}
+	env := k.environment(t, "")
+	unlock, err := env.Lock(ctx)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(unlock)
+	kind, set, err := env.Cluster(ctx)
+	if err != nil {
+		t.Fatal(err)
+	}
+	k.defaultVersion = set.Vault.Version
+	if !isOlder(*older, k.defaultVersion) {
+		t.Fatalf("Vault %s is not older than this machine's default, %s: set --from to an older version", *older, k.defaultVersion)
+	}
+	k.scene = newScene(ctx, t, kind.GetKubeconfig())
+	return k
+}
+
+func isOlder(one, other string) bool {
+	return version.MustParseGeneric(one).LessThan(version.MustParseGeneric(other))
+}
+
+func (k *kindStack) environment(t *testing.T, vaultVersion string) *environment.Environment {
+	t.Helper()
+	env, err := environment.New(environment.Options{
+		Cluster: *clusterName, Images: k.mode, VaultVersion: vaultVersion, Progress: os.Stderr,
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return env
+}
+
+// use makes the stack run a version. It recreates a newer stack, because Vault's data cannot be downgraded.
+func (k *kindStack) use(t *testing.T, vaultVersion string) {
+	t.Helper()
+	if k.deployed == vaultVersion {
+		return
+	}
+	running, err := stack.Running(k.ctx, k.client, stack.DefaultNamespace)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if running.Version != "" && isOlder(vaultVersion, running.Version) {
+		// The stack must remain if its replacement is not available.
+		if _, err := k.environment(t, "").Vault(k.ctx, vaultVersion); err != nil {
+			t.Fatal(err)
+		}
+		t.Logf("deleting the stack of Vault %s with its data and keys, to deploy %s", running.Version, vaultVersion)
+		k.remove(t)
+	}
+	k.deploy(t, vaultVersion)
+}
+
+// deploy does the same as `vaultproof up --vault-version`, and verifies the version of each pod.
+func (k *kindStack) deploy(t *testing.T, vaultVersion string) {
+	t.Helper()
+	k.deployed = ""
+	if err := k.environment(t, vaultVersion).Up(k.ctx); err != nil {
+		t.Fatal(err)
+	}
+	k.find(t, stack.DefaultNamespace)
+	k.waitHealthy(t)
+	states, err := k.vault.State(k.ctx)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, s := range states {
+		if !strings.HasPrefix(s.Version, vaultVersion) {
+			t.Fatalf("pod %s runs Vault %q, want %s (error: %v)", s.Pod.Name, s.Version, vaultVersion, s.Err)
+		}
+	}
+	k.deployed = vaultVersion
+}
+
+// remove deletes Vault with its data and keys. Unlike `vaultproof remove`, it keeps the ingress and Chaos Mesh.
+func (k *kindStack) remove(t *testing.T) {
+	t.Helper()
+	// An interrupt must not leave keys without data: a new stack would wait for an operator to delete them.
+	ctx := context.WithoutCancel(k.ctx)
+	store := k.keyStore(t)
+	defer store.Close()
+	if _, err := store.List(ctx); err != nil {
+		t.Fatalf("cannot access the stack's keys, so the stack was kept: %v", err)
+	}
+	if err := stack.Remove(ctx, k.config, stack.DefaultNamespace); err != nil {
+		t.Fatalf("%v; run `make cluster-down` before you use the cluster again", err)
+	}
+	secrets, err := (&target.Target{Custody: store, CustodyPrefix: stack.DefaultPrefix}).CustodySecrets(ctx)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, secret := range secrets {
+		if err := store.Delete(ctx, secret); err != nil {
+			t.Fatalf("%v; run `make cluster-down` before you use the cluster again", err)
+		}
+	}
+}
+
+// keyStore returns a client that may delete the stack's keys. The next deployment revokes that permission.
+func (k *kindStack) keyStore(t *testing.T) *custody.Client {
+	t.Helper()
+	endpoint, err := container.Find(k.ctx, container.Options{})
+	if err != nil {
+		t.Fatalf("finding the stack's key store: %v; run `make up` first", err)
+	}
+	err = endpoint.Admin().AddGrants(k.ctx, secretmanager.Grant{
+		Principal: "system:serviceaccount:" + target.SystemNamespace + ":" + target.RunnerAccount,
+		Role:      secretmanager.RoleAdmin,
+		Prefix:    "projects/" + endpoint.Project + "/secrets/" + stack.DefaultPrefix + "-",
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	tokens, err := target.RunnerTokens(k.ctx, k.client, endpoint.Audience)
+	if err != nil {
+		t.Fatal(err)
+	}
+	store, err := custody.Dial(k.ctx, custody.Config{
+		Project: endpoint.Project, Endpoint: endpoint.HostAddress, CAPEM: endpoint.CAPEM,
+		TokenSource: tokens, Audience: endpoint.Audience,
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return store
+}
