@@ -89,7 +89,7 @@ func (s *scene) restartActive(t *testing.T, defaultCount uint, choose func(activ
 		former := active.Pod.Name
 		active = s.waitHealthy(t)
 		step := fmt.Sprintf("%s %d of %d, %s to %s", f.Kind(), i+1, count, former, active.Pod.Name)
-		if !l.logStep(t, step, start) {
+		if !s.verifyStep(t, l, step, start) {
 			t.Log(logs())
 			s.logPods(t, start)
 		}
@@ -107,7 +107,7 @@ func (k *kindStack) upgrade(t *testing.T) {
 	l := k.startLoad(t)
 	start := time.Now()
 	k.deploy(t, k.defaultVersion)
-	if !l.logStep(t, "rolling upgrade", start) {
+	if !k.verifyStep(t, l, "rolling upgrade", start) {
 		k.logPods(t, start)
 	}
 	l.stop(t).requireNoFailure(t, fmt.Sprintf("upgrade from %s to %s", *older, k.defaultVersion))

@@ -156,12 +156,21 @@ func (l *runningLoad) fetch(t *testing.T, command load.Command) requests {
 	return completed
 }
 
-// logStep logs the requests during one restart, and reports whether all succeeded in time.
-func (l *runningLoad) logStep(t *testing.T, step string, start time.Time) bool {
+// verifyStep logs the requests during one restart, requires that they took no longer than their limit, and reports
+// whether all succeeded within it.
+func (s *scene) verifyStep(t *testing.T, l *runningLoad, step string, start time.Time) bool {
 	t.Helper()
 	completed := l.fetch(t, load.Command{})
 	t.Logf("%s, at %s for %s: %s", step, start.UTC().Format(load.TimeFormat), round(time.Since(start)), completed)
-	return completed.failed() == 0 && completed.longest() <= maxDuration
+	longest, limit := completed.longest(), maxDuration
+	if longest > limit && s.electedAfterTimeout(t, start) {
+		limit += maxElectionTimeout
+		t.Logf("RESULT %s: Raft's transfer got no votes, so the limit is %s", step, limit)
+	}
+	if longest > limit {
+		t.Errorf("%s: the longest request took %s, want at most %s", step, round(longest), limit)
+	}
+	return completed.failed() == 0 && longest <= limit
 }
 
 // stop waits for the pending requests and for the final read of every key.

@@ -6,6 +6,7 @@ import (
 	"bufio"
 	"context"
 	"fmt"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -45,6 +46,16 @@ func (s *scene) followLogs(t *testing.T, pod string, since time.Time) func() str
 		following.Wait()
 		return "the deleted pod:\n" + strings.Join(logs, "\n")
 	}
+}
+
+// raftTimeout matches the messages with which hashicorp/raft starts an election that no leader requested.
+var raftTimeout = regexp.MustCompile(`heartbeat timeout reached|Election timeout reached`)
+
+// electedAfterTimeout reports whether the active pod had to wait for a timeout of Raft since the given time.
+func (s *scene) electedAfterTimeout(t *testing.T, since time.Time) bool {
+	t.Helper()
+	active := s.waitHealthy(t).Pod.Name
+	return raftTimeout.MatchString(s.readLog(s.ctx, active, &corev1.PodLogOptions{Container: s.vault.Container}, since))
 }
 
 // logPods logs the status and the recent logs of the Vault pods.
