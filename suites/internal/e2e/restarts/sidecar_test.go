@@ -11,6 +11,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/e2e/restarts/load"
 )
 
 const (
@@ -43,7 +44,7 @@ func (k *kindStack) crashSidecar(t *testing.T) {
 		t.Error(err)
 	}
 	t.Logf("sidecar of %s: %s", active.Name, witness.Evidence)
-	l.logStep(t, "crash loop", start)
+	t.Logf("crash loop: %s", l.fetch(t, load.Command{}))
 	result := l.stop(t)
 	if successor == "" || successor == active.Name {
 		t.Errorf("no other pod took over from %s within %s", active.Name, crashDuration)
