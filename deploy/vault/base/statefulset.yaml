@@ -162,7 +162,8 @@ spec:
               #   an idle connection.
               # - A pod whose sidecar is down is not in the Service, for as long as the restart
               #   backoff lasts. An active Vault is therefore stopped after about 5 s without its
-              #   sidecar, which transfers leadership. It cannot be unsealed again without the
+              #   sidecar. It transfers leadership, and is then killed because it would block its
+              #   clients while it waits for the registrar. It cannot be unsealed again without the
               #   sidecar, so all pods must be unsealed.
               # Kubernetes would replace two consecutive dollar signs with one.
               vault=${$}
@@ -206,7 +207,8 @@ spec:
                 fi
                 if [ $listening = 1 ]; then alone=$((alone+1)); else alone=0; fi
                 if [ $alone -ge 3 ] && all_unsealed && rm /run/handover/active; then
-                  echo "the sidecar is not running, so Vault stops and another pod takes over"; kill -TERM $vault
+                  echo "the sidecar is not running, so Vault stops and another pod takes over"
+                  kill -TERM $vault; sleep 1; kill -QUIT $vault; break
                 fi
                 before=$touched; touched=$(stat -c %Y /etc/hosts)
                 if [ "$touched" = "$before" ] && grep -qs '^# Vault peers' /etc/hosts && hosts=$(cat /etc/hosts); then
