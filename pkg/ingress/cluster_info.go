@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"slices"
 	"strings"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/discovery"
 	"k8s.io/client-go/kubernetes"
@@ -24,6 +24,10 @@ type facts struct {
 	servers []netip.AddrPort
 	// vault is the address of Vault's Service. Without the Gateway API it is invalid, and no TLSRoute is created.
 	vault netip.Addr
+	// alphaRoute reports whether the cluster serves TLSRoute only as v1alpha2.
+	alphaRoute bool
+	// nginxClass reports whether the ingress keeps the IngressClass nginx; see ownsNginxClass.
+	nginxClass bool
 	// open lists the public networks from which the load balancer currently accepts connections.
 	open []string
 	// internal reports whether the load balancer exists and is internal.
@@ -44,49 +48,59 @@ func look(ctx context.Context, client kubernetes.Interface, opts Options) (f fac
 	if err := f.readBalancer(ctx, client); err != nil {
 		return f, "", err
 	}
-	if gap, err = GatewayGap(client.Discovery()); err != nil || gap != "" {
+	f.nginxClass, err = ownsNginxClass(ctx, client)
+	if err != nil {
+		return f, "", err
+	}
+	f.alphaRoute, gap, err = gatewaySupport(client.Discovery())
+	if err != nil || gap != "" {
 		return f, gap, err
 	}
 	f.vault, err = vaultAddress(ctx, client, opts)
 	return f, "", err
 }
 
-// gatewayKinds are the resources that Traefik must list before it serves any route, by API version.
-var gatewayKinds = map[string][]string{
-	"v1":       {"gatewayclasses", "gateways", "httproutes", "grpcroutes", "backendtlspolicies"},
-	"v1beta1":  {"referencegrants"},
-	"v1alpha2": {"tcproutes", "tlsroutes"},
-}
+// The resources that Traefik must list before it serves any route, as resource.version.
+var (
+	commonResources = []string{
+		"backendtlspolicies.v1", "gatewayclasses.v1", "gateways.v1", "grpcroutes.v1", "httproutes.v1", "referencegrants.v1beta1",
+	}
+	standardResources = append([]string{"tlsroutes.v1"}, commonResources...)
+	alphaResources    = append([]string{"tcproutes.v1alpha2", "tlsroutes.v1alpha2"}, commonResources...)
+)
 
 // GatewayGap describes the missing parts of the Gateway API. If it returns "", Deploy creates a TLSRoute in addition
 // to the Ingress.
 func GatewayGap(client discovery.DiscoveryInterface) (string, error) {
-	var missing []string
-	groups := 0
-	for version, kinds := range gatewayKinds {
+	_, gap, err := gatewaySupport(client)
+	return gap, err
+}
+
+// gatewaySupport is like GatewayGap, and also reports whether the TLSRoute must be a v1alpha2.
+func gatewaySupport(client discovery.DiscoveryInterface) (alpha bool, gap string, err error) {
+	served := sets.New[string]()
+	for _, version := range []string{"v1", "v1beta1", "v1alpha2"} {
 		list, err := client.ServerResourcesForGroupVersion(gatewayGroup + "/" + version)
-		switch {
-		case apierrors.IsNotFound(err):
-			list = &metav1.APIResourceList{}
-		case err != nil:
-			return "", fmt.Errorf("checking whether the Gateway API is installed: %w", err)
-		default:
-			groups++
+		if apierrors.IsNotFound(err) {
+			continue
 		}
-		for _, kind := range kinds {
-			if !slices.ContainsFunc(list.APIResources, func(r metav1.APIResource) bool { return r.Name == kind }) {
-				missing = append(missing, kind+"."+version)
-			}
+		if err != nil {
+			return false, "", fmt.Errorf("checking whether the Gateway API is installed: %w", err)
+		}
+		for _, resource := range list.APIResources {
+			served.Insert(resource.Name + "." + version)
 		}
 	}
-	if groups == 0 {
-		return "the Gateway API is not installed", nil
+	switch {
+	case served.HasAll(standardResources...):
+		return false, "", nil
+	case served.HasAll(alphaResources...):
+		return true, "", nil
+	case served.Len() == 0:
+		return false, "the Gateway API is not installed", nil
 	}
-	slices.Sort(missing)
-	if len(missing) == 0 {
-		return "", nil
-	}
-	return "the cluster's Gateway API lacks " + strings.Join(missing, ", ") + ", which Traefik requires (install the experimental channel)", nil
+	missing := strings.Join(sets.List(sets.New(standardResources...).Difference(served)), ", ")
+	return false, "the cluster's Gateway API lacks " + missing + ", which Traefik requires (install version 1.5 or later)", nil
 }
 
 // vaultAddress returns the cluster IP of Vault's Service. It waits for a stack that is being deployed concurrently.

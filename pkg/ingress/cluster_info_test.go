@@ -31,38 +31,48 @@ func TestAPIServers(t *testing.T) {
 	}
 }
 
-// gatewayAPI returns the discovery response for the Gateway API, without the given resources.
-func gatewayAPI(but ...string) []*metav1.APIResourceList {
-	var lists []*metav1.APIResourceList
-	for version, kinds := range gatewayKinds {
-		list := &metav1.APIResourceList{GroupVersion: gatewayGroup + "/" + version}
-		for _, kind := range kinds {
-			if !slices.Contains(but, kind) {
-				list.APIResources = append(list.APIResources, metav1.APIResource{Name: kind})
-			}
+// gatewayAPI returns the discovery response for resources of the Gateway API, given as resource.version.
+func gatewayAPI(resources string) (lists []*metav1.APIResourceList) {
+	versions := map[string]*metav1.APIResourceList{}
+	for resource := range strings.FieldsSeq(resources) {
+		name, version, _ := strings.Cut(resource, ".")
+		if versions[version] == nil {
+			versions[version] = &metav1.APIResourceList{GroupVersion: gatewayGroup + "/" + version}
+			lists = append(lists, versions[version])
 		}
-		if len(list.APIResources) > 0 {
-			lists = append(lists, list)
-		}
+		versions[version].APIResources = append(versions[version].APIResources, metav1.APIResource{Name: name})
 	}
 	return lists
 }
 
-func TestGatewayGap(t *testing.T) {
+func TestGatewaySupport(t *testing.T) {
+	const (
+		core         = "gatewayclasses.v1 gateways.v1 httproutes.v1 grpcroutes.v1 referencegrants.v1beta1 "
+		standard     = core + "backendtlspolicies.v1 "
+		experimental = "tcproutes.v1alpha2 tlsroutes.v1alpha2 "
+	)
 	for name, c := range map[string]struct {
-		has  []*metav1.APIResourceList
-		want string
+		served, gap string
+		alpha       bool
 	}{
-		"none":              {nil, "Gateway API is not installed"},
-		"all of it":         {gatewayAPI(), ""},
-		"standard channel":  {gatewayAPI("tcproutes", "tlsroutes"), "lacks tcproutes.v1alpha2, tlsroutes.v1alpha2"},
-		"an older standard": {gatewayAPI("backendtlspolicies"), "lacks backendtlspolicies.v1"},
+		"none":             {gap: "Gateway API is not installed"},
+		"1.5 standard":     {served: standard + "tlsroutes.v1"},
+		"1.5 experimental": {served: standard + experimental + "tlsroutes.v1"},
+		"1.4 standard":     {served: standard, gap: "lacks tlsroutes.v1,"},
+		"1.4 experimental": {served: standard + experimental, alpha: true},
+		"1.3 experimental": {served: core + experimental, gap: "lacks backendtlspolicies.v1, tlsroutes.v1,"},
 	} {
 		client := fake.NewClientset()
-		client.Resources = c.has
-		gap, err := GatewayGap(client.Discovery())
-		if err != nil || (c.want == "") != (gap == "") || !strings.Contains(gap, c.want) {
-			t.Errorf("%s: %q (%v), want %q", name, gap, err, c.want)
+		client.Resources = gatewayAPI(c.served)
+		alpha, gap, err := gatewaySupport(client.Discovery())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if (c.gap == "") != (gap == "") || !strings.Contains(gap, c.gap) {
+			t.Errorf("%s: the gap is %q, want %q", name, gap, c.gap)
+		}
+		if alpha != c.alpha {
+			t.Errorf("%s: v1alpha2 is used: %v, want %v", name, alpha, c.alpha)
 		}
 	}
 }

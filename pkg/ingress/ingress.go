@@ -116,6 +116,10 @@ func wanted(ctx context.Context, config *rest.Config, opts Options) (kube.Object
 	if err != nil {
 		return nil, err
 	}
+	if facts.alphaRoute {
+		slog.Warn("the ingress runs the unmaintained Traefik 3.6, because the cluster serves TLSRoute only as v1alpha2: " +
+			"upgrade the Gateway API to 1.5 or later, and deploy again")
+	}
 	if gap != "" {
 		slog.Info("deploying the ingress without a TLSRoute", "because", gap)
 	}
@@ -147,7 +151,7 @@ func Ready(ctx context.Context, config *rest.Config, opts Options) error {
 	if err != nil {
 		return err
 	}
-	workloads, err := build(opts, false)
+	workloads, err := build(opts, facts{})
 	if err != nil {
 		return err
 	}
@@ -173,15 +177,24 @@ func Ready(ctx context.Context, config *rest.Config, opts Options) error {
 
 // Remove deletes the ingress and waits until it is gone. It skips objects without the vaultproof label.
 func Remove(ctx context.Context, config *rest.Config, opts Options) error {
-	objects, err := build(opts.withDefaults(), true)
+	client, err := kubernetes.NewForConfig(kube.Fast(config))
+	if err != nil {
+		return fmt.Errorf("creating a Kubernetes client: %w", err)
+	}
+	f := documented
+	f.nginxClass, err = ownsNginxClass(ctx, client)
 	if err != nil {
 		return err
 	}
-	client, err := kube.New(config)
+	objects, err := build(opts.withDefaults(), f)
 	if err != nil {
 		return err
 	}
-	return client.DeleteSparing(ctx, objects.ClusterScoped()) // deleting the namespace also deletes its objects
+	applier, err := kube.New(config)
+	if err != nil {
+		return err
+	}
+	return applier.DeleteSparing(ctx, objects.ClusterScoped()) // deleting the namespace also deletes its objects
 }
 
 // vaultShown returns an error unless every route that Deploy created presents Vault's certificate.

@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"path"
 	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
@@ -23,12 +24,12 @@ import (
 // checksumAnnotation on the pod template rolls the pods when their configuration changes.
 const checksumAnnotation = "vaultproof.dev/config-checksum"
 
-// Render returns every object as Deploy would apply it to a cluster with the Gateway API. Addresses that only a
+// Render returns every object as Deploy would apply it to a new cluster with the Gateway API. Addresses that only a
 // cluster can provide are replaced by documentation addresses.
 func Render(opts Options) (kube.Objects, error) { return render(opts.withDefaults(), documented) }
 
 func render(opts Options, f facts) (kube.Objects, error) {
-	objects, err := build(opts, f.vault.IsValid())
+	objects, err := build(opts, f)
 	if err != nil {
 		return nil, err
 	}
@@ -56,21 +57,19 @@ func render(opts Options, f facts) (kube.Objects, error) {
 	return objects, stamp(objects)
 }
 
-// chosen is the template of the kustomization that selects an overlay.
+// chosen is the template of the kustomization that selects an overlay and its components.
 const chosen = `apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources: [../ingress/overlays/%s]
+components: [%s]
 `
 
-// build runs kustomize on an overlay of the embedded manifests, with or without the Gateway API component.
-func build(opts Options, gateway bool) (kube.Objects, error) {
+// build runs kustomize on an overlay of the embedded manifests, with the components that the cluster requires.
+func build(opts Options, f facts) (kube.Objects, error) {
 	if _, err := fs.Stat(deploy.FS, path.Join("ingress/overlays", opts.Overlay)); err != nil {
 		return nil, fmt.Errorf("unknown ingress overlay %q", opts.Overlay)
 	}
-	choice := fmt.Sprintf(chosen, opts.Overlay)
-	if gateway {
-		choice += "components: [../ingress/gateway]\n"
-	}
+	choice := fmt.Sprintf(chosen, opts.Overlay, strings.Join(f.components(), ", "))
 	if opts.Registry != "" {
 		choice += fmt.Sprintf("images: [{name: traefik, newName: %q}]\n", path.Join(opts.Registry, "traefik"))
 	}
@@ -78,7 +77,25 @@ func build(opts Options, gateway bool) (kube.Objects, error) {
 	if err != nil {
 		return nil, fmt.Errorf("rendering ingress overlay %s: %w", opts.Overlay, err)
 	}
-	return objects, objects.TakeImagesFrom(opts.Registry, opts.Digests)
+	err = objects.TakeImagesFrom(opts.Registry, opts.Digests)
+	if err != nil && f.alphaRoute {
+		return nil, fmt.Errorf("%w with `--only traefik:v3.6.12`, or upgrade the cluster's Gateway API to 1.5", err)
+	}
+	return objects, err
+}
+
+// components returns the paths of the kustomize components for a cluster, in order.
+func (f facts) components() (paths []string) {
+	if !f.nginxClass {
+		paths = append(paths, "../ingress/own-class")
+	}
+	if f.vault.IsValid() {
+		paths = append(paths, "../ingress/gateway")
+	}
+	if f.alphaRoute {
+		paths = append(paths, "../ingress/gateway-v1alpha2")
+	}
+	return paths
 }
 
 // setHost sets the public host name in the Ingress.

@@ -27,6 +27,15 @@ func rendered(t *testing.T, opts Options) kube.Objects {
 	return objects
 }
 
+func renderedFor(t *testing.T, f facts) kube.Objects {
+	t.Helper()
+	objects, err := render(Options{}.withDefaults(), f)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return objects
+}
+
 // typed decodes an object; a field that its type does not have is an error.
 func typed[T runtime.Object](t *testing.T, objects kube.Objects, kind, name string, into T) T {
 	t.Helper()
@@ -164,6 +173,27 @@ func TestWithoutTheGatewayAPI(t *testing.T) {
 		if strings.Contains(strings.ToLower(arg), "gateway") {
 			t.Errorf("Traefik would wait forever with %s", arg)
 		}
+	}
+}
+
+func TestTLSRouteVersion(t *testing.T) {
+	for version, tag := range map[string]string{"v1": "v3.7.", "v1alpha2": "v3.6.12"} {
+		objects := renderedFor(t, facts{vault: documented.vault, alphaRoute: version != "v1"})
+		if got := objects.Find("TLSRoute", "vault").GroupVersionKind().Version; got != version {
+			t.Errorf("the TLSRoute is a %s, want %s", got, version)
+		}
+		traefik := typed(t, objects, "Deployment", "traefik", &appsv1.Deployment{}).Spec.Template.Spec.Containers[0]
+		if !strings.HasPrefix(traefik.Image, "traefik:"+tag) {
+			t.Errorf("%s cannot read a TLSRoute %s", traefik.Image, version)
+		}
+		if slices.Contains(traefik.Args, "--providers.kubernetesGateway.experimentalChannel=true") != (version != "v1") {
+			t.Errorf("Traefik uses the wrong channel for %s: %v", version, traefik.Args)
+		}
+	}
+	opts := Options{Registry: "r.example", Digests: map[string]string{}}.withDefaults()
+	_, err := render(opts, facts{vault: documented.vault, alphaRoute: true})
+	if err == nil || !strings.Contains(err.Error(), "--only traefik:v3.6.12") {
+		t.Errorf("without a digest for Traefik 3.6: %v, want the flag that pushes it", err)
 	}
 }
 

@@ -112,7 +112,7 @@ func (f *finder) hosts(ing *networkingv1.Ingress) (hosts []string, paths map[str
 func (f *finder) classes(ctx context.Context) (map[string]string, error) {
 	list, err := f.client.NetworkingV1().IngressClasses().List(ctx, metav1.ListOptions{})
 	if apierrors.IsForbidden(err) {
-		return map[string]string{"nginx": "k8s.io/ingress-nginx", "traefik": "traefik.io/ingress-controller"}, nil
+		return map[string]string{"nginx": nginxController, "traefik": "traefik.io/ingress-controller", ownClass: ownController}, nil
 	}
 	if err != nil {
 		return nil, fmt.Errorf("listing ingress classes: %w", err)

@@ -34,6 +34,8 @@ import (
 // api is a fake Kubernetes API for Traefik that records the requests.
 type api struct {
 	objects kube.Objects
+	// granted are the resources in the rules of the objects' roles.
+	granted []string
 
 	mu    sync.Mutex
 	asked []string
@@ -57,19 +59,37 @@ var served = map[string][2]string{
 	"/apis/gateway.networking.k8s.io/v1beta1/namespaces/ingress/referencegrants":         {gatewayGroup + "/v1beta1", "ReferenceGrant"},
 	"/apis/gateway.networking.k8s.io/v1alpha2/namespaces/ingress/tcproutes":              {gatewayGroup + "/v1alpha2", "TCPRoute"},
 	"/apis/gateway.networking.k8s.io/v1alpha2/namespaces/ingress/tlsroutes":              {gatewayGroup + "/v1alpha2", "TLSRoute"},
+	"/apis/gateway.networking.k8s.io/v1/namespaces/ingress/tlsroutes":                    {gatewayGroup + "/v1", "TLSRoute"},
+	"/apis/gateway.networking.k8s.io/v1/namespaces/ingress/tlsroutes/vault/status":       {},
 	"/apis/gateway.networking.k8s.io/v1/gatewayclasses/vaultproof/status":                {},
 	"/apis/gateway.networking.k8s.io/v1/namespaces/ingress/gateways/vault/status":        {},
 	"/apis/gateway.networking.k8s.io/v1alpha2/namespaces/ingress/tlsroutes/vault/status": {},
+}
+
+func newAPI(objects kube.Objects) *api {
+	a := &api{objects: objects, granted: []string{"status"}}
+	for _, object := range objects {
+		for _, rule := range items(object.Object, "rules") {
+			resources, _, _ := unstructured.NestedStringSlice(rule, "resources")
+			a.granted = append(a.granted, resources...)
+		}
+	}
+	return a
+}
+
+func (a *api) allows(path string) bool {
+	_, known := served[path]
+	return known && slices.Contains(a.granted, filepath.Base(path))
 }
 
 func (a *api) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	a.mu.Lock()
 	a.asked = append(a.asked, r.URL.Path)
 	a.mu.Unlock()
-	resource, known := served[r.URL.Path]
+	resource := served[r.URL.Path]
 	w.Header().Set("Content-Type", "application/json")
 	switch {
-	case !known:
+	case !a.allows(r.URL.Path):
 		w.WriteHeader(http.StatusForbidden)
 		_, _ = w.Write([]byte(`{"kind":"Status","apiVersion":"v1","status":"Failure","reason":"Forbidden","code":403}`))
 	case r.Method == http.MethodPut: // a status
@@ -84,7 +104,7 @@ func (a *api) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	default:
 		found := []any{}
 		for _, o := range a.objects {
-			if o.GetKind() == resource[1] {
+			if o.GetKind() == resource[1] && o.GetAPIVersion() == resource[0] {
 				found = append(found, o.Object)
 			}
 		}
@@ -99,7 +119,7 @@ func (a *api) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (a *api) outside() []string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return slices.DeleteFunc(slices.Clone(a.asked), func(path string) bool { _, known := served[path]; return known })
+	return slices.DeleteFunc(slices.Clone(a.asked), a.allows)
 }
 
 // lead points the manifests at a server on loopback.
@@ -110,17 +130,19 @@ func lead(t *testing.T, objects kube.Objects, port int64) {
 	path := rules[0].(map[string]any)["http"].(map[string]any)["paths"].([]any)[0].(map[string]any)
 	path["backend"].(map[string]any)["service"].(map[string]any)["port"].(map[string]any)["number"] = port
 	endpoint := objects.Find("EndpointSlice", "vault-address")
-	ports := func(key string) []any { return []any{map[string]any{"name": "https", "protocol": "TCP", key: port}} }
+	// Traefik reads the Service's targetPort, which a real API server defaults to the port.
+	ports := []any{map[string]any{"name": "https", "protocol": "TCP", "port": port, "targetPort": port}}
 	for _, err := range []error{
 		unstructured.SetNestedField(service.Object, "localhost", "spec", "externalName"),
-		unstructured.SetNestedSlice(service.Object, ports("port"), "spec", "ports"),
+		unstructured.SetNestedSlice(service.Object, ports, "spec", "ports"),
 		unstructured.SetNestedSlice(ing.Object, rules, "spec", "rules"),
-		unstructured.SetNestedSlice(endpoint.Object, ports("port"), "ports"),
-		unstructured.SetNestedSlice(endpoint.Object, toAddress(netip.MustParseAddr("127.0.0.1")), "endpoints"),
 	} {
 		if err != nil {
 			t.Fatal(err)
 		}
+	}
+	if endpoint != nil {
+		endpoint.Object["ports"], endpoint.Object["endpoints"] = ports, toAddress(netip.MustParseAddr("127.0.0.1"))
 	}
 }
 
@@ -148,8 +170,8 @@ func startTraefik(t *testing.T, objects kube.Objects, server string) entrances {
 		"address=:8444", "address="+local(at.gateway), "address=:8082", "address="+local(at.health),
 		"/etc/traefik/routes.toml", write("routes.toml", data["routes.toml"]))
 	// A gateway listener is matched to Traefik's entry point by its port.
-	for _, listener := range items(objects.Find("Gateway", "vault").Object, "spec", "listeners") {
-		listener["port"] = int64(at.gateway)
+	if gateway := objects.Find("Gateway", "vault"); gateway != nil {
+		items(gateway.Object, "spec", "listeners")[0]["port"] = int64(at.gateway)
 	}
 	kubeconfig := write("kubeconfig", fmt.Sprintf(`{apiVersion: v1, kind: Config, current-context: c, clusters: [{name: c, cluster: {server: %q}}],
 contexts: [{name: c, context: {cluster: c, user: u}}], users: [{name: u, user: {token: t}}]}`, server))
@@ -194,6 +216,17 @@ func leafAt(ctx context.Context, port int, name string) (*x509.Certificate, erro
 
 // TestTraefikPassesTLSThroughAndNothingElse runs the real Traefik with the manifests.
 func TestTraefikPassesTLSThroughAndNothingElse(t *testing.T) {
+	version, err := exec.Command(testprogram.Traefik(t), "version").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	// The compiled Traefik is a 3.6, which reads only v1alpha2.
+	alpha := strings.HasPrefix(strings.TrimPrefix(strings.Fields(string(version))[1], "v"), "3.6.")
+	t.Run("own class and TLSRoute", func(t *testing.T) { testPassthrough(t, facts{vault: documented.vault, alphaRoute: alpha}) })
+	t.Run("class nginx without the Gateway API", func(t *testing.T) { testPassthrough(t, facts{nginxClass: true}) })
+}
+
+func testPassthrough(t *testing.T, f facts) {
 	ca, err := issuer.NewCA("test", time.Hour)
 	if err != nil {
 		t.Fatal(err)
@@ -218,9 +251,9 @@ func TestTraefikPassesTLSThroughAndNothingElse(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	objects := rendered(t, Options{})
+	objects := renderedFor(t, f)
 	lead(t, objects, port)
-	kubernetes := &api{objects: objects}
+	kubernetes := newAPI(objects)
 	server := httptest.NewServer(kubernetes)
 	defer server.CloseClientConnections()
 	at := startTraefik(t, objects, server.URL)
@@ -228,7 +261,11 @@ func TestTraefikPassesTLSThroughAndNothingElse(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 60*time.Second)
 	defer cancel()
 	door := Door{Host: DefaultHost}
-	for _, port := range []int{at.secure, at.gateway} {
+	passthrough := []int{at.secure}
+	if f.vault.IsValid() {
+		passthrough = append(passthrough, at.gateway)
+	}
+	for _, port := range passthrough {
 		door.Entries = append(door.Entries, Entry{Name: "traefik at " + local(port), DialTLS: func(ctx context.Context) (net.Conn, error) {
 			return (&net.Dialer{}).DialContext(ctx, "tcp", local(port))
 		}})
@@ -243,7 +280,7 @@ func TestTraefikPassesTLSThroughAndNothingElse(t *testing.T) {
 	for name, secure := range map[string]bool{"": true, "other.example.org": true, "vault": true, "x." + DefaultHost: true, DefaultHost: false} {
 		doors := []int{at.web, at.health}
 		if secure {
-			doors = append(doors, at.secure, at.gateway)
+			doors = append(doors, passthrough...)
 		}
 		for _, port := range doors {
 			if leaf, err := leafAt(ctx, port, name); err == nil {
@@ -266,7 +303,7 @@ func TestTraefikPassesTLSThroughAndNothingElse(t *testing.T) {
 		t.Errorf("plain HTTP is answered with %s to %q", answer.Status, to)
 	}
 	if outside := kubernetes.outside(); len(outside) > 0 {
-		t.Errorf("Traefik requested %v, outside its namespace", outside)
+		t.Errorf("Traefik requested %v, which its roles do not allow", outside)
 	}
 	other, err := issuer.NewCA("another", time.Hour)
 	if err != nil {

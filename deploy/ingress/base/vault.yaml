@@ -1,3 +1,4 @@
+# In a cluster that has ingress-nginx, add the component own-class, which renames this class.
 apiVersion: networking.k8s.io/v1
 kind: IngressClass
 metadata:

@@ -1,5 +1,6 @@
 # Also exposes Vault through a TLSRoute, on a separate port so that each route is tested
-# independently. `vaultproof deploy` adds this if the Gateway API is installed.
+# independently. `vaultproof deploy` adds this if the Gateway API is installed. With a
+# version before 1.5, also add the component gateway-v1alpha2.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:
@@ -21,10 +22,6 @@ patches:
       - op: add
         path: /spec/template/spec/containers/0/args/-
         value: --providers.kubernetesGateway.labelSelector=app.kubernetes.io/managed-by=vaultproof
-      # Traefik reads TLSRoute from the experimental channel.
-      - op: add
-        path: /spec/template/spec/containers/0/args/-
-        value: --providers.kubernetesGateway.experimentalChannel=true
       - op: add
         path: /spec/template/spec/containers/0/ports/-
         value:

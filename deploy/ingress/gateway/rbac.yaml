@@ -7,7 +7,7 @@ metadata:
 rules:
   # Traefik does not start this provider unless it can list all of these.
   - apiGroups: ["gateway.networking.k8s.io"]
-    resources: ["gateways", "httproutes", "grpcroutes", "tcproutes", "tlsroutes", "referencegrants", "backendtlspolicies"]
+    resources: ["gateways", "httproutes", "grpcroutes", "tlsroutes", "referencegrants", "backendtlspolicies"]
     verbs: ["list", "watch"]
   - apiGroups: ["gateway.networking.k8s.io"]
     resources: ["gateways/status", "tlsroutes/status"]

@@ -23,8 +23,7 @@ spec:
         namespaces:
           from: Same
 ---
-# Traefik reads this version; the API server serves the others from the same object.
-apiVersion: gateway.networking.k8s.io/v1alpha2
+apiVersion: gateway.networking.k8s.io/v1
 kind: TLSRoute
 metadata:
   name: vault
