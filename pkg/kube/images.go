@@ -1,8 +1,10 @@
 package kube
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -82,7 +84,9 @@ func (o Objects) TakeImagesFrom(registry string, digests map[string]string) erro
 			}
 			official := strings.TrimPrefix(there, prefix)
 			if digests[official] == "" {
-				return "", fmt.Errorf("%s uses image %s, which has no digest: push the images again with `vaultproof images push`", String(object), official)
+				command := cmp.Or(mirrorVaultCommand(there), "vaultproof images push "+registry)
+				return "", fmt.Errorf("%s uses image %s, which has no digest in the lock file: run `%s --lock FILE`",
+					String(object), official, command)
 			}
 			return there + "@" + digests[official], nil
 		})
@@ -91,6 +95,28 @@ func (o Objects) TakeImagesFrom(registry string, digests map[string]string) erro
 		}
 	}
 	return nil
+}
+
+// mirroredVault matches a release of Vault in a registry. Its groups are the registry and the version.
+var mirroredVault = regexp.MustCompile(`^(.+)/hashicorp/vault:(\d+\.\d+\.\d+)$`)
+
+// mirrorVaultCommand returns the command that pushes a release of Vault to the user's registry, or "" for other images.
+func mirrorVaultCommand(image string) string {
+	match := mirroredVault.FindStringSubmatch(image)
+	if match == nil || strings.HasSuffix(match[1], "docker.io") {
+		return ""
+	}
+	return "vaultproof images push " + match[1] + " --vault-version " + match[2]
+}
+
+// MirrorAdvice returns a suffix for the error about an image that cannot be pulled. It is empty unless the image is a
+// release of Vault in the user's registry.
+func MirrorAdvice(image string) string {
+	command := mirrorVaultCommand(image)
+	if command == "" {
+		return ""
+	}
+	return "; if the registry lacks this version, run `" + command + "`"
 }
 
 // eachImage recursively applies edit to the image of every container in value.

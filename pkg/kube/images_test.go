@@ -105,3 +105,25 @@ func TestSplitTag(t *testing.T) {
 		}
 	}
 }
+
+func TestErrorsNameTheCommandThatMirrorsVault(t *testing.T) {
+	const command = "vaultproof images push r.example/team --vault-version 2.2.2"
+	objects, err := Decode([]byte(`{apiVersion: v1, kind: Pod, metadata: {name: a}, spec: {containers: [{image: "hashicorp/vault:2.2.2"}]}}`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = objects.TakeImagesFrom("r.example/team", map[string]string{"hashicorp/vault:2.0.4": "sha256:aa"})
+	if err == nil || !strings.Contains(err.Error(), command+" --lock FILE") {
+		t.Errorf("a version without a digest: %v, want %q", err, command)
+	}
+	if advice := MirrorAdvice("r.example/team/hashicorp/vault:2.2.2"); !strings.Contains(advice, command) {
+		t.Errorf("the advice is %q, want %q", advice, command)
+	}
+	for _, image := range []string{
+		"hashicorp/vault:2.2.2", "docker.io/hashicorp/vault:2.2.2", "r.example/hashicorp/vault:2.2.2-ubi", "r.example/traefik:3.7.1",
+	} {
+		if advice := MirrorAdvice(image); advice != "" {
+			t.Errorf("%s is not a mirrored release of Vault, but the advice is %q", image, advice)
+		}
+	}
+}

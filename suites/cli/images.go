@@ -56,10 +56,13 @@ func (c *Call) pushCommand() *cobra.Command {
 	// Not pflag's slices, which append when a flag is repeated: the last value wins, as for every other flag.
 	var archs, only string
 	cmd := &cobra.Command{
-		Use:     "push REGISTRY",
-		Short:   "Push the images to your registry and record their digests",
-		Example: "  vaultproof images push registry.example.com/vault --lock images.lock",
-		Args:    oneArg("registry", "registry.example.com/vault"),
+		Use:   "push REGISTRY",
+		Short: "Push the images to your registry and record their digests",
+		Example: `  vaultproof images push registry.example.com/vault --lock images.lock
+
+  # Add another version of Vault, for an upgrade
+  vaultproof images push registry.example.com/vault --lock images.lock --only hashicorp/vault --vault-version 2.2.2`,
+		Args: oneArg("registry", "registry.example.com/vault"),
 		RunE: c.action(func(ctx context.Context) error {
 			opts.Registry, opts.Archs = c.args[0], strings.Split(archs, ",")
 			if only != "" {
@@ -69,9 +72,10 @@ func (c *Call) pushCommand() *cobra.Command {
 		}),
 	}
 	cmd.Flags().StringVar(&archs, "arch", strings.Join(images.Architectures, ","), "comma-separated `ARCHITECTURES` to push")
-	cmd.Flags().StringVar(&opts.Lock, "lock", "", "write the digests to `FILE` instead of standard output")
+	cmd.Flags().StringVar(&opts.Lock, "lock", "", "write the digests to `FILE` instead of standard output; it keeps its other images")
 	cmd.Flags().BoolVar(&opts.Kind, "kind", false, "also push the images that the kind cluster needs with --images pull")
-	cmd.Flags().StringVar(&only, "only", "", "push only the images whose names match these comma-separated `GLOBS`, such as vaultproof/*,traefik")
+	cmd.Flags().StringVar(&only, "only", "", "push only the images whose names match these comma-separated `GLOBS`, such as vaultproof/*,traefik; a name with its tag selects that version")
 	c.useAs(cmd, "registry", "`REGISTRY` from which third-party images are copied (default: the official registries)")
+	c.useAs(cmd, "vault-version", "`VERSION` of Vault's official image to copy (default: "+images.DefaultVault+")")
 	return c.use(cmd, "images", "kubernetes-version")
 }
