@@ -7,7 +7,7 @@ metadata:
 spec:
   selfSigned: {}
 ---
-# The root CA. Specify another issuer here to use your own CA.
+# The root CA. To use your own CA instead, patch the issuerRef of vault-server in the settings file.
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:

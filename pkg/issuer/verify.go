@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// Verify returns an error unless pair can serve names until at: the key must match, the root must have signed the
-// certificate, and it must be unexpired and cover every name. A wildcard name is tested with a sample label.
+// Verify returns an error unless pair can serve names until at: the key must match, the certificate must chain to
+// the root, and it must be unexpired and cover every name. A wildcard name is tested with a sample label.
 func Verify(pair Keypair, names []string, at time.Time) error {
 	loaded, err := tls.X509KeyPair(pair.Cert, pair.Key)
 	if err != nil {
@@ -28,7 +28,9 @@ func Verify(pair Keypair, names []string, at time.Time) error {
 	if at.After(leaf.NotAfter) {
 		return fmt.Errorf("the certificate is only valid until %s", leaf.NotAfter.UTC().Format(time.RFC3339))
 	}
-	if _, err := leaf.Verify(x509.VerifyOptions{Roots: roots, CurrentTime: at}); err != nil {
+	chain := x509.NewCertPool() // an organization's issuer is usually an intermediate CA
+	chain.AppendCertsFromPEM(pair.Cert)
+	if _, err := leaf.Verify(x509.VerifyOptions{Roots: roots, Intermediates: chain, CurrentTime: at}); err != nil {
 		return fmt.Errorf("the certificate does not verify against ca.crt: %w", err)
 	}
 	for _, name := range names {

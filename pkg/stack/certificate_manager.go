@@ -63,7 +63,8 @@ func deployCertificates(ctx context.Context, applier *kube.Client, client kubern
 	if err := applier.Apply(ctx, objects); err != nil {
 		return certificates{}, err
 	}
-	server, err := awaitIssued(ctx, client, opts)
+	issuerName, _, _ := unstructured.NestedString(objects.Find("Certificate", "vault-server").Object, "spec", "issuerRef", "name")
+	server, err := awaitIssued(ctx, client, opts, issuerName)
 	if err != nil {
 		return certificates{}, err
 	}
@@ -97,10 +98,19 @@ func expectedCertificates(ctx context.Context, client kubernetes.Interface, opts
 // certManagerObjects returns the cert-manager objects and the namespace, which they need before the rest of the
 // stack is applied.
 func certManagerObjects(opts Options) (kube.Objects, error) {
-	stack, err := build(opts)
+	stack, objects, err := assemble(opts, placeholders)
 	if err != nil {
 		return nil, err
 	}
+	if namespace := stack.Find("Namespace", opts.Namespace); namespace != nil {
+		objects = append(objects, namespace)
+	}
+	objects.Manage()
+	return objects, nil
+}
+
+// certManagerManifests returns the cert-manager objects without patches.
+func certManagerManifests(opts Options) (kube.Objects, error) {
 	manifest, err := fs.ReadFile(deploy.FS, "certificates/cert-manager.yaml")
 	if err != nil {
 		return nil, fmt.Errorf("reading the embedded manifests: %w", err)
@@ -128,9 +138,6 @@ func certManagerObjects(opts Options) (kube.Objects, error) {
 		if err := unstructured.SetNestedSlice(server.Object, value, "spec", field); err != nil {
 			return nil, fmt.Errorf("setting the DNS names of Certificate vault-server: %w", err)
 		}
-	}
-	if namespace := stack.Find("Namespace", opts.Namespace); namespace != nil {
-		objects = append(objects, namespace)
 	}
 	objects.Manage()
 	return objects, nil
@@ -180,8 +187,9 @@ func labelIssued(ctx context.Context, client kubernetes.Interface, namespace str
 	return nil
 }
 
-// awaitIssued waits until the Secret holds a certificate that can be served.
-func awaitIssued(ctx context.Context, client kubernetes.Interface, opts Options) (issuer.Keypair, error) {
+// awaitIssued waits until the Secret holds a certificate that can be served. After a change of the issuer, it waits for
+// the new certificate, whose CA the deployment has to publish.
+func awaitIssued(ctx context.Context, client kubernetes.Interface, opts Options, issuerName string) (issuer.Keypair, error) {
 	ctx, cancel := context.WithTimeout(ctx, issueTimeout)
 	defer cancel()
 	missing := errors.New("not checked yet")
@@ -191,6 +199,9 @@ func awaitIssued(ctx context.Context, client kubernetes.Interface, opts Options)
 		if err == nil {
 			server = keypairOf(secret)
 			err = verifyIssued(secret, opts)
+			if from := secret.Annotations["cert-manager.io/issuer-name"]; from != "" && from != issuerName {
+				err = fmt.Errorf("the certificate is still from issuer %s instead of %s", from, issuerName)
+			}
 		}
 		if err != nil && ctx.Err() == nil {
 			missing = err

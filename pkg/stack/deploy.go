@@ -105,13 +105,10 @@ func Render(opts Options) (kube.Objects, error) {
 	if err != nil {
 		return nil, err
 	}
-	made, err := plan{namespace: opts.Namespace, host: opts.Host, now: time.Now()}.certificates(issuer.Keypair{}, issuer.Keypair{})
+	f := placeholders
+	f.tls, err = plan{namespace: opts.Namespace, host: opts.Host, now: time.Now()}.certificates(issuer.Keypair{}, issuer.Keypair{})
 	if err != nil {
 		return nil, err
 	}
-	return render(opts, facts{
-		apiServer: []address{{"192.0.2.1/32", 6443}},
-		custody:   []address{{"192.0.2.2/32", custodyPort}},
-		tls:       made,
-	})
+	return render(opts, f)
 }

@@ -102,6 +102,9 @@ type Options struct {
 	// needs permission to read, write and delete objects there. One snapshot per day is restored into
 	// a temporary Vault as a test. If Snapshots is empty, no snapshots are taken.
 	Snapshots string
+	// Patches are applied in order, after all other options, to the objects that come from the manifests, including
+	// cert-manager's. A patch that matches no object is an error.
+	Patches []Patch
 	// Store is the caller's client for the same key store. If it is set, readiness also covers the
 	// provisioner token and the Raft voters; otherwise it covers only the Kubernetes status.
 	Store custody.Store

@@ -32,7 +32,7 @@ func Lacks(ctx context.Context, config *rest.Config, opts Options) ([]error, err
 	if err != nil {
 		return nil, fmt.Errorf("creating a Kubernetes client: %w", err)
 	}
-	objects, err := build(opts)
+	objects, _, err := assemble(opts, placeholders)
 	if err != nil {
 		return nil, err
 	}
@@ -67,7 +67,7 @@ func checkForeignObjects(ctx context.Context, cluster *kube.Client, client kuber
 
 // preflight detects problems that would make a deployment fail, before anything is changed.
 func preflight(ctx context.Context, client kubernetes.Interface, opts Options) error {
-	objects, err := build(opts)
+	objects, _, err := assemble(opts, placeholders)
 	if err != nil {
 		return err
 	}
@@ -80,7 +80,7 @@ func preflightOf(ctx context.Context, client kubernetes.Interface, opts Options,
 	return errors.Join(append(found, err)...)
 }
 
-func preflightProblems(ctx context.Context, client kubernetes.Interface, opts Options, objects kube.Objects) ([]error, error) {
+func statefulSetOf(objects kube.Objects) (*appsv1.StatefulSet, error) {
 	object := objects.Find("StatefulSet", statefulSetName)
 	if object == nil {
 		return nil, fmt.Errorf("the manifests have no StatefulSet %s", statefulSetName)
@@ -88,6 +88,14 @@ func preflightProblems(ctx context.Context, client kubernetes.Interface, opts Op
 	set := &appsv1.StatefulSet{}
 	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, set); err != nil {
 		return nil, fmt.Errorf("reading StatefulSet %s: %w", statefulSetName, err)
+	}
+	return set, nil
+}
+
+func preflightProblems(ctx context.Context, client kubernetes.Interface, opts Options, objects kube.Objects) ([]error, error) {
+	set, err := statefulSetOf(objects)
+	if err != nil {
+		return nil, err
 	}
 	// Only official images have the file capability that startable checks for.
 	if lack := startable(set); lack != nil && opts.VaultBuild == "" {
@@ -101,6 +109,8 @@ func preflightProblems(ctx context.Context, client kubernetes.Interface, opts Op
 		func() ([]error, error) { return checkVersion(ctx, client, opts, objects) },
 		func() ([]error, error) { return checkNodes(ctx, client, opts, set.Spec.Template.Spec) },
 		func() ([]error, error) { return checkStorage(ctx, client, set) },
+		func() ([]error, error) { return checkVolumeSizes(ctx, client, opts, set) },
+		func() ([]error, error) { return checkIssuerPatches(client, opts) },
 	} {
 		found, err := look()
 		if err != nil {

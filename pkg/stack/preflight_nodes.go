@@ -11,6 +11,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/client-go/kubernetes"
@@ -85,6 +86,16 @@ func unusable(node *corev1.Node, pod corev1.PodSpec) string {
 			if taint.Effect != corev1.TaintEffectPreferNoSchedule {
 				return "tainted with " + taint.ToString() + ", which Vault's pods might not tolerate"
 			}
+		}
+		return "excluded by the node affinity of Vault's pods"
+	}
+	for _, name := range []corev1.ResourceName{corev1.ResourceCPU, corev1.ResourceMemory} {
+		var requested resource.Quantity
+		for _, c := range pod.Containers {
+			requested.Add(c.Resources.Requests[name])
+		}
+		if has, known := node.Status.Allocatable[name]; known && has.Cmp(requested) < 0 {
+			return fmt.Sprintf("too small (Vault's pod requests %s of %s, and %s is allocatable)", &requested, name, &has)
 		}
 	}
 	if kube.NodeReady(node) {

@@ -31,12 +31,15 @@ type facts struct {
 	tls       certificates
 }
 
+// placeholders stand in for the addresses where the objects are only inspected.
+var placeholders = facts{apiServer: []address{{"192.0.2.1/32", 6443}}, custody: []address{{"192.0.2.2/32", custodyPort}}}
+
 // checksumAnnotation on the pod template rolls the pods when their configuration changes.
 const checksumAnnotation = "vaultproof.dev/config-checksum"
 
 // render builds every object of the stack.
 func render(opts Options, f facts) (kube.Objects, error) {
-	objects, err := build(opts)
+	objects, _, err := assemble(opts, f)
 	if err != nil {
 		return nil, err
 	}
@@ -46,15 +49,31 @@ func render(opts Options, f facts) (kube.Objects, error) {
 	}
 	objects = append(objects, added...)
 	objects.Manage()
+	sum, err := checksum(objects, opts.Sidecar+opts.VaultBuild)
+	if err != nil {
+		return nil, err
+	}
+	return objects, objects.Set("StatefulSet", statefulSetName, sum, "spec", "template", "metadata", "annotations", checksumAnnotation)
+}
+
+// assemble returns the objects that come from manifests: the stack's, and those for cert-manager. It applies the
+// patches last, so that no option overrides them.
+func assemble(opts Options, f facts) (objects, certManager kube.Objects, err error) {
+	if objects, err = build(opts); err != nil {
+		return nil, nil, err
+	}
 	for name, addresses := range map[string][]address{"vault-api-server": f.apiServer, "vault-custody": f.custody} {
 		if err := allow(objects, name, addresses); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 	}
 	if err := fillPods(objects, opts); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	return objects, nil
+	if certManager, err = certManagerManifests(opts); err != nil {
+		return nil, nil, err
+	}
+	return objects, certManager, applyPatches(slices.Concat(objects, certManager), opts.Patches)
 }
 
 // build runs kustomize over the embedded manifests, in the namespace of opts.
@@ -232,10 +251,9 @@ func allow(objects kube.Objects, name string, addresses []address) error {
 	return nil
 }
 
-// fillPods sets the key store audience on all pods and the configuration checksum on the Vault pods. It enables the
-// restore drill only if snapshots are configured.
+// fillPods sets the key store audience on all pods. It enables the restore drill only if snapshots are configured.
 func fillPods(objects kube.Objects, opts Options) error {
-	set, err := fillAudience(objects, opts.Custody.Audience, "StatefulSet", statefulSetName, "spec", "template")
+	_, err := fillAudience(objects, opts.Custody.Audience, "StatefulSet", statefulSetName, "spec", "template")
 	if err != nil {
 		return err
 	}
@@ -246,11 +264,7 @@ func fillPods(objects kube.Objects, opts Options) error {
 	if err := unstructured.SetNestedField(drill.Object, opts.Snapshots == "", "spec", "suspend"); err != nil {
 		return fmt.Errorf("setting spec.suspend of CronJob %s: %w", drillName, err)
 	}
-	sum, err := checksum(objects, opts.Sidecar+opts.VaultBuild)
-	if err != nil {
-		return err
-	}
-	return unstructured.SetNestedField(set.Object, sum, "spec", "template", "metadata", "annotations", checksumAnnotation)
+	return nil
 }
 
 // fillAudience sets the audience of the key store token in an object's pod template and returns the object.

@@ -14,7 +14,7 @@ const stackNamespaceUsage = "Vault's `NAMESPACE` (default: " + stack.DefaultName
 
 func (c *Call) deployCommand() *cobra.Command {
 	opts := environment.DeployOptions{Out: c.Out, Flags: standardFlags(c.shared, "namespace", "registry", "vault-version", "custody-endpoint")}
-	var example bool
+	var example, printObjects bool
 	cmd := &cobra.Command{
 		Use:   "deploy",
 		Short: "Deploy the hardened Vault to your cluster, or update it",
@@ -26,6 +26,9 @@ Settings come from the file in --config; flags override them. Requires --context
   # Check the prerequisites and show the changes
   vaultproof deploy --context staging --config stack.yaml --dry-run
 
+  # Save the objects, with your patches applied, for review
+  vaultproof deploy --context staging --config stack.yaml --dry-run --print-objects > objects.yaml
+
   # Deploy; this changes the cluster
   vaultproof deploy --context staging --config stack.yaml`,
 		Args: noArgs,
@@ -34,8 +37,14 @@ Settings come from the file in --config; flags override them. Requires --context
 				_, err := fmt.Fprint(c.Out, environment.ExampleSettings())
 				return err
 			}
+			if printObjects && !opts.DryRun {
+				return usageErrorf("--print-objects requires --dry-run")
+			}
 			if err := c.requireUserCluster("up"); err != nil {
 				return err
+			}
+			if printObjects {
+				opts.Objects, opts.Out = c.Out, c.stderr
 			}
 			markGiven(opts.Flags, c.cmd.Flags())
 			return withEnvironmentCode(c.Env.Deploy(ctx, opts))
@@ -44,6 +53,8 @@ Settings come from the file in --config; flags override them. Requires --context
 	cmd.Flags().StringVar(&opts.Settings, "config", "", "YAML `FILE` with the settings; see --example")
 	cmd.Flags().BoolVar(&example, "example", false, "print a commented settings file and exit")
 	cmd.Flags().BoolVar(&opts.DryRun, "dry-run", false, "print missing prerequisites and pending changes without deploying; temporary test pods may be started")
+	cmd.Flags().BoolVar(&printObjects, "print-objects", false,
+		"with --dry-run, print Vault's objects as YAML, without Secrets; all other output goes to standard error")
 	addStandardFlags(cmd.Flags(), opts.Flags, environment.AddDeployFlags)
 	c.useAs(cmd, "namespace", stackNamespaceUsage)
 	c.useAs(cmd, "custody-endpoint", "`HOST:PORT` at which the pods reach a server with the Secret Manager API (default: Google's)")

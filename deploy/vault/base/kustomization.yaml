@@ -15,6 +15,7 @@ configMapGenerator:
   - name: vault-config
     files:
       - vault.hcl
+      - extra.hcl
 generatorOptions:
   # No name suffix, so that a content change leaves no old ConfigMap behind. `vaultproof deploy`
   # rolls the pods with a checksum in the pod template.
