@@ -47,12 +47,11 @@ workflows:
             name: VAULT_CACERT
             value: /etc/vault/ca.crt
         # Never set TF_LOG here: it makes the provider log its tokens.
-        # The sidecar rotates the token, so its version number is not known here. Shortly after a
-        # rotation, `latest` can still be the disabled version. The command then fails: repeat it.
+        # Install the script provisioner-token in the server's image. It reads the token by version number.
         - &token
           env:
             name: VAULT_TOKEN
-            command: gcloud secrets versions access latest --secret=vault-provisioner-token
+            command: /usr/local/bin/provisioner-token vault-provisioner-token
         - &life
           env:
             name: TERRAFORM_VAULT_MAX_TTL

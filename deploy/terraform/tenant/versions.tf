@@ -5,7 +5,7 @@
 # To apply it manually, read the provisioner token from Secret Manager into the environment:
 #
 #   export VAULT_ADDR=https://vault.example.com VAULT_CACERT=vault-ca.crt
-#   export VAULT_TOKEN="$(gcloud secrets versions access latest --secret=vault-provisioner-token)"
+#   export VAULT_TOKEN="$(../provisioner-token)"
 #   terraform init && terraform apply -var-file=a.tfvars
 #
 # There is no provider block. The address and token come from the environment, so they never reach
