@@ -9,6 +9,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -160,6 +161,25 @@ func TestLastCounts(t *testing.T) {
 	answered, refused := lastCounts("{\"level\":\"INFO\"}\n{\"answered\":0,\"refused\":0}\n{\"answered\":3,\"refused\":1}\nx\n")
 	if answered != 3 || refused != 1 {
 		t.Errorf("counted %d and %d", answered, refused)
+	}
+}
+
+// A node that runs two Vaults has no room for the requests of a third.
+func TestImpostorRequestsFewResources(t *testing.T) {
+	full := corev1.ResourceRequirements{
+		Requests: corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("500m")},
+		Limits:   corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("16Mi")},
+	}
+	template := corev1.PodTemplateSpec{Spec: corev1.PodSpec{
+		InitContainers: []corev1.Container{{Name: "init", Resources: full}},
+		Containers:     []corev1.Container{{Name: "vault", Resources: full}, {Name: "bootstrap", Resources: full}},
+	}}
+	i := &impostor{target: &target.Target{Container: "vault", SidecarContainer: "bootstrap"}, image: "registry.test/prober"}
+	spec := i.manifest(template, "impostor", "run").Spec
+	for _, c := range append(spec.InitContainers, spec.Containers...) {
+		if got := c.Resources.Requests.Cpu().String() + " " + c.Resources.Requests.Memory().String(); got != "10m 16Mi" {
+			t.Errorf("container %s requests %s, want 10m and its memory limit", c.Name, got)
+		}
 	}
 }
 

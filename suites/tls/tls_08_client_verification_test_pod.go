@@ -94,6 +94,13 @@ func (i *impostor) manifest(template corev1.PodTemplateSpec, name, run string) *
 
 // adaptContainer replaces Vault with the mock, and disconnects the sidecar from its peers and the key store.
 func (i *impostor) adaptContainer(c *corev1.Container) {
+	// The pod is idle, and a node that is sized for Vault may have no room for Vault's requests a second time.
+	c.Resources.Requests = kube.SmallRequests().Requests
+	for name, limit := range c.Resources.Limits {
+		if limit.Cmp(c.Resources.Requests[name]) < 0 {
+			c.Resources.Requests[name] = limit
+		}
+	}
 	switch c.Name {
 	case i.target.Container:
 		readiness := c.ReadinessProbe
