@@ -35,6 +35,7 @@ esac`,
 "output -raw region") if [[ -e $DESK/region ]]; then cat "$DESK/region"; else echo "Warning: No outputs found"; fi ;;
 "output -raw registry") echo r-docker.pkg.dev/p/vault ;;
 "output -raw stack") printf '"custody":\n  "project": "%s"\n"with":\n- "ingress"\n"zones": 3\n' "$(cat "$DESK/project")" ;;
+"output -raw test_stack") printf '"namespace": "vault-test"\n' ;;
 "state pull") [[ ! -e $DESK/resources ]] || cat "$DESK/resources" ;;
 -chdir=*" console") CHECKPOINT_DISABLE=1 exec "$DESK/engine" "$@" ;;
 *)
@@ -219,6 +220,11 @@ func TestStackFileIsCompleteAndKeepsEdits(t *testing.T) {
 	}
 	const defaults, own = "\"with\":\n- \"ingress\"\n\"zones\": 3\n", "\"custody\":\n  \"project\": %q\nhost: %q\ndigests: images.yaml\n"
 	written := up("vault.example.com", defaults+fmt.Sprintf(own, "first", "vault.example.com"))
+
+	forTests, err := os.ReadFile(filepath.Join(d.dir, "out/my-project/test-stack.yaml"))
+	if want := "\"namespace\": \"vault-test\"\nhost: \"test.vault.example.com\"\ndigests: images.yaml\n"; string(forTests) != want {
+		t.Errorf("test-stack.yaml (error %v):\n%s\nwant:\n%s", err, forTests, want)
+	}
 
 	const edit = "# the office\nallowFrom:\n  - 198.51.100.0/24"
 	d.write(file, strings.Replace(written, "ingress", "chaos", 1)+edit)

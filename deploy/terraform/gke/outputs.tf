@@ -22,3 +22,30 @@ output "custody" {
   description = "Key store settings, for the stack configuration."
   value       = { project = var.project, prefix = var.name, region = var.region }
 }
+
+output "test_stack" {
+  description = "Settings of a Vault for Go tests, except for host, registry and add-ons. Null unless tests is true."
+  value = !var.tests ? null : {
+    namespace = local.test_namespace
+    custody   = { project = var.project, prefix = local.test_prefix, region = var.region }
+    patches = [
+      # A node with two CPUs has no room for Vault's requests a second time.
+      { patch = <<-EOT
+        kind: StatefulSet
+        metadata: {name: vault}
+        spec:
+          template:
+            spec:
+              containers:
+                - {name: vault, resources: {requests: {cpu: 100m}}}
+                - {name: bootstrap, resources: {requests: {cpu: 25m}}}
+        EOT
+      },
+      # Volumes of the default size would exceed the SSD quota of a new project.
+      {
+        target = { kind = "StatefulSet", name = "vault" }
+        patch  = "- {op: replace, path: /spec/volumeClaimTemplates/0/spec/resources/requests/storage, value: 10Gi}"
+      },
+    ]
+  }
+}

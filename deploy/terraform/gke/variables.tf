@@ -171,3 +171,20 @@ variable "nightly" {
   type        = bool
   default     = false
 }
+
+variable "tests" {
+  description = "Whether Go tests can deploy their own Vault in the namespace <namespace>-test. Its pods can create secrets, and use only those whose names start with <name>_test-."
+  type        = bool
+  default     = false
+}
+
+variable "test_runners" {
+  description = "IAM members, other than project owners, that run those tests; for example, a CI pipeline's service account. They can list all secrets, and read and delete only those of the tests. They also need access to the cluster."
+  type        = set(string)
+  default     = []
+
+  validation {
+    condition     = alltrue([for member in var.test_runners : can(regex("^(serviceAccount|principal|principalSet|user|group):", member))])
+    error_message = "test_runners must be IAM members with a type prefix, such as serviceAccount:ci@PROJECT.iam.gserviceaccount.com."
+  }
+}

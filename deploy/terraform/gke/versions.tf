@@ -10,8 +10,8 @@ terraform {
   required_providers {
     google = {
       source = "hashicorp/google"
-      # The first version that supports deletion protection for secrets.
-      version = ">= 6.43, < 9"
+      # Earlier versions, up to at least 7.29, plan a change of database_encryption on every apply.
+      version = ">= 7.33, < 9"
     }
   }
 }

@@ -63,8 +63,10 @@ module "gke" {
   # Depend on the IAM grant, not the key: GKE tests the key when it creates the cluster.
   etcd_key = google_kms_crypto_key_iam_member.gke.crypto_key_id
 
-  nightly   = var.nightly
-  protected = var.protected
+  nightly      = var.nightly
+  tests        = true
+  test_runners = var.test_runners
+  protected    = var.protected
 }
 
 # Mirror of the images, under their original names.

@@ -28,3 +28,8 @@ output "stack" {
     with      = ["ingress", "chaos"]
   })
 }
+
+output "test_stack" {
+  description = "Contents of the file for Options.Stack in a Go test, except for host and digests."
+  value       = yamlencode(merge(module.gke.test_stack, { registry = local.registry, with = ["chaos"] }))
+}

@@ -25,3 +25,9 @@ variable "protected" {
   type        = bool
   default     = true
 }
+
+variable "test_runners" {
+  description = "IAM members, other than project owners, that run Go tests. See the gke module."
+  type        = set(string)
+  default     = []
+}

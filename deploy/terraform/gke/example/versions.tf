@@ -11,7 +11,7 @@ terraform {
   required_providers {
     google = {
       source  = "hashicorp/google"
-      version = ">= 6.43, < 9" # as in the module
+      version = ">= 7.33, < 9" # as in the module
     }
   }
 }

@@ -205,7 +205,7 @@ run "no_optional_permissions_by_default" {
   command = plan
 
   assert {
-    condition     = length(google_service_account_iam_member.admins) == 0 && length(google_project_iam_member.nightly) == 0
+    condition     = length(google_service_account_iam_member.admins) == 0 && length(google_project_iam_member.nightly) == 0 && length(google_project_iam_member.test_vault) == 0 && length(google_project_iam_member.test_maker) == 0
     error_message = "Optional permissions are granted by default."
   }
 }
@@ -228,6 +228,29 @@ run "admins_and_nightly_runs" {
   assert {
     condition     = google_secret_manager_secret_iam_member.nightly[0].secret_id == google_secret_manager_secret.custody["vault-provisioner-token"].secret_id
     error_message = "The nightly run cannot read the one secret that it needs, or can read another."
+  }
+}
+
+run "go_tests" {
+  command = plan
+  variables {
+    tests        = true
+    test_runners = ["serviceAccount:ci@example.iam.gserviceaccount.com"]
+  }
+
+  assert {
+    condition = [
+      for grant in concat(values(google_project_iam_member.test_vault), values(google_project_iam_member.test_runner)) : grant.condition[0].expression
+    ] == [for i in range(4) : "resource.name.startsWith(\"projects/123456789/secrets/${output.test_stack.custody.prefix}-\")"]
+    error_message = "A grant for tests is not limited to the prefix in their settings."
+  }
+  assert {
+    condition     = output.test_stack.namespace == "vault-test" && endswith(google_project_iam_member.test_maker[0].member, "/ns/vault-test/sa/vault")
+    error_message = "The settings for tests name another namespace than the grants."
+  }
+  assert {
+    condition     = !startswith(output.test_stack.custody.prefix, "${output.custody.prefix}-")
+    error_message = "The checks of the real Vault would treat a test's secrets as its own."
   }
 }
 

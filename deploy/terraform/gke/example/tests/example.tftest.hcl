@@ -6,6 +6,10 @@ mock_provider "google" {
   mock_data "google_compute_zones" {
     defaults = { names = ["us-central1-f", "us-central1-ai1a", "us-central1-b", "us-central1-d", "us-central1-c"] }
   }
+  # The provider rejects a generated string as an IAM member.
+  mock_resource "google_service_account" {
+    defaults = { member = "serviceAccount:nodes@example.iam.gserviceaccount.com" }
+  }
   mock_resource "google_kms_crypto_key" {
     defaults = { id = "projects/example/locations/us-central1/keyRings/vault-1/cryptoKeys/etcd" }
   }
@@ -44,6 +48,10 @@ run "the_stacks_file" {
       with      = ["ingress", "chaos"]
     }
     error_message = "Unexpected settings for vaultproof deploy: ${output.stack}"
+  }
+  assert {
+    condition     = keys(yamldecode(output.test_stack)) == ["custody", "namespace", "patches", "registry", "with"] && yamldecode(output.test_stack).with == ["chaos"]
+    error_message = "Unexpected settings for Go tests: ${output.test_stack}"
   }
 }
 
