@@ -37,6 +37,7 @@ func TestVault(t *testing.T) { suites.Run(t) }
 // certify uses the program on the standard flavor. On the others, it uses `go test` in another module and no registry,
 // so the prober is streamed into Vault's image.
 func (p *place) certify(t *testing.T) {
+	p.actAsOwner(t)
 	if p.flavor == standard {
 		p.certifies(t, "cluster", certify+" "+*more)
 		return

@@ -4,27 +4,108 @@ package e2e
 
 import (
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
+	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// library runs the README's Go example with other options and another profile. It deploys, certifies and removes the
-// stack, and must leave the cluster as it was.
+// testSettings select the namespace and the prefix that the Terraform module reserves for tests.
+const testSettings = `host: test.vault.example.com
+namespace: ` + testNamespace + `
+custody:
+  project: %s
+  prefix: ` + testPrefix + `
+  endpoint: %s
+  audience: %s
+  caFile: custody-ca.pem
+digests: images.lock
+`
+
+// library runs the README's Go example next to the deployed Vault: once without a grant, and then twice with the
+// module's grants. Each run must leave the cluster and that Vault as they were.
 func (p *place) library(t *testing.T) {
 	text, err := os.ReadFile("../../../examples/certify/vault_test.go")
 	if err != nil {
 		t.Fatal(err)
 	}
-	p.zones(t, "north", "east", "south")
 	options := fmt.Sprintf("Options{Kubeconfig: %q, Stack: %q, Artifacts: %q}",
-		p.kubeconfig(), p.writeSettings(t), filepath.Join(p.dir, "artifacts"))
+		p.kubeconfig(), p.writeSettings(t, "test-stack.yaml", testSettings), filepath.Join(p.dir, "artifacts"))
 	profile := "quick"
-	if p.flavor == autopilot { // it has no Chaos Mesh
+	if p.flavor != standard { // autopilot has no Chaos Mesh, and only smoke copies Vault's pod onto the crowded nodes
 		profile = "smoke"
 	}
 	test := strings.NewReplacer("Options{}", options, "quick", profile).Replace(string(text))
-	p.certifies(t, profile, "go test -C "+p.externalModule(t, test)+" . -v -timeout 0 -ldflags=-s")
-	p.expectRestored(t)
+	command := "go test -C " + p.externalModule(t, test) + " . -v -timeout 0 -ldflags=-s"
+
+	before := p.sharedState(t)
+	p.expectMissingGrantNamed(t, command)
+	for range 2 {
+		p.certifies(t, profile, command)
+		var now string
+		if !p.eventually(time.Minute, func() bool { now = p.sharedState(t); return now == before }) {
+			t.Errorf("the test changed the cluster from\n%s\nto\n%s", before, now)
+		}
+	}
+}
+
+// sharedState lists the cluster-scoped objects and the deployed Vault's pods. It omits the suites' namespace, which
+// remains until the last Vault is removed.
+func (p *place) sharedState(t *testing.T) string {
+	t.Helper()
+	objects := slices.DeleteFunc(strings.Split(p.inventory(t), "\n"), func(name string) bool {
+		return name == "namespace/"+target.SystemNamespace
+	})
+	pods := p.kubectl(t, "get", "pods", "-n", "vault", "-l", "component=server", "-o", "custom-columns=NAME:.metadata.name,UID:.metadata.uid")
+	return strings.Join(append(objects, pods), "\n")
+}
+
+// failedAfter captures the duration of the example, which includes its cleanup but not its compilation.
+var failedAfter = regexp.MustCompile(`--- FAIL: TestVault \(([0-9.]+s)\)`)
+
+// expectMissingGrantNamed runs the test without the role with which its Vault reads and writes its secrets.
+func (p *place) expectMissingGrantNamed(t *testing.T, command string) {
+	t.Helper()
+	p.grant(t, slices.DeleteFunc(moduleGrants(), func(g secretmanager.Grant) bool {
+		return g.Role == secretmanager.RoleKeeper && g.Prefix == secrets+testPrefix+"-"
+	}))
+	defer p.grant(t, moduleGrants())
+	p.localConnections.Store(0)
+	out, _ := p.runCommand(t, command)
+	const want = "service account " + testNamespace + "/vault lacks secretmanager.versions.access"
+	failure := failedAfter.FindStringSubmatch(out)
+	if failure == nil || !strings.Contains(out, want) {
+		t.Errorf("without a grant, the test did not fail with %q", want)
+		return
+	}
+	connections := p.localConnections.Load()
+	t.Logf("the missing grant was named, and the test ended after %s; connections to the key store: %d", failure[1], connections)
+	if connections != 1 {
+		t.Errorf("the preflight opened %d connections to the key store, want 1", connections)
+	}
+	took, err := time.ParseDuration(failure[1])
+	if err != nil || took > time.Minute {
+		t.Errorf("the test failed after %s (error %v), want less than a minute", failure[1], err)
+	}
+}
+
+// countingListener counts the connections from this machine, and not those from the nodes.
+type countingListener struct {
+	net.Listener
+	place *place
+}
+
+func (l countingListener) Accept() (net.Conn, error) {
+	conn, err := l.Listener.Accept()
+	if err == nil && conn.RemoteAddr().(*net.TCPAddr).IP.String() == l.place.address {
+		l.place.localConnections.Add(1)
+	}
+	return conn, err
 }
