@@ -25,6 +25,9 @@ const (
 	GoogleRulesFile = "gke/rules.yaml"
 	// CasesFile has test cases that show when each rule fires.
 	CasesFile = "cases.yaml"
+	// NightlyRulesFile has the rules on the results of nightly runs, and NightlyCasesFile their test cases.
+	NightlyRulesFile = "nightly-rules.yaml"
+	NightlyCasesFile = "nightly-cases.yaml"
 )
 
 // Rules returns the rules in the form of a Prometheus rule file.

@@ -224,6 +224,53 @@ func TestValues(t *testing.T) {
 	}
 }
 
+// exportsOf returns the runner's export flags, expanded as by the kubelet if the optional Secret does not exist.
+func exportsOf(t *testing.T, all objects) []string {
+	t.Helper()
+	c := job(t, all).Containers[0]
+	if len(c.EnvFrom) != 2 || !*c.EnvFrom[1].SecretRef.Optional {
+		t.Fatalf("the variables come from %+v, want a ConfigMap and then an optional Secret", c.EnvFrom)
+	}
+	settings, found := all["ConfigMap/vaultproof-system/"+c.EnvFrom[0].ConfigMapRef.Name].(*corev1.ConfigMap)
+	if !found {
+		t.Fatalf("ConfigMap %s is not among the objects", c.EnvFrom[0].ConfigMapRef.Name)
+	}
+	var flags []string
+	for _, arg := range c.Args {
+		name, _, _ := strings.Cut(arg, "=")
+		if !slices.Contains([]string{"-cluster-name", "-pushgateway", "-webhook"}, name) {
+			continue
+		}
+		for key, value := range settings.Data {
+			arg = strings.ReplaceAll(arg, "$("+key+")", value)
+		}
+		flags = append(flags, arg)
+	}
+	return flags
+}
+
+func TestExports(t *testing.T) {
+	const overlay, released = "resources: [../overlays/values]\n", "REGISTRY=r.example\nSCHEDULE=0 22 * * 6\nTIME_ZONE=Etc/UTC\n"
+	none := []string{"-cluster-name=", "-pushgateway=", "-webhook="}
+	for name, c := range map[string]struct {
+		all  objects
+		want []string
+	}{
+		"the base":                     {rendered(t, "base"), none},
+		"the default values":           {rendered(t, "overlays/values"), none},
+		"values of an earlier release": {withValues(t, overlay, released), none},
+		"all exports": {
+			withValues(t, overlay, released+"CLUSTER_NAME=staging\nPUSHGATEWAY=http://push.example:9091\nWEBHOOK=https://hook.example/?a=b\n"),
+			[]string{"-cluster-name=staging", "-pushgateway=http://push.example:9091", "-webhook=https://hook.example/?a=b"},
+		},
+	} {
+		got := exportsOf(t, c.all)
+		if !slices.Equal(got, c.want) {
+			t.Errorf("%s: the flags are %q, want %q", name, got, c.want)
+		}
+	}
+}
+
 // A gate keeps the registry, schedule and profile of the nightly run.
 func TestCommentedComponents(t *testing.T) {
 	text, err := fs.ReadFile(FS, "overlays/values/kustomization.yaml")

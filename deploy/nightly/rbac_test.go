@@ -236,7 +236,9 @@ func TestTheGateOverlayBindsAUser(t *testing.T) {
 		case *rbacv1.ClusterRoleBinding:
 			subjects = o.Subjects
 		default:
-			if job := strings.HasPrefix(name, "CronJob/") || strings.HasPrefix(name, "PersistentVolumeClaim/"); job != (o == nil) {
+			kind, _, _ := strings.Cut(name, "/")
+			job := slices.Contains([]string{"CronJob", "PersistentVolumeClaim", "ConfigMap"}, kind)
+			if job != (o == nil) {
 				t.Errorf("%s: omitted: %t, want %t", name, o == nil, job)
 			}
 			continue

@@ -3,6 +3,10 @@ package alert
 import (
 	"strings"
 	"testing"
+
+	. "github.com/onsi/gomega"
+
+	"github.com/vaultproof/vaultproof/deploy/monitoring"
 )
 
 func TestEveryStockRuleIsProved(t *testing.T) {
@@ -17,6 +21,19 @@ func TestEveryStockRuleIsProved(t *testing.T) {
 	if err := Prove(t.Context(), rules, cases); err != nil {
 		t.Error(err)
 	}
+}
+
+func TestEveryNightlyRuleIsProved(t *testing.T) {
+	g := NewWithT(t)
+	text, err := monitoring.FS.ReadFile(monitoring.NightlyRulesFile)
+	g.Expect(err).NotTo(HaveOccurred())
+	rules, err := Parse(text)
+	g.Expect(err).NotTo(HaveOccurred())
+	text, err = monitoring.FS.ReadFile(monitoring.NightlyCasesFile)
+	g.Expect(err).NotTo(HaveOccurred())
+	cases, err := ParseCases(text)
+	g.Expect(err).NotTo(HaveOccurred())
+	g.Expect(Prove(t.Context(), rules, cases)).To(Succeed())
 }
 
 const down = `groups: [{name: g, rules: [{alert: Down, expr: x == 0, for: 30s}]}]`

@@ -52,6 +52,13 @@ spec:
                 # Keep two weeks of runs, so that the volume does not fill up.
                 - -keep=14
                 - -registry=$(REGISTRY)
+                - -cluster-name=$(CLUSTER_NAME)
+                - -pushgateway=$(PUSHGATEWAY)
+                - -webhook=$(WEBHOOK)
+              # The optional Secret overrides the ConfigMap. Use it for a URL that contains a credential.
+              envFrom:
+                - configMapRef: {name: vaultproof-exports}
+                - secretRef: {name: vaultproof-exports, optional: true}
               env:
                 # Temporary files, because the root filesystem is read-only.
                 - name: HOME

@@ -11,6 +11,14 @@ resources:
   - rbac.yaml
   - artifacts.yaml
   - cronjob.yaml
+# Where the results are sent; empty means nowhere. components/values overrides these. Kubernetes leaves the reference
+# to an undefined variable in the CronJob's arguments as it is, so each must exist.
+configMapGenerator:
+  - name: vaultproof-exports
+    namespace: vaultproof-system
+    literals: [CLUSTER_NAME=, PUSHGATEWAY=, WEBHOOK=]
+    options:
+      disableNameSuffixHash: true
 labels:
   - pairs:
       app.kubernetes.io/managed-by: vaultproof

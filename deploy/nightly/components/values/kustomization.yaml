@@ -1,6 +1,6 @@
-# Applies values.env to the nightly run: the registry that `vaultproof images push` populated, and
-# the schedule. On GKE, the run must end before the maintenance window. It takes at most six hours,
-# including a late start.
+# Applies values.env to the nightly run: the registry that `vaultproof images push` populated, the
+# exports and the schedule. On GKE, the run must end before the maintenance window. It takes at most
+# six hours, including a late start.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 configMapGenerator:
@@ -10,6 +10,12 @@ configMapGenerator:
       disableNameSuffixHash: true
       annotations:
         config.kubernetes.io/local-config: "true" # input for kustomize, not applied
+  - name: vaultproof-exports
+    namespace: vaultproof-system
+    behavior: merge
+    envs: [values.env]
+    options:
+      disableNameSuffixHash: true
 replacements:
   - source: {kind: ConfigMap, name: vaultproof-nightly-values, fieldPath: data.SCHEDULE}
     targets:

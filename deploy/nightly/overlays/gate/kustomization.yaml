@@ -13,6 +13,8 @@ patches:
       {$patch: delete, apiVersion: batch/v1, kind: CronJob, metadata: {name: vaultproof-nightly, namespace: vaultproof-system}}
   - patch: |-
       {$patch: delete, apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: vaultproof-artifacts, namespace: vaultproof-system}}
+  - patch: |-
+      {$patch: delete, apiVersion: v1, kind: ConfigMap, metadata: {name: vaultproof-exports, namespace: vaultproof-system}}
   - target: {kind: RoleBinding|ClusterRoleBinding}
     patch: |-
       - {op: add, path: /subjects/-, value: {apiGroup: rbac.authorization.k8s.io, kind: User, name: gate@example.invalid}}

@@ -1,4 +1,4 @@
-# The nightly run with your registry and schedule. Set them in
+# The nightly run with your registry, schedule and exports. Set them in
 # deploy/nightly/components/values/values.env, then run:
 #
 #   kubectl apply -k deploy/nightly/overlays/values

@@ -1,0 +1,52 @@
+# When each rule of nightly-rules.yaml fires, in the format of cases.yaml. The series start at 1767225600.
+interval: 1h
+cases:
+  - name: the second night is not certified
+    alert: VaultproofRunFailed
+    series:
+      'vaultproof_verdict{namespace="vault",verdict="certified"}': 1x23 0x23
+      'vaultproof_verdict{namespace="vault",verdict="not-certified"}': 0x23 1x23
+    fires: 24h
+  - name: a run is inconclusive
+    alert: VaultproofRunFailed
+    series:
+      'vaultproof_verdict{namespace="vault",verdict="inconclusive"}': 0 1
+    fires: 1h
+  - name: the cluster prevents a verdict
+    alert: VaultproofRunFailed
+    series:
+      'vaultproof_verdict{namespace="vault",verdict="infrastructure"}': 0 1
+    fires: 1h
+  - name: all runs pass
+    alert: VaultproofRunFailed
+    series:
+      'vaultproof_verdict{namespace="vault",verdict="certified"}': 1x23 0x23
+      'vaultproof_verdict{namespace="vault",verdict="chosen-passed"}': 0x23 1x23
+      'vaultproof_verdict{namespace="vault",verdict="not-certified"}': 0x47
+
+  - name: the CronJob is suspended
+    alert: VaultproofRunMissing
+    series:
+      'vaultproof_run_end_timestamp_seconds{namespace="vault"}': 1767225600x47
+    fires: 31h
+  - name: one of two Vaults loses its metrics and does not run again
+    alert: VaultproofRunMissing
+    series:
+      'vaultproof_run_end_timestamp_seconds{namespace="vault"}': 1767225600x5 stale
+      'vaultproof_run_end_timestamp_seconds{namespace="other"}': 1767225600x23 1767312000x23
+    fires: 31h
+  - name: the second run ends five hours later than the first, and another Pushgateway pod has it
+    alert: VaultproofRunMissing
+    series:
+      'vaultproof_run_end_timestamp_seconds{namespace="vault",instance="a"}': 1767225600x5 stale
+      'vaultproof_run_end_timestamp_seconds{namespace="vault",instance="b"}': _x29 1767330000x23
+
+  - name: no run ever reports
+    alert: VaultproofNoResults
+    series:
+      'up{job="pushgateway"}': 1x47
+    fires: 30h
+  - name: the first run reports within a day
+    alert: VaultproofNoResults
+    series:
+      'vaultproof_run_end_timestamp_seconds{namespace="vault"}': _x24 1767312000x23

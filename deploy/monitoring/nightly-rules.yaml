@@ -1,0 +1,32 @@
+# Alert rules for nightly runs, on the metrics of --pushgateway or --metrics-file. Scrape a Pushgateway with
+# honor_labels: true, so that the labels cluster and namespace name the Vault. nightly-cases.yaml tests each rule.
+#
+# 30 hours are a day plus the six hours that a run can take. Change them for another schedule.
+groups:
+  - name: vaultproof-nightly
+    interval: 1m
+    rules:
+      # An inconclusive run and an infrastructure failure prove nothing, so they count as failed.
+      - alert: VaultproofRunFailed
+        expr: vaultproof_verdict{verdict!~"certified|chosen-passed"} == 1
+        labels: {severity: ticket}
+        annotations:
+          summary: "The last run on Vault {{ $labels.namespace }} in {{ $labels.cluster }} is {{ $labels.verdict }}."
+          action: "Read the run's report. For the CronJob, `vaultproof retrieve` copies it."
+
+      # The range keeps the last result of a Pushgateway that has restarted without persistence.
+      - alert: VaultproofRunMissing
+        expr: time() - max by (cluster, namespace, profile) (max_over_time(vaultproof_run_end_timestamp_seconds[3d])) > 30 * 3600
+        labels: {severity: ticket}
+        annotations:
+          summary: "No run on Vault {{ $labels.namespace }} in {{ $labels.cluster }} has reported for 30 hours."
+          action: "Check that the schedule is not suspended, and read the log of the last job."
+
+      # The rule above requires an earlier result.
+      - alert: VaultproofNoResults
+        expr: absent(vaultproof_run_end_timestamp_seconds)
+        for: 30h
+        labels: {severity: ticket}
+        annotations:
+          summary: "Prometheus has had no result of any vaultproof run for 30 hours."
+          action: "Check that the run exports its metrics, and that Prometheus scrapes them."
