@@ -17,7 +17,7 @@ jobs:
   version:
     runs-on: ubuntu-24.04
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - name: Verify that the tag matches the image version
         run: grep -q "OwnVersion *= \"$GITHUB_REF_NAME\"" fixtures/images/versions.go
 
@@ -27,8 +27,8 @@ jobs:
     permissions:
       contents: write
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-go@v5
+      - uses: actions/checkout@v7
+      - uses: actions/setup-go@v7
         with: {go-version: "${{ env.GO_VERSION }}"}
       - run: make release
       - name: Publish the archives

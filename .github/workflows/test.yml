@@ -19,7 +19,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with: {persist-credentials: false}
       - uses: ./.github/actions/make
         with:
@@ -31,9 +31,9 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with: {persist-credentials: false}
-      - uses: actions/setup-go@v5
+      - uses: actions/setup-go@v7
         with: {go-version: "1.26.x", cache: false}
       - name: Meet the prerequisites, and remove the runner's conda
         run: |
@@ -41,6 +41,6 @@ jobs:
           sudo sysctl fs.inotify.max_user_instances=512 fs.inotify.max_user_watches=524288
       - run: env -u CI make certify PROFILE=quick
       - run: env -u CI make test
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: always()
         with: {name: readme, path: artifacts, retention-days: 14}

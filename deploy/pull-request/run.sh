@@ -1,5 +1,6 @@
 #!/bin/bash
-# Runs one step of a pull request check, for the GitHub Action and the GitLab job: run.sh lint|certify
+# Runs one step of a pull request check, for the GitHub Action, the GitLab jobs and the gates in deploy/nightly:
+#   run.sh lint | certify | gate [flags of the upgrade commands, such as --kubeconfig]
 # README.md describes the variables. The exit code is vaultproof's.
 set -euo pipefail
 
@@ -36,8 +37,40 @@ certify)
   } >>"$artifacts/summary.md"
   exit "$status"
   ;;
+gate)
+  shift
+  deployed=$(mktemp -d)
+  trap 'rm -rf "$deployed"' EXIT
+  if [ -z "${VP_BASE:-}" ]; then
+    git archive --end-of-options "${VP_BASE_REF:?set it to the Git revision that is deployed, or set VP_BASE}" |
+      tar -x -C "$deployed"
+    export VP_BASE=$deployed/$manifests
+    if [ ! -e "$VP_BASE" ]; then
+      echo "$manifests does not exist in $VP_BASE_REF: commit the deployed manifests there first, or set VP_BASE" >&2
+      exit 2
+    fi
+  fi
+  bash "${BASH_SOURCE[0]}" lint
+
+  # CI images often lack jq. The JSON is indented, and has no line break inside a string.
+  "$program" lint -o json "${flags[@]}" "--base=$VP_BASE" -- "$manifests" >"$artifacts/lint.json"
+  version() { sed -n '/^  "upgrade": {/,/^  }/s/^    "'"$1"'": "\(v\{0,1\}[0-9][^"]*\)".*/\1/p' "$artifacts/lint.json"; }
+  from=$(version from)
+  to=${VP_TO:-$(version to)}
+  if [ -z "$to" ]; then
+    echo "cannot determine whether Vault's version changes: use a version as the tag of its image, or set VP_TO" >&2
+    exit 2
+  fi
+  if [ "$to" = "$from" ]; then
+    echo "Vault stays at version $to, so there is no upgrade to test."
+    exit 0
+  fi
+  "$program" upgrade check "--to=$to" "--junit=$artifacts/upgrade-check.xml" \
+    ${VP_UPGRADE_ACCEPTED:+"--accepted=$VP_UPGRADE_ACCEPTED"} "$@"
+  "$program" upgrade rehearse "--to=$to" "--junit=$artifacts/upgrade-rehearse.xml" "$@"
+  ;;
 *)
-  echo "usage: run.sh lint|certify" >&2
+  echo "usage: run.sh lint|certify|gate" >&2
   exit 2
   ;;
 esac

@@ -15,12 +15,12 @@ runs:
     - name: Free disk space for images and caches
       shell: bash
       run: sudo rm -rf /usr/local/lib/android /usr/share/dotnet /usr/local/.ghcup
-    - uses: actions/setup-go@v5
+    - uses: actions/setup-go@v7
       with:
         go-version: "1.26.x"
         cache: false # make runs as root, which has its own caches
     # Released builds from conda-forge save compiling the programs that the tests require.
-    - uses: mamba-org/setup-micromamba@v2
+    - uses: mamba-org/setup-micromamba@v3
       with:
         init-shell: none
     # Some tests build a variant of Vault's image even if the other images are pulled.
@@ -43,7 +43,7 @@ runs:
         sudo cp "$RUNNER_TEMP/make.log" artifacts/
         if sudo test -d bin/own-cluster/artifacts; then sudo mv bin/own-cluster/artifacts artifacts/own-cluster; fi
         sudo chown -R "$USER" artifacts
-    - uses: actions/upload-artifact@v4
+    - uses: actions/upload-artifact@v7
       if: always()
       with:
         name: ${{ inputs.artifact }}

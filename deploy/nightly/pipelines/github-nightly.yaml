@@ -29,19 +29,19 @@ jobs:
           echo "::error::Set the variable VAULTPROOF_REPOSITORY to the OWNER/NAME of your copy of vaultproof."
           exit 1
 
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           repository: ${{ vars.VAULTPROOF_REPOSITORY }}
           ref: ${{ vars.VAULTPROOF_REF }}
           token: ${{ secrets.VAULTPROOF_REPOSITORY_TOKEN || github.token }}
           persist-credentials: false
 
-      - uses: actions/setup-go@v5
+      - uses: actions/setup-go@v7
         with:
           go-version-file: go.mod
 
       # Caches are immutable, so use a new key each night and restore the newest with this prefix.
-      - uses: actions/cache/restore@v4
+      - uses: actions/cache/restore@v6
         with:
           path: baseline
           key: vaultproof-baseline-${{ github.run_id }}
@@ -69,14 +69,14 @@ jobs:
           mkdir -p baseline
           cp artifacts/latest/report.json baseline/report.json
 
-      - uses: actions/cache/save@v4
+      - uses: actions/cache/save@v6
         with:
           path: baseline
           key: vaultproof-baseline-${{ github.run_id }}
 
       - name: Upload the report
         if: always()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with:
           name: vaultproof-${{ github.run_id }}
           path: artifacts/

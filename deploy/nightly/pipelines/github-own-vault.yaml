@@ -29,7 +29,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 300
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
 
       # With an empty repository, actions/checkout would check out this one.
       - name: Require the repository of vaultproof
@@ -38,7 +38,7 @@ jobs:
           echo "::error::Set the variable VAULTPROOF_REPOSITORY to the OWNER/NAME of your copy of vaultproof."
           exit 1
 
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           repository: ${{ vars.VAULTPROOF_REPOSITORY }}
           ref: ${{ vars.VAULTPROOF_REF }}
@@ -46,7 +46,7 @@ jobs:
           persist-credentials: false
           path: vaultproof
 
-      - uses: actions/setup-go@v5
+      - uses: actions/setup-go@v7
         with:
           go-version-file: vaultproof/go.mod
           cache: false
@@ -57,7 +57,7 @@ jobs:
           echo "$HOME/.local/bin" >> "$GITHUB_PATH"
 
       # The last certified run. Caches are immutable, so restore the newest with this prefix.
-      - uses: actions/cache/restore@v4
+      - uses: actions/cache/restore@v6
         with:
           path: baseline
           key: vaultproof-own-vault-${{ github.run_id }}
@@ -92,14 +92,14 @@ jobs:
           mkdir -p baseline
           cp artifacts/latest/report.json baseline/report.json
 
-      - uses: actions/cache/save@v4
+      - uses: actions/cache/save@v6
         with:
           path: baseline
           key: vaultproof-own-vault-${{ github.run_id }}
 
       - name: Upload the report
         if: always()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with:
           name: vaultproof-${{ github.run_id }}
           path: artifacts/

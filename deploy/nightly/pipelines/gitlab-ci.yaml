@@ -4,9 +4,11 @@
 # certify runs the full certification from a scheduled pipeline, on a kind cluster on the runner. It
 # requires a runner with the shell executor, Docker, Go and make (here, tagged kind).
 #
-# gate tests an existing cluster on merge requests that change vault/. It requires:
-# - VAULT_KUBECONFIG (type File): a kubeconfig with the permissions in
-#   deploy/nightly/base/rbac.yaml.
+# gate lints a merge request that changes vault/ against its base. For a new version, it checks and
+# rehearses the upgrade of your staging Vault. It then certifies that Vault as it runs now. It requires:
+# - vault/manifests.yaml: the rendered manifests, committed; see VP_MANIFESTS below.
+# - VAULT_KUBECONFIG (type File): a kubeconfig with the permissions in deploy/nightly/base/rbac.yaml,
+#   and in deploy/access/{base,upgrade-check,upgrade-rehearse}.yaml.
 # - PROBER_IMAGE: a prober image, only if Vault's image has no shell.
 # - GOOGLE_APPLICATION_CREDENTIALS (type File), if the key store is Google Secret Manager: an
 #   account that can read Vault's secrets.
@@ -31,7 +33,7 @@ default:
     expire_in: 90 days
     paths: [artifacts/]
     reports:
-      junit: artifacts/*/junit.xml
+      junit: [artifacts/*/junit.xml, artifacts/upgrade-*.xml]
 
 certify:
   extends: .report
@@ -61,11 +63,16 @@ gate:
   extends: .report
   stage: prove
   image: golang:1.26
-  timeout: 2 hours
-  # Without these, GitLab skips after_script when the job times out.
+  timeout: 2h 30m
   variables:
-    RUNNER_SCRIPT_TIMEOUT: 1h45m
+    # Without these two, GitLab skips after_script when the job times out.
+    RUNNER_SCRIPT_TIMEOUT: 2h15m
     RUNNER_AFTER_SCRIPT_TIMEOUT: 5m
+    GIT_DEPTH: "0" # includes the base of the merge request
+    # deploy/pull-request/README.md describes these, and those for accepted findings.
+    VP_MANIFESTS: vault/manifests.yaml
+    VP_BASE_REF: $CI_MERGE_REQUEST_DIFF_BASE_SHA
+    VP_ARTIFACTS: artifacts
   # Concurrent runs would report each other's faults as Vault failures.
   resource_group: vaultproof-staging
   environment:
@@ -87,6 +94,7 @@ gate:
         gcloud container clusters get-credentials "${GKE_CLUSTER##*/}" --dns-endpoint \
           --project "$(echo "$GKE_CLUSTER" | cut -d/ -f2)" --location "$(echo "$GKE_CLUSTER" | cut -d/ -f4)"
       fi
+    - bash vaultproof/deploy/pull-request/run.sh gate --kubeconfig "$VAULT_KUBECONFIG" --namespace vault
     # Exit codes: 0 certified, 1 not certified, 2 inconclusive, 3 infrastructure failure.
     - >-
       vaultproof/bin/vaultproof certify
