@@ -137,6 +137,9 @@ func (r *Report) only(category Category) *Report {
 			part.Faults = append(part.Faults, f)
 		}
 	}
+	if category != Resilience {
+		part.Trend = nil
+	}
 	if r.Baseline != nil {
 		b := *r.Baseline
 		b.Failed, b.Unproved = without(b.Failed, other), without(b.Unproved, other)

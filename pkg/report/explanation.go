@@ -18,6 +18,8 @@ type explanation struct {
 	Tolerated []string
 	// NextStep is the remediation of the first finding in Denying that has one.
 	NextStep string
+	// Slowdowns are those that only warn.
+	Slowdowns []string
 	// Conditions and LeftOut limit what the verdict covers.
 	Conditions, LeftOut []string
 	Categories          []categoryView
@@ -26,7 +28,7 @@ type explanation struct {
 
 func explain(r *Report) explanation {
 	e := explanation{Findings: findingsOf(r), Conditions: sentences(r.Conditions), Categories: categoryViews(r)}
-	e.Promises = promiseViews(r)
+	e.Promises, e.Slowdowns = promiseViews(r), r.slowdownTexts(false)
 	for _, group := range r.LeftOut {
 		e.LeftOut = append(e.LeftOut, sentence(list(group.Checks)+": "+group.Reason))
 	}

@@ -1,6 +1,10 @@
 package report
 
-import "fmt"
+import (
+	"cmp"
+	"fmt"
+	"slices"
+)
 
 // trialsView is a part of the table of faults: the trials of one kind of fault.
 type trialsView struct {
@@ -10,9 +14,10 @@ type trialsView struct {
 	Outage outageView
 	Phases []phaseView // medians over the trials that reached them
 	Lost   int
-	// Witness is the slowest trial's witness. Proved states how many trials have one.
-	Witness, Proved string
-	Rows            []faultView
+	// Witnessed means that every trial has a witness. Proved states how many do.
+	Witnessed bool
+	Proved    string
+	Rows      []faultView
 }
 
 // outageView shows how long clients were not served.
@@ -63,11 +68,33 @@ func trialViews(faults []Fault) []trialsView {
 	return views
 }
 
+// problemsFirst sorts the faults: those with a problem, then those with a budget, then the others.
+func problemsFirst(views []trialsView, checks []Check) []trialsView {
+	rank := func(v trialsView) int {
+		failed := slices.ContainsFunc(checks, func(c Check) bool {
+			return c.ID == v.Check && (c.Status == Failed || c.Status == Inconclusive)
+		})
+		switch {
+		case failed || v.Tone == "bad" || v.Lost > 0:
+			return 0
+		case v.budget() > 0 && !v.Faults[0].Standby:
+			return 1
+		case v.budget() > 0:
+			return 2
+		default:
+			return 3
+		}
+	}
+	slices.SortStableFunc(views, func(a, b trialsView) int {
+		return cmp.Or(cmp.Compare(rank(a), rank(b)), compareChecks(a.Check, b.Check))
+	})
+	return views
+}
+
 func trialsViewOf(t Trials, scale float64) trialsView {
 	v := trialsView{Trials: t, Tone: t.tone(), Only: len(t.Faults) == 1}
 	times := map[string][]float64{}
 	proved, budget := 0, t.budget()
-	slowest := t.Faults[0]
 	for _, f := range t.Faults {
 		row := faultViewOf(f)
 		v.Rows = append(v.Rows, row)
@@ -81,15 +108,12 @@ func trialsViewOf(t Trials, scale float64) trialsView {
 		if f.Witnessed() {
 			proved++
 		}
-		if f.OutageMS > slowest.OutageMS {
-			slowest = f
-		}
 	}
 	prober, client := t.outages()
 	v.Outage.Median, v.Outage.P95 = outageText(prober.quantile(.5)), outageText(prober.quantile(.95))
 	v.Outage.Max, v.Outage.DefaultClient = outageText(prober.quantile(1)), client.summary()
 	v.Outage.Failed, v.Outage.ClientFailed = prober.failed(), client.failed()
-	v.Outage.Measured = budget == 0 && slowest.OutageMS > 0
+	v.Outage.Measured = budget == 0 && prober.quantile(1).OutageMS > 0
 	if budget > 0 {
 		v.Outage.Budget, v.Outage.Limit = span(budget)+t.limits().suffix(), round(budget/scale*100)
 	}
@@ -101,10 +125,9 @@ func trialsViewOf(t Trials, scale float64) trialsView {
 		v.Phases = append(v.Phases, phase)
 	}
 	v.Proved = fmt.Sprintf("%d of %d confirmed%s", proved, len(t.Faults), t.unreliable())
-	if proved < len(t.Faults) {
+	v.Witnessed = proved == len(t.Faults)
+	if !v.Witnessed {
 		v.Tone = "bad"
-	} else {
-		v.Witness = slowest.Witness
 	}
 	return v
 }

@@ -91,19 +91,27 @@ func writeHTML(b *bytes.Buffer, r *Report, events []timeline.Event) error {
 		return fmt.Errorf("parsing the page's template: %w", err)
 	}
 	p := pageOf(r, events)
-	style, err := pageFiles.ReadFile("page/page.css")
+	p.Style, p.Scripts, err = assets([]string{"page.css"}, []string{"page.js", "axis.js", "draw.js", "input.js"})
 	if err != nil {
 		return err
 	}
-	p.Style = template.CSS(style)
-	for _, name := range []string{"page/page.js", "page/axis.js", "page/draw.js", "page/input.js"} {
-		script, err := pageFiles.ReadFile(name)
-		if err != nil {
-			return err
-		}
-		p.Scripts = append(p.Scripts, template.JS(script))
-	}
 	return parsed.Execute(b, p)
+}
+
+// assets returns the embedded style sheets and scripts with these names.
+func assets(styleNames, scriptNames []string) (style template.CSS, scripts []template.JS, err error) {
+	for i, name := range slices.Concat(styleNames, scriptNames) {
+		text, err := pageFiles.ReadFile("page/" + name)
+		switch {
+		case err != nil:
+			return "", nil, err
+		case i < len(styleNames):
+			style += template.CSS(text)
+		default:
+			scripts = append(scripts, template.JS(text))
+		}
+	}
+	return style, scripts, nil
 }
 
 func pageOf(r *Report, events []timeline.Event) page {
@@ -112,7 +120,7 @@ func pageOf(r *Report, events []timeline.Event) page {
 		Chart:    chartOf(r, events),
 		Facts:    factsOf(r),
 		Nodes:    nodesOf(r.Target.Nodes),
-		Faults:   trialViews(r.Faults),
+		Faults:   problemsFirst(trialViews(r.Faults), r.Checks),
 		Trials:   len(r.Faults),
 		Warnings: r.Warnings(),
 		Expiries: expiryRows(r),
@@ -188,6 +196,9 @@ func leadOf(r *Report, t tally, e explanation) string {
 		}
 		if slices.ContainsFunc(r.Faults, func(f Fault) bool { return f.AckedWritesLost > 0 }) {
 			return "Vault lost acknowledged writes."
+		}
+		if len(r.slowdownTexts(true)) > 0 {
+			return "Outages are longer than in earlier runs."
 		}
 		return "The results are worse than those of the baseline run."
 	case VerdictPassed:

@@ -270,8 +270,8 @@ func TestTrialsAreSummarized(t *testing.T) {
 	}
 	for _, g := range groups {
 		unproved := g.Check == r.Faults[3].Check
-		if (g.Witness == "") != unproved || unproved && (g.Tone != "bad" || g.Proved != "19 of 20 confirmed") {
-			t.Errorf("%s: witness %q, tone %q, %s", g.Check, g.Witness, g.Tone, g.Proved)
+		if g.Witnessed == unproved || unproved && (g.Tone != "bad" || g.Proved != "19 of 20 confirmed") {
+			t.Errorf("%s: witnessed %t, tone %q, %s", g.Check, g.Witnessed, g.Tone, g.Proved)
 		}
 	}
 }

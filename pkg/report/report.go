@@ -103,6 +103,9 @@ type Report struct {
 	LongerBudgets []string `json:"longerBudgets,omitempty"`
 	// Baseline is the comparison with an earlier run; nil if there was none.
 	Baseline *Baseline `json:"baseline,omitempty"`
+	// Trend is the comparison with the earlier runs in the artifacts directory. It is nil if none of them, nor this run,
+	// measured an outage. Older reports lack it.
+	Trend *Trend `json:"trend,omitempty"`
 
 	dir string // where it was written to or loaded from, for Summary
 }

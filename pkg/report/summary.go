@@ -116,6 +116,9 @@ func Summary(w io.Writer, r *Report) error {
 	if e.NextStep != "" {
 		line("    Next step: %s", e.NextStep)
 	}
+	for _, slowdown := range e.Slowdowns {
+		line("    Slower: %s", slowdown)
+	}
 	for _, condition := range e.Conditions {
 		line("    Condition: %s", condition)
 	}

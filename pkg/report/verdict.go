@@ -10,8 +10,8 @@ import (
 // requires: each must be present and pass, even if its level is SHOULD.
 //
 // The most serious result determines the verdict: first an infrastructure failure; then a failed MUST check, a
-// violated promise or a regression from the baseline; then missing evidence. Reasons also lists the less serious
-// results.
+// violated promise, a regression from the baseline or an enforced slowdown; then missing evidence. Reasons also lists
+// the less serious results.
 func Judge(r *Report, required []string) {
 	r.Schema = Schema
 	r.Required = sortedIDs(required)
@@ -116,7 +116,7 @@ func failures(r *Report) (blocking, notes []string) {
 		}
 	}
 	worse, lived := r.Baseline.regressions(accepted)
-	return append(blocking, worse...), slices.Concat(notes, lived, r.Baseline.remarks())
+	return slices.Concat(blocking, worse, r.slowdownTexts(true)), slices.Concat(notes, lived, r.Baseline.remarks())
 }
 
 // failed describes the failures that prevent certification, and separately the failed checks that do not.

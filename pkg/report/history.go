@@ -1,0 +1,57 @@
+package report
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"html/template"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/vaultproof/vaultproof/pkg/bounded"
+)
+
+// HistoryFile is the page that shows all runs of an artifacts directory.
+const HistoryFile = "history.html"
+
+// historyMarker distinguishes the page from a user's file of the same name.
+const historyMarker = `<meta name="generator" content="vaultproof">`
+
+// WriteHistory creates or replaces history.html in an artifacts directory, from the report.json of each run in it. The
+// page names the reports that cannot be read. If there is no run, WriteHistory removes the page. It never changes a
+// history.html that it did not create.
+func WriteHistory(artifacts string) error {
+	runs, skipped, err := ReadRuns(artifacts)
+	if err != nil {
+		return err
+	}
+	path := filepath.Join(artifacts, HistoryFile)
+	old, err := bounded.ReadFile(path, largestReport)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("reading the previous history page: %w", err)
+	}
+	found, generated := err == nil, bytes.Contains(old, []byte(historyMarker))
+	switch empty := len(runs)+len(skipped) == 0; {
+	case empty && generated:
+		return os.Remove(path)
+	case empty:
+		return nil
+	case found && !generated:
+		return fmt.Errorf("%s was not written by vaultproof: move it, or use another directory", path)
+	}
+	p := historyOf(runs, skipped)
+	p.Style, p.Scripts, err = assets([]string{"page.css", "history.css"}, []string{"page.js"})
+	if err != nil {
+		return err
+	}
+	parsed, err := template.New("history.gohtml").Funcs(template.FuncMap{"count": count}).
+		ParseFS(pageFiles, "page/history.gohtml")
+	if err != nil {
+		return fmt.Errorf("parsing the history page's template: %w", err)
+	}
+	if err := writeFile(path, func(b *bytes.Buffer) error { return parsed.Execute(b, p) }); err != nil {
+		return fmt.Errorf("writing %s: %w", path, err)
+	}
+	return nil
+}

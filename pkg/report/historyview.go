@@ -1,0 +1,185 @@
+package report
+
+import (
+	"cmp"
+	"html/template"
+	"net/url"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// historyPage is the data of the history page's template.
+type historyPage struct {
+	Series  []seriesView // the one with the latest run first
+	Skipped []SkippedRun
+	Style   template.CSS
+	Scripts []template.JS
+}
+
+// seriesView shows the runs of one profile on one Vault.
+type seriesView struct {
+	Name   string
+	Runs   []runView // oldest first
+	Latest runView
+	// Reasons explain the latest verdict, and Slowdowns are the latest run's warnings.
+	Reasons, Slowdowns []string
+	Promises, Checks   []gridRow
+	Versions           []versionChange
+	// Budgeted are the plots of the faults that have a budget, and Measured those of the others.
+	Budgeted, Measured []outagePlot
+}
+
+// plotsView is a group of plots with their series.
+type plotsView struct {
+	seriesView
+	Plots []outagePlot
+}
+
+// With combines the series with some of its plots, because a template takes only one argument.
+func (v seriesView) With(plots []outagePlot) plotsView { return plotsView{v, plots} }
+
+type runView struct {
+	Verdict          Verdict
+	Title            string
+	Cell             gridCell
+	Month, Day, When string
+	Link             string // empty if the run has no page
+}
+
+// gridRow holds the results of a promise or a check, with one cell for each run.
+type gridRow struct {
+	Name, Title string
+	Cells       []gridCell
+	// Changes counts the changes of a check's result. The last one was in the run with the index lastChange, and Change
+	// describes it if that is the latest run.
+	Changes    int
+	Change     string
+	lastChange int
+}
+
+// gridCell is a result. The zero value means that the run has none.
+type gridCell struct {
+	Class      Status
+	Mark, Text string
+}
+
+func cellOf(status Status, text string) gridCell { return gridCell{status, marks[status], text} }
+
+// Flaps reports whether the result changed more often than one failure and its fix explain.
+func (row gridRow) Flaps() bool { return row.Changes > 2 }
+
+func historyOf(runs []*Report, skipped []SkippedRun) historyPage {
+	var groups [][]*Report
+	for _, r := range slices.Backward(runs) {
+		i := slices.IndexFunc(groups, func(group []*Report) bool {
+			return !slices.ContainsFunc(group, func(member *Report) bool { return !r.SameSeries(member) })
+		})
+		if i < 0 {
+			i, groups = len(groups), append(groups, nil)
+		}
+		groups[i] = append(groups[i], r)
+	}
+	p := historyPage{Skipped: skipped}
+	for _, group := range groups {
+		slices.Reverse(group)
+		p.Series = append(p.Series, seriesViewOf(group))
+	}
+	return p
+}
+
+func seriesViewOf(runs []*Report) seriesView {
+	latest := runs[len(runs)-1]
+	v := seriesView{
+		Slowdowns: latest.slowdownTexts(false),
+		Promises:  promiseRows(runs), Checks: changedChecks(runs), Versions: versionChanges(runs),
+	}
+	var cluster, namespace string
+	for _, r := range runs {
+		cluster, namespace = cmp.Or(cluster, r.Target.Cluster), cmp.Or(namespace, r.Target.Namespace)
+		v.Latest = runViewOf(r)
+		v.Runs = append(v.Runs, v.Latest)
+	}
+	v.Name = strings.Join(without([]string{cluster, namespace, "profile " + latest.Profile},
+		func(part string) bool { return part == "" }), " · ")
+	if ExitCode(latest.Verdict) != 0 {
+		v.Reasons = textsOf(latest.Reasons[:min(len(latest.Reasons), 3)], first)
+	}
+	v.Budgeted, v.Measured = outagePlots(runs)
+	return v
+}
+
+// verdictStatuses gives each verdict the color and the symbol of a status. Any other verdict is inconclusive.
+var verdictStatuses = map[Verdict]Status{Certified: Passed, VerdictPassed: Passed, NotCertified: Failed}
+
+func runViewOf(r *Report) runView {
+	started := r.Started.UTC()
+	v := runView{
+		Verdict: r.Verdict, Title: r.Verdict.title(),
+		Cell:  cellOf(cmp.Or(verdictStatuses[r.Verdict], Inconclusive), r.Verdict.title()),
+		Month: started.Format("Jan"), Day: started.Format("2"), When: started.Format("2 Jan 2006, 15:04 UTC"),
+	}
+	if exists(filepath.Join(r.dir, HTMLFile)) {
+		v.Link = "./" + url.PathEscape(filepath.Base(r.dir)) + "/" + HTMLFile
+	}
+	return v
+}
+
+func promiseRows(runs []*Report) (rows []gridRow) {
+	statuses := map[PromiseStatus]Status{Held: Passed, Violated: Failed}
+	for _, name := range []PromiseName{Routing, Reunseal, Custody, Writes} {
+		row := gridRow{Name: string(name), Cells: make([]gridCell, len(runs))}
+		for i, r := range runs {
+			for _, p := range r.Promises {
+				if p.Name == name {
+					row.Cells[i] = cellOf(cmp.Or(statuses[p.Status], Inconclusive), first(p.String()))
+				}
+			}
+		}
+		rows = append(rows, row)
+	}
+	return rows
+}
+
+// changedChecks returns the checks whose result changed, latest change first. A check that was skipped or blocked has
+// no result of its own; otherwise one interrupted run would change every check.
+func changedChecks(runs []*Report) (changed []gridRow) {
+	rows, previous := map[string]*gridRow{}, map[string]Status{}
+	for i, r := range runs {
+		for _, c := range r.Checks {
+			if rows[c.ID] == nil {
+				rows[c.ID] = &gridRow{Name: c.ID, Cells: make([]gridCell, len(runs))}
+			}
+			row := rows[c.ID]
+			row.Title = cmp.Or(c.Title, row.Title)
+			if c.Status == Skipped || c.blocked() {
+				row.Cells[i] = cellOf(Skipped, c.Outcome())
+				continue
+			}
+			if marks[c.Status] == "" {
+				c.Status = Inconclusive
+			}
+			result := string(c.Status)
+			if c.Status != Passed && c.Reason != "" {
+				result += ": " + first(c.Reason)
+			}
+			row.Cells[i] = cellOf(c.Status, result)
+			if before := previous[c.ID]; before != "" && before != c.Status {
+				row.Changes, row.lastChange = row.Changes+1, i
+				if i == len(runs)-1 {
+					row.Change = string(before) + " → " + result
+				}
+			}
+			previous[c.ID] = c.Status
+		}
+	}
+	for _, row := range rows {
+		if row.Changes > 0 {
+			changed = append(changed, *row)
+		}
+	}
+	slices.SortFunc(changed, func(a, b gridRow) int {
+		return cmp.Or(cmp.Compare(b.lastChange, a.lastChange), cmp.Compare(a.Name, b.Name))
+	})
+	return changed
+}
