@@ -1,5 +1,5 @@
-// Package baseline compares a run with an earlier one: it finds the checks that no longer pass, and the
-// timings that are slower by more than the noise of both runs.
+// Package baseline compares a run with earlier ones. [Compare] finds the checks that no longer pass since one run, and
+// the timings that are slower by more than the noise of both. [Trend] compares the outages with those of several runs.
 // Not intended for use outside vaultproof.
 package baseline
 

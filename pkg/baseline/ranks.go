@@ -77,6 +77,18 @@ func (r ranks) greater() float64 {
 
 // approximately computes greater with the normal approximation, corrected for ties and for continuity.
 func (r ranks) approximately() float64 {
+	excess, variance := r.moments()
+	if variance <= 0 {
+		return 1 // all are equal
+	}
+	return upperTail((excess - 0.5) / math.Sqrt(variance))
+}
+
+// upperTail returns the probability that a standard normal variable exceeds z.
+func upperTail(z float64) float64 { return math.Erfc(z/math.Sqrt2) / 2 }
+
+// moments returns by how much the first sample's rank sum exceeds its expected value, and the variance of that sum.
+func (r ranks) moments() (excess, variance float64) {
 	n, m := float64(r.n), float64(r.m)
 	all := n + m
 	ties := 0.0
@@ -89,12 +101,7 @@ func (r ranks) approximately() float64 {
 		ties += t*t*t - t
 		i = j
 	}
-	variance := n * m / 12 * (all + 1 - ties/(all*(all-1)))
-	if variance <= 0 {
-		return 1 // all are equal
-	}
-	z := (float64(r.sum)/2 - n*(all+1)/2 - 0.5) / math.Sqrt(variance)
-	return math.Erfc(z/math.Sqrt2) / 2
+	return float64(r.sum)/2 - n*(all+1)/2, n * m / 12 * (all + 1 - ties/(all*(all-1)))
 }
 
 // least returns the smallest p-value possible for these values, which occurs if the first sample has the highest ones.

@@ -51,7 +51,7 @@ func timings(now, then []report.Fault) []report.Timing {
 			all, least = append(all, t), append(least, r.least())
 		}
 	}
-	level := tarone(least)
+	level := tarone(least, familyLevel)
 	for i := range all {
 		switch {
 		case least[i] > level:
@@ -65,9 +65,9 @@ func timings(now, then []report.Fault) []report.Timing {
 
 // tarone returns the significance level of one comparison: the family level divided by the number of comparisons that
 // could reach it.
-func tarone(least []float64) float64 {
+func tarone(least []float64, family float64) float64 {
 	for k := 1; ; k++ {
-		level, reach := familyLevel/float64(k), 0
+		level, reach := family/float64(k), 0
 		for _, p := range least {
 			if p <= level {
 				reach++
@@ -104,7 +104,7 @@ func times(faults []report.Fault) measured {
 }
 
 func sample(ms []float64) report.Sample {
-	return report.Sample{N: len(ms), MedianMS: report.SpreadOf(ms).Median}
+	return report.Sample{N: len(ms), MedianMS: median(ms)}
 }
 
 func shifted(ms []float64, by float64) []float64 {

@@ -56,6 +56,7 @@ func (s *session) finish(ctx context.Context) (report.Verdict, error) {
 	if s.baseline != nil {
 		r.Baseline = baseline.Compare(r, s.baseline)
 	}
+	r.Trend = s.trend(r)
 	advise(r.Checks, Checks())
 	linkCauses(r.Checks, r.Chosen)
 	report.Judge(r, stillRequired(s.required, r.Checks))
@@ -69,6 +70,7 @@ func (s *session) finish(ctx context.Context) (report.Verdict, error) {
 			_ = save() // the saved files must show the revoked verdict; the cause is already in errs
 		}
 	}
+	s.writeHistory()
 	s.progress.stop()
 	errs = append(errs, report.Summary(s.opts.Out, r), s.writeAccepted(r))
 	s.opts.places().Tell(ctx, r, filepath.Join(s.dir, report.HTMLFile))

@@ -73,6 +73,19 @@ func durationFlag(field *time.Duration, shortest, longest time.Duration, name, u
 	}}
 }
 
+// dateFlag is the start of a day in UTC. It has no default.
+func dateFlag(field *time.Time, name, usage string) runFlag {
+	return runFlag{name: name, usage: usage, kind: "string", parse: func(text string) (err error) {
+		if text == "" {
+			return nil
+		}
+		if *field, err = time.Parse(time.DateOnly, text); err != nil {
+			return errors.New("must be a date such as 2026-11-23")
+		}
+		return nil
+	}}
+}
+
 // value returns a new flag.Value with the default of the flag.
 func (f runFlag) value() flag.Value {
 	if f.kind == "bool" {

@@ -63,6 +63,10 @@ type Options struct {
 	Evidence, Key string
 	// Baseline is the report.json of an earlier run, or its directory. This run must not be worse.
 	Baseline string
+	// FailOnSlowdown makes a slowdown since the earlier runs in Artifacts prevent certification. Otherwise it only warns.
+	FailOnSlowdown bool
+	// TrendSince excludes the runs that started before it from that comparison. Zero includes all runs.
+	TrendSince time.Time
 	// CustodyAdmin and KindCluster identify the test key store and the kind cluster. suites.Connect
 	// creates CustodySwitch and Power from them.
 	CustodyAdmin, KindCluster string
@@ -169,6 +173,8 @@ func (o *Options) flags() []runFlag {
 		stringFlag(&o.Accepted, "accepted", "YAML `FILE` of accepted findings, each with check, cause, object, reason, owner and until (a date)"),
 		stringFlag(&o.WriteAccepted, "write-accepted", "write the findings of this run to a new YAML `FILE`, for use with --accepted").unshared(),
 		stringFlag(&o.Baseline, "baseline", "report.json `FILE` of an earlier run; checks that passed then must pass now, and outages must not be significantly longer"),
+		boolFlag(&o.FailOnSlowdown, "fail-on-slowdown", "do not certify if outages are significantly longer than in the earlier runs in --artifacts (default: only warn)").unshared(),
+		dateFlag(&o.TrendSince, "trend-since", "compare outages only with the runs since `DATE` (YYYY-MM-DD, UTC), to accept a slowdown (default: all runs)").unshared(),
 
 		stringFlag(&o.Artifacts, "artifacts", "`DIR` that stores the results of runs"),
 		countFlag(&o.Keep, "keep", "number of runs to keep in the artifacts directory, including this one; older runs are deleted (default: keep all)"),

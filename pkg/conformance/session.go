@@ -42,11 +42,12 @@ type session struct {
 	accepted           []report.Acceptance
 	signer             dsse.Signer // signs the evidence; nil if it is unsigned
 	budgets, promised  Budgets
-	routing            time.Duration  // see Case.RoutingDelay
-	ownBudgets         Budgets        // from the budgets file
-	builtIn            Budgets        // before they are extended for this Vault and cluster
-	longer             []string       // the budgets from the file that exceed the built-in ones
-	baseline           *report.Report // nil without a baseline
+	routing            time.Duration    // see Case.RoutingDelay
+	ownBudgets         Budgets          // from the budgets file
+	builtIn            Budgets          // before they are extended for this Vault and cluster
+	longer             []string         // the budgets from the file that exceed the built-in ones
+	baseline           *report.Report   // nil without a baseline
+	earlier            []*report.Report // the earlier runs of this profile, oldest first
 
 	log     *timeline.Log
 	journal *fault.Journal
@@ -119,6 +120,7 @@ func newSession(opts Options) (*session, error) {
 			return nil, err
 		}
 	}
+	s.readEarlier()
 	if err := s.dropOld(); err != nil {
 		slog.Warn("cannot delete old runs", "reason", err.Error())
 	}
