@@ -58,8 +58,9 @@ func checkURL(name, address string) error {
 	return nil
 }
 
-// Tell delivers the outcome to all destinations. A failure is logged and does not affect the verdict.
-func (p Places) Tell(ctx context.Context, r *report.Report, page string) {
+// Tell delivers the outcome to all destinations. A failure is logged and does not affect the verdict. earlier
+// are the previous runs, oldest first.
+func (p Places) Tell(ctx context.Context, r *report.Report, earlier []*report.Report, page string) {
 	logFailure := func(who string, err error) {
 		if err != nil {
 			slog.Warn("cannot deliver the result of the run; the verdict is not affected", "to", who, "why", err.Error())
@@ -72,7 +73,8 @@ func (p Places) Tell(ctx context.Context, r *report.Report, page string) {
 		logFailure("the Pushgateway", twice(ctx, p.Pushgateway, pause, func(ctx context.Context) error { return pushMetrics(ctx, p.Pushgateway, r) }))
 	}
 	if p.Webhook != "" {
-		logFailure("the webhook", twice(ctx, p.Webhook, pause, func(ctx context.Context) error { return post(ctx, p.Webhook, r, page) }))
+		m := message(r, earlier, page)
+		logFailure("the webhook", twice(ctx, p.Webhook, pause, func(ctx context.Context) error { return post(ctx, p.Webhook, m) }))
 	}
 }
 

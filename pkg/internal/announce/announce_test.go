@@ -114,7 +114,7 @@ func logged(t *testing.T, do func()) string {
 
 func TestWebhook(t *testing.T) {
 	address, requests, bodies := received(t)
-	if output := logged(t, func() { Places{Webhook: address + "/secret"}.Tell(t.Context(), aReport(), "/a/report.html") }); output != "" || len(*requests) != 1 {
+	if output := logged(t, func() { Places{Webhook: address + "/secret"}.Tell(t.Context(), aReport(), nil, "/a/report.html") }); output != "" || len(*requests) != 1 {
 		t.Fatalf("%d requests, and the log is %q", len(*requests), output)
 	}
 	if r := (*requests)[0]; r.Method != http.MethodPost || r.URL.Path != "/secret" || r.Header.Get("Content-Type") != "application/json" {
@@ -139,7 +139,7 @@ func TestPushgateway(t *testing.T) {
 	address, requests, bodies := received(t)
 	r := aReport()
 	r.Target.Cluster = "prod"
-	if output := logged(t, func() { Places{Pushgateway: address}.Tell(t.Context(), r, "") }); output != "" || len(*requests) != 1 {
+	if output := logged(t, func() { Places{Pushgateway: address}.Tell(t.Context(), r, nil, "") }); output != "" || len(*requests) != 1 {
 		t.Fatalf("%d requests, and the log is %q", len(*requests), output)
 	}
 	at := (*requests)[0]
@@ -165,7 +165,7 @@ func TestFailedDelivery(t *testing.T) {
 		"redirected":            {[]int{302, 307, 302, 307}, 2, "307"},
 	} {
 		address, requests, _ := received(t, c.answers...)
-		err := twice(t.Context(), address+"/secret", 0, func(context.Context) error { return post(t.Context(), address+"/secret", aReport(), "") })
+		err := twice(t.Context(), address+"/secret", 0, func(context.Context) error { return post(t.Context(), address+"/secret", Message{}) })
 		if len(*requests) != c.requests || c.output == "" && err != nil || c.output != "" && (err == nil || !strings.Contains(err.Error(), c.output)) {
 			t.Errorf("%s: %d requests, then %v", name, len(*requests), err)
 		}
@@ -176,7 +176,7 @@ func TestFailedDelivery(t *testing.T) {
 		if err := withoutURL(pushMetrics(t.Context(), address, aReport()), address); err == nil || strings.Contains(err.Error(), "secret") {
 			t.Errorf("with the server down: got %v, want an error without the URL", err)
 		}
-		if err := withoutURL(post(t.Context(), address, aReport(), ""), address); err == nil || strings.Contains(err.Error(), "secret") {
+		if err := withoutURL(post(t.Context(), address, Message{}), address); err == nil || strings.Contains(err.Error(), "secret") {
 			t.Errorf("with the server down: got %v, want an error without the URL", err)
 		}
 	}

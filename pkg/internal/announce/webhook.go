@@ -14,6 +14,10 @@ import (
 
 // Message is the webhook payload. Fields may be added to it.
 type Message struct {
+	// Text is the summary that Slack shows. Markdown is false, so that Slack does not format names and reasons.
+	Text     string `json:"text"`
+	Markdown bool   `json:"mrkdwn"`
+
 	Schema   string         `json:"schema"`
 	Verdict  report.Verdict `json:"verdict"`
 	ExitCode int            `json:"exitCode"`
@@ -37,6 +41,11 @@ type Message struct {
 	// Warnings do not affect the verdict. Samples names the checks that examined only a sample.
 	Warnings []report.Warning `json:"warnings,omitempty"`
 	Samples  []string         `json:"samples,omitempty"`
+	// Previous is the ID of the last run with the same Vault and profile, and Changes are the differences from it.
+	Previous string   `json:"previous,omitempty"`
+	Changes  []Change `json:"changes,omitempty"`
+	// Slowdowns are the outages that are longer than in several earlier runs.
+	Slowdowns []report.Slowdown `json:"slowdowns,omitempty"`
 	// Report is the path at which the run wrote the HTML report.
 	Report string `json:"report"`
 }
@@ -54,19 +63,24 @@ type Failed struct {
 // schema is the version of Message.
 const schema = "vaultproof.outcome/v1"
 
-func message(r *report.Report, page string) Message {
+func message(r *report.Report, earlier []*report.Report, page string) Message {
 	m := Message{
 		Schema: schema, Verdict: r.Verdict, ExitCode: report.ExitCode(r.Verdict), RunID: r.RunID, Profile: r.Profile,
 		Started: r.Started, Ended: r.Ended, Cluster: r.Target.Cluster, Namespace: r.Target.Namespace, VaultVersion: r.Target.VaultVersion,
 		Reasons: append([]string{}, r.Reasons...), Failed: []Failed{}, Report: page,
 		VaultBuild: r.Target.VaultBuild, Categories: r.CategoryResults(), Conditions: r.Conditions, LeftOut: r.LeftOut,
-		Warnings: r.Warnings(), Samples: r.Samples(),
+		Warnings: r.Warnings(), Samples: r.Samples(), Slowdowns: r.Slowdowns(),
 	}
 	for _, c := range r.Checks {
 		if c.Status == report.Failed {
 			m.Failed = append(m.Failed, Failed{ID: c.ID, Level: c.Level, Assertion: c.Assertion, Reason: c.Reason, BlockedBy: c.BlockedBy})
 		}
 	}
+	previous := previousRun(r, earlier)
+	if previous != nil {
+		m.Previous, m.Changes = previous.RunID, changesSince(previous, r)
+	}
+	m.Text = chatText(m)
 	return m
 }
 
@@ -74,8 +88,8 @@ func message(r *report.Report, page string) Message {
 const maxErrorBody = 200
 
 // post sends the outcome to a webhook.
-func post(ctx context.Context, address string, r *report.Report, page string) error {
-	text, err := json.Marshal(message(r, page))
+func post(ctx context.Context, address string, m Message) error {
+	text, err := json.Marshal(m)
 	if err != nil {
 		return fmt.Errorf("encoding the webhook payload: %w", err)
 	}
