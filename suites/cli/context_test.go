@@ -52,7 +52,7 @@ func TestGuardsRefuseWithContextAlone(t *testing.T) {
 // contextCommands are the commands that work on the user's cluster.
 var contextCommands = []string{
 	"certify --profile smoke", "certify --profile failover --dry-run", "describe", "leakscan", "recover", "clean", "remove",
-	"deploy --host vault.example.com --custody-project p --dry-run",
+	"deploy --host vault.example.com --custody-project p --dry-run", "retrieve nightly",
 	"upgrade check --to 2.0.4", "upgrade rehearse --to 2.0.4", "upgrade run --to 2.0.4", "upgrade watch --to 2.0.4",
 }
 

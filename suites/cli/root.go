@@ -53,7 +53,7 @@ func (c *Call) commandTree(args []string, more []Command) *cobra.Command {
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return usageErrorf("%v%s", err, seeHelp(cmd)) })
 
 	addGroup(root, "Test a Vault:", c.certifyCommand(), c.lintCommand(), c.describeCommand(), c.leakscanCommand(), c.upgradeCommand(), c.recoverCommand())
-	addGroup(root, "Work with results:", c.explainCommand(), c.rejudgeCommand(), c.verifyCommand())
+	addGroup(root, "Work with results:", c.explainCommand(), c.retrieveCommand(), c.rejudgeCommand(), c.verifyCommand())
 	addGroup(root, "Deploy the hardened Vault to your cluster:", c.deployCommand(), c.removeCommand(), c.imagesCommand())
 	addGroup(root, "Manage the local kind cluster:", append(c.kindCommands(), c.plainCommands()...)...)
 	root.AddCommand(c.versionCommand())

@@ -39,6 +39,7 @@ const usage = `usage: prober COMMAND
                                  print, as JSON, the traffic volume of a pod on this node
                                  and how often each text appears in plaintext
   proxy HOST...                  tunnel HTTPS to these hosts only, on port 3128
+  archive DIR [NAME...]          print the files below DIR, or those with these names, as tar
   sleep                          wait for a signal`
 
 // Exit codes.
@@ -78,6 +79,9 @@ func command(ctx context.Context, log *slog.Logger, args []string) error {
 	}
 	if name == "proxy" { // it has many hosts
 		return proxy(ctx, log, args)
+	}
+	if name == "archive" { // it has many names
+		return archive(os.Stdout, args)
 	}
 	flags := flag.NewFlagSet(name, flag.ContinueOnError)
 	ports := flags.String("tcp", "8080", "")
