@@ -368,7 +368,7 @@ machine:
 ##@ End-to-end tests
 
 # Every end-to-end test that `make smoke` does not run. The matrix in .github/workflows/e2e.yml has the same names.
-E2E_NAMES := plain foreign reports upgrade-check rehearse gateway sabotage takeover upgrade install deploy own-cluster shapes oracle audit manifests examples pull
+E2E_NAMES := plain foreign reports upgrade-check rehearse gateway sabotage takeover upgrade install deploy own-cluster shapes oracle audit manifests nightly examples pull
 # The target of a name is NAME-test, with these exceptions.
 E2E_TARGET_sabotage := sabotage
 E2E_TARGET_reports  := foreign-test
@@ -407,6 +407,11 @@ audit-test: up ## Test that the audit profile creates nothing and needs only its
 manifests-test: cluster ## Test that rendered manifests run on kind without egress, and that a breaking change gets NO
 	go test -count=1 -timeout 60m -tags e2e ./suites/internal/e2e/manifests -v -args --kubeconfig "$$($(VP) kubeconfig)" --cluster $(CLUSTER) \
 	  --vaultproof "$(abspath $(TOOL))" $(ARGS)
+
+.PHONY: nightly-test
+nightly-test: up ## Run the nightly CronJob three times, break Vault before the third, and test the message, the alert and the retrieved page
+	go test -count=1 -timeout 30m -tags e2e ./suites/internal/e2e/nightly -v -args --kubeconfig "$$($(VP) kubeconfig)" --cluster $(CLUSTER) \
+	  --vaultproof "$(abspath $(TOOL))" --reports "$(abspath $(ARTIFACTS))/nightly" $(ARGS)
 
 .PHONY: oracle-test
 oracle-test: cluster ## Compare the answers of the upgrade gate with real upgrades (ARGS=-test.run=TestOracle/sound)

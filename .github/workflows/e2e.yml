@@ -32,12 +32,13 @@ jobs:
           - oracle
           - audit
           - manifests
+          - nightly
           - examples
           - pull
     runs-on: ubuntu-24.04
     timeout-minutes: 180
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # takeover builds an earlier commit, and install clones the repository
           persist-credentials: false
@@ -58,7 +59,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 300
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with: {persist-credentials: false}
       - uses: ./.github/actions/make
         with:

@@ -1,0 +1,147 @@
+//go:build e2e
+
+package e2e
+
+import (
+	"context"
+	"flag"
+	"html"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+
+	. "github.com/onsi/gomega"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/kubernetes"
+
+	"github.com/vaultproof/vaultproof/deploy/monitoring"
+	"github.com/vaultproof/vaultproof/fixtures/cluster"
+	"github.com/vaultproof/vaultproof/fixtures/suite"
+	"github.com/vaultproof/vaultproof/pkg/alert"
+	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/stack"
+	"github.com/vaultproof/vaultproof/pkg/target"
+)
+
+var (
+	program     = flag.String("vaultproof", "", "path of the vaultproof program")
+	reports     = flag.String("reports", "", "directory for the retrieved runs, the logs and the messages")
+	clusterName = flag.String("cluster", cluster.DefaultName, "name of the kind cluster")
+	kubeconfig  = suite.KubeconfigFlag()
+)
+
+const (
+	// displayName is the CronJob's CLUSTER_NAME. It must stay text in Slack and in the pages.
+	displayName   = "staging <!channel> & <i>"
+	activeService = "vault-active"
+)
+
+func TestBrokenVaultIsReported(t *testing.T) {
+	if *program == "" || *reports == "" || kubeconfig() == "" {
+		t.Fatal("--vaultproof, --reports and --kubeconfig are required: run `make e2e NAME=nightly`")
+	}
+	g := NewWithT(t)
+	// Each test has its own directory, because the history page would include the runs of an earlier one.
+	g.Expect(os.MkdirAll(*reports, 0o755)).To(Succeed())
+	dir, err := os.MkdirTemp(*reports, "test-")
+	g.Expect(err).NotTo(HaveOccurred())
+	t.Logf("the results are in %s", dir)
+	config, err := cluster.NewExisting(kubeconfig(), "").Config()
+	g.Expect(err).NotTo(HaveOccurred())
+	client, err := kubernetes.NewForConfig(kube.Fast(config))
+	g.Expect(err).NotTo(HaveOccurred())
+
+	loadSuitesImage(t)
+	receiver := startReceiver(t, client)
+	cronJob := installCronJob(t, config, client, receiver.url)
+	night := func(name string, want report.Verdict) exports {
+		code, log := cronJob.run(t, name)
+		got := receiver.take()
+		g.Expect(os.WriteFile(filepath.Join(dir, name+".log"), []byte(log), 0o644)).To(Succeed())
+		g.Expect(os.WriteFile(filepath.Join(dir, name+".txt"), []byte(got.message.Text), 0o644)).To(Succeed())
+		t.Logf("message of the %s night:\n%s", name, got.message.Text)
+		if code != report.ExitCode(want) || got.message.Verdict != want || len(got.series) == 0 {
+			t.Fatalf("the %s night has exit code %d, a message with verdict %q and %d pushed series, want %s; its log:\n%s",
+				name, code, got.message.Verdict, len(got.series), want, log)
+		}
+		return got
+	}
+	night("first", report.Certified)
+	second := night("second", report.Certified)
+	routeToStandbys(t, client)
+	third := night("third", report.NotCertified)
+
+	t.Run("message", func(t *testing.T) {
+		g := NewWithT(t)
+		g.Expect(second.message.Text).To(ContainSubstring("No result or version has changed"))
+		g.Expect(third.message.Text).To(MatchRegexp("ACT-02 failed: .*" + activeService))
+		g.Expect(third.message.Text).To(MatchRegexp("ACT-02.*: passed → failed"))
+		g.Expect(third.message.Text).To(ContainSubstring("staging &lt;!channel&gt; &amp; &lt;i&gt;"))
+	})
+	t.Run("alert", func(t *testing.T) { expectAlert(t, second, third) })
+	t.Run("page", func(t *testing.T) { expectRetrievedPage(t, client, dir, third.message.RunID) })
+}
+
+// routeToStandbys removes the active label from the Service's selector until the test ends.
+func routeToStandbys(t *testing.T, client kubernetes.Interface) {
+	setLabel := func(value string) {
+		patch := []byte(`{"spec":{"selector":{"` + target.ActiveLabel + `":` + value + `}}}`)
+		_, err := client.CoreV1().Services(stack.DefaultNamespace).
+			Patch(context.WithoutCancel(t.Context()), activeService, types.MergePatchType, patch, metav1.PatchOptions{})
+		NewWithT(t).Expect(err).NotTo(HaveOccurred())
+	}
+	t.Cleanup(func() { setLabel(`"true"`) })
+	setLabel("null")
+}
+
+// expectAlert evaluates the shipped rule on the pushed metrics with Prometheus' engine.
+func expectAlert(t *testing.T, passed, failed exports) {
+	g := NewWithT(t)
+	text, err := monitoring.FS.ReadFile(monitoring.NightlyRulesFile)
+	g.Expect(err).NotTo(HaveOccurred())
+	rules, err := alert.Parse(text)
+	g.Expect(err).NotTo(HaveOccurred())
+	for _, metric := range rules.Metrics() {
+		g.Expect(failed.series).To(HaveKey(HavePrefix(metric + "{")))
+	}
+	rule, found := rules.Named("VaultproofRunFailed")
+	g.Expect(found).To(BeTrue())
+	g.Expect(alert.Prove(t.Context(), alert.Rules{rule}, alert.Cases{Interval: "1m", Cases: []alert.Case{
+		{Name: "second night", Alert: rule.Alert, Series: passed.series},
+		{Name: "third night", Alert: rule.Alert, Series: failed.series, Fires: "0s"},
+	}})).To(Succeed())
+}
+
+func expectRetrievedPage(t *testing.T, client kubernetes.Interface, dir, lastRun string) {
+	g := NewWithT(t)
+	output, err := exec.CommandContext(t.Context(), *program, "retrieve", "--kubeconfig", kubeconfig(), "--all", dir).CombinedOutput()
+	t.Logf("vaultproof retrieve:\n%s", output)
+	g.Expect(err).NotTo(HaveOccurred())
+	g.Eventually(func() ([]string, error) { return podNames(t.Context(), client, target.RunLabel+"=retrieve") }, "1m", "1s").Should(BeEmpty())
+
+	runs, skipped, err := report.ReadRuns(dir)
+	g.Expect(err).NotTo(HaveOccurred())
+	g.Expect(skipped).To(BeEmpty())
+	g.Expect(runs).To(HaveLen(3))
+	g.Expect(filepath.Join(dir, lastRun, "timeline.ndjson")).To(BeARegularFile())
+	page, err := os.ReadFile(filepath.Join(dir, report.HistoryFile))
+	g.Expect(err).NotTo(HaveOccurred())
+	for _, want := range []string{"ACT-02", activeService, lastRun + "/" + report.HTMLFile, html.EscapeString(displayName)} {
+		g.Expect(string(page)).To(ContainSubstring(want))
+	}
+	g.Expect(string(page)).NotTo(ContainSubstring("<!channel>"))
+}
+
+func podNames(ctx context.Context, client kubernetes.Interface, selector string) (names []string, err error) {
+	pods, err := client.CoreV1().Pods(target.SystemNamespace).List(ctx, metav1.ListOptions{LabelSelector: selector})
+	if err != nil {
+		return nil, err
+	}
+	for _, pod := range pods.Items {
+		names = append(names, pod.Name)
+	}
+	return names, nil
+}
