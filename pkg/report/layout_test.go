@@ -103,3 +103,26 @@ func TestPageShowsOverloadAndDiscardedAttempts(t *testing.T) {
 		}
 	}
 }
+
+func TestPageShowsProblemsThenFaultsWithABudget(t *testing.T) {
+	r := &Report{Checks: []Check{{ID: "TEN-08", Status: Failed}}, Faults: []Fault{
+		{Check: "ACT-05"}, {Check: "ACT-06", BudgetMS: 9000}, {Check: "REH-01", BudgetMS: 1000, Standby: true},
+		{Check: "RES-02", BudgetMS: 7000}, {Check: "RES-05", BudgetMS: 8000, OutageMS: 9000}, {Check: "TEN-08"},
+	}}
+	for i := range r.Faults {
+		r.Faults[i].Witness = "exit code 137"
+	}
+	r.Faults = append(r.Faults, Fault{Check: "TLS-10"})
+	Judge(r, nil)
+	doc := parsed(t, r, nil)
+	order := textsOf(elements(doc, "tbody"), func(n *html.Node) string { return text(elements(n, "b")[0]) })
+	if want := []string{"RES-05", "TEN-08", "TLS-10", "RES-02", "ACT-06", "REH-01", "ACT-05"}; !slices.Equal(order, want) {
+		t.Errorf("got the faults %q, want %q", order, want)
+	}
+	if !collapsed(t, doc, "summary", "Witness") {
+		t.Error("the witness is not collapsed")
+	}
+	if collapsed(t, doc, "b", "No witness") {
+		t.Error("a missing witness is collapsed")
+	}
+}

@@ -167,3 +167,22 @@ func holds(after, before any) bool {
 		return reflect.DeepEqual(after, before)
 	}
 }
+
+func TestHistoryPageShowsReleasedRuns(t *testing.T) {
+	dir := t.TempDir()
+	for release := range releasedRuns {
+		if err := os.Rename(releasedRun(t, release), filepath.Join(dir, release)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := report.WriteHistory(dir); err != nil {
+		t.Fatal(err)
+	}
+	page := readFile(t, dir, report.HistoryFile)
+	if got := bytes.Count(page, []byte(`<th scope="col"`)); got != len(releasedRuns) {
+		t.Errorf("the page shows %d runs, want %d", got, len(releasedRuns))
+	}
+	if !bytes.Contains(page, []byte("Vault 1.21.4 → 2.0.1")) {
+		t.Error("the page lacks the change of Vault's version")
+	}
+}
