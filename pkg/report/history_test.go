@@ -138,7 +138,7 @@ func TestHistoryShowsWhatChanged(t *testing.T) {
 		"Not certified", "Changed ACT-03 passed → failed: Service vault publishes addresses that are not ready",
 		"26 Nov 2026: Vault 1.21.1 → 2.0.1", "29 Nov 2026: Kubernetes v1.37.2 → v1.38.0",
 		"The outages of 3 faults together are 48 % longer in the last 2 runs than in 4 earlier runs.",
-		"longest 2.50 s (budget 1.50 s)",
+		"pod-delete (budget 1.50 s)", "longest 2.50 s",
 	} {
 		if !strings.Contains(body, want) {
 			t.Errorf("the page lacks %q", want)
@@ -162,7 +162,7 @@ func TestPlotPlacesOutagesAgainstTheBudget(t *testing.T) {
 		run(Fault{OutageMS: 4000, BudgetMS: 3000}, Fault{OutageMS: 4000, BudgetMS: 3000, Unjudged: "overloaded"}),
 	})
 	want := outagePlot{
-		Check: "RES-01", Latest: "median 4 s, longest 4 s (budget 3 s)", Top: "4 s",
+		Check: "RES-01", Latest: "median 4 s, longest 4 s", BudgetNote: " (budget 3 s)", Top: "4 s",
 		Median: "M25 75.0L75 0.0", Budget: "M0 50.0L50 50.0M50 25.0L100 25.0",
 		Within: "M25 75.0h0", Over: "M75 0.0h0", Unreliable: "M75 0.0h0",
 	}

@@ -11,8 +11,8 @@ import (
 // outagePlot shows the outages of one kind of fault by run. Its paths are SVG path data in a square of 100 units.
 type outagePlot struct {
 	Check, Kind string
-	Latest      string // the median and the budget in the last run that injected the fault
-	Top         string // the upper end of the scale
+	// Latest and BudgetNote describe the last run that injected the fault. Top is the upper end of the scale.
+	Latest, BudgetNote, Top string
 	// Median and Budget are lines. The others are the dots of the trials.
 	Median, Budget, Within, Over, Unreliable string
 }
@@ -88,7 +88,8 @@ func outagePlotOf(byRun []Trials) (plot outagePlot) {
 		at := float64(i)
 		all, _ := t.outages()
 		medians = append(medians, point(at, all.quantile(.5).OutageMS))
-		plot.Check, plot.Kind, plot.Latest = t.Check, t.Kind, all.summary()+budgetNote(t.budget(), Limits{})
+		plot.Check, plot.Kind = t.Check, t.Kind
+		plot.Latest, plot.BudgetNote = all.summary(), budgetNote(t.budget(), Limits{})
 		if t.budget() > 0 {
 			budget.WriteString("M" + point(at-.5, t.budget()) + "L" + point(at+.5, t.budget()))
 		}

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 )
 
 // historyPage is the data of the history page's template.
@@ -40,22 +41,22 @@ type plotsView struct {
 func (v seriesView) With(plots []outagePlot) plotsView { return plotsView{v, plots} }
 
 type runView struct {
-	Verdict          Verdict
-	Title            string
-	Cell             gridCell
-	Month, Day, When string
-	Link             string // empty if the run has no page
+	Verdict Verdict
+	Title   string
+	Cell    gridCell
+	Started time.Time
+	When    string
+	Link    string // empty if the run has no page
 }
 
 // gridRow holds the results of a promise or a check, with one cell for each run.
 type gridRow struct {
 	Name, Title string
 	Cells       []gridCell
-	// Changes counts the changes of a check's result. The last one was in the run with the index lastChange, and Change
-	// describes it if that is the latest run.
-	Changes    int
-	Change     string
-	lastChange int
+	// Change describes the change of a check's result in the latest run, if any. lastChange is the index of the last run
+	// with a change, and recentChanges counts those in the last flapRuns runs.
+	Change                    string
+	lastChange, recentChanges int
 }
 
 // gridCell is a result. The zero value means that the run has none.
@@ -66,8 +67,11 @@ type gridCell struct {
 
 func cellOf(status Status, text string) gridCell { return gridCell{status, marks[status], text} }
 
+// flapRuns limits flapping to two weeks of nightly runs, so that two failures in a year do not count.
+const flapRuns = 14
+
 // Flaps reports whether the result changed more often than one failure and its fix explain.
-func (row gridRow) Flaps() bool { return row.Changes > 2 }
+func (row gridRow) Flaps() bool { return row.recentChanges > 2 }
 
 func historyOf(runs []*Report, skipped []SkippedRun) historyPage {
 	var groups [][]*Report
@@ -116,8 +120,8 @@ func runViewOf(r *Report) runView {
 	started := r.Started.UTC()
 	v := runView{
 		Verdict: r.Verdict, Title: r.Verdict.title(),
-		Cell:  cellOf(cmp.Or(verdictStatuses[r.Verdict], Inconclusive), r.Verdict.title()),
-		Month: started.Format("Jan"), Day: started.Format("2"), When: started.Format("2 Jan 2006, 15:04 UTC"),
+		Cell:    cellOf(cmp.Or(verdictStatuses[r.Verdict], Inconclusive), r.Verdict.title()),
+		Started: started, When: started.Format("2 Jan 2006, 15:04 UTC"),
 	}
 	if exists(filepath.Join(r.dir, HTMLFile)) {
 		v.Link = "./" + url.PathEscape(filepath.Base(r.dir)) + "/" + HTMLFile
@@ -165,7 +169,10 @@ func changedChecks(runs []*Report) (changed []gridRow) {
 			}
 			row.Cells[i] = cellOf(c.Status, result)
 			if before := previous[c.ID]; before != "" && before != c.Status {
-				row.Changes, row.lastChange = row.Changes+1, i
+				row.lastChange = i
+				if i >= len(runs)-flapRuns {
+					row.recentChanges++
+				}
 				if i == len(runs)-1 {
 					row.Change = string(before) + " → " + result
 				}
@@ -174,7 +181,7 @@ func changedChecks(runs []*Report) (changed []gridRow) {
 		}
 	}
 	for _, row := range rows {
-		if row.Changes > 0 {
+		if row.lastChange > 0 {
 			changed = append(changed, *row)
 		}
 	}
