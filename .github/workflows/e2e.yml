@@ -33,6 +33,7 @@ jobs:
           - oracle
           - audit
           - manifests
+          - nightly
           - examples
           - pull
     runs-on: ubuntu-24.04
