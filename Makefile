@@ -460,7 +460,7 @@ deploy-test: up ## Deploy and remove a second Vault, and test that a redeploymen
 	go test -count=1 -timeout 20m -tags e2e -run '$(DEPLOYMENTS)' ./fixtures/environment/e2e -v -args --kubeconfig "$$($(VP) kubeconfig)" --cluster $(CLUSTER) $(ARGS)
 
 .PHONY: own-cluster-test
-own-cluster-test: images ## Run the documented commands on a new kind cluster with its own registry (FLAVOR=standard|managed|autopilot, STEP=cluster|push|deploy|library|certify|nightly|remove or FIRST..LAST, KEEP=yes)
+own-cluster-test: images ## Run the documented commands on a new kind cluster with its own registry (FLAVOR=standard|managed|autopilot, STEP=cluster|push|deploy|library|certify|nightly|restarts|remove or FIRST..LAST, KEEP=yes)
 	$(VP) pause-during go test -count=1 -timeout 0 -tags e2e ./suites/internal/e2e/owncluster -v -args --vaultproof "$(abspath $(TOOL))" \
 	  --dir "$(abspath $(BIN))/own-cluster" --images $(IMAGES) --flavor $(FLAVOR) --step $(STEP) $(if $(filter yes,$(KEEP)),--keep) --more "$(ARGS)"
 

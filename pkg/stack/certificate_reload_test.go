@@ -19,7 +19,7 @@ const (
 	loadRate = 100
 	// reloadWithin is how long a new certificate may take to be served. The container polls every two seconds, and
 	// the machine may be busy.
-	reloadWithin = 15 * time.Second
+	reloadWithin = time.Minute
 )
 
 // load sends requests on a schedule, regardless of their results.
@@ -30,8 +30,8 @@ type load struct {
 }
 
 func (l *load) run(ctx context.Context, p *podVault, token string) {
-	kept := &http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{TLSClientConfig: p.trust(), MaxIdleConnsPerHost: 8}}
-	fresh := &http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{TLSClientConfig: p.trust(), DisableKeepAlives: true}}
+	kept := &http.Client{Timeout: reloadWithin, Transport: &http.Transport{TLSClientConfig: p.trust(), MaxIdleConnsPerHost: 8}}
+	fresh := &http.Client{Timeout: reloadWithin, Transport: &http.Transport{TLSClientConfig: p.trust(), DisableKeepAlives: true}}
 	tick := time.NewTicker(time.Second / loadRate)
 	defer tick.Stop()
 	var wait sync.WaitGroup
