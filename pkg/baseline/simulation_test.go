@@ -18,7 +18,8 @@ var (
 	seeds     = flag.Uint64("seeds", 50, "the number of simulated Vaults")
 )
 
-// observed are the outages of one fault in real runs.
+// observed are the outages of one fault in real runs. Those in testdata/outages.json are single trials: of three runs
+// of the profile quick (RES-03, RES-05), and of the Raft deployments in suites/FAILOVER.md (RES-01 to RES-03, RES-08).
 type observed struct {
 	Check, Kind string
 	MS          []float64
@@ -99,8 +100,8 @@ func TestSimulatedNights(t *testing.T) {
 		{"slower by half after 50 nights, found within 2", step / runs, 0.98, 1},
 		{"drift from the first night, found within 14", earlyDrift / runs, 0.98, 1},
 		{"drift after 50 nights, found within 14", lateDrift / runs, 0.98, 1},
-		{"only one fault slower by half, found within 2", oneIn2 / runs, 0.4, 1},
-		{"only one fault slower by half, found within 5", oneIn5 / runs, 0.7, 1},
+		{"only one fault slower by half, found within 2", oneIn2 / runs, 0.25, 1},
+		{"only one fault slower by half, found within 5", oneIn5 / runs, 0.6, 1},
 	} {
 		t.Logf("%s: %.1f %%", c.name, 100*c.got)
 		if c.got < c.least || c.got > c.most {

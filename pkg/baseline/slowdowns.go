@@ -19,7 +19,7 @@ const (
 	leastRatio = 1.2
 	// trendLevel is the significance level of one window against one reference: once for all faults together, and once
 	// for the family of single faults. The tests overlap, so the total rate of false alarms comes from a simulation.
-	trendLevel = 0.004
+	trendLevel = 0.002
 )
 
 // comparison holds the outages of one fault in the latest runs and in a reference.

@@ -21,7 +21,7 @@ func (j job) next(ms float64) *report.Report {
 		Target: report.Target{Cluster: "staging", Namespace: "vault"},
 	}
 	for _, spread := range []float64{0.95, 1, 1.05} {
-		r.Faults = append(r.Faults, report.Fault{Check: "RES-02", Kind: "process-kill", Witness: "exit 137", OutageMS: ms * spread})
+		r.Faults = append(r.Faults, report.Fault{Check: "RES-02", Witness: "exit code 137", OutageMS: ms * spread})
 	}
 	return r
 }

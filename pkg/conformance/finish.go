@@ -70,7 +70,9 @@ func (s *session) finish(ctx context.Context) (report.Verdict, error) {
 			_ = save() // the saved files must show the revoked verdict; the cause is already in errs
 		}
 	}
-	s.writeHistory()
+	if err := report.WriteHistory(s.opts.Artifacts); err != nil { // the page has no result that the reports lack
+		slog.Warn("cannot write the history page", "reason", err.Error())
+	}
 	s.progress.stop()
 	errs = append(errs, report.Summary(s.opts.Out, r), s.writeAccepted(r))
 	s.opts.places().Tell(ctx, r, filepath.Join(s.dir, report.HTMLFile))

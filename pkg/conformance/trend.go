@@ -30,11 +30,3 @@ func (s *session) trend(r *report.Report) *report.Trend {
 	}
 	return trend
 }
-
-// writeHistory updates the page of all kept runs. The page contains no result of its own, so a failure does not change
-// the verdict.
-func (s *session) writeHistory() {
-	if err := report.WriteHistory(s.opts.Artifacts); err != nil {
-		slog.Warn("cannot write the history page", "reason", err.Error())
-	}
-}

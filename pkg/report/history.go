@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"html/template"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -40,18 +39,5 @@ func WriteHistory(artifacts string) error {
 	case found && !generated:
 		return fmt.Errorf("%s was not written by vaultproof: move it, or use another directory", path)
 	}
-	p := historyOf(runs, skipped)
-	p.Style, p.Scripts, err = assets([]string{"page.css", "history.css"}, []string{"page.js"})
-	if err != nil {
-		return err
-	}
-	parsed, err := template.New("history.gohtml").Funcs(template.FuncMap{"count": count}).
-		ParseFS(pageFiles, "page/history.gohtml")
-	if err != nil {
-		return fmt.Errorf("parsing the history page's template: %w", err)
-	}
-	if err := writeFile(path, func(b *bytes.Buffer) error { return parsed.Execute(b, p) }); err != nil {
-		return fmt.Errorf("writing %s: %w", path, err)
-	}
-	return nil
+	return writeFile(path, func(b *bytes.Buffer) error { return render(b, "history.gohtml", historyOf(runs, skipped)) })
 }

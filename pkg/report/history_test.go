@@ -2,6 +2,7 @@ package report
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
@@ -76,7 +77,7 @@ func historyIn(t *testing.T, dir string) *html.Node {
 	return doc
 }
 
-// gridOf returns each row of results as its first two words and its symbols, with "_" for an empty cell.
+// gridOf returns each row of results as its heading and its symbols, with "_" for an empty cell.
 func gridOf(doc *html.Node) (rows []string) {
 	for _, body := range elements(doc, "tbody") {
 		for _, row := range elements(body, "tr") {
@@ -87,7 +88,7 @@ func gridOf(doc *html.Node) (rows []string) {
 			}
 			line += " "
 			for _, cell := range elements(row, "td") {
-				line += (text(cell) + "_")[:max(1, len(text(cell)))]
+				line += cmp.Or(text(cell), "_")
 			}
 			rows = append(rows, line)
 		}
@@ -157,7 +158,7 @@ func TestPlotPlacesOutagesAgainstTheBudget(t *testing.T) {
 		}
 		return &Report{Faults: faults}
 	}
-	budgeted, measured := outagePlots([]*Report{
+	got := outagePlots([]*Report{
 		run(Fault{OutageMS: 1000, BudgetMS: 2000}, Fault{Standby: true}, Fault{Kind: "harmless"}),
 		run(Fault{OutageMS: 4000, BudgetMS: 3000}, Fault{OutageMS: 4000, BudgetMS: 3000, Unjudged: "overloaded"}),
 	})
@@ -166,8 +167,8 @@ func TestPlotPlacesOutagesAgainstTheBudget(t *testing.T) {
 		Median: "M25 75.0L75 0.0", Budget: "M0 50.0L50 50.0M50 25.0L100 25.0",
 		Within: "M25 75.0h0", Over: "M75 0.0h0", Unreliable: "M75 0.0h0",
 	}
-	if !slices.Equal(budgeted, []outagePlot{want}) || len(measured) > 0 {
-		t.Errorf("got %+v and %+v, want only %+v", budgeted, measured, want)
+	if !slices.Equal(got, []outagePlot{want}) {
+		t.Errorf("got %+v, want only %+v", got, want)
 	}
 }
 

@@ -42,8 +42,10 @@ func versionChanges(runs []*Report) (changes []versionChange) {
 	return changes
 }
 
-// outagePlots omits the trials that hit only standbys, and the faults that never had a budget or an outage.
-func outagePlots(runs []*Report) (budgeted, measured []outagePlot) {
+// outagePlots returns the faults with a budget first. It omits the trials that hit only standbys, and the faults that
+// never had a budget or an outage.
+func outagePlots(runs []*Report) []outagePlot {
+	var budgeted, measured []outagePlot
 	type key struct{ check, kind string }
 	byRun := map[key][]Trials{}
 	for i, r := range runs {
@@ -65,7 +67,7 @@ func outagePlots(runs []*Report) (budgeted, measured []outagePlot) {
 			measured = append(measured, plot)
 		}
 	}
-	return budgeted, measured
+	return append(budgeted, measured...)
 }
 
 func outagePlotOf(byRun []Trials) (plot outagePlot) {

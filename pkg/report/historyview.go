@@ -2,20 +2,16 @@ package report
 
 import (
 	"cmp"
-	"html/template"
 	"net/url"
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 )
 
 // historyPage is the data of the history page's template.
 type historyPage struct {
 	Series  []seriesView // the one with the latest run first
 	Skipped []SkippedRun
-	Style   template.CSS
-	Scripts []template.JS
 }
 
 // seriesView shows the runs of one profile on one Vault.
@@ -27,26 +23,14 @@ type seriesView struct {
 	Reasons, Slowdowns []string
 	Promises, Checks   []gridRow
 	Versions           []versionChange
-	// Budgeted are the plots of the faults that have a budget, and Measured those of the others.
-	Budgeted, Measured []outagePlot
+	Plots              []outagePlot
 }
-
-// plotsView is a group of plots with their series.
-type plotsView struct {
-	seriesView
-	Plots []outagePlot
-}
-
-// With combines the series with some of its plots, because a template takes only one argument.
-func (v seriesView) With(plots []outagePlot) plotsView { return plotsView{v, plots} }
 
 type runView struct {
-	Verdict Verdict
-	Title   string
-	Cell    gridCell
-	Started time.Time
-	When    string
-	Link    string // empty if the run has no page
+	*Report
+	Cell gridCell
+	When string
+	Link string // empty if the run has no page
 }
 
 // gridRow holds the results of a promise or a check, with one cell for each run.
@@ -95,8 +79,8 @@ func historyOf(runs []*Report, skipped []SkippedRun) historyPage {
 func seriesViewOf(runs []*Report) seriesView {
 	latest := runs[len(runs)-1]
 	v := seriesView{
-		Slowdowns: latest.slowdownTexts(false),
-		Promises:  promiseRows(runs), Checks: changedChecks(runs), Versions: versionChanges(runs),
+		Slowdowns: latest.slowdownTexts(false), Plots: outagePlots(runs),
+		Promises: promiseRows(runs), Checks: changedChecks(runs), Versions: versionChanges(runs),
 	}
 	var cluster, namespace string
 	for _, r := range runs {
@@ -109,7 +93,6 @@ func seriesViewOf(runs []*Report) seriesView {
 	if ExitCode(latest.Verdict) != 0 {
 		v.Reasons = textsOf(latest.Reasons[:min(len(latest.Reasons), 3)], first)
 	}
-	v.Budgeted, v.Measured = outagePlots(runs)
 	return v
 }
 
@@ -117,12 +100,8 @@ func seriesViewOf(runs []*Report) seriesView {
 var verdictStatuses = map[Verdict]Status{Certified: Passed, VerdictPassed: Passed, NotCertified: Failed}
 
 func runViewOf(r *Report) runView {
-	started := r.Started.UTC()
-	v := runView{
-		Verdict: r.Verdict, Title: r.Verdict.title(),
-		Cell:    cellOf(cmp.Or(verdictStatuses[r.Verdict], Inconclusive), r.Verdict.title()),
-		Started: started, When: started.Format("2 Jan 2006, 15:04 UTC"),
-	}
+	v := runView{Report: r, When: r.Started.UTC().Format("2 Jan 2006, 15:04 UTC")}
+	v.Cell = cellOf(cmp.Or(verdictStatuses[r.Verdict], Inconclusive), r.Verdict.title())
 	if exists(filepath.Join(r.dir, HTMLFile)) {
 		v.Link = "./" + url.PathEscape(filepath.Base(r.dir)) + "/" + HTMLFile
 	}

@@ -49,8 +49,6 @@ type page struct {
 	Pictures []string
 	Started  string
 	Duration string
-	Style    template.CSS
-	Scripts  []template.JS
 }
 
 type fact struct{ Name, Value string }
@@ -82,36 +80,25 @@ type checkView struct {
 
 // writeHTML renders the page, which is self-contained.
 func writeHTML(b *bytes.Buffer, r *Report, events []timeline.Event) error {
-	parsed, err := template.New("page.gohtml").Funcs(template.FuncMap{
-		"count": count,
+	return render(b, "page.gohtml", pageOf(r, events))
+}
+
+// render executes a template of the directory page. Its functions style and script embed other files from there.
+func render[T any](b *bytes.Buffer, name string, data T) error {
+	parsed, err := template.New(name).Funcs(template.FuncMap{
+		"count": count, "style": asset[template.CSS], "script": asset[template.JS],
 		// The page has six colors for pods, and reuses them for more pods.
 		"colour": func(pod int) int { return pod % 6 },
-	}).ParseFS(pageFiles, "page/page.gohtml")
+	}).ParseFS(pageFiles, "page/"+name)
 	if err != nil {
 		return fmt.Errorf("parsing the page's template: %w", err)
 	}
-	p := pageOf(r, events)
-	p.Style, p.Scripts, err = assets([]string{"page.css"}, []string{"page.js", "axis.js", "draw.js", "input.js"})
-	if err != nil {
-		return err
-	}
-	return parsed.Execute(b, p)
+	return parsed.Execute(b, data)
 }
 
-// assets returns the embedded style sheets and scripts with these names.
-func assets(styleNames, scriptNames []string) (style template.CSS, scripts []template.JS, err error) {
-	for i, name := range slices.Concat(styleNames, scriptNames) {
-		text, err := pageFiles.ReadFile("page/" + name)
-		switch {
-		case err != nil:
-			return "", nil, err
-		case i < len(styleNames):
-			style += template.CSS(text)
-		default:
-			scripts = append(scripts, template.JS(text))
-		}
-	}
-	return style, scripts, nil
+func asset[T template.CSS | template.JS](name string) (T, error) {
+	text, err := pageFiles.ReadFile("page/" + name)
+	return T(text), err
 }
 
 func pageOf(r *Report, events []timeline.Event) page {
