@@ -23,6 +23,8 @@ import (
 const (
 	// CronJob is the name of the CronJob in deploy/nightly.
 	CronJob = "vaultproof-nightly"
+	// runnerName is the name of its container.
+	runnerName = "suites"
 	// volumeName is the name of its volume with the runs. It also names the helper's container and mount point.
 	volumeName = "artifacts"
 	// startTimeout includes attaching the volume and pulling the image.
@@ -84,12 +86,12 @@ func (s Source) helperPod(ctx context.Context) (*corev1.Pod, error) {
 		return nil, fmt.Errorf("reading the CronJob that deploy/nightly creates in namespace %s: %w", target.SystemNamespace, err)
 	}
 	spec := cronJob.Spec.JobTemplate.Spec.Template.Spec
-	runner := spec.Containers[0]
+	runner := kube.Container(spec, runnerName)
 	image := proberImage(runner)
 	i := slices.IndexFunc(spec.Volumes, func(v corev1.Volume) bool { return v.Name == volumeName && v.PersistentVolumeClaim != nil })
 	if i < 0 || image == "" {
-		return nil, fmt.Errorf("CronJob %s requires the argument -prober-image=IMAGE and a volume %q with a PVC: "+
-			"compare it with deploy/nightly/base/cronjob.yaml", CronJob, volumeName)
+		return nil, fmt.Errorf("CronJob %s requires a container %q with -prober-image=IMAGE, and a volume %q with a PVC: "+
+			"compare it with deploy/nightly/base/cronjob.yaml", CronJob, runnerName, volumeName)
 	}
 	spec.NodeName, err = s.nodeUsing(ctx, spec.Volumes[i].PersistentVolumeClaim.ClaimName)
 	if err != nil {
