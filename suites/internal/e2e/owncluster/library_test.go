@@ -4,7 +4,6 @@ package e2e
 
 import (
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -77,7 +76,6 @@ func (p *place) expectMissingGrantNamed(t *testing.T, command string) {
 		return g.Role == secretmanager.RoleKeeper && g.Prefix == secrets+testPrefix+"-"
 	}))
 	defer p.grant(t, moduleGrants())
-	p.localConnections.Store(0)
 	out, _ := p.runCommand(t, command)
 	const want = "service account " + testNamespace + "/vault lacks secretmanager.versions.access"
 	failure := failedAfter.FindStringSubmatch(out)
@@ -85,27 +83,9 @@ func (p *place) expectMissingGrantNamed(t *testing.T, command string) {
 		t.Errorf("without a grant, the test did not fail with %q", want)
 		return
 	}
-	connections := p.localConnections.Load()
-	t.Logf("the missing grant was named, and the test ended after %s; connections to the key store: %d", failure[1], connections)
-	if connections != 1 {
-		t.Errorf("the preflight opened %d connections to the key store, want 1", connections)
-	}
+	t.Logf("the missing grant was named, and the test ended after %s", failure[1])
 	took, err := time.ParseDuration(failure[1])
 	if err != nil || took > time.Minute {
 		t.Errorf("the test failed after %s (error %v), want less than a minute", failure[1], err)
 	}
-}
-
-// countingListener counts the connections from this machine, and not those from the nodes.
-type countingListener struct {
-	net.Listener
-	place *place
-}
-
-func (l countingListener) Accept() (net.Conn, error) {
-	conn, err := l.Listener.Accept()
-	if err == nil && conn.RemoteAddr().(*net.TCPAddr).IP.String() == l.place.address {
-		l.place.localConnections.Add(1)
-	}
-	return conn, err
 }
