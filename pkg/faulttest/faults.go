@@ -16,6 +16,8 @@ type State struct {
 	Pods   []target.PodState
 	// Selector selects those pods.
 	Selector labels.Selector
+	// Vault is for faults that send requests to Vault.
+	Vault *target.Target
 }
 
 // Choose returns the fault to inject, which can be any fault from package fault, or your own [fault.Terminator]:

@@ -16,6 +16,8 @@ import (
 const (
 	// around is how long the load runs before and after a fault, to show that the fault caused any effect in between.
 	around = 3 * time.Second
+	// Lead is the minimum time between the choice of a fault and its injection.
+	Lead = around
 	// healthyTimeout is how long Vault may take to become healthy again. It covers the kubelet's backoff, a container
 	// restart and unsealing.
 	healthyTimeout = 2 * time.Minute
@@ -52,6 +54,9 @@ func (l *Load) Inject(ctx context.Context, choose Choose, during ...func(context
 		return Injection{}, err
 	}
 	chosen, err := choose(state)
+	if err == nil && chosen == nil {
+		err = errors.New("the function returned neither a fault nor an error")
+	}
 	if err != nil {
 		return Injection{}, fmt.Errorf("choosing a fault: %w", err)
 	}
@@ -95,7 +100,7 @@ func (l *Load) healthyState(ctx context.Context) (State, error) {
 		return State{}, fmt.Errorf("before the fault: %w", err)
 	}
 	active, err := target.OnlyActive(pods)
-	return State{Faults: l.faults, Active: active, Pods: pods, Selector: l.selector}, err
+	return State{Faults: l.faults, Active: active, Pods: pods, Selector: l.selector, Vault: l.target}, err
 }
 
 func (l *Load) awaitHealthy(ctx context.Context) ([]target.PodState, error) {
@@ -130,7 +135,8 @@ func (l *Load) recovered(ctx context.Context, span *probe.Span) error {
 func (i *Injection) measure(l *Load, span probe.Span) {
 	events := l.log.Since(span.Start)
 	i.Whole = span.Recovered
-	i.Outage = probe.Total(probe.Outages(events, span.Fault, span.End))
+	i.Outages = probe.Outages(events, span.Fault, span.End)
+	i.Outage = probe.Total(i.Outages)
 	i.Operations = probe.Measure(events, span.Fault, span.End)
 	i.Latency = probe.Latencies(l.clients.Between(span.Start, span.End), span)
 	i.Phases = probe.Phases(events, probe.Hit{At: span.Fault, Until: span.End, Active: i.Active, Service: l.service})

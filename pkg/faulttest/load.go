@@ -48,6 +48,7 @@ type T interface {
 // Load is a set of clients that continuously write to Vault and read the data back.
 type Load struct {
 	vault    vault
+	target   *target.Target
 	service  string // of the active pod
 	selector labels.Selector
 	faults   *fault.Env
@@ -88,7 +89,7 @@ type clients interface {
 // StartLoad starts clients in their own pod. They read and write through the active Service until Stop is
 // called or the test ends. ctx limits only the startup.
 func StartLoad(ctx context.Context, t T, v *Vault) (*Load, error) {
-	l := &Load{vault: v.Target, service: v.ActiveService, selector: v.Selector, log: timeline.New(nil)}
+	l := &Load{vault: v.Target, target: v.Target, service: v.ActiveService, selector: v.Selector, log: timeline.New(nil)}
 	t.Cleanup(func() {
 		if err := l.takeDown(ctx); err != nil {
 			t.Errorf("cleaning up the load on Vault: %v", err)

@@ -40,8 +40,9 @@ type Injection struct {
 	At, Whole time.Time
 	// Witness is the proof that the fault took effect.
 	Witness fault.Witness
-	// Outage is the sum of the outages. Its Length is 0 if there was none.
-	Outage probe.Window
+	// Outage is the sum of Outages. Its Length is 0 if there was none.
+	Outage  probe.Window
+	Outages []probe.Window
 	// Operations summarizes the reads and writes since the injection.
 	Operations probe.Availability
 	// Latency holds the latency of each kind of operation before, during and after the fault.

@@ -2,6 +2,8 @@ package kube
 
 import (
 	"context"
+	"crypto/sha256"
+	"errors"
 	"fmt"
 	"os"
 
@@ -17,11 +19,14 @@ const testOwnerAnnotation = "vaultproof.dev/test-owner"
 // ClaimNamespace creates a namespace that a Go test will delete with all its contents, or returns the one that an earlier
 // test of this user left. For any other existing namespace, it returns ErrForeign.
 func ClaimNamespace(ctx context.Context, client kubernetes.Interface, name string) (*corev1.Namespace, error) {
-	machine, err := os.Hostname()
-	if err != nil {
-		return nil, fmt.Errorf("reading this machine's name: %w", err)
+	machine, hostErr := os.Hostname()
+	cache, cacheErr := os.UserCacheDir()
+	if err := errors.Join(hostErr, cacheErr); err != nil {
+		return nil, fmt.Errorf("identifying this test's owner: %w", err)
 	}
-	owner := fmt.Sprintf("%d@%s", os.Getuid(), machine)
+	// Only tests that share the locks in a cache directory wait for each other.
+	user := fmt.Sprintf("%d@%s", os.Getuid(), machine)
+	owner := fmt.Sprintf("%s/%.4x", user, sha256.Sum256([]byte(cache)))
 	if err := ensureNamespace(ctx, client, name, map[string]string{testOwnerAnnotation: owner}); err != nil {
 		return nil, err
 	}
@@ -29,8 +34,12 @@ func ClaimNamespace(ctx context.Context, client kubernetes.Interface, name strin
 	if err != nil {
 		return nil, fmt.Errorf("checking the owner of namespace %s: %w", name, err)
 	}
-	if found.Annotations[testOwnerAnnotation] != owner {
-		return nil, ErrForeign
+	switch found.Annotations[testOwnerAnnotation] {
+	case owner:
+		return found, nil
+	case user: // an earlier release left it
+		found.Annotations[testOwnerAnnotation] = owner
+		return client.CoreV1().Namespaces().Update(ctx, found, metav1.UpdateOptions{})
 	}
-	return found, nil
+	return nil, ErrForeign
 }

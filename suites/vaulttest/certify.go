@@ -29,7 +29,7 @@ func (v *Vault) Report(t T, profile string, adjust ...func(*conformance.Options)
 	for _, change := range adjust {
 		change(&opts)
 	}
-	v.must(t, "running profile "+profile, func(ctx context.Context) error {
+	v.disrupt(t, "running profile "+profile, func(ctx context.Context) error {
 		selected, err := opts.Selected()
 		if err != nil {
 			return err

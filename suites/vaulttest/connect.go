@@ -1,16 +1,25 @@
 package vaulttest
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net"
 	"net/http"
+	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/vault/api"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
 
 	"github.com/vaultproof/vaultproof/pkg/portforward"
+	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
 // Address returns a loopback URL of Vault for the test process, until t ends. Verify it with CA and ServerName.
@@ -23,12 +32,68 @@ func (v *Vault) Address(t T) string {
 	return v.Target.Scheme() + "://" + v.listen(t, v.dial)
 }
 
-// Forward returns a loopback HOST:PORT that is forwarded to a port of your pod, until t ends.
+// Forward returns a loopback HOST:PORT that is forwarded to a port of your pod, until t ends. pod is a name or
+// deployment/NAME. When the pod is replaced, new connections go to its replacement.
 func (v *Vault) Forward(t T, namespace, pod string, port int) string {
 	t.Helper()
-	return v.listen(t, func(ctx context.Context) (net.Conn, error) {
-		return portforward.Dial(ctx, v.Target.Config, v.Target.Client, namespace, pod, port)
+	current := follow(v.scope.ctx, v.Target.Client, namespace, pod)
+	var logged sync.Once // the caller sees only a closed connection
+	return v.listen(t, func(ctx context.Context) (conn net.Conn, err error) {
+		name, err := current(ctx)
+		if err == nil {
+			conn, err = portforward.Dial(ctx, v.Target.Config, v.Target.Client, namespace, name, port)
+		}
+		if err != nil && ctx.Err() == nil {
+			logged.Do(func() { t.Logf("forwarding to %s: %v", pod, err) })
+		}
+		return conn, err
 	})
+}
+
+// follow returns a function that finds a pod or its replacement. Only a Deployment gives that another name.
+func follow(ctx context.Context, client kubernetes.Interface, namespace, name string) func(context.Context) (string, error) {
+	pods := client.CoreV1().Pods(namespace)
+	deployment, named := strings.CutPrefix(name, "deployment/")
+	if pod, err := pods.Get(ctx, name, metav1.GetOptions{}); err == nil && metav1.GetControllerOf(pod) != nil {
+		deployment, named = strings.CutSuffix(metav1.GetControllerOf(pod).Name, "-"+pod.Labels["pod-template-hash"])
+	}
+	return func(ctx context.Context) (string, error) {
+		if pod, err := pods.Get(ctx, name, metav1.GetOptions{}); !named || err == nil && pod.DeletionTimestamp == nil {
+			return name, nil
+		}
+		owner, err := client.AppsV1().Deployments(namespace).Get(ctx, deployment, metav1.GetOptions{})
+		if err != nil {
+			return "", err
+		}
+		list, err := pods.List(ctx, metav1.ListOptions{LabelSelector: metav1.FormatLabelSelector(owner.Spec.Selector)})
+		for i := 0; err == nil && i < len(list.Items); i++ {
+			if target.PodReady(&list.Items[i]) {
+				return list.Items[i].Name, nil
+			}
+		}
+		return "", cmp.Or(err, fmt.Errorf("Deployment %s has no ready pod", deployment))
+	}
+}
+
+// Get returns a function for [Vault.Inject] that requests url, and fails unless the status is 2xx.
+func Get(url string) func(context.Context) error {
+	transport := &http.Transport{} // without a proxy
+	return func(ctx context.Context) error {
+		request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+		if err != nil {
+			return err
+		}
+		response, err := transport.RoundTrip(request)
+		if err != nil {
+			return err
+		}
+		defer response.Body.Close()
+		body, err := io.ReadAll(io.LimitReader(response.Body, 1<<20))
+		if response.StatusCode/100 != 2 {
+			return fmt.Errorf("%s: %.400s", response.Status, body)
+		}
+		return err
+	}
 }
 
 func (v *Vault) listen(t T, dial func(context.Context) (net.Conn, error)) string {
@@ -50,7 +115,24 @@ func (v *Vault) dial(ctx context.Context) (net.Conn, error) {
 	if len(endpoints) == 0 {
 		return nil, fmt.Errorf("Service %s has no ready endpoint", v.Target.ActiveService)
 	}
-	return v.Target.DialPod(ctx, endpoints[rand.IntN(len(endpoints))].Pod.Name, v.Target.Port())
+	conn, err := v.Target.DialPod(ctx, endpoints[rand.IntN(len(endpoints))].Pod.Name, v.Target.Port())
+	if err != nil {
+		return nil, err
+	}
+	return blockable{conn, &v.usage.unreachable}, nil
+}
+
+// blockable applies [Unreachable] to a port-forward, whose packets no partition drops.
+type blockable struct {
+	net.Conn
+	blocked *atomic.Bool
+}
+
+func (c blockable) Write(p []byte) (int, error) {
+	if c.blocked.Load() {
+		return 0, errors.Join(errors.New("Vault is unreachable"), c.Close())
+	}
+	return c.Conn.Write(p)
 }
 
 // Client returns a client that follows a failover, through a port-forward like that of [Vault.Address]. It has the admin

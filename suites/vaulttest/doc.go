@@ -14,4 +14,7 @@
 //
 //	result := vault.Inject(t, vaulttest.KillActive, app.ReadSecret)
 //	g.Expect(result).To(vaulttest.RecoverWithin(10 * time.Second))
+//
+// [Vault.Run] holds a fault for a stated time. [Vault.LoadImage], [Vault.Apply] and [Vault.Forward] run your own image
+// in a tenant's namespace, and [Main] shares one Vault between the tests of a package.
 package vaulttest

@@ -27,6 +27,8 @@ func Setup(opts Options) env.Func {
 		if err != nil {
 			return ctx, errors.Join(err, v.scope.close())
 		}
+		closeSession := openSession("", opts, func() (*Vault, error) { return v, nil })
+		v.scope.later(func(context.Context) error { closeSession(); return nil })
 		cfg.WithKubeconfigFile(v.run.Kubeconfig).WithKubeContext(v.run.Context).WithClient(client)
 		return context.WithValue(ctx, contextKey{}, v), nil
 	}
@@ -51,6 +53,12 @@ func FromContext(ctx context.Context, t T) *Vault {
 	if !ok {
 		t.Fatalf("the context has no Vault: pass vaulttest.Setup to Environment.Setup")
 	}
+	v.closeOnPanic(t)
+	return v
+}
+
+// closeOnPanic is for a Vault that outlives t, because a panic ends the process after the cleanup of t.
+func (v *Vault) closeOnPanic(t T) {
 	t.Cleanup(func() {
 		// Only the stack shows a panic to a function that was not deferred by the test itself.
 		if bytes.Contains(debug.Stack(), []byte("\npanic(")) {
@@ -59,5 +67,4 @@ func FromContext(ctx context.Context, t T) *Vault {
 			}
 		}
 	})
-	return v
 }

@@ -1,11 +1,21 @@
 package vaulttest
 
 import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
 	"time"
+
+	"github.com/hashicorp/vault/api"
+	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/faulttest"
+	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/trial"
 )
 
@@ -13,7 +23,10 @@ import (
 type Fault = faulttest.Choose
 
 // maxRecoveryTimeout ends every fault before a partition expires by itself.
-const maxRecoveryTimeout = 4 * time.Minute
+const maxRecoveryTimeout, partitionLifetime = 4 * time.Minute, 5 * time.Minute
+
+// allClients selects the pods with Vault.PodLabels, which include the prober.
+const allClients = "vaultproof.dev/client in (vault)"
 
 // KillActive sends SIGKILL to the active Vault process.
 func KillActive(now faulttest.State) (fault.Fault, error) { return faulttest.KillActive(now) }
@@ -29,7 +42,7 @@ func DrainActive(now faulttest.State) (fault.Fault, error) {
 // PartitionActive disconnects the Vault pods in the active pod's zone from the others, or only that pod if the other
 // zones have no majority. Clients can still reach it. It requires Chaos Mesh.
 func PartitionActive(now faulttest.State) (fault.Fault, error) {
-	partition, err := trial.CutOff(&conformance.Case{Faults: now.Faults}, now.Pods, now.Active, maxRecoveryTimeout+time.Minute)
+	partition, err := trial.CutOff(&conformance.Case{Faults: now.Faults}, now.Pods, now.Active, partitionLifetime)
 	if err != nil {
 		return nil, err
 	}
@@ -38,9 +51,101 @@ func PartitionActive(now faulttest.State) (fault.Fault, error) {
 
 // RestartAll crashes and replaces all Vault pods at once.
 func RestartAll(now faulttest.State) (fault.Fault, error) {
-	all := &fault.AllPodsDelete{Env: now.Faults}
-	for _, s := range now.Pods {
-		all.Pods = append(all.Pods, s.Pod.Name)
+	return &fault.AllPodsDelete{Env: now.Faults, Pods: activeLast(now)}, nil
+}
+
+// RollingRestart replaces the pods one at a time, the active one last, and waits until Vault is healthy after each.
+func RollingRestart(now faulttest.State) (fault.Fault, error) {
+	pods := activeLast(now)
+	restart := func(ctx context.Context) (string, error) {
+		ctx, cancel := context.WithTimeout(ctx, time.Duration(len(pods))*trial.WholeTimeout)
+		defer cancel()
+		for _, pod := range pods {
+			deleted, err := (&fault.PodDelete{Env: now.Faults, Pod: pod}).Inject(ctx)
+			if err == nil {
+				_, err = fault.AwaitWitness(ctx, deleted)
+			}
+			if err == nil {
+				_, err = now.Vault.WaitHealthy(ctx)
+			}
+			if err != nil {
+				return "", err
+			}
+		}
+		return "every pod was replaced", nil
 	}
-	return all, nil
+	return &fault.Func{Name: "rolling-restart", Of: strings.Join(pods, ", "), Restarts: pods, Do: restart}, nil
+}
+
+// SealAll keeps every pod sealed. It restarts Vault with a hold, because the last pod has no quorum to accept sys/seal.
+func SealAll(now faulttest.State) (fault.Fault, error) {
+	if now.Vault.SidecarContainer == "" {
+		return nil, fmt.Errorf("%w: only the hardened stack's sidecar keeps a pod sealed; use Unreachable", fault.ErrUnavailable)
+	}
+	pods, holds := activeLast(now), []fault.Injected{}
+	seal := func(ctx context.Context) (string, error) {
+		for _, pod := range pods {
+			held, err := (&fault.HeldSeal{Env: now.Faults, Pod: pod, Seal: func(ctx context.Context) error {
+				_, err := (&fault.ProcessEnd{Env: now.Faults, Pod: pod}).Inject(ctx)
+				return err
+			}}).Inject(ctx)
+			if err != nil {
+				return "", err
+			}
+			holds = append(holds, held)
+		}
+		return witness(ctx, "every pod reports that it is sealed", func(ctx context.Context) bool {
+			states, err := now.Vault.State(ctx)
+			return err == nil && !slices.ContainsFunc(states, func(s target.PodState) bool { return s.Err != nil || !s.Sealed })
+		})
+	}
+	release := func(ctx context.Context) (err error) {
+		for _, held := range holds {
+			err = errors.Join(err, held.Recover(ctx))
+		}
+		return err
+	}
+	return &fault.Func{Name: "seal", Of: strings.Join(pods, ", "), Restarts: pods, Do: seal, Undo: release}, nil
+}
+
+// Unreachable drops all packets between Vault and the running pods with Vault.PodLabels, and fails the requests of the
+// handle's clients. It does not block a pod that starts later, and requires Chaos Mesh.
+func Unreachable(now faulttest.State) (fault.Fault, error) {
+	return &fault.ClientPartition{Env: now.Faults, Pods: activeLast(now), Clients: allClients, Duration: partitionLifetime}, nil
+}
+
+// RevokeTokens is the fault that revokes all of the tenant's tokens, including that of its Client. It requires an admin
+// token or the unseal keys.
+func (t Tenant) RevokeTokens(now faulttest.State) (fault.Fault, error) {
+	revoke := func(ctx context.Context) (evidence string, err error) {
+		err = now.Vault.WithRoot(ctx, func(ctx context.Context, root *api.Client) error {
+			err := root.Sys().RevokePrefixWithContext(ctx, "auth/"+t.AuthMount)
+			if err == nil {
+				evidence, err = witness(ctx, "Vault denies the token of Tenant.Client", func(ctx context.Context) bool {
+					_, err := t.Client.Auth().Token().LookupSelfWithContext(ctx)
+					return target.HasStatus(err, http.StatusForbidden)
+				})
+			}
+			return err
+		})
+		return evidence, err
+	}
+	return &fault.Func{Name: "token-revocation", Of: t.AuthMount, Do: revoke}, nil
+}
+
+func witness(ctx context.Context, evidence string, seen func(context.Context) bool) (string, error) {
+	check := func(ctx context.Context) (bool, error) { return seen(ctx), nil }
+	if err := wait.PollUntilContextTimeout(ctx, time.Second, 90*time.Second, true, check); err != nil {
+		return "", fmt.Errorf("%w: waiting until %s: %w", fault.ErrNoWitness, evidence, err)
+	}
+	return evidence, nil
+}
+
+func activeLast(now faulttest.State) (names []string) {
+	for _, s := range now.Pods {
+		if s.Pod.Name != now.Active.Pod.Name {
+			names = append(names, s.Pod.Name)
+		}
+	}
+	return append(names, now.Active.Pod.Name)
 }

@@ -9,7 +9,9 @@ import (
 	"github.com/onsi/gomega/gcustom"
 	"github.com/onsi/gomega/types"
 
+	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/pkg/probe"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
 	"github.com/vaultproof/vaultproof/pkg/trial"
 )
 
@@ -23,11 +25,54 @@ type Result struct {
 	// Calls counts the calls of your function since the injection, and Errors the failed ones by their message.
 	Calls  int
 	Errors map[string]int
+	// At is the time of the injection, and Outages lists the parts of App.
+	At      time.Time
+	Outages []probe.Window
+	// Held is how long the fault lasted, and Observed how long the application was called afterward.
+	Held, Observed time.Duration
+	// Lag is the longest time for which the application was out while Vault was serving. For an outage that began after
+	// Vault was healthy again, it counts from then.
+	Lag time.Duration
+	// Baseline and Latency are the median latencies of the successful calls before and during the fault.
+	Baseline, Latency time.Duration
+
+	total bool // Vault could not serve the application until the fault ended
 }
 
-// String shows both outages, and the application's most frequent error.
+func (m *measurement) result(a *application, i faulttest.Injection) Result {
+	now := time.Now()
+	r := Result{
+		Fault: i.Kind + " of " + i.Target, Vault: i.Outage, At: i.At, Held: m.ended.Sub(i.At), Observed: now.Sub(m.ended),
+		Baseline: a.baseline, Latency: probe.Measure(a.events(false), i.At, m.ended).P50, total: !m.vaultServed || m.blocksSome,
+	}
+	calls := a.events(true)
+	// A call that was pending at the injection counts.
+	r.Outages = slices.DeleteFunc(probe.Outages(calls, time.Time{}, now), func(w probe.Window) bool { return w.End.Before(i.At) })
+	calls = slices.DeleteFunc(calls, func(e timeline.Event) bool { return e.End().Before(i.At) })
+	r.App, r.Calls, r.Errors = probe.Total(r.Outages), len(calls), probe.Measure(calls, time.Time{}, now).Errors
+	r.App.CutShort, r.Vault.CutShort = !a.servedByUndo, !m.vaultServed
+	if m.blocksSome {
+		i.Outages = append([]probe.Window{{Start: i.At, End: m.ended}}, i.Outages...)
+	}
+	for _, outage := range r.Outages {
+		from := slices.MinFunc([]time.Time{outage.Start, i.Whole}, time.Time.Compare)
+		for _, down := range i.Outages {
+			if down.End.After(from) && down.Start.Before(outage.End) {
+				r.Lag, from = max(r.Lag, down.Start.Sub(from)), down.End
+			}
+		}
+		r.Lag = max(r.Lag, outage.End.Sub(from))
+	}
+	return r
+}
+
+// stuck reports whether the application was still out at the end, or did not recover while Vault was serving.
+func (r Result) stuck() bool { return r.App.Open || r.App.CutShort && !r.total }
+
+// String shows both outages, the application's most frequent error, and when it was out.
 func (r Result) String() string {
-	text := fmt.Sprintf("%s: the application was out for %s, and Vault for %s", r.Fault, length(r.App), length(r.Vault))
+	text := fmt.Sprintf("%s: the application was out for %s, and Vault for %s", r.Fault,
+		length(r.App, r.stuck()), length(r.Vault, r.Vault.Open))
 	failed, usual := 0, ""
 	for _, message := range slices.Sorted(maps.Keys(r.Errors)) {
 		if failed += r.Errors[message]; r.Errors[message] > r.Errors[usual] {
@@ -37,11 +82,26 @@ func (r Result) String() string {
 	if failed > 0 {
 		text += fmt.Sprintf("; %d of %d calls failed, most often with: %s", failed, r.Calls, usual)
 	}
+	since := func(at time.Time) time.Duration { return at.Sub(r.At).Round(100 * time.Millisecond) }
+	text += fmt.Sprintf("\n  the fault lasted %s, and the observation another %s; median latency %s before the fault, %s during it",
+		since(r.At.Add(r.Held)), r.Observed.Round(time.Second), r.Baseline.Round(time.Millisecond), r.Latency.Round(time.Millisecond))
+	if r.Vault.Length() > 0 {
+		text += fmt.Sprintf("\n  %s to %s: Vault was out", since(r.Vault.Start), since(r.Vault.End))
+	}
+	for n, w := range r.Outages {
+		end := since(w.End).String()
+		if w.Open {
+			end = "the end"
+		}
+		if n < 3 || n == len(r.Outages)-1 {
+			text += fmt.Sprintf("\n  %s to %s: the application was out; %s", since(w.Start), end, w.FirstError)
+		}
+	}
 	return text
 }
 
-func length(w probe.Window) string {
-	if w.LowerBound() {
+func length(w probe.Window, unfinished bool) string {
+	if unfinished {
 		return fmt.Sprintf("at least %s, without recovering", trial.Round(w.Length()))
 	}
 	return trial.Round(w.Length()).String()
@@ -58,8 +118,17 @@ func RecoverWithVault(margin time.Duration) types.GomegaMatcher {
 	return recovery(fmt.Sprintf("within %s of Vault", margin), func(r Result) time.Duration { return r.Vault.Length() + margin })
 }
 
+// ResumeWithin matches a [Result] if the application resumed within limit after Vault did, and kept working; see
+// Result.Lag. Unlike the other matchers, it accepts a fault during which Vault cannot serve, such as [SealAll].
+func ResumeWithin(limit time.Duration) types.GomegaMatcher {
+	return gcustom.MakeMatcher(func(r Result) (bool, error) {
+		return r.Calls > 0 && !r.stuck() && r.Lag <= limit, nil
+	}).WithTemplate("Expected the application {{.To}} resume within {{.Data}} after Vault, and keep working\n{{.Actual}}", limit)
+}
+
 func recovery(when string, limit func(Result) time.Duration) types.GomegaMatcher {
 	return gcustom.MakeMatcher(func(r Result) (bool, error) {
 		return r.Calls > 0 && !r.App.LowerBound() && r.App.Length() <= limit(r), nil
-	}).WithTemplate("Expected the application {{.To}} recover {{.Data}}\n{{.Actual}}", when)
+	}).WithTemplate("Expected the application {{.To}} recover {{.Data}}\n{{.Actual}}"+
+		"{{if .Actual.Vault.CutShort}}\nVault was out until the fault ended: to allow that, use ResumeWithin{{end}}", when)
 }

@@ -118,12 +118,6 @@ func (s *scope) later(cleanup func(context.Context) error) func() error {
 	return once
 }
 
-// atEndOf is like later, but also runs the cleanup when t ends. Closing the scope reports its error.
-func (s *scope) atEndOf(t T, cleanup func(context.Context) error) {
-	once := s.later(cleanup)
-	t.Cleanup(func() { _ = once() })
-}
-
 // requireTime returns an error if `go test -timeout` leaves too little time.
 func requireTime(ctx context.Context, needed time.Duration, what string) error {
 	deadline, limited := ctx.Deadline()

@@ -44,7 +44,8 @@ type T interface {
 	Fatalf(format string, args ...any)
 }
 
-// Vault is a running Vault. Its methods stop the test if they fail, and must not be called in parallel.
+// Vault is a running Vault. Its methods stop the test if they fail. In parallel tests, those that inject a fault or
+// change the cluster wait for each other.
 type Vault struct {
 	// ServiceAddress is the URL for pods in Vault's cluster. Its Service follows the active pod.
 	ServiceAddress string
@@ -60,6 +61,7 @@ type Vault struct {
 
 	opts   Options
 	scope  *scope
+	usage  *usage
 	env    *environment.Environment
 	kind   *lifecycle.Kind     // nil on the user's cluster
 	run    conformance.Options // selects this Vault
@@ -67,13 +69,18 @@ type Vault struct {
 }
 
 // Start deploys or finds the Vault that opts selects, and deletes what it created when t ends or is interrupted. It
-// waits while another test uses the cluster, so call it once for each test or suite.
+// waits while another test or a run uses the cluster. If t, a parent of t, [Main] or [Setup] has started that Vault,
+// Start returns it.
 func Start(t T, opts Options) *Vault {
 	t.Helper()
+	if outer := findSession(t, &opts); outer != nil && opts.validate() == nil {
+		return outer.join(t, opts)
+	}
 	v, err := start(context.Background(), opts)
 	if err != nil {
 		t.Fatalf("starting Vault: %v", err)
 	}
+	t.Cleanup(openSession(nameOf(t), opts, func() (*Vault, error) { return v, nil }))
 	t.Cleanup(func() {
 		if err := v.scope.close(); err != nil {
 			t.Errorf("cleaning up after Vault: %v", err)
@@ -89,7 +96,7 @@ func start(ctx context.Context, opts Options) (*Vault, error) {
 	conformance.DisableTestCache()
 	// Without a logger, controller-runtime prints a stack trace. It ignores this call if the test has set one.
 	ctrllog.SetLogger(logr.FromSlogHandler(slog.Default().Handler()))
-	v := &Vault{opts: opts, scope: newScope(ctx), run: conformance.DefaultOptions()}
+	v := &Vault{opts: opts, scope: newScope(ctx), usage: newUsage(), run: conformance.DefaultOptions()}
 	if err := v.scope.do(v.setUp); err != nil {
 		return nil, errors.Join(err, v.scope.close())
 	}
@@ -101,8 +108,10 @@ func (v *Vault) setUp(ctx context.Context) (err error) {
 	if v.run.Artifacts, err = filepath.Abs(cmp.Or(o.Artifacts, v.run.Artifacts)); err != nil {
 		return err
 	}
-	// The default logger belongs to the test, so messages that packages send to it are not redirected.
 	out := console.New(os.Stderr, filepath.Join(v.run.Artifacts, environment.LogFile), slog.Default().Enabled(ctx, slog.LevelDebug))
+	if log := slog.Default(); log.Enabled(ctx, slog.LevelInfo) && !log.Enabled(ctx, slog.LevelDebug) {
+		defer slog.SetLogLoggerLevel(slog.SetLogLoggerLevel(slog.LevelWarn)) // only the standard handler observes it
+	}
 	v.scope.later(func(context.Context) error { out.Close(); return nil })
 	v.env, err = environment.New(environment.Options{
 		Images: images.Auto, VaultVersion: o.VaultVersion, Registry: o.Registry, Artifacts: v.run.Artifacts,

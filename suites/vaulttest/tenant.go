@@ -1,9 +1,12 @@
 package vaulttest
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -36,11 +39,31 @@ type Tenant struct {
 // tenantName is the rule of the Terraform module. The name is used in paths before Terraform validates it.
 var tenantName = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,28}[a-z0-9])?$`)
 
+// TenantOptions changes a tenant. The zero value is the default.
+type TenantOptions struct {
+	// TokenTTL is the lifetime of the application's tokens, instead of an hour. Each fault of the test is then followed
+	// by an observation of that length, which reveals a token that is no longer renewed.
+	TokenTTL time.Duration
+	// Policy is an additional ACL policy for the tenant's role.
+	Policy string
+	// Variables are other inputs of the Terraform module, such as token_max_ttl, service_account or database.
+	Variables map[string]any
+}
+
 // Tenant applies the Terraform module deploy/terraform/tenant, and creates the tenant's namespace and service account.
 // All of it is deleted when t ends, including your objects in that namespace.
-func (v *Vault) Tenant(t T, name string) (created Tenant) {
+//
+// The namespace has the ConfigMap vaulttest for envFrom, with VAULT_ADDR, VAULT_CACERT_BYTES, VAULT_TLS_SERVER_NAME,
+// VAULT_AUTH_MOUNT, VAULT_ROLE and VAULT_KV.
+func (v *Vault) Tenant(t T, name string) Tenant {
 	t.Helper()
-	v.must(t, fmt.Sprintf("creating tenant %q", name), func(ctx context.Context) error {
+	return v.TenantWith(t, name, TenantOptions{})
+}
+
+// TenantWith is [Vault.Tenant] with options.
+func (v *Vault) TenantWith(t T, name string, opts TenantOptions) (created Tenant) {
+	t.Helper()
+	v.change(t, fmt.Sprintf("creating tenant %q", name), func(ctx context.Context) error {
 		if !tenantName.MatchString(name) {
 			return errors.New("use 1 to 30 lowercase letters, digits and dashes, with no dash at either end")
 		}
@@ -49,28 +72,71 @@ func (v *Vault) Tenant(t T, name string) (created Tenant) {
 			return err
 		}
 		names := home.Tenant(name)
+		variables, err := opts.apply(&names, home.Variables(names))
+		if err != nil {
+			return err
+		}
+		if err := v.usage.addTenant(ctx, t, name, names.Namespace, opts.TokenTTL); err != nil {
+			return err
+		}
 		if err := v.createAccount(ctx, t, names); err != nil {
 			return err
 		}
-		if err := v.applyModule(ctx, t, home, names); err != nil {
+		if err := v.applyModule(ctx, t, name, variables); err != nil {
 			return err
 		}
 		created = Tenant{
 			Namespace: names.Namespace, ServiceAccount: names.ServiceAccount, AuthMount: names.Mount, Role: names.Role,
 			KV: names.KV, Transit: names.Transit,
 		}
-		created.Client, err = v.logIn(ctx, t, home, names)
-		return err
+		if created.Client, err = v.logIn(ctx, t, home, names); err != nil || opts.TokenTTL == 0 {
+			return err
+		}
+		// After the login, because nothing renews that token. The module would also refuse less than a minute.
+		return v.Target.WithProvisioner(ctx, func(c *api.Client) error {
+			ttl := map[string]any{"token_ttl": opts.TokenTTL.String()}
+			_, err := c.Logical().WriteWithContext(ctx, "auth/"+names.Mount+"/role/"+names.Role, ttl)
+			return err
+		})
 	})
 	return created
+}
+
+// apply validates the options, changes the names that they override, and returns the module's variables.
+func (o TenantOptions) apply(names *tenancy.Tenant, variables map[string]any) (map[string]any, error) {
+	if o.TokenTTL != 0 && o.TokenTTL < time.Second {
+		return nil, fmt.Errorf("TokenTTL is %s: set at least 1s", o.TokenTTL)
+	}
+	files, err := modules.Module(modules.Tenant)
+	if err != nil {
+		return nil, err
+	}
+	declared, err := fs.ReadFile(files, "variables.tf")
+	overrides := map[string]*string{
+		"namespace": &names.Namespace, "service_account": &names.ServiceAccount, "role": &names.Role, "audience": &names.Audience,
+	}
+	// Nothing renews the token of Tenant.Client.
+	variables["token_ttl"] = cmp.Or[any](o.Variables["token_max_ttl"], time.Hour.Seconds())
+	variables["additional_policy"] = o.Policy
+	for key, value := range o.Variables {
+		// Terraform only warns about an unknown variable.
+		if key == "name" || key == "token_ttl" || !bytes.Contains(declared, fmt.Appendf(nil, "variable %q", key)) {
+			return nil, fmt.Errorf("cannot set variable %q: use one of the tenant module's, except name and token_ttl (see TokenTTL)", key)
+		}
+		if name := overrides[key]; name != nil {
+			*name = fmt.Sprint(value)
+		}
+		variables[key] = value
+	}
+	return variables, err
 }
 
 // createAccount creates a service account that may review its own token, as the module requires.
 func (v *Vault) createAccount(ctx context.Context, t T, names tenancy.Tenant) error {
 	client := v.Target.Client
 	namespace, err := kube.ClaimNamespace(ctx, client, names.Namespace)
-	if errors.Is(err, kube.ErrForeign) {
-		return fmt.Errorf("namespace %s exists, and no test on this machine created it: choose another name", names.Namespace)
+	if errors.Is(err, kube.ErrForeign) || names.Namespace == v.Target.Namespace {
+		return fmt.Errorf("namespace %s exists, and no test on this machine created it for a tenant: choose another name", names.Namespace)
 	} else if err != nil {
 		return err
 	}
@@ -85,7 +151,14 @@ func (v *Vault) createAccount(ctx context.Context, t T, names tenancy.Tenant) er
 		}
 		return v.createAccount(ctx, t, names)
 	}
-	if v.scope.atEndOf(t, remove); err != nil {
+	if v.atEndOf(t, remove); err != nil {
+		return err
+	}
+	settings := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "vaulttest"}, Data: map[string]string{
+		api.EnvVaultAddress: v.ServiceAddress, api.EnvVaultCACertBytes: string(v.CA), api.EnvVaultTLSServerName: v.ServerName,
+		"VAULT_AUTH_MOUNT": names.Mount, "VAULT_ROLE": names.Role, "VAULT_KV": names.KV,
+	}}
+	if _, err := client.CoreV1().ConfigMaps(namespace.Name).Create(ctx, settings, metav1.CreateOptions{}); err != nil {
 		return err
 	}
 	_, err = client.RbacV1().ClusterRoleBindings().Create(ctx, &rbacv1.ClusterRoleBinding{
@@ -99,7 +172,7 @@ func (v *Vault) createAccount(ctx context.Context, t T, names tenancy.Tenant) er
 	return err
 }
 
-func (v *Vault) applyModule(ctx context.Context, t T, home *tenancy.Cluster, names tenancy.Tenant) error {
+func (v *Vault) applyModule(ctx context.Context, t T, name string, variables map[string]any) error {
 	engine, err := v.env.Terraform(ctx, images.HashiCorp)
 	if err != nil {
 		return err
@@ -108,12 +181,10 @@ func (v *Vault) applyModule(ctx context.Context, t T, home *tenancy.Cluster, nam
 	if err != nil {
 		return err
 	}
-	dir, err := v.stateDir(ctx, names.Name)
+	dir, err := v.stateDir(ctx, name)
 	if err != nil {
 		return err
 	}
-	variables := home.Variables(names)
-	variables["token_ttl"] = time.Hour.Seconds() // nothing renews the token of Tenant.Client
 	workspace, err := terraform.Open(terraform.Config{
 		Tool: terraform.Tool{Binary: engine.Path, Mirror: engine.Mirror},
 		Vault: terraform.Vault{
@@ -124,13 +195,13 @@ func (v *Vault) applyModule(ctx context.Context, t T, home *tenancy.Cluster, nam
 	if err != nil {
 		return err
 	}
-	v.scope.atEndOf(t, func(ctx context.Context) error {
+	v.atEndOf(t, func(ctx context.Context) error {
 		// An interrupted fault may have left Vault without a leader. If it stays unhealthy, Destroy reports the error.
 		recovery, cancel := context.WithTimeout(ctx, 30*time.Second)
 		defer cancel()
 		_, _ = v.Target.WaitHealthy(recovery)
 		if err := workspace.Destroy(ctx); err != nil {
-			return fmt.Errorf("deleting tenant %s: %w", names.Name, err)
+			return fmt.Errorf("deleting tenant %s: %w", name, err)
 		}
 		return os.RemoveAll(dir)
 	})
@@ -148,7 +219,7 @@ func (v *Vault) stateDir(ctx context.Context, name string) (string, error) {
 }
 
 func (v *Vault) logIn(ctx context.Context, t T, home *tenancy.Cluster, names tenancy.Tenant) (*api.Client, error) {
-	jwt, err := home.Token(ctx, names.Namespace, names.ServiceAccount, "", tenancy.ShortestToken)
+	jwt, err := home.Token(ctx, names.Namespace, names.ServiceAccount, names.Audience, tenancy.ShortestToken)
 	if err != nil {
 		return nil, err
 	}

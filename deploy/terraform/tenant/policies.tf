@@ -61,7 +61,7 @@ resource "vault_policy" "app" {
     }
 
     # Its token looks after itself; it has no default policy.
-    ${local.own_token}${var.database == null ? "" : local.app_database}
+    ${local.own_token}${var.database == null ? "" : local.app_database}${var.additional_policy}
   EOT
 }
 

@@ -122,6 +122,12 @@ variable "token_bound_cidrs" {
   default     = []
 }
 
+variable "additional_policy" {
+  description = "ACL rules that are appended to the workload's policy. They can grant paths outside the tenant."
+  type        = string
+  default     = ""
+}
+
 variable "database" {
   description = <<-EOT
     The tenant's PostgreSQL database, or null if it has none.

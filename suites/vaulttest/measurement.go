@@ -1,0 +1,170 @@
+package vaulttest
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/faulttest"
+	"github.com/vaultproof/vaultproof/pkg/probe"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
+)
+
+const pollInterval = 250 * time.Millisecond
+
+// faultLoad is the part of faulttest.Load that a measurement uses.
+type faultLoad interface {
+	Inject(context.Context, faulttest.Choose, ...func(context.Context) error) (faulttest.Injection, error)
+	Served(since time.Time) bool
+}
+
+// measurement takes applications through a scenario.
+type measurement struct {
+	Scenario
+	timeout     time.Duration
+	unreachable *atomic.Bool
+
+	guard                 guard
+	apps                  map[string]*application
+	blocksAll, blocksSome bool            // the fault is Unreachable, or blocks clients that need not include the prober
+	expiry                time.Time       // the earliest time at which it ends by itself, or zero
+	acted                 <-chan struct{} // closed when During has ended; nil unless it has started
+	ended                 time.Time       // when the fault was undone or expired
+	vaultServed           bool            // at that time
+}
+
+func (m *measurement) run(parent context.Context, apps Apps, start func(context.Context) (faultLoad, error)) (map[string]Result, error) {
+	if m.Fault == nil || len(apps) == 0 || m.Hold < 0 || m.Observe < 0 {
+		return nil, errors.New("pass a fault and an application, and no negative Hold or Observe")
+	}
+	ctx, abort := context.WithCancel(parent)
+	m.guard.abort, m.apps = abort, map[string]*application{}
+	defer m.guard.finish()
+	defer abort()
+	stop := make(chan struct{})
+	var callers []<-chan struct{}
+	for name, call := range apps {
+		a := &application{call: call}
+		m.apps[name], callers = a, append(callers, m.guard.start(func() { a.callUntil(ctx, stop) }))
+	}
+	defer func() { // so that the user's functions do not outlive the test, unless they are blocked
+		close(stop)
+		for _, done := range callers {
+			await(parent, done, 2*callTimeout)
+		}
+	}()
+	injection, err := m.inject(parent, ctx, start)
+	results := map[string]Result{}
+	for name, a := range m.apps {
+		if err == nil {
+			results[name] = m.result(a, injection)
+		}
+	}
+	return results, err
+}
+
+// inject runs the scenario in ctx, which also ends if one of the user's functions stops the test.
+func (m *measurement) inject(parent, ctx context.Context, start func(context.Context) (faultLoad, error)) (i faulttest.Injection, err error) {
+	for name, a := range m.apps {
+		var problem string
+		err := poll(ctx, time.Now().Add(max(m.timeout, 2*probe.ServedFor)), func() bool { problem = a.calibrate(); return problem == "" })
+		if err != nil || problem != "" {
+			return i, cmp.Or(err, fmt.Errorf("%s failed for %s without any fault: %s", cmp.Or(name, "the application"), m.timeout, problem))
+		}
+	}
+	prober, err := start(ctx)
+	if err != nil {
+		return i, err
+	}
+	i, err = prober.Inject(ctx, func(now faulttest.State) (fault.Fault, error) { return m.choose(ctx, now) },
+		func(ctx context.Context) error { return m.hold(ctx, prober) })
+	if m.acted != nil && !await(parent, m.acted, readyTimeout+m.timeout) {
+		err = cmp.Or(err, errors.New("Scenario.During did not return"))
+	}
+	if err != nil {
+		return i, err
+	}
+	resumed := slices.MaxFunc([]time.Time{m.ended, i.Outage.End}, time.Time.Compare)
+	if err := timeline.Sleep(ctx, time.Until(resumed.Add(m.Observe))); err != nil {
+		return i, err
+	}
+	// An outage that has only just begun also gets time to end.
+	limit := time.Now().Add(max(time.Until(resumed.Add(m.timeout)), 2*probe.ServedFor))
+	return i, poll(ctx, limit, func() bool {
+		return !slices.ContainsFunc(slices.Collect(maps.Values(m.apps)), func(a *application) bool { return !a.served(resumed) })
+	})
+}
+
+func (m *measurement) choose(ctx context.Context, now faulttest.State) (fault.Fault, error) {
+	var chosen fault.Fault
+	var err error
+	if !await(ctx, m.guard.start(func() { chosen, err = m.Fault(now) }), m.timeout) {
+		return nil, errors.New("the function did not return")
+	}
+	if err != nil || chosen == nil {
+		return nil, err
+	}
+	if partition, ok := chosen.(*fault.ClientPartition); ok {
+		m.blocksAll, m.blocksSome = partition.Clients == allClients, partition.Clients != allClients
+	}
+	if life := lifetime(chosen); life > 0 {
+		if m.Hold > life {
+			return nil, fmt.Errorf("Scenario.Hold is %s, but %s ends by itself after %s", m.Hold, chosen.Kind(), life)
+		}
+		m.expiry = time.Now().Add(faulttest.Lead + life)
+	}
+	return chosen, nil
+}
+
+// lifetime returns the field Duration, with which the faults of package fault end by themselves, or 0.
+func lifetime(f fault.Fault) time.Duration {
+	if fields := reflect.Indirect(reflect.ValueOf(f)); fields.Kind() == reflect.Struct && fields.FieldByName("Duration").IsValid() {
+		life, _ := reflect.TypeAssert[time.Duration](fields.FieldByName("Duration"))
+		return life
+	}
+	return 0
+}
+
+// hold returns when the fault is to be undone.
+func (m *measurement) hold(ctx context.Context, prober faultLoad) error {
+	m.unreachable.Store(m.blocksAll)
+	defer m.unreachable.Store(false)
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if m.During != nil {
+		m.acted = m.guard.start(func() { m.During(ctx) })
+	}
+	since, expired := time.Now(), false
+	return poll(ctx, since.Add(max(m.Hold, m.timeout)), func() bool {
+		if m.expiry.IsZero() || time.Now().Before(m.expiry) {
+			m.ended = time.Now()
+		} else if !expired {
+			m.ended, expired = m.expiry, true
+			if m.vaultServed && !m.blocksSome {
+				return true // an application that recovers from now on did not fail over
+			}
+		}
+		m.vaultServed = prober.Served(since)
+		finished := m.vaultServed && (m.acted == nil || closed(m.acted))
+		for _, a := range m.apps {
+			a.servedByUndo = a.served(since)
+			finished = finished && a.servedByUndo
+		}
+		return time.Since(since) >= m.Hold && (finished || m.Hold > 0 && (!m.vaultServed || m.blocksSome))
+	})
+}
+
+// poll calls done until it returns true or limit has passed.
+func poll(ctx context.Context, limit time.Time, done func() bool) (err error) {
+	for err == nil && !done() && time.Now().Before(limit) {
+		err = timeline.Sleep(ctx, pollInterval)
+	}
+	return err
+}

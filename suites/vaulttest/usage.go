@@ -1,0 +1,103 @@
+package vaulttest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/onsi/ginkgo/v2"
+)
+
+// usage coordinates the tests that share a Vault.
+type usage struct {
+	turn        chan struct{}          // full while a test injects a fault or changes the cluster
+	holder      atomic.Pointer[string] // the name of that test
+	unreachable atomic.Bool            // Unreachable is in effect
+	tenants     map[string]liveTenant  // guarded by turn
+}
+
+type liveTenant struct {
+	test, namespace string
+	tokenTTL        time.Duration
+}
+
+func newUsage() *usage { return &usage{turn: make(chan struct{}, 1), tenants: map[string]liveTenant{}} }
+
+// nameOf returns "", which contains every test, in Ginkgo: one process runs only one spec at a time.
+func nameOf(t T) string {
+	if named, ok := t.(interface{ Name() string }); ok && ginkgo.CurrentSpecReport().LeafNodeType == 0 {
+		return named.Name()
+	}
+	return ""
+}
+
+// within reports whether t is the named test or one of its subtests.
+func within(t T, test string) bool { return test == "" || strings.HasPrefix(nameOf(t)+"/", test+"/") }
+
+// holds reports whether it is already the turn of t, as in Scenario.During.
+func (u *usage) holds(t T) bool {
+	holder := u.holder.Load()
+	return holder != nil && within(t, *holder)
+}
+
+// inTurn runs an operation while no other test injects a fault or changes the cluster.
+func (u *usage) inTurn(ctx context.Context, t T, operation func(context.Context) error) error {
+	if !u.holds(t) {
+		select {
+		case u.turn <- struct{}{}:
+		case <-ctx.Done():
+			return fmt.Errorf("waiting for another test's fault: %w", ctx.Err())
+		}
+		u.holder.Store(new(nameOf(t)))
+		defer func() { u.holder.Store(nil); <-u.turn }()
+	}
+	return operation(ctx)
+}
+
+// change is must for an operation that a fault would break, or that would disturb a measurement.
+func (v *Vault) change(t T, what string, operation func(context.Context) error) {
+	t.Helper()
+	v.must(t, what, func(ctx context.Context) error { return v.usage.inTurn(ctx, t, operation) })
+}
+
+// disrupt is change for an operation that injects faults.
+func (v *Vault) disrupt(t T, what string, operation func(context.Context) error) {
+	t.Helper()
+	if v.usage.holds(t) {
+		operation = func(context.Context) error { return errors.New("this test's previous call has not returned yet") }
+	}
+	v.change(t, what, operation)
+}
+
+// atEndOf runs a cleanup when t ends or the scope closes. Closing the scope reports its error.
+func (v *Vault) atEndOf(t T, cleanup func(context.Context) error) {
+	once := v.scope.later(cleanup)
+	t.Cleanup(func() { _ = v.usage.inTurn(v.scope.ctx, t, func(context.Context) error { return once() }) })
+}
+
+// addTenant reserves a name and a namespace until t ends.
+func (u *usage) addTenant(ctx context.Context, t T, name, namespace string, tokenTTL time.Duration) error {
+	for other, live := range u.tenants {
+		if other == name || live.namespace == namespace {
+			return fmt.Errorf("tenant %q in namespace %s is still in use: choose another name and namespace", other, live.namespace)
+		}
+	}
+	u.tenants[name] = liveTenant{nameOf(t), namespace, tokenTTL}
+	t.Cleanup(func() {
+		_ = u.inTurn(ctx, t, func(context.Context) error { delete(u.tenants, name); return nil })
+	})
+	return nil
+}
+
+// renewalTime returns how long it takes until every token of the tenants of t has been renewed or has expired.
+func (u *usage) renewalTime(t T) (longest time.Duration) {
+	for _, live := range u.tenants {
+		if live.tokenTTL > 0 && within(t, live.test) {
+			longest = max(longest, live.tokenTTL+3*time.Second)
+		}
+	}
+	return longest
+}
