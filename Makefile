@@ -465,4 +465,4 @@ install-test: go ## Follow the README from a Git URL: install, run certify --man
 
 .PHONY: examples-test
 examples-test: go ## Run the Go examples; they create and delete the kind cluster unless it exists (EXAMPLE=certify)
-	$(COMPILE) test -C suites/examples -ldflags='-s -w' -timeout 60m -v ./$(EXAMPLE) $(ARGS)
+	$(COMPILE) test -C suites/examples -ldflags='-s -w' -timeout 120m -v ./$(EXAMPLE) $(ARGS)

@@ -38,6 +38,15 @@ func TestAFaultIsProvedAndUndoneAndMeasured(t *testing.T) {
 	})
 }
 
+func TestNilFaultIsRefused(t *testing.T) {
+	under(t, func(t *testing.T, l *Load, _ *simulated) {
+		_, err := l.Inject(t.Context(), func(State) (fault.Fault, error) { return nil, nil })
+		if err == nil || !strings.Contains(err.Error(), "neither a fault nor an error") {
+			t.Errorf("got %v, want it refused", err)
+		}
+	})
+}
+
 func TestFaultIsUndoneOnEveryExitPath(t *testing.T) {
 	broken := errors.New("the application is down")
 	for name, c := range map[string]struct {

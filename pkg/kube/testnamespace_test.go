@@ -2,12 +2,33 @@ package kube
 
 import (
 	"errors"
+	"fmt"
+	"os"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/fake"
 )
+
+// Jobs with different cache directories have different locks, so they can run at the same time.
+func TestClaimNamespaceRefusesThatOfAnotherCacheDirectory(t *testing.T) {
+	machine, err := os.Hostname()
+	if err != nil {
+		t.Fatal(err)
+	}
+	released := map[string]string{testOwnerAnnotation: fmt.Sprintf("%d@%s", os.Getuid(), machine)}
+	client := fake.NewClientset(&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "earlier-release", Annotations: released}})
+	for _, want := range []error{nil, ErrForeign} {
+		t.Setenv("HOME", t.TempDir())
+		t.Setenv("XDG_CACHE_HOME", t.TempDir())
+		for _, name := range []string{"new", "earlier-release"} {
+			if _, err := ClaimNamespace(t.Context(), client, name); !errors.Is(err, want) {
+				t.Errorf("%s: got %v, want %v", name, err, want)
+			}
+		}
+	}
+}
 
 func TestClaimNamespaceReturnsOnlyThoseOfOwnTests(t *testing.T) {
 	other := metav1.ObjectMeta{Name: "other-machine", Annotations: map[string]string{testOwnerAnnotation: "0@ci"}}

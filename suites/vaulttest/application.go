@@ -32,7 +32,7 @@ type application struct {
 func (a *application) callUntil(ctx context.Context, stop <-chan struct{}) {
 	for ; ctx.Err() == nil && !closed(stop); time.Sleep(callInterval) {
 		a.mu.Lock()
-		e := timeline.Event{Kind: timeline.Operation, Subject: "a call", At: time.Now()}
+		e := timeline.Event{Kind: timeline.Operation, Subject: "call", At: time.Now()}
 		limited, cancel := context.WithTimeout(ctx, callTimeout+a.baseline)
 		a.pending = e.At
 		a.mu.Unlock()
@@ -76,7 +76,7 @@ func (a *application) events(relative bool) []timeline.Event {
 		}
 	}
 	if !a.pending.IsZero() && time.Since(a.pending) >= probe.Patience+a.baseline {
-		calls = append(calls, timeline.Event{Kind: timeline.Operation, Subject: "a call", At: a.pending, Detail: "it did not return"})
+		calls = append(calls, timeline.Event{Kind: timeline.Operation, Subject: "call", At: a.pending, Detail: "has not returned"})
 	}
 	return calls
 }

@@ -46,12 +46,9 @@ func (v *Vault) Apply(t T, namespace, manifests string) {
 		if v.usage.unreachable.Load() {
 			return errors.New("Unreachable does not block a new pod: use SealAll")
 		}
-		objects, err := kube.Decode([]byte(manifests))
-		if err != nil {
-			return err
-		}
+		objects, decodeErr := kube.Decode([]byte(manifests))
 		client, err := kube.New(v.Target.Config)
-		if err != nil {
+		if err := errors.Join(decodeErr, err); err != nil {
 			return err
 		}
 		objects.Manage()
@@ -64,18 +61,19 @@ func (v *Vault) Apply(t T, namespace, manifests string) {
 		v.atEndOf(t, func(ctx context.Context) error { return client.Delete(ctx, objects) })
 		ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 		defer cancel()
-		if err := client.Apply(ctx, objects); err != nil {
-			return err
-		}
+		err = client.Apply(ctx, objects)
 		for _, pod := range objects {
 			if pod.GetKind() == "Pod" && err == nil {
-				pods := kube.Helpers{Client: v.Target.Client, Namespace: pod.GetNamespace()}
+				pods := kube.Helpers{Client: v.Target.Client, Namespace: pod.GetNamespace(), Purpose: "application"}
 				_, err = pods.WaitPod(ctx, pod.GetName(), readyTimeout, func(p *corev1.Pod) (bool, error) {
 					return target.PodReady(p) || p.Status.Phase == corev1.PodSucceeded, nil
 				})
 			}
 		}
-		return cmp.Or(err, client.WaitReady(ctx, objects))
+		if err != nil {
+			return err
+		}
+		return client.WaitReady(ctx, objects)
 	})
 }
 

@@ -54,9 +54,6 @@ func (v *Vault) RunAll(t T, s Scenario, apps Apps) (results map[string]Result) {
 	t.Helper()
 	v.disrupt(t, "injecting a fault", func(ctx context.Context) (err error) {
 		s.Observe = cmp.Or(s.Observe, v.usage.renewalTime(t))
-		if err := requireTime(ctx, s.Hold+s.Observe, "the scenario"); err != nil {
-			return err
-		}
 		if v.kind != nil {
 			if err := v.kind.Prepare(ctx, new(conformance.Options), lifecycle.Needs{Unused: images.Lab}); err != nil {
 				return err

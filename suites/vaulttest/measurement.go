@@ -61,13 +61,14 @@ func (m *measurement) run(parent context.Context, apps Apps, start func(context.
 		}
 	}()
 	injection, err := m.inject(parent, ctx, start)
+	if err != nil {
+		return nil, err
+	}
 	results := map[string]Result{}
 	for name, a := range m.apps {
-		if err == nil {
-			results[name] = m.result(a, injection)
-		}
+		results[name] = m.result(a, injection)
 	}
-	return results, err
+	return results, nil
 }
 
 // inject runs the scenario in ctx, which also ends if one of the user's functions stops the test.

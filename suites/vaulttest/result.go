@@ -89,12 +89,8 @@ func (r Result) String() string {
 		text += fmt.Sprintf("\n  %s to %s: Vault was out", since(r.Vault.Start), since(r.Vault.End))
 	}
 	for n, w := range r.Outages {
-		end := since(w.End).String()
-		if w.Open {
-			end = "the end"
-		}
 		if n < 3 || n == len(r.Outages)-1 {
-			text += fmt.Sprintf("\n  %s to %s: the application was out; %s", since(w.Start), end, w.FirstError)
+			text += fmt.Sprintf("\n  %s to %s: the application was out; %s", since(w.Start), since(w.End), w.FirstError)
 		}
 	}
 	return text

@@ -54,15 +54,14 @@ func openSession(test string, opts Options, vault func() (*Vault, error)) (remov
 	return func() { sessions.Delete(s) }
 }
 
-// findSession returns the outermost session that contains t and is on the cluster of opts, or on any if opts is nil.
-func findSession(t T, opts *Options) (found *session) {
+// findSession returns the session that contains t on the cluster of opts, or that of the whole suite if opts is nil.
+func findSession(t T, opts *Options) *session {
 	for key := range sessions.Range {
-		s := key.(*session)
-		if within(t, s.test) && (opts == nil || opts.server() == s.opts.server()) && (found == nil || s.test < found.test) {
-			found = s
+		if s := key.(*session); opts == nil && s.test == "" || opts != nil && within(t, s.test) && opts.server() == s.opts.server() {
+			return s
 		}
 	}
-	return found
+	return nil
 }
 
 func (s *session) join(t T, opts Options) *Vault {

@@ -3,6 +3,7 @@ package vaulttest
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -42,4 +43,13 @@ func TestREADMEShowsTheFirstExample(t *testing.T) {
 	example, err := os.ReadFile("../examples/certify/vault_test.go")
 	g.Expect(err).NotTo(HaveOccurred())
 	g.Expect(os.ReadFile("../../README.md")).To(ContainSubstring(string(example)))
+}
+
+func TestManualShowsTheExampleOfAnOwnImage(t *testing.T) {
+	g := NewWithT(t)
+	example, err := os.ReadFile("../examples/checkout/checkout_test.go")
+	g.Expect(err).NotTo(HaveOccurred())
+	g.Expect(strings.Count(string(example), "\n")).To(BeNumerically("<=", 40))
+	_, test, _ := strings.Cut(string(example), "\nfunc ")
+	g.Expect(os.ReadFile("../docs/library.md")).To(ContainSubstring("func " + test))
 }

@@ -86,9 +86,7 @@ func (u *usage) addTenant(ctx context.Context, t T, name, namespace string, toke
 		}
 	}
 	u.tenants[name] = liveTenant{nameOf(t), namespace, tokenTTL}
-	t.Cleanup(func() {
-		_ = u.inTurn(ctx, t, func(context.Context) error { delete(u.tenants, name); return nil })
-	})
+	t.Cleanup(func() { _ = u.inTurn(ctx, t, func(context.Context) error { delete(u.tenants, name); return nil }) })
 	return nil
 }
 

@@ -14,6 +14,19 @@ variables {
   }
 }
 
+run "additional_policy" {
+  command = plan
+
+  variables {
+    additional_policy = "path \"pki/issue/a\" { capabilities = [\"update\"] }"
+  }
+
+  assert {
+    condition     = endswith(vault_policy.app.policy, "}\n${var.additional_policy}\n")
+    error_message = "The workload's policy does not end with the additional rules."
+  }
+}
+
 run "paths_of_the_workload" {
   command = plan
 
