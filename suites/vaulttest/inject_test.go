@@ -130,6 +130,11 @@ func TestHoldOutlastsACache(t *testing.T) {
 		g.Expect(result).To(ResumeWithin(time.Second))
 		g.Expect(result.String()).To(ContainSubstring("the fault lasted 1m0s"))
 		g.Expect(result.String()).To(ContainSubstring("20s to 1m0s: the application was out; call: local node not active"))
+
+		s = &simulated{}
+		result = s.run(t, Scenario{Fault: partition}, s.failing(20*time.Second, forever, 0, refuse))
+		g.Expect(result.Held).To(Equal(30*time.Second), "without Hold")
+		g.Expect(result).NotTo(RecoverWithin(0))
 	})
 }
 

@@ -153,7 +153,8 @@ func (m *measurement) hold(ctx context.Context, prober faultLoad) error {
 			}
 		}
 		m.vaultServed = prober.Served(since)
-		finished := m.vaultServed && (m.acted == nil || closed(m.acted))
+		// A blocked application is served only by its cache, which must not end the fault.
+		finished := m.vaultServed && (!m.blocksSome || expired) && (m.acted == nil || closed(m.acted))
 		for _, a := range m.apps {
 			a.servedByUndo = a.served(since)
 			finished = finished && a.servedByUndo
