@@ -1,1 +1,1 @@
-# Additional configuration, which Vault loads after vault.hcl. Set it with a patch in the settings file.
+# Additional Vault configuration. To set it, patch this key in the settings file of `vaultproof deploy`.
