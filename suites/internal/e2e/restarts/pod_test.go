@@ -49,7 +49,12 @@ func (s *scene) startPod(t *testing.T, hosts []corev1.HostAlias) kube.Command {
 		t.Fatal(err)
 	}
 	helpers := kube.Helpers{Client: s.client, Namespace: target.SystemNamespace, Purpose: "load", Placement: placement}
-	pod, err := helpers.CreatePod(s.ctx, loadPod(placement.Image, hosts))
+	var pod *corev1.Pod
+	// A new namespace accepts pods only once Kubernetes has created its default service account.
+	err = poll(s.ctx, func(ctx context.Context) (err error) {
+		pod, err = helpers.CreatePod(ctx, loadPod(placement.Image, hosts))
+		return err
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
