@@ -115,7 +115,7 @@ func (c *config) connect(ctx context.Context, board *status.Board, used func(), 
 		for _, peer := range peers {
 			role.Peers = append(role.Peers, peer)
 		}
-		p.registrar.Role = role.Announced
+		p.registrar.Role = role
 	}
 	return p, nil
 }

@@ -21,8 +21,13 @@ type Server struct {
 	Namespace, Pod string
 	Memory         *Memory
 	Log            *slog.Logger
-	// Role, if set, is called with each announcement of vault-active. Vault is blocked until it returns.
-	Role func(ctx context.Context, active bool)
+	// Role is optional.
+	Role RoleListener
+}
+
+// RoleListener receives each announcement of vault-active. Vault is blocked until Announced returns.
+type RoleListener interface {
+	Announced(ctx context.Context, active bool)
 }
 
 // CheckAddress refuses an address that could be reached from outside the pod.
@@ -97,7 +102,7 @@ func (s *Server) patch(w http.ResponseWriter, r *http.Request) {
 	s.Log.Debug("vault announced labels", "pod", s.Pod, "labels", labels)
 	role, announced := labels[Active]
 	if announced && s.Role != nil {
-		s.Role(r.Context(), role == "true")
+		s.Role.Announced(r.Context(), role == "true")
 	}
 	s.answer(w)
 }
