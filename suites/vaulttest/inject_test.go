@@ -121,6 +121,17 @@ func TestApplicationOutage(t *testing.T) {
 	}
 }
 
+func TestResultListsEachOutageOfVault(t *testing.T) {
+	at := time.Unix(0, 0)
+	outages := []probe.Window{
+		{Start: at.Add(time.Second), End: at.Add(2 * time.Second)},
+		{Start: at.Add(9 * time.Second), End: at.Add(10 * time.Second)},
+	}
+	injection := faulttest.Injection{At: at, Outages: outages, Outage: probe.Total(outages)}
+	result := (&measurement{ended: at.Add(time.Minute)}).result(&application{}, injection)
+	NewWithT(t).Expect(result.String()).To(ContainSubstring("\n  1s to 2s: Vault was out\n  9s to 10s: Vault was out"))
+}
+
 func TestHoldOutlastsACache(t *testing.T) {
 	inBubble(t, func(t *testing.T, g Gomega) {
 		s, partition := &simulated{}, choosing(&fault.ClientPartition{Clients: "app=shop", Duration: 2 * time.Minute})

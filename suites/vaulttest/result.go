@@ -36,7 +36,8 @@ type Result struct {
 	// Baseline and Latency are the median latencies of the successful calls before and during the fault.
 	Baseline, Latency time.Duration
 
-	total bool // Vault could not serve the application until the fault ended
+	total        bool           // Vault could not serve the application until the fault ended
+	vaultOutages []probe.Window // the parts of Vault
 }
 
 func (m *measurement) result(a *application, i faulttest.Injection) Result {
@@ -44,6 +45,7 @@ func (m *measurement) result(a *application, i faulttest.Injection) Result {
 	r := Result{
 		Fault: i.Kind + " of " + i.Target, Vault: i.Outage, At: i.At, Held: m.ended.Sub(i.At), Observed: now.Sub(m.ended),
 		Baseline: a.baseline, Latency: probe.Measure(a.events(false), i.At, m.ended).P50, total: !m.vaultServed || m.blocksSome,
+		vaultOutages: i.Outages,
 	}
 	calls := a.events(true)
 	// A call that was pending at the injection counts.
@@ -85,8 +87,8 @@ func (r Result) String() string {
 	since := func(at time.Time) time.Duration { return at.Sub(r.At).Round(100 * time.Millisecond) }
 	text += fmt.Sprintf("\n  the fault lasted %s, and the observation another %s; median latency %s before the fault, %s during it",
 		since(r.At.Add(r.Held)), r.Observed.Round(time.Second), r.Baseline.Round(time.Millisecond), r.Latency.Round(time.Millisecond))
-	if r.Vault.Length() > 0 {
-		text += fmt.Sprintf("\n  %s to %s: Vault was out", since(r.Vault.Start), since(r.Vault.End))
+	for _, w := range r.vaultOutages {
+		text += fmt.Sprintf("\n  %s to %s: Vault was out", since(w.Start), since(w.End))
 	}
 	for n, w := range r.Outages {
 		if n < 3 || n == len(r.Outages)-1 {
