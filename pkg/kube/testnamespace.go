@@ -35,11 +35,8 @@ func ClaimNamespace(ctx context.Context, client kubernetes.Interface, name strin
 		return nil, fmt.Errorf("checking the owner of namespace %s: %w", name, err)
 	}
 	switch found.Annotations[testOwnerAnnotation] {
-	case owner:
+	case owner, user: // earlier releases recorded only the user
 		return found, nil
-	case user: // an earlier release left it
-		found.Annotations[testOwnerAnnotation] = owner
-		return client.CoreV1().Namespaces().Update(ctx, found, metav1.UpdateOptions{})
 	}
 	return nil, ErrForeign
 }

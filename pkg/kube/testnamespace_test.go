@@ -22,11 +22,14 @@ func TestClaimNamespaceRefusesThatOfAnotherCacheDirectory(t *testing.T) {
 	for _, want := range []error{nil, ErrForeign} {
 		t.Setenv("HOME", t.TempDir())
 		t.Setenv("XDG_CACHE_HOME", t.TempDir())
-		for _, name := range []string{"new", "earlier-release"} {
-			if _, err := ClaimNamespace(t.Context(), client, name); !errors.Is(err, want) {
-				t.Errorf("%s: got %v, want %v", name, err, want)
-			}
+		_, err := ClaimNamespace(t.Context(), client, "new")
+		if !errors.Is(err, want) {
+			t.Errorf("got %v, want %v", err, want)
 		}
+	}
+	_, err = ClaimNamespace(t.Context(), client, "earlier-release")
+	if err != nil {
+		t.Errorf("the namespace that an earlier release left was refused: %v", err)
 	}
 }
 
