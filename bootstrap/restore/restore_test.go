@@ -98,9 +98,14 @@ func attempt(r *rig, store objectstore.Store, name string) *restore {
 func holds(t *testing.T, p *pod, token string) {
 	t.Helper()
 	for i := range 50 {
-		s, err := p.Client(token).Logical().Read(fmt.Sprintf("kv/%d", i))
-		if err != nil || s == nil || fmt.Sprint(s.Data["v"]) != fmt.Sprint(i) {
-			t.Fatalf("kv/%d holds %+v, error %v", i, s, err)
+		var s *api.Secret
+		// A leader that gets no CPU for half a second loses its lease, and fails requests until the next election.
+		eventually(t, "response", func() (err error) {
+			s, err = p.Client(token).Logical().Read(fmt.Sprintf("kv/%d", i))
+			return err
+		})
+		if s == nil || fmt.Sprint(s.Data["v"]) != fmt.Sprint(i) {
+			t.Fatalf("kv/%d holds %+v", i, s)
 		}
 	}
 }
