@@ -18,6 +18,9 @@ import (
 
 // checkIssuerPatches reports patches of cert-manager's objects in a cluster without cert-manager.
 func checkIssuerPatches(client kubernetes.Interface, opts Options) ([]error, error) {
+	if len(opts.Patches) == 0 {
+		return nil, nil
+	}
 	_, patched, err := assemble(opts, placeholders)
 	if err != nil {
 		return nil, err
@@ -40,6 +43,9 @@ func checkIssuerPatches(client kubernetes.Interface, opts Options) ([]error, err
 // checkVolumeSizes reports a patched size that differs from that of the existing PVCs, because a StatefulSet applies
 // its templates only to new PVCs. PVCs that were expanded without a patch are accepted.
 func checkVolumeSizes(ctx context.Context, client kubernetes.Interface, opts Options, set *appsv1.StatefulSet) ([]error, error) {
+	if len(opts.Patches) == 0 {
+		return nil, nil
+	}
 	objects, err := build(opts)
 	if err != nil {
 		return nil, err
