@@ -120,8 +120,12 @@ func (d *deployedMutant) wantViolation(t *testing.T, p report.Promise, evidence 
 	for _, v := range p.Violations {
 		observed = append(observed, v.Observed...)
 	}
+	leader := d.leader.Name
+	if *entireProfile {
+		leader = `vault-\d` // earlier checks restart the standbys and move the leadership
+	}
 	for _, pattern := range evidence {
-		pattern = strings.ReplaceAll(pattern, "LEADER", d.leader.Name)
+		pattern = strings.ReplaceAll(pattern, "LEADER", leader)
 		if !regexp.MustCompile(pattern).MatchString(strings.Join(observed, "\n")) {
 			t.Errorf("the violations of %s do not match %q: %q", p.Name, pattern, observed)
 		}
