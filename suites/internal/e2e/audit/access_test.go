@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/hashicorp/vault/api"
 	authenticationv1 "k8s.io/api/authentication/v1"
@@ -18,6 +17,7 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/vaultproof/vaultproof/deploy/audit"
+	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
@@ -56,28 +56,28 @@ type access struct{ kubeconfig, token string }
 // that may create the token.
 func documentedAccess(t *testing.T, vault *target.Target, asAdmin func(context.Context, func(*api.Client) error) error) access {
 	objects, err := kube.Decode(fmt.Appendf(slices.Clone(audit.RBAC), bindings, vault.Namespace))
-	must(t, err)
+	harness.Must(t, err)
 	objects.Manage()
 	client, err := kube.New(vault.Config)
-	must(t, err)
-	cleanUp(t, func(ctx context.Context) error { return client.Delete(ctx, objects) })
-	must(t, client.Apply(t.Context(), objects))
+	harness.Must(t, err)
+	harness.Cleanup(t, func(ctx context.Context) error { return client.Delete(ctx, objects) })
+	harness.Must(t, client.Apply(t.Context(), objects))
 
 	issued, err := vault.Client.CoreV1().ServiceAccounts(vault.Namespace).CreateToken(t.Context(), auditor, &authenticationv1.TokenRequest{}, metav1.CreateOptions{})
-	must(t, err)
-	config, err := clientcmd.LoadFromFile(kubeconfig())
-	must(t, err)
+	harness.Must(t, err)
+	config, err := clientcmd.LoadFromFile(harness.Kubeconfig())
+	harness.Must(t, err)
 	config.AuthInfos = map[string]*clientcmdapi.AuthInfo{config.Contexts[config.CurrentContext].AuthInfo: {Token: issued.Status.Token}}
 	path := filepath.Join(t.TempDir(), "kubeconfig")
-	must(t, clientcmd.WriteToFile(*config, path))
+	harness.Must(t, clientcmd.WriteToFile(*config, path))
 
 	var auth *api.SecretAuth
-	must(t, asAdmin(t.Context(), func(c *api.Client) (err error) {
+	harness.Must(t, asAdmin(t.Context(), func(c *api.Client) (err error) {
 		auth, err = target.MakeToken(t.Context(), c, auditor, audit.Policy, "30m")
 		return err
 	}))
 	// The token may not revoke itself. It has no permissions without its policy, and expires.
-	cleanUp(t, func(ctx context.Context) error {
+	harness.Cleanup(t, func(ctx context.Context) error {
 		return asAdmin(ctx, func(c *api.Client) error { return target.RemoveRole(ctx, c, auditor) })
 	})
 	return access{path, auth.ClientToken}
@@ -85,23 +85,6 @@ func documentedAccess(t *testing.T, vault *target.Target, asAdmin func(context.C
 
 func writeFile(t *testing.T, name, text string) string {
 	path := filepath.Join(t.TempDir(), name)
-	must(t, os.WriteFile(path, []byte(text), 0o600))
+	harness.Must(t, os.WriteFile(path, []byte(text), 0o600))
 	return path
-}
-
-func cleanUp(t *testing.T, undo func(context.Context) error) {
-	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
-		defer cancel()
-		if err := undo(ctx); err != nil {
-			t.Errorf("cleaning up: %v", err)
-		}
-	})
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }

@@ -4,13 +4,9 @@ package e2e
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"encoding/json"
-	"flag"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -24,41 +20,28 @@ import (
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/rest"
 
-	"github.com/vaultproof/vaultproof/fixtures/cluster"
-	"github.com/vaultproof/vaultproof/fixtures/suite"
+	"github.com/vaultproof/vaultproof/fixtures/harness"
+	"github.com/vaultproof/vaultproof/fixtures/harness/kindenv"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/thirdparty"
-)
-
-var (
-	program = flag.String("vaultproof", "", "path of the vaultproof program")
-	reports = flag.String("reports", "", "directory for the reports; default: a temporary directory")
-
-	kubeconfig  = suite.KubeconfigFlag()
-	clusterName = flag.String("cluster", cluster.DefaultName, "name of the kind cluster")
-	imageMode   = flag.String("images", "auto", "source of images: auto, pull or build")
 )
 
 // namespace is the namespace of the tests' own Vault.
 const namespace = "vault-audit"
 
 func connect(t *testing.T) *rest.Config {
-	if *program == "" || kubeconfig() == "" {
-		t.Fatal("--vaultproof and --kubeconfig are required: run `make e2e NAME=audit`")
-	}
-	config, err := cluster.NewExisting(kubeconfig(), "").Config()
-	must(t, err)
+	config := harness.Config(t)
 	config.QPS = -1
 	return config
 }
 
 // install starts a Vault with file storage, which creates tokens much faster than Raft.
 func install(t *testing.T) *thirdparty.Vault {
-	thirdparty.LoadVault(t, *clusterName, *imageMode)
+	kindenv.LoadVault(t, thirdparty.Setup{}.Version())
 	vault, err := thirdparty.Setup{Name: "standalone", Replicas: 1, Storage: "file"}.InstallIn(t.Context(), connect(t), namespace, nil)
-	must(t, err)
-	cleanUp(t, func(ctx context.Context) error {
+	harness.Must(t, err)
+	harness.Cleanup(t, func(ctx context.Context) error {
 		vault.LeaveSealed()
 		return thirdparty.RemoveFrom(ctx, vault.Target.Config, namespace)
 	})
@@ -73,23 +56,20 @@ type result struct {
 
 func runAudit(t *testing.T, namespace string, with access) result {
 	t.Helper()
-	artifacts := cmp.Or(*reports, t.TempDir())
-	cmd := exec.CommandContext(t.Context(), *program, "certify", "--profile", "audit", "--namespace", namespace,
+	artifacts := harness.Reports(t, t.Name())
+	run := harness.Command(t, "certify", "--profile", "audit", "--namespace", namespace,
 		"--kubeconfig", with.kubeconfig, "--token-file", writeFile(t, "token", with.token), "--artifacts", artifacts)
-	cmd.Env = append(os.Environ(), "GOGC=100") // the default, which determines the peak memory
+	run.Cmd.Env = append(os.Environ(), "GOGC=100") // the default, which determines the peak memory
 	started := time.Now()
-	output, runErr := cmd.CombinedOutput()
+	run.Run()
 	took := time.Since(started)
-	r, err := report.Load(filepath.Join(artifacts, "latest"))
-	if err != nil || r.Verdict == report.Infrastructure || r.Started.Before(started.Truncate(time.Second)) {
-		t.Fatalf("the run produced no verdict (%v, %v):\n%s", runErr, err, output)
-	}
+	r := run.Report(artifacts)
 	for _, c := range r.Checks {
 		if c.Status == report.Inconclusive {
 			t.Errorf("%s is inconclusive: %s", c.ID, c.Reason)
 		}
 	}
-	usage, _ := cmd.ProcessState.SysUsage().(*syscall.Rusage)
+	usage, _ := run.Cmd.ProcessState.SysUsage().(*syscall.Rusage)
 	t.Logf("%s in %s with %d MB", r.Verdict, took.Round(100*time.Millisecond), usage.Maxrss*1024/1e6)
 	return result{r, took, usage.Maxrss * 1024 / 1e6}
 }
@@ -112,7 +92,7 @@ func expectNothingDenied(t *testing.T, r result) {
 
 func TestHardenedStackIsCertified(t *testing.T) {
 	vault, err := target.Find(t.Context(), connect(t), target.Options{Namespace: "vault"})
-	must(t, err)
+	harness.Must(t, err)
 	r := runAudit(t, vault.Namespace, documentedAccess(t, vault, vault.WithProvisioner))
 	expectNothingDenied(t, r)
 	if r.Verdict != report.Certified {
@@ -123,20 +103,20 @@ func TestHardenedStackIsCertified(t *testing.T) {
 // The run has a root token and cluster-admin, so that only vaultproof itself keeps it from writing.
 func TestAuditCreatesNothing(t *testing.T) {
 	vault := install(t)
-	must(t, vault.AsRoot(t.Context(), func(c *api.Client) error {
+	harness.Must(t, vault.AsRoot(t.Context(), func(c *api.Client) error {
 		if err := addAuthMount(t.Context(), c, "kubernetes"); err != nil {
 			return err
 		}
 		return c.Sys().EnableAuditWithOptions("stdout", &api.EnableAuditOptions{Type: "file", Options: map[string]string{"file_path": "stdout"}})
 	}))
 	created := watchCreations(t, vault.Target.Config)
-	runAudit(t, namespace, access{kubeconfig(), vault.Token})
+	runAudit(t, namespace, access{harness.Kubeconfig(), vault.Token})
 	if names := created(); len(names) > 0 {
 		t.Errorf("the run created %v", names)
 	}
 
 	log, err := vault.Target.Log(t.Context(), "vault-0", vault.Target.Container, false)
-	must(t, err)
+	harness.Must(t, err)
 	defer log.Close()
 	lookups := 0
 	lines := bufio.NewScanner(log)
@@ -157,7 +137,8 @@ func TestAuditCreatesNothing(t *testing.T) {
 			t.Errorf("Vault's audit log has the operation %s on %s", request.Operation, request.Path)
 		}
 	}
-	if must(t, lines.Err()); lookups == 0 {
+	harness.Must(t, lines.Err())
+	if lookups == 0 {
 		t.Error("Vault's audit log has none of the run's token lookups, so it proves nothing")
 	}
 }
@@ -165,7 +146,7 @@ func TestAuditCreatesNothing(t *testing.T) {
 // watchCreations returns a function that lists the objects created since, even if they were deleted again.
 func watchCreations(t *testing.T, config *rest.Config) func() []string {
 	client, err := dynamic.NewForConfig(config)
-	must(t, err)
+	harness.Must(t, err)
 	resources := []schema.GroupVersionResource{{Group: "coordination.k8s.io", Version: "v1", Resource: "leases"}}
 	for _, core := range []string{"pods", "configmaps", "secrets", "serviceaccounts"} {
 		resources = append(resources, schema.GroupVersionResource{Version: "v1", Resource: core})
@@ -175,10 +156,10 @@ func watchCreations(t *testing.T, config *rest.Config) func() []string {
 		for _, ns := range []string{namespace, target.SystemNamespace} {
 			objects := client.Resource(resource).Namespace(ns)
 			list, err := objects.List(t.Context(), metav1.ListOptions{Limit: 1})
-			must(t, err)
+			harness.Must(t, err)
 			replays = append(replays, func() (names []string) {
 				w, err := objects.Watch(t.Context(), metav1.ListOptions{ResourceVersion: list.GetResourceVersion(), TimeoutSeconds: new(int64(1))})
-				must(t, err)
+				harness.Must(t, err)
 				defer w.Stop()
 				for event := range w.ResultChan() {
 					if event.Type == watch.Error {

@@ -16,6 +16,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
@@ -25,7 +26,7 @@ var tokens = flag.Int("tokens", 5000, "number of tokens for TestAuditAtScale, wh
 func TestAuditAtScale(t *testing.T) {
 	vault := install(t)
 	mounts, pods := *tokens/250, *tokens/25
-	must(t, vault.AsRoot(t.Context(), func(c *api.Client) error {
+	harness.Must(t, vault.AsRoot(t.Context(), func(c *api.Client) error {
 		c.SetClientTimeout(time.Minute)
 		if err := inParallel(t, mounts, "mounts", func(ctx context.Context, i int) error { return addAuthMount(ctx, c, fmt.Sprintf("cluster-%d", i)) }); err != nil {
 			return err
@@ -35,7 +36,7 @@ func TestAuditAtScale(t *testing.T) {
 			return err
 		})
 	}))
-	must(t, inParallel(t, pods, "pods", func(ctx context.Context, i int) error {
+	harness.Must(t, inParallel(t, pods, "pods", func(ctx context.Context, i int) error {
 		_, err := vault.Target.Client.CoreV1().Pods(namespace).Create(ctx, &corev1.Pod{
 			ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprintf("app-%d", i)},
 			Spec: corev1.PodSpec{

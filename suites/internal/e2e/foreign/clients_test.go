@@ -16,51 +16,33 @@ import (
 	authenticationv1 "k8s.io/api/authentication/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/rest"
 
-	"github.com/vaultproof/vaultproof/fixtures/suite"
+	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/thirdparty"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/thirdparty/reports"
 )
 
-// clientLab is a Vault with a Kubernetes auth mount, and the suites that test it.
+// clientLab is a Vault with a Kubernetes auth mount, and the files of its runs.
 type clientLab struct {
 	*reports.Lab
-	binary suite.Binary
-	args   []string
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
+	targetFile, artifacts string
 }
 
 func newClientLab(t *testing.T, config *rest.Config, name string) clientLab {
 	t.Helper()
 	lab, err := reports.Scene{Name: name, Setup: thirdparty.Setup{Name: "chart", Replicas: 3, Storage: "raft"}}.Install(t.Context(), config)
-	must(t, err)
-	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
-		defer cancel()
-		if err := lab.Remove(ctx); err != nil {
-			t.Errorf("removing the Vault: %v", err)
-		}
-	})
+	harness.Must(t, err)
+	harness.Cleanup(t, lab.Remove)
 	dir := t.TempDir()
 	lab.Told.TokenFile, lab.Told.ClientBudget = "token", "20s"
 	file, err := lab.Told.YAML()
-	must(t, err)
-	must(t, os.WriteFile(filepath.Join(dir, "token"), []byte(lab.Token), 0o600))
-	must(t, os.WriteFile(filepath.Join(dir, "vault.yaml"), file, 0o600))
-	l := clientLab{
-		Lab: lab, binary: suite.Binary{Path: *suites, Kubeconfig: kubeconfig(), Artifacts: filepath.Join(dir, "runs")},
-		args: []string{"-target", filepath.Join(dir, "vault.yaml"), "-profile", "any", "-trials", "1", "-cluster-name", *clusterName, "-run-checks"},
-	}
+	harness.Must(t, err)
+	harness.Must(t, os.WriteFile(filepath.Join(dir, "token"), []byte(lab.Token), 0o600))
+	harness.Must(t, os.WriteFile(filepath.Join(dir, "vault.yaml"), file, 0o600))
+	l := clientLab{Lab: lab, targetFile: filepath.Join(dir, "vault.yaml"), artifacts: filepath.Join(dir, "runs")}
 	l.write(t, "sys/auth/kubernetes", map[string]any{"type": "kubernetes"})
 	l.write(t, "auth/kubernetes/config", map[string]any{"kubernetes_host": "https://kubernetes.default.svc"})
 	return l
@@ -68,7 +50,7 @@ func newClientLab(t *testing.T, config *rest.Config, name string) clientLab {
 
 func (l clientLab) write(t *testing.T, path string, data map[string]any) {
 	t.Helper()
-	must(t, l.AsRoot(t.Context(), func(c *api.Client) error {
+	harness.Must(t, l.AsRoot(t.Context(), func(c *api.Client) error {
 		_, err := c.Logical().WriteWithContext(t.Context(), path, data)
 		return err
 	}))
@@ -77,8 +59,7 @@ func (l clientLab) write(t *testing.T, path string, data map[string]any) {
 // run runs checks, and returns their results by ID.
 func (l clientLab) run(t *testing.T, ids ...string) map[string]report.Check {
 	t.Helper()
-	r, err := l.binary.Run(t.Context(), append(slices.Clone(l.args), strings.Join(ids, ","))...)
-	must(t, err)
+	r := certify(t, l.artifacts, l.targetFile, "--run-checks", strings.Join(ids, ",")).Run().Report(l.artifacts)
 	results := map[string]report.Check{}
 	for _, c := range r.Checks {
 		if slices.Contains(ids, c.ID) {
@@ -112,22 +93,15 @@ func (l clientLab) leftovers(ctx context.Context) (found []string, err error) {
 	return found, err
 }
 
-func await(t *testing.T, what string, done func(context.Context) bool) {
-	t.Helper()
-	if err := wait.PollUntilContextTimeout(t.Context(), 500*time.Millisecond, 3*time.Minute, true, func(ctx context.Context) (bool, error) { return done(ctx), nil }); err != nil {
-		t.Fatalf("waiting for %s: %v", what, err)
-	}
-}
-
 // TestReportsLoginCleanup verifies that neither a complete run nor a killed one leaves anything of its test logins.
 func TestReportsLoginCleanup(t *testing.T) {
 	if !selection(*setups).includes(reported) {
 		t.Skip("--setups does not include " + reported)
 	}
-	config, _ := prepare(t)
+	config := prepare(t)
 	l := newClientLab(t, config, "logins")
 	reviewer, err := l.Target.Client.CoreV1().ServiceAccounts(l.Target.Namespace).CreateToken(t.Context(), "vault", &authenticationv1.TokenRequest{}, metav1.CreateOptions{})
-	must(t, err)
+	harness.Must(t, err)
 	l.write(t, "auth/kubernetes/config", map[string]any{"kubernetes_host": "https://kubernetes.default.svc", "token_reviewer_jwt": reviewer.Status.Token})
 	expectClean := func(when string) {
 		if left, err := l.leftovers(t.Context()); err != nil || len(left) > 0 {
@@ -141,16 +115,18 @@ func TestReportsLoginCleanup(t *testing.T) {
 	}
 	expectClean("after a complete run")
 
-	process, err := l.binary.Start(t.Context(), append(slices.Clone(l.args), "REH-01")...)
-	must(t, err)
-	await(t, "the first test login", func(ctx context.Context) bool {
-		left, _ := l.leftovers(ctx)
-		return len(left) == 4
-	})
-	if ended, err := process.Kill(); ended || err != nil {
-		t.Fatalf("the run ended before it was killed (%v):\n%s", err, process.Output())
+	process := certify(t, l.artifacts, l.targetFile, "--run-checks", "REH-01").Start()
+	harness.Must(t, harness.Poll(t.Context(), 500*time.Millisecond, 3*time.Minute, func(ctx context.Context) error {
+		left, err := l.leftovers(ctx)
+		if len(left) != 4 {
+			return fmt.Errorf("the first test login has created %v, want 4 objects (error: %v)", left, err)
+		}
+		return nil
+	}))
+	if !process.Kill() {
+		t.Fatal("the run ended before it was killed")
 	}
-	done, err := fault.Recover(t.Context(), config, l.binary.Artifacts, fault.Means{})
-	must(t, err)
+	done, err := fault.Recover(t.Context(), config, l.artifacts, fault.Means{})
+	harness.Must(t, err)
 	expectClean(fmt.Sprintf("after a recovery that removed %v", done.Removed))
 }

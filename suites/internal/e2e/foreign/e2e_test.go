@@ -7,6 +7,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -14,22 +15,15 @@ import (
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/yaml"
 
-	"github.com/vaultproof/vaultproof/fixtures/cluster"
-	"github.com/vaultproof/vaultproof/fixtures/environment"
+	"github.com/vaultproof/vaultproof/fixtures/harness"
+	"github.com/vaultproof/vaultproof/fixtures/harness/kindenv"
 	"github.com/vaultproof/vaultproof/fixtures/images"
-	"github.com/vaultproof/vaultproof/fixtures/suite"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/thirdparty"
 )
 
 var (
-	suites      = flag.String("suites", "", "path of the test binary that 'make suites' builds")
-	clusterName = flag.String("cluster", cluster.DefaultName, "name of the kind cluster")
-	imageMode   = flag.String("images", "auto", "source of images: auto, pull or build")
-	setups      = flag.String("setups", "", "comma-separated names of the setups to try; default: all")
-	artifacts   = flag.String("reports", "", "directory for the reports; default: a temporary directory")
-	more        = flag.String("more", "", "additional flags for the suites, separated by spaces")
-
-	kubeconfig = suite.KubeconfigFlag()
+	setups = flag.String("setups", "", "comma-separated names of the setups to try; default: all")
+	more   = flag.String("more", "", "additional flags for vaultproof certify, separated by spaces")
 )
 
 // own lists each setup's findings in addition to the common ones. An empty reason removes a common finding.
@@ -42,19 +36,17 @@ var own = map[string]findings{
 
 // TestForeignVaults runs the suites, including faults, on every setup.
 func TestForeignVaults(t *testing.T) {
-	config, env := prepare(t)
+	config := prepare(t)
 	for _, s := range thirdparty.Setups {
 		if selection(*setups).includes(s.Name) {
-			t.Run(s.Name, func(t *testing.T) { try(t, config, env, s) })
+			t.Run(s.Name, func(t *testing.T) { try(t, config, s) })
 		}
 	}
 }
 
-func try(t *testing.T, config *rest.Config, env *environment.Environment, s thirdparty.Setup) {
+func try(t *testing.T, config *rest.Config, s thirdparty.Setup) {
 	if s.Storage == "postgresql" {
-		if err := env.LoadPostgreSQL(t.Context()); err != nil {
-			t.Fatal(err)
-		}
+		harness.Must(t, kindenv.Environment(t).LoadPostgreSQL(t.Context()))
 	}
 	_, targetFile := s.ForTest(t, config)
 	expected := maps.Clone(common)
@@ -67,49 +59,27 @@ func try(t *testing.T, config *rest.Config, env *environment.Environment, s thir
 	if err == nil {
 		err = os.WriteFile(accepted, text, 0o600)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	runs := *artifacts
-	if runs == "" {
-		runs = dir
-	}
-	binary := suite.Binary{Path: *suites, Kubeconfig: kubeconfig(), Artifacts: filepath.Join(runs, s.Name)}
-	r, err := binary.Run(t.Context(), append([]string{
-		"-target", targetFile, "-accepted", accepted, "-profile", "any", "-trials", "1", "-cluster-name", *clusterName,
-	}, strings.Fields(*more)...)...)
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
+	artifacts := harness.Reports(t, s.Name)
+	r := certify(t, artifacts, targetFile, "--accepted", accepted).Run().Report(artifacts)
 	if err := expected.judge(r); err != nil {
 		t.Error(err)
 	}
 }
 
+// certify prepares a run of the profile any, with one trial of each fault.
+func certify(t *testing.T, artifacts, targetFile string, flags ...string) *harness.Process {
+	t.Helper()
+	args := []string{"--target", targetFile, "--profile", "any", "--trials", "1", "--cluster-name", harness.Cluster()}
+	return harness.Certify(t, artifacts, slices.Concat(args, flags, strings.Fields(*more))...)
+}
+
 // prepare validates the flags and connects to the cluster. It also loads the version of Vault that the manifests
 // name, because `make up` may have loaded another one.
-func prepare(t *testing.T) (*rest.Config, *environment.Environment) {
+func prepare(t *testing.T) *rest.Config {
 	t.Helper()
-	if *suites == "" || kubeconfig() == "" {
-		t.Fatal("--suites and --kubeconfig are required: run `make foreign-test`")
-	}
-	if err := selection(*setups).validate(); err != nil {
-		t.Fatal(err)
-	}
-	mode, err := images.ParseMode(*imageMode)
-	if err != nil {
-		t.Fatal(err)
-	}
-	config, err := cluster.NewExisting(kubeconfig(), "").Config()
-	if err != nil {
-		t.Fatal(err)
-	}
-	env, err := environment.New(environment.Options{Cluster: *clusterName, Images: mode})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := env.Vault(t.Context(), images.PortableVault); err != nil {
-		t.Fatal(err)
-	}
-	return config, env
+	harness.Must(t, selection(*setups).validate())
+	config := harness.Config(t)
+	kindenv.LoadVault(t, images.PortableVault)
+	return config
 }

@@ -17,6 +17,8 @@ import (
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/rest"
 
+	"github.com/vaultproof/vaultproof/fixtures/harness"
+	"github.com/vaultproof/vaultproof/fixtures/harness/kindenv"
 	"github.com/vaultproof/vaultproof/fixtures/images"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/report"
@@ -78,8 +80,8 @@ func TestReportsExternalSecrets(t *testing.T) {
 	if !selection(*setups).includes(reported) {
 		t.Skip("--setups does not include " + reported)
 	}
-	config, env := prepare(t)
-	must(t, env.LoadExternalSecrets(t.Context()))
+	config := prepare(t)
+	harness.Must(t, kindenv.Environment(t).LoadExternalSecrets(t.Context()))
 	l := newClientLab(t, config, "external-secrets")
 	namespace := l.Target.Namespace
 	l.write(t, "sys/mounts/secret", map[string]any{"type": "kv"})
@@ -95,7 +97,7 @@ func TestReportsExternalSecrets(t *testing.T) {
 	}
 
 	before, err := l.Target.Active(t.Context())
-	must(t, err)
+	harness.Must(t, err)
 	removed := make(chan error, 1)
 	go func() {
 		removed <- wait.PollUntilContextTimeout(t.Context(), 200*time.Millisecond, 3*time.Minute, true, func(ctx context.Context) (bool, error) {
@@ -109,15 +111,15 @@ func TestReportsExternalSecrets(t *testing.T) {
 		})
 	}()
 	got := l.run(t, "REH-03")["REH-03"]
-	must(t, <-removed)
+	harness.Must(t, <-removed)
 	if want := "a new sync of ExternalSecret " + namespace + "/shop fails"; got.Status != report.Failed || !strings.Contains(got.Reason, want) {
 		t.Errorf("after the role was removed, REH-03 is %s (%s), want a failure with %q", got.Status, got.Reason, want)
 	}
 
 	objects, err := dynamic.NewForConfig(config)
-	must(t, err)
+	harness.Must(t, err)
 	list, err := objects.Resource(schema.GroupVersionResource{Group: "external-secrets.io", Version: "v1", Resource: "externalsecrets"}).Namespace(namespace).List(t.Context(), metav1.ListOptions{})
-	must(t, err)
+	harness.Must(t, err)
 	if len(list.Items) != 1 || list.Items[0].GetGeneration() != 1 {
 		t.Errorf("got %d ExternalSecrets after the runs, want only the unchanged original", len(list.Items))
 	}
@@ -128,27 +130,21 @@ func installExternalSecrets(t *testing.T, config *rest.Config, l clientLab) {
 	t.Helper()
 	apply := func(manifests []byte) (*kube.Client, kube.Objects) {
 		objects, err := kube.Decode(manifests)
-		must(t, err)
+		harness.Must(t, err)
 		objects.Manage()
 		client, err := kube.New(config)
-		must(t, err)
-		must(t, client.Apply(t.Context(), objects))
+		harness.Must(t, err)
+		harness.Must(t, client.Apply(t.Context(), objects))
 		return client, objects
 	}
 	manifests, err := images.ExternalSecretsCRDs(t.Context())
-	must(t, err)
+	harness.Must(t, err)
 	client, definitions := apply(manifests)
-	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-		defer cancel()
-		if err := client.Delete(ctx, definitions); err != nil {
-			t.Errorf("removing the CRDs of External Secrets: %v", err)
-		}
-	})
-	must(t, client.WaitEstablished(t.Context(), definitions))
+	harness.Cleanup(t, func(ctx context.Context) error { return client.Delete(ctx, definitions) })
+	harness.Must(t, client.WaitEstablished(t.Context(), definitions))
 	apply(fmt.Appendf(nil, externalSecretsManifests, l.Target.Namespace, images.ExternalSecretsRef, base64.StdEncoding.EncodeToString(l.Target.CA)))
-	await(t, "the first sync", func(ctx context.Context) bool {
+	harness.Must(t, harness.Poll(t.Context(), 500*time.Millisecond, 3*time.Minute, func(ctx context.Context) error {
 		_, err := l.Target.Client.CoreV1().Secrets(l.Target.Namespace).Get(ctx, "shop", metav1.GetOptions{})
-		return err == nil
-	})
+		return err
+	}))
 }

@@ -3,26 +3,23 @@
 package e2e
 
 import (
-	"context"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"k8s.io/client-go/rest"
 
-	"github.com/vaultproof/vaultproof/fixtures/suite"
+	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/thirdparty/reports"
 )
 
 // TestReports reproduces problems that operators have reported. The suites must name each cause.
 func TestReports(t *testing.T) {
-	config, _ := prepare(t)
-	config.QPS, config.Burst = 50, 100
+	config := prepare(t)
 	for _, s := range reports.Scenes {
 		if selection(*setups).includes(reported, reported+"/"+s.Name) {
 			t.Run(s.Name, func(t *testing.T) { testScene(t, config, s) })
@@ -35,26 +32,16 @@ func testScene(t *testing.T, config *rest.Config, s reports.Scene) {
 		t.Parallel()
 	}
 	lab, err := s.Install(t.Context(), config)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
-		defer cancel()
-		if err := lab.Remove(ctx); err != nil {
-			t.Errorf("removing the Vault of scenario %s: %v", s.Name, err)
-		}
-	})
+	harness.Must(t, err)
+	harness.Cleanup(t, lab.Remove)
 	if s.Compared() {
 		if err := s.Sound(runChecks(t, lab, s, "before", without(s.Checks(), s.Blocked()...)), common); err != nil {
 			t.Error(err)
 		}
 	}
-	if err := s.Provoke(t.Context(), lab); err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, s.Provoke(t.Context(), lab))
 	before, err := lab.Instances(t.Context())
-	must(t, err)
+	harness.Must(t, err)
 	if err := s.Told(runChecks(t, lab, s, "after", without(s.Checks(), s.Unselected))); err != nil {
 		t.Error(err)
 	}
@@ -73,28 +60,15 @@ func without(ids []string, omitted ...string) []string {
 func runChecks(t *testing.T, lab *reports.Lab, s reports.Scene, when string, checks []string) *report.Report {
 	t.Helper()
 	dir := t.TempDir()
-	runs := *artifacts
-	if runs == "" {
-		runs = dir
-	}
 	lab.Told.TokenFile = "token"
 	targetFile, err := lab.Told.YAML()
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	file := filepath.Join(dir, "vault.yaml")
 	for path, text := range map[string]string{filepath.Join(dir, "token"): lab.Token, file: string(targetFile)} {
-		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		harness.Must(t, os.WriteFile(path, []byte(text), 0o600))
 	}
-	binary := suite.Binary{Path: *suites, Kubeconfig: kubeconfig(), Artifacts: filepath.Join(runs, reported, s.Name, when)}
-	r, err := binary.Run(t.Context(), append([]string{
-		"-target", file, "-profile", "any", "-trials", "1", "-cluster-name", *clusterName, "-run-checks", strings.Join(checks, ","),
-	}, strings.Fields(*more)...)...)
-	if err != nil {
-		t.Fatal(err)
-	}
+	artifacts := harness.Reports(t, reported, s.Name, when)
+	r := certify(t, artifacts, file, "--run-checks", strings.Join(checks, ",")).Run().Report(artifacts)
 	for _, c := range r.Checks {
 		if slices.Contains(s.Checks(), c.ID) {
 			t.Logf("%s, %s: %s in %.1f s: %s %q", when, c.ID, c.Status, c.Seconds, c.Reason, c.Warnings)

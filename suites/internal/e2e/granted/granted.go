@@ -19,6 +19,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/deploy/access"
 	"github.com/vaultproof/vaultproof/deploy/access/accesstest"
+	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
@@ -46,21 +47,21 @@ func For(t testing.TB, admin *target.Target, parts access.Parts) Access {
 func Keep(t testing.TB, admin *target.Target, parts access.Parts, dir string) Access {
 	t.Helper()
 	objects, err := kube.Decode(parts.RBAC(admin.Namespace))
-	must(t, err)
+	harness.Must(t, err)
 	objects.Manage()
 	client, err := kube.New(admin.Config)
-	must(t, err)
-	must(t, kube.EnsureNamespace(t.Context(), admin.Client, access.Namespace))
+	harness.Must(t, err)
+	harness.Must(t, kube.EnsureNamespace(t.Context(), admin.Client, access.Namespace))
 	objects = slices.DeleteFunc(objects, func(o *unstructured.Unstructured) bool { return o.GetKind() == "Namespace" }) // it outlives the test
-	must(t, client.Apply(t.Context(), objects))
+	harness.Must(t, client.Apply(t.Context(), objects))
 
 	day := int64((24 * time.Hour).Seconds())
 	issued, err := admin.Client.CoreV1().ServiceAccounts(access.Namespace).CreateToken(t.Context(), access.Account,
 		&authenticationv1.TokenRequest{Spec: authenticationv1.TokenRequestSpec{ExpirationSeconds: &day}}, metav1.CreateOptions{})
-	must(t, err)
+	harness.Must(t, err)
 	a := Access{Kubeconfig: filepath.Join(dir, "kubeconfig"), TokenFile: filepath.Join(dir, "access-token"), admin: admin, objects: objects}
 	const name = "granted"
-	must(t, clientcmd.WriteToFile(clientcmdapi.Config{
+	harness.Must(t, clientcmd.WriteToFile(clientcmdapi.Config{
 		Clusters: map[string]*clientcmdapi.Cluster{name: {
 			Server: admin.Config.Host, TLSServerName: admin.Config.ServerName,
 			CertificateAuthority: admin.Config.CAFile, CertificateAuthorityData: admin.Config.CAData,
@@ -70,9 +71,9 @@ func Keep(t testing.TB, admin *target.Target, parts access.Parts, dir string) Ac
 		CurrentContext: name,
 	}, a.Kubeconfig))
 	a.Config, err = clientcmd.BuildConfigFromFlags("", a.Kubeconfig)
-	must(t, err)
+	harness.Must(t, err)
 	a.Config = kube.Fast(a.Config)
-	must(t, admin.WithRoot(t.Context(), func(_ context.Context, root *api.Client) error {
+	harness.Must(t, admin.WithRoot(t.Context(), func(_ context.Context, root *api.Client) error {
 		return os.WriteFile(a.TokenFile, []byte(accesstest.Token(t, root, parts)), 0o600)
 	}))
 	return a
@@ -83,7 +84,7 @@ func (a Access) Find(t testing.TB, opts target.Options) *target.Target {
 	t.Helper()
 	opts.TokenFile = a.TokenFile
 	vault, err := target.Find(t.Context(), a.Config, opts)
-	must(t, err)
+	harness.Must(t, err)
 	return vault
 }
 
@@ -92,10 +93,10 @@ func (a Access) Revoke(t testing.TB) {
 	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
 	defer cancel()
 	client, err := kube.New(a.admin.Config)
-	must(t, err)
-	must(t, client.Delete(ctx, a.objects))
+	harness.Must(t, err)
+	harness.Must(t, client.Delete(ctx, a.objects))
 	token, err := os.ReadFile(a.TokenFile)
-	must(t, err)
+	harness.Must(t, err)
 	if err := a.admin.WithRoot(ctx, func(ctx context.Context, root *api.Client) error {
 		if err := root.Auth().Token().RevokeTreeWithContext(ctx, string(token)); err != nil {
 			return err
@@ -103,12 +104,5 @@ func (a Access) Revoke(t testing.TB) {
 		return root.Sys().DeletePolicyWithContext(ctx, accesstest.Policy)
 	}); err != nil {
 		t.Logf("cannot remove the test's token and policy from Vault: %v", err)
-	}
-}
-
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
 	}
 }

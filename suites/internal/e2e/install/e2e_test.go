@@ -18,6 +18,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/fixtures/cluster"
 	"github.com/vaultproof/vaultproof/fixtures/environment"
+	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/fixtures/images"
 	"github.com/vaultproof/vaultproof/fixtures/install"
 	"github.com/vaultproof/vaultproof/pkg/report"
@@ -44,15 +45,15 @@ func TestMain(m *testing.M) {
 func TestREADME(t *testing.T) {
 	from, dir, prefix := fromGit(t), t.TempDir(), t.TempDir()
 	repository, err := filepath.Abs(root)
-	must(t, err)
+	harness.Must(t, err)
 	settings := append([]string{"REPOSITORY=file://" + repository}, from.Settings...)
 	installation := strings.ReplaceAll(readmeBlock(t, "sh", "git clone"), "$HOME/.local", prefix)
 	run(t, dir, settings, "bash", "-euxc", installation+`test "$(command -v vaultproof)" = "$0"`, filepath.Join(prefix, "bin", "vaultproof"))
 
 	t.Run("library", func(t *testing.T) {
 		module := filepath.Join(dir, "vault-tests")
-		must(t, os.Mkdir(module, 0o755))
-		must(t, os.WriteFile(filepath.Join(module, "vault_test.go"), []byte(readmeBlock(t, "go", install.Module)), 0o644))
+		harness.Must(t, os.Mkdir(module, 0o755))
+		harness.Must(t, os.WriteFile(filepath.Join(module, "vault_test.go"), []byte(readmeBlock(t, "go", install.Module)), 0o644))
 		output := run(t, module, settings, "bash", "-euxc", readmeBlock(t, "sh", "go mod edit"))
 		if !strings.Contains(output, "CERTIFIED") {
 			t.Error("the test that imports the library did not certify the stack")
@@ -60,7 +61,7 @@ func TestREADME(t *testing.T) {
 	})
 
 	t.Run("certify", func(t *testing.T) {
-		must(t, os.RemoveAll(filepath.Join(dir, "vaultproof"))) // the program must not need the checkout
+		harness.Must(t, os.RemoveAll(filepath.Join(dir, "vaultproof"))) // the program must not need the checkout
 		empty := t.TempDir()
 		writeManifests(t, filepath.Join(empty, "new.yaml"))
 		args := programArgs
@@ -71,7 +72,7 @@ func TestREADME(t *testing.T) {
 		// The example is not hardened and may miss a budget, so exit code 1 is also a verdict.
 		run(t, empty, settings, "bash", append([]string{"-c", `"$0" "$@" || test $? = 1`, filepath.Join(prefix, "bin", "vaultproof")}, args...)...)
 		r, err := report.Load(filepath.Join(empty, "artifacts", "latest"))
-		must(t, err)
+		harness.Must(t, err)
 		if report.ExitCode(r.Verdict) > 1 || !slices.ContainsFunc(r.Checks, func(c report.Check) bool { return c.Status == report.Passed }) {
 			t.Errorf("the verdict is %s, with these checks: %+v", r.Verdict, r.Checks)
 		}
@@ -82,7 +83,7 @@ func TestREADME(t *testing.T) {
 func readmeBlock(t *testing.T, language, text string) string {
 	t.Helper()
 	readme, err := os.ReadFile(filepath.Join(root, "README.md"))
-	must(t, err)
+	harness.Must(t, err)
 	for _, block := range regexp.MustCompile("(?ms)^```"+language+"\n(.*?)^```").FindAllStringSubmatch(string(readme), -1) {
 		if strings.Contains(block[1], text) {
 			return block[1]
@@ -96,25 +97,18 @@ func readmeBlock(t *testing.T, language, text string) string {
 func writeManifests(t *testing.T, path string) {
 	t.Helper()
 	manifests, err := template.ParseFiles("../manifests/testdata/vault.yaml")
-	must(t, err)
+	harness.Must(t, err)
 	var text bytes.Buffer
-	must(t, manifests.Execute(&text, map[string]string{"Namespace": "installed", "Image": images.PortableVaultRef}))
-	must(t, os.WriteFile(path, text.Bytes(), 0o644))
+	harness.Must(t, manifests.Execute(&text, map[string]string{"Namespace": "installed", "Image": images.PortableVaultRef}))
+	harness.Must(t, os.WriteFile(path, text.Bytes(), 0o644))
 }
 
 func fromGit(t *testing.T) install.Source {
 	t.Helper()
 	from, err := install.FromGit(t.Context(), root)
-	must(t, err)
-	t.Cleanup(func() { must(t, install.Forget(context.WithoutCancel(t.Context()), from)) })
+	harness.Must(t, err)
+	t.Cleanup(func() { harness.Must(t, install.Forget(context.WithoutCancel(t.Context()), from)) })
 	return from
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 // TestLibraryOnKind creates a module whose replace directive has a Git URL. The module adds a check, gates on the
@@ -123,18 +117,14 @@ func TestLibraryOnKind(t *testing.T) {
 	from := fromGit(t)
 	run(t, root, nil, "make", "up", "CLUSTER="+clusterName())
 	kind, err := environment.New(environment.Options{Cluster: clusterName()})
-	must(t, err)
+	harness.Must(t, err)
 	kubeconfig, err := kind.Kubeconfig()
-	must(t, err)
+	harness.Must(t, err)
 	dir := t.TempDir()
-	if err := install.Stranger(t.Context(), dir, root, from); err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, install.Stranger(t.Context(), dir, root, from))
 	run(t, dir, slices.Concat(from.Settings, []string{"CGO_ENABLED=0"}), "./gate.sh", kubeconfig)
 	r, err := report.Load(filepath.Join(dir, "artifacts", "latest"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	own := slices.IndexFunc(r.Checks, func(c report.Check) bool { return c.ID == "OWN-01" })
 	if r.Verdict != report.Certified || own < 0 || r.Checks[own].Status != report.Passed {
 		t.Errorf("gate.sh succeeded, but the report has the verdict %s and these checks: %+v", r.Verdict, r.Checks)

@@ -3,11 +3,8 @@
 package manifests
 
 import (
-	"errors"
-	"flag"
 	"net/netip"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -15,18 +12,11 @@ import (
 	"text/template"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/kubernetes"
 
 	"github.com/vaultproof/vaultproof/fixtures/cluster"
+	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/fixtures/images"
-	"github.com/vaultproof/vaultproof/fixtures/suite"
 	"github.com/vaultproof/vaultproof/pkg/report"
-)
-
-var (
-	kubeconfig  = suite.KubeconfigFlag()
-	clusterName = flag.String("cluster", cluster.DefaultName, "name of the kind cluster")
-	program     = flag.String("vaultproof", "", "path of the vaultproof program")
 )
 
 // values is the input of testdata/vault.yaml.
@@ -45,33 +35,22 @@ func (values) Image() string { return images.PortableVaultRef }
 func (v values) file(t *testing.T) string {
 	t.Helper()
 	var text strings.Builder
-	must(t, template.Must(template.ParseFiles("testdata/vault.yaml")).Execute(&text, v))
+	harness.Must(t, template.Must(template.ParseFiles("testdata/vault.yaml")).Execute(&text, v))
 	path := filepath.Join(t.TempDir(), "vault.yaml")
-	must(t, os.WriteFile(path, []byte(text.String()), 0o600))
+	harness.Must(t, os.WriteFile(path, []byte(text.String()), 0o600))
 	return path
 }
 
-// run runs vaultproof and returns its standard output and exit code.
-func run(t *testing.T, args ...string) (string, int) {
+// run runs vaultproof on the kind cluster.
+func run(t *testing.T, args ...string) *harness.Process {
 	t.Helper()
-	if *program == "" {
-		t.Fatal("--vaultproof is required: run `make e2e NAME=manifests`")
-	}
-	cmd := exec.CommandContext(t.Context(), *program, append(args, "--cluster", *clusterName)...)
-	cmd.Stderr = t.Output()
-	output, err := cmd.Output()
-	if exit := (*exec.ExitError)(nil); !errors.As(err, &exit) {
-		must(t, err)
-	}
-	return string(output), cmd.ProcessState.ExitCode()
+	return harness.Command(t, append(args, "--cluster", harness.Cluster())...).Run()
 }
 
 func TestCertify(t *testing.T) {
-	artifacts := t.TempDir()
-	output, code := run(t, "certify", "--manifests", values{Namespace: "vault"}.file(t), "--profile", "failover", "--trials", "1", "--artifacts", artifacts)
-	t.Log(output)
-	written, err := report.Load(filepath.Join(artifacts, "latest"))
-	must(t, err)
+	artifacts := harness.Reports(t, t.Name())
+	certify := run(t, "certify", "--manifests", values{Namespace: "vault"}.file(t), "--profile", "failover", "--trials", "1", "--artifacts", artifacts)
+	written, code := certify.Report(artifacts), certify.ExitCode()
 	if written.Target.Namespace != "vault-sandbox" || len(written.Faults) == 0 || code > 1 || code != report.ExitCode(written.Verdict) {
 		t.Errorf("verdict %s with exit code %d, after %d faults in namespace %s", written.Verdict, code, len(written.Faults), written.Target.Namespace)
 	}
@@ -84,33 +63,21 @@ func TestCertify(t *testing.T) {
 }
 
 func TestRedirectWithTLSAtTheIngress(t *testing.T) {
-	artifacts := t.TempDir()
-	output, _ := run(t, "certify", "--manifests", values{Namespace: "manifests-ingress", Ingress: true}.file(t), "--run-checks", "TLS-04", "--artifacts", artifacts)
-	written, err := report.Load(filepath.Join(artifacts, "latest"))
-	must(t, err)
+	artifacts := harness.Reports(t, t.Name())
+	certify := run(t, "certify", "--manifests", values{Namespace: "manifests-ingress", Ingress: true}.file(t), "--run-checks", "TLS-04", "--artifacts", artifacts)
+	written := certify.Report(artifacts)
 	if !slices.ContainsFunc(written.Checks, func(c report.Check) bool {
 		return c.ID == "TLS-04" && c.Status == report.Passed && c.Measurements["captured_packets_total"] > 0
 	}) {
-		t.Errorf("TLS-04 did not pass with a packet capture:\n%s", output)
+		t.Error("TLS-04 did not pass with a packet capture")
 	}
 }
 
 func requireRemoved(t *testing.T, namespace string) {
 	t.Helper()
-	config, err := cluster.NewExisting(kubeconfig(), "").Config()
-	must(t, err)
-	client, err := kubernetes.NewForConfig(config)
-	must(t, err)
-	left, err := client.CoreV1().Namespaces().List(t.Context(), metav1.ListOptions{LabelSelector: cluster.SandboxLabel + "=" + namespace})
-	must(t, err)
+	left, err := harness.Client(t).CoreV1().Namespaces().List(t.Context(), metav1.ListOptions{LabelSelector: cluster.SandboxLabel + "=" + namespace})
+	harness.Must(t, err)
 	if len(left.Items) > 0 {
 		t.Errorf("namespace %s was not removed", left.Items[0].Name)
-	}
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
 	}
 }

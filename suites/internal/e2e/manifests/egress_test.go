@@ -16,6 +16,7 @@ import (
 	"sigs.k8s.io/e2e-framework/pkg/envconf"
 
 	"github.com/vaultproof/vaultproof/fixtures/cluster"
+	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/fixtures/sandbox"
 	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/pkg/faulttest/vaultenv"
@@ -29,11 +30,11 @@ type listener struct {
 }
 
 func listen(t *testing.T) *listener {
-	gateway, err := exec.Command("docker", "inspect", "--format", "{{.NetworkSettings.Networks.kind.Gateway}}", *clusterName+"-control-plane").Output()
-	must(t, err)
+	gateway, err := exec.Command("docker", "inspect", "--format", "{{.NetworkSettings.Networks.kind.Gateway}}", harness.Cluster()+"-control-plane").Output()
+	harness.Must(t, err)
 	socket, err := net.Listen("tcp", net.JoinHostPort(strings.TrimSpace(string(gateway)), "0"))
-	must(t, err)
-	t.Cleanup(func() { must(t, socket.Close()) })
+	harness.Must(t, err)
+	t.Cleanup(func() { harness.Must(t, socket.Close()) })
 	l := &listener{address: netip.MustParseAddrPort(socket.Addr().String())}
 	go func() {
 		for {
@@ -52,7 +53,7 @@ func listen(t *testing.T) *listener {
 func (l *listener) requireReachable(t *testing.T) {
 	t.Helper()
 	script := fmt.Sprintf("cat </dev/tcp/%s/%d", l.address.Addr(), l.address.Port())
-	output, err := exec.Command("docker", "exec", *clusterName+"-worker", "timeout", "10", "bash", "-c", script).CombinedOutput()
+	output, err := exec.Command("docker", "exec", harness.Cluster()+"-worker", "timeout", "10", "bash", "-c", script).CombinedOutput()
 	if err != nil || l.connections.Swap(0) != 1 {
 		t.Fatalf("without a sandbox, a node must reach the listener: %v: %s", err, output)
 	}
@@ -64,10 +65,10 @@ func (l *listener) requireUnreachable(t *testing.T, vault *faulttest.Vault) {
 	// The gateway's address is also that of Docker's DNS server, which knows the names of the nodes without forwarding.
 	script := fmt.Sprintf(`nc -w 2 %[1]s %[2]d </dev/null && echo connected
 nslookup -type=a -timeout=2 %[3]s-worker2. %[1]s | grep ^Name:
-nslookup -type=a -timeout=10 %[3]s-control-plane. %[1]s | grep -c ^Name:`, l.address.Addr(), l.address.Port(), *clusterName)
+nslookup -type=a -timeout=10 %[3]s-control-plane. %[1]s | grep -c ^Name:`, l.address.Addr(), l.address.Port(), harness.Cluster())
 	command := kube.Command{Namespace: vault.Namespace, Pod: "vault-0", Container: vault.Container, Args: []string{"sh", "-c", script}}
 	output, err := command.Output(t.Context(), vault.Config, vault.Client)
-	must(t, err)
+	harness.Must(t, err)
 	if strings.TrimSpace(output) != "1" {
 		t.Errorf("only the control plane's name may resolve, but the probe printed %q", output)
 	}
@@ -81,17 +82,17 @@ func (l *listener) inSandbox(t *testing.T, v values, test func(*faulttest.Vault)
 	l.requireReachable(t)
 	v.Namespace, v.Listener = "manifests-egress", &l.address
 	cfg := envconf.New()
-	ctx, err := sandbox.DeployManifests(v.file(t), sandbox.Options{Cluster: *clusterName, AllowPrivileged: v.HostNetwork})(t.Context(), cfg)
+	ctx, err := sandbox.DeployManifests(v.file(t), sandbox.Options{Cluster: harness.Cluster(), AllowPrivileged: v.HostNetwork})(t.Context(), cfg)
 	defer func() {
 		_, err := sandbox.RemoveManifests("")(context.WithoutCancel(ctx), cfg)
-		must(t, err)
+		harness.Must(t, err)
 		requireRemoved(t, v.Namespace)
 		l.requireReachable(t)
 	}()
-	must(t, err)
+	harness.Must(t, err)
 	vault, _ := vaultenv.GetVaultFromContext(ctx, "")
 	pods, err := vault.Pods(ctx)
-	must(t, err)
+	harness.Must(t, err)
 	if spec := pods[0].Spec; spec.HostNetwork != v.HostNetwork || len(spec.InitContainers) != 1 {
 		t.Fatalf("the pod has hostNetwork %t and %d init containers, so the test proves nothing", spec.HostNetwork, len(spec.InitContainers))
 	}
@@ -117,15 +118,15 @@ func TestEgressAfterANodeRestart(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 		defer cancel()
 		pods, err := vault.Pods(ctx)
-		must(t, err)
-		power, err := cluster.NewPower(ctx, *clusterName)
-		must(t, err)
+		harness.Must(t, err)
+		power, err := cluster.NewPower(ctx, harness.Cluster())
+		harness.Must(t, err)
 		node := pods[0].Spec.NodeName
 		off := power.Off(ctx, node)
-		must(t, power.On(context.WithoutCancel(ctx), node))
-		must(t, off)
+		harness.Must(t, power.On(context.WithoutCancel(ctx), node))
+		harness.Must(t, off)
 		_, err = vault.WaitHealthy(ctx)
-		must(t, err)
+		harness.Must(t, err)
 		l.requireUnreachable(t, vault)
 	})
 }

@@ -3,11 +3,11 @@
 package manifests
 
 import (
-	"context"
 	"encoding/json"
 	"strings"
 	"testing"
 
+	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/fixtures/sandbox"
 	"github.com/vaultproof/vaultproof/pkg/manifest"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
@@ -29,10 +29,11 @@ func TestRehearseHarmlessChange(t *testing.T) {
 }
 
 func TestRehearseCommandFindsABrokenStart(t *testing.T) {
-	output, code := run(t, "upgrade", "rehearse", "--output", "json",
+	command := run(t, "upgrade", "rehearse", "--output", "json",
 		"--base", values{Namespace: rehearsalNamespace}.file(t), "--manifests", values{Namespace: rehearsalNamespace, LogLevel: "loud"}.file(t))
 	var result rollout.Result
-	must(t, json.Unmarshal([]byte(output), &result))
+	harness.Must(t, json.Unmarshal([]byte(command.Stdout()), &result))
+	code := command.ExitCode()
 	if code != 1 || result.Answer != upgrade.No || !strings.Contains(strings.Join(result.Reasons, " "), "unknown log level") {
 		t.Errorf("got %s with exit code %d: %v", result.Answer, code, result.Reasons)
 	}
@@ -51,16 +52,16 @@ func rehearse(t *testing.T, from, to values) *rollout.Result {
 	read := func(v values) *manifest.Set {
 		v.Namespace = rehearsalNamespace
 		set, err := manifest.Read(nil, v.file(t))
-		must(t, err)
+		harness.Must(t, err)
 		return set
 	}
-	s, err := sandbox.New(t.Context(), read(from), sandbox.Options{Cluster: *clusterName})
-	must(t, err)
+	s, err := sandbox.New(t.Context(), read(from), sandbox.Options{Cluster: harness.Cluster()})
+	harness.Must(t, err)
 	change, err := s.PlanUpgrade(t.Context(), read(to))
-	must(t, err)
-	t.Cleanup(func() { must(t, s.Remove(context.Background())) })
+	harness.Must(t, err)
+	harness.Cleanup(t, s.Remove)
 	result := rollout.NewRehearsal()
 	rehearsal.Rehearsal{Sandbox: s, Upgrade: change, Say: t.Logf}.Run(t.Context(), result)
-	must(t, result.Print(t.Output()))
+	harness.Must(t, result.Print(t.Output()))
 	return result
 }

@@ -23,7 +23,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/vaultproof/vaultproof/deploy/nightly"
-	"github.com/vaultproof/vaultproof/fixtures/cluster"
+	"github.com/vaultproof/vaultproof/fixtures/harness/kindenv"
 	"github.com/vaultproof/vaultproof/fixtures/images"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/kustomize"
@@ -64,9 +64,7 @@ func loadSuitesImage(t *testing.T) {
 	g.Expect(images.WriteSuites(t.Context(), archive)).To(Succeed())
 	content, err := os.ReadFile(archive)
 	g.Expect(err).NotTo(HaveOccurred())
-	kind, err := cluster.NewKind(cluster.Config{Name: *clusterName})
-	g.Expect(err).NotTo(HaveOccurred())
-	g.Expect(kind.LoadOnceBeside(t.Context(), "suites", archive, fmt.Sprintf("%x", sha256.Sum256(content)))).To(Succeed())
+	g.Expect(kindenv.Nodes(t).LoadOnceBeside(t.Context(), "suites", archive, fmt.Sprintf("%x", sha256.Sum256(content)))).To(Succeed())
 }
 
 // render returns the objects of the nightly run, which exports to a receiver.

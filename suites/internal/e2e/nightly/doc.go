@@ -1,3 +1,4 @@
-// Package e2e tests the nightly CronJob, its exports and the retrieval of its reports on the kind cluster. Run it with
-// `make e2e NAME=nightly`.
+// Package e2e runs the nightly CronJob three times with only its own roles, and breaks the active Service before the
+// third. The webhook's message must name the cause, the alert must fire, and the retrieved page must show the change.
+// The test requires a local Docker daemon.
 package e2e

@@ -4,10 +4,8 @@ package e2e
 
 import (
 	"context"
-	"flag"
 	"html"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"testing"
 
@@ -17,20 +15,11 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/vaultproof/vaultproof/deploy/monitoring"
-	"github.com/vaultproof/vaultproof/fixtures/cluster"
-	"github.com/vaultproof/vaultproof/fixtures/suite"
+	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/pkg/alert"
-	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/stack"
 	"github.com/vaultproof/vaultproof/pkg/target"
-)
-
-var (
-	program     = flag.String("vaultproof", "", "path of the vaultproof program")
-	reports     = flag.String("reports", "", "directory for the retrieved runs, the logs and the messages")
-	clusterName = flag.String("cluster", cluster.DefaultName, "name of the kind cluster")
-	kubeconfig  = suite.KubeconfigFlag()
 )
 
 const (
@@ -40,19 +29,14 @@ const (
 )
 
 func TestBrokenVaultIsReported(t *testing.T) {
-	if *program == "" || *reports == "" || kubeconfig() == "" {
-		t.Fatal("--vaultproof, --reports and --kubeconfig are required: run `make e2e NAME=nightly`")
-	}
 	g := NewWithT(t)
 	// Each test has its own directory, because the history page would include the runs of an earlier one.
-	g.Expect(os.MkdirAll(*reports, 0o755)).To(Succeed())
-	dir, err := os.MkdirTemp(*reports, "test-")
+	reports := harness.Reports(t)
+	g.Expect(os.MkdirAll(reports, 0o755)).To(Succeed())
+	dir, err := os.MkdirTemp(reports, "test-")
 	g.Expect(err).NotTo(HaveOccurred())
 	t.Logf("the results are in %s", dir)
-	config, err := cluster.NewExisting(kubeconfig(), "").Config()
-	g.Expect(err).NotTo(HaveOccurred())
-	client, err := kubernetes.NewForConfig(kube.Fast(config))
-	g.Expect(err).NotTo(HaveOccurred())
+	config, client := harness.Config(t), harness.Client(t)
 
 	loadSuitesImage(t)
 	receiver := startReceiver(t, client)
@@ -117,9 +101,7 @@ func expectAlert(t *testing.T, passed, failed exports) {
 
 func expectRetrievedPage(t *testing.T, client kubernetes.Interface, dir, lastRun string) {
 	g := NewWithT(t)
-	output, err := exec.CommandContext(t.Context(), *program, "retrieve", "--kubeconfig", kubeconfig(), "--all", dir).CombinedOutput()
-	t.Logf("vaultproof retrieve:\n%s", output)
-	g.Expect(err).NotTo(HaveOccurred())
+	harness.Command(t, "retrieve", "--kubeconfig", harness.Kubeconfig(), "--all", dir).MustSucceed()
 	g.Eventually(func() ([]string, error) { return podNames(t.Context(), client, target.RunLabel+"=retrieve") }, "1m", "1s").Should(BeEmpty())
 
 	runs, skipped, err := report.ReadRuns(dir)

@@ -2,7 +2,8 @@
 // each row it deploys a Vault on the kind cluster, runs `upgrade check` and `upgrade rehearse`, and then
 // upgrades the Vault. After GO, Vault must serve its clients. After NO, it must fail as predicted.
 //
-// It requires the build tag e2e. The rows are grouped as sound, defect and shape:
+// The upgrades go from 1.19.0 to 1.21.4 to 2.0.1, and require a conda client. The rows are grouped as
+// sound, defect and shape:
 //
 //	make e2e NAME=oracle
 //	make e2e NAME=oracle ARGS=-test.run=TestOracle/defect/tls

@@ -3,8 +3,6 @@
 package oracle
 
 import (
-	"context"
-	"flag"
 	"fmt"
 	"os"
 	"testing"
@@ -15,18 +13,11 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
-	"github.com/vaultproof/vaultproof/fixtures/cluster"
-	"github.com/vaultproof/vaultproof/fixtures/environment"
-	"github.com/vaultproof/vaultproof/fixtures/images"
-	"github.com/vaultproof/vaultproof/fixtures/suite"
-	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/fixtures/harness"
+	"github.com/vaultproof/vaultproof/fixtures/harness/kindenv"
 )
 
-var (
-	kubeconfig  = suite.KubeconfigFlag()
-	clusterName = flag.String("cluster", cluster.DefaultName, "name of the kind cluster")
-	program     = flag.String("vaultproof", "", "path of the vaultproof program")
-)
+const pollInterval = 500 * time.Millisecond
 
 // lab is what the rows share.
 type lab struct {
@@ -46,17 +37,11 @@ type line struct {
 }
 
 func TestOracle(t *testing.T) {
-	if kubeconfig() == "" || *program == "" {
-		t.Fatal("--kubeconfig and --vaultproof are required: run `make e2e NAME=oracle`")
-	}
-	config, err := cluster.NewExisting(kubeconfig(), "").Config()
-	must(t, err)
-	client, err := kubernetes.NewForConfig(kube.Fast(config))
-	must(t, err)
+	config, client := harness.Config(t), harness.Client(t)
 	l := &lab{config: config, client: client, loaded: map[string]bool{}}
 	t.Cleanup(func() {
 		l.print(t)
-		must(t, l.removals.Wait())
+		harness.Must(t, l.removals.Wait())
 	})
 	// The longest rows are first.
 	for _, r := range shapeRows {
@@ -89,13 +74,9 @@ func (l *lab) load(t *testing.T, version string) {
 	if l.loaded[version] {
 		return
 	}
-	env, err := environment.New(environment.Options{Cluster: *clusterName, Images: images.Auto})
-	must(t, err)
-	set, err := env.Builder().VaultVariants(t.Context(), version)
-	must(t, err)
-	kind, err := cluster.NewKind(cluster.Config{Name: *clusterName, NodeImage: images.NodeRef})
-	must(t, err)
-	must(t, kind.LoadOnceBeside(t.Context(), "vault-variants-"+version, set.LoadArchive, set.LoadKey))
+	set, err := kindenv.Environment(t).Builder().VaultVariants(t.Context(), version)
+	harness.Must(t, err)
+	harness.Must(t, kindenv.Nodes(t).LoadOnceBeside(t.Context(), "vault-variants-"+version, set.LoadArchive, set.LoadKey))
 	l.loaded[version] = true
 }
 
@@ -109,21 +90,5 @@ func (l *lab) print(t *testing.T) {
 		}
 		_, _ = fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", r.name, r.upgrade, r.check, r.rehearse, status, r.duration.Round(time.Second), r.reality)
 	}
-	must(t, table.Flush())
-}
-
-// eventually calls do until it succeeds, and returns its last error after the timeout.
-func eventually(ctx context.Context, timeout time.Duration, do func() error) error {
-	for deadline := time.Now().Add(timeout); ; time.Sleep(500 * time.Millisecond) {
-		if err := do(); err == nil || ctx.Err() != nil || time.Now().After(deadline) {
-			return err
-		}
-	}
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, table.Flush())
 }

@@ -9,11 +9,12 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/pkg/issuer"
 )
 
 func pod(change func(*corev1.PodSpec)) edit {
-	return func(v *vault) { must(v.t, v.EditPod(change)) }
+	return func(v *vault) { harness.Must(v.t, v.EditPod(change)) }
 }
 
 func container(change func(*corev1.Container)) edit {
@@ -21,7 +22,7 @@ func container(change func(*corev1.Container)) edit {
 }
 
 func config(old, replacement string) edit {
-	return func(v *vault) { must(v.t, v.EditConfig(old, replacement)) }
+	return func(v *vault) { harness.Must(v.t, v.EditConfig(old, replacement)) }
 }
 
 func addConfig(text string) edit {
@@ -72,13 +73,13 @@ var (
 // replaceTLSKey stores a private key that does not match the certificate.
 func replaceTLSKey(v *vault) {
 	ca, err := issuer.NewCA("other", time.Hour)
-	must(v.t, err)
+	harness.Must(v.t, err)
 	other, err := ca.Server("vault", []string{"localhost"}, time.Hour)
-	must(v.t, err)
+	harness.Must(v.t, err)
 	secrets := v.lab.client.CoreV1().Secrets(v.Namespace())
 	secret, err := secrets.Get(v.t.Context(), "vault-tls", metav1.GetOptions{})
-	must(v.t, err)
+	harness.Must(v.t, err)
 	secret.Data["tls.key"] = other.Key
 	_, err = secrets.Update(v.t.Context(), secret, metav1.UpdateOptions{})
-	must(v.t, err)
+	harness.Must(v.t, err)
 }

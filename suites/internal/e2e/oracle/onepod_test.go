@@ -3,6 +3,7 @@
 package oracle
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"regexp"
@@ -13,6 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/shape"
 	"github.com/vaultproof/vaultproof/suites/upgradetest"
 )
@@ -40,7 +42,7 @@ func (r row) test(t *testing.T, l *lab, got *line) {
 	v := l.deploy(t, shape.Shape{Replicas: 1, Storage: shape.Raft, Unsealer: shape.Manual, TLS: r.tls}, r.route, r.deployed...)
 	v.addApplication(r.policy)
 	v.edit(r.later)
-	must(t, v.Apply(t.Context()))
+	harness.Must(t, v.Apply(t.Context()))
 
 	findings := r.ask(v, got)
 	if err := v.serve(); err != nil {
@@ -74,7 +76,7 @@ func (r row) test(t *testing.T, l *lab, got *line) {
 // ask records the answers of the gate, and returns the findings of the check.
 func (r row) ask(v *vault, got *line) string {
 	if r.library {
-		answer := upgradetest.Run(v.t, upgradetest.Options{To: r.image(), Kubeconfig: kubeconfig(), TargetFile: v.file("target.yaml")})
+		answer := upgradetest.Run(v.t, upgradetest.Options{To: r.image(), Kubeconfig: harness.Kubeconfig(), TargetFile: v.file("target.yaml")})
 		got.check = strings.ToUpper(string(answer)) // of both steps
 		got.rehearse = got.check
 		return ""
@@ -98,17 +100,17 @@ func (v *vault) upgrade(r route) error {
 	container(func(c *corev1.Container) { c.TerminationMessagePolicy = corev1.TerminationMessageFallbackToLogsOnError })(v)
 	v.merge(r.image())
 	// Until the controller has seen the change, it would recreate the pod from the old template.
-	must(v.t, eventually(ctx, time.Minute, func() error {
+	harness.Must(v.t, harness.Poll(ctx, pollInterval, time.Minute, func(context.Context) error {
 		set, err := v.lab.client.AppsV1().StatefulSets(v.Namespace()).Get(ctx, "vault", metav1.GetOptions{})
 		if err == nil && set.Status.ObservedGeneration < set.Generation {
 			return errors.New("the StatefulSet controller has not seen the new template")
 		}
 		return err
 	}))
-	must(v.t, pods.Delete(ctx, firstPod, *metav1.NewDeleteOptions(2)))
+	harness.Must(v.t, pods.Delete(ctx, firstPod, *metav1.NewDeleteOptions(2)))
 
 	var failure error
-	must(v.t, eventually(ctx, 3*time.Minute, func() error {
+	harness.Must(v.t, harness.Poll(ctx, pollInterval, 3*time.Minute, func(context.Context) error {
 		pod, err := pods.Get(ctx, firstPod, metav1.GetOptions{})
 		if err != nil || pod.Spec.Containers[0].Image != r.image() {
 			return errors.Join(errors.New("the pod has not been replaced"), err)
@@ -141,7 +143,7 @@ func (v *vault) upgrade(r route) error {
 // starve the other rows, so that ends the wait.
 func (v *vault) activate() error {
 	var failure error
-	err := eventually(v.t.Context(), 2*time.Minute, func() error {
+	err := harness.Poll(v.t.Context(), pollInterval, 2*time.Minute, func(context.Context) error {
 		if err := v.Unseal(v.t.Context(), firstPod); err != nil {
 			return err
 		}

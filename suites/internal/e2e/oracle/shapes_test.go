@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/fixtures/images"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/shape"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rollout"
@@ -50,7 +51,7 @@ func (r shapeRow) test(t *testing.T, l *lab, got *line) {
 		r.run(v, got, load)
 	}
 	v.requireVersion(r.to)
-	must(t, v.serve())
+	harness.Must(t, v.serve())
 }
 
 func (r shapeRow) run(v *vault, got *line, load []string) {
@@ -72,9 +73,9 @@ func (r shapeRow) run(v *vault, got *line, load []string) {
 
 func (r shapeRow) watch(v *vault, got *line, load []string) {
 	before, err := v.Restarts(v.t.Context())
-	must(v.t, err)
+	harness.Must(v.t, err)
 	run := v.command("run", r.image(), load...)
-	if answer := run.run(); answer == answerGo || !strings.Contains(run.stdout.String()+run.stderr.String(), "upgrade watch") {
+	if answer := run.run(); answer == answerGo || !strings.Contains(run.Output(), "upgrade watch") {
 		v.t.Fatalf("run says %s, want a refusal that recommends upgrade watch", answer)
 	}
 	if after, err := v.Restarts(v.t.Context()); err != nil || !maps.Equal(before, after) {
@@ -82,17 +83,18 @@ func (r shapeRow) watch(v *vault, got *line, load []string) {
 	}
 
 	watch := v.command("watch", r.image(), append(load, "--timeout", "6m")...)
-	log := watch.Stderr
-	watch.Stderr = nil
-	progress, err := watch.StderrPipe()
-	must(v.t, err)
-	must(v.t, watch.Start())
+	log := watch.Cmd.Stderr
+	watch.Cmd.Stderr = nil
+	progress, err := watch.Cmd.StderrPipe()
+	harness.Must(v.t, err)
+	watch.Start()
 	for lines := bufio.NewScanner(io.TeeReader(progress, log)); lines.Scan(); {
 		if strings.Contains(lines.Text(), "start the upgrade now") {
 			v.merge(r.image()) // RollingUpdate replaces the first pod, which is active, last
 		}
 	}
-	got.reality = "run refuses; watch: " + watch.verifyLoad(watch.answer(watch.Wait()))
+	watch.Wait()
+	got.reality = "run refuses; watch: " + watch.verifyLoad(watch.answer())
 }
 
 // verifyLoad requires GO and no lost write from run or watch, and returns a summary.
@@ -101,7 +103,7 @@ func (c *command) verifyLoad(answer string) string {
 		Reasons []string
 		Clients *rollout.Clients
 	}
-	if err := json.Unmarshal(c.stdout.Bytes(), &result); err != nil || result.Clients == nil {
+	if err := json.Unmarshal([]byte(c.Stdout()), &result); err != nil || result.Clients == nil {
 		c.v.t.Fatalf("the answer is %s and no clients were measured: %v %v", answer, result.Reasons, err)
 	}
 	longest := 0.0

@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/vault/api"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/fixtures/images"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/shape"
 )
@@ -45,7 +46,7 @@ type edit func(*vault)
 func (l *lab) deploy(t *testing.T, s shape.Shape, r route, edits ...edit) *vault {
 	s.Name, s.Image = "oracle-"+filepath.Base(t.Name()), r.variant.Image(r.from)
 	deployed, err := shape.New(l.config, s)
-	must(t, err)
+	harness.Must(t, err)
 	v := &vault{Vault: deployed, t: t, lab: l, dir: t.TempDir()}
 	v.edit(edits)
 	var selfHeal sync.WaitGroup
@@ -53,7 +54,7 @@ func (l *lab) deploy(t *testing.T, s shape.Shape, r route, edits ...edit) *vault
 		selfHeal.Wait()
 		l.removals.Go(func() error { return v.Remove(context.Background()) })
 	})
-	must(t, v.Deploy(t.Context()))
+	harness.Must(t, v.Deploy(t.Context()))
 	selfHeal.Go(func() { v.Reconcile(t.Context()) })
 
 	target := "namespace: " + v.Namespace() + "\ntokenFile: token\n"
@@ -61,7 +62,7 @@ func (l *lab) deploy(t *testing.T, s shape.Shape, r route, edits ...edit) *vault
 		target += "sharesFile: unseal-keys\n"
 	}
 	for name, content := range map[string]string{"target.yaml": target, "token": v.Token, "unseal-keys": strings.Join(v.Keys, "\n")} {
-		must(t, os.WriteFile(v.file(name), []byte(content+"\n"), 0o600))
+		harness.Must(t, os.WriteFile(v.file(name), []byte(content+"\n"), 0o600))
 	}
 	return v
 }
@@ -77,31 +78,31 @@ func (v *vault) edit(edits []edit) {
 // merge deploys the new image, without replacing a pod unless the update strategy does.
 func (v *vault) merge(image string) {
 	container(func(c *corev1.Container) { c.Image = image })(v)
-	must(v.t, v.Apply(v.t.Context()))
+	harness.Must(v.t, v.Apply(v.t.Context()))
 }
 
 func (v *vault) admin() *api.Client {
 	client, err := v.Client(firstPod)
-	must(v.t, err)
+	harness.Must(v.t, err)
 	return client
 }
 
 func (v *vault) write(path string, data map[string]any) {
 	v.t.Helper()
 	_, err := v.admin().Logical().WriteWithContext(v.t.Context(), path, data)
-	must(v.t, err)
+	harness.Must(v.t, err)
 }
 
 // addApplication creates a secret, and a user with a policy that must allow the requests of serve.
 func (v *vault) addApplication(policy string) {
-	must(v.t, eventually(v.t.Context(), time.Minute, v.active))
+	harness.Must(v.t, harness.Poll(v.t.Context(), pollInterval, time.Minute, func(context.Context) error { return v.active() }))
 	v.write("sys/mounts/secret", map[string]any{"type": "kv"})
 	v.write("secret/app", map[string]any{"password": "kept"})
 	v.write("sys/policies/acl/app", map[string]any{"policy": cmp.Or(policy, `path "secret/*" { capabilities = ["create", "read", "update"] }`)})
 	v.write("sys/auth/userpass", map[string]any{"type": "userpass"})
 	v.write("auth/userpass/users/app", map[string]any{"password": "app", "token_policies": "app"})
 	_, entity, err := v.login()
-	must(v.t, err)
+	harness.Must(v.t, err)
 	v.write("identity/entity/id/"+entity, map[string]any{"name": "app"})
 }
 
@@ -142,9 +143,9 @@ func (v *vault) serve() error {
 func (v *vault) requireVersion(version string) {
 	for i := range v.Replicas {
 		client, err := v.Client(fmt.Sprint("vault-", i))
-		must(v.t, err)
+		harness.Must(v.t, err)
 		status, err := client.Sys().SealStatusWithContext(v.t.Context())
-		must(v.t, err)
+		harness.Must(v.t, err)
 		if status.Sealed || status.Version != version {
 			v.t.Fatalf("pod %d has version %s and sealed=%t, want %s unsealed", i, status.Version, status.Sealed, version)
 		}

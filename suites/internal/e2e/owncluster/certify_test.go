@@ -9,8 +9,10 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
+	. "github.com/onsi/gomega"
+
+	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/fixtures/install"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -44,7 +46,10 @@ func (p *place) certify(t *testing.T) {
 	}
 	p.certifies(t, "smoke", smoke)
 	p.interrupt(t)
-	p.certifies(t, p.flavor.profile(), "go test -C "+p.externalModule(t, libraryTest)+" . -v -timeout 0 -ldflags=-s -args --kubeconfig ~/.kube/config --artifacts ~/artifacts --profile "+p.flavor.profile()+" "+*more)
+	t.Run("profile", func(t *testing.T) {
+		p.certifies(t, p.flavor.profile(), "go test -C "+p.externalModule(t, libraryTest)+" . -v -timeout 0 -ldflags=-s "+
+			"-args --kubeconfig ~/.kube/config --artifacts ~/artifacts --profile "+p.flavor.profile()+" "+*more)
+	})
 }
 
 // certifies runs a command, which must certify the profile and leave nothing behind.
@@ -71,13 +76,9 @@ func (p *place) certifies(t *testing.T, profile, command string) {
 func (p *place) externalModule(t *testing.T, test string) string {
 	t.Helper()
 	root, err := filepath.Abs("../../../..")
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	module := t.TempDir()
-	if err := os.WriteFile(filepath.Join(module, "vault_test.go"), []byte(test), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, os.WriteFile(filepath.Join(module, "vault_test.go"), []byte(test), 0o644))
 	create := exec.CommandContext(p.ctx, "sh", "-ec", `cp "$0/go.mod" "$0/go.sum" .; go mod edit -module=example.org/vault-tests -require="$1@v0.0.0" -replace="$1=$0"`, root, install.Module)
 	create.Dir = module
 	if out, err := create.CombinedOutput(); err != nil {
@@ -89,18 +90,13 @@ func (p *place) externalModule(t *testing.T, test string) string {
 // interrupt sends Ctrl-C to a run once it has a helper pod and a Service.
 func (p *place) interrupt(t *testing.T) {
 	t.Helper()
-	run := exec.CommandContext(p.ctx, *program, "certify", "--kubeconfig", p.kubeconfig(), "--run-checks", "RES-01", "--yes")
-	run.Dir, run.Env, run.Stdout, run.Stderr = p.dir, p.environment(t), os.Stdout, os.Stderr
-	if err := run.Start(); err != nil {
-		t.Fatal(err)
-	}
-	if !p.eventually(5*time.Minute, func() bool { return strings.Contains(p.runObjects(t), "service/") }) {
-		t.Error("the run created no Service")
-	}
-	if err := run.Process.Signal(syscall.SIGINT); err != nil {
-		t.Error(err)
-	}
-	if err := run.Wait(); err == nil {
+	run := harness.Command(t, "certify", "--kubeconfig", p.kubeconfig(), "--run-checks", "RES-01", "--yes")
+	run.Cmd.Dir, run.Cmd.Env = p.dir, p.environment(t)
+	run.Start()
+	NewWithT(t).Eventually(p.ctx, func() string { return p.runObjects(t) }, "5m", "2s").Should(ContainSubstring("service/"))
+	harness.Must(t, run.Cmd.Process.Signal(syscall.SIGINT))
+	run.Wait()
+	if run.ExitCode() == 0 {
 		t.Error("an interrupted run exited with code 0")
 	}
 	p.expectNoLeftovers(t)
@@ -114,7 +110,5 @@ func (p *place) runObjects(t *testing.T) string {
 
 func (p *place) expectNoLeftovers(t *testing.T) {
 	t.Helper()
-	if !p.eventually(time.Minute, func() bool { return p.runObjects(t) == "" }) {
-		t.Errorf("the run left these objects:\n%s", p.runObjects(t))
-	}
+	NewWithT(t).Eventually(p.ctx, func() string { return p.runObjects(t) }, "1m", "2s").Should(BeEmpty(), "the run left objects")
 }

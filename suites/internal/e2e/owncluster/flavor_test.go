@@ -9,9 +9,11 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
+	. "github.com/onsi/gomega"
 	"sigs.k8s.io/kind/pkg/apis/config/v1alpha4"
+
+	"github.com/vaultproof/vaultproof/fixtures/harness"
 )
 
 // flavor selects which behavior of a managed cluster the kind cluster imitates. Every flavor has DNS records that are
@@ -96,9 +98,7 @@ func (p *place) configure(t *testing.T, config *v1alpha4.Cluster) {
 		return
 	}
 	file := filepath.Join(p.dir, "admission.yaml")
-	if err := os.WriteFile(file, []byte(podSecurity), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, os.WriteFile(file, []byte(podSecurity), 0o644))
 	config.KubeadmConfigPatches = append(config.KubeadmConfigPatches, slowProxy, useAdmissionFile)
 	config.Nodes[0].ExtraMounts = []v1alpha4.Mount{{HostPath: file, ContainerPath: admissionFile, Readonly: true}}
 }
@@ -128,11 +128,10 @@ func (p *place) verifyFlavor(t *testing.T) {
 		p.kubectl(t, "label", "namespace", "kube-public", "--overwrite", "pod-security.kubernetes.io/enforce=privileged")
 		defer p.kubectl(t, "label", "namespace", "kube-public", "pod-security.kubernetes.io/enforce-")
 	}
-	var out string
-	if !p.eventually(30*time.Second, func() bool { // the API server loads a new policy within seconds
-		out, _ = p.tryKubectl("run", "refused", "-n", "kube-public", "--image=none", "--dry-run=server", "--overrides="+overrides)
-		return strings.Contains(out, refusal)
-	}) {
-		t.Fatalf("the cluster is not of flavor %s: a pod was not refused with %q: %s", p.flavor, refusal, out)
+	createPod := func() string {
+		out, _ := p.tryKubectl("run", "refused", "-n", "kube-public", "--image=none", "--dry-run=server", "--overrides="+overrides)
+		return out
 	}
+	// The API server loads a new policy within seconds.
+	NewWithT(t).Eventually(p.ctx, createPod, "30s", "2s").Should(ContainSubstring(refusal), "the cluster is not of flavor %s", p.flavor)
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
@@ -41,9 +42,7 @@ func moduleGrants() []secretmanager.Grant {
 // grant replaces all grants.
 func (p *place) grant(t *testing.T, grants []secretmanager.Grant) {
 	t.Helper()
-	if err := p.keyStore.SetGrants(grants); err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, p.keyStore.SetGrants(grants))
 }
 
 // actAsOwner adds, until the step ends, the access that the project's owner has to the keys of the deployed Vault.

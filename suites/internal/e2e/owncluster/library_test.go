@@ -12,6 +12,9 @@ import (
 	"testing"
 	"time"
 
+	. "github.com/onsi/gomega"
+
+	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
@@ -32,9 +35,7 @@ digests: images.lock
 // module's grants. Each run must leave the cluster and that Vault as they were.
 func (p *place) library(t *testing.T) {
 	text, err := os.ReadFile("../../../examples/certify/vault_test.go")
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	options := fmt.Sprintf("Options{Kubeconfig: %q, Stack: %q, Artifacts: %q}",
 		p.kubeconfig(), p.writeSettings(t, "test-stack.yaml", testSettings), filepath.Join(p.dir, "artifacts"))
 	profile := "quick"
@@ -48,10 +49,8 @@ func (p *place) library(t *testing.T) {
 	p.expectMissingGrantNamed(t, command)
 	for range 2 {
 		p.certifies(t, profile, command)
-		var now string
-		if !p.eventually(time.Minute, func() bool { now = p.sharedState(t); return now == before }) {
-			t.Errorf("the test changed the cluster from\n%s\nto\n%s", before, now)
-		}
+		objects := func() []string { return strings.Split(p.sharedState(t), "\n") }
+		NewWithT(t).Eventually(p.ctx, objects, "1m", "2s").Should(ConsistOf(strings.Split(before, "\n")), "the test changed the cluster")
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
 
+	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/fixtures/images"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -39,8 +40,8 @@ func startDatabase(t *testing.T, n nodes, vault *target.Target, namespace string
 	builder := n.env.Builder()
 	builder.Omit = []string{images.ProberRef, images.TenantAppRef, images.DefaultVaultRef} // leaves PostgreSQL
 	set, err := builder.Tenants(t.Context(), n.mode)
-	must(t, err)
-	must(t, n.LoadOnceBeside(t.Context(), "postgres", set.LoadArchive, set.LoadKey))
+	harness.Must(t, err)
+	harness.Must(t, n.LoadOnceBeside(t.Context(), "postgres", set.LoadArchive, set.LoadKey))
 
 	db, pods := &database{vault: vault, password: rand.Text()}, vault.Client.CoreV1().Pods(namespace)
 	db.pod, err = pods.Create(t.Context(), &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "postgres"}, Spec: corev1.PodSpec{
@@ -53,16 +54,13 @@ func startDatabase(t *testing.T, n nodes, vault *target.Target, namespace string
 			},
 		}},
 	}}, metav1.CreateOptions{})
-	must(t, err)
-	var last error
-	if wait.PollUntilContextTimeout(t.Context(), time.Second, 2*time.Minute, true, func(ctx context.Context) (bool, error) {
-		_, last = db.users(ctx)
-		return last == nil, nil
-	}) != nil {
-		t.Fatalf("PostgreSQL did not start: %v", last)
-	}
+	harness.Must(t, err)
+	harness.Must(t, harness.Poll(t.Context(), time.Second, 2*time.Minute, func(ctx context.Context) error {
+		_, err := db.users(ctx) // fails until PostgreSQL has started
+		return err
+	}))
 	db.pod, err = pods.Get(t.Context(), db.pod.Name, metav1.GetOptions{})
-	must(t, err)
+	harness.Must(t, err)
 	return db
 }
 
@@ -77,25 +75,25 @@ func (db *database) users(ctx context.Context) ([]string, error) {
 func (db *database) hasUser(t *testing.T, lease *api.Secret) bool {
 	t.Helper()
 	users, err := db.users(t.Context())
-	must(t, err)
+	harness.Must(t, err)
 	return slices.Contains(users, fmt.Sprint(lease.Data["username"]))
 }
 
 // lease creates a database user. Vault connects by IP address, so that a copy's lack of DNS does not protect it.
 func (db *database) lease(t *testing.T, root *api.Client) *api.Secret {
 	t.Helper()
-	must(t, root.Sys().Mount("database", &api.MountInput{Type: "database"}))
+	harness.Must(t, root.Sys().Mount("database", &api.MountInput{Type: "database"}))
 	_, err := root.Logical().Write("database/config/app", map[string]any{
 		"plugin_name": "postgresql-database-plugin", "allowed_roles": "app", "username": "vault", "password": db.password,
 		"connection_url": "postgres://{{username}}:{{password}}@" + net.JoinHostPort(db.pod.Status.PodIP, "5432") + "/vault?sslmode=disable",
 	})
-	must(t, err)
+	harness.Must(t, err)
 	_, err = root.Logical().Write("database/roles/app", map[string]any{
 		"db_name": "app", "default_ttl": leaseTTL.String(), "max_ttl": "1h", "creation_statements": `CREATE ROLE "{{name}}" LOGIN PASSWORD '{{password}}'`,
 	})
-	must(t, err)
+	harness.Must(t, err)
 	lease, err := root.Logical().Read("database/creds/app")
-	must(t, err)
+	harness.Must(t, err)
 	return lease
 }
 

@@ -17,12 +17,11 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
-	"k8s.io/client-go/rest"
 
 	"github.com/vaultproof/vaultproof/deploy/access"
-	"github.com/vaultproof/vaultproof/fixtures/cluster"
+	"github.com/vaultproof/vaultproof/fixtures/harness"
+	"github.com/vaultproof/vaultproof/fixtures/harness/kindenv"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager/container"
-	"github.com/vaultproof/vaultproof/fixtures/suite"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/granted"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/thirdparty"
@@ -30,29 +29,13 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rehearse"
 )
 
-var kubeconfig = suite.KubeconfigFlag()
-
-func clusterConfig(t *testing.T) *rest.Config {
-	t.Helper()
-	config, err := cluster.NewExisting(kubeconfig(), "").Config()
-	if err != nil {
-		t.Fatal(err)
-	}
-	config.QPS, config.Burst = 50, 100
-	return config
-}
-
 // find discovers the stack.
 func find(t *testing.T) *target.Target {
 	t.Helper()
 	custody, err := container.Find(t.Context(), container.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	vault, err := target.Find(t.Context(), clusterConfig(t), target.Options{Namespace: "vault", CustodyEndpoint: custody.HostAddress})
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
+	vault, err := target.Find(t.Context(), harness.Config(t), target.Options{Namespace: "vault", CustodyEndpoint: custody.HostAddress})
+	harness.Must(t, err)
 	return vault
 }
 
@@ -60,9 +43,7 @@ func find(t *testing.T) *target.Target {
 func runningVersion(t *testing.T, vault *target.Target) string {
 	t.Helper()
 	versions, err := vault.Versions(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	return versions.Vault
 }
 
@@ -72,16 +53,12 @@ func rehearsed(t *testing.T, vault *target.Target, opts rehearse.Options) *rehea
 	opts.To, opts.Timeout = runningVersion(t, vault), 10*time.Minute
 	before := podIdentities(t, vault)
 	result, err := rehearse.Rehearse(t.Context(), vault, opts)
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	if after := podIdentities(t, vault); !slices.Equal(before, after) {
 		t.Errorf("the pods of the original were %v, and are %v", before, after)
 	}
 	left, err := rehearsalNamespaces(t.Context(), vault.Client)
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	for _, name := range left {
 		t.Errorf("namespace %s is left", name)
 	}
@@ -92,9 +69,7 @@ func rehearsed(t *testing.T, vault *target.Target, opts rehearse.Options) *rehea
 func podIdentities(t *testing.T, vault *target.Target) []string {
 	t.Helper()
 	states, err := vault.State(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	var all []string
 	for _, s := range states {
 		restarts := int32(0)
@@ -125,7 +100,7 @@ func TestHealthyVaultUpgradesAndRollsBack(t *testing.T) {
 	vault := find(t)
 	user := granted.For(t, vault, access.UpgradeRehearse.WithKeyStore())
 	limited := user.Find(t, target.Options{Namespace: vault.Namespace, CustodyEndpoint: vault.KeyStoreConfig().Endpoint})
-	result := rehearsed(t, limited, rehearse.Options{Kubeconfig: kubeconfig()})
+	result := rehearsed(t, limited, rehearse.Options{Kubeconfig: harness.Kubeconfig()})
 	if result.Answer != upgrade.Go || result.Outage <= 0 || result.Back.Open <= 0 {
 		t.Errorf("%+v, want go, with the outage and rollback times", result)
 	}
@@ -141,24 +116,18 @@ func TestHealthyVaultUpgradesAndRollsBack(t *testing.T) {
 
 // TestVaultWithManualUnsealKeys uses the common chart, with a token and an unseal key in files.
 func TestVaultWithManualUnsealKeys(t *testing.T) {
-	config := clusterConfig(t)
-	thirdparty.LoadVault(t, *clusterName, *imageMode)
+	config := harness.Config(t)
+	kindenv.LoadVault(t, thirdparty.Setup{}.Version())
 	installed, path := thirdparty.Setups[0].ForTest(t, config)
-	if err := os.WriteFile(filepath.Join(filepath.Dir(path), "shares"), []byte(installed.Key+"\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, os.WriteFile(filepath.Join(filepath.Dir(path), "shares"), []byte(installed.Key+"\n"), 0o600))
 	settings, err := os.ReadFile(path)
 	if err == nil {
 		err = os.WriteFile(path, append(settings, "sharesFile: shares\n"...), 0o600)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	vault, err := target.Find(t.Context(), config, target.Options{File: path})
-	if err != nil {
-		t.Fatal(err)
-	}
-	result := rehearsed(t, vault, rehearse.Options{Kubeconfig: kubeconfig()})
+	harness.Must(t, err)
+	result := rehearsed(t, vault, rehearse.Options{Kubeconfig: harness.Kubeconfig()})
 	if result.Answer != upgrade.Go {
 		t.Fatalf("%+v, want go", result)
 	}
@@ -213,9 +182,7 @@ func TestEgressPolicyIsDetected(t *testing.T) {
 		}
 	}()
 	result := rehearsed(t, vault, rehearse.Options{})
-	if err := <-opened; err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, <-opened)
 	if result.Answer != upgrade.Unsure || result.SnapshotBytes != 0 || !strings.Contains(result.New.Untried, "NetworkPolicies") {
 		t.Errorf("another policy allows egress, and the answer is %s, with a snapshot of %d bytes: %s", result.Answer, result.SnapshotBytes, result.New.Untried)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/wait"
 
+	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rehearse"
 )
@@ -26,11 +27,9 @@ func TestAKilledRehearsalIsRecoveredFrom(t *testing.T) {
 		_, err := rehearse.Rehearse(t.Context(), vault, rehearse.Options{To: runningVersion(t, vault), Timeout: time.Hour})
 		t.Fatalf("it was not killed, and ended with %v", err)
 	}
-	process := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$", "-kubeconfig", kubeconfig())
+	process := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$", "-kubeconfig", harness.Kubeconfig())
 	process.Env = append(os.Environ(), victim+"=yes")
-	if err := process.Start(); err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, process.Start())
 	await := func(what string, want int) {
 		t.Helper()
 		if err := wait.PollUntilContextTimeout(t.Context(), 20*time.Millisecond, 2*time.Minute, true, func(ctx context.Context) (bool, error) {
@@ -42,9 +41,7 @@ func TestAKilledRehearsalIsRecoveredFrom(t *testing.T) {
 		}
 	}
 	await("the rehearsal makes a namespace", 1)
-	if err := process.Process.Kill(); err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, process.Process.Kill())
 	_ = process.Wait()
 	if _, err := fault.Recover(t.Context(), vault.Config, t.TempDir(), fault.Means{}); err != nil {
 		t.Error(err)

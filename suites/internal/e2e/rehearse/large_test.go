@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/vault/api"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/shape"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rehearse"
 )
@@ -22,8 +23,8 @@ func TestOneGiBDoesNotEvictTheOriginal(t *testing.T) {
 	deployed, vault := n.deploy(t, shape.Shape{Name: "rehearse-large", Replicas: 1, Unsealer: shape.Manual})
 	// Raft limits an entry to 1 MiB. Base64 makes each value 512 KiB.
 	const secrets, randomBytes = 2048, 384 << 10
-	must(t, vault.WithRoot(t.Context(), func(ctx context.Context, root *api.Client) error {
-		must(t, root.Sys().MountWithContext(ctx, "large", &api.MountInput{Type: "kv"}))
+	harness.Must(t, vault.WithRoot(t.Context(), func(ctx context.Context, root *api.Client) error {
+		harness.Must(t, root.Sys().MountWithContext(ctx, "large", &api.MountInput{Type: "kv"}))
 		value := make([]byte, randomBytes)
 		_, _ = rand.Read(value) // it never fails
 		data := map[string]any{"value": base64.StdEncoding.EncodeToString(value)}
@@ -38,7 +39,7 @@ func TestOneGiBDoesNotEvictTheOriginal(t *testing.T) {
 		return writes.Wait()
 	}))
 	before, err := deployed.Restarts(t.Context())
-	must(t, err)
+	harness.Must(t, err)
 	requireGo(t, vault, rehearse.Options{To: n.vaultImage(t, newVersion)})
 	if after, err := deployed.Restarts(t.Context()); err != nil || !maps.Equal(before, after) {
 		t.Errorf("the original restarted: restarts by UID were %v and are %v (%v)", before, after, err)

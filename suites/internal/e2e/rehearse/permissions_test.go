@@ -15,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/deploy/access"
+	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/granted"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/shape"
@@ -25,7 +26,7 @@ import (
 func TestShippedPermissions(t *testing.T) {
 	n := kindNodes(t)
 	deployed, admin := n.deploy(t, shape.Shape{Name: "rehearse-access", Replicas: 1, Unsealer: shape.Transit})
-	must(t, admin.WithRoot(t.Context(), func(ctx context.Context, root *api.Client) error {
+	harness.Must(t, admin.WithRoot(t.Context(), func(ctx context.Context, root *api.Client) error {
 		return root.Sys().PutPolicyWithContext(ctx, "app", `path "none" { capabilities = ["read"] }`)
 	}))
 	vault := granted.For(t, admin, access.UpgradeRehearse).Find(t, target.Options{Namespace: admin.Namespace})
@@ -48,7 +49,7 @@ func TestShippedPermissions(t *testing.T) {
 		return copied.Sys().DeletePolicyWithContext(ctx, "app")
 	}
 	result, err := rehearse.Rehearse(t.Context(), vault, opts)
-	must(t, err)
+	harness.Must(t, err)
 	if result.Answer != upgrade.No || !strings.Contains(fmt.Sprint(result.New.Refused), `"app"`) {
 		t.Errorf("with a lost policy, the answer is %s: %v", result.Answer, result.New.Refused)
 	}

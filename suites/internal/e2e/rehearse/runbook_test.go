@@ -13,6 +13,7 @@ import (
 
 	"github.com/hashicorp/vault/api"
 
+	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/runbook"
 )
@@ -27,9 +28,7 @@ func followRunbook(t *testing.T, vault *target.Target, steps []runbook.Step) {
 		t.Fatalf("following the runbook requires kubectl: install it, see https://kubernetes.io/docs/tasks/tools/ (%v)", err)
 	}
 	dir, err := os.MkdirTemp("", "rehearse-")
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	follow := func(token string, steps ...runbook.Step) {
 		t.Helper()
 		script := "set -ex\n"
@@ -42,7 +41,7 @@ func followRunbook(t *testing.T, vault *target.Target, steps []runbook.Step) {
 		}
 		shell := exec.CommandContext(t.Context(), "bash", "-c", script)
 		shell.Dir, shell.Stdin = dir, strings.NewReader(token+"\n")
-		shell.Env = append(os.Environ(), "KUBECONFIG="+kubeconfig())
+		shell.Env = append(os.Environ(), "KUBECONFIG="+harness.Kubeconfig())
 		out, err := shell.CombinedOutput()
 		t.Logf("%s", strings.ReplaceAll(string(out), token, "…"))
 		if err != nil {

@@ -5,7 +5,6 @@ package e2e
 import (
 	"context"
 	"errors"
-	"flag"
 	"os"
 	"path/filepath"
 	"strings"
@@ -16,6 +15,8 @@ import (
 
 	"github.com/vaultproof/vaultproof/fixtures/cluster"
 	"github.com/vaultproof/vaultproof/fixtures/environment"
+	"github.com/vaultproof/vaultproof/fixtures/harness"
+	"github.com/vaultproof/vaultproof/fixtures/harness/kindenv"
 	"github.com/vaultproof/vaultproof/fixtures/images"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/shape"
@@ -23,19 +24,7 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rehearse"
 )
 
-var (
-	clusterName = flag.String("cluster", cluster.DefaultName, "name of the kind cluster")
-	imageMode   = flag.String("images", "auto", "source of images: auto, pull or build")
-)
-
 const oldVersion, newVersion = "1.21.4", "2.0.1"
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // nodes loads images into the kind cluster.
 type nodes struct {
@@ -46,31 +35,25 @@ type nodes struct {
 
 func kindNodes(t *testing.T) nodes {
 	t.Helper()
-	mode, err := images.ParseMode(*imageMode)
-	must(t, err)
-	env, err := environment.New(environment.Options{Cluster: *clusterName, Images: mode})
-	must(t, err)
-	kind, err := cluster.NewKind(cluster.Config{Name: *clusterName, NodeImage: images.NodeRef})
-	must(t, err)
-	return nodes{kind, env, mode}
+	return nodes{kindenv.Nodes(t), kindenv.Environment(t), kindenv.Mode(t)}
 }
 
 func (n nodes) vaultImage(t *testing.T, version string) string {
 	t.Helper()
 	image, err := shape.LoadVault(t.Context(), n.env, n.Kind, version)
-	must(t, err)
+	harness.Must(t, err)
 	return image
 }
 
 // deploy runs the chart's defaults on the old version, without TLS, until the test ends.
 func (n nodes) deploy(t *testing.T, s shape.Shape) (*shape.Vault, *target.Target) {
 	t.Helper()
-	config := clusterConfig(t)
+	config := harness.Config(t)
 	s.Image, s.Storage = n.vaultImage(t, oldVersion), shape.Raft
 	deployed, err := shape.New(config, s)
-	must(t, err)
-	t.Cleanup(func() { must(t, deployed.Remove(context.Background())) })
-	must(t, deployed.Deploy(t.Context()))
+	harness.Must(t, err)
+	harness.Cleanup(t, deployed.Remove)
+	harness.Must(t, deployed.Deploy(t.Context()))
 
 	dir := t.TempDir()
 	files := map[string]string{"token": deployed.Token, "target.yaml": "namespace: " + deployed.Namespace() + "\ntokenFile: token"}
@@ -78,10 +61,10 @@ func (n nodes) deploy(t *testing.T, s shape.Shape) (*shape.Vault, *target.Target
 		files["keys"], files["target.yaml"] = strings.Join(deployed.Keys, "\n"), files["target.yaml"]+"\nsharesFile: keys"
 	}
 	for name, content := range files {
-		must(t, os.WriteFile(filepath.Join(dir, name), []byte(content+"\n"), 0o600))
+		harness.Must(t, os.WriteFile(filepath.Join(dir, name), []byte(content+"\n"), 0o600))
 	}
 	vault, err := target.Find(t.Context(), config, target.Options{File: filepath.Join(dir, "target.yaml")})
-	must(t, err)
+	harness.Must(t, err)
 	return deployed, vault
 }
 
@@ -89,7 +72,7 @@ func (n nodes) deploy(t *testing.T, s shape.Shape) (*shape.Vault, *target.Target
 func saveSnapshot(t *testing.T, vault *target.Target) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "nightly.snap")
-	must(t, vault.WithRoot(t.Context(), func(ctx context.Context, client *api.Client) error {
+	harness.Must(t, vault.WithRoot(t.Context(), func(ctx context.Context, client *api.Client) error {
 		file, err := os.Create(path)
 		if err != nil {
 			return err
@@ -105,10 +88,10 @@ func requireGo(t *testing.T, vault *target.Target, opts rehearse.Options) *rehea
 	opts.Timeout = 20 * time.Minute
 	began := time.Now()
 	result, err := rehearse.Rehearse(t.Context(), vault, opts)
-	must(t, err)
+	harness.Must(t, err)
 	t.Logf("the rehearsal took %s", time.Since(began).Round(time.Second))
 	if result.Answer != upgrade.Go {
-		must(t, result.Print(t.Output()))
+		harness.Must(t, result.Print(t.Output()))
 		t.Fatalf("got %s, want go", result.Answer)
 	}
 	return result
@@ -123,7 +106,7 @@ func TestATransitSealRevokesNothing(t *testing.T) {
 	}
 
 	db := startDatabase(t, n, vault, deployed.HelperNamespace())
-	must(t, vault.WithRoot(t.Context(), func(ctx context.Context, root *api.Client) error {
+	harness.Must(t, vault.WithRoot(t.Context(), func(ctx context.Context, root *api.Client) error {
 		lease := db.lease(t, root)
 		stopRenewing := keepRenewing(t, root, lease.LeaseID)
 		defer stopRenewing()
@@ -136,7 +119,7 @@ func TestATransitSealRevokesNothing(t *testing.T) {
 		}
 		// The control: a revocation that reaches the database drops the user.
 		stopRenewing()
-		must(t, root.Sys().RevokeWithOptionsWithContext(ctx, &api.RevokeOptions{LeaseID: lease.LeaseID, Sync: true}))
+		harness.Must(t, root.Sys().RevokeWithOptionsWithContext(ctx, &api.RevokeOptions{LeaseID: lease.LeaseID, Sync: true}))
 		if db.hasUser(t, lease) {
 			t.Error("the original revoked the lease, but its database user still exists")
 		}
@@ -147,8 +130,8 @@ func TestATransitSealRevokesNothing(t *testing.T) {
 func TestADrillWithAWSKMS(t *testing.T) {
 	n := kindNodes(t)
 	archive, err := shape.BuildKMS(t.Context(), t.TempDir())
-	must(t, err)
-	must(t, n.LoadImageArchive(t.Context(), archive))
+	harness.Must(t, err)
+	harness.Must(t, n.LoadImageArchive(t.Context(), archive))
 	_, vault := n.deploy(t, shape.Shape{Name: "rehearse-awskms", Replicas: 1, Unsealer: shape.AWSKMS})
 	result := requireGo(t, vault, rehearse.Options{Snapshot: saveSnapshot(t, vault), AllowSealAccess: true})
 	if !result.Drill || result.Back.Open <= 0 || result.Backup.Taken.IsZero() || result.Compared["policies"] == 0 {
@@ -161,10 +144,14 @@ func TestAnUpgradeFromABackupWithAnUnsealScript(t *testing.T) {
 	_, vault := n.deploy(t, shape.Shape{Name: "rehearse-script", Replicas: 3, Unsealer: shape.PostStart})
 	path := saveSnapshot(t, vault)
 	// A change after the backup is not a loss.
-	must(t, vault.WithRoot(t.Context(), func(ctx context.Context, root *api.Client) error {
+	harness.Must(t, vault.WithRoot(t.Context(), func(ctx context.Context, root *api.Client) error {
 		return root.Sys().PutPolicyWithContext(ctx, "later", `path "none" { capabilities = ["read"] }`)
 	}))
-	if result := requireGo(t, vault, rehearse.Options{To: n.vaultImage(t, newVersion), Snapshot: path}); result.Drill || result.To != newVersion {
+	result := requireGo(t, vault, rehearse.Options{To: n.vaultImage(t, newVersion), Snapshot: path})
+	if result.Drill || result.To != newVersion {
 		t.Errorf("got %+v, want an upgrade to %s", result, newVersion)
+	}
+	if result.Back.Open <= 0 {
+		t.Errorf("got %+v, want the duration of a rollback to %s", result.Back, oldVersion)
 	}
 }

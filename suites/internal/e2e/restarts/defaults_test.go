@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
@@ -35,12 +36,10 @@ const (
 // useDefaultSyncPeriod makes kube-proxy apply changes at most once per second until the test ends.
 func (k *kindStack) useDefaultSyncPeriod(t *testing.T) {
 	t.Helper()
-	cleanup(t, func(ctx context.Context) error { return k.configureProxy(ctx, false) })
+	harness.Cleanup(t, func(ctx context.Context) error { return k.configureProxy(ctx, false) })
 	ctx, cancel := context.WithTimeout(k.ctx, stepTimeout)
 	defer cancel()
-	if err := k.configureProxy(ctx, true); err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, k.configureProxy(ctx, true))
 	t.Logf("kube-proxy runs with %s", defaultSyncPeriod)
 }
 
@@ -99,14 +98,12 @@ systemctl restart kubelet`
 // useDefaultBackoff gives a node's kubelet the default limit of its restart backoff until the test ends.
 func (k *kindStack) useDefaultBackoff(t *testing.T, node string) {
 	t.Helper()
-	cleanup(t, func(ctx context.Context) error {
+	harness.Cleanup(t, func(ctx context.Context) error {
 		_, err := k.configureKubelet(ctx, node, restoreBackoff)
 		return err
 	})
 	limit, err := k.configureKubelet(k.ctx, node, setBackoff, defaultBackoff.String())
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	if limit != defaultBackoff {
 		t.Fatalf("the kubelet on node %s limits its restart backoff to %s, want %s", node, limit, defaultBackoff)
 	}
@@ -118,7 +115,7 @@ func (k *kindStack) configureKubelet(ctx context.Context, node string, script ..
 	if err != nil {
 		return 0, fmt.Errorf("configuring the kubelet on node %s: %w: %s", node, err, out)
 	}
-	err = poll(ctx, func(ctx context.Context) (err error) {
+	err = harness.Poll(ctx, pollInterval, stepTimeout, func(ctx context.Context) (err error) {
 		limit, err = kube.RestartPause(ctx, k.client, node)
 		return err
 	})

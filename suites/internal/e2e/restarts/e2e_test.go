@@ -15,22 +15,16 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/vaultproof/vaultproof/fixtures/cluster"
+	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/fixtures/images"
-	"github.com/vaultproof/vaultproof/fixtures/suite"
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/stack"
 )
 
 var (
-	clusterName = flag.String("cluster", cluster.DefaultName, "name of the kind cluster")
-	mode        = flag.String("images", string(images.Auto), "source of images: auto, pull or build")
-	older       = flag.String("from", images.PortableVault, "version of Vault on the older release line")
-	restarts    = flag.Uint("restarts", 0, "restarts in each series; 0 means 10, or 5 with --from's version or --kubeconfig")
-	namespace   = flag.String("namespace", stack.DefaultNamespace, "namespace of the stack, with --kubeconfig")
-
-	// kubeconfig selects a cluster that already has a stack, instead of the kind cluster.
-	kubeconfig = suite.KubeconfigFlag()
+	older     = flag.String("from", images.PortableVault, "version of Vault on the older release line")
+	restarts  = flag.Uint("restarts", 0, "restarts in each series; 0 means 10, or 5 with --from's version or --kubeconfig")
+	namespace = flag.String("namespace", stack.DefaultNamespace, "namespace of the stack, with --kubeconfig")
 )
 
 // TestRestarts requires that planned restarts of the active pod fail no request. The order of the subtests lets them
@@ -39,8 +33,8 @@ func TestRestarts(t *testing.T) {
 	// Without this, an interrupt would leave the changed settings of kube-proxy and the kubelet in the cluster.
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	t.Cleanup(stop)
-	if kubeconfig() != "" {
-		s := newScene(ctx, t, kubeconfig())
+	if harness.Kubeconfig() != "" { // a cluster that already has a stack, instead of the kind cluster
+		s := newScene(ctx, t, harness.Kubeconfig())
 		s.find(t, *namespace)
 		t.Run("deletions", func(t *testing.T) { s.restartActive(t, 5, s.deletion) })
 		return
@@ -83,9 +77,7 @@ func (s *scene) restartActive(t *testing.T, defaultCount uint, choose func(activ
 		if _, err := fault.AwaitWitness(s.ctx, injected); err != nil {
 			t.Fatal(err)
 		}
-		if err := undo(s.ctx); err != nil {
-			t.Fatal(err)
-		}
+		harness.Must(t, undo(s.ctx))
 		former := active.Pod.Name
 		active = s.waitHealthy(t)
 		step := fmt.Sprintf("%s %d of %d, %s to %s", f.Kind(), i+1, count, former, active.Pod.Name)

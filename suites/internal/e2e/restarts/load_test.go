@@ -16,6 +16,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/pkg/ingress"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/restarts/load"
@@ -69,24 +70,18 @@ func (s *scene) routes(t *testing.T) ([]load.Route, []corev1.HostAlias) {
 	address := fmt.Sprintf("https://%s.%s.svc:%d", s.vault.ActiveService, s.vault.Namespace, s.vault.Port())
 	routes := []load.Route{{Name: "Service", Address: address}}
 	backend, err := ingress.LeadsTo(s.ctx, s.client)
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	if backend != s.vault.Namespace {
-		if kubeconfig() == "" {
+		if harness.Kubeconfig() == "" {
 			t.Fatalf("the ingress routes to namespace %q, want %s", backend, s.vault.Namespace)
 		}
 		t.Log("the stack has no ingress, so only the Service is tested")
 		return routes, nil
 	}
 	rule, err := s.client.NetworkingV1().Ingresses(ingress.Namespace).Get(s.ctx, "vault", metav1.GetOptions{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	proxy, err := s.client.CoreV1().Services(ingress.Namespace).Get(s.ctx, "traefik", metav1.GetOptions{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	host := rule.Spec.Rules[0].Host
 	routes = append(routes, load.Route{Name: "ingress", Address: "https://" + host, External: true})
 	return routes, []corev1.HostAlias{{IP: proxy.Spec.ClusterIP, Hostnames: []string{host}}}
@@ -96,8 +91,8 @@ func (s *scene) routes(t *testing.T) ([]load.Route, []corev1.HostAlias) {
 func (s *scene) provision(t *testing.T) (token string) {
 	t.Helper()
 	vault := s.vault
-	cleanup(t, func(ctx context.Context) error {
-		return poll(ctx, func(ctx context.Context) error {
+	harness.Cleanup(t, func(ctx context.Context) error {
+		return harness.Poll(ctx, pollInterval, stepTimeout, func(ctx context.Context) error {
 			return vault.WithProvisioner(ctx, func(c *api.Client) error {
 				c.SetClientTimeout(time.Minute) // Vault deletes the keys one by one
 				return errors.Join(c.Sys().UnmountWithContext(ctx, mount), target.RemoveRole(ctx, c, mount))
@@ -120,13 +115,13 @@ func (s *scene) provision(t *testing.T) (token string) {
 		token = auth.ClientToken
 		c.SetToken(token)
 		// A new mount briefly rejects requests. Old versions would only make it slow to delete.
-		return poll(s.ctx, func(ctx context.Context) error {
+		return harness.Poll(s.ctx, pollInterval, stepTimeout, func(ctx context.Context) error {
 			_, err := c.Logical().WriteWithContext(ctx, mount+"/config", map[string]any{"max_versions": 1})
 			return err
 		})
 	})
 	if token != "" {
-		cleanup(t, func(ctx context.Context) error {
+		harness.Cleanup(t, func(ctx context.Context) error {
 			return vault.WithProvisioner(ctx, func(c *api.Client) error {
 				c.SetToken(token)
 				return c.Auth().Token().RevokeSelfWithContext(ctx, "")

@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
@@ -29,9 +30,7 @@ const (
 func (s *scene) startPod(t *testing.T, hosts []corev1.HostAlias) kube.Command {
 	t.Helper()
 	vaults, err := s.vault.Pods(s.ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	// On the managed flavor, every node has a taint.
 	placement := kube.Placement{Tolerations: []corev1.Toleration{{Operator: corev1.TolerationOpExists}}}
 	for _, pod := range vaults {
@@ -45,33 +44,25 @@ func (s *scene) startPod(t *testing.T, hosts []corev1.HostAlias) kube.Command {
 	if placement.NodeSelector, err = placement.ServicesNode(s.ctx, s.client); err != nil {
 		t.Fatal(err)
 	}
-	if err := kube.EnsureNamespace(s.ctx, s.client, target.SystemNamespace); err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, kube.EnsureNamespace(s.ctx, s.client, target.SystemNamespace))
 	helpers := kube.Helpers{Client: s.client, Namespace: target.SystemNamespace, Purpose: "load", Placement: placement}
 	var pod *corev1.Pod
 	// A new namespace accepts pods only once Kubernetes has created its default service account.
-	err = poll(s.ctx, func(ctx context.Context) (err error) {
+	err = harness.Poll(s.ctx, pollInterval, stepTimeout, func(ctx context.Context) (err error) {
 		pod, err = helpers.CreatePod(ctx, loadPod(placement.Image, hosts))
 		return err
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	cleanup(t, helpers.PodCleanup(pod.Name))
+	harness.Must(t, err)
+	harness.Cleanup(t, helpers.PodCleanup(pod.Name))
 	_, err = helpers.WaitPod(s.ctx, pod.Name, stepTimeout, func(pod *corev1.Pod) (bool, error) {
 		return kube.HasCondition(pod, corev1.PodReady), nil
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	program, err := os.ReadFile(s.program)
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	command := kube.Command{Namespace: pod.Namespace, Pod: pod.Name, Container: loadContainer}
 	command.Args = []string{"/bin/sh", "-ec", upload, loadProgram, strconv.Itoa(len(program))}
-	err = poll(s.ctx, func(ctx context.Context) error {
+	err = harness.Poll(s.ctx, pollInterval, stepTimeout, func(ctx context.Context) error {
 		command.Stdin = bytes.NewReader(program)
 		_, err := command.Output(ctx, s.config, s.client)
 		return err

@@ -8,12 +8,12 @@ import (
 	"testing"
 	"time"
 
-	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
 	"github.com/vaultproof/vaultproof/fixtures/cluster"
+	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -22,7 +22,7 @@ import (
 const (
 	// runID marks the faults, so that `vaultproof recover` undoes those of a killed test.
 	runID = "e2e-restarts"
-	// stepTimeout limits each wait for the cluster, and each cleanup.
+	// stepTimeout limits each wait for the cluster.
 	stepTimeout  = 3 * time.Minute
 	pollInterval = 250 * time.Millisecond
 )
@@ -44,9 +44,7 @@ type scene struct {
 func newScene(ctx context.Context, t *testing.T, kubeconfig string) *scene {
 	t.Helper()
 	config, err := cluster.NewExisting(kubeconfig, "").Config()
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	s := &scene{ctx: ctx, config: kube.Fast(config), program: testprogram.Build(t, "load/cmd/load")}
 	if s.client, err = kubernetes.NewForConfig(s.config); err != nil {
 		t.Fatal(err)
@@ -54,19 +52,8 @@ func newScene(ctx context.Context, t *testing.T, kubeconfig string) *scene {
 	if s.journal, err = fault.OpenJournal(filepath.Join(t.TempDir(), fault.JournalFile), runID); err != nil {
 		t.Fatal(err)
 	}
-	cleanup(t, func(context.Context) error { return s.journal.Close() })
+	harness.Cleanup(t, func(context.Context) error { return s.journal.Close() })
 	return s
-}
-
-// cleanup runs undo at the end of the test, even after an interrupt.
-func cleanup(t *testing.T, undo func(context.Context) error) {
-	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), stepTimeout)
-		defer cancel()
-		if err := undo(ctx); err != nil {
-			t.Errorf("cleaning up: %v", err)
-		}
-	})
 }
 
 // find discovers the stack. A recreated stack has another CA, so it must be discovered again.
@@ -85,11 +72,9 @@ func (s *scene) find(t *testing.T, namespace string) {
 func (s *scene) inject(t *testing.T, f fault.Fault) (injected fault.Injected, undo func(context.Context) error) {
 	t.Helper()
 	injected, err := f.Inject(s.ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	undo = fault.Undo(injected)
-	cleanup(t, undo)
+	harness.Cleanup(t, undo)
 	return injected, undo
 }
 
@@ -98,7 +83,7 @@ func (s *scene) waitHealthy(t *testing.T) target.PodState {
 	t.Helper()
 	start := time.Now()
 	var states []target.PodState
-	err := poll(s.ctx, func(ctx context.Context) (err error) {
+	err := harness.Poll(s.ctx, pollInterval, stepTimeout, func(ctx context.Context) (err error) {
 		if states, err = s.vault.WaitHealthy(ctx); err != nil {
 			return err
 		}
@@ -113,18 +98,6 @@ func (s *scene) waitHealthy(t *testing.T) target.PodState {
 		t.Fatalf("Vault is not healthy: %v", err)
 	}
 	active, err := target.OnlyActive(states)
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	return active
-}
-
-// poll calls check until it succeeds. After stepTimeout, it returns the last error.
-func poll(ctx context.Context, check func(context.Context) error) error {
-	var last error
-	_ = wait.PollUntilContextTimeout(ctx, pollInterval, stepTimeout, true, func(ctx context.Context) (bool, error) {
-		last = check(ctx)
-		return last == nil, nil
-	})
-	return last
 }

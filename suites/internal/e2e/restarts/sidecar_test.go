@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/restarts/load"
@@ -24,7 +25,7 @@ const (
 // active Service has no endpoint until another pod takes over.
 func (k *kindStack) crashSidecar(t *testing.T) {
 	active := k.waitHealthy(t).Pod
-	cleanup(t, func(ctx context.Context) error { // runs last, so that the cluster is usable afterward
+	harness.Cleanup(t, func(ctx context.Context) error { // runs last, so that the cluster is usable afterward
 		_, err := k.vault.WaitHealthy(ctx)
 		return err
 	})
@@ -59,9 +60,7 @@ func (k *kindStack) crashSidecar(t *testing.T) {
 	if t.Failed() {
 		k.logPods(t, start)
 	}
-	if err := undo(k.ctx); err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, undo(k.ctx))
 }
 
 // watchEndpoints polls the active Service for crashDuration. It returns the longest time without a ready endpoint, and
@@ -72,9 +71,7 @@ func (k *kindStack) watchEndpoints(t *testing.T, start time.Time) (empty time.Du
 	var previous []string
 	for ; time.Since(start) < crashDuration; time.Sleep(pollInterval) {
 		endpoints, err := k.vault.ActiveEndpoints(k.ctx)
-		if err != nil {
-			t.Fatal(err)
-		}
+		harness.Must(t, err)
 		pods := podNames(endpoints)
 		if len(pods) == 0 || len(previous) == 0 {
 			empty = max(empty, time.Since(served))

@@ -11,6 +11,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/vaultproof/vaultproof/fixtures/environment"
+	"github.com/vaultproof/vaultproof/fixtures/harness"
+	"github.com/vaultproof/vaultproof/fixtures/harness/kindenv"
 	"github.com/vaultproof/vaultproof/fixtures/images"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager/container"
@@ -32,24 +34,16 @@ type kindStack struct {
 // newKindStack creates the kind cluster unless it exists, and locks it until the test ends.
 func newKindStack(ctx context.Context, t *testing.T) *kindStack {
 	t.Helper()
-	source, err := images.ParseMode(*mode)
-	if err != nil {
-		t.Fatal(err)
-	}
 	if err := images.CheckVaultVersion(*older); err != nil {
 		t.Fatalf("invalid --from: %v", err)
 	}
-	k := &kindStack{mode: source}
+	k := &kindStack{mode: kindenv.Mode(t)}
 	env := k.environment(t, "")
 	unlock, err := env.Lock(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	t.Cleanup(unlock)
 	kind, set, err := env.Cluster(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	k.defaultVersion = set.Vault.Version
 	if !isOlder(*older, k.defaultVersion) {
 		t.Fatalf("Vault %s is not older than this machine's default, %s: set --from to an older version", *older, k.defaultVersion)
@@ -65,11 +59,9 @@ func isOlder(one, other string) bool {
 func (k *kindStack) environment(t *testing.T, vaultVersion string) *environment.Environment {
 	t.Helper()
 	env, err := environment.New(environment.Options{
-		Cluster: *clusterName, Images: k.mode, VaultVersion: vaultVersion, Progress: os.Stderr,
+		Cluster: harness.Cluster(), Images: k.mode, VaultVersion: vaultVersion, Progress: os.Stderr,
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	return env
 }
 
@@ -80,9 +72,7 @@ func (k *kindStack) use(t *testing.T, vaultVersion string) {
 		return
 	}
 	running, err := stack.Running(k.ctx, k.client, stack.DefaultNamespace)
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	if running.Version != "" && isOlder(vaultVersion, running.Version) {
 		// The stack must remain if its replacement is not available.
 		if _, err := k.environment(t, "").Vault(k.ctx, vaultVersion); err != nil {
@@ -98,15 +88,11 @@ func (k *kindStack) use(t *testing.T, vaultVersion string) {
 func (k *kindStack) deploy(t *testing.T, vaultVersion string) {
 	t.Helper()
 	k.deployed = ""
-	if err := k.environment(t, vaultVersion).Up(k.ctx); err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, k.environment(t, vaultVersion).Up(k.ctx))
 	k.find(t, stack.DefaultNamespace)
 	k.waitHealthy(t)
 	states, err := k.vault.State(k.ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	for _, s := range states {
 		if !strings.HasPrefix(s.Version, vaultVersion) {
 			t.Fatalf("pod %s runs Vault %q, want %s (error: %v)", s.Pod.Name, s.Version, vaultVersion, s.Err)
@@ -129,9 +115,7 @@ func (k *kindStack) remove(t *testing.T) {
 		t.Fatalf("%v; run `make cluster-down` before you use the cluster again", err)
 	}
 	secrets, err := (&target.Target{Custody: store, CustodyPrefix: stack.DefaultPrefix}).CustodySecrets(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	for _, secret := range secrets {
 		if err := store.Delete(ctx, secret); err != nil {
 			t.Fatalf("%v; run `make cluster-down` before you use the cluster again", err)
@@ -151,19 +135,13 @@ func (k *kindStack) keyStore(t *testing.T) *custody.Client {
 		Role:      secretmanager.RoleAdmin,
 		Prefix:    "projects/" + endpoint.Project + "/secrets/" + stack.DefaultPrefix + "-",
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	tokens, err := target.RunnerTokens(k.ctx, k.client, endpoint.Audience)
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	store, err := custody.Dial(k.ctx, custody.Config{
 		Project: endpoint.Project, Endpoint: endpoint.HostAddress, CAPEM: endpoint.CAPEM,
 		TokenSource: tokens, Audience: endpoint.Audience,
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	return store
 }

@@ -1,8 +1,9 @@
-// Package e2e sabotages the suites on a cluster: it kills them during faults, disables their fault injection,
-// slows Vault beyond its budgets, and runs them on Vaults that break only during or after a fault.
-// Not intended for use outside vaultproof.
+// Package e2e sabotages the suites on a cluster. After each of 20 kills, the next command must restore every object
+// within 60 s. A run without Chaos Mesh, or with pods that start 40 s late, must not be certified.
 //
-// Its tests are behind the build tag e2e:
+// The mutants are Vaults that violate routing, re-unseal, custody or writes only during or after a fault. Each runs the
+// checks of the profile failover that expose its defect, or all of them with --entire-profile.
 //
-//	make sabotage
+//	make e2e NAME=sabotage ARGS=-test.run=TestSlowedStack
+//	make e2e NAME=mutants ARGS="-test.run=TestMutants/older --entire-profile"
 package e2e

@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
+	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/shape"
 )
@@ -41,21 +42,21 @@ func (s *mutationTest) deploy(t *testing.T, m mutant) *deployedMutant {
 		spec.Replicas, spec.Storage = 1, shape.File
 	}
 	vault, err := shape.New(s.config, spec)
-	must(t, err)
+	harness.Must(t, err)
 	if !m.onePod {
 		const stanza = `storage "raft" {`
-		must(t, vault.EditConfig(stanza, stanza+fastRaft))
+		harness.Must(t, vault.EditConfig(stanza, stanza+fastRaft))
 	}
-	must(t, vault.EditPod(m.editPod))
+	harness.Must(t, vault.EditPod(m.editPod))
 	t.Cleanup(func() { s.removals.Go(func() error { return vault.Remove(context.Background()) }) })
-	must(t, vault.Deploy(t.Context()))
+	harness.Must(t, vault.Deploy(t.Context()))
 
 	found, err := target.Find(t.Context(), s.config, target.Options{Namespace: vault.Namespace()})
-	must(t, err)
+	harness.Must(t, err)
 	states, err := found.WaitHealthy(t.Context())
-	must(t, err)
+	harness.Must(t, err)
 	active, err := target.OnlyActive(states)
-	must(t, err)
+	harness.Must(t, err)
 	return &deployedMutant{mutationTest: s, vault: vault, leader: active.Pod}
 }
 
@@ -80,7 +81,7 @@ func (m mutant) editPod(pod *corev1.PodSpec) {
 // stackImage returns the image of the stack's Vault, which the nodes already have.
 func (s *scene) stackImage(t *testing.T) string {
 	set, err := s.client.AppsV1().StatefulSets(s.vault.Namespace).Get(t.Context(), s.vault.StatefulSet, metav1.GetOptions{})
-	must(t, err)
+	harness.Must(t, err)
 	for _, c := range set.Spec.Template.Spec.Containers {
 		if c.Name == s.vault.Container {
 			return c.Image

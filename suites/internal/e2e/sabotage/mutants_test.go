@@ -3,11 +3,9 @@
 package e2e
 
 import (
-	"cmp"
 	"context"
 	"flag"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -19,11 +17,10 @@ import (
 	"golang.org/x/sync/errgroup"
 	"k8s.io/apimachinery/pkg/util/wait"
 
+	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/pkg/history"
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
-
-var reports = flag.String("reports", "", "directory for the reports and logs of the mutants; default: a temporary directory")
 
 var entireProfile = flag.Bool("entire-profile", false, "run every check of the profile failover on each mutant, instead of those that expose its defect")
 
@@ -47,7 +44,7 @@ func TestMutants(t *testing.T) {
 	for _, m := range append(slices.Clone(mutants), unbroken("unbroken-raft", false), unbroken("unbroken-file", true)) {
 		t.Run(m.name, func(t *testing.T) { s.test(t, m) })
 	}
-	must(t, s.removals.Wait())
+	harness.Must(t, s.removals.Wait())
 }
 
 // unbroken returns a Vault without a defect, with the checks of all mutants that are derived from it.
@@ -63,11 +60,11 @@ func unbroken(name string, onePod bool) mutant {
 }
 
 func (s *mutationTest) test(t *testing.T, m mutant) {
-	dir := filepath.Join(cmp.Or(*reports, t.TempDir()), m.name)
-	must(t, os.RemoveAll(dir))
+	dir := harness.Reports(t, m.name)
+	harness.Must(t, os.RemoveAll(dir))
 	d := s.deploy(t, m)
 	if m.prepare != nil {
-		must(t, m.prepare(d, t.Context()))
+		harness.Must(t, m.prepare(d, t.Context()))
 	}
 	if m.reconcile != nil {
 		periodically(t, func(ctx context.Context) error { return m.reconcile(d, ctx) })
@@ -93,13 +90,13 @@ func (s *mutationTest) test(t *testing.T, m mutant) {
 	if len(r.Promises) != 4 {
 		t.Fatalf("the report has %d promises, want 4", len(r.Promises))
 	}
-	rejudged, _ := exec.CommandContext(t.Context(), *tool, "rejudge", filepath.Join(artifacts, "latest")).Output()
+	rejudged := harness.Command(t, "rejudge", filepath.Join(artifacts, "latest")).Run().Stdout()
 	for _, p := range r.Promises {
 		t.Logf("%s %s", p.Name, p)
 		switch {
 		case p.Name == m.violates:
 			d.wantViolation(t, p, m.evidence)
-			if !regexp.MustCompile(`(?m)^` + string(p.Name) + ` +violated`).Match(rejudged) {
+			if !regexp.MustCompile(`(?m)^` + string(p.Name) + ` +violated`).MatchString(rejudged) {
 				t.Errorf("rejudge does not report the violation of %s:\n%s", p.Name, rejudged)
 			}
 		case p.Status == report.Violated:
@@ -135,10 +132,7 @@ func (d *deployedMutant) wantViolation(t *testing.T, p report.Promise, evidence 
 // certify runs the profile failover with its built-in budgets, or only the given checks. The run gets a token, but no
 // unseal key.
 func (d *deployedMutant) certify(t *testing.T, m mutant, artifacts string, checks []string) *report.Report {
-	args := []string{
-		"certify", "--kubeconfig", kubeconfig(), "--kind-cluster", *name, "--artifacts", artifacts,
-		"--profile", "failover", "--trials", "1", "--yes",
-	}
+	args := []string{"--kind-cluster", harness.Cluster(), "--profile", "failover", "--trials", "1"}
 	if len(checks) > 0 {
 		args = append(args, "--run-checks", strings.Join(checks, ","))
 	}
@@ -153,17 +147,13 @@ func (d *deployedMutant) certify(t *testing.T, m mutant, artifacts string, check
 		"target":     "namespace: " + d.vault.Namespace() + "\nunsealer: " + unsealer,
 	} {
 		path := filepath.Join(inputs, option)
-		must(t, os.WriteFile(path, []byte(content+"\n"), 0o600))
+		harness.Must(t, os.WriteFile(path, []byte(content+"\n"), 0o600))
 		args = append(args, "--"+option, path)
 	}
-	output, exit := exec.CommandContext(t.Context(), *tool, args...).CombinedOutput()
-	r, err := report.Load(filepath.Join(artifacts, "latest"))
-	if err != nil {
-		t.Fatalf("vaultproof wrote no report (%v): %v\n%s", exit, err, output)
-	}
-	must(t, os.WriteFile(filepath.Join(artifacts, "vaultproof.log"), output, 0o600))
-	if (exit == nil) != (report.ExitCode(r.Verdict) == 0) {
-		t.Errorf("the verdict is %s, but the exit status is %v", r.Verdict, exit)
+	run := harness.Certify(t, artifacts, args...).Run()
+	r := run.Report(artifacts)
+	if run.ExitCode() != report.ExitCode(r.Verdict) {
+		t.Errorf("the verdict is %s, but the exit code is %d", r.Verdict, run.ExitCode())
 	}
 	return r
 }
@@ -189,11 +179,4 @@ func periodically(t *testing.T, do func(context.Context) error) {
 			}
 		}, 500*time.Millisecond)
 	})
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }

@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
@@ -25,9 +26,7 @@ func TestQuickRejectsServiceThatSelectsStandbys(t *testing.T) {
 	setSelector := func(value string) {
 		patch := []byte(`{"spec":{"selector":{"vault-active":` + value + `}}}`)
 		_, err := s.client.CoreV1().Services(s.vault.Namespace).Patch(context.WithoutCancel(t.Context()), s.vault.ActiveService, types.MergePatchType, patch, metav1.PatchOptions{})
-		if err != nil {
-			t.Fatal(err)
-		}
+		harness.Must(t, err)
 	}
 	setSelector("null")
 	t.Cleanup(func() { setSelector(`"true"`) })
@@ -36,10 +35,7 @@ func TestQuickRejectsServiceThatSelectsStandbys(t *testing.T) {
 
 func (s *scene) expectQuickFailure(t *testing.T, id, reason string) {
 	t.Helper()
-	r, err := s.suites.Run(t.Context(), "-cluster-name", *name, "-namespace", s.vault.Namespace, "-profile", "quick")
-	if err != nil {
-		t.Fatal(err)
-	}
+	r := s.command(t, "--profile", "quick").Run().Report(s.artifacts)
 	if c := resultOf(t, r, id); r.Verdict != report.NotCertified || c.Status != report.Failed || !strings.Contains(c.Reason, reason) {
 		t.Errorf("the verdict is %s and %s is %s, want %s and a failure that mentions %q", r.Verdict, id, c.Status, report.NotCertified, reason)
 	}

@@ -3,21 +3,17 @@
 package shapes
 
 import (
-	"cmp"
-	"errors"
 	"fmt"
-	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"k8s.io/client-go/rest"
 	"mvdan.cc/sh/v3/syntax"
 
 	"github.com/vaultproof/vaultproof/deploy/access"
+	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/granted"
@@ -34,32 +30,31 @@ type command struct {
 func (r row) prepare(t *testing.T, config *rest.Config, vault *shape.Vault) command {
 	// Credentials stay out of the reports directory, which pipelines publish.
 	dir, err := os.MkdirTemp("", vault.Namespace()+"-")
-	must(t, err)
+	harness.Must(t, err)
 	if !*keep {
-		t.Cleanup(func() { must(t, os.RemoveAll(dir)) })
+		t.Cleanup(func() { harness.Must(t, os.RemoveAll(dir)) })
 	}
 	write := func(name, content string) string {
 		path := filepath.Join(dir, name)
-		must(t, os.WriteFile(path, []byte(content+"\n"), 0o600))
+		harness.Must(t, os.WriteFile(path, []byte(content+"\n"), 0o600))
 		return path
 	}
 	absolute := func(path string) string {
 		path, err := filepath.Abs(path)
-		must(t, err)
+		harness.Must(t, err)
 		return path
 	}
 
-	c := command{artifacts: absolute(filepath.Join(cmp.Or(*reports, dir), r.name))}
-	c.args = []string{cmp.Or(*program, "vaultproof"), "certify"}
-	c.args = append(c.args, "--namespace", vault.Namespace())
+	c := command{artifacts: harness.Reports(t, r.name)}
+	c.args = []string{"certify", "--namespace", vault.Namespace()}
 	parts := access.Failover
 	if r.full {
-		parts, c.args = parts.WithChaosMesh(), append(c.args, "--kind-cluster", *clusterName)
+		parts, c.args = parts.WithChaosMesh(), append(c.args, "--kind-cluster", harness.Cluster())
 	}
-	user := granted.Access{Kubeconfig: absolute(kubeconfig()), TokenFile: write("token", vault.Token)}
+	user := granted.Access{Kubeconfig: absolute(harness.Kubeconfig()), TokenFile: write("token", vault.Token)}
 	if !r.admin {
 		admin, err := target.Find(t.Context(), config, target.Options{Namespace: vault.Namespace(), TokenFile: user.TokenFile})
-		must(t, err)
+		harness.Must(t, err)
 		if user = granted.Keep(t, admin, parts, dir); !*keep {
 			t.Cleanup(func() { user.Revoke(t) })
 		}
@@ -77,9 +72,9 @@ func (r row) prepare(t *testing.T, config *rest.Config, vault *shape.Vault) comm
 
 	if *keep {
 		var words []string
-		for _, arg := range c.args {
+		for _, arg := range append([]string{harness.Program(t)}, c.args...) {
 			word, err := syntax.Quote(arg, syntax.LangBash)
-			must(t, err)
+			harness.Must(t, err)
 			words = append(words, word)
 		}
 		fmt.Printf("Shape %s keeps running. To test it:\n  %s\n", r.name, strings.Join(words, " "))
@@ -87,29 +82,8 @@ func (r row) prepare(t *testing.T, config *rest.Config, vault *shape.Vault) comm
 	return c
 }
 
-// execute runs the command, and returns its report and exit code. The output goes to the test's
-// output and to vaultproof.log.
+// execute runs the command, and returns its report and exit code.
 func (c command) execute(t *testing.T) (*report.Report, int) {
-	must(t, os.MkdirAll(c.artifacts, 0o755))
-	log, err := os.Create(filepath.Join(c.artifacts, "vaultproof.log"))
-	must(t, err)
-	defer func() { must(t, log.Close()) }()
-
-	cmd := exec.CommandContext(t.Context(), c.args[0], c.args[1:]...)
-	cmd.Stdout = io.MultiWriter(log, t.Output())
-	cmd.Stderr = cmd.Stdout
-	began := time.Now()
-	var exit *exec.ExitError
-	if err := cmd.Run(); !errors.As(err, &exit) {
-		must(t, err)
-	}
-	code := cmd.ProcessState.ExitCode()
-	written, err := report.Load(filepath.Join(c.artifacts, "latest"))
-	if err != nil {
-		t.Fatalf("vaultproof exited with code %d and wrote no report: %v", code, err)
-	}
-	if written.Ended.Before(began) {
-		t.Fatalf("vaultproof exited with code %d and wrote no report: the latest one is from an earlier run", code)
-	}
-	return written, code
+	run := harness.Command(t, c.args...).Run()
+	return run.Report(c.artifacts), run.ExitCode()
 }

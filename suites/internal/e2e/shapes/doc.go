@@ -1,6 +1,6 @@
-// Package shapes is the end-to-end test of the failover profile on common deployments of Vault.
-// For each row of its table it deploys a shape on the kind cluster, runs vaultproof as a user
-// does, and checks the report. It requires the build tag e2e:
+// Package shapes is the end-to-end test of the failover profile on common deployments of Vault. For each row of its
+// table it deploys a shape on the kind cluster, runs vaultproof as a user does, and checks the report. The rows with
+// Vault 2.0.1 require root and a conda client.
 //
-//	make e2e NAME=shapes
+//	make e2e NAME=shapes ARGS="--shapes chart-kms"
 package shapes

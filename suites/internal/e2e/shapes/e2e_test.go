@@ -17,19 +17,12 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/vaultproof/vaultproof/fixtures/chaosmesh"
-	"github.com/vaultproof/vaultproof/fixtures/cluster"
-	"github.com/vaultproof/vaultproof/fixtures/environment"
-	"github.com/vaultproof/vaultproof/fixtures/images"
-	"github.com/vaultproof/vaultproof/fixtures/suite"
+	"github.com/vaultproof/vaultproof/fixtures/harness"
+	"github.com/vaultproof/vaultproof/fixtures/harness/kindenv"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/shape"
 )
 
 var (
-	kubeconfig     = suite.KubeconfigFlag()
-	clusterName    = flag.String("cluster", cluster.DefaultName, "name of the kind cluster")
-	imageMode      = flag.String("images", "auto", "source of images: auto, pull or build")
-	program        = flag.String("vaultproof", "", "path of the vaultproof program")
-	reports        = flag.String("reports", "", "directory for the reports and logs; default: a temporary directory")
 	names          = flag.String("shapes", "", "comma-separated names of the rows to run; default: all")
 	full           = flag.Bool("full", false, "make Chaos Mesh and node power available to all rows")
 	keep           = flag.Bool("keep", false, "leave each shape running, and print its vaultproof command")
@@ -45,17 +38,13 @@ type result struct {
 }
 
 func TestShapes(t *testing.T) {
-	if kubeconfig() == "" || *program == "" && !*deployOnly {
-		t.Fatal("--kubeconfig and --vaultproof are required: run `make e2e NAME=shapes`")
-	}
 	selected, err := selectRows(*names)
-	must(t, err)
-	config, err := cluster.NewExisting(kubeconfig(), "").Config()
-	must(t, err)
+	harness.Must(t, err)
+	config := harness.Config(t)
 
 	// Deleting a namespace is slow, so the removal of a shape overlaps the deployment of the next.
 	var removals errgroup.Group
-	defer func() { must(t, removals.Wait()) }()
+	defer func() { harness.Must(t, removals.Wait()) }()
 
 	table := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
 	_, _ = fmt.Fprintln(table, "SHAPE\tVERSION\tTEST\tVERDICT\tDURATION\tOUTAGES")
@@ -67,7 +56,7 @@ func TestShapes(t *testing.T) {
 		}
 		_, _ = fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\n", r.name, r.version, status, got.verdict, got.duration.Round(time.Second), got.outages)
 	}
-	must(t, table.Flush())
+	harness.Must(t, table.Flush())
 }
 
 func (r row) test(t *testing.T, config *rest.Config, removals *errgroup.Group, got *result) {
@@ -84,7 +73,7 @@ func (r row) test(t *testing.T, config *rest.Config, removals *errgroup.Group, g
 	}
 	_ = removals.Wait() // they would disturb the measurements; TestShapes reports their errors
 	before, err := vault.Restarts(t.Context())
-	must(t, err)
+	harness.Must(t, err)
 
 	began := time.Now()
 	written, exitCode := run.execute(t)
@@ -97,7 +86,7 @@ func (r row) test(t *testing.T, config *rest.Config, removals *errgroup.Group, g
 	}
 	if r.noRestart {
 		after, err := vault.Restarts(t.Context())
-		must(t, err)
+		harness.Must(t, err)
 		if !maps.Equal(before, after) {
 			t.Errorf("the run restarted a pod: restarts by UID were %v and are %v", before, after)
 		}
@@ -108,7 +97,7 @@ func (r row) test(t *testing.T, config *rest.Config, removals *errgroup.Group, g
 func (r row) deploy(t *testing.T, config *rest.Config, removals *errgroup.Group) *shape.Vault {
 	r.shape.Name, r.shape.Image = r.name, r.loadImages(t)
 	vault, err := shape.New(config, r.shape)
-	must(t, err)
+	harness.Must(t, err)
 	var controller sync.WaitGroup
 	t.Cleanup(func() {
 		controller.Wait()
@@ -123,43 +112,31 @@ func (r row) deploy(t *testing.T, config *rest.Config, removals *errgroup.Group)
 
 // loadImages loads the images of the row into the nodes, and returns the name of Vault's.
 func (r row) loadImages(t *testing.T) string {
-	mode, err := images.ParseMode(*imageMode)
-	must(t, err)
-	env, err := environment.New(environment.Options{Cluster: *clusterName, Images: mode})
-	must(t, err)
-	kind, err := cluster.NewKind(cluster.Config{Name: *clusterName, NodeImage: images.NodeRef})
-	must(t, err)
+	env, kind := kindenv.Environment(t), kindenv.Nodes(t)
 	if r.shape.Unsealer == shape.AWSKMS {
 		archive, err := shape.BuildKMS(t.Context(), t.TempDir())
-		must(t, err)
-		must(t, kind.LoadImageArchive(t.Context(), archive))
+		harness.Must(t, err)
+		harness.Must(t, kind.LoadImageArchive(t.Context(), archive))
 	}
 	if r.shape.Storage == shape.PostgreSQL {
-		must(t, env.LoadPostgreSQL(t.Context()))
+		harness.Must(t, env.LoadPostgreSQL(t.Context()))
 	}
 	image, err := shape.LoadVault(t.Context(), env, kind, r.version)
-	must(t, err)
+	harness.Must(t, err)
 	return image
 }
 
 func installChaosMesh(t *testing.T, config *rest.Config) {
 	installed, err := chaosmesh.Detect(t.Context(), config)
-	must(t, err)
+	harness.Must(t, err)
 	if installed == nil {
-		must(t, chaosmesh.Install(t.Context(), config, chaosmesh.Options{}))
+		harness.Must(t, chaosmesh.Install(t.Context(), config, chaosmesh.Options{}))
 	}
 }
 
 func timed(t *testing.T, step string, do func(context.Context) error) {
 	t.Helper()
 	began := time.Now()
-	must(t, do(t.Context()))
+	harness.Must(t, do(t.Context()))
 	t.Logf("%s took %s", step, time.Since(began).Round(time.Second))
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/vaultproof/vaultproof/fixtures/cluster"
+	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/lint"
 )
@@ -18,15 +18,11 @@ import (
 // TestChecksWithoutFaults runs two groups of checks on each shape. Those that lint evaluates must agree with lint, and
 // hiddenStateChecks must report only what is true of the shape.
 func TestChecksWithoutFaults(t *testing.T) {
-	if kubeconfig() == "" || *program == "" && !*deployOnly {
-		t.Fatal("--kubeconfig and --vaultproof are required: run `make e2e NAME=shapes`")
-	}
 	selected, err := selectRows(*names)
-	must(t, err)
-	config, err := cluster.NewExisting(kubeconfig(), "").Config()
-	must(t, err)
+	harness.Must(t, err)
+	config := harness.Config(t)
 	var removals errgroup.Group
-	defer func() { must(t, removals.Wait()) }()
+	defer func() { harness.Must(t, removals.Wait()) }()
 	for _, r := range selected {
 		if _, listed := lintFailures[r.name]; !listed || *deployOnly {
 			continue
@@ -37,7 +33,7 @@ func TestChecksWithoutFaults(t *testing.T) {
 			run := r.prepare(t, config, r.deploy(t, config, &removals))
 			// In one run, the probe pods of the isolation checks would starve Vault on a small machine.
 			t.Run("hidden-state", func(t *testing.T) {
-				must(t, r.verifyHiddenState(run.only(t, hiddenStateChecks)))
+				harness.Must(t, r.verifyHiddenState(run.only(t, hiddenStateChecks)))
 			})
 			t.Run("lint", func(t *testing.T) { r.compareWithLint(t, run) })
 		})

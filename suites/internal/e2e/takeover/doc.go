@@ -1,4 +1,5 @@
-// Package e2e proves that today's `vaultproof up` takes over a stack that an earlier release has
-// deployed. `make takeover-test` runs it.
-// Not intended for use outside vaultproof.
+// Package e2e proves that today's `vaultproof up` takes over a stack that an earlier release has deployed. It requires
+// the Git history:
+//
+//	make cluster-down e2e NAME=takeover RELEASE=632afa0
 package e2e

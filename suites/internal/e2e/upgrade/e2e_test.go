@@ -20,10 +20,9 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/vaultproof/vaultproof/deploy/access"
-	"github.com/vaultproof/vaultproof/fixtures/cluster"
-	"github.com/vaultproof/vaultproof/fixtures/environment"
+	"github.com/vaultproof/vaultproof/fixtures/harness"
+	"github.com/vaultproof/vaultproof/fixtures/harness/kindenv"
 	"github.com/vaultproof/vaultproof/fixtures/images"
-	"github.com/vaultproof/vaultproof/fixtures/suite"
 	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/granted"
@@ -33,12 +32,8 @@ import (
 )
 
 var (
-	clusterName = flag.String("cluster", cluster.DefaultName, "name of the kind cluster")
-	mode        = flag.String("images", string(images.Auto), "where images come from")
-	earlier     = flag.String("from", images.EarlierVault, "version to upgrade from; conda-forge has 1.19.0, which need not be compiled")
-	seed        = flag.Uint64("seed", 7, "decides which pod is killed, and when")
-
-	kubeconfig = suite.KubeconfigFlag()
+	earlier = flag.String("from", images.EarlierVault, "version to upgrade from; conda-forge has 1.19.0, which need not be compiled")
+	seed    = flag.Uint64("seed", 7, "decides which pod is killed, and when")
 )
 
 // outage is the budget for killing a pod of a Vault with the chart's slow raft timers.
@@ -59,37 +54,16 @@ func install(t *testing.T) installed {
 
 func installSetup(t *testing.T, setup thirdparty.Setup) installed {
 	t.Helper()
-	if kubeconfig() == "" {
-		t.Fatal("--kubeconfig is required: run `make e2e NAME=upgrade`")
-	}
-	config, err := cluster.NewExisting(kubeconfig(), "").Config()
-	if err != nil {
-		t.Fatal(err)
-	}
-	from, err := images.ParseMode(*mode)
-	if err != nil {
-		t.Fatal(err)
-	}
-	env, err := environment.New(environment.Options{Cluster: *clusterName, Images: from, Progress: os.Stderr})
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, version := range []string{*earlier, images.PortableVault} {
-		if _, err := env.Vault(t.Context(), version); err != nil {
-			t.Fatal(err)
-		}
-	}
+	config := harness.Config(t)
+	kindenv.LoadVault(t, *earlier)
+	kindenv.LoadVault(t, images.PortableVault)
 	vault, path := setup.ForTest(t, config)
 	found := find(t, config, path)
 	user := granted.For(t, found.Target, access.UpgradeRun)
 	settings, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	path = filepath.Join(filepath.Dir(user.TokenFile), "vault.yaml")
-	if err := os.WriteFile(path, []byte(strings.Replace(string(settings), "tokenFile: token", "tokenFile: "+user.TokenFile, 1)), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, os.WriteFile(path, []byte(strings.Replace(string(settings), "tokenFile: token", "tokenFile: "+user.TokenFile, 1)), 0o600))
 	return installed{vault, found, find(t, user.Config, path)}
 }
 
@@ -97,9 +71,7 @@ func installSetup(t *testing.T, setup thirdparty.Setup) installed {
 func find(t *testing.T, config *rest.Config, path string) *faulttest.Vault {
 	t.Helper()
 	found, err := faulttest.Find(t.Context(), config, faulttest.Options{File: path, Artifacts: t.TempDir()})
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	return found
 }
 
@@ -113,9 +85,7 @@ func (v installed) goTo(t *testing.T, opts rollout.Options) *rollout.Result {
 	if r != nil {
 		show(t, r)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	return r
 }
 
@@ -137,7 +107,7 @@ func shell(t *testing.T, commands ...string) {
 // onNode runs a program on the control plane node, which has the kubeconfig that results name.
 func onNode(t *testing.T, input io.Reader, program ...string) {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), "docker", append([]string{"exec", "-i", *clusterName + "-control-plane"}, program...)...)
+	cmd := exec.CommandContext(t.Context(), "docker", append([]string{"exec", "-i", harness.Cluster() + "-control-plane"}, program...)...)
 	cmd.Stdin = input
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Errorf("the commands do not work: %v\n%s", err, out)
@@ -149,9 +119,7 @@ func onNode(t *testing.T, input io.Reader, program ...string) {
 func rollBack(t *testing.T, commands []string, snapshot string) {
 	t.Helper()
 	content, err := os.Open(snapshot)
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	defer content.Close()
 	onNode(t, content, "sh", "-c", `mkdir -p "${1%/*}" && cat > "$1"`, "sh", snapshot)
 	at := slices.IndexFunc(commands, func(c string) bool { return strings.HasPrefix(c, "# 2. ") })
@@ -165,9 +133,7 @@ func (v installed) waitHealthy(t *testing.T) (versions []string, active string) 
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
 	states, err := v.found.WaitHealthy(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	for _, s := range states {
 		versions = append(versions, s.Version)
 		if s.IsSelf {
@@ -226,9 +192,7 @@ func TestUpgradeAndRollback(t *testing.T) {
 func TestWatch(t *testing.T) {
 	v := install(t)
 	states, err := v.found.State(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	slices.SortStableFunc(states, func(a, b target.PodState) int { // the active one first
 		return cmp.Compare(strconv.FormatBool(b.IsSelf), strconv.FormatBool(a.IsSelf))
 	})
@@ -245,9 +209,7 @@ func TestWatch(t *testing.T) {
 		}
 	}}
 	r, err := rollout.Watch(t.Context(), v.found, options)
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	<-owner
 	show(t, r)
 	if r.Answer != upgrade.No || !strings.Contains(r.Reasons[0], "upgrade the standbys first") {
@@ -277,8 +239,6 @@ func (v installed) has(t *testing.T, name string) (has bool) {
 		has = slices.Contains(names, name)
 		return err
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	return has
 }

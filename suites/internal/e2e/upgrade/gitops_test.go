@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/fixtures/images"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/thirdparty"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
@@ -26,9 +27,7 @@ func TestGitOpsWithOnePod(t *testing.T) {
 	sets := v.found.Client.AppsV1().StatefulSets(thirdparty.Namespace)
 	sync := func(patch string) *appsv1.StatefulSet {
 		set, err := sets.Patch(t.Context(), "vault", types.StrategicMergePatchType, []byte(patch), metav1.PatchOptions{FieldManager: "argocd-controller"})
-		if err != nil {
-			t.Fatal(err)
-		}
+		harness.Must(t, err)
 		return set
 	}
 	options := rollout.Options{Check: upgrade.Options{To: images.PortableVault}, Patience: 3 * time.Minute, Say: t.Logf}
@@ -43,26 +42,20 @@ func TestGitOpsWithOnePod(t *testing.T) {
 	dryRun := options
 	dryRun.DryRun = true
 	planned, err := rollout.Run(t.Context(), v.found, dryRun)
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	show(t, planned)
 	if _, still := v.waitHealthy(t); planned.Answer != upgrade.Go || len(planned.DryRun.Pods) != 1 || planned.Clients != nil || still != pod {
 		t.Fatalf("dry run: got %s (%v) and plan %+v, want GO, one planned pod, no load and no replaced pod", planned.Answer, planned.Reasons, planned.DryRun)
 	}
 
 	r, err := rollout.Run(t.Context(), v.found, options)
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	show(t, r)
 	if versions, _ := v.waitHealthy(t); r.Answer != upgrade.Go || !slices.Equal(versions, []string{images.PortableVault}) {
 		t.Errorf("got %s (%v) with versions %v, want GO", r.Answer, r.Reasons, versions)
 	}
 	after, err := sets.Get(t.Context(), "vault", metav1.GetOptions{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	if after.Generation != merged.Generation || len(after.Annotations) != len(merged.Annotations) {
 		t.Errorf("the upgrade changed the StatefulSet: generation %d instead of %d, annotations %v", after.Generation, merged.Generation, after.Annotations)
 	}

@@ -3,17 +3,14 @@
 package check
 
 import (
-	"context"
-	"errors"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/vaultproof/vaultproof/deploy/access"
-	"github.com/vaultproof/vaultproof/fixtures/cluster"
-	"github.com/vaultproof/vaultproof/fixtures/environment"
+	"github.com/vaultproof/vaultproof/fixtures/harness"
+	"github.com/vaultproof/vaultproof/fixtures/harness/kindenv"
 	"github.com/vaultproof/vaultproof/fixtures/images"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/granted"
@@ -23,27 +20,10 @@ import (
 // TestChartDefaults runs the command on the defaults of HashiCorp's chart: one pod, no TLS and no audit device, here
 // with auto-unseal. The command has only the permissions in deploy/access.
 func TestChartDefaults(t *testing.T) {
-	must := func(t *testing.T, err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	if kubeconfig() == "" || *tool == "" {
-		t.Fatal("--vaultproof and --kubeconfig are required: run `make upgrade-check-test`")
-	}
-	config, err := cluster.NewExisting(kubeconfig(), "").Config()
-	must(t, err)
-	mode, err := images.ParseMode(*imageMode)
-	must(t, err)
-	env, err := environment.New(environment.Options{Cluster: *clusterName, Images: mode})
-	must(t, err)
-	current, err := env.Vault(t.Context(), images.PortableVault)
-	must(t, err)
-	next, err := env.Vault(t.Context(), "2.0.1")
-	must(t, err)
-	supplied, err := env.Builder().Vault(t.Context(), mode, "2.0.1")
-	must(t, err)
+	config := harness.Config(t)
+	current, next := kindenv.LoadVault(t, images.PortableVault), kindenv.LoadVault(t, "2.0.1")
+	supplied, err := kindenv.Environment(t).Builder().Vault(t.Context(), kindenv.Mode(t), "2.0.1")
+	harness.Must(t, err)
 
 	type expectation struct {
 		flags string
@@ -63,13 +43,13 @@ func TestChartDefaults(t *testing.T) {
 		t.Run(s.Name, func(t *testing.T) {
 			s.Image, s.Replicas, s.Unsealer = current, 1, shape.Transit
 			vault, err := shape.New(config, s)
-			must(t, err)
-			t.Cleanup(func() { must(t, vault.Remove(context.Background())) })
-			must(t, vault.Deploy(t.Context()))
+			harness.Must(t, err)
+			harness.Cleanup(t, vault.Remove)
+			harness.Must(t, vault.Deploy(t.Context()))
 			token := filepath.Join(t.TempDir(), "token")
-			must(t, os.WriteFile(token, []byte(vault.Token), 0o600))
+			harness.Must(t, os.WriteFile(token, []byte(vault.Token), 0o600))
 			admin, err := target.Find(t.Context(), config, target.Options{Namespace: vault.Namespace(), TokenFile: token})
-			must(t, err)
+			harness.Must(t, err)
 			user := granted.For(t, admin, access.UpgradeCheck)
 
 			for _, c := range []expectation{
@@ -79,18 +59,15 @@ func TestChartDefaults(t *testing.T) {
 				{"--to 9.0.0 --twin=false", 2, []string{": CANNOT TELL", "the list of changes ends at"}},
 				{"--to example.invalid/openbao:2.5.0 --twin=false", 2, []string{"to OpenBao 2.5.0", "does not cover OpenBao"}},
 			} {
-				cmd := exec.CommandContext(t.Context(), *tool, append([]string{
+				run := harness.Command(t, append([]string{
 					"upgrade", "check", "--kubeconfig", user.Kubeconfig, "--namespace", vault.Namespace(), "--token-file", user.TokenFile,
-				}, strings.Fields(c.flags)...)...)
-				out, err := cmd.CombinedOutput()
-				if exit := new(exec.ExitError); !errors.As(err, &exit) {
-					must(t, err)
-				}
-				if code := cmd.ProcessState.ExitCode(); code != c.code || strings.Contains(string(out), "Copying stderr failed") {
+				}, strings.Fields(c.flags)...)...).Run()
+				out, code := run.Output(), run.ExitCode()
+				if code != c.code || strings.Contains(out, "Copying stderr failed") {
 					t.Errorf("%s: exit code %d, want %d and no client-go log lines:\n%s", c.flags, code, c.code, out)
 				}
 				for _, want := range c.want {
-					if !strings.Contains(string(out), want) {
+					if !strings.Contains(out, want) {
 						t.Errorf("%s: %q is missing from:\n%s", c.flags, want, out)
 					}
 				}

@@ -4,7 +4,6 @@ package check
 
 import (
 	"context"
-	"flag"
 	"slices"
 	"strings"
 	"testing"
@@ -15,21 +14,13 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/vaultproof/vaultproof/deploy/access"
-	"github.com/vaultproof/vaultproof/fixtures/cluster"
+	"github.com/vaultproof/vaultproof/fixtures/harness"
+	"github.com/vaultproof/vaultproof/fixtures/harness/kindenv"
 	"github.com/vaultproof/vaultproof/fixtures/images"
-	"github.com/vaultproof/vaultproof/fixtures/suite"
-	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/granted"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/thirdparty"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
-)
-
-var (
-	tool        = flag.String("vaultproof", "", "the command vaultproof, as `make tool` leaves it")
-	kubeconfig  = suite.KubeconfigFlag()
-	clusterName = flag.String("cluster", cluster.DefaultName, "name of the kind cluster")
-	imageMode   = flag.String("images", "auto", "source of images: auto, pull or build")
 )
 
 // lab is a disposable Vault.
@@ -41,22 +32,15 @@ type lab struct {
 // install deploys a single-pod Vault as the chart does.
 func install(t *testing.T) *lab {
 	t.Helper()
-	if kubeconfig() == "" || *tool == "" {
-		t.Fatal("--vaultproof and --kubeconfig are required: run `make e2e NAME=upgrade-check`")
-	}
-	config, err := cluster.NewExisting(kubeconfig(), "").Config()
-	if err != nil {
-		t.Fatal(err)
-	}
-	config = kube.Fast(config) // the tests repeatedly list all objects in the cluster
+	config := harness.Config(t)
 	standalone := slices.IndexFunc(thirdparty.Setups, func(s thirdparty.Setup) bool { return s.Name == "standalone" })
-	thirdparty.LoadVault(t, *clusterName, *imageMode)
+	kindenv.LoadVault(t, thirdparty.Setup{}.Version())
 	l := &lab{}
 	l.Vault, l.file = thirdparty.Setups[standalone].ForTest(t, config)
 	// Discover it again, this time with the token.
-	if l.Target, err = target.Find(t.Context(), config, target.Options{File: l.file}); err != nil {
-		t.Fatal(err)
-	}
+	found, err := target.Find(t.Context(), config, target.Options{File: l.file})
+	harness.Must(t, err)
+	l.Target = found
 	return l
 }
 
@@ -65,9 +49,7 @@ func (l *lab) configure(t *testing.T, change func(string) string) {
 	t.Helper()
 	maps := l.Target.Client.CoreV1().ConfigMaps(thirdparty.Namespace)
 	config, err := maps.Get(t.Context(), "vault-config", metav1.GetOptions{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	for name, text := range config.Data {
 		config.Data[name] = change(text)
 	}
@@ -112,9 +94,7 @@ func TestBrokenConfigurationBlocksTheUpgrade(t *testing.T) {
 // restartFails confirms the finding by restarting the pod.
 func (l *lab) restartFails(t *testing.T, name string) {
 	t.Helper()
-	if err := l.Target.Client.CoreV1().Pods(thirdparty.Namespace).Delete(t.Context(), "vault-0", metav1.DeleteOptions{}); err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, l.Target.Client.CoreV1().Pods(thirdparty.Namespace).Delete(t.Context(), "vault-0", metav1.DeleteOptions{}))
 	l.awaitPod(t, name, func(c corev1.ContainerStatus) bool {
 		return c.LastTerminationState.Terminated != nil || c.State.Terminated != nil && c.State.Terminated.ExitCode != 0
 	})

@@ -9,6 +9,7 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/fixtures/images"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/thirdparty"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
@@ -25,9 +26,7 @@ func TestUnisolatedTestPodIsReported(t *testing.T) {
 		t.Fatal(err)
 	}
 	r, err := upgrade.Check(t.Context(), l.Target, upgrade.Options{To: images.PortableVault, Twin: true})
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	if !strings.Contains(r.Twin.Reached, "NetworkPolicies") || r.Twin.Untried != "" || r.Twin.Version == "" {
 		t.Errorf("want a report that the test pod is not isolated, got %+v", r.Twin)
 	}

@@ -3,7 +3,6 @@
 package check
 
 import (
-	"context"
 	"os"
 	"path/filepath"
 	"strings"
@@ -12,8 +11,8 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/vaultproof/vaultproof/fixtures/cluster"
-	"github.com/vaultproof/vaultproof/fixtures/environment"
+	"github.com/vaultproof/vaultproof/fixtures/harness"
+	"github.com/vaultproof/vaultproof/fixtures/harness/kindenv"
 	"github.com/vaultproof/vaultproof/fixtures/images"
 	"github.com/vaultproof/vaultproof/pkg/issuer"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -23,41 +22,26 @@ import (
 
 // TestNextStart breaks what only a restart would load, on a Vault whose configuration an init container writes.
 func TestNextStart(t *testing.T) {
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	if kubeconfig() == "" {
-		t.Fatal("--kubeconfig is required: run `make upgrade-check-test`")
-	}
 	ctx := t.Context()
-	config, err := cluster.NewExisting(kubeconfig(), "").Config()
-	must(err)
-	mode, err := images.ParseMode(*imageMode)
-	must(err)
-	env, err := environment.New(environment.Options{Cluster: *clusterName, Images: mode})
-	must(err)
-	image, err := env.Vault(ctx, images.PortableVault)
-	must(err)
+	config := harness.Config(t)
+	image := kindenv.LoadVault(t, images.PortableVault)
 	deployed, err := shape.New(config, shape.Shape{
 		Name: "next-start", Image: image, Replicas: 1, Storage: shape.Raft, Unsealer: shape.Transit, TLS: true, InitConfig: true,
 	})
-	must(err)
-	t.Cleanup(func() { must(deployed.Remove(context.Background())) })
-	must(deployed.Deploy(ctx))
+	harness.Must(t, err)
+	harness.Cleanup(t, deployed.Remove)
+	harness.Must(t, deployed.Deploy(ctx))
 	token := filepath.Join(t.TempDir(), "token")
-	must(os.WriteFile(token, []byte(deployed.Token), 0o600))
+	harness.Must(t, os.WriteFile(token, []byte(deployed.Token), 0o600))
 	vault, err := target.Find(ctx, config, target.Options{Namespace: deployed.Namespace(), TokenFile: token})
-	must(err)
+	harness.Must(t, err)
 
 	expect := func(testPod bool, answer upgrade.Answer, want ...string) {
 		t.Helper()
 		r, err := upgrade.Check(ctx, vault, upgrade.Options{To: image, Twin: testPod})
-		must(err)
+		harness.Must(t, err)
 		var out strings.Builder
-		must(r.Print(&out))
+		harness.Must(t, r.Print(&out))
 		if r.Answer() != answer {
 			t.Errorf("want %s:\n%s", answer, &out)
 		}
@@ -71,12 +55,12 @@ func TestNextStart(t *testing.T) {
 	configure := func(replacements ...string) {
 		t.Helper()
 		configMap, err := configMaps.Get(ctx, "vault-config", metav1.GetOptions{})
-		must(err)
+		harness.Must(t, err)
 		for key, text := range configMap.Data {
 			configMap.Data[key] = strings.NewReplacer(replacements...).Replace(text)
 		}
 		_, err = configMaps.Update(ctx, configMap, metav1.UpdateOptions{})
-		must(err)
+		harness.Must(t, err)
 	}
 	expect(true, upgrade.Go, "It accepted ", "removed seal", "removed the variables VAULT_TOKEN", "volume data: replaced")
 
@@ -85,14 +69,14 @@ func TestNextStart(t *testing.T) {
 
 	configure(`storage "raft"`, `storage "file"`)
 	ca, err := issuer.NewCA("other", time.Hour)
-	must(err)
+	harness.Must(t, err)
 	other, err := ca.Server("vault", []string{"localhost"}, time.Hour)
-	must(err)
+	harness.Must(t, err)
 	secret, err := secrets.Get(ctx, "vault-tls", metav1.GetOptions{})
-	must(err)
+	harness.Must(t, err)
 	secret.Data["tls.key"] = other.Key
 	_, err = secrets.Update(ctx, secret, metav1.UpdateOptions{})
-	must(err)
-	must(secrets.Delete(ctx, "transit-token", metav1.DeleteOptions{}))
+	harness.Must(t, err)
+	harness.Must(t, secrets.Delete(ctx, "transit-token", metav1.DeleteOptions{}))
 	expect(false, upgrade.No, "the private key does not match the certificate", `configures storage "file", but the pods run on storage "raft"`, "transit-token: does not exist")
 }

@@ -20,6 +20,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/vaultproof/vaultproof/deploy/access"
+	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/thirdparty"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
@@ -44,34 +45,24 @@ var impossible = map[string]string{
 func TestEverySearchOnAVault(t *testing.T) {
 	l := install(t)
 	known, err := upgrade.Changes("")
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	for i := range known {
 		known[i].Introduced, known[i].Gone, known[i].Variable = []string{future}, nil, ""
 	}
 	text, err := yaml.Marshal(known)
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	file := filepath.Join(t.TempDir(), "changes.yaml")
-	if err := os.WriteFile(file, text, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, os.WriteFile(file, text, 0o600))
 	found := func() (map[string]bool, *upgrade.Result) {
 		r, err := upgrade.Check(t.Context(), l.Target, upgrade.Options{To: future, Changes: file})
-		if err != nil {
-			t.Fatal(err)
-		}
+		harness.Must(t, err)
 		ids := map[string]bool{}
 		for _, f := range r.Findings {
 			ids[f.ID] = true
 		}
 		return ids, r
 	}
-	if err := l.Target.WithProvisioner(t.Context(), func(client *api.Client) error { return audited(t.Context(), client) }); err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, l.Target.WithProvisioner(t.Context(), func(client *api.Client) error { return audited(t.Context(), client) }))
 	before, r := found()
 	for _, u := range r.Unread {
 		t.Errorf("%s was not inspected despite the root token: %s", u.Part, u.Why)
@@ -104,20 +95,12 @@ func (l *lab) tryShippedPolicy(t *testing.T, opts upgrade.Options) {
 		}
 		return err
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(filepath.Join(filepath.Dir(l.file), "token"), []byte(token), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
+	harness.Must(t, os.WriteFile(filepath.Join(filepath.Dir(l.file), "token"), []byte(token), 0o600))
 	vault, err := target.Find(t.Context(), l.Target.Config, target.Options{File: l.file})
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	r, err := upgrade.Check(t.Context(), vault, opts)
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	for _, u := range r.Unread {
 		t.Errorf("a token with the policy of deploy/access may not read the %s: %s", u.Part, u.Why)
 	}
@@ -147,9 +130,7 @@ func (l *lab) provoke(t *testing.T) {
 	t.Helper()
 	n := new(big.Int).Lsh(big.NewInt(1), 8999)
 	raw, err := x509.MarshalPKIXPublicKey(&rsa.PublicKey{N: n.Add(n, big.NewInt(1)), E: 65537})
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	large := string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: raw}))
 	type write struct {
 		path string
@@ -178,17 +159,13 @@ path "secret/{{identity.entity.name}}" { capabilities = ["read"] }`}},
 		_, _ = client.Logical().ReadWithContext(t.Context(), "sys/internal/counters/tokens") // the endpoint is already removed
 		return oddRequest(t.Context(), client)
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	l.configure(t, func(string) string {
 		return "ui = true\nui = true\nstorage \"raft\" {\n  path = \"/vault/data\"\n}\nha_storage \"gcs\" {\n}\nrequest_limiter {\n  disable = true\n}\n"
 	})
 	sets := l.Target.Client.AppsV1().StatefulSets(thirdparty.Namespace)
 	set, err := sets.Get(t.Context(), "vault", metav1.GetOptions{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	c := &set.Spec.Template.Spec.Containers[0] // does not affect the running pod
 	c.Image = "hashicorp/vault:1.21.1-ubi"
 	c.Command = nil // the entrypoint of the image

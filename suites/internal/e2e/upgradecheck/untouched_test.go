@@ -3,13 +3,11 @@
 package check
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"strings"
 	"testing"
 	"time"
@@ -19,6 +17,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
 
+	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/fixtures/images"
 	"github.com/vaultproof/vaultproof/fixtures/sabotage"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -83,14 +82,9 @@ func (l *lab) same(ctx context.Context, before state) error {
 }
 
 // start starts `vaultproof upgrade check`.
-func (l *lab) start(t *testing.T, out *bytes.Buffer) *exec.Cmd {
+func (l *lab) start(t *testing.T) *harness.Process {
 	t.Helper()
-	command := exec.CommandContext(t.Context(), *tool, "upgrade", "check", "-kubeconfig", kubeconfig(), "-target", l.file, "-to", images.PortableVault)
-	command.Stdout, command.Stderr = out, out
-	if err := command.Start(); err != nil {
-		t.Fatal(err)
-	}
-	return command
+	return harness.Command(t, "upgrade", "check", "--kubeconfig", harness.Kubeconfig(), "--target", l.file, "--to", images.PortableVault).Start()
 }
 
 // awaitTwin waits until the pod on the new image runs, and returns its Job.
@@ -114,47 +108,35 @@ func (l *lab) awaitTwin(t *testing.T) *batchv1.Job {
 func TestCheckChangesNothing(t *testing.T) {
 	l := install(t)
 	before, err := l.state(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	var out bytes.Buffer
-	var ended *exec.ExitError
-	if err := l.start(t, &out).Wait(); err != nil && !errors.As(err, &ended) {
-		t.Fatal(err)
-	}
-	if !strings.Contains(out.String(), "It accepted ") {
-		t.Fatalf("the new version was not asked:\n%s", &out)
+	harness.Must(t, err)
+	complete := l.start(t).Wait()
+	if !strings.Contains(complete.Output(), "It accepted ") {
+		t.Fatal("the check did not test the configuration on the new version")
 	}
 	if err := l.same(t.Context(), before); err != nil {
 		t.Errorf("after a check: %v", err)
 	}
 
-	interrupted := l.start(t, &out)
+	interrupted := l.start(t)
 	l.awaitTwin(t)
-	if err := interrupted.Process.Signal(os.Interrupt); err != nil {
-		t.Fatal(err)
-	}
-	if err := interrupted.Wait(); !errors.As(err, &ended) {
-		t.Errorf("an interrupted check ended with %v", err)
+	harness.Must(t, interrupted.Cmd.Process.Signal(os.Interrupt))
+	interrupted.Wait()
+	if interrupted.ExitCode() == 0 {
+		t.Error("an interrupted check exited with code 0")
 	}
 	if err := l.same(t.Context(), before); err != nil {
 		t.Errorf("after a check that was interrupted: %v", err)
 	}
 
-	killed := l.start(t, &out)
+	killed := l.start(t)
 	job := l.awaitTwin(t)
-	if err := killed.Process.Kill(); err != nil {
-		t.Fatal(err)
-	}
-	_ = killed.Wait()
+	killed.Kill()
 	if life, after := job.Spec.ActiveDeadlineSeconds, job.Spec.TTLSecondsAfterFinished; life == nil || after == nil || *life+int64(*after) > 600 {
 		t.Errorf("Kubernetes does not delete what a killed check leaves within ten minutes: %v and %v seconds", life, after)
 	}
 	// Do what Kubernetes does when the Job's TTL expires.
 	background := metav1.DeletePropagationBackground
-	if err := l.Target.Client.BatchV1().Jobs(thirdparty.Namespace).Delete(t.Context(), job.Name, metav1.DeleteOptions{PropagationPolicy: &background}); err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, l.Target.Client.BatchV1().Jobs(thirdparty.Namespace).Delete(t.Context(), job.Name, metav1.DeleteOptions{PropagationPolicy: &background}))
 	if err := l.same(t.Context(), before); err != nil {
 		t.Errorf("after a check that was killed, and its Job: %v", err)
 	}
