@@ -21,8 +21,12 @@ jobs:
       - name: Verify that the tag matches the image version
         run: grep -q "OwnVersion *= \"$GITHUB_REF_NAME\"" fixtures/images/versions.go
 
-  publish:
+  test:
     needs: version
+    uses: ./.github/workflows/test.yml
+
+  publish:
+    needs: test
     runs-on: ubuntu-24.04
     permissions:
       contents: write

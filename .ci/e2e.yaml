@@ -1,0 +1,216 @@
+# The end-to-end tests. `make e2e` lists them, `make e2e NAME=...` runs one, and .github/workflows/e2e.yml runs each
+# nightly on a runner of its own. A new test needs only a row here. The doc.go of each package describes its flags.
+#
+#   measured  duration of one run on 2 cores, without the setup that `needs` names; omit it until it is measured
+#   timeout   minutes, at most 40; E2E_TIMEOUT=2h overrides it for one run
+#   needs     nothing        only Go
+#             docker         Docker; the test creates its clusters
+#             images         the images and the program; the test creates its cluster
+#             cluster        the kind cluster
+#             empty-cluster  the kind cluster without a stack: run `make cluster-down` first
+#             stack          the hardened stack of `make up`
+#   variable  an environment variable that the user must set
+#   module    the directory of the Go module, if it is not the main one
+#   run, skip the selectors of `go test`; without them, all tests of the package run
+#   pause     pauses a running kind cluster during the test
+#   prepare   shell commands that run after the setup
+#   args      the test's own flags, as shell words. "$@" is ARGS, and is the default. A test that needs a cluster or
+#             the stack also gets the flags of fixtures/harness.
+#
+# prepare and args can use the variables that E2E in the Makefile sets.
+
+- name: chart
+  purpose: deploy/chart and the fixes that lint prints work with HashiCorp's chart.
+  timeout: 10
+  needs: nothing
+  variable: VAULT_CHART # a checkout of hashicorp/vault-helm
+  package: ./suites/internal/e2e/chart
+
+- name: plain
+  purpose: On a chart's defaults, each weakness is reported, and no other.
+  timeout: 20
+  needs: stack
+  package: ./suites/internal/e2e/plain
+  prepare: $VP plain
+
+- name: foreign
+  purpose: The findings of third-party setups are reported, and each is certified once they are accepted.
+  timeout: 40
+  needs: stack
+  package: ./suites/internal/e2e/foreign
+  run: TestForeignVaults
+  args: --setups "$SETUPS" "$@"
+
+- name: reports
+  purpose: A check finds the cause of each outage that operators reported, before any fault.
+  timeout: 40
+  needs: stack
+  package: ./suites/internal/e2e/foreign
+  run: TestReports
+  args: --setups "$SETUPS" "$@"
+
+- name: shapes
+  purpose: The profile failover and lint raise no false alarm on common deployments.
+  timeout: 40
+  needs: cluster
+  package: ./suites/internal/e2e/shapes
+
+- name: mutants
+  purpose: Each broken Vault is reported on the promise that it violates, and on no other.
+  timeout: 40
+  needs: stack
+  package: ./suites/internal/e2e/sabotage
+  run: TestMutants
+
+- name: sabotage
+  purpose: A killed run leaves nothing behind, and a slow Vault or a run without Chaos Mesh is not certified.
+  timeout: 40
+  needs: stack
+  package: ./suites/internal/e2e/sabotage
+  run: TestNothingIsLeft|TestKilled|TestWithout|TestWrongSelector|TestSlowed|TestQuick
+
+- name: audit
+  purpose: The profile audit creates nothing, and stays within its permissions, time and memory.
+  timeout: 20
+  needs: stack
+  package: ./suites/internal/e2e/audit
+
+- name: manifests
+  purpose: Rendered manifests reach nothing outside the cluster, and only a breaking change gets NO.
+  timeout: 40
+  needs: cluster
+  package: ./suites/internal/e2e/manifests
+
+- name: gateway
+  purpose: The ingress checks pass through a TLSRoute, and fail once the gateway terminates TLS.
+  timeout: 20
+  needs: stack
+  package: ./suites/internal/e2e/gateway
+
+- name: nightly
+  purpose: The CronJob reports a broken Vault in its message, its alert and the retrieved page.
+  measured: 3 min
+  timeout: 30
+  needs: stack
+  package: ./suites/internal/e2e/nightly
+
+- name: tenant-faults
+  purpose: Tenants log in and keep their leases during faults (TEN-11, which requires more than two cores).
+  timeout: 30
+  needs: stack
+  package: ./suites/internal/e2e/tenants
+  run: TestTenantsDuringFaults
+
+- name: tofu
+  purpose: OpenTofu provisions tenants, reverts drift and completes an interrupted apply.
+  timeout: 20
+  needs: stack
+  package: ./suites/internal/e2e/tenants
+  run: TestOpenTofu
+
+- name: upgrade-check
+  purpose: The upgrade check reports deliberate problems, and changes nothing even if it is killed.
+  timeout: 20
+  needs: stack
+  package: ./suites/internal/e2e/upgradecheck
+
+- name: rehearse
+  purpose: The upgrade rehearsal detects a lost policy and missing isolation, and its rollback works.
+  timeout: 40
+  needs: stack
+  package: ./suites/internal/e2e/rehearse
+
+- name: upgrade
+  purpose: An upgrade under load survives a pod kill, rolls back, and stops at a version that cannot start.
+  timeout: 30
+  needs: cluster
+  package: ./suites/internal/e2e/upgrade
+
+- name: oracle
+  purpose: After GO, a real upgrade serves its clients. After NO, it fails as predicted.
+  timeout: 40
+  needs: cluster
+  package: ./suites/internal/e2e/oracle
+  args: -test.parallel 2 "$@"
+
+- name: restarts
+  purpose: Planned restarts fail no request and lose no write. Recreates the stack, which deletes Vault's data.
+  measured: 15.3 min
+  timeout: 40
+  needs: docker
+  package: ./suites/internal/e2e/restarts
+  args: --cluster "$CLUSTER" --images "$IMAGES" "$@"
+
+- name: takeover
+  purpose: The command up keeps the data of the stack of commit RELEASE.
+  measured: 2.4 min # and 3 min for the cluster
+  timeout: 20
+  needs: empty-cluster
+  package: ./suites/internal/e2e/takeover
+  prepare: |
+    release=$BIN/${RELEASE:?}
+    rm -rf "$release"
+    mkdir -p "$release/fixtures/cmd/deploy"
+    git archive "$RELEASE" | tar -x -C "$release"
+    cp fixtures/takeover/testdata/deploy.go "$release/fixtures/cmd/deploy/main.go"
+    GOGC=400 go build -C "$release" -o bin/ ./fixtures/cmd/deploy ./bootstrap
+  args: --released "$release/bin" "$@"
+
+- name: deploy
+  purpose: A second Vault is deployed and removed, and a redeployment corrects drift.
+  timeout: 20
+  needs: stack
+  package: ./fixtures/environment/e2e
+  run: TestASecondVault|TestEveryDrift # `make smoke` runs the others
+
+- name: own-cluster
+  purpose: The documented commands deploy, certify and remove the stack on a bare cluster.
+  timeout: 40
+  needs: images
+  package: ./suites/internal/e2e/owncluster
+  pause: true
+  args: >-
+    --vaultproof "$TOOL" --images "$IMAGES" --dir "$BIN/own-cluster" --keep="$KEEP_CLUSTER" --more "$*"
+    --flavor "$FLAVOR" --step "$STEP"
+
+- name: managed
+  purpose: With taints, restricted Pod Security and a slow kube-proxy, the stack deploys and passes smoke.
+  timeout: 20
+  needs: images
+  package: ./suites/internal/e2e/owncluster
+  run: TestOwnCluster
+  skip: TestOwnCluster/library|TestOwnCluster/certify/profile
+  pause: true
+  args: --vaultproof "$TOOL" --images "$IMAGES" --dir "$BIN/own-cluster" --flavor managed --step cluster..certify "$@"
+
+- name: autopilot
+  purpose: The same, on a cluster that also refuses privileged and host-network pods.
+  timeout: 20
+  needs: images
+  package: ./suites/internal/e2e/owncluster
+  run: TestOwnCluster
+  skip: TestOwnCluster/library|TestOwnCluster/certify/profile
+  pause: true
+  args: --vaultproof "$TOOL" --images "$IMAGES" --dir "$BIN/own-cluster" --flavor autopilot --step cluster..certify "$@"
+
+- name: examples
+  purpose: The Go examples pass. EXAMPLE=certify selects one, and ARGS are flags of go test.
+  timeout: 40
+  needs: docker
+  module: suites/examples
+  package: ./$EXAMPLE
+
+- name: install
+  purpose: The README's commands work from a Git URL, and so do the tests of another module.
+  timeout: 40
+  needs: docker
+  package: ./suites/internal/e2e/install
+
+- name: pull
+  purpose: The README's first command works for an ordinary user who pulls images. Requires root.
+  measured: 5.25 min # Docker 26.1, once the program is compiled
+  timeout: 40
+  needs: docker
+  package: ./fixtures/images
+  run: TestFirstRun
+  pause: true
