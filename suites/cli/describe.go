@@ -12,11 +12,9 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
-	"github.com/vaultproof/vaultproof/pkg/bounded"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -125,40 +123,62 @@ func (d described) notFound() map[string]string {
 }
 
 func (d described) print(w io.Writer) error {
-	out := tabwriter.NewWriter(w, 0, 4, 2, ' ', 0)
-	bounded.Fprintf(out, "Kubernetes\t%s\nVault\t%s\n", d.kubernetes, d.traits.Version)
+	var found, traits, notFound table
+	found.add("Kubernetes", d.kubernetes)
+	found.add("Vault", d.traits.Version)
 	for _, what := range slices.Sorted(maps.Keys(d.found)) {
 		if d.found[what] != "" {
-			fmt.Fprintf(out, "%s\t%s\n", report.Label(what), oneLine(d.found[what]))
+			found.add(report.Label(what), d.found[what])
 		}
 	}
-	fmt.Fprintln(out, "\nTRAIT\tVALUE\tSOURCE")
+	traits.add("TRAIT", "VALUE", "SOURCE")
 	for _, trait := range d.traits.List() {
-		fmt.Fprintf(out, "%s\t%s\t%s\n", report.Trait(trait).Label(), cmp.Or(oneLine(trait.Value), "unknown"), oneLine(trait.How))
+		traits.add(report.Trait(trait).Label(), cmp.Or(oneLine(trait.Value), "unknown"), trait.How)
 	}
-	fmt.Fprintln(out, "\nPOD\tNODE\tZONE\tVAULT\tSTATE")
-	for _, p := range d.pods {
-		bounded.Fprintf(out, "%s\t%s\t%s\t%s\t", p.Pod.Name, p.Pod.Spec.NodeName, p.Zone, p.Version)
-		fmt.Fprintln(out, stateText(report.PainterFor(w), p))
-	}
-	notFound := d.notFound()
-	if len(notFound) > 0 {
-		fmt.Fprintln(out, "\nNOT FOUND\tREASON")
-	}
-	for _, what := range slices.Sorted(maps.Keys(notFound)) {
-		fmt.Fprintf(out, "%s\t%s\n", report.Label(what), oneLine(notFound[what]))
+	sections := []string{found.String(), traits.String(), podTable(report.PainterFor(w), d.pods)}
+
+	if reasons := d.notFound(); len(reasons) > 0 {
+		notFound.add("NOT FOUND", "REASON")
+		for _, what := range slices.Sorted(maps.Keys(reasons)) {
+			notFound.add(report.Label(what), reasons[what])
+		}
+		sections = append(sections, notFound.String())
 	}
 	if len(d.inapplicable) > 0 {
-		fmt.Fprintln(out, "\nNOT APPLICABLE")
+		text := "NOT APPLICABLE\n"
+		for _, why := range slices.Sorted(maps.Keys(d.inapplicable)) {
+			// The IDs are not a column: one long list would pad every row.
+			var indented table
+			indented.add("", why)
+			text += wrap(strings.Join(d.inapplicable[why], ", ")) + "\n" + indented.String()
+		}
+		sections = append(sections, text)
 	}
-	for _, why := range slices.Sorted(maps.Keys(d.inapplicable)) {
-		// Not columns: one long list of IDs would pad every row.
-		fmt.Fprintf(out, "%s\n  %s\n", wrap(strings.Join(d.inapplicable[why], ", ")), strings.ReplaceAll(wrap(why), "\n", "\n  "))
-	}
-	if err := out.Flush(); err != nil {
+	if _, err := io.WriteString(w, strings.Join(sections, "\n")); err != nil {
 		return fmt.Errorf("printing the description: %w", err)
 	}
 	return nil
+}
+
+// podTable colors the states after the layout, because escape codes take no space.
+func podTable(paint report.Painter, pods []target.PodState) string {
+	var t table
+	t.add("POD", "NODE", "ZONE", "VAULT", "STATE")
+	for _, p := range pods {
+		t.add(p.Pod.Name, p.Pod.Spec.NodeName, p.Zone, p.Version, stateText(p))
+	}
+	rows := t.rows()
+	for i, p := range pods {
+		state, health := podState(p), report.Certified
+		if p.Err != nil || !p.Initialized || p.Sealed {
+			health = report.NotCertified
+		}
+		row := rows[1+i]
+		firstLine, _, _ := strings.Cut(row, "\n")
+		start := strings.LastIndex(firstLine, columnGap+state) + len(columnGap)
+		rows[1+i] = row[:start] + paint.Verdict(health, state) + row[start+len(state):]
+	}
+	return strings.Join(rows, "")
 }
 
 func podState(p target.PodState) string {
@@ -175,20 +195,15 @@ func podState(p target.PodState) string {
 	return "standby"
 }
 
-// stateText is the state of a pod for the table. It is the last column, so colors do not affect the alignment.
-func stateText(paint report.Painter, p target.PodState) string {
-	state, health := podState(p), report.Certified
-	if p.Err != nil || !p.Initialized || p.Sealed {
-		health = report.NotCertified
+// stateText is podState, followed by any problem of the pod.
+func stateText(p target.PodState) string {
+	switch {
+	case p.Err != nil:
+		return podState(p) + ": " + p.Err.Error()
+	case !p.Ready():
+		return podState(p) + ", not ready"
 	}
-	state = paint.Verdict(health, state)
-	if p.Err != nil {
-		return state + ": " + oneLine(p.Err.Error())
-	}
-	if !p.Ready() {
-		state += ", not ready"
-	}
-	return state
+	return podState(p)
 }
 
 // describedJSON is the JSON output of describe.

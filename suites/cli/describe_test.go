@@ -6,9 +6,12 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
+	"unicode/utf8"
 
+	. "github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -63,6 +66,60 @@ func TestDescription(t *testing.T) {
 	}
 	if strings.Contains(text, "sidecar") {
 		t.Error("an empty value was printed")
+	}
+}
+
+func TestDescriptionFits120Columns(t *testing.T) {
+	g := NewWithT(t)
+	const node = "gke-production-europe-west1-vault-pool-8f3a2c1d-x7kq"
+	d := described{
+		kubernetes: "v1.34.3",
+		found: map[string]string{
+			"pods":    "app.kubernetes.io/instance=vault,app.kubernetes.io/name=vault,component=server",
+			"address": "https://" + strings.Repeat("long-name.", 25) + "svc:8200",
+		},
+		unseen: map[string]string{
+			"ingress": "no Ingress in namespace vault routes to Vault, and no target file names one; " +
+				"the ingress checks also search other namespaces and Gateway routes",
+			"place outside": "no external host is configured (outside in the --target file), so no outbound " +
+				"connection is attempted and the NetworkPolicies are only evaluated statically",
+		},
+		traits: target.Traits{
+			Zones: 3,
+			Servers: []target.RaftServer{
+				{ID: "4bcbe1ed-518d-e17b-038c-a3f4d5a8ade1", Address: "vault-0.vault-internal:8201", Voter: true},
+				{ID: "839d3850-71ae-2845-c4f3-87777205e6ed", Address: "vault-1.vault-internal:8201", Voter: true},
+			},
+			How: map[string]string{
+				target.TraitZones: "label topology.kubernetes.io/zone of the nodes for Vault's pods: zone-a, zone-b, zone-c",
+			},
+		},
+		pods: []target.PodState{{
+			Pod:  corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "vault-0"}, Spec: corev1.PodSpec{NodeName: node}},
+			Zone: "europe-west1-b",
+			Err:  errors.New("error upgrading connection: error dialing backend: dial tcp 10.0.0.7:10250: i/o timeout"),
+		}},
+		inapplicable: map[string][]string{"its storage is " + strings.Repeat("é", 200): slices.Repeat([]string{"RES-05"}, 40)},
+	}
+	var out bytes.Buffer
+	g.Expect(d.print(&out)).To(Succeed())
+	for line := range strings.SplitSeq(out.String(), "\n") {
+		g.Expect(utf8.RuneCountInString(line)).To(BeNumerically("<=", 120), line)
+	}
+	g.Expect(out.String()).To(ContainSubstring(node), "a name that fits stays intact")
+	g.Expect(out.String()).To(ContainSubstring(`
+NOT FOUND      REASON
+ingress        no Ingress in namespace vault routes to Vault, and no target file names one; the ingress checks also
+               search other namespaces and Gateway routes
+`))
+
+	// A value in the last column is continuous once the line breaks and the indentation are removed.
+	squeeze := func(text string) string { return strings.Join(strings.Fields(text), "") }
+	for _, value := range []string{
+		d.found["pods"], d.found["address"], d.unseen["place outside"], d.traits.How[target.TraitZones],
+		d.pods[0].Err.Error(), "vault-1.vault-internal:8201", strings.Repeat("é", 200),
+	} {
+		g.Expect(squeeze(out.String())).To(ContainSubstring(squeeze(value)))
 	}
 }
 

@@ -152,17 +152,3 @@ func (e explanation) budget() string {
 	}
 	return text + ". Override the budget with `certify --budgets`."
 }
-
-// wrap breaks a paragraph into lines that fit a terminal.
-func wrap(paragraph string) string {
-	const width = 98
-	var lines []string
-	for word := range strings.FieldsSeq(paragraph) {
-		if last := len(lines) - 1; last >= 0 && len(lines[last])+1+len(word) <= width {
-			lines[last] += " " + word
-		} else {
-			lines = append(lines, word)
-		}
-	}
-	return strings.Join(lines, "\n")
-}
