@@ -38,7 +38,7 @@ type ClientOutages struct {
 }
 
 // ResetDefaultClient starts a client with the default transport of vault/api, and waits until it is served. The load
-// discards connections that fail, so its outage is a best case; this client behaves as applications do. Call it
+// discards connections that fail, whereas this client keeps them and retries, as applications do. Call it
 // before each fault: it replaces the previous client, whose connection may be dead or lead to a standby.
 //
 // Only [Prober.DefaultClient] reports the client's requests. With an older prober image, this method does nothing.
