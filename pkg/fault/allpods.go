@@ -32,6 +32,9 @@ func (f *AllPodsDelete) Kind() string { return "all-pods-delete" }
 // Target returns the pod names.
 func (f *AllPodsDelete) Target() string { return strings.Join(f.Pods, ", ") }
 
+// Terminates reports whether p is one of Pods.
+func (f *AllPodsDelete) Terminates(p corev1.Pod) bool { return slices.Contains(f.Pods, p.Name) }
+
 // Inject crashes and deletes the pods that currently have these names.
 func (f *AllPodsDelete) Inject(ctx context.Context) (Injected, error) {
 	if len(f.Pods) == 0 {

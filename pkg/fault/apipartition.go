@@ -41,6 +41,11 @@ func (f *APIPartition) Kind() string { return "api-partition" }
 // Target returns the pod names.
 func (f *APIPartition) Target() string { return strings.Join(f.Pods, ", ") }
 
+func (*APIPartition) Terminates(corev1.Pod) bool { return false }
+
+// Obstacles includes NoUnseal, because an unsealer may find pods or keys through the API server.
+func (*APIPartition) Obstacles() Obstacle { return NoLabelUpdates | NoUnseal }
+
 // Inject creates a NetworkChaos for the API server's addresses. It waits until Chaos Mesh reports that the
 // partition is applied to every pod, because later steps may depend on it.
 func (f *APIPartition) Inject(ctx context.Context) (Injected, error) {

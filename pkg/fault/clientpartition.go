@@ -32,6 +32,8 @@ func (f *ClientPartition) Target() string {
 	return fmt.Sprintf("%s from pods with %s", strings.Join(f.Pods, ", "), f.Clients)
 }
 
+func (*ClientPartition) Terminates(corev1.Pod) bool { return false }
+
 // Inject partitions the pods from the clients' current addresses.
 func (f *ClientPartition) Inject(ctx context.Context) (Injected, error) {
 	list, err := f.Env.Client.CoreV1().Pods("").List(ctx, metav1.ListOptions{LabelSelector: f.Clients})

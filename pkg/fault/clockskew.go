@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/chaos-mesh/chaos-mesh/api/v1alpha1"
+	corev1 "k8s.io/api/core/v1"
 )
 
 var _ = madeOf(v1alpha1.KindTimeChaos)
@@ -39,6 +40,9 @@ func (f *ClockSkew) Kind() string { return "clock-skew" }
 
 // Target returns the pod name and the clock offset.
 func (f *ClockSkew) Target() string { return fmt.Sprintf("%s (%s)", f.Pod, f.By) }
+
+func (*ClockSkew) Terminates(corev1.Pod) bool { return false }
+func (*ClockSkew) Obstacles() Obstacle        { return NoUnseal }
 
 // Inject creates a TimeChaos.
 func (f *ClockSkew) Inject(ctx context.Context) (Injected, error) {

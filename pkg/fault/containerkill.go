@@ -28,6 +28,11 @@ func (f *ContainerKill) Kind() string { return "container-kill" }
 // Target returns the pod and container names.
 func (f *ContainerKill) Target() string { return f.Pod + "/" + f.Container }
 
+// Terminates reports whether p is Pod and Container is Vault's container.
+func (f *ContainerKill) Terminates(p corev1.Pod) bool {
+	return p.Name == f.Pod && (f.Env == nil || f.Container == f.Env.Container)
+}
+
 // Inject creates a PodChaos that kills the container once.
 func (f *ContainerKill) Inject(ctx context.Context) (Injected, error) {
 	before, err := f.Env.killable(ctx, f.Pod, f.Container)

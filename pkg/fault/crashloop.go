@@ -34,6 +34,9 @@ func (f *CrashLoop) Kind() string { return "crash-loop" }
 // Target returns the pod name.
 func (f *CrashLoop) Target() string { return f.Pod }
 
+func (f *CrashLoop) Terminates(p corev1.Pod) bool { return p.Name == f.Pod }
+func (*CrashLoop) Obstacles() Obstacle            { return StaleLabel | NoUnseal }
+
 // Inject kills the running container and keeps killing its replacements in the background. This process
 // creates one PodChaos per kill, so the fault ends at the latest when this process exits.
 func (f *CrashLoop) Inject(ctx context.Context) (Injected, error) {

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/vaultproof/vaultproof/pkg/custody"
 )
 
@@ -42,6 +44,9 @@ func (f *CustodyLoss) Kind() string { return "custody-loss" }
 
 // Target returns the secret IDs.
 func (f *CustodyLoss) Target() string { return strings.Join(f.Secrets, ", ") }
+
+func (*CustodyLoss) Terminates(corev1.Pod) bool { return false }
+func (*CustodyLoss) Obstacles() Obstacle        { return NoUnseal }
 
 // Inject disables every enabled version of the secrets. On failure, it undoes its changes.
 func (f *CustodyLoss) Inject(ctx context.Context) (Injected, error) {

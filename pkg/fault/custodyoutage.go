@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	corev1 "k8s.io/api/core/v1"
 )
 
 // healTimeout bounds restoring the key store after a failed injection.
@@ -44,6 +46,9 @@ func (f *CustodyOutage) Target() string {
 	}
 	return target
 }
+
+func (*CustodyOutage) Terminates(corev1.Pod) bool { return false }
+func (*CustodyOutage) Obstacles() Obstacle        { return NoUnseal }
 
 // Inject makes the key store fail. The fault ends automatically if the run dies; see the implementations
 // of CustodySwitch.

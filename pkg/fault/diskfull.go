@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/vaultproof/vaultproof/pkg/bounded"
 )
 
@@ -79,6 +81,11 @@ func (f *DiskFull) Kind() string { return "disk-full" }
 
 // Target returns the pod name.
 func (f *DiskFull) Target() string { return f.Pod }
+
+// Terminates reports whether p is Pod, because Vault can crash when a write to its storage fails.
+func (f *DiskFull) Terminates(p corev1.Pod) bool { return p.Name == f.Pod }
+
+func (*DiskFull) Obstacles() Obstacle { return NoUnseal }
 
 // Inject sets the limit through the Chaos Mesh daemon on the pod's node.
 func (f *DiskFull) Inject(ctx context.Context) (Injected, error) {

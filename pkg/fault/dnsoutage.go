@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
@@ -29,6 +30,9 @@ func (f *DNSOutage) Kind() string { return "dns-outage" }
 
 // Target returns the pod names.
 func (f *DNSOutage) Target() string { return strings.Join(f.Pods, ", ") }
+
+func (*DNSOutage) Terminates(corev1.Pod) bool { return false }
+func (*DNSOutage) Obstacles() Obstacle        { return NoUnseal }
 
 // Inject partitions the pods from the addresses of the cluster DNS.
 func (f *DNSOutage) Inject(ctx context.Context) (Injected, error) {

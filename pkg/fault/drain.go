@@ -48,6 +48,8 @@ func (f *NodeDrain) Kind() string { return "node-drain" }
 // Target returns the node name.
 func (f *NodeDrain) Target() string { return f.Node }
 
+func (f *NodeDrain) Terminates(p corev1.Pod) bool { return p.Spec.NodeName == f.Node }
+
 // Inject records the node in the journal, cordons it, and evicts its pods in the background, because an
 // eviction may be refused for a while.
 func (f *NodeDrain) Inject(ctx context.Context) (Injected, error) {

@@ -76,6 +76,14 @@ type Fault interface {
 	Inject(ctx context.Context) (Injected, error)
 }
 
+// Terminator is implemented by a Fault that declares which pods it terminates. Where Vault's data would not survive a
+// restart, packages trial and faulttest refuse a fault without this declaration. A fault that only wraps others
+// implements Unwrap() Fault or Unwrap() []Fault instead.
+type Terminator interface {
+	// Terminates reports whether the fault can terminate a Vault pod or its Vault container.
+	Terminates(pod corev1.Pod) bool
+}
+
 // Injected is a fault whose injection has been requested.
 type Injected interface {
 	// Witness waits for proof that the fault took effect. If the context ends first, it returns ErrNoWitness

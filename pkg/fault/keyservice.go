@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	corev1 "k8s.io/api/core/v1"
 )
 
 // KeyServiceOutage restarts Vault in a pod that cannot reach its seal's key service. The key service
@@ -24,6 +26,9 @@ func (f *KeyServiceOutage) Kind() string { return "key-service-outage" }
 
 // Target returns the pod name and the key service's host.
 func (f *KeyServiceOutage) Target() string { return f.Pod + " from " + f.Host }
+
+func (f *KeyServiceOutage) Terminates(p corev1.Pod) bool { return p.Name == f.Pod }
+func (*KeyServiceOutage) Obstacles() Obstacle            { return NoUnseal }
 
 // Inject blocks the key service, then restarts Vault's container. It keeps the pod, because a new pod
 // would have a new network namespace and could reach the key service.

@@ -41,6 +41,8 @@ func (f *LabelTamper) Kind() string { return "label-tamper" }
 // Target returns the pod name.
 func (f *LabelTamper) Target() string { return f.Pod }
 
+func (*LabelTamper) Terminates(corev1.Pod) bool { return false }
+
 // Inject starts watching the pod and then sets the label, so that the change is observed even if it is
 // reverted immediately.
 func (f *LabelTamper) Inject(ctx context.Context) (Injected, error) {

@@ -44,6 +44,9 @@ func (f *PowerOff) Kind() string { return "node-power-off" }
 // Target returns the node name.
 func (f *PowerOff) Target() string { return f.Node }
 
+func (f *PowerOff) Terminates(p corev1.Pod) bool { return p.Spec.NodeName == f.Node }
+func (*PowerOff) Obstacles() Obstacle            { return StaleLabel | NoUnseal }
+
 // Inject records the node in the journal and powers it off.
 func (f *PowerOff) Inject(ctx context.Context) (Injected, error) {
 	if f.Power == nil {

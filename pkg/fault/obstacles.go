@@ -24,27 +24,3 @@ func ObstaclesOf(f Fault) Obstacle {
 	}
 	return 0
 }
-
-// Obstacles includes NoUnseal, because an unsealer may find pods or keys through the API server.
-func (*APIPartition) Obstacles() Obstacle { return NoLabelUpdates | NoUnseal }
-
-// Obstacles depends on External, which may include the API server.
-func (f *ZonePartition) Obstacles() Obstacle {
-	if len(f.External) == 0 {
-		return 0
-	}
-	return StaleLabel | NoUnseal
-}
-
-func (*PatchDenied) Obstacles() Obstacle      { return NoLabelUpdates }
-func (*ProcessStop) Obstacles() Obstacle      { return StaleLabel }
-func (*PowerOff) Obstacles() Obstacle         { return StaleLabel | NoUnseal }
-func (*ZoneLoss) Obstacles() Obstacle         { return StaleLabel | NoUnseal }
-func (*CrashLoop) Obstacles() Obstacle        { return StaleLabel | NoUnseal }
-func (*ClockSkew) Obstacles() Obstacle        { return NoUnseal }
-func (*CustodyLoss) Obstacles() Obstacle      { return NoUnseal }
-func (*CustodyOutage) Obstacles() Obstacle    { return NoUnseal }
-func (*DiskFull) Obstacles() Obstacle         { return NoUnseal }
-func (*DNSOutage) Obstacles() Obstacle        { return NoUnseal }
-func (*HeldSeal) Obstacles() Obstacle         { return NoUnseal }
-func (*KeyServiceOutage) Obstacles() Obstacle { return NoUnseal }

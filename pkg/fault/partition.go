@@ -59,6 +59,16 @@ func (f *ZonePartition) Target() string {
 	}
 }
 
+func (*ZonePartition) Terminates(corev1.Pod) bool { return false }
+
+// Obstacles depends on External, which may include the API server.
+func (f *ZonePartition) Obstacles() Obstacle {
+	if len(f.External) == 0 {
+		return 0
+	}
+	return StaleLabel | NoUnseal
+}
+
 func (f *ZonePartition) direction() v1alpha1.Direction { return cmp.Or(f.Direction, v1alpha1.Both) }
 
 // Inject creates a NetworkChaos between the two groups of pods. If External is set, it creates a second

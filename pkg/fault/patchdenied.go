@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	authorizationv1 "k8s.io/api/authorization/v1"
+	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -42,6 +43,9 @@ func (f *PatchDenied) Kind() string { return "patch-denied" }
 
 // Target returns the service account name.
 func (f *PatchDenied) Target() string { return f.ServiceAccount }
+
+func (*PatchDenied) Terminates(corev1.Pod) bool { return false }
+func (*PatchDenied) Obstacles() Obstacle        { return NoLabelUpdates }
 
 // Inject removes the patch verb from every Role that is bound to the account. The same update saves the
 // Role's original rules in an annotation.

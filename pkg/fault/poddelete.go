@@ -32,6 +32,8 @@ func (f *PodDelete) Kind() string {
 // Target returns the pod name.
 func (f *PodDelete) Target() string { return f.Pod }
 
+func (f *PodDelete) Terminates(p corev1.Pod) bool { return p.Name == f.Pod }
+
 // Inject deletes the pod that currently has this name, and never its replacement.
 func (f *PodDelete) Inject(ctx context.Context) (Injected, error) {
 	if f.Force && f.Env.NoStorageLock {

@@ -22,6 +22,8 @@ func (f *ProcessEnd) Kind() string { return "process-end" }
 // Target returns the pod name.
 func (f *ProcessEnd) Target() string { return f.Pod }
 
+func (f *ProcessEnd) Terminates(p corev1.Pod) bool { return p.Name == f.Pod }
+
 // Inject sends the signal from inside the container. If that is not possible, Chaos Mesh kills the
 // container.
 func (f *ProcessEnd) Inject(ctx context.Context) (Injected, error) {

@@ -28,6 +28,8 @@ func (f *ProcessKill) Kind() string { return "process-kill" }
 // Target returns the pod name.
 func (f *ProcessKill) Target() string { return f.Pod }
 
+func (f *ProcessKill) Terminates(p corev1.Pod) bool { return p.Name == f.Pod }
+
 // Inject creates a PodChaos that kills the container once. Without Chaos Mesh, it kills the process from
 // inside the container.
 func (f *ProcessKill) Inject(ctx context.Context) (Injected, error) {

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	corev1 "k8s.io/api/core/v1"
 )
 
 // KindStoppedProcess is the journal kind of a container whose processes were stopped. Its name is
@@ -52,6 +54,9 @@ func (f *ProcessStop) Kind() string { return "process-stop" }
 
 // Target returns the pod name.
 func (f *ProcessStop) Target() string { return f.Pod }
+
+func (*ProcessStop) Terminates(corev1.Pod) bool { return false }
+func (*ProcessStop) Obstacles() Obstacle        { return StaleLabel }
 
 // Inject stops the container's processes through the Chaos Mesh daemon on its node.
 func (f *ProcessStop) Inject(ctx context.Context) (Injected, error) {

@@ -30,6 +30,8 @@ func (f *QuorumLoss) Kind() string { return "quorum-loss" }
 // Target returns the pod names.
 func (f *QuorumLoss) Target() string { return strings.Join(f.Pods, ", ") }
 
+func (*QuorumLoss) Terminates(corev1.Pod) bool { return false }
+
 // Inject creates a NetworkChaos for each pod except the last, which partitions it from the pods after it,
 // and waits until Chaos Mesh reports that all are applied.
 func (f *QuorumLoss) Inject(ctx context.Context) (Injected, error) {

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -52,6 +53,9 @@ func (f *HeldSeal) Kind() string { return "held-seal" }
 
 // Target returns the pod name.
 func (f *HeldSeal) Target() string { return f.Pod }
+
+func (*HeldSeal) Terminates(corev1.Pod) bool { return false }
+func (*HeldSeal) Obstacles() Obstacle        { return NoUnseal }
 
 // reason returns the value of a run's annotations. It names the run, so that only holds set by runs are ever removed.
 func reason(run string) string { return managedByValue + " run " + run }

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	corev1 "k8s.io/api/core/v1"
 )
 
 // KindThrottledDisk is the journal kind of a container whose disk writes are throttled. Its name is
@@ -93,6 +95,8 @@ func (f *SlowDisk) Kind() string { return "slow-disk" }
 
 // Target returns the pod name and the mount path.
 func (f *SlowDisk) Target() string { return fmt.Sprintf("%s (%s)", f.Pod, f.Folder) }
+
+func (*SlowDisk) Terminates(corev1.Pod) bool { return false }
 
 // Inject finds the disk and sets the limit through the Chaos Mesh daemon on the pod's node.
 func (f *SlowDisk) Inject(ctx context.Context) (Injected, error) {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/chaos-mesh/chaos-mesh/api/v1alpha1"
+	corev1 "k8s.io/api/core/v1"
 )
 
 // The kernel's packet schedulers that make a network slow.
@@ -67,6 +68,8 @@ func (f *SlowNetwork) Target() string {
 	}
 	return fmt.Sprintf("%s (%d bytes/s)", f.Pod, f.Rate)
 }
+
+func (*SlowNetwork) Terminates(corev1.Pod) bool { return false }
 
 func (f *SlowNetwork) scheduler() string {
 	if f.Delay > 0 {

@@ -7,6 +7,8 @@ import (
 	"net/url"
 	"strings"
 	"time"
+
+	corev1 "k8s.io/api/core/v1"
 )
 
 // TenantPartition blocks traffic in both directions between Vault pods and the API server of a tenant
@@ -31,6 +33,8 @@ func (f *TenantPartition) Kind() string { return "tenant-partition" }
 func (f *TenantPartition) Target() string {
 	return fmt.Sprintf("%s from %s", strings.Join(f.Pods, ", "), f.Server)
 }
+
+func (*TenantPartition) Terminates(corev1.Pod) bool { return false }
 
 // Inject creates a NetworkChaos for the API server's address and waits until Chaos Mesh reports that it is
 // applied to every pod. The witness needs packets to be dropped, so the caller should keep logging in

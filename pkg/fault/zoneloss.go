@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"time"
+
+	corev1 "k8s.io/api/core/v1"
 )
 
 // ZoneLoss partitions the Vault pods of a zone from everything: peers, clients, the key store, DNS, the
@@ -23,6 +25,9 @@ func (f *ZoneLoss) Kind() string { return "zone-loss" }
 
 // Target returns the zone name.
 func (f *ZoneLoss) Target() string { return f.Zone }
+
+func (*ZoneLoss) Terminates(corev1.Pod) bool { return false }
+func (*ZoneLoss) Obstacles() Obstacle        { return StaleLabel | NoUnseal }
 
 // Inject partitions the pods and waits until the partition is applied.
 func (f *ZoneLoss) Inject(ctx context.Context) (Injected, error) {
