@@ -56,7 +56,8 @@ func TestReleasedProfilesInjectNoNewFault(t *testing.T) {
 		}
 		compared[fields[0]] = true
 		if _, got := planOf(t, conformance.Options{Profile: fields[1]}, fields[0]); !slices.Equal(got, fields[2:]) {
-			t.Errorf("shape %s, profile %s disrupts with %v, and the release did with %v", fields[0], fields[1], got, fields[2:])
+			t.Fatalf("shape %s, profile %s disrupts with %v, and the release did with %v: set FailoverOnly on a new check",
+				fields[0], fields[1], got, fields[2:])
 		}
 	}
 	if len(compared) != len(shapes) {
@@ -83,7 +84,7 @@ func TestFailoverDisruptsEveryShape(t *testing.T) {
 		"operator": strings.TrimPrefix(raft, "ACT-05 ACT-07 "),
 	} {
 		if _, got := planOf(t, conformance.Options{Profile: "failover"}, shape); strings.Join(got, " ") != want {
-			t.Errorf("%s: %v, want %s", shape, got, want)
+			t.Errorf("%s: %v, want %s; if users of the profile failover should get that, update this test", shape, got, want)
 		}
 	}
 	_, onKind := planOf(t, conformance.Options{Profile: "failover", KindCluster: "vaultproof"}, "chart-kms")

@@ -105,7 +105,7 @@ type Check struct {
 	// kind cluster, a Vault that lacks them still gets the fault, and its times are reported: see Case.MeasuresOnly.
 	MeasuredWithout Need
 	// FailoverOnly keeps a fault out of every other profile, except on the kind cluster, so that an update of vaultproof
-	// adds no fault to a scheduled run.
+	// adds no fault to a scheduled run. Every new built-in check that disrupts Vault sets it.
 	FailoverOnly bool
 	// Duration is the typical run time on the hardened stack. For built-in checks it is the median of five runs on
 	// two cores. Zero means a few seconds. Parallel checks start longest first, and the first run bases its time

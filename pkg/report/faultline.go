@@ -8,7 +8,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/bounded"
 )
 
-// faultActions describe what each kind of fault does to its target.
+// faultActions describe what a kind of fault does to its target. An entry is optional: description has a default.
 var faultActions = map[string]string{
 	"all-pods-delete":     "killed all pods (%s)",
 	"api-partition":       "disconnected %s from the API server",

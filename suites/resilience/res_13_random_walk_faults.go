@@ -37,7 +37,8 @@ type stepState struct {
 }
 
 // walkFaults lists all faults of a walk. One that the cluster does not support is skipped when its step starts.
-// Combinations of two faults have their own names; the others use the fault's Kind.
+// Combinations of two faults have their own names; the others use the fault's Kind. Do not add a new fault: released
+// profiles run the walk, and a seed must keep selecting the same steps.
 var walkFaults = []walkFault{
 	{kind: "pod-delete", choose: func(_ context.Context, m stepState) (fault.Fault, error) {
 		return &fault.PodDelete{Env: m.r.Faults, Pod: m.victim.Pod.Name}, nil
