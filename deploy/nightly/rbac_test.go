@@ -181,7 +181,7 @@ func TestPermissionsMatchTheCode(t *testing.T) {
 	}
 	missing, needless := gaps(granted, called, beforehand)
 	for _, m := range missing {
-		t.Errorf("base/rbac.yaml does not grant: %s", m)
+		t.Errorf("base/rbac.yaml does not grant: %s; if only a FailoverOnly check needs it, add it to elsewhere", m)
 	}
 	for _, n := range needless {
 		t.Errorf("base/rbac.yaml grants what nothing needs: %s", n)
