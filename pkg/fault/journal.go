@@ -97,7 +97,7 @@ func (j *Journal) place() (path, cluster string) {
 }
 
 // Begin records a change that is about to be made. If Begin fails, the caller must not make the change,
-// because it could not be undone after a crash.
+// because it could not be undone after a crash. [Recover] undoes only the kinds of this package, and reports any other.
 func (j *Journal) Begin(ref Ref) error { return j.write(Entry{At: time.Now(), Ref: ref}) }
 
 // Done records that ref was undone.
