@@ -4,21 +4,14 @@ package oracle
 
 import (
 	"encoding/xml"
-	"fmt"
 	"os"
 	"strings"
 
 	"github.com/vaultproof/vaultproof/fixtures/harness"
 )
 
-// The answers, as the program prints them.
-const (
-	answerGo = "GO"
-	answerNo = "NO"
-)
-
-// answers are indexed by exit code.
-var answers = map[int]string{0: answerGo, 1: answerNo, 2: "CANNOT TELL"}
+// The exit codes of the answers.
+const answerGo, answerNo = 0, 1
 
 // command is one call of `vaultproof upgrade`.
 type command struct {
@@ -34,39 +27,31 @@ func (v *vault) command(step, image string, flags ...string) *command {
 	return c
 }
 
-// run runs the command and returns its answer.
-func (c *command) run() string {
+// expect runs the command, and requires an answer.
+func (c *command) expect(answer int) *command {
+	c.v.t.Helper()
 	c.Run()
-	return c.answer()
-}
-
-// answer interprets the exit code.
-func (c *command) answer() string {
-	if answer, ok := answers[c.ExitCode()]; ok {
-		return answer
+	if c.ExitCode() != answer {
+		c.v.t.Errorf("%s: exit code %d, want %d", c.Cmd, c.ExitCode(), answer)
 	}
-	return c.Cmd.ProcessState.String()
+	return c
 }
 
-// findings returns the IDs and reasons of the failed checks. The printed output also names what passed.
-func (c *command) findings() string {
+// failedChecks returns the IDs of the checks that failed.
+func (c *command) failedChecks() (ids []string) {
 	text, err := os.ReadFile(c.junit)
 	harness.Must(c.v.t, err)
 	var results struct {
 		Cases []struct {
-			Name    string `xml:"name,attr"`
-			Failure *struct {
-				Reason string `xml:",chardata"`
-			} `xml:"failure"`
+			Name    string    `xml:"name,attr"`
+			Failure *struct{} `xml:"failure"`
 		} `xml:"testsuite>testcase"`
 	}
 	harness.Must(c.v.t, xml.Unmarshal(text, &results))
-	var findings strings.Builder
 	for _, result := range results.Cases {
 		if id, _, _ := strings.Cut(result.Name, " "); result.Failure != nil {
-			reason, _, _ := strings.Cut(result.Failure.Reason, "\nsource: ")
-			_, _ = fmt.Fprintln(&findings, id, reason)
+			ids = append(ids, id)
 		}
 	}
-	return findings.String()
+	return ids
 }

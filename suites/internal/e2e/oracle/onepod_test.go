@@ -6,11 +6,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	. "github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -29,68 +30,53 @@ type row struct {
 	// policy is that of the application; empty for the default.
 	policy string
 
-	// finding must match a failed check, and failure must match what happens in the real upgrade. Both are
-	// case-insensitive regular expressions, and empty for a sound Vault.
+	// finding is the ID of a check that must fail. failure is a case-insensitive regular expression for the error of
+	// Vault or the kubelet in the real upgrade. Both are empty for a sound Vault.
 	finding, failure string
-	// rehearse means that the rehearsal must find the defect too. Otherwise it runs only after a GO.
+	// rehearse means that a rehearsal must give the same answer.
 	rehearse bool
 	// library asks package upgradetest instead of the program.
 	library bool
 }
 
-func (r row) test(t *testing.T, l *lab, got *line) {
+func (r row) test(t *testing.T, l *lab) {
 	v := l.deploy(t, shape.Shape{Replicas: 1, Storage: shape.Raft, Unsealer: shape.Manual, TLS: r.tls}, r.route, r.deployed...)
 	v.addApplication(r.policy)
 	v.edit(r.later)
 	harness.Must(t, v.Apply(t.Context()))
 
-	findings := r.ask(v, got)
+	r.askGate(v)
 	if err := v.serve(); err != nil {
 		t.Fatalf("the application fails before the upgrade: %v", err)
 	}
-	failure := v.upgrade(r.route)
-
-	want := answerGo
-	if got.reality = "serves clients"; failure != nil {
-		want, got.reality = answerNo, "fails in an unexpected way"
-		t.Logf("the real upgrade failed: %v", failure)
-		if match := matching(r.failure, failure.Error()); match != "" {
-			got.reality = "fails: " + match
-		} else {
-			t.Errorf("the row expects the failure %q", r.failure)
-		}
-	} else if r.failure != "" {
-		t.Errorf("the real upgrade succeeded, so the row's defect is not one")
+	g, failure := NewWithT(t), v.upgrade(r.route)
+	if r.failure == "" {
+		g.Expect(failure).NotTo(HaveOccurred(), "the real upgrade failed, so GO is false")
+		return
 	}
-	if got.check != want {
-		t.Errorf("false %s from check: the real upgrade %s", got.check, got.reality)
-	}
-	if got.rehearse != "-" && got.rehearse != want {
-		t.Errorf("false %s from rehearse: the real upgrade %s", got.rehearse, got.reality)
-	}
-	if got.check == answerNo && matching(r.finding, findings) == "" {
-		t.Errorf("no finding of check matches %q:\n%s", r.finding, findings)
-	}
+	g.Expect(failure).To(HaveOccurred(), "the real upgrade succeeded, so NO is false")
+	unwrapped := strings.Join(strings.Fields(failure.Error()), " ") // Vault wraps its lines
+	g.Expect(unwrapped).To(MatchRegexp("(?i)" + r.failure))
 }
 
-// ask records the answers of the gate, and returns the findings of the check.
-func (r row) ask(v *vault, got *line) string {
+// askGate requires GO for a sound Vault, and NO with the row's finding for a defective one.
+func (r row) askGate(v *vault) {
 	if r.library {
-		answer := upgradetest.Run(v.t, upgradetest.Options{To: r.image(), Kubeconfig: harness.Kubeconfig(), TargetFile: v.file("target.yaml")})
-		got.check = strings.ToUpper(string(answer)) // of both steps
-		got.rehearse = got.check
-		return ""
+		options := upgradetest.Options{To: r.image(), Kubeconfig: harness.Kubeconfig(), TargetFile: v.file("target.yaml")}
+		upgradetest.Run(v.t, options) // fails the test unless both steps answer GO
+		return
 	}
-	check := v.command("check", r.image())
-	if got.check = check.run(); got.check == answerGo || r.rehearse {
-		got.rehearse = v.command("rehearse", r.image()).run()
+	want := answerGo
+	if r.finding != "" {
+		want = answerNo
 	}
-	return check.findings()
-}
-
-// matching returns the first match of a pattern, also where Vault wraps a line. An empty pattern matches nothing.
-func matching(pattern, text string) string {
-	return regexp.MustCompile("(?i)" + pattern).FindString(strings.Join(strings.Fields(text), " "))
+	failed := v.command("check", r.image()).expect(want).failedChecks()
+	if r.finding != "" && !slices.Contains(failed, r.finding) {
+		v.t.Errorf("the failed checks are %q, want %s", failed, r.finding)
+	}
+	if r.rehearse {
+		v.command("rehearse", r.image()).expect(want)
+	}
 }
 
 // upgrade replaces the pod and unseals the new one, without vaultproof. It returns why the application then fails.

@@ -6,6 +6,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/fixtures/images"
+	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
 var (
@@ -15,42 +16,37 @@ var (
 	packaged2 = route{"1.21.4", "2.0.1", images.PackagedVault}
 )
 
-// fileCapability matches the finding for an image that requires IPC_LOCK.
-const fileCapability = "image-ipc-lock|operation not permitted"
-
 // rejected matches the responses to a token whose policy Vault cannot load.
 const rejected = "Code: (400|403|500)"
 
 var soundRows = []row{
 	{name: "chart-defaults", route: bare1, library: true},
 	// The entrypoint requires root here, which the copies of a rehearsal do not have.
-	{name: "plain-manifest", route: packaged1, deployed: []edit{asImageUser, byEntrypoint, addIPCLock, unsetEnv("SKIP_SETCAP", "SKIP_CHOWN")}},
+	{name: "plain-manifest", route: packaged1, rehearse: true, deployed: []edit{asImageUser, byEntrypoint, addIPCLock, unsetEnv("SKIP_SETCAP", "SKIP_CHOWN")}},
 	// The new version refuses to enable such a device, but it loads one that exists.
 	{name: "audit-prefix", route: bare1, later: []edit{auditDevice(map[string]string{"file_path": "stdout", "prefix": "vault:"})}},
-	// The list of changes says that 2.0.1 requires IPC_LOCK, but this image does not.
-	{name: "no-file-capability", route: bare2},
-	{name: "ipc-lock", route: packaged2, tls: true, deployed: []edit{addIPCLock}, later: []edit{auditDevice(map[string]string{"file_path": "stdout"})}},
+	{name: "ipc-lock", route: packaged2, rehearse: true, tls: true, deployed: []edit{addIPCLock}, later: []edit{auditDevice(map[string]string{"file_path": "stdout"})}},
 }
 
 var defectRows = []row{
 	// The image cannot start in the pod.
-	{name: "file-capability", route: packaged2, rehearse: true, finding: fileCapability, failure: "operation not permitted"},
+	{name: "file-capability", route: packaged2, rehearse: true, finding: "image-ipc-lock", failure: "operation not permitted"},
 	{
 		name: "dropped-capabilities", route: packaged2, deployed: []edit{withoutEntrypoint, dropCapabilities},
-		finding: fileCapability, failure: "operation not permitted",
+		finding: "image-ipc-lock", failure: "operation not permitted",
 	},
-	{name: "setcap", route: packaged1, later: []edit{unsetEnv("SKIP_SETCAP")}, finding: "setf?cap", failure: "unable to set CAP_SETFCAP"},
+	{name: "setcap", route: packaged1, later: []edit{unsetEnv("SKIP_SETCAP")}, finding: "new-version", failure: "unable to set CAP_SETFCAP"},
 
 	// The new version rejects what the old one accepts.
 	{
 		name: "mlock-unset", route: bare1, deployed: []edit{asRoot, addIPCLock, config("disable_mlock = true", "")},
-		finding: "mlock", failure: "disable_mlock must be configured",
+		finding: "raft-mlock", failure: "disable_mlock must be configured",
 	},
-	{name: "duplicate-setting", route: bare1, deployed: []edit{addConfig("ui = true")}, finding: "duplicate-settings|already set", failure: "already set"},
+	{name: "duplicate-setting", route: bare1, deployed: []edit{addConfig("ui = true")}, finding: "duplicate-settings", failure: "already set"},
 	{
 		name: "duplicate-policy", route: bare1,
 		policy:  "path \"secret/*\" {\n  capabilities = [\"read\"]\n  capabilities = [\"create\", \"read\", \"update\"]\n}",
-		finding: "duplicate-policy-attributes|already set", failure: rejected,
+		finding: "duplicate-policy-attributes", failure: rejected,
 	},
 	{
 		name: "denied-list", route: bare1,
@@ -59,7 +55,7 @@ var defectRows = []row{
 	},
 	{
 		name: "audit-mode", route: bare1, later: []edit{auditDevice(map[string]string{"file_path": "/vault/data/audit.log", "mode": "0755"})},
-		finding: "audit-mode|executable", failure: "file mode may not be executable",
+		finding: "audit-mode", failure: "file mode may not be executable",
 	},
 	{
 		name: "templated-wildcard", route: bare2, later: []edit{write("identity/entity/name/app", map[string]any{"metadata": map[string]string{"team": "+"}})},
@@ -69,24 +65,24 @@ var defectRows = []row{
 
 	// A change since the last start breaks the next one, on any version.
 	{name: "syntax", route: bare1, later: []edit{addConfig("telemetry {")}, finding: "configuration", failure: "error loading configuration"},
-	{name: "tls-key", route: bare2, tls: true, later: []edit{replaceTLSKey}, finding: "certificate|tls.key", failure: "private key does not match"},
+	{name: "tls-key", route: bare2, tls: true, later: []edit{replaceTLSKey}, finding: upgrade.NextStartID, failure: "private key does not match"},
 	{
 		name: "tls-file", route: bare1, tls: true, later: []edit{config("/tls.crt", "/renamed.crt")},
-		finding: "renamed.crt", failure: "renamed.crt: no such file",
+		finding: upgrade.NextStartID, failure: "renamed.crt: no such file",
 	},
-	{name: "storage-type", route: bare2, later: []edit{config(`storage "raft"`, `storage "file"`)}, finding: "storage", failure: "the pod is not initialized"},
-	{name: "storage-path", route: bare1, later: []edit{config("/vault/data", "/vault/file")}, finding: "/vault/file", failure: "the pod is not initialized"},
+	{name: "storage-type", route: bare2, later: []edit{config(`storage "raft"`, `storage "file"`)}, finding: upgrade.NextStartID, failure: "the pod is not initialized"},
+	{name: "storage-path", route: bare1, later: []edit{config("/vault/data", "/vault/file")}, finding: upgrade.NextStartID, failure: "the pod is not initialized"},
 	{
 		// Nothing listens on this port of the pod.
 		name: "seal-added", route: bare2,
 		later:   []edit{addConfig("seal \"transit\" {\n  address = \"http://127.0.0.1:8300\"\n  mount_path = \"transit\"\n  key_name = \"seal\"\n}")},
-		finding: "seal", failure: "error (parsing|configuring) seal",
+		finding: upgrade.NextStartID, failure: "error (parsing|configuring) seal",
 	},
 	{
 		name: "missing-secret", route: bare2,
 		later: []edit{setEnv(corev1.EnvVar{Name: "PROXY_PASSWORD", ValueFrom: &corev1.EnvVarSource{
 			SecretKeyRef: &corev1.SecretKeySelector{LocalObjectReference: corev1.LocalObjectReference{Name: "deleted-secret"}, Key: "password"},
 		}})},
-		finding: "deleted-secret", failure: `secret "deleted-secret" not found`,
+		finding: upgrade.NextStartID, failure: `secret "deleted-secret" not found`,
 	},
 }

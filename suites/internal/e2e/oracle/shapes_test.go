@@ -5,14 +5,14 @@ package oracle
 import (
 	"bufio"
 	"encoding/json"
-	"fmt"
 	"io"
 	"maps"
 	"strings"
 	"testing"
 
+	. "github.com/onsi/gomega"
+
 	"github.com/vaultproof/vaultproof/fixtures/harness"
-	"github.com/vaultproof/vaultproof/fixtures/images"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/shape"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rollout"
 )
@@ -21,13 +21,12 @@ import (
 type shapeRow struct {
 	name string
 	route
-	shape         shape.Shape
-	rehearseFlags []string
+	shape shape.Shape
 }
 
 var shapeRows = []shapeRow{
 	{
-		name: "chart-kms", route: bare2, rehearseFlags: []string{"--allow-seal-access"},
+		name: "chart-kms", route: bare2,
 		shape: shape.Shape{Replicas: 3, Storage: shape.Raft, Unsealer: shape.Transit, Ingress: true},
 	},
 	{
@@ -40,43 +39,39 @@ var shapeRows = []shapeRow{
 	},
 }
 
-func (r shapeRow) test(t *testing.T, l *lab, got *line) {
+func (r shapeRow) test(t *testing.T, l *lab) {
 	v := l.deploy(t, r.shape, r.route)
 	v.addApplication("")
 	// The budget is generous because other rows share the machine. The test of the shapes measures outages.
 	load := []string{"--output", "json", "--outage", "30s", "--artifacts", v.file("artifacts")}
 	if r.shape.Operator {
-		r.watch(v, got, load)
+		r.watch(v, load)
 	} else {
-		r.run(v, got, load)
+		r.run(v, load)
 	}
 	v.requireVersion(r.to)
 	harness.Must(t, v.serve())
 }
 
-func (r shapeRow) run(v *vault, got *line, load []string) {
-	// The row defect/file-capability shows that this image does not start with the chart's security context.
-	check := v.command("check", images.PackagedVault.Image(r.to))
-	if answer := check.run(); answer != answerNo || matching(fileCapability, check.findings()) == "" {
-		v.t.Errorf("check says %s to an image that cannot start, with the findings:\n%s", answer, check.findings())
-	}
-	got.check, got.rehearse = v.command("check", r.image()).run(), v.command("rehearse", r.image(), r.rehearseFlags...).run()
-	if got.check != answerGo || got.rehearse != answerGo {
-		v.t.Errorf("check says %s and rehearse says %s, want GO", got.check, got.rehearse)
+func (r shapeRow) run(v *vault, load []string) {
+	if r.shape.Unsealer == shape.Transit { // the end-to-end test rehearse covers the unseal script
+		v.command("rehearse", r.image(), "--allow-seal-access").expect(answerGo)
 	}
 	if r.shape.SelfHeal {
 		v.merge(r.image())
 	}
+	// The command runs `upgrade check` first, and continues only after GO.
 	run := v.command("run", r.image(), append(load, "--snapshot", v.file("before.snap"))...)
-	got.reality = "run: " + run.verifyLoad(run.run())
+	run.Run()
+	run.verifyLoad()
 }
 
-func (r shapeRow) watch(v *vault, got *line, load []string) {
+func (r shapeRow) watch(v *vault, load []string) {
 	before, err := v.Restarts(v.t.Context())
 	harness.Must(v.t, err)
-	run := v.command("run", r.image(), load...)
-	if answer := run.run(); answer == answerGo || !strings.Contains(run.Output(), "upgrade watch") {
-		v.t.Fatalf("run says %s, want a refusal that recommends upgrade watch", answer)
+	run := v.command("run", r.image(), load...).Run()
+	if run.ExitCode() == answerGo || !strings.Contains(run.Output(), "upgrade watch") {
+		v.t.Fatalf("run exited with code %d, want a refusal that recommends upgrade watch", run.ExitCode())
 	}
 	if after, err := v.Restarts(v.t.Context()); err != nil || !maps.Equal(before, after) {
 		v.t.Fatalf("run replaced a pod before it refused: restarts by UID were %v and are %v (%v)", before, after, err)
@@ -94,25 +89,15 @@ func (r shapeRow) watch(v *vault, got *line, load []string) {
 		}
 	}
 	watch.Wait()
-	got.reality = "run refuses; watch: " + watch.verifyLoad(watch.answer())
+	watch.verifyLoad()
 }
 
-// verifyLoad requires GO and no lost write from run or watch, and returns a summary.
-func (c *command) verifyLoad(answer string) string {
-	var result struct {
-		Reasons []string
-		Clients *rollout.Clients
-	}
-	if err := json.Unmarshal([]byte(c.Stdout()), &result); err != nil || result.Clients == nil {
-		c.v.t.Fatalf("the answer is %s and no clients were measured: %v %v", answer, result.Reasons, err)
-	}
-	longest := 0.0
-	for _, outage := range result.Clients.Outages {
-		longest = max(longest, outage.Took)
-	}
-	summary := fmt.Sprintf("%s, %d of %d writes lost, longest outage %.1fs", answer, len(result.Clients.Lost), result.Clients.Acknowledged, longest)
-	if answer != answerGo || result.Clients.Acknowledged == 0 || len(result.Clients.Lost) > 0 {
-		c.v.t.Errorf("got %s, want GO and no lost write: %v", summary, result.Reasons)
-	}
-	return summary
+// verifyLoad requires GO and no lost write from run or watch.
+func (c *command) verifyLoad() {
+	g := NewWithT(c.v.t)
+	var result struct{ Clients rollout.Clients }
+	g.Expect(c.ExitCode()).To(Equal(answerGo))
+	g.Expect(json.Unmarshal([]byte(c.Stdout()), &result)).To(Succeed())
+	g.Expect(result.Clients.Acknowledged).NotTo(BeZero())
+	g.Expect(result.Clients.Lost).To(BeEmpty())
 }

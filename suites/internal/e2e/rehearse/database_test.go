@@ -19,6 +19,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/vaultproof/vaultproof/fixtures/harness"
+	"github.com/vaultproof/vaultproof/fixtures/harness/kindenv"
 	"github.com/vaultproof/vaultproof/fixtures/images"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -35,13 +36,13 @@ type database struct {
 }
 
 // startDatabase runs PostgreSQL next to the key service, so that a policy for the whole namespace would allow both.
-func startDatabase(t *testing.T, n nodes, vault *target.Target, namespace string) *database {
+func startDatabase(t *testing.T, vault *target.Target, namespace string) *database {
 	t.Helper()
-	builder := n.env.Builder()
+	builder := kindenv.Environment(t).Builder()
 	builder.Omit = []string{images.ProberRef, images.TenantAppRef, images.DefaultVaultRef} // leaves PostgreSQL
-	set, err := builder.Tenants(t.Context(), n.mode)
+	set, err := builder.Tenants(t.Context(), kindenv.Mode(t))
 	harness.Must(t, err)
-	harness.Must(t, n.LoadOnceBeside(t.Context(), "postgres", set.LoadArchive, set.LoadKey))
+	harness.Must(t, kindenv.Nodes(t).LoadOnceBeside(t.Context(), "postgres", set.LoadArchive, set.LoadKey))
 
 	db, pods := &database{vault: vault, password: rand.Text()}, vault.Client.CoreV1().Pods(namespace)
 	db.pod, err = pods.Create(t.Context(), &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "postgres"}, Spec: corev1.PodSpec{

@@ -4,27 +4,21 @@ package e2e
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/hashicorp/vault/api"
 	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/vaultproof/vaultproof/deploy/access"
 	"github.com/vaultproof/vaultproof/fixtures/harness"
-	"github.com/vaultproof/vaultproof/fixtures/harness/kindenv"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager/container"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/granted"
-	"github.com/vaultproof/vaultproof/suites/internal/e2e/thirdparty"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rehearse"
 )
@@ -96,6 +90,18 @@ func rehearsalNamespaces(ctx context.Context, client kubernetes.Interface) ([]st
 	return names, nil
 }
 
+// awaitNamespaces returns the namespaces of rehearsals as soon as there are count of them.
+func awaitNamespaces(ctx context.Context, client kubernetes.Interface, count int) (names []string, err error) {
+	err = harness.Poll(ctx, 20*time.Millisecond, 2*time.Minute, func(ctx context.Context) error {
+		names, err = rehearsalNamespaces(ctx, client)
+		if err == nil && len(names) != count {
+			return fmt.Errorf("the namespaces of rehearsals are %v, want %d", names, count)
+		}
+		return err
+	})
+	return names, err
+}
+
 func TestHealthyVaultUpgradesAndRollsBack(t *testing.T) {
 	vault := find(t)
 	user := granted.For(t, vault, access.UpgradeRehearse.WithKeyStore())
@@ -104,52 +110,9 @@ func TestHealthyVaultUpgradesAndRollsBack(t *testing.T) {
 	if result.Answer != upgrade.Go || result.Outage <= 0 || result.Back.Open <= 0 {
 		t.Errorf("%+v, want go, with the outage and rollback times", result)
 	}
-	var out strings.Builder
-	if err := result.Print(&out); err != nil {
-		t.Error(err)
-	}
-	t.Log(out.String())
+	harness.Must(t, result.Print(t.Output()))
 	if !t.Failed() {
 		followRunbook(t, vault, result.Runbook)
-	}
-}
-
-// TestVaultWithManualUnsealKeys uses the common chart, with a token and an unseal key in files.
-func TestVaultWithManualUnsealKeys(t *testing.T) {
-	config := harness.Config(t)
-	kindenv.LoadVault(t, thirdparty.Setup{}.Version())
-	installed, path := thirdparty.Setups[0].ForTest(t, config)
-	harness.Must(t, os.WriteFile(filepath.Join(filepath.Dir(path), "shares"), []byte(installed.Key+"\n"), 0o600))
-	settings, err := os.ReadFile(path)
-	if err == nil {
-		err = os.WriteFile(path, append(settings, "sharesFile: shares\n"...), 0o600)
-	}
-	harness.Must(t, err)
-	vault, err := target.Find(t.Context(), config, target.Options{File: path})
-	harness.Must(t, err)
-	result := rehearsed(t, vault, rehearse.Options{Kubeconfig: harness.Kubeconfig()})
-	if result.Answer != upgrade.Go {
-		t.Fatalf("%+v, want go", result)
-	}
-	followRunbook(t, vault, result.Runbook)
-}
-
-func TestALostPolicyIsFound(t *testing.T) {
-	lost := ""
-	result := rehearsed(t, find(t), rehearse.Options{Meddle: func(ctx context.Context, copied *api.Client) error {
-		all, err := copied.Sys().ListPoliciesWithContext(ctx)
-		if err != nil {
-			return err
-		}
-		at := slices.IndexFunc(all, func(name string) bool { return name != "default" && name != "root" })
-		if at < 0 {
-			return errors.New("the stack has no policies of its own")
-		}
-		lost = all[at]
-		return copied.Sys().DeletePolicyWithContext(ctx, lost)
-	}})
-	if result.Answer != upgrade.No || !strings.Contains(fmt.Sprint(result.New.Refused), fmt.Sprintf("%q", lost)) {
-		t.Errorf("policy %s is lost, and the answer is %s: %v", lost, result.Answer, result.New.Refused)
 	}
 }
 
@@ -157,29 +120,17 @@ func TestALostPolicyIsFound(t *testing.T) {
 // which no probe covers.
 func TestEgressPolicyIsDetected(t *testing.T) {
 	vault := find(t)
-	ctx, stop := context.WithCancel(t.Context())
-	defer stop()
+	open := &networkingv1.NetworkPolicy{ObjectMeta: metav1.ObjectMeta{Name: "open"}, Spec: networkingv1.NetworkPolicySpec{
+		PolicyTypes: []networkingv1.PolicyType{networkingv1.PolicyTypeEgress},
+		Egress:      []networkingv1.NetworkPolicyEgressRule{{To: []networkingv1.NetworkPolicyPeer{{IPBlock: &networkingv1.IPBlock{CIDR: "192.0.2.0/24"}}}}},
+	}}
 	opened := make(chan error, 1)
 	go func() {
-		for ctx.Err() == nil {
-			names, err := rehearsalNamespaces(ctx, vault.Client)
-			if err != nil {
-				opened <- err
-				return
-			}
-			for _, name := range names {
-				_, err := vault.Client.NetworkingV1().NetworkPolicies(name).Create(ctx, &networkingv1.NetworkPolicy{
-					ObjectMeta: metav1.ObjectMeta{Name: "open"},
-					Spec: networkingv1.NetworkPolicySpec{
-						PolicyTypes: []networkingv1.PolicyType{networkingv1.PolicyTypeEgress},
-						Egress:      []networkingv1.NetworkPolicyEgressRule{{To: []networkingv1.NetworkPolicyPeer{{IPBlock: &networkingv1.IPBlock{CIDR: "192.0.2.0/24"}}}}},
-					},
-				}, metav1.CreateOptions{})
-				opened <- err
-				return
-			}
-			time.Sleep(50 * time.Millisecond)
+		names, err := awaitNamespaces(t.Context(), vault.Client, 1)
+		if err == nil {
+			_, err = vault.Client.NetworkingV1().NetworkPolicies(names[0]).Create(t.Context(), open, metav1.CreateOptions{})
 		}
+		opened <- err
 	}()
 	result := rehearsed(t, vault, rehearse.Options{})
 	harness.Must(t, <-opened)

@@ -3,13 +3,11 @@
 package e2e
 
 import (
-	"context"
+	"errors"
 	"os"
 	"os/exec"
 	"testing"
 	"time"
-
-	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/pkg/fault"
@@ -30,21 +28,11 @@ func TestAKilledRehearsalIsRecoveredFrom(t *testing.T) {
 	process := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$", "-kubeconfig", harness.Kubeconfig())
 	process.Env = append(os.Environ(), victim+"=yes")
 	harness.Must(t, process.Start())
-	await := func(what string, want int) {
-		t.Helper()
-		if err := wait.PollUntilContextTimeout(t.Context(), 20*time.Millisecond, 2*time.Minute, true, func(ctx context.Context) (bool, error) {
-			names, err := rehearsalNamespaces(ctx, vault.Client)
-			return err == nil && len(names) == want, err
-		}); err != nil {
-			_ = process.Process.Kill()
-			t.Fatalf("%s: %v", what, err)
-		}
-	}
-	await("the rehearsal makes a namespace", 1)
-	harness.Must(t, process.Process.Kill())
+	_, err := awaitNamespaces(t.Context(), vault.Client, 1)
+	harness.Must(t, errors.Join(err, process.Process.Kill()))
 	_ = process.Wait()
-	if _, err := fault.Recover(t.Context(), vault.Config, t.TempDir(), fault.Means{}); err != nil {
-		t.Error(err)
-	}
-	await("recovery deletes its namespace", 0)
+	_, err = fault.Recover(t.Context(), vault.Config, t.TempDir(), fault.Means{})
+	harness.Must(t, err)
+	_, err = awaitNamespaces(t.Context(), vault.Client, 0)
+	harness.Must(t, err)
 }

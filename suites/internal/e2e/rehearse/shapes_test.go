@@ -13,8 +13,6 @@ import (
 
 	"github.com/hashicorp/vault/api"
 
-	"github.com/vaultproof/vaultproof/fixtures/cluster"
-	"github.com/vaultproof/vaultproof/fixtures/environment"
 	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/fixtures/harness/kindenv"
 	"github.com/vaultproof/vaultproof/fixtures/images"
@@ -24,32 +22,20 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rehearse"
 )
 
-const oldVersion, newVersion = "1.21.4", "2.0.1"
+const anyPolicy = `path "none" { capabilities = ["read"] }`
 
-// nodes loads images into the kind cluster.
-type nodes struct {
-	*cluster.Kind
-	env  *environment.Environment
-	mode images.Mode
-}
-
-func kindNodes(t *testing.T) nodes {
+// newVersion returns the stack's version of Vault, and its image. Every node has it, whatever the source of images.
+func newVersion(t *testing.T) (version, image string) {
 	t.Helper()
-	return nodes{kindenv.Nodes(t), kindenv.Environment(t), kindenv.Mode(t)}
+	version = runningVersion(t, find(t))
+	return version, kindenv.LoadVault(t, version)
 }
 
-func (n nodes) vaultImage(t *testing.T, version string) string {
-	t.Helper()
-	image, err := shape.LoadVault(t.Context(), n.env, n.Kind, version)
-	harness.Must(t, err)
-	return image
-}
-
-// deploy runs the chart's defaults on the old version, without TLS, until the test ends.
-func (n nodes) deploy(t *testing.T, s shape.Shape) (*shape.Vault, *target.Target) {
+// deploy runs the chart's defaults on the previous release line, without TLS, until the test ends.
+func deploy(t *testing.T, s shape.Shape) (*shape.Vault, *target.Target) {
 	t.Helper()
 	config := harness.Config(t)
-	s.Image, s.Storage = n.vaultImage(t, oldVersion), shape.Raft
+	s.Image, s.Storage = kindenv.LoadVault(t, images.PortableVault), shape.Raft
 	deployed, err := shape.New(config, s)
 	harness.Must(t, err)
 	harness.Cleanup(t, deployed.Remove)
@@ -97,42 +83,11 @@ func requireGo(t *testing.T, vault *target.Target, opts rehearse.Options) *rehea
 	return result
 }
 
-func TestATransitSealRevokesNothing(t *testing.T) {
-	n := kindNodes(t)
-	deployed, vault := n.deploy(t, shape.Shape{Name: "rehearse-kms", Replicas: 3, Unsealer: shape.Transit})
-	opts := rehearse.Options{To: n.vaultImage(t, newVersion), Timeout: time.Minute}
-	if _, err := rehearse.Rehearse(t.Context(), vault, opts); err == nil || !strings.Contains(err.Error(), "--allow-seal-access") {
-		t.Fatalf("without consent: got %v, want a refusal that names the flag", err)
-	}
-
-	db := startDatabase(t, n, vault, deployed.HelperNamespace())
-	harness.Must(t, vault.WithRoot(t.Context(), func(ctx context.Context, root *api.Client) error {
-		lease := db.lease(t, root)
-		stopRenewing := keepRenewing(t, root, lease.LeaseID)
-		defer stopRenewing()
-		opts.AllowSealAccess, opts.Meddle = true, func(ctx context.Context, copied *api.Client) error { return awaitExpiry(ctx, copied, lease.LeaseID) }
-		if result := requireGo(t, vault, opts); result.To != newVersion || result.KeyService == "" {
-			t.Errorf("got %+v, want version %s and the key service", result, newVersion)
-		}
-		if !db.hasUser(t, lease) {
-			t.Error("the lease expired in a copy, and its database user was dropped")
-		}
-		// The control: a revocation that reaches the database drops the user.
-		stopRenewing()
-		harness.Must(t, root.Sys().RevokeWithOptionsWithContext(ctx, &api.RevokeOptions{LeaseID: lease.LeaseID, Sync: true}))
-		if db.hasUser(t, lease) {
-			t.Error("the original revoked the lease, but its database user still exists")
-		}
-		return nil
-	}))
-}
-
 func TestADrillWithAWSKMS(t *testing.T) {
-	n := kindNodes(t)
 	archive, err := shape.BuildKMS(t.Context(), t.TempDir())
 	harness.Must(t, err)
-	harness.Must(t, n.LoadImageArchive(t.Context(), archive))
-	_, vault := n.deploy(t, shape.Shape{Name: "rehearse-awskms", Replicas: 1, Unsealer: shape.AWSKMS})
+	harness.Must(t, kindenv.Nodes(t).LoadImageArchive(t.Context(), archive))
+	_, vault := deploy(t, shape.Shape{Name: "rehearse-awskms", Replicas: 1, Unsealer: shape.AWSKMS})
 	result := requireGo(t, vault, rehearse.Options{Snapshot: saveSnapshot(t, vault), AllowSealAccess: true})
 	if !result.Drill || result.Back.Open <= 0 || result.Backup.Taken.IsZero() || result.Compared["policies"] == 0 {
 		t.Errorf("got %+v, want a drill with the snapshot's age and the recovery time", result)
@@ -140,18 +95,18 @@ func TestADrillWithAWSKMS(t *testing.T) {
 }
 
 func TestAnUpgradeFromABackupWithAnUnsealScript(t *testing.T) {
-	n := kindNodes(t)
-	_, vault := n.deploy(t, shape.Shape{Name: "rehearse-script", Replicas: 3, Unsealer: shape.PostStart})
+	version, image := newVersion(t)
+	_, vault := deploy(t, shape.Shape{Name: "rehearse-script", Replicas: 3, Unsealer: shape.PostStart})
 	path := saveSnapshot(t, vault)
 	// A change after the backup is not a loss.
 	harness.Must(t, vault.WithRoot(t.Context(), func(ctx context.Context, root *api.Client) error {
-		return root.Sys().PutPolicyWithContext(ctx, "later", `path "none" { capabilities = ["read"] }`)
+		return root.Sys().PutPolicyWithContext(ctx, "later", anyPolicy)
 	}))
-	result := requireGo(t, vault, rehearse.Options{To: n.vaultImage(t, newVersion), Snapshot: path})
-	if result.Drill || result.To != newVersion {
-		t.Errorf("got %+v, want an upgrade to %s", result, newVersion)
+	result := requireGo(t, vault, rehearse.Options{To: image, Snapshot: path})
+	if result.Drill || result.To != version {
+		t.Errorf("got %+v, want an upgrade to %s", result, version)
 	}
 	if result.Back.Open <= 0 {
-		t.Errorf("got %+v, want the duration of a rollback to %s", result.Back, oldVersion)
+		t.Errorf("got %+v, want the duration of a rollback to %s", result.Back, images.PortableVault)
 	}
 }

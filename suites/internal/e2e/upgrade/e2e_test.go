@@ -32,7 +32,7 @@ import (
 )
 
 var (
-	earlier = flag.String("from", images.EarlierVault, "version to upgrade from; conda-forge has 1.19.0, which need not be compiled")
+	earlier = flag.String("from", "1.19.0", "version to upgrade from")
 	seed    = flag.Uint64("seed", 7, "decides which pod is killed, and when")
 )
 
@@ -91,11 +91,7 @@ func (v installed) goTo(t *testing.T, opts rollout.Options) *rollout.Result {
 
 func show(t *testing.T, r *rollout.Result) {
 	t.Helper()
-	var text strings.Builder
-	if err := r.Print(&text); err != nil {
-		t.Error(err)
-	}
-	t.Log(text.String())
+	harness.Must(t, r.Print(t.Output()))
 }
 
 // shell runs the commands of a result as an operator would.
@@ -145,9 +141,16 @@ func (v installed) waitHealthy(t *testing.T) (versions []string, active string) 
 
 func all(version string) []string { return slices.Repeat([]string{version}, 3) }
 
-// TestVersionThatCannotStart requires that the upgrade stops at the first standby and prints the rollback commands.
-func TestVersionThatCannotStart(t *testing.T) {
+// TestUpgrade shares one Vault, because each subtest but the last returns it to the earlier version.
+func TestUpgrade(t *testing.T) {
 	v := install(t)
+	if t.Run("a version that cannot start", v.cannotStart) && t.Run("upgrade and rollback", v.upgradeAndRollBack) {
+		t.Run("watch", v.watchWrongOrder)
+	}
+}
+
+// cannotStart requires that the upgrade stops at the first standby and prints the rollback commands.
+func (v installed) cannotStart(t *testing.T) {
 	_, active := v.waitHealthy(t)
 	// The nodes have this image, and it contains no Vault.
 	options := rollout.Options{Check: upgrade.Options{To: images.BusyboxRef}, Patience: 40 * time.Second}
@@ -165,9 +168,8 @@ func TestVersionThatCannotStart(t *testing.T) {
 	}
 }
 
-// TestUpgradeAndRollback upgrades under load, kills a pod while versions are mixed, and rolls back from a snapshot.
-func TestUpgradeAndRollback(t *testing.T) {
-	v := install(t)
+// upgradeAndRollBack upgrades under load, kills a pod while versions are mixed, and rolls back from a snapshot.
+func (v installed) upgradeAndRollBack(t *testing.T) {
 	v.write(t, "before")
 	file := filepath.Join(t.TempDir(), "before.snap")
 	r := v.goTo(t, rollout.Options{Check: upgrade.Options{To: images.PortableVault}, Patience: 3 * time.Minute, Fault: true, Seed: *seed, Snapshot: file})
@@ -188,9 +190,8 @@ func TestUpgradeAndRollback(t *testing.T) {
 	}
 }
 
-// TestWatch evaluates a manual upgrade that starts with the active pod.
-func TestWatch(t *testing.T) {
-	v := install(t)
+// watchWrongOrder evaluates a manual upgrade that starts with the active pod.
+func (v installed) watchWrongOrder(t *testing.T) {
 	states, err := v.found.State(t.Context())
 	harness.Must(t, err)
 	slices.SortStableFunc(states, func(a, b target.PodState) int { // the active one first
@@ -217,24 +218,17 @@ func TestWatch(t *testing.T) {
 	}
 }
 
-func (v installed) root(t *testing.T, do func(*api.Client) error) error {
-	t.Helper()
-	return v.found.WithProvisioner(t.Context(), do)
-}
-
 // write creates a policy, which needs no secrets engine.
 func (v installed) write(t *testing.T, name string) {
 	t.Helper()
-	if err := v.root(t, func(c *api.Client) error {
+	harness.Must(t, v.found.WithProvisioner(t.Context(), func(c *api.Client) error {
 		return c.Sys().PutPolicyWithContext(t.Context(), name, `path "x" { capabilities = ["read"] }`)
-	}); err != nil {
-		t.Fatal(err)
-	}
+	}))
 }
 
 func (v installed) has(t *testing.T, name string) (has bool) {
 	t.Helper()
-	err := v.root(t, func(c *api.Client) error {
+	err := v.found.WithProvisioner(t.Context(), func(c *api.Client) error {
 		names, err := c.Sys().ListPoliciesWithContext(t.Context())
 		has = slices.Contains(names, name)
 		return err

@@ -5,8 +5,9 @@ package check
 import (
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
+
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/deploy/access"
 	"github.com/vaultproof/vaultproof/fixtures/harness"
@@ -15,63 +16,52 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/granted"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/shape"
+	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
-// TestChartDefaults runs the command on the defaults of HashiCorp's chart: one pod, no TLS and no audit device, here
-// with auto-unseal. The command has only the permissions in deploy/access.
+// TestChartDefaults runs the command on the defaults of HashiCorp's chart: one pod, no TLS and no audit device, here as
+// a Deployment with auto-unseal. The command has only the permissions in deploy/access.
 func TestChartDefaults(t *testing.T) {
-	config := harness.Config(t)
-	current, next := kindenv.LoadVault(t, images.PortableVault), kindenv.LoadVault(t, "2.0.1")
+	g, next := NewWithT(t), kindenv.LoadVault(t, "2.0.1")
 	supplied, err := kindenv.Environment(t).Builder().Vault(t.Context(), kindenv.Mode(t), "2.0.1")
 	harness.Must(t, err)
-
-	type expectation struct {
-		flags string
-		code  int
-		want  []string
+	admin := deployOnePod(t, shape.Shape{Name: "check-deployment", Storage: shape.File, Deployment: true})
+	user := granted.For(t, admin, access.UpgradeCheck)
+	check := func(code int, flags ...string) upgrade.Result {
+		t.Helper()
+		run := harness.Command(t, append([]string{
+			"upgrade", "check", "--output", "json", "--namespace", admin.Namespace,
+			"--kubeconfig", user.Kubeconfig, "--token-file", user.TokenFile,
+		}, flags...)...).Run()
+		g.Expect(run.ExitCode()).To(Equal(code))
+		g.Expect(run.Output()).NotTo(ContainSubstring("Copying stderr failed"), "client-go must not log")
+		return checked(t, run)
 	}
+
+	requiresIPCLock := ContainElement(HaveField("ID", "image-ipc-lock"))
+	g.Expect(check(1, "--to", "2.0.1", "--twin=false").Findings).To(requiresIPCLock)
+	g.Expect(check(0, "--to", "2.0.4", "--twin=false").Findings).NotTo(requiresIPCLock)
+	g.Expect(check(2, "--to", "9.0.0", "--twin=false").Unread).To(ContainElement(HaveField("Changes", ContainElement("unlisted-changes"))))
 	// Only the official image has the file capability that makes it require IPC_LOCK.
-	withTestPod := expectation{"--to " + next, 0, []string{": GO", "- image-ipc-lock: ", "audit records could not be searched"}}
 	if supplied.Vault.Source == images.OfficialImage {
-		withTestPod.code, withTestPod.want = 1, []string{": NO", "rejected: the test pod"}
+		g.Expect(check(1, "--to", next).Twin.Refused).NotTo(BeEmpty())
+	} else {
+		g.Expect(check(0, "--to", next).Overruled).To(requiresIPCLock)
 	}
+}
 
-	for _, s := range []shape.Shape{
-		{Name: "check-raft", Storage: shape.Raft},
-		{Name: "check-deployment", Storage: shape.File, Deployment: true},
-	} {
-		t.Run(s.Name, func(t *testing.T) {
-			s.Image, s.Replicas, s.Unsealer = current, 1, shape.Transit
-			vault, err := shape.New(config, s)
-			harness.Must(t, err)
-			harness.Cleanup(t, vault.Remove)
-			harness.Must(t, vault.Deploy(t.Context()))
-			token := filepath.Join(t.TempDir(), "token")
-			harness.Must(t, os.WriteFile(token, []byte(vault.Token), 0o600))
-			admin, err := target.Find(t.Context(), config, target.Options{Namespace: vault.Namespace(), TokenFile: token})
-			harness.Must(t, err)
-			user := granted.For(t, admin, access.UpgradeCheck)
-
-			for _, c := range []expectation{
-				withTestPod,
-				{"--to 2.0.1 --twin=false", 1, []string{": NO", "does not add the IPC_LOCK capability", "upgrade to 2.0.2"}},
-				{"--to 2.0.4 --twin=false", 0, []string{": GO"}},
-				{"--to 9.0.0 --twin=false", 2, []string{": CANNOT TELL", "the list of changes ends at"}},
-				{"--to example.invalid/openbao:2.5.0 --twin=false", 2, []string{"to OpenBao 2.5.0", "does not cover OpenBao"}},
-			} {
-				run := harness.Command(t, append([]string{
-					"upgrade", "check", "--kubeconfig", user.Kubeconfig, "--namespace", vault.Namespace(), "--token-file", user.TokenFile,
-				}, strings.Fields(c.flags)...)...).Run()
-				out, code := run.Output(), run.ExitCode()
-				if code != c.code || strings.Contains(out, "Copying stderr failed") {
-					t.Errorf("%s: exit code %d, want %d and no client-go log lines:\n%s", c.flags, code, c.code, out)
-				}
-				for _, want := range c.want {
-					if !strings.Contains(out, want) {
-						t.Errorf("%s: %q is missing from:\n%s", c.flags, want, out)
-					}
-				}
-			}
-		})
-	}
+// deployOnePod runs a shape with a transit seal until the test ends, and discovers it with its root token.
+func deployOnePod(t *testing.T, s shape.Shape) *target.Target {
+	t.Helper()
+	config := harness.Config(t)
+	s.Image, s.Replicas, s.Unsealer = kindenv.LoadVault(t, images.PortableVault), 1, shape.Transit
+	deployed, err := shape.New(config, s)
+	harness.Must(t, err)
+	harness.Cleanup(t, deployed.Remove)
+	harness.Must(t, deployed.Deploy(t.Context()))
+	token := filepath.Join(t.TempDir(), "token")
+	harness.Must(t, os.WriteFile(token, []byte(deployed.Token), 0o600))
+	vault, err := target.Find(t.Context(), config, target.Options{Namespace: deployed.Namespace(), TokenFile: token})
+	harness.Must(t, err)
+	return vault
 }

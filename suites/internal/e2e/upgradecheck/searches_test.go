@@ -41,9 +41,8 @@ var impossible = map[string]string{
 	"aws-auto-join": "only a manual check", "sealwrap-raft-quorum-failures": "the same", "strict-azure": "the same", "ldap-dn-search": "the same",
 }
 
-// TestEverySearchOnAVault verifies that each change is found on a real Vault after it is triggered, and not before.
-func TestEverySearchOnAVault(t *testing.T) {
-	l := install(t)
+// findsEveryChange verifies that each change is found on a real Vault after it is triggered, and not before.
+func (l *lab) findsEveryChange(t *testing.T) {
 	known, err := upgrade.Changes("")
 	harness.Must(t, err)
 	for i := range known {
@@ -160,7 +159,7 @@ path "secret/{{identity.entity.name}}" { capabilities = ["read"] }`}},
 		return oddRequest(t.Context(), client)
 	})
 	harness.Must(t, err)
-	l.configure(t, func(string) string {
+	configure(t, l.Target, func(string) string {
 		return "ui = true\nui = true\nstorage \"raft\" {\n  path = \"/vault/data\"\n}\nha_storage \"gcs\" {\n}\nrequest_limiter {\n  disable = true\n}\n"
 	})
 	sets := l.Target.Client.AppsV1().StatefulSets(thirdparty.Namespace)

@@ -61,30 +61,29 @@ func (l *lab) state(ctx context.Context) (s state, err error) {
 
 // same waits until nothing differs from before. A Job's dependents are deleted after the Job.
 func (l *lab) same(ctx context.Context, before state) error {
-	var differences []string
-	err := wait.PollUntilContextTimeout(ctx, 2*time.Second, time.Minute, true, func(ctx context.Context) (bool, error) {
+	return harness.Poll(ctx, 2*time.Second, time.Minute, func(ctx context.Context) error {
 		now, err := l.state(ctx)
 		if err != nil {
-			return false, err
+			return err
 		}
-		differences = before.cluster.Compare(now.cluster)
+		differences := before.cluster.Compare(now.cluster)
 		for path, text := range before.vault {
 			if now.vault[path] != text {
 				differences = append(differences, fmt.Sprintf("Vault's %s was %s and is %s", path, text, now.vault[path]))
 			}
 		}
-		return len(differences) == 0, nil
+		if len(differences) > 0 {
+			return errors.New(strings.Join(differences, "\n"))
+		}
+		return nil
 	})
-	if err != nil {
-		return fmt.Errorf("%w: %s", err, strings.Join(differences, "\n"))
-	}
-	return nil
 }
 
 // start starts `vaultproof upgrade check`.
 func (l *lab) start(t *testing.T) *harness.Process {
 	t.Helper()
-	return harness.Command(t, "upgrade", "check", "--kubeconfig", harness.Kubeconfig(), "--target", l.file, "--to", images.PortableVault).Start()
+	return harness.Command(t, "upgrade", "check", "--kubeconfig", harness.Kubeconfig(), "--target", l.file,
+		"--to", images.PortableVault, "--output", "json").Start()
 }
 
 // awaitTwin waits until the pod on the new image runs, and returns its Job.
@@ -105,13 +104,12 @@ func (l *lab) awaitTwin(t *testing.T) *batchv1.Job {
 	return job
 }
 
-func TestCheckChangesNothing(t *testing.T) {
-	l := install(t)
+func (l *lab) changesNothing(t *testing.T) {
 	before, err := l.state(t.Context())
 	harness.Must(t, err)
 	complete := l.start(t).Wait()
-	if !strings.Contains(complete.Output(), "It accepted ") {
-		t.Fatal("the check did not test the configuration on the new version")
+	if pod := checked(t, complete).Twin; complete.ExitCode() != 0 || pod.Taken == 0 || pod.Reached != "" {
+		t.Fatalf("got exit code %d and the test pod %+v, want GO from an isolated test pod", complete.ExitCode(), pod)
 	}
 	if err := l.same(t.Context(), before); err != nil {
 		t.Errorf("after a check: %v", err)
