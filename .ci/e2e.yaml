@@ -67,7 +67,7 @@
   timeout: 40
   needs: stack
   package: ./suites/internal/e2e/sabotage
-  run: TestNothingIsLeft|TestKilled|TestWithout|TestWrongSelector|TestSlowed|TestQuick
+  run: TestNothingIsLeft|TestWithoutChaosMesh|TestWrongSelector|TestSlowedStack
 
 - name: audit
   purpose: The profile audit creates nothing, and stays within its permissions, time and memory.
@@ -95,7 +95,7 @@
   package: ./suites/internal/e2e/nightly
 
 - name: tenant-faults
-  purpose: Tenants log in and keep their leases during faults (TEN-11, which requires more than two cores).
+  purpose: Tenants log in and keep their leases during faults (TEN-11). On two cores, nothing else may run.
   timeout: 30
   needs: stack
   package: ./suites/internal/e2e/tenants
@@ -135,7 +135,6 @@
 
 - name: restarts
   purpose: Planned restarts fail no request and lose no write. Recreates the stack, which deletes Vault's data.
-  measured: 15.3 min
   timeout: 40
   needs: docker
   package: ./suites/internal/e2e/restarts
@@ -174,22 +173,22 @@
     --flavor "$FLAVOR" --step "$STEP"
 
 - name: managed
-  purpose: With taints, restricted Pod Security and a slow kube-proxy, the stack deploys and passes smoke.
+  purpose: With taints, restricted Pod Security and a slow kube-proxy, smoke passes and restarts fail no request.
   timeout: 20
   needs: images
   package: ./suites/internal/e2e/owncluster
   run: TestOwnCluster
-  skip: TestOwnCluster/library|TestOwnCluster/certify/profile
+  skip: TestOwnCluster/(library|nightly)|TestOwnCluster/certify/profile
   pause: true
-  args: --vaultproof "$TOOL" --images "$IMAGES" --dir "$BIN/own-cluster" --flavor managed --step cluster..certify "$@"
+  args: --vaultproof "$TOOL" --images "$IMAGES" --dir "$BIN/own-cluster" --flavor managed --step cluster..restarts "$@"
 
 - name: autopilot
-  purpose: The same, on a cluster that also refuses privileged and host-network pods.
+  purpose: The stack deploys and passes smoke on a cluster that also refuses privileged and host-network pods.
   timeout: 20
   needs: images
   package: ./suites/internal/e2e/owncluster
   run: TestOwnCluster
-  skip: TestOwnCluster/library|TestOwnCluster/certify/profile
+  skip: TestOwnCluster/library|TestOwnCluster/certify/(interrupt|profile)
   pause: true
   args: --vaultproof "$TOOL" --images "$IMAGES" --dir "$BIN/own-cluster" --flavor autopilot --step cluster..certify "$@"
 
@@ -199,6 +198,7 @@
   needs: docker
   module: suites/examples
   package: ./$EXAMPLE
+  args: -p 1 -short "$@" # compiling the next example would take CPU time from the running one
 
 - name: install
   purpose: The README's commands work from a Git URL, and so do the tests of another module.

@@ -77,6 +77,9 @@ func TestClients(t *testing.T) {
 		{"Unreachable", vaulttest.Unreachable, time.Minute},
 	} {
 		t.Run(row.name, func(t *testing.T) {
+			if testing.Short() && row.name != "Unreachable" {
+				t.Skip("-short injects only the fault in which the settings make a difference")
+			}
 			results := vault.RunAll(t, vaulttest.Scenario{Fault: row.fault, Hold: row.hold}, apps)
 			table += fmt.Sprintf("\n| `%s` | %.0f s |", row.name, results[columns[0]].Vault.Length().Seconds())
 			for _, column := range columns {

@@ -16,7 +16,6 @@ import (
 	"testing"
 	"text/template"
 
-	"github.com/vaultproof/vaultproof/fixtures/cluster"
 	"github.com/vaultproof/vaultproof/fixtures/environment"
 	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/fixtures/images"
@@ -25,21 +24,6 @@ import (
 )
 
 const root = "../../../.."
-
-// programArgs replace the arguments of the README's certify command.
-var programArgs []string
-
-// TestMain separates the arguments of the program from the flags of this test.
-func TestMain(m *testing.M) {
-	for i, arg := range os.Args {
-		if i > 0 && !strings.HasPrefix(arg, "-test.") {
-			programArgs, os.Args = os.Args[i:], os.Args[:i]
-			break
-		}
-	}
-	flag.Parse()
-	os.Exit(m.Run())
-}
 
 // TestREADME runs the README's commands with two substitutions: the Git URL, and the installation directory.
 func TestREADME(t *testing.T) {
@@ -64,10 +48,11 @@ func TestREADME(t *testing.T) {
 		harness.Must(t, os.RemoveAll(filepath.Join(dir, "vaultproof"))) // the program must not need the checkout
 		empty := t.TempDir()
 		writeManifests(t, filepath.Join(empty, "new.yaml"))
-		args := programArgs
+		args := flag.Args()
 		if len(args) == 0 {
 			const command = "vaultproof certify --manifests"
 			args = strings.Fields(regexp.MustCompile(command + `[^#\n]*`).FindString(readmeBlock(t, "sh", command)))[1:]
+			args = append(args, "--trials", "1")
 		}
 		// The example is not hardened and may miss a budget, so exit code 1 is also a verdict.
 		run(t, empty, settings, "bash", append([]string{"-c", `"$0" "$@" || test $? = 1`, filepath.Join(prefix, "bin", "vaultproof")}, args...)...)
@@ -115,8 +100,8 @@ func fromGit(t *testing.T) install.Source {
 // report of the hardened Vault, and injects faults in its own tests.
 func TestLibraryOnKind(t *testing.T) {
 	from := fromGit(t)
-	run(t, root, nil, "make", "up", "CLUSTER="+clusterName())
-	kind, err := environment.New(environment.Options{Cluster: clusterName()})
+	run(t, root, nil, "make", "up", "CLUSTER="+harness.Cluster())
+	kind, err := environment.New(environment.Options{Cluster: harness.Cluster()})
 	harness.Must(t, err)
 	kubeconfig, err := kind.Kubeconfig()
 	harness.Must(t, err)
@@ -133,22 +118,6 @@ func TestLibraryOnKind(t *testing.T) {
 	if left, err := filepath.Glob(filepath.Join(dir, "*", "artifacts")); err != nil || len(left) > 0 {
 		t.Errorf("fault journals were left behind: %v (error: %v)", left, err)
 	}
-}
-
-// clusterName returns the kind cluster that the arguments of the program select.
-func clusterName() string {
-	name := cluster.DefaultName
-	for i, arg := range programArgs {
-		option, value, hasValue := strings.Cut(arg, "=")
-		switch {
-		case option != "--cluster" && option != "-cluster":
-		case hasValue:
-			name = value
-		case i+1 < len(programArgs):
-			name = programArgs[i+1]
-		}
-	}
-	return name
 }
 
 // run runs a command, and prints and returns its standard output.

@@ -6,11 +6,11 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"text/template"
 
+	. "github.com/onsi/gomega"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/fixtures/cluster"
@@ -47,30 +47,23 @@ func run(t *testing.T, args ...string) *harness.Process {
 	return harness.Command(t, append(args, "--cluster", harness.Cluster())...).Run()
 }
 
+// TestCertify runs a fault and a packet capture. The end-to-end test of the README runs the entire profile failover.
 func TestCertify(t *testing.T) {
-	artifacts := harness.Reports(t, t.Name())
-	certify := run(t, "certify", "--manifests", values{Namespace: "vault"}.file(t), "--profile", "failover", "--trials", "1", "--artifacts", artifacts)
-	written, code := certify.Report(artifacts), certify.ExitCode()
-	if written.Target.Namespace != "vault-sandbox" || len(written.Faults) == 0 || code > 1 || code != report.ExitCode(written.Verdict) {
-		t.Errorf("verdict %s with exit code %d, after %d faults in namespace %s", written.Verdict, code, len(written.Faults), written.Target.Namespace)
-	}
-	for _, want := range []string{"premium-rwo", "container restarts", "heartbeat"} {
-		if !slices.ContainsFunc(written.Substitutions, func(s report.Substitution) bool { return strings.Contains(s.Change, want) }) {
-			t.Errorf("no substitution mentions %q: %v", want, written.Substitutions)
-		}
-	}
-	requireRemoved(t, "vault-sandbox")
-}
-
-func TestRedirectWithTLSAtTheIngress(t *testing.T) {
-	artifacts := harness.Reports(t, t.Name())
-	certify := run(t, "certify", "--manifests", values{Namespace: "manifests-ingress", Ingress: true}.file(t), "--run-checks", "TLS-04", "--artifacts", artifacts)
+	g, artifacts := NewWithT(t), harness.Reports(t, t.Name())
+	certify := run(t, "certify", "--manifests", values{Namespace: "vault", Ingress: true}.file(t),
+		"--run-checks", "TLS-04,RES-14", "--trials", "1", "--artifacts", artifacts)
 	written := certify.Report(artifacts)
-	if !slices.ContainsFunc(written.Checks, func(c report.Check) bool {
-		return c.ID == "TLS-04" && c.Status == report.Passed && c.Measurements["captured_packets_total"] > 0
-	}) {
-		t.Error("TLS-04 did not pass with a packet capture")
-	}
+	g.Expect(certify.ExitCode()).To(BeElementOf(0, 1), "this Vault may miss a budget")
+	g.Expect(certify.ExitCode()).To(Equal(report.ExitCode(written.Verdict)))
+	g.Expect(written.Target.Namespace).To(Equal("vault-sandbox"))
+	g.Expect(written.Faults).NotTo(BeEmpty())
+	g.Expect(written.Checks).To(ContainElement(And(
+		HaveField("ID", "TLS-04"), HaveField("Status", report.Passed),
+		HaveField("Measurements", HaveKeyWithValue("captured_packets_total", BeNumerically(">", 0))),
+	)))
+	g.Expect(written.Substitutions).To(ContainElement(HaveField("Change", ContainSubstring("premium-rwo"))))
+	g.Expect(written.Substitutions).To(ContainElement(HaveField("Object", "kind cluster")))
+	requireRemoved(t, "vault-sandbox")
 }
 
 func requireRemoved(t *testing.T, namespace string) {

@@ -107,12 +107,7 @@ func TestEgressWithAnAllowAllPolicy(t *testing.T) {
 	l.inSandbox(t, values{KeyService: l.address.String(), Database: l.address.String()}, nil)
 }
 
-func TestEgressWithHostNetwork(t *testing.T) {
-	l := listen(t)
-	l.inSandbox(t, values{KeyService: l.address.String(), HostNetwork: true}, nil)
-}
-
-func TestEgressAfterANodeRestart(t *testing.T) {
+func TestEgressWithHostNetworkAndANodeRestart(t *testing.T) {
 	l := listen(t)
 	l.inSandbox(t, values{HostNetwork: true}, func(vault *faulttest.Vault) {
 		ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)

@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"cmp"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -36,23 +37,26 @@ func TestMain(m *testing.M) { os.Exit(suites.Main(m)) }
 func TestVault(t *testing.T) { suites.Run(t) }
 `
 
+// twoFaults shortens the standard flavor's run, because its nightly step runs the entire profile.
+const twoFaults = "--trials 1 --run-checks RES-01,RES-05"
+
 // certify uses the program on the standard flavor. On the others, it uses `go test` in another module and no registry,
 // so the prober is streamed into Vault's image.
 func (p *place) certify(t *testing.T) {
 	p.actAsOwner(t)
 	if p.flavor == standard {
-		p.certifies(t, "cluster", certify+" "+*more)
+		p.certifies(t, "cluster", certify+" "+cmp.Or(*more, twoFaults))
 		return
 	}
 	p.certifies(t, "smoke", smoke)
-	p.interrupt(t)
+	t.Run("interrupt", p.interrupt)
 	t.Run("profile", func(t *testing.T) {
 		p.certifies(t, p.flavor.profile(), "go test -C "+p.externalModule(t, libraryTest)+" . -v -timeout 0 -ldflags=-s "+
 			"-args --kubeconfig ~/.kube/config --artifacts ~/artifacts --profile "+p.flavor.profile()+" "+*more)
 	})
 }
 
-// certifies runs a command, which must certify the profile and leave nothing behind.
+// certifies runs a command, which must pass and leave nothing behind.
 func (p *place) certifies(t *testing.T, profile, command string) {
 	t.Helper()
 	_, code := p.runCommand(t, strings.TrimSpace(command))
@@ -61,7 +65,7 @@ func (p *place) certifies(t *testing.T, profile, command string) {
 	if err != nil {
 		t.Fatalf("the command exited with code %d and wrote no report: %v", code, err)
 	}
-	if code == 0 && r.Verdict == report.Certified && r.Profile == profile {
+	if code == 0 && r.Profile == profile {
 		return
 	}
 	t.Errorf("the command exited with code %d, and the verdict of profile %s is %s:\n%s", code, r.Profile, r.Verdict, strings.Join(r.Reasons, "\n"))

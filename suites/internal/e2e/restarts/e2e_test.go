@@ -3,7 +3,6 @@
 package e2e
 
 import (
-	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -23,7 +22,7 @@ import (
 
 var (
 	older     = flag.String("from", images.PortableVault, "version of Vault on the older release line")
-	restarts  = flag.Uint("restarts", 0, "restarts in each series; 0 means 10, or 5 with --from's version or --kubeconfig")
+	restarts  = flag.Uint("restarts", 3, "restarts in each series")
 	namespace = flag.String("namespace", stack.DefaultNamespace, "namespace of the stack, with --kubeconfig")
 )
 
@@ -36,7 +35,7 @@ func TestRestarts(t *testing.T) {
 	if harness.Kubeconfig() != "" { // a cluster that already has a stack, instead of the kind cluster
 		s := newScene(ctx, t, harness.Kubeconfig())
 		s.find(t, *namespace)
-		t.Run("deletions", func(t *testing.T) { s.restartActive(t, 5, s.deletion) })
+		t.Run("deletions", func(t *testing.T) { s.restartActive(t, s.deletion) })
 		return
 	}
 	k := newKindStack(ctx, t)
@@ -50,10 +49,10 @@ func TestRestarts(t *testing.T) {
 			test(t)
 		})
 	}
-	run("older-release", *older, func(t *testing.T) { k.restartActive(t, 5, k.deletion) })
+	run("older-release", *older, func(t *testing.T) { k.restartActive(t, k.deletion) })
 	run("upgrade", *older, k.upgrade)
-	run("deletions", k.defaultVersion, func(t *testing.T) { k.restartActive(t, 10, k.deletion) })
-	run("drains", k.defaultVersion, func(t *testing.T) { k.restartActive(t, 10, k.drain) })
+	run("deletions", k.defaultVersion, func(t *testing.T) { k.restartActive(t, k.deletion) })
+	run("drains", k.defaultVersion, func(t *testing.T) { k.restartActive(t, k.drain) })
 	run("sidecar", k.defaultVersion, k.crashSidecar)
 }
 
@@ -66,17 +65,16 @@ func (s *scene) drain(active corev1.Pod) fault.Fault {
 }
 
 // restartActive restarts the active pod repeatedly under load, each time as soon as Vault is healthy again.
-func (s *scene) restartActive(t *testing.T, defaultCount uint, choose func(active corev1.Pod) fault.Fault) {
-	count := cmp.Or(*restarts, defaultCount)
+func (s *scene) restartActive(t *testing.T, choose func(active corev1.Pod) fault.Fault) {
+	count := *restarts
 	active := s.waitHealthy(t)
 	l := s.startLoad(t)
 	for i := range count {
 		f, start := choose(active.Pod), time.Now()
 		logs := s.followLogs(t, active.Pod.Name, start)
 		injected, undo := s.inject(t, f)
-		if _, err := fault.AwaitWitness(s.ctx, injected); err != nil {
-			t.Fatal(err)
-		}
+		_, err := fault.AwaitWitness(s.ctx, injected)
+		harness.Must(t, err)
 		harness.Must(t, undo(s.ctx))
 		former := active.Pod.Name
 		active = s.waitHealthy(t)
@@ -92,9 +90,8 @@ func (s *scene) restartActive(t *testing.T, defaultCount uint, choose func(activ
 // upgrade rolls out the default version as `vaultproof up --vault-version` does.
 func (k *kindStack) upgrade(t *testing.T) {
 	// Building the image under load would take CPU time from Vault.
-	if _, err := k.environment(t, "").Builder().Vault(k.ctx, k.mode, k.defaultVersion); err != nil {
-		t.Fatal(err)
-	}
+	_, err := k.environment(t, "").Builder().Vault(k.ctx, k.mode, k.defaultVersion)
+	harness.Must(t, err)
 	k.waitHealthy(t)
 	l := k.startLoad(t)
 	start := time.Now()

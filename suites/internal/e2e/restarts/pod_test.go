@@ -41,9 +41,8 @@ func (s *scene) startPod(t *testing.T, hosts []corev1.HostAlias) kube.Command {
 			}
 		}
 	}
-	if placement.NodeSelector, err = placement.ServicesNode(s.ctx, s.client); err != nil {
-		t.Fatal(err)
-	}
+	placement.NodeSelector, err = placement.ServicesNode(s.ctx, s.client)
+	harness.Must(t, err)
 	harness.Must(t, kube.EnsureNamespace(s.ctx, s.client, target.SystemNamespace))
 	helpers := kube.Helpers{Client: s.client, Namespace: target.SystemNamespace, Purpose: "load", Placement: placement}
 	var pod *corev1.Pod

@@ -46,12 +46,10 @@ func newScene(ctx context.Context, t *testing.T, kubeconfig string) *scene {
 	config, err := cluster.NewExisting(kubeconfig, "").Config()
 	harness.Must(t, err)
 	s := &scene{ctx: ctx, config: kube.Fast(config), program: testprogram.Build(t, "load/cmd/load")}
-	if s.client, err = kubernetes.NewForConfig(s.config); err != nil {
-		t.Fatal(err)
-	}
-	if s.journal, err = fault.OpenJournal(filepath.Join(t.TempDir(), fault.JournalFile), runID); err != nil {
-		t.Fatal(err)
-	}
+	s.client, err = kubernetes.NewForConfig(s.config)
+	harness.Must(t, err)
+	s.journal, err = fault.OpenJournal(filepath.Join(t.TempDir(), fault.JournalFile), runID)
+	harness.Must(t, err)
 	harness.Cleanup(t, func(context.Context) error { return s.journal.Close() })
 	return s
 }
@@ -60,12 +58,10 @@ func newScene(ctx context.Context, t *testing.T, kubeconfig string) *scene {
 func (s *scene) find(t *testing.T, namespace string) {
 	t.Helper()
 	var err error
-	if s.vault, err = target.Find(s.ctx, s.config, target.Options{Namespace: namespace}); err != nil {
-		t.Fatal(err)
-	}
-	if s.faults, err = fault.NewEnv(s.config, namespace, s.vault.Container, runID, s.journal); err != nil {
-		t.Fatal(err)
-	}
+	s.vault, err = target.Find(s.ctx, s.config, target.Options{Namespace: namespace})
+	harness.Must(t, err)
+	s.faults, err = fault.NewEnv(s.config, namespace, s.vault.Container, runID, s.journal)
+	harness.Must(t, err)
 }
 
 // inject injects a fault. The end of the test undoes it, unless the caller has.

@@ -4,9 +4,11 @@ package e2e
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
+	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -65,6 +67,24 @@ func (d *deployedMutant) replacement(ctx context.Context) (*corev1.Pod, error) {
 		return nil, ctrl.IgnoreNotFound(err)
 	}
 	return pod, nil
+}
+
+// unsealLate acts as an operator who unseals a pod after three times the promise's bound. The run would otherwise wait
+// five minutes for it.
+func (d *deployedMutant) unsealLate(ctx context.Context) error {
+	pods, err := d.client.CoreV1().Pods(d.vault.Namespace()).List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return err
+	}
+	for _, pod := range pods.Items {
+		for _, c := range pod.Status.ContainerStatuses {
+			late := c.State.Running != nil && time.Since(c.State.Running.StartedAt.Time) > time.Minute
+			if late && !c.Ready && pod.DeletionTimestamp == nil {
+				err = errors.Join(err, d.vault.Unseal(ctx, pod.Name))
+			}
+		}
+	}
+	return err
 }
 
 // provideToken gives the sidecars the root token for their backups. In a Secret, it would be a finding at rest.

@@ -22,8 +22,6 @@ type mutant struct {
 	prepare func(*deployedMutant, context.Context) error
 	// reconcile runs periodically after that, as a controller would.
 	reconcile func(*deployedMutant, context.Context) error
-	// staysSealed means that the test must unseal Vault after the checks.
-	staysSealed bool
 
 	// leaksAtRest means that a key is in a log before the run starts.
 	leaksAtRest bool
@@ -34,86 +32,94 @@ type mutant struct {
 	checks []string
 	// violates is the only promise that must be violated.
 	violates report.PromiseName
-	// evidence has regular expressions that its violations must match. LEADER stands for the pod that was active at rest.
-	evidence []string
+	// cause is that of a violation, and object is its object, if the promise names one.
+	cause, object string
+	// guarantee is the measurement of RES-10 that counts the violations of writes, which all have the same cause.
+	guarantee string
 }
 
-const lostWrites = `"acknowledged writes are not lost" was violated`
+const (
+	misrouted   = "routing-does-not-follow-leader"
+	staysSealed = "stays-sealed"
+	keyInLog    = "secret-in-log"
+	workload    = "StatefulSet vault"
+	lostWrites  = "lost_writes_total"
+)
 
 var mutants = []mutant{
 	// Routing
 	{
 		name: "frozen-labels", prepare: (*deployedMutant).freezeLabels,
-		checks: []string{"RES-02"}, violates: report.Routing, evidence: []string{"LEADER", "label"},
+		checks: []string{"RES-02"}, violates: report.Routing, cause: misrouted,
 	},
 	{
 		name: "pinned-service", prepare: (*deployedMutant).pinService,
-		checks: []string{"RES-01"}, violates: report.Routing, evidence: []string{"LEADER", "Service vault-active"},
+		checks: []string{"RES-01"}, violates: report.Routing, cause: misrouted,
 	},
 	{
 		name: "second-active-label", reconcile: (*deployedMutant).relabelFormerLeader,
-		checks: []string{"RES-01"}, violates: report.Routing, evidence: []string{"LEADER", "label"},
+		checks: []string{"RES-01"}, violates: report.Routing, cause: misrouted,
 	},
 	{
 		name: "frozen-in-partition", prepare: (*deployedMutant).freezeLabels,
-		checks: []string{"RES-05"}, violates: report.Routing, evidence: []string{"routed to"},
+		checks: []string{"RES-05"}, violates: report.Routing, cause: misrouted,
 	},
 	{
 		name: "standby-while-down", reconcile: (*deployedMutant).widenServiceWhilePodIsDown,
 		onNewPod: `if [ -e vault.db ]; then sleep 25; fi`,
-		checks:   []string{"RES-01"}, violates: report.Routing, evidence: []string{`routed to vault-\d and vault-\d`},
+		checks:   []string{"RES-01"}, violates: report.Routing, cause: misrouted,
 	},
 
 	// Re-unseal
 	{
 		// The rehearsal passes, and uses up the only unseal of both standbys.
-		name: "unseals-once", staysSealed: true,
+		name: "unseals-once", reconcile: (*deployedMutant).unsealLate,
 		sidecar: `may_unseal() { [ ! -e $data/unsealed ]; }
 			while_unsealed() { if $submitted; then touch $data/unsealed; fi; }`,
-		checks: []string{"REH-01", "RES-08"}, violates: report.Reunseal, evidence: []string{`vault-\d stayed sealed`},
+		checks: []string{"REH-01", "RES-08"}, violates: report.Reunseal, cause: staysSealed,
 	},
 	{
 		name: "unseals-new-pods",
 		sidecar: `while_unsealed() { finished=true; }
 			may_unseal() { [ -z "$finished" ]; }`,
-		checks: []string{"REH-05"}, violates: report.Reunseal,
-		evidence: []string{`vault-\d stayed sealed`},
+		checks: []string{"REH-05"}, violates: report.Reunseal, cause: staysSealed,
 	},
 	{
-		name: "unseals-with-peer", staysSealed: true,
+		name: "unseals-with-peer", reconcile: (*deployedMutant).unsealLate,
 		sidecar: `may_unseal() { get "http://vault:8200/v1/sys/health?standbyok=true" >/dev/null; }`,
-		checks:  []string{"RES-08"}, violates: report.Reunseal, evidence: []string{`vault-\d stayed sealed`},
+		checks:  []string{"RES-08"}, violates: report.Reunseal, cause: staysSealed,
 	},
 	{
 		name: "leader-waits-for-lease",
 		sidecar: `while_unsealed() { if is_active; then touch $data/led; else rm -f $data/led; fi; }
 			may_unseal() { if [ -e $data/led ]; then sleep 75 & wait $!; fi; }`,
-		checks: []string{"RES-01"}, violates: report.Reunseal, evidence: []string{"LEADER stayed sealed"},
+		checks: []string{"RES-01"}, violates: report.Reunseal, cause: staysSealed,
 	},
 
 	// Custody
 	{
 		name: "key-always-logged", sidecar: `on_key() { echo "submitting unseal key $1"; }`,
 		prepare: (*deployedMutant).restartStandby, leaksAtRest: true,
-		checks: []string{"RES-01"}, violates: report.Custody, evidence: []string{"unsealer", "unseal key"},
+		checks: []string{"RES-01"}, violates: report.Custody, cause: keyInLog, object: workload,
 	},
 	{
 		name: "key-logged-elsewhere", sidecar: `may_unseal() { false; }`,
 		prepare: (*deployedMutant).deployUnsealer, unsealerElsewhere: true,
-		checks: []string{"RES-01"}, violates: report.Custody, evidence: []string{"-helpers", "unseal key"},
+		checks: []string{"RES-01"}, violates: report.Custody,
+		cause: keyInLog, object: "Deployment shape-key-logged-elsewhere-helpers/unsealer",
 	},
 	{
 		name: "key-logged-on-restart", sidecar: `on_key() { echo "submitting unseal key $1"; }`,
-		checks: []string{"RES-01"}, violates: report.Custody, evidence: []string{"LEADER", "unseal key"},
+		checks: []string{"RES-01"}, violates: report.Custody, cause: keyInLog, object: workload,
 	},
 	{
 		name: "key-stored-on-restart", reconcile: (*deployedMutant).storeKeyAfterRestart,
-		checks: []string{"RES-01"}, violates: report.Custody, evidence: []string{"ConfigMap .*unsealer-state", "unseal key"},
+		checks: []string{"RES-01"}, violates: report.Custody, cause: "keys-stored-in-object", object: "ConfigMap unsealer-state",
 	},
 	{
 		// Kubernetes deletes this log with the pod.
 		name: "key-logged-on-stop", sidecar: `on_stop() { echo "stopping; unseal_key=$(cat $keys/key1)"; }`,
-		checks: []string{"RES-01"}, violates: report.Custody, evidence: []string{"LEADER", "unseal key"},
+		checks: []string{"RES-01"}, violates: report.Custody, cause: keyInLog, object: workload,
 	},
 
 	// Acknowledged data
@@ -125,7 +131,7 @@ var mutants = []mutant{
 			wait_for_load; copy_database $data/raft/raft.db $data/log.old
 		}`,
 		onNewPod: `if [ -e log.old ]; then mv state.old vault.db; mv log.old raft/raft.db; fi`,
-		checks:   []string{"RES-08", "RES-10"}, violates: report.Writes, evidence: []string{lostWrites},
+		checks:   []string{"RES-08", "RES-10"}, violates: report.Writes, guarantee: lostWrites,
 	},
 	{
 		name: "older-snapshot", prepare: (*deployedMutant).provideToken,
@@ -137,14 +143,14 @@ var mutants = []mutant{
 				sleep 0.5
 			done
 		}`,
-		checks: []string{"RES-01", "RES-10"}, violates: report.Writes, evidence: []string{lostWrites},
+		checks: []string{"RES-01", "RES-10"}, violates: report.Writes, guarantee: lostWrites,
 	},
 	{
 		// The backup is older than the run, so the load loses its own token and mounts.
 		name: "volume-older-than-run", onePod: true, prepare: (*deployedMutant).provideToken,
 		sidecar:  `background() { wait_for_token; tar -C $data -cf $data/backup.tar core logical sys; }`,
 		onNewPod: `if [ -e backup.tar ]; then rm -r core logical sys; tar -xf backup.tar; fi`,
-		checks:   []string{"RES-14", "RES-10"}, violates: report.Writes, evidence: []string{"returned with older data"},
+		checks:   []string{"RES-14", "RES-10"}, violates: report.Writes, guarantee: "lost_grants_total",
 	},
 	{
 		// A backup that never deletes a file is restored, so revoked tokens return. Nothing else changes.
@@ -153,7 +159,6 @@ var mutants = []mutant{
 			while sleep 0.1; do add_tokens $data/sys $data/backup; done
 		}`,
 		onNewPod: `add_tokens backup sys`,
-		checks:   []string{"RES-14", "RES-10"}, violates: report.Writes,
-		evidence: []string{`"revoked tokens and leases stay revoked" was violated`},
+		checks:   []string{"RES-14", "RES-10"}, violates: report.Writes, guarantee: "undead_grants_total",
 	},
 }

@@ -18,7 +18,6 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/vaultproof/vaultproof/fixtures/harness"
-	"github.com/vaultproof/vaultproof/pkg/history"
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
@@ -74,9 +73,6 @@ func (s *mutationTest) test(t *testing.T, m mutant) {
 	}
 
 	artifacts, checks := filepath.Join(dir, "faults"), m.checks
-	if m.staysSealed {
-		periodically(t, func(ctx context.Context) error { return d.unsealAfterChecks(ctx, artifacts) })
-	}
 	if *entireProfile {
 		checks = nil
 	}
@@ -95,7 +91,7 @@ func (s *mutationTest) test(t *testing.T, m mutant) {
 		t.Logf("%s %s", p.Name, p)
 		switch {
 		case p.Name == m.violates:
-			d.wantViolation(t, p, m.evidence)
+			m.wantViolation(t, r, p)
 			if !regexp.MustCompile(`(?m)^` + string(p.Name) + ` +violated`).MatchString(rejudged) {
 				t.Errorf("rejudge does not report the violation of %s:\n%s", p.Name, rejudged)
 			}
@@ -107,25 +103,22 @@ func (s *mutationTest) test(t *testing.T, m mutant) {
 	}
 }
 
-// wantViolation requires that a promise is violated, with the evidence of the mutant's defect.
-func (d *deployedMutant) wantViolation(t *testing.T, p report.Promise, evidence []string) {
+// wantViolation requires that a promise is violated because of the mutant's defect.
+func (m mutant) wantViolation(t *testing.T, r *report.Report, p report.Promise) {
 	if p.Status != report.Violated {
 		t.Errorf("%s is %s, want %s", p.Name, p.Status, report.Violated)
 		return
 	}
-	var observed []string
-	for _, v := range p.Violations {
-		observed = append(observed, v.Observed...)
-	}
-	leader := d.leader.Name
-	if *entireProfile {
-		leader = `vault-\d` // earlier checks restart the standbys and move the leadership
-	}
-	for _, pattern := range evidence {
-		pattern = strings.ReplaceAll(pattern, "LEADER", leader)
-		if !regexp.MustCompile(pattern).MatchString(strings.Join(observed, "\n")) {
-			t.Errorf("the violations of %s do not match %q: %q", p.Name, pattern, observed)
+	if m.guarantee != "" {
+		if counts := resultOf(t, r, "RES-10").Measurements; counts[m.guarantee] == 0 {
+			t.Errorf("RES-10 measured %v, want %s above 0", counts, m.guarantee)
 		}
+		return
+	}
+	if !slices.ContainsFunc(p.Violations, func(v report.Violation) bool {
+		return v.Cause == m.cause && (m.object == "" || v.Object == m.object)
+	}) {
+		t.Errorf("no violation of %s has the cause %s and the object %q: %+v", p.Name, m.cause, m.object, p.Violations)
 	}
 }
 
@@ -156,16 +149,6 @@ func (d *deployedMutant) certify(t *testing.T, m mutant, artifacts string, check
 		t.Errorf("the verdict is %s, but the exit code is %d", r.Verdict, run.ExitCode())
 	}
 	return r
-}
-
-// unsealAfterChecks unseals Vault once the run has stopped its load and saved the history. The run would otherwise
-// try for minutes to delete its mounts.
-func (d *deployedMutant) unsealAfterChecks(ctx context.Context, artifacts string) error {
-	saved, err := filepath.Glob(filepath.Join(artifacts, "*", history.File))
-	if len(saved) == 0 {
-		return err
-	}
-	return d.vault.UnsealAll(ctx, d.vault.Keys)
 }
 
 // periodically calls do in the background until the test ends.

@@ -23,7 +23,7 @@ func requirePassed(t *testing.T, engine string, ids ...string) {
 	).Run().Report(artifacts)
 	for _, id := range ids {
 		if !slices.ContainsFunc(r.Checks, func(c report.Check) bool { return c.ID == id && c.Status == report.Passed }) {
-			t.Errorf("%s did not pass: %q", id, r.Reasons)
+			t.Errorf("%s did not pass, and the verdict is %s: %q", id, r.Verdict, r.Reasons)
 		}
 	}
 }
