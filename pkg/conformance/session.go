@@ -58,6 +58,7 @@ type session struct {
 	about   report.Target
 	traits  target.Traits
 	metrics *alert.Recorder // nil if metrics are not recorded
+	health  healthWaiter
 
 	failover    bool // the profile is, or includes, failoverProfile
 	singleTrial bool // the profile is, or includes, quickProfile, and the options set no number of trials

@@ -3,6 +3,7 @@ package conformance
 import (
 	"context"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -19,7 +20,31 @@ const (
 	// minRecoveryWait applies to a Vault that has been unhealthy for longer than that, because a node that was just
 	// powered on reports nothing for its first seconds.
 	minRecoveryWait = 30 * time.Second
+	// recheckTimeout limits the wait for a Vault that an earlier check has already waited for in vain.
+	recheckTimeout = 10 * time.Second
 )
+
+// WaitHealthy waits up to timeout until Vault is healthy, and returns the pod states. Once a wait has timed out, the
+// next ones take at most 10 s until Vault has recovered: otherwise, each remaining check would delay the verdict.
+func (r *Case) WaitHealthy(ctx context.Context, timeout time.Duration) ([]target.PodState, error) {
+	return r.session.health.wait(ctx, r.Target, timeout)
+}
+
+// healthWaiter remembers whether the last wait for a healthy Vault timed out.
+type healthWaiter struct{ timedOut atomic.Bool }
+
+func (w *healthWaiter) wait(ctx context.Context, vault recoveringVault, timeout time.Duration) ([]target.PodState, error) {
+	if w.timedOut.Load() {
+		timeout = min(timeout, recheckTimeout)
+	}
+	limited, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	states, err := vault.WaitHealthy(limited)
+	if err == nil || ctx.Err() == nil { // a wait that its check cut short shows nothing
+		w.timedOut.Store(err != nil)
+	}
+	return states, err
+}
 
 // recoveringVault is the part of target.Target that waitForRecovery uses.
 type recoveringVault interface {

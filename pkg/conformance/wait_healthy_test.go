@@ -83,3 +83,30 @@ func TestWaitForRecoveryTimeout(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyTheFirstWaitForAnUnrecoveredVaultIsLong(t *testing.T) {
+	sealed := errors.New("sealed")
+	canceled, cancel := context.WithCancel(t.Context())
+	cancel()
+	var waiter healthWaiter
+	for i, step := range []struct {
+		ctx    context.Context
+		health error
+		want   time.Duration
+	}{
+		{canceled, sealed, time.Minute},
+		{t.Context(), sealed, time.Minute},
+		{t.Context(), sealed, recheckTimeout},
+		{t.Context(), nil, recheckTimeout},
+		{t.Context(), sealed, time.Minute},
+	} {
+		vault := &slowVault{whole: step.health}
+		_, err := waiter.wait(step.ctx, vault, time.Minute)
+		if !errors.Is(err, step.health) {
+			t.Errorf("wait %d returned %v, want %v", i, err, step.health)
+		}
+		if vault.waited != step.want {
+			t.Errorf("wait %d had a timeout of %s, want %s", i, vault.waited, step.want)
+		}
+	}
+}

@@ -60,11 +60,7 @@ func Standby(r *conformance.Case, states []target.PodState) (corev1.Pod, error) 
 // WaitHealthy waits up to WholeTimeout until all pods are Ready and unsealed and exactly one is active,
 // and returns their states.
 func WaitHealthy(ctx context.Context, t *target.Target) ([]target.PodState, error) {
-	return waitHealthy(ctx, t, WholeTimeout)
-}
-
-func waitHealthy(ctx context.Context, t *target.Target, within time.Duration) ([]target.PodState, error) {
-	ctx, cancel := context.WithTimeout(ctx, within)
+	ctx, cancel := context.WithTimeout(ctx, WholeTimeout)
 	defer cancel()
 	return t.WaitHealthy(ctx)
 }

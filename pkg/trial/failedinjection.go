@@ -24,7 +24,7 @@ func notInjected(ctx context.Context, r *conformance.Case, f report.Fault, note 
 		return r.ObservationError(why)
 	}
 	verdict := timedOutSince(ctx, r, f.InjectedAt, r.ObservationError(why))
-	_, _ = WaitHealthy(ctx, r.Target) // the next injection also waits for this
+	_, _ = r.WaitHealthy(ctx, WholeTimeout) // the next injection also waits for this
 	f.RecoveredAt = time.Now()
 	note("recovered")
 	var events []timeline.Event

@@ -38,7 +38,7 @@ func (p Plan) ready(ctx context.Context, r *conformance.Case, res *Result) (faul
 		if _, err := admit(); err != nil {
 			return nil, span, err
 		}
-		states, err := WaitHealthy(ctx, r.Target)
+		states, err := r.WaitHealthy(ctx, WholeTimeout)
 		if err != nil {
 			return nil, span, r.Inconclusive("Vault was not healthy before the fault: %w", err)
 		}

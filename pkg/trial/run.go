@@ -69,7 +69,7 @@ func Run(ctx context.Context, r *conformance.Case, n int, p Plan) (Result, error
 	}
 	r.By("%s: waiting for Vault to recover", res.ID)
 	seen := p.watchReturn(ctx, hit)
-	left, healthErr := waitHealthy(ctx, r.Target, p.recoveryTimeout())
+	left, healthErr := r.WaitHealthy(ctx, p.recoveryTimeout())
 	span.Recovered = time.Now()
 	recovery := t.recoveryResult(ctx, p, left, healthErr)
 	returnErr := seen()
@@ -80,7 +80,7 @@ func Run(ctx context.Context, r *conformance.Case, n int, p Plan) (Result, error
 	flow := func(d time.Duration) error { return r.Traffic.Flow(ctx, d) }
 	flowErr := flow(minBaseline)
 	if healthErr == nil && flowErr == nil { // the recovery must last
-		left, healthErr = waitHealthy(ctx, r.Target, p.recoveryTimeout())
+		left, healthErr = r.WaitHealthy(ctx, p.recoveryTimeout())
 		recovery = t.recoveryResult(ctx, p, left, healthErr)
 		awaitRouting(ctx, r)
 	}

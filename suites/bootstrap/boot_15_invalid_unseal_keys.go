@@ -59,7 +59,7 @@ var _ = conformance.Assert(boot15, conformance.Chaos, func(ctx ginkgo.SpecContex
 		pod := standbys[i].Pod.Name
 		r.By("killing Vault in pod %s while submitting invalid unseal keys", pod)
 		d = conformance.Observe(disturb(ctx, r, i+1, pod))
-		if _, err := trial.WaitHealthy(ctx, r.Target); err != nil {
+		if _, err := r.WaitHealthy(ctx, trial.WholeTimeout); err != nil {
 			return fmt.Errorf("%s after invalid unseal keys were submitted to pod %s: %w", trial.WholeTimeout, pod, err)
 		}
 	}

@@ -71,7 +71,7 @@ func disturbHeld(ctx context.Context, r *conformance.Case, n int) (disturbance, 
 	if ctx.Err() != nil {
 		return d, r.ObservationError(watchErr)
 	}
-	if _, err := trial.WaitHealthy(ctx, r.Target); err != nil {
+	if _, err := r.WaitHealthy(ctx, trial.WholeTimeout); err != nil {
 		return d, fmt.Errorf("%s after the hold on pod %s was removed: %w", trial.WholeTimeout, d.pod, err)
 	}
 	return d, nil

@@ -70,7 +70,7 @@ var _ = conformance.Assert(boot16, conformance.Chaos, func(ctx ginkgo.SpecContex
 	took := observations[len(observations)-1].At.Sub(released)
 	r.Measure("unseal_ms", float64(took.Milliseconds()))
 	g.Expect(took).To(beWithinReleaseBudget(pod))
-	if _, err := trial.WaitHealthy(ctx, r.Target); err != nil {
+	if _, err := r.WaitHealthy(ctx, trial.WholeTimeout); err != nil {
 		return fmt.Errorf("%s after the hold on pod %s was removed: %w", trial.WholeTimeout, pod, err)
 	}
 	return nil

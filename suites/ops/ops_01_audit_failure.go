@@ -57,7 +57,7 @@ const (
 
 var _ = conformance.Assert(ops01, conformance.Chaos, func(ctx ginkgo.SpecContext, _ Gomega, r *conformance.Case) error {
 	rules := conformance.Observe(alert.Stock())
-	if _, err := trial.WaitHealthy(ctx, r.Target); err != nil {
+	if _, err := r.WaitHealthy(ctx, trial.WholeTimeout); err != nil {
 		return r.Inconclusive("cannot inject an audit device failure because Vault is not healthy: %w", err)
 	}
 	hasMetrics := r.Target.SidecarContainer != ""

@@ -132,7 +132,7 @@ func keepRecording(ctx context.Context, r *conformance.Case, rules alert.Rules) 
 
 // sealForAlerts holds the active pod sealed long enough for an alert to fire.
 func sealForAlerts(ctx context.Context, r *conformance.Case, rules alert.Rules) (condition, error) {
-	if _, err := trial.WaitHealthy(ctx, r.Target); err != nil {
+	if _, err := r.WaitHealthy(ctx, trial.WholeTimeout); err != nil {
 		return condition{}, r.Inconclusive("cannot seal a pod because Vault is not healthy: %w", err)
 	}
 	active, err := r.Target.Active(ctx)
@@ -162,7 +162,7 @@ func sealForAlerts(ctx context.Context, r *conformance.Case, rules alert.Rules) 
 	if err := injection.Undo(ctx); err != nil {
 		return own, err
 	}
-	if _, err := trial.WaitHealthy(ctx, r.Target); err != nil {
+	if _, err := r.WaitHealthy(ctx, trial.WholeTimeout); err != nil {
 		return own, provenIfReachable(ctx, r, fmt.Errorf("Vault did not recover within %s after the hold on pod %s was released: %w", trial.WholeTimeout, pod, err))
 	}
 	return own, nil

@@ -44,7 +44,7 @@ func checkPreconditions(ctx context.Context, r *conformance.Case) ([]target.PodS
 func waitHealthy(ctx context.Context, r *conformance.Case) ([]target.PodState, error) {
 	crashing := standby.Crashing(ctx, r.Target)
 	if crashing == nil {
-		states, err := trial.WaitHealthy(ctx, r.Target)
+		states, err := r.WaitHealthy(ctx, trial.WholeTimeout)
 		if err == nil {
 			return states, nil
 		}

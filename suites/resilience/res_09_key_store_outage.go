@@ -66,7 +66,7 @@ var _ = conformance.Assert(res09, conformance.Chaos, func(ctx ginkgo.SpecContext
 	if r.Target.SidecarContainer == "" {
 		return r.Skip("the pods of StatefulSet %s have no bootstrap sidecar", r.Target.StatefulSet)
 	}
-	states, err := trial.WaitHealthy(ctx, r.Target)
+	states, err := r.WaitHealthy(ctx, trial.WholeTimeout)
 	if err != nil {
 		return r.Inconclusive("Vault was not healthy before the key store outage: %w", err)
 	}
@@ -112,7 +112,7 @@ var _ = conformance.Assert(res09, conformance.Chaos, func(ctx ginkgo.SpecContext
 		}
 		r.Measure(mode+"_unseal_ms", float64(took.Milliseconds()))
 		g.Expect(took).To(unsealWithin(pod.Name, mode, budget))
-		if _, err := trial.WaitHealthy(ctx, r.Target); err != nil {
+		if _, err := r.WaitHealthy(ctx, trial.WholeTimeout); err != nil {
 			return fmt.Errorf("Vault is not healthy %s after the key store outage (%s) ended: %w", trial.WholeTimeout, mode, err)
 		}
 		return nil

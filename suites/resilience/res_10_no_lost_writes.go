@@ -51,7 +51,7 @@ var res10 = conformance.Check{
 var _ = conformance.Assert(res10, conformance.Chaos, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	r.By("reading the final state of every key")
 	// The history may prove a loss even if Vault is not healthy or the final state is unreadable.
-	_, healthErr := trial.WaitHealthy(ctx, r.Target)
+	_, healthErr := r.WaitHealthy(ctx, trial.WholeTimeout)
 	finalCtx, cancel := context.WithTimeout(ctx, finalTimeout)
 	defer cancel()
 	ops, final, err := r.Traffic.Final(finalCtx)

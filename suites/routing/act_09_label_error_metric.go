@@ -44,7 +44,7 @@ var _ = conformance.Assert(act09, conformance.Chaos, func(ctx ginkgo.SpecContext
 	g.Expect(r.Target.SidecarContainer).NotTo(BeEmpty(),
 		r.Skip("the pods of StatefulSet %s have no bootstrap sidecar, and Vault itself has no metric for label errors", r.Target.StatefulSet))
 	g.Expect(r.Budget).To(BeNumerically(">", 0), conformance.Because("no budget is set for the alert"))
-	states, err := trial.WaitHealthy(ctx, r.Target)
+	states, err := r.WaitHealthy(ctx, trial.WholeTimeout)
 	if err != nil {
 		return r.Inconclusive("Vault was not healthy before the fault: %w", err)
 	}

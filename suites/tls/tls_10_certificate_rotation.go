@@ -55,7 +55,7 @@ var _ = conformance.Assert(tls10, conformance.Chaos, func(ctx ginkgo.SpecContext
 		r.Skip("StatefulSet %s/%s was not installed by vaultproof (no label %s=%s), and vaultproof renews only certificates that it manages", r.Target.Namespace, r.Target.StatefulSet, target.ManagedBy, target.ManagedByValue))
 
 	r.By("running the load against a healthy Vault")
-	if _, err := trial.WaitHealthy(ctx, r.Target); err != nil {
+	if _, err := r.WaitHealthy(ctx, trial.WholeTimeout); err != nil {
 		return r.Inconclusive("Vault was not healthy before the renewal: %w", err)
 	}
 	before := conformance.Observe(r.Target.Pods(ctx))
