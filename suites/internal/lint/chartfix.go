@@ -2,7 +2,6 @@ package lint
 
 import (
 	_ "embed"
-	"maps"
 	"slices"
 	"strings"
 	"text/template"
@@ -36,10 +35,14 @@ func (b *builder) addChartFix() error {
 	}
 	open["ISO-04"] = open["ISO-04"] && target.Startable(b.target.ImageIn(b.subject.start.Spec)) == nil
 	config := fixConfig(b.config[0].data, b.vault.GetName(), b.Vault.Replicas, open)
+	objects := map[string]any{}
+	for name, o := range b.objects {
+		objects[name] = o.Object
+	}
 	var text strings.Builder
 	if err := template.Must(template.New("").Funcs(sprig.HermeticTxtFuncMap()).Parse(chartFixTemplate)).Execute(&text, map[string]any{
 		"Open": open, "Config": config, "Vault": b.Vault, "Name": b.vault.GetName(), "Namespace": b.target.Namespace, "Pod": b.subject.start.Spec,
-		"Workload": b.vault.Unstructured.Object, "Objects": slices.Collect(maps.Keys(b.objects)), "AutoJoin": strings.Contains(b.config[0].data, "provider=k8s"),
+		"Workload": b.vault.Unstructured.Object, "Objects": objects, "AutoJoin": strings.Contains(b.config[0].data, "provider=k8s"),
 	}); err != nil {
 		return err
 	}

@@ -58,6 +58,9 @@ func fixConfig(text, name string, replicas int, open map[string]bool) string {
 	if root.Has("disable_mlock") && (open["ISO-04"] || open["mlock-not-permitted"]) { // mlock requires a capability
 		root.Attributes["disable_mlock"] = "true"
 	}
+	if open["verbose-log-level"] && root.Has("log_level") {
+		root.Attributes["log_level"] = "info"
+	}
 	if err != nil || root.HCL() == before {
 		return ""
 	}
