@@ -66,6 +66,7 @@ data:
 		{"server: {ha: {enabled: false, size: 5}}", ""},
 		{"server: {ha: {size: 3}, env: {A: b}, flag: anything}", ""},
 		{"nameOverride: vault", ""},
+		{`server: {flag: ["first\nsecond"]}`, ""},
 		{"server: {dev: {enabled: 'false'}}", "1: server.dev.enabled has another type"},
 		{"server: {replicas: '4'}", "1: server.replicas has another type"},
 		{"global: {a: b}\nconsul: {server: {replicas: 3}}", "refused 2: no key belongs to chart vault"},
@@ -107,6 +108,13 @@ func TestValuesReachTheChart(t *testing.T) {
 		if got := rootOf(vault.Object).at("spec", "replicas").text(); got != "2" || line != want || len(set.Warnings) > 0 || len(set.Notes) != 2 {
 			t.Errorf("got %s replicas from line %d, with %q and %q for:\n%s", got, line, set.Warnings, set.Notes, text)
 		}
+	}
+}
+
+func TestValuesOutsideAnUmbrellaChartGetAWarning(t *testing.T) {
+	set, _ := render(t, "umbrella.yaml", "vault: {server: {replicas: 2}}", "flat.yaml", "server: {tag: 2.0.4}")
+	if len(set.Warnings) != 1 || filepath.Base(set.Warnings[0].File) != "flat.yaml" {
+		t.Errorf("got the warnings %v, want one about flat.yaml", set.Warnings)
 	}
 }
 
