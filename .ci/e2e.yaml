@@ -28,14 +28,14 @@
 
 - name: plain
   purpose: On a chart's defaults, each weakness is reported, and no other.
-  timeout: 20
+  timeout: 10
   needs: stack
   package: ./suites/internal/e2e/plain
   prepare: $VP plain
 
 - name: foreign
-  purpose: The findings of third-party setups are reported, and each is certified once they are accepted.
-  timeout: 40
+  purpose: The findings of third-party setups are reported, and each passes once they are accepted.
+  timeout: 20
   needs: stack
   package: ./suites/internal/e2e/foreign
   run: TestForeignVaults
@@ -43,7 +43,7 @@
 
 - name: reports
   purpose: A check finds the cause of each outage that operators reported, before any fault.
-  timeout: 40
+  timeout: 30
   needs: stack
   package: ./suites/internal/e2e/foreign
   run: TestReports

@@ -4,7 +4,6 @@ package e2e
 
 import (
 	"bufio"
-	"context"
 	"encoding/json"
 	"os"
 	"slices"
@@ -39,12 +38,9 @@ func connect(t *testing.T) *rest.Config {
 // install starts a Vault with file storage, which creates tokens much faster than Raft.
 func install(t *testing.T) *thirdparty.Vault {
 	kindenv.LoadVault(t, thirdparty.Setup{}.Version())
-	vault, err := thirdparty.Setup{Name: "standalone", Replicas: 1, Storage: "file"}.InstallIn(t.Context(), connect(t), namespace, nil)
-	harness.Must(t, err)
-	harness.Cleanup(t, func(ctx context.Context) error {
-		vault.LeaveSealed()
-		return thirdparty.RemoveFrom(ctx, vault.Target.Config, namespace)
-	})
+	setup := thirdparty.Standalone
+	setup.Namespace = namespace
+	vault, _ := setup.ForTest(t, connect(t))
 	return vault
 }
 

@@ -5,9 +5,6 @@ package e2e
 import (
 	"context"
 	"fmt"
-	"os"
-	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -20,7 +17,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/pkg/fault"
-	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/suites/internal/e2e/expect"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/thirdparty"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/thirdparty/reports"
 )
@@ -31,21 +28,24 @@ type clientLab struct {
 	targetFile, artifacts string
 }
 
-func newClientLab(t *testing.T, config *rest.Config, name string) clientLab {
-	t.Helper()
-	lab, err := reports.Scene{Name: name, Setup: thirdparty.Setup{Name: "chart", Replicas: 3, Storage: "raft"}}.Install(t.Context(), config)
+// TestReportsWithClients runs the tests of clients on one Vault.
+func TestReportsWithClients(t *testing.T) {
+	if !selection(*setups).includes(reported) {
+		t.Skip("--setups does not include " + reported)
+	}
+	config := prepare(t)
+	scene := reports.Scene{Name: "logins", Setup: thirdparty.Chart}
+	lab, err := scene.New(config)
 	harness.Must(t, err)
 	harness.Cleanup(t, lab.Remove)
-	dir := t.TempDir()
-	lab.Told.TokenFile, lab.Told.ClientBudget = "token", "20s"
-	file, err := lab.Told.YAML()
-	harness.Must(t, err)
-	harness.Must(t, os.WriteFile(filepath.Join(dir, "token"), []byte(lab.Token), 0o600))
-	harness.Must(t, os.WriteFile(filepath.Join(dir, "vault.yaml"), file, 0o600))
-	l := clientLab{Lab: lab, targetFile: filepath.Join(dir, "vault.yaml"), artifacts: filepath.Join(dir, "runs")}
+	harness.Must(t, scene.Install(t.Context(), lab))
+	lab.Settings.ClientBudget = "20s"
+	l := clientLab{Lab: lab, targetFile: lab.WriteTargetFile(t), artifacts: harness.Reports(t, reported, scene.Name)}
 	l.write(t, "sys/auth/kubernetes", map[string]any{"type": "kubernetes"})
-	l.write(t, "auth/kubernetes/config", map[string]any{"kubernetes_host": "https://kubernetes.default.svc"})
-	return l
+
+	t.Run("login-cleanup", func(t *testing.T) { testLoginCleanup(t, config, l) }) // first, while Vault has no other role
+	harness.Must(t, l.WaitHealthy(t.Context()))
+	t.Run("external-secrets", func(t *testing.T) { testExternalSecrets(t, config, l) })
 }
 
 func (l clientLab) write(t *testing.T, path string, data map[string]any) {
@@ -56,18 +56,13 @@ func (l clientLab) write(t *testing.T, path string, data map[string]any) {
 	}))
 }
 
-// run runs checks, and returns their results by ID.
-func (l clientLab) run(t *testing.T, ids ...string) map[string]report.Check {
+// verify runs the checks of the results, and compares them.
+func (l clientLab) verify(t *testing.T, want ...expect.Result) {
 	t.Helper()
-	r := certify(t, l.artifacts, l.targetFile, "--run-checks", strings.Join(ids, ",")).Run().Report(l.artifacts)
-	results := map[string]report.Check{}
-	for _, c := range r.Checks {
-		if slices.Contains(ids, c.ID) {
-			results[c.ID] = c
-			t.Logf("%s: %s in %.1f s: %s %q", c.ID, c.Status, c.Seconds, c.Reason, c.Warnings)
-		}
+	run := certify(t, l.artifacts, l.targetFile, "--run-checks", strings.Join(expect.Checks(want), ","))
+	if err := expect.Verify(run.Run().Report(l.artifacts), want...); err != nil {
+		t.Error(err)
 	}
-	return results
 }
 
 // leftovers lists what the test logins have created.
@@ -93,13 +88,8 @@ func (l clientLab) leftovers(ctx context.Context) (found []string, err error) {
 	return found, err
 }
 
-// TestReportsLoginCleanup verifies that neither a complete run nor a killed one leaves anything of its test logins.
-func TestReportsLoginCleanup(t *testing.T) {
-	if !selection(*setups).includes(reported) {
-		t.Skip("--setups does not include " + reported)
-	}
-	config := prepare(t)
-	l := newClientLab(t, config, "logins")
+// testLoginCleanup verifies that neither a complete run nor a killed one leaves anything of its test logins.
+func testLoginCleanup(t *testing.T, config *rest.Config, l clientLab) {
 	reviewer, err := l.Target.Client.CoreV1().ServiceAccounts(l.Target.Namespace).CreateToken(t.Context(), "vault", &authenticationv1.TokenRequest{}, metav1.CreateOptions{})
 	harness.Must(t, err)
 	l.write(t, "auth/kubernetes/config", map[string]any{"kubernetes_host": "https://kubernetes.default.svc", "token_reviewer_jwt": reviewer.Status.Token})
@@ -109,10 +99,7 @@ func TestReportsLoginCleanup(t *testing.T) {
 		}
 	}
 
-	got := l.run(t, "OPS-28")["OPS-28"]
-	if got.Status != report.Passed || len(got.Warnings) != 1 || !strings.Contains(got.Warnings[0], "token_reviewer_jwt is set at auth/kubernetes/") {
-		t.Errorf("OPS-28 is %s with the warnings %q, want a pass that warns about the stored reviewer token", got.Status, got.Warnings)
-	}
+	l.verify(t, expect.Passes("OPS-28"), expect.Warns("OPS-28", "token_reviewer_jwt"))
 	expectClean("after a complete run")
 
 	process := certify(t, l.artifacts, l.targetFile, "--run-checks", "REH-01").Start()

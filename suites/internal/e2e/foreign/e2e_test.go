@@ -4,7 +4,6 @@ package e2e
 
 import (
 	"flag"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -18,7 +17,9 @@ import (
 	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/fixtures/harness/kindenv"
 	"github.com/vaultproof/vaultproof/fixtures/images"
-	"github.com/vaultproof/vaultproof/suites/internal/e2e/thirdparty"
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/suites/internal/e2e/expect"
+	"github.com/vaultproof/vaultproof/suites/internal/e2e/shape"
 )
 
 var (
@@ -26,45 +27,52 @@ var (
 	more   = flag.String("more", "", "additional flags for vaultproof certify, separated by spaces")
 )
 
-// own lists each setup's findings in addition to the common ones. An empty reason removes a common finding.
-var own = map[string]findings{
-	// Five pods share three nodes, and are spread over their zones.
-	"five": {"ISO-02": "some pods share a node", "ISO-03": ""},
-	// A single pod needs no spreading, has no disruption budget and never redirects.
-	"standalone": {"ISO-03": "", "ISO-09": "", "TLS-07": ""},
-}
-
-// TestForeignVaults runs the suites, including faults, on every setup.
+// TestForeignVaults requires the findings of each setup and no other, and a passing verdict once they are accepted.
 func TestForeignVaults(t *testing.T) {
 	config := prepare(t)
-	for _, s := range thirdparty.Setups {
-		if selection(*setups).includes(s.Name) {
-			t.Run(s.Name, func(t *testing.T) { try(t, config, s) })
+	for _, r := range rows {
+		if selection(*setups).includes(r.setup.Name) {
+			t.Run(r.setup.Name, func(t *testing.T) { r.test(t, config) })
 		}
 	}
 }
 
-func try(t *testing.T, config *rest.Config, s thirdparty.Setup) {
-	if s.Storage == "postgresql" {
+func (r row) test(t *testing.T, config *rest.Config) {
+	if r.setup.Storage == shape.PostgreSQL {
 		harness.Must(t, kindenv.Environment(t).LoadPostgreSQL(t.Context()))
 	}
-	_, targetFile := s.ForTest(t, config)
-	expected := maps.Clone(common)
-	maps.Copy(expected, own[s.Name])
-	maps.DeleteFunc(expected, func(_, reason string) bool { return reason == "" })
-
-	dir := t.TempDir()
-	accepted := filepath.Join(dir, "accepted.yaml")
-	text, err := yaml.Marshal(expected.accepted(time.Now().AddDate(0, 0, 7).Format(time.DateOnly)))
-	if err == nil {
-		err = os.WriteFile(accepted, text, 0o600)
+	_, targetFile := r.setup.ForTest(t, config)
+	want := slices.Concat(r.findings, expect.Each(expect.Passes, r.passing), expect.Each(expect.Quiet, r.quiet))
+	verdict, flags := report.VerdictPassed, []string{"--run-checks", strings.Join(expect.Checks(want), ",")}
+	if r.entire {
+		verdict, flags = report.Certified, nil
 	}
-	harness.Must(t, err)
-	artifacts := harness.Reports(t, s.Name)
-	r := certify(t, artifacts, targetFile, "--accepted", accepted).Run().Report(artifacts)
-	if err := expected.judge(r); err != nil {
+	if len(r.findings) > 0 {
+		flags = append(flags, "--accepted", writeAccepted(t, r.findings))
+	}
+
+	artifacts := harness.Reports(t, r.setup.Name)
+	got := certify(t, artifacts, targetFile, flags...).Run().Report(artifacts)
+	if err := expect.VerifyOnly(got, want...); err != nil {
 		t.Error(err)
 	}
+	if got.Verdict != verdict {
+		t.Errorf("the verdict is %s, want %s: %q", got.Verdict, verdict, got.Reasons)
+	}
+}
+
+func writeAccepted(t *testing.T, findings []expect.Result) (path string) {
+	t.Helper()
+	var accepted []report.Acceptance
+	until := time.Now().AddDate(0, 0, 7).Format(time.DateOnly)
+	for _, id := range expect.Checks(findings) {
+		accepted = append(accepted, report.Acceptance{Check: id, Reason: "a default of the chart", Owner: "its owner", Until: until})
+	}
+	text, err := yaml.Marshal(accepted)
+	harness.Must(t, err)
+	path = filepath.Join(t.TempDir(), "accepted.yaml")
+	harness.Must(t, os.WriteFile(path, text, 0o600))
+	return path
 }
 
 // certify prepares a run of the profile any, with one trial of each fault.

@@ -6,7 +6,6 @@ import (
 	"context"
 	"encoding/base64"
 	"fmt"
-	"strings"
 	"testing"
 	"time"
 
@@ -21,7 +20,7 @@ import (
 	"github.com/vaultproof/vaultproof/fixtures/harness/kindenv"
 	"github.com/vaultproof/vaultproof/fixtures/images"
 	"github.com/vaultproof/vaultproof/pkg/kube"
-	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/suites/internal/e2e/expect"
 )
 
 // externalSecretsManifests are formatted with the namespace, the image and Vault's CA. The secret refreshes hourly, so
@@ -75,26 +74,18 @@ spec:
   data: [{secretKey: password, remoteRef: {key: shop, property: password}}]
 `
 
-// TestReportsExternalSecrets runs the real operator. A failover passes, and fails if the operator's role is removed during it.
-func TestReportsExternalSecrets(t *testing.T) {
-	if !selection(*setups).includes(reported) {
-		t.Skip("--setups does not include " + reported)
-	}
-	config := prepare(t)
+// testExternalSecrets runs the real operator. A failover passes, and fails if the operator's role is removed during it.
+func testExternalSecrets(t *testing.T, config *rest.Config, l clientLab) {
 	harness.Must(t, kindenv.Environment(t).LoadExternalSecrets(t.Context()))
-	l := newClientLab(t, config, "external-secrets")
 	namespace := l.Target.Namespace
+	l.write(t, "auth/kubernetes/config", map[string]any{"kubernetes_host": "https://kubernetes.default.svc", "token_reviewer_jwt": ""})
 	l.write(t, "sys/mounts/secret", map[string]any{"type": "kv"})
 	l.write(t, "secret/shop", map[string]any{"password": "example"})
 	l.write(t, "sys/policies/acl/shop", map[string]any{"policy": `path "secret/shop" { capabilities = ["read"] }`})
 	l.write(t, "auth/kubernetes/role/shop", map[string]any{"bound_service_account_names": "default", "bound_service_account_namespaces": namespace, "token_policies": "shop", "token_ttl": "10m"})
 	installExternalSecrets(t, config, l)
 
-	for id, got := range l.run(t, "OPS-30", "REH-03") {
-		if got.Status != report.Passed || len(got.Warnings) > 0 {
-			t.Errorf("with a working role, %s is %s with the warnings %q: %s", id, got.Status, got.Warnings, got.Reason)
-		}
-	}
+	l.verify(t, expect.Passes("OPS-30"), expect.Silent("OPS-30"), expect.Passes("REH-03"), expect.Silent("REH-03"))
 
 	before, err := l.Target.Active(t.Context())
 	harness.Must(t, err)
@@ -110,11 +101,8 @@ func TestReportsExternalSecrets(t *testing.T) {
 			}) == nil, nil
 		})
 	}()
-	got := l.run(t, "REH-03")["REH-03"]
+	l.verify(t, expect.Fails("REH-03", "clients-failed").Naming("ExternalSecret "+namespace+"/shop"))
 	harness.Must(t, <-removed)
-	if want := "a new sync of ExternalSecret " + namespace + "/shop fails"; got.Status != report.Failed || !strings.Contains(got.Reason, want) {
-		t.Errorf("after the role was removed, REH-03 is %s (%s), want a failure with %q", got.Status, got.Reason, want)
-	}
 
 	objects, err := dynamic.NewForConfig(config)
 	harness.Must(t, err)

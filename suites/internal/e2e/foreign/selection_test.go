@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/vaultproof/vaultproof/suites/internal/e2e/thirdparty"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/thirdparty/reports"
 )
 
@@ -24,8 +23,8 @@ func (s selection) includes(names ...string) bool {
 // validate rejects an unknown name, with which the tests would pass without running anything.
 func (s selection) validate() error {
 	var known []string
-	for _, setup := range thirdparty.Setups {
-		known = append(known, setup.Name)
+	for _, r := range rows {
+		known = append(known, r.setup.Name)
 	}
 	known = append(known, reported)
 	for _, scene := range reports.Scenes {
@@ -40,14 +39,14 @@ func (s selection) validate() error {
 }
 
 func TestSelection(t *testing.T) {
-	for s, valid := range map[selection]bool{"": true, "chart,five": true, "reports": true, "reports/late": true, "late": false, "chart,fiv": false} {
+	for s, valid := range map[selection]bool{"": true, "balancer,standalone": true, "reports": true, "reports/lapsed": true, "lapsed": false, "balancer,stand": false} {
 		if err := s.validate(); (err == nil) != valid {
 			t.Errorf("%q: got error %v, want valid=%t", s, err, valid)
 		}
 	}
-	for s, want := range map[selection]bool{"": true, "chart,reports": true, "reports/late": true, "reports/once": false, "chart": false} {
-		if got := s.includes(reported, reported+"/late"); got != want {
-			t.Errorf("%q includes reports/late: got %t, want %t", s, got, want)
+	for s, want := range map[selection]bool{"": true, "balancer,reports": true, "reports/lapsed": true, "reports/meshed": false, "balancer": false} {
+		if got := s.includes(reported, reported+"/lapsed"); got != want {
+			t.Errorf("%q includes reports/lapsed: got %t, want %t", s, got, want)
 		}
 	}
 }

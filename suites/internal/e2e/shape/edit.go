@@ -16,7 +16,7 @@ import (
 func (v *Vault) EditPod(edit func(*corev1.PodSpec)) error {
 	v.editing.Lock()
 	defer v.editing.Unlock()
-	workload, path := v.manifests.vault.Find(v.Kind(), "vault").Object, []string{"spec", "template", "spec"}
+	workload, path := v.manifests.Vault.Find(v.Kind(), "vault").Object, []string{"spec", "template", "spec"}
 	fields, _, err := unstructured.NestedMap(workload, path...)
 	if err != nil {
 		return err
@@ -36,7 +36,7 @@ func (v *Vault) EditPod(edit func(*corev1.PodSpec)) error {
 func (v *Vault) EditConfig(old, replacement string) error {
 	v.editing.Lock()
 	defer v.editing.Unlock()
-	configMap, path := v.manifests.vault.Find("ConfigMap", "vault-config").Object, []string{"data", "extraconfig-from-values.hcl"}
+	configMap, path := v.manifests.Vault.Find("ConfigMap", "vault-config").Object, []string{"data", v.ConfigKey()}
 	text, _, err := unstructured.NestedString(configMap, path...)
 	if err != nil || !strings.Contains(text, old) {
 		return errors.Join(fmt.Errorf("the configuration of shape %s does not contain %q", v.Name, old), err)
@@ -48,5 +48,5 @@ func (v *Vault) EditConfig(old, replacement string) error {
 func (v *Vault) Apply(ctx context.Context) error {
 	v.editing.Lock()
 	defer v.editing.Unlock()
-	return v.Fixture.Apply(ctx, v.manifests.vault)
+	return v.Fixture.Apply(ctx, v.manifests.Vault)
 }

@@ -17,20 +17,18 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/empty"
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
+
+	"github.com/vaultproof/vaultproof/fixtures/imitation"
 )
 
-const (
-	// kmsModule is an emulator of AWS KMS.
-	kmsModule = "github.com/nsmithuk/local-kms@v0.0.0-20260228092603-2a5e92d09ab6"
-	kmsImage  = "vaultproof.test/local-kms:e2e"
-	kmsKeyID  = "00000000-0000-4000-8000-000000000001"
-)
+// kmsModule is an emulator of AWS KMS.
+const kmsModule = "github.com/nsmithuk/local-kms@v0.0.0-20260228092603-2a5e92d09ab6"
 
 // kmsSeed is the emulator's seed file, with a new key.
 func kmsSeed() string {
 	key := make([]byte, 32)
 	_, _ = rand.Read(key) // never fails
-	return fmt.Sprintf(`Keys: {Symmetric: {Aes: [{Metadata: {KeyId: %q}, BackingKeys: ["%x"]}]}}`, kmsKeyID, key)
+	return fmt.Sprintf(`Keys: {Symmetric: {Aes: [{Metadata: {KeyId: %q}, BackingKeys: ["%x"]}]}}`, imitation.KMSKeyID, key)
 }
 
 // BuildKMS compiles the key service of the AWSKMS unsealer, and returns the path of its image
@@ -68,5 +66,5 @@ func BuildKMS(ctx context.Context, dir string) (string, error) {
 		return "", err
 	}
 	archive := filepath.Join(dir, "local-kms.tar")
-	return archive, tarball.WriteToFile(archive, name.MustParseReference(kmsImage), image)
+	return archive, tarball.WriteToFile(archive, name.MustParseReference(imitation.KMSImage), image)
 }

@@ -2,21 +2,19 @@ package shape
 
 import (
 	"context"
-	"encoding/base64"
 	"fmt"
 	"io"
-	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"github.com/vaultproof/vaultproof/fixtures/imitation"
 	"github.com/vaultproof/vaultproof/pkg/issuer"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
 const (
-	keysSecret          = "vault-keys"
 	keyThreshold        = 3 // Vault's default
 	certificateLifetime = 365 * 24 * time.Hour
 )
@@ -32,7 +30,7 @@ func secret(namespace, name string, data map[string]any) *unstructured.Unstructu
 func (v *Vault) secrets() (kube.Objects, error) {
 	var all kube.Objects
 	if v.keysInSecret() {
-		all = append(all, secret(v.Namespace(), keysSecret, map[string]any{}))
+		all = append(all, secret(v.Namespace(), imitation.KeysSecret, map[string]any{}))
 	}
 	if v.Unsealer == Transit {
 		all = append(all, secret(v.Namespace(), "transit-token", map[string]any{"token": v.TransitToken()}))
@@ -71,38 +69,18 @@ func (v *Vault) secrets() (kube.Objects, error) {
 	return all, nil
 }
 
-// unsealerKeys is the content of the unsealer's Secret.
-func (v *Vault) unsealerKeys() ([]string, error) {
-	keys := slices.Clone(v.Keys[:keyThreshold])
-	if v.WrongKey {
-		// The key stays well formed, so Vault rejects it only when it combines the keys.
-		raw, err := base64.StdEncoding.DecodeString(keys[0])
-		if err != nil {
-			return nil, fmt.Errorf("decoding an unseal key: %w", err)
-		}
-		raw[0]++
-		keys[0] = base64.StdEncoding.EncodeToString(raw)
-	}
-	return keys, nil
-}
-
-// storeKeys gives the unsealer its keys, and waits until the running pods can read them. It runs after the first
-// unseal, which a wrong key would disturb.
+// storeKeys gives the unsealer its keys, and waits until the running pods can read them.
 func (v *Vault) storeKeys(ctx context.Context) error {
 	if !v.keysInSecret() {
 		return nil
 	}
-	keys, err := v.unsealerKeys()
-	if err != nil {
-		return err
-	}
 	return retry(ctx, func() error {
-		if err := v.FillKeySecret(ctx, keysSecret, keys); err != nil || v.KeysContainer() == "" {
+		if err := v.FillKeySecret(ctx, imitation.KeysSecret, v.Keys[:keyThreshold]); err != nil || v.KeysContainer() == "" {
 			return err
 		}
 		pods, err := v.pods(ctx)
 		for _, pod := range pods {
-			test := kube.Command{Namespace: v.Namespace(), Pod: pod.Name, Container: v.KeysContainer(), Args: []string{"/bin/sh", "-c", "test -s " + keysPath + "/key1"}}
+			test := kube.Command{Namespace: v.Namespace(), Pod: pod.Name, Container: v.KeysContainer(), Args: []string{"/bin/sh", "-c", "test -s " + imitation.KeysPath + "/key1"}}
 			if err := test.Run(ctx, v.config, v.clientset, io.Discard); err != nil {
 				return fmt.Errorf("waiting for the unseal keys in pod %s: %w", pod.Name, err)
 			}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -16,14 +17,18 @@ import (
 	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/e2e/expect"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/granted"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/shape"
 )
 
-// command is one run of vaultproof.
+// command has the arguments of the runs on one shape.
 type command struct {
-	args      []string
-	artifacts string
+	name string
+	// admin has cluster-admin and the root token, and user only the permissions in deploy/access. Neither has a profile.
+	admin, user []string
+	// faults is the row's run, as user.
+	faults []string
 }
 
 // prepare writes the files that a user of the shape would have, and returns the command.
@@ -39,40 +44,39 @@ func (r row) prepare(t *testing.T, config *rest.Config, vault *shape.Vault) comm
 		harness.Must(t, os.WriteFile(path, []byte(content+"\n"), 0o600))
 		return path
 	}
-	absolute := func(path string) string {
-		path, err := filepath.Abs(path)
-		harness.Must(t, err)
-		return path
-	}
+	kubeconfig, err := filepath.Abs(harness.Kubeconfig())
+	harness.Must(t, err)
+	tokenFile := write("token", vault.Token)
+	admin, err := target.Find(t.Context(), config, target.Options{Namespace: vault.Namespace(), TokenFile: tokenFile})
+	harness.Must(t, err)
 
-	c := command{artifacts: harness.Reports(t, r.name)}
-	c.args = []string{"certify", "--namespace", vault.Namespace()}
-	parts := access.Failover
+	shared := slices.Concat([]string{"certify", "--namespace", vault.Namespace(), "--trials", "1", "--yes"}, strings.Fields(*more))
+	parts, onKind := access.Failover, []string{"--kind-cluster", harness.Cluster()}
+	c := command{name: r.name, admin: slices.Concat(shared, onKind, []string{"--kubeconfig", kubeconfig, "--token-file", tokenFile})}
 	if r.full {
-		parts, c.args = parts.WithChaosMesh(), append(c.args, "--kind-cluster", harness.Cluster())
+		parts, shared = parts.WithChaosMesh(), slices.Concat(shared, onKind)
 	}
-	user := granted.Access{Kubeconfig: absolute(harness.Kubeconfig()), TokenFile: write("token", vault.Token)}
-	if !r.admin {
-		admin, err := target.Find(t.Context(), config, target.Options{Namespace: vault.Namespace(), TokenFile: user.TokenFile})
-		harness.Must(t, err)
-		if user = granted.Keep(t, admin, parts, dir); !*keep {
-			t.Cleanup(func() { user.Revoke(t) })
-		}
+	user := granted.Keep(t, admin, parts, dir)
+	if !*keep {
+		t.Cleanup(func() { user.Revoke(t) })
 	}
-	c.args = append(c.args, "--kubeconfig", user.Kubeconfig, "--token-file", user.TokenFile)
-	if r.unseal {
+	c.user = slices.Concat(shared, []string{"--kubeconfig", user.Kubeconfig, "--token-file", user.TokenFile})
+
+	c.faults = slices.Concat(c.user, []string{"--profile", "failover"})
+	if r.checks != "" {
+		c.faults = append(c.faults, "--run-checks", strings.Join(expect.Checks(r.results()), ","))
+	}
+	if r.manual() {
 		write("unseal-keys", strings.Join(vault.Keys, "\n"))
-		c.args = append(c.args, "--target", write("target.yaml", "namespace: "+vault.Namespace()+"\nsharesFile: unseal-keys"), "--unseal")
+		c.faults = append(c.faults, "--target", write("target.yaml", "namespace: "+vault.Namespace()+"\nsharesFile: unseal-keys"), "--unseal")
 	}
 	if r.viaIngress {
-		c.args = append(c.args, "--via-ingress")
+		c.faults = append(c.faults, "--via-ingress")
 	}
-	c.args = append(c.args, "--profile", "failover", "--trials", "1", "--yes", "--artifacts", c.artifacts)
-	c.args = append(c.args, strings.Fields(*more)...)
 
 	if *keep {
 		var words []string
-		for _, arg := range append([]string{harness.Program(t)}, c.args...) {
+		for _, arg := range append([]string{harness.Program(t)}, c.faults...) {
 			word, err := syntax.Quote(arg, syntax.LangBash)
 			harness.Must(t, err)
 			words = append(words, word)
@@ -82,8 +86,9 @@ func (r row) prepare(t *testing.T, config *rest.Config, vault *shape.Vault) comm
 	return c
 }
 
-// execute runs the command, and returns its report and exit code.
-func (c command) execute(t *testing.T) (*report.Report, int) {
-	run := harness.Command(t, c.args...).Run()
-	return run.Report(c.artifacts), run.ExitCode()
+// execute runs vaultproof, and returns its report and exit code. step names the directory of the report.
+func (c command) execute(t *testing.T, step string, args []string) (*report.Report, int) {
+	artifacts := harness.Reports(t, c.name, step)
+	run := harness.Command(t, slices.Concat(args, []string{"--artifacts", artifacts})...).Run()
+	return run.Report(artifacts), run.ExitCode()
 }

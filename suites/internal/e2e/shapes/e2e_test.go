@@ -6,7 +6,6 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"maps"
 	"os"
 	"sync"
 	"testing"
@@ -23,12 +22,12 @@ import (
 )
 
 var (
-	names          = flag.String("shapes", "", "comma-separated names of the rows to run; default: all")
-	full           = flag.Bool("full", false, "make Chaos Mesh and node power available to all rows")
-	keep           = flag.Bool("keep", false, "leave each shape running, and print its vaultproof command")
-	deployOnly     = flag.Bool("deploy-only", false, "deploy each shape, but do not run vaultproof")
-	verifyUnsealer = flag.Bool("verify-unsealer", false, "delete one pod after the deployment, to test the shape's own unsealer")
-	more           = flag.String("more", "", "additional flags for vaultproof certify, separated by spaces")
+	names      = flag.String("shapes", "", "comma-separated names of the rows to run; default: all")
+	full       = flag.Bool("full", false, "make Chaos Mesh and node power available to all rows")
+	keep       = flag.Bool("keep", false, "leave each shape running, and print its vaultproof command")
+	deployOnly = flag.Bool("deploy-only", false, "deploy each shape, but do not run vaultproof")
+	entire     = flag.Bool("entire", false, "run the entire profile on all rows, instead of the checks of each")
+	more       = flag.String("more", "", "additional flags for vaultproof certify, separated by spaces")
 )
 
 // result is one line of the final table.
@@ -50,6 +49,9 @@ func TestShapes(t *testing.T) {
 	_, _ = fmt.Fprintln(table, "SHAPE\tVERSION\tTEST\tVERDICT\tDURATION\tOUTAGES")
 	for _, r := range selected {
 		r.full = r.full || *full
+		if *entire {
+			r.checks = ""
+		}
 		got, status := result{verdict: "-"}, "passed"
 		if !t.Run(r.name, func(t *testing.T) { r.test(t, config, &removals, &got) }) {
 			status = "FAILED"
@@ -61,9 +63,6 @@ func TestShapes(t *testing.T) {
 
 func (r row) test(t *testing.T, config *rest.Config, removals *errgroup.Group, got *result) {
 	vault := r.deploy(t, config, removals)
-	if *verifyUnsealer {
-		timed(t, "verifying the unsealer", vault.VerifyUnsealer)
-	}
 	if r.full {
 		installChaosMesh(t, config)
 	}
@@ -72,24 +71,21 @@ func (r row) test(t *testing.T, config *rest.Config, removals *errgroup.Group, g
 		return
 	}
 	_ = removals.Wait() // they would disturb the measurements; TestShapes reports their errors
-	before, err := vault.Restarts(t.Context())
-	harness.Must(t, err)
+	if r.lintFailures != "" {
+		r.verifyWithoutFaults(t, run)
+	}
+	if r.manual() {
+		run.verifyWithoutKeys(t, vault)
+	}
 
 	began := time.Now()
-	written, exitCode := run.execute(t)
+	written, exitCode := run.execute(t, "faults", run.faults)
 	*got = result{verdict: string(written.Verdict), outages: outages(written), duration: time.Since(began)}
 	if err := r.verify(written, exitCode); err != nil {
 		t.Error(err)
 	}
-	if r.unseal {
+	if r.manual() {
 		run.killAndRecover(t, vault)
-	}
-	if r.noRestart {
-		after, err := vault.Restarts(t.Context())
-		harness.Must(t, err)
-		if !maps.Equal(before, after) {
-			t.Errorf("the run restarted a pod: restarts by UID were %v and are %v", before, after)
-		}
 	}
 }
 
@@ -105,7 +101,9 @@ func (r row) deploy(t *testing.T, config *rest.Config, removals *errgroup.Group)
 			removals.Go(func() error { return vault.Remove(context.Background()) })
 		}
 	})
-	timed(t, "deployment", vault.Deploy)
+	began := time.Now()
+	harness.Must(t, vault.Deploy(t.Context()))
+	t.Logf("the deployment took %s", time.Since(began).Round(time.Second))
 	controller.Go(func() { vault.Reconcile(t.Context()) })
 	return vault
 }
@@ -132,11 +130,4 @@ func installChaosMesh(t *testing.T, config *rest.Config) {
 	if installed == nil {
 		harness.Must(t, chaosmesh.Install(t.Context(), config, chaosmesh.Options{}))
 	}
-}
-
-func timed(t *testing.T, step string, do func(context.Context) error) {
-	t.Helper()
-	began := time.Now()
-	harness.Must(t, do(t.Context()))
-	t.Logf("%s took %s", step, time.Since(began).Round(time.Second))
 }

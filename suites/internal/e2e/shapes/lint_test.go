@@ -7,25 +7,15 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/manifest"
 	_ "github.com/vaultproof/vaultproof/suites"
+	"github.com/vaultproof/vaultproof/suites/internal/e2e/expect"
 	"github.com/vaultproof/vaultproof/suites/internal/lint"
 )
 
-// lintFailures lists, by row, the checks with a static part that fail on the running Vault, without those that another
-// check blocks. TestChecksWithoutFaults verifies the lists.
-var lintFailures = map[string]string{
-	"chart-kms":            "ACT-03 ISO-03 ISO-04 ISO-05 ISO-07 ISO-09 TLS-05",
-	"chart-manual":         "ISO-03 ISO-04 ISO-05 ISO-07 ISO-09 OPS-19 TLS-05",
-	"chart-script-cronjob": "ISO-03 ISO-04 ISO-05 ISO-07 ISO-09 TLS-05",
-	"chart-tls":            "ISO-02 ISO-04 ISO-05 ISO-07 ISO-09 TLS-05 TLS-08",
-	"single-file":          "ISO-04 ISO-05 TLS-05",
-	"external":             "ISO-03 ISO-04 ISO-05 ISO-09 TLS-05",
-	"operator":             "ISO-03 ISO-04 ISO-05 ISO-07 ISO-09 TLS-08",
-}
-
 // warnsOnACluster reports whether a check fails only for an unencrypted connection of a Vault without TLS. A run leaves
 // that to TLS-05, but in lint the acceptance of TLS-05 must not admit a new connection.
-func warnsOnACluster(c lint.Check) bool {
-	return c.ID == "ISO-13" && strings.Contains(c.Reason, "over the network unencrypted")
+func warnsOnACluster(result *lint.Result, check string) bool {
+	findings := slices.DeleteFunc(slices.Clone(result.Findings), func(f lint.Finding) bool { return f.Check != check })
+	return len(findings) == 1 && len(findings[0].Related) == 0 && strings.HasPrefix(findings[0].Cause, "unencrypted-connection/")
 }
 
 // lint evaluates the manifests of the row's shape.
@@ -51,19 +41,23 @@ func TestLintAgreesWithTheRows(t *testing.T) {
 	// The checks of the profile failover that have a static part. The rows state their results on a running Vault.
 	failover := []string{"ACT-01", "ACT-02", "ACT-03", "OPS-19", "OPS-21"}
 	for _, r := range rows {
+		result := r.lint(t)
 		var failed []string
-		for _, c := range r.lint(t).Checks {
-			if c.Status == lint.Failed && !warnsOnACluster(c) {
+		for _, c := range result.Checks {
+			if c.Status == lint.Failed && !warnsOnACluster(result, c.ID) {
 				failed = append(failed, c.ID)
 			}
-			reason, fails := r.findings[c.ID]
-			fails = fails || c.ID == "OPS-19" && r.unseal // there the run itself unseals the pods
-			if slices.Contains(failover, c.ID) && (fails != (c.Status == lint.Failed) || !strings.Contains(c.Reason, reason)) {
-				t.Errorf("%s: %s is %s (%s), but the row expects the findings %v", r.name, c.ID, c.Status, c.Reason, r.findings)
-			}
 		}
-		if want, listed := lintFailures[r.name]; listed && strings.Join(failed, " ") != want {
-			t.Errorf("%s: lint fails %v, but the running Vault fails %s", r.name, failed, want)
+		if r.lintFailures != "" && strings.Join(failed, " ") != r.lintFailures {
+			t.Errorf("%s: lint fails %v, but the running Vault fails %s", r.name, failed, r.lintFailures)
+		}
+		want := expect.Checks(r.findings)
+		if r.manual() {
+			want = append(want, "OPS-19") // lint has no unseal keys
+		}
+		failed = slices.DeleteFunc(failed, func(id string) bool { return !slices.Contains(failover, id) })
+		if !slices.Equal(failed, want) {
+			t.Errorf("%s: in the profile failover, lint fails %v, but the row expects %v", r.name, failed, want)
 		}
 	}
 }

@@ -3,59 +3,65 @@
 package shapes
 
 import (
-	"path"
 	"slices"
 	"strings"
 	"testing"
 
-	"golang.org/x/sync/errgroup"
-
-	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/suites/internal/e2e/expect"
+	"github.com/vaultproof/vaultproof/suites/internal/e2e/shape"
 	"github.com/vaultproof/vaultproof/suites/internal/lint"
 )
 
-// TestChecksWithoutFaults runs two groups of checks on each shape. Those that lint evaluates must agree with lint, and
-// hiddenStateChecks must report only what is true of the shape.
-func TestChecksWithoutFaults(t *testing.T) {
-	selected, err := selectRows(*names)
-	harness.Must(t, err)
-	config := harness.Config(t)
-	var removals errgroup.Group
-	defer func() { harness.Must(t, removals.Wait()) }()
-	for _, r := range selected {
-		if _, listed := lintFailures[r.name]; !listed || *deployOnly {
-			continue
-		}
-		t.Run(r.name, func(t *testing.T) {
-			// The checks need all permissions, and lint is not given the unseal keys either.
-			r.admin, r.full, r.unseal, r.viaIngress = true, true, false, false
-			run := r.prepare(t, config, r.deploy(t, config, &removals))
-			// In one run, the probe pods of the isolation checks would starve Vault on a small machine.
-			t.Run("hidden-state", func(t *testing.T) {
-				harness.Must(t, r.verifyHiddenState(run.only(t, hiddenStateChecks)))
-			})
-			t.Run("lint", func(t *testing.T) { r.compareWithLint(t, run) })
-		})
+// hiddenStateChecks look for outages that have not happened yet: the next start, clients, expiry and keys.
+var hiddenStateChecks = strings.Fields(`BOOT-08 ISO-11 ISO-12 OPS-15 OPS-16 OPS-18 OPS-22 OPS-23 OPS-24 OPS-25 OPS-26 OPS-27
+	OPS-28 OPS-29 OPS-30 OPS-31 OPS-32 OPS-33 OPS-34 OPS-35 OPS-36 OPS-37 OPS-38`)
+
+// networkChecks start probe pods, which is slow. Their results do not depend on the shape, and the tests plain and
+// foreign verify them.
+var networkChecks = []string{"ISO-05", "ISO-06"}
+
+// hiddenState returns the results of hiddenStateChecks. None may fail, and each warning must be true of the shape.
+func (r row) hiddenState() (results []expect.Result) {
+	warnings := map[string]string{"OPS-36": "backup.external"}
+	if slices.Contains([]shape.Unsealer{shape.Sidecar, shape.CronJob, shape.PostStart}, r.shape.Unsealer) {
+		warnings["ISO-11"] = "vault-keys"
 	}
+	if strings.HasPrefix(r.version, "1.") { // it is no longer maintained
+		warnings["OPS-22"] = r.version
+	}
+	if r.shape.InitConfig {
+		warnings["OPS-18"] = "write-config"
+	}
+	if r.shape.ManualJoin {
+		warnings["OPS-26"] = "retry_join"
+	}
+	for _, id := range hiddenStateChecks {
+		if name, warns := warnings[id]; warns {
+			results = append(results, expect.Warns(id, name))
+		} else {
+			results = append(results, expect.Silent(id))
+		}
+	}
+	return results
 }
 
-// only runs some checks of the profile any, with a report directory that is named after the test.
-func (c command) only(t *testing.T, ids []string) *report.Report {
-	c.artifacts += "-" + path.Base(t.Name())
-	c.args = slices.Concat(c.args, []string{"--run-checks", strings.Join(ids, ","), "--artifacts", c.artifacts})
-	c.args[slices.Index(c.args, "--profile")+1] = "any"
-	written, _ := c.execute(t)
-	return written
-}
-
-func (r row) compareWithLint(t *testing.T, run command) {
-	static := slices.DeleteFunc(r.lint(t).Checks, func(c lint.Check) bool { return c.Status == lint.NotChecked || c.Status == lint.NotApplicable })
-	var ids []string
+// verifyWithoutFaults runs hiddenStateChecks, and the checks that lint evaluates. Those must agree with lint.
+func (r row) verifyWithoutFaults(t *testing.T, run command) {
+	linted := r.lint(t)
+	static := slices.DeleteFunc(slices.Clone(linted.Checks), func(c lint.Check) bool {
+		return c.Status == lint.NotChecked || c.Status == lint.NotApplicable || slices.Contains(networkChecks, c.ID)
+	})
+	ids := slices.Clone(hiddenStateChecks)
 	for _, c := range static {
 		ids = append(ids, c.ID)
 	}
-	live := run.only(t, ids)
+	slices.Sort(ids)
+	// The checks need all permissions, and lint is not given the unseal keys either.
+	live, _ := run.execute(t, "no-faults", slices.Concat(run.admin, []string{"--profile", "any", "--run-checks", strings.Join(slices.Compact(ids), ",")}))
+	if err := expect.Verify(live, r.hiddenState()...); err != nil {
+		t.Error(err)
+	}
 	for _, c := range static {
 		i := slices.IndexFunc(live.Checks, func(other report.Check) bool { return other.ID == c.ID })
 		if i < 0 {
@@ -63,7 +69,7 @@ func (r row) compareWithLint(t *testing.T, run command) {
 			continue
 		}
 		switch got := live.Checks[i]; {
-		case warnsOnACluster(c) && len(got.Warnings) > 0:
+		case warnsOnACluster(linted, c.ID) && len(got.Warnings) > 0:
 		case c.Status == lint.Partial && got.Status == report.Failed:
 			t.Logf("%s fails in the part that requires a cluster (%s): %s", c.ID, c.Reason, got.Reason)
 		case c.Status != lint.Partial && string(c.Status) != got.Outcome():

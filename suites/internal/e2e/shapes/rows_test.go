@@ -6,86 +6,89 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/vaultproof/vaultproof/suites/internal/e2e/expect"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/shape"
 )
 
 // row is one shape, the way vaultproof is run on it, and the expected result.
 type row struct {
-	// admin gives the run cluster-admin and the root token, instead of the permissions in deploy/access.
-	admin bool
-
 	name, version string
 	// shape gets its name and image from the row.
 	shape shape.Shape
+
+	// checks must pass, and are run together with the findings. Without them, the run has the entire profile.
+	checks string
+	// findings keep the Vault from being certified.
+	findings []expect.Result
+	// lintFailures are the checks that lint fails, without those that another check blocks. If there are any, the test
+	// first compares lint with a run without faults.
+	lintFailures string
 
 	// full makes Chaos Mesh and node power available, in addition to the Kubernetes API.
 	full bool
 	// viaIngress sends the load through the Ingress.
 	viaIngress bool
-	// unseal gives the run the unseal keys. The report must state that as a condition, and
-	// `recover` must unseal the pods after a run that was killed.
-	unseal bool
-
-	// findings maps each check that must fail to a part of its reason. A row without findings
-	// must be certified, and a row with findings must not.
-	findings map[string]string
-	// noOutage means that a finding may stop the run before it measures an outage.
-	noOutage bool
-	// noRestart means that the run must not restart any pod.
-	noRestart bool
 }
 
-var (
-	chartKMS    = shape.Shape{Replicas: 3, Storage: shape.Raft, Unsealer: shape.Transit, Ingress: true}
-	chartManual = shape.Shape{Replicas: 3, Storage: shape.Raft, Unsealer: shape.Manual, ManualJoin: true, ReadyOnly: true}
-	// chartDefaults is the one finding of the chart's defaults. The other shapes fix it, and are certified.
-	chartDefaults = map[string]string{"ACT-03": "publishNotReadyAddresses=true"}
-)
+// manual reports whether the run needs the unseal keys. It must refuse to restart a pod without them, and state them as
+// a condition of its verdict. `recover` must unseal the pods after a run that was killed.
+func (r row) manual() bool { return r.shape.Unsealer == shape.Manual }
 
+// A fault requires REH-01 if the unsealer is only inferred, or if the run unseals the pods.
 var rows = []row{
-	{name: "chart-kms", version: "1.21.4", shape: chartKMS, findings: chartDefaults},
-	{name: "chart-kms-full", version: "1.21.4", shape: chartKMS, full: true, viaIngress: true, findings: chartDefaults},
-	{name: "chart-awskms", version: "1.21.4", shape: shape.Shape{ReadyOnly: true, Replicas: 3, Storage: shape.Raft, Unsealer: shape.AWSKMS}},
-	{name: "chart-manual", version: "1.19.0", shape: chartManual, unseal: true},
 	{
-		name: "chart-manual-no-keys", version: "1.21.4", shape: chartManual,
-		findings: map[string]string{"OPS-19": "needs manual unseal after every restart"}, noOutage: true, noRestart: true,
+		name: "chart-kms", version: "1.21.4", full: true,
+		shape: shape.Shape{ReadyOnly: true, Replicas: 3, Storage: shape.Raft, Unsealer: shape.Transit},
 	},
 	{
+		// Only this row has the chart's default Services, which are its one finding.
+		name: "chart-awskms", version: "1.21.4", viaIngress: true,
+		shape:  shape.Shape{Replicas: 3, Storage: shape.Raft, Unsealer: shape.AWSKMS, Ingress: true},
+		checks: "ACT-01 ACT-02 ACT-04 OPS-19 RES-01 RES-10", lintFailures: "ACT-03 ISO-03 ISO-04 ISO-05 ISO-07 ISO-09 ISO-13 TLS-05",
+		findings: []expect.Result{expect.Fails("ACT-03", "service-publishes-unready-pods").On("Service vault-active")},
+	},
+	{
+		name: "chart-manual", version: "1.19.0",
+		shape:  shape.Shape{ReadyOnly: true, Replicas: 3, Storage: shape.Raft, Unsealer: shape.Manual, ManualJoin: true},
+		checks: "REH-01 RES-01 RES-10", lintFailures: "ISO-03 ISO-04 ISO-05 ISO-07 ISO-09 OPS-19 TLS-05",
+	},
+	{
+		// Each restart waits for the next run of the CronJob.
 		name: "chart-script-cronjob", version: "1.21.4",
-		shape: shape.Shape{ReadyOnly: true, Replicas: 3, Storage: shape.Raft, Unsealer: shape.CronJob, SelfHeal: true},
+		shape:  shape.Shape{ReadyOnly: true, Replicas: 3, Storage: shape.Raft, Unsealer: shape.CronJob, SelfHeal: true},
+		checks: "REH-06", lintFailures: "ISO-03 ISO-04 ISO-05 ISO-07 ISO-09 TLS-05",
 	},
 	{
-		name: "chart-script-poststart", version: "2.0.1",
-		shape: shape.Shape{ReadyOnly: true, Replicas: 3, Storage: shape.Raft, Unsealer: shape.PostStart, SelfHeal: true},
-	},
-	{
+		// Two of its nodes have two pods each.
 		name: "chart-tls", version: "2.0.1",
-		shape: shape.Shape{ReadyOnly: true, Replicas: 5, Storage: shape.Raft, Unsealer: shape.Sidecar, TLS: true, LoopbackListener: true, InitConfig: true},
+		shape: shape.Shape{
+			ReadyOnly: true, Replicas: 5, Storage: shape.Raft, Unsealer: shape.Sidecar, Operator: true,
+			TLS: true, LoopbackListener: true, InitConfig: true,
+		},
+		checks: "ACT-01 ACT-02 REH-01 REH-04 REH-06 RES-03 RES-10", lintFailures: "ISO-02 ISO-04 ISO-05 ISO-07 ISO-09 TLS-05 TLS-08",
 	},
 	{
-		name: "single-file", version: "1.21.4", full: true,
-		shape: shape.Shape{ReadyOnly: true, Replicas: 1, Storage: shape.File, Unsealer: shape.Transit, Deployment: true},
+		name: "single-file", version: "1.21.4",
+		shape:  shape.Shape{ReadyOnly: true, Replicas: 1, Storage: shape.File, Unsealer: shape.Transit, Deployment: true},
+		checks: "RES-10 RES-14 RES-15", lintFailures: "ISO-04 ISO-05 TLS-05",
 	},
-	{name: "single-raft", version: "2.0.1", shape: shape.Shape{ReadyOnly: true, Replicas: 1, Storage: shape.Raft, Unsealer: shape.Sidecar}},
+	{
+		// It must be certified with only the Kubernetes API.
+		name: "single-raft", version: "2.0.1",
+		shape: shape.Shape{ReadyOnly: true, Replicas: 1, Storage: shape.Raft, Unsealer: shape.PostStart, SelfHeal: true},
+	},
 	{
 		name: "external", version: "1.19.0",
-		shape: shape.Shape{ReadyOnly: true, Replicas: 3, Storage: shape.PostgreSQL, Unsealer: shape.Transit, SealFromEnv: true, NoRegistration: true},
+		shape: shape.Shape{
+			ReadyOnly: true, Replicas: 3, Storage: shape.PostgreSQL, Unsealer: shape.Transit, SealFromEnv: true, NoRegistration: true,
+		},
+		checks: "RES-01 RES-10 RES-15", lintFailures: "ISO-03 ISO-04 ISO-05 ISO-09 TLS-05",
 	},
-	{
-		name: "operator", version: "1.21.4",
-		shape: shape.Shape{ReadyOnly: true, Replicas: 3, Storage: shape.Raft, Unsealer: shape.Sidecar, TLS: true, Operator: true},
-	},
-	{
-		name: "defect-standbys", version: "1.21.4",
-		shape:    shape.Shape{ReadyOnly: true, Replicas: 3, Storage: shape.Raft, Unsealer: shape.Sidecar, ActiveSelectsStandbys: true},
-		findings: map[string]string{"ACT-02": "routes to the standbys"}, noOutage: true,
-	},
-	{
-		name: "defect-wrong-key", version: "1.21.4",
-		shape:    shape.Shape{ReadyOnly: true, Replicas: 3, Storage: shape.Raft, Unsealer: shape.Sidecar, WrongKey: true},
-		findings: map[string]string{"REH-01": "sealed"}, noOutage: true,
-	},
+}
+
+// results returns what the run with faults must report.
+func (r row) results() []expect.Result {
+	return slices.Concat(r.findings, expect.Each(expect.Passes, r.checks))
 }
 
 // selectRows returns the rows with the comma-separated names, in that order, or all rows.
@@ -112,13 +115,13 @@ func selectRows(names string) ([]row, error) {
 }
 
 func TestSelectRows(t *testing.T) {
-	if got, err := selectRows("operator, chart-kms"); err != nil || len(got) != 2 || got[0].name != "operator" || got[1].name != "chart-kms" {
+	if got, err := selectRows("external, chart-kms"); err != nil || len(got) != 2 || got[0].name != "external" || got[1].name != "chart-kms" {
 		t.Errorf("got %v, %v", got, err)
 	}
 	if _, err := selectRows("chart"); err == nil || !strings.Contains(err.Error(), "chart-tls") {
 		t.Errorf("an unknown name must list the known ones, got %v", err)
 	}
-	if _, err := selectRows("operator,operator"); err == nil {
+	if _, err := selectRows("external,external"); err == nil {
 		t.Error("a duplicate name must be rejected")
 	}
 }

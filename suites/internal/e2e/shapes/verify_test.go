@@ -9,16 +9,20 @@ import (
 	"testing"
 
 	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/suites/internal/e2e/expect"
+	"github.com/vaultproof/vaultproof/suites/internal/e2e/shape"
 )
 
 // verify compares the result of a run with what the row expects.
 func (r row) verify(got *report.Report, exitCode int) error {
-	var problems []error
+	problems := []error{expect.VerifyOnly(got, r.results()...)}
 	problem := func(format string, args ...any) { problems = append(problems, fmt.Errorf(format, args...)) }
 
 	verdict, code := report.Certified, 0
 	if len(r.findings) > 0 {
 		verdict, code = report.NotCertified, 1
+	} else if r.checks != "" {
+		verdict = report.VerdictPassed
 	}
 	if got.Verdict != verdict {
 		problem("verdict %s, want %s: %s", got.Verdict, verdict, strings.Join(got.Reasons, "; "))
@@ -29,28 +33,12 @@ func (r row) verify(got *report.Report, exitCode int) error {
 	if got.Target.VaultVersion != r.version {
 		problem("Vault version %q, want %s", got.Target.VaultVersion, r.version)
 	}
-	if r.unseal && len(got.Conditions) == 0 {
+	if r.manual() && len(got.Conditions) == 0 {
 		problem("the verdict has no condition, although the run unsealed the pods")
 	}
 
-	missing := maps.Clone(r.findings)
-	for _, check := range got.Checks {
-		if check.Outcome() != string(report.Failed) {
-			continue
-		}
-		reason, expected := r.findings[check.ID]
-		delete(missing, check.ID)
-		if !expected {
-			problem("unexpected finding %s: %s", check.ID, check.Reason)
-		} else if !strings.Contains(check.Reason, reason) {
-			problem("the reason of %s does not contain %q: %s", check.ID, reason, check.Reason)
-		}
-	}
-	for _, id := range slices.Sorted(maps.Keys(missing)) {
-		problem("missing finding %s", id)
-	}
-
-	if !r.noOutage && !slices.ContainsFunc(got.Faults, func(f report.Fault) bool { return measured(f) && f.OutageMS > 0 }) {
+	hasFaults := r.checks == "" || strings.Contains(r.checks, "RES-")
+	if hasFaults && !slices.ContainsFunc(got.Faults, func(f report.Fault) bool { return measured(f) && f.OutageMS > 0 }) {
 		problem("no witnessed fault has a measured outage")
 	}
 	for _, fault := range got.Faults {
@@ -78,34 +66,32 @@ func outages(r *report.Report) string {
 	return strings.Join(parts, ", ")
 }
 
-func TestVerify(t *testing.T) {
-	finding := func(r *report.Report) {
-		r.Verdict, r.Checks = report.NotCertified, []report.Check{{ID: "OPS-19", Status: report.Failed, Reason: "manual unseal"}}
+func TestVerifyRejects(t *testing.T) {
+	manual := row{shape: shape.Shape{Unsealer: shape.Manual}}
+	certified := func() *report.Report {
+		return &report.Report{
+			Verdict: report.Certified, Conditions: []string{"unsealed by the run"},
+			Faults: []report.Fault{{Witness: "new UID", OutageMS: 900}},
+		}
 	}
-	unchanged := func(*report.Report) {}
-	for name, c := range map[string]struct {
-		row      row
-		change   func(*report.Report)
-		exitCode int
-		want     string
-	}{
-		"certified":        {change: unchanged},
-		"expected finding": {row: row{findings: map[string]string{"OPS-19": "manual"}}, change: finding, exitCode: 1},
-		"exit code":        {change: unchanged, exitCode: 2, want: "exit code 2"},
-		"verdict":          {change: func(r *report.Report) { r.Verdict = report.VerdictInconclusive }, want: "verdict inconclusive"},
-		"version":          {change: func(r *report.Report) { r.Target.VaultVersion = "1.21.1" }, want: "Vault version"},
-		"condition":        {row: row{unseal: true}, change: unchanged, want: "no condition"},
-		"false finding":    {change: finding, want: "unexpected finding OPS-19"},
-		"missing finding":  {row: row{findings: map[string]string{"ACT-02": ""}}, change: finding, exitCode: 1, want: "missing finding ACT-02"},
-		"wrong reason":     {row: row{findings: map[string]string{"OPS-19": "Secret"}}, change: finding, exitCode: 1, want: "does not contain"},
-		"no witness":       {change: func(r *report.Report) { r.Faults[0].Witness = "" }, want: "no witnessed fault"},
-		"lost write":       {change: func(r *report.Report) { r.Faults[0].AckedWritesLost = 1 }, want: "lost 1"},
+	if err := manual.verify(certified(), 0); err != nil {
+		t.Fatal(err)
+	}
+	if manual.verify(certified(), 2) == nil {
+		t.Error("a wrong exit code was accepted")
+	}
+	for name, change := range map[string]func(*report.Report){
+		"another verdict": func(r *report.Report) { r.Verdict = report.VerdictPassed },
+		"another version": func(r *report.Report) { r.Target.VaultVersion = "1.21.1" },
+		"no condition":    func(r *report.Report) { r.Conditions = nil },
+		"a false alarm":   func(r *report.Report) { r.Checks = []report.Check{{Level: report.Must, Status: report.Failed}} },
+		"no witness":      func(r *report.Report) { r.Faults[0].Witness = "" },
+		"a lost write":    func(r *report.Report) { r.Faults[0].AckedWritesLost = 1 },
 	} {
-		got := &report.Report{Verdict: report.Certified, Faults: []report.Fault{{Witness: "new UID", OutageMS: 900}}}
-		c.change(got)
-		err := c.row.verify(got, c.exitCode)
-		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: got %v, want %q", name, err, c.want)
+		got := certified()
+		change(got)
+		if manual.verify(got, 0) == nil {
+			t.Errorf("a report with %s was accepted", name)
 		}
 	}
 }

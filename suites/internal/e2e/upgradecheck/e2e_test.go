@@ -4,7 +4,6 @@ package check
 
 import (
 	"encoding/json"
-	"slices"
 	"testing"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -26,10 +25,9 @@ type lab struct {
 func install(t *testing.T) *lab {
 	t.Helper()
 	config := harness.Config(t)
-	standalone := slices.IndexFunc(thirdparty.Setups, func(s thirdparty.Setup) bool { return s.Name == "standalone" })
 	kindenv.LoadVault(t, thirdparty.Setup{}.Version())
 	l := &lab{}
-	l.Vault, l.file = thirdparty.Setups[standalone].ForTest(t, config)
+	l.Vault, l.file = thirdparty.Standalone.ForTest(t, config)
 	// Discover it again, this time with the token.
 	found, err := target.Find(t.Context(), config, target.Options{File: l.file})
 	harness.Must(t, err)
