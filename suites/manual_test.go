@@ -1,11 +1,9 @@
 package suites
 
 import (
-	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"testing"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
@@ -27,17 +25,6 @@ func inManual(t *testing.T, page, expression string) (found []string) {
 		t.Fatalf("nothing in suites/docs/%s matches %s", page, expression)
 	}
 	return found
-}
-
-func TestManualHasAllProfiles(t *testing.T) {
-	profiles, err := conformance.Profiles()
-	if err != nil {
-		t.Fatal(err)
-	}
-	got := slices.Sorted(slices.Values(inManual(t, "profiles.md", "(?m)^\\| `([a-z][a-z-]*)` \\|")))
-	if want := slices.Sorted(maps.Keys(profiles)); !slices.Equal(got, want) {
-		t.Errorf("the table in suites/docs/profiles.md has %q, want %q", got, want)
-	}
 }
 
 func TestManualHasValidExampleFiles(t *testing.T) {

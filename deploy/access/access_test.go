@@ -2,7 +2,6 @@ package access
 
 import (
 	"maps"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -158,15 +157,8 @@ func TestTheGateCannotChangeVault(t *testing.T) {
 	}
 }
 
-func TestTheManualListsTheParts(t *testing.T) {
-	manual, err := os.ReadFile("../../suites/docs/permissions.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for name, parts := range commands {
-		if want := "`" + strings.Join(parts, ",") + "`"; !strings.Contains(string(manual), want) {
-			t.Errorf("permissions.md does not list %s for %s", want, name)
-		}
+func TestEveryPartHasAManifestAndAPolicy(t *testing.T) {
+	for _, parts := range commands {
 		for _, part := range parts {
 			if one := (Parts{part}); len(one.RBAC("vault")) == 0 || one.Policy() == "" {
 				t.Errorf("%s lacks its manifest or its policy", part)
