@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/bounded"
+	"github.com/vaultproof/vaultproof/pkg/english"
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -152,7 +153,7 @@ func (p Plan) Print(w io.Writer) error {
 	out := tabwriter.NewWriter(w, 0, 4, 2, ' ', 0)
 	for _, row := range [][2]string{
 		{"Context", p.Context}, {"Server", p.Server}, {"Vault", p.Vault},
-		{"Profile", p.Profile + ", " + pluralize(p.Checks, "check")}, {"Duration", "about " + minutes(p.Duration)},
+		{"Profile", p.Profile + ", " + english.Count(p.Checks, "check")}, {"Duration", "about " + minutes(p.Duration)},
 	} {
 		if row[1] != "" {
 			bounded.Fprintf(out, "%s:\t%s\n", row[0], row[1])

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/vaultproof/vaultproof/pkg/english"
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
@@ -42,7 +43,7 @@ type progress struct {
 func watch(out io.Writer, checks []registered, takes map[string]time.Duration) *progress {
 	p := &progress{out: out, takes: takes, left: slices.Clone(checks), running: map[string]time.Time{}}
 	p.areaBegan, p.performers = map[string]time.Time{}, map[string]string{}
-	p.printLine("%s, about %s", pluralize(len(checks), "check"), minutes(p.remaining(time.Now())))
+	p.printLine("%s, about %s", english.Count(len(checks), "check"), minutes(p.remaining(time.Now())))
 	p.stopRefresh = every(time.Second, p.refresh)
 	return p
 }
@@ -192,7 +193,7 @@ func tally(checks []report.Check) string {
 			others[c.Outcome()] = append(others[c.Outcome()], c.ID)
 		}
 	}
-	text := fmt.Sprintf("%d of %s passed so far", passed, pluralize(len(checks), "check"))
+	text := fmt.Sprintf("%d of %s passed so far", passed, english.Count(len(checks), "check"))
 	for _, outcome := range []string{string(report.Failed), string(report.Inconclusive), string(report.Skipped), report.Blocked, report.NotApplicable} {
 		if ids := others[outcome]; len(ids) > 0 {
 			slices.Sort(ids)
@@ -200,14 +201,6 @@ func tally(checks []report.Check) string {
 		}
 	}
 	return text
-}
-
-// pluralize formats a number with its noun: "1 check", "3 checks".
-func pluralize(n int, noun string) string {
-	if n != 1 {
-		noun += "s"
-	}
-	return fmt.Sprintf("%d %s", n, noun)
 }
 
 // minutes formats an estimated duration, rounded to minutes or tens of seconds.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/vaultproof/vaultproof/pkg/english"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
@@ -43,5 +44,5 @@ func writes(events []timeline.Event, j *Judgement) report.Promise {
 		unverified = "no fault was injected"
 	}
 	kept := j.Promises[slices.IndexFunc(j.Promises, func(p Promise) bool { return p.ID == lostWrites })]
-	return conclude(p, "none of "+amount(kept.Judged, "acknowledged write")+" was lost", unverified)
+	return conclude(p, "none of "+english.Count(kept.Judged, "acknowledged write")+" was lost", unverified)
 }

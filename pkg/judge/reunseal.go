@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/vaultproof/vaultproof/pkg/english"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
@@ -66,6 +67,6 @@ func Reunseal(events []timeline.Event) report.Promise {
 		unverified = cmp.Or(unverified, "no Vault process was restarted")
 	}
 	held := fmt.Sprintf("Vault was unsealed within %.0fs after %s (bound %s)",
-		math.Floor(p.LongestMS/1000)+1, amount(restarts, "restart"), r.bound(timeline.BoundSealed))
+		math.Floor(p.LongestMS/1000)+1, english.Count(restarts, "restart"), r.bound(timeline.BoundSealed))
 	return conclude(p, held, unverified)
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/vaultproof/vaultproof/pkg/english"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
@@ -57,9 +58,9 @@ func Routing(events []timeline.Event) (p report.Promise, pending bool) {
 	pending = slices.ContainsFunc(current, func(l *lapse) bool { return l.explainedBy(1.5 * probe.Contention(events, l.from, l.to)) })
 	p = r.result(lapses, timeline.BoundWrongPod, "ACT-04", RoutingLost)
 	followed, suspended := failovers(events)
-	held := fmt.Sprintf("clients followed the active pod through %s (bound %s)", amount(followed, "failover"), r.bound(timeline.BoundWrongPod))
+	held := fmt.Sprintf("clients followed the active pod through %s (bound %s)", english.Count(followed, "failover"), r.bound(timeline.BoundWrongPod))
 	if suspended > 0 {
-		p.OutOfReach = []string{amount(suspended, "failover") + " while a fault froze the labels"}
+		p.OutOfReach = []string{english.Count(suspended, "failover") + " while a fault froze the labels"}
 	}
 	unverified := r.unverifiable()
 	if pending {

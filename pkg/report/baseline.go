@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/vaultproof/vaultproof/pkg/english"
 )
 
 // Baseline is the result of a comparison with an earlier run, created by package baseline. Judge treats its
@@ -91,7 +93,7 @@ func (b *Baseline) worse(of func(id string) bool) []string {
 			heads = append(heads, head)
 		}
 		items[head] = append(items[head], fmt.Sprintf("%s %s over %s, baseline %s over %s",
-			t.What, span(t.Now.MedianMS), count(t.Now.N, "trial"), span(t.Then.MedianMS), count(t.Then.N, "trial")))
+			t.What, span(t.Now.MedianMS), english.Count(t.Now.N, "trial"), span(t.Then.MedianMS), english.Count(t.Then.N, "trial")))
 	}
 	for _, head := range heads {
 		all = append(all, fmt.Sprintf("%s is significantly slower than in baseline run %s (medians): %s.",
@@ -105,7 +107,7 @@ func (b *Baseline) open() []string {
 	if b == nil || len(b.Unproved) == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("%s passed in baseline run %s and %s skipped or inconclusive in this run.", list(b.Unproved), b.RunID, plural(len(b.Unproved), "was", "were"))}
+	return []string{fmt.Sprintf("%s passed in baseline run %s and %s skipped or inconclusive in this run.", list(b.Unproved), b.RunID, english.Plural(len(b.Unproved), "was", "were"))}
 }
 
 // remarks returns the notes that do not affect the verdict.
@@ -115,7 +117,7 @@ func (b *Baseline) remarks() []string {
 	}
 	notes := append([]string{}, b.Notes...)
 	if len(b.Unasked) > 0 {
-		notes = append(notes, fmt.Sprintf("%s passed in baseline run %s and %s not selected or not applicable in this run.", list(b.Unasked), b.RunID, plural(len(b.Unasked), "was", "were")))
+		notes = append(notes, fmt.Sprintf("%s passed in baseline run %s and %s not selected or not applicable in this run.", list(b.Unasked), b.RunID, english.Plural(len(b.Unasked), "was", "were")))
 	}
 	enough, seen := 0, map[string]bool{}
 	var few []string

@@ -1,6 +1,10 @@
 package report
 
-import "math"
+import (
+	"math"
+
+	"github.com/vaultproof/vaultproof/pkg/english"
+)
 
 // baselineView is the page's section on the comparison with an earlier run.
 type baselineView struct {
@@ -35,9 +39,9 @@ func baselineViewOf(b *Baseline) *baselineView {
 	}
 	switch bad := slower + len(b.Failed); {
 	case bad > 0:
-		v.Tone, v.Says = "bad", count(len(b.Failed), "check")+" failed after passing in the baseline, and "+count(slower, "timing")+" became significantly slower."
+		v.Tone, v.Says = "bad", english.Count(len(b.Failed), "check")+" failed after passing in the baseline, and "+english.Count(slower, "timing")+" became significantly slower."
 	case len(b.Unproved) > 0:
-		v.Says = count(len(b.Unproved), "check") + " passed in the baseline and could not be evaluated in this run."
+		v.Says = english.Count(len(b.Unproved), "check") + " passed in the baseline and could not be evaluated in this run."
 	default:
 		v.Tone, v.Says = "good", "No regression was detected."
 	}

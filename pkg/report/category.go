@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+
+	"github.com/vaultproof/vaultproof/pkg/english"
 )
 
 // Category is a group of checks that has its own result in addition to the overall verdict.
@@ -204,7 +206,7 @@ func categoryViews(r *Report) []categoryView {
 	var views []categoryView
 	for _, c := range r.CategoryResults() {
 		counts := countsOf([]counted{
-			{c.Passed, "passed"}, {c.Failed, "failed"}, {c.Accepted, "accepted"}, {c.Warnings, plural(c.Warnings, "warning", "warnings")},
+			{c.Passed, "passed"}, {c.Failed, "failed"}, {c.Accepted, "accepted"}, {c.Warnings, english.Plural(c.Warnings, "warning", "warnings")},
 			{c.Blocked, Blocked}, {c.Inconclusive, "inconclusive"}, {c.Skipped, "skipped"}, {c.NotApplicable, NotApplicable},
 		})
 		// Without this, steady-state checks alone would read as a tested failover.

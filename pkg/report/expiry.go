@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/vaultproof/vaultproof/pkg/english"
 )
 
 // Expiry is something with an end date or a capacity that Vault or its clients depend on.
@@ -89,11 +91,11 @@ func timeLeft(d time.Duration) string {
 	case d <= 0:
 		return "expired"
 	case d < 2*time.Hour:
-		return count(int(d/time.Minute), "minute")
+		return english.Count(int(d/time.Minute), "minute")
 	case d < 2*day:
-		return count(int(d/time.Hour), "hour")
+		return english.Count(int(d/time.Hour), "hour")
 	}
-	return count(int(d/day), "day")
+	return english.Count(int(d/day), "day")
 }
 
 // finiteExpiries returns a copy without numbers that JSON cannot hold.

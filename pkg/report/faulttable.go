@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/vaultproof/vaultproof/pkg/english"
 )
 
 const faultColumns = "%-21s %9s %9s %6s %9s %6s  %s"
@@ -26,7 +28,7 @@ func faultTable(faults []Fault) (lines []string) {
 	}
 	lines = append(lines, textsOf(trialsByRole(noticed), Trials.row)...)
 	if n := len(faults) - len(noticed); n > 0 {
-		lines = append(lines, fmt.Sprintf("No client recorded an outage in %d of %s.", n, count(len(faults), "fault")))
+		lines = append(lines, fmt.Sprintf("No client recorded an outage in %d of %s.", n, english.Count(len(faults), "fault")))
 	}
 	return lines
 }

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/vaultproof/vaultproof/pkg/english"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
@@ -86,7 +87,7 @@ func writeHTML(b *bytes.Buffer, r *Report, events []timeline.Event) error {
 // render executes a template of the directory page. Its functions style and script embed other files from there.
 func render[T any](b *bytes.Buffer, name string, data T) error {
 	parsed, err := template.New(name).Funcs(template.FuncMap{
-		"count": count, "style": asset[template.CSS], "script": asset[template.JS],
+		"count": english.Count, "style": asset[template.CSS], "script": asset[template.JS],
 		// The page has six colors for pods, and reuses them for more pods.
 		"colour": func(pod int) int { return pod % 6 },
 	}).ParseFS(pageFiles, "page/"+name)
@@ -164,7 +165,7 @@ func pictures(dir string) []string {
 func leadOf(r *Report, t tally, e explanation) string {
 	switch r.Verdict {
 	case Certified:
-		s := fmt.Sprintf("%d of %s passed", t.Passed, count(t.Asked(), "check"))
+		s := fmt.Sprintf("%d of %s passed", t.Passed, english.Count(t.Asked(), "check"))
 		switch {
 		case t.Passed == t.All:
 			s = "Every check passed"
@@ -174,12 +175,12 @@ func leadOf(r *Report, t tally, e explanation) string {
 			s = "Every check that applies to this Vault passed"
 		}
 		if n := len(r.Faults); n > 0 {
-			s += fmt.Sprintf(", %s %s injected and confirmed, and no acknowledged write was lost", count(n, "fault"), plural(n, "was", "were"))
+			s += fmt.Sprintf(", %s %s injected and confirmed, and no acknowledged write was lost", english.Count(n, "fault"), english.Plural(n, "was", "were"))
 		}
 		return s + "."
 	case NotCertified:
 		if n := len(e.Denying); n > 0 {
-			return count(n, "finding") + plural(n, " prevents", " prevent") + " certification."
+			return english.Count(n, "finding") + english.Plural(n, " prevents", " prevent") + " certification."
 		}
 		if slices.ContainsFunc(r.Faults, func(f Fault) bool { return f.AckedWritesLost > 0 }) {
 			return "Vault lost acknowledged writes."

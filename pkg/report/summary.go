@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/vaultproof/vaultproof/pkg/bounded"
+	"github.com/vaultproof/vaultproof/pkg/english"
 )
 
 // tally counts checks by result.
@@ -59,7 +60,7 @@ type counted struct {
 	word string
 }
 
-func nouns(n int, noun string) counted { return counted{n, plural(n, noun, noun+"s")} }
+func nouns(n int, noun string) counted { return counted{n, english.Plural(n, noun, noun+"s")} }
 
 // countsOf lists the counts that are not zero.
 func countsOf(all []counted) string {

@@ -1,6 +1,10 @@
 package report
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/vaultproof/vaultproof/pkg/english"
+)
 
 // tile is one number of the run, in large type.
 type tile struct{ Name, Value, Note, Tone string }
@@ -24,7 +28,7 @@ func tilesOf(r *Report, t tally, c *chart) []tile {
 			}
 		}
 		tiles = append(tiles, outageTile(r.Faults))
-		tiles = append(tiles, tile{"Acknowledged writes lost", fmt.Sprint(lost), "over " + count(len(r.Faults), "fault"), toneOf(lost == 0)})
+		tiles = append(tiles, tile{"Acknowledged writes lost", fmt.Sprint(lost), "over " + english.Count(len(r.Faults), "fault"), toneOf(lost == 0)})
 		tiles = append(tiles, tile{"Faults confirmed", fmt.Sprintf("%d of %d", len(r.Faults)-unwitnessed, len(r.Faults)),
 			"by an independent witness", toneOf(unwitnessed == 0)})
 	}

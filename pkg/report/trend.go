@@ -3,6 +3,8 @@ package report
 import (
 	"fmt"
 	"time"
+
+	"github.com/vaultproof/vaultproof/pkg/english"
 )
 
 // Trend is the result of a comparison with the earlier runs of the same profile on the same Vault, created by package
@@ -49,8 +51,8 @@ type Slowdown struct {
 
 // String describes the slowdown in one sentence.
 func (s Slowdown) String() string {
-	latest := plural(s.Runs, "this run", fmt.Sprintf("the last %d runs", s.Runs))
-	earlier := count(s.ReferenceRuns, "earlier run")
+	latest := english.Plural(s.Runs, "this run", fmt.Sprintf("the last %d runs", s.Runs))
+	earlier := english.Count(s.ReferenceRuns, "earlier run")
 	if s.Check == "" {
 		return fmt.Sprintf("The outages of %d faults together are %.0f %% longer in %s than in %s.",
 			s.Faults, s.Percent, latest, earlier)

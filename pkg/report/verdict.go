@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/vaultproof/vaultproof/pkg/english"
 )
 
 // Judge sets the verdict, reasons and categories of r. required lists the IDs of the checks that the profile
@@ -43,7 +45,7 @@ func (r *Report) evaluate() (verdict Verdict, reasons []string) {
 		verdict = VerdictInconclusive
 	case len(r.Chosen) > 0:
 		verdict = VerdictPassed
-		why = append(why, fmt.Sprintf("Vault is not certified by this run: profile %s also requires %s that the run did not select.", r.Profile, count(leftOut(r), "check")))
+		why = append(why, fmt.Sprintf("Vault is not certified by this run: profile %s also requires %s that the run did not select.", r.Profile, english.Count(leftOut(r), "check")))
 	default:
 		verdict = Certified
 	}
@@ -147,7 +149,7 @@ func failed(r *Report) (blocking, notes []string) {
 	for _, f := range inTime(r.Faults) {
 		if f.AckedWritesLost > 0 {
 			blocking = append(blocking, fmt.Sprintf("%s (%s of %s) lost %s that Vault had acknowledged.",
-				f.ID, f.Kind, f.Target, count(f.AckedWritesLost, "write")))
+				f.ID, f.Kind, f.Target, english.Count(f.AckedWritesLost, "write")))
 		}
 	}
 	return blocking, notes
@@ -189,7 +191,7 @@ func missingProof(r *Report) []string {
 		}
 	}
 	if len(absent) > 0 {
-		open = append(open, fmt.Sprintf("The profile requires %s, which %s not run.", list(absent), plural(len(absent), "was", "were")))
+		open = append(open, fmt.Sprintf("The profile requires %s, which %s not run.", list(absent), english.Plural(len(absent), "was", "were")))
 	}
 	for _, f := range inTime(r.Faults) {
 		if !f.Witnessed() {
@@ -253,7 +255,7 @@ func (g *gaps) sentences(one, many string) []string {
 	var out []string
 	for _, reason := range g.reasons {
 		ids := g.ids[reason]
-		out = append(out, sentence(fmt.Sprintf("%s %s %s", list(ids), plural(len(ids), one, many), reason)))
+		out = append(out, sentence(fmt.Sprintf("%s %s %s", list(ids), english.Plural(len(ids), one, many), reason)))
 	}
 	return out
 }

@@ -10,6 +10,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/english"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 )
 
@@ -123,7 +124,7 @@ func blockForbiddenEndpoints(policies string) OmegaMatcher {
 		}
 		first := open[0]
 		return fmt.Errorf("%s that must be blocked: %s; %s accepted the connection %s in %d ms; %s",
-			plural(len(open), "connection succeeded", "connections succeeded"), summary(open), first.address, attempts(first.Attempts), first.Millis, policies)
+			english.CountOf(len(open), "connection succeeded", "connections succeeded"), summary(open), first.address, attempts(first.Attempts), first.Millis, policies)
 	})
 }
 
@@ -141,7 +142,7 @@ func unanswered(all []found) error {
 		return nil
 	}
 	return fmt.Errorf("%s without a response: %s; a service mesh proxy accepts such connections, and its rules determine whether it forwards them: add NetworkPolicies to get a conclusive result",
-		plural(len(doubtful), "connection was accepted", "connections were accepted"), summary(doubtful))
+		english.CountOf(len(doubtful), "connection was accepted", "connections were accepted"), summary(doubtful))
 }
 
 func attempts(n int) string {
@@ -149,13 +150,6 @@ func attempts(n int) string {
 		return "on the first attempt"
 	}
 	return fmt.Sprintf("on all %d attempts", n)
-}
-
-func plural(n int, one, many string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return fmt.Sprintf("%d %s", n, many)
 }
 
 // controlsReachable verifies that each probe pod reached its control endpoints. Otherwise, its blocked connections
@@ -180,7 +174,7 @@ func controlsReachable(all []found) error {
 	case len(dead) > 0:
 		first := dead[0]
 		return fmt.Errorf("the blocked connections prove nothing because %s that must be allowed: %s; %s was tried %d times in %d ms: %s",
-			plural(len(dead), "connection failed", "connections failed"), summary(dead), first.address, first.Attempts, first.Millis, first.Error)
+			english.CountOf(len(dead), "connection failed", "connections failed"), summary(dead), first.address, first.Attempts, first.Millis, first.Error)
 	}
 	for _, f := range all {
 		if f.want == shut && controls[f.probePod] == 0 {

@@ -15,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/english"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/walk"
@@ -242,7 +243,7 @@ func haveNoOtherWorkloads(vault []corev1.Pod, pool map[string]bool) OmegaMatcher
 			return nil
 		}
 		slices.Sort(foreign)
-		return fmt.Errorf("%s on the pool's nodes: %s; want only Vault and DaemonSet pods there", plural(len(foreign), "unrelated pod is", "unrelated pods are"), enumerate(foreign))
+		return fmt.Errorf("%s on the pool's nodes: %s; want only Vault and DaemonSet pods there", english.CountOf(len(foreign), "unrelated pod is", "unrelated pods are"), enumerate(foreign))
 	})
 }
 

@@ -14,6 +14,7 @@ import (
 	"k8s.io/component-helpers/auth/rbac/validation"
 
 	"github.com/vaultproof/vaultproof/pkg/bounded"
+	"github.com/vaultproof/vaultproof/pkg/english"
 	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
 
@@ -120,7 +121,7 @@ func readersOf(id objectID, cluster, local rbacScope) string {
 		names = append(names[:mostReaders], fmt.Sprintf("%d more", len(names)-mostReaders))
 	}
 	if len(components) > 0 {
-		names = append(names, plural(len(components), "Kubernetes component", "Kubernetes components"))
+		names = append(names, english.CountOf(len(components), "Kubernetes component", "Kubernetes components"))
 	}
 	return strings.Join(names, ", ")
 }

@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/english"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -72,15 +73,8 @@ func beAtLatestRevision(set *appsv1.StatefulSet) OmegaMatcher {
 			how = fmt.Sprintf("the rolling update's partition is %d, so set it to 0 to continue", *update.RollingUpdate.Partition)
 		}
 		return fmt.Errorf("the rollout is incomplete: StatefulSet %s is at revision %s, but %s %s not; %s; otherwise the pods change unexpectedly at their next restart",
-			set.Name, latest, strings.Join(old, ", "), verb(len(old)), how)
+			set.Name, latest, strings.Join(old, ", "), english.Plural(len(old), "is", "are"), how)
 	})
-}
-
-func verb(n int) string {
-	if n == 1 {
-		return "is"
-	}
-	return "are"
 }
 
 // runOneVersion verifies that all responding pods report the same version.

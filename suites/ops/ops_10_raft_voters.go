@@ -13,6 +13,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/english"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/standby"
 	"github.com/vaultproof/vaultproof/suites/internal/walk"
@@ -148,7 +149,7 @@ func checkQuorum(servers []target.RaftServer, pods []string, healthy map[string]
 	switch {
 	case len(dead) > 0:
 		return deadServer.Errorf("", "the Raft cluster has %d servers (%d voters) for %d pods, and %s %s dead: each dead voter counts as a failed pod toward quorum; remove it with `vault operator raft remove-peer %s`",
-			len(servers), voters, len(pods), strings.Join(dead, ", "), verb(len(dead)), dead[0])
+			len(servers), voters, len(pods), strings.Join(dead, ", "), english.Plural(len(dead), "is", "are"), dead[0])
 	case len(servers) > len(pods) && len(healthy) == 0:
 		return deadServer.Errorf("", "the Raft cluster has %d servers for %d pods: find the dead servers with `vault operator raft list-peers` and remove them with `vault operator raft remove-peer`", len(servers), len(pods))
 	case len(unhealthy) > 0:

@@ -16,6 +16,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/custody"
+	"github.com/vaultproof/vaultproof/pkg/english"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
 )
@@ -48,7 +49,7 @@ var _ = conformance.Assert(ops19, conformance.Conformance, func(ctx ginkgo.SpecC
 	lookup := conformance.Observe(nextstart.NewLookup(ctx, r.Target.Config))
 	lost, err := nextstart.Missing(nextstart.Required(template.Spec, r.Target.Namespace), lookup)
 	r.Unchecked("the objects that Vault pods require", err)
-	g.Expect(lost).To(BeEmpty(), conformance.Because("%s %s missing and required for Vault pods to start: running pods are not affected, but the next pod that restarts will stay down; restore the missing data now", strings.Join(lost, ", "), verb(len(lost))))
+	g.Expect(lost).To(BeEmpty(), conformance.Because("%s %s missing and required for Vault pods to start: running pods are not affected, but the next pod that restarts will stay down; restore the missing data now", strings.Join(lost, ", "), english.Plural(len(lost), "is", "are")))
 
 	// A running unsealer does not notice that the Secret with its keys was deleted.
 	r.By("looking up the Secrets and ConfigMaps that unsealer pods require")
@@ -59,7 +60,7 @@ var _ = conformance.Assert(ops19, conformance.Conformance, func(ctx ginkgo.SpecC
 	unsealer, lost, err := unsealerLacks(list.Items, r.Target.Selector, lookup)
 	r.Unchecked("the objects that the unsealer requires", err)
 	g.Expect(lost).To(BeEmpty(), conformance.Because("%s %s missing and required by pod %s, which unseals Vault: that pod may keep working with what it has already loaded, but after it restarts, any Vault pod that restarts stays sealed; restore the missing data now",
-		strings.Join(lost, ", "), verb(len(lost)), unsealer))
+		strings.Join(lost, ", "), english.Plural(len(lost), "is", "are"), unsealer))
 
 	r.By("verifying that the unseal keys or the auto-unseal key are available")
 	pod, seal, err := anySeal(ctx, r.Target)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/mitchellh/go-wordwrap"
 
+	"github.com/vaultproof/vaultproof/pkg/english"
 	"github.com/vaultproof/vaultproof/pkg/manifest"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -108,7 +109,7 @@ func (r *Result) subject() string {
 		product = "OpenBao"
 	}
 	line := fmt.Sprintf("%s (%s): %s %s, %s, storage %s, seal %s", v.Object, v.Location, product, cmp.Or(v.Version, "of unknown version"),
-		count(v.Replicas, "replica"), cmp.Or(v.Storage, "unknown"), cmp.Or(v.Seal, "unknown"))
+		english.Count(v.Replicas, "replica"), cmp.Or(v.Storage, "unknown"), cmp.Or(v.Seal, "unknown"))
 	if u := r.Upgrade; u != nil && u.From != u.To {
 		line += fmt.Sprintf("; upgrade from %s to %s", cmp.Or(u.From, "unknown"), cmp.Or(u.To, "unknown"))
 	}
@@ -127,15 +128,8 @@ func (r *Result) summary() string {
 		scope += ". Vault's configuration was not seen in full"
 	}
 	return fmt.Sprintf("%s, %s, %d accepted%s. Checks: %d passed, %d partly checked, %d not checked (-v has the details). To test the rest, run vaultproof certify --manifests.",
-		count(r.Count(Error), "error"), count(r.Count(Warning), "warning"), r.Count(Accepted), scope,
+		english.Count(r.Count(Error), "error"), english.Count(r.Count(Warning), "warning"), r.Count(Accepted), scope,
 		len(r.checksWith(Passed)), len(r.checksWith(Partial)), len(r.checksWith(NotChecked)))
-}
-
-func count(n int, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
 }
 
 func (f Finding) headline() string {
