@@ -12,6 +12,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/status"
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
 )
 
@@ -112,7 +113,7 @@ func oneCluster(t *testing.T, r *rig) {
 	}
 	// Raft's autopilot promotes a new server to voter after it has been stable for 10 s.
 	var voters []string
-	if !eventually(settle, func() bool { voters = r.voters(); return len(voters) == len(r.pods) }) {
+	if !testutil.Within(settle, func() bool { voters = r.voters(); return len(voters) == len(r.pods) }) {
 		t.Errorf("raft's voters are %v, want all %d", voters, len(r.pods))
 	}
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/bootstrap/status"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
 	"github.com/vaultproof/vaultproof/pkg/custody"
 )
@@ -114,7 +115,7 @@ func crashCell(t *testing.T, binary string, fault secretmanager.FaultMode, momen
 	p.startSidecar()
 	if fault != healthy {
 		s := p.await("past its start", settle, func(s status.Status) bool { return s.State != "starting" && s.State != "connecting" })
-		if !eventually(3*time.Second, func() bool { s, _ = p.status(); return serves(s) }) && s.Why == "" {
+		if !testutil.Within(3*time.Second, func() bool { s, _ = p.status(); return serves(s) }) && s.Why == "" {
 			t.Errorf("state %s under %s without a reason", s.State, fault)
 		}
 		t.Logf("under %s: %s: %s", fault, s.State, s.Why)

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/bootstrap/handover"
-	"github.com/vaultproof/vaultproof/bootstrap/internal/realvault"
 	"github.com/vaultproof/vaultproof/bootstrap/status"
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
 )
 
@@ -24,7 +24,7 @@ func (p *pod) hook(withVault bool, extra ...string) (log string, err error) {
 		p.rig.File(p.Name+".d/stopping", nil)
 		defer os.Remove(stopping)
 	}
-	var out realvault.Log
+	var out testutil.Buffer
 	err = handOver(p.rig.T.Context(), append(p.args(), extra...), &out)
 	if _, statErr := os.Stat(p.done()); statErr != nil {
 		p.rig.T.Errorf("completion was not signaled: %v", statErr)
@@ -36,7 +36,7 @@ func (p *pod) done() string { return p.rig.Path(p.Name + ".d/done") }
 
 // handsOver checks that the active Vault transfers leadership and remains a standby.
 func handsOver(t *testing.T, r *rig) {
-	if !eventually(settle, func() bool { return len(r.voters()) == len(r.pods) }) {
+	if !testutil.Within(settle, func() bool { return len(r.voters()) == len(r.pods) }) {
 		t.Fatal("not every Vault is a voter")
 	}
 	old := r.active()
@@ -122,11 +122,9 @@ func TestCompletionIsAlwaysSignaled(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			must(t, handover.Files{Done: done}.Clear())
-			var out realvault.Log
+			var out testutil.Buffer
 			err := handOver(t.Context(), append(slices.Clone(good), tt.extra...), &out)
-			if (err != nil) != (tt.want != "") || (err != nil && !strings.Contains(err.Error(), tt.want)) {
-				t.Errorf("error %v, want %q", err, tt.want)
-			}
+			testutil.WantError(t, t.Name(), err, tt.want)
 			if _, err := os.Stat(done); err != nil {
 				t.Errorf("completion was not signaled: %v", err)
 			}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/bootstrap/status"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 )
 
 // TestHold checks that a hold keeps a real Vault sealed across sidecar and Vault restarts and an API server outage.
@@ -22,7 +23,7 @@ func TestHold(t *testing.T) {
 	held := func(s status.Status) bool { return s.State == "held" && s.Sealed && !s.Ready }
 	stays := func(what string) {
 		t.Helper()
-		if eventually(3*time.Second, func() bool { s, err := p.Client("").Sys().SealStatus(); return err == nil && !s.Sealed }) {
+		if testutil.Within(3*time.Second, func() bool { s, err := p.Client("").Sys().SealStatus(); return err == nil && !s.Sealed }) {
 			t.Fatalf("%s: it was unsealed", what)
 		}
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/kube"
 	"github.com/vaultproof/vaultproof/bootstrap/registrar"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 )
 
 // Vault's announcements reach the API server, with or without fencing.
@@ -38,7 +39,7 @@ func TestRegistrar(t *testing.T) {
 				"-registrar-access", r.Path(p.Name + ".d"), "-registrar-pair", r.Path("registrar.pem")}
 			p.startSidecar()
 			var known []byte
-			if !eventually(settle, func() bool {
+			if !testutil.Within(settle, func() bool {
 				var err error
 				known, err = os.ReadFile(r.Path(p.Name + ".d/ca.crt"))
 				return err == nil
@@ -49,7 +50,7 @@ func TestRegistrar(t *testing.T) {
 			roots.AppendCertsFromPEM(known)
 			pod := fmt.Sprintf("https://127.0.0.1:%d/api/v1/namespaces/vault/pods/%s", port, p.Name)
 			client := &http.Client{Timeout: 3 * time.Second, Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}}}
-			if !eventually(settle, func() bool { resp, err := client.Get(pod); return err == nil && resp.Body.Close() == nil }) {
+			if !testutil.Within(settle, func() bool { resp, err := client.Get(pod); return err == nil && resp.Body.Close() == nil }) {
 				t.Fatal("the registrar does not respond")
 			}
 			body := `[{"op":"replace","path":"/metadata/labels/vault-active","value":"false"},{"op":"replace","path":"/metadata/labels/vault-sealed","value":"true"}]`

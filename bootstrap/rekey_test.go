@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/hashicorp/vault/api"
+
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 )
 
 // A pod that was down during a rekey unseals with the old keys, catches up, and then unseals with only the new ones.
@@ -24,7 +26,7 @@ func TestPodThatMissedARekey(t *testing.T) {
 	for _, p := range r.pods {
 		p.await("ready", settle, ready)
 	}
-	if !eventually(settle, func() bool { return len(r.voters()) == 3 }) {
+	if !testutil.Within(settle, func() bool { return len(r.voters()) == 3 }) {
 		t.Fatalf("voters %v, want three, so that two keep the quorum", r.voters())
 	}
 	active := r.active()
@@ -45,7 +47,7 @@ func TestPodThatMissedARekey(t *testing.T) {
 	if !strings.Contains(p.log.String(), "accepted older versions") {
 		t.Error("the sidecar did not log that it used older keys")
 	}
-	caughtUp := eventually(settle, func() bool {
+	caughtUp := testutil.Within(settle, func() bool {
 		own, err := p.Client("").Sys().Leader()
 		return err == nil && own.RaftAppliedIndex >= rekeyed.RaftAppliedIndex
 	})

@@ -9,11 +9,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/vault/api"
 	"github.com/vaultproof/vaultproof/bootstrap/breakglass"
 	"github.com/vaultproof/vaultproof/bootstrap/status"
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager/secretmanagertest"
 	"github.com/vaultproof/vaultproof/pkg/ceremony"
+	"github.com/vaultproof/vaultproof/pkg/ceremony/vaulttest"
 	"github.com/vaultproof/vaultproof/pkg/custody"
 )
 
@@ -41,7 +42,7 @@ func TestToken(t *testing.T) {
 		if got := r.states(r.Ring.Root()); !slices.Equal(got, []custody.State{custody.Destroyed}) {
 			t.Errorf("versions of the root token are %v, want one, destroyed", got)
 		}
-		if n := liveRoots(t, root); n != 1 {
+		if n := vaulttest.RootTokens(t, root); n != 1 {
 			t.Errorf("%d root tokens are alive, want only the test's", n)
 		}
 	})
@@ -64,7 +65,7 @@ func TestToken(t *testing.T) {
 	})
 	t.Run("renewed after a third of its period", func(t *testing.T) {
 		lowest, last, renewed := time.Hour, time.Duration(0), false
-		if !eventually(settle, func() bool {
+		if !testutil.Within(settle, func() bool {
 			s, err := p.Client(token).Auth().Token().LookupSelf()
 			must(t, err)
 			ttl, err := s.TokenTTL()
@@ -82,7 +83,7 @@ func TestToken(t *testing.T) {
 	t.Run("replaced when it is too old", func(t *testing.T) {
 		restart("-provisioner-max-age", "30s")
 		states := func(id string) []custody.State { return r.states(id) }
-		if !eventually(settle, func() bool {
+		if !testutil.Within(settle, func() bool {
 			return slices.Equal(states(r.Ring.Provisioner()), []custody.State{custody.Disabled, custody.Enabled}) &&
 				slices.Equal(states(r.Ring.Handover()), []custody.State{custody.Disabled, custody.Enabled})
 		}) {
@@ -101,7 +102,7 @@ func TestToken(t *testing.T) {
 	t.Run("a handover token that died is replaced at the next renewal, without root", func(t *testing.T) {
 		dead, kept := r.secret(r.Ring.Handover()), r.secret(r.Ring.Provisioner())
 		kill(r.Ring.Handover())
-		if !eventually(settle, func() bool { return r.secret(r.Ring.Handover()) != dead }) {
+		if !testutil.Within(settle, func() bool { return r.secret(r.Ring.Handover()) != dead }) {
 			t.Error("custody still holds the dead token")
 		}
 		if s, err := p.Client(r.secret(r.Ring.Handover())).Auth().Token().LookupSelf(); err != nil {
@@ -145,7 +146,7 @@ func TestToken(t *testing.T) {
 		} else if _, err := p.Client(now).Auth().Token().LookupSelf(); err != nil {
 			t.Errorf("the new token is not alive: %v", err)
 		}
-		if n := liveRoots(t, root); n != 1 {
+		if n := vaulttest.RootTokens(t, root); n != 1 {
 			t.Errorf("%d root tokens are alive, want only the test's", n)
 		}
 	})
@@ -177,23 +178,6 @@ func (r *rig) states(id string) (out []custody.State) {
 		out = append(out, v.State)
 	}
 	return out
-}
-
-// liveRoots counts the tokens with the policy root.
-func liveRoots(t *testing.T, root *api.Client) (n int) {
-	t.Helper()
-	list, err := root.Logical().List("auth/token/accessors")
-	must(t, err)
-	for _, accessor := range list.Data["keys"].([]any) {
-		s, err := root.Auth().Token().LookupAccessor(accessor.(string))
-		if err != nil {
-			continue
-		}
-		if have, _ := s.TokenPolicies(); slices.Contains(have, "root") {
-			n++
-		}
-	}
-	return n
 }
 
 // breakGlass runs "bootstrap break-glass" for the pod.

@@ -23,10 +23,11 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/status"
 	"github.com/vaultproof/vaultproof/deploy"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager/secretmanagertest"
 )
 
-var must = realvault.Must
+var must = testutil.Must
 
 // TestMain raises the default of -parallel, which is the number of CPUs. The Makefile cannot pass the flag
 // to all packages, because Ginkgo rejects it.
@@ -57,10 +58,10 @@ type pod struct {
 	*realvault.Vault
 	rig        *rig
 	statusPort int
-	stop       func() error  // the sidecar
-	log        realvault.Log // the sidecar's log, across restarts
-	extra      []string      // flags
-	rebuilds   atomic.Int32  // times that the storage was emptied
+	stop       func() error    // the sidecar
+	log        testutil.Buffer // the sidecar's log, across restarts
+	extra      []string        // flags
+	rebuilds   atomic.Int32    // times that the storage was emptied
 }
 
 func newRig(t *testing.T, n int) *rig {
@@ -86,7 +87,7 @@ func newRig(t *testing.T, n int) *rig {
 		}
 		if t.Failed() {
 			for _, p := range r.pods {
-				t.Logf("sidecar of %s:\n%s\nend of the log of %s:\n%s", p.Name, p.log.String(), p.Name, p.Tail())
+				t.Logf("sidecar of %s:\n%s", p.Name, p.log.String())
 			}
 		}
 	})
@@ -117,7 +118,7 @@ func (p *pod) startCommand() string {
 	}
 	r.File("extra.hcl", nil)
 	for path, here := range map[string]string{"/vault/data": p.Data(), "/vault/tls": r.Dir, "/vault/audit": r.Path("audit"),
-		"/bin/vault ": p.Binary() + " ", "/vault/config/vault.hcl": p.Config(), "/vault/config/extra.hcl": r.Path("extra.hcl"),
+		"/bin/vault ": p.Binary + " ", "/vault/config/vault.hcl": p.Config(), "/vault/config/extra.hcl": r.Path("extra.hcl"),
 		"/tmp/vault.hcl": r.Path(p.Name + ".d/vault.hcl"), "/run/handover": r.Path(p.Name + ".d"),
 		// The script would otherwise end Vault after another test on this machine has closed port 8200.
 		"/proc/net": r.Dir,
@@ -150,7 +151,7 @@ func (p *pod) kubelet() {
 				p.Kill()
 				p.startVault()
 				p.rebuilds.Add(1)
-				eventually(settle, func() bool {
+				testutil.Within(settle, func() bool {
 					_, err := os.Stat(filepath.Join(p.markers(), "rebuild"))
 					return errors.Is(err, os.ErrNotExist)
 				})
@@ -208,7 +209,7 @@ func (p *pod) await(what string, within time.Duration, fits func(status.Status) 
 	p.rig.T.Helper()
 	var s status.Status
 	var err error
-	if !eventually(within, func() bool { s, err = p.status(); return err == nil && fits(s) }) {
+	if !testutil.Within(within, func() bool { s, err = p.status(); return err == nil && fits(s) }) {
 		p.rig.T.Fatalf("%s: not %s within %s; status %+v, error %v", p.Name, what, within, s, err)
 	}
 	return s
@@ -217,7 +218,7 @@ func (p *pod) await(what string, within time.Duration, fits func(status.Status) 
 func (r *rig) active() *pod {
 	r.T.Helper()
 	var found *pod
-	if !eventually(20*time.Second, func() bool {
+	if !testutil.Within(20*time.Second, func() bool {
 		for _, p := range r.pods {
 			if p.Active() {
 				found = p
@@ -255,15 +256,4 @@ func (r *rig) versions() map[string]int {
 		out[id] = len(v)
 	}
 	return out
-}
-
-func eventually(within time.Duration, ok func() bool) bool {
-	tick := time.NewTicker(25 * time.Millisecond)
-	defer tick.Stop()
-	for end := time.Now().Add(within); time.Now().Before(end); <-tick.C {
-		if ok() {
-			return true
-		}
-	}
-	return ok()
 }

@@ -74,7 +74,7 @@ func TestRestoreDrillIsReported(t *testing.T) {
 	p.startVault()
 	p.startSidecar()
 	s := p.await("having taken a snapshot", settle, func(s status.Status) bool { return s.Snapshot != nil && s.Snapshot.Name != "" })
-	must(t, dispatch(t.Context(), []string{"restore-drill", url, "-drill-dir=" + r.Path("drill"), "-vault-program=" + p.Binary(),
+	must(t, dispatch(t.Context(), []string{"restore-drill", url, "-drill-dir=" + r.Path("drill"), "-vault-program=" + p.Binary,
 		"-custody-endpoint=" + r.Custody.Endpoint, "-custody-project=" + secretmanagertest.Project, "-custody-audience=" + secretmanagertest.Audience,
 		"-custody-ca=" + r.Path("custody-ca.crt"), "-custody-token-file=" + r.Path("token")}))
 	// The sidecar reads the result at startup and every few minutes.

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager/secretmanagertest"
 	"github.com/vaultproof/vaultproof/pkg/ceremony/vaulttest"
@@ -37,7 +38,7 @@ func newRig(t *testing.T) *rig {
 	r.store = r.custody.Client(r.custody.Config("vault", "vault"))
 	r.ring = &keys.Ring{Store: r.store, Prefix: "vault", Shares: vaulttest.Shares}
 	for i, share := range r.real.Keys.KeysB64 {
-		r.must(r.ring.Put(t.Context(), r.ring.Share(i), []byte(share)))
+		must(r.t, r.ring.Put(t.Context(), r.ring.Share(i), []byte(share)))
 	}
 	r.env = map[string]string{
 		"VAULT_ADDR": r.real.Address, "VAULT_CA": r.real.CAFile,
@@ -48,16 +49,11 @@ func newRig(t *testing.T) *rig {
 	return r
 }
 
-func (r *rig) must(err error) {
-	r.t.Helper()
-	if err != nil {
-		r.t.Fatal(err)
-	}
-}
+var must = testutil.Must
 
 func (r *rig) file(name string, content []byte) string {
 	path := filepath.Join(r.t.TempDir(), name)
-	r.must(os.WriteFile(path, content, 0o600))
+	must(r.t, os.WriteFile(path, content, 0o600))
 	return path
 }
 
@@ -80,7 +76,7 @@ func (r *rig) root() string {
 
 func (r *rig) states() (out []custody.State) {
 	versions, err := r.store.Versions(r.t.Context(), r.ring.Root())
-	r.must(err)
+	must(r.t, err)
 	for _, v := range slices.Backward(versions) {
 		out = append(out, v.State)
 	}
@@ -98,7 +94,7 @@ func (r *rig) idle() {
 func TestBreakGlass(t *testing.T) {
 	r := newRig(t)
 	log, err := r.run()
-	r.must(err)
+	must(r.t, err)
 	token := r.root()
 	if _, err := r.real.Client(token).Sys().ListPolicies(); err != nil {
 		t.Fatalf("the key store has no root token: %v", err)
@@ -117,7 +113,7 @@ func TestBreakGlass(t *testing.T) {
 	})
 	t.Run("again, while it is alive", func(t *testing.T) {
 		log, err := r.run()
-		r.must(err)
+		must(r.t, err)
 		if r.root() != token || len(r.states()) != 1 || !strings.Contains(log, "already") {
 			t.Errorf("versions %v, log %s; want the same token", r.states(), log)
 		}
@@ -125,7 +121,7 @@ func TestBreakGlass(t *testing.T) {
 	t.Run("revoke, twice", func(t *testing.T) {
 		for range 2 {
 			log, err := r.run("-revoke")
-			r.must(err)
+			must(r.t, err)
 			if r.real.Alive(token) || !slices.Equal(r.states(), []custody.State{custody.Destroyed}) || strings.Contains(log, token) {
 				t.Errorf("alive %t, versions %v, log %s", r.real.Alive(token), r.states(), log)
 			}
@@ -134,12 +130,12 @@ func TestBreakGlass(t *testing.T) {
 	t.Run("custody does not take it", func(t *testing.T) {
 		r.custody.Fault(secretmanager.Fault{Mode: secretmanager.FaultDeny, Method: "AddSecretVersion"})
 		defer r.custody.Heal()
-		before := r.roots()
+		before := vaulttest.RootTokens(t, r.real.Root())
 		log, err := r.run()
 		if err == nil || !strings.Contains(err.Error(), "so it is being revoked") || !strings.Contains(err.Error(), r.ring.Root()) {
 			t.Errorf("error %v, log %s", err, log)
 		}
-		if now := r.roots(); now != before {
+		if now := vaulttest.RootTokens(t, r.real.Root()); now != before {
 			t.Errorf("%d live root tokens, and %d before", now, before)
 		}
 	})
@@ -156,33 +152,33 @@ func TestBreakGlass(t *testing.T) {
 	})
 	t.Run("two shares lost", func(t *testing.T) {
 		for _, i := range []int{0, 3} {
-			r.must(r.store.Disable(t.Context(), r.ring.Share(i), "1"))
+			must(r.t, r.store.Disable(t.Context(), r.ring.Share(i), "1"))
 		}
 		if _, err := r.run(); err != nil || !r.real.Alive(r.root()) {
 			t.Errorf("error %v, want a root token out of the others", err)
 		}
 		_, err := r.run("-revoke")
-		r.must(err)
+		must(r.t, err)
 	})
 	t.Run("a wrong share", func(t *testing.T) {
-		r.must(r.ring.Put(t.Context(), r.ring.Share(1), []byte("AQIDBAUGBwgJCgsMDQ4PEBESExQVFhcYGRobHB0eHyAh")))
-		defer func() { r.must(r.store.Disable(context.WithoutCancel(t.Context()), r.ring.Share(1), "2")) }()
+		must(r.t, r.ring.Put(t.Context(), r.ring.Share(1), []byte("AQIDBAUGBwgJCgsMDQ4PEBESExQVFhcYGRobHB0eHyAh")))
+		defer func() { must(r.t, r.store.Disable(context.WithoutCancel(t.Context()), r.ring.Share(1), "2")) }()
 		for _, i := range []int{0, 3} {
-			r.must(r.custody.Operator().Enable(t.Context(), r.ring.Share(i), "1"))
+			must(r.t, r.custody.Operator().Enable(t.Context(), r.ring.Share(i), "1"))
 		}
 		if _, err := r.run(); err != nil || !r.real.Alive(r.root()) {
 			t.Errorf("error %v, want a root token out of the others", err)
 		}
 		_, err := r.run("-revoke")
-		r.must(err)
+		must(r.t, err)
 	})
 	t.Run("the handover token is read, and an admin token from a file", func(t *testing.T) {
-		r.must(r.ring.Put(t.Context(), r.ring.Handover(), []byte("hvs.handover")))
+		must(r.t, r.ring.Put(t.Context(), r.ring.Handover(), []byte("hvs.handover")))
 		if _, err := r.run("-admin-token-file", r.file("admin", []byte("hvs.admin\n"))); err != nil {
 			t.Error(err)
 		}
 		_, err := r.run("-revoke")
-		r.must(err)
+		must(r.t, err)
 		for file, want := range map[string]string{r.file("none", []byte(" \n")): "empty", "/nonexistent": "-admin-token-file"} {
 			if _, err := r.run("-admin-token-file", file); err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("%s: error %v", file, err)
@@ -199,28 +195,11 @@ func TestBreakGlass(t *testing.T) {
 		r.idle()
 	})
 	t.Run("a sealed Vault", func(t *testing.T) {
-		r.must(r.real.Root().Sys().Seal())
+		must(r.t, r.real.Root().Sys().Seal())
 		if _, err := r.run(); err == nil || !strings.Contains(err.Error(), "unsealed") {
 			t.Errorf("error %v", err)
 		}
 	})
-}
-
-// roots counts Vault's live root tokens.
-func (r *rig) roots() (n int) {
-	r.t.Helper()
-	list, err := r.real.Root().Logical().List("auth/token/accessors")
-	r.must(err)
-	for _, a := range list.Data["keys"].([]any) {
-		s, err := r.real.Root().Auth().Token().LookupAccessor(a.(string))
-		if err != nil {
-			continue
-		}
-		if p, _ := s.TokenPolicies(); slices.Contains(p, "root") {
-			n++
-		}
-	}
-	return n
 }
 
 func TestParse(t *testing.T) {

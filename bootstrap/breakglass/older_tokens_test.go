@@ -17,6 +17,7 @@ import (
 	"github.com/hashicorp/vault/api"
 
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
+	"github.com/vaultproof/vaultproof/pkg/ceremony/vaulttest"
 	"github.com/vaultproof/vaultproof/pkg/issuer"
 )
 
@@ -24,13 +25,13 @@ import (
 func (r *rig) guarded() {
 	r.t.Helper()
 	ca, err := issuer.NewCA("guard", time.Hour)
-	r.must(err)
+	must(r.t, err)
 	pair, err := ca.Server("vault", []string{"localhost", "127.0.0.1"}, time.Hour)
-	r.must(err)
+	must(r.t, err)
 	own, err := tls.X509KeyPair(pair.Cert, pair.Key)
-	r.must(err)
+	must(r.t, err)
 	behind, err := url.Parse(r.real.Address)
-	r.must(err)
+	must(r.t, err)
 	proxy := httputil.NewSingleHostReverseProxy(behind)
 	proxy.Transport = r.real.Client("").CloneConfig().HttpClient.Transport
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
@@ -63,8 +64,8 @@ func TestMain(m *testing.M) {
 // runWithClosedStdout runs the command with no reader on its output, as after kubectl exec disconnects.
 func (r *rig) runWithClosedStdout() error {
 	read, write, err := os.Pipe()
-	r.must(err)
-	r.must(read.Close())
+	must(r.t, err)
+	must(r.t, read.Close())
 	defer write.Close()
 	command := exec.CommandContext(r.t.Context(), os.Args[0])
 	command.Env = append(os.Environ(), asCommand+"=1")
@@ -81,14 +82,14 @@ func TestBreakGlassAfterARestore(t *testing.T) {
 	r := newRig(t)
 	r.guarded()
 	alive, err := r.real.Root().Auth().Token().Create(&api.TokenCreateRequest{Policies: []string{"default"}})
-	r.must(err)
+	must(r.t, err)
 	for _, token := range []string{alive.Auth.ClientToken, "hvs.younger-than-the-snapshot", "hvs.newest"} {
-		r.must(r.ring.Put(t.Context(), r.ring.Handover(), []byte(token)))
+		must(r.t, r.ring.Put(t.Context(), r.ring.Handover(), []byte(token)))
 	}
 	superseded := func() {
 		t.Helper()
 		for _, version := range []string{"1", "2"} {
-			r.must(r.store.Disable(t.Context(), r.ring.Handover(), version))
+			must(r.t, r.store.Disable(t.Context(), r.ring.Handover(), version))
 		}
 	}
 	superseded()
@@ -105,14 +106,14 @@ func TestBreakGlassAfterARestore(t *testing.T) {
 		r.idle()
 	})
 	t.Run("an admin enabled the version", func(t *testing.T) {
-		r.must(r.store.Enable(t.Context(), r.ring.Handover(), "1"))
+		must(r.t, r.store.Enable(t.Context(), r.ring.Handover(), "1"))
 		r.custody.Fault(secretmanager.Fault{Mode: secretmanager.FaultDeny, Method: "EnableSecretVersion"})
 		defer r.custody.Heal()
 		if _, err := r.run(); err != nil || !r.real.Alive(r.root()) {
 			t.Errorf("error %v, want a root token", err)
 		}
 		_, err := r.run("-revoke")
-		r.must(err)
+		must(r.t, err)
 		superseded()
 	})
 	t.Run("by itself", func(t *testing.T) {
@@ -121,21 +122,21 @@ func TestBreakGlassAfterARestore(t *testing.T) {
 			t.Errorf("error %v, want a root token; log %s", err, log)
 		}
 		_, err = r.run("-revoke")
-		r.must(err)
+		must(r.t, err)
 	})
 	t.Run("while the connection of kubectl exec ends", func(t *testing.T) {
-		before := r.roots()
+		before := vaulttest.RootTokens(t, r.real.Root())
 		if err := r.runWithClosedStdout(); err != nil || !r.real.Alive(r.root()) {
 			t.Errorf("error %v, want the root token in the key store", err)
 		}
 		_, err := r.run("-revoke")
-		r.must(err)
-		if now := r.roots(); now != before {
+		must(r.t, err)
+		if now := vaulttest.RootTokens(t, r.real.Root()); now != before {
 			t.Errorf("%d live root tokens, and %d before: one is nowhere", now, before)
 		}
 	})
 	t.Run("none is known", func(t *testing.T) {
-		r.must(r.custody.Operator().Destroy(t.Context(), r.ring.Handover(), "1"))
+		must(r.t, r.custody.Operator().Destroy(t.Context(), r.ring.Handover(), "1"))
 		_, err := r.run()
 		if err == nil || !strings.Contains(err.Error(), "enable_unauthenticated_access") || strings.Contains(err.Error(), "might accept") {
 			t.Errorf("error %v, want one that names the setting, and no version", err)

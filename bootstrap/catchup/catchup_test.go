@@ -5,12 +5,12 @@ import (
 	"errors"
 	"io"
 	"log/slog"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/vaultproof/vaultproof/bootstrap/vault"
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 )
 
 // fakeVault returns a fixed response.
@@ -54,9 +54,7 @@ func TestBehind(t *testing.T) {
 		g := gate(c.own, c.peers...)
 		g.Resume(Progress{Since: time.Now().Add(-pause)})
 		err := g.Behind(t.Context())
-		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %v, want %q", name, err, c.want)
-		}
+		testutil.WantError(t, name, err, c.want)
 	}
 }
 

@@ -1,7 +1,6 @@
 package fence
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -24,6 +23,7 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/registrar"
 	"github.com/vaultproof/vaultproof/bootstrap/status"
 	"github.com/vaultproof/vaultproof/bootstrap/vault"
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 )
 
 // latency of every call in the world.
@@ -44,7 +44,7 @@ type world struct {
 	// before is called with each write before it lands, without the lock.
 	before func(by, pod, value string)
 	vers   int
-	log    safeBuffer
+	log    testutil.Buffer
 	boards map[string]*status.Board
 	// announced receives each Vault's announcements. If nil, each Vault labels its own pod.
 	announced map[string]*registrar.Memory
@@ -310,23 +310,6 @@ func (a asker) Health(ctx context.Context) (vault.Health, error) {
 func in(t *testing.T, test func(t *testing.T, w *world)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) { test(t, newWorld(t)) })
-}
-
-type safeBuffer struct {
-	mu sync.Mutex
-	b  bytes.Buffer
-}
-
-func (s *safeBuffer) Write(p []byte) (int, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.b.Write(p)
-}
-
-func (s *safeBuffer) String() string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.b.String()
 }
 
 // slow is a Vault whose response is noticed late.

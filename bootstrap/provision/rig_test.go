@@ -13,6 +13,7 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/policies"
 	"github.com/vaultproof/vaultproof/bootstrap/vault"
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager/secretmanagertest"
 	"github.com/vaultproof/vaultproof/pkg/ceremony"
 	"github.com/vaultproof/vaultproof/pkg/ceremony/vaulttest"
@@ -34,28 +35,23 @@ func newRig(t *testing.T) *rig {
 	r.custody.GrantSidecar()
 	r.store = r.custody.Client(r.custody.Config("vault", "vault"))
 	own, err := vault.New(r.real.Address, r.real.CAFile, "localhost")
-	r.must(err)
+	must(r.t, err)
 	hcl, err := policies.Load("")
-	r.must(err)
+	must(r.t, err)
 	ring := &keys.Ring{Store: r.store, Prefix: "vault", Shares: vaulttest.Shares}
-	r.must(ring.Put(t.Context(), ring.Root(), []byte(r.real.Keys.RootToken)))
+	must(r.t, ring.Put(t.Context(), ring.Root(), []byte(r.real.Keys.RootToken)))
 	r.Provisioner = &Provisioner{Vault: own, Ring: ring, Custody: r.store, Policies: hcl, Period: 24 * time.Hour,
 		Pod: "vault-1", Namespace: "safe", Log: slog.New(slog.DiscardHandler)}
 	return r
 }
 
-func (r *rig) must(err error) {
-	r.t.Helper()
-	if err != nil {
-		r.t.Fatal(err)
-	}
-}
+var must = testutil.Must
 
 // ensure runs one pass that must succeed. The reservation must contain all words, or be empty if no words are given.
 func (r *rig) ensure(words ...string) Result {
 	r.t.Helper()
 	got, err := r.Ensure(r.t.Context())
-	r.must(err)
+	must(r.t, err)
 	if (len(words) == 0) != (got.Reservation == "") {
 		r.t.Fatalf("reservation %q, want one with %q", got.Reservation, words)
 	}
@@ -71,7 +67,7 @@ func (r *rig) ensure(words ...string) Result {
 func (r *rig) secret(id string) string {
 	r.t.Helper()
 	s, err := r.store.Read(r.t.Context(), id)
-	r.must(err)
+	must(r.t, err)
 	return string(s.Payload)
 }
 
@@ -79,7 +75,7 @@ func (r *rig) secret(id string) string {
 func (r *rig) states(id string) string {
 	r.t.Helper()
 	versions, err := r.store.Versions(r.t.Context(), id)
-	r.must(err)
+	must(r.t, err)
 	var out []string
 	for _, v := range slices.Backward(versions) {
 		out = append(out, string(v.State))
@@ -91,7 +87,7 @@ func (r *rig) states(id string) string {
 func (r *rig) everything() map[string]string {
 	r.t.Helper()
 	ids, err := r.custody.Operator().List(r.t.Context())
-	r.must(err)
+	must(r.t, err)
 	all := map[string]string{}
 	for _, id := range ids {
 		all[id] = r.states(id)
@@ -112,7 +108,7 @@ func (r *rig) root() *api.Client {
 	var shares []string
 	shares = append(shares, r.real.Keys.KeysB64...)
 	token, err := ceremony.Root(r.t.Context(), r.real.Client(""), keysOf(shares), nil)
-	r.must(err)
+	must(r.t, err)
 	return r.real.Client(string(token))
 }
 
@@ -120,7 +116,7 @@ func (r *rig) root() *api.Client {
 func (r *rig) breakGlass() string {
 	r.t.Helper()
 	token := r.root().Token()
-	r.must(r.Ring.Put(r.t.Context(), r.Ring.Root(), []byte(token)))
+	must(r.t, r.Ring.Put(r.t.Context(), r.Ring.Root(), []byte(token)))
 	return token
 }
 
@@ -128,8 +124,8 @@ func (r *rig) breakGlass() string {
 func (r *rig) kill(token string) {
 	r.t.Helper()
 	root := r.root()
-	r.must(root.Auth().Token().RevokeTree(token))
-	r.must(ceremony.Revoke(r.t.Context(), root))
+	must(r.t, root.Auth().Token().RevokeTree(token))
+	must(r.t, ceremony.Revoke(r.t.Context(), root))
 }
 
 // fit verifies that a token is a periodic orphan with one policy.

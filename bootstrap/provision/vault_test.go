@@ -51,7 +51,7 @@ func TestTokenLifecycle(t *testing.T) {
 		r.ensure()
 		r.unchanged(before)
 		calls, err := r.custody.Admin.AccessLogSince(t.Context(), since)
-		r.must(err)
+		must(r.t, err)
 		if len(calls) == 0 {
 			t.Error("the key store received no request")
 		}
@@ -101,7 +101,7 @@ func TestTokenLifecycle(t *testing.T) {
 		root := r.root()
 		count := func() int {
 			s, err := root.Logical().List("auth/token/accessors")
-			r.must(err)
+			must(r.t, err)
 			return len(s.Data["keys"].([]any))
 		}
 		r.breakGlass()
@@ -116,7 +116,7 @@ func TestTokenLifecycle(t *testing.T) {
 		}
 		r.custody.Heal()
 		r.MaxAge, r.KeepRoot = 0, false
-		r.must(ceremony.Revoke(t.Context(), root))
+		must(r.t, ceremony.Revoke(t.Context(), root))
 		r.ensure()
 	})
 	t.Run("a crash before the old version is disabled", func(t *testing.T) {
@@ -179,13 +179,13 @@ func TestTokenLifecycle(t *testing.T) {
 		}
 		root := r.root()
 		devices, err := root.Sys().ListAudit()
-		r.must(err)
+		must(r.t, err)
 		for name, file := range map[string]string{"file-audit-2/": moved, "file-audit-3/": twin} {
 			if devices[name] == nil || devices[name].Options["file_path"] != file {
 				t.Errorf("the audit device %s is not that of %s: %+v", name, file, devices[name])
 			}
 		}
-		r.must(ceremony.Revoke(t.Context(), root))
+		must(r.t, ceremony.Revoke(t.Context(), root))
 	})
 	t.Run("a root token that is dead already", func(t *testing.T) {
 		token := r.breakGlass()
@@ -225,26 +225,26 @@ func TestTokenLifecycle(t *testing.T) {
 // drift changes what the sidecar has written.
 func drift(t *testing.T, r *rig) {
 	root := r.root()
-	r.must(root.Sys().PutPolicy("admin", `path "*" { capabilities = ["read"] }`))
+	must(r.t, root.Sys().PutPolicy("admin", `path "*" { capabilities = ["read"] }`))
 	_, err := root.Logical().Write(stepDown.role(), map[string]any{"allowed_policies": []string{"handover", "admin"}})
-	r.must(err)
+	must(r.t, err)
 	before := r.everything()
 	if got := r.ensure("policy admin", "token role handover", command); got.RenewIn > recheckInterval {
 		t.Errorf("looked at again in %s", got.RenewIn)
 	}
 	r.unchanged(before)
 	r.AuditFiles = []string{filepath.Join(t.TempDir(), "audit.log"), "stdout"}
-	r.must(root.Sys().EnableAuditWithOptions("of-an-admin", &api.EnableAuditOptions{Type: "file", Options: map[string]string{"file_path": "stdout"}}))
+	must(r.t, root.Sys().EnableAuditWithOptions("of-an-admin", &api.EnableAuditOptions{Type: "file", Options: map[string]string{"file_path": "stdout"}}))
 	if got := r.ensure("missing audit device for "+r.AuditFiles[0], command); strings.Contains(got.Reservation, "device for stdout") {
 		t.Errorf("reservation %q; want it to know that there is a device for stdout", got.Reservation)
 	}
 
 	// If the provisioner policy allows no reads, drift cannot be determined.
-	r.must(root.Sys().PutPolicy("provisioner", `path "auth/token/*" { capabilities = ["read", "create", "update", "sudo"] }`))
+	must(r.t, root.Sys().PutPolicy("provisioner", `path "auth/token/*" { capabilities = ["read", "create", "update", "sudo"] }`))
 	r.ensure("policy provisioner (not readable", "the audit devices (not readable")
 
 	_, err = root.Logical().Delete(provisioner.role())
-	r.must(err)
+	must(r.t, err)
 	r.ensure("token role provisioner")
 
 	token := r.breakGlass()
@@ -260,7 +260,7 @@ func drift(t *testing.T, r *rig) {
 	if devices, err := root.Sys().ListAudit(); err != nil || len(devices) != 2 || devices["file-audit/"] == nil || devices["of-an-admin/"] == nil {
 		t.Errorf("audit devices %v (error %v); want the missing one, and what was there", devices, err)
 	}
-	r.must(ceremony.Revoke(t.Context(), root))
+	must(r.t, ceremony.Revoke(t.Context(), root))
 	r.ensure()
 }
 

@@ -22,14 +22,14 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/status"
 	"github.com/vaultproof/vaultproof/bootstrap/vault"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 )
 
 const (
 	podName = "vault-0"
-	pace    = 5 * time.Millisecond // polling interval
 )
 
-var must = realvault.Must
+var must = testutil.Must
 
 // rig is a real Vault with its registrar and fence, and an API server.
 type rig struct {
@@ -41,7 +41,7 @@ type rig struct {
 	client        *api.Client
 	memory        *registrar.Memory
 	stop          func()
-	log           realvault.Log // of the sidecar
+	log           testutil.Buffer // of the sidecar
 }
 
 func newRig(t *testing.T) *rig {
@@ -50,14 +50,14 @@ func newRig(t *testing.T) *rig {
 	r.api = newAPIServer(t, r.Path("kube"), r.activations)
 	r.mounted = r.access().Dir
 	must(t, os.Mkdir(r.mounted, 0o700))
-	r.vault = r.Vault(podName)
+	r.vault = r.Server(podName)
 	r.vault.Configure(`service_registration "kubernetes" {}`)
 	r.client = r.vault.Client("")
 	t.Cleanup(func() {
 		r.vault.Kill()
 		r.stopSidecar()
 		if t.Failed() {
-			t.Logf("sidecar:\n%s\nend of Vault's log:\n%s", r.log.String(), r.vault.Tail())
+			t.Logf("sidecar:\n%s", r.log.String())
 		}
 	})
 	return r
@@ -79,7 +79,7 @@ exec "$2" server -config="$3"`
 // startVault runs Vault as its container would.
 func (r *rig) startVault() {
 	r.T.Helper()
-	c := exec.Command("/bin/sh", "-c", inContainer, "sh", r.mounted, r.vault.Binary(), r.vault.Config())
+	c := exec.Command("/bin/sh", "-c", inContainer, "sh", r.mounted, r.vault.Binary, r.vault.Config())
 	c.Env = append(os.Environ(), "KUBERNETES_SERVICE_HOST=127.0.0.1", fmt.Sprintf("KUBERNETES_SERVICE_PORT=%d", r.registrarPort),
 		"VAULT_K8S_NAMESPACE=vault", "VAULT_K8S_POD_NAME="+podName)
 	c.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNS}
@@ -91,7 +91,8 @@ func (r *rig) startVault() {
 	if err := r.vault.Run(c); err != nil {
 		r.T.Skipf("no mount namespace on this machine, so Vault's registration finds no files: %v", err)
 	}
-	if code, ended := r.vault.ExitCode(200 * time.Millisecond); ended && code == 77 {
+	process := r.vault.Process()
+	if testutil.Within(200*time.Millisecond, process.Exited) && process.State().ExitCode() == 77 {
 		r.T.Skip("no mounting in a namespace on this machine, so Vault's registration finds no files")
 	}
 }
@@ -168,22 +169,7 @@ func (r *rig) activations() int {
 
 func (r *rig) await(what string, within time.Duration, ok func() bool) {
 	r.T.Helper()
-	ctx, cancel := context.WithTimeout(r.T.Context(), within)
-	defer cancel()
-	if !eventually(ctx, ok) {
+	if !testutil.Within(within, ok) {
 		r.T.Fatalf("not within %s: %s; labels %v, announced %+v", within, what, r.api.labels(), r.memory.Said())
 	}
-}
-
-func eventually(ctx context.Context, ok func() bool) bool {
-	tick := time.NewTicker(pace)
-	defer tick.Stop()
-	for !ok() {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return false
-		}
-	}
-	return true
 }

@@ -1,7 +1,6 @@
 package registrar_test
 
 import (
-	"context"
 	"slices"
 	"testing"
 	"time"
@@ -9,6 +8,7 @@ import (
 	"github.com/hashicorp/vault/api"
 
 	"github.com/vaultproof/vaultproof/bootstrap/registrar"
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 )
 
 // settles bounds every wait, and is generous because the machine may be busy. A Vault that depended
@@ -110,9 +110,7 @@ func TestVaultWithoutRegistrar(t *testing.T) {
 	r.direct()
 	r.startVault()
 	r.await("a request from Vault to the API server", settles, func() bool { return r.api.asked() > 0 })
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
-	defer cancel()
-	if eventually(ctx, r.answers) {
+	if testutil.Within(5*time.Second, r.answers) {
 		t.Error("Vault responds although its API server does not, so TestVault proves nothing")
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 )
 
 // crashed is the panic value of a simulated crash.
@@ -72,7 +74,7 @@ func TestCrash(t *testing.T) {
 // emptied waits until the storage is wiped.
 func emptied(t *testing.T, p *pod) {
 	t.Helper()
-	eventually(t, "empty Vault", func() error {
+	testutil.Retry(t, "empty Vault", func() error {
 		turn, ready := p.state()
 		if turn.Facts.Fresh != "" && ready {
 			t.Error("a Vault without its data is reported as ready")

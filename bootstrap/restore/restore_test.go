@@ -17,6 +17,7 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/objectstore"
 	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
 	"github.com/vaultproof/vaultproof/bootstrap/storage"
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
 )
 
@@ -100,7 +101,7 @@ func holds(t *testing.T, p *pod, token string) {
 	for i := range 50 {
 		var s *api.Secret
 		// A leader that gets no CPU for half a second loses its lease, and fails requests until the next election.
-		eventually(t, "response", func() (err error) {
+		testutil.Retry(t, "response", func() (err error) {
 			s, err = p.Client(token).Logical().Read(fmt.Sprintf("kv/%d", i))
 			return err
 		})
@@ -134,7 +135,7 @@ func TestRestore(t *testing.T) {
 			return
 		}
 		// The other pods hold join challenges of the temporary Vault, which their sidecars' keys do not match.
-		eventually(t, "peer that asks to join", func() error {
+		testutil.Retry(t, "peer that asks to join", func() error {
 			asked = 0
 			for _, p := range r.pods[1:] {
 				if turn, _ := p.state(); turn.Facts.Initialised {
@@ -190,7 +191,7 @@ func TestRestore(t *testing.T) {
 	t.Run("no second restore over data", func(t *testing.T) {
 		r.pods[0].empty()
 		r.pods[0].startVault()
-		eventually(t, "answer", func() error { _, err := r.pods[0].own(t).SealStatus(t.Context()); return err })
+		testutil.Retry(t, "answer", func() error { _, err := r.pods[0].own(t).SealStatus(t.Context()); return err })
 		err := attempt(r, store, taken.Name).run(t.Context())
 		if !errors.Is(err, ErrHasData) || !strings.Contains(err.Error(), "PVC") {
 			t.Errorf("error %v; want a refusal because other pods have data", err)

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"sync"
 	"testing"
@@ -19,11 +18,10 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/sidecar"
 	"github.com/vaultproof/vaultproof/bootstrap/storage"
 	"github.com/vaultproof/vaultproof/bootstrap/vault"
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 )
 
-const settle = 90 * time.Second // a loaded machine; a peer may ask to join only once a minute
-
-var must = realvault.Must
+var must = testutil.Must
 
 // rig is a cluster of real Vaults, each with the sidecar's state machine, and a real key store.
 type rig struct {
@@ -35,7 +33,7 @@ type rig struct {
 type pod struct {
 	*realvault.Vault
 	rig *rig
-	log realvault.Log // of the sidecar
+	log testutil.Buffer // of the sidecar
 
 	mu     sync.Mutex
 	turn   machine.Turn
@@ -58,7 +56,7 @@ func newRig(t *testing.T, n int) *rig {
 			p.stopSidecar()
 			p.Kill()
 			if t.Failed() {
-				t.Logf("sidecar of %s:\n%s\nend of Vault's log:\n%s", p.Name, p.log.String(), p.Tail())
+				t.Logf("sidecar of %s:\n%s", p.Name, p.log.String())
 			}
 		}
 	})
@@ -75,10 +73,10 @@ func (p *pod) startVault() {
 		p.empty()
 		must(p.rig.T, os.Remove(ask))
 	}
-	command := exec.Command(p.Binary(), "server", "-config="+p.Config())
+	command := p.Command()
 	if len(p.rig.pods) == 1 {
 		// Autopilot can deadlock a Vault that loads a snapshot, and a single server does not need it.
-		command.Env = append(os.Environ(), "VAULT_RAFT_AUTOPILOT_DISABLE=true")
+		command.Env = append(command.Env, "VAULT_RAFT_AUTOPILOT_DISABLE=true")
 	}
 	must(p.rig.T, p.Run(command))
 }
@@ -173,7 +171,7 @@ func (p *pod) state() (machine.Turn, bool) {
 func (p *pod) await(rows ...string) {
 	p.rig.T.Helper()
 	var last machine.Turn
-	eventually(p.rig.T, fmt.Sprintf("%s in row %v", p.Name, rows), func() error {
+	testutil.Retry(p.rig.T, fmt.Sprintf("%s in row %v", p.Name, rows), func() error {
 		last, _ = p.state()
 		for _, row := range rows {
 			if last.Decision.Name == row {
@@ -192,7 +190,7 @@ func (r *rig) secret(id string) string {
 // active returns the pod whose Vault is active.
 func (r *rig) active() (found *pod) {
 	r.T.Helper()
-	eventually(r.T, "an active Vault", func() error {
+	testutil.Retry(r.T, "an active Vault", func() error {
 		for _, p := range r.pods {
 			if p.Active() {
 				found = p
@@ -207,7 +205,7 @@ func (r *rig) active() (found *pod) {
 // voters waits until raft has n voters, and names all its servers.
 func (r *rig) voters(n int) (servers []string) {
 	r.T.Helper()
-	eventually(r.T, fmt.Sprint(n, " voters"), func() error {
+	testutil.Retry(r.T, fmt.Sprint(n, " voters"), func() error {
 		var voters []string
 		var err error
 		if servers, voters, err = r.active().Raft(r.secret(r.Ring.Provisioner())); err == nil && len(voters) != n {
@@ -216,17 +214,4 @@ func (r *rig) voters(n int) (servers []string) {
 		return err
 	})
 	return servers
-}
-
-func eventually(t *testing.T, what string, try func() error) {
-	t.Helper()
-	tick := time.NewTicker(25 * time.Millisecond)
-	defer tick.Stop()
-	var err error
-	for end := time.Now().Add(settle); time.Now().Before(end); <-tick.C {
-		if err = try(); err == nil {
-			return
-		}
-	}
-	t.Fatalf("no %s within %s: %v", what, settle, err)
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"os/exec"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -20,6 +19,7 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/internal/realvault"
 	"github.com/vaultproof/vaultproof/bootstrap/objectstore"
 	"github.com/vaultproof/vaultproof/bootstrap/vault"
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 )
 
 // stalling is a store that, while on, stalls after the start of a snapshot.
@@ -132,39 +132,26 @@ func TestVaultStepsDownDuringASnapshot(t *testing.T) {
 		t.Skip("starts a Vault; left out with -short")
 	}
 	g := realvault.New(t)
-	v := g.Vaults(1)[0]
-	realvault.Must(t, v.Run(exec.Command(v.Binary(), "server", "-config="+v.Config())))
-	t.Cleanup(v.Kill)
+	server := g.Vaults(1)[0]
+	server.Start()
+	v := server.Initialize()
 	ctx, cancel := context.WithTimeout(t.Context(), 90*time.Second)
 	defer cancel()
-	await := func(done func(context.Context) (bool, error)) {
-		t.Helper()
-		realvault.Must(t, vault.Await(ctx, 50*time.Millisecond, done))
-	}
-	var keys *api.InitResponse
-	await(func(context.Context) (bool, error) {
-		var err error
-		keys, err = v.Client("").Sys().Init(&api.InitRequest{SecretShares: 1, SecretThreshold: 1})
-		return err == nil, err
-	})
-	_, err := v.Client("").Sys().Unseal(keys.KeysB64[0])
-	realvault.Must(t, err)
-	await(func(context.Context) (bool, error) { return v.Active(), nil })
-	root := v.Client(keys.RootToken)
-	realvault.Must(t, root.Sys().Mount("kv", &api.MountInput{Type: "kv"}))
+	root := v.Root()
+	testutil.Must(t, root.Sys().Mount("kv", &api.MountInput{Type: "kv"}))
 	for i := range 20 { // more than the buffers of a connection hold
 		content := make([]byte, 600<<10)
 		_, _ = rand.Read(content)
 		_, err := root.Logical().Write(fmt.Sprintf("kv/%d", i), map[string]any{"v": base64.StdEncoding.EncodeToString(content)})
-		realvault.Must(t, err)
+		testutil.Must(t, err)
 	}
 	own, err := vault.New(v.URL(), g.Path("ca.crt"), "localhost")
-	realvault.Must(t, err)
+	testutil.Must(t, err)
 	folder, err := objectstore.Open(objectstore.Options{URL: "file://" + t.TempDir()})
-	realvault.Must(t, err)
+	testutil.Must(t, err)
 	store := &stalling{Store: folder}
 	store.on.Store(true)
-	taker := New(Options{Source: Of(own), Tokens: fixedToken(keys.RootToken), Store: store, Every: time.Hour, Log: slog.New(slog.DiscardHandler)})
+	taker := New(Options{Source: Of(own), Tokens: fixedToken(v.Keys.RootToken), Store: store, Every: time.Hour, Log: slog.New(slog.DiscardHandler)})
 	taker.Role(true)
 	ended := make(chan struct{})
 	running, stop := context.WithCancel(t.Context())
@@ -173,16 +160,16 @@ func TestVaultStepsDownDuringASnapshot(t *testing.T) {
 		taker.Run(running)
 	}()
 	defer func() { stop(); <-ended }()
-	await(func(context.Context) (bool, error) { return store.puts.Load() > 0, nil })
+	testutil.Eventually(t, "an upload", func() bool { return store.puts.Load() > 0 })
 	answers := func() error {
 		_, err := own.SealStatus(ctx)
 		return err
 	}
-	realvault.Must(t, answers())
+	testutil.Must(t, answers())
 	reported := make(chan error, 1)
-	go func() { reported <- own.StepDown(ctx, []byte(keys.RootToken)) }()
-	await(func(context.Context) (bool, error) { return answers() != nil, nil }) // it waits for the snapshot
+	go func() { reported <- own.StepDown(ctx, []byte(v.Keys.RootToken)) }()
+	testutil.Eventually(t, "a Vault that waits for the snapshot", func() bool { return answers() != nil })
 	taker.Role(false)
-	realvault.Must(t, <-reported)
-	await(func(context.Context) (bool, error) { return answers() == nil, nil })
+	testutil.Must(t, <-reported)
+	testutil.Retry(t, "a response", answers)
 }

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 )
 
 var begun = Fresh{Purpose: Init, Claim: "vault-0@2026-01-02T03:04:05Z", At: time.Date(2026, 1, 2, 3, 4, 6, 0, time.UTC)}
@@ -20,12 +22,7 @@ func open(t *testing.T) *Dir {
 	return d
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = testutil.Must
 
 // look reads both markers.
 func look(t *testing.T, d *Dir) (f Fresh, found, asked bool) {

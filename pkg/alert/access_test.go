@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/vault/api"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/ceremony/vaulttest"
 )
 
@@ -15,22 +16,16 @@ import (
 // nothing behind.
 func TestAccessWithARealVault(t *testing.T) {
 	v := vaulttest.Start(t)
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	policy, err := os.ReadFile("../../bootstrap/policies/provisioner.hcl")
-	must(err)
-	must(v.Root().Sys().PutPolicy("provisioner", string(policy)))
+	testutil.Must(t, err)
+	testutil.Must(t, v.Root().Sys().PutPolicy("provisioner", string(policy)))
 	made, err := v.Root().Auth().Token().CreateOrphan(&api.TokenCreateRequest{Policies: []string{"provisioner"}, NoDefaultPolicy: true})
-	must(err)
+	testutil.Must(t, err)
 	provisioner := v.Client(made.Auth.ClientToken)
 
-	must(v.Root().Sys().PutPolicy(accessName, accessPolicy)) // left by a run of an earlier release
+	testutil.Must(t, v.Root().Sys().PutPolicy(accessName, accessPolicy)) // left by a run of an earlier release
 	var got access
-	must(got.make(t.Context(), provisioner))
+	testutil.Must(t, got.make(t.Context(), provisioner))
 	// This Vault has no telemetry stanza, so it returns its metrics as JSON.
 	metrics := func() error {
 		answer, err := v.Client(got.token).Logical().ReadRawWithContext(t.Context(), "sys/metrics")
@@ -39,16 +34,16 @@ func TestAccessWithARealVault(t *testing.T) {
 		}
 		return err
 	}
-	must(metrics())
+	testutil.Must(t, metrics())
 	if _, err := v.Client(got.token).Sys().ListMounts(); err == nil {
 		t.Error("the token reads more than metrics")
 	}
-	must(got.remove(t.Context(), provisioner))
+	testutil.Must(t, got.remove(t.Context(), provisioner))
 	if metrics() == nil {
 		t.Error("the token is still valid after its revocation")
 	}
 	policies, err := v.Root().Sys().ListPolicies()
-	must(err)
+	testutil.Must(t, err)
 	if slices.ContainsFunc(policies, func(name string) bool { return strings.HasPrefix(name, accessName) }) {
 		t.Error("its policy is left")
 	}

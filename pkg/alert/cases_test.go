@@ -6,6 +6,7 @@ import (
 
 	. "github.com/onsi/gomega"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/deploy/monitoring"
 )
 
@@ -61,8 +62,6 @@ func TestProveFindsRulesThatAreWrong(t *testing.T) {
 			t.Fatalf("%s: %v", name, err)
 		}
 		err = Prove(t.Context(), rules, cases)
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: error %v, want %q", name, err, c.want)
-		}
+		testutil.WantError(t, name, err, c.want)
 	}
 }

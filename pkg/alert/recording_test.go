@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 )
 
 func recorded(t *testing.T, scrapes ...Scrape) *Recording {
@@ -104,9 +106,7 @@ func TestReadingARecording(t *testing.T) {
 		"a line that is not it": {"[]\n" + line, "line 1 is not a valid scrape"},
 	} {
 		_, err := read(strings.NewReader(c.text), "vault")
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: error %v, want %q", name, err, c.want)
-		}
+		testutil.WantError(t, name, err, c.want)
 	}
 	if _, err := Load(filepath.Join(t.TempDir(), File), "vault"); err == nil {
 		t.Error("a recording that is not there went unnoticed")

@@ -7,15 +7,11 @@ import (
 	"testing"
 
 	"github.com/hashicorp/vault/api"
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/ceremony/vaulttest"
 )
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = testutil.Must
 
 func sharesOf(keys ...string) Shares {
 	return func(_ context.Context, n int) ([][]byte, error) {

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/leak"
 	"github.com/vaultproof/vaultproof/pkg/report"
@@ -120,12 +121,7 @@ func TestBudgets(t *testing.T) {
 	}
 }
 
-func write(t *testing.T, path, text string) {
-	t.Helper()
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-}
+var write = testutil.WriteFile
 
 func flags(t *testing.T, args ...string) (Options, error) {
 	t.Helper()

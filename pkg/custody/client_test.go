@@ -25,6 +25,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/issuer"
 )
 
@@ -89,17 +90,10 @@ func serve(t *testing.T, f *fake) Config {
 	go func() { _ = srv.Serve(lis) }()
 	t.Cleanup(srv.Stop)
 	token := filepath.Join(t.TempDir(), "token")
-	write(t, token, "first\n")
+	testutil.WriteFile(t, token, "first\n")
 	return Config{
 		Project: "p", Endpoint: lis.Addr().String(), TokenFile: token,
 		CAPEM: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: web.Certificate().Raw}),
-	}
-}
-
-func write(t *testing.T, path, text string) {
-	t.Helper()
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
 	}
 }
 
@@ -118,7 +112,7 @@ func TestTokenFileIsReadAtEachCall(t *testing.T) {
 	cfg := serve(t, f)
 	c := dial(t, cfg)
 	for _, token := range []string{"first", "second"} {
-		write(t, cfg.TokenFile, token+"\n")
+		testutil.WriteFile(t, cfg.TokenFile, token+"\n")
 		if err := c.Create(t.Context(), "x"); err != nil {
 			t.Fatal(err)
 		}
@@ -130,7 +124,7 @@ func TestTokenFileIsReadAtEachCall(t *testing.T) {
 		t.Errorf("the server saw %v", f.created)
 	}
 	for name, mutate := range map[string]func(){
-		"empty":   func() { write(t, cfg.TokenFile, " \n") },
+		"empty":   func() { testutil.WriteFile(t, cfg.TokenFile, " \n") },
 		"missing": func() { _ = os.Remove(cfg.TokenFile) },
 	} {
 		mutate()
@@ -154,14 +148,14 @@ func TestCAFileIsReadForEachConnection(t *testing.T) {
 	}
 	right := string(cfg.CAPEM)
 	cfg.CAPEM, cfg.CAFile = nil, filepath.Join(t.TempDir(), "ca.crt")
-	write(t, cfg.CAFile, string(other.PEM()))
+	testutil.WriteFile(t, cfg.CAFile, string(other.PEM()))
 	c := dial(t, cfg)
 	ctx, cancel := context.WithTimeout(t.Context(), retryTimeout)
 	defer cancel()
 	if _, err := c.Read(ctx, "x"); !errors.Is(err, ErrUnavailable) || !strings.Contains(err.Error(), "the configured CA") {
 		t.Fatalf("a server of another CA: got %v", err)
 	}
-	write(t, cfg.CAFile, right)
+	testutil.WriteFile(t, cfg.CAFile, right)
 	ctx, cancel = context.WithTimeout(t.Context(), 15*time.Second)
 	defer cancel()
 	for err = ErrUnavailable; errors.Is(err, ErrUnavailable) && ctx.Err() == nil; {
@@ -202,7 +196,7 @@ func TestTokenIsExplainedBeforeItIsSent(t *testing.T) {
 		`{"aud":["custody"],"exp":1000000000}`: "expired at 2001-09-09T01:46:40Z",
 	} {
 		token := jwt(claims)
-		write(t, cfg.TokenFile, token)
+		testutil.WriteFile(t, cfg.TokenFile, token)
 		err := c.Create(t.Context(), "x")
 		if !errors.Is(err, ErrDenied) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v", claims, err)
@@ -214,7 +208,7 @@ func TestTokenIsExplainedBeforeItIsSent(t *testing.T) {
 		t.Errorf("a bad token was sent: %d calls", len(f.tokens))
 	}
 	for _, good := range []string{jwt(`{"aud":["api","custody"],"exp":99999999999}`), "opaque"} {
-		write(t, cfg.TokenFile, good)
+		testutil.WriteFile(t, cfg.TokenFile, good)
 		if err := c.Create(t.Context(), "x"); err != nil {
 			t.Errorf("%s: %v", good, err)
 		}

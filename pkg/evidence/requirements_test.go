@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 )
 
 func TestMeets(t *testing.T) {
@@ -33,9 +35,7 @@ func TestMeets(t *testing.T) {
 		"too old":              {certified, Demand{MaxAge: time.Hour}, "2h0m0s old, but the maximum age is 1h0m0s"},
 		"no timestamp":         {timeless, Demand{MaxAge: time.Hour}, "has no timestamp"},
 	} {
-		if err := c.Meets(c.Demand, made.Add(2*time.Hour)); (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %v, want %q", name, err, c.want)
-		}
+		testutil.WantError(t, name, c.Meets(c.Demand, made.Add(2*time.Hour)), c.want)
 	}
 	if err := certified.Meets(Demand{MaxAge: time.Hour}, made.Add(-time.Hour)); err == nil || !strings.Contains(err.Error(), "in the future") {
 		t.Errorf("from the future: %v", err)

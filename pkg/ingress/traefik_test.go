@@ -27,6 +27,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/issuer"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
@@ -270,13 +271,7 @@ func testPassthrough(t *testing.T, f facts) {
 			return (&net.Dialer{}).DialContext(ctx, "tcp", local(port))
 		}})
 	}
-	for err := door.showsVault(ctx, ca.PEM()); err != nil; err = door.showsVault(ctx, ca.PEM()) {
-		select {
-		case <-time.After(100 * time.Millisecond):
-		case <-ctx.Done():
-			t.Fatalf("the ingress does not route to the backend: %v", err)
-		}
-	}
+	testutil.Retry(t, "a route to the backend", func() error { return door.showsVault(ctx, ca.PEM()) })
 	for name, secure := range map[string]bool{"": true, "other.example.org": true, "vault": true, "x." + DefaultHost: true, DefaultHost: false} {
 		doors := []int{at.web, at.health}
 		if secure {

@@ -12,6 +12,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes/fake"
 	k8stesting "k8s.io/client-go/testing"
+
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 )
 
 func TestTryEviction(t *testing.T) {
@@ -36,8 +38,6 @@ func TestTryEviction(t *testing.T) {
 		if (c.refusal == "") != (refusal == "") || !strings.Contains(refusal, c.refusal) {
 			t.Errorf("%s: refusal %q, want %q", name, refusal, c.refusal)
 		}
-		if (c.err == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.err) {
-			t.Errorf("%s: %v, want %q", name, err, c.err)
-		}
+		testutil.WantError(t, name, err, c.err)
 	}
 }

@@ -3,8 +3,6 @@ package kube
 import (
 	"context"
 	"errors"
-	"fmt"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,6 +13,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes/fake"
 	k8stesting "k8s.io/client-go/testing"
+
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 )
 
 // helperWith returns a cluster with pod p of Job j, which has the containers a and b.
@@ -35,13 +35,6 @@ func waitingStatus(reason, message string) corev1.PodStatus {
 }
 
 func isRunning(pod *corev1.Pod) (bool, error) { return ContainersRunning(pod), nil }
-
-func wantError(t *testing.T, err error, want string) {
-	t.Helper()
-	if (err == nil) != (want == "") || !strings.Contains(fmt.Sprint(err), want) {
-		t.Errorf("got error %v, want %q", err, want)
-	}
-}
 
 func TestWaitPod(t *testing.T) {
 	const timeout = 2 * time.Minute
@@ -68,7 +61,7 @@ func TestWaitPod(t *testing.T) {
 			h, _ := helperWith(c.status)
 			start := time.Now()
 			_, err := h.WaitPod(t.Context(), "p", timeout, isRunning)
-			wantError(t, err, c.want)
+			testutil.WantError(t, t.Name(), err, c.want)
 			if got := time.Since(start).Truncate(time.Second); got != c.after {
 				t.Errorf("%q: the wait took %s, want %s", c.want, got, c.after)
 			}
@@ -83,20 +76,20 @@ func TestWaitPodRetriesFailedRequestsUntilTheContextEnds(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		_, err := h.WaitPod(ctx, "p", 0, isRunning)
-		wantError(t, err, "etcd is busy (context deadline exceeded)")
+		testutil.WantError(t, t.Name(), err, "etcd is busy (context deadline exceeded)")
 	})
 }
 
 func TestPodDeletion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h, _ := helperWith(corev1.PodStatus{})
-		wantError(t, h.WaitPodDeleted(t.Context(), "p", time.Second), "still exists")
+		testutil.WantError(t, t.Name(), h.WaitPodDeleted(t.Context(), "p", time.Second), "still exists")
 		for range 2 {
-			wantError(t, h.PodCleanup("p")(t.Context()), "")
+			testutil.WantError(t, t.Name(), h.PodCleanup("p")(t.Context()), "")
 		}
-		wantError(t, h.WaitPodDeleted(t.Context(), "p", time.Second), "")
+		testutil.WantError(t, t.Name(), h.WaitPodDeleted(t.Context(), "p", time.Second), "")
 		_, err := h.WaitPod(t.Context(), "p", 0, isRunning)
-		wantError(t, err, "the pod was deleted")
+		testutil.WantError(t, t.Name(), err, "the pod was deleted")
 	})
 }
 
@@ -113,11 +106,11 @@ func TestCancellationLeavesNoHelper(t *testing.T) {
 				}
 				return &corev1.Pod{}, request.Err()
 			})
-			wantError(t, err, want)
-			wantError(t, deleteHelper(ctx, "a pod", context.Context.Err), "")
+			testutil.WantError(t, t.Name(), err, want)
+			testutil.WantError(t, t.Name(), deleteHelper(ctx, "a pod", context.Context.Err), "")
 			h, _ := helperWith(corev1.PodStatus{})
 			_, err = h.CreateJob(ctx, &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: "j"}})
-			wantError(t, err, "creating the test Job ns/j: context canceled")
+			testutil.WantError(t, t.Name(), err, "creating the test Job ns/j: context canceled")
 		})
 	}
 }
@@ -126,9 +119,9 @@ func TestWaitJobExplainsATimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h, client := helperWith(waitingStatus("ContainerCreating", ""))
 		never := func(context.Context, []corev1.Pod) (bool, error) { return false, nil }
-		wantError(t, h.WaitJob(t.Context(), "j", time.Second, never), "after 1s: container b is waiting")
-		wantError(t, client.Tracker().Add(&corev1.Event{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "e"}, Message: "exceeded quota"}), "")
-		wantError(t, h.WaitJob(t.Context(), "rejected", time.Second, never), "the pods were not created: exceeded quota")
+		testutil.WantError(t, t.Name(), h.WaitJob(t.Context(), "j", time.Second, never), "after 1s: container b is waiting")
+		testutil.WantError(t, t.Name(), client.Tracker().Add(&corev1.Event{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "e"}, Message: "exceeded quota"}), "")
+		testutil.WantError(t, t.Name(), h.WaitJob(t.Context(), "rejected", time.Second, never), "the pods were not created: exceeded quota")
 	})
 }
 
@@ -137,7 +130,7 @@ func TestParseLogRetriesAnIncompleteLog(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			h, _ := helperWith(corev1.PodStatus{})
 			start := time.Now()
-			wantError(t, h.ParseLog(t.Context(), "p", 100, func(log string) error {
+			testutil.WantError(t, t.Name(), h.ParseLog(t.Context(), "p", 100, func(log string) error {
 				if time.Since(start) < delay {
 					return errors.New("no result in " + log)
 				}

@@ -15,6 +15,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes/fake"
 	k8stesting "k8s.io/client-go/testing"
+
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 )
 
 func TestPlacementOfPodsAndJobs(t *testing.T) {
@@ -28,9 +30,9 @@ func TestPlacementOfPodsAndJobs(t *testing.T) {
 		NodeSelector: map[string]string{"pool": "a"}, Tolerations: []corev1.Toleration{{Key: "team"}}, ExcludedNodes: []string{"vault-0", "vault-1"},
 	}}
 	pod, err := h.CreatePod(t.Context(), &corev1.Pod{})
-	wantError(t, err, "")
+	testutil.WantError(t, t.Name(), err, "")
 	job, err := h.CreateJob(t.Context(), &batchv1.Job{})
-	wantError(t, err, "")
+	testutil.WantError(t, t.Name(), err, "")
 	for n, want := range map[*corev1.Node]bool{
 		node("other", "a", "team"): true, node("vault-1", "a", "team"): false, node("pool-b", "b", "team"): false, node("gpu", "a", "gpu"): false,
 	} {
@@ -72,7 +74,7 @@ func TestPullSecretsAreCopiedOnlyIfAPullFails(t *testing.T) {
 			})
 			h := Helpers{Client: client, Namespace: "ns", Placement: Placement{PullSecrets: []string{"absent", "unseal-keys", "mirror"}, PullSecretNamespace: "vault"}}
 			pod, err := h.CreatePod(t.Context(), &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "p", UID: "uid"}, Status: waitingStatus(c.reason, "")})
-			wantError(t, err, "")
+			testutil.WantError(t, t.Name(), err, "")
 			lists := func(name string) bool {
 				return slices.Contains(pod.Spec.ImagePullSecrets, corev1.LocalObjectReference{Name: name})
 			}
@@ -81,7 +83,7 @@ func TestPullSecretsAreCopiedOnlyIfAPullFails(t *testing.T) {
 				copies, err = client.CoreV1().Secrets("ns").List(t.Context(), metav1.ListOptions{})
 				return len(copies.Items) > 0, err
 			})
-			wantError(t, err, c.want)
+			testutil.WantError(t, t.Name(), err, c.want)
 			if len(copies.Items) != c.copies || !lists("own") || !lists("mirror") {
 				t.Fatalf("%s: %d copies for a pod with %v, want %d", name, len(copies.Items), pod.Spec.ImagePullSecrets, c.copies)
 			}
@@ -106,7 +108,7 @@ func TestSmallRequestsAdaptToTheNamespace(t *testing.T) {
 		})
 		small := []corev1.Container{{Resources: SmallRequests()}}
 		_, err := Helpers{Client: client}.CreatePod(t.Context(), &corev1.Pod{Spec: corev1.PodSpec{InitContainers: small, Containers: small}})
-		wantError(t, err, "")
+		testutil.WantError(t, t.Name(), err, "")
 	}
 }
 
@@ -129,7 +131,7 @@ func TestWaitJobReportsARefusalWithinSeconds(t *testing.T) {
 				&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "p", Labels: map[string]string{"job-name": "j"}, CreationTimestamp: metav1.NewTime(start.Add(c.podAfter))}},
 			)}
 			err := h.WaitJob(t.Context(), "j", timeout, func(context.Context, []corev1.Pod) (bool, error) { return false, nil })
-			wantError(t, err, c.event)
+			testutil.WantError(t, t.Name(), err, c.event)
 			if got := time.Since(start).Truncate(time.Second); got != c.takes {
 				t.Errorf("%+v: the wait took %s", c, got)
 			}

@@ -14,6 +14,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 	"k8s.io/client-go/dynamic/fake"
 	clienttesting "k8s.io/client-go/testing"
+
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 )
 
 // one decodes one object and labels it as managed.
@@ -157,9 +159,7 @@ func TestImmutableObjectsAreRecreated(t *testing.T) {
 			client, writes := strict(t, c.resource, c.valid, one(t, strings.Replace(c.object, "%s", "a", 1)))
 			next := strings.NewReplacer("%s", "b", ", labels: {theirs: a}", "").Replace(c.object)
 			err := client.Apply(t.Context(), Objects{one(t, next)})
-			if (c.err == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.err) {
-				t.Errorf("got %v, want %q", err, c.err)
-			}
+			testutil.WantError(t, t.Name(), err, c.err)
 			if !slices.Equal(*writes, c.want) {
 				t.Errorf("wrote %q, want %q", *writes, c.want)
 			}

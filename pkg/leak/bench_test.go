@@ -10,9 +10,10 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
+
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 )
 
 // benchNeedles is how many secrets the benchmark looks for.
@@ -90,7 +91,7 @@ func benchLog(size int) []byte {
 }
 
 func benchScanner(b *testing.B, s *Scanner, path string) {
-	before := processorTime(b)
+	before := testutil.CPUTime(b)
 	for b.Loop() {
 		file, err := os.Open(path)
 		if err != nil {
@@ -102,16 +103,7 @@ func benchScanner(b *testing.B, s *Scanner, path string) {
 			b.Fatalf("found %v (%v)", found, err)
 		}
 	}
-	rate(b, processorTime(b)-before)
-}
-
-// processorTime returns the CPU time that this process has used so far.
-func processorTime(b *testing.B) time.Duration {
-	var usage syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &usage); err != nil {
-		b.Fatal(err)
-	}
-	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
+	rate(b, testutil.CPUTime(b)-before)
 }
 
 // benchCommand runs a program that must find nothing (exit code 1) and measures its CPU time, which includes its small

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/fakevault"
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/wire"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
@@ -62,7 +63,7 @@ func TestDefaultClientIsSeparateFromTheLoad(t *testing.T) {
 		Ingress: &Ingress{Address: vault.URL, Via: vault.Listener.Addr().String(), CA: vault.CA()},
 		Timeout: time.Minute, DialTimeout: time.Minute,
 	}, 0)
-	eventually(t, "a default client", func() bool { return p.ResetDefaultClient(t.Context()) == nil })
+	testutil.Eventually(t, "a default client", func() bool { return p.ResetDefaultClient(t.Context()) == nil })
 	vault.Intercept(func(w http.ResponseWriter, r *http.Request) {
 		if r.ProtoMajor == 2 {
 			w.WriteHeader(http.StatusServiceUnavailable)
@@ -70,9 +71,9 @@ func TestDefaultClientIsSeparateFromTheLoad(t *testing.T) {
 	})
 	served, _ := p.collector.defaultClientSince(time.Time{})
 	from := served[0].At.Add(time.Millisecond)
-	eventually(t, "an outage", func() bool { return Longest(p.DefaultClient(from, time.Now()).Windows).Open })
+	testutil.Eventually(t, "an outage", func() bool { return Longest(p.DefaultClient(from, time.Now()).Windows).Open })
 	vault.Intercept(nil)
-	eventually(t, "its end", func() bool { return p.DefaultClient(from, time.Now()).Served })
+	testutil.Eventually(t, "its end", func() bool { return p.DefaultClient(from, time.Now()).Served })
 	if err := p.Stop(t.Context()); err != nil {
 		t.Fatal(err)
 	}

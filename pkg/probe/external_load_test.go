@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/history"
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/fakevault"
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/raced"
@@ -34,7 +35,7 @@ func testLoadFromOutside(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "operations", func() bool { return len(o.Operations()) > 50 })
+	testutil.Eventually(t, "operations", func() bool { return len(o.Operations()) > 50 })
 	final, err := o.Final(t.Context())
 	if err != nil {
 		t.Fatal(err)

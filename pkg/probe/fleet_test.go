@@ -17,6 +17,7 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 	k8stesting "k8s.io/client-go/testing"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/history"
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/agent"
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/fakevault"
@@ -73,7 +74,7 @@ func TestAFleetSharesTheLoad(t *testing.T) {
 		}
 	}
 	started := time.Now()
-	eventually(t, "operations of every member", func() bool {
+	testutil.Eventually(t, "operations of every member", func() bool {
 		return time.Since(started) > 2*time.Second && len(f.AppendHistory(nil)) > 300
 	})
 	final, err := f.Final(t.Context())

@@ -2,13 +2,12 @@ package probe
 
 import (
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/history"
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/fakevault"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
@@ -52,7 +51,7 @@ func TestOtherKindsDoNotCountAsTraffic(t *testing.T) {
 		t.Errorf("the rate is %g, want the register rate, 60", p.Rate())
 	}
 	started := time.Now()
-	eventually(t, "each kind", func() bool {
+	testutil.Eventually(t, "each kind", func() bool {
 		good, _ := kinds(p.Operations())
 		for _, kind := range allKinds {
 			if good[kind] == 0 {
@@ -101,33 +100,29 @@ func TestOtherKindsDoNotCountAsTraffic(t *testing.T) {
 
 // The responses of a real Vault are parsed correctly for every kind of operation.
 func TestEveryKindAgainstRealVault(t *testing.T) {
-	binary := testprogram.Vault(t)
-	v := newRealVault(t, binary)
-	v.start()
-	v.initialize()
-	v.unseal()
+	v := startRealVault(t)
 	v.mountKV("load")
-	v.call("POST", "sys/mounts/transit", map[string]any{"type": "transit"})
-	v.call("POST", "sys/mounts/ssh", map[string]any{"type": "ssh", "config": map[string]any{"default_lease_ttl": "1h"}})
-	v.call("POST", "ssh/roles/"+LeaseRole, map[string]any{"key_type": "otp", "default_user": "nobody", "cidr_list": LeaseHost + "/32"})
+	v.write("sys/mounts/transit", map[string]any{"type": "transit"})
+	v.write("sys/mounts/ssh", map[string]any{"type": "ssh", "config": map[string]any{"default_lease_ttl": "1h"}})
+	v.write("ssh/roles/"+LeaseRole, map[string]any{"key_type": "otp", "default_user": "nobody", "cidr_list": LeaseHost + "/32"})
 	host, err := os.Hostname()
 	if err != nil {
 		t.Fatal(err)
 	}
 	opts := every(Options{
-		Address: v.url, CA: v.ca, ServerName: "vault.test", Token: v.token, Mount: "load", Pods: map[string]string{host: "127.0.0.1"},
+		Address: v.Address, CA: v.ca, ServerName: "localhost", Token: v.Keys.RootToken, Mount: "load", Pods: map[string]string{host: "127.0.0.1"},
 		// On a slow machine operations must wait, not fail.
 		Timeout: time.Minute, DialTimeout: time.Minute, Keys: 250,
 	})
 	p, _ := local(t, opts, v.port)
-	eventually(t, "the cluster ID, raft index and raft term", func() bool {
+	testutil.Eventually(t, "the cluster ID, raft index and raft term", func() bool {
 		reportedKinds := map[timeline.Kind]bool{}
 		for _, e := range opts.Log.Events() {
 			reportedKinds[e.Kind] = reportedKinds[e.Kind] || e.Value != ""
 		}
 		return reportedKinds[timeline.Cluster] && reportedKinds[timeline.Index] && reportedKinds[timeline.Term]
 	})
-	eventually(t, "a success of every kind, uses of revoked grants, and a renewal", func() bool {
+	testutil.Eventually(t, "a success of every kind, uses of revoked grants, and a renewal", func() bool {
 		denied, renewed := map[string]bool{}, false
 		for _, o := range p.Operations() {
 			if o.Denied {
@@ -159,7 +154,7 @@ func TestEveryKindAgainstRealVault(t *testing.T) {
 	if len(final.Journals["journal-0"]) != good[history.Append] {
 		t.Errorf("the journal has %d entries, %d were appended", len(final.Journals["journal-0"]), good[history.Append])
 	}
-	log, err := os.ReadFile(filepath.Join(v.dir, "log"))
+	log, err := os.ReadFile(v.Log())
 	if err != nil {
 		t.Fatal(err)
 	}

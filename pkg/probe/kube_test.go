@@ -15,6 +15,7 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 	clienttesting "k8s.io/client-go/testing"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
@@ -93,19 +94,19 @@ func TestWatch(t *testing.T) {
 	same.Annotations = map[string]string{"changed": "yes"}
 	must(client.CoreV1().Pods("vault").Update(ctx, same, metav1.UpdateOptions{}))
 	must(client.CoreV1().Pods("vault").Update(ctx, vaultPod("vault-1", "10.0.0.2", "true"), metav1.UpdateOptions{}))
-	eventually(t, "a new label", func() bool { return last(timeline.Label, "vault-1") == "true" })
+	testutil.Eventually(t, "a new label", func() bool { return last(timeline.Label, "vault-1") == "true" })
 	if n := len(log.Events()) - before; n != 1 {
 		t.Errorf("%d events for one change of a label and one that does not matter", n)
 	}
-	eventually(t, "a new IP", func() bool { mu.Lock(); defer mu.Unlock(); return ips["vault-1"] == "10.0.0.2" })
+	testutil.Eventually(t, "a new IP", func() bool { mu.Lock(); defer mu.Unlock(); return ips["vault-1"] == "10.0.0.2" })
 
 	must(nil, client.CoreV1().Pods("vault").Delete(ctx, "vault-0", metav1.DeleteOptions{}))
-	eventually(t, "a pod gone", func() bool { return last(timeline.Label, "vault-0") == "gone" })
-	eventually(t, "its IP gone", func() bool { mu.Lock(); defer mu.Unlock(); return len(ips) == 1 })
+	testutil.Eventually(t, "a pod gone", func() bool { return last(timeline.Label, "vault-0") == "gone" })
+	testutil.Eventually(t, "its IP gone", func() bool { mu.Lock(); defer mu.Unlock(); return len(ips) == 1 })
 	must(client.DiscoveryV1().EndpointSlices("vault").Create(ctx, slice("b", endpoint("vault-3", nil)), metav1.CreateOptions{}))
-	eventually(t, "a second slice", func() bool { return last(timeline.Endpoints, "vault-active") == "vault-0,vault-1,vault-3" })
+	testutil.Eventually(t, "a second slice", func() bool { return last(timeline.Endpoints, "vault-active") == "vault-0,vault-1,vault-3" })
 	must(nil, client.DiscoveryV1().EndpointSlices("vault").Delete(ctx, "a", metav1.DeleteOptions{}))
-	eventually(t, "a slice gone", func() bool { return last(timeline.Endpoints, "vault-active") == "vault-3" })
+	testutil.Eventually(t, "a slice gone", func() bool { return last(timeline.Endpoints, "vault-active") == "vault-3" })
 }
 
 // OpenBao uses a different label for its active pod.

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/history"
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/fakevault"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
@@ -25,16 +26,16 @@ func TestAProberThatOnlyLogsIn(t *testing.T) {
 	}
 	p, _ := local(t, opts, portOf(t, vault.URL))
 	logins := func() []timeline.Event { return Events(p.Operations(), LoginKind) }
-	eventually(t, "a second of logins", func() bool { return Measure(logins(), time.Time{}, time.Now()).OK > 50 })
+	testutil.Eventually(t, "a second of logins", func() bool { return Measure(logins(), time.Time{}, time.Now()).OK > 50 })
 	var resume func()
 	stalled := bracket(p, func() { resume = vault.Stall() })
 	defer resume()
-	eventually(t, "half a second of logins that time out", func() bool {
+	testutil.Eventually(t, "half a second of logins that time out", func() bool {
 		m := Measure(logins(), stalled.after, time.Now())
 		return m.Total-m.OK >= 25
 	})
 	resumed := bracket(p, resume)
-	eventually(t, "logins after the stall", func() bool { return recovered(logins(), stalled, 50) })
+	testutil.Eventually(t, "logins after the stall", func() bool { return recovered(logins(), stalled, 50) })
 	if err := p.Stop(t.Context()); err != nil {
 		t.Fatal(err)
 	}

@@ -12,6 +12,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/history"
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/fakevault"
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/wire"
@@ -58,11 +59,11 @@ func TestLoadWithoutTLS(t *testing.T) {
 		},
 	}, portOf(t, pod.URL))
 	for _, route := range []string{RouteService, "vault-0"} {
-		eventually(t, "a successful write through "+route, func() bool {
+		testutil.Eventually(t, "a successful write through "+route, func() bool {
 			return slices.ContainsFunc(p.Operations(), func(o Operation) bool { return o.Route == route && o.Kind == history.Write && o.Outcome == history.OK })
 		})
 	}
-	eventually(t, "an active pod", func() bool {
+	testutil.Eventually(t, "an active pod", func() bool {
 		return slices.ContainsFunc(log.Events(), func(e timeline.Event) bool { return e.Kind == timeline.Leader && e.Value == "active" })
 	})
 	if final, err := p.Final(t.Context()); err != nil || len(final.Registers) == 0 {

@@ -19,6 +19,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/fake"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/history"
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/agent"
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/fakevault"
@@ -69,20 +70,6 @@ func portOf(t *testing.T, address string) int {
 	return port
 }
 
-func eventually(t *testing.T, what string, is func() bool) {
-	t.Helper()
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	timeout := time.After(time.Minute)
-	for !is() {
-		select {
-		case <-tick.C:
-		case <-timeout:
-			t.Fatalf("%s: not within a minute", what)
-		}
-	}
-}
-
 func TestProberFromStartToStop(t *testing.T) {
 	vault := fakevault.New("vault-0")
 	defer vault.Close()
@@ -103,22 +90,22 @@ func TestProberFromStartToStop(t *testing.T) {
 		}
 		return n
 	}
-	eventually(t, "operations before the fault", func() bool { return count(timeline.Operation, "vault-0") > 100 })
+	testutil.Eventually(t, "operations before the fault", func() bool { return count(timeline.Operation, "vault-0") > 100 })
 	// The two states are sampled separately, so one does not imply the other.
-	eventually(t, "an active, unsealed pod", func() bool { return count(timeline.Leader, "active") > 0 && count(timeline.Seal, "unsealed") > 0 })
+	testutil.Eventually(t, "an active, unsealed pod", func() bool { return count(timeline.Leader, "active") > 0 && count(timeline.Seal, "unsealed") > 0 })
 
 	sealed := bracket(p, func() { vault.Become(true, true, "") })
-	eventually(t, "a sealed pod", func() bool { return count(timeline.Seal, "sealed") > 0 })
-	eventually(t, "half a second of failures", func() bool {
+	testutil.Eventually(t, "a sealed pod", func() bool { return count(timeline.Seal, "sealed") > 0 })
+	testutil.Eventually(t, "half a second of failures", func() bool {
 		m := Measure(log.Events(), sealed.after, time.Now())
 		return m.Total-m.OK >= 100
 	})
 	unsealed := bracket(p, func() { vault.Become(true, false, "") })
-	eventually(t, "an unsealed pod", func() bool { return count(timeline.Seal, "unsealed") > 1 })
-	eventually(t, "the end of the outage", func() bool { return recovered(log.Events(), sealed, 200) })
+	testutil.Eventually(t, "an unsealed pod", func() bool { return count(timeline.Seal, "unsealed") > 1 })
+	testutil.Eventually(t, "the end of the outage", func() bool { return recovered(log.Events(), sealed, 200) })
 
 	p.SetPods(map[string]string{"vault-1": "127.0.0.1"}) // the server identifies itself as vault-0
-	eventually(t, "another pod to be sampled", func() bool {
+	testutil.Eventually(t, "another pod to be sampled", func() bool {
 		return slices.ContainsFunc(log.Events(), func(e timeline.Event) bool {
 			return e.Kind == timeline.Leader && e.Subject == "vault-1" && e.Value == "unreachable"
 		})
@@ -182,7 +169,7 @@ func TestAProberThatDies(t *testing.T) {
 		Address: vault.URL, CA: vault.CA(), ServerName: fakevault.ServerName, Token: fakevault.Token, Log: timeline.New(nil),
 	}, portOf(t, vault.URL))
 	p.link.http.Transport.(*breakable).broken.Store(true)
-	eventually(t, "the loss to be seen", func() bool { return p.collector.problem(time.Now().Add(time.Minute)) != nil })
+	testutil.Eventually(t, "the loss to be seen", func() bool { return p.collector.problem(time.Now().Add(time.Minute)) != nil })
 	if err := p.collector.problem(time.Now()); err != nil {
 		t.Errorf("a short interruption is already reported: %v", err)
 	}

@@ -8,12 +8,14 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 )
 
 func TestProberOfARelease(t *testing.T) {
 	release := t.TempDir()
-	write(t, filepath.Join(release, Programs, "prober"), "native")
-	write(t, filepath.Join(release, Programs, ProberFile("riscv64")), "other")
+	testutil.WriteFile(t, filepath.Join(release, Programs, "prober"), "native")
+	testutil.WriteFile(t, filepath.Join(release, Programs, ProberFile("riscv64")), "other")
 	t.Setenv("PATH", t.TempDir()) // a release does not require Go
 	for arch, want := range map[string]string{runtime.GOARCH: "native", "riscv64": "other"} {
 		if got, err := findProber(t.Context(), release, arch); err != nil || string(got) != want {
@@ -31,9 +33,9 @@ func TestProberOfARelease(t *testing.T) {
 // The sources are a small module, because a cross-compilation of the real prober takes long without a cache.
 func TestProberIsCompiledForTheNodesFromAReplaceDirective(t *testing.T) {
 	dir, temp := t.TempDir(), t.TempDir()
-	write(t, filepath.Join(dir, "checkout", "go.mod"), "module "+modulePath+"\n\ngo 1.26.0\n")
-	write(t, filepath.Join(dir, "checkout", "pkg/probe/cmd/prober/main.go"), "package main\n\nfunc main() {}\n")
-	write(t, filepath.Join(dir, "tests", "go.mod"), "module example.org/tests\n\ngo 1.26.0\n\nrequire "+modulePath+" v0.0.0\n\nreplace "+modulePath+" => ../checkout\n")
+	testutil.WriteFile(t, filepath.Join(dir, "checkout", "go.mod"), "module "+modulePath+"\n\ngo 1.26.0\n")
+	testutil.WriteFile(t, filepath.Join(dir, "checkout", "pkg/probe/cmd/prober/main.go"), "package main\n\nfunc main() {}\n")
+	testutil.WriteFile(t, filepath.Join(dir, "tests", "go.mod"), "module example.org/tests\n\ngo 1.26.0\n\nrequire "+modulePath+" v0.0.0\n\nreplace "+modulePath+" => ../checkout\n")
 	t.Chdir(filepath.Join(dir, "tests"))
 	t.Setenv("GOWORK", "off")
 	t.Setenv("GOOS", "darwin") // the user's settings must not apply

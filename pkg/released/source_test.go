@@ -3,23 +3,14 @@ package released
 import (
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"path/filepath"
 	"runtime/debug"
 	"strings"
 	"sync/atomic"
 	"testing"
-)
 
-func write(t *testing.T, name, content string) {
-	t.Helper()
-	if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(name, []byte(content), 0o644); err != nil {
-		t.Fatal(err)
-	}
-}
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
+)
 
 func TestOwnModule(t *testing.T) {
 	release := debug.Module{Path: modulePath, Version: "v0.1.0", Sum: "h1:x"}
@@ -75,7 +66,7 @@ func TestOnlyAReplacementIsDownloaded(t *testing.T) {
 	t.Setenv("GOMODCACHE", t.TempDir())
 	t.Setenv("GOWORK", "off")
 	dir := t.TempDir()
-	write(t, filepath.Join(dir, "go.mod"), "module example.org/tests\n\ngo 1.26.0\n\nrequire "+modulePath+" v0.0.1\n")
+	testutil.WriteFile(t, filepath.Join(dir, "go.mod"), "module example.org/tests\n\ngo 1.26.0\n\nrequire "+modulePath+" v0.0.1\n")
 	t.Chdir(dir)
 	_, err := moduleDir(t.Context(), &debug.Module{Path: modulePath, Version: "v0.0.1", Sum: "h1:x"})
 	if got := requiredDir(t.Context()); err == nil || got != "" || requests.Load() > 0 {
@@ -88,8 +79,8 @@ func TestOnlyAReplacementIsDownloaded(t *testing.T) {
 
 func TestSourcesOfAReplaceDirective(t *testing.T) {
 	dir := t.TempDir()
-	write(t, filepath.Join(dir, "checkout", "go.mod"), "module "+modulePath+"\n")
-	write(t, filepath.Join(dir, "tests", "go.mod"), "module example.org/tests\n\ngo 1.26.0\n\nrequire "+modulePath+" v0.0.0\n\nreplace "+modulePath+" => ../checkout\n")
+	testutil.WriteFile(t, filepath.Join(dir, "checkout", "go.mod"), "module "+modulePath+"\n")
+	testutil.WriteFile(t, filepath.Join(dir, "tests", "go.mod"), "module example.org/tests\n\ngo 1.26.0\n\nrequire "+modulePath+" v0.0.0\n\nreplace "+modulePath+" => ../checkout\n")
 	t.Setenv("GOWORK", "off")
 	t.Chdir(filepath.Join(dir, "tests"))
 	if got, want := requiredDir(t.Context()), filepath.Join(dir, "checkout"); got != want {

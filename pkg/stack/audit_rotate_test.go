@@ -134,16 +134,16 @@ func TestContainerStopsPromptly(t *testing.T) {
 		t.Fatal("Vault does not reload the certificate as PID 1")
 	}
 	start := time.Now()
-	if err := p.cmd.Process.Signal(syscall.SIGTERM); err != nil {
+	if err := p.process.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
 	select {
-	case <-p.ended:
+	case <-p.process.Done():
 	case <-time.After(stopWithin):
 		t.Fatalf("Vault still runs %s after SIGTERM", stopWithin)
 	}
 	t.Logf("stopped after %s", time.Since(start).Round(time.Millisecond))
-	if err := syscall.Kill(-p.cmd.Process.Pid, 0); !errors.Is(err, syscall.ESRCH) {
+	if err := syscall.Kill(-p.process.Pid, 0); !errors.Is(err, syscall.ESRCH) {
 		t.Errorf("a process of the container remains after Vault exited (%v)", err)
 	}
 }

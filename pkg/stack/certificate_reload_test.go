@@ -115,7 +115,7 @@ func TestEarlySIGHUPDoesNotKillTheContainer(t *testing.T) {
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
 	// The shell needs a moment to set its trap.
-	for deadline := time.Now().Add(5 * time.Second); ignored(p.cmd.Process.Pid) == 0 && time.Now().Before(deadline); {
+	for deadline := time.Now().Add(5 * time.Second); ignored(p.process.Pid) == 0 && time.Now().Before(deadline); {
 		<-tick.C
 	}
 	answered := make(chan bool, 1)
@@ -127,10 +127,10 @@ func TestEarlySIGHUPDoesNotKillTheContainer(t *testing.T) {
 				t.Fatal("Vault does not respond")
 			}
 			return
-		case <-p.ended:
+		case <-p.process.Done():
 			t.Fatal("the container exited")
 		case <-tick.C:
-			_ = p.cmd.Process.Signal(syscall.SIGHUP)
+			_ = p.process.Signal(syscall.SIGHUP)
 		}
 	}
 }

@@ -22,6 +22,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
+	"github.com/vaultproof/vaultproof/pkg/child"
 	"github.com/vaultproof/vaultproof/pkg/issuer"
 )
 
@@ -36,22 +38,16 @@ func (v *volume) write(files map[string][]byte) {
 	v.t.Helper()
 	v.next++
 	name := fmt.Sprintf("..%d", v.next)
-	must := func(err error) {
-		v.t.Helper()
-		if err != nil {
-			v.t.Fatal(err)
-		}
-	}
-	must(os.MkdirAll(filepath.Join(v.dir, name), 0o755))
+	testutil.Must(v.t, os.MkdirAll(filepath.Join(v.dir, name), 0o755))
 	for file, content := range files {
-		must(os.WriteFile(filepath.Join(v.dir, name, file), content, 0o600))
+		testutil.Must(v.t, os.WriteFile(filepath.Join(v.dir, name, file), content, 0o600))
 		if v.next == 1 {
-			must(os.Symlink(filepath.Join("..data", file), filepath.Join(v.dir, file)))
+			testutil.Must(v.t, os.Symlink(filepath.Join("..data", file), filepath.Join(v.dir, file)))
 		}
 	}
 	fresh := filepath.Join(v.dir, "..data_tmp")
-	must(os.Symlink(name, fresh))
-	must(os.Rename(fresh, filepath.Join(v.dir, "..data")))
+	testutil.Must(v.t, os.Symlink(name, fresh))
+	testutil.Must(v.t, os.Rename(fresh, filepath.Join(v.dir, "..data")))
 }
 
 // podVault runs the Vault container locally, with the command and configuration from the manifests.
@@ -61,8 +57,7 @@ type podVault struct {
 	address string
 	ca      *issuer.CA
 	tls     *volume
-	cmd     *exec.Cmd
-	ended   chan struct{}
+	process *child.Process
 }
 
 // startPodVault applies change to the command, starts it, and kills it when the test ends.
@@ -74,7 +69,7 @@ func startPodVault(t *testing.T, change ...func(*exec.Cmd)) *podVault {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &podVault{t: t, dir: dir, ca: ca, tls: &volume{t: t, dir: filepath.Join(dir, "tls")}, ended: make(chan struct{})}
+	p := &podVault{t: t, dir: dir, ca: ca, tls: &volume{t: t, dir: filepath.Join(dir, "tls")}}
 	p.rotate()
 	for _, name := range []string{"data", "config", "audit"} {
 		if err := os.MkdirAll(filepath.Join(dir, name), 0o700); err != nil {
@@ -94,35 +89,23 @@ func startPodVault(t *testing.T, change ...func(*exec.Cmd)) *podVault {
 	}
 	command := vaultCommand(t, typed(t, objects, "StatefulSet", statefulSetName, &appsv1.StatefulSet{}).Spec.Template.Spec)
 	script := movedTo(dir, binary).Replace(command[2])
-	p.cmd = exec.Command(command[0], command[1], script)
-	p.cmd.Env = append(os.Environ(), "VAULT_RAFT_NODE_ID=vault-0", "VAULT_API_ADDR=https://"+p.address, "VAULT_CLUSTER_ADDR=https://"+testprogram.Address(t))
+	cmd := exec.Command(command[0], command[1], script)
+	cmd.Env = append(os.Environ(), "VAULT_RAFT_NODE_ID=vault-0", "VAULT_API_ADDR=https://"+p.address, "VAULT_CLUSTER_ADDR=https://"+testprogram.Address(t))
 	// Use a separate process group, so that all processes can be killed together, as in a container.
-	p.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	for _, c := range change {
-		c(p.cmd)
+		c(cmd)
 	}
-	log, err := os.Create(filepath.Join(dir, "log"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	p.cmd.Stdout, p.cmd.Stderr = log, log
-	err = p.cmd.Start()
-	if errors.Is(err, syscall.EPERM) && p.cmd.SysProcAttr.Cloneflags != 0 {
+	log := filepath.Join(dir, "log")
+	p.process, err = child.Start(cmd, log)
+	if errors.Is(err, syscall.EPERM) && cmd.SysProcAttr.Cloneflags != 0 {
 		t.Skipf("no namespaces on this machine: %v", err)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	go func() {
-		_ = p.cmd.Wait()
-		close(p.ended)
-	}()
+	testutil.Must(t, err)
 	t.Cleanup(func() {
-		_ = syscall.Kill(-p.cmd.Process.Pid, syscall.SIGKILL)
-		<-p.ended
+		testutil.Must(t, p.process.Kill())
 		if t.Failed() {
-			text, _ := os.ReadFile(log.Name())
-			t.Logf("container output:\n%s", text)
+			t.Logf("container output:\n%s", child.Tail(log, 1<<20))
 		}
 	})
 	return p
@@ -200,16 +183,12 @@ func (p *podVault) served(ctx context.Context) string {
 func (p *podVault) awaitServed(want string, within time.Duration) bool {
 	ctx, cancel := context.WithTimeout(p.t.Context(), within)
 	defer cancel()
-	for p.served(ctx) != want {
-		select {
-		case <-time.After(20 * time.Millisecond):
-		case <-ctx.Done():
-			return false
-		case <-p.ended:
+	return testutil.Within(within, func() bool {
+		if p.process.Exited() {
 			p.t.Fatal("the container exited")
 		}
-	}
-	return true
+		return p.served(ctx) == want
+	})
 }
 
 // open initializes and unseals Vault, and returns a root token.
@@ -227,20 +206,10 @@ func (p *podVault) open() string {
 		p.t.Fatal(err)
 	}
 	client.SetToken(keys.RootToken)
-	ctx, cancel := context.WithTimeout(p.t.Context(), time.Minute)
-	defer cancel()
-	for {
-		// SIGHUP also makes Vault reopen its audit file.
-		err := client.Sys().EnableAuditWithOptions("file", &api.EnableAuditOptions{Type: "file", Options: map[string]string{"file_path": p.audit()}})
-		if err == nil {
-			return keys.RootToken
-		}
-		select {
-		case <-time.After(100 * time.Millisecond):
-		case <-ctx.Done():
-			p.t.Fatalf("Vault does not become active: %v", err)
-		}
-	}
+	// SIGHUP also makes Vault reopen its audit file.
+	audit := &api.EnableAuditOptions{Type: "file", Options: map[string]string{"file_path": p.audit()}}
+	testutil.Retry(p.t, "an active Vault", func() error { return client.Sys().EnableAuditWithOptions("file", audit) })
+	return keys.RootToken
 }
 
 func (p *podVault) awaitServedAny(within time.Duration) bool {

@@ -17,6 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	clienttesting "k8s.io/client-go/testing"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
@@ -169,9 +170,7 @@ func TestPreflightComparesAPatchedSizeWithThePVCs(t *testing.T) {
 			objects = append(objects, claim)
 		}
 		err := preflight(t.Context(), client("", objects...), withPatches(c.patch))
-		if (err == nil) != (c.want == "") || !strings.Contains(fmt.Sprint(err), c.want) {
-			t.Errorf("%s: got %v, want %q", name, err, c.want)
-		}
+		testutil.WantError(t, name, err, c.want)
 	}
 }
 

@@ -85,7 +85,7 @@ func TestWithRoot(t *testing.T) {
 	if !errors.Is(err, boom) || v.Alive(token) {
 		t.Errorf("error %v, the token is alive: %t; want it revoked although the work failed", err, v.Alive(token))
 	}
-	if n := liveRoots(t, v); n != 1 {
+	if n := vaulttest.RootTokens(t, v.Root()); n != 1 {
 		t.Errorf("%d live root tokens, want the first one only", n)
 	}
 
@@ -151,25 +151,6 @@ func TestGrants(t *testing.T) {
 			t.Errorf("with %s: %v, want %v", have, err, want)
 		}
 	}
-}
-
-// liveRoots counts the tokens with the policy root.
-func liveRoots(t *testing.T, v *vaulttest.Vault) (n int) {
-	t.Helper()
-	list, err := v.Root().Logical().List("auth/token/accessors")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, accessor := range list.Data["keys"].([]any) {
-		s, err := v.Root().Auth().Token().LookupAccessor(accessor.(string))
-		if err != nil {
-			continue
-		}
-		if p, _ := s.TokenPolicies(); slices.Contains(p, "root") {
-			n++
-		}
-	}
-	return n
 }
 
 func TestWithRootWithoutCustody(t *testing.T) {

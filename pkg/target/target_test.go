@@ -17,6 +17,8 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 	"k8s.io/client-go/rest"
 	kubetesting "k8s.io/client-go/testing"
+
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 )
 
 func set(namespace, component string) appsv1.StatefulSet {
@@ -34,9 +36,7 @@ func TestChooseStatefulSet(t *testing.T) {
 		"two":                   {[]appsv1.StatefulSet{set("b", "server"), set("a", "server")}, "2 Vaults in any namespace (a/vault, b/vault)"},
 	} {
 		_, err := chooseStatefulSet(c.sets, "")
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: error %v, want one with %q", name, err, c.want)
-		}
+		testutil.WantError(t, name, err, c.want)
 	}
 }
 
@@ -154,9 +154,7 @@ func TestWhole(t *testing.T) {
 		"two active":   {active, "is_self on 2 of 3"},
 	} {
 		err := target.Healthy([]PodState{state("vault-0", active), state("vault-1", nil), state("vault-2", c.third)})
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: error %v, want one with %q", name, err, c.want)
-		}
+		testutil.WantError(t, name, err, c.want)
 	}
 	if err := target.Healthy([]PodState{state("vault-0", active)}); err == nil {
 		t.Error("one pod of three counts as healthy")

@@ -9,6 +9,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -33,9 +34,7 @@ func TestUnsealedInTime(t *testing.T) {
 	} {
 		events := append([]timeline.Event{{Kind: timeline.Bound, Subject: timeline.BoundSealed, Value: "20s"}}, c.events...)
 		err := UnsealedInTime(simulatedCase(1), Result{At: at, Events: events}, "vault-0")
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %v, want %q", name, err, c.want)
-		}
+		testutil.WantError(t, name, err, c.want)
 	}
 }
 

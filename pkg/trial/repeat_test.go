@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/probe"
@@ -45,9 +46,7 @@ func TestWithinBudget(t *testing.T) {
 		"no trial at all": {nil, "no trial"},
 	} {
 		err := WithinBudget(c.results, budget)
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %v, want %q", name, err, c.want)
-		}
+		testutil.WantError(t, name, err, c.want)
 	}
 	if err := WithinBudget([]Result{outage(0)}, 0); err == nil {
 		t.Error("without a budget every outage passes")
@@ -72,9 +71,7 @@ func TestCheckMedian(t *testing.T) {
 		"three, the most slow": {[]Result{fast, slow, slow}, "want at most 2s; after the injection"},
 	} {
 		err := HeldToBudget(&conformance.Case{Usual: usual}, c.results, 7*time.Second)
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %v, want %q", name, err, c.want)
-		}
+		testutil.WantError(t, name, err, c.want)
 	}
 	if err := HeldToBudget(&conformance.Case{}, []Result{slow, slow, slow}, 7*time.Second); err != nil {
 		t.Errorf("without a median budget: %v", err)

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -60,9 +61,7 @@ func TestTookOver(t *testing.T) {
 		"one whose events are not kept so long": {forgotten, "", false},
 	} {
 		err := TookOver(c.res)
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %v, want %q", name, err, c.want)
-		}
+		testutil.WantError(t, name, err, c.want)
 		if isReelected(err) != c.allReelected || conformance.IsFailure(err) != (c.want != "" && !c.allReelected) {
 			t.Errorf("%s: %v, want it left to other trials: %t", name, err, c.allReelected)
 		}

@@ -2,11 +2,11 @@ package bootstrap
 
 import (
 	"errors"
-	"strings"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -30,8 +30,6 @@ func TestFormOneCluster(t *testing.T) {
 		"two and silence": {[]target.PodState{ok("vault-0", "a"), unreachable, ok("vault-1", "b")}, "reports 2 cluster_ids"},
 	} {
 		err := matchResult(c.ids, formOneCluster())
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %v, want %q", name, err, c.want)
-		}
+		testutil.WantError(t, name, err, c.want)
 	}
 }

@@ -3,12 +3,12 @@ package bootstrap
 import (
 	"context"
 	"errors"
-	"strings"
 	"testing"
 	"testing/synctest"
 
 	. "github.com/onsi/gomega"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
 )
@@ -40,9 +40,7 @@ func TestHavePreflightBeforeKeys(t *testing.T) {
 		"nothing":             {nil, "no unseal key"},
 	} {
 		err := matchResult(c.calls, havePreflightBeforeKeys(p))
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %v, want %q", name, err, c.want)
-		}
+		testutil.WantError(t, name, err, c.want)
 	}
 }
 
@@ -59,9 +57,7 @@ func TestStaysUninitialized(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			err := assertionResult(func(g Gomega) { expectStaysUninitialized(t.Context(), g, &conformance.Case{}, "twin-0", c.query) })
-			if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
-				t.Errorf("%s: %v, want %q", name, err, c.want)
-			}
+			testutil.WantError(t, name, err, c.want)
 		})
 	}
 }

@@ -6,15 +6,9 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-)
 
-// wants fails the test unless err contains want. An empty want expects no error.
-func wants(t *testing.T, name string, err error, want string) {
-	t.Helper()
-	if (want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), want) {
-		t.Errorf("%s: error %v, want %q", name, err, want)
-	}
-}
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
+)
 
 const sidecarLog = `2026-01-02T03:04:05.678Z {"time":"2026-01-02T03:04:05Z","level":"INFO","msg":"bootstrap sidecar started","pod":"vault-0"}
 2026-01-02T03:04:06.678Z {"time":"2026-01-02T03:04:06Z","level":"INFO","msg":"state custody-proven","pod":"vault-0","reason":"empty-unclaimed"}
@@ -52,7 +46,7 @@ func TestInitializeOnlyOrdinalZero(t *testing.T) {
 		"an unreadable log":    {initTraces{pod: "vault-1"}, "vault-1 contains no state transition"},
 		"not a StatefulSet's":  {initTraces{pod: "vault-x7k2q", transitions: 1}, "no ordinal"},
 	} {
-		wants(t, name, matchResult([]initTraces{first, c.second}, initializeOnlyOrdinalZero()), c.want)
+		testutil.WantError(t, name, matchResult([]initTraces{first, c.second}, initializeOnlyOrdinalZero()), c.want)
 	}
 	if err := matchResult([]initTraces{{pod: "vault-0"}}, initializeOnlyOrdinalZero()); !errors.Is(err, errNoEvidence) {
 		t.Errorf("a log without transitions: %v, want errNoEvidence", err)
@@ -70,7 +64,7 @@ func TestBeCompletedClaim(t *testing.T) {
 		`hvs.not-a-claim`:    "not an init claim with a holder",
 	} {
 		err := matchResult([]byte(raw), beCompletedClaim("vault-init-claim", "vault-0"))
-		wants(t, raw, err, want)
+		testutil.WantError(t, raw, err, want)
 		if err != nil && strings.Contains(err.Error(), "hvs.") {
 			t.Errorf("the message repeats the content: %v", err)
 		}

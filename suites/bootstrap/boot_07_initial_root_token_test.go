@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/vault/api"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/custody"
 )
 
@@ -26,7 +27,7 @@ func TestBeRevoked(t *testing.T) {
 		"disabled":      {[]rootVersion{{version: "3", state: custody.Disabled}}, ""},
 		"not looked up": {[]rootVersion{{version: "4", state: custody.Enabled}}, "was not tested against Vault"},
 	} {
-		wants(t, name, matchResult(c.versions, beRevoked("vault-root-token")), c.want)
+		testutil.WantError(t, name, matchResult(c.versions, beRevoked("vault-root-token")), c.want)
 	}
 	if anyRefused([]rootVersion{{state: custody.Destroyed}, {lookedUp: true, alive: true}}) || !anyRefused([]rootVersion{refused}) {
 		t.Error("anyRefused misclassifies the versions")

@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/vault/api"
 
 	"github.com/vaultproof/vaultproof/deploy/audit"
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/ceremony/vaulttest"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/walk"
@@ -36,7 +37,7 @@ func TestFindNoRootToken(t *testing.T) {
 		"an admin finds none":    {[]walk.Token{admin, provisioner}, ""},
 		"an admin finds one":     {[]walk.Token{admin, forgotten}, "accessor f"},
 	} {
-		wants(t, name, evaluate(c.tokens...), c.want)
+		testutil.WantError(t, name, evaluate(c.tokens...), c.want)
 	}
 	if err := evaluate(); !errors.Is(err, errNoEvidence) {
 		t.Errorf("an empty list: got %v, want an error that it proves nothing", err)
@@ -50,24 +51,18 @@ func TestFindNoRootToken(t *testing.T) {
 func TestRootTokenOutsideTheSample(t *testing.T) {
 	v := vaulttest.Start(t)
 	root, random := v.Root(), rand.New(rand.NewPCG(1, 1))
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	create := func(policy, ttl string) *api.Client {
 		secret, err := root.Auth().Token().CreateOrphan(&api.TokenCreateRequest{Policies: []string{policy}, TTL: ttl, NoDefaultPolicy: true})
-		must(err)
+		testutil.Must(t, err)
 		return v.Client(secret.Auth.ClientToken)
 	}
 	expect := func(name string, c *api.Client, beyondSample bool, suspected int, want string) {
 		t.Helper()
 		sample, err := walk.SampleTokens(t.Context(), c, random, 0)
-		must(err)
+		testutil.Must(t, err)
 		search := newRootSearch(sample)
-		must(search.complete(t.Context(), c, random, beyondSample))
-		wants(t, name, matchResult(search, findNoRootToken()), want)
+		testutil.Must(t, search.complete(t.Context(), c, random, beyondSample))
+		testutil.WantError(t, name, matchResult(search, findNoRootToken()), want)
 		if search.suspected != suspected || search.sampled() != (want == "") {
 			t.Errorf("%s: %d suspected root tokens after %s, want %d", name, search.suspected, search.coverage, suspected)
 		}
@@ -75,22 +70,22 @@ func TestRootTokenOutsideTheSample(t *testing.T) {
 			t.Errorf("%s: own token %+v is misclassified", name, sample.Own)
 		}
 	}
-	must(root.Sys().PutPolicy("audit", audit.Policy))
+	testutil.Must(t, root.Sys().PutPolicy("audit", audit.Policy))
 	auditor := create("audit", "1h")
 	expect("the supplied root token", root, true, 0, "")
 	expect("the initial root token", auditor, true, 1, "by auth/token/root")
 	expect("the initial root token in an audit", auditor, false, 1, "")
 
 	second := create("root", "")
-	must(root.Auth().Token().RevokeSelf(""))
+	testutil.Must(t, root.Auth().Token().RevokeSelf(""))
 	expect("a root token that never expires", auditor, true, 1, "by auth/token/create")
 
 	sample, err := walk.SampleTokens(t.Context(), auditor, random, walk.MaxTokens)
-	must(err)
-	must(second.Auth().Token().RevokeSelf(""))
+	testutil.Must(t, err)
+	testutil.Must(t, second.Auth().Token().RevokeSelf(""))
 	search := newRootSearch(sample)
-	must(search.complete(t.Context(), auditor, random, true))
-	wants(t, "a root token that was revoked after the sample", matchResult(search, findNoRootToken()), "")
+	testutil.Must(t, search.complete(t.Context(), auditor, random, true))
+	testutil.WantError(t, "a root token that was revoked after the sample", matchResult(search, findNoRootToken()), "")
 	expect("no root token", auditor, true, 0, "")
 }
 

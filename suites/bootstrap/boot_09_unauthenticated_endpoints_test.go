@@ -3,6 +3,8 @@ package bootstrap
 import (
 	"errors"
 	"testing"
+
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 )
 
 func TestAllBeRejected(t *testing.T) {
@@ -24,7 +26,7 @@ func TestAllBeRejected(t *testing.T) {
 		"redirects only":   {[]answer{refused(endpoints[0].path), {pod: "vault-1", path: endpoints[1].path, status: 307}}, "no pod handled PUT sys/rekey/init"},
 		"no requests":      {nil, "no pod handled"},
 	} {
-		wants(t, name, matchResult(c.answers, allBeRejected()), c.want)
+		testutil.WantError(t, name, matchResult(c.answers, allBeRejected()), c.want)
 	}
 	if err := matchResult([]answer{}, allBeRejected()); !errors.Is(err, errNoEvidence) {
 		t.Errorf("without responses: %v", err)
@@ -65,10 +67,10 @@ func TestNothingOpen(t *testing.T) {
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
-		wants(t, name, nothingOpen(open), c.want)
+		testutil.WantError(t, name, nothingOpen(open), c.want)
 	}
 	if _, err := openIn(map[string]string{"c/vault.hcl": "enable_unauthenticated_access = ["}); err == nil {
 		t.Error("a truncated file is accepted")
 	}
-	wants(t, "in effect", nothingOpen(map[string][]string{"sys/config/state/sanitized": {"rekey"}}), "sys/config/state/sanitized")
+	testutil.WantError(t, "in effect", nothingOpen(map[string][]string{"sys/config/state/sanitized": {"rekey"}}), "sys/config/state/sanitized")
 }

@@ -3,6 +3,7 @@ package bootstrap
 import (
 	"testing"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/ceremony"
 	"github.com/vaultproof/vaultproof/pkg/custody"
 )
@@ -24,9 +25,9 @@ func TestWorkAndLeaveNoRootToken(t *testing.T) {
 	} {
 		seen := breakGlassResult{policies: []string{"root"}, read: true}
 		c.mutate(&seen)
-		wants(t, name, matchResult(seen, workAndLeaveNoRootToken()), c.want)
+		testutil.WantError(t, name, matchResult(seen, workAndLeaveNoRootToken()), c.want)
 	}
-	wants(t, "no token at all", breakGlassFailed(ceremony.ErrDenied), "Vault refused to start root token generation; want a root token")
+	testutil.WantError(t, "no token at all", breakGlassFailed(ceremony.ErrDenied), "Vault refused to start root token generation; want a root token")
 	versions := []custody.Version{{State: custody.Enabled}, {State: custody.Disabled}, {State: custody.Destroyed}}
 	if n := enabled(versions); n != 1 {
 		t.Errorf("%d enabled versions, want 1", n)
@@ -35,7 +36,7 @@ func TestWorkAndLeaveNoRootToken(t *testing.T) {
 
 func TestUseFailsWithItsReason(t *testing.T) {
 	var c breakGlassResult
-	wants(t, "a token that does not work", c.use(t.Context(), stubVault(t, 403, `{"errors":["permission denied"]}`)), "looking up the generated root token")
+	testutil.WantError(t, "a token that does not work", c.use(t.Context(), stubVault(t, 403, `{"errors":["permission denied"]}`)), "looking up the generated root token")
 	if c.read || c.policies != nil {
 		t.Errorf("got %+v, want an empty result", c)
 	}

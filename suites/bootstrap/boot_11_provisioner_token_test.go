@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"testing"
 	"time"
+
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 )
 
 func goodToken() tokenFields {
@@ -31,7 +33,7 @@ func TestBeFitForProvisioning(t *testing.T) {
 	} {
 		token := goodToken()
 		c.mutate(&token)
-		wants(t, name, matchResult(token, beFitForProvisioning()), c.want)
+		testutil.WantError(t, name, matchResult(token, beFitForProvisioning()), c.want)
 	}
 }
 

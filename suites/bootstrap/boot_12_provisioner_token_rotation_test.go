@@ -9,6 +9,7 @@ import (
 
 	. "github.com/onsi/gomega"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/custody"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -28,7 +29,7 @@ func TestBeRenewedInTime(t *testing.T) {
 	} {
 		token := goodToken()
 		c.mutate(&token)
-		wants(t, name, matchResult(token, beRenewedInTime()), c.want)
+		testutil.WantError(t, name, matchResult(token, beRenewedInTime()), c.want)
 	}
 }
 
@@ -59,7 +60,7 @@ func TestIssueOnlyProvisionerTokens(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 			continue
 		}
-		wants(t, name, matchResult(role, issueOnlyProvisionerTokens()), c.want)
+		testutil.WantError(t, name, matchResult(role, issueOnlyProvisionerTokens()), c.want)
 	}
 	if _, err := parseRole(map[string]any{"token_period": "a day"}); err == nil {
 		t.Error("a non-numeric period is accepted")
@@ -67,9 +68,9 @@ func TestIssueOnlyProvisionerTokens(t *testing.T) {
 }
 
 func TestAllowTokenCreation(t *testing.T) {
-	wants(t, "may", matchResult([]string{"create", "update"}, allowTokenCreation()), "")
-	wants(t, "denied", matchResult([]string{"deny"}, allowTokenCreation()), "capabilities [deny] on auth/token/create/provisioner, want update")
-	wants(t, "read-only", matchResult([]string{"read"}, allowTokenCreation()), "want update")
+	testutil.WantError(t, "may", matchResult([]string{"create", "update"}, allowTokenCreation()), "")
+	testutil.WantError(t, "denied", matchResult([]string{"deny"}, allowTokenCreation()), "capabilities [deny] on auth/token/create/provisioner, want update")
+	testutil.WantError(t, "read-only", matchResult([]string{"read"}, allowTokenCreation()), "want update")
 }
 
 func TestHaveOnlyNewestEnabled(t *testing.T) {
@@ -87,7 +88,7 @@ func TestHaveOnlyNewestEnabled(t *testing.T) {
 		"new disabled":  {[]custody.Version{v("2", custody.Disabled), v("1", custody.Enabled)}, "version 2 of secret vault-provisioner-token, the newest, is disabled"},
 		"new destroyed": {[]custody.Version{v("2", custody.Destroyed)}, "is destroyed, want it enabled"},
 	} {
-		wants(t, name, matchResult(c.versions, haveOnlyNewestEnabled("vault-provisioner-token")), c.want)
+		testutil.WantError(t, name, matchResult(c.versions, haveOnlyNewestEnabled("vault-provisioner-token")), c.want)
 	}
 }
 
@@ -114,7 +115,7 @@ func TestRotationInProgressIsAwaited(t *testing.T) {
 				expectRotationCompletes(t.Context(), g, &conformance.Case{Target: &target.Target{Custody: &versionLists{lists: lists}}}, "x")
 			})
 		}
-		wants(t, "a rotation in progress", result(two, two, one), "")
-		wants(t, "two versions stay enabled", result(two), "enabled in addition to version 2")
+		testutil.WantError(t, "a rotation in progress", result(two, two, one), "")
+		testutil.WantError(t, "two versions stay enabled", result(two), "enabled in addition to version 2")
 	})
 }

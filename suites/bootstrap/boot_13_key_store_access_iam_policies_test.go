@@ -9,6 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/fake"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager/secretmanagertest"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -121,13 +122,13 @@ func TestPolicyEvaluationMatchesTheServer(t *testing.T) {
 		}
 		return ownAccessResult(own, foreign)
 	}
-	wants(t, "valid", evaluateAccess(), "")
+	testutil.WantError(t, "valid", evaluateAccess(), "")
 	h.Grant("vault", "vault", secretmanager.RoleAccessor, "")
-	wants(t, "Vault on the whole project", evaluateAccess(), "not-vault-unseal-share-0, which is outside its prefix")
+	testutil.WantError(t, "Vault on the whole project", evaluateAccess(), "not-vault-unseal-share-0, which is outside its prefix")
 	h.Grant("default", "default", secretmanager.RoleVersionAdder, "vault-root-")
-	wants(t, "another account can write", evaluateAccess(), "grants ServiceAccount default/default secretmanager.versions.add on secret vault-root-token")
+	testutil.WantError(t, "another account can write", evaluateAccess(), "grants ServiceAccount default/default secretmanager.versions.add on secret vault-root-token")
 	h.Grant("vault", "default", secretmanager.RoleAccessor, "")
-	wants(t, "another account can read", evaluateAccess(), "grants ServiceAccount vault/default secretmanager.versions.access on secret vault-unseal-share-0")
+	testutil.WantError(t, "another account can read", evaluateAccess(), "grants ServiceAccount vault/default secretmanager.versions.access on secret vault-unseal-share-0")
 
 	v.config = h.Config("ops", "nobody")
 	if _, err := v.readPolicies(t.Context(), known); err == nil || !strings.Contains(err.Error(), "roles/secretmanager.viewer allows this") {

@@ -12,6 +12,7 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 	kubetesting "k8s.io/client-go/testing"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager/secretmanagertest"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -33,7 +34,7 @@ func TestAllBeDenied(t *testing.T) {
 		"the key store is down":          {try{secret: "vault-root-token", code: codes.Unavailable}, "returns Unavailable"},
 	} {
 		c.other.account = stranger
-		wants(t, name, matchResult([]try{denied, c.other}, allBeDenied()), c.want)
+		testutil.WantError(t, name, matchResult([]try{denied, c.other}, allBeDenied()), c.want)
 	}
 	unknown := try{account: stranger, code: codes.Unauthenticated}
 	for name, tries := range map[string][]try{"none": nil, "unknown": {denied, unknown}} {
@@ -53,9 +54,9 @@ func ownAccessResult(own, foreign try) error {
 func TestVaultHasOnlyItsOwnAccess(t *testing.T) {
 	own := try{account: account{"vault", "vault"}, secret: "vault-unseal-share-0", granted: []string{accessPermission}}
 	foreign := try{account: own.account, secret: "not-vault-unseal-share-0"}
-	wants(t, "valid", ownAccessResult(own, foreign), "")
-	wants(t, "a project's role", ownAccessResult(own, try{account: own.account, secret: foreign.secret, granted: []string{accessPermission}}), "not-vault-unseal-share-0, which is outside its prefix, want no access")
-	wants(t, "not granted", ownAccessResult(try{account: own.account, secret: own.secret, granted: []string{"secretmanager.versions.add"}}, foreign), "does not grant ServiceAccount vault/vault secretmanager.versions.access")
+	testutil.WantError(t, "valid", ownAccessResult(own, foreign), "")
+	testutil.WantError(t, "a project's role", ownAccessResult(own, try{account: own.account, secret: foreign.secret, granted: []string{accessPermission}}), "not-vault-unseal-share-0, which is outside its prefix, want no access")
+	testutil.WantError(t, "not granted", ownAccessResult(try{account: own.account, secret: own.secret, granted: []string{"secretmanager.versions.add"}}, foreign), "does not grant ServiceAccount vault/vault secretmanager.versions.access")
 }
 
 func TestOtherAccountsExcludeVault(t *testing.T) {
@@ -118,11 +119,11 @@ func TestMatrixOverTheRealAPI(t *testing.T) {
 		}
 		return ownAccessResult(own, foreign)
 	}
-	wants(t, "valid", evaluateAccess(), "")
+	testutil.WantError(t, "valid", evaluateAccess(), "")
 	h.Grant("vault", "vault", secretmanager.RoleAccessor, "")
-	wants(t, "Vault on the whole project", evaluateAccess(), "not-vault-unseal-share-0, which is outside its prefix")
+	testutil.WantError(t, "Vault on the whole project", evaluateAccess(), "not-vault-unseal-share-0, which is outside its prefix")
 	h.Grant("default", "default", secretmanager.RoleVersionAdder, "vault-root-")
-	wants(t, "another account can write", evaluateAccess(), "grants ServiceAccount default/default secretmanager.versions.add on secret vault-root-token")
+	testutil.WantError(t, "another account can write", evaluateAccess(), "grants ServiceAccount default/default secretmanager.versions.add on secret vault-root-token")
 	h.Grant(target.SystemNamespace, "default", secretmanager.RoleAccessor, "vault-unseal-")
-	wants(t, "another account can read", evaluateAccess(), "ServiceAccount")
+	testutil.WantError(t, "another account can read", evaluateAccess(), "ServiceAccount")
 }

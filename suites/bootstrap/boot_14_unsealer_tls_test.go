@@ -3,6 +3,8 @@ package bootstrap
 import (
 	"strings"
 	"testing"
+
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 )
 
 func TestHaveOnlyFailedHandshakes(t *testing.T) {
@@ -17,9 +19,7 @@ func TestHaveOnlyFailedHandshakes(t *testing.T) {
 		"never tried":            {rogueCounts{}, "was not tested"},
 	} {
 		err := matchResult(c.received, haveOnlyFailedHandshakes())
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %v, want %q", name, err, c.want)
-		}
+		testutil.WantError(t, name, err, c.want)
 	}
 }
 

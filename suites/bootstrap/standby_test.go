@@ -2,11 +2,11 @@ package bootstrap
 
 import (
 	"errors"
-	"strings"
 	"testing"
 
 	"github.com/hashicorp/vault/api"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -31,9 +31,7 @@ func TestStaySealed(t *testing.T) {
 		"no observations": {nil, "0 of 0"},
 	} {
 		err := matchResult(c.observations, staySealed("vault-1"))
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %v, want %q", name, err, c.want)
-		}
+		testutil.WantError(t, name, err, c.want)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/evidence"
 	"github.com/vaultproof/vaultproof/pkg/fault"
@@ -100,14 +101,8 @@ func TestReleasedInputFiles(t *testing.T) {
 
 func requireInputFiles(t *testing.T, dir string) {
 	isolate(t)
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	file, err := target.LoadFile(filepath.Join(dir, "target.yaml"))
-	must(err)
+	testutil.Must(t, err)
 	requireFields(t, dir, "target.yaml", file)
 
 	var ids []string
@@ -115,21 +110,21 @@ func requireInputFiles(t *testing.T, dir string) {
 		ids = append(ids, check.ID)
 	}
 	accepted, err := report.LoadAccepted(filepath.Join(dir, "accepted.yaml"), ids, "")
-	must(err)
+	testutil.Must(t, err)
 	requireFields(t, dir, "accepted.yaml", accepted)
 
 	changes, err := upgrade.Changes(filepath.Join(dir, "changes.yaml"))
-	must(err)
+	testutil.Must(t, err)
 	requireFields(t, dir, "changes.yaml", changes[len(changes)-1:])
 
 	budgets, err := conformance.LoadBudgets(filepath.Join(dir, "budgets.yaml"))
-	must(err)
+	testutil.Must(t, err)
 	if a, b := budgets["RES-01"], budgets["RES-02"]; a.P95 != 8*time.Second || a.Median != 2*time.Second || b.P95 != 12*time.Second {
 		t.Errorf("the budgets of RES-01 and RES-02 are %+v and %+v", a, b)
 	}
 
 	list, _, err := execute(t, "certify", "--list", "--profiles", filepath.Join(dir, "profiles.yaml"), "--profile", "release")
-	must(err)
+	testutil.Must(t, err)
 	for id, want := range map[string]bool{"BOOT-08": true, "ACT-04": true, "ACT-05": false} {
 		if strings.Contains("\n"+list, "\n"+id+" ") != want {
 			t.Errorf("the profile release has %s: %t, want %t\n%s", id, !want, want, list)

@@ -14,6 +14,7 @@ import (
 
 	"sigs.k8s.io/yaml"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/history"
 	"github.com/vaultproof/vaultproof/pkg/report"
@@ -59,30 +60,24 @@ func TestAReleasedRunGetsTheSameJudgment(t *testing.T) {
 
 // TestAReleasedRunLosesNoField reads each file, writes it again, and compares the values.
 func TestAReleasedRunLosesNoField(t *testing.T) {
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	for release := range releasedRuns {
 		then, now := releasedRun(t, release), t.TempDir()
 		ops, err := history.Load(filepath.Join(then, history.File))
-		must(err)
-		must(history.Save(filepath.Join(now, history.File), ops))
+		testutil.Must(t, err)
+		testutil.Must(t, history.Save(filepath.Join(now, history.File), ops))
 		final, err := history.LoadFinal(filepath.Join(then, history.FinalFile))
-		must(err)
-		must(history.SaveFinal(filepath.Join(now, history.FinalFile), final))
+		testutil.Must(t, err)
+		testutil.Must(t, history.SaveFinal(filepath.Join(now, history.FinalFile), final))
 
 		var events bytes.Buffer
 		log := timeline.New(&events)
-		must(timeline.Scan(bytes.NewReader(readFile(t, then, timeline.File)), log.Append))
-		must(os.WriteFile(filepath.Join(now, timeline.File), events.Bytes(), 0o600))
+		testutil.Must(t, timeline.Scan(bytes.NewReader(readFile(t, then, timeline.File)), log.Append))
+		testutil.Must(t, os.WriteFile(filepath.Join(now, timeline.File), events.Bytes(), 0o600))
 
 		r, err := report.Load(then)
-		must(err)
+		testutil.Must(t, err)
 		requireFields(t, then, report.JSONFile, r)
-		must(report.Write(now, r, log.Events())) // also renders the HTML page
+		testutil.Must(t, report.Write(now, r, log.Events())) // also renders the HTML page
 
 		files := []string{history.File, history.FinalFile, timeline.File}
 		if len(r.Categories) == 0 { // Write computes their text again, and its wording may change

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/vault/api"
 
 	"github.com/vaultproof/vaultproof/deploy/audit"
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/ceremony/vaulttest"
 	"github.com/vaultproof/vaultproof/pkg/issuer"
 )
@@ -44,30 +45,24 @@ var testPolicies = map[string]string{
 func TestOpenRolesWithARealVault(t *testing.T) {
 	v := vaulttest.Start(t)
 	root := v.Root()
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	write := func(path string, data map[string]any) *api.Secret {
 		t.Helper()
 		secret, err := root.Logical().Write(path, data)
-		must(err)
+		testutil.Must(t, err)
 		return secret
 	}
 	for name, text := range testPolicies {
-		must(root.Sys().PutPolicy(name, text))
+		testutil.Must(t, root.Sys().PutPolicy(name, text))
 	}
 	for _, method := range []string{"kubernetes", "jwt", "approle", "cert", "userpass"} {
-		must(root.Sys().EnableAuthWithOptions(method, &api.EnableAuthOptions{Type: method}))
+		testutil.Must(t, root.Sys().EnableAuthWithOptions(method, &api.EnableAuthOptions{Type: method}))
 	}
 	ca, err := issuer.NewCA("clients", time.Hour)
-	must(err)
+	testutil.Must(t, err)
 	read := func(c *api.Client) accessSettings {
 		settings := readAccessSettings(t.Context(), c, rand.New(rand.NewPCG(1, 1)))
 		if c == root {
-			must(errors.Join(settings.failed...))
+			testutil.Must(t, errors.Join(settings.failed...))
 		}
 		return settings
 	}
@@ -125,7 +120,7 @@ func TestOpenRolesWithARealVault(t *testing.T) {
 		wantOne(t, name+": failures", got.Defects, c.fails)
 		wantOne(t, name+": warnings", got.Warnings, c.warn)
 		_, err := root.Logical().Delete(c.path)
-		must(err)
+		testutil.Must(t, err)
 	}
 
 	t.Run("the evaluation agrees with Vault", func(t *testing.T) {
@@ -135,7 +130,7 @@ func TestOpenRolesWithARealVault(t *testing.T) {
 				var rules []aclRule
 				for _, policy := range policies {
 					parsed, err := parseACL(policy, testPolicies[policy])
-					must(err)
+					testutil.Must(t, err)
 					rules = append(rules, parsed...)
 				}
 				var paths []string
@@ -163,12 +158,12 @@ func TestOpenRolesWithARealVault(t *testing.T) {
 		warnings := read(root).evaluate("").Warnings
 		wantOne(t, "warnings", warnings, "has the root policy")
 		_, err := root.Logical().Delete("auth/approle/role/r")
-		must(err)
+		testutil.Must(t, err)
 	})
 
 	t.Run("an unreadable policy proves nothing", func(t *testing.T) {
 		write(k8s, accounts("*", "*", "admin,deny-all"))
-		must(root.Sys().PutPolicy("limited", allow("*", "read", "list")+allow("sys/policies/acl/deny-all", "deny")+allow("auth/cert/*", "deny")))
+		testutil.Must(t, root.Sys().PutPolicy("limited", allow("*", "read", "list")+allow("sys/policies/acl/deny-all", "deny")+allow("auth/cert/*", "deny")))
 		settings := read(v.Client(write("auth/token/create", data{"policies": []string{"limited"}}).Auth.ClientToken))
 		got := settings.evaluate("")
 		wantOne(t, "failures", got.Defects, "")
@@ -180,7 +175,7 @@ func TestOpenRolesWithARealVault(t *testing.T) {
 
 	t.Run("the audit policy finds an open role, and the default policy finds a gap", func(t *testing.T) {
 		write(k8s, accounts("*", "*", "admin"))
-		must(root.Sys().PutPolicy("audit", audit.Policy))
+		testutil.Must(t, root.Sys().PutPolicy("audit", audit.Policy))
 		for policy, want := range map[string]struct{ defects, gaps int }{"audit": {defects: 1}, "default": {gaps: 1}} {
 			token := write("auth/token/create", data{"policies": []string{policy}}).Auth.ClientToken
 			if got, _ := searchOpenRoles(t.Context(), v.Client(token), rand.New(rand.NewPCG(1, 1)), true); len(got.Defects) != want.defects || len(got.Gaps) < want.gaps || want.gaps == 0 && len(got.Gaps) > 0 {
@@ -190,7 +185,7 @@ func TestOpenRolesWithARealVault(t *testing.T) {
 	})
 
 	t.Run("the default policy counts", func(t *testing.T) {
-		must(root.Sys().PutPolicy("default", testPolicies["admin"]))
+		testutil.Must(t, root.Sys().PutPolicy("default", testPolicies["admin"]))
 		for omitted, want := range map[bool]string{false: "policy default", true: ""} {
 			write(k8s, with(accounts("*", "*", "app"), data{"token_no_default_policy": omitted}))
 			failures := read(root).evaluate("").Defects

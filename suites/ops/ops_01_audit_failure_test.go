@@ -19,6 +19,7 @@ import (
 
 	"github.com/hashicorp/vault/api"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/alert"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/history"
@@ -43,9 +44,7 @@ func TestDevicesMustBeRedundant(t *testing.T) {
 		"one is filtered":     {[]device{audit, {path: "kv", kind: "file", options: map[string]string{"file_path": "/kv.log", "filter": "mount_type == kv"}}}, "which logs only some requests"},
 	} {
 		err := match(t, c.devices, beRedundant())
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: error %v, want %q", name, err, c.want)
-		}
+		testutil.WantError(t, name, err, c.want)
 	}
 }
 
@@ -65,9 +64,7 @@ func TestRequestsSucceedWhileOneDeviceFails(t *testing.T) {
 		"no load":           {nil, "no test requests were sent"},
 	} {
 		err := match(t, c.ops, l.haveSucceededSince(noon))
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: error %v, want %q", name, err, c.want)
-		}
+		testutil.WantError(t, name, err, c.want)
 	}
 }
 
@@ -86,9 +83,7 @@ func TestUnauditedRequestMustBeRefused(t *testing.T) {
 		"a pod that seals": {&api.ResponseError{StatusCode: http.StatusServiceUnavailable}, ""},
 	} {
 		err := match(t, c.err, beRefusedBy("vault-0"))
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: error %v, want %q", name, err, c.want)
-		}
+		testutil.WantError(t, name, err, c.want)
 	}
 }
 

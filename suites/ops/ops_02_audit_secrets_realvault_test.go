@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/vault/api"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/ceremony/vaulttest"
 	"github.com/vaultproof/vaultproof/pkg/leak"
 )
@@ -18,17 +19,11 @@ import (
 func TestAuditWithARealVault(t *testing.T) {
 	v := vaulttest.Start(t)
 	root := v.Root()
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	dir := t.TempDir()
 	enable := func(name string, options map[string]string) {
 		t.Helper()
 		options["file_path"] = filepath.Join(dir, name)
-		must(root.Sys().EnableAuditWithOptions(name, &api.EnableAuditOptions{Type: "file", Options: options}))
+		testutil.Must(t, root.Sys().EnableAuditWithOptions(name, &api.EnableAuditOptions{Type: "file", Options: options}))
 	}
 	enable("one", map[string]string{})
 	enable("two", map[string]string{})
@@ -36,14 +31,14 @@ func TestAuditWithARealVault(t *testing.T) {
 	verify := func() (settings, records error) {
 		t.Helper()
 		list, err := devices(t.Context(), root)
-		must(err)
-		must(match(t, list, beRedundant()))
+		testutil.Must(t, err)
+		testutil.Must(t, match(t, list, beRedundant()))
 		s, err := readClearSettings(t.Context(), root)
-		must(err)
+		testutil.Must(t, err)
 		m, err := c.plant(t.Context())
-		must(err)
+		testutil.Must(t, err)
 		scanner, err := leak.New(leak.Needle{Name: "canary", Value: m.secret}, leak.Needle{Name: "root-token", Value: []byte(root.Token())})
-		must(err)
+		testutil.Must(t, err)
 		var all []recordsOf
 		for _, d := range list {
 			rec, err := scanRecords(scanner, m.name, func(w io.Writer) error {
@@ -51,7 +46,7 @@ func TestAuditWithARealVault(t *testing.T) {
 				_, _ = w.Write(text)
 				return err
 			})
-			must(err)
+			testutil.Must(t, err)
 			rec.device, rec.pod = d.path, "vault-0"
 			all = append(all, rec)
 		}
@@ -64,20 +59,20 @@ func TestAuditWithARealVault(t *testing.T) {
 		t.Errorf("a clean Vault: %v; %v", settings, records)
 	}
 
-	must(root.Sys().Mount("kv", &api.MountInput{Type: "kv", Config: api.MountConfigInput{AuditNonHMACRequestKeys: []string{"value"}}}))
+	testutil.Must(t, root.Sys().Mount("kv", &api.MountInput{Type: "kv", Config: api.MountConfigInput{AuditNonHMACRequestKeys: []string{"value"}}}))
 	settings, records := verify()
 	if settings == nil || records != nil || !strings.Contains(settings.Error(), `mount kv/ lists "value" in its audit_non_hmac keys`) {
 		t.Errorf("a key in the clear: %v; %v", settings, records)
 	}
-	must(root.Sys().Unmount("kv"))
+	testutil.Must(t, root.Sys().Unmount("kv"))
 
 	_, err := root.Logical().Write("sys/config/auditing/request-headers/X-Vault-Token", map[string]any{"hmac": false})
-	must(err)
+	testutil.Must(t, err)
 	if settings, _ := verify(); settings == nil || !strings.Contains(strings.ToLower(settings.Error()), "logs header x-vault-token in plaintext") {
 		t.Errorf("a header in the clear: %v", settings)
 	}
 	_, err = root.Logical().Delete("sys/config/auditing/request-headers/X-Vault-Token")
-	must(err)
+	testutil.Must(t, err)
 
 	enable("raw", map[string]string{"log_raw": "true"})
 	settings, records = verify()

@@ -9,6 +9,7 @@ import (
 
 	"k8s.io/client-go/util/exec"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/leak"
 )
@@ -33,9 +34,7 @@ func TestDevicesMustHashSecrets(t *testing.T) {
 		"no device":     {nil, "no audit device"},
 	} {
 		err := match(t, c.devices, hashSecrets())
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: error %v, want %q", name, err, c.want)
-		}
+		testutil.WantError(t, name, err, c.want)
 	}
 }
 
@@ -52,9 +51,7 @@ func TestClearSettings(t *testing.T) {
 		"a mount's data":  {clearSettings{keys: map[string][]string{"secret/": {"Data"}}}, `mount secret/ lists "Data"`},
 	} {
 		err := match(t, c.settings, exemptNoSecretFromHashing())
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: error %v, want %q", name, err, c.want)
-		}
+		testutil.WantError(t, name, err, c.want)
 	}
 }
 
@@ -80,9 +77,7 @@ func TestCheckRecords(t *testing.T) {
 		"only empty files exist":     {[]recordsOf{empty}, "the audit log has a gap"},
 	} {
 		err := checkRecords(c.records, m)
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: error %v, want %q", name, err, c.want)
-		}
+		testutil.WantError(t, name, err, c.want)
 	}
 }
 
@@ -99,9 +94,7 @@ func TestFilteredDeviceMayOmitTheCanary(t *testing.T) {
 		"the unfiltered device lacks it": {[]recordsOf{{device: "all"}, {device: "some", marked: []string{"x hmac-sha256:bbbb"}}}, "audit device all did not log the canary"},
 	} {
 		err := checkRecords(c.records, m)
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: error %v, want %q", name, err, c.want)
-		}
+		testutil.WantError(t, name, err, c.want)
 	}
 	for option, want := range map[string]bool{"filter=mount_type == kv": true, "fallback=true": true, "fallback=false": false, "hmac_accessor=true": false} {
 		d := fileDevice("some", "/audit.log")

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/fault"
 )
 
@@ -91,9 +92,7 @@ func TestKeyReadsMustBeExplained(t *testing.T) {
 	} {
 		j := &keyAccessLogs{prefix: "vault", vault: sa, runner: runner, requested: requested, calls: c.calls, pods: pods, drills: drills}
 		err := match(t, j, explainEveryKeyRead(new(keyReads)))
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: error %v, want %q", name, err, c.want)
-		}
+		testutil.WantError(t, name, err, c.want)
 	}
 	j := &keyAccessLogs{prefix: "vault", vault: sa, runner: runner, requested: requested, pods: pods,
 		calls: []fault.CustodyCall{read(at(10, 20), share, sa, "OK"), read(at(12, 0), share, sa, "Unavailable"), own}}

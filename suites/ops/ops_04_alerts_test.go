@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/alert"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
@@ -97,9 +98,7 @@ func TestCheckAlertsFired(t *testing.T) {
 			nil, "two pods were active from 12:00:00.000"},
 	} {
 		err := match(t, c.fired, coverLastingConditions(observed(c.events), rules))
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: error %v, want %q", name, err, c.want)
-		}
+		testutil.WantError(t, name, err, c.want)
 	}
 }
 
@@ -119,9 +118,7 @@ func TestFalseAlarms(t *testing.T) {
 		"what the probe cannot see":     {firing("VaultSlowUnseal", "vault-0", 30, 60, 90), ""},
 	} {
 		err := match(t, []alert.Firing{c.fired}, includeNoFalseAlarm(observed(sampleRun()), watched(sampleRun())))
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: error %v, want %q", name, err, c.want)
-		}
+		testutil.WantError(t, name, err, c.want)
 	}
 }
 

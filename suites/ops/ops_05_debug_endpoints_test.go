@@ -15,6 +15,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
@@ -203,9 +204,7 @@ func TestDebugSettingsMustBeDisabled(t *testing.T) {
 			settings[endpointSetting{"ConfigMap vault-config/vault.hcl", setting}] = on
 		}
 		err := endpointsDisabled(settings)
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: error %v, want %q", name, err, c.want)
-		}
+		testutil.WantError(t, name, err, c.want)
 	}
 	if err := endpointsDisabled(map[endpointSetting]bool{{"sys/config/state/sanitized", "raw_storage_endpoint"}: true}); err == nil {
 		t.Error("the setting that Vault reports went unnoticed")

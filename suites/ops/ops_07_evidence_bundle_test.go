@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/leak"
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
@@ -72,9 +73,7 @@ func TestBundleMustBeComplete(t *testing.T) {
 			c.change(dir)
 		}
 		err := match(t, dir, haveCompleteBundle(c.pods, "vault", true, c.faults))
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: error %v, want %q", name, err, c.want)
-		}
+		testutil.WantError(t, name, err, c.want)
 	}
 }
 
@@ -108,9 +107,7 @@ func TestRedacted(t *testing.T) {
 			t.Fatalf("%s: %d files scanned, error %v", name, len(files), err)
 		}
 		err = match(t, files, beRedacted())
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: error %v, want %q", name, err, c.want)
-		}
+		testutil.WantError(t, name, err, c.want)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/leak"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
@@ -76,9 +77,7 @@ func TestRequiredLogs(t *testing.T) {
 		"no pods":              {nil, nil, "no Vault pod"},
 	} {
 		err := checkRequiredLogs(c.logs, c.wanted)
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: error %v, want %q", name, err, c.want)
-		}
+		testutil.WantError(t, name, err, c.want)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/go-jose/go-jose/v4"
 	certutil "k8s.io/client-go/util/cert"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/issuer"
 	"github.com/vaultproof/vaultproof/suites/internal/clients"
 )
@@ -17,9 +18,7 @@ import (
 // expectOutcome verifies the failure and the warnings of an evaluation. An empty expectation means none.
 func expectOutcome(t *testing.T, name string, warnings []string, err error, wantFailure, wantWarning string) {
 	t.Helper()
-	if (err == nil) != (wantFailure == "") || err != nil && !strings.Contains(err.Error(), wantFailure) {
-		t.Errorf("%s: got the error %v, want %q", name, err, wantFailure)
-	}
+	testutil.WantError(t, name, err, wantFailure)
 	if all := strings.Join(warnings, "\n"); (all == "") != (wantWarning == "") || !strings.Contains(all, wantWarning) {
 		t.Errorf("%s: got the warnings %q, want %q", name, warnings, wantWarning)
 	}

@@ -12,6 +12,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -113,8 +114,6 @@ func TestCheckVotersUnchanged(t *testing.T) {
 		"a was a voter before its volume w": {{ID: "a", Voter: false}, {ID: "b", Voter: true}, {ID: "c", Voter: true}},
 	} {
 		err := mismatch(t, after, keepVoters(before))
-		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
-			t.Errorf("%v, want %q", err, want)
-		}
+		testutil.WantError(t, t.Name(), err, want)
 	}
 }

@@ -1,9 +1,9 @@
 package resilience
 
 import (
-	"strings"
 	"testing"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -34,9 +34,7 @@ func TestVotersAreComparedWithTheInitialConfiguration(t *testing.T) {
 		"a spare is gone":                 {votes{servers: servers(3, 3), spares: true}, servers(3, 2), "3 of 5 raft servers are voters"},
 	} {
 		err := c.before.asBefore(c.now)
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %v, want %q", name, err, c.want)
-		}
+		testutil.WantError(t, name, err, c.want)
 	}
 }
 
@@ -53,8 +51,6 @@ func TestDrainThatWouldLoseQuorumIsRefused(t *testing.T) {
 		"two":                        {2, 0, 2, "no node was drained"},
 	} {
 		err := mismatch(votes{servers: servers(c.vote, c.spare)}, tolerateLosingOneOf(c.pods))
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %v, want %q", name, err, c.want)
-		}
+		testutil.WantError(t, name, err, c.want)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/history"
 	"github.com/vaultproof/vaultproof/pkg/probe"
@@ -32,9 +33,7 @@ func TestRefusedWrites(t *testing.T) {
 		"tried before it": {[]attempt{{elected.Add(-time.Second), refusal}}, "cannot verify"},
 	} {
 		err := mismatch(c.attempts, beRejectedAfterElection(&conformance.Case{}, "vault-0", elected))
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %v, want %q", name, err, c.want)
-		}
+		testutil.WantError(t, name, err, c.want)
 	}
 }
 

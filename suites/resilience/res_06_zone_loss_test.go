@@ -2,13 +2,13 @@ package resilience
 
 import (
 	"errors"
-	"strings"
 	"testing"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
@@ -37,8 +37,6 @@ func TestQuorumKept(t *testing.T) {
 		"two active":  {[]zoneSample{look(pod("vault-1", active), pod("vault-2", active))}, "is_self on 2 of the remaining pods"},
 	} {
 		err := mismatch(c.samples, keepQuorumOutside(&conformance.Case{}, "a", []string{"vault-1", "vault-2"}))
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %v, want %q", name, err, c.want)
-		}
+		testutil.WantError(t, name, err, c.want)
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/vault/api"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -35,9 +36,7 @@ func TestCheckOutageBehavior(t *testing.T) {
 		"Ready all the same":         {good(func(w *outageObservation) { w.ready = true }), "was Ready although sealed"},
 	} {
 		err := mismatch(c.w, staySealedWithinQuota())
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %v, want %q", name, err, c.want)
-		}
+		testutil.WantError(t, name, err, c.want)
 	}
 	if n := (outageObservation{samples: []target.SealObservation{silent}}).responses(); n != 0 {
 		t.Errorf("silence counts as %d responses", n)

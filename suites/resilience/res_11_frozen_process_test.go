@@ -1,10 +1,10 @@
 package resilience
 
 import (
-	"strings"
 	"testing"
 	"time"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/trial"
@@ -31,8 +31,6 @@ func TestBypassed(t *testing.T) {
 		"clients hung": {result(report.MS(2500), 16*time.Second), "operations failed until 12:00:16.000"},
 	} {
 		err := mismatch(c.res, bypassFrozenPod())
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %v, want %q", name, err, c.want)
-		}
+		testutil.WantError(t, name, err, c.want)
 	}
 }

@@ -1,10 +1,10 @@
 package resilience
 
 import (
-	"strings"
 	"testing"
 	"time"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/alert"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/history"
@@ -39,9 +39,7 @@ func TestFailedClosed(t *testing.T) {
 		"by the successor":             {op(history.Write, "", 6*time.Second, history.OK), ""},
 	} {
 		err := mismatch([]history.Op{refused, c.op}, failClosed(r, fullDisk, full, fullDisk.Undone.Add(time.Minute)))
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %v, want %q", name, err, c.want)
-		}
+		testutil.WantError(t, name, err, c.want)
 	}
 	// A container restart removed the limit, and the pod was legitimately reelected.
 	late := []history.Op{op(history.Write, "vault-0", 10*time.Second, history.OK)}
@@ -67,9 +65,7 @@ func TestCheckAlerted(t *testing.T) {
 		"since before":    {[]alert.Firing{firing("VaultDiskFilling", -5*time.Second)}, "no alert reported"},
 	} {
 		err := mismatch(c.fired, includeDiskAlert(fullDisk))
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %v, want %q", name, err, c.want)
-		}
+		testutil.WantError(t, name, err, c.want)
 	}
 	rules, err := alert.Stock()
 	if err != nil {

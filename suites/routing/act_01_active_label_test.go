@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
@@ -28,9 +29,7 @@ func TestOneActive(t *testing.T) {
 		"two labels and none answers":      {[]claim{{pod: "vault-0", label: "true", err: "timeout"}, {pod: "vault-1", label: "true", err: "timeout"}}, "2 pods (vault-0, vault-1) with the label"},
 	} {
 		err := mismatch(t, statesOf(c.claims), haveOneLeader(&conformance.Case{}, "vault-active"), labelOnlyLeader("vault-active"))
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %v, want %q", name, err, c.want)
-		}
+		testutil.WantError(t, name, err, c.want)
 		if (name == "unresponsive") != (err != nil && !conformance.IsFailure(err)) {
 			t.Errorf("%s: %v", name, err)
 		}

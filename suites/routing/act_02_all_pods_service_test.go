@@ -3,11 +3,11 @@ package routing
 import (
 	"errors"
 	"net/url"
-	"strings"
 	"testing"
 
 	"github.com/hashicorp/vault/api"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -24,9 +24,7 @@ func TestEachEndpointServes(t *testing.T) {
 		"a sealed":   {append(good[:2:2], endpoint{"10.0.0.3", "vault-2, sealed", errors.New("Vault is sealed")}), "10.0.0.3 (vault-2, sealed) does not serve requests: Vault is sealed"},
 	} {
 		err := mismatch(t, c.endpoints, serveRequests("vault"))
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %v, want %q", name, err, c.want)
-		}
+		testutil.WantError(t, name, err, c.want)
 	}
 }
 

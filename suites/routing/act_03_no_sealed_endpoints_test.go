@@ -8,6 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -39,9 +40,7 @@ func TestPublishing(t *testing.T) {
 	} {
 		vault := &target.Target{StatefulSet: "vault", Replicas: 2, ClientServices: []string{"vault-active"}, HeadlessService: c.headless}
 		err := mismatch(t, c.services, publishNotReadyOnlyToPeers(vault))
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %v, want %q", name, err, c.want)
-		}
+		testutil.WantError(t, name, err, c.want)
 	}
 	if err := mismatch(t, []corev1.Service{}, publishNotReadyOnlyToPeers(&target.Target{})); err == nil {
 		t.Error("no Service at all passes")
@@ -91,8 +90,6 @@ func TestOnlyUnsealed(t *testing.T) {
 		"the same, unused":     {[]corev1.Service{active}, "/ready", ""},
 	} {
 		err := mismatch(t, c.services, excludeSealedPods(spec(c.path), vault, target.ActiveLabel))
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %v, want %q", name, err, c.want)
-		}
+		testutil.WantError(t, name, err, c.want)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/history"
 	"github.com/vaultproof/vaultproof/pkg/probe"
@@ -49,9 +50,7 @@ func TestOnlyActiveAnswered(t *testing.T) {
 		events := append(takeover(), c.op)
 		from, to := loadPeriod(events)
 		err := mismatch(t, probe.Route(events, "vault-active", from, to).Strays, haveNoInactiveResponder())
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %v, want %q", name, err, c.want)
-		}
+		testutil.WantError(t, name, err, c.want)
 	}
 }
 
@@ -85,9 +84,7 @@ func TestBudgetsKept(t *testing.T) {
 		if err != nil && conformance.IsFailure(err) == (name == "not evaluated") {
 			t.Errorf("%s: %v, want only an unreliable timing to be inconclusive", name, err)
 		}
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %v, want %q", name, err, c.want)
-		}
+		testutil.WantError(t, name, err, c.want)
 	}
 }
 

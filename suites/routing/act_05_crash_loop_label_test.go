@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -38,9 +39,7 @@ func TestLabelCleared(t *testing.T) {
 		"a blink of reach": {crash(leader("vault-0", "unreachable", 0.1), leader("vault-0", "active", 0.2)), "until 1m0s"},
 	} {
 		err := mismatch(t, c.res, clearLabel(budget))
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %v, want %q", name, err, c.want)
-		}
+		testutil.WantError(t, name, err, c.want)
 	}
 	if err := mismatch(t, crash(label("vault-0", "false", 1)), clearLabel(0)); err == nil {
 		t.Error("without a budget everything passes")
@@ -64,9 +63,7 @@ func TestRecovered(t *testing.T) {
 		"routed too late": {routed(crash(endpoints("", 1), endpoints("vault-1", 9)), 9000), "only the new active pod: 9s after"},
 	} {
 		err := mismatch(t, c.res, switchService("vault-active", budget))
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %v, want %q", name, err, c.want)
-		}
+		testutil.WantError(t, name, err, c.want)
 	}
 }
 

@@ -1,10 +1,10 @@
 package routing
 
 import (
-	"strings"
 	"testing"
 	"time"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/trial"
 )
 
@@ -20,9 +20,7 @@ func TestEndpointRemoved(t *testing.T) {
 		"back with its stale label on": {crash(endpoints("vault-1", 4), endpoints("vault-0,vault-1", 50)), "as ready 50s after"},
 	} {
 		err := mismatch(t, c.res, removeEndpoint("vault-active", 5*time.Second))
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %v, want %q", name, err, c.want)
-		}
+		testutil.WantError(t, name, err, c.want)
 	}
 	if err := mismatch(t, crash(endpoints("vault-1", 1)), removeEndpoint("vault-active", 0)); err == nil {
 		t.Error("without a budget everything passes")

@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/fake"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/history"
@@ -51,9 +52,7 @@ func TestEndpointsOfACutOffPod(t *testing.T) {
 		"back while it was": {[]timeline.Event{endpoints("vault-1", 3.3), endpoints("vault-0,vault-1", 20), endpoints("vault-1", 21)}, "until 12:00:21.000"},
 	} {
 		err := mismatch(t, cutOffWith(t, c.events...), leaveService("vault-active", time.Second))
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %v, want %q", name, err, c.want)
-		}
+		testutil.WantError(t, name, err, c.want)
 	}
 	if err := mismatch(t, cutOffWith(t, endpoints("vault-1", 3.3)), leaveService("vault-active", 0)); err == nil {
 		t.Error("without a budget everything passes")
@@ -76,9 +75,7 @@ func TestResponsesOfAPartitionedPod(t *testing.T) {
 	} {
 		served := answer("vault-1", 5, 5.1, history.OK)
 		err := mismatch(t, cutOffWith(t), receiveNoTraffic(r, []probe.Operation{through(probe.RouteService, served), through(probe.RouteService, c.op)}, time.Second))
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %v, want %q", name, err, c.want)
-		}
+		testutil.WantError(t, name, err, c.want)
 	}
 	// By default, responses do not name their pod, so the direct requests to the pod decide.
 	unnamed := through(probe.RouteService, answer("", 5, 5.1, history.OK))

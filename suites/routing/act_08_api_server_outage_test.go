@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -35,9 +36,7 @@ func TestActivated(t *testing.T) {
 		"once the API came": {report.MS(46000), "for 46s after ACT-05#1 (crash-loop of vault-0), until the API server was reachable again"},
 	} {
 		err := mismatch(t, outage(c.elected, nil), activateStandby(back, 5*time.Second))
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %v, want %q", name, err, c.want)
-		}
+		testutil.WantError(t, name, err, c.want)
 	}
 	if err := mismatch(t, outage(report.MS(1), nil), activateStandby(back, 0)); err == nil {
 		t.Error("without a budget everything passes")
@@ -56,9 +55,7 @@ func TestConverged(t *testing.T) {
 		"at the end": {report.MS(80000), ""},
 	} {
 		err := mismatch(t, outage(nil, c.labeled), correctLabels(back))
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %v, want %q", name, err, c.want)
-		}
+		testutil.WantError(t, name, err, c.want)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 	"github.com/vaultproof/vaultproof/pkg/trial"
@@ -25,9 +26,7 @@ func TestRepaired(t *testing.T) {
 		"set again":        {tampered(label("vault-1", "true", 0.1), label("vault-1", "false", 1), label("vault-1", "true", 6)), "=true at 12:00:06.000"},
 	} {
 		err := mismatch(t, c.res, revertLabel(5*time.Second))
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %v, want %q", name, err, c.want)
-		}
+		testutil.WantError(t, name, err, c.want)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
@@ -42,9 +43,7 @@ func TestEarlyLabels(t *testing.T) {
 			errs = append(errs, mismatch(t, p, serveWithin(time.Second)))
 		}
 		err := errors.Join(errs...)
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %v, want %q", name, err, c.want)
-		}
+		testutil.WantError(t, name, err, c.want)
 	}
 }
 

@@ -1,10 +1,10 @@
 package routing
 
 import (
-	"strings"
 	"testing"
 	"time"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/history"
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
@@ -26,9 +26,7 @@ func TestStaleConnections(t *testing.T) {
 			t.Fatalf("%s: no stale connection was detected", name)
 		}
 		err := mismatch(t, s, reconnectWithin(3*time.Second))
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %v, want %q", name, err, c.want)
-		}
+		testutil.WantError(t, name, err, c.want)
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/leak"
 	"github.com/vaultproof/vaultproof/pkg/tenancy"
 	"github.com/vaultproof/vaultproof/pkg/terraform"
@@ -97,7 +98,7 @@ func TestSecretsInTerraformFiles(t *testing.T) {
 			continue
 		}
 		err = matchResult(seen, containNoSecrets(tenancy.NewTenant("a")))
-		assertError(t, name, err, c.want)
+		testutil.WantError(t, name, err, c.want)
 		if err != nil && (strings.Contains(err.Error(), provisionerToken) || strings.Contains(err.Error(), reviewerToken)) {
 			t.Errorf("%s: the secret is in the message", name)
 		}

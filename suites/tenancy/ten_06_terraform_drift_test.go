@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/vault/api"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	modules "github.com/vaultproof/vaultproof/deploy/terraform"
 	"github.com/vaultproof/vaultproof/pkg/ceremony/vaulttest"
 	"github.com/vaultproof/vaultproof/pkg/tenancy"
@@ -31,7 +32,7 @@ func TestDriftMustBeInThePlan(t *testing.T) {
 		"another resource": {[]terraform.Change{update("vault_policy.app", "policy")}, "is not in the plan"},
 		"more than that":   {[]terraform.Change{update(d.resource, d.field), update("vault_policy.app", "policy")}, "the plan also contains: update vault_policy.app (policy)"},
 	} {
-		assertError(t, name, d.found(time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC), c.changes), c.want)
+		testutil.WantError(t, name, d.found(time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC), c.changes), c.want)
 	}
 }
 
@@ -58,7 +59,7 @@ func TestEveryDriftOfARoundMustBeInThePlan(t *testing.T) {
 		"wrong field":    {[]terraform.Change{config, policy, update("role", "ttl")}, "want a change to policies in role"},
 		"extra change":   {[]terraform.Change{config, policy, role, update("mount", "path")}, "the plan also contains: update mount"},
 	} {
-		assertError(t, name, matchResult(c.changes, detectDrifts(all[0], time.Now())), c.want)
+		testutil.WantError(t, name, matchResult(c.changes, detectDrifts(all[0], time.Now())), c.want)
 	}
 }
 
@@ -104,7 +105,7 @@ func TestModuleThatMissesDriftIsDetected(t *testing.T) {
 		w := terraformtest.Open(t, terraform.Config{
 			Tool: tool, Vault: terraformtest.Vault(t, v, v.Root().Token()), Module: module, Variables: terraformtest.Tenant(t, "b"),
 		})
-		assertError(t, name, missed(t, w, v.Root()), c.want)
+		testutil.WantError(t, name, missed(t, w, v.Root()), c.want)
 		if err := w.Destroy(t.Context()); err != nil {
 			t.Error(err)
 		}

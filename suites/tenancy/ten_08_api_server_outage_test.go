@@ -10,6 +10,7 @@ import (
 
 	. "github.com/onsi/gomega"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 )
 
@@ -82,7 +83,7 @@ func TestLoginsThatDoNotRecoverAreDetected(t *testing.T) {
 				return accepted("p")
 			}}
 			err := assertionResult(func(g Gomega) { s.expectLoginsRecover(g, ended) })
-			assertError(t, rejectedFor.String(), err, want)
+			testutil.WantError(t, rejectedFor.String(), err, want)
 			if err != nil && !conformance.IsFailure(err) {
 				t.Errorf("%s: got %s, want a failure", rejectedFor, verdictOf(err))
 			}

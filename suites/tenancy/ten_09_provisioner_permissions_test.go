@@ -4,13 +4,13 @@ import (
 	"maps"
 	"net/http"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/vault/api"
 
 	"github.com/vaultproof/vaultproof/bootstrap/policies"
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/ceremony/vaulttest"
 	"github.com/vaultproof/vaultproof/pkg/tenancy"
 )
@@ -27,7 +27,7 @@ func TestTheProvisionersBounds(t *testing.T) {
 		"more than to look": {map[string][]string{"sys/audit": {"read", "delete"}}, "can delete sys/audit (want read, sudo only)"},
 		"root":              {map[string][]string{"sys/raw": {"root"}}, "can root sys/raw"},
 	} {
-		assertError(t, name, matchResult(c.has, stayWithin(bounds)), c.want)
+		testutil.WantError(t, name, matchResult(c.has, stayWithin(bounds)), c.want)
 	}
 }
 
@@ -46,7 +46,7 @@ func TestAllowedRequestIsDetected(t *testing.T) {
 		"more than a child": {reply{child, http.StatusBadRequest, at}, ""},
 		"a child":           {reply{child, http.StatusOK, at}, "got status 200"},
 	} {
-		assertError(t, name, matchResult([]reply{c.answer}, allBeRejected()), c.want)
+		testutil.WantError(t, name, matchResult([]reply{c.answer}, allBeRejected()), c.want)
 	}
 	if err := replied([]reply{{read, 0, at}}); err == nil {
 		t.Error("a missing response counts as a rejection")
@@ -96,7 +96,7 @@ func TestTheProvisionerPolicy(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		assertError(t, name+", asked", matchResult(has, stayWithin(bounds)), c.asked)
+		testutil.WantError(t, name+", asked", matchResult(has, stayWithin(bounds)), c.asked)
 		var answers []reply
 		for _, f := range forbiddenRequests(a) {
 			answers = append(answers, f.try(t.Context(), client))
@@ -104,17 +104,9 @@ func TestTheProvisionerPolicy(t *testing.T) {
 		if err := replied(answers); err != nil {
 			t.Fatal(err)
 		}
-		assertError(t, name+", tried", matchResult(answers, allBeRejected()), c.tried)
+		testutil.WantError(t, name+", tried", matchResult(answers, allBeRejected()), c.tried)
 	}
 	if err := alive(t.Context(), v.Client("hvs.nobody")); err == nil {
 		t.Error("an invalid token counts as a token without permissions")
-	}
-}
-
-// assertError checks that err contains want, or is nil if want is "".
-func assertError(t *testing.T, name string, err error, want string) {
-	t.Helper()
-	if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
-		t.Errorf("%s: %v, want %q", name, err, want)
 	}
 }

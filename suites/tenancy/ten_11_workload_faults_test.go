@@ -15,6 +15,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/deploy/tenant"
 	"github.com/vaultproof/vaultproof/fixtures/tenant/journal"
 	"github.com/vaultproof/vaultproof/fixtures/tenant/workload"
@@ -93,9 +94,7 @@ func TestFailuresAreAllowedOnlyDuringTheOutage(t *testing.T) {
 	} {
 		s := series{name: "login", what: "logins", rate: 50, events: steady(50, c.failing...)}
 		err := s.evaluate(r, c.res, c.moments)
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %v, want %q", name, err, c.want)
-		}
+		testutil.WantError(t, name, err, c.want)
 	}
 }
 
@@ -338,9 +337,7 @@ func TestEachLeaseHasItsAccount(t *testing.T) {
 		"not the one in use":   {[]string{"x"}, []workload.Account{account("v-1", 60)}, "v-2", "account v-2, which the application uses"},
 	} {
 		err := leaseState{tenant: "a", leases: c.leases, accounts: c.accounts}.accounted(c.current, noon)
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %v, want %q", name, err, c.want)
-		}
+		testutil.WantError(t, name, err, c.want)
 	}
 	if err := (leaseState{tenant: "a"}).emptied(); err != nil {
 		t.Error(err)

@@ -2,10 +2,10 @@ package tenancy
 
 import (
 	"errors"
-	"strings"
 	"testing"
 	"time"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/terraform"
 )
@@ -51,8 +51,6 @@ func TestConverged(t *testing.T) {
 		if c.again != nil {
 			err = c.cut.notResumed(c.again)
 		}
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %v, want %q", name, err, c.want)
-		}
+		testutil.WantError(t, name, err, c.want)
 	}
 }

@@ -25,6 +25,7 @@ import (
 	"github.com/hashicorp/vault/api"
 	authenticationv1 "k8s.io/api/authentication/v1"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/ceremony/vaulttest"
 	"github.com/vaultproof/vaultproof/pkg/ingress"
 	"github.com/vaultproof/vaultproof/pkg/issuer"
@@ -270,9 +271,7 @@ func TestARotationOnARealVault(t *testing.T) {
 			inFlight.Lock()
 			want := ended.Load() + 5
 			inFlight.Unlock()
-			for ended.Load() < want {
-				time.Sleep(10 * time.Millisecond)
-			}
+			testutil.Eventually(t, "five more logins", func() bool { return ended.Load() >= want })
 		}
 		settle()
 		for _, step := range steps {

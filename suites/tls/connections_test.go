@@ -6,6 +6,7 @@ import (
 	"net"
 	"testing"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/ingress"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -22,9 +23,9 @@ func TestRefusedAddressIsReportedAsNotChecked(t *testing.T) {
 		evaluate := func(configured ...target.FileIngress) error {
 			return sorted(dialable(t.Context(), ingress.Ways{Doors: withConfigured([]ingress.Door{d}, configured)}, configured).Doors).all()
 		}
-		expectError(t, name, evaluate(), "was not checked: "+errLoopback.Error())
-		expectError(t, name+", with another host in the target file", evaluate(target.FileIngress{Host: "other.example.org", Address: "192.0.2.9"}), "was not checked")
-		expectError(t, name+", with its host in the target file", evaluate(target.FileIngress{Host: d.Host, Address: "192.0.2.9"}), "")
+		testutil.WantError(t, name, evaluate(), "was not checked: "+errLoopback.Error())
+		testutil.WantError(t, name+", with another host in the target file", evaluate(target.FileIngress{Host: "other.example.org", Address: "192.0.2.9"}), "was not checked")
+		testutil.WantError(t, name+", with its host in the target file", evaluate(target.FileIngress{Host: d.Host, Address: "192.0.2.9"}), "")
 	}
 }
 
@@ -32,5 +33,5 @@ func TestRefusedAddressIsNotAClosedHTTPPort(t *testing.T) {
 	d, _ := doorThrough(nil)
 	d.Entries[0].DialHTTP = func(context.Context) (net.Conn, error) { return nil, errLoopback }
 	_, err := allRedirect(t.Context(), &conformance.Case{}, []ingress.Door{d}, "canary")
-	expectError(t, "TLS-04", err, "was not checked")
+	testutil.WantError(t, "TLS-04", err, "was not checked")
 }

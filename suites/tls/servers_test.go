@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/ingress"
 	"github.com/vaultproof/vaultproof/pkg/issuer"
 )
@@ -67,36 +68,21 @@ func fakeVault(t *testing.T, names ...string) (dial, *httptest.Server) {
 // passthrough starts a proxy that forwards connections whose handshake names the host, and closes the others.
 func passthrough(t *testing.T, host string, vault dial) dial {
 	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { listener.Close() })
-	go func() {
-		for {
-			conn, err := listener.Accept()
-			if err != nil {
-				return
-			}
-			go func() {
-				defer conn.Close()
-				hello := make([]byte, 4096)
-				n, err := conn.Read(hello)
-				if err != nil || host != "" && !strings.Contains(string(hello[:n]), "\x00"+string(byte(len(host)))+host) {
-					return
-				}
-				back, err := vault(context.Background())
-				if err != nil {
-					return
-				}
-				defer back.Close()
-				_, _ = back.Write(hello[:n])
-				go func() { _, _ = io.Copy(back, conn) }()
-				_, _ = io.Copy(conn, back)
-			}()
+	return to(testutil.Serve(t, func(conn net.Conn) {
+		hello := make([]byte, 4096)
+		n, err := conn.Read(hello)
+		if err != nil || host != "" && !strings.Contains(string(hello[:n]), "\x00"+string(byte(len(host)))+host) {
+			return
 		}
-	}()
-	return to(listener.Addr().String())
+		back, err := vault(context.Background())
+		if err != nil {
+			return
+		}
+		defer back.Close()
+		_, _ = back.Write(hello[:n])
+		go func() { _, _ = io.Copy(back, conn) }()
+		_, _ = io.Copy(conn, back)
+	}))
 }
 
 // terminating starts a proxy that terminates TLS with its own certificate and re-encrypts requests to Vault.
@@ -129,12 +115,4 @@ func shownBy(t *testing.T, at dial, name string) *x509.Certificate {
 		t.Fatal(err)
 	}
 	return leaf
-}
-
-// expectError fails the test unless err contains want. An empty want expects no error.
-func expectError(t *testing.T, what string, err error, want string) {
-	t.Helper()
-	if (want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), want) {
-		t.Errorf("%s: %v, want %q", what, err, want)
-	}
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/ingress"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -16,11 +17,11 @@ func TestSameCertificate(t *testing.T) {
 	vault, server := fakeVault(t, publicHost)
 	edge, _ := certified(t, time.Hour, publicHost)
 	d, e := doorThrough(passthrough(t, publicHost, vault))
-	expectError(t, "a route that passes TLS through", sameCertificate(t, d, e, vault), "")
+	testutil.WantError(t, "a route that passes TLS through", sameCertificate(t, d, e, vault), "")
 	d, e = doorThrough(terminating(t, edge, server))
-	expectError(t, "a route that terminates TLS, with a certificate for the same host", sameCertificate(t, d, e, vault), "TLS is terminated before it reaches Vault")
+	testutil.WantError(t, "a route that terminates TLS, with a certificate for the same host", sameCertificate(t, d, e, vault), "TLS is terminated before it reaches Vault")
 	d, e = doorThrough(passthrough(t, "other.example.org", vault))
-	expectError(t, "a route for another host", sameCertificate(t, d, e, vault), "expected the active pod's certificate")
+	testutil.WantError(t, "a route for another host", sameCertificate(t, d, e, vault), "expected the active pod's certificate")
 	closed, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -40,13 +41,13 @@ func TestRouteWithoutAControllerIsReported(t *testing.T) {
 	if len(d.open) != 1 || d.open[0].Object != open.Object {
 		t.Errorf("open are %+v", d.open)
 	}
-	expectError(t, "one of two is closed", d.all(), "Ingress web/old")
-	expectError(t, "all are open", sorted([]ingress.Door{open}).all(), "")
-	expectError(t, "the fix", d.all(), "under ingress in a target file")
+	testutil.WantError(t, "one of two is closed", d.all(), "Ingress web/old")
+	testutil.WantError(t, "all are open", sorted([]ingress.Door{open}).all(), "")
+	testutil.WantError(t, "the fix", d.all(), "under ingress in a target file")
 	fromSpec := sorted(withConfigured([]ingress.Door{closed}, []target.FileIngress{{Host: closed.Host, Address: "192.0.2.9"}}))
-	expectError(t, "its address is configured", fromSpec.all(), "")
+	testutil.WantError(t, "its address is configured", fromSpec.all(), "")
 	fromSpec = sorted(withConfigured([]ingress.Door{closed}, []target.FileIngress{{Host: "other.example.org", Address: "192.0.2.9"}}))
-	expectError(t, "another host is configured", fromSpec.all(), "Ingress web/old")
+	testutil.WantError(t, "another host is configured", fromSpec.all(), "Ingress web/old")
 }
 
 func TestHandshakeTimeoutIsNotARejection(t *testing.T) {

@@ -14,6 +14,7 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 	ktesting "k8s.io/client-go/testing"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/ingress"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
@@ -25,9 +26,9 @@ func keySecret(t *testing.T, namespace, name, host string) *corev1.Secret {
 
 func TestNamesNoSecret(t *testing.T) {
 	d, _ := doorThrough(nil)
-	expectError(t, "no TLS section", namesNoSecret(d), "")
+	testutil.WantError(t, "no TLS section", namesNoSecret(d), "")
 	d.Secrets = []string{"web/edge"}
-	expectError(t, "a TLS section", namesNoSecret(d), "references Secret web/edge")
+	testutil.WantError(t, "a TLS section", namesNoSecret(d), "references Secret web/edge")
 }
 
 func TestNoKeyAtTheIngress(t *testing.T) {
@@ -54,7 +55,7 @@ func TestNoKeyAtTheIngress(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		expectError(t, name, mismatch(t, near, holdNoKeyFor(d)), c.want)
+		testutil.WantError(t, name, mismatch(t, near, holdNoKeyFor(d)), c.want)
 	}
 }
 
@@ -72,7 +73,7 @@ func TestForbiddenSecretsAreReported(t *testing.T) {
 	if !apierrors.IsForbidden(err) {
 		t.Errorf("%v, want Forbidden", err)
 	}
-	expectError(t, "what was read", mismatch(t, near, holdNoKeyFor(d)), "pod edge/traefik-0 mounts Secret edge/mounted")
+	testutil.WantError(t, "what was read", mismatch(t, near, holdNoKeyFor(d)), "pod edge/traefik-0 mounts Secret edge/mounted")
 }
 
 // A route from the target file has no namespace, so Vault's own Secret must not be attributed to it.

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/ingress"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
@@ -42,7 +43,7 @@ func TestVaultIsNotExposedForOtherNames(t *testing.T) {
 				failed = err
 			}
 		}
-		expectError(t, "a route that "+name, failed, c.want)
+		testutil.WantError(t, "a route that "+name, failed, c.want)
 	}
 	closed, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -83,7 +84,7 @@ func TestContentIsFoundWithoutACertificateToCompare(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	expectError(t, "Vault behind an edge", mismatch(t, seen, hideVault("route", "edge.example.org", nil)), "reached Vault")
+	testutil.WantError(t, "Vault behind an edge", mismatch(t, seen, hideVault("route", "edge.example.org", nil)), "reached Vault")
 }
 
 // A layer 4 load balancer passes every name through and is dedicated to Vault. A controller that does the same is

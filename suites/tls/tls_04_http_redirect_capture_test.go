@@ -10,6 +10,7 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 	kubetesting "k8s.io/client-go/testing"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 )
@@ -38,7 +39,7 @@ func TestOnlyARefusalOfHostAccessOmitsTheCapture(t *testing.T) {
 			t.Errorf("%s: got error %v", name, err)
 		}
 		if err != nil {
-			expectError(t, name, err, "denied by policy")
+			testutil.WantError(t, name, err, "denied by policy")
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/ingress"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -27,8 +28,8 @@ func plainDoor(t *testing.T, handler http.HandlerFunc) dial {
 }
 
 func TestNoPlainRoute(t *testing.T) {
-	expectError(t, "none", noPlainRoute(nil), "")
-	expectError(t, "one", noPlainRoute([]ingress.Door{{Object: "HTTPRoute vault/vault", Host: publicHost}}), "HTTPRoute vault/vault (host \""+publicHost+"\") routes plain HTTP to Vault")
+	testutil.WantError(t, "none", noPlainRoute(nil), "")
+	testutil.WantError(t, "one", noPlainRoute([]ingress.Door{{Object: "HTTPRoute vault/vault", Host: publicHost}}), "HTTPRoute vault/vault (host \""+publicHost+"\") routes plain HTTP to Vault")
 }
 
 func TestPlainHTTPIsRedirected(t *testing.T) {
@@ -61,7 +62,7 @@ func TestPlainHTTPIsRedirected(t *testing.T) {
 			if err != nil {
 				t.Fatalf("%s: %v", name, err)
 			}
-			expectError(t, name, mismatch(t, got, redirectToHTTPS(method, publicHost)), c.want)
+			testutil.WantError(t, name, mismatch(t, got, redirectToHTTPS(method, publicHost)), c.want)
 		}
 	}
 }
@@ -74,7 +75,7 @@ func TestRedirectHintForOpenShiftRoutes(t *testing.T) {
 	for object, want := range map[string]bool{"Route vault/vault": true, "Ingress web/vault": false} {
 		d.Object = object
 		_, err := allRedirect(t.Context(), &conformance.Case{}, []ingress.Door{d}, "canary")
-		expectError(t, object, err, "status 503, expected a redirect to HTTPS")
+		testutil.WantError(t, object, err, "status 503, expected a redirect to HTTPS")
 		if err != nil && want != strings.Contains(err.Error(), "set spec.tls.insecureEdgeTerminationPolicy") {
 			t.Errorf("%s: %v, want the field of a Route named: %t", object, err, want)
 		}
@@ -111,9 +112,9 @@ func TestTheTokenIsSentInPlaintext(t *testing.T) {
 
 func TestTokenStayedOut(t *testing.T) {
 	clean := map[string]captured{"vault-0": {Found: map[string]int{findToken: 0, "hello0": 4}}, "vault-1": {Found: map[string]int{findToken: 0}}}
-	expectError(t, "a token that got no further", mismatch(t, clean, containNoToken()), "")
+	testutil.WantError(t, "a token that got no further", mismatch(t, clean, containNoToken()), "")
 	clean["vault-1"] = captured{Interface: "veth1", Found: map[string]int{findToken: 1}}
-	expectError(t, "a token that arrived", mismatch(t, clean, containNoToken()), "at Vault pod vault-1")
+	testutil.WantError(t, "a token that arrived", mismatch(t, clean, containNoToken()), "at Vault pod vault-1")
 	if n := total(clean, "hello0"); n != 4 {
 		t.Errorf("counted %d handshakes", n)
 	}

@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 )
 
 func TestRefusesPlaintext(t *testing.T) {
@@ -21,9 +23,7 @@ func TestRefusesPlaintext(t *testing.T) {
 		"a proxy":            {"HTTP/1.1 301 Moved\r\nLocation: https://x\r\n\r\n", "port 8443 of pod vault-0 responded to plain HTTP with status 301"},
 	} {
 		err := mismatch(t, parseResponse([]byte(c.raw)), rejectPlaintext("vault-0", 8443))
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %v, want %q", name, err, c.want)
-		}
+		testutil.WantError(t, name, err, c.want)
 	}
 }
 

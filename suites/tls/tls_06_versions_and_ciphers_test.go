@@ -14,6 +14,8 @@ import (
 	"net/http/httptest"
 	"testing"
 	"time"
+
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 )
 
 // rsaCertificate returns an RSA certificate, which the legacy cipher suites require.
@@ -62,9 +64,9 @@ func TestModernTLS(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		expectError(t, name, mismatch(t, m, allowOnlyModernTLS("vault-0", 8443)), c.want)
+		testutil.WantError(t, name, mismatch(t, m, allowOnlyModernTLS("vault-0", 8443)), c.want)
 	}
-	expectError(t, "nothing at all", mismatch(t, matrix{versions: map[uint16]bool{}}, allowOnlyModernTLS("vault-0", 8443)), "supports neither")
+	testutil.WantError(t, "nothing at all", mismatch(t, matrix{versions: map[uint16]bool{}}, allowOnlyModernTLS("vault-0", 8443)), "supports neither")
 	closed, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -11,6 +11,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/ingress"
 	"github.com/vaultproof/vaultproof/pkg/issuer"
 	"github.com/vaultproof/vaultproof/pkg/report"
@@ -49,7 +50,7 @@ func TestTheCertificateIsForEveryName(t *testing.T) {
 			if missing != "" {
 				want = "is not valid for"
 			}
-			expectError(t, certificate+" without "+missing, mismatch(t, leaf, coverNames("vault-2", c.use.namesOf("vault-2", leaf, false))), want)
+			testutil.WantError(t, certificate+" without "+missing, mismatch(t, leaf, coverNames("vault-2", c.use.namesOf("vault-2", leaf, false))), want)
 		}
 	}
 }
@@ -95,14 +96,14 @@ func TestACertificateOfAPublicCA(t *testing.T) {
 			t.Errorf("%s: it counts as one of a public CA", name)
 		}
 	}
-	expectError(t, "by a public CA", mismatch(t, acme[0], coverNames("vault-0", use.namesOf("vault-0", acme[0], true))), "")
-	expectError(t, "by a CA of one's own", mismatch(t, acme[0], coverNames("vault-0", use.namesOf("vault-0", acme[0], false))), "is not valid for")
+	testutil.WantError(t, "by a public CA", mismatch(t, acme[0], coverNames("vault-0", use.namesOf("vault-0", acme[0], true))), "")
+	testutil.WantError(t, "by a CA of one's own", mismatch(t, acme[0], coverNames("vault-0", use.namesOf("vault-0", acme[0], false))), "is not valid for")
 	use.joined = map[string][]string{"vault-0": {"vault-0.vault-internal"}}
-	expectError(t, "joined by a name that it is not for", mismatch(t, acme[0], coverNames("vault-0", use.namesOf("vault-0", acme[0], true))), "is not valid for vault-0.vault-internal")
+	testutil.WantError(t, "joined by a name that it is not for", mismatch(t, acme[0], coverNames("vault-0", use.namesOf("vault-0", acme[0], true))), "is not valid for vault-0.vault-internal")
 	use.joined = map[string][]string{"vault-0": {publicHost}} // by leader_tls_servername
-	expectError(t, "joined by its own name", mismatch(t, acme[0], coverNames("vault-0", use.namesOf("vault-0", acme[0], true))), "")
+	testutil.WantError(t, "joined by its own name", mismatch(t, acme[0], coverNames("vault-0", use.namesOf("vault-0", acme[0], true))), "")
 	use.hosts = []string{"other.example.org"}
-	expectError(t, "for another public host", mismatch(t, acme[0], coverNames("vault-0", use.namesOf("vault-0", acme[0], true))), "is not valid for other.example.org")
+	testutil.WantError(t, "for another public host", mismatch(t, acme[0], coverNames("vault-0", use.namesOf("vault-0", acme[0], true))), "is not valid for other.example.org")
 }
 
 func TestLocalNames(t *testing.T) {
@@ -146,7 +147,7 @@ func TestCheckRedirectAddress(t *testing.T) {
 		"https://[fd00::3]:8200":              "https://[fd00::3]:8200",
 		"http://vault-0.vault-internal:8200":  "is not an https address",
 	} {
-		expectError(t, address, mismatch(t, leaf, coverRedirectAddress("vault-0", address, []ingress.Door{ended})), want)
+		testutil.WantError(t, address, mismatch(t, leaf, coverRedirectAddress("vault-0", address, []ingress.Door{ended})), want)
 	}
 }
 
@@ -190,7 +191,7 @@ func TestPeerNames(t *testing.T) {
 		"no URL":           `retry_join { leader_api_addr = "::" }`,
 	} {
 		_, err := namesIn(text)
-		expectError(t, name, err, "use https")
+		testutil.WantError(t, name, err, "use https")
 	}
 	if _, err := joinsIn(map[string]string{"vault-config/vault.hcl": "retry_join {"}); err == nil || !strings.Contains(err.Error(), "ConfigMap vault-config/vault.hcl") {
 		t.Errorf("a truncated file: %v, want an error that names it", err)
@@ -207,9 +208,9 @@ func namesIn(text string) (map[string][]string, error) {
 
 func TestBlockedByPlaintext(t *testing.T) {
 	vault := &target.Target{Namespace: "vault"}
-	expectError(t, "TLS is on", blockedByPlaintext(vault, "this"), "")
+	testutil.WantError(t, "TLS is on", blockedByPlaintext(vault, "this"), "")
 	vault.Plaintext = true
-	expectError(t, "TLS is off", blockedByPlaintext(vault, "this"), "namespace vault serves plain HTTP on port 8200")
+	testutil.WantError(t, "TLS is off", blockedByPlaintext(vault, "this"), "namespace vault serves plain HTTP on port 8200")
 	if c := (report.Check{ID: tls07.ID, Status: report.Failed}).WithCause(blockedByPlaintext(vault, "this")); c.BlockedBy != "TLS-05" || c.Status != report.Failed {
 		t.Errorf("TLS-07 is %s and blocked by %q, want it to fail as part of TLS-05", c.Status, c.BlockedBy)
 	}

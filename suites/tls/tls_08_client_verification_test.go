@@ -17,6 +17,7 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 	ktesting "k8s.io/client-go/testing"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -62,7 +63,7 @@ func TestSkipsNoVerification(t *testing.T) {
 		}, Lifecycle: hook("/bin/sh", "-c", "sleep 5 && kill -SIGTERM $(pidof vault)")}, ""},
 	} {
 		doubts, err := skipsNoVerification(corev1.PodSpec{Containers: []corev1.Container{c.container}}, fromSpec(c.container))
-		expectError(t, name, err, c.want)
+		testutil.WantError(t, name, err, c.want)
 		if len(doubts) > 0 {
 			t.Errorf("%s: doubts %q", name, doubts)
 		}
@@ -131,7 +132,7 @@ func TestNeverReady(t *testing.T) {
 		"no connections":                {impostorResult{}, "no client connected"},
 		"unready for some other reason": {impostorResult{answered: 9, sidecar: "custody is away"}, "no client rejected the certificate"},
 	} {
-		expectError(t, name, mismatch(t, c.seen, beProbed(&conformance.Case{}), stayUnready(), haveCertificateRejected(&conformance.Case{})), c.want)
+		testutil.WantError(t, name, mismatch(t, c.seen, beProbed(&conformance.Case{}), stayUnready(), haveCertificateRejected(&conformance.Case{})), c.want)
 	}
 }
 
@@ -251,7 +252,7 @@ func TestImpostorMatchesNoSelector(t *testing.T) {
 		marks := maps.Clone(c.labels)
 		marks[target.ManagedBy], marks[target.RunLabel] = target.ManagedByValue, "run"
 		got, err := i.unselectedLabels(marks, services)
-		expectError(t, name, err, c.want)
+		testutil.WantError(t, name, err, c.want)
 		if _, has := got[c.without]; has || got[target.RunLabel] == "" || len(got) != len(marks)-min(len(c.without), 1) {
 			t.Errorf("%s: the impostor bears %v, want it without %q", name, got, c.without)
 		}

@@ -9,6 +9,8 @@ import (
 	"net"
 	"testing"
 	"time"
+
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 )
 
 // clusterServer imitates Vault's cluster port: it requires a known protocol and a client certificate from its CA.
@@ -55,22 +57,7 @@ func hold(listener net.Listener) {
 
 func plainServer(t *testing.T) dial {
 	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { listener.Close() })
-	go func() {
-		for {
-			conn, err := listener.Accept()
-			if err != nil {
-				return
-			}
-			_, _ = io.WriteString(conn, "HTTP/1.1 200 OK\r\n\r\nhello")
-			_ = conn.Close()
-		}
-	}()
-	return to(listener.Addr().String())
+	return to(testutil.Serve(t, func(conn net.Conn) { _, _ = io.WriteString(conn, "HTTP/1.1 200 OK\r\n\r\nhello") }))
 }
 
 func TestIntrudersAreKeptOut(t *testing.T) {
@@ -105,7 +92,7 @@ func TestIntrudersAreKeptOut(t *testing.T) {
 					break
 				}
 			}
-			expectError(t, name, failed, c.want)
+			testutil.WantError(t, name, failed, c.want)
 		})
 	}
 	closed, err := net.Listen("tcp", "127.0.0.1:0")

@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes/fake"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/history"
 	"github.com/vaultproof/vaultproof/pkg/issuer"
 	"github.com/vaultproof/vaultproof/pkg/probe"
@@ -33,7 +34,7 @@ func TestNotRestarted(t *testing.T) {
 		"a pod was replaced":    {[]corev1.Pod{before[0], somePod("vault-1", "c", 0)}, "pod vault-1 was replaced"},
 		"a pod is gone":         {before[:1], "pod vault-1 was replaced"},
 	} {
-		expectError(t, name, mismatch(t, c.after, haveNoRestartSince(before)), c.want)
+		testutil.WantError(t, name, mismatch(t, c.after, haveNoRestartSince(before)), c.want)
 	}
 }
 
@@ -55,7 +56,7 @@ func TestServedEverywhere(t *testing.T) {
 	if mismatch(t, mixed, serveEverywhere(time.Now(), next, pods)) == nil || mismatch(t, map[string]*x509.Certificate{"vault-0": next}, serveEverywhere(time.Now(), next, pods)) == nil {
 		t.Error("a certificate that one pod does not serve is served everywhere")
 	}
-	expectError(t, "one serves the old one", mismatch(t, mixed, serveEverywhere(time.Now(), next, pods)), "vault-1 serves serial "+old.SerialNumber.String())
+	testutil.WantError(t, "one serves the old one", mismatch(t, mixed, serveEverywhere(time.Now(), next, pods)), "vault-1 serves serial "+old.SerialNumber.String())
 }
 
 func TestInstalledByUs(t *testing.T) {
@@ -87,7 +88,7 @@ func TestWhatCountsAsLoad(t *testing.T) {
 	if err := enough(all, span, 100); !errors.Is(err, probe.ErrTraffic) {
 		t.Errorf("four operations in ten seconds suffice: %v", err)
 	}
-	expectError(t, "a rate of none", enough(nil, span, 0), "")
+	testutil.WantError(t, "a rate of none", enough(nil, span, 0), "")
 }
 
 // A certificate from the wrong CA fails the handshake, and is not reported as unreachable.

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/alert"
 	"github.com/vaultproof/vaultproof/pkg/issuer"
 )
@@ -26,7 +27,7 @@ func TestRenewedInTime(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		expectError(t, name, mismatch(t, leaf, beRenewedInTime("vault-0", time.Now().Add(c.in))), c.want)
+		testutil.WantError(t, name, mismatch(t, leaf, beRenewedInTime("vault-0", time.Now().Add(c.in))), c.want)
 	}
 }
 
@@ -51,7 +52,7 @@ func TestARuleThatWarns(t *testing.T) {
 		"the wrong way":  {"vaultproof_certificate_ttl_seconds > 7 * 86400", "5m", "does not warn a week ahead"},
 	} {
 		_, err := warns(t.Context(), rulesOf(t, c.expr, c.wait))
-		expectError(t, name, err, c.want)
+		testutil.WantError(t, name, err, c.want)
 	}
 }
 
@@ -80,6 +81,6 @@ func TestTheMetricIsOfThisCertificate(t *testing.T) {
 		"not a number":    {"vaultproof_certificate_ttl_seconds x\n", "can never fire"},
 		"nothing exports": {"", "can never fire"},
 	} {
-		expectError(t, name, mismatch(t, c.metrics, reportLifetime("vault-0", names, leaf, time.Now())), c.want)
+		testutil.WantError(t, name, mismatch(t, c.metrics, reportLifetime("vault-0", names, leaf, time.Now())), c.want)
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/ingress"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
@@ -26,7 +27,7 @@ func TestStrict(t *testing.T) {
 	} {
 		header := http.Header{}
 		header.Set("Strict-Transport-Security", value)
-		expectError(t, value, strict("vault-0", header), want)
+		testutil.WantError(t, value, strict("vault-0", header), want)
 	}
 	vault, _ := fakeVault(t, publicHost)
 	var got response
@@ -38,7 +39,7 @@ func TestStrict(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	expectError(t, "a server that sends it", strict("vault-0", got.header), "")
+	testutil.WantError(t, "a server that sends it", strict("vault-0", got.header), "")
 }
 
 // A platform's router cannot be inspected. That is acceptable unless it terminates TLS or holds a key.
@@ -92,7 +93,7 @@ func TestMaintained(t *testing.T) {
 		"example.org/own/proxy:v1":                                     {false, ""},
 	} {
 		known, err := maintained(&corev1.Pod{Spec: corev1.PodSpec{Containers: []corev1.Container{{Image: image}}}})
-		expectError(t, image, err, c.want)
+		testutil.WantError(t, image, err, c.want)
 		if known != c.known {
 			t.Errorf("%s: known %t, want %t", image, known, c.known)
 		}

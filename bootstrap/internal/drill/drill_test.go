@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
@@ -22,9 +21,10 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
 	"github.com/vaultproof/vaultproof/bootstrap/vault"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 )
 
-var must = realvault.Must
+var must = testutil.Must
 
 // scene is a real Vault with its keys in a real key store, and a snapshot of it in a directory.
 type scene struct {
@@ -34,21 +34,20 @@ type scene struct {
 	cluster string
 	taken   snapshot.Taken
 	root    []byte
-	log     realvault.Log
+	log     testutil.Buffer
 }
 
 func newScene(t *testing.T, fill func(*api.Client)) *scene {
 	t.Helper()
 	ground := realvault.New(t)
 	s := &scene{Ground: ground, Custody: ground.Custody()}
-	source := s.Vault("source")
+	source := ground.Server("source")
 	source.Configure("")
-	must(t, source.Run(exec.Command(source.Binary(), "server", "-config="+source.Config())))
+	source.Start()
 	defer source.Kill()
 	own, err := vault.New(source.URL(), s.Path("ca.crt"), "localhost")
 	must(t, err)
 	real := &trial{Client: own}
-	must(t, real.awaitAnswer(t.Context()))
 	hand, err := own.Init(t.Context(), 5, 3)
 	must(t, err)
 	must(t, s.Ring.Keep(t.Context(), hand))
@@ -103,21 +102,8 @@ func (s *scene) outcome(t *testing.T) snapshot.Drill {
 // database is a fake database that counts connections and closes them.
 func database(t *testing.T) (address string, connections *atomic.Int32) {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
-	t.Cleanup(func() { l.Close() })
 	connections = &atomic.Int32{}
-	go func() {
-		for {
-			c, err := l.Accept()
-			if err != nil {
-				return
-			}
-			connections.Add(1)
-			c.Close()
-		}
-	}()
-	return l.Addr().String(), connections
+	return testutil.Serve(t, func(net.Conn) { connections.Add(1) }), connections
 }
 
 // The restored copy has the real database credentials, and would revoke live leases if it could connect.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -12,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/fake"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/fault"
 )
 
@@ -74,9 +74,7 @@ func TestOverlap(t *testing.T) {
 			}
 			return injected.Recover(t.Context())
 		}()
-		if (c.err == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.err) {
-			t.Errorf("%s: %v, want %q", name, err, c.err)
-		}
+		testutil.WantError(t, name, err, c.err)
 		if !slices.Equal(log, c.want) {
 			t.Errorf("%s: it went %q, want %q", name, log, c.want)
 		}

@@ -1,14 +1,11 @@
 package provision
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"os"
-	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -18,42 +15,10 @@ import (
 
 	"github.com/vaultproof/vaultproof/deploy/access"
 	"github.com/vaultproof/vaultproof/deploy/access/accesstest"
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
+	"github.com/vaultproof/vaultproof/pkg/ceremony/vaulttest"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
-
-// devVault starts a dev server and returns a client with its root token.
-func devVault(t *testing.T) *api.Client {
-	t.Helper()
-	binary := testprogram.Vault(t)
-	address := testprogram.Address(t)
-	cmd := exec.CommandContext(t.Context(), binary, "server", "-dev", "-dev-no-store-token", "-dev-root-token-id=root", "-dev-listen-address="+address)
-	cmd.Env = append(os.Environ(), "HOME="+t.TempDir())
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = cmd.Process.Kill(); _ = cmd.Wait() })
-	config := api.DefaultConfig()
-	config.Address, config.MaxRetries = "http://"+address, 0
-	c, err := api.NewClient(config)
-	if err != nil {
-		t.Fatal(err)
-	}
-	c.SetToken("root")
-	startCtx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-	defer cancel()
-	for {
-		if health, err := c.Sys().HealthWithContext(startCtx); err == nil && !health.Sealed {
-			return c
-		}
-		select {
-		case <-startCtx.Done():
-			t.Fatal("Vault does not come up")
-		case <-time.After(100 * time.Millisecond):
-		}
-	}
-}
 
 func withToken(t *testing.T, c *api.Client, token string) *api.Client {
 	t.Helper()
@@ -66,7 +31,7 @@ func withToken(t *testing.T, c *api.Client, token string) *api.Client {
 }
 
 func TestLoadHasLeastPrivilege(t *testing.T) {
-	c := devVault(t)
+	c := vaulttest.Start(t).Root()
 	p := &Access{run: time.Hour}
 	if err := p.prepare(t.Context(), c); err != nil {
 		t.Fatal(err)
@@ -254,7 +219,7 @@ func TestExpired(t *testing.T) {
 
 // A hardened Vault may limit token lifetimes to less than a run.
 func TestWhenTheTokenExpires(t *testing.T) {
-	c := devVault(t)
+	c := vaulttest.Start(t).Root()
 	for longest, want := range map[string]bool{"1h": true, "24h": false} {
 		if err := c.Sys().TuneMountAllowNilWithContext(t.Context(), "auth/token", api.TuneMountConfigInput{MaxLeaseTTL: &longest}); err != nil {
 			t.Fatal(err)
@@ -288,7 +253,7 @@ func TestTheLongestRunCanBeSwept(t *testing.T) {
 
 // Engines that the target does not allow are omitted and reported.
 func TestEnginesThatMayNotBeMountedAreLeftOut(t *testing.T) {
-	c := devVault(t)
+	c := vaulttest.Start(t).Root()
 	const narrow = `path "sys/mounts/` + Name + `" { capabilities = ["create", "update", "delete"] }
 path "sys/mounts/` + sshMount + `" { capabilities = ["create", "update", "delete"] }
 path "sys/policies/acl/` + Name + `-*" { capabilities = ["create", "update", "delete"] }
@@ -323,7 +288,7 @@ path "auth/token/create/` + Name + `-*" { capabilities = ["create", "update"] }
 }
 
 func TestTheShippedPolicyIsSufficient(t *testing.T) {
-	root := devVault(t)
+	root := vaulttest.Start(t).Root()
 	c := withToken(t, root, accesstest.Token(t, root, access.Failover))
 	if err := target.Grants(t.Context(), c, "sys/mounts/"+Name, "update", "delete"); err != nil {
 		t.Error(err)

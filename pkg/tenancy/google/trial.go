@@ -17,7 +17,7 @@ import (
 	"github.com/hashicorp/vault/api"
 	"k8s.io/apimachinery/pkg/util/wait"
 
-	"github.com/vaultproof/vaultproof/pkg/internal/child"
+	"github.com/vaultproof/vaultproof/pkg/child"
 )
 
 // Question is the name of this trial in the lab command.
@@ -88,8 +88,8 @@ func Admins(ctx context.Context, binary, dir string) (trial Trial, err error) {
 
 // server is a Vault dev server.
 type server struct {
-	cmd    *exec.Cmd
-	client *api.Client
+	process *child.Process
+	client  *api.Client
 }
 
 // start starts a Vault that trusts the fake API and calls it as the given account.
@@ -111,11 +111,11 @@ func start(ctx context.Context, binary, dir string, google *fakeAPI, as *account
 	const token = "of-a-vault-that-forgets"
 	cmd := exec.Command(binary, "server", "-dev", "-dev-no-store-token", "-dev-listen-address="+address, "-log-level=error")
 	cmd.Env = []string{"HOME=" + dir, "VAULT_DEV_ROOT_TOKEN_ID=" + token, "SSL_CERT_FILE=" + root, "GOOGLE_APPLICATION_CREDENTIALS=" + asked, "NO_PROXY=127.0.0.1"}
-	cmd.SysProcAttr = child.DiesWithParent()
-	if err := cmd.Start(); err != nil {
-		return nil, fmt.Errorf("starting %s: %w", binary, err)
+	process, err := child.Start(cmd, os.DevNull)
+	if err != nil {
+		return nil, err
 	}
-	v := &server{cmd: cmd}
+	v := &server{process: process}
 	v.client, err = api.NewClient(&api.Config{Address: "http://" + address, HttpClient: &http.Client{Transport: &http.Transport{}}, Timeout: loginTimeout})
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("creating a client for %s: %w", binary, err), v.stop())
@@ -144,10 +144,9 @@ func freePort() (string, error) {
 
 // stop kills the server and waits for it to exit.
 func (v *server) stop() error {
-	if err := v.cmd.Process.Kill(); err != nil && !errors.Is(err, os.ErrProcessDone) {
+	if err := v.process.Kill(); err != nil {
 		return fmt.Errorf("stopping the test Vault: %w", err)
 	}
-	_ = v.cmd.Wait() // it was killed
 	return nil
 }
 

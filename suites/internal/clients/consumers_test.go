@@ -16,6 +16,7 @@ import (
 	dynamicfake "k8s.io/client-go/dynamic/fake"
 	clienttesting "k8s.io/client-go/testing"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/fault"
 )
 
@@ -133,9 +134,7 @@ func TestStaleReadyConditionIsNotEvidence(t *testing.T) {
 			w := watchOf(t, v, &fault.Env{RunID: "r1"})
 			operator = c.after
 			err := w.After(t.Context(), true)
-			if (err == nil) != (c.failure == "") || err != nil && !strings.Contains(err.Error(), c.failure) {
-				t.Errorf("%s: got %v, want %q", name, err, c.failure)
-			}
+			testutil.WantError(t, name, err, c.failure)
 			if got := strings.Join(w.Warnings(), "\n"); (got == "") != (c.warning == "") || !strings.Contains(got, c.warning) {
 				t.Errorf("%s: got the warnings %q, want %q", name, got, c.warning)
 			}

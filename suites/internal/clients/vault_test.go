@@ -13,6 +13,7 @@ import (
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/yaml"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -21,12 +22,7 @@ var (
 	vsoVersion = schema.GroupVersion{Group: "secrets.hashicorp.com", Version: "v1beta1"}
 )
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = testutil.Must
 
 // vaultWith returns the Vault vault/vault in a cluster with both operators and these manifests.
 func vaultWith(t *testing.T, manifests ...string) *Vault {

@@ -1,7 +1,6 @@
 package nextstart
 
 import (
-	"context"
 	"crypto/tls"
 	"fmt"
 	"net/http"
@@ -16,6 +15,8 @@ import (
 	"github.com/hashicorp/vault/api"
 
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
+	"github.com/vaultproof/vaultproof/pkg/child"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
@@ -54,34 +55,23 @@ func TestCheckAgreesWithARestart(t *testing.T) {
 		for _, f := range files {
 			must(t, os.WriteFile(f.Path, f.Data, 0o600))
 		}
-		ctx, stop := context.WithTimeout(t.Context(), 2*time.Minute)
-		cmd := exec.CommandContext(ctx, binary, s.Vault().Command[1:]...)
+		cmd := exec.Command(binary, s.Vault().Command[1:]...)
 		cmd.Env = []string{"HOME=" + root, "GOGC=400", "VAULT_API_ADDR=https://" + address, "VAULT_CLUSTER_ADDR=https://127.0.0.1:1"}
-		output, err := os.Create(filepath.Join(t.TempDir(), "output"))
+		log := filepath.Join(t.TempDir(), "log")
+		process, err := child.Start(cmd, log)
 		must(t, err)
-		defer output.Close()
-		cmd.Stdout = output
-		must(t, cmd.Start())
-		exited := make(chan struct{})
-		go func() { _ = cmd.Wait(); close(exited) }()
-		defer func() { stop(); <-exited }()
-		for {
-			select {
-			case <-exited:
-				must(t, ctx.Err())
-				return nil
-			case <-time.After(50 * time.Millisecond):
-			}
+		defer func() { must(t, process.Kill()) }()
+		testutil.Eventually(t, "Vault starts or exits", func() bool {
 			// Vault listens before it checks retry_join, and prints this line after both.
-			printed, err := os.ReadFile(output.Name())
-			must(t, err)
-			if strings.Contains(string(printed), "Vault server started!") {
-				use()
-				status, err := client.Sys().SealStatus()
-				must(t, err)
-				return status
-			}
+			return process.Exited() || strings.Contains(child.Tail(log, 1<<20), "Vault server started!")
+		})
+		if process.Exited() {
+			return nil
 		}
+		use()
+		status, err := client.Sys().SealStatus()
+		must(t, err)
+		return status
 	}
 	status := run(prepare(), func() {
 		_, err := client.Sys().Init(&api.InitRequest{SecretShares: 1, SecretThreshold: 1})

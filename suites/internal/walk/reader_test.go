@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/vault/api"
 
 	"github.com/vaultproof/vaultproof/bootstrap/policies"
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/ceremony/vaulttest"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
@@ -15,23 +16,17 @@ import (
 // The stack's provisioner policy is enough to create the reader, and removing the reader leaves nothing behind.
 func TestReaderWithARealVault(t *testing.T) {
 	v := vaulttest.Start(t)
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	written, err := policies.Load("")
-	must(err)
+	testutil.Must(t, err)
 	root := v.Root()
-	must(root.Sys().PutPolicy(policies.Provisioner, written[policies.Provisioner]))
+	testutil.Must(t, root.Sys().PutPolicy(policies.Provisioner, written[policies.Provisioner]))
 	made, err := root.Auth().Token().CreateOrphan(&api.TokenCreateRequest{Policies: []string{policies.Provisioner}, NoDefaultPolicy: true})
-	must(err)
+	testutil.Must(t, err)
 
 	provisioner := v.Client(made.Auth.ClientToken)
-	must(root.Sys().PutPolicy(readerName, readerRules)) // left by a run of an earlier release
+	testutil.Must(t, root.Sys().PutPolicy(readerName, readerRules)) // left by a run of an earlier release
 	token, err := createReader(t.Context(), provisioner)
-	must(err)
+	testutil.Must(t, err)
 	if policy, err := root.Sys().GetPolicy(readerName); err != nil || policy != "" {
 		t.Errorf("the policy of an earlier release is still there: %q (%v)", policy, err)
 	}
@@ -53,18 +48,18 @@ func TestReaderWithARealVault(t *testing.T) {
 	}
 
 	own, err := target.OwnName(t.Context(), root, readerName)
-	must(err)
+	testutil.Must(t, err)
 	if policy, err := root.Sys().GetPolicy(own); err != nil || policy == "" {
 		t.Errorf("there is no policy %s (%v)", own, err)
 	}
-	must(removeReader(t.Context(), provisioner, token))
+	testutil.Must(t, removeReader(t.Context(), provisioner, token))
 	if v.Alive(token) {
 		t.Error("the token is still valid")
 	}
 	if policy, err := root.Sys().GetPolicy(own); err != nil || policy != "" {
 		t.Errorf("the policy is still there: %q (%v)", policy, err)
 	}
-	must(removeReader(t.Context(), provisioner, made.Auth.ClientToken)) // a supplied token is not revoked
+	testutil.Must(t, removeReader(t.Context(), provisioner, made.Auth.ClientToken)) // a supplied token is not revoked
 	if !v.Alive(made.Auth.ClientToken) {
 		t.Error("the supplied token was revoked")
 	}

@@ -7,29 +7,24 @@ import (
 
 	"github.com/hashicorp/vault/api"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/ceremony/vaulttest"
 )
 
 func TestStaleAccessorIsNotAMissingPermission(t *testing.T) {
 	v := vaulttest.Start(t)
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	const entries = "sys/raw/sys/token/id/"
 	root, request := v.Root(), &api.TokenCreateRequest{Policies: []string{"default"}}
 	valid, err := root.Auth().Token().CreateOrphan(request)
-	must(err)
+	testutil.Must(t, err)
 	before, err := Keys(t.Context(), root, entries)
-	must(err)
+	testutil.Must(t, err)
 	stale, err := root.Auth().Token().CreateOrphan(request)
-	must(err)
+	testutil.Must(t, err)
 	after, err := Keys(t.Context(), root, entries)
-	must(err)
+	testutil.Must(t, err)
 	_, err = root.Logical().Delete(entries + slices.DeleteFunc(after, func(key string) bool { return slices.Contains(before, key) })[0])
-	must(err)
+	testutil.Must(t, err)
 	if _, err := root.Auth().Token().LookupAccessor(stale.Auth.Accessor); !forbidden(err) || tokenGone(err) {
 		t.Fatalf("Vault's response to the stale accessor is %v, want permission denied", err)
 	}

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"encoding/binary"
 	"encoding/json"
@@ -10,11 +9,11 @@ import (
 	"net"
 	"net/netip"
 	"strings"
-	"sync"
 	"testing"
-	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 )
 
 // segment is an IPv4 packet with a TCP payload.
@@ -75,28 +74,13 @@ veth1234	0503F40A	00000000	0005	0	0	0	FFFFFFFF	0	0	0
 }
 
 // syncBuffer holds a command's output and can be read while the command runs.
-type syncBuffer struct {
-	mu   sync.Mutex
-	text bytes.Buffer
-}
+type syncBuffer struct{ testutil.Buffer }
 
-func (s *syncBuffer) Write(p []byte) (int, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.text.Write(p)
-}
-
-func (s *syncBuffer) has(text string) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return strings.Contains(s.text.String(), text)
-}
+func (s *syncBuffer) has(text string) bool { return strings.Contains(s.String(), text) }
 
 // found reports whether a line of the capture output has a match for name.
 func (s *syncBuffer) found(name string) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for line := range strings.Lines(s.text.String()) {
+	for line := range strings.Lines(s.String()) {
 		var c captured
 		if json.Unmarshal([]byte(line), &c) == nil && c.Found[name] > 0 {
 			return true
@@ -115,41 +99,21 @@ func TestCapture(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = unix.Close(probe)
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	out := &syncBuffer{}
 	ended := make(chan error, 1)
 	go func() {
 		ended <- capture(ctx, out, []string{"-ip", "127.0.0.1", "-find", "token=a-canary-in-clear", "-find", "other=never-sent-by-anyone"})
 	}()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer listener.Close()
-	go func() {
-		for {
-			conn, err := listener.Accept()
-			if err != nil {
-				return
-			}
-			_, _ = io.Copy(io.Discard, conn)
-			_ = conn.Close()
-		}
-	}()
-	for !out.found("token") {
-		conn, err := net.Dial("tcp", listener.Addr().String())
-		if err != nil {
-			t.Fatal(err)
-		}
+	address := testutil.Serve(t, func(conn net.Conn) { _, _ = io.Copy(io.Discard, conn) })
+	testutil.Eventually(t, "a capture of the text", func() bool {
+		conn, err := net.Dial("tcp", address)
+		testutil.Must(t, err)
+		defer conn.Close()
 		_, _ = io.WriteString(conn, "X-Vault-Token: a-canary-in-clear\r\n")
-		_ = conn.Close()
-		select {
-		case <-time.After(50 * time.Millisecond):
-		case <-ctx.Done():
-			t.Fatal("the text was not found within 20 s")
-		}
-	}
+		return out.found("token")
+	})
 	if out.found("other") {
 		t.Error("a text that was not sent was found")
 	}

@@ -17,28 +17,9 @@ import (
 
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/wire"
 )
-
-// listening returns an address that accepts connections until the test ends.
-func listening(t *testing.T) net.Listener {
-	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = listener.Close() })
-	go func() {
-		for {
-			conn, err := listener.Accept()
-			if err != nil {
-				return
-			}
-			_ = conn.Close()
-		}
-	}()
-	return listener
-}
 
 // found runs the matrix. In a synctest bubble the clock stands still during network I/O, so the
 // number of attempts does not depend on the machine.
@@ -63,7 +44,7 @@ func found(t *testing.T, args ...string) map[string]wire.Connection {
 }
 
 func TestMatrix(t *testing.T) {
-	open, shut := listening(t).Addr().String(), testprogram.Address(t)
+	open, shut := testutil.Serve(t, func(net.Conn) {}), testprogram.Address(t)
 	var by map[string]wire.Connection
 	synctest.Test(t, func(t *testing.T) {
 		by = found(t, "open="+open, "shut="+shut, "shut="+open, "open="+shut, "try="+shut, "try="+open)
@@ -90,7 +71,7 @@ func TestMatrix(t *testing.T) {
 
 // An endpoint that accepts connections but never responds may be a proxy without a backend.
 func TestMatrixDetectsSilentEndpoints(t *testing.T) {
-	silent := listening(t).Addr().String()
+	silent := testutil.Serve(t, func(net.Conn) {})
 	server := httptest.NewUnstartedServer(http.NotFoundHandler())
 	server.Config.ErrorLog = log.New(io.Discard, "", 0)
 	server.StartTLS()

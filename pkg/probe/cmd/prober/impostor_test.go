@@ -41,7 +41,7 @@ func TestImpostor(t *testing.T) {
 	for !out.has(`{"answered":1,"refused":1}`) {
 		select {
 		case <-deadline:
-			t.Fatalf("counted %s", out.text.String())
+			t.Fatalf("counted %s", out.String())
 		case <-time.After(10 * time.Millisecond):
 		}
 	}

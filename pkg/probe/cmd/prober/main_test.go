@@ -8,9 +8,9 @@ import (
 	"net"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 )
 
 func TestConnectAndServe(t *testing.T) {
@@ -23,16 +23,9 @@ func TestConnectAndServe(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	go func() { done <- command(ctx, log, []string{"serve", "-tcp", port}) }()
-	var connected error
-	for end := time.Now().Add(time.Minute); time.Now().Before(end); {
-		if connected = command(t.Context(), log, []string{"connect", "-timeout", "1s", address}); connected == nil {
-			break
-		}
-		<-time.After(10 * time.Millisecond)
-	}
-	if connected != nil {
-		t.Errorf("connecting to a port that is served: %v", connected)
-	}
+	testutil.Retry(t, "a connection to a port that is served", func() error {
+		return command(t.Context(), log, []string{"connect", "-timeout", "1s", address})
+	})
 	if err := command(t.Context(), log, []string{"serve", "-tcp", port}); err == nil {
 		t.Error("a port was served twice")
 	}

@@ -13,6 +13,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 )
 
 // countsRecorder keeps the last counts that were printed.
@@ -28,19 +30,14 @@ func (b *countsRecorder) Write(p []byte) (int, error) {
 }
 
 // await returns the counts once they match, or the last ones after a timeout.
-func (b *countsRecorder) await(t *testing.T, fits func(rogueCounts) bool) rogueCounts {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
-	defer cancel()
-	for {
+func (b *countsRecorder) await(fits func(rogueCounts) bool) (last rogueCounts) {
+	testutil.Within(10*time.Second, func() bool {
 		b.mu.Lock()
-		last := b.last
-		b.mu.Unlock()
-		if fits(last) || ctx.Err() != nil {
-			return last
-		}
-		<-time.After(5 * time.Millisecond)
-	}
+		defer b.mu.Unlock()
+		last = b.last
+		return fits(last)
+	})
+	return last
 }
 
 func startRogue(t *testing.T) (*rogue, *countsRecorder, string) {
@@ -93,7 +90,7 @@ func TestRogueCountsDataFromAClientThatTrustsIt(t *testing.T) {
 			t.Fatalf("%s: %v", name, err)
 		}
 	}
-	got := b.await(t, func(c rogueCounts) bool { return c.Connections == 2 })
+	got := b.await(func(c rogueCounts) bool { return c.Connections == 2 })
 	if want := (rogueCounts{Connections: 2, Handshakes: 2, Completed: 2, ApplicationBytes: 14}); got != want {
 		t.Errorf("counted %+v, want %+v", got, want)
 	}
@@ -112,7 +109,7 @@ func TestRogueReceivesNothingFromAClientThatVerifies(t *testing.T) {
 			t.Fatal("another CA's certificate was accepted")
 		}
 	}
-	got := b.await(t, func(c rogueCounts) bool { return c.Connections == 2 })
+	got := b.await(func(c rogueCounts) bool { return c.Connections == 2 })
 	if want := (rogueCounts{Connections: 2, Handshakes: 2}); got != want {
 		t.Errorf("counted %+v, want %+v", got, want)
 	}
@@ -131,7 +128,7 @@ func TestRogueCountsPlaintext(t *testing.T) {
 	if err := conn.Close(); err != nil {
 		t.Fatal(err)
 	}
-	got := b.await(t, func(c rogueCounts) bool { return c.Connections == 1 })
+	got := b.await(func(c rogueCounts) bool { return c.Connections == 1 })
 	if want := (rogueCounts{Connections: 1, ApplicationBytes: int64(len(request))}); got != want {
 		t.Errorf("counted %+v, want %+v", got, want)
 	}

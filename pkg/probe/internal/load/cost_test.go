@@ -9,12 +9,12 @@ import (
 	"os/exec"
 	"runtime/debug"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/vault/api"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/ceremony/vaulttest"
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/fakevault"
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/feed"
@@ -88,16 +88,6 @@ func startRealVault(b *testing.B) place {
 	return place{vault.Address, "localhost", ca, vault.Keys.RootToken}
 }
 
-// processorTime returns the CPU time that this process has used so far.
-func processorTime(b *testing.B) time.Duration {
-	b.Helper()
-	var used syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &used); err != nil {
-		b.Fatal(err)
-	}
-	return time.Duration(used.Utime.Nano() + used.Stime.Nano())
-}
-
 // BenchmarkOperation measures the prober's cost per operation at 1,000 per second. This differs from the cost at
 // saturation, because most of it is wake-ups. At this rate the prober's pod has GOMAXPROCS=1.
 func BenchmarkOperation(b *testing.B) {
@@ -131,9 +121,9 @@ func operate(b *testing.B, at place) {
 	defer debug.SetGCPercent(debug.SetGCPercent(GCPercent)) // as the prober does
 	b.ReportAllocs()
 	b.ResetTimer()
-	before, started := processorTime(b), time.Now()
+	before, started := testutil.CPUTime(b), time.Now()
 	l.Run(ctx)
-	used, took := processorTime(b)-before, time.Since(started)
+	used, took := testutil.CPUTime(b)-before, time.Since(started)
 	b.StopTimer()
 	all, _ := records.After(b.Context(), 0, b.N+rate, 0)
 	failed := 0

@@ -16,6 +16,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/fakevault"
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/raced"
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/wire"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
 // bubble runs a test with the fake clock of testing/synctest.
@@ -84,12 +85,7 @@ func (b *bench) run(length time.Duration, during func(ctx context.Context)) []wi
 	return b.records
 }
 
-func pause(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-}
+func pause(ctx context.Context, d time.Duration) { _ = timeline.Sleep(ctx, d) }
 
 func ops(records []wire.Record) []history.Op {
 	var all []history.Op

@@ -8,10 +8,10 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/fakevault"
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/wire"
 )
@@ -67,10 +67,8 @@ func newBench(t *testing.T, changes ...func(*wire.Config)) *bench {
 // until waits for a condition to hold.
 func (b *bench) until(what string, holds func() bool) {
 	b.t.Helper()
-	for end := time.Now().Add(testTimeout); !holds(); <-time.After(5 * time.Millisecond) {
-		if time.Now().After(end) {
-			b.t.Fatalf("timed out waiting for %s; the last samples are %+v and %+v", what, b.last(wire.Leader), b.last(wire.Seal))
-		}
+	if !testutil.Within(testTimeout, holds) {
+		b.t.Fatalf("timed out waiting for %s; the last samples are %+v and %+v", what, b.last(wire.Leader), b.last(wire.Seal))
 	}
 }
 
@@ -312,24 +310,15 @@ func BenchmarkSample(b *testing.B) {
 	}
 	client := &http.Client{Transport: &http.Transport{TLSClientConfig: s.tls}}
 	q := query{kind: wire.Leader, url: server.URL + "/v1/sys/leader"}
-	before := processorTime(b)
+	before := testutil.CPUTime(b)
 	for b.Loop() {
 		s.ask(b.Context(), client, "vault-0", q)
 	}
-	spent := processorTime(b) - before
+	spent := testutil.CPUTime(b) - before
 	if got := s.states["vault-0"][wire.Leader].value; got != Active {
 		b.Fatalf("the server reports %s", got)
 	}
 	b.ReportMetric(float64(spent.Microseconds())/float64(b.N), "cpu-us/sample")
-}
-
-func processorTime(b *testing.B) time.Duration {
-	b.Helper()
-	var used syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &used); err != nil {
-		b.Fatal(err)
-	}
-	return time.Duration(used.Utime.Nano() + used.Stime.Nano())
 }
 
 // A pod that responds quickly is queried often, and no pod less often than configured.

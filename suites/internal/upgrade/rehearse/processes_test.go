@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -19,6 +18,9 @@ import (
 	"github.com/vaultproof/vaultproof/deploy/access"
 	"github.com/vaultproof/vaultproof/deploy/access/accesstest"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
+	"github.com/vaultproof/vaultproof/pkg/ceremony/vaulttest"
+	"github.com/vaultproof/vaultproof/pkg/child"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
@@ -27,18 +29,13 @@ var (
 	newVault = flag.String("new-vault", "", "Vault binary to upgrade to; default: the one of all tests")
 )
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = testutil.Must
 
 // processes implements servers with local processes. The name of a server is its address.
 type processes struct {
 	first string
 	logs  map[string]string
-	done  map[string]chan struct{}
+	done  map[string]<-chan struct{}
 }
 
 // launch describes the processes to start.
@@ -59,27 +56,17 @@ type launch struct {
 // start runs empty Raft servers on the loopback address until the test ends.
 func (l launch) start(t *testing.T) *raftCopy {
 	t.Helper()
-	p := &processes{logs: map[string]string{}, done: map[string]chan struct{}{}}
+	p := &processes{logs: map[string]string{}, done: map[string]<-chan struct{}{}}
 	c := &raftCopy{servers: p}
-	for range l.count {
-		dir, address, peer := t.TempDir(), testprogram.Address(t), testprogram.Address(t)
-		advertised := peer
+	host := vaulttest.NewHost(t)
+	for i := range l.count {
+		server := host.Server(fmt.Sprint("vault-", i))
+		server.Plaintext, server.Binary = true, cmp.Or(l.binary, server.Binary)
 		if l.isolated {
-			advertised = testprogram.Address(t)
+			server.ClusterAddr = testprogram.Address(t)
 		}
-		config := fmt.Sprintf(`disable_mlock = true
-api_addr = "http://%[1]s"
-cluster_addr = "https://%[4]s"
-storage "raft" {
-  path = %[3]q
-}
-listener "tcp" {
-  address = %[1]q
-  cluster_address = %[2]q
-  tls_disable = true
-}
-`, address, peer, dir, advertised)
-		env := append([]string{"HOME=" + dir, "GOGC=400", "AWS_EC2_METADATA_DISABLED=true"}, l.env...)
+		config := server.BaseConfig() + fmt.Sprintf("storage \"raft\" {\n  path = %q\n}\n", server.Data())
+		env := append([]string{"HOME=" + server.Data(), "GOGC=400", "AWS_EC2_METADATA_DISABLED=true"}, l.env...)
 		if l.seal != nil {
 			mount := t.TempDir() // replaces sealDir
 			config = strings.ReplaceAll(adding(t, l.seal.stanza())(config), sealDir, mount)
@@ -93,21 +80,13 @@ listener "tcp" {
 		if l.edit != nil {
 			config = l.edit(config)
 		}
-		must(t, os.WriteFile(filepath.Join(dir, "vault.hcl"), []byte(config), 0o600))
-		log, err := os.Create(filepath.Join(dir, "log"))
-		must(t, err)
-		cmd := exec.CommandContext(t.Context(), cmp.Or(l.binary, testprogram.Vault(t)), "server", "-config="+filepath.Join(dir, "vault.hcl"))
-		cmd.Stdout, cmd.Stderr, cmd.Env = log, log, env
-		must(t, cmd.Start())
-		done := make(chan struct{})
-		go func() {
-			defer close(done)
-			_ = cmd.Wait()
-			_ = log.Close()
-		}()
-		t.Cleanup(func() { <-done })
-		p.first, p.logs[address], p.done[address] = cmp.Or(p.first, address), log.Name(), done
-		c.names = append(c.names, address)
+		testutil.WriteFile(t, server.Config(), config)
+		cmd := server.Command()
+		cmd.Env = env
+		must(t, server.Run(cmd))
+		p.first = cmp.Or(p.first, server.Listen)
+		p.logs[server.Listen], p.done[server.Listen] = server.Log(), server.Process().Done()
+		c.names = append(c.names, server.Listen)
 	}
 	for _, name := range c.names {
 		must(t, c.awaitAnswer(t.Context(), name))
@@ -124,8 +103,7 @@ func (p *processes) joinRequest() map[string]any {
 }
 
 func (p *processes) lastWords(_ context.Context, name string) string {
-	log, _ := os.ReadFile(p.logs[name])
-	return string(log[max(0, len(log)-12000):])
+	return child.Tail(p.logs[name], 12000)
 }
 
 func (p *processes) exited(_ context.Context, name string) bool {

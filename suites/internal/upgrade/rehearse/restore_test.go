@@ -65,7 +65,7 @@ func TestALostConnectionIsNotARefusal(t *testing.T) {
 		if c.exited {
 			close(done)
 		}
-		copied := &raftCopy{servers: &processes{done: map[string]chan struct{}{address: done}}}
+		copied := &raftCopy{servers: &processes{done: map[string]<-chan struct{}{address: done}}}
 		err := copied.open(t.Context(), address, [][]byte{[]byte("key")})
 		if refused := (*refusal)(nil); err == nil || errors.As(err, &refused) != c.refused {
 			t.Errorf("%s: got %v, want an error with refused=%t", name, err, c.refused)

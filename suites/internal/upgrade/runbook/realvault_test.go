@@ -14,10 +14,10 @@ import (
 	"time"
 
 	"github.com/hashicorp/vault/api"
-	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
-	"github.com/vaultproof/vaultproof/pkg/issuer"
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
+	"github.com/vaultproof/vaultproof/pkg/ceremony/vaulttest"
 )
 
 // replicas is 2 so that the first pod is the only voter until the last has joined. It then cannot lose its leadership
@@ -49,7 +49,7 @@ func TestRollbackOfRealVault(t *testing.T) {
 				if out, err := c.run(c.vault.Back()[1:]...); err == nil || c.read("vault-0/pid") != pid || !slices.Contains(c.policies(), "after") {
 					t.Fatalf("the rollback did not refuse a %s snapshot (%v):\n%s", defect, err, out)
 				}
-				c.must(os.RemoveAll(filepath.Join(c.dir, snapshot)))
+				must(c.t, os.RemoveAll(filepath.Join(c.dir, snapshot)))
 			}
 
 			c.write(snapshot, good)
@@ -62,7 +62,7 @@ func TestRollbackOfRealVault(t *testing.T) {
 			if got := c.policies(); !slices.Contains(got, "before") || slices.Contains(got, "after") {
 				t.Errorf("the policies are %v, want those of the snapshot", got)
 			}
-			c.eventually("all pods are voters", func() error {
+			testutil.Retry(c.t, "all pods are voters", func() error {
 				state, err := c.client.Sys().RaftAutopilotState()
 				if err == nil && (state == nil || len(state.Voters) != replicas) {
 					return fmt.Errorf("autopilot reports %+v", state)
@@ -95,16 +95,16 @@ func startCluster(t *testing.T, l layout) *cluster {
 	testprogram.System(t, "ps")
 	for _, stub := range []string{"kubectl", "vault"} {
 		text, err := os.ReadFile(filepath.Join("testdata", stub))
-		c.must(err)
+		must(c.t, err)
 		c.write(stub, string(text))
 	}
 	config := api.DefaultConfig()
 	config.Address = c.configure(l)
 	var err error
 	c.client, err = api.NewClient(config)
-	c.must(err)
+	must(c.t, err)
 	if l.tls {
-		c.must(config.ConfigureTLS(&api.TLSConfig{CACert: c.vault.LeaderCA}))
+		must(c.t, config.ConfigureTLS(&api.TLSConfig{CACert: c.vault.LeaderCA}))
 	}
 	t.Cleanup(func() {
 		c.mustRun(Step{Commands: []string{c.vault.start(0)}})
@@ -113,19 +113,19 @@ func startCluster(t *testing.T, l layout) *cluster {
 		}
 	})
 	c.mustRun(Step{Commands: []string{c.vault.start(1)}})
-	c.eventually("Vault responds", func() error { _, err := c.client.Sys().SealStatus(); return err })
+	testutil.Retry(c.t, "Vault responds", func() error { _, err := c.client.Sys().SealStatus(); return err })
 	request := &api.InitRequest{RecoveryShares: 1, RecoveryThreshold: 1}
 	if !l.transit {
 		c.vault.Shares, c.vault.Threshold = 3, 2
 		request = &api.InitRequest{SecretShares: c.vault.Shares, SecretThreshold: c.vault.Threshold}
 	}
 	made, err := c.client.Sys().Init(request)
-	c.must(err)
+	must(c.t, err)
 	c.client.SetToken(made.RootToken)
 	c.write("keys", strings.Join(made.KeysB64, "\n")+"\n")
 	for _, key := range made.KeysB64[:c.vault.Threshold] {
 		_, err := c.client.Sys().Unseal(key)
-		c.must(err)
+		must(c.t, err)
 	}
 	return c
 }
@@ -134,20 +134,16 @@ func startCluster(t *testing.T, l layout) *cluster {
 func (c *cluster) configure(l layout) (first string) {
 	scheme, security, env, seal, join := "http", "tls_disable = true", "", "", ""
 	if l.tls {
-		ca, err := issuer.NewCA("test", time.Hour)
-		c.must(err)
-		pair, err := ca.Server("vault", []string{"127.0.0.1"}, time.Hour)
-		c.must(err)
-		c.write("ca.crt", string(pair.CA))
-		c.write("tls.crt", string(pair.Cert))
-		c.write("tls.key", string(pair.Key))
-		c.vault.LeaderCA = filepath.Join(c.dir, "ca.crt")
+		host := vaulttest.NewHost(c.t)
+		c.vault.LeaderCA = host.Path("ca.crt")
 		scheme, env = "https", "VAULT_CACERT="+Quote(c.vault.LeaderCA)
-		security = fmt.Sprintf("tls_cert_file = %q\ntls_key_file = %q", filepath.Join(c.dir, "tls.crt"), filepath.Join(c.dir, "tls.key"))
+		security = fmt.Sprintf("tls_cert_file = %q\ntls_key_file = %q", host.Path("tls.crt"), host.Path("tls.key"))
 	}
 	if l.transit {
-		c.vault.KMS, env = "transit", "VAULT_TOKEN=transit-token" // as with the chart
-		seal = fmt.Sprintf("seal \"transit\" {\naddress = %q\nmount_path = \"transit\"\nkey_name = \"seal\"\n}", c.startTransit())
+		service := c.startTransit()
+		c.vault.KMS, env = "transit", "VAULT_TOKEN="+service.Keys.RootToken // as with the chart
+		seal = fmt.Sprintf("seal \"transit\" {\naddress = %q\ntls_ca_cert = %q\nmount_path = \"transit\"\nkey_name = \"seal\"\n}",
+			service.Address, service.CAFile)
 	}
 	for i := range replicas {
 		pod, address, peers := c.vault.pod(i), testprogram.Address(c.t), testprogram.Address(c.t)
@@ -161,7 +157,7 @@ func (c *cluster) configure(l layout) (first string) {
 			c.vault.Leader = first
 		}
 		c.vault.Claims = append(c.vault.Claims, "data-"+pod)
-		c.must(os.Mkdir(filepath.Join(c.dir, pod), 0o700))
+		must(c.t, os.Mkdir(filepath.Join(c.dir, pod), 0o700))
 		c.write(pod+"/env", fmt.Sprintf("export VAULT_ADDR=%s OWN_ADDRESS=%[1]s %s\n", own, env))
 		c.write(pod+"/config.hcl", fmt.Sprintf(`disable_mlock = true
 api_addr = %q
@@ -184,20 +180,13 @@ storage "raft" {
 	return first
 }
 
-// startTransit starts the key service of a transit seal, and returns its address.
-func (c *cluster) startTransit() string {
-	address := testprogram.Address(c.t)
-	server := exec.CommandContext(c.t.Context(), c.program, "server", "-dev", "-dev-no-store-token", "-dev-root-token-id=transit-token", "-dev-listen-address="+address)
-	server.Env = []string{"HOME=" + c.dir}
-	c.must(server.Start())
-	c.t.Cleanup(func() { _ = server.Wait() }) // the context kills it
-	client, err := api.NewClient(&api.Config{Address: "http://" + address})
-	c.must(err)
-	client.SetToken("transit-token")
-	c.eventually("the key service responds", func() error { return client.Sys().Mount("transit", &api.MountInput{Type: "transit"}) })
-	_, err = client.Logical().Write("transit/keys/seal", nil)
-	c.must(err)
-	return client.Address()
+// startTransit starts the key service of a transit seal.
+func (c *cluster) startTransit() *vaulttest.Vault {
+	service := vaulttest.Start(c.t)
+	must(c.t, service.Root().Sys().Mount("transit", &api.MountInput{Type: "transit"}))
+	_, err := service.Root().Logical().Write("transit/keys/seal", nil)
+	must(c.t, err)
+	return service
 }
 
 // run runs steps as a script. Without set -e, only the runbook's own guards stop it.
@@ -226,29 +215,13 @@ func (c *cluster) mustRun(steps ...Step) {
 
 func (c *cluster) writePolicy(name string) {
 	c.t.Helper()
-	c.eventually("Vault accepts a write", func() error { return c.client.Sys().PutPolicy(name, `path "none" { capabilities = ["read"] }`) })
+	testutil.Retry(c.t, "Vault accepts a write", func() error { return c.client.Sys().PutPolicy(name, `path "none" { capabilities = ["read"] }`) })
 }
 
 func (c *cluster) policies() (names []string) {
 	c.t.Helper()
-	c.eventually("Vault accepts the original root token", func() (err error) { names, err = c.client.Sys().ListPolicies(); return err })
+	testutil.Retry(c.t, "Vault accepts the original root token", func() (err error) { names, err = c.client.Sys().ListPolicies(); return err })
 	return names
 }
 
-func (c *cluster) eventually(what string, do func() error) {
-	c.t.Helper()
-	var last error
-	if wait.PollUntilContextTimeout(c.t.Context(), 250*time.Millisecond, 2*time.Minute, true, func(context.Context) (bool, error) {
-		last = do()
-		return last == nil, nil
-	}) != nil {
-		c.t.Fatalf("timed out waiting until %s: %v", what, last)
-	}
-}
-
-func (c *cluster) must(err error) {
-	c.t.Helper()
-	if err != nil {
-		c.t.Fatal(err)
-	}
-}
+var must = testutil.Must
