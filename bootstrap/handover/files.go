@@ -9,6 +9,8 @@ import (
 	"os"
 	"path/filepath"
 	"time"
+
+	"github.com/vaultproof/vaultproof/bootstrap/vault"
 )
 
 // DefaultDone is the file that signals the end of a handover. The other files are in the same directory.
@@ -96,18 +98,7 @@ func (f Files) StopBegun() bool {
 func (f Files) Stopping(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, Company)
 	defer cancel()
-	tick := time.NewTicker(pollEvery / 2)
-	defer tick.Stop()
-	for {
-		if f.StopBegun() {
-			return true
-		}
-		select {
-		case <-ctx.Done():
-			return false
-		case <-tick.C:
-		}
-	}
+	return vault.Await(ctx, pollEvery/2, func(context.Context) (bool, error) { return f.StopBegun(), nil }) == nil
 }
 
 // PodLog returns the output of the container's first process. A hook's own output does not appear in the pod's log.

@@ -2,7 +2,6 @@ package ingress
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/netip"
 	"strings"
@@ -11,7 +10,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
-	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/discovery"
 	"k8s.io/client-go/kubernetes"
 
@@ -105,22 +103,17 @@ func gatewaySupport(client discovery.DiscoveryInterface) (alpha bool, gap string
 
 // vaultAddress returns the cluster IP of Vault's Service. It waits for a stack that is being deployed concurrently.
 func vaultAddress(ctx context.Context, client kubernetes.Interface, opts Options) (netip.Addr, error) {
-	ctx, cancel := context.WithTimeout(ctx, opts.Timeout)
-	defer cancel()
-	missing := errors.New("not checked yet")
 	var address netip.Addr
-	err := wait.PollUntilContextCancel(ctx, readyPoll, true, func(ctx context.Context) (bool, error) {
+	retry := kube.Retry{Interval: readyPoll, Timeout: opts.Timeout, Pending: "not checked yet"}
+	err := retry.Do(ctx, func(ctx context.Context) error {
 		service, err := client.CoreV1().Services(opts.VaultNamespace).Get(ctx, opts.VaultService, metav1.GetOptions{})
 		if err == nil {
 			address, err = netip.ParseAddr(service.Spec.ClusterIP)
 		}
-		if err != nil && ctx.Err() == nil {
-			missing = err
-		}
-		return err == nil, nil
+		return err
 	})
 	if err != nil {
-		return address, fmt.Errorf("Service %s/%s has no address after %s (%w): deploy Vault first", opts.VaultNamespace, opts.VaultService, opts.Timeout.Round(time.Second), missing)
+		return address, fmt.Errorf("Service %s/%s has no address after %s (%w): deploy Vault first", opts.VaultNamespace, opts.VaultService, opts.Timeout.Round(time.Second), err)
 	}
 	return address, nil
 }

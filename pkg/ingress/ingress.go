@@ -17,7 +17,6 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
@@ -161,16 +160,10 @@ func Ready(ctx context.Context, config *rest.Config, opts Options) error {
 	if len(opts.CA) == 0 {
 		return nil
 	}
-	missing := errors.New("not checked yet")
-	err = wait.PollUntilContextCancel(ctx, readyPoll, true, func(ctx context.Context) (bool, error) {
-		seen := vaultShown(ctx, config, opts)
-		if seen != nil && ctx.Err() == nil {
-			missing = seen
-		}
-		return seen == nil, nil
-	})
+	retry := kube.Retry{Interval: readyPoll, Pending: "not checked yet"}
+	err = retry.Do(ctx, func(ctx context.Context) error { return vaultShown(ctx, config, opts) })
 	if err != nil {
-		return fmt.Errorf("the ingress in namespace %s does not route to Vault for host %s after %s: %w", Namespace, opts.Host, opts.Timeout, missing)
+		return fmt.Errorf("the ingress in namespace %s does not route to Vault for host %s after %s: %w", Namespace, opts.Host, opts.Timeout, err)
 	}
 	return nil
 }

@@ -112,11 +112,3 @@ func (r *replay) result(lapses []*lapse, bound, check string, finding report.Fin
 }
 
 func rounded(d time.Duration) time.Duration { return d.Round(100 * time.Millisecond) }
-
-// amount formats a count with a regular noun.
-func amount(n int, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
-}

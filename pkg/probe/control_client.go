@@ -13,10 +13,10 @@ import (
 	"strings"
 	"time"
 
-	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/portforward"
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/wire"
 )
@@ -112,17 +112,9 @@ func (l *link) do(ctx context.Context, method, path string, body io.Reader) (*ht
 
 // await waits until the prober responds.
 func (l *link) await(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
-	defer cancel()
-	var last error
-	err := wait.PollUntilContextCancel(ctx, retryEvery, true, func(ctx context.Context) (bool, error) {
-		last = l.send(ctx, http.MethodGet, wire.PathHealth, nil, nil)
-		return last == nil, nil
+	return kube.Retry{Interval: retryEvery, Timeout: 30 * time.Second}.Do(ctx, func(ctx context.Context) error {
+		return l.send(ctx, http.MethodGet, wire.PathHealth, nil, nil)
 	})
-	if err != nil && last != nil {
-		return last
-	}
-	return err
 }
 
 // fetch reads the entries after n from one of the prober's lists. dropped counts the entries that the prober

@@ -15,7 +15,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/vaultproof/vaultproof/deploy"
@@ -190,27 +189,22 @@ func labelIssued(ctx context.Context, client kubernetes.Interface, namespace str
 // awaitIssued waits until the Secret holds a certificate that can be served. After a change of the issuer, it waits for
 // the new certificate, whose CA the deployment has to publish.
 func awaitIssued(ctx context.Context, client kubernetes.Interface, opts Options, issuerName string) (issuer.Keypair, error) {
-	ctx, cancel := context.WithTimeout(ctx, issueTimeout)
-	defer cancel()
-	missing := errors.New("not checked yet")
 	var server issuer.Keypair
-	err := wait.PollUntilContextCancel(ctx, issuePoll, true, func(ctx context.Context) (bool, error) {
+	retry := kube.Retry{Interval: issuePoll, Timeout: issueTimeout, Pending: "not checked yet"}
+	err := retry.Do(ctx, func(ctx context.Context) error {
 		secret, err := client.CoreV1().Secrets(opts.Namespace).Get(ctx, tlsSecret, metav1.GetOptions{})
-		if err == nil {
-			server = keypairOf(secret)
-			err = verifyIssued(secret, opts)
-			if from := secret.Annotations["cert-manager.io/issuer-name"]; from != "" && from != issuerName {
-				err = fmt.Errorf("the certificate is still from issuer %s instead of %s", from, issuerName)
-			}
+		if err != nil {
+			return err
 		}
-		if err != nil && ctx.Err() == nil {
-			missing = err
+		server = keypairOf(secret)
+		if from := secret.Annotations["cert-manager.io/issuer-name"]; from != "" && from != issuerName {
+			return fmt.Errorf("the certificate is still from issuer %s instead of %s", from, issuerName)
 		}
-		return err == nil, nil
+		return verifyIssued(secret, opts)
 	})
 	if err != nil {
 		return server, fmt.Errorf("cert-manager did not issue a certificate to Secret %s/%s within %s (%w): run `kubectl -n %s describe certificate vault-server` for details",
-			opts.Namespace, tlsSecret, issueTimeout, missing, opts.Namespace)
+			opts.Namespace, tlsSecret, issueTimeout, err, opts.Namespace)
 	}
 	return server, nil
 }

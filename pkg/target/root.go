@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/hashicorp/vault/api"
-	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/vaultproof/vaultproof/pkg/ceremony"
 	"github.com/vaultproof/vaultproof/pkg/custody"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
 // HandoverTokenSecret is the suffix of the secret that holds the sidecar's own token. Its policy allows starting a
@@ -157,20 +157,10 @@ func expiring(ctx context.Context, client *api.Client, root []byte) ([]byte, err
 
 // revoke revokes a root token on the pod that is active at the time of each attempt.
 func (r rootAccess) revoke(ctx context.Context, token []byte) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), revokeFor)
-	defer cancel()
-	last := errors.New("no request was sent")
-	err := wait.PollUntilContextCancel(ctx, revokeEvery, true, func(ctx context.Context) (bool, error) {
-		if err := r.revokeOnce(ctx, token); err != nil {
-			if ctx.Err() == nil {
-				last = err
-			}
-			return false, nil
-		}
-		return true, nil
-	})
+	retry := kube.Retry{Interval: revokeEvery, Timeout: revokeFor, Pending: "no request was sent"}
+	err := retry.Do(context.WithoutCancel(ctx), func(ctx context.Context) error { return r.revokeOnce(ctx, token) })
 	if err != nil {
-		return fmt.Errorf("a root token was created and could not be revoked within %s: %w", revokeFor, last)
+		return fmt.Errorf("a root token was created and could not be revoked within %s: %w", revokeFor, err)
 	}
 	return nil
 }

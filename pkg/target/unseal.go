@@ -11,6 +11,8 @@ import (
 	"github.com/hashicorp/vault/api"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
+
+	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
 // unsealEvery is how often a KeyHolder looks for restarted pods.
@@ -66,17 +68,8 @@ func (k *KeyHolder) Run(ctx context.Context) {
 
 // Finish unseals pods until all replicas run and none waits for keys. It fails at once with ErrKeysRejected.
 func (k *KeyHolder) Finish(ctx context.Context) error {
-	var last error
-	err := wait.PollUntilContextCancel(ctx, unsealEvery, true, func(ctx context.Context) (bool, error) {
-		if err := k.round(ctx); ctx.Err() == nil || last == nil {
-			last = err
-		}
-		return last == nil || errors.Is(last, ErrKeysRejected), nil
-	})
-	if last != nil {
-		return last
-	}
-	return err
+	rejected := func(err error) bool { return errors.Is(err, ErrKeysRejected) }
+	return kube.Retry{Interval: unsealEvery, Permanent: rejected}.Do(ctx, k.round)
 }
 
 // round visits every pod once. Its error describes the remaining work.

@@ -17,6 +17,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/leak"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
 	"github.com/vaultproof/vaultproof/suites/internal/storedkeys"
 	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
@@ -222,10 +223,7 @@ func (f *logFollower) follow(source logSource, pod types.UID, id string) error {
 			}
 			atEnd = err == nil || atEnd && logRemoved(err)
 		}
-		select {
-		case <-f.following.Done():
-		case <-time.After(reconnectDelay):
-		}
+		_ = timeline.Sleep(f.following, reconnectDelay) // the next round is then the final one
 	}
 }
 

@@ -15,7 +15,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/ingress"
@@ -209,21 +208,16 @@ func total(seen map[string]captured, name string) int {
 
 // await polls the counts until satisfied accepts them.
 func (c *capture) await(ctx context.Context, within time.Duration, failed string, satisfied func(map[string]captured) error) error {
-	ctx, cancel := context.WithTimeout(ctx, within)
-	defer cancel()
-	missing := errors.New("no capture results were read")
-	err := wait.PollUntilContextCancel(ctx, 500*time.Millisecond, true, func(ctx context.Context) (bool, error) {
+	retry := kube.Retry{Interval: 500 * time.Millisecond, Timeout: within, Pending: "no capture results were read"}
+	err := retry.Do(ctx, func(ctx context.Context) error {
 		seen, err := c.counts(ctx)
-		if err == nil {
-			err = satisfied(seen)
+		if err != nil {
+			return err
 		}
-		if err != nil && ctx.Err() == nil {
-			missing = err
-		}
-		return err == nil, nil
+		return satisfied(seen)
 	})
 	if err != nil {
-		return fmt.Errorf("%s within %s: %w", failed, within, missing)
+		return fmt.Errorf("%s within %s: %w", failed, within, err)
 	}
 	return nil
 }

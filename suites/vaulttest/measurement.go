@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"k8s.io/apimachinery/pkg/util/wait"
+
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/pkg/probe"
@@ -164,9 +166,10 @@ func (m *measurement) hold(ctx context.Context, prober faultLoad) error {
 }
 
 // poll calls done until it returns true or limit has passed.
-func poll(ctx context.Context, limit time.Time, done func() bool) (err error) {
-	for err == nil && !done() && time.Now().Before(limit) {
-		err = timeline.Sleep(ctx, pollInterval)
+func poll(ctx context.Context, limit time.Time, done func() bool) error {
+	over := func(context.Context) (bool, error) { return done() || !time.Now().Before(limit), nil }
+	if wait.PollUntilContextCancel(ctx, pollInterval, true, over) != nil {
+		return context.Cause(ctx)
 	}
-	return err
+	return nil
 }

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/vault/api"
-	"k8s.io/apimachinery/pkg/util/wait"
 
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
@@ -207,37 +207,26 @@ func sweep(ctx context.Context, c *api.Client, path string) error {
 	c.SetClientTimeout(unmountTimeout)
 	ctx, cancel := context.WithTimeout(ctx, sweepTimeout)
 	defer cancel()
-	var last error
-	err := wait.PollUntilContextCancel(ctx, time.Second, true, func(ctx context.Context) (bool, error) {
-		err := c.Sys().UnmountWithContext(ctx, path)
-		if ctx.Err() == nil || last == nil {
-			last = err // keep the cause rather than the context error
-		}
-		if hasStatus(err, http.StatusForbidden) {
-			return false, err
-		}
-		return err == nil, nil
-	})
+	retry := kube.Retry{Interval: time.Second, Permanent: forbidden}
+	err := retry.Do(ctx, func(ctx context.Context) error { return c.Sys().UnmountWithContext(ctx, path) })
 	if err != nil {
-		return fmt.Errorf("unmounting %s/, left over from an earlier run: %w; repeat \"vault secrets disable %s\" until it succeeds", path, errors.Join(err, last), path)
+		return fmt.Errorf("unmounting %s/, left over from an earlier run: %w; repeat \"vault secrets disable %s\" until it succeeds", path, errors.Join(ctx.Err(), err), path)
 	}
 	return nil
 }
+
+func forbidden(err error) bool { return hasStatus(err, http.StatusForbidden) }
 
 // firstWrite writes to a possibly new mount and retries while it initializes. A 403 is not retried.
 func firstWrite(ctx context.Context, load *api.Client, path string, data map[string]any) error {
 	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
 	defer cancel()
-	var last error
-	err := wait.PollUntilContextCancel(ctx, 250*time.Millisecond, true, func(ctx context.Context) (bool, error) {
-		_, last = load.Logical().WriteWithContext(ctx, path, data)
-		if hasStatus(last, http.StatusForbidden) {
-			return false, last
-		}
-		return last == nil, nil
+	err := kube.Retry{Interval: 250 * time.Millisecond, Permanent: forbidden}.Do(ctx, func(ctx context.Context) error {
+		_, err := load.Logical().WriteWithContext(ctx, path, data)
+		return err
 	})
 	if err != nil {
-		return fmt.Errorf("waiting for the first write to %s: %w", path, errors.Join(err, last))
+		return fmt.Errorf("waiting for the first write to %s: %w", path, errors.Join(ctx.Err(), err))
 	}
 	return nil
 }
@@ -261,16 +250,11 @@ const (
 func (p *Access) Remove(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, removeTimeout)
 	defer cancel()
-	var last error
-	err := wait.PollUntilContextCancel(ctx, time.Second, true, func(ctx context.Context) (bool, error) {
-		err := p.target.WithProvisioner(ctx, func(c *api.Client) error { return p.removeOnce(ctx, c) })
-		if ctx.Err() == nil || last == nil {
-			last = err // keep the cause rather than the context error
-		}
-		return err == nil, nil
+	err := kube.Retry{Interval: time.Second}.Do(ctx, func(ctx context.Context) error {
+		return p.target.WithProvisioner(ctx, func(c *api.Client) error { return p.removeOnce(ctx, c) })
 	})
 	if err != nil {
-		return fmt.Errorf("removing the test load's resources from Vault: %w", errors.Join(err, last))
+		return fmt.Errorf("removing the test load's resources from Vault: %w", errors.Join(ctx.Err(), err))
 	}
 	return nil
 }

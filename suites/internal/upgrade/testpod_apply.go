@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/isolation"
 )
@@ -99,15 +100,13 @@ func open(ctx context.Context, client *api.Client) error {
 		return fmt.Errorf("unsealing the new version: %w", err)
 	}
 	client.SetToken(made.RootToken)
-	ctx, cancel := context.WithTimeout(ctx, responseTimeout)
-	defer cancel()
-	last := errors.New("no request was sent")
-	err = wait.PollUntilContextCancel(ctx, 250*time.Millisecond, true, func(ctx context.Context) (bool, error) {
-		_, last = client.Auth().Token().LookupSelfWithContext(ctx)
-		return last == nil, nil
+	retry := kube.Retry{Interval: 250 * time.Millisecond, Timeout: responseTimeout}
+	err = retry.Do(ctx, func(ctx context.Context) error {
+		_, err := client.Auth().Token().LookupSelfWithContext(ctx)
+		return err
 	})
 	if err != nil {
-		return fmt.Errorf("the new version did not become active within %s: %w", responseTimeout, last)
+		return fmt.Errorf("the new version did not become active within %s: %w", responseTimeout, err)
 	}
 	return nil
 }

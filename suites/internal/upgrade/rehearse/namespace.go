@@ -15,7 +15,6 @@ import (
 	rbacv1 "k8s.io/api/rbac/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/kube"
@@ -231,19 +230,18 @@ func (p *rehearsalNamespace) remove(ctx context.Context) error {
 		return running
 	}
 	namespaces, now := p.t.Client.CoreV1().Namespaces(), int64(0)
-	last := errors.New("deletion was not requested")
-	err := wait.PollUntilContextCancel(ctx, time.Second, true, func(ctx context.Context) (bool, error) {
+	err := kube.Retry{Interval: time.Second}.Do(ctx, func(ctx context.Context) error {
 		err := namespaces.Delete(ctx, p.name, metav1.DeleteOptions{GracePeriodSeconds: &now})
-		if apierrors.IsNotFound(err) {
-			return true, nil
+		switch {
+		case apierrors.IsNotFound(err):
+			return nil
+		case err == nil || apierrors.IsConflict(err):
+			return errors.New("it is still terminating")
 		}
-		if last = errors.New("it is still terminating"); err != nil && !apierrors.IsConflict(err) {
-			last = err
-		}
-		return false, nil
+		return err
 	})
 	if err != nil {
-		return fmt.Errorf("rehearsal namespace %s still exists after %s (it deletes itself at %s): %w", p.name, deletionTimeout, p.until.Add(stopGracePeriod).Format(time.TimeOnly), last)
+		return fmt.Errorf("rehearsal namespace %s still exists after %s (it deletes itself at %s): %w", p.name, deletionTimeout, p.until.Add(stopGracePeriod).Format(time.TimeOnly), err)
 	}
 	return nil
 }

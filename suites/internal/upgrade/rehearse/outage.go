@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/vault/api"
 
+	"github.com/vaultproof/vaultproof/pkg/timeline"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
@@ -129,12 +130,10 @@ func (c *raftCopy) write(ctx context.Context, pod, token string, done *successes
 }
 
 func pause(ctx context.Context, length time.Duration) error {
-	select {
-	case <-ctx.Done():
+	if timeline.Sleep(ctx, length) != nil {
 		return errors.New("the rehearsal timed out or was interrupted")
-	case <-time.After(length):
-		return nil
 	}
+	return nil
 }
 
 // successes are the times at which writes were acknowledged.

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/vault/api"
-	"k8s.io/apimachinery/pkg/util/wait"
 
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
@@ -111,20 +111,10 @@ func (c *raftCopy) joinAll(ctx context.Context, keys [][]byte) error {
 
 // until polls a pod until do succeeds. On timeout, it returns the last error as a refusal, unless the cluster failed.
 func (c *raftCopy) until(ctx context.Context, limit time.Duration, pod, token, what string, do func(context.Context, *api.Client) error) error {
-	within, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	last := errors.New("no request was sent")
+	retry := kube.Retry{Interval: pollInterval, Timeout: limit, Pending: "no request was sent",
+		Permanent: func(err error) bool { return errors.Is(err, errExited) }}
 	err := c.withClient(pod, token, func(client *api.Client) error {
-		return wait.PollUntilContextCancel(within, pollInterval, true, func(ctx context.Context) (bool, error) {
-			err := do(ctx, client)
-			if err != nil && ctx.Err() == nil {
-				last = err
-			}
-			if errors.Is(err, errExited) {
-				return false, err
-			}
-			return err == nil, nil
-		})
+		return retry.Do(ctx, func(ctx context.Context) error { return do(ctx, client) })
 	})
 	switch {
 	case err == nil:
@@ -132,12 +122,12 @@ func (c *raftCopy) until(ctx context.Context, limit time.Duration, pod, token, w
 	case errors.Is(err, errExited):
 		return &refusal{"pod " + pod, "Vault exited during startup; " + c.lastWords(ctx, pod)}
 	case ctx.Err() != nil:
-		return fmt.Errorf("the rehearsal timed out while waiting until %s: %w", what, last)
+		return fmt.Errorf("the rehearsal timed out while waiting until %s: %w", what, err)
 	}
 	if gone := c.reachable(ctx); gone != nil {
 		return fmt.Errorf("%w: %w", ErrCluster, gone)
 	}
-	return &refusal{"pod " + pod, fmt.Sprintf("timed out after %s while waiting until %s: %s; %s", limit, what, upgrade.Why(last), c.lastWords(ctx, pod))}
+	return &refusal{"pod " + pod, fmt.Sprintf("timed out after %s while waiting until %s: %s; %s", limit, what, upgrade.Why(err), c.lastWords(ctx, pod))}
 }
 
 // failed classifies the error of a single request. If Vault neither responded nor exited, the connection or the

@@ -2,13 +2,11 @@ package rollout
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
-	"k8s.io/apimachinery/pkg/util/wait"
-
 	"github.com/vaultproof/vaultproof/pkg/faulttest"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
@@ -92,12 +90,10 @@ func Watch(ctx context.Context, v *faulttest.Vault, opts WatchOptions) (*Result,
 // await waits until Vault is healthy on the new version, and prints each pod change. It returns the image of the
 // pods, or an error with the unmet condition.
 func await(ctx context.Context, l *live, to string, opts WatchOptions, labels *recorder) (image string, _ error) {
-	ctx, cancel := context.WithTimeout(ctx, opts.Timeout)
-	defer cancel()
 	printedCount := 0
 	checker := &roller{vault: l, replicas: l.Replicas}
-	missing := errors.New("the pods have not been checked yet")
-	err := wait.PollUntilContextCancel(ctx, pollInterval, true, func(ctx context.Context) (bool, error) {
+	retry := kube.Retry{Interval: pollInterval, Timeout: opts.Timeout, Pending: "the pods have not been checked yet"}
+	err := retry.Do(ctx, func(ctx context.Context) error {
 		changes := labels.all()
 		for _, c := range changes[printedCount:] {
 			opts.Say("%s", c)
@@ -111,15 +107,10 @@ func await(ctx context.Context, l *live, to string, opts WatchOptions, labels *r
 		}
 		if err == nil {
 			image = members[0].image
-		} else if ctx.Err() == nil {
-			missing = err
 		}
-		return err == nil, nil
+		return err
 	})
-	if err != nil {
-		return "", missing
-	}
-	return image, nil
+	return image, err
 }
 
 // older returns an error if a pod does not run the new version.
