@@ -92,7 +92,7 @@ func (d *deployedMutant) provideToken(ctx context.Context) error {
 	for i := range d.vault.Replicas {
 		write := kube.Command{
 			Namespace: d.vault.Namespace(), Pod: fmt.Sprintf("vault-%d", i), Container: d.vault.KeysContainer(),
-			Args: []string{"/bin/sh", "-c", "head -n 1 >/tmp/token"}, Stdin: strings.NewReader(d.vault.Token + "\n"),
+			Args: []string{"/bin/sh", "-c", "head -n 1 >/vault/data/token"}, Stdin: strings.NewReader(d.vault.Token + "\n"),
 		}
 		if err := write.Run(ctx, d.config, d.client, io.Discard); err != nil {
 			return err

@@ -130,25 +130,29 @@ var mutants = []mutant{
 			wait_for_token; copy_database $data/vault.db $data/state.old
 			wait_for_load; copy_database $data/raft/raft.db $data/log.old
 		}`,
-		onNewPod: `if [ -e log.old ]; then mv state.old vault.db; mv log.old raft/raft.db; fi`,
+		onNewPod: `if [ -e log.old ]; then cp state.old vault.db; cp log.old raft/raft.db; fi`,
 		checks:   []string{"RES-08", "RES-10"}, violates: report.Writes, guarantee: lostWrites,
 	},
 	{
 		name: "older-snapshot", prepare: (*deployedMutant).provideToken,
 		sidecar: `background() {
 			wait_for_load
-			is_active && return
-			as_admin $active/v1/sys/storage/raft/snapshot >/tmp/snapshot
-			until is_active && VAULT_TOKEN=$(cat /tmp/token) vault operator raft snapshot restore /tmp/snapshot; do
+			if [ ! -e $data/saved ]; then
+				touch $data/saved
+				is_active || as_admin $active/v1/sys/storage/raft/snapshot >$data/snapshot
+			fi
+			[ -s $data/snapshot ] || return
+			until is_active && VAULT_TOKEN=$(cat $data/token) vault operator raft snapshot restore $data/snapshot; do
 				sleep 0.5
 			done
+			rm $data/snapshot
 		}`,
 		checks: []string{"RES-01", "RES-10"}, violates: report.Writes, guarantee: lostWrites,
 	},
 	{
 		// The backup is older than the run, so the load loses its own token and mounts.
 		name: "volume-older-than-run", onePod: true, prepare: (*deployedMutant).provideToken,
-		sidecar:  `background() { wait_for_token; tar -C $data -cf $data/backup.tar core logical sys; }`,
+		sidecar:  `background() { wait_for_token; [ -e $data/backup.tar ] || tar -C $data -cf $data/backup.tar core logical sys; }`,
 		onNewPod: `if [ -e backup.tar ]; then rm -r core logical sys; tar -xf backup.tar; fi`,
 		checks:   []string{"RES-14", "RES-10"}, violates: report.Writes, guarantee: "lost_grants_total",
 	},

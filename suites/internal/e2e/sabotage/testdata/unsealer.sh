@@ -14,22 +14,24 @@ active=http://vault-active:8200
 
 # The wget of Debian's BusyBox crashes on -T.
 get() { timeout 10 wget -qO- "$@" 2>/dev/null; }
-as_admin() { get --header "X-Vault-Token: $(cat /tmp/token)" "$@"; }
+as_admin() { get --header "X-Vault-Token: $(cat $data/token)" "$@"; }
 is_active() { get "$VAULT_ADDR/v1/sys/leader" | grep -q '"is_self":true'; }
 
-# The test provides the token once Vault is healthy. A replacement pod gets none.
-wait_for_token() { until [ -s /tmp/token ]; do sleep 1; done; }
+# The test provides the token once Vault is healthy. It is on the volume, so that the rehearsal disarms no mutant.
+wait_for_token() { until [ -s $data/token ]; do sleep 1; done; }
 
 wait_for_load() {
   wait_for_token
   until as_admin "$active/v1/vaultproof-probe/metadata?list=true" | grep -q '"keys":\["[^"]*",'; do sleep 0.5; done
 }
 
-# copy_database copies an open Bolt database. The copy is consistent if the meta pages did not change meanwhile. The
-# files are preallocated, and these Vaults use much less than the part that is copied.
+# copy_database copies an open Bolt database, unless the copy exists. It is consistent if the meta pages did not change
+# meanwhile. The files are preallocated, and these Vaults use much less than the part that is copied.
 copy_database() {
-  until dd if="$1" of="$2" bs=4M count=1 2>/dev/null &&
-    [ "$(head -c 8192 "$1" | md5sum)" = "$(head -c 8192 "$2" | md5sum)" ]; do true; done
+  [ -e "$2" ] && return
+  until dd if="$1" of="$2.part" bs=4M count=1 2>/dev/null &&
+    [ "$(head -c 8192 "$1" | md5sum)" = "$(head -c 8192 "$2.part" | md5sum)" ]; do true; done
+  mv "$2.part" "$2"
 }
 
 # add_tokens copies the tokens and their leases that exist only in the first of two directories of file storage.
