@@ -4,11 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/probe"
@@ -84,11 +87,11 @@ func (s *session) watchRouting(ctx context.Context) (*probe.Watcher, error) {
 	}
 	activeOnly, all := []string{t.ActiveService}, []string{t.ActiveService}
 	if !s.traits.ActiveRoute {
-		pinned, err := pinnedServices(ctx, t)
+		named, err := servicesNamedActive(ctx, t)
 		if err != nil {
 			return nil, err
 		}
-		activeOnly, all = pinned, append(all, pinned...)
+		activeOnly, all = named, sets.List(sets.New(named...).Insert(t.ActiveService))
 		s.note(timeline.Unverifiable, string(report.Routing), "no Service selects the active pod by its label")
 	}
 	watch, err := probe.Watch(ctx, t.Client, probe.WatchOptions{
@@ -107,9 +110,9 @@ func (s *session) watchRouting(ctx context.Context) (*probe.Watcher, error) {
 
 var errNoFailover = errors.New("Vault has no standby, or no Service for clients")
 
-// pinnedServices returns the Services named *-active that can select some Vault pods, but not all. Discovery ignores
-// such a Service, so the load does not use it, but clients choose it by its name.
-func pinnedServices(ctx context.Context, t *target.Target) (names []string, err error) {
+// servicesNamedActive returns the Services named *-active that can select a Vault pod. Even without the active label in
+// its selector, clients choose such a Service by its name.
+func servicesNamedActive(ctx context.Context, t *target.Target) (names []string, err error) {
 	pods, err := t.Pods(ctx)
 	if err != nil {
 		return nil, err
@@ -119,13 +122,10 @@ func pinnedServices(ctx context.Context, t *target.Target) (names []string, err 
 		return nil, fmt.Errorf("listing Services in namespace %s: %w", t.Namespace, err)
 	}
 	for _, service := range list.Items {
-		eligible := 0
-		for _, pod := range pods {
-			if kube.ServiceSelects(&service, labels.Merge(pod.Labels, labels.Set{t.ActiveLabel: "true"})) {
-				eligible++
-			}
+		eligible := func(pod corev1.Pod) bool {
+			return kube.ServiceSelects(&service, labels.Merge(pod.Labels, labels.Set{t.ActiveLabel: "true"}))
 		}
-		if strings.HasSuffix(service.Name, "-active") && eligible > 0 && eligible < len(pods) {
+		if strings.HasSuffix(service.Name, "-active") && slices.ContainsFunc(pods, eligible) {
 			names = append(names, service.Name)
 		}
 	}

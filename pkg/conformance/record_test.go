@@ -16,7 +16,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
-func TestPinnedServices(t *testing.T) {
+func TestServicesNamedActive(t *testing.T) {
 	pod := func(name string) *corev1.Pod {
 		return &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: labels.Set{"app": "vault", "pod": name}}}
 	}
@@ -27,12 +27,12 @@ func TestPinnedServices(t *testing.T) {
 	}{
 		"pinned to one pod":      {"vault-active", labels.Set{"pod": "a"}, []string{"vault-active"}},
 		"pinned, with the label": {"vault-active", labels.Set{"pod": "a", target.ActiveLabel: "true"}, []string{"vault-active"}},
-		"all pods":               {"vault-active", labels.Set{"app": "vault"}, nil},
+		"all pods":               {"vault-active", labels.Set{"app": "vault"}, []string{"vault-active"}},
 		"a Service per pod":      {"vault-a", labels.Set{"pod": "a"}, nil},
 		"another Vault":          {"other-active", labels.Set{"app": "other"}, nil},
 	} {
 		service := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: c.service}, Spec: corev1.ServiceSpec{Selector: c.selector}}
-		got, err := pinnedServices(t.Context(), &target.Target{
+		got, err := servicesNamedActive(t.Context(), &target.Target{
 			Client: fake.NewClientset(pod("a"), pod("b"), service), Selector: labels.Everything(), ActiveLabel: target.ActiveLabel,
 		})
 		if err != nil {

@@ -107,12 +107,21 @@ func (d *deployedMutant) widenServiceWhilePodIsDown(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	value := `"true"`
 	if int(set.Status.ReadyReplicas) < d.vault.Replicas {
-		value = "null"
+		return d.widenService(ctx)
 	}
-	patch := fmt.Appendf(nil, `{"spec":{"selector":{%q:%s}}}`, target.ActiveLabel, value)
-	_, err = d.client.CoreV1().Services(set.Namespace).Patch(ctx, "vault-active", types.MergePatchType, patch, metav1.PatchOptions{})
+	return d.selectActiveLabel(ctx, `"true"`)
+}
+
+// widenService removes the active label from the selector of the active Service.
+func (d *deployedMutant) widenService(ctx context.Context) error {
+	return d.selectActiveLabel(ctx, "null")
+}
+
+func (d *deployedMutant) selectActiveLabel(ctx context.Context, jsonValue string) error {
+	patch := fmt.Appendf(nil, `{"spec":{"selector":{%q:%s}}}`, target.ActiveLabel, jsonValue)
+	services := d.client.CoreV1().Services(d.vault.Namespace())
+	_, err := services.Patch(ctx, "vault-active", types.MergePatchType, patch, metav1.PatchOptions{})
 	return err
 }
 

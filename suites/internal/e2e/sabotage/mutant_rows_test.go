@@ -8,7 +8,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
-// mutant is a Vault that violates one promise. Unless leaksAtRest is set, it does so only during or after a fault.
+// mutant is a Vault that violates one promise. Unless failsAtRest is set, it does so only during or after a fault.
 type mutant struct {
 	name string
 
@@ -23,8 +23,8 @@ type mutant struct {
 	// reconcile runs periodically after that, as a controller would.
 	reconcile func(*deployedMutant, context.Context) error
 
-	// leaksAtRest means that a key is in a log before the run starts.
-	leaksAtRest bool
+	// failsAtRest means that the promise is violated before the run starts.
+	failsAtRest bool
 	// unsealerElsewhere means that a Deployment in another namespace unseals Vault, and logs the keys.
 	unsealerElsewhere bool
 
@@ -65,6 +65,10 @@ var mutants = []mutant{
 		checks: []string{"RES-05"}, violates: report.Routing, cause: misrouted,
 	},
 	{
+		name: "selects-standbys", prepare: (*deployedMutant).widenService, failsAtRest: true,
+		checks: []string{"RES-01"}, violates: report.Routing, cause: misrouted,
+	},
+	{
 		name: "standby-while-down", reconcile: (*deployedMutant).widenServiceWhilePodIsDown,
 		onNewPod: `if [ -e vault.db ]; then sleep 25; fi`,
 		checks:   []string{"RES-01"}, violates: report.Routing, cause: misrouted,
@@ -99,7 +103,7 @@ var mutants = []mutant{
 	// Custody
 	{
 		name: "key-always-logged", sidecar: `on_key() { echo "submitting unseal key $1"; }`,
-		prepare: (*deployedMutant).restartStandby, leaksAtRest: true,
+		prepare: (*deployedMutant).restartStandby, failsAtRest: true,
 		checks: []string{"RES-01"}, violates: report.Custody, cause: keyInLog, object: workload,
 	},
 	{

@@ -23,7 +23,7 @@ import (
 
 var entireProfile = flag.Bool("entire-profile", false, "run every check of the profile failover on each mutant, instead of those that expose its defect")
 
-// checksAtRest inject no fault. Every mutant must pass them, unless it leaks a key at rest.
+// checksAtRest inject no fault. Every mutant must pass them, unless failsAtRest is set.
 var checksAtRest = []string{"ACT-01", "ACT-02", "ACT-03", "ISO-11", "OPS-08", "OPS-19", "OPS-21"}
 
 // mutationTest is the state that the mutants share.
@@ -68,7 +68,7 @@ func (s *mutationTest) test(t *testing.T, m mutant) {
 	if m.reconcile != nil {
 		periodically(t, func(ctx context.Context) error { return m.reconcile(d, ctx) })
 	}
-	if r := d.certify(t, m, filepath.Join(dir, "at-rest"), checksAtRest); (r.Verdict == report.NotCertified) != m.leaksAtRest {
+	if r := d.certify(t, m, filepath.Join(dir, "at-rest"), checksAtRest); (r.Verdict == report.NotCertified) != m.failsAtRest {
 		t.Fatalf("the verdict at rest is %s: %q", r.Verdict, r.Reasons)
 	}
 
