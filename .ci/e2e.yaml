@@ -21,6 +21,7 @@
 
 - name: chart
   purpose: deploy/chart and the fixes that lint prints work with HashiCorp's chart.
+  measured: 1.3 min # on a busy machine
   timeout: 10
   needs: nothing
   variable: VAULT_CHART # a checkout of hashicorp/vault-helm
