@@ -11,7 +11,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/vaultproof/vaultproof/fixtures/harness"
-	"github.com/vaultproof/vaultproof/fixtures/harness/kindenv"
+	"github.com/vaultproof/vaultproof/suites/internal/e2e/kindenv"
 )
 
 const pollInterval = 500 * time.Millisecond

@@ -17,7 +17,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/fixtures/chaosmesh"
 	"github.com/vaultproof/vaultproof/fixtures/harness"
-	"github.com/vaultproof/vaultproof/fixtures/harness/kindenv"
+	"github.com/vaultproof/vaultproof/suites/internal/e2e/kindenv"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/shape"
 )
 
