@@ -37,8 +37,9 @@ var rows = []row{
 			Name: "balancer", Replicas: 3, Storage: shape.Raft,
 			Change: func(s *shape.Shape) { s.LoadBalancer, s.NodeIDs = true, false },
 		},
-		passing: "ACT-01 ACT-02 BOOT-01 ISO-01 ISO-02 OPS-05 OPS-06 OPS-09 OPS-10 OPS-11 OPS-20 TLS-01 TLS-05 TLS-06 TLS-09",
-		quiet:   "OPS-22 OPS-24 OPS-26 OPS-27 TLS-02 TLS-03 TLS-04",
+		passing: "ACT-01 ACT-02 BOOT-01 ISO-01 ISO-02 OPS-05 OPS-06 OPS-09 OPS-10 OPS-11 OPS-20 TLS-05 TLS-06 TLS-09",
+		// A load balancer that passes TLS through is not an ingress, unless the target file names it.
+		quiet: "OPS-22 OPS-24 OPS-26 OPS-27 TLS-01 TLS-02 TLS-03 TLS-04",
 		findings: []expect.Result{
 			expect.Fails("ACT-03", "service-publishes-unready-pods").On("Service vault-active"),
 			expect.Fails("ISO-03", "no-zone-spread"),
