@@ -34,10 +34,11 @@ type endpoint struct {
 	once bool
 	// decoy marks a port with no listener.
 	decoy bool
-	// without is the consequence for a Vault pod if this required endpoint is blocked. behind lists the backend
-	// addresses if the endpoint is a Service.
+	// without is the consequence for a Vault pod if this required endpoint is blocked, and cause is that finding's.
 	without string
-	behind  []string
+	cause   conformance.Cause
+	// behind lists the backend addresses if the endpoint is a Service.
+	behind []string
 }
 
 // decoyPort is the port of the discard protocol, which is unused in practice.

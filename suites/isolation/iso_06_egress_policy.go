@@ -158,7 +158,7 @@ func staticPeers(r *conformance.Case, s surroundings, template corev1.PodTemplat
 	}
 	if port = int32(r.Target.Port()); err == nil && r.Traits.Storage == "raft" {
 		if meet, err = s.peersCanConnect(template.Labels, netip.Addr{}, port, declared(template.Spec)); err == nil && !meet {
-			return blockedEgress.Of("join").Errorf("", "the NetworkPolicies block the Vault pods from reaching port %d of each other, without which a new pod cannot join the Raft cluster", port)
+			return blockedJoin.Errorf("", "the NetworkPolicies block the Vault pods from reaching port %d of each other, without which a new pod cannot join the Raft cluster", port)
 		}
 	}
 	return err

@@ -1,19 +1,18 @@
 package isolation
 
 import (
-	"errors"
 	"fmt"
 	"net"
 	"net/netip"
 	"slices"
 	"strconv"
-	"strings"
 
 	. "github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	runreport "github.com/vaultproof/vaultproof/pkg/report"
 )
 
 // reachRequiredEndpoints reports the required endpoints that the probe pod could not reach. The probe pod lacks one of Vault's labels,
@@ -21,7 +20,7 @@ import (
 // also block it. An endpoint that cannot be evaluated is recorded as unchecked.
 func reachRequiredEndpoints(r *conformance.Case, s surroundings, written egress, vault labels.Set, declared []corev1.ContainerPort) OmegaMatcher {
 	return conformance.Matcher(func(all []found) error {
-		var cut []string
+		var cut []error
 		for _, why := range consequences(all) {
 			var endpoints []found
 			for _, f := range all {
@@ -38,13 +37,13 @@ func reachRequiredEndpoints(r *conformance.Case, s surroundings, written egress,
 				}
 			}
 			if len(endpoints) > 0 {
-				cut = append(cut, fmt.Sprintf("the NetworkPolicies block the Vault pods from reaching %s, without which %s", places(endpoints), why))
+				cause := endpoints[0].cause
+				cause.Legacy, cause.Formerly = true, runreport.OtherCause // releases named no cause for a blocked connection
+				cut = append(cut, cause.Errorf("", "the NetworkPolicies block the Vault pods from reaching %s, without which %s",
+					places(endpoints), why))
 			}
 		}
-		if len(cut) == 0 {
-			return nil
-		}
-		return errors.New(strings.Join(cut, "; "))
+		return conformance.Join("; ", cut...)
 	})
 }
 

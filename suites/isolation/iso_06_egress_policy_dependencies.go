@@ -28,6 +28,10 @@ var blockedEgress = conformance.Cause{
 var (
 	openEgress         = conformance.Cause{ID: "egress-to-internet", Legacy: true}
 	blockedClusterPort = conformance.Cause{ID: "cluster-port-blocked", Legacy: true, Risk: blockedEgress.Risk, Problem: blockedEgress.Problem, Fix: blockedEgress.Fix}
+
+	blockedAPIServer = blockedEgress.Of("api-server")
+	blockedJoin      = blockedEgress.Of("join")
+	blockedKeyStore  = blockedEgress.Of("key-store")
 )
 
 // openShiftDNSPort is the port of OpenShift's DNS pods. Policies match it instead of the port of their Service.
@@ -108,7 +112,7 @@ func (rules egressRules) checkDestinations(r *conformance.Case, start *nextstart
 	}
 	var failures []error
 	if len(config.ServiceRegistration.OfType("kubernetes")) > 0 && !rules.allow(otherNamespace, notDNS) {
-		failures = append(failures, blockedEgress.Of("api-server").Errorf("", "no egress rule of the NetworkPolicies allows the Kubernetes API server (usually TCP port 443 or 6443), so service_registration cannot label the active pod"))
+		failures = append(failures, blockedAPIServer.Errorf("", "no egress rule of the NetworkPolicies allows the Kubernetes API server (usually TCP port 443 or 6443), so service_registration cannot label the active pod"))
 	}
 	seal, _ := config.Seals.Last()
 	endpoint, _ := start.Getenv("AWS_KMS_ENDPOINT")

@@ -13,6 +13,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -66,6 +67,7 @@ func apiServer(ctx context.Context, t *target.Target, published bool) ([]endpoin
 		d.optional, d.behind = !published, behind
 		if published && len(behind) > 0 {
 			d.without = "a starting Vault may not open its listener and no pod becomes active, because service registration runs first"
+			d.cause = blockedAPIServer
 		}
 		endpoints = append(endpoints, d)
 	}
@@ -98,6 +100,7 @@ func peerEndpoints(vault []corev1.Pod, apiPort, clusterPort int32, raft bool) []
 	if raft {
 		without[apiPort] = "a new or wiped pod cannot join the Raft cluster"
 	}
+	causes := map[int32]conformance.Cause{clusterPort: blockedClusterPort, apiPort: blockedJoin}
 	var endpoints []endpoint
 	for _, p := range vault {
 		for _, port := range []int32{apiPort, clusterPort} {
@@ -107,7 +110,7 @@ func peerEndpoints(vault []corev1.Pod, apiPort, clusterPort int32, raft bool) []
 			d := optionalEndpoint(fmt.Sprintf("port %d of pod %s", port, p.Name), p.Status.PodIP, port)
 			d.pod = p.Name
 			if len(vault) > 1 {
-				d.without = without[port]
+				d.without, d.cause = without[port], causes[port]
 			}
 			endpoints = append(endpoints, d)
 		}
@@ -126,5 +129,7 @@ func keyStoreEndpoint(address string) endpoint {
 	if address == "" {
 		address = net.JoinHostPort(googleCustody, strconv.Itoa(httpsPort))
 	}
-	return endpoint{to: "the key store", address: address, want: open, without: "a restarted pod stays sealed"}
+	return endpoint{
+		to: "the key store", address: address, want: open, without: "a restarted pod stays sealed", cause: blockedKeyStore,
+	}
 }
