@@ -152,13 +152,34 @@ func explain(ctx context.Context, t *target.Target, name string) string {
 		who, _ := t.Unsealer(ctx)
 		return sealedReason(who)
 	}
-	// While a container waits to restart, the kubelet serves the log of its previous instance.
-	lines := int64(lastLines)
-	log, err := kube.ReadLog(ctx, t.Client, t.Namespace, name, &corev1.PodLogOptions{Container: t.Container, TailLines: &lines}, maxLogBytes)
-	if err != nil {
-		return why
+	return reason(why, relevantLog(pod, t.Container, func(previous bool) string {
+		lines := int64(lastLines)
+		options := &corev1.PodLogOptions{Container: t.Container, TailLines: &lines, Previous: previous}
+		log, _ := kube.ReadLog(ctx, t.Client, t.Namespace, name, options, maxLogBytes) // the status alone is a diagnosis
+		return log
+	}))
+}
+
+// relevantLog returns the container's log. While the container waits to restart, the kubelet serves the log of the
+// instance that exited. Once it has created the next one, which has not logged its error yet, that is the previous log.
+func relevantLog(pod *corev1.Pod, container string, read func(previous bool) string) string {
+	log := read(false)
+	crashed := slices.ContainsFunc(pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool {
+		return c.Name == container && c.State.Running == nil && c.LastTerminationState.Terminated != nil
+	})
+	if !crashed || hasRemediation(log) {
+		return log
 	}
-	return reason(why, log)
+	previous := read(true)
+	if log == "" || hasRemediation(previous) {
+		return previous
+	}
+	return log
+}
+
+func hasRemediation(log string) bool {
+	_, remediation := diagnoseLog(log)
+	return remediation != ""
 }
 
 // stillSealed reports whether a pod's Vault responds and is initialized but sealed.

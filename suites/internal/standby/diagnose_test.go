@@ -73,6 +73,29 @@ func TestPodStatusDiagnosis(t *testing.T) {
 	}
 }
 
+func TestLogOfAContainerThatJustRestarted(t *testing.T) {
+	const denied, starting, unknown = "error parsing Seal configuration: 403", "[INFO] proxy environment", "error: unknown"
+	running := corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}
+	created := corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{}}
+	for name, c := range map[string]struct {
+		state                   corev1.ContainerState
+		current, previous, want string
+	}{
+		"the new instance has not started":     {created, "", unknown, unknown},
+		"the new instance has not failed yet":  {created, starting, denied, denied},
+		"the previous log is already deleted":  {created, unknown, "unable to retrieve container logs", unknown},
+		"a running Vault has passed the error": {running, starting, denied, starting},
+	} {
+		status := corev1.ContainerStatus{Name: "vault", State: c.state}
+		status.LastTerminationState.Terminated = &corev1.ContainerStateTerminated{ExitCode: 1}
+		logs := map[bool]string{false: c.current, true: c.previous}
+		got := relevantLog(podWith(status), "vault", func(previous bool) string { return logs[previous] })
+		if got != c.want {
+			t.Errorf("%s: the log is %q, want %q", name, got, c.want)
+		}
+	}
+}
+
 // A long-running pod accumulates the restarts from all earlier faults.
 func TestKilledPodIsNotAStartupCrash(t *testing.T) {
 	at := time.Date(2026, 5, 1, 12, 0, 0, 0, time.UTC)
