@@ -43,9 +43,11 @@ func followRunbook(t *testing.T, vault *target.Target, steps []runbook.Step) {
 			t.Fatalf("the runbook does not work: %v. The snapshots are in %s", err, dir)
 		}
 	}
+	var snapshotToken string
 	harness.Must(t, vault.WithRoot(t.Context(), func(ctx context.Context, client *api.Client) error {
 		harness.Must(t, client.Sys().PutPolicyWithContext(ctx, kept, anyPolicy))
-		follow(client.Token(), steps[0])
+		snapshotToken = client.Token()
+		follow(snapshotToken, steps[0])
 		return client.Sys().PutPolicyWithContext(ctx, late, anyPolicy)
 	}))
 	begin := time.Now()
@@ -58,6 +60,8 @@ func followRunbook(t *testing.T, vault *target.Target, steps []runbook.Step) {
 		if !slices.Contains(all, kept) || slices.Contains(all, late) {
 			t.Errorf("the policies are %v (%v), want those of the snapshot", all, err)
 		}
+		// The restore has undone the revocation of this root token, so later runs would fail BOOT-08.
+		harness.Must(t, client.Auth().Token().RevokeTreeWithContext(ctx, snapshotToken))
 		return client.Sys().DeletePolicyWithContext(ctx, kept)
 	}))
 	harness.Must(t, os.RemoveAll(dir))
