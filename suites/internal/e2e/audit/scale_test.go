@@ -62,7 +62,7 @@ func TestAuditAtScale(t *testing.T) {
 		}
 	}
 	roots := r.Checks[slices.IndexFunc(r.Checks, func(c report.Check) bool { return c.ID == "BOOT-08" })]
-	warned := slices.ContainsFunc(roots.Warnings, func(w string) bool { return strings.Contains(w, "root token probably exists") })
+	warned := slices.ContainsFunc(roots.Warnings, func(w string) bool { return strings.Contains(w, "auth/token/tidy") })
 	if roots.Status != report.Failed && (!warned || len(roots.Coverage) == 0) {
 		t.Errorf("BOOT-08 %s with the coverage %v and the warnings %q, want a report of the root token", roots.Status, roots.Coverage, roots.Warnings)
 	}
