@@ -29,6 +29,7 @@
 
 - name: plain
   purpose: On a chart's defaults, each weakness is reported, and no other.
+  measured: 0.9 min # on a busy machine
   timeout: 10
   needs: stack
   package: ./suites/internal/e2e/plain
@@ -36,6 +37,7 @@
 
 - name: foreign
   purpose: The findings of third-party setups are reported, and each passes once they are accepted.
+  measured: 6.1 min # on a busy machine
   timeout: 20
   needs: stack
   package: ./suites/internal/e2e/foreign
@@ -44,6 +46,7 @@
 
 - name: reports
   purpose: A check finds the cause of each outage that operators reported, before any fault.
+  measured: 17.1 min # on a busy machine
   timeout: 30
   needs: stack
   package: ./suites/internal/e2e/foreign
@@ -52,12 +55,14 @@
 
 - name: shapes
   purpose: The profile failover and lint raise no false alarm on common deployments.
+  measured: 29.4 min # on a busy machine
   timeout: 40
   needs: cluster
   package: ./suites/internal/e2e/shapes
 
 - name: mutants
   purpose: Each broken Vault is reported on the promise that it violates, and on no other.
+  measured: 29.8 min # on a busy machine
   timeout: 40
   needs: stack
   package: ./suites/internal/e2e/sabotage
@@ -65,6 +70,7 @@
 
 - name: sabotage
   purpose: A killed run leaves nothing behind, and a slow Vault or a run without Chaos Mesh is not certified.
+  measured: 9.1 min
   timeout: 40
   needs: stack
   package: ./suites/internal/e2e/sabotage
@@ -72,6 +78,7 @@
 
 - name: audit
   purpose: The profile audit creates nothing, and stays within its permissions, time and memory.
+  measured: 1.7 min
   timeout: 20
   needs: stack
   package: ./suites/internal/e2e/audit
@@ -84,13 +91,14 @@
 
 - name: gateway
   purpose: The ingress checks pass through a TLSRoute, and fail once the gateway terminates TLS.
+  measured: 1.3 min # on a busy machine
   timeout: 20
   needs: stack
   package: ./suites/internal/e2e/gateway
 
 - name: nightly
   purpose: The CronJob reports a broken Vault in its message, its alert and the retrieved page.
-  measured: 3 min
+  measured: 3.4 min # on a busy machine
   timeout: 30
   needs: stack
   package: ./suites/internal/e2e/nightly
@@ -111,24 +119,28 @@
 
 - name: upgrade-check
   purpose: The upgrade check reports deliberate problems, and changes nothing even if it is killed.
+  measured: 3.6 min # on a busy machine
   timeout: 20
   needs: stack
   package: ./suites/internal/e2e/upgradecheck
 
 - name: rehearse
   purpose: The upgrade rehearsal detects a lost policy and missing isolation, and its rollback works.
+  measured: 15.3 min # on a busy machine
   timeout: 40
   needs: stack
   package: ./suites/internal/e2e/rehearse
 
 - name: upgrade
   purpose: An upgrade under load survives a pod kill, rolls back, and stops at a version that cannot start.
+  measured: 10.5 min # on a busy machine
   timeout: 30
   needs: cluster
   package: ./suites/internal/e2e/upgrade
 
 - name: oracle
   purpose: After GO, a real upgrade serves its clients. After NO, it fails as predicted.
+  measured: 24.4 min # on a busy machine
   timeout: 40
   needs: cluster
   package: ./suites/internal/e2e/oracle
@@ -158,6 +170,7 @@
 
 - name: deploy
   purpose: A second Vault is deployed and removed, and a redeployment corrects drift.
+  measured: 4.1 min # on a busy machine
   timeout: 20
   needs: stack
   package: ./fixtures/environment/e2e
