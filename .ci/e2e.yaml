@@ -85,6 +85,7 @@
 
 - name: manifests
   purpose: Rendered manifests reach nothing outside the cluster, and only a breaking change gets NO.
+  measured: 5.7 min
   timeout: 40
   needs: cluster
   package: ./suites/internal/e2e/manifests
@@ -105,6 +106,7 @@
 
 - name: tenant-faults
   purpose: Tenants log in and keep their leases during faults (TEN-11). On two cores, nothing else may run.
+  measured: 3.8 min
   timeout: 30
   needs: stack
   package: ./suites/internal/e2e/tenants
@@ -112,6 +114,7 @@
 
 - name: tofu
   purpose: OpenTofu provisions tenants, reverts drift and completes an interrupted apply.
+  measured: 1.8 min
   timeout: 20
   needs: stack
   package: ./suites/internal/e2e/tenants
