@@ -211,6 +211,7 @@
 
 - name: examples
   purpose: The Go examples pass. EXAMPLE=certify selects one, and ARGS are flags of go test.
+  measured: 25.1 min
   timeout: 40
   needs: docker
   module: suites/examples
