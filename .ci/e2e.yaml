@@ -220,6 +220,7 @@
 
 - name: install
   purpose: The README's commands work from a Git URL, and so do the tests of another module.
+  measured: 6.5 min
   timeout: 40
   needs: docker
   package: ./suites/internal/e2e/install
