@@ -158,7 +158,7 @@
 
 - name: takeover
   purpose: The command up keeps the data of the stack of commit RELEASE.
-  measured: 2.4 min # and 3 min for the cluster
+  measured: 2.9 min # and 2 min for the cluster
   timeout: 20
   needs: empty-cluster
   package: ./suites/internal/e2e/takeover
