@@ -83,7 +83,7 @@ func TestLogOfAContainerThatJustRestarted(t *testing.T) {
 	}{
 		"the new instance has not started":     {created, "", unknown, unknown},
 		"the new instance has not failed yet":  {created, starting, denied, denied},
-		"the previous log is already deleted":  {created, unknown, "unable to retrieve container logs", unknown},
+		"the previous log is already deleted":  {created, unknown, "", unknown},
 		"a running Vault has passed the error": {running, starting, denied, starting},
 	} {
 		status := corev1.ContainerStatus{Name: "vault", State: c.state}
