@@ -13,7 +13,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -96,11 +95,6 @@ func endpointsOf(ctx context.Context, t *target.Target, service *corev1.Service)
 
 // peerEndpoints returns the ports that the Vault pods need between them. A single pod requires none of them.
 func peerEndpoints(vault []corev1.Pod, apiPort, clusterPort int32, raft bool) []endpoint {
-	without := map[int32]string{clusterPort: "standbys can neither follow the active pod nor forward requests to it"}
-	if raft {
-		without[apiPort] = "a new or wiped pod cannot join the Raft cluster"
-	}
-	causes := map[int32]conformance.Cause{clusterPort: blockedClusterPort, apiPort: blockedJoin}
 	var endpoints []endpoint
 	for _, p := range vault {
 		for _, port := range []int32{apiPort, clusterPort} {
@@ -109,8 +103,13 @@ func peerEndpoints(vault []corev1.Pod, apiPort, clusterPort int32, raft bool) []
 			}
 			d := optionalEndpoint(fmt.Sprintf("port %d of pod %s", port, p.Name), p.Status.PodIP, port)
 			d.pod = p.Name
-			if len(vault) > 1 {
-				d.without, d.cause = without[port], causes[port]
+			switch {
+			case len(vault) == 1:
+			case port == clusterPort:
+				d.without = "standbys can neither follow the active pod nor forward requests to it"
+				d.cause = blockedClusterPort
+			case raft:
+				d.without, d.cause = "a new or wiped pod cannot join the Raft cluster", blockedJoin
 			}
 			endpoints = append(endpoints, d)
 		}
