@@ -18,6 +18,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/suites/internal/e2e/expect"
 )
 
 var tokens = flag.Int("tokens", 5000, "number of tokens for TestAuditAtScale, which also creates one mount per 250 tokens and one pod per 25")
@@ -61,7 +62,7 @@ func TestAuditAtScale(t *testing.T) {
 			t.Logf("%s: %s in %.1f s %v", c.ID, c.Status, c.Seconds, c.Coverage)
 		}
 	}
-	roots := r.Checks[slices.IndexFunc(r.Checks, func(c report.Check) bool { return c.ID == "BOOT-08" })]
+	roots := expect.Check(t, r.Report, "BOOT-08")
 	warned := slices.ContainsFunc(roots.Warnings, func(w string) bool { return strings.Contains(w, "auth/token/tidy") })
 	if roots.Status != report.Failed && (!warned || len(roots.Coverage) == 0) {
 		t.Errorf("BOOT-08 %s with the coverage %v and the warnings %q, want a report of the root token", roots.Status, roots.Coverage, roots.Warnings)

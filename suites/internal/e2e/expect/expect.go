@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"testing"
 
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
@@ -17,27 +18,31 @@ const Other = report.OtherCause
 type outcome string
 
 const (
-	passes      outcome = "a pass"
-	quiet       outcome = "a pass or not applicable"
-	silent      outcome = "a pass or not applicable, without warnings"
-	warns       outcome = "a warning"
-	doesNotWarn outcome = "no warning"
-	fails       outcome = "a failure"
-	failsWith   outcome = "a failure that is blocked"
-	notRun      outcome = "a skip that is blocked"
-	noResult    outcome = "skipped or inconclusive, with a reason"
+	passes       outcome = "a pass"
+	inapplicable outcome = "not applicable"
+	quiet        outcome = "a pass or not applicable"
+	silent       outcome = "a pass or not applicable, without warnings"
+	warns        outcome = "a warning"
+	doesNotWarn  outcome = "no warning"
+	fails        outcome = "a failure"
+	failsWith    outcome = "a failure that is blocked"
+	notRun       outcome = "a skip that is blocked"
+	noResult     outcome = "skipped or inconclusive, with a reason"
 )
 
 // Result is what one check must report.
 type Result struct {
 	Check string
 
-	outcome                        outcome
-	cause, object, name, blockedBy string
+	outcome                                  outcome
+	cause, object, name, blockedBy, formerly string
 }
 
 // Passes requires a pass.
 func Passes(check string) Result { return Result{Check: check, outcome: passes} }
+
+// NotApplicable requires that a check does not apply.
+func NotApplicable(check string) Result { return Result{Check: check, outcome: inapplicable} }
 
 // Quiet requires that a check passes or does not apply, and so does not prevent certification.
 func Quiet(check string) Result { return Result{Check: check, outcome: quiet} }
@@ -75,6 +80,13 @@ func (r Result) Naming(name string) Result {
 	return r
 }
 
+// Formerly requires that the acceptances written for a release still cover the finding: one with the cause that the
+// release reported, and one with the check alone.
+func (r Result) Formerly(cause string) Result {
+	r.formerly = cause
+	return r
+}
+
 // Absent returns what the check must report on a Vault that does not have the problem.
 func (r Result) Absent() Result {
 	if r.outcome == warns {
@@ -109,12 +121,12 @@ func Checks(results []Result) (ids []string) {
 func Verify(got *report.Report, results ...Result) error {
 	var wrong []error
 	for _, r := range results {
-		i := slices.IndexFunc(got.Checks, func(c report.Check) bool { return c.ID == r.Check })
-		if i < 0 {
+		c, found := find(got, r.Check)
+		if !found {
 			wrong = append(wrong, fmt.Errorf("%s is not in the report, want %s", r.Check, r))
 			continue
 		}
-		if c := got.Checks[i]; !r.matches(c, mustFail(results, c.ID)) {
+		if !r.matches(c, mustFail(results, c.ID)) {
 			wrong = append(wrong, fmt.Errorf("%s, want %s", describe(c), r))
 		}
 	}
@@ -132,6 +144,25 @@ func VerifyOnly(got *report.Report, results ...Result) error {
 	return errors.Join(wrong...)
 }
 
+// Check returns the result of a check, for assertions that a Result cannot express. It fails the test if there is none.
+func Check(t testing.TB, got *report.Report, id string) report.Check {
+	t.Helper()
+	c, found := find(got, id)
+	if !found {
+		t.Fatalf("the report has no result for %s: %q", id, got.Reasons)
+	}
+	t.Logf("%s %s: %s", id, c.Status, c.Reason)
+	return c
+}
+
+func find(got *report.Report, id string) (report.Check, bool) {
+	i := slices.IndexFunc(got.Checks, func(c report.Check) bool { return c.ID == id })
+	if i < 0 {
+		return report.Check{}, false
+	}
+	return got.Checks[i], true
+}
+
 func mustFail(results []Result, check string) bool {
 	return slices.ContainsFunc(results, func(r Result) bool { return r.Check == check && r.outcome == fails })
 }
@@ -141,6 +172,8 @@ func (r Result) matches(c report.Check, mayFail bool) bool {
 	switch r.outcome {
 	case passes:
 		return c.Status == report.Passed
+	case inapplicable:
+		return c.Outcome() == report.NotApplicable
 	case quiet:
 		return isQuiet
 	case silent:
@@ -162,8 +195,17 @@ func (r Result) matches(c report.Check, mayFail bool) bool {
 }
 
 func (r Result) matchesFinding(f report.Finding) bool {
+	if r.formerly != "" && (!r.acceptedBy(r.formerly, f) || !r.acceptedBy("", f)) {
+		return false
+	}
 	hasCause := strings.HasPrefix(f.Cause+"/", r.cause+"/")
 	return hasCause && (r.object == "" || f.Object == r.object) && (r.name == "" || r.namedIn(f.Observed))
+}
+
+func (r Result) acceptedBy(cause string, f report.Finding) bool {
+	accepting := report.Report{Accepted: []report.Acceptance{{Check: r.Check, Cause: cause}}}
+	_, found := accepting.AcceptanceOf(r.Check, f)
+	return found
 }
 
 func (r Result) namedIn(messages []string) bool {
@@ -172,7 +214,9 @@ func (r Result) namedIn(messages []string) bool {
 
 func (r Result) String() string {
 	text := string(r.outcome)
-	for _, part := range [][2]string{{"with cause", r.cause}, {"on", r.object}, {"that names", r.name}, {"by", r.blockedBy}} {
+	for _, part := range [][2]string{
+		{"with cause", r.cause}, {"formerly", r.formerly}, {"on", r.object}, {"that names", r.name}, {"by", r.blockedBy},
+	} {
 		if part[1] != "" {
 			text += fmt.Sprintf(" %s %q", part[0], part[1])
 		}

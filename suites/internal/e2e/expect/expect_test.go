@@ -18,6 +18,8 @@ var example = &report.Report{Checks: []report.Check{
 	{ID: "optional", Level: report.Should, Status: report.Failed},
 	{ID: "failed", Level: report.Must, Status: report.Failed, Warnings: []string{"about Secret keys"}, Findings: []report.Finding{
 		{Cause: "open-port/8200", Object: "Service vault", Observed: []string{"pod vault-0 accepts it"}},
+		{Cause: "renamed", Formerly: Other, Legacy: true},
+		{Cause: "new", Formerly: Other},
 	}},
 }}
 
@@ -25,6 +27,7 @@ var example = &report.Report{Checks: []report.Check{
 func TestVerify(t *testing.T) {
 	for result, want := range map[Result][]string{
 		Passes(""):                 {"passed", "warned"},
+		NotApplicable(""):          {"inapplicable"},
 		Quiet(""):                  {"passed", "warned", "inapplicable"},
 		Silent(""):                 {"passed", "inapplicable"},
 		Warns("", "keys"):          {"warned"},
@@ -43,6 +46,9 @@ func TestVerify(t *testing.T) {
 		Fails("", "open-port").On("Service other"): nil,
 		Fails("", "open-port").Naming("vault-0"):   {"failed"},
 		Fails("", "open-port").Naming("vault-1"):   nil,
+		Fails("", "renamed").Formerly(Other):       {"failed"},
+		Fails("", "renamed").Formerly("another"):   nil,
+		Fails("", "new").Formerly(Other):           nil,
 	} {
 		var got []string
 		for _, c := range example.Checks {

@@ -42,7 +42,8 @@ func (r row) test(t *testing.T, config *rest.Config) {
 		harness.Must(t, kindenv.Environment(t).LoadPostgreSQL(t.Context()))
 	}
 	_, targetFile := r.setup.ForTest(t, config)
-	want := slices.Concat(r.findings, expect.Each(expect.Passes, r.passing), expect.Each(expect.Quiet, r.quiet))
+	want := slices.Concat(r.findings, expect.Each(expect.Passes, r.passing), expect.Each(expect.Quiet, r.quiet),
+		expect.Each(expect.NotApplicable, r.inapplicable))
 	verdict, flags := report.VerdictPassed, []string{"--run-checks", strings.Join(expect.Checks(want), ",")}
 	if r.entire {
 		verdict, flags = report.Certified, nil

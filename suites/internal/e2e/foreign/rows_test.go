@@ -11,8 +11,8 @@ type row struct {
 	setup thirdparty.Setup
 	// findings are accepted for the run.
 	findings []expect.Result
-	// passing are the checks that must pass, and quiet those that may also not apply.
-	passing, quiet string
+	// passing are the checks that must pass, inapplicable those that must not apply, and quiet those that may do either.
+	passing, inapplicable, quiet string
 	// entire runs the entire profile any, instead of only those checks and the findings.
 	entire bool
 }
@@ -38,8 +38,9 @@ var rows = []row{
 			Change: func(s *shape.Shape) { s.LoadBalancer, s.NodeIDs = true, false },
 		},
 		passing: "ACT-01 ACT-02 BOOT-01 ISO-01 ISO-02 OPS-05 OPS-06 OPS-09 OPS-10 OPS-11 OPS-20 TLS-05 TLS-06 TLS-09",
+		quiet:   "OPS-22 OPS-24 OPS-26 OPS-27",
 		// A load balancer that passes TLS through is not an ingress, unless the target file names it.
-		quiet: "OPS-22 OPS-24 OPS-26 OPS-27 TLS-01 TLS-02 TLS-03 TLS-04",
+		inapplicable: "TLS-01 TLS-02 TLS-03 TLS-04",
 		findings: []expect.Result{
 			expect.Fails("ACT-03", "service-publishes-unready-pods").On("Service vault-active"),
 			expect.Fails("ISO-03", "no-zone-spread"),

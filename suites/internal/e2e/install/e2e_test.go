@@ -21,6 +21,7 @@ import (
 	"github.com/vaultproof/vaultproof/fixtures/images"
 	"github.com/vaultproof/vaultproof/fixtures/install"
 	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/suites/internal/e2e/expect"
 )
 
 const root = "../../../.."
@@ -110,8 +111,8 @@ func TestLibraryOnKind(t *testing.T) {
 	run(t, dir, slices.Concat(from.Settings, []string{"CGO_ENABLED=0"}), "./gate.sh", kubeconfig)
 	r, err := report.Load(filepath.Join(dir, "artifacts", "latest"))
 	harness.Must(t, err)
-	own := slices.IndexFunc(r.Checks, func(c report.Check) bool { return c.ID == "OWN-01" })
-	if r.Verdict != report.Certified || own < 0 || r.Checks[own].Status != report.Passed {
+	harness.Must(t, expect.Verify(r, expect.Passes("OWN-01")))
+	if r.Verdict != report.Certified {
 		t.Errorf("gate.sh succeeded, but the report has the verdict %s and these checks: %+v", r.Verdict, r.Checks)
 	}
 	run(t, dir, slices.Concat(from.Settings, []string{"CGO_ENABLED=0", "VAULT_TEST_KUBECONFIG=" + kubeconfig}), "go", "test", "-vet=off", "-p", "1", "-count=1", "-v", "./failover", "./e2e")

@@ -21,6 +21,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/e2e/expect"
 )
 
 // settled is how long a change to Chaos Mesh may take.
@@ -45,7 +46,7 @@ func TestWithoutChaosMesh(t *testing.T) {
 			harness.Cleanup(t, func(ctx context.Context) error { return change(ctx, c.restore, true) })
 			harness.Must(t, change(t.Context(), c.stop, false))
 			g, r := NewWithT(t), s.runChecks(t, "RES-05")
-			result := resultOf(t, r, "RES-05")
+			result := expect.Check(t, r, "RES-05")
 			g.Expect(r.Verdict).To(Equal(report.VerdictInconclusive))
 			g.Expect(result.Status).To(BeElementOf(report.Inconclusive, report.Skipped))
 			g.Expect(result.Reason).NotTo(BeEmpty())

@@ -19,6 +19,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/suites/internal/e2e/expect"
 )
 
 var entireProfile = flag.Bool("entire-profile", false, "run every check of the profile failover on each mutant, instead of those that expose its defect")
@@ -110,7 +111,7 @@ func (m mutant) wantViolation(t *testing.T, r *report.Report, p report.Promise) 
 		return
 	}
 	if m.guarantee != "" {
-		if counts := resultOf(t, r, "RES-10").Measurements; counts[m.guarantee] == 0 {
+		if counts := expect.Check(t, r, "RES-10").Measurements; counts[m.guarantee] == 0 {
 			t.Errorf("RES-10 measured %v, want %s above 0", counts, m.guarantee)
 		}
 		return

@@ -63,12 +63,8 @@ func (r row) verifyWithoutFaults(t *testing.T, run command) {
 		t.Error(err)
 	}
 	for _, c := range static {
-		i := slices.IndexFunc(live.Checks, func(other report.Check) bool { return other.ID == c.ID })
-		if i < 0 {
-			t.Errorf("the run has no result for %s", c.ID)
-			continue
-		}
-		switch got := live.Checks[i]; {
+		got := expect.Check(t, live, c.ID)
+		switch {
 		case warnsOnACluster(linted, c.ID) && len(got.Warnings) > 0:
 		case c.Status == lint.Partial && got.Status == report.Failed:
 			t.Logf("%s fails in the part that requires a cluster (%s): %s", c.ID, c.Reason, got.Reason)
