@@ -151,6 +151,7 @@
 
 - name: restarts
   purpose: Planned restarts fail no request and lose no write. Recreates the stack, which deletes Vault's data.
+  measured: 8.1 min
   timeout: 40
   needs: docker
   package: ./suites/internal/e2e/restarts
