@@ -25,7 +25,7 @@ var ErrKeysRejected = errors.New("the unseal keys in sharesFile do not unseal it
 // so it never undoes a `vault operator seal`. It is not safe for concurrent use.
 type KeyHolder struct {
 	target *Target
-	// done has the containers that need no key any more: nil if unsealed, otherwise why they stay sealed.
+	// done has the containers that need no key any more: nil if unsealed or joining, otherwise why they stay sealed.
 	done map[string]error
 }
 
@@ -114,7 +114,7 @@ func (k *KeyHolder) container(pod *corev1.Pod) string {
 	return ""
 }
 
-// unseal returns nil once the pod is unsealed.
+// unseal returns nil once the pod needs no more keys.
 func (k *KeyHolder) unseal(ctx context.Context, pod string) error {
 	ctx, cancel := context.WithTimeout(ctx, clientTimeout)
 	defer cancel()
@@ -133,7 +133,7 @@ func (k *KeyHolder) unseal(ctx context.Context, pod string) error {
 	return err
 }
 
-// submitKeys submits keys until Vault is unsealed, and reports whether it needed any.
+// submitKeys submits keys until Vault has accepted them, and reports whether it needed any.
 func submitKeys(ctx context.Context, client *api.Client, keys [][]byte) (needed bool, err error) {
 	status, err := client.Sys().SealStatusWithContext(ctx)
 	switch {
@@ -152,12 +152,11 @@ func submitKeys(ctx context.Context, client *api.Client, keys [][]byte) (needed 
 		if err != nil {
 			return false, fmt.Errorf("submitting an unseal key: %w", err)
 		}
-		if !status.Sealed {
+		// A pod that joins a Raft cluster accepts the keys, and unseals itself once it has the data. If it gets them
+		// again before that, Vault can unseal twice and then ignore every step-down.
+		if !status.Sealed || status.Progress == 0 {
 			return true, nil
 		}
 	}
-	if status.Progress > 0 {
-		return false, fmt.Errorf("%w (%d of %d distinct keys)", ErrKeysRejected, status.Progress, status.T)
-	}
-	return false, errors.New("it is still sealed")
+	return false, fmt.Errorf("%w (%d of %d distinct keys)", ErrKeysRejected, status.Progress, status.T)
 }

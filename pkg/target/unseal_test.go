@@ -23,6 +23,8 @@ import (
 type sealedPod struct {
 	mu             sync.Mutex
 	progress, keys int
+	// joining keeps it sealed, like a pod that waits for the data of its Raft cluster.
+	joining bool
 }
 
 func (s *sealedPod) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -36,7 +38,7 @@ func (s *sealedPod) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 		s.progress++
 	}
-	fmt.Fprintf(w, `{"initialized":true,"sealed":%t,"t":2,"progress":%d}`, s.progress < 2, s.progress%2)
+	fmt.Fprintf(w, `{"initialized":true,"sealed":%t,"t":2,"progress":%d}`, s.progress < 2 || s.joining, s.progress%2)
 }
 
 func (s *sealedPod) state() (unsealed bool, keys int) {
@@ -87,6 +89,21 @@ func TestKeyHolderUnsealsOnlyRestartedPods(t *testing.T) {
 	err := holder.Finish(t.Context())
 	if unsealed, keys := vault.state(); err != nil || !unsealed || keys != 2 {
 		t.Errorf("after a restart: unsealed %t with %d keys (%v), want 2", unsealed, keys, err)
+	}
+}
+
+func TestKeyHolderGivesAJoiningPodTheKeysOnce(t *testing.T) {
+	for _, given := range [][]string{{"good1", "good2"}, {"good1", "good2", "good3"}} {
+		holder, vault, _ := holderOf(t, "vault", given...)
+		vault.joining = true
+		err := errors.Join(holder.round(t.Context()), holder.round(t.Context()))
+		if err != nil {
+			t.Errorf("with %d keys: %v", len(given), err)
+		}
+		_, keys := vault.state()
+		if keys != 2 {
+			t.Errorf("with %d keys, the pod got %d, want 2", len(given), keys)
+		}
 	}
 }
 

@@ -44,7 +44,8 @@ var reh03 = conformance.Check{
 		Risk:    conformance.RiskOutage,
 		Problem: "Not every pod can become active",
 		Impact:  "A failover to the affected pod causes an outage.",
-		Fix:     "Check what the pod logged when it was elected, and restart it with the same configuration as the other pods.",
+		Fix: "Check what the pod logged when it was elected, and restart it with the same configuration as the other pods. " +
+			"If the active pod logs that a step-down is already queued, it was unsealed twice while it joined the cluster: restart it.",
 	},
 }
 
