@@ -37,7 +37,7 @@
 
 - name: foreign
   purpose: The findings of third-party setups are reported, and each passes once they are accepted.
-  measured: 6.1 min # on a busy machine
+  measured: 4.4 min
   timeout: 20
   needs: stack
   package: ./suites/internal/e2e/foreign
@@ -182,6 +182,7 @@
 
 - name: own-cluster
   purpose: The documented commands deploy, certify and remove the stack on a bare cluster.
+  measured: 22.6 min
   timeout: 40
   needs: images
   package: ./suites/internal/e2e/owncluster

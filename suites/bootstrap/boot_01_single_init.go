@@ -12,6 +12,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
+	"github.com/vaultproof/vaultproof/suites/internal/standby"
 	"github.com/vaultproof/vaultproof/suites/internal/static"
 )
 
@@ -54,14 +55,17 @@ var _ = conformance.Assert(boot01, conformance.Conformance, func(ctx ginkgo.Spec
 		r.Note("Raft voters are checked by OPS-10")
 		return nil
 	}
-	servers, err := r.Target.RaftServers(ctx)
+	servers, err := standby.AwaitVotes(ctx, r, func(now []target.RaftServer) error {
+		return target.AllVote(now, r.Target.Replicas)
+	})
 	if errors.Is(err, target.ErrNoPrivilege) && !r.Target.HasToken() {
 		return r.Skip("cannot read the Raft configuration: %v", err)
 	}
-	conformance.Prepare(err)
+	if errors.Is(err, target.ErrNoPrivilege) || !conformance.IsFailure(err) {
+		conformance.Prepare(err)
+	}
 	r.Measure("raft_servers_total", float64(len(servers)))
-	g.Expect(servers).To(allBeVoters(r.Target.Replicas))
-	return nil
+	return err
 })
 
 var _ = conformance.Lint(boot01, conformance.Static{
@@ -87,10 +91,6 @@ func electOneActive(t target.Traits) error {
 		consequence = "each pod is a separate Vault with its own data, or they overwrite each other's on a shared volume"
 	}
 	return noHighAvailability.Errorf("", "storage %q %s, but Vault has %d replicas: %s", t.Storage, problem, t.Replicas, consequence)
-}
-
-func allBeVoters(replicas int) OmegaMatcher {
-	return conformance.Matcher(func(servers []target.RaftServer) error { return target.AllVote(servers, replicas) })
 }
 
 // formOneCluster verifies that all pods belong to one initialized cluster. It reports errNoEvidence if the pods that

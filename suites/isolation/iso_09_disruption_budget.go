@@ -21,6 +21,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/trial"
 	"github.com/vaultproof/vaultproof/suites/internal/readiness"
+	"github.com/vaultproof/vaultproof/suites/internal/standby"
 )
 
 // healthyTimeout is how long Vault may take to become healthy, before and after a standby is restarted.
@@ -69,7 +70,9 @@ var _ = conformance.Assert(iso09, conformance.Conformance, func(ctx ginkgo.SpecC
 	}
 	g.Expect(pods).To(haveOneBudgetEach(budgets.Items))
 	budget := budgetsOf(pods[len(pods)-1], budgets.Items)[0]
-	tolerated := spare(conformance.Observe(r.Target.Traits(ctx)), r.Target.Replicas)
+	traits := conformance.Observe(r.Target.Traits(ctx))
+	traits.Voters = conformance.Observe(standby.SettledVoters(ctx, r, traits.Voters))
+	tolerated := spare(traits, r.Target.Replicas)
 	var unclear error
 	readyWhileSealed := countsSealed(conformance.Observe(r.Target.Template(ctx)).Spec, r.Target)
 	if errors.Is(readyWhileSealed, readiness.ErrUnclear) { // restarting a pod, if possible, will determine it
@@ -195,6 +198,9 @@ func limitDisruptions(replicas, spare int) OmegaMatcher {
 		observed = fmt.Sprintf("PodDisruptionBudget %s (created %s): %s", b.Name, b.CreationTimestamp.UTC().Format(time.RFC3339), observed)
 		object := "PodDisruptionBudget " + b.Name
 		switch most := disruptions(b, replicas); {
+		case spare < 1 && replicas >= 3:
+			return noSparePod.Errorf("", "%s, but only one or two of the %d Vault pods are Raft voters, "+
+				"so Vault is unavailable while a voter is down: want at least three voters", observed, replicas)
 		case spare < 1:
 			return noSparePod.Errorf("", "%s, but a cluster of %d Vault pods is unavailable while one of them is down: want at least three pods, and maxUnavailable 1", observed, replicas)
 		case most < 1:

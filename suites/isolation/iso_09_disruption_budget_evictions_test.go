@@ -23,7 +23,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/fault"
 )
 
-func standby(uid string, ready bool) *corev1.Pod {
+func standbyPod(uid string, ready bool) *corev1.Pod {
 	p := pod("vault", "vault-1", "b", "")
 	p.UID = types.UID(uid)
 	p.Spec.Containers = []corev1.Container{{Name: "vault"}}
@@ -55,27 +55,27 @@ func TestDryRunDoesNotEvict(t *testing.T) {
 		}
 		return true, nil, answer
 	})
-	if observed, err := e.dryRun(t.Context(), standby("u1", true), undisturbed); err != nil || observed.refusal != "" || observed.pod != "vault-1" || observed.when != undisturbed {
+	if observed, err := e.dryRun(t.Context(), standbyPod("u1", true), undisturbed); err != nil || observed.refusal != "" || observed.pod != "vault-1" || observed.when != undisturbed {
 		t.Errorf("admitted: %+v (%v)", observed, err)
 	}
 	answer = apierrors.NewTooManyRequests("Cannot evict pod", 0)
-	if observed, err := e.dryRun(t.Context(), standby("u1", true), undisturbed); err != nil || observed.refusal == "" {
+	if observed, err := e.dryRun(t.Context(), standbyPod("u1", true), undisturbed); err != nil || observed.refusal == "" {
 		t.Errorf("refused: %+v (%v)", observed, err)
 	}
 	answer = apierrors.NewInternalError(errors.New("more than one PodDisruptionBudget"))
-	_, err := e.dryRun(t.Context(), standby("u1", true), undisturbed)
+	_, err := e.dryRun(t.Context(), standbyPod("u1", true), undisturbed)
 	expectError(t, "neither", err, "evicting pod vault-1", "more than one")
-	_, err = e.dryRunInTime(t.Context(), standby("u1", true), undisturbed)
+	_, err = e.dryRunInTime(t.Context(), standbyPod("u1", true), undisturbed)
 	expectError(t, "neither, in time", err, "more than one")
 
 	requests, answer = 0, apierrors.NewTooManyRequests("for a moment", 0)
-	if observed, err := e.dryRunInTime(t.Context(), standby("u1", true), undisturbed); err != nil || observed.refusal != "" || requests != 2 {
+	if observed, err := e.dryRunInTime(t.Context(), standbyPod("u1", true), undisturbed); err != nil || observed.refusal != "" || requests != 2 {
 		t.Errorf("briefly denied: %+v (%v) after %d requests", observed, err, requests)
 	}
 	answer = apierrors.NewTooManyRequests("for ever", 0)
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
-	if observed, err := e.dryRunInTime(ctx, standby("u1", true), undisturbed); err != nil || !strings.Contains(observed.refusal, "for ever") {
+	if observed, err := e.dryRunInTime(ctx, standbyPod("u1", true), undisturbed); err != nil || !strings.Contains(observed.refusal, "for ever") {
 		t.Errorf("refused for ever: %+v (%v)", observed, err)
 	}
 }
@@ -98,7 +98,7 @@ func TestSecondEvictionCountsOnlyForAReadyPod(t *testing.T) {
 			look := 0
 			now := func() int { return min(look, len(c.ready)-1) }
 			client.PrependReactor("get", "pods", func(kubetesting.Action) (bool, runtime.Object, error) {
-				p := standby("u1", c.ready[now()])
+				p := standbyPod("u1", c.ready[now()])
 				p.ResourceVersion = strconv.Itoa(now())
 				look++
 				return true, p, nil
@@ -110,7 +110,7 @@ func TestSecondEvictionCountsOnlyForAReadyPod(t *testing.T) {
 				return true, nil, nil
 			})
 			got := "admitted"
-			switch observed, err := e.dryRunWhileReady(t.Context(), standby("u1", true), otherSealed); {
+			switch observed, err := e.dryRunWhileReady(t.Context(), standbyPod("u1", true), otherSealed); {
 			case err != nil:
 				got = err.Error()
 			case observed.refusal != "":
@@ -136,8 +136,8 @@ func succeed(t *testing.T, client *fake.Clientset, successor *corev1.Pod) {
 }
 
 func TestRestartSealed(t *testing.T) {
-	e, client := evictorOf(standby("old", true))
-	succeed(t, client, standby("new", false))
+	e, client := evictorOf(standbyPod("old", true))
+	succeed(t, client, standbyPod("new", false))
 	path := filepath.Join(t.TempDir(), fault.JournalFile)
 	journal, err := fault.OpenJournal(path, "r1")
 	if err != nil {
@@ -145,7 +145,7 @@ func TestRestartSealed(t *testing.T) {
 	}
 	defer journal.Close()
 	e.journal = journal
-	closed, err := e.restartSealed(t.Context(), standby("old", true))
+	closed, err := e.restartSealed(t.Context(), standbyPod("old", true))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -163,39 +163,39 @@ func TestRestartSealed(t *testing.T) {
 }
 
 func TestRestartSealedThatDoesNotWork(t *testing.T) {
-	e, client := evictorOf(standby("old", true))
-	successor := standby("new", true)
+	e, client := evictorOf(standbyPod("old", true))
+	successor := standbyPod("new", true)
 	successor.Annotations = map[string]string{fault.HoldAnnotation: "an operator's"}
 	succeed(t, client, successor)
-	_, err := e.restartSealed(t.Context(), standby("old", true))
+	_, err := e.restartSealed(t.Context(), standbyPod("old", true))
 	expectError(t, "unsealed at once", err, "unsealed despite the hold")
 
 	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 	defer cancel()
-	e, client = evictorOf(standby("old", true))
+	e, client = evictorOf(standbyPod("old", true))
 	client.PrependReactor("delete", "pods", func(kubetesting.Action) (bool, runtime.Object, error) { return true, nil, nil })
-	_, err = e.restartSealed(ctx, standby("old", true))
+	_, err = e.restartSealed(ctx, standbyPod("old", true))
 	expectError(t, "never gone", err, "still terminating")
 
 	e, _ = evictorOf()
-	_, err = e.restartSealed(t.Context(), standby("old", true))
+	_, err = e.restartSealed(t.Context(), standbyPod("old", true))
 	expectError(t, "gone before", err, "deleting pod vault/vault-1")
 }
 
 func TestStillSealed(t *testing.T) {
-	for name, now := range map[string]*corev1.Pod{"unsealed": standby("new", true), "another pod": standby("newer", false)} {
+	for name, now := range map[string]*corev1.Pod{"unsealed": standbyPod("new", true), "another pod": standbyPod("newer", false)} {
 		e, _ := evictorOf(now)
-		expectError(t, name, e.stillSealed(t.Context(), standby("new", false)), "did not stay sealed")
+		expectError(t, name, e.stillSealed(t.Context(), standbyPod("new", false)), "did not stay sealed")
 	}
 	e, _ := evictorOf()
-	expectError(t, "gone", e.stillSealed(t.Context(), standby("new", false)), "vault/vault-1")
+	expectError(t, "gone", e.stillSealed(t.Context(), standbyPod("new", false)), "vault/vault-1")
 }
 
 func TestAllStarted(t *testing.T) {
-	if !allStarted(standby("u", false)) {
+	if !allStarted(standbyPod("u", false)) {
 		t.Error("a running pod has not started")
 	}
-	pending, waiting := standby("u", false), standby("u", false)
+	pending, waiting := standbyPod("u", false), standbyPod("u", false)
 	pending.Status.Phase = corev1.PodPending
 	waiting.Status.ContainerStatuses[0].State.Running = nil
 	for _, p := range []*corev1.Pod{pending, waiting} {
@@ -218,9 +218,9 @@ func TestAwaitCounted(t *testing.T) {
 }
 
 func TestFailedSealedRestartLeavesNoHold(t *testing.T) {
-	e, client := evictorOf(standby("old", true))
-	succeed(t, client, standby("new", true))
-	_, err := (&sealedRestart{evictor: e, pod: standby("old", true)}).Inject(t.Context())
+	e, client := evictorOf(standbyPod("old", true))
+	succeed(t, client, standbyPod("new", true))
+	_, err := (&sealedRestart{evictor: e, pod: standbyPod("old", true)}).Inject(t.Context())
 	expectError(t, "unsealed before the hold", err, "unsealed despite the hold")
 	now, err := client.CoreV1().Pods("vault").Get(t.Context(), "vault-1", metav1.GetOptions{})
 	if err != nil || now.Annotations[fault.HoldAnnotation] != "" {

@@ -95,6 +95,7 @@ func TestCheckDisruptionLimit(t *testing.T) {
 		"none may go":               {raft, 3, most(number(0)), []string{"no node can be drained"}},
 		"neither is set":            {raft, 3, func(s *policyv1.PodDisruptionBudgetSpec) { s.MaxUnavailable = nil }, []string{"neither maxUnavailable nor minAvailable is set"}},
 		"two pods, which need both": {raft, 2, most(number(1)), []string{"want at least three"}},
+		"one voter of three pods":   {target.Traits{Storage: "raft", Voters: 1}, 3, most(number(1)), []string{"three voters"}},
 	} {
 		b := budgetOf("vault", nil, c.edit)
 		expectError(t, name, resultOf(b, limitDisruptions(c.replicas, spare(c.traits, c.replicas))), c.want...)

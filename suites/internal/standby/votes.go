@@ -23,6 +23,25 @@ func AwaitVotes(ctx context.Context, r *conformance.Case, evaluate func([]target
 	return awaitVotes(ctx, r, r.Target.RaftServers, evaluate)
 }
 
+// SettledVoters returns the number of voters after autopilot has had time to promote the pods that joined just before
+// the run. atStart is the number that the run found, or 0 if it is unknown.
+func SettledVoters(ctx context.Context, r *conformance.Case, atStart int) (int, error) {
+	return settledVoters(ctx, r, r.Target.RaftServers, atStart, r.Target.Replicas)
+}
+
+func settledVoters(
+	ctx context.Context, r *conformance.Case, read func(context.Context) ([]target.RaftServer, error), atStart, pods int,
+) (int, error) {
+	if atStart == 0 || atStart >= pods {
+		return atStart, nil
+	}
+	servers, err := awaitVotes(ctx, r, read, func(now []target.RaftServer) error { return target.AllVote(now, pods) })
+	if errors.Is(err, target.ErrNoPrivilege) || err != nil && !conformance.IsFailure(err) {
+		return 0, err
+	}
+	return len(target.Voters(servers)), nil
+}
+
 func awaitVotes(ctx context.Context, r *conformance.Case, read func(context.Context) ([]target.RaftServer, error), evaluate func([]target.RaftServer) error) ([]target.RaftServer, error) {
 	limited, cancel := context.WithTimeout(ctx, promotion)
 	defer cancel()

@@ -38,3 +38,35 @@ func TestAwaitVotesWaitsForPromotion(t *testing.T) {
 		})
 	}
 }
+
+// A run that starts right after a deployment finds one voter among three pods.
+func TestSettledVoters(t *testing.T) {
+	for name, c := range map[string]struct {
+		atStart int
+		after   time.Duration
+		readErr error
+		want    int
+	}{
+		"promoted during the run": {atStart: 1, after: 15 * time.Second, want: 3},
+		"never promoted":          {atStart: 1, after: time.Hour, want: 1},
+		"all were voters":         {atStart: 3, after: time.Hour, want: 3},
+		"the voters are unknown":  {atStart: 0, want: 0},
+		"the second read fails":   {atStart: 1, readErr: errors.New("connection refused")},
+		"the token is revoked":    {atStart: 1, readErr: target.ErrNoPrivilege},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			began := time.Now()
+			read := func(context.Context) ([]target.RaftServer, error) {
+				promoted := time.Since(began) >= c.after
+				return []target.RaftServer{{Voter: true}, {Voter: promoted}, {Voter: promoted}}, c.readErr
+			}
+			got, err := settledVoters(t.Context(), &conformance.Case{}, read, c.atStart, 3)
+			if got != c.want {
+				t.Errorf("%s: %d voters, want %d", name, got, c.want)
+			}
+			if !errors.Is(err, c.readErr) {
+				t.Errorf("%s: the error is %v, want %v", name, err, c.readErr)
+			}
+		})
+	}
+}
