@@ -193,6 +193,7 @@
 
 - name: managed
   purpose: With taints, restricted Pod Security and a slow kube-proxy, smoke passes and restarts fail no request.
+  measured: 5.2 min
   timeout: 20
   needs: images
   package: ./suites/internal/e2e/owncluster
@@ -203,6 +204,7 @@
 
 - name: autopilot
   purpose: The stack deploys and passes smoke on a cluster that also refuses privileged and host-network pods.
+  measured: 3.4 min
   timeout: 20
   needs: images
   package: ./suites/internal/e2e/owncluster
@@ -228,8 +230,8 @@
   package: ./suites/internal/e2e/install
 
 - name: pull
-  purpose: The README's first command works for an ordinary user who pulls images. Requires root.
-  measured: 5.25 min # Docker 26.1, once the program is compiled
+  purpose: The README's first command works for an ordinary user who pulls images. Requires root and dockerd 26.
+  measured: 6.5 min
   timeout: 40
   needs: docker
   package: ./fixtures/images
