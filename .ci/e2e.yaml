@@ -46,7 +46,7 @@
 
 - name: reports
   purpose: A check finds the cause of each outage that operators reported, before any fault.
-  measured: 17.1 min # on a busy machine
+  measured: 15.1 min # on a busy machine
   timeout: 30
   needs: stack
   package: ./suites/internal/e2e/foreign
