@@ -144,7 +144,7 @@ func VerifyOnly(got *report.Report, results ...Result) error {
 	return errors.Join(wrong...)
 }
 
-// Check returns the result of a check, for assertions that a Result cannot express. It fails the test if there is none.
+// Check returns the result of a check, for assertions that a Result cannot express. A missing check fails the test.
 func Check(t testing.TB, got *report.Report, id string) report.Check {
 	t.Helper()
 	c, found := find(got, id)
