@@ -206,35 +206,3 @@ func (s *session) guard(f func() error) (err error) {
 	}()
 	return f()
 }
-
-// IsFailure reports whether err, returned by a check, means that the check failed, as opposed to being skipped, not
-// applicable or inconclusive.
-func IsFailure(err error) bool {
-	status, _ := outcome(err)
-	return status == report.Failed
-}
-
-// outcome converts a check's error to its status and reason.
-func outcome(err error) (report.Status, string) {
-	var skip skipped
-	var unsure inconclusive
-	var blocked report.BlockedError
-	switch {
-	case err == nil:
-		return report.Passed, ""
-	case errors.As(err, &blocked) && blocked.NotRun:
-		return report.Skipped, err.Error()
-	case errors.As(err, new(missingEvidence)):
-		return report.Inconclusive, err.Error()
-	case errors.As(err, &skip), errors.As(err, new(notApplicableError)), errors.Is(err, fault.ErrUnavailable):
-		return report.Skipped, err.Error()
-	case errors.Is(err, target.ErrNoPrivilege): // it wraps ErrNoCustody if no key store has another token
-		return report.Inconclusive, err.Error()
-	case errors.Is(err, target.ErrNoCustody):
-		return report.Skipped, err.Error()
-	case errors.As(err, &unsure), errors.Is(err, fault.ErrNoWitness):
-		return report.Inconclusive, err.Error()
-	default:
-		return report.Failed, err.Error()
-	}
-}

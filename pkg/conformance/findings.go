@@ -53,6 +53,9 @@ type failurePart struct {
 
 // split returns the parts of a failure. outer has the cause of those without their own.
 func split(err error, outer causedError) (parts []failurePart) {
+	if !IsFailure(err) {
+		return nil
+	}
 	hasCause := errors.As(err, new(causedError))
 	switch e := err.(type) {
 	case causedError:

@@ -180,6 +180,7 @@ func (s *session) evaluate(ctx ginkgo.SpecContext, c registered, r *Case) report
 // result converts a check's error to its result.
 func (r *Case) result(err error, took time.Duration) report.Check {
 	status, reason := outcome(err)
+	deciding := errors.Join(decisive(err)...)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	result := report.Check{
@@ -187,9 +188,9 @@ func (r *Case) result(err error, took time.Duration) report.Check {
 		Title: r.Check.Title, MeasuredOnly: status == report.Passed && r.Check.MeasuredWithout != 0 && r.MeasuresOnly(),
 		Status: status, Reason: withoutKeys(r.forProduct(reason)), Seconds: took.Seconds(), Measurements: maps.Clone(r.measurements), Repeated: slices.Clone(r.tries),
 		Warnings: slices.Clone(r.warnings), Coverage: slices.Clone(r.coverage), Expiries: slices.Clone(r.expiries),
-		Inapplicable: status == report.Skipped && errors.As(err, new(notApplicableError)), Denied: status == report.Inconclusive && onlyDenied(err),
+		Inapplicable: status == report.Skipped && errors.As(deciding, new(notApplicableError)), Denied: status == report.Inconclusive && onlyDenied(err),
 		Excused: slices.Clone(r.excused), BudgetMS: float64(r.Budget.Milliseconds()), Limits: r.Limits(r.Trials),
-	}.WithCause(err)
+	}.WithCause(deciding)
 	if result.Status != report.Failed {
 		return result
 	}

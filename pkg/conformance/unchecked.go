@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -150,8 +151,7 @@ func onlyDenied(err error) bool {
 // joined splits the result of errors.Join, even if it is wrapped. Any other error is its own only part.
 func joined(err error) []error {
 	for inner := err; inner != nil; inner = errors.Unwrap(inner) {
-		// fmt.Errorf with several %w has the same method, but describes one error.
-		if list, ok := inner.(interface{ Unwrap() []error }); ok && errors.Join(list.Unwrap()...).Error() == inner.Error() {
+		if list, ok := inner.(interface{ Unwrap() []error }); ok && isJoin(inner) {
 			var parts []error
 			for _, part := range list.Unwrap() {
 				parts = append(parts, joined(part)...)
@@ -164,3 +164,6 @@ func joined(err error) []error {
 	}
 	return []error{err}
 }
+
+// isJoin distinguishes the result of errors.Join from that of fmt.Errorf with several %w, which describes one error.
+func isJoin(err error) bool { return reflect.TypeOf(err) == reflect.TypeOf(errors.Join(err, err)) }

@@ -61,7 +61,7 @@ var _ = conformance.Assert(boot01, conformance.Conformance, func(ctx ginkgo.Spec
 	if errors.Is(err, target.ErrNoPrivilege) && !r.Target.HasToken() {
 		return r.Skip("cannot read the Raft configuration: %v", err)
 	}
-	if errors.Is(err, target.ErrNoPrivilege) || !conformance.IsFailure(err) {
+	if !conformance.IsFailure(err) {
 		conformance.Prepare(err)
 	}
 	r.Measure("raft_servers_total", float64(len(servers)))

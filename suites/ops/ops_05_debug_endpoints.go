@@ -66,11 +66,7 @@ var _ = conformance.Assert(ops05, conformance.Conformance, func(ctx ginkgo.SpecC
 	}
 	r.Measure("questions_total", float64(len(responses)))
 	r.Measure("handed_on_total", float64(redirects))
-	denied := r.Intercept(ctx, func(g Gomega) { g.Expect(responses).To(beDenied(r)) })
-	if denied != nil && !conformance.IsFailure(denied) {
-		return denied
-	}
-	_ = r.Proven(denied)
+	denied := r.Proven(r.Intercept(ctx, func(g Gomega) { g.Expect(responses).To(beDenied(r)) }))
 	r.By("reading raw_storage_endpoint and introspection_endpoint")
 	settings, err := endpointSettings(ctx, r.Target)
 	r.Unchecked("whether raw_storage_endpoint and introspection_endpoint are disabled", err)

@@ -1,7 +1,6 @@
 package ops
 
 import (
-	"cmp"
 	"context"
 	"errors"
 
@@ -38,11 +37,7 @@ var _ = conformance.Lint(ops21, conformance.Static{
 	Body: func(ctx context.Context, r *conformance.Case) error {
 		start := conformance.Observe(nextstart.ReadManifests(ctx, r.Target))
 		byJob := static.Record(r, start.CheckJobs(conformance.Observe(nextstart.ReadJobs(ctx, r.Target))))
-		err := dataSurvives(ctx, r, nextstart.ReadManifests)
-		if conformance.IsFailure(err) {
-			return errors.Join(err, byJob)
-		}
-		return cmp.Or(byJob, err)
+		return errors.Join(dataSurvives(ctx, r, nextstart.ReadManifests), byJob)
 	},
 
 	Decisive: true, Settings: []string{"storage", "args", "whenDeleted", "whenScaled", "hostPath"},
@@ -58,11 +53,7 @@ func dataSurvives(ctx context.Context, r *conformance.Case, read func(context.Co
 			cause = nextstart.DevServer
 		}
 	}
-	err = cause.Wrap("", onPersistentVolume(ctx, r))
-	if conformance.IsFailure(err) {
-		return errors.Join(err, deleted)
-	}
-	return cmp.Or(deleted, err)
+	return errors.Join(cause.Wrap("", onPersistentVolume(ctx, r)), deleted)
 }
 
 func onPersistentVolume(ctx context.Context, r *conformance.Case) error {

@@ -55,10 +55,8 @@ var _ = conformance.Lint(act03, conformance.Static{
 	Decisive: true, Settings: []string{"publishNotReadyAddresses", "readinessProbe", "targetPort", "protocol", "selector", "backend"},
 	Body: static.UnlessHidden(func(ctx context.Context, r *conformance.Case) (failure, hidden error) {
 		routing := r.Proven(errors.Join(declaredRouting(ctx, r.Target), declaredClients(ctx, r)))
-		if failure, hidden = checkServices(ctx, r); failure == nil || conformance.IsFailure(failure) {
-			failure = errors.Join(failure, routing)
-		}
-		return failure, hidden
+		failure, hidden = checkServices(ctx, r)
+		return errors.Join(failure, routing), hidden
 	}),
 })
 
@@ -82,7 +80,7 @@ func checkServices(ctx context.Context, r *conformance.Case) (failure, hidden er
 	ports, hidden := leadToAPIPort(ctx, r, services, template.Spec)
 	failure = errors.Join(published, ports, activeServiceSelects(r.Target, services, template.Labels))
 	if errors.Is(sealed, readiness.ErrUnclear) {
-		return cmp.Or(r.Proven(failure), r.ObservationError(sealed)), hidden
+		sealed = r.ObservationError(sealed)
 	}
 	return r.Proven(errors.Join(failure, sealed)), hidden
 }

@@ -112,7 +112,7 @@ func (e *Env) expiredTokenRejected(ctx context.Context, r *conformance.Case, x *
 	o, revokeErr := e.tryOnce(ctx, attempt{what: "an expired token", mount: e.A.Mount, role: e.A.Role, jwt: e.short.token})
 	rejected, err := x.take(o)
 	if err != nil && o.auth == nil { // Vault also returns 403 if the TokenReview could not be made
-		err = errors.Join(err, e.checkNewTokenAccepted(ctx, r))
+		err = cmp.Or(e.checkNewTokenAccepted(ctx, r), err)
 	}
 	return rejected, cmp.Or(conformance.Violation(r.Proven(err)), conformance.Violation(r.ObservationError(revokeErr)), x.last)
 }
@@ -125,7 +125,7 @@ func (e *Env) checkNewTokenAccepted(ctx context.Context, r *conformance.Case) er
 	}
 	o, err := e.tryOnce(ctx, login)
 	if err == nil && o.auth == nil {
-		err = fmt.Errorf("a new token is also rejected: %w", o.err)
+		err = fmt.Errorf("a token was rejected before its expiry, but a new token is also rejected: %w", o.err)
 	}
 	return r.ObservationError(err)
 }

@@ -56,7 +56,7 @@ var _ = conformance.Assert(tls08, conformance.Conformance, func(ctx ginkgo.SpecC
 	doubts, err := skipsNoVerification(template.Spec, environments)
 	own := readinessOf(template.Spec, r.Target.Container, environments)
 	if err != nil {
-		if own.trust != verifies && !othersProbed(template.Spec, r.Target.Container) && conformance.IsFailure(own.evaluateAlone(r)) {
+		if own.trust != verifies && !othersProbed(template.Spec, r.Target.Container) {
 			return errors.Join(err, own.evaluateAlone(r))
 		}
 		return err

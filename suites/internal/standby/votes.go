@@ -36,7 +36,7 @@ func settledVoters(
 		return atStart, nil
 	}
 	servers, err := awaitVotes(ctx, r, read, func(now []target.RaftServer) error { return target.AllVote(now, pods) })
-	if errors.Is(err, target.ErrNoPrivilege) || err != nil && !conformance.IsFailure(err) {
+	if err != nil && !conformance.IsFailure(err) {
 		return 0, err
 	}
 	return len(target.Voters(servers)), nil
@@ -56,7 +56,7 @@ func awaitVotes(ctx context.Context, r *conformance.Case, read func(context.Cont
 			servers, readErr, confirmed = now, nil, time.Since(started) >= stabilization
 			finding = evaluate(now) // once per response, because it may send requests of its own
 		case errors.Is(err, target.ErrNoPrivilege):
-			return nil, conformance.Violation(err)
+			return nil, conformance.Violation(r.ObservationError(err))
 		case ctx.Err() == nil && !confirmed:
 			readErr = err
 		}
