@@ -10,8 +10,9 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
@@ -49,7 +50,8 @@ func (t *Target) findCA(ctx context.Context, file File, spec corev1.PodSpec, see
 	explicit := configuredBundle(file.TLS)
 	bundles := explicit
 	if len(bundles) == 0 {
-		files, err := t.configFilesOf(ctx, spec)
+		pod, err := t.readPod(ctx, spec)
+		files, _ := configTexts(pod)
 		if err != nil && !apierrors.IsForbidden(err) { // if access is denied, use the files read so far
 			return err
 		}
@@ -125,45 +127,28 @@ func configuredBundle(explicit FileTLS) []bundle {
 
 // readBundle returns nil if the object or key does not exist.
 func (t *Target) readBundle(ctx context.Context, b bundle) ([]byte, error) {
-	core := t.Client.CoreV1()
-	if b.kind == inConfigMap {
-		cm, err := core.ConfigMaps(t.Namespace).Get(ctx, b.name, metav1.GetOptions{})
-		if apierrors.IsNotFound(err) {
-			return nil, nil
-		}
-		if err != nil {
-			return nil, err
-		}
-		return []byte(cm.Data[b.key]), nil
-	}
-	secret, err := core.Secrets(t.Namespace).Get(ctx, b.name, metav1.GetOptions{})
-	if apierrors.IsNotFound(err) {
+	content := podspec.Get(ctx, t.Client, podspec.Object{Kind: podspec.Kind(b.kind), Namespace: t.Namespace, Name: b.name})
+	if content.Missing() {
 		return nil, nil
 	}
-	if err != nil {
-		return nil, err
-	}
-	return secret.Data[b.key], nil
+	return content.Data[b.key], content.Err
 }
 
 // givenBundles returns the distinct CA locations that the containers of Vault's pods refer to, most likely first. With
 // bank-vaults, only the unsealer container is configured with the CA file. The Secrets that the Vault container mounts
 // come last, because a CA is often stored with the certificate that it signed.
 func givenBundles(spec corev1.PodSpec, container string, files map[string]string) []bundle {
-	given := mountedBundles(spec, container, caPaths(spec, container, files))
+	vault := kube.Container(spec, container)
+	given := mountedBundles(spec, vault, caPaths(spec, container, files)...)
 	for _, c := range containersOf(spec) {
-		if file := variable(spec, c.Name, "VAULT_CACERT"); file != "" {
-			given = append(given, mountedBundles(spec, c.Name, []string{file})...)
-		}
+		given = append(given, mountedBundles(spec, c, podspec.LiteralVariable(c, "VAULT_CACERT"))...)
 	}
-	for _, c := range spec.Containers {
-		if c.Name != container {
-			continue
+	for _, m := range vault.VolumeMounts {
+		nextToCertificate := mountedBundles(spec, vault, path.Join(m.MountPath, caKey))
+		for _, name := range SecretsIn([]corev1.Volume{podspec.VolumeNamed(spec, m.Name)}) {
+			nextToCertificate = append(nextToCertificate, bundle{inSecret, name, caKey}) // the key need not be mounted
 		}
-		for _, m := range c.VolumeMounts {
-			nextToCertificate := bundlesIn(spec.Volumes, m.Name, caKey)
-			given = append(given, slices.DeleteFunc(nextToCertificate, func(b bundle) bool { return b.kind != inSecret })...)
-		}
+		given = append(given, slices.DeleteFunc(nextToCertificate, func(b bundle) bool { return b.kind != inSecret })...)
 	}
 	var once []bundle
 	for _, b := range given {
@@ -184,7 +169,7 @@ func containersOf(spec corev1.PodSpec) []corev1.Container {
 func caPaths(spec corev1.PodSpec, container string, files map[string]string) []string {
 	var paths []string
 	for _, name := range []string{"VAULT_CACERT", "BAO_CACERT"} {
-		if own := variable(spec, container, name); own != "" {
+		if own := podspec.LiteralVariable(kube.Container(spec, container), name); own != "" {
 			paths = append(paths, own)
 		}
 	}
@@ -199,53 +184,10 @@ func caPaths(spec corev1.PodSpec, container string, files map[string]string) []s
 }
 
 // mountedBundles returns the sources of the files that a container mounts at paths.
-func mountedBundles(spec corev1.PodSpec, container string, paths []string) []bundle {
-	var found []bundle
-	for _, c := range containersOf(spec) {
-		if c.Name != container {
-			continue
-		}
-		for _, p := range paths {
-			for _, m := range c.VolumeMounts {
-				relative, inside := strings.CutPrefix(path.Clean(p), strings.TrimSuffix(m.MountPath, "/"))
-				if !inside || relative != "" && relative[0] != '/' {
-					continue
-				}
-				found = append(found, bundlesIn(spec.Volumes, m.Name, strings.TrimPrefix(path.Join(m.SubPath, relative), "/"))...)
-			}
-		}
-	}
-	return found
-}
-
-// bundlesIn returns the possible sources of one file of a volume.
-func bundlesIn(volumes []corev1.Volume, volume, file string) []bundle {
-	var found []bundle
-	add := func(kind, name string, items []corev1.KeyToPath) {
-		key := file
-		for _, item := range items {
-			if item.Path == file {
-				key = item.Key
-			}
-		}
-		found = append(found, bundle{kind, name, key})
-	}
-	for _, v := range volumes {
-		switch {
-		case v.Name != volume:
-		case v.Secret != nil:
-			add(inSecret, v.Secret.SecretName, v.Secret.Items)
-		case v.ConfigMap != nil:
-			add(inConfigMap, v.ConfigMap.Name, v.ConfigMap.Items)
-		case v.Projected != nil:
-			for _, s := range v.Projected.Sources {
-				if s.Secret != nil {
-					add(inSecret, s.Secret.Name, s.Secret.Items)
-				}
-				if s.ConfigMap != nil {
-					add(inConfigMap, s.ConfigMap.Name, s.ConfigMap.Items)
-				}
-			}
+func mountedBundles(spec corev1.PodSpec, c corev1.Container, paths ...string) (found []bundle) {
+	for _, at := range paths {
+		for _, f := range podspec.Providers(spec, c, at) {
+			found = append(found, bundle{string(f.Source.Kind), f.Source.Name, f.Key})
 		}
 	}
 	return found

@@ -1,6 +1,7 @@
 package target
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -10,6 +11,8 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
@@ -70,165 +73,70 @@ func Unclaimed(spec corev1.PodSpec) []string {
 	return missing
 }
 
-// ConfigFiles returns Vault's configuration files by name: every file in the ConfigMaps that the Vault container
-// mounts as "CONFIGMAP/key", configuration in readable Secrets as "Secret NAME/key", and VAULT_LOCAL_CONFIG as
-// "variable NAME.hcl".
+// ConfigFiles returns the configuration files that Vault loads, by name: "CONFIGMAP/key", "Secret NAME/key" for a
+// readable Secret, and "variable NAME.hcl" for VAULT_LOCAL_CONFIG. Where Vault's command does not show which files it
+// loads, the result has every candidate. It omits the templates of init containers.
 func (t *Target) ConfigFiles(ctx context.Context) (map[string]string, error) {
-	template, err := t.Template(ctx)
-	if err != nil {
-		return nil, err
+	pod, err := t.nextPod(ctx)
+	files, _ := configTexts(pod)
+	return files, err
+}
+
+// nextPod is readPod for the current pod template.
+func (t *Target) nextPod(ctx context.Context) (*podspec.Pod, error) {
+	template, templateErr := t.Template(ctx)
+	pod, err := t.readPod(ctx, template.Spec)
+	return pod, cmp.Or(templateErr, err)
+}
+
+// readPod reads the objects that Vault's configuration may come from. With an error, the pod has the other objects.
+// A missing permission for Secrets is no error, because most roles lack it.
+func (t *Target) readPod(ctx context.Context, spec corev1.PodSpec) (*podspec.Pod, error) {
+	pod := &podspec.Pod{Namespace: t.Namespace, Container: t.Container, Spec: spec}
+	used := pod.UsedBy(pod.StartContainers()...)
+	err := pod.Read(ctx, t.Client, podspec.Secret, used)
+	if apierrors.IsForbidden(err) {
+		err = nil
 	}
-	return t.configFilesOf(ctx, template.Spec)
+	return pod, cmp.Or(err, pod.Read(ctx, t.Client, podspec.ConfigMap, used))
+}
+
+// configTexts returns the result of ConfigFiles, and the templates that it omits.
+func configTexts(pod *podspec.Pod) (files, templates map[string]string) {
+	files, templates = map[string]string{}, map[string]string{}
+	config, own := pod.Config(), pod.UsedBy(pod.Vault())
+	for _, f := range slices.Concat(config.Files, config.Candidates) {
+		mounted := slices.ContainsFunc(own, func(r podspec.Reference) bool { return r.Object == f.Source })
+		_, invalid := vaulthcl.Parse(vaulthcl.File{}, string(f.Data))
+		if f.Source.Kind == podspec.ConfigMap && !mounted || f.InSecret() && invalid != nil {
+			templates[f.ID()] = string(f.Data)
+		} else {
+			files[f.ID()] = string(f.Data)
+		}
+	}
+	return files, templates
 }
 
 // SourceOf returns the display name of a file from [Target.ConfigFiles].
 func SourceOf(file string) string {
-	if name, is := strings.CutPrefix(file, fromVariable); is {
-		return fromVariable + strings.TrimSuffix(name, ".hcl")
+	if strings.HasPrefix(file, "variable ") {
+		return strings.TrimSuffix(file, ".hcl")
 	}
-	if strings.HasPrefix(file, fromSecret) || strings.HasPrefix(file, fromCommand) {
+	if strings.Contains(file, " ") { // only the files of ConfigMaps do not start with their kind
 		return file
 	}
 	return "ConfigMap " + file
 }
 
-// The name prefixes that ConfigFiles uses for files that are not in a ConfigMap.
-const (
-	fromVariable = "variable "
-	fromSecret   = "Secret "
-	// fromCommand is for a file that a script writes. ConfigFiles has none, but lint passes them to the same checks.
-	fromCommand = "the command of "
-)
-
-// configFilesOf implements ConfigFiles. On error, it also returns the files read so far.
-func (t *Target) configFilesOf(ctx context.Context, spec corev1.PodSpec) (map[string]string, error) {
-	files := map[string]string{}
-	for _, name := range []string{"VAULT_LOCAL_CONFIG", "BAO_LOCAL_CONFIG"} { // the image entrypoints write it to a file
-		if text := variable(spec, t.Container, name); text != "" {
-			files[fromVariable+name+".hcl"] = text
-		}
-	}
-	if err := t.addConfigMapFiles(ctx, Mounted(spec, t.Container), files); err != nil {
-		return files, err
-	}
-	return files, t.addSecretFiles(ctx, spec, files)
-}
-
-// configTemplates returns the configuration in the ConfigMaps of init containers. A template may have any file name.
-func (t *Target) configTemplates(ctx context.Context, spec corev1.PodSpec) (map[string]string, error) {
-	all, templates := map[string]string{}, map[string]string{}
-	err := t.addConfigMapFiles(ctx, mountedByInit(spec), all)
-	for name, text := range all {
-		if configures(text) {
-			templates[name+".hcl"] = text
-		}
-	}
-	return templates, err
-}
-
-func (t *Target) addConfigMapFiles(ctx context.Context, volumes []corev1.Volume, files map[string]string) error {
-	for _, name := range configMapsIn(volumes) {
-		cm, err := t.Client.CoreV1().ConfigMaps(t.Namespace).Get(ctx, name, metav1.GetOptions{})
-		if apierrors.IsNotFound(err) {
-			continue // the ConfigMap is optional
-		}
-		if err != nil {
-			return fmt.Errorf("reading ConfigMap %s/%s: %w", t.Namespace, name, err)
-		}
-		for key, text := range cm.Data {
-			files[name+"/"+key] = text
-		}
-	}
-	return nil
-}
-
-// addSecretFiles adds the configuration files in Secrets that the Vault container or an init container mounts. It
-// ignores all other content of the Secrets.
-func (t *Target) addSecretFiles(ctx context.Context, spec corev1.PodSpec, files map[string]string) error {
-	names := SecretsIn(append(Mounted(spec, t.Container), mountedByInit(spec)...))
-	slices.Sort(names)
-	for _, name := range slices.Compact(names) {
-		secret, err := t.Client.CoreV1().Secrets(t.Namespace).Get(ctx, name, metav1.GetOptions{})
-		if apierrors.IsNotFound(err) || apierrors.IsForbidden(err) {
-			continue
-		}
-		if err != nil {
-			return fmt.Errorf("reading Secret %s/%s: %w", t.Namespace, name, err)
-		}
-		for key, text := range secret.Data {
-			if isConfiguration(key) && configures(string(text)) {
-				files[fromSecret+name+"/"+key] = string(text)
-			}
-		}
-	}
-	return nil
-}
-
-// configures reports whether text is Vault configuration, as opposed to credentials in JSON.
-func configures(text string) bool {
-	var s settings
-	err := s.read("", text)
-	return err == nil && (!vaulthcl.IsJSON(text) || len(s.Listeners)+len(s.Storage)+len(s.HAStorage) > 0)
-}
-
 // Mounted returns the volumes that a container mounts.
 func Mounted(spec corev1.PodSpec, container string) []corev1.Volume {
-	var mounts []corev1.VolumeMount
-	for _, c := range spec.Containers {
-		if c.Name == container {
-			mounts = append(mounts, c.VolumeMounts...)
-		}
-	}
-	return volumesOf(spec, mounts)
-}
-
-// mountedByInit returns the volumes that init containers mount.
-func mountedByInit(spec corev1.PodSpec) []corev1.Volume {
-	var volumes []corev1.Volume
-	for _, c := range spec.InitContainers {
-		volumes = append(volumes, volumesOf(spec, c.VolumeMounts)...)
-	}
-	return volumes
-}
-
-// volumesOf returns the volumes of a pod that the mounts refer to.
-func volumesOf(spec corev1.PodSpec, mounts []corev1.VolumeMount) []corev1.Volume {
+	mounts := kube.Container(spec, container).VolumeMounts
 	return slices.DeleteFunc(slices.Clone(spec.Volumes), func(v corev1.Volume) bool {
 		return !slices.ContainsFunc(mounts, func(m corev1.VolumeMount) bool { return m.Name == v.Name })
 	})
 }
 
-func configMapsIn(volumes []corev1.Volume) []string {
-	var names []string
-	for _, v := range volumes {
-		if v.ConfigMap != nil {
-			names = append(names, v.ConfigMap.Name)
-		}
-		if v.Projected != nil {
-			for _, s := range v.Projected.Sources {
-				if s.ConfigMap != nil {
-					names = append(names, s.ConfigMap.Name)
-				}
-			}
-		}
-	}
-	return names
-}
-
 // SecretsIn returns the names of the Secrets that the volumes refer to.
 func SecretsIn(volumes []corev1.Volume) []string {
-	var names []string
-	for _, v := range volumes {
-		if v.Secret != nil {
-			names = append(names, v.Secret.SecretName)
-		}
-		if v.Projected != nil {
-			for _, s := range v.Projected.Sources {
-				if s.Secret != nil {
-					names = append(names, s.Secret.Name)
-				}
-			}
-		}
-	}
-	return names
+	return podspec.SecretNames(corev1.PodSpec{Volumes: volumes})
 }

@@ -91,13 +91,13 @@ func TestDataOnEphemeralStorage(t *testing.T) {
 	} {
 		spec := dataSpec(nil, "/vault/data")
 		spec.Volumes[0].VolumeSource = c.source
-		config := map[string]string{"a/vault.hcl": `storage "` + c.storage + `" { path = "` + c.path + `" }`}
-		got, err := dataEnds(Traits{Storage: c.storage}, config, []corev1.Pod{{Spec: spec}}, "vault")
+		config := map[string]string{"vault.hcl": `storage "` + c.storage + `" { path = "` + c.path + `" }`}
+		got, err := dataLoss(t, c.storage, spec, config)
 		if err != nil || (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
 			t.Errorf("%s: %q (%v), want %q", name, got, err, c.want)
 		}
 	}
-	if _, err := dataEnds(Traits{Storage: "raft"}, nil, []corev1.Pod{{Spec: dataSpec(nil, "/vault/data")}}, "vault"); !errors.Is(err, ErrDataUnseen) {
+	if _, err := dataLoss(t, "raft", dataSpec(nil, "/vault/data"), nil); !errors.Is(err, ErrDataUnseen) {
 		t.Errorf("without a configuration: %v, want ErrDataUnseen", err)
 	}
 }
@@ -147,6 +147,54 @@ func TestHasStorageLock(t *testing.T) {
 	} {
 		if got := c.traits.HasStorageLock(); got != c.want {
 			t.Errorf("%s: %t, want %t", name, got, c.want)
+		}
+	}
+}
+
+// dataLoss returns the result of DataLossReason for a pod of dataSpec with these files in /vault/config.
+func dataLoss(t *testing.T, storage string, spec corev1.PodSpec, files map[string]string) (string, error) {
+	spec.Containers[1].VolumeMounts = append(spec.Containers[1].VolumeMounts, corev1.VolumeMount{Name: "config", MountPath: "/vault/config"})
+	spec.Volumes = append(spec.Volumes, corev1.Volume{Name: "config", VolumeSource: corev1.VolumeSource{
+		ConfigMap: &corev1.ConfigMapVolumeSource{LocalObjectReference: corev1.LocalObjectReference{Name: "config"}},
+	}})
+	vault := &Target{Namespace: "ns", StatefulSet: "vault", Container: "vault", Client: fake.NewClientset(
+		vaultSet("ns", "vault", nil, spec), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "config"}, Data: files},
+	)}
+	return vault.DataLossReason(t.Context(), Traits{Storage: storage}, []corev1.Pod{{Spec: spec}})
+}
+
+func TestOnlyLoadedFilesDecideWhetherDataIsLost(t *testing.T) {
+	const onPVC, inPod = `storage "raft" { path = "/vault/data" }`, `storage "raft" { path = "/tmp/data" }`
+	const a, b = " -config=/vault/config/a.hcl", " -config=/vault/config/b.hcl"
+	const copies = "if [ -f /x ]; then cp /vault/config/a.hcl /tmp/c; else cp /vault/config/b.hcl /tmp/c; fi; "
+	for name, c := range map[string]struct {
+		script, a, b  string
+		lost, refused bool
+	}{
+		"an unused file with a PVC":    {script: "vault server" + a, a: inPod, b: onPVC, lost: true},
+		"an unused file without a PVC": {script: "vault server" + a, a: onPVC, b: inPod},
+		"the last flag":                {script: "vault server" + b + a, a: inPod, b: onPVC, lost: true},
+		"a comment":                    {script: "vault server" + a + " #" + b, a: inPod, b: onPVC, lost: true},
+		"another command":              {script: "vault operator diagnose" + b + "; vault server" + a, a: onPVC, b: inPod},
+		"a known variable":             {script: "vault server -config=/vault/config/$FILE", a: inPod, b: onPVC, lost: true},
+		"a copy":                       {script: "cp /vault/config/a.hcl /tmp/c; vault server -config=/tmp/c", a: onPVC, b: inPod},
+		"candidates that agree":        {script: "vault server -config=$UNKNOWN", a: onPVC, b: onPVC},
+		"an unknown variable":          {script: "vault server -config=$UNKNOWN", a: inPod, b: onPVC, refused: true},
+		"an unknown file":              {script: "vault server -config=/vault/config/$POD.hcl", a: onPVC, b: onPVC},
+		"a script in the image":        {script: "/start", a: inPod, b: onPVC, refused: true},
+		"a directory":                  {script: "vault server -config=/vault/config", a: inPod, b: onPVC, refused: true},
+		"two starts":                   {script: "if [ -f /x ]; then vault server" + a + "; else vault server" + b + "; fi", a: inPod, b: onPVC, refused: true},
+		"two copies":                   {script: copies + "vault server -config=/tmp/c", a: inPod, b: onPVC, refused: true},
+		"a written file":               {script: "[ -f /c ] || cat >/c <<END\n" + inPod + "\nEND\nvault server -config=/c", b: onPVC, refused: true},
+	} {
+		spec := dataSpec([]corev1.EnvVar{{Name: "FILE", Value: "a.hcl"}}, "/vault/data")
+		spec.Containers[1].Command = []string{"sh", "-c", c.script}
+		why, err := dataLoss(t, "raft", spec, map[string]string{"a.hcl": c.a, "b.hcl": c.b})
+		if errors.Is(err, ErrDataUnseen) != c.refused {
+			t.Errorf("%s: got the error %v, want a refusal: %t", name, err, c.refused)
+		}
+		if (why != "") != c.lost {
+			t.Errorf("%s: got %q, want data loss: %t", name, why, c.lost)
 		}
 	}
 }

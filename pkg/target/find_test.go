@@ -21,6 +21,8 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 	"k8s.io/client-go/rest"
 	kubetesting "k8s.io/client-go/testing"
+
+	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
 // vaultSet returns a StatefulSet like those of the common charts.
@@ -215,8 +217,8 @@ func TestSourcesOfMountedFiles(t *testing.T) {
 			{Name: "data", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}},
 		},
 	}
-	got := mountedBundles(spec, "vault", []string{"/vault/tls/ca.crt", "/vault/trust/sub/ca.crt", "/etc/ca.pem", "/vault/tlsdata/ca.crt", "/elsewhere/ca.crt"})
-	want := []bundle{{inSecret, "server", "issuer"}, {inConfigMap, "trust", "sub/ca.crt"}, {inConfigMap, "roots", "root.pem"}}
+	got := mountedBundles(spec, kube.Container(spec, "vault"), "/vault/tls/ca.crt", "/vault/trust/ca.crt", "/etc/ca.pem", "/vault/tlsdata/ca.crt", "/elsewhere/ca.crt")
+	want := []bundle{{inSecret, "server", "issuer"}, {inConfigMap, "trust", "ca.crt"}, {inConfigMap, "roots", "root.pem"}}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("found %v, want %v", got, want)
 	}

@@ -14,6 +14,9 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 )
 
 // ErrKeyServiceUnknown means that the addresses of the service behind Vault's auto-unseal are not known.
@@ -64,9 +67,9 @@ func keyServiceHost(seal string, s settings, spec corev1.PodSpec, container stri
 	var address string
 	switch seal {
 	case "transit":
-		address = cmp.Or(stanza.Attributes["address"], variable(spec, container, "VAULT_ADDR"))
+		address = cmp.Or(stanza.Attributes["address"], podspec.LiteralVariable(kube.Container(spec, container), "VAULT_ADDR"))
 	case "awskms":
-		address = cmp.Or(variable(spec, container, "AWS_KMS_ENDPOINT"), stanza.Attributes["endpoint"])
+		address = cmp.Or(podspec.LiteralVariable(kube.Container(spec, container), "AWS_KMS_ENDPOINT"), stanza.Attributes["endpoint"])
 	}
 	u, err := url.Parse(address)
 	if err != nil {

@@ -11,6 +11,8 @@ import (
 	"github.com/hashicorp/vault/api"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
+
+	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
 // ErrNotRunning is returned for anything that requires a running Vault or a real cluster, if the target was found in
@@ -75,11 +77,7 @@ func (t *Target) declaredTraits(ctx context.Context, e evidence, d Declared) Tra
 		delete(traits.Unknown, TraitStorage)
 		delete(traits.Unknown, TraitHA)
 	}
-	for _, c := range e.template.Spec.Containers {
-		if c.Name == t.Container {
-			traits.Version = versionOfImage(c.Image)
-		}
-	}
+	traits.Version = versionOfImage(kube.Container(e.template.Spec, t.Container).Image)
 	if d.Seal != "" {
 		seal := api.SealStatusResponse{Type: d.Seal, RecoverySeal: Traits{Seal: d.Seal}.AutoUnseal()}
 		e.answers, e.unsealers = []answer{{pod: "the manifests", seal: seal}}, t.searchUnsealers(ctx, e.template.Spec)

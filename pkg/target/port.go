@@ -4,6 +4,9 @@ import (
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 )
 
 // VaultPort is the default port of the Vault API. [Target.Port] returns the port of a specific target.
@@ -32,7 +35,7 @@ func portsOf(explicit int, s settings, spec corev1.PodSpec, container string) []
 	}
 	all := s.ports()
 	for _, name := range []string{"VAULT_ADDR", "BAO_ADDR"} {
-		all = append(all, declaredPort{port: portIn(variable(spec, container, name)), how: "variable " + name + " of the pods"})
+		all = append(all, declaredPort{port: portIn(podspec.LiteralVariable(kube.Container(spec, container), name)), how: "variable " + name + " of the pods"})
 	}
 	for _, c := range spec.Containers {
 		for _, p := range c.Ports {

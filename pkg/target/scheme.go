@@ -15,6 +15,9 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 )
 
 const (
@@ -117,22 +120,7 @@ func speaksPlain(conn net.Conn) (bool, error) {
 
 // declaredPlain reports whether the Vault container is configured to reach Vault over plain HTTP.
 func declaredPlain(spec corev1.PodSpec, container string) bool {
-	return strings.HasPrefix(cmp.Or(variable(spec, container, "VAULT_ADDR"), variable(spec, container, "BAO_ADDR")), "http://")
-}
-
-// variable returns the value of a container's environment variable, or "" if it is not set.
-func variable(spec corev1.PodSpec, container, name string) string {
-	for _, c := range containersOf(spec) {
-		if c.Name != container {
-			continue
-		}
-		for _, e := range c.Env {
-			if e.Name == name {
-				return e.Value
-			}
-		}
-	}
-	return ""
+	return strings.HasPrefix(cmp.Or(podspec.LiteralVariable(kube.Container(spec, container), "VAULT_ADDR"), podspec.LiteralVariable(kube.Container(spec, container), "BAO_ADDR")), "http://")
 }
 
 // findServerName chooses a server name for which a pod's certificate is valid. If there is none, it keeps the default

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"net"
-	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -29,20 +28,19 @@ type settings struct {
 // settingsOf reads Vault's configuration from the files and environment variables of its container.
 func (t *Target) settingsOf(ctx context.Context, spec corev1.PodSpec) settings {
 	var s settings
-	files, err := t.configFilesOf(ctx, spec)
+	pod, err := t.readPod(ctx, spec)
+	files, templates := configTexts(pod)
 	if err != nil {
 		s.problems = append(s.problems, bounded.Sentence(err))
 	}
 	for _, name := range slices.Sorted(maps.Keys(files)) {
-		if !isConfiguration(name) {
-			continue
-		}
 		if err := s.read(name, files[name]); err != nil {
 			s.problems = append(s.problems, err.Error())
 		}
 	}
 	if len(s.Storage) == 0 {
-		s.templated = t.templatedStorage(ctx, spec)
+		config := vaulthcl.Load(templates)
+		s.templated = slices.Concat(config.Storage, config.HAStorage)
 	}
 	return s
 }
@@ -53,21 +51,6 @@ func (s settings) registers() bool { return len(s.ServiceRegistration.OfType("ku
 // lacksRegistration is the opposite of registers, except that it is false if the configuration was not read completely.
 func (s settings) lacksRegistration() bool {
 	return !s.registers() && len(s.Storage) > 0 && len(s.problems) == 0
-}
-
-// templatedStorage returns the storage blocks in the templates that can be read. Without them, a trait is unknown.
-func (t *Target) templatedStorage(ctx context.Context, spec corev1.PodSpec) vaulthcl.Blocks {
-	var s settings
-	templates, _ := t.configTemplates(ctx, spec)
-	for _, name := range slices.Sorted(maps.Keys(templates)) {
-		_ = s.read(strings.TrimSuffix(name, ".hcl"), templates[name])
-	}
-	return slices.Concat(s.Storage, s.HAStorage)
-}
-
-// isConfiguration reports whether Vault reads a file with this name from a -config directory.
-func isConfiguration(name string) bool {
-	return slices.Contains([]string{".hcl", ".json"}, path.Ext(name))
 }
 
 // read adds the settings of an HCL or JSON file.

@@ -12,6 +12,8 @@ import (
 
 	"github.com/hashicorp/vault/api"
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 )
 
 // operatorsUnsealer is the container of bank-vaults that unseals Vault from within its pod.
@@ -134,7 +136,7 @@ func (t *Target) fenceIn(spec corev1.PodSpec) string {
 		if c.Name != sidecarName {
 			continue
 		}
-		explicit := variable(spec, c.Name, "FENCE")
+		explicit := podspec.LiteralVariable(c, "FENCE")
 		for _, argument := range slices.Concat(c.Command, c.Args) {
 			if value, is := strings.CutPrefix(strings.TrimLeft(argument, "-"), "fence="); is {
 				explicit = value

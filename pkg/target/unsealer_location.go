@@ -34,6 +34,12 @@ func (t *Target) mentions(name string) bool {
 	return slices.Contains(strings.FieldsFunc(t.unsealer, func(r rune) bool { return strings.ContainsRune(" /,()", r) }), name)
 }
 
+var partOfPod = regexp.MustCompile(`(?i)side-?car|container|\bhook|post-?start|entry ?point|start(up)? (script|command)`)
+
+// mayRunInPod is false if the target file describes an unsealer, and not as a part of Vault's pods. That description
+// takes precedence over a command that only looks like an unsealer.
+func (t *Target) mayRunInPod() bool { return t.unsealer == "" || partOfPod.MatchString(t.unsealer) }
+
 // KeyNamespaces returns the namespaces whose pods handle the keys: Vault's, and that of its unsealer.
 func (t Traits) KeyNamespaces(vault string) []string {
 	return slices.Compact([]string{vault, cmp.Or(t.UnsealerWorkload.Namespace, vault)})

@@ -2,12 +2,9 @@ package target
 
 import (
 	"context"
-	"maps"
-	"path"
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/robfig/cron/v3"
@@ -17,6 +14,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/bounded"
 	"github.com/vaultproof/vaultproof/pkg/internal/paged"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 )
 
 // unsealerSearch is the result of searching the cluster's objects for an unsealer.
@@ -37,23 +35,13 @@ type workload struct {
 	inactive              string // why it runs no pod; empty if it does
 }
 
-var (
-	// unsealCall matches the unseal operation in the CLI, the HTTP API and common client libraries.
-	unsealCall = regexp.MustCompile(`operator\s+unseal|sys/unseal|[.\s][uU]nseal\(|submit_unseal_key|bank-vaults\s+unseal`)
-	// unsealerName matches the names of images and programs that exist to unseal Vault.
-	unsealerName = regexp.MustCompile(`(?i)unseal|^vault-init$`)
-	// notAnUnsealer matches names that only handle the keys, such as unseal-keys-backup.
-	notAnUnsealer = regexp.MustCompile(`(?i)unseal[-_]?(key|secret|share)`)
-	// printed matches comment lines and lines that only print text, such as instructions for an operator.
-	printed = regexp.MustCompile(`(?m)^\s*(#.*|(echo|printf)\s[^|;&\n]*)$`)
-)
-
 // searchUnsealers looks in Vault's own pods, then in its namespace, then in other namespaces. It reads no Secret.
 func (t *Target) searchUnsealers(ctx context.Context, vault corev1.PodSpec) (s unsealerSearch) {
 	s.done = true
-	if container, evidence := t.unsealsIn(ctx, &s, workload{namespace: t.Namespace, spec: vault}); evidence != "" {
+	container, evidence, by := t.unsealsIn(ctx, &s, workload{namespace: t.Namespace, spec: vault})
+	if evidence != "" && t.mayRunInPod() {
 		s.name, s.evidence = "container "+container, evidence
-		if strings.HasPrefix(evidence, postStart) {
+		if by == podspec.PostStart {
 			s.name = "the postStart hook of container " + container
 		}
 		return s
@@ -63,7 +51,7 @@ func (t *Target) searchUnsealers(ctx context.Context, vault corev1.PodSpec) (s u
 			continue
 		}
 		name := WorkloadName{w.kind, w.namespace, w.name}
-		switch _, evidence := t.unsealsIn(ctx, &s, w); {
+		switch _, evidence, _ := t.unsealsIn(ctx, &s, w); {
 		case evidence == "":
 		case w.inactive != "":
 			s.inactive = append(s.inactive, name.String()+" would unseal them, but "+w.inactive)
@@ -75,79 +63,21 @@ func (t *Target) searchUnsealers(ctx context.Context, vault corev1.PodSpec) (s u
 	return s
 }
 
-// postStart begins the evidence of a hook.
-const postStart = "its postStart hook "
-
 // unsealsIn finds a container of a workload that unseals Vault. The evidence is empty if there is none.
-func (t *Target) unsealsIn(ctx context.Context, s *unsealerSearch, w workload) (container, evidence string) {
-	containers := slices.Clone(w.spec.Containers)
-	for _, c := range w.spec.InitContainers {
-		// Other init containers end before Vault starts.
-		if w.schedule != "" || c.RestartPolicy != nil && *c.RestartPolicy == corev1.ContainerRestartPolicyAlways {
-			containers = append(containers, c)
+func (t *Target) unsealsIn(ctx context.Context, s *unsealerSearch, w workload) (container, evidence string, by podspec.Trigger) {
+	pod := podspec.Pod{Namespace: w.namespace, Spec: w.spec}
+	for i, c := range containersOf(w.spec) {
+		if i >= len(w.spec.Containers) && w.schedule == "" && c.RestartPolicy == nil {
+			continue // an init container ends before Vault starts
 		}
-	}
-	for _, c := range containers {
-		files := sync.OnceValue(func() map[string]string { return t.filesOf(ctx, s, w, c) })
-		if c.Lifecycle != nil && c.Lifecycle.PostStart != nil && c.Lifecycle.PostStart.Exec != nil {
-			if how := runsUnseal(c.Lifecycle.PostStart.Exec.Command, files); how != "" {
-				return c.Name, postStart + how
-			}
-		}
-		if how := runsUnseal(slices.Concat(c.Command, c.Args), files); how != "" {
-			return c.Name, "its command " + how
-		}
-		if image, _ := imageVersion(c.Image); namesUnsealer(image) {
-			return c.Name, "its image is " + c.Image
-		}
-		if namesUnsealer(c.Name) {
-			return c.Name, "its container is named " + c.Name
-		}
-	}
-	return "", ""
-}
-
-func namesUnsealer(name string) bool {
-	return unsealerName.MatchString(name) && !notAnUnsealer.MatchString(name)
-}
-
-// runsUnseal describes how a command unseals Vault, directly or in a script among the files; empty if it does not.
-func runsUnseal(command []string, files func() map[string]string) string {
-	text := printed.ReplaceAllString(strings.Join(command, "\n"), "")
-	if unsealCall.MatchString(text) || slices.Contains(command, "unseal") {
-		return "calls the unseal operation"
-	}
-	if len(command) == 0 {
-		return ""
-	}
-	scripts := files()
-	for _, name := range slices.Sorted(maps.Keys(scripts)) {
-		if strings.Contains(text, name) && unsealCall.MatchString(printed.ReplaceAllString(scripts[name], "")) {
-			return "runs the script " + name + ", which calls the unseal operation"
-		}
-	}
-	for _, word := range strings.Fields(text) {
-		name := path.Base(strings.Trim(word, `"';&`))
-		if _, read := scripts[name]; !read && namesUnsealer(name) && (word == command[0] || slices.Contains([]string{".sh", ".py"}, path.Ext(name))) {
-			return "runs " + name
-		}
-	}
-	return ""
-}
-
-// filesOf reads the ConfigMaps that a container mounts, by file name.
-func (t *Target) filesOf(ctx context.Context, s *unsealerSearch, w workload, c corev1.Container) map[string]string {
-	files := map[string]string{}
-	for _, name := range configMapsIn(volumesOf(w.spec, c.VolumeMounts)) {
-		cm, err := t.Client.CoreV1().ConfigMaps(w.namespace).Get(ctx, name, metav1.GetOptions{})
-		switch {
-		case err == nil:
-			maps.Copy(files, cm.Data)
-		case !apierrors.IsNotFound(err):
+		if err := pod.Read(ctx, t.Client, podspec.ConfigMap, pod.UsedBy(c)); err != nil && podspec.CommandLines(c) != "" {
 			s.unread = append(s.unread, bounded.Sentence(err))
 		}
+		if evidence, by := pod.Unseals(c); evidence != "" {
+			return c.Name, evidence, by
+		}
 	}
-	return files
+	return "", "", ""
 }
 
 // mayServe reports whether a workload of another namespace may unseal this Vault: it names Vault's namespace, or it is
@@ -160,7 +90,7 @@ func (t *Target) mayServe(w workload) bool {
 			words = append(words, strings.ToLower(e.Name)+"="+e.Value)
 		}
 		image, _ := imageVersion(c.Image)
-		operator := namesUnsealer(image) && (strings.Contains(image, "operator") || strings.Contains(image, "controller"))
+		operator := podspec.NamesUnsealer(image) && (strings.Contains(image, "operator") || strings.Contains(image, "controller"))
 		return operator || namespace.MatchString(strings.Join(words, " "))
 	})
 }

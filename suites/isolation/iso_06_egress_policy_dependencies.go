@@ -100,7 +100,7 @@ func (rules egressRules) checkDNS(namespace string, spec corev1.PodSpec, traits 
 // checkDestinations evaluates the destinations in Vault's configuration. A storage or a transit Vault often comes with
 // policies of its own, so a blocked one is only a warning.
 func (rules egressRules) checkDestinations(r *conformance.Case, start *nextstart.Start, pod labels.Set) error {
-	config, _ := start.ParsedConfig() // a destination that was not seen is not evaluated
+	config, _ := start.Config().Parse() // a destination that was not seen is not evaluated
 	if proxy, _ := start.Getenv("HTTPS_PROXY", "https_proxy"); proxy != "" || r.Traits.Mesh != "" {
 		return nil
 	}

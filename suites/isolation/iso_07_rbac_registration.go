@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
@@ -39,7 +40,7 @@ const accountDirectory = "/var/run/secrets/kubernetes.io/serviceaccount"
 // complete reports whether the access reviews can see all of Vault's permissions, and may name the role to fix.
 func checkRegistration(ctx context.Context, r *conformance.Case, pods []corev1.Pod, complete func(account string) (role string, _ bool)) error {
 	start := conformance.Observe(nextstart.ReadManifests(ctx, r.Target))
-	config, hidden := start.ParsedConfig()
+	config, hidden := start.Config().Parse()
 	if len(config.ServiceRegistration.OfType("kubernetes")) == 0 {
 		r.Unchecked("whether Vault uses service registration", nextstart.RequestFailure(hidden))
 		return nil
@@ -83,7 +84,7 @@ func withoutAutoJoin(ctx context.Context, r *conformance.Case, reviews []accessR
 	if len(rest) == len(reviews) || slices.ContainsFunc(rest, func(a accessReview) bool { return a.allowed && !a.may }) {
 		return reviews
 	}
-	config, _ := conformance.Observe(nextstart.ReadManifests(ctx, r.Target)).ParsedConfig()
+	config, _ := conformance.Observe(nextstart.ReadManifests(ctx, r.Target)).Config().Parse()
 	for _, join := range vaulthcl.RetryJoins(config.Storage...) {
 		if strings.Contains(join.AutoJoin, "provider=k8s") {
 			return rest
@@ -94,7 +95,7 @@ func withoutAutoJoin(ctx context.Context, r *conformance.Case, reviews []accessR
 
 func checkAccountToken(ctx context.Context, r *conformance.Case, start *nextstart.Start, account string) error {
 	for _, directory := range []string{accountDirectory, strings.TrimPrefix(accountDirectory, "/var")} { // /var/run is a link
-		if mount, _ := nextstart.MountOf(start.Vault(), path.Join(directory, "token")); mount != nil {
+		if mount, _ := podspec.MountOf(start.Vault(), path.Join(directory, "token")); mount != nil {
 			return nil
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
 
@@ -25,7 +25,7 @@ func reviewSecrets(ctx context.Context, r *conformance.Case, account string, spe
 	if slices.ContainsFunc(reviews, func(a accessReview) bool { return a.allowed && a.ResourceAttributes == get }) {
 		return nil, nil
 	}
-	used := secretsOf(spec)
+	used := podspec.SecretNames(spec)
 	var all []accessRequest
 	listed, err := walk.List(ctx, "Secrets in namespace "+t.Namespace, t.Client.CoreV1().Secrets(t.Namespace).List, metav1.ListOptions{Limit: 50}, func(s *corev1.Secret) error {
 		if !slices.Contains(used, s.Name) {
@@ -43,22 +43,4 @@ func reviewSecrets(ctx context.Context, r *conformance.Case, account string, spe
 	coverage.Total += listed.Total - listed.Checked
 	r.Cover(coverage)
 	return single, err
-}
-
-// secretsOf returns the names of the Secrets that a pod uses in its volumes and environment.
-func secretsOf(spec corev1.PodSpec) []string {
-	names := target.SecretsIn(spec.Volumes)
-	for _, c := range slices.Concat(spec.InitContainers, spec.Containers) {
-		for _, e := range c.Env {
-			if e.ValueFrom != nil && e.ValueFrom.SecretKeyRef != nil {
-				names = append(names, e.ValueFrom.SecretKeyRef.Name)
-			}
-		}
-		for _, e := range c.EnvFrom {
-			if e.SecretRef != nil {
-				names = append(names, e.SecretRef.Name)
-			}
-		}
-	}
-	return names
 }

@@ -14,6 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
@@ -160,7 +161,7 @@ func mlockChoice(ctx context.Context, r *conformance.Case) (mlock, error) {
 func writtenChoice(files map[string]string, spec corev1.PodSpec, container string) mlock {
 	m := mlock{}
 	for name, text := range files {
-		if !strings.HasSuffix(name, ".hcl") && !strings.HasSuffix(name, ".json") {
+		if !podspec.HasConfigExtension(name) {
 			continue
 		}
 		m.known = true

@@ -1,7 +1,6 @@
 package isolation
 
 import (
-	"path"
 	"slices"
 	"strings"
 
@@ -9,6 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/suites/internal/storedkeys"
 )
 
@@ -20,14 +20,14 @@ var keysInLog = conformance.Cause{
 
 // keepScripts remembers the keys of a ConfigMap in Vault's namespace that may initialize Vault.
 func (s *keySearch) keepScripts(c *corev1.ConfigMap) {
+	scripts := map[string][]byte{}
 	for key, text := range c.Data {
 		if c.Namespace == s.namespace && storedkeys.MayInitialize(text) {
-			s.scripts = append(s.scripts, initScript{c.Name, key, text})
+			scripts[key] = []byte(text)
+			s.scripts[podspec.Object{Kind: podspec.ConfigMap, Namespace: c.Namespace, Name: c.Name}] = podspec.Content{Data: scripts}
 		}
 	}
 }
-
-type initScript struct{ configMap, key, text string }
 
 // findPrintedKeys records a workload that initializes this Vault and logs the result. The workload of a pod, a ReplicaSet
 // or a scheduled Job has the same command.
@@ -35,13 +35,14 @@ func (s *keySearch) findPrintedKeys(id objectID, controller *metav1.OwnerReferen
 	if controller != nil && slices.Contains([]string{"StatefulSet", "Deployment", "DaemonSet", "ReplicaSet", "CronJob", "Job"}, controller.Kind) {
 		return
 	}
+	pod := podspec.Pod{Namespace: id.namespace, Spec: spec, Contents: s.scripts}
 	for _, c := range slices.Concat(spec.InitContainers, spec.Containers) {
 		command := slices.Concat(c.Command, c.Args)
 		if len(c.Command) == 0 && len(c.Args) > 0 && c.Args[0] == "operator" { // the image's entrypoint runs vault
 			command = slices.Insert(command, 0, "vault")
 		}
 		text := strings.Join(command, " ")
-		scripts := s.mountedScripts(spec, c)
+		scripts, _ := pod.MountedFiles(c)
 		if !storedkeys.MayInitialize(text) && len(scripts) == 0 {
 			continue
 		}
@@ -54,31 +55,4 @@ func (s *keySearch) findPrintedKeys(id objectID, controller *metav1.OwnerReferen
 				"%s: the command of container %s prints the result of vault operator init, so anyone who can read pod logs or the log store gets Vault's keys and root token", id, c.Name))
 		}
 	}
-}
-
-// mountedScripts returns the kept scripts that a container mounts, by their path.
-func (s *keySearch) mountedScripts(spec corev1.PodSpec, c corev1.Container) map[string]string {
-	scripts := map[string]string{}
-	for _, script := range s.scripts {
-		for _, m := range c.VolumeMounts {
-			i := slices.IndexFunc(spec.Volumes, func(v corev1.Volume) bool {
-				return v.Name == m.Name && v.ConfigMap != nil && v.ConfigMap.Name == script.configMap
-			})
-			if i < 0 {
-				continue
-			}
-			name := script.key
-			for _, item := range spec.Volumes[i].ConfigMap.Items {
-				if item.Key == script.key {
-					name = item.Path
-				}
-			}
-			if m.SubPath == "" {
-				scripts[path.Join(m.MountPath, name)] = script.text
-			} else if m.SubPath == name {
-				scripts[m.MountPath] = script.text
-			}
-		}
-	}
-	return scripts
 }

@@ -15,6 +15,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/vaultproof/vaultproof/pkg/bounded"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	runreport "github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
@@ -59,7 +60,7 @@ type keySearch struct {
 	now                 func() time.Time
 
 	// scripts may initialize Vault, and printed has a failure for each container that logs the result.
-	scripts []initScript
+	scripts map[podspec.Object]podspec.Content
 	printed []error
 
 	holders     []*keyHolder
@@ -82,7 +83,8 @@ type reportedHit struct{ namespace, workload, hit string }
 
 func newKeySearch(client kubernetes.Interface, finder *storedkeys.Finder, namespace, workload string) *keySearch {
 	return &keySearch{
-		client: client, finder: finder, namespace: namespace, workload: workload, now: time.Now,
+		scripts: map[podspec.Object]podspec.Content{},
+		client:  client, finder: finder, namespace: namespace, workload: workload, now: time.Now,
 		unsealers: map[string]bool{}, secrets: map[string][]*keyHolder{}, reported: map[reportedHit]bool{},
 	}
 }
@@ -211,13 +213,13 @@ func (s *keySearch) inspectWorkload(id objectID, spec corev1.PodSpec) {
 	if id.namespace != s.namespace && len(s.secrets[id.namespace]) == 0 {
 		return
 	}
-	names, runner := secretsOf(spec), false
+	names, runner := podspec.SecretNames(spec), false
 	for _, c := range slices.Concat(spec.InitContainers, spec.Containers) {
-		settings := []string{storedkeys.Commands(c)}
+		settings := []string{podspec.CommandLines(c)}
 		if storedkeys.RunsServer(c) && id.namespace == s.namespace && id.kind+" "+id.name != s.workload && slices.Contains([]string{"StatefulSet", "Deployment"}, id.kind) {
 			s.otherServer = id.String()
 		}
-		if storedkeys.MayUnseal(id.name, c) {
+		if podspec.MayHoldKeys(c, id.name) {
 			s.unsealers[id.namespace] = true
 			// An unsealer that reads its Secret through the API, as bank-vaults does, has the name in its settings.
 			for _, e := range c.Env {

@@ -47,13 +47,3 @@ func TestNextRestartGapsAreWarningsUnlessARequestFailed(t *testing.T) {
 		t.Errorf("got the gaps %v, want %v", got.Gaps, want)
 	}
 }
-
-func TestNextRestartIgnoresFilesThatAreNotLoaded(t *testing.T) {
-	config := nextstart.Config{Files: []nextstart.File{{Source: nextstart.Object{Kind: nextstart.ConfigMap, Name: "config"}, Key: "vault.hcl"}}}
-	if !mayLoad(config, "config/vault.hcl") || mayLoad(config, "config/old.hcl") || !mayLoad(config, "variable VAULT_LOCAL_CONFIG.hcl") {
-		t.Error("want every file except config/old.hcl")
-	}
-	if config.Incomplete = errors.New("a script adds files"); !mayLoad(config, "config/old.hcl") {
-		t.Error("a file that a script may load is ignored")
-	}
-}

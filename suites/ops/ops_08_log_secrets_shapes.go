@@ -15,6 +15,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/leak"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 	"github.com/vaultproof/vaultproof/suites/internal/storedkeys"
 )
@@ -62,7 +63,7 @@ func sourceOf(r *conformance.Case, pod *corev1.Pod) logSource {
 	case slices.ContainsFunc(containers, storedkeys.RunsServer):
 		source.role = otherServerPod
 	case slices.ContainsFunc(containers, func(c corev1.Container) bool {
-		return storedkeys.MayUnseal(pod.Name, c) || storedkeys.MayInitialize(storedkeys.Commands(c))
+		return podspec.MayHoldKeys(c, pod.Name) || storedkeys.MayInitialize(podspec.CommandLines(c))
 	}):
 		source.role = unsealerPod
 	}

@@ -13,12 +13,10 @@ import (
 
 	"github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
-	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/assess"
-	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
 )
 
 const (
@@ -128,22 +126,14 @@ var _ = conformance.Assert(ops15, conformance.Conformance, func(ctx ginkgo.SpecC
 
 // dataFolderOf returns the folder of Vault's data, if its pods have one.
 func dataFolderOf(ctx context.Context, t *target.Target, traits target.Traits) ([]string, error) {
-	template, err := t.Template(ctx)
+	if !traits.DataInFolder() {
+		return nil, nil
+	}
+	at, err := t.DataDirectory(ctx)
 	if err != nil {
 		return nil, err
 	}
-	files, err := t.ConfigFiles(ctx)
-	if err != nil {
-		return nil, err
-	}
-	folders, err := dataFolder(traits, files, template.Spec, t.Container)
-	if errors.Is(err, target.ErrDataUnseen) {
-		// An init container may write the configuration from a template.
-		if next, err := nextstart.Read(ctx, t); err == nil && next.DataPath() != "" {
-			return []string{next.DataPath()}, nil
-		}
-	}
-	return folders, err
+	return []string{at}, nil
 }
 
 // auditFiles returns the paths of all file audit devices that write to a disk.
@@ -163,17 +153,6 @@ func auditFiles(ctx context.Context, t *target.Target) ([]string, error) {
 	}
 	slices.Sort(files)
 	return slices.Compact(files), nil
-}
-
-// dataFolder returns Vault's data directory, if its pods have one.
-func dataFolder(traits target.Traits, files map[string]string, spec corev1.PodSpec, container string) ([]string, error) {
-	if !traits.DataInFolder() {
-		return nil, nil
-	}
-	if at := target.DataPath(files, spec, container); at != "" {
-		return []string{at}, nil
-	}
-	return nil, target.ErrDataUnseen
 }
 
 // resourceUsage holds the limits and usage of one Vault process.

@@ -4,10 +4,6 @@ import (
 	"errors"
 	"strings"
 	"testing"
-
-	corev1 "k8s.io/api/core/v1"
-
-	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
 func TestCheckUsage(t *testing.T) {
@@ -34,29 +30,6 @@ func TestCheckUsage(t *testing.T) {
 		}
 		if c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
-		}
-	}
-}
-
-func TestDataFolder(t *testing.T) {
-	files := func(storage string) map[string]string {
-		return map[string]string{"vault-config/vault.hcl": "storage \"" + storage + "\" { path = \"/vault/data\" }"}
-	}
-	for name, c := range map[string]struct {
-		storage string
-		files   map[string]string
-		want    string
-		unknown bool
-	}{
-		"raft":                 {"raft", files("raft"), "/vault/data", false},
-		"standalone":           {"file", files("file"), "/vault/data", false},
-		"elsewhere":            {"postgresql", files("postgresql"), "", false},
-		"an unreadable Secret": {"raft", nil, "", true},
-		"unknown storage":      {"", nil, "", true},
-	} {
-		got, err := dataFolder(target.Traits{Storage: c.storage}, c.files, corev1.PodSpec{}, "vault")
-		if strings.Join(got, " ") != c.want || errors.Is(err, target.ErrDataUnseen) != c.unknown {
-			t.Errorf("%s: %q (%v), want %q", name, got, err, c.want)
 		}
 	}
 }

@@ -92,17 +92,9 @@ const ownTokenPath = "/var/run/secrets/kubernetes.io/serviceaccount"
 
 // hasOwnToken reports whether a container of a running pod mounts its service account token.
 func hasOwnToken(spec corev1.PodSpec, container string) bool {
-	for _, c := range spec.Containers {
-		for _, m := range c.VolumeMounts {
-			if c.Name != container || m.MountPath != ownTokenPath {
-				continue
-			}
-			i := slices.IndexFunc(spec.Volumes, func(v corev1.Volume) bool { return v.Name == m.Name })
-			return i >= 0 && spec.Volumes[i].Projected != nil &&
-				slices.ContainsFunc(spec.Volumes[i].Projected.Sources, func(s corev1.VolumeProjection) bool { return s.ServiceAccountToken != nil })
-		}
-	}
-	return false
+	v := target.VolumeAt(spec, container, ownTokenPath)
+	return v != nil && v.Projected != nil &&
+		slices.ContainsFunc(v.Projected.Sources, func(s corev1.VolumeProjection) bool { return s.ServiceAccountToken != nil })
 }
 
 // mayReview reports whether a service account in Vault's namespace can create TokenReviews.

@@ -70,32 +70,28 @@ var reference = regexp.MustCompile(`\$\$|\$\(([-._a-zA-Z][-._a-zA-Z0-9]*)\)`)
 // Secret or a ConfigMap, and values that refer to them.
 func variables(spec corev1.PodSpec, container string, pod *corev1.Pod) map[string]string {
 	known, hidden := map[string]string{}, map[string]bool{}
-	for _, c := range spec.Containers {
-		if c.Name != container {
-			continue
+	c := kube.Container(spec, container)
+	for _, e := range c.Env {
+		value, seen := e.Value, true
+		if e.ValueFrom != nil {
+			value, seen = fieldOf(pod, e.ValueFrom.FieldRef)
 		}
-		for _, e := range c.Env {
-			value, seen := e.Value, true
-			if e.ValueFrom != nil {
-				value, seen = fieldOf(pod, e.ValueFrom.FieldRef)
+		value = reference.ReplaceAllStringFunc(value, func(match string) string {
+			name := strings.TrimSuffix(strings.TrimPrefix(match, "$("), ")")
+			set, is := known[name]
+			switch {
+			case match == "$$":
+				return "$"
+			case hidden[name], len(c.EnvFrom) > 0 && !is:
+				seen = false
+			case is:
+				return set
 			}
-			value = reference.ReplaceAllStringFunc(value, func(match string) string {
-				name := strings.TrimSuffix(strings.TrimPrefix(match, "$("), ")")
-				set, is := known[name]
-				switch {
-				case match == "$$":
-					return "$"
-				case hidden[name], len(c.EnvFrom) > 0 && !is:
-					seen = false
-				case is:
-					return set
-				}
-				return match
-			})
-			delete(known, e.Name)
-			if hidden[e.Name] = !seen; seen {
-				known[e.Name] = value
-			}
+			return match
+		})
+		delete(known, e.Name)
+		if hidden[e.Name] = !seen; seen {
+			known[e.Name] = value
 		}
 	}
 	return known

@@ -50,8 +50,6 @@ var _ = conformance.Assert(ops18, conformance.Conformance, func(ctx ginkgo.SpecC
 	r.By("comparing it with the running pods")
 	var syntax error
 	defects := inspectNextRestart(ctx, r, func(next nextRestart) nextstart.Report {
-		config := next.Config()
-		maps.DeleteFunc(files, func(name, _ string) bool { return !mayLoad(config, name) })
 		strict := next.RejectsDuplicates(product, release)
 		if syntax = checkSyntax(r, next.Start, files, strict); syntax != nil {
 			return nextstart.Report{}
@@ -82,8 +80,7 @@ func staticConfig(ctx context.Context, r *conformance.Case) error {
 	if err != nil {
 		return r.ObservationError(err)
 	}
-	config := start.Config()
-	maps.DeleteFunc(files, func(name, text string) bool { return !startsWith(name, text) || !mayLoad(config, name) })
+	maps.DeleteFunc(files, func(name, text string) bool { return !startsWith(name, text) })
 	strict := start.RejectsDuplicates(r.Traits.Product, r.Traits.Version)
 	if err := checkSyntax(r, start, files, strict); err != nil {
 		return err
@@ -91,13 +88,6 @@ func staticConfig(ctx context.Context, r *conformance.Case) error {
 	return ofNextStart(func(ctx context.Context, next nextRestart) nextstart.Report {
 		return next.CheckConfig(ctx, next.cluster, next.live, strict)
 	})(ctx, r)
-}
-
-// mayLoad is false for a file of target.ConfigFiles that is in a ConfigMap and that Vault is known not to load, such as
-// an older configuration.
-func mayLoad(config nextstart.Config, name string) bool {
-	return config.Incomplete != nil || !strings.HasPrefix(target.SourceOf(name), "ConfigMap ") ||
-		slices.ContainsFunc(config.Files, func(f nextstart.File) bool { return f.Source.Name+"/"+f.Key == name })
 }
 
 // startsWith reports whether Vault loads a file of target.ConfigFiles at startup. ConfigMaps may contain other files.

@@ -3,11 +3,11 @@ package ops
 import (
 	"errors"
 	"slices"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
 )
@@ -28,17 +28,16 @@ func unsealerLacks(pods []corev1.Pod, vault labels.Selector, look nextstart.Look
 	return "", nil, err
 }
 
-// unseals reports whether a pod appears to be an unsealer, based on its names, images, commands and references.
+// unseals reports whether a pod may be an unsealer, also by the names of its objects and variables.
 func unseals(p corev1.Pod) bool {
-	words := []string{p.Name}
-	for _, c := range p.Spec.Containers {
-		words = slices.Concat(words, []string{c.Name, c.Image}, c.Command, c.Args)
-		for _, e := range c.Env {
-			words = append(words, e.Name)
-		}
-	}
+	names := []string{p.Name}
 	for _, o := range nextstart.Required(p.Spec, p.Namespace) {
-		words = append(words, o.Name)
+		names = append(names, o.Name)
 	}
-	return slices.ContainsFunc(words, func(w string) bool { return strings.Contains(strings.ToLower(w), "unseal") })
+	return slices.ContainsFunc(p.Spec.Containers, func(c corev1.Container) bool {
+		for _, e := range c.Env {
+			names = append(names, e.Name)
+		}
+		return podspec.MayHoldKeys(c, names...)
+	})
 }

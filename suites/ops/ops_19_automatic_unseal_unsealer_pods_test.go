@@ -10,7 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 )
 
 // A prune deleted the Secret with the keys, which went unnoticed until a pod had to be unsealed.
@@ -23,7 +23,7 @@ func TestAnUnsealerThatLostItsKeys(t *testing.T) {
 		return p
 	}
 	there := []string{"web", "unseal-keys"}
-	look := func(o nextstart.Object) error {
+	look := func(o podspec.Object) error {
 		if slices.Contains(there, o.Name) {
 			return nil
 		}

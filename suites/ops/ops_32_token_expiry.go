@@ -8,9 +8,9 @@ import (
 	"github.com/hashicorp/vault/api"
 	"github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
-	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/assess"
 	"github.com/vaultproof/vaultproof/suites/internal/expiry"
@@ -87,14 +87,8 @@ func transitSealToken(ctx context.Context, t *target.Target) (result assess.Resu
 		result.Unchecked(what, err)
 		return result
 	}
-	var env []corev1.EnvVar
-	for _, c := range template.Spec.Containers {
-		if c.Name == t.Container {
-			env = c.Env
-		}
-	}
 	files, err := t.ConfigFiles(ctx)
-	result = expiry.TransitSeal(files, env)
+	result = expiry.TransitSeal(files, kube.Container(template.Spec, t.Container).Env)
 	result.Unchecked(what, err)
 	return result
 }

@@ -15,6 +15,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 	"github.com/vaultproof/vaultproof/suites/internal/clients"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
@@ -88,7 +89,7 @@ func checkCycles(ctx context.Context, r *conformance.Case) error {
 	for _, d := range deliveries {
 		r.Warn("%s gets %s from this Vault, and Vault's pods need that to start: in this cycle, nothing can recover it after it is lost or expires while Vault is down; use a source that does not depend on this Vault", d.By, d.What)
 	}
-	config, hidden := start.ParsedConfig()
+	config, hidden := start.Config().Parse()
 	r.Unchecked("the address of the seal", nextstart.RequestFailure(hidden))
 	seal, _ := config.Seals.OfType("transit").Last()
 	if len(config.Seals) != 1 || seal.Type == "" {
@@ -108,7 +109,7 @@ func checkCycles(ctx context.Context, r *conformance.Case) error {
 // secretsToStart returns the Secrets that the pods need.
 func secretsToStart(start *nextstart.Start) (names []string) {
 	for _, o := range nextstart.Required(start.Spec, start.Namespace) {
-		if o.Kind == nextstart.Secret && o.Namespace == start.Namespace {
+		if o.Kind == podspec.Secret && o.Namespace == start.Namespace {
 			names = append(names, o.Name)
 		}
 	}

@@ -102,11 +102,11 @@ func volumeOf(ctx context.Context, t *target.Target, claim *corev1.PersistentVol
 
 // dataClaim returns the PVC that holds a pod's raft data.
 func dataClaim(ctx context.Context, t *target.Target, pod corev1.Pod) (*corev1.PersistentVolumeClaim, error) {
-	files, err := t.ConfigFiles(ctx)
-	if err != nil {
+	at, err := t.DataDirectory(ctx)
+	if err != nil && !errors.Is(err, target.ErrDataUnseen) {
 		return nil, err
 	}
-	name, err := claimOf(pod.Spec, t.Container, target.DataPath(files, pod.Spec, t.Container))
+	name, err := claimOf(pod.Spec, t.Container, at)
 	if err != nil {
 		return nil, fmt.Errorf("pod %s: %w", pod.Name, err)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/deploy"
 	"github.com/vaultproof/vaultproof/deploy/deploytest"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 )
 
 // The commands of the stack's containers can be parsed, and they verify Vault's certificate.
@@ -23,8 +24,8 @@ func TestTheStackPasses(t *testing.T) {
 			t.Errorf("%v, doubts %q", err, doubts)
 		}
 		for _, c := range spec.Containers {
-			for where, command := range commandsOf(c) {
-				if readScript(command, environments[c.Name]) == nil {
+			for _, where := range podspec.Triggers {
+				if readScript(where.Command(c), environments[c.Name]) == nil {
 					t.Errorf("the %s of container %s is not understood", where, c.Name)
 				}
 			}

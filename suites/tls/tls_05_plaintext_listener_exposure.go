@@ -33,7 +33,7 @@ func withExposure(ctx context.Context, r *conformance.Case, failure error) error
 		r.Warn("could not check which Services and routes publish plain HTTP: %v", err)
 		return failure
 	}
-	config, _ := start.ParsedConfig() // the failure already shows one plaintext listener
+	config, _ := start.Config().Parse() // the failure already shows one plaintext listener
 	listeners := vaulthcl.TCPListeners(config.Listeners)
 	isPlain := func(port int) bool {
 		if !slices.ContainsFunc(listeners, func(l vaulthcl.Listener) bool { return l.Port == port }) {

@@ -9,8 +9,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -27,90 +27,28 @@ var (
 	addressVariables = []string{"VAULT_ADDR", "BAO_ADDR"}
 )
 
-// Objects from which containers take variables.
-const (
-	ofConfigMap = "ConfigMap"
-	ofSecret    = "Secret"
-)
-
-// environmentOf reads the variables of a container, those from ConfigMaps and Secrets included.
+// environmentOf reads the variables of a container. From a Secret, it keeps only the Vault connection settings, which
+// are not sensitive.
 func environmentOf(ctx context.Context, t *target.Target, c corev1.Container) (environment, error) {
-	e := environment{values: map[string]string{}}
-	for _, from := range c.EnvFrom {
-		kind, object := ofConfigMap, ""
-		switch {
-		case from.ConfigMapRef != nil:
-			object = from.ConfigMapRef.Name
-		case from.SecretRef != nil:
-			kind, object = ofSecret, from.SecretRef.Name
-		}
-		data, err := e.read(ctx, t, kind, object)
-		if err != nil {
-			return e, fmt.Errorf("reading the variables of container %s: %w", c.Name, err)
-		}
-		for key, value := range data {
-			e.set(kind, from.Prefix+key, value)
+	c.Env = slices.DeleteFunc(slices.Clone(c.Env), func(v corev1.EnvVar) bool {
+		return v.ValueFrom != nil && v.ValueFrom.ConfigMapKeyRef == nil && !isConnectionVariable(v.Name)
+	})
+	e, pod := environment{values: map[string]string{}}, podspec.Pod{Namespace: t.Namespace}
+	for _, kind := range []podspec.Kind{podspec.ConfigMap, podspec.Secret} {
+		err := pod.Read(ctx, t.Client, kind, podspec.VariableReferences(c, t.Namespace))
+		if err != nil && !apierrors.IsForbidden(err) {
+			return e, fmt.Errorf("the variables of container %s: %w", c.Name, err)
 		}
 	}
-	for _, v := range c.Env {
+	for _, v := range pod.Variables(c) {
 		delete(e.values, v.Name)
-		kind, object, key := "", "", ""
-		switch from := v.ValueFrom; {
-		case from == nil:
+		if v.Err != nil {
+			e.hidden = append(e.hidden, fmt.Sprintf("no permission to read %s %s", v.Source.Kind, v.Source.Name))
+		} else if v.ValueFrom == nil && (v.Source.Kind != podspec.Secret || isConnectionVariable(v.Name)) {
 			e.values[v.Name] = v.Value
-			continue
-		case from.ConfigMapKeyRef != nil:
-			kind, object, key = ofConfigMap, from.ConfigMapKeyRef.Name, from.ConfigMapKeyRef.Key
-		case from.SecretKeyRef != nil && isConnectionVariable(v.Name):
-			kind, object, key = ofSecret, from.SecretKeyRef.Name, from.SecretKeyRef.Key
-		}
-		data, err := e.read(ctx, t, kind, object)
-		if err != nil {
-			return e, fmt.Errorf("reading variable %s of container %s: %w", v.Name, c.Name, err)
-		}
-		if value, there := data[key]; there {
-			e.set(kind, v.Name, value)
 		}
 	}
 	return e, nil
-}
-
-// read returns the data of a ConfigMap or Secret. A missing object must be optional, or the pod would not be running.
-func (e *environment) read(ctx context.Context, t *target.Target, kind, name string) (data map[string]string, err error) {
-	if name == "" {
-		return nil, nil
-	}
-	if kind == ofSecret {
-		var secret *corev1.Secret
-		if secret, err = t.Client.CoreV1().Secrets(t.Namespace).Get(ctx, name, metav1.GetOptions{}); err == nil {
-			data = map[string]string{}
-			for key, value := range secret.Data {
-				data[key] = string(value)
-			}
-		}
-	} else {
-		var settings *corev1.ConfigMap
-		if settings, err = t.Client.CoreV1().ConfigMaps(t.Namespace).Get(ctx, name, metav1.GetOptions{}); err == nil {
-			data = settings.Data
-		}
-	}
-	switch {
-	case apierrors.IsForbidden(err):
-		e.hidden = append(e.hidden, fmt.Sprintf("no permission to read %s %s", kind, name))
-		return nil, nil
-	case apierrors.IsNotFound(err):
-		return nil, nil
-	case err != nil:
-		return nil, fmt.Errorf("%s %s/%s: %w", kind, t.Namespace, name, err)
-	}
-	return data, nil
-}
-
-// set records a variable. From a Secret, it keeps only the Vault connection settings, which are not sensitive.
-func (e *environment) set(kind, name, value string) {
-	if kind == ofConfigMap || isConnectionVariable(name) {
-		e.values[name] = value
-	}
 }
 
 // isConnectionVariable reports whether a variable configures the connection to Vault.

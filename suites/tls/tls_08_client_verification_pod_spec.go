@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -12,6 +11,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -40,20 +40,18 @@ func skipsNoVerification(spec corev1.PodSpec, environments map[string]environmen
 		for _, why := range env.hidden {
 			doubts = append(doubts, fmt.Sprintf("cannot determine whether container %s sets %s: %s", c.Name, skipVariables[0], why))
 		}
-		commands := commandsOf(c)
-		for _, field := range slices.Sorted(maps.Keys(commands)) {
-			where := field
-			if field != "command" {
-				where += " hook"
-			}
-			s := readScript(commands[field], env)
+		if len(c.Command) == 0 {
+			c.Command = []string{"entrypoint"} // placeholder for the image's entrypoint
+		}
+		for _, where := range []podspec.Trigger{podspec.Main, podspec.PostStart, podspec.PreStop} {
+			s := readScript(where.Command(c), env)
 			if s == nil {
 				continue
 			}
 			for _, run := range s.calls() {
 				result := strings.Join(run.words, " ")
 				if run.trust() == skips {
-					errs = append(errs, skippedVerification.Of(c.Name+"/"+field).With(run.words[0]).Errorf("",
+					errs = append(errs, skippedVerification.Of(c.Name+"/"+where.Short()).With(run.words[0]).Errorf("",
 						"the %s of container %s runs %.200q, which accepts any certificate; make it verify Vault's certificate", where, c.Name, result))
 					continue
 				}
@@ -109,21 +107,4 @@ func othersProbed(spec corev1.PodSpec, container string) bool {
 	return slices.ContainsFunc(slices.Concat(spec.InitContainers, spec.Containers), func(c corev1.Container) bool {
 		return c.Name != container && c.ReadinessProbe != nil
 	})
-}
-
-// commandsOf returns a container's command and lifecycle hooks, keyed by their field. It excludes probes.
-func commandsOf(c corev1.Container) map[string][]string {
-	program := c.Command
-	if len(program) == 0 {
-		program = []string{"entrypoint"} // placeholder for the image's entrypoint
-	}
-	commands := map[string][]string{"command": slices.Concat(program, c.Args)}
-	if c.Lifecycle != nil {
-		for where, hook := range map[string]*corev1.LifecycleHandler{"preStop": c.Lifecycle.PreStop, "postStart": c.Lifecycle.PostStart} {
-			if hook != nil && hook.Exec != nil {
-				commands[where] = hook.Exec.Command
-			}
-		}
-	}
-	return commands
 }

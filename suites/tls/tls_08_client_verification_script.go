@@ -8,7 +8,7 @@ import (
 	"mvdan.cc/sh/v3/expand"
 	"mvdan.cc/sh/v3/syntax"
 
-	"github.com/vaultproof/vaultproof/suites/internal/shell"
+	"github.com/vaultproof/vaultproof/pkg/shell"
 )
 
 // script is a container command, parsed as a shell script.

@@ -2,7 +2,6 @@ package backup
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"path"
 	"regexp"
@@ -10,10 +9,9 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/suites/internal/vaultaddr"
 )
 
@@ -94,34 +92,20 @@ func (w *workload) load(ctx context.Context, client kubernetes.Interface, vaultN
 	if w.namespace != vaultNamespace && !mentionsVault.MatchString(own) && !namesBackup.MatchString(own) {
 		return nil
 	}
-	read := func(name string) map[string]string {
-		found, readErr := client.CoreV1().ConfigMaps(w.namespace).Get(ctx, name, metav1.GetOptions{})
-		if readErr == nil {
-			return found.Data
-		}
-		if !apierrors.IsNotFound(readErr) {
-			err = fmt.Errorf("reading ConfigMap %s/%s: %w", w.namespace, name, readErr)
-		}
-		return nil
-	}
+	pod := podspec.Pod{Namespace: w.namespace, Spec: w.spec}
+	err = pod.Read(ctx, client, podspec.ConfigMap, podspec.References(w.spec, w.namespace))
 	for _, c := range w.containers() {
-		for _, variable := range c.Env {
-			if from := variable.ValueFrom; from != nil && from.ConfigMapKeyRef != nil {
-				settings = append(settings, variable.Name+"="+read(from.ConfigMapKeyRef.Name)[from.ConfigMapKeyRef.Key])
-			}
-		}
-		for _, from := range c.EnvFrom {
-			if from.ConfigMapRef != nil {
-				for name, value := range read(from.ConfigMapRef.Name) {
-					settings = append(settings, from.Prefix+name+"="+value)
-				}
+		for _, v := range pod.Variables(c) {
+			if v.Source.Kind == podspec.ConfigMap {
+				settings = append(settings, v.Name+"="+v.Value)
 			}
 		}
 	}
 	files := map[string]string{}
 	for _, volume := range w.spec.Volumes {
-		if volume.ConfigMap != nil {
-			maps.Copy(files, read(volume.ConfigMap.Name))
+		mounted, _ := pod.VolumeFiles(volume)
+		for _, f := range mounted {
+			files[f.Key] = string(f.Data)
 		}
 	}
 	// Workloads often share one ConfigMap of scripts, so only a script that a command names counts as run.

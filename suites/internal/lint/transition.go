@@ -17,6 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
 	"github.com/vaultproof/vaultproof/suites/internal/podports"
@@ -88,7 +89,7 @@ func compareObjects(base, next subject, result *upgrade.ManifestResult) {
 	for _, o := range next.store.index {
 		remaining[purpose(next, o)] = true
 	}
-	config, _ := next.start.ParsedConfig()
+	config, _ := next.start.Config().Parse()
 	labeling := base.labelGrant()
 	labelsLost := labeling != nil && len(config.ServiceRegistration.OfType("kubernetes")) > 0 && next.labelGrant() == nil
 	for _, name := range slices.Sorted(maps.Keys(objects)) {
@@ -111,7 +112,7 @@ func compareObjects(base, next subject, result *upgrade.ManifestResult) {
 		case name == "Namespace "+base.store.namespace:
 			warn("a tool that prunes it deletes Vault and its PVCs")
 		case name == "ServiceAccount "+next.start.Spec.ServiceAccountName,
-			slices.ContainsFunc(next.start.Absent(), func(o nextstart.Object) bool { return name == string(o.Kind)+" "+o.Name }):
+			slices.ContainsFunc(next.start.Absent(), func(o podspec.Object) bool { return name == string(o.Kind)+" "+o.Name }):
 			warn("Vault's pods still require it, and do not start unless it is created elsewhere")
 		case !remaining[purpose(base, old)]:
 			warn(purpose(base, old))

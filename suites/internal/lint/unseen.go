@@ -11,6 +11,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/manifest"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
@@ -36,7 +37,7 @@ func (b *builder) addUnseen(start *nextstart.Start) {
 		if unread, ok := errors.AsType[nextstart.AbsentError](reason); ok && slices.Contains(start.Absent(), unread.Object) {
 			f.Object = string(unread.Object.Kind) + " " + unread.Object.Name
 		}
-		if errors.Is(reason, nextstart.ErrNotInManifests) {
+		if errors.Is(reason, podspec.ErrNotInManifests) {
 			f.Cause, f.Advice.Problem = configAbsent, "Vault's configuration is in an object that the input lacks, so it was not seen"
 			f.Advice.Mend = "Pass the manifest of that object as another argument, decrypted if it is encrypted. Or accept this finding."
 		} else if i := slices.IndexFunc(start.Spec.InitContainers, func(c corev1.Container) bool { return strings.Contains(reason.Error(), "container "+c.Name+" ") }); i >= 0 {
@@ -63,7 +64,7 @@ func hiddenConfig(start *nextstart.Start) error {
 	for i := range known.Spec.Containers {
 		c := &known.Spec.Containers[i]
 		c.EnvFrom = slices.DeleteFunc(c.EnvFrom, func(from corev1.EnvFromSource) bool {
-			return slices.ContainsFunc(start.Variables(corev1.Container{EnvFrom: []corev1.EnvFromSource{from}}), func(v nextstart.Variable) bool { return v.Err != nil })
+			return slices.ContainsFunc(start.Variables(corev1.Container{EnvFrom: []corev1.EnvFromSource{from}}), func(v podspec.Variable) bool { return v.Err != nil })
 		})
 	}
 	return known.Config().Incomplete

@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 
 	"github.com/vaultproof/vaultproof/pkg/bounded"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -46,9 +47,9 @@ func (s *Start) CheckAdmission(c Cluster, live *Running) Report {
 	case match != nil: // quota is the last step of admission
 		exceeded = quota{match[1], parseResources(match[2]), parseResources(match[3]), parseResources(match[4])}
 	case errors.Is(err, target.ErrReadOnly):
-		r.skip(Admission, what, requestError{"a read-only run sends no dry run", err})
+		r.skip(Admission, what, podspec.RequestError{Text: "a read-only run sends no dry run", Cause: err})
 	case notAuthorized.MatchString(message):
-		r.skip(Admission, what, requestError{"the kubeconfig user lacks permission to create pods, which a dry run requires", err})
+		r.skip(Admission, what, podspec.RequestError{Text: "the kubeconfig user lacks permission to create pods, which a dry run requires", Cause: err})
 	case strings.Contains(message, "does not support dry run"):
 		r.skip(Admission, what, errors.New(bounded.Sentence(err)))
 	case strings.Contains(message, "status unknown for quota"): // Forbidden, but only until the quota controller has run

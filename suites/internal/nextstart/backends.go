@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
@@ -93,7 +94,7 @@ func (s *Start) providesHA(storage vaulthcl.Block) (provides, known bool) {
 	}
 	value := storage.Attributes["ha_enabled"]
 	if kind.haVariable != "" {
-		v := s.variable(kind.haVariable)
+		v := s.Variable(kind.haVariable)
 		if v.Err != nil || v.ValueFrom != nil || s.scriptsMention(kind.haVariable) || s.loadsVariables() {
 			return false, false
 		} else if v.Value != "" {
@@ -101,7 +102,7 @@ func (s *Start) providesHA(storage vaulthcl.Block) (provides, known bool) {
 		}
 	}
 	provides, err := strconv.ParseBool(value)
-	return provides, err == nil || literal(value) && !s.scriptsMention("ha_enabled")
+	return provides, err == nil || podspec.Literal(value) && !s.scriptsMention("ha_enabled")
 }
 
 // lockStorage returns the stanza that is responsible for the election. It returns false if that is unknown.

@@ -19,6 +19,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/bounded"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
@@ -56,12 +57,12 @@ func verifyChain(chain []*x509.Certificate, ca []byte, now time.Time) error {
 }
 
 // nextChain returns the certificates that the listener on a port would serve; none if they are not known.
-func (s *Start) nextChain(next stanzas, port int) ([]*x509.Certificate, File) {
+func (s *Start) nextChain(next stanzas, port int) ([]*x509.Certificate, podspec.File) {
 	l, found := listenerOn(vaulthcl.TCPListeners(next.Listeners), port)
 	if !found || l.Plaintext {
-		return nil, File{}
+		return nil, podspec.File{}
 	}
-	f, _ := s.open(l.Attributes[listenerTLS.cert]) // checkTLS reports the error
+	f, _ := s.FileAt(l.Attributes[listenerTLS.cert]) // checkTLS reports the error
 	return parseChain(f.Data), f
 }
 
@@ -76,7 +77,7 @@ func (s *Start) checkReplacement(r *Report, next stanzas, live *Running, now tim
 	authorities := map[string][]byte{"the CA that clients use": live.clientCA}
 	names := append(s.localNames(), live.serverName)
 	for _, join := range joinsOf(next) {
-		if ca, err := s.open(join.Attributes[joinTLS.ca]); err == nil {
+		if ca, err := s.FileAt(join.Attributes[joinTLS.ca]); err == nil {
 			authorities[joinTLS.ca+" ("+ca.Name()+")"] = ca.Data
 		}
 		if u, err := url.Parse(join.LeaderAddress); err == nil {
@@ -139,7 +140,7 @@ type onDisk struct {
 func (s *Start) CheckReload(ctx context.Context, live *Running, now time.Time) Report {
 	const what = "the certificate that Vault would load"
 	var r Report
-	next := s.Config().stanzas()
+	next := s.stanzas()
 	l, found := listenerOn(vaulthcl.TCPListeners(next.Listeners), live.traits.Port)
 	switch {
 	case len(live.pods) == 0:
@@ -183,14 +184,14 @@ func (s *Start) CheckReload(ctx context.Context, live *Running, now time.Time) R
 
 // certificateOf reads a certificate from the object that the pod mounts, or else from the pod.
 func (s *Start) certificateOf(ctx context.Context, pod *running, name string) (onDisk, error) {
-	f, err := s.open(name)
-	file := onDisk{where: f.Name(), changed: s.Contents[f.Source].changed}
-	if err != nil && !errors.Is(err, errNoFile) && pod.shell != nil && literal(name) {
+	f, err := s.FileAt(name)
+	file := onDisk{where: f.Name(), changed: s.Contents[f.Source].Changed}
+	if err != nil && !errors.Is(err, podspec.ErrNoFile) && pod.shell != nil && podspec.Literal(name) {
 		if out, failed := pod.shell(ctx, printCertificate, name); failed == nil {
 			modified, text, _ := strings.Cut(out, "\n")
 			seconds, _ := strconv.ParseInt(modified, 10, 64)
 			f.Data, file, err = []byte(text), onDisk{where: "file " + name, changed: time.Unix(seconds, 0)}, nil
-		} else if failed = execFailed(pod, failed); errors.As(failed, new(requestError)) && !errors.As(err, new(requestError)) {
+		} else if failed = execFailed(pod, failed); errors.As(failed, new(podspec.RequestError)) && !errors.As(err, new(podspec.RequestError)) {
 			err = failed
 		}
 	}
@@ -227,13 +228,13 @@ func (s *Start) reportStale(r *Report, l vaulthcl.Listener, pods []*running, fil
 
 func (s *Start) howToReload(l vaulthcl.Listener, pod *running) string {
 	name := l.Attributes[listenerTLS.cert]
-	cert, certErr := s.open(name)
-	key, keyErr := s.open(l.Attributes[listenerTLS.key])
+	cert, certErr := s.FileAt(name)
+	key, keyErr := s.FileAt(l.Attributes[listenerTLS.key])
 	if _, err := tls.X509KeyPair(cert.Data, key.Data); certErr == nil && keyErr == nil && err != nil {
 		return "Vault cannot load it with the current private key, so fix that first (OPS-23), and then send SIGHUP to Vault in each pod"
 	}
-	mount, _ := MountOf(pod.vault, name)
-	mounted, _ := (&Start{Namespace: s.Namespace, Container: s.Container, Spec: pod.pod.Spec, Contents: s.Contents}).open(name)
+	mount, _ := podspec.MountOf(pod.vault, name)
+	mounted, _ := (&podspec.Pod{Namespace: s.Namespace, Container: s.Container, Spec: pod.pod.Spec, Contents: s.Contents}).FileAt(name)
 	if certErr == nil && (mount == nil || mount.SubPath != "" || mounted.Source != cert.Source) {
 		return "the kubelet does not update that file in a running pod (subPath, or a changed template), so delete the pods one at a time, the active pod last"
 	}
@@ -251,7 +252,7 @@ var (
 func (s *Start) reloader(pod corev1.Pod) string {
 	shared := pod.Spec.HostPID || pod.Spec.ShareProcessNamespace != nil && *pod.Spec.ShareProcessNamespace
 	for _, c := range slices.Concat(pod.Spec.Containers, pod.Spec.InitContainers) {
-		if sendsHangup.MatchString(s.script(c)+s.postStart(c)) || c.Name != s.Container && (shared || reloadAnnotation.MatchString(c.Name+c.Image)) {
+		if sendsHangup.MatchString(s.Script(c, podspec.PostStart)) || c.Name != s.Container && (shared || reloadAnnotation.MatchString(c.Name+c.Image)) {
 			return "container " + c.Name
 		}
 	}

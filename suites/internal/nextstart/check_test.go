@@ -17,6 +17,7 @@ import (
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/issuer"
 	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 )
 
 const chartPod = `
@@ -55,9 +56,9 @@ storage "raft" {
 )
 
 var (
-	configObject = Object{ConfigMap, "vault", "config"}
-	tlsObject    = Object{Secret, "vault", "tls"}
-	sealObject   = Object{Secret, "vault", "seal"}
+	configObject = podspec.Object{Kind: podspec.ConfigMap, Namespace: "vault", Name: "config"}
+	tlsObject    = podspec.Object{Kind: podspec.Secret, Namespace: "vault", Name: "tls"}
+	sealObject   = podspec.Object{Kind: podspec.Secret, Namespace: "vault", Name: "seal"}
 
 	errForbidden = apierrors.NewForbidden(schema.GroupResource{}, "", errors.New("denied"))
 	errNotFound  = apierrors.NewNotFound(schema.GroupResource{}, "")
@@ -86,11 +87,11 @@ type scenario struct {
 func newScenario(t *testing.T, pod, config string) *scenario {
 	t.Helper()
 	pair := newPair(t)
-	s := &scenario{now: time.Now(), Start: &Start{Namespace: "vault", Container: "vault", Contents: map[Object]Content{
+	s := &scenario{now: time.Now(), Start: &Start{Pod: podspec.Pod{Namespace: "vault", Container: "vault", Contents: map[podspec.Object]podspec.Content{
 		configObject: {Data: map[string][]byte{"vault.hcl": []byte(config)}},
 		tlsObject:    {Data: map[string][]byte{"tls.crt": pair.Cert, "tls.key": pair.Key, "ca.crt": pair.CA}},
 		sealObject:   {Data: map[string][]byte{"token": []byte("s3cr3t")}},
-	}}}
+	}}}}
 	must(t, yaml.UnmarshalStrict([]byte(pod), &s.Spec))
 	s.files = map[string]string{"/tmp/copy.hcl": config, "/vault/data/vault.db": ""}
 	s.current = running{pod: corev1.Pod{Spec: *s.Spec.DeepCopy()}, status: api.SealStatusResponse{StorageType: raft, Type: "transit", RecoverySeal: true}}
@@ -191,12 +192,12 @@ func TestCheck(t *testing.T) {
 			s.Contents[configObject].Data["old.hcl"] = []byte(chartConfig)
 		}, []string{"Secret vault/tls, key tls.key: the private key does not match", `ConfigMap vault/config, key vault.hcl: configures storage "file", but the pods run on storage "raft"`}},
 
-		"a missing Secret":    {func(s *scenario) { s.Contents[tlsObject] = Content{Err: errNotFound} }, []string{"Secret vault/tls: does not exist"}},
-		"a missing ConfigMap": {func(s *scenario) { s.Contents[configObject] = Content{Err: errNotFound} }, []string{"ConfigMap vault/config: does not exist", "gap TLS", "gap storage", "gap seal"}},
+		"a missing Secret":    {func(s *scenario) { s.Contents[tlsObject] = podspec.Content{Err: errNotFound} }, []string{"Secret vault/tls: does not exist"}},
+		"a missing ConfigMap": {func(s *scenario) { s.Contents[configObject] = podspec.Content{Err: errNotFound} }, []string{"ConfigMap vault/config: does not exist", "gap TLS", "gap storage", "gap seal"}},
 		"a missing key":       {func(s *scenario) { delete(s.Contents[sealObject].Data, "token") }, []string{`Secret vault/seal: has no key "token"`}},
 		"a variable in the name of the unsealer's Secret": {func(s *scenario) {
 			s.Spec.Containers = append(s.Spec.Containers, corev1.Container{Name: "unsealer", Args: []string{"--k8s-secret-name", "$(KEYS)"}})
-			s.Contents[Object{Secret, "vault", "$(KEYS)"}] = Content{Err: errNotFound}
+			s.Contents[podspec.Object{Kind: podspec.Secret, Namespace: "vault", Name: "$(KEYS)"}] = podspec.Content{Err: errNotFound}
 		}, []string{"gap required objects"}},
 		"an optional key": {func(s *scenario) {
 			delete(s.Contents[sealObject].Data, "token")
@@ -214,8 +215,8 @@ func TestCheck(t *testing.T) {
 			s.edit("tls_cert_file", "tls_disable = 1\ntls_cert_file")
 			delete(s.Contents[tlsObject].Data, "tls.key")
 		}, nil},
-		"no permission for the Secret": {func(s *scenario) { s.Contents[tlsObject] = Content{Err: errForbidden} }, []string{"gap required objects", "gap TLS: cannot read Secret vault/tls"}},
-		"a timeout for the Secret":     {func(s *scenario) { s.Contents[tlsObject] = Content{Err: context.DeadlineExceeded} }, []string{"transient required objects", "transient TLS"}},
+		"no permission for the Secret": {func(s *scenario) { s.Contents[tlsObject] = podspec.Content{Err: errForbidden} }, []string{"gap required objects", "gap TLS: cannot read Secret vault/tls"}},
+		"a timeout for the Secret":     {func(s *scenario) { s.Contents[tlsObject] = podspec.Content{Err: context.DeadlineExceeded} }, []string{"transient required objects", "transient TLS"}},
 		"certificates from a CSI driver": {func(s *scenario) {
 			s.Spec.Volumes[1].VolumeSource = corev1.VolumeSource{CSI: &corev1.CSIVolumeSource{}}
 		}, []string{"gap TLS", "gap TLS", "gap TLS"}},
@@ -282,12 +283,12 @@ func TestCheck(t *testing.T) {
 		"the seal may be in a forbidden Secret": {func(s *scenario) {
 			s.edit(transitSeal, "")
 			s.Spec.Containers[0].Args[0] += " -config=/vault/tls/seal.hcl"
-			s.Contents[tlsObject] = Content{Err: errForbidden}
+			s.Contents[tlsObject] = podspec.Content{Err: errForbidden}
 		}, []string{"gap required objects", "gap TLS", "gap seal"}},
 		"the seal may be in forbidden variables": {func(s *scenario) {
 			s.edit(transitSeal, "")
 			s.Spec.Containers[0].EnvFrom = []corev1.EnvFromSource{{SecretRef: &corev1.SecretEnvSource{LocalObjectReference: corev1.LocalObjectReference{Name: "seal"}}}}
-			s.Contents[sealObject] = Content{Err: errForbidden}
+			s.Contents[sealObject] = podspec.Content{Err: errForbidden}
 		}, []string{"gap required objects", "gap TLS", "gap storage", "gap seal"}},
 		"the seal may be in an injected file": {func(s *scenario) {
 			s.edit(transitSeal, "")
@@ -296,7 +297,7 @@ func TestCheck(t *testing.T) {
 		"the seal may be copied from a forbidden Secret": {func(s *scenario) {
 			s.edit(transitSeal, "")
 			s.Spec.Containers[0].Args[0] = "sed -i '$r /vault/tls/seal' /tmp/copy.hcl\n" + s.Spec.Containers[0].Args[0]
-			s.Contents[tlsObject] = Content{Err: errForbidden}
+			s.Contents[tlsObject] = podspec.Content{Err: errForbidden}
 		}, []string{"gap required objects", "gap TLS", "gap seal"}},
 		"the seal may be appended": {func(s *scenario) {
 			s.edit(transitSeal, "")

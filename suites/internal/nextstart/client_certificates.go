@@ -30,7 +30,7 @@ var clientCertificateSettings = map[string]struct{ name, variable string }{
 
 // ClientCertificates returns those that come from a Secret or ConfigMap. Its error has the failed requests.
 func (s *Start) ClientCertificates() (all []ClientCertificate, failed error) {
-	config, hidden := s.ParsedConfig()
+	config, hidden := s.Config().Parse()
 	failed = RequestFailure(hidden)
 	for _, b := range slices.Concat(config.Seals, config.EffectiveStorage(), config.HAStorage) {
 		setting, has := clientCertificateSettings[b.Type]
@@ -44,7 +44,7 @@ func (s *Start) ClientCertificates() (all []ClientCertificate, failed error) {
 		f, err := s.FileAt(name)
 		failed = errors.Join(failed, RequestFailure(err))
 		if leaf := firstCertificate(f.Data); leaf != nil {
-			all = append(all, ClientCertificate{leaf, setting.name + " of " + b.String(), f.Name(), s.Contents[f.Source].changed})
+			all = append(all, ClientCertificate{leaf, setting.name + " of " + b.String(), f.Name(), s.Contents[f.Source].Changed})
 		}
 	}
 	return all, failed

@@ -7,7 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
+
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 )
 
 const entireConfig = "the entire configuration"
@@ -18,7 +21,7 @@ func (s *Start) CheckConfig(ctx context.Context, c Cluster, live *Running, rejec
 	var r Report
 	c = c.reporting(&r)
 	config, current := s.Config(), live.current()
-	next := config.stanzas()
+	next := parse(config)
 	if checkFileSyntax(&r, config, rejectsRepeated); len(r.Defects) > 0 {
 		return r
 	}
@@ -40,7 +43,7 @@ func (s *Start) CheckConfig(ctx context.Context, c Cluster, live *Running, rejec
 	s.checkDataWritable(&r, next)
 	if len(live.pods) == 0 { // a running pod disproves these
 		s.checkClaimWritable(&r, c)
-		if config.ownEntrypoint {
+		if config.OwnEntrypoint {
 			r.Warn("the entrypoint of Vault's image is unknown: the official one also passes the configuration directory, so Vault would load its listeners twice and exit; set command to rule that out")
 		}
 	}
@@ -51,14 +54,14 @@ func (s *Start) CheckConfig(ctx context.Context, c Cluster, live *Running, rejec
 		if len(live.pods) > 0 {
 			r.skip(Settings, "the differences from the running configuration", current.err)
 		}
-		if next.incomplete == nil && len(next.Storage) == 0 && !s.devMode() {
+		if next.incomplete == nil && len(next.Storage) == 0 && !s.DevMode() {
 			r.fail("no-storage", Storage, "Vault's configuration", "has no storage stanza, so Vault would not start")
 		}
 		s.checkReachable(&r, next, live)
 	} else {
 		s.checkStorage(ctx, &r, next, *current)
 		s.checkSeal(&r, next, *current)
-		if !s.devMode() {
+		if !s.DevMode() {
 			checkListeners(&r, next, live)
 		}
 		s.checkEndpoints(&r, c, next, live)
@@ -73,7 +76,6 @@ func (s *Start) CheckConfig(ctx context.Context, c Cluster, live *Running, rejec
 }
 
 var (
-	devFlag = regexp.MustCompile(`\s--?dev\b`)
 	// templateSyntax matches what can make a template invalid HCL until it is rendered.
 	templateSyntax = regexp.MustCompile(`\{\{|\{%|<%|\$`)
 	errorPosition  = regexp.MustCompile(`\b(\d+):\d+`)
@@ -81,11 +83,9 @@ var (
 	copies = regexp.MustCompile(`(?m)(?:^|-e?c )\s*cp\s+(?:-\w+\s+)*(/[\w./-]+)\s+[^\s|]+\s*(?:;|&&|$)`)
 )
 
-func (s *Start) devMode() bool { return devFlag.MatchString(s.script(s.Vault())) }
-
 // checkFileSyntax parses the files that Vault loads. Rendering can repair a template, except for a repeated setting or
 // an unbalanced brace.
-func checkFileSyntax(r *Report, config Config, rejectsRepeated bool) {
+func checkFileSyntax(r *Report, config podspec.Config, rejectsRepeated bool) {
 	for _, f := range config.Files {
 		err := CheckSyntax(string(f.Data))
 		repeated := errors.Is(err, ErrRepeated)
@@ -107,13 +107,13 @@ func checkFileSyntax(r *Report, config Config, rejectsRepeated bool) {
 
 // checkCopiedFiles reports a file that the start script copies and that its Secret or ConfigMap lacks.
 func (s *Start) checkCopiedFiles(r *Report) {
-	script := s.script(s.Vault())
+	script := s.Script(s.Vault())
 	for _, at := range copies.FindAllStringSubmatchIndex(script, -1) {
 		name := script[at[2]:at[3]]
 		if before := script[:at[0]]; strings.Contains(before, "if ") || strings.Contains(before, "case ") {
 			return
 		}
-		if f, err := s.open(name); errors.Is(err, errNoFile) && !s.Contents[f.Source].missing() && (strings.HasSuffix(name, ".hcl") || strings.HasSuffix(name, ".json")) {
+		if f, err := s.FileAt(name); errors.Is(err, podspec.ErrNoFile) && !s.Contents[f.Source].Missing() && podspec.HasConfigExtension(name) {
 			r.failMissingFile(ConfigFiles, f.Source, name, "the command of container "+s.Container)
 		}
 	}
@@ -132,5 +132,20 @@ func (s *Start) checkHighAvailability(r *Report, next stanzas, live *Running) {
 	registered := current.config.Has("service_registration") || !current.hasConfig() && current.pod.Labels[live.traits.Product+"-version"] != ""
 	if registered && live.traits.ActiveRoute && !next.Has("service_registration") {
 		r.fail("service-registration-removed", Settings, storage.File.Name, "has no service_registration, but the pods run with it, so a restarted pod would not get the label %s and clients of the active Service could not reach it", live.traits.ActiveLabel)
+	}
+}
+
+// checkConfigFiles reports files that Vault's command loads and that their Secret or ConfigMap lacks.
+func (s *Start) checkConfigFiles(r *Report) {
+	vault := s.Vault()
+	command := strings.Join(slices.Concat(vault.Command, vault.Args), " ")
+	named, _, _ := podspec.ConfigPaths(command)
+	if strings.Contains(command, "[ ") || strings.Contains(command, "test -") { // it may load a file only if that exists
+		return
+	}
+	for _, at := range named {
+		if f, err := s.FileAt(at); errors.Is(err, podspec.ErrNoFile) && podspec.HasConfigExtension(at) {
+			r.failMissingFile(ConfigFiles, f.Source, at, "Vault's --config flag")
+		}
 	}
 }

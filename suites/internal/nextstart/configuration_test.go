@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 )
 
 // usePostgreSQL restarts the pods on PostgreSQL, with its URL in a Secret.
@@ -131,7 +133,7 @@ func TestCheckConfig(t *testing.T) {
 func TestReadEnvironment(t *testing.T) {
 	t.Setenv("FROM_SECRET", "two\nlines")
 	r := running{shell: localShell}
-	r.readEnvironment(t.Context(), []Variable{
+	r.readEnvironment(t.Context(), []podspec.Variable{
 		{EnvVar: corev1.EnvVar{Name: "FROM_SECRET"}, Source: sealObject},
 		{EnvVar: corev1.EnvVar{Name: "NEW_VARIABLE"}, Source: sealObject},
 		{EnvVar: corev1.EnvVar{Name: "not.a-name"}, Source: sealObject},
@@ -150,7 +152,7 @@ func TestOnlyAnUnchangedCopyStandsForItsOriginal(t *testing.T) {
 		copies + starts: "/vault/config/vault.hcl /vault/config/extra.hcl",
 		copies + "sed -i s/POD/$HOSTNAME/ /tmp/vault.hcl\n" + starts: "/tmp/vault.hcl /vault/config/extra.hcl",
 	} {
-		named, _ := configPaths(script)
+		named, _, _ := podspec.ConfigPaths(script)
 		if got := strings.Join(named, " "); got != want {
 			t.Errorf("the script\n%sloads %s, want %s", script, got, want)
 		}

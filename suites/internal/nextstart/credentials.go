@@ -10,6 +10,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
@@ -44,26 +45,26 @@ var (
 func (s *Start) CheckCredentials(live *Running) Report {
 	var r Report
 	config := s.Config()
-	next := config.stanzas()
+	next := parse(config)
 	for _, f := range slices.Concat(config.Files, config.Scripted) {
-		if root, err := vaulthcl.Parse(vaulthcl.File{Name: f.Name()}, string(f.Data)); err == nil && !f.inSecret() {
+		if root, err := vaulthcl.Parse(vaulthcl.File{Name: f.Name()}, string(f.Data)); err == nil && !f.InSecret() {
 			s.checkStanzaCredentials(&r, root.Blocks.Named("storage", "backend", "ha_storage", "ha_backend", "seal", "kms", "hsm", "service_registration", "telemetry"))
 		}
 	}
 	for _, c := range slices.Concat(s.Spec.InitContainers, s.Spec.Containers) {
 		s.checkContainerCredentials(&r, c)
 	}
-	files, _ := s.mountedFiles(s.Vault())
+	files, _ := s.MountedFiles(s.Vault())
 	for _, f := range files {
-		if !f.inSecret() && credentialFile.Match(f.Data) && !f.IsConfig() {
+		if !f.InSecret() && credentialFile.Match(f.Data) && !f.IsConfig() {
 			r.failFor(plainCredential.Of(f.Key).With(f.Path), Credentials, f.Name(), "has a private key or a credential, which anyone who can read the ConfigMap can use")
 		}
 	}
 	for _, b := range slices.Concat(next.EffectiveStorage(), next.HAStorage, next.DeclaredSeals, next.ServiceRegistration) {
 		s.checkConnection(&r, b, next, live)
 	}
-	if kind := s.variable(spellings("VAULT_SEAL_TYPE")...); kind.Value != "" && len(next.Seals) == 0 {
-		s.checkConnection(&r, vaulthcl.Block{Name: "seal", Type: kind.Value, File: vaulthcl.File{Name: kind.origin()}}, next, live)
+	if kind := s.Variable(spellings("VAULT_SEAL_TYPE")...); kind.Value != "" && len(next.Seals) == 0 {
+		s.checkConnection(&r, vaulthcl.Block{Name: "seal", Type: kind.Value, File: vaulthcl.File{Name: kind.Origin()}}, next, live)
 	}
 	for _, l := range vaulthcl.TCPListeners(next.Listeners) {
 		checkForwardedHeaders(&r, l)
@@ -110,8 +111,8 @@ func (s *Start) checkStanzaCredentials(r *Report, blocks vaulthcl.Blocks) {
 func (s *Start) checkContainerCredentials(r *Report, c corev1.Container) {
 	for _, v := range s.Variables(c) {
 		named := slices.Contains(CredentialVariables, v.Name) && s.isCredential(v.Value)
-		if v.Source.Kind != Secret && (named || strings.HasSuffix(v.Name, "_PG_CONNECTION_URL") && s.embedsCredential(v.Value)) {
-			r.failFor(plainCredential.Of(v.Name).With(c.Name), Credentials, v.origin(), "container %s gets this credential in plain text, which anyone who can read the manifests can use", c.Name)
+		if v.Source.Kind != podspec.Secret && (named || strings.HasSuffix(v.Name, "_PG_CONNECTION_URL") && s.embedsCredential(v.Value)) {
+			r.failFor(plainCredential.Of(v.Name).With(c.Name), Credentials, v.Origin(), "container %s gets this credential in plain text, which anyone who can read the manifests can use", c.Name)
 		}
 	}
 	for _, m := range assignedCredential.FindAllStringSubmatch(strings.Join(slices.Concat(c.Command, c.Args), " "), -1) {
@@ -132,9 +133,9 @@ func (s *Start) checkConnection(r *Report, b vaulthcl.Block, next stanzas, live 
 		exposed = "its credentials and the key that decrypts Vault's root key"
 	}
 	where, skips := b.File.Name, b.Enabled("tls_skip_verify")
-	if v := s.variable(spellings("VAULT_SKIP_VERIFY")...); b.Type == "transit" && !slices.ContainsFunc(transitTLSSettings, b.Has) {
+	if v := s.Variable(spellings("VAULT_SKIP_VERIFY")...); b.Type == "transit" && !slices.ContainsFunc(transitTLSSettings, b.Has) {
 		skips, _ = strconv.ParseBool(v.Value)
-		where = v.origin()
+		where = v.Origin()
 	}
 	address, how := s.plaintextConnection(b)
 	if skips && how == "" {

@@ -8,6 +8,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -16,7 +17,7 @@ import (
 func (s *Start) CheckData() Report {
 	var r Report
 	config := s.Config()
-	next := config.stanzas()
+	next := parse(config)
 	storage, found := next.EffectiveStorage().Last()
 	if !found && next.incomplete != nil {
 		r.skip(Storage, "what deletes the data", next.incomplete)
@@ -31,14 +32,14 @@ func (s *Start) CheckData() Report {
 	if at == "" {
 		return r
 	}
-	mount, _ := MountOf(s.Vault(), at)
+	mount, _ := podspec.MountOf(s.Vault(), at)
 	var volume corev1.Volume
 	if mount != nil {
-		volume = volumeNamed(s.Spec, mount.Name)
+		volume = podspec.VolumeNamed(s.Spec, mount.Name)
 	}
 	switch where := s.workloadName(); {
 	case mount == nil, volume.EmptyDir != nil, volume.Ephemeral != nil:
-		if exact && slices.ContainsFunc(config.Scripted, func(f File) bool { return f.Name() == storage.File.Name }) {
+		if exact && slices.ContainsFunc(config.Scripted, func(f podspec.File) bool { return f.Name() == storage.File.Name }) {
 			r.failFor(DataInPod, Storage, storage.File.Name, "the storage path %s is not on a PVC, so the data is deleted with the pod", at)
 		}
 		return r
@@ -73,7 +74,7 @@ func (s *Start) checkSubPath(r *Report, mount corev1.VolumeMount) {
 // literalParent returns the directories of an absolute path up to its first placeholder; empty if there are none.
 func literalParent(at string) string {
 	for path.IsAbs(at) && at != "/" {
-		if literal(at) {
+		if podspec.Literal(at) {
 			return at
 		}
 		at = path.Dir(at)
@@ -117,21 +118,14 @@ func (s *Start) checkDeletions(r *Report, storage, at string) {
 		data = []string{path.Join(at, "vault.db"), path.Join(at, "raft/raft.db")}
 	}
 	for _, c := range slices.Concat(s.Spec.InitContainers, s.Spec.Containers) {
-		commands := s.commandsOf(c)
-		if hooks := c.Lifecycle; hooks != nil {
-			for _, hook := range []*corev1.LifecycleHandler{hooks.PostStart, hooks.PreStop} {
-				if hook != nil && hook.Exec != nil {
-					commands = append(commands, unconditional(hook.Exec.Command, Object{})...)
-				}
-			}
-		}
+		commands := slices.Concat(s.CommandsOf(c, podspec.Main), s.CommandsOf(c, podspec.PostStart), s.CommandsOf(c, podspec.PreStop))
 		for _, one := range commands {
-			if len(one.words) < 2 || path.Base(one.words[0]) != "rm" {
+			if len(one.Words) < 2 || path.Base(one.Words[0]) != "rm" {
 				continue
 			}
-			recursive := slices.ContainsFunc(one.words, recursiveFlag.MatchString)
-			for _, word := range one.words[1:] {
-				if path.IsAbs(word) && removesData(s.pathInVault(c, word), data, recursive) {
+			recursive := slices.ContainsFunc(one.Words, recursiveFlag.MatchString)
+			for _, word := range one.Words[1:] {
+				if path.IsAbs(word) && removesData(s.PathInVault(c, word), data, recursive) {
 					r.failFor(dataWiped.Of(c.Name).With(word), Storage, s.workloadName(), "a command of container %s deletes %.80s unconditionally, so every restart of a pod deletes its data", c.Name, word)
 				}
 			}
@@ -158,27 +152,27 @@ func (s *Start) checkDataWritable(r *Report, next stanzas) {
 		return
 	}
 	at := s.dataPath(storage)
-	mount, _ := MountOf(s.Vault(), at)
+	mount, _ := podspec.MountOf(s.Vault(), at)
 	if at == "" || mount == nil {
 		return
 	}
-	v := volumeNamed(s.Spec, mount.Name)
-	if mount.ReadOnly || len(volumeReferences(v, s.Namespace)) > 0 || v.PersistentVolumeClaim != nil && v.PersistentVolumeClaim.ReadOnly {
+	v := podspec.VolumeNamed(s.Spec, mount.Name)
+	if mount.ReadOnly || len(podspec.VolumeReferences(v, s.Namespace)) > 0 || v.PersistentVolumeClaim != nil && v.PersistentVolumeClaim.ReadOnly {
 		r.failFor(readOnlyData, Storage, storage.File.Name, "the storage path %s is on volume %s, which is read-only, so Vault could not store its data", at, mount.Name)
 	}
 }
 
 // DataClaim returns the PVC with Vault's data, unless that comes from volumeClaimTemplates.
 func (s *Start) DataClaim() string {
-	if mount, _ := MountOf(s.Vault(), s.DataPath()); mount != nil && volumeNamed(s.Spec, mount.Name).PersistentVolumeClaim != nil {
-		return volumeNamed(s.Spec, mount.Name).PersistentVolumeClaim.ClaimName
+	if mount, _ := podspec.MountOf(s.Vault(), s.DataPath()); mount != nil && podspec.VolumeNamed(s.Spec, mount.Name).PersistentVolumeClaim != nil {
+		return podspec.VolumeNamed(s.Spec, mount.Name).PersistentVolumeClaim.ClaimName
 	}
 	return ""
 }
 
 // checkClaimWritable reports a new PVC that Vault could not write to.
 func (s *Start) checkClaimWritable(r *Report, c Cluster) {
-	mount, _ := MountOf(s.Vault(), s.DataPath())
+	mount, _ := podspec.MountOf(s.Vault(), s.DataPath())
 	claims := slices.DeleteFunc(slices.Clone(s.workload.claims), func(claim corev1.PersistentVolumeClaim) bool { return mount == nil || claim.Name != mount.Name })
 	if name := s.DataClaim(); name != "" {
 		if claim, err := c.claim(name); err == nil {

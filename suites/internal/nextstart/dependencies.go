@@ -12,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
@@ -19,7 +20,7 @@ import (
 // accepted by the clients and peers that accept the current one.
 func (s *Start) CheckFiles(ctx context.Context, c Cluster, live *Running, plugins Catalog, now time.Time) Report {
 	var r Report
-	next := s.Config().stanzas()
+	next := s.stanzas()
 	s.checkObjects(&r)
 	objects := len(r.Defects)
 	if s.checkTLS(&r, next, now); len(r.Defects) == objects {
@@ -32,7 +33,7 @@ func (s *Start) CheckFiles(ctx context.Context, c Cluster, live *Running, plugin
 	s.checkClaims(&r, c, live)
 	for object, content := range s.Contents {
 		for i, d := range r.Defects {
-			if content.missing() && d.Topic == RequiredObjects && d.Where == object.String() {
+			if content.Missing() && d.Topic == RequiredObjects && d.Where == object.String() {
 				r.Defects[i].Topic = MissingObjects
 			}
 		}
@@ -55,15 +56,15 @@ func (s *Start) checkUnmounted(ctx context.Context, r *Report, next stanzas, liv
 	for _, l := range all {
 		for _, setting := range []string{listenerTLS.cert, listenerTLS.key} {
 			name := l.Attributes[setting]
-			if mount, _ := MountOf(s.Vault(), name); l.Plaintext || mount != nil || !path.IsAbs(name) || !literal(name) || s.scriptsMention(path.Dir(name)) {
+			if mount, _ := podspec.MountOf(s.Vault(), name); l.Plaintext || mount != nil || !path.IsAbs(name) || !podspec.Literal(name) || s.scriptsMention(path.Dir(name)) {
 				continue
 			}
 			if onlyManifests {
 				if stockImage.MatchString(s.Vault().Image) && !injectedFile.MatchString(name) {
 					r.failFor(notMounted.Of(path.Dir(name)).With(path.Base(name)), TLS, l.File.Name, "%s is %s, which is on no volume, and the image has no such file", setting, name)
 				}
-			} else if mount, _ := MountOf(current.vault, name); mount != nil {
-				if !s.upToDate(current.pod) && slices.ContainsFunc(volumeReferences(volumeNamed(current.pod.Spec, mount.Name), s.Namespace), func(ref reference) bool { return ref.Name != "" }) {
+			} else if mount, _ := podspec.MountOf(current.vault, name); mount != nil {
+				if !s.upToDate(current.pod) && slices.ContainsFunc(podspec.VolumeReferences(podspec.VolumeNamed(current.pod.Spec, mount.Name), s.Namespace), func(ref podspec.Reference) bool { return ref.Name != "" }) {
 					r.fail("tls-volume-removed/"+setting, TLS, s.workloadName(), "no longer mounts volume %s, which provides %s for %s", mount.Name, name, setting)
 				}
 			} else if found, err := current.shell(ctx, fileExists, name); err != nil {
@@ -78,12 +79,12 @@ func (s *Start) checkUnmounted(ctx context.Context, r *Report, next stanzas, liv
 // checkOtherFiles looks for the license, and for the credentials and certificates of the storage and the seal.
 func (s *Start) checkOtherFiles(r *Report, next stanzas) {
 	require := func(name, user string) {
-		if f, err := s.open(name); name != "" && errors.Is(err, errNoFile) {
+		if f, err := s.FileAt(name); name != "" && errors.Is(err, podspec.ErrNoFile) {
 			r.failMissingFile(RequiredObjects, f.Source, name, user)
 		}
 	}
-	if license := s.variable("VAULT_LICENSE", "VAULT_LICENSE_PATH"); license.Name == "VAULT_LICENSE_PATH" {
-		require(license.Value, license.origin())
+	if license := s.Variable("VAULT_LICENSE", "VAULT_LICENSE_PATH"); license.Name == "VAULT_LICENSE_PATH" {
+		require(license.Value, license.Origin())
 	} else if name, _ := next.Setting("license_path"); license.Name == "" && license.Err == nil {
 		require(name, "license_path")
 	}
@@ -92,8 +93,8 @@ func (s *Start) checkOtherFiles(r *Report, next stanzas) {
 		case "gcpckms", "gcs", "spanner":
 			if name := one.Attributes["credentials"]; name != "" {
 				require(name, "the setting credentials")
-			} else if v := s.variable("GOOGLE_APPLICATION_CREDENTIALS"); v.Err == nil {
-				require(v.Value, v.origin())
+			} else if v := s.Variable("GOOGLE_APPLICATION_CREDENTIALS"); v.Err == nil {
+				require(v.Value, v.Origin())
 			}
 		case "consul", "etcd", "mysql":
 			if one.Type != "consul" || one.Attributes["scheme"] == "https" || strings.HasPrefix(one.Attributes["address"], "https://") {

@@ -7,6 +7,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 )
 
 func TestCheckFiles(t *testing.T) {
@@ -15,9 +17,9 @@ func TestCheckFiles(t *testing.T) {
 		"only manifests":        {(*deployment).manifestsOnly, nil},
 		"a renewed certificate": {func(d *deployment) { d.issue(d.ca, 20*time.Hour, podNames...) }, nil},
 		"a wrong key":           {func(d *deployment) { d.Contents[tlsObject].Data["tls.key"] = newPair(d.t).Key }, []string{"fail Secret vault/tls, key tls.key: the private key does not match"}},
-		"a missing Secret":      {func(d *deployment) { d.Contents[sealObject] = Content{Err: errNotFound} }, []string{"fail (missing objects)"}},
+		"a missing Secret":      {func(d *deployment) { d.Contents[sealObject] = podspec.Content{Err: errNotFound} }, []string{"fail (missing objects)"}},
 		"a missing key":         {func(d *deployment) { delete(d.Contents[sealObject].Data, "token") }, []string{"fail (required objects)"}},
-		"a forbidden Secret":    {func(d *deployment) { d.Contents[tlsObject] = Content{Err: errForbidden} }, []string{"gap lacks permission", "gap lacks permission"}},
+		"a forbidden Secret":    {func(d *deployment) { d.Contents[tlsObject] = podspec.Content{Err: errForbidden} }, []string{"gap lacks permission", "gap lacks permission"}},
 		"another CA":            {func(d *deployment) { d.issue(d.otherCA(), time.Hour, podNames...) }, []string{"fail leader_ca_cert_file (Secret vault/tls, key ca.crt) accepts"}},
 		"another CA that is trusted": {func(d *deployment) {
 			other := d.otherCA()
@@ -75,7 +77,7 @@ func TestCheckReload(t *testing.T) {
 		}, []string{"fail delete the pods one at a time"}},
 		"a wrong key": {func(d *deployment) { renew(d); d.Contents[tlsObject].Data["tls.key"] = newPair(d.t).Key }, []string{"fail fix that first"}},
 		"a forbidden Secret": {func(d *deployment) {
-			d.Contents[tlsObject], d.files = Content{Err: errForbidden}, nil
+			d.Contents[tlsObject], d.files = podspec.Content{Err: errForbidden}, nil
 		}, []string{"gap lacks permission"}},
 		"a CSI volume": {func(d *deployment) {
 			renew(d)

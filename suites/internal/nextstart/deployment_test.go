@@ -16,6 +16,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/issuer"
 	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -131,9 +132,9 @@ func (d *deployment) start() {
 // manifestsOnly leaves a Vault that does not run.
 func (d *deployment) manifestsOnly() { d.live, d.claims, d.classes = &Running{}, nil, nil }
 
-func (d *deployment) touch(o Object, ago time.Duration) {
+func (d *deployment) touch(o podspec.Object, ago time.Duration) {
 	content := d.Contents[o]
-	content.changed = d.now.Add(-ago)
+	content.Changed = d.now.Add(-ago)
 	d.Contents[o] = content
 }
 

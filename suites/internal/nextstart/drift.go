@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
@@ -16,12 +17,12 @@ import (
 const maxDifferences = 10
 
 // checkDrift warns about the changes that take effect at the next start and are not known to break it.
-func (s *Start) checkDrift(r *Report, config Config, next stanzas, live *Running) {
+func (s *Start) checkDrift(r *Report, config podspec.Config, next stanzas, live *Running) {
 	// The pod that started first has missed the most changes.
 	oldest := slices.MinFunc(live.responding(), func(a, b *running) int { return a.started().Compare(b.started()) })
-	var changed []File
+	var changed []podspec.File
 	for _, f := range config.Files {
-		if at := s.Contents[f.Source].changed; !at.IsZero() && at.After(oldest.started()) {
+		if at := s.Contents[f.Source].Changed; !at.IsZero() && at.After(oldest.started()) {
 			changed = append(changed, f)
 		}
 	}
@@ -32,14 +33,14 @@ func (s *Start) checkDrift(r *Report, config Config, next stanzas, live *Running
 		}
 	case len(changed) > 0:
 		r.Warn("%s was modified at %s, after pod %s started; the pod has no readable copy of its configuration, so only the settings that Vault reports were compared",
-			changed[0].Source, s.Contents[changed[0].Source].changed.UTC().Format(time.RFC3339), oldest.pod.Name)
+			changed[0].Source, s.Contents[changed[0].Source].Changed.UTC().Format(time.RFC3339), oldest.pod.Name)
 	}
 	s.checkVariableDrift(r, oldest)
 }
 
 // checkVariableDrift names the variables from Secrets and ConfigMaps that have changed, without their values.
 func (s *Start) checkVariableDrift(r *Report, current *running) {
-	latest := map[string]Variable{}
+	latest := map[string]podspec.Variable{}
 	for _, v := range s.Variables(s.Vault()) {
 		latest[v.Name] = v
 	}
@@ -51,8 +52,8 @@ func (s *Start) checkVariableDrift(r *Report, current *running) {
 		case v.Err != nil:
 			r.skip(Settings, "the variables", v.Err)
 		case observed && before != v.Value:
-			r.Warn("%s has changed since pod %s started; confirm that the new value works before a pod restarts", v.origin(), current.pod.Name)
-		case !observed && s.Contents[v.Source].changed.After(current.started()):
+			r.Warn("%s has changed since pod %s started; confirm that the new value works before a pod restarts", v.Origin(), current.pod.Name)
+		case !observed && s.Contents[v.Source].Changed.After(current.started()):
 			r.skip(Settings, "the variables from "+v.Source.String(), errors.New("it was modified after pod "+current.pod.Name+" started, and the running values require pods/exec"))
 		}
 	}
@@ -92,7 +93,7 @@ func differences(before, next vaulthcl.Attributes) []string {
 	var found []string
 	for _, name := range sortedNames(names) {
 		switch {
-		case before[name] == next[name], !literal(next[name]):
+		case before[name] == next[name], !podspec.Literal(next[name]):
 		case len(found) == maxDifferences:
 			return append(found, "and more")
 		case harmlessValue.MatchString(name) && !credentialName.MatchString(name):

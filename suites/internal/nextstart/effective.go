@@ -8,6 +8,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
@@ -86,15 +87,15 @@ func spellings(variable string) []string {
 
 // nextValue returns what a pod would get for a variable, or else for the setting that a file has.
 func (s *Start) nextValue(pod corev1.Pod, current *running, variable, inFile string, file vaulthcl.File) effective {
-	v := s.variable(spellings(variable)...)
-	if v.Err != nil || strings.Contains(s.script(s.Vault()), strings.TrimPrefix(variable, "VAULT")+"=") {
+	v := s.Variable(spellings(variable)...)
+	if v.Err != nil || strings.Contains(s.Script(s.Vault()), strings.TrimPrefix(variable, "VAULT")+"=") {
 		return effective{}
 	}
 	var all []corev1.EnvVar
 	if v.Name == "" && !current.declared && s.upToDate(current.pod) { // a webhook may add it
 		for _, e := range current.vault.Env {
-			if _, fromObject := envReference(e, ""); !fromObject && slices.Contains(spellings(variable), e.Name) {
-				v, all = Variable{EnvVar: e}, slices.Clone(current.vault.Env)
+			if _, fromObject := podspec.EnvReference(e, ""); !fromObject && slices.Contains(spellings(variable), e.Name) {
+				v, all = podspec.Variable{EnvVar: e}, slices.Clone(current.vault.Env)
 			}
 		}
 	}
@@ -102,12 +103,12 @@ func (s *Start) nextValue(pod corev1.Pod, current *running, variable, inFile str
 		all = append(all, one.EnvVar)
 	}
 	if value := expand(all, pod)[v.Name]; value != "" {
-		return effective{value, v.origin(), !strings.Contains(value, "$(")}
+		return effective{value, v.Origin(), !strings.Contains(value, "$(")}
 	}
 	if inFile == "" {
 		return effective{where: "Vault's configuration", known: true}
 	}
-	return effective{inFile, file.Name, literal(inFile)}
+	return effective{inFile, file.Name, podspec.Literal(inFile)}
 }
 
 // value returns what the pod started with for a variable, or else for the setting that its configuration has.

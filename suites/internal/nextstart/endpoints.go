@@ -8,6 +8,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
@@ -29,7 +30,7 @@ func (s *Start) checkEndpoints(r *Report, c Cluster, next stanzas, live *Running
 			continue
 		}
 		loaded, _ := slices.Concat(current.config.Storage, current.config.Seals).OfType(one.Type).Last()
-		now := effective{one.Attributes[e.name], one.File.Name, literal(one.Attributes[e.name]) || e.name == "connection_url"}
+		now := effective{one.Attributes[e.name], one.File.Name, podspec.Literal(one.Attributes[e.name]) || e.name == "connection_url"}
 		before, known := loaded.Attributes[e.name], current.hasConfig()
 		// The variable of PostgreSQL overrides the file, and the others are only defaults.
 		if e.variable != "" && (one.Type == "postgresql" || now.value == "") {
@@ -41,14 +42,14 @@ func (s *Start) checkEndpoints(r *Report, c Cluster, next stanzas, live *Running
 			before, known = current.value(e.variable, before)
 		}
 		to, from := parseEndpoint(now.value), parseEndpoint(before)
-		if !now.known || to == nil || !literal(to.Host+to.Path) || known && from != nil && from.Host == to.Host && from.Path == to.Path {
+		if !now.known || to == nil || !podspec.Literal(to.Host+to.Path) || known && from != nil && from.Host == to.Host && from.Path == to.Path {
 			continue
 		}
 		_, _, err := s.serviceOf(c, live, to.Hostname())
 		if current.declared {
 			err = nil // other manifests may have the Service
 		}
-		switch changed := known && from != nil && (!current.declared || literal(from.Host+from.Path)); {
+		switch changed := known && from != nil && (!current.declared || podspec.Literal(from.Host+from.Path)); {
 		case changed && one.Type == "postgresql" && from.Path != to.Path:
 			r.fail("database-changed", Storage, now.where, "the database in %s is %q, but the pods run with %q, so a restarted pod would not find Vault's data", e.name, strings.TrimPrefix(to.Path, "/"), strings.TrimPrefix(from.Path, "/"))
 		case changed && err != nil && !errors.Is(err, errUnknown):

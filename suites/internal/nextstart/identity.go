@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
@@ -34,13 +35,13 @@ func (s *Start) checkIdentity(r *Report, topic Topic, next vaulthcl.Block, curre
 		value, where := next.Attributes[one.name], next.File.Name
 		before, known := current.setting(loaded, next.Type, one)
 		if one.variable != "" {
-			if v := s.variable(one.variable); v.Err != nil {
+			if v := s.Variable(one.variable); v.Err != nil {
 				r.skip(topic, what, v.Err)
 				continue
 			} else if v.Value != "" {
 				// An object may have changed since the pod started, and the pod's spec does not show the old value.
 				_, observed := current.environment[v.Name]
-				value, where, known = v.Value, v.origin(), known && (v.Source.Name == "" || observed || current.declared && before != "")
+				value, where, known = v.Value, v.Origin(), known && (v.Source.Name == "" || observed || current.declared && before != "")
 			}
 		}
 		value, before = strings.Trim(cmp.Or(value, one.fallback), "/"), strings.Trim(cmp.Or(before, one.fallback), "/")
@@ -48,7 +49,7 @@ func (s *Start) checkIdentity(r *Report, topic Topic, next vaulthcl.Block, curre
 		case value == before && known:
 		case !known:
 			r.skip(topic, what, fmt.Errorf("cannot read the values that pod %s started with", current.pod.Name))
-		case !literal(value):
+		case !podspec.Literal(value):
 			r.skip(topic, what, fmt.Errorf("%s may be filled in at startup", one.name))
 		default:
 			r.failWith("setting-changed/"+one.name, next.Type+":"+before+"-to-"+value, topic, where, "%s of %s %q is %q, but the pods run with %q", one.name, topic, next.Type, value, before)

@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -50,29 +51,29 @@ func ReadJobs(ctx context.Context, t *target.Target) (all []Job, _ error) {
 // CheckJobs reports the Jobs that always delete a PVC with Vault's data.
 func (s *Start) CheckJobs(jobs []Job) (r Report) {
 	for _, job := range jobs {
-		if slices.ContainsFunc(unconditional(job.command, Object{}), s.deletesClaim) {
+		if slices.ContainsFunc(podspec.Unconditional(job.command, podspec.Object{}), s.deletesClaim) {
 			r.failFor(claimsDeletedByJob.Of(job.name), Storage, job.name, "its command deletes a PVC that has Vault's data")
 		}
 	}
 	return r
 }
 
-func (s *Start) deletesClaim(c command) bool {
-	mount, _ := MountOf(s.Vault(), s.DataPath())
-	if mount == nil || !slices.Contains(c.words, "delete") || path.Base(c.words[0]) != "kubectl" {
+func (s *Start) deletesClaim(c podspec.Command) bool {
+	mount, _ := podspec.MountOf(s.Vault(), s.DataPath())
+	if mount == nil || !slices.Contains(c.Words, "delete") || path.Base(c.Words[0]) != "kubectl" {
 		return false
 	}
 	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
 	flags.ParseErrorsAllowlist.UnknownFlags, flags.Usage = true, func() {}
 	namespace, selector, all := flags.StringP("namespace", "n", s.Namespace, ""), flags.StringP("selector", "l", "", ""), flags.Bool("all", false, "")
-	if flags.Parse(c.words) != nil || *namespace != s.Namespace && literal(*namespace) || strings.Contains(strings.Join(c.words, " "), "--dry-run") {
+	if flags.Parse(c.Words) != nil || *namespace != s.Namespace && podspec.Literal(*namespace) || strings.Contains(strings.Join(c.Words, " "), "--dry-run") {
 		return false
 	}
-	words := strings.FieldsFunc(strings.Join(c.words, ","), func(r rune) bool { return r == ',' || r == '/' })
+	words := strings.FieldsFunc(strings.Join(c.Words, ","), func(r rune) bool { return r == ',' || r == '/' })
 	parsed, err := labels.Parse(*selector)
 	return slices.ContainsFunc(words, func(word string) bool { return word == "pvc" || strings.HasPrefix(word, "persistentvolumeclaim") }) &&
 		slices.ContainsFunc(s.pods(), func(pod corev1.Pod) bool {
-			claim := volumeNamed(pod.Spec, mount.Name).PersistentVolumeClaim
+			claim := podspec.VolumeNamed(pod.Spec, mount.Name).PersistentVolumeClaim
 			return claim != nil && (*all || slices.Contains(words, claim.ClaimName) || err == nil && !parsed.Empty() && parsed.Matches(labels.Set(pod.Labels)))
 		})
 }

@@ -20,6 +20,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/bounded"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
@@ -44,7 +45,7 @@ func (s *Start) CheckJoin(c Cluster, live *Running, now time.Time) Report {
 	var r Report
 	c = c.reporting(&r)
 	s.checkStorageClasses(&r, c)
-	next := s.Config().stanzas()
+	next := s.stanzas()
 	storage, only := next.OnlyStorage()
 	joins := joinsOf(next)
 	switch {
@@ -74,7 +75,7 @@ func (s *Start) CheckJoin(c Cluster, live *Running, now time.Time) Report {
 var joinsRaft = regexp.MustCompile(`raft[ /-]join|--raft\b`)
 
 func (s *Start) joinsByScript() bool {
-	return slices.ContainsFunc(slices.Concat(s.Spec.Containers, s.Spec.InitContainers), func(c corev1.Container) bool { return joinsRaft.MatchString(s.script(c)) })
+	return slices.ContainsFunc(slices.Concat(s.Spec.Containers, s.Spec.InitContainers), func(c corev1.Container) bool { return joinsRaft.MatchString(s.Script(c)) })
 }
 
 // checkJoins requires one working retry_join block for each pod that leads to another pod. Vault tries them all.
@@ -223,7 +224,7 @@ func (s *Start) joinDestination(c Cluster, live *Running, join vaulthcl.RetryJoi
 	if join.LeaderAddress == "" {
 		return s.autoJoinDestination(join)
 	}
-	if !literal(join.LeaderAddress) {
+	if !podspec.Literal(join.LeaderAddress) {
 		return nil, destination{}, fmt.Errorf("%w: the address is filled in at startup", errUnknown)
 	}
 	u, err := url.Parse(join.LeaderAddress)
@@ -249,7 +250,7 @@ func (s *Start) autoJoinDestination(join vaulthcl.RetryJoin) (*url.URL, destinat
 		arguments[match[1]] = strings.Trim(match[2], `"`)
 	}
 	selector, err := labels.ConvertSelectorToLabelsMap(arguments["label_selector"])
-	if arguments["provider"] != "k8s" || err != nil || !literal(join.AutoJoin) || arguments["kubeconfig"] != "" || cmp.Or(arguments["namespace"], "default") != s.Namespace {
+	if arguments["provider"] != "k8s" || err != nil || !podspec.Literal(join.AutoJoin) || arguments["kubeconfig"] != "" || cmp.Or(arguments["namespace"], "default") != s.Namespace {
 		return nil, destination{}, fmt.Errorf("%w: only a label selector in Vault's namespace is evaluated", errUnknown)
 	}
 	var to destination
@@ -273,7 +274,7 @@ func (s *Start) verifyPeer(chain []*x509.Certificate, join vaulthcl.RetryJoin, n
 	switch {
 	case len(chain) == 0:
 		return fmt.Errorf("%w: the listener's certificate cannot be read", errUnknown)
-	case !literal(name) || name == podIP && len(chain[0].IPAddresses) > 0:
+	case !podspec.Literal(name) || name == podIP && len(chain[0].IPAddresses) > 0:
 		return fmt.Errorf("%w: the server name is known only at startup", errUnknown)
 	case name == podIP:
 		return errors.New("the certificate is not valid for the pods' IP addresses; set leader_tls_servername")
@@ -282,7 +283,7 @@ func (s *Start) verifyPeer(chain []*x509.Certificate, join vaulthcl.RetryJoin, n
 	}
 	ca, source := []byte(join.Attributes["leader_ca_cert"]), "leader_ca_cert"
 	if join.Attributes[joinTLS.ca] != "" {
-		f, err := s.open(join.Attributes[joinTLS.ca])
+		f, err := s.FileAt(join.Attributes[joinTLS.ca])
 		if err != nil || len(parseChain(f.Data)) == 0 { // CheckFiles reports a missing or invalid file
 			return fmt.Errorf("%w: %s cannot be read", errUnknown, join.Attributes[joinTLS.ca])
 		}
@@ -302,7 +303,7 @@ func (s *Start) verifyPeer(chain []*x509.Certificate, join vaulthcl.RetryJoin, n
 }
 
 func (s *Start) mayTrustOtherCAs() bool {
-	roots := s.variable("SSL_CERT_FILE", "SSL_CERT_DIR")
+	roots := s.Variable("SSL_CERT_FILE", "SSL_CERT_DIR")
 	return !stockImage.MatchString(s.Vault().Image) || roots.Name != "" || roots.Err != nil || s.scriptsMention("cert") ||
 		slices.ContainsFunc(s.Vault().VolumeMounts, func(m corev1.VolumeMount) bool { return strings.HasPrefix(m.MountPath, "/etc/") })
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
@@ -13,7 +14,7 @@ import (
 // tcpListeners returns false if the port or the TLS mode of a listener is filled in at startup.
 func tcpListeners(all vaulthcl.Blocks) (listeners []vaulthcl.Listener, known bool) {
 	listeners = vaulthcl.TCPListeners(all)
-	return listeners, !slices.ContainsFunc(listeners, func(l vaulthcl.Listener) bool { return l.Port == 0 || !literal(l.Attributes["tls_disable"]) })
+	return listeners, !slices.ContainsFunc(listeners, func(l vaulthcl.Listener) bool { return l.Port == 0 || !podspec.Literal(l.Attributes["tls_disable"]) })
 }
 
 // listenerOn returns the listener on a port, and prefers one that other pods can reach.
@@ -40,7 +41,7 @@ func (live *Running) runningListeners() []vaulthcl.Listener {
 // checkReachable reports a configuration without a listener for other pods. A running Vault has checkListeners instead.
 func (s *Start) checkReachable(r *Report, next stanzas, live *Running) {
 	all := vaulthcl.TCPListeners(next.Listeners)
-	if next.incomplete != nil || len(next.Storage) == 0 || s.devMode() || s.proxied(live) || slices.ContainsFunc(all, func(l vaulthcl.Listener) bool { return !l.Loopback || s.substitutes(l.Address) }) {
+	if next.incomplete != nil || len(next.Storage) == 0 || s.DevMode() || s.proxied(live) || slices.ContainsFunc(all, func(l vaulthcl.Listener) bool { return !l.Loopback || s.substitutes(l.Address) }) {
 		return
 	}
 	if len(next.Listeners) == 0 {
@@ -89,7 +90,7 @@ type Client struct {
 
 // CheckClient reports a client that cannot work with the Service, the listener or the certificate that it reaches.
 func (s *Start) CheckClient(r *Report, c Cluster, traits target.Traits, client Client) {
-	listeners, known := tcpListeners(s.Config().stanzas().Listeners)
+	listeners, known := tcpListeners(s.stanzas().Listeners)
 	// A proxy in the pod may change the scheme, and a route may lead to another listener.
 	certain := client.Certain && !s.proxied(NotRunning(traits))
 	to, err := destination{port: traits.Port}, error(nil)

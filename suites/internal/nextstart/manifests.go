@@ -10,18 +10,16 @@ import (
 	"strings"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
-// ErrNotInManifests is the [Content.Err] of an object that the manifests do not contain.
-var ErrNotInManifests = errors.New("it is not in the manifests")
-
 // AbsentError is [ErrNotInManifests] with its object.
-type AbsentError struct{ Object Object }
+type AbsentError struct{ Object podspec.Object }
 
-func (AbsentError) Error() string { return ErrNotInManifests.Error() }
-func (AbsentError) Unwrap() error { return ErrNotInManifests }
+func (AbsentError) Error() string { return podspec.ErrNotInManifests.Error() }
+func (AbsentError) Unwrap() error { return podspec.ErrNotInManifests }
 
 // ReadManifests is like [Read] for a target that was found in manifests. An absent object counts as unreadable instead
 // of missing, because cert-manager, External Secrets or an operator may create it.
@@ -31,10 +29,10 @@ func ReadManifests(ctx context.Context, t *target.Target) (*Start, error) {
 		return nil, err
 	}
 	for o, content := range s.Contents {
-		if content.missing() {
-			s.Contents[o] = Content{Err: AbsentError{o}}
-		} else if o.Kind == ConfigMap && content.Err == nil && !s.usedByVault()[o] { // it may have a sidecar's script
-			s.Contents[o] = get(ctx, t.Client, o)
+		if content.Missing() {
+			s.Contents[o] = podspec.Content{Err: AbsentError{o}}
+		} else if o.Kind == podspec.ConfigMap && content.Err == nil && !s.UsedByVault()[o] { // it may have a sidecar's script
+			s.Contents[o] = podspec.Get(ctx, t.Client, o)
 		}
 	}
 	return s, nil
@@ -46,8 +44,8 @@ func NotRunning(traits target.Traits) *Running {
 }
 
 // Absent returns the required objects that the manifests do not contain.
-func (s *Start) Absent() []Object {
-	return slices.DeleteFunc(Required(s.Spec, s.Namespace), func(o Object) bool { return !errors.Is(s.Contents[o].Err, ErrNotInManifests) })
+func (s *Start) Absent() []podspec.Object {
+	return slices.DeleteFunc(Required(s.Spec, s.Namespace), func(o podspec.Object) bool { return !errors.Is(s.Contents[o].Err, podspec.ErrNotInManifests) })
 }
 
 // DevServer is the cause of every finding that follows from [Start.DevMode].
@@ -56,25 +54,25 @@ var DevServer = conformance.Cause{
 	Problem: "Vault runs in dev mode, and loses its data at every restart", Fix: "Remove -dev from the command, and configure a storage and a TLS listener.",
 }
 
-var devServer = regexp.MustCompile(`\sserver\s(.*\s)?--?dev(-tls)?(\s|$)`)
+var devServer = regexp.MustCompile(`\sserver\s((.|\\\n)*\s)?--?dev(-tls|=true)?([\s;&]|$)`)
 
 // DevMode reports whether Vault starts in dev mode, in which it unseals itself and keeps its data in memory.
-func (s *Start) DevMode() bool { return devServer.MatchString(" " + s.script(s.Vault())) }
+func (s *Start) DevMode() bool { return devServer.MatchString(" " + s.Script(s.Vault())) }
 
 // Declared returns what Vault would report after this start, as far as the configuration shows it.
 func (s *Start) Declared(port int) target.Declared {
 	var d target.Declared
-	all := s.Config().stanzas()
-	if storage := all.EffectiveStorage(); len(storage) > 0 && literal(storage[0].Type) {
+	all := s.stanzas()
+	if storage := all.EffectiveStorage(); len(storage) > 0 && podspec.Literal(storage[0].Type) {
 		d.Storage = storage[len(storage)-1].Type
 	} else if s.DevMode() {
 		d.Storage = "inmem"
 	}
 	d.Standalone = s.standalone(all) || d.Storage == "inmem" && !s.Configures("ha_storage")
-	if listener := s.APIListener(port); listener != nil && literal(listener["tls_disable"]) {
+	if listener := s.APIListener(port); listener != nil && podspec.Literal(listener["tls_disable"]) {
 		d.Plaintext = new(vaulthcl.Attributes(listener).Enabled("tls_disable"))
 	} else if s.DevMode() {
-		d.Plaintext = new(!strings.Contains(s.script(s.Vault()), "-dev-tls"))
+		d.Plaintext = new(!strings.Contains(s.Script(s.Vault()), "-dev-tls"))
 	}
 	d.Seal, _ = s.DeclaredSeal()
 	return d
@@ -82,13 +80,13 @@ func (s *Start) Declared(port int) target.Declared {
 
 // DeclaredSeal returns the type of the seal, or the reason why it is unknown.
 func (s *Start) DeclaredSeal() (string, error) {
-	all, override := s.Config().stanzas(), s.variable("VAULT_SEAL_TYPE", "BAO_SEAL_TYPE")
+	all, override := s.stanzas(), s.Variable("VAULT_SEAL_TYPE", "BAO_SEAL_TYPE")
 	kind := override.Value
 	if len(all.Seals) > 0 {
 		kind = cmp.Or(kind, all.Seals[0].Type)
 	}
 	switch {
-	case !literal(kind), kind == "" && s.ScriptsStorageOrSeal(s.Vault()):
+	case !podspec.Literal(kind), kind == "" && s.ScriptsStorageOrSeal(s.Vault()):
 		return "", errors.New("the seal is configured at startup")
 	case kind != "":
 		return kind, nil
@@ -104,7 +102,7 @@ func (s *Start) DeclaredSeal() (string, error) {
 // configuration has none. A listener that other pods can reach takes precedence over one on loopback.
 func (s *Start) APIListener(port int) map[string]string {
 	var found map[string]string
-	for _, l := range vaulthcl.TCPListeners(s.Config().stanzas().Listeners) {
+	for _, l := range vaulthcl.TCPListeners(s.stanzas().Listeners) {
 		if l.Port != port || found != nil && l.Loopback {
 			continue
 		}
@@ -120,7 +118,7 @@ func (s *Start) APIListener(port int) map[string]string {
 // Configures reports whether the configuration has a top-level stanza with this name.
 func (s *Start) Configures(name string) bool {
 	config := s.Config()
-	return slices.ContainsFunc(slices.Concat(config.Files, config.Scripted), func(f File) bool { return vaulthcl.Declares(string(f.Data), name) })
+	return slices.ContainsFunc(slices.Concat(config.Files, config.Scripted), func(f podspec.File) bool { return vaulthcl.Declares(string(f.Data), name) })
 }
 
 // filledAtStartup matches a line of a template whose value is not known yet.
@@ -131,15 +129,7 @@ var filledAtStartup = regexp.MustCompile(`(?m)^[ \t]*\w+[ \t]*=.*(\$|\{\{|%\w|__
 func (s *Start) ConfigTexts() map[string]string {
 	config, texts := s.Config(), map[string]string{}
 	for _, f := range slices.Concat(config.Files, config.Scripted) {
-		name := f.Source.Name + "/" + f.Key
-		switch {
-		case f.writer != "":
-			name = f.Name()
-		case f.Source.Kind == Secret:
-			name = "Secret " + name
-		case f.Source.Kind == "":
-			name = "variable " + f.Key + ".hcl"
-		}
+		name := f.ID()
 		if texts[name] = string(f.Data); config.Generated {
 			texts[name] = filledAtStartup.ReplaceAllString(texts[name], "")
 		}

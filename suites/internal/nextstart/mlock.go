@@ -26,7 +26,7 @@ func (s *Start) checkMlock(r *Report, next stanzas, live *Running) {
 	}
 	storage, only := next.OnlyStorage()
 	value, _ := next.Setting("disable_mlock")
-	override := s.variable(mlockVariable)
+	override := s.Variable(mlockVariable)
 	if only && storage.Type == raft && value == "" && next.incomplete == nil && override.Name == "" && override.Err == nil && !s.scriptsMention("disable_mlock") {
 		r.fail("mlock-not-set", Settings, storage.File.Name, "does not set disable_mlock, which Vault %s requires with storage %q, so it would not start", current.status.Version, raft)
 	}
@@ -36,8 +36,8 @@ func (s *Start) checkMlock(r *Report, next stanzas, live *Running) {
 // reports Raft without the setting.
 func (s *Start) locksMemory(next stanzas) (where, how string) {
 	storage, only := next.OnlyStorage()
-	override := s.variable(mlockVariable)
-	if !only || next.incomplete != nil || override.Err != nil || s.devMode() || s.isOpenBao() || s.loadsVariables() ||
+	override := s.Variable(mlockVariable)
+	if !only || next.incomplete != nil || override.Err != nil || s.DevMode() || s.isOpenBao() || s.loadsVariables() ||
 		s.scriptsMention("disable_mlock") || s.scriptsMention(mlockVariable) || s.scriptsMention("ulimit -l") {
 		return "", ""
 	}
@@ -45,7 +45,7 @@ func (s *Start) locksMemory(next stanzas) (where, how string) {
 		if disabled, err := strconv.ParseBool(override.Value); err != nil || disabled {
 			return "", ""
 		}
-		return override.origin(), "is false"
+		return override.Origin(), "is false"
 	}
 	// Vault disables mlock if any file does.
 	if slices.ContainsFunc(next.Files, func(root vaulthcl.Block) bool {

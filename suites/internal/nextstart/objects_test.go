@@ -9,6 +9,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 )
 
 // Pruning Secrets also deletes the one with the unseal keys.
@@ -26,12 +28,12 @@ func TestSecretsThatAPodNeeds(t *testing.T) {
 		},
 	}
 	needed := Required(spec, "vault")
-	want := []Object{{Secret, "vault", "vault-tls"}, {ConfigMap, "vault", "vault-config"}, {Secret, "vault", "seal-token"}, {Secret, "keys", "vault-unseal-keys"}}
+	want := []podspec.Object{{Kind: podspec.Secret, Namespace: "vault", Name: "vault-tls"}, {Kind: podspec.ConfigMap, Namespace: "vault", Name: "vault-config"}, {Kind: podspec.Secret, Namespace: "vault", Name: "seal-token"}, {Kind: podspec.Secret, Namespace: "keys", Name: "vault-unseal-keys"}}
 	if !slices.Equal(needed, want) {
 		t.Fatalf("required objects: %v, want %v", needed, want)
 	}
 	secrets := schema.GroupResource{Resource: "secrets"}
-	unavailable, err := Missing(needed, func(o Object) error {
+	unavailable, err := Missing(needed, func(o podspec.Object) error {
 		switch o.Name {
 		case "vault-unseal-keys":
 			return apierrors.NewNotFound(secrets, o.Name)
@@ -43,7 +45,7 @@ func TestSecretsThatAPodNeeds(t *testing.T) {
 	if !slices.Equal(unavailable, []string{"Secret keys/vault-unseal-keys"}) || !apierrors.IsForbidden(err) || !strings.Contains(err.Error(), "Secret vault/vault-tls") {
 		t.Errorf("unavailable objects: %v (%v), want one missing and one forbidden Secret", unavailable, err)
 	}
-	if _, err := Missing(needed, func(Object) error { return errors.New("timeout") }); err == nil {
+	if _, err := Missing(needed, func(podspec.Object) error { return errors.New("timeout") }); err == nil {
 		t.Error("an API server timeout returned no error")
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/vault/api"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
@@ -136,7 +137,7 @@ const printVariables = `for n; do eval "v=\${$n-}"; printf '%s\0' "$v"; done`
 var shellName = regexp.MustCompile(`^[A-Za-z_]\w*$`)
 
 // readEnvironment reads the variables whose running value the pod's spec does not show.
-func (r *running) readEnvironment(ctx context.Context, next []Variable) {
+func (r *running) readEnvironment(ctx context.Context, next []podspec.Variable) {
 	var names []string
 	for _, v := range next {
 		if v.Source.Name != "" && v.Err == nil {
@@ -144,7 +145,7 @@ func (r *running) readEnvironment(ctx context.Context, next []Variable) {
 		}
 	}
 	for _, e := range r.vault.Env {
-		if _, fromObject := envReference(e, ""); fromObject {
+		if _, fromObject := podspec.EnvReference(e, ""); fromObject {
 			names = append(names, e.Name)
 		}
 	}

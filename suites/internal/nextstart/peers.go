@@ -12,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
@@ -22,7 +23,7 @@ var ipPlaceholder = regexp.MustCompile(`\b(POD|HOST)_IP\b|\bGet\w*IP\b`)
 func (s *Start) CheckPeers(c Cluster, live *Running) Report {
 	var r Report
 	c = c.reporting(&r)
-	next := s.Config().stanzas()
+	next := s.stanzas()
 	lock, _ := next.lockStorage()
 	if next.Enabled("disable_clustering") || lock.Enabled("disable_clustering") || s.workload.replicas < 2 {
 		return r
@@ -76,7 +77,7 @@ func (s *Start) advertised(next stanzas, pod corev1.Pod, variable, setting strin
 		scheme, _, _ := strings.Cut(address.value, "://")
 		_, port := vaulthcl.SplitAddress(address.value)
 		return effective{scheme + "://" + podIP + ":" + strconv.Itoa(port), address.where, true}
-	case !literal(address.value), fromFile && s.substitutes(inFile):
+	case !podspec.Literal(address.value), fromFile && s.substitutes(inFile):
 		address.known = false
 	}
 	address.value = strings.Replace(address.value, "["+podIP+"]", podIP, 1)

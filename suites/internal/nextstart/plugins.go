@@ -13,6 +13,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/bounded"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -36,14 +37,14 @@ type plugin struct {
 
 // Transient reports whether a request failed that a retry may fix.
 func (c Catalog) Transient() bool {
-	return errors.As(c.err, new(requestError)) && !target.Denied(c.err)
+	return errors.As(c.err, new(podspec.RequestError)) && !target.Denied(c.err)
 }
 
 // ReadCatalog reads the plugin catalog. It sends no request if no pod has or would get a plugin_directory.
 func (s *Start) ReadCatalog(ctx context.Context, live *Running, read Reader) Catalog {
 	var c Catalog
 	current := live.current()
-	next, _ := s.Config().stanzas().Setting("plugin_directory")
+	next, _ := s.stanzas().Setting("plugin_directory")
 	before, _ := current.config.Setting("plugin_directory")
 	if current.err != nil || next == "" && before == "" && current.hasConfig() {
 		return c
@@ -53,7 +54,7 @@ func (s *Start) ReadCatalog(ctx context.Context, live *Running, read Reader) Cat
 		return err
 	})
 	if c.err = err; err != nil && !errors.Is(err, errTooManyPlugins) {
-		c.err = requestError{bounded.Sentence(err), err}
+		c.err = podspec.RequestError{Text: bounded.Sentence(err), Cause: err}
 	}
 	return c
 }
@@ -136,14 +137,14 @@ func (s *Start) checkPluginDirectory(ctx context.Context, r *Report, next stanza
 	}
 	problems := make([]string, len(c.plugins))
 	dir, _ := next.Setting("plugin_directory")
-	mount, _ := MountOf(s.Vault(), dir)
-	ephemeral := mount != nil && volumeNamed(s.Spec, mount.Name).EmptyDir != nil
+	mount, _ := podspec.MountOf(s.Vault(), dir)
+	ephemeral := mount != nil && podspec.VolumeNamed(s.Spec, mount.Name).EmptyDir != nil
 	switch {
 	case dir == "" && next.incomplete != nil:
 		r.skip(Plugins, what, next.incomplete)
 	case dir == "":
 		problems = slices.Repeat([]string{"the configuration has no plugin_directory"}, len(problems))
-	case !path.IsAbs(dir) || !literal(dir):
+	case !path.IsAbs(dir) || !podspec.Literal(dir):
 		r.skip(Plugins, what, errors.New("plugin_directory is relative, or filled in at startup"))
 	case ephemeral && !s.fills(*mount) && !s.fillsInRunningPod(current, *mount):
 		problems = slices.Repeat([]string{fmt.Sprintf("%s is on emptyDir %s, which no container fills at startup", dir, mount.Name)}, len(problems))
@@ -169,7 +170,7 @@ func (s *Start) checkPluginDirectory(ctx context.Context, r *Report, next stanza
 // fills reports whether anything in the pod may write to a volume of Vault's container at startup.
 func (s *Start) fills(mount corev1.VolumeMount) bool {
 	vault := s.Vault()
-	return strings.Contains(s.script(vault), path.Clean(mount.MountPath)) || vault.Lifecycle != nil && vault.Lifecycle.PostStart != nil ||
+	return strings.Contains(s.Script(vault), path.Clean(mount.MountPath)) || vault.Lifecycle != nil && vault.Lifecycle.PostStart != nil ||
 		slices.ContainsFunc(slices.Concat(s.Spec.InitContainers, s.Spec.Containers), func(c corev1.Container) bool {
 			return c.Name != s.Container && slices.ContainsFunc(c.VolumeMounts, func(m corev1.VolumeMount) bool { return m.Name == mount.Name })
 		})
@@ -177,5 +178,5 @@ func (s *Start) fills(mount corev1.VolumeMount) bool {
 
 // fillsInRunningPod is like fills for the containers that admission webhooks add.
 func (s *Start) fillsInRunningPod(current *running, mount corev1.VolumeMount) bool {
-	return s.upToDate(current.pod) && (&Start{Namespace: s.Namespace, Container: s.Container, Spec: current.pod.Spec}).fills(mount)
+	return s.upToDate(current.pod) && (&Start{Pod: podspec.Pod{Namespace: s.Namespace, Container: s.Container, Spec: current.pod.Spec}}).fills(mount)
 }

@@ -50,7 +50,7 @@ func TestCheckAgreesWithARestart(t *testing.T) {
 	// run starts Vault with the files of a scenario, and returns its status after use; nil if it exits.
 	run := func(s *scenario, use func()) *api.SealStatusResponse {
 		must(t, os.RemoveAll(root+"/tls/ca.crt"))
-		files, err := s.mountedFiles(s.Vault())
+		files, err := s.MountedFiles(s.Vault())
 		must(t, err)
 		for _, f := range files {
 			must(t, os.WriteFile(f.Path, f.Data, 0o600))

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
@@ -16,9 +17,9 @@ func (s *Start) CheckRenewal(c Cluster, jobs []Job) (r Report) {
 		text := strings.Join(j.command, " ")
 		return strings.HasPrefix(j.name, "CronJob") && (sendsHangup.MatchString(text) || restartsPods.MatchString(text))
 	})
-	for _, l := range vaulthcl.TCPListeners(s.Config().stanzas().Listeners) {
+	for _, l := range vaulthcl.TCPListeners(s.stanzas().Listeners) {
 		const stale = "Vault serves the old certificate until it expires, although cert-manager renews Certificate %s: %s"
-		mount, _ := MountOf(s.Vault(), l.Attributes[listenerTLS.cert])
+		mount, _ := podspec.MountOf(s.Vault(), l.Attributes[listenerTLS.cert])
 		switch name, reloader := s.requestedCertificate(c, l).Metadata.Name, s.reloader(s.pods()[0]); {
 		case name == "" || l.Plaintext || byJob || l.Enabled("tls_auto_reload"):
 		case reloader == "":
@@ -34,11 +35,11 @@ func (s *Start) CheckRenewal(c Cluster, jobs []Job) (r Report) {
 
 // CheckSealLifetime warns about credentials of the seal that expire while Vault runs.
 func (s *Start) CheckSealLifetime() (r Report) {
-	for _, seal := range s.Config().stanzas().Seals {
+	for _, seal := range s.stanzas().Seals {
 		switch {
 		case seal.Type == "transit" && seal.Enabled("disable_renewal") && len(s.Sidecars()) == 0:
 			r.Warn("%s: with disable_renewal, the seal's token expires unless another program renews it, and then no pod unseals: remove the setting", seal.File.Name)
-		case seal.Type == "awskms" && (seal.Has("session_token") || s.variable("AWS_SESSION_TOKEN").Name != ""):
+		case seal.Type == "awskms" && (seal.Has("session_token") || s.Variable("AWS_SESSION_TOKEN").Name != ""):
 			r.Warn("%s: the seal uses an AWS session token, which expires within 36 hours: use workload identity", seal.File.Name)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -91,7 +92,7 @@ func (r *Report) failFor(cause conformance.Cause, topic Topic, where, format str
 
 func (r *Report) skip(topic Topic, what string, why error) {
 	g := Gap{Topic: topic, What: what, Why: why.Error()}
-	if errors.As(why, new(requestError)) {
+	if errors.As(why, new(podspec.RequestError)) {
 		g.Err, g.Transient = why, !target.Denied(why)
 	}
 	if !slices.ContainsFunc(r.Gaps, func(other Gap) bool { return other.Topic == topic && other.What == what && other.Why == g.Why }) {
@@ -107,7 +108,7 @@ func (s *Start) Check(ctx context.Context, t *target.Target) Report {
 
 func (s *Start) check(ctx context.Context, current running, now time.Time) Report {
 	var r Report
-	next := s.Config().stanzas()
+	next := s.stanzas()
 	s.checkObjects(&r)
 	s.checkConfigFiles(&r)
 	checkRepeated(&r, next)
@@ -130,7 +131,7 @@ func checkRepeated(r *Report, next stanzas) {
 }
 
 // failMissingFile reports a file that an object lacks, unless that object is already reported.
-func (r *Report) failMissingFile(topic Topic, source Object, file, user string) {
+func (r *Report) failMissingFile(topic Topic, source podspec.Object, file, user string) {
 	if !slices.ContainsFunc(r.Defects, func(d Defect) bool { return d.Topic == RequiredObjects && d.Where == source.String() }) {
 		r.fail("file-missing/"+file, topic, source.String(), "does not provide the file %s, which %s requires", file, user)
 	}

@@ -8,6 +8,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
@@ -23,12 +24,12 @@ type certificateRequest struct {
 
 // absentSecret returns the name of the Secret with a listener's certificate, if the manifests lack it.
 func (s *Start) absentSecret(l vaulthcl.Listener) string {
-	mount, _ := MountOf(s.Vault(), l.Attributes[listenerTLS.cert])
+	mount, _ := podspec.MountOf(s.Vault(), l.Attributes[listenerTLS.cert])
 	if mount == nil {
 		return ""
 	}
-	sources := volumeReferences(volumeNamed(s.Spec, mount.Name), s.Namespace)
-	if len(sources) != 1 || sources[0].Kind != Secret || !errors.Is(s.Contents[sources[0].Object].Err, ErrNotInManifests) {
+	sources := podspec.VolumeReferences(podspec.VolumeNamed(s.Spec, mount.Name), s.Namespace)
+	if len(sources) != 1 || sources[0].Kind != podspec.Secret || !errors.Is(s.Contents[sources[0].Object].Err, podspec.ErrNotInManifests) {
 		return ""
 	}
 	return sources[0].Name
@@ -50,12 +51,12 @@ func (s *Start) requestedCertificate(c Cluster, l vaulthcl.Listener) certificate
 
 // lacks returns an error if the certificate is known not to cover a name. Some issuers add the common name to it.
 func (c certificateRequest) lacks(name string) error {
-	if c.Metadata.Name == "" || !literal(name) {
+	if c.Metadata.Name == "" || !podspec.Literal(name) {
 		return nil
 	}
 	leaf := x509.Certificate{DNSNames: append([]string{c.Spec.CommonName}, c.Spec.DNSNames...)}
 	for _, pattern := range leaf.DNSNames {
-		if !literal(pattern) { // a GitOps tool fills it in
+		if !podspec.Literal(pattern) { // a GitOps tool fills it in
 			return nil
 		}
 	}

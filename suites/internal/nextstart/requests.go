@@ -13,28 +13,20 @@ import (
 	"k8s.io/client-go/util/exec"
 
 	"github.com/vaultproof/vaultproof/pkg/bounded"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 )
-
-// requestError marks the reason for a gap as a failed request, as opposed to a limit of the check.
-type requestError struct {
-	text  string
-	cause error
-}
-
-func (e requestError) Error() string { return e.text }
-func (e requestError) Unwrap() error { return e.cause }
 
 // requestFailed explains a failed request, such as "list services".
 func requestFailed(request string, err error) error {
 	if apierrors.IsForbidden(err) {
-		return requestError{"the kubeconfig user lacks permission to " + request, err}
+		return podspec.RequestError{Text: "the kubeconfig user lacks permission to " + request, Cause: err}
 	}
-	return requestError{fmt.Sprintf("cannot %s: %s", request, bounded.Sentence(err)), err}
+	return podspec.RequestError{Text: fmt.Sprintf("cannot %s: %s", request, bounded.Sentence(err)), Cause: err}
 }
 
 // vaultFailed explains a failed request to Vault, such as "read sys/audit".
 func vaultFailed(request string, err error) error {
-	return requestError{fmt.Sprintf("cannot %s: %s", request, bounded.Sentence(err)), err}
+	return podspec.RequestError{Text: fmt.Sprintf("cannot %s: %s", request, bounded.Sentence(err)), Cause: err}
 }
 
 // missingProgram matches the messages of runc and of crun, which names the program.
@@ -50,7 +42,7 @@ func execFailed(r *running, err error) error {
 	if errors.As(err, new(exec.CodeExitError)) || missingProgram.MatchString(text) {
 		return errors.New(text)
 	}
-	return requestError{text, err}
+	return podspec.RequestError{Text: text, Cause: err}
 }
 
 // podFailed explains why a pod cannot be queried. If Kubernetes reports that Vault is not running, no request failed.
@@ -61,16 +53,16 @@ func podFailed(r *running, err error) error {
 	if stopped {
 		return errors.New("Vault does not run in pod " + r.pod.Name)
 	}
-	return requestError{bounded.Sentence(err), err}
+	return podspec.RequestError{Text: bounded.Sentence(err), Cause: err}
 }
 
 // FailedRequests returns a gap for each object and each pod that could not be read. The checks omit a comparison
 // whose input is unknown, so their reports do not have all of these.
 func (s *Start) FailedRequests(live *Running) []Gap {
 	var r Report
-	for _, o := range slices.SortedFunc(maps.Keys(s.usedByVault()), func(a, b Object) int { return cmp.Compare(a.String(), b.String()) }) {
-		if content := s.Contents[o]; content.Err != nil && !content.missing() {
-			r.skip(RequiredObjects, "the files and variables of the next start", unreadable(o, content.Err))
+	for _, o := range slices.SortedFunc(maps.Keys(s.UsedByVault()), func(a, b podspec.Object) int { return cmp.Compare(a.String(), b.String()) }) {
+		if content := s.Contents[o]; content.Err != nil && !content.Missing() {
+			r.skip(RequiredObjects, "the files and variables of the next start", podspec.Unreadable(o, content.Err))
 		}
 	}
 	var all []error
@@ -78,7 +70,7 @@ func (s *Start) FailedRequests(live *Running) []Gap {
 		all = append(all, pod.err, pod.chainErr, pod.execErr)
 	}
 	for _, err := range all {
-		if errors.As(err, new(requestError)) {
+		if errors.As(err, new(podspec.RequestError)) {
 			r.skip(Settings, "what the pods run with", err)
 		}
 	}

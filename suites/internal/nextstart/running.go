@@ -12,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
@@ -108,10 +109,10 @@ const printFiles = `for p; do for f in "$p" "$p"/*.hcl "$p"/*.json; do if [ -f "
 // readConfig reads the configuration files that were written at startup, as HashiCorp's chart and bank-vaults do. Files
 // that are mounted from an object are useless here, because the kubelet updates them, except with subPath.
 func (r *running) readConfig(ctx context.Context) {
-	named, implied := configPaths(strings.Join(slices.Concat(r.vault.Command, r.vault.Args), " ") + "\n")
+	named, implied, _ := podspec.ConfigPaths(strings.Join(slices.Concat(r.vault.Command, r.vault.Args), " ") + "\n")
 	var paths []string
 	for _, at := range slices.Concat(implied, named) {
-		if mount, _ := MountOf(r.vault, at); mount != nil && mount.SubPath == "" && volumeNamed(r.pod.Spec, mount.Name).EmptyDir == nil {
+		if mount, _ := podspec.MountOf(r.vault, at); mount != nil && mount.SubPath == "" && podspec.VolumeNamed(r.pod.Spec, mount.Name).EmptyDir == nil {
 			r.mounted = append(r.mounted, at)
 		} else {
 			paths = append(paths, at)
@@ -125,11 +126,11 @@ func (r *running) readConfig(ctx context.Context) {
 		r.execErr = execFailed(r, err)
 		return
 	}
-	var c Config
+	var c podspec.Config
 	for text := range strings.SplitSeq(out, "\x00") {
-		c.Files = append(c.Files, File{Data: []byte(text)})
+		c.Files = append(c.Files, podspec.File{Data: []byte(text)})
 	}
-	r.config = c.stanzas()
+	r.config = parse(c)
 }
 
 // setting returns the running value of a setting that a variable overrides. It returns false if that is unknown.
@@ -139,7 +140,7 @@ func (r *running) setting(all vaulthcl.Blocks, kind string, s setting) (string, 
 	}
 	for _, e := range slices.Backward(r.vault.Env) {
 		if e.Name == s.variable {
-			return e.Value, e.ValueFrom == nil && literal(e.Value)
+			return e.Value, e.ValueFrom == nil && podspec.Literal(e.Value)
 		}
 	}
 	one, known := all.OfType(kind).Last()

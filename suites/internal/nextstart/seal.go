@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
@@ -11,7 +12,7 @@ const shamir = "shamir"
 
 // checkSeal reports a next start with another seal, which leaves Vault sealed until an operator migrates it.
 func (s *Start) checkSeal(r *Report, next stanzas, current running) {
-	override := s.variable("VAULT_SEAL_TYPE", "BAO_SEAL_TYPE")
+	override := s.Variable("VAULT_SEAL_TYPE", "BAO_SEAL_TYPE")
 	seals := slices.Clone(next.Seals)
 	if len(seals) == 0 {
 		seals = vaulthcl.Blocks{{Type: shamir}}
@@ -40,7 +41,7 @@ func (s *Start) checkSeal(r *Report, next stanzas, current running) {
 		s.checkIdentity(r, Seal, seal, current, current.config.Seals)
 	case next.incomplete != nil && (automatic || seals[0].Type == shamir):
 		r.skip(Seal, "the seal", next.incomplete)
-	case s.ScriptsStorageOrSeal(s.Vault()) || !literal(seals[0].Type) || !literal(seals[0].Attributes["disabled"]):
+	case s.ScriptsStorageOrSeal(s.Vault()) || !podspec.Literal(seals[0].Type) || !podspec.Literal(seals[0].Attributes["disabled"]):
 		r.skip(Seal, "the seal", errors.New("it is configured at startup"))
 	case seals[0].Type == shamir:
 		r.failWith("seal-changed", kind+"-to-"+seals[0].Type, Seal, where, "has no auto-unseal, but the pods run with it (seal type %q), so a restarted pod would not unseal", current.status.Type)

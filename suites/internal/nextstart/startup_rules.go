@@ -7,6 +7,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
@@ -33,7 +34,7 @@ func (s *Start) checkReplacedStanzas(r *Report, next stanzas, current running) {
 		if join.LeaderAddress != "" && join.AutoJoin != "" {
 			r.failFor(conflict.Of("retry_join"), Join, storage.File.Name, "has a retry_join block with both %s and %s, so Vault would not start", joinAddress, autoJoin)
 		}
-		if scheme := join.Attributes["auto_join_scheme"]; scheme != "" && scheme != "http" && scheme != "https" && literal(scheme) {
+		if scheme := join.Attributes["auto_join_scheme"]; scheme != "" && scheme != "http" && scheme != "https" && podspec.Literal(scheme) {
 			r.failFor(invalidValue.Of("auto_join_scheme"), Join, storage.File.Name, "has a retry_join block whose auto_join_scheme is neither http nor https, so Vault would not start")
 		}
 	}
@@ -44,14 +45,14 @@ func (s *Start) checkSealCount(r *Report, next stanzas, current running) {
 	for _, seals := range s.sealGroups(next) {
 		var enabled []string
 		for _, seal := range seals {
-			if !seal.Enabled("disabled") && literal(seal.Attributes["disabled"]) {
+			if !seal.Enabled("disabled") && podspec.Literal(seal.Attributes["disabled"]) {
 				enabled = append(enabled, seal.Type)
 			}
 		}
 		where := seals[len(seals)-1].File.Name
 		multiseal, _ := next.Setting("enable_multiseal")
-		beta := s.variable("VAULT_ENABLE_SEAL_HA_BETA") // Vault 1.15
-		sealHA := next.Enabled("enable_multiseal") || !literal(multiseal) || beta.Name != ""
+		beta := s.Variable("VAULT_ENABLE_SEAL_HA_BETA") // Vault 1.15
+		sealHA := next.Enabled("enable_multiseal") || !podspec.Literal(multiseal) || beta.Name != ""
 		switch enterprise, unknown := s.isEnterprise(next, current); {
 		case len(seals) > 1 && !slices.ContainsFunc(seals, func(seal vaulthcl.Block) bool { return !seal.Enabled("disabled") }):
 			r.failFor(severalSeals, Seal, where, "has %d seals and disables all of them, so Vault would not start", len(seals))
@@ -69,12 +70,8 @@ func (s *Start) checkSealCount(r *Report, next stanzas, current running) {
 	}
 }
 
-var (
-	// officialImage matches the images, also in a mirror, that set none of Vault's variables.
-	officialImage = regexp.MustCompile(`(^|/)(vault|vault-enterprise|openbao)[:@]`)
-	// knownRelease matches the releases of Vault Community whose types of storage and seal are all known.
-	knownRelease = regexp.MustCompile(`(^|/)vault:(1\.\d+|2\.0)\.\d+(@|$)`)
-)
+// knownRelease matches the releases of Vault Community whose types of storage and seal are all known.
+var knownRelease = regexp.MustCompile(`(^|/)vault:(1\.\d+|2\.0)\.\d+(@|$)`)
 
 func (s *Start) isOpenBao() bool { return strings.Contains(s.Vault().Image, "bao") }
 
@@ -88,7 +85,7 @@ func (s *Start) checkTypes(r *Report, next stanzas, current running) {
 			_, known = sealBackends[b.Type]
 		}
 		switch {
-		case b.Type == "" || !literal(b.Label) || s.isOpenBao() || b.Type == current.status.Type || b.Type == current.status.StorageType:
+		case b.Type == "" || !podspec.Literal(b.Label) || s.isOpenBao() || b.Type == current.status.Type || b.Type == current.status.StorageType:
 		case b.Type == "pkcs11" && community:
 			r.failFor(unknownType.Of(b.Name).With(b.Type), Settings, b.File.Name, "has %s, which requires the HSM build of Vault Enterprise, so Vault would not start", b)
 		case known:
@@ -114,8 +111,8 @@ func (s *Start) runsUnchanged(current running) bool {
 	if current.err != nil || started.IsZero() || !s.upToDate(current.pod) {
 		return false
 	}
-	for o := range s.usedByVault() {
-		if s.Contents[o].changed.After(started) {
+	for o := range s.UsedByVault() {
+		if s.Contents[o].Changed.After(started) {
 			return false
 		}
 	}
@@ -124,7 +121,7 @@ func (s *Start) runsUnchanged(current running) bool {
 
 // provenUnset reports whether Vault cannot get a setting from a variable, a script, its image or an admission webhook.
 func (s *Start) provenUnset(next stanzas, current running, in input) bool {
-	if next.incomplete != nil || !officialImage.MatchString(s.Vault().Image) || s.loadsVariables() || s.scriptsMention(in[0]) || s.runsUnchanged(current) {
+	if next.incomplete != nil || !podspec.OfficialImage.MatchString(s.Vault().Image) || s.loadsVariables() || s.scriptsMention(in[0]) || s.runsUnchanged(current) {
 		return false
 	}
 	var names []string
@@ -136,7 +133,7 @@ func (s *Start) provenUnset(next stanzas, current running, in input) bool {
 	}
 	injected := s.upToDate(current.pod) && (len(current.vault.EnvFrom) > len(s.Vault().EnvFrom) ||
 		slices.ContainsFunc(current.vault.Env, func(e corev1.EnvVar) bool { return slices.Contains(names, e.Name) }))
-	v := s.variable(names...)
+	v := s.Variable(names...)
 	return v.Name == "" && v.Err == nil && !injected && !slices.ContainsFunc(names, s.scriptsMention)
 }
 
@@ -158,7 +155,7 @@ func (s *Start) checkAddressSettings(r *Report, next stanzas, current running) {
 
 // sealGroups returns the seals that Vault is known to load together. A script may use only one of several templates.
 func (s *Start) sealGroups(next stanzas) (groups []vaulthcl.Blocks) {
-	generated := s.Config().Generated
+	config := s.Config()
 	first := map[string]int{} // two --config flags can name the same file
 	for _, seal := range next.DeclaredSeals {
 		order, seen := first[seal.File.Name]
@@ -168,7 +165,7 @@ func (s *Start) sealGroups(next stanzas) (groups []vaulthcl.Blocks) {
 		if order != seal.File.Order || seal.Attributes["purpose"] != "" {
 			continue
 		}
-		if len(groups) == 0 || generated && !seen {
+		if len(groups) == 0 || (config.Generated || config.Varies) && !seen {
 			groups = append(groups, nil)
 		}
 		groups[len(groups)-1] = append(groups[len(groups)-1], seal)
@@ -182,7 +179,7 @@ var enterpriseImage = regexp.MustCompile(`enterprise|[-.]ent\b`)
 // Vault Enterprise requires. The error is set if the license may be in an object that could not be read.
 func (s *Start) isEnterprise(next stanzas, current running) (bool, error) {
 	path, _ := next.Setting("license_path")
-	license := s.variable("VAULT_LICENSE", "VAULT_LICENSE_PATH")
+	license := s.Variable("VAULT_LICENSE", "VAULT_LICENSE_PATH")
 	running := target.IsEnterprise(current.status.Version) && current.vault.Image == s.Vault().Image
 	if running || enterpriseImage.MatchString(s.Vault().Image) || path != "" || license.Name != "" {
 		return true, nil
@@ -192,12 +189,12 @@ func (s *Start) isEnterprise(next stanzas, current running) (bool, error) {
 
 func (s *Start) checkServiceRegistration(r *Report, next stanzas, current running) {
 	one, _ := next.ServiceRegistration.Last()
-	if one.Type != "" && one.Type != "consul" && one.Type != "kubernetes" && literal(one.Type) {
+	if one.Type != "" && one.Type != "consul" && one.Type != "kubernetes" && podspec.Literal(one.Type) {
 		r.failFor(unknownType.Of("service_registration").With(one.Type), Settings, one.File.Name, "has the unknown service_registration %q, so Vault would not start: use kubernetes or consul", one.Type)
 	}
 	for _, setting := range []string{"namespace", "pod_name"} {
 		suffix := "_K8S_" + strings.ToUpper(setting)
-		v := s.variable("VAULT"+suffix, "BAO"+suffix)
+		v := s.Variable("VAULT"+suffix, "BAO"+suffix)
 		// A webhook may have added the variable to a pod of this template.
 		injected := s.upToDate(current.pod) && slices.ContainsFunc(current.vault.Env, func(e corev1.EnvVar) bool { return strings.HasSuffix(e.Name, suffix) })
 		mayBeSet := one.Attributes[setting] != "" || v.Name != "" || v.Err != nil || injected || next.incomplete != nil || s.scriptsMention(suffix)

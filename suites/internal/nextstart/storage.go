@@ -12,6 +12,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
@@ -79,7 +80,7 @@ func (s *Start) checkStanza(ctx context.Context, r *Report, storage vaulthcl.Blo
 
 // DataPath returns the data directory of the next start. It is empty if that is unknown or the storage has none.
 func (s *Start) DataPath() string {
-	storage, found := s.Config().stanzas().Storage.Last()
+	storage, found := s.stanzas().Storage.Last()
 	if !found {
 		return ""
 	}
@@ -87,18 +88,12 @@ func (s *Start) DataPath() string {
 }
 
 func (s *Start) dataPath(storage vaulthcl.Block) string {
-	vault := s.Vault()
-	vault.Env = nil
-	for _, v := range slices.Backward(s.Variables(s.Vault())) {
-		vault.Env = append(vault.Env, v.EnvVar) // target.DataPath takes the first
-	}
-	return dataPathOf(storage, vault)
+	return exactPath(s.StoragePath(s.Vault(), storage))
 }
 
-func dataPathOf(storage vaulthcl.Block, vault corev1.Container) string {
-	text := fmt.Sprintf("storage %q { path = %q }", storage.Type, storage.Attributes["path"])
-	at := target.DataPath(map[string]string{"storage.hcl": text}, corev1.PodSpec{Containers: []corev1.Container{vault}}, vault.Name)
-	if !path.IsAbs(at) || !literal(at) {
+// exactPath returns an empty string for a path that is relative or has a placeholder.
+func exactPath(at string) string {
+	if !path.IsAbs(at) || !podspec.Literal(at) {
 		return ""
 	}
 	return path.Clean(at)
@@ -114,11 +109,11 @@ const (
 )
 
 func locate(spec corev1.PodSpec, vault corev1.Container, pod, at string) location {
-	mount, dir := MountOf(vault, at)
+	mount, dir := podspec.MountOf(vault, at)
 	if mount == nil {
 		return location{containerFiles, at}
 	}
-	switch v := volumeNamed(spec, mount.Name); {
+	switch v := podspec.VolumeNamed(spec, mount.Name); {
 	case v.PersistentVolumeClaim != nil:
 		return location{"PVC " + v.PersistentVolumeClaim.ClaimName, dir}
 	case v.VolumeSource == corev1.VolumeSource{}:
@@ -136,12 +131,12 @@ const hasData = `if [ -e "$1/vault.db" ] || [ -d "$1/core" ]; then echo yes; els
 
 // checkDataPath compares the data directory with the running one. If that is unknown, it looks for Vault's data there.
 func (s *Start) checkDataPath(ctx context.Context, r *Report, storage vaulthcl.Block, current running) {
-	at, override := s.dataPath(storage), s.variable(raftPathVariables...)
+	at, override := s.dataPath(storage), s.Variable(raftPathVariables...)
 	switch {
 	case override.Err != nil:
 		r.skip(Storage, storagePath, override.Err)
 		return
-	case at == "" || s.ScriptsStorageOrSeal(s.Vault()) || strings.Contains(s.script(s.Vault()), "_RAFT_PATH="):
+	case at == "" || s.ScriptsStorageOrSeal(s.Vault()) || strings.Contains(s.Script(s.Vault()), "_RAFT_PATH="):
 		r.skip(Storage, storagePath, errors.New("it is relative, or filled in at startup"))
 		return
 	}
@@ -151,8 +146,8 @@ func (s *Start) checkDataPath(ctx context.Context, r *Report, storage vaulthcl.B
 	}
 	next := locate(s.Spec, s.Vault(), pod.Name, at)
 	detail := at
-	if mount, dir := MountOf(s.Vault(), at); mount != nil {
-		volume, _ := json.Marshal(volumeNamed(s.Spec, mount.Name)) // a Kubernetes type always encodes
+	if mount, dir := podspec.MountOf(s.Vault(), at); mount != nil {
+		volume, _ := json.Marshal(podspec.VolumeNamed(s.Spec, mount.Name)) // a Kubernetes type always encodes
 		detail = fmt.Sprintf("%s sha256:%.4x", at, sha256.Sum256(append(volume, dir...)))
 	}
 	if current.onlyCopy && (next.volume == emptyDir || next.volume == containerFiles) {
@@ -188,14 +183,14 @@ func (r *running) dataPath(kind string) string {
 	if !known && r.raftPath != "" {
 		storage = vaulthcl.Block{Type: raft, Attributes: vaulthcl.Attributes{"path": r.raftPath}}
 	}
-	return dataPathOf(storage, r.vault)
+	return exactPath(new(podspec.Pod).StoragePath(r.vault, storage))
 }
 
 // pathOf returns the path of a location in the running container; empty if the container does not mount it.
 func (r *running) pathOf(l location, likely string) string {
 	candidates := []string{likely}
 	for _, m := range r.vault.VolumeMounts {
-		if rest, inside := relative(l.dir, locate(r.pod.Spec, r.vault, r.pod.Name, m.MountPath).dir); inside {
+		if rest, inside := podspec.Relative(l.dir, locate(r.pod.Spec, r.vault, r.pod.Name, m.MountPath).dir); inside {
 			candidates = append(candidates, path.Join(m.MountPath, rest))
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/vault/api"
 	"k8s.io/apimachinery/pkg/util/version"
 
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
@@ -86,9 +87,9 @@ func (s *Start) pluginProblemsOf(ctx context.Context, r *Report, pod *running, c
 		return slices.Repeat([]string{"it runs without a plugin_directory"}, len(c.plugins))
 	}
 	if dir == "" {
-		dir, _ = s.Config().stanzas().Setting("plugin_directory")
+		dir, _ = s.stanzas().Setting("plugin_directory")
 	}
-	if !path.IsAbs(dir) || !literal(dir) {
+	if !path.IsAbs(dir) || !podspec.Literal(dir) {
 		r.skip(Plugins, "the plugin binaries", errors.New("the running plugin_directory is not known"))
 		return nil
 	}

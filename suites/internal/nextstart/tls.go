@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
@@ -30,7 +31,7 @@ func (s *Start) checkTLS(r *Report, next stanzas, now time.Time) {
 		r.skip(TLS, tlsFiles, next.incomplete)
 	}
 	for _, l := range vaulthcl.TCPListeners(next.Listeners) {
-		if l.Plaintext || !literal(l.Attributes["tls_disable"]) {
+		if l.Plaintext || !podspec.Literal(l.Attributes["tls_disable"]) {
 			continue
 		}
 		if leaf, f := s.checkPair(r, l.Attributes, listenerTLS); leaf != nil {
@@ -51,12 +52,12 @@ func (s *Start) checkTLS(r *Report, next stanzas, now time.Time) {
 }
 
 // load returns the file that a setting names, and reports it if it is missing or cannot be read.
-func (s *Start) load(r *Report, b vaulthcl.Attributes, setting string) (File, bool) {
+func (s *Start) load(r *Report, b vaulthcl.Attributes, setting string) (podspec.File, bool) {
 	if b[setting] == "" {
-		return File{}, false
+		return podspec.File{}, false
 	}
-	f, err := s.open(b[setting])
-	if errors.Is(err, errNoFile) {
+	f, err := s.FileAt(b[setting])
+	if errors.Is(err, podspec.ErrNoFile) {
 		r.failMissingFile(TLS, f.Source, b[setting], setting)
 	} else if err != nil {
 		r.skip(TLS, tlsFiles, err)
@@ -65,7 +66,7 @@ func (s *Start) load(r *Report, b vaulthcl.Attributes, setting string) (File, bo
 }
 
 // checkPair verifies that a certificate and its key match. It returns the certificate if that can be parsed.
-func (s *Start) checkPair(r *Report, b vaulthcl.Attributes, names tlsSettings) (*x509.Certificate, File) {
+func (s *Start) checkPair(r *Report, b vaulthcl.Attributes, names tlsSettings) (*x509.Certificate, podspec.File) {
 	cert, hasCert := s.load(r, b, names.cert)
 	key, hasKey := s.load(r, b, names.key)
 	if !hasCert {
@@ -107,7 +108,7 @@ func (s *Start) checkCA(r *Report, b vaulthcl.Attributes, names tlsSettings) {
 const clockSkew = 5 * time.Minute
 
 // checkValidity reports a certificate that Vault would load but its clients would reject.
-func checkValidity(r *Report, f File, leaf *x509.Certificate, now time.Time) {
+func checkValidity(r *Report, f podspec.File, leaf *x509.Certificate, now time.Time) {
 	switch {
 	case now.After(leaf.NotAfter):
 		r.failTLSFile("certificate-expired", f, "the certificate expired on %s, so clients would reject a restarted pod", leaf.NotAfter.UTC().Format(time.RFC3339))
@@ -117,6 +118,6 @@ func checkValidity(r *Report, f File, leaf *x509.Certificate, now time.Time) {
 }
 
 // failTLSFile is like fail. Each file is accepted separately.
-func (r *Report) failTLSFile(cause string, f File, format string, args ...any) {
+func (r *Report) failTLSFile(cause string, f podspec.File, format string, args ...any) {
 	r.failFor(conformance.Cause{ID: cause, Legacy: true, Detail: f.Path}, TLS, f.Name(), format, args...)
 }

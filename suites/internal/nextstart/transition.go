@@ -13,6 +13,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -76,11 +77,11 @@ func (v Revision) withoutSharedUnknowns(other Revision) Revision {
 	v.Spec = *v.Spec.DeepCopy()
 	for i, c := range v.Spec.Containers {
 		v.Spec.Containers[i].EnvFrom = slices.DeleteFunc(c.EnvFrom, func(from corev1.EnvFromSource) bool {
-			r, _ := envFromReference(from, v.Namespace)
+			r, _ := podspec.EnvFromReference(from, v.Namespace)
 			return v.Contents[r.Object].Err != nil && other.Contents[r.Object].Err != nil
 		})
 	}
-	v.config = v.Config().stanzas()
+	v.config = v.stanzas()
 	return v
 }
 
@@ -192,7 +193,7 @@ func (t *transition) checkStoredAddress(pod corev1.Pod) {
 func (t *transition) checkDependencies() {
 	where := t.next.workloadName()
 	for _, m := range t.old.Vault().VolumeMounts {
-		if now, _ := MountOf(t.next.Vault(), m.MountPath); now == nil && !m.ReadOnly && strings.Contains(m.Name+m.MountPath, "audit") {
+		if now, _ := podspec.MountOf(t.next.Vault(), m.MountPath); now == nil && !m.ReadOnly && strings.Contains(m.Name+m.MountPath, "audit") {
 			t.Warn("%s: volumeMounts no longer has %s: first disable any audit device that writes there, because Vault serves no request if all devices fail", where, m.MountPath)
 		}
 	}
@@ -206,7 +207,7 @@ func (t *transition) checkDependencies() {
 	for _, s := range []setting{{name: "kms_key_id", variable: "VAULT_AWSKMS_SEAL_KEY_ID"}, {name: "region", variable: "AWS_REGION"}} {
 		value := func(v Revision) string {
 			seal, _ := v.config.Seals.OfType("awskms").Last()
-			return cmp.Or(v.variable(s.variable).Value, seal.Attributes[s.name])
+			return cmp.Or(v.Variable(s.variable).Value, seal.Attributes[s.name])
 		}
 		if from, to := value(t.old), value(t.next); from != "" && to != "" && from != to && t.next.Traits.Seal == "awskms" {
 			t.Warn("%s: %s of the seal changes, but a restarted pod unseals only if it can still decrypt with the old key: keep that key enabled, permitted and available in the seal's region", where, s.name)

@@ -75,7 +75,7 @@ func (t *transition) compareService(old, next corev1.Service, port corev1.Servic
 	}
 	exposure := []corev1.ServiceType{corev1.ServiceTypeNodePort, corev1.ServiceTypeLoadBalancer}
 	switch _, known := tcpListeners(t.next.config.Listeners); {
-	case had && !has && known && t.next.config.incomplete == nil && !t.next.devMode() && !t.next.proxied(NotRunning(t.next.Traits)):
+	case had && !has && known && t.next.config.incomplete == nil && !t.next.DevMode() && !t.next.proxied(NotRunning(t.next.Traits)):
 		return fmt.Errorf("Vault has no listener on port %d", to.port)
 	case slices.Index(exposure, next.Spec.Type) < slices.Index(exposure, old.Spec.Type):
 		return fmt.Errorf("its type is no longer %s, which clients outside the cluster require", old.Spec.Type)
@@ -116,7 +116,7 @@ func (t *transition) checkCertificate(live *Running) {
 	l, _ := t.next.listener(t.next.Traits.Port)
 	if chain, _ := t.next.nextChain(t.next.config, l.Port); len(chain) > 0 {
 		var found Report
-		ca, _ := t.old.open(path.Join(path.Dir(before.Attributes[listenerTLS.cert]), "ca.crt"))
+		ca, _ := t.old.FileAt(path.Join(path.Dir(before.Attributes[listenerTLS.cert]), "ca.crt"))
 		live.clientCA = ca.Data
 		live.pods[0].chain, _ = t.old.nextChain(t.old.config, before.Port)
 		t.next.checkReplacement(&found, t.next.config, live, time.Now())

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/go-secure-stdlib/parseutil"
 
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
@@ -75,7 +76,7 @@ func (s *Start) checkValues(r *Report, next stanzas) {
 		}
 		for _, rule := range rules {
 			for name := range strings.FieldsSeq(rule.names) {
-				if value := one.Attributes[name]; value != "" && !rule.valid(value) && literal(value) && !s.ignores(one, name) && !s.substitutes(value) {
+				if value := one.Attributes[name]; value != "" && !rule.valid(value) && podspec.Literal(value) && !s.ignores(one, name) && !s.substitutes(value) {
 					cause := invalidValue.Of(name).With(fmt.Sprintf("%s=%.40s", name, value))
 					cause.Legacy = slices.Contains(legacyValues, name)
 					fails := "Vault"
@@ -95,9 +96,9 @@ func (s *Start) checkValues(r *Report, next stanzas) {
 func (s *Start) ignores(b vaulthcl.Block, name string) bool {
 	switch name {
 	case "tls_min_version", "tls_max_version":
-		return b.Enabled("tls_disable") || !literal(b.Attributes["tls_disable"])
+		return b.Enabled("tls_disable") || !podspec.Literal(b.Attributes["tls_disable"])
 	case "log_level", "log_format":
-		v := s.variable(spellings("VAULT_" + strings.ToUpper(name))...)
+		v := s.Variable(spellings("VAULT_" + strings.ToUpper(name))...)
 		return v.Name != "" || v.Err != nil || s.scriptsMention(strings.ReplaceAll(name, "_", "-"))
 	}
 	return false
@@ -126,16 +127,17 @@ func checkLeaseTTLs(r *Report, next stanzas) {
 
 func (s *Start) checkListenerSettings(r *Report, next stanzas) {
 	for _, b := range next.Listeners {
-		if b.Type != "tcp" && b.Type != "unix" && b.Attributes["type"] == "" && literal(b.Label) {
+		if b.Type != "tcp" && b.Type != "unix" && b.Attributes["type"] == "" && podspec.Literal(b.Label) {
 			r.failFor(unknownType.Of("listener").With(b.Type), Settings, b.File.Name, "has a listener of the unknown type %q, so Vault would not start: use tcp or unix", b.Type)
 		}
 	}
 	all, known := tcpListeners(next.Listeners)
+	varies := s.Config().Varies // Vault then loads only one of the alternatives
 	for i, l := range all {
 		fail := func(name, problem string, args ...any) {
 			r.failFor(conflict.Of(name).With(l.Address), Settings, l.File.Name, "the listener on %s "+problem+", so Vault would not start", append([]any{l.Address}, args...)...)
 		}
-		if _, _, err := net.SplitHostPort(l.Address); err != nil && literal(l.Address) && !s.substitutes(l.Address) {
+		if _, _, err := net.SplitHostPort(l.Address); err != nil && podspec.Literal(l.Address) && !s.substitutes(l.Address) {
 			r.failFor(invalidValue.Of("address").With(l.Address), Settings, l.File.Name, "the listener's address %.80q is not in HOST:PORT format, so Vault would not start", l.Address)
 		}
 		if suite := unknownCipherSuite(l.Attributes["tls_cipher_suites"]); suite != "" {
@@ -144,10 +146,13 @@ func (s *Start) checkListenerSettings(r *Report, next stanzas) {
 		if !known {
 			continue
 		}
-		if slices.ContainsFunc(all[:i], func(other vaulthcl.Listener) bool { return other.Address == l.Address }) {
+		earlier := slices.DeleteFunc(slices.Clone(all[:i]), func(other vaulthcl.Listener) bool {
+			return varies && other.File.Order == l.File.Order && (other.File.Name != l.File.Name || other.Line == l.Line)
+		})
+		if slices.ContainsFunc(earlier, func(other vaulthcl.Listener) bool { return other.Address == l.Address }) {
 			r.failFor(legacy(conflict.Of("listeners").With(l.Address)), Settings, l.File.Name, "has a second listener on %s, so Vault would not start", l.Address)
-		} else if j := slices.IndexFunc(all[:i], func(other vaulthcl.Listener) bool { return overlap(l, other) }); j >= 0 {
-			fail("listeners", "uses the same port as the listener on %s", all[j].Address)
+		} else if j := slices.IndexFunc(earlier, func(other vaulthcl.Listener) bool { return overlap(l, other) }); j >= 0 {
+			fail("listeners", "uses the same port as the listener on %s", earlier[j].Address)
 		}
 		if disable := l.Attributes["tls_disable"]; l.Plaintext || disable != "" && !isBool(disable) {
 			continue

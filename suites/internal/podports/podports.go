@@ -45,7 +45,7 @@ type Pod struct {
 
 // Of returns the ports at the next start. meshed means that a service mesh adds a proxy to the pod.
 func Of(start *nextstart.Start, meshed bool) Pod {
-	config, hidden := start.ParsedConfig()
+	config, hidden := start.Config().Parse()
 	p := Pod{hidden, vaulthcl.TCPListeners(config.Listeners), start.Sidecars(), meshed}
 	switch {
 	case hidden != nil:

@@ -8,7 +8,7 @@ import (
 	"mvdan.cc/sh/v3/expand"
 	"mvdan.cc/sh/v3/syntax"
 
-	"github.com/vaultproof/vaultproof/suites/internal/shell"
+	"github.com/vaultproof/vaultproof/pkg/shell"
 )
 
 // maxGuesses limits the commands with an unknown exit code, because the script is simulated once per combination.

@@ -8,8 +8,9 @@ import (
 
 	"mvdan.cc/sh/v3/syntax"
 
+	"github.com/vaultproof/vaultproof/pkg/podspec"
+	"github.com/vaultproof/vaultproof/pkg/shell"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
-	"github.com/vaultproof/vaultproof/suites/internal/shell"
 )
 
 // maxScriptDepth ends the search in scripts that run each other.
@@ -18,7 +19,7 @@ const maxScriptDepth = 4
 // processTree follows a container's command to the places where it starts Vault. In its methods, blocked is what keeps
 // SIGTERM from a process at that place, and is empty if the process replaces the container's first one.
 type processTree struct {
-	open func(path string) (nextstart.File, error)
+	open func(path string) (podspec.File, error)
 	// reached means that one Vault process gets SIGTERM, and blocker is why another does not.
 	reached bool
 	blocker string

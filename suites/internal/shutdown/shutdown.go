@@ -11,8 +11,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/vaultproof/vaultproof/pkg/podspec"
+	"github.com/vaultproof/vaultproof/pkg/shell"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
-	"github.com/vaultproof/vaultproof/suites/internal/shell"
 )
 
 // PreStop describes the hook of Vault's container.
@@ -75,7 +76,7 @@ var (
 )
 
 // SignalBlocker returns what a shell does that keeps SIGTERM from Vault, or "". hidden explains why that is unknown.
-func SignalBlocker(command []string, open func(path string) (nextstart.File, error)) (why string, hidden error) {
+func SignalBlocker(command []string, open func(path string) (podspec.File, error)) (why string, hidden error) {
 	if program := path.Base(command[0]); slices.Contains(initProcesses, program) {
 		at := 1 + slices.IndexFunc(command[1:], func(word string) bool { return !strings.HasPrefix(word, "-") })
 		flags := command[1:max(at, 1)]

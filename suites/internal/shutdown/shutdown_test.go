@@ -5,15 +5,15 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 )
 
 func TestSignalBlocker(t *testing.T) {
-	open := func(path string) (nextstart.File, error) {
+	open := func(path string) (podspec.File, error) {
 		if path == "/wrap.sh" {
-			return nextstart.File{Data: []byte("#!/bin/sh\nexec \"$@\"")}, nil
+			return podspec.File{Data: []byte("#!/bin/sh\nexec \"$@\"")}, nil
 		}
-		return nextstart.File{}, fs.ErrNotExist
+		return podspec.File{}, fs.ErrNotExist
 	}
 	for script, want := range map[string]string{
 		"cp a b\n/usr/local/bin/docker-entrypoint.sh vault server\n":     "",

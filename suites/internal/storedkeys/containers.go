@@ -3,27 +3,22 @@ package storedkeys
 import (
 	"regexp"
 	"slices"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 )
 
 var (
 	// serverCommand matches a command that starts a server, and serverImage an image that does so by default.
 	serverCommand = regexp.MustCompile(`\b(vault|bao|entrypoint\.sh) server\b|^server\s+-(config|dev)`)
 	serverImage   = regexp.MustCompile(`(^|/)(vault|openbao)(-enterprise)?[:@]`)
-	unsealerWord  = regexp.MustCompile(`(?i)unseal|bank-vaults`)
 )
 
 // RunsServer reports whether a container runs a Vault server.
 func RunsServer(c corev1.Container) bool {
-	text := Commands(c)
+	text := podspec.CommandLines(c)
 	return serverCommand.MatchString(text) || serverImage.MatchString(c.Image) && slices.Contains([]string{"", "server"}, text)
-}
-
-// MayUnseal reports whether a container of the named workload looks like an unsealer.
-func MayUnseal(workload string, c corev1.Container) bool {
-	return unsealerWord.MatchString(strings.Join([]string{workload, c.Name, c.Image, Commands(c)}, " "))
 }
 
 // Statuses returns the status of every container of a pod.

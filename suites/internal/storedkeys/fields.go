@@ -3,7 +3,6 @@ package storedkeys
 import (
 	"maps"
 	"slices"
-	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
@@ -12,6 +11,8 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes/scheme"
+
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 )
 
 // field is a value in an object that may hold a secret.
@@ -109,7 +110,7 @@ func podFields(template *corev1.PodTemplateSpec, path []string) []field {
 				fields = append(fields, field{"env " + e.Name + " of container " + c.Name, e.Name, slices.Concat(at, []string{"env", e.Name}), []byte(e.Value), false})
 			}
 		}
-		fields = append(fields, field{label: "the commands of container " + c.Name, path: at, value: []byte(Commands(c))})
+		fields = append(fields, field{label: "the commands of container " + c.Name, path: at, value: []byte(podspec.CommandLines(c))})
 	}
 	for _, c := range template.Spec.InitContainers {
 		add("initContainers", c)
@@ -121,22 +122,4 @@ func podFields(template *corev1.PodTemplateSpec, path []string) []field {
 		add("ephemeralContainers", corev1.Container(c.EphemeralContainerCommon))
 	}
 	return fields
-}
-
-// Commands returns the command line of a container, and those of its hooks and probes, each on a line.
-func Commands(c corev1.Container) string {
-	lines := []string{strings.Join(slices.Concat(c.Command, c.Args), " ")}
-	if c.Lifecycle != nil {
-		for _, hook := range []*corev1.LifecycleHandler{c.Lifecycle.PostStart, c.Lifecycle.PreStop} {
-			if hook != nil && hook.Exec != nil {
-				lines = append(lines, strings.Join(hook.Exec.Command, " "))
-			}
-		}
-	}
-	for _, probe := range []*corev1.Probe{c.StartupProbe, c.ReadinessProbe, c.LivenessProbe} {
-		if probe != nil && probe.Exec != nil {
-			lines = append(lines, strings.Join(probe.Exec.Command, " "))
-		}
-	}
-	return strings.Join(lines, "\n")
 }

@@ -8,7 +8,8 @@ import (
 
 	"mvdan.cc/sh/v3/syntax"
 
-	"github.com/vaultproof/vaultproof/suites/internal/shell"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
+	"github.com/vaultproof/vaultproof/pkg/shell"
 )
 
 var (
@@ -28,15 +29,15 @@ func MayInitialize(text string) bool {
 }
 
 // PrintsKeys reports whether a container's command writes the result of initializing Vault to the container's log. It
-// follows that result through pipes, variables, files and functions. scripts has the mounted files by their path.
-func PrintsKeys(command []string, scripts map[string]string) bool {
+// follows that result through pipes, variables, files and functions. scripts are its mounted files.
+func PrintsKeys(command []string, scripts []podspec.File) bool {
 	f := flow{scripts: scripts, variables: map[string]bool{}, files: map[string]bool{}, functions: map[string]*syntax.Stmt{}, budget: 10_000}
 	return f.program(command, false) || f.logged
 }
 
 // flow tracks where the secrets are. Its methods report whether standard output has them, given whether standard input does.
 type flow struct {
-	scripts          map[string]string
+	scripts          []podspec.File
 	variables, files map[string]bool
 	functions        map[string]*syntax.Stmt
 	// tracing means that the shell logs each command, and logged that a secret bypassed standard output.
@@ -181,8 +182,8 @@ func (f *flow) program(words []string, in bool) bool {
 		return false
 	}
 	var file *syntax.File
-	if script, mounted := f.scripts[shell.ScriptFile(words)]; mounted {
-		file = shell.Parse(script)
+	if i := slices.IndexFunc(f.scripts, func(s podspec.File) bool { return s.Path == shell.ScriptFile(words) }); i >= 0 {
+		file = shell.Parse(string(f.scripts[i].Data))
 	} else if shell.IsShell(words[0]) {
 		file, _ = shell.Read(words)
 	} else {
@@ -195,7 +196,5 @@ func (f *flow) program(words []string, in bool) bool {
 
 // source returns a word as it is written, without quotes and braces, to recognize the name of a file.
 func source(word *syntax.Word) string {
-	var text strings.Builder
-	_ = syntax.NewPrinter().Print(&text, word) // a Builder does not fail
-	return strings.NewReplacer(`"`, "", "'", "", "{", "", "}", "").Replace(text.String())
+	return strings.NewReplacer(`"`, "", "'", "", "{", "", "}", "").Replace(shell.Source(word))
 }

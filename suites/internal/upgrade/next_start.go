@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
@@ -41,11 +42,11 @@ func (f *facts) readNextStart(ctx context.Context, t *target.Target) error {
 	return nil
 }
 
-func unparsable(f nextstart.File) bool { return !parses(string(f.Data)) }
+func unparsable(f podspec.File) bool { return !parses(string(f.Data)) }
 
 // nextStart returns what a restarted pod would get.
 func (f *facts) nextStart() *nextstart.Start {
-	return &nextstart.Start{Namespace: f.podNamespace, Container: f.container, Spec: f.pod, Contents: f.objects}
+	return &nextstart.Start{Pod: podspec.Pod{Namespace: f.podNamespace, Container: f.container, Spec: f.pod, Contents: f.objects}}
 }
 
 // checkNextStart checks in place what the test pod does not get.

@@ -14,6 +14,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
@@ -76,7 +77,7 @@ func TestReadingAConfigurationThatAnInitContainerGenerates(t *testing.T) {
 		t.Errorf("the volume that a PVC replaces is still among %v", f.pod.Volumes)
 	}
 	for name, readable := range map[string]bool{"tls": false, "keys": true} {
-		if content, has := f.objects[nextstart.Object{Kind: nextstart.Secret, Namespace: "vault", Name: name}]; !has || (content.Err == nil) != readable {
+		if content, has := f.objects[podspec.Object{Kind: podspec.Secret, Namespace: "vault", Name: name}]; !has || (content.Err == nil) != readable {
 			t.Errorf("Secret %s: looked up: %t, error: %v", name, has, content.Err)
 		}
 	}

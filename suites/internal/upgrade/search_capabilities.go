@@ -6,7 +6,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 )
 
 // restricted finds a container that can have no capabilities.
@@ -49,7 +49,7 @@ func usesEntrypoint(c corev1.Container) bool {
 
 // runsSetcap reports whether the entrypoint calls setcap. Any value of SKIP_SETCAP prevents that, even "false".
 func (f *facts) runsSetcap() bool {
-	return usesEntrypoint(f.vault()) && !slices.ContainsFunc(f.env(), func(e nextstart.Variable) bool {
+	return usesEntrypoint(f.vault()) && !slices.ContainsFunc(f.env(), func(e podspec.Variable) bool {
 		return e.Name == "SKIP_SETCAP" && (e.Value != "" || e.ValueFrom != nil || e.Err != nil)
 	})
 }

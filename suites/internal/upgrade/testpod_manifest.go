@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/isolation"
@@ -58,7 +59,7 @@ func manifest(t *target.Target, found *facts, image string) (*Pod, error) {
 		return nil, err
 	}
 	config := next.Config()
-	m.sameConfig = (m.sameConfig || !config.Generated) && !slices.ContainsFunc(config.Files, func(f nextstart.File) bool { return templated.Match(f.Data) })
+	m.sameConfig = (m.sameConfig || !config.Generated) && !slices.ContainsFunc(config.Files, func(f podspec.File) bool { return templated.Match(f.Data) })
 	m.defaultAddresses(next, t.Scheme())
 	m.isolatePod()
 	if err := m.replaceVolumes(next, config, found.config); err != nil {
@@ -145,8 +146,8 @@ func (m *Pod) isolateContainer(next *nextstart.Start, original corev1.Container,
 }
 
 // passesOn reports whether the test pod gets a variable.
-func passesOn(v nextstart.Variable) bool {
-	if v.Err != nil || v.Source.Kind == nextstart.Secret || ownSettings.MatchString(v.Name) {
+func passesOn(v podspec.Variable) bool {
+	if v.Err != nil || v.Source.Kind == podspec.Secret || ownSettings.MatchString(v.Name) {
 		return false
 	}
 	if from := v.ValueFrom; from != nil {
@@ -157,7 +158,7 @@ func passesOn(v nextstart.Variable) bool {
 
 // defaultAddresses gives Vault loopback addresses in place of advertised addresses that were removed.
 func (m *Pod) defaultAddresses(next *nextstart.Start, scheme string) {
-	if !slices.ContainsFunc(next.Variables(next.Vault()), func(v nextstart.Variable) bool {
+	if !slices.ContainsFunc(next.Variables(next.Vault()), func(v podspec.Variable) bool {
 		return v.Name == "" || advertised.MatchString(v.Name) && !passesOn(v)
 	}) {
 		return

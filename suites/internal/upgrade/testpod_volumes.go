@@ -13,6 +13,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/issuer"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
 )
@@ -79,7 +80,7 @@ func standIns(config []string, vault corev1.Container) map[string]standIn {
 
 // replaceVolumes gives the test pod copies of the mounted ConfigMaps, the standalone configuration, its own TLS files,
 // and empty directories for everything else. known is facts.config.
-func (m *Pod) replaceVolumes(next *nextstart.Start, config nextstart.Config, known map[string]string) error {
+func (m *Pod) replaceVolumes(next *nextstart.Start, config podspec.Config, known map[string]string) error {
 	originals := m.Spec.Volumes
 	for _, name := range target.Unclaimed(m.Spec) {
 		originals = append(originals, corev1.Volume{Name: name})
@@ -89,7 +90,7 @@ func (m *Pod) replaceVolumes(next *nextstart.Start, config nextstart.Config, kno
 			return slices.ContainsFunc(c.VolumeMounts, func(mount corev1.VolumeMount) bool { return mount.Name == v.Name })
 		})
 	})
-	files := map[string][]nextstart.File{}
+	files := map[string][]podspec.File{}
 	for _, v := range originals {
 		var err error
 		if files[v.Name], err = m.copyFiles(next, v, config, known); err != nil {
@@ -98,7 +99,7 @@ func (m *Pod) replaceVolumes(next *nextstart.Start, config nextstart.Config, kno
 	}
 	var texts []string
 	for _, text := range m.Files {
-		if (nextstart.File{Data: []byte(text)}).IsConfig() {
+		if (podspec.File{Data: []byte(text)}).IsConfig() {
 			texts = append(texts, text)
 		}
 	}
@@ -121,21 +122,21 @@ func (m *Pod) replaceVolumes(next *nextstart.Start, config nextstart.Config, kno
 
 // copyFiles returns the files of a volume that the test pod gets, with their keys in its ConfigMap. Of a Secret, it
 // gets only Vault's configuration.
-func (m *Pod) copyFiles(next *nextstart.Start, v corev1.Volume, config nextstart.Config, known map[string]string) ([]nextstart.File, error) {
+func (m *Pod) copyFiles(next *nextstart.Start, v corev1.Volume, config podspec.Config, known map[string]string) ([]podspec.File, error) {
 	all, err := next.VolumeFiles(v)
 	if err != nil {
 		m.replace("volume %s: incomplete (%v)", v.Name, err)
 	}
-	var files []nextstart.File
+	var files []podspec.File
 	size := 0
 	for _, text := range m.Files {
 		size += len(text)
 	}
 	for _, f := range all {
-		loaded := slices.ContainsFunc(config.Files, func(c nextstart.File) bool { return c.Name() == f.Name() })
+		loaded := slices.ContainsFunc(config.Files, func(c podspec.File) bool { return c.Name() == f.Name() })
 		_, configInSecret := known["Secret "+f.Source.Name+"/"+f.Key]
 		switch {
-		case f.Source.Kind == nextstart.Secret && !loaded && !configInSecret:
+		case f.Source.Kind == podspec.Secret && !loaded && !configInSecret:
 			m.replace("volume %s: no keys, certificates or credentials from %s", v.Name, f.Source)
 			continue
 		case loaded && unparsable(f):
@@ -166,7 +167,7 @@ func (m *Pod) copyFiles(next *nextstart.Start, v corev1.Volume, config nextstart
 func fileKey(n int) string { return fmt.Sprintf("file-%d", n) }
 
 // addStandIns adds the test pod's own TLS files to the files of its volumes.
-func (m *Pod) addStandIns(wanted map[string]standIn, volumes []corev1.Volume, files map[string][]nextstart.File) error {
+func (m *Pod) addStandIns(wanted map[string]standIn, volumes []corev1.Volume, files map[string][]podspec.File) error {
 	ca, err := issuer.NewCA("vaultproof upgrade check", podLife)
 	if err != nil {
 		return err
@@ -179,13 +180,13 @@ func (m *Pod) addStandIns(wanted map[string]standIn, volumes []corev1.Volume, fi
 	vault := &m.Spec.Containers[0]
 	var replaced []string
 	for _, at := range slices.Sorted(maps.Keys(wanted)) {
-		file := nextstart.File{Key: fileKey(len(m.Files))}
-		mount, inVolume := nextstart.MountOf(*vault, at)
+		file := podspec.File{Key: fileKey(len(m.Files))}
+		mount, inVolume := podspec.MountOf(*vault, at)
 		volume := tlsVolume
 		if mount != nil && inVolume != "." && !staysWritable(*mount, volumes) {
 			volume, file.Path = mount.Name, strings.TrimPrefix(inVolume, "..data/")
 		}
-		copied := slices.IndexFunc(files[volume], func(f nextstart.File) bool { return f.Path == file.Path })
+		copied := slices.IndexFunc(files[volume], func(f podspec.File) bool { return f.Path == file.Path })
 		switch {
 		case wanted[at].isCA() && (mount == nil || copied >= 0):
 			continue // the CA of the image or of a ConfigMap is no secret
@@ -219,7 +220,7 @@ func fromObjects(v corev1.Volume) bool {
 }
 
 // volume returns a volume with files from the test pod's ConfigMap, or an empty directory if there are none.
-func (m *Pod) volume(v corev1.Volume, files []nextstart.File) corev1.Volume {
+func (m *Pod) volume(v corev1.Volume, files []podspec.File) corev1.Volume {
 	switch {
 	case v.Projected != nil:
 		m.replace("volume %s: only the files of its ConfigMaps", v.Name)
@@ -246,7 +247,7 @@ func emptyDir(name string) corev1.Volume {
 // an empty directory, and Raft does not create it.
 func (m *Pod) addDataDirectory(at string) {
 	vault := &m.Spec.Containers[0]
-	if mount, _ := nextstart.MountOf(*vault, at); at != "" && mount != nil && !mount.ReadOnly && path.Clean(mount.MountPath) != at {
+	if mount, _ := podspec.MountOf(*vault, at); at != "" && mount != nil && !mount.ReadOnly && path.Clean(mount.MountPath) != at {
 		vault.VolumeMounts = append(vault.VolumeMounts, corev1.VolumeMount{Name: dataDirVolume, MountPath: at})
 		m.Spec.Volumes = append(m.Spec.Volumes, emptyDir(dataDirVolume))
 		m.replace("data directory %s: replaced with an empty directory", at)

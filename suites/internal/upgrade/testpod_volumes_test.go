@@ -13,22 +13,23 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/vaultproof/vaultproof/deploy"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
 )
 
 // mounting gives facts the objects that its configuration, and more files that are named in the same way, come from.
 func mounting(f *facts, more map[string]string) *facts {
-	f.podNamespace, f.objects = "vault", map[nextstart.Object]nextstart.Content{}
+	f.podNamespace, f.objects = "vault", map[podspec.Object]podspec.Content{}
 	for _, files := range []map[string]string{f.config, more} {
 		for file, text := range files {
-			o := nextstart.Object{Kind: nextstart.ConfigMap, Namespace: "vault"}
+			o := podspec.Object{Kind: podspec.ConfigMap, Namespace: "vault"}
 			if rest, is := strings.CutPrefix(file, "Secret "); is {
-				o.Kind, file = nextstart.Secret, rest
+				o.Kind, file = podspec.Secret, rest
 			}
 			o.Name, file, _ = strings.Cut(file, "/")
 			if f.objects[o].Data == nil {
-				f.objects[o] = nextstart.Content{Data: map[string][]byte{}}
+				f.objects[o] = podspec.Content{Data: map[string][]byte{}}
 			}
 			f.objects[o].Data[file] = []byte(text)
 		}
@@ -64,7 +65,7 @@ func testPod(t *testing.T, f *facts) *Pod {
 
 // fileIn returns the content and the mode of a file in a container of a test pod.
 func fileIn(p *Pod, c corev1.Container, name string) (string, *int32) {
-	mount, inVolume := nextstart.MountOf(c, name)
+	mount, inVolume := podspec.MountOf(c, name)
 	for _, v := range p.Spec.Volumes {
 		if mount == nil || v.Name != mount.Name || v.ConfigMap == nil {
 			continue
@@ -150,7 +151,7 @@ seal "transit" { token = "s3cr3t" }
 			t.Errorf("%s is %q, want %q", name, got, want)
 		}
 	}
-	if mount, _ := nextstart.MountOf(vault, "/vault/data/store"); mount.MountPath != "/vault/data/store" {
+	if mount, _ := podspec.MountOf(vault, "/vault/data/store"); mount.MountPath != "/vault/data/store" {
 		t.Errorf("the data directory does not exist: %+v", mount)
 	}
 	wantKeyPair(t, made, "/vault/tls/both.pem", "/vault/tls/both.pem")

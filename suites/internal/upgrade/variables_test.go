@@ -7,21 +7,21 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 )
 
-var envObject = nextstart.Object{Kind: nextstart.ConfigMap, Name: "env"}
+var envObject = podspec.Object{Kind: podspec.ConfigMap, Name: "env"}
 
 func envFrom(name, value string) func(*facts) {
 	return func(f *facts) {
 		f.pod.Containers[0].EnvFrom = []corev1.EnvFromSource{{ConfigMapRef: &corev1.ConfigMapEnvSource{LocalObjectReference: corev1.LocalObjectReference{Name: envObject.Name}}}}
-		f.objects = map[nextstart.Object]nextstart.Content{envObject: {Data: map[string][]byte{name: []byte(value)}}}
+		f.objects = map[podspec.Object]podspec.Content{envObject: {Data: map[string][]byte{name: []byte(value)}}}
 	}
 }
 
 func unreadableEnvFrom(f *facts) {
 	envFrom("", "")(f)
-	f.objects[envObject] = nextstart.Content{Err: errors.New("timeout")}
+	f.objects[envObject] = podspec.Content{Err: errors.New("timeout")}
 }
 
 func TestSearchesReadEnvFrom(t *testing.T) {

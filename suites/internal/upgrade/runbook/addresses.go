@@ -9,6 +9,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
@@ -29,9 +30,9 @@ func (l listener) at(host string) string {
 // readAddresses determines how a command in Vault's container reaches its own Vault and the first pod.
 // files are Vault's configuration files.
 func (v *Vault) readAddresses(c corev1.Container, files map[string]string, l listener) {
-	ca := variable(c, "VAULT_CACERT")
-	v.Unverified = l.tls && ca == "" && variable(c, "VAULT_SKIP_VERIFY") == ""
-	if !reachesOwnPod(variable(c, "VAULT_ADDR"), l) {
+	ca := podspec.LiteralVariable(c, "VAULT_CACERT")
+	v.Unverified = l.tls && ca == "" && podspec.LiteralVariable(c, "VAULT_SKIP_VERIFY") == ""
+	if !reachesOwnPod(podspec.LiteralVariable(c, "VAULT_ADDR"), l) {
 		v.Address, v.Unverified = l.at("127.0.0.1"), l.tls
 	}
 	if v.Replicas < 2 || hasRetryJoin(files) {

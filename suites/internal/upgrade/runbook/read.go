@@ -4,11 +4,10 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 
-	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
@@ -28,7 +27,7 @@ func Of(ctx context.Context, t *target.Target, image, kubeconfig string) (v Vaul
 		Selector: t.Selector.String(), Active: t.ActiveLabel, Program: ProgramOf(traits), Storage: cmp.Or(traits.Storage, raft), Claims: upgrade.DataClaims(ctx, t, set), Snapshot: snapshot,
 	}
 	for _, c := range set.Spec.Template.Spec.Containers {
-		folder := variable(c, "STORAGE_DIR")
+		folder := podspec.LiteralVariable(c, "STORAGE_DIR")
 		switch {
 		case c.Name == t.Container:
 			// A file that cannot be read only adds join commands, which skip a pod that has joined.
@@ -74,12 +73,4 @@ func ProgramOf(traits target.Traits) string {
 		return "bao"
 	}
 	return "vault"
-}
-
-func variable(c corev1.Container, name string) string {
-	at := slices.IndexFunc(c.Env, func(e corev1.EnvVar) bool { return e.Name == name })
-	if at < 0 {
-		return ""
-	}
-	return c.Env[at].Value
 }

@@ -83,3 +83,10 @@ func Sequence(statements []*syntax.Stmt) (commands [][]string) {
 	}
 	return commands
 }
+
+// Source returns a part of a script as it is written, without comments.
+func Source(node syntax.Node) string {
+	var text strings.Builder
+	_ = syntax.NewPrinter().Print(&text, node) // a Builder does not fail
+	return text.String()
+}

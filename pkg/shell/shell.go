@@ -1,4 +1,5 @@
 // Package shell parses a container's command as a shell would.
+// Not intended for use outside vaultproof.
 package shell
 
 import (
