@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/netip"
 
-	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 )
@@ -28,20 +27,12 @@ func APIServers(ctx context.Context, client kubernetes.Interface) ([]netip.AddrP
 			add(ip, port.Port)
 		}
 	}
-	list, err := client.DiscoveryV1().EndpointSlices(metav1.NamespaceDefault).List(ctx, metav1.ListOptions{LabelSelector: discoveryv1.LabelServiceName + "=kubernetes"})
+	backends, err := Backends(ctx, client, metav1.NamespaceDefault, "kubernetes")
 	if err != nil {
-		return nil, fmt.Errorf("listing the endpoints of Service default/kubernetes: %w", err)
+		return nil, err
 	}
-	for _, slice := range list.Items {
-		for _, endpoint := range slice.Endpoints {
-			for _, ip := range endpoint.Addresses {
-				for _, port := range slice.Ports {
-					if port.Port != nil {
-						add(ip, *port.Port)
-					}
-				}
-			}
-		}
+	for _, backend := range backends {
+		add(backend.Addr().String(), int32(backend.Port()))
 	}
 	if len(out) == 0 {
 		return nil, fmt.Errorf("cannot allow traffic to the API server: Service default/kubernetes has no address")

@@ -38,7 +38,7 @@ func slice(name string, endpoints ...discoveryv1.Endpoint) *discoveryv1.Endpoint
 
 func endpoint(pod string, ready *bool) discoveryv1.Endpoint {
 	return discoveryv1.Endpoint{
-		Addresses: []string{"10.0.0.9"}, Conditions: discoveryv1.EndpointConditions{Ready: ready},
+		Addresses: []string{"10.0.9." + pod[len(pod)-1:]}, Conditions: discoveryv1.EndpointConditions{Ready: ready},
 		TargetRef: &corev1.ObjectReference{Kind: "Pod", Name: pod},
 	}
 }

@@ -13,10 +13,12 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/cache"
 
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
@@ -47,11 +49,12 @@ type Watcher struct {
 	done []func() // each waits for an informer factory to shut down
 
 	mu        sync.Mutex
-	pods      map[string]*corev1.Pod
+	pods      map[string]corev1.Pod
 	slices    map[string]*discoveryv1.EndpointSlice
 	labels    map[string]string // as last reported
 	endpoints map[string]string
 	ips       map[string]string
+	synced    bool // both the pods and the slices are known
 }
 
 // Watch starts watching and returns once it has the current state, which it reports as initial changes. ctx bounds
@@ -63,7 +66,7 @@ func Watch(ctx context.Context, client kubernetes.Interface, opts WatchOptions) 
 	runCtx, stop := context.WithCancel(context.WithoutCancel(ctx))
 	w := &Watcher{
 		opts: opts, stop: stop,
-		pods: map[string]*corev1.Pod{}, slices: map[string]*discoveryv1.EndpointSlice{},
+		pods: map[string]corev1.Pod{}, slices: map[string]*discoveryv1.EndpointSlice{},
 		labels: map[string]string{}, endpoints: map[string]string{},
 	}
 	factory := func(selector string) informers.SharedInformerFactory {
@@ -101,7 +104,7 @@ func Watch(ctx context.Context, client kubernetes.Interface, opts WatchOptions) 
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	// A Service without an EndpointSlice has no endpoints; report that from the start.
+	w.synced = true
 	w.reportEndpoints(time.Now())
 	return w, nil
 }
@@ -142,13 +145,14 @@ func (w *Watcher) setPod(pod *corev1.Pod) {
 	now := time.Now()
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.pods[pod.Name] = pod
+	w.pods[pod.Name] = *pod
 	value, present := pod.Labels[cmp.Or(w.opts.ActiveLabel, labelActive)]
 	if !present {
 		value = "absent"
 	}
 	w.reportLabel(now, pod.Name, value)
 	w.reportIPs()
+	w.reportEndpoints(now)
 }
 
 func (w *Watcher) removePod(pod *corev1.Pod) {
@@ -158,6 +162,7 @@ func (w *Watcher) removePod(pod *corev1.Pod) {
 	delete(w.pods, pod.Name)
 	w.reportLabel(now, pod.Name, "gone")
 	w.reportIPs()
+	w.reportEndpoints(now)
 }
 
 func (w *Watcher) reportLabel(now time.Time, pod, value string) {
@@ -202,35 +207,26 @@ func (w *Watcher) removeSlice(slice *discoveryv1.EndpointSlice) {
 }
 
 func (w *Watcher) reportEndpoints(now time.Time) {
+	if !w.synced {
+		return
+	}
+	byService := map[string][]discoveryv1.EndpointSlice{}
+	for _, slice := range w.slices {
+		service := slice.Labels[discoveryv1.LabelServiceName]
+		byService[service] = append(byService[service], *slice)
+	}
 	for _, service := range w.opts.Services {
-		value := strings.Join(w.ready(service), ",")
+		names, stray := sets.New[string](), sets.New[string]() // a dual-stack pod has two addresses
+		for _, e := range kube.ReadyEndpoints(byService[service], slices.Collect(maps.Values(w.pods))) {
+			names.Insert(e.Name)
+			stray.Insert(e.StraySlice)
+		}
+		value := strings.Join(sets.List(names), ",")
 		if old, known := w.endpoints[service]; known && old == value {
 			continue
 		}
 		w.endpoints[service] = value
-		w.opts.Log.Append(timeline.Event{At: now, Kind: timeline.Endpoints, Subject: service, Value: value})
+		detail := strings.Join(sets.List(stray.Delete("")), ", ")
+		w.opts.Log.Append(timeline.Event{At: now, Kind: timeline.Endpoints, Subject: service, Value: value, Detail: detail})
 	}
-}
-
-// ready returns the pods behind the ready endpoints of a Service. An endpoint without a pod is listed by its address.
-func (w *Watcher) ready(service string) []string {
-	names := []string{}
-	for _, slice := range w.slices {
-		if slice.Labels[discoveryv1.LabelServiceName] != service {
-			continue
-		}
-		for _, endpoint := range slice.Endpoints {
-			// The API defines nil as ready.
-			if endpoint.Conditions.Ready != nil && !*endpoint.Conditions.Ready {
-				continue
-			}
-			if endpoint.TargetRef != nil && endpoint.TargetRef.Kind == "Pod" {
-				names = append(names, endpoint.TargetRef.Name)
-				continue
-			}
-			names = append(names, endpoint.Addresses...)
-		}
-	}
-	slices.Sort(names)
-	return slices.Compact(names) // a dual-stack pod is in two slices
 }

@@ -4,10 +4,13 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
 // Endpoint is an address to which a Service routes clients.
@@ -15,6 +18,8 @@ type Endpoint struct {
 	Service, Address string
 	// Pod is the Vault pod with this address. Its name is empty if there is none.
 	Pod corev1.Pod
+	// StraySlice is the EndpointSlice that lists the address, unless it follows the Service's selector.
+	StraySlice string
 }
 
 // ActiveEndpoints returns the ready endpoints of the active Service, sorted by address. The pod of each endpoint is
@@ -28,42 +33,52 @@ func (t *Target) ActiveEndpoints(ctx context.Context) ([]Endpoint, error) {
 
 // Endpoints is like [Target.ActiveEndpoints] for any Service in Vault's namespace.
 func (t *Target) Endpoints(ctx context.Context, service string) ([]Endpoint, error) {
-	list, err := t.Client.DiscoveryV1().EndpointSlices(t.Namespace).List(ctx, metav1.ListOptions{
-		LabelSelector: discoveryv1.LabelServiceName + "=" + service,
-	})
+	listed, err := kube.EndpointSlices(ctx, t.Client, t.Namespace, service)
 	if err != nil {
-		return nil, fmt.Errorf("listing the EndpointSlices of Service %s: %w", service, err)
+		return nil, err
 	}
 	pods, err := t.Pods(ctx)
 	if err != nil {
 		return nil, err
 	}
-	owners := map[string]corev1.Pod{}
-	for _, p := range pods {
-		if p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed {
-			continue // its address may have been reassigned
-		}
-		for _, ip := range p.Status.PodIPs {
-			owners[ip.IP] = p
-		}
-	}
 	var endpoints []Endpoint
-	for _, address := range readyIn(list.Items) {
-		endpoints = append(endpoints, Endpoint{Service: service, Address: address, Pod: owners[address]})
+	for _, e := range kube.ReadyEndpoints(listed, pods) {
+		endpoints = append(endpoints, Endpoint{Service: service, Address: e.Address, Pod: e.Pod, StraySlice: e.StraySlice})
 	}
 	return endpoints, nil
 }
 
-// readyIn returns the addresses of the ready endpoints. As the API specifies, an unset condition means ready.
-func readyIn(endpointSlices []discoveryv1.EndpointSlice) []string {
-	var ready []string
-	for _, s := range endpointSlices {
-		for _, e := range s.Endpoints {
-			if e.Conditions.Ready == nil || *e.Conditions.Ready {
-				ready = append(ready, e.Addresses...)
+// ActiveServices returns the Services that must route only to the active pod: those that select the active label, and
+// those named *-active that lead to this Vault, because clients choose a Service by its name.
+func (t *Target) ActiveServices(ctx context.Context) (names []string, err error) {
+	pods, err := t.Pods(ctx)
+	if err != nil {
+		return nil, err
+	}
+	list, err := t.Client.CoreV1().Services(t.Namespace).List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return nil, fmt.Errorf("listing Services in namespace %s: %w", t.Namespace, err)
+	}
+	for _, service := range list.Items {
+		eligible := 0
+		for _, pod := range pods {
+			if kube.ServiceSelects(&service, labels.Merge(pod.Labels, labels.Set{t.ActiveLabel: "true"})) {
+				eligible++
 			}
 		}
+		named, leadsHere := strings.HasSuffix(service.Name, "-active"), eligible > 0
+		if named && len(service.Spec.Selector) == 0 {
+			endpoints, err := t.Endpoints(ctx, service.Name)
+			if err != nil {
+				return nil, err
+			}
+			leadsHere = slices.ContainsFunc(endpoints, func(e Endpoint) bool { return e.Pod.Name != "" })
+		}
+		// A Service for one pod or one zone is empty while a pod elsewhere is active.
+		byLabel := service.Spec.Selector[t.ActiveLabel] == "true" && eligible == len(pods)
+		if leadsHere && (named || byLabel) || t.activeRoute && service.Name == t.ActiveService {
+			names = append(names, service.Name)
+		}
 	}
-	slices.Sort(ready)
-	return slices.Compact(ready)
+	return names, nil
 }

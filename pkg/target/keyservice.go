@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	discoveryv1 "k8s.io/api/discovery/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -50,11 +49,14 @@ func (t *Target) KeyService(ctx context.Context, seal string) (host string, addr
 	if err != nil {
 		return host, nil, fmt.Errorf("reading the Service of the key service %s: %w", host, err)
 	}
-	behind, err := t.Client.DiscoveryV1().EndpointSlices(service.Namespace).List(ctx, metav1.ListOptions{LabelSelector: discoveryv1.LabelServiceName + "=" + service.Name})
+	behind, err := kube.EndpointSlices(ctx, t.Client, service.Namespace, service.Name)
 	if err != nil {
-		return host, nil, fmt.Errorf("listing the endpoints of the key service %s: %w", host, err)
+		return host, nil, fmt.Errorf("the key service %s: %w", host, err)
 	}
-	addresses = slices.DeleteFunc(slices.Concat(service.Spec.ClusterIPs, readyIn(behind.Items)), func(a string) bool { return a == corev1.ClusterIPNone })
+	addresses = slices.DeleteFunc(service.Spec.ClusterIPs, func(a string) bool { return a == corev1.ClusterIPNone })
+	for _, e := range kube.ReadyEndpoints(behind, nil) {
+		addresses = append(addresses, e.Address)
+	}
 	if len(addresses) == 0 {
 		return host, nil, ErrKeyServiceUnknown
 	}

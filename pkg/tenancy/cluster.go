@@ -8,18 +8,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
-	"net/url"
-	"strconv"
 	"time"
 
 	authenticationv1 "k8s.io/api/authentication/v1"
 	corev1 "k8s.io/api/core/v1"
-	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
 // ShortestToken is the minimum token lifetime that an API server allows.
@@ -70,13 +68,14 @@ func Connect(ctx context.Context, config *rest.Config) (*Cluster, error) {
 func (c *Cluster) discover(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
 	defer cancel()
-	slices, err := c.Client.DiscoveryV1().EndpointSlices(metav1.NamespaceDefault).List(ctx, metav1.ListOptions{LabelSelector: discoveryv1.LabelServiceName + "=kubernetes"})
+	servers, err := kube.Backends(ctx, c.Client, metav1.NamespaceDefault, "kubernetes")
 	if err != nil {
-		return fmt.Errorf("listing the endpoints of Service default/kubernetes: %w", err)
-	}
-	if c.APIServer, err = serverIn(slices.Items); err != nil {
 		return err
 	}
+	if len(servers) == 0 {
+		return errors.New("cannot determine the API server address for Vault: Service default/kubernetes has no endpoints")
+	}
+	c.APIServer = "https://" + servers[0].String() // Vault cannot reach the cluster IP of another cluster
 	ca, err := c.Client.CoreV1().ConfigMaps(metav1.NamespaceSystem).Get(ctx, "kube-root-ca.crt", metav1.GetOptions{})
 	if err != nil {
 		return fmt.Errorf("reading ConfigMap kube-system/kube-root-ca.crt: %w", err)
@@ -93,23 +92,6 @@ func (c *Cluster) discover(ctx context.Context) error {
 	}
 	c.Audience = made.Spec.Audiences[0]
 	return nil
-}
-
-// serverIn returns the URL of the first endpoint of Service default/kubernetes: the API server's own address rather
-// than its cluster IP.
-func serverIn(slices []discoveryv1.EndpointSlice) (string, error) {
-	for _, slice := range slices {
-		for _, port := range slice.Ports {
-			for _, endpoint := range slice.Endpoints {
-				if port.Port == nil || len(endpoint.Addresses) == 0 {
-					continue
-				}
-				host := net.JoinHostPort(endpoint.Addresses[0], strconv.Itoa(int(*port.Port)))
-				return (&url.URL{Scheme: "https", Host: host}).String(), nil
-			}
-		}
-	}
-	return "", errors.New("cannot determine the API server address for Vault: Service default/kubernetes has no endpoints")
 }
 
 // Token requests a service account token for an audience, or for the API server if audience is empty. ttl must be at

@@ -9,10 +9,10 @@ import (
 	"strconv"
 
 	corev1 "k8s.io/api/core/v1"
-	discoveryv1 "k8s.io/api/discovery/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -75,22 +75,11 @@ func apiServer(ctx context.Context, t *target.Target, published bool) ([]endpoin
 
 // endpointsOf returns the backend addresses of a Service. NetworkPolicies match these, not the cluster IP.
 func endpointsOf(ctx context.Context, t *target.Target, service *corev1.Service) (addresses []string, err error) {
-	list, err := t.Client.DiscoveryV1().EndpointSlices(service.Namespace).List(ctx, metav1.ListOptions{LabelSelector: discoveryv1.LabelServiceName + "=" + service.Name})
-	if err != nil {
-		return nil, fmt.Errorf("listing the endpoints of Service %s/%s: %w", service.Namespace, service.Name, err)
+	backends, err := kube.Backends(ctx, t.Client, service.Namespace, service.Name)
+	for _, backend := range backends {
+		addresses = append(addresses, backend.String())
 	}
-	for _, s := range list.Items {
-		for _, e := range s.Endpoints {
-			for _, port := range s.Ports {
-				for _, address := range e.Addresses {
-					if port.Port != nil {
-						addresses = append(addresses, net.JoinHostPort(address, strconv.Itoa(int(*port.Port))))
-					}
-				}
-			}
-		}
-	}
-	return addresses, nil
+	return addresses, err
 }
 
 // peerEndpoints returns the ports that the Vault pods need between them. A single pod requires none of them.
