@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/vaultproof/vaultproof/pkg/english"
+	"github.com/vaultproof/vaultproof/pkg/history"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
@@ -36,6 +37,9 @@ func writes(events []timeline.Event, j *Judgement) report.Promise {
 	}
 	for _, broken := range j.Broken() {
 		text := fmt.Sprintf("%q failed %s; first: %s", broken.Text, times(len(broken.Broken)), broken.Broken[0])
+		if broken.ID == lostWrites && len(j.Losses) > 0 {
+			text = describeLosses(j.Losses, hitsIn(events)) + "; first: " + broken.Broken[0]
+		}
 		finding := report.Finding{Cause: report.OtherCause, Legacy: true, Observed: []string{text}}
 		p.Violations = append(p.Violations, report.Violation{Check: "RES-10", Finding: finding})
 	}
@@ -45,4 +49,40 @@ func writes(events []timeline.Event, j *Judgement) report.Promise {
 	}
 	kept := j.Promises[slices.IndexFunc(j.Promises, func(p Promise) bool { return p.ID == lostWrites })]
 	return conclude(p, "none of "+english.Count(kept.Judged, "acknowledged write")+" was lost", unverified)
+}
+
+// describeLosses reports when the lost writes were acknowledged, and the first fault that had not ended by then.
+func describeLosses(losses []history.Loss, faults []hit) string {
+	byTime := func(a, b history.Loss) int { return a.At.Compare(b.At) }
+	first, last := slices.MinFunc(losses, byTime).At, slices.MaxFunc(losses, byTime).At
+	text := fmt.Sprintf("Vault lost %s acknowledged from %s to %s", english.Count(len(losses), "write"), clock(first), clock(last))
+	for i, f := range faults {
+		if f.to.After(last) || i == len(faults)-1 {
+			return fmt.Sprintf("%s, around %s (%s at %s)", text, f.id, f.what, clock(f.from))
+		}
+	}
+	return text
+}
+
+// routingCauses are the findings with which a check shows wrong routing.
+var routingCauses = []string{
+	"active-label-misplaced", "active-label-never-set", "active-service-selects-standbys", "wrong-endpoints",
+}
+
+// AgreeWith makes the routing promise violated if a check observed wrong routing that the record does not show, as in a
+// run that restarts nothing.
+func AgreeWith(promises []report.Promise, checks []report.Check) {
+	for i, p := range promises {
+		if p.Name != report.Routing || p.Status == report.Violated {
+			continue
+		}
+		for _, check := range checks {
+			for _, f := range check.Findings {
+				if slices.Contains(routingCauses, f.Cause) && len(f.Observed) > 0 {
+					p.Violations = append(p.Violations, report.Violation{Check: check.ID, Finding: f})
+					promises[i] = conclude(p, "", "")
+				}
+			}
+		}
+	}
 }

@@ -109,7 +109,7 @@ func TestALapseAtAnyTimeViolatesItsPromise(t *testing.T) {
 		r := &replay{promise: []report.PromiseName{report.Routing, report.Reunseal}[n%2], events: events[:i]}
 		r.each(func(timeline.Event, time.Duration) {})
 		standbys, leader := r.subjects(timeline.Leader, "standby"), r.leader()
-		if leader == "" || len(standbys) == 0 || !r.onlyLabeled(leader) || r.misrouted("vault-active", leader) != "" {
+		if leader == "" || len(standbys) == 0 || !r.noneLabeledBut(leader) || !r.follows("vault-active") {
 			continue // in a failover
 		}
 		if len(r.subjects(timeline.Seal, "sealed")) > 0 {
@@ -136,5 +136,28 @@ func TestALapseAtAnyTimeViolatesItsPromise(t *testing.T) {
 	}
 	if min(seen[report.Routing], seen[report.Reunseal]) < 10 {
 		t.Errorf("too few violations were inserted: %v", seen)
+	}
+}
+
+func TestLostWritesNameTheirTimeAndFault(t *testing.T) {
+	run, err := Read(filepath.Join(records, "older-snapshot"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	j := Judge(t.Context(), run)
+	p := writes(run.Events, &j)
+	wantPromise(t, p, report.Violated, "acknowledged from "+clock(j.Losses[0].At)[:3])
+	wantPromise(t, p, report.Violated, "around RES-01#1 (pod-delete of vault-")
+}
+
+func TestRoutingAgreesWithTheChecksAtRest(t *testing.T) {
+	for cause, want := range map[string]report.PromiseStatus{
+		"active-label-misplaced": report.Violated, "wrong-endpoints": report.Violated, report.OtherCause: report.NotVerified,
+	} {
+		promises := Promises(record{}.until(1), nil)
+		finding := report.Finding{Cause: cause, Observed: []string{"two pods have the label"}}
+		AgreeWith(promises, []report.Check{{ID: "ACT-01", Status: report.Failed, Findings: []report.Finding{finding}}})
+		wantPromise(t, promises[0], want, "")
+		wantPromise(t, promises[1], report.NotVerified, "")
 	}
 }

@@ -68,3 +68,24 @@ func (r record) until(second float64) []timeline.Event {
 	timeline.Sort(events)
 	return events
 }
+
+// detail sets the detail of the last event.
+func (r record) detail(text string) record {
+	r = slices.Clone(r)
+	r[len(r)-1].Detail = text
+	return r
+}
+
+// starts replaces pod a at 30 s, and starts a container in it at each of the given times. None of them responds.
+func (r record) starts(seconds ...float64) record {
+	r = r.at(30, timeline.Seal, "a", unreachable).at(30, timeline.Process, "a", "")
+	for _, second := range seconds {
+		r = r.at(second, timeline.Process, "a", fmt.Sprint(second))
+	}
+	return r
+}
+
+// unobserved adds a period in which the pods could not be read.
+func (r record) unobserved(from, to float64) record {
+	return r.at(from, timeline.Unobserved, "", "timeout").at(to, timeline.Unobserved, "", "")
+}

@@ -1,48 +1,67 @@
 package judge
 
 import (
-	"fmt"
+	"cmp"
 	"slices"
 	"time"
 
-	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
+
+// unreachable is the role and the seal state of a pod that does not respond, and the process of one that does not exist.
+const unreachable = "unreachable"
+
+// resolution is the longest regular interval between two observations of a pod.
+const resolution = 2 * time.Second
 
 // replay is the state of a run at one point of its record.
 type replay struct {
 	promise report.PromiseName
 	events  []timeline.Event
 	now     time.Time
-	// latest has the last value of each subject, by kind.
-	latest map[timeline.Kind]map[string]string
+	// latest has the last event of each subject, by kind.
+	latest map[timeline.Kind]map[string]timeline.Event
 	// faults counts the faults in effect that suspend the promise.
 	faults int
+	// gapEnd is the end of the latest period in which the prober took no samples.
+	gapEnd time.Time
 }
 
 // each calls visit for every event, which must be in time order. The state during the call is the one that held for
 // elapsed before the event.
 func (r *replay) each(visit func(e timeline.Event, elapsed time.Duration)) {
-	r.latest = map[timeline.Kind]map[string]string{}
-	for i, e := range r.events {
-		if i == 0 {
-			r.now = e.At
+	r.latest = map[timeline.Kind]map[string]timeline.Event{}
+	for _, e := range r.events {
+		r.now = cmp.Or(r.now, e.At)
+		if r.now.Before(r.gapEnd) && r.gapEnd.Before(e.At) {
+			visit(timeline.Event{At: r.gapEnd}, r.gapEnd.Sub(r.now))
+			r.now = r.gapEnd
 		}
 		visit(e, e.At.Sub(r.now))
+		r.now = e.At
 		if r.latest[e.Kind] == nil {
-			r.latest[e.Kind] = map[string]string{}
+			r.latest[e.Kind] = map[string]timeline.Event{}
 		}
-		r.now, r.latest[e.Kind][e.Subject] = e.At, e.Value
-		if e.Kind == timeline.Seal && e.Detail == timeline.NotInitialized {
-			r.latest[e.Kind][e.Subject] = e.Detail
-		}
-		if r.concerns(e, timeline.Suspended) {
+		r.latest[e.Kind][e.Subject] = e
+		switch {
+		case r.concerns(e, timeline.Suspended):
 			r.faults++
-		} else if r.concerns(e, timeline.Resumed) {
+		case r.concerns(e, timeline.Resumed):
 			r.faults--
+		case e.Kind == timeline.Gap && e.End().Sub(e.At) > resolution:
+			r.gapEnd = timeline.Later(r.gapEnd, e.End())
 		}
 	}
+}
+
+func (r *replay) value(kind timeline.Kind, subject string) string {
+	return r.latest[kind][subject].Value
+}
+
+// outdated reports whether the run could not observe the pods, so that their last states are no evidence.
+func (r *replay) outdated() bool {
+	return r.value(timeline.Unobserved, "") != "" || r.now.Before(r.gapEnd)
 }
 
 func (r *replay) concerns(e timeline.Event, kind timeline.Kind) bool {
@@ -51,8 +70,8 @@ func (r *replay) concerns(e timeline.Event, kind timeline.Kind) bool {
 
 // subjects returns, in order, the subjects of a kind that have a value.
 func (r *replay) subjects(kind timeline.Kind, value string) (names []string) {
-	for name, has := range r.latest[kind] {
-		if has == value {
+	for name, e := range r.latest[kind] {
+		if e.Value == value {
 			names = append(names, name)
 		}
 	}
@@ -62,53 +81,6 @@ func (r *replay) subjects(kind timeline.Kind, value string) (names []string) {
 
 // bound returns 0 if the record states none.
 func (r *replay) bound(name string) time.Duration {
-	bound, _ := time.ParseDuration(r.latest[timeline.Bound][name])
+	bound, _ := time.ParseDuration(r.value(timeline.Bound, name))
 	return bound
 }
-
-// unverifiable returns why the record cannot prove the promise, or "".
-func (r *replay) unverifiable() string {
-	if len(r.latest[timeline.Bound]) == 0 {
-		return "the run recorded no restart and no fault"
-	}
-	return r.latest[timeline.Unverifiable][string(r.promise)]
-}
-
-// lapse is a period in which the promised state did not hold. length excludes its interruptions.
-type lapse struct {
-	what, leader string
-	from, to     time.Time
-	length       time.Duration
-	bound        time.Duration
-}
-
-// extend adds the time since the last event.
-func (l *lapse) extend(r *replay, elapsed time.Duration) {
-	l.length, l.to = l.length+elapsed, r.now.Add(elapsed)
-}
-
-// explainedBy reports whether the lapse might be within its bound on a machine without this contention.
-func (l *lapse) explainedBy(contention float64) bool {
-	return float64(l.length) <= float64(l.bound)*probe.Slowdown(contention)
-}
-
-// result reports the lapses that exceed their bounds as findings of a check. bound names the main one.
-func (r *replay) result(lapses []*lapse, bound, check string, finding report.Finding) report.Promise {
-	p := report.Promise{Name: r.promise, BoundMS: float64(r.bound(bound).Milliseconds())}
-	for _, l := range lapses {
-		p.LongestMS = max(p.LongestMS, float64(l.length.Milliseconds()))
-		if l.length <= l.bound || l.bound == 0 { // a program without the built-in checks has no bounds
-			continue
-		}
-		v := report.Violation{At: l.from, Check: check, Finding: finding}
-		v.Observed = []string{fmt.Sprintf("%s, for %s from %s (bound %s)", l.what, rounded(l.length), clock(l.from), l.bound)}
-		contention := probe.Contention(r.events, l.from, l.to)
-		if l.explainedBy(contention) {
-			v.Unjudged = fmt.Sprintf("the machine was overloaded (contention %.1f): run again with less load on it", contention)
-		}
-		p.Violations = append(p.Violations, v)
-	}
-	return p
-}
-
-func rounded(d time.Duration) time.Duration { return d.Round(100 * time.Millisecond) }

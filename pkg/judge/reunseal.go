@@ -13,60 +13,189 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
-var staysSealed = report.Finding{Cause: "stays-sealed", Formerly: report.OtherCause, Legacy: true}
+const (
+	// startupAllowance is how long an entrypoint may run before Vault listens. After that, the record cannot distinguish it
+	// from a Vault that hangs, or that a script keeps restarting.
+	startupAllowance = time.Minute
+	// statusDelay is how long a container may take to appear in the record.
+	statusDelay = 5 * time.Second
+)
 
-// Reunseal evaluates that every started Vault process is unsealed within a bound. The time that a pod is sealed adds up
-// over its restarts, because a liveness probe may restart a sealed Vault sooner.
+var (
+	staysSealed  = report.Finding{Cause: "stays-sealed", Formerly: report.OtherCause, Legacy: true}
+	failsToStart = report.Finding{Cause: "exits-before-unseal", Advice: &report.Advice{
+		Rank: 2, Problem: "A restarted Vault exits before it is unsealed",
+		Mend: "Read the error with kubectl logs --previous. With auto-unseal, check that a new pod can reach the key " +
+			"service, and that its credentials are valid at once.",
+	}}
+	returnsEmpty = report.Finding{Cause: "returns-without-data", Advice: &report.Advice{
+		Rank: 2, Problem: "A restarted pod has no data, and does not rejoin",
+		Mend: "Keep Vault's data on a PVC that nothing clears at startup. With Raft, also configure retry_join.",
+	}}
+)
+
+// recovery is what has happened to a pod since it was last unsealed.
+type recovery struct {
+	lapse *lapse
+	// starts counts its new containers, and started is when the latest appeared, until Vault responds.
+	starts  int
+	started time.Time
+	// crashed means that one of them ended, and listened that Vault responded.
+	crashed, listened bool
+	// stopping means that Vault sealed without a restart, as it does when it shuts down.
+	stopping bool
+}
+
+// unsealing evaluates the re-unseal promise.
+type unsealing struct {
+	replay
+	lapses     []*lapse
+	recoveries map[string]*recovery
+	// isNew has the pods that had no data when they first responded, until they are unsealed.
+	isNew map[string]bool
+	// began is the first observation of a container, and resumed the end of the latest obstacle.
+	began, resumed  time.Time
+	starts, unseals int
+}
+
+// Reunseal evaluates that every started Vault process is unsealed within a bound. The time adds up over the restarts of
+// a pod, because Vault may exit, or a liveness probe may restart it, sooner.
 func Reunseal(events []timeline.Event) report.Promise {
-	r := &replay{promise: report.Reunseal, events: events}
-	var lapses []*lapse
-	open := map[string]*lapse{}   // by pod
-	stopping := map[string]bool{} // the pods that sealed without a restart
-	var first time.Time           // of the containers that were already running
-	started, unsealed := 0, 0
-	r.each(func(e timeline.Event, elapsed time.Duration) {
-		for _, pod := range r.subjects(timeline.Seal, "sealed") {
-			if r.faults > 0 {
-				continue
-			}
-			if open[pod] == nil {
-				open[pod] = &lapse{what: "pod " + pod + " stayed sealed", from: r.now, bound: r.bound(timeline.BoundSealed)}
-				lapses = append(lapses, open[pod])
-			}
-			open[pod].extend(r, elapsed)
+	u := &unsealing{
+		replay:     replay{promise: report.Reunseal, events: events},
+		recoveries: map[string]*recovery{}, isNew: map[string]bool{},
+	}
+	u.each(func(e timeline.Event, elapsed time.Duration) {
+		for pod := range u.recoveries {
+			u.count(pod, elapsed)
 		}
-		before := r.latest[e.Kind][e.Subject]
-		switch {
-		case r.concerns(e, timeline.Suspended):
-			clear(open)
-		case e.Kind == timeline.Process && e.Value != "" && e.Value != "unreachable":
-			first = cmp.Or(first, e.At)
-			if e.At.After(first) {
-				started++
-			}
-		case e.Kind != timeline.Seal || e.Value == before:
-		case e.Value == "sealed":
-			stopping[e.Subject] = before == "unsealed"
-		case e.Value == "unsealed" && before == "sealed":
-			unsealed++
-			fallthrough
-		case e.Value == "unsealed", stopping[e.Subject]: // Vault seals itself when it shuts down
-			delete(open, e.Subject)
-			delete(stopping, e.Subject)
-		}
+		u.apply(e)
 	})
-	p := r.result(lapses, timeline.BoundSealed, "REH-06", staysSealed)
-	// Auto-unseal can finish between two samples, and a supervisor can restart Vault within its container.
-	restarts, unverified := max(started, unsealed), r.unverifiable()
-	for _, pod := range slices.Sorted(maps.Keys(r.latest[timeline.Process])) {
-		if r.latest[timeline.Process][pod] != "unreachable" && r.latest[timeline.Seal][pod] != "unsealed" {
+	slices.SortFunc(u.lapses, func(a, b *lapse) int { return cmp.Or(a.from.Compare(b.from), cmp.Compare(a.subject, b.subject)) })
+	p, unverified := u.result(u.lapses, timeline.BoundSealed, "REH-06")
+	for _, pod := range slices.Sorted(maps.Keys(u.latest[timeline.Process])) {
+		if u.value(timeline.Process, pod) != unreachable && u.value(timeline.Seal, pod) != "unsealed" {
 			unverified = cmp.Or(unverified, "the run ended before pod "+pod+" was unsealed")
 		}
 	}
+	// Auto-unseal can finish between two samples, and a supervisor can restart Vault within its container.
+	restarts := max(u.starts, u.unseals)
 	if restarts == 0 {
 		unverified = cmp.Or(unverified, "no Vault process was restarted")
 	}
 	held := fmt.Sprintf("Vault was unsealed within %.0fs after %s (bound %s)",
-		math.Floor(p.LongestMS/1000)+1, english.Count(restarts, "restart"), r.bound(timeline.BoundSealed))
+		math.Floor(p.LongestMS/1000)+1, english.Count(restarts, "restart"), u.bound(timeline.BoundSealed))
 	return conclude(p, held, unverified)
+}
+
+// standing defines the good state of a pod, and lists the exemptions.
+func (u *unsealing) standing(pod string) standing {
+	since := u.recoveries[pod]
+	seal, process := u.value(timeline.Seal, pod), u.latest[timeline.Process][pod]
+	silent := seal == unreachable || seal == ""
+	switch {
+	case u.faults > 0:
+		return exempt // a declared obstacle
+	case u.outdated():
+		return unobserved
+	case seal == "unsealed":
+		return good
+	case u.isNew[pod]:
+		return exempt // a new pod is receiving its data
+	case process.Detail == timeline.Terminating, silent && !isContainer(process):
+		return exempt // the pod is being deleted, scheduled or initialized
+	case !silent, since.crashed:
+		return wrong
+	case process.Detail == timeline.Exited:
+		return exempt // the kubelet has yet to restart a Vault that had been unsealed
+	case u.now.Sub(since.started) < startupAllowance:
+		return exempt // the entrypoint has yet to start Vault
+	}
+	return unobserved // for example, Vault does not respond while it loads its mounts
+}
+
+func isContainer(process timeline.Event) bool {
+	return process.Value != "" && process.Value != unreachable
+}
+
+// count adds the time since the last event to the lapse of a pod.
+func (u *unsealing) count(pod string, elapsed time.Duration) {
+	since := u.recoveries[pod]
+	state := u.standing(pod)
+	if state == good && elapsed > 0 || u.faults > 0 { // the events of one poll have the same time, in any order
+		*since = recovery{}
+	}
+	if state == good || state == exempt {
+		return
+	}
+	if since.lapse == nil {
+		since.lapse = &lapse{subject: "pod " + pod, from: u.now, bound: u.bound(timeline.BoundSealed)}
+		u.lapses = append(u.lapses, since.lapse)
+	}
+	l, seal := since.lapse, u.latest[timeline.Seal][pod]
+	switch {
+	case state == unobserved, l.length > l.bound: // keep the state in which the bound expired
+	case seal.Detail == timeline.NotInitialized:
+		l.what, l.finding = l.subject+" returned without its data and stayed sealed", returnsEmpty
+	case since.crashed && !since.listened:
+		l.what, l.finding = "Vault in "+l.subject+" kept exiting before it was unsealed", failsToStart
+	default:
+		l.what, l.finding = l.subject+" stayed sealed", staysSealed
+	}
+	l.extend(&u.replay, state, elapsed)
+}
+
+func (u *unsealing) apply(e timeline.Event) {
+	if u.concerns(e, timeline.Resumed) {
+		u.resumed = e.At
+		for _, since := range u.recoveries {
+			since.started = e.At
+		}
+	}
+	if e.Kind != timeline.Process && e.Kind != timeline.Seal {
+		return
+	}
+	if u.recoveries[e.Subject] == nil {
+		u.recoveries[e.Subject] = &recovery{}
+	}
+	if e.Kind == timeline.Process {
+		u.applyProcess(e, u.recoveries[e.Subject])
+	} else {
+		u.applySeal(e, u.recoveries[e.Subject])
+	}
+}
+
+func (u *unsealing) applyProcess(e timeline.Event, since *recovery) {
+	u.began = cmp.Or(u.began, e.At)
+	if !isContainer(e) || e.Detail == timeline.Terminating {
+		since.starts = 0 // a container that ends with its pod has not crashed
+		return
+	}
+	if e.Value != u.value(timeline.Process, e.Subject) && e.At.After(u.began) {
+		u.starts++
+		since.started = e.At
+		if e.At.Sub(u.resumed) > statusDelay { // otherwise the obstacle may end this container
+			since.starts++
+		}
+	}
+	since.crashed = since.crashed || since.starts > 1 || since.starts == 1 && e.Detail == timeline.Exited
+}
+
+func (u *unsealing) applySeal(e timeline.Event, since *recovery) {
+	before := u.value(timeline.Seal, e.Subject)
+	_, responded := u.isNew[e.Subject]
+	if e.Value == "unsealed" || e.Value == "sealed" && !responded {
+		u.isNew[e.Subject] = e.Detail == timeline.NotInitialized
+	}
+	switch {
+	case e.Value == before:
+	case e.Value == "sealed":
+		since.listened = true
+		since.started = time.Time{}
+		since.stopping = before == "unsealed"
+	case e.Value == "unsealed" && before == "sealed":
+		u.unseals++
+	case since.stopping:
+		*since = recovery{started: since.started}
+	}
 }

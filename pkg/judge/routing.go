@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"net"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/english"
+	"github.com/vaultproof/vaultproof/pkg/history"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
@@ -21,54 +23,135 @@ var RoutingLost = report.Finding{Cause: "routing-does-not-follow-leader", Advice
 		"and that the Service selects that label and no particular pod.",
 }}
 
-// Routing evaluates that, while there is a leader, the active Service points nowhere else for longer than a bound.
-// Responses cannot show this, because a standby forwards requests and returns the leader's headers. pending means that
-// routing is wrong at the end of the record, but not yet for long enough to prove a violation.
+// StraySlice returns the fix for wrong endpoints in EndpointSlices that do not follow the selector of their Service.
+func StraySlice(names string) string {
+	return "Kubernetes does not maintain EndpointSlice " + names + " from a selector. " +
+		"Delete it, or fix the script or the controller that writes these endpoints."
+}
+
+// misrouting is a period in which a Service does not follow one leader. Routing that flaps is one such period, until it
+// has been correct for as long as it may be wrong.
+type misrouting struct {
+	leader string
+	until  time.Time
+	lapses map[string]*lapse // by bound
+}
+
+// routing evaluates the routing promise.
+type routing struct {
+	replay
+	// current are the lapses that have lasted until now.
+	lapses, current []*lapse
+	open            map[string]*misrouting // by Service
+	// recovering has the Services that have been wrong since routing was suspended.
+	recovering map[string]bool
+	// written is the time of the latest acknowledged write, unless the role of a pod has changed since.
+	written time.Time
+}
+
+// Routing evaluates that every active Service routes only to the one active pod, except for a bounded time. Responses
+// cannot show this, because a standby forwards requests and returns the leader's headers. pending means that routing is
+// wrong at the end of the record, but not yet for long enough to prove a violation.
 func Routing(events []timeline.Event) (p report.Promise, pending bool) {
-	r := &replay{promise: report.Routing, events: events}
-	var lapses, current []*lapse
-	open := map[[2]string]*lapse{}  // by Service and bound
-	recovering := map[string]bool{} // the Services that have been wrong since routing was suspended
-	r.each(func(_ timeline.Event, elapsed time.Duration) {
-		current = current[:0]
-		leader := r.leader()
+	r := &routing{
+		replay: replay{promise: report.Routing, events: events},
+		open:   map[string]*misrouting{}, recovering: map[string]bool{},
+	}
+	r.each(func(e timeline.Event, elapsed time.Duration) {
+		r.current = r.current[:0]
 		for _, service := range slices.Sorted(maps.Keys(r.latest[timeline.Service])) {
-			bound := r.misrouted(service, leader)
-			recovering[service] = r.faults > 0 || recovering[service] && (bound != "" || !r.onlyLabeled(leader))
-			if bound == "" || r.faults > 0 {
-				continue
-			} else if recovering[service] {
-				bound = timeline.BoundRecovery
-			}
-			// Routing that flaps is one lapse, until it has been correct for as long as it may be wrong.
-			key := [2]string{service, bound}
-			l := open[key]
-			if l == nil || r.now.Sub(l.to) > r.bound(timeline.BoundWrongPod) || l.leader != leader {
-				l = &lapse{leader: leader, from: r.now, bound: r.bound(bound)}
-				open[key], lapses = l, append(lapses, l)
-			}
-			if l.length <= l.bound {
-				l.what = r.describeRouting(service, leader)
-			}
-			l.extend(r, elapsed)
-			current = append(current, l)
+			r.count(service, elapsed)
+		}
+		if e.Kind == timeline.Leader {
+			r.written = time.Time{}
+		} else if e.Kind == timeline.Operation && e.Subject == string(history.Write) && e.OK {
+			r.written = e.At
 		}
 	})
 	// The margin on the contention keeps later samples from casting doubt on a violation.
-	pending = slices.ContainsFunc(current, func(l *lapse) bool { return l.explainedBy(1.5 * probe.Contention(events, l.from, l.to)) })
-	p = r.result(lapses, timeline.BoundWrongPod, "ACT-04", RoutingLost)
+	pending = slices.ContainsFunc(r.current, func(l *lapse) bool {
+		return l.explainedBy(1.5 * probe.Contention(events, l.from, l.to))
+	})
+	p, unverified := r.result(r.lapses, timeline.BoundWrongPod, "ACT-04")
 	followed, suspended := failovers(events)
 	held := fmt.Sprintf("clients followed the active pod through %s (bound %s)", english.Count(followed, "failover"), r.bound(timeline.BoundWrongPod))
 	if suspended > 0 {
 		p.OutOfReach = []string{english.Count(suspended, "failover") + " while a fault froze the labels"}
 	}
-	unverified := r.unverifiable()
 	if pending {
 		unverified = cmp.Or(unverified, "the run ended before the Service followed the active pod")
 	} else if followed == 0 {
 		unverified = cmp.Or(unverified, "clients followed no failover")
 	}
 	return conclude(p, held, unverified), pending
+}
+
+// standing defines the good state of a Service, and lists the exemptions.
+func (r *routing) standing(service string, elapsed time.Duration) standing {
+	switch {
+	case r.faults > 0:
+		return exempt // a declared obstacle
+	case r.outdated():
+		return unobserved
+	case r.follows(service):
+		return good
+	case len(r.subjects(timeline.Leader, "active")) > 0:
+		return wrong
+	case r.now.Add(elapsed).Sub(r.written) < resolution:
+		return unobserved // a leader acknowledges writes, but the run cannot identify it
+	}
+	return exempt // no pod is active, during an election or while the new leader loads
+}
+
+// count adds the time since the last event to the lapses of a Service.
+func (r *routing) count(service string, elapsed time.Duration) {
+	state, leader := r.standing(service, elapsed), r.leader()
+	if r.faults > 0 {
+		r.recovering[service] = true
+	} else if state == good && r.noneLabeledBut(leader) {
+		r.recovering[service] = false
+	}
+	if state == good || state == exempt {
+		return
+	}
+	m := r.open[service]
+	if m == nil || r.now.Sub(m.until) > r.bound(timeline.BoundWrongPod) || leader != "" && leader != m.leader {
+		m = &misrouting{leader: leader, lapses: map[string]*lapse{}}
+		r.open[service] = m
+	}
+	m.until = r.now.Add(elapsed)
+	bound := r.boundFor(service, state)
+	if m.lapses[bound] == nil {
+		m.lapses[bound] = &lapse{subject: "the pods of Service " + service, from: r.now, bound: r.bound(bound)}
+		r.lapses = append(r.lapses, m.lapses[bound])
+	}
+	l := m.lapses[bound]
+	if state == wrong {
+		r.current = append(r.current, l)
+		if l.length <= l.bound {
+			l.what, l.finding = r.describe(service)
+		}
+	}
+	l.extend(&r.replay, state, elapsed)
+}
+
+// boundFor returns the bound for a Service that is not known to follow the leader.
+func (r *routing) boundFor(service string, state standing) string {
+	responds := func(pod string) bool {
+		role := r.value(timeline.Leader, pod)
+		// An address without a pod is usually that of a deleted one.
+		return role != unreachable && net.ParseIP(pod) == nil
+	}
+	others := r.otherEndpoints(service)
+	switch {
+	case r.recovering[service]:
+		return timeline.BoundRecovery
+	case state == unobserved, slices.ContainsFunc(others, responds):
+		return timeline.BoundWrongPod
+	case len(others) > 0, r.leader() == "": // a second active pod steps down when its lock expires
+		return timeline.BoundFailedPod
+	}
+	return timeline.BoundRecovery // the leader's readiness probe decides how long this lasts
 }
 
 // leader returns the active pod, or "" unless there is exactly one.
@@ -80,39 +163,48 @@ func (r *replay) leader() string {
 }
 
 func (r *replay) endpoints(service string) []string {
-	return strings.FieldsFunc(r.latest[timeline.Endpoints][service], func(c rune) bool { return c == ',' })
+	return strings.FieldsFunc(r.value(timeline.Endpoints, service), func(c rune) bool { return c == ',' })
 }
 
-// misrouted returns the bound that applies to the routing of a Service, or "" if that is correct or there is no leader.
-func (r *replay) misrouted(service, leader string) string {
+// otherEndpoints returns the endpoints that a Service must not have: all except one active pod.
+func (r *replay) otherEndpoints(service string) []string {
+	if r.value(timeline.Service, service) == timeline.AllPods {
+		return nil
+	}
 	routed := r.endpoints(service)
-	others := slices.DeleteFunc(slices.Clone(routed), func(pod string) bool {
-		return pod == leader || r.latest[timeline.Service][service] == timeline.AllPods
-	})
-	switch {
-	case leader == "":
-		return ""
-	case slices.ContainsFunc(others, func(pod string) bool { return r.latest[timeline.Leader][pod] != "unreachable" }):
-		return timeline.BoundWrongPod
-	case len(others) > 0:
-		return timeline.BoundFailedPod
-	case !slices.Contains(routed, leader): // the leader's readiness probe decides how long this lasts
-		return timeline.BoundRecovery
+	active := slices.IndexFunc(routed, func(pod string) bool { return r.value(timeline.Leader, pod) == "active" })
+	if active < 0 {
+		return routed
 	}
-	return ""
+	return slices.Delete(routed, active, active+1)
 }
 
-func (r *replay) describeRouting(service, leader string) string {
+// follows reports whether exactly one pod is active, and a Service routes to it and to nothing that it must not.
+func (r *replay) follows(service string) bool {
+	return slices.Contains(r.endpoints(service), r.leader()) && len(r.otherEndpoints(service)) == 0
+}
+
+func (r *replay) describe(service string) (string, report.Finding) {
 	pods := func(names []string) string { return cmp.Or(strings.Join(names, " and "), "no pod") }
-	text := fmt.Sprintf("pod %s was active, but Service %s routed to %s", leader, service, pods(r.endpoints(service)))
-	if r.latest[timeline.Service][service] == timeline.ActiveOnly && !r.onlyLabeled(leader) {
-		text += " and the active label was on " + pods(r.subjects(timeline.Label, "true"))
+	text := "pod " + r.leader() + " was active, but"
+	if r.leader() == "" {
+		text = "pods " + pods(r.subjects(timeline.Leader, "active")) + " were active at once, and"
 	}
-	return text
+	text += fmt.Sprintf(" Service %s routed to %s", service, pods(r.endpoints(service)))
+	labeled := pods(r.subjects(timeline.Label, "true"))
+	finding := RoutingLost
+	if stray := r.latest[timeline.Endpoints][service].Detail; stray != "" {
+		text += " through EndpointSlice " + stray
+		finding.Advice = new(*finding.Advice)
+		finding.Advice.Mend = StraySlice(stray)
+	} else if r.value(timeline.Service, service) == timeline.ActiveOnly && labeled != r.leader() {
+		text += " and the active label was on " + labeled
+	}
+	return text, finding
 }
 
-func (r *replay) onlyLabeled(pod string) bool {
-	return slices.Equal(r.subjects(timeline.Label, "true"), []string{pod})
+func (r *replay) noneLabeledBut(pod string) bool {
+	return !slices.ContainsFunc(r.subjects(timeline.Label, "true"), func(labeled string) bool { return labeled != pod })
 }
 
 // failovers counts the changes of the leader that clients followed: a request succeeded while the Service routed only to
@@ -126,13 +218,12 @@ func failovers(events []timeline.Event) (followed, suspended int) {
 		if leader != "" && leader != last {
 			last, waiting = leader, last != ""
 		}
-		routed := func(service string) bool { return r.misrouted(service, leader) == "" }
 		switch {
 		case !waiting:
 		case r.faults > 0:
 			suspended, waiting = suspended+1, false
-		case e.Kind == timeline.Operation && e.OK && leader != "" &&
-			slices.ContainsFunc(r.subjects(timeline.Service, timeline.ActiveOnly), routed):
+		case e.Kind == timeline.Operation && e.OK &&
+			slices.ContainsFunc(r.subjects(timeline.Service, timeline.ActiveOnly), r.follows):
 			followed, waiting = followed+1, false
 		}
 	})

@@ -22,6 +22,10 @@ func TestRouting(t *testing.T) {
 	healthy := newRecord().failover(10, "b")
 	// b fails at 20 s and keeps its label.
 	failed := healthy.elect(20, "c").at(20, timeline.Leader, "b", "unreachable").route(20, "b,c")
+	hidden := healthy.at(20, timeline.Leader, "b", unreachable).elect(50, "b")
+	for second := 21.0; second < 50; second++ {
+		hidden = hidden.at(second, timeline.Operation, "write", "")
+	}
 	for name, c := range map[string]struct {
 		record record
 		want   report.PromiseStatus
@@ -60,7 +64,14 @@ func TestRouting(t *testing.T) {
 			report.Held, ""},
 		"such a Service lacks the leader": {healthy.at(0, timeline.Service, "vault", timeline.AllPods).at(0, timeline.Endpoints, "vault", "a"),
 			report.Violated, "Service vault routed to a,"},
-		"a missing permission": {healthy.at(0, timeline.Unverifiable, "routing", "cannot watch"), report.NotVerified, "cannot watch"},
+		"two active pods": {healthy.at(20, timeline.Leader, "c", "active").route(20, "b,c").failover(74, "b"), report.Violated,
+			"pods b and c were active at once, and Service vault-active routed to b and c"},
+		"a second active Service": {healthy.at(0, timeline.Service, "ui", timeline.ActiveOnly).at(0, timeline.Endpoints, "ui", "a"),
+			report.Violated, "Service ui routed to a"},
+		"a stray slice":                    {healthy.route(20, "a,b").detail("old"), report.Violated, "through EndpointSlice old"},
+		"alternating defects":              {failed.route(40, "").route(60, "b").route(80, "c"), report.Violated, "for 40s"},
+		"a leader that only clients reach": {hidden, report.NotVerified, "could not observe"},
+		"a missing permission":             {healthy.at(0, timeline.Unverifiable, "routing", "cannot watch"), report.NotVerified, "cannot watch"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got, _ := Routing(c.record.until(200))

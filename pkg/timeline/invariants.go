@@ -7,11 +7,13 @@ const (
 	// Service names a Service whose routing is evaluated. Subject is the Service, and Value ActiveOnly or AllPods.
 	Service Kind = "service"
 	// Process identifies the latest Vault container of a pod, on change only. Subject is the pod. Value is the container
-	// ID, empty before its start, or unreachable if the pod does not exist.
+	// ID, empty before its start, or unreachable if the pod does not exist. Detail is Exited, Terminating or empty.
 	Process Kind = "process"
 	// Suspended and Resumed enclose a fault that makes a promise impossible. Subject is the promise, and Value the fault.
 	Suspended Kind = "suspended"
 	Resumed   Kind = "resumed"
+	// Unobserved is why the recorded states of the pods may be outdated. Value is empty once they are current again.
+	Unobserved Kind = "unobserved"
 	// Unverifiable means that the record cannot prove a promise. Subject is the promise, and Value the reason.
 	Unverifiable Kind = "unverifiable"
 	// End is the end of the record. Value is empty unless the run stopped early.
@@ -26,7 +28,7 @@ const (
 	BoundFailedPod = "failed-pod"
 	// BoundRecovery applies while it only lacks the active pod, and after a fault that suspended routing.
 	BoundRecovery = "recovery"
-	// BoundSealed applies while a pod is sealed.
+	// BoundSealed applies while a pod is sealed, or its Vault fails to start.
 	BoundSealed = "sealed"
 )
 
@@ -34,6 +36,12 @@ const (
 const (
 	ActiveOnly = "active-only"
 	AllPods    = "all-pods"
+)
+
+// The details of Process.
+const (
+	Exited      = "exited"
+	Terminating = "terminating"
 )
 
 // NotInitialized is the Detail of a Seal event for a pod that has no data yet, and therefore cannot be unsealed.

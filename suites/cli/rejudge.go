@@ -93,7 +93,11 @@ func rejudgePromises(dir string, stored *report.Report, j *judge.Judgement) (tex
 	if !slices.ContainsFunc(events, func(e timeline.Event) bool { return e.Kind == timeline.Bound || e.Kind == timeline.End }) {
 		return "", false
 	}
-	for _, p := range judge.Promises(events, j) {
+	promises := judge.Promises(events, j)
+	if stored != nil {
+		judge.AgreeWith(promises, stored.Checks)
+	}
+	for _, p := range promises {
 		text += fmt.Sprintf("\n%-9s  %s", p.Name, oneLine(p.String()))
 		accepted := stored != nil && slices.ContainsFunc(stored.Promises, func(own report.Promise) bool {
 			return own.Name == p.Name && own.Status == report.Violated && len(stored.Unaccepted(own)) == 0

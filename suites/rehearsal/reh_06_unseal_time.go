@@ -16,7 +16,7 @@ var reh06 = conformance.Check{
 	Profiles:  conformance.ProfileFailover,
 	Assertion: "every Vault process that starts during the run is unsealed within the budget of RES-08",
 	Source:    "NVIDIA/nvcf#1625: a sidecar tried to unseal before Vault was listening, treated the attempt as successful and slept for a minute",
-	Observe:   "measures how long each pod reports that it is sealed, from the start of the run to its end; restarts a standby unless another check has",
+	Observe:   "measures how long each pod is sealed or keeps exiting, from the start of the run to its end; restarts a standby unless another check has",
 	Timeout:   standby.BackWithin + conformance.DefaultTimeout,
 	Restarts:  "deletes a standby, unless REH-01 already did",
 	Remediation: conformance.Remediation{

@@ -11,6 +11,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/trial"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
@@ -34,6 +35,8 @@ var act01 = conformance.Check{
 		Example: "service_registration \"kubernetes\" {}\n",
 	},
 }
+
+var labelMisplaced = conformance.Cause{ID: "active-label-misplaced", Formerly: report.OtherCause, Legacy: true}
 
 var labelNeverSet = conformance.Cause{ID: "active-label-never-set", Legacy: true, Problem: "The active Service has no endpoints"}
 
@@ -115,8 +118,10 @@ func haveOneLeader(r *conformance.Case, label string) OmegaMatcher {
 			return errors.New("no Vault pods found")
 		case len(labeled) > 1 && len(active) == 0:
 			return fmt.Errorf("found %s with the label %s=true; only the active pod must have it (hashicorp/vault#18117)", names(labeled), label)
-		case len(active) != 1:
-			return fmt.Errorf("sys/leader reports is_self on %s, want exactly one pod", names(active))
+		case len(active) == 0:
+			return errors.New("sys/leader reports is_self on no pod, want exactly one pod")
+		case len(active) > 1:
+			return labelMisplaced.Errorf("", "sys/leader reports is_self on %s, want exactly one pod", names(active))
 		}
 		return nil
 	})
@@ -127,9 +132,9 @@ func labelOnlyLeader(label string) OmegaMatcher {
 	return conformance.Matcher(func(states []target.PodState) error {
 		switch labeled, active := labeledAndActive(states, label); {
 		case len(labeled) != 1:
-			return fmt.Errorf("found %s with the label %s=true while %s is active; exactly that pod must have it (hashicorp/vault#18117)", names(labeled), label, active[0])
+			return labelMisplaced.Errorf("", "found %s with the label %s=true while %s is active; exactly that pod must have it (hashicorp/vault#18117)", names(labeled), label, active[0])
 		case labeled[0] != active[0]:
-			return fmt.Errorf("pod %s is labeled %s=true, but sys/leader reports is_self on %s", labeled[0], label, active[0])
+			return labelMisplaced.Errorf("", "pod %s is labeled %s=true, but sys/leader reports is_self on %s", labeled[0], label, active[0])
 		}
 		return nil
 	})

@@ -1,6 +1,7 @@
 package routing
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,7 +13,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/judge"
 	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/trial"
 	"github.com/vaultproof/vaultproof/pkg/vaultmatch"
@@ -24,7 +27,7 @@ var act02 = conformance.Check{
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick | conformance.ProfileFailover,
 	Assertion: "the only ready address in the active Service's EndpointSlices is the active pod's IP",
 	Source:    "vault-helm#326",
-	Observe:   "EndpointSlices of the active Service, compared with sys/leader of every pod; if no Service selects on the active label, a request to each pod and the endpoints of any Service named *-active",
+	Observe:   "EndpointSlices of every Service that selects the active label or is named *-active, compared with sys/leader of every pod; if none selects on the label, a request to each pod",
 	Needs:     conformance.NeedStandby,
 
 	RepeatAfterFaults: true,
@@ -42,6 +45,7 @@ var act02 = conformance.Check{
 var (
 	serviceMissing   = conformance.Cause{ID: "no-client-service", Legacy: true, Problem: "No Service selects the Vault pods"}
 	routesToStandbys = conformance.Cause{ID: "active-service-selects-standbys", Legacy: true}
+	wrongEndpoints   = conformance.Cause{ID: "wrong-endpoints", Formerly: report.OtherCause, Legacy: true, Fix: trial.RoutingLost.Fix}
 )
 
 var _ = conformance.Assert(act02, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
@@ -61,17 +65,17 @@ var _ = conformance.Assert(act02, conformance.Conformance, func(ctx ginkgo.SpecC
 
 	r.By("reading the endpoints of the active Service")
 	endpoints := conformance.Observe(r.Target.ActiveEndpoints(ctx))
-	if trial.LeadsToActive(trial.TraitsOf(ctx, r)) {
-		g.Expect(endpoints).To(vaultmatch.RouteOnlyTo(active.Pod.Name))
-		return nil
+	activeOnly := trial.LeadsToActive(trial.TraitsOf(ctx, r))
+	if activeOnly {
+		g.Expect(endpoints).To(routeOnlyTo(active.Pod.Name))
 	}
 
-	// No Service selects on the active label, but clients choose a Service by its name.
-	r.By("reading the endpoints of the Services named *-active")
-	for _, s := range conformance.Observe(listServices(ctx, r.Target)) {
-		if strings.HasSuffix(s.Name, activeSuffix) {
-			g.Expect(r.Target.Endpoints(ctx, s.Name)).To(excludeStandbys(s.Name, active.Pod.Name))
-		}
+	r.By("reading the endpoints of every Service for the active pod")
+	for _, name := range conformance.Observe(r.Target.ActiveServices(ctx)) {
+		g.Expect(r.Target.Endpoints(ctx, name)).To(excludeStandbys(name, active.Pod.Name))
+	}
+	if activeOnly {
+		return nil
 	}
 
 	// This failure is not final, because requests also fail if the connection to the cluster is lost.
@@ -132,7 +136,33 @@ func noStandby(service string, endpoints []target.Endpoint, active string) error
 	if len(standbys) == 0 {
 		return nil
 	}
-	return routesToStandbys.Errorf("Service "+service, "Service %s routes to the standbys %s, want only the active pod %s: its selector must have %s: \"true\"", service, strings.Join(standbys, ", "), active, target.ActiveLabel)
+	cause, hint := withStraySlice(routesToStandbys, endpoints, active)
+	hint = cmp.Or(hint, fmt.Sprintf(`: its selector must have %s: "true"`, target.ActiveLabel))
+	return cause.Errorf("Service "+service, "Service %s routes to the standbys %s, want only the active pod %s%s",
+		service, strings.Join(standbys, ", "), active, hint)
+}
+
+func routeOnlyTo(active string) OmegaMatcher {
+	return conformance.Matcher(func(endpoints []target.Endpoint) error {
+		matcher := vaultmatch.RouteOnlyTo(active)
+		ok, err := matcher.Match(endpoints)
+		if ok || err != nil {
+			return err
+		}
+		cause, hint := withStraySlice(wrongEndpoints, endpoints, active)
+		return cause.Errorf("", "%s%s", matcher.FailureMessage(endpoints), hint)
+	})
+}
+
+// withStraySlice names the EndpointSlice of a wrong endpoint that no change of the selector would remove.
+func withStraySlice(cause conformance.Cause, endpoints []target.Endpoint, active string) (_ conformance.Cause, hint string) {
+	for _, e := range endpoints {
+		if e.Pod.Name != active && e.StraySlice != "" {
+			cause.Fix = judge.StraySlice(e.StraySlice)
+			return cause, ": EndpointSlice " + e.StraySlice + " lists " + e.Address
+		}
+	}
+	return cause, ""
 }
 
 func excludeStandbys(service, active string) OmegaMatcher {

@@ -1,6 +1,7 @@
 package routing
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -47,5 +48,17 @@ func TestAServiceNamedActiveRoutesToNoStandby(t *testing.T) {
 	}
 	if err := noStandby("other-active", to("vault-0", ""), "vault-0"); err != nil {
 		t.Errorf("with the active pod and a pod of another Vault: %v", err)
+	}
+}
+
+func TestAStraySliceIsNamedInTheFix(t *testing.T) {
+	endpoints := []target.Endpoint{{Service: "vault-active", Address: "10.0.0.1", StraySlice: "old"}}
+	err := mismatch(t, endpoints, routeOnlyTo("vault-0"))
+	if !strings.Contains(fmt.Sprint(err), "EndpointSlice old lists 10.0.0.1") {
+		t.Errorf("the error is %v", err)
+	}
+	cause, _ := withStraySlice(wrongEndpoints, endpoints, "vault-0")
+	if !strings.Contains(cause.Fix, "EndpointSlice old") {
+		t.Errorf("the fix is %q", cause.Fix)
 	}
 }

@@ -12,8 +12,10 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/wait"
 	ctrl "sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
@@ -181,4 +183,52 @@ func (d *deployedMutant) deployUnsealer(ctx context.Context) error {
 		},
 	}, metav1.CreateOptions{})
 	return err
+}
+
+// removeSelector recreates the active Service without a selector, and with an EndpointSlice for a script.
+func (d *deployedMutant) removeSelector(ctx context.Context) error {
+	services := d.client.CoreV1().Services(d.vault.Namespace())
+	if err := services.Delete(ctx, "vault-active", metav1.DeleteOptions{}); err != nil {
+		return err
+	}
+	err := wait.PollUntilContextCancel(ctx, time.Second, false, func(ctx context.Context) (bool, error) {
+		left, err := kube.EndpointSlices(ctx, d.client, d.vault.Namespace(), "vault-active")
+		return len(left) == 0, err
+	})
+	if err != nil {
+		return err
+	}
+	_, err = services.Create(ctx, &corev1.Service{
+		ObjectMeta: metav1.ObjectMeta{Name: "vault-active"},
+		Spec:       corev1.ServiceSpec{Ports: []corev1.ServicePort{{Name: "http", Port: 8200}}},
+	}, metav1.CreateOptions{})
+	if err != nil {
+		return err
+	}
+	_, err = d.client.DiscoveryV1().EndpointSlices(d.vault.Namespace()).Create(ctx, &discoveryv1.EndpointSlice{
+		ObjectMeta:  metav1.ObjectMeta{Name: "scripted", Labels: map[string]string{discoveryv1.LabelServiceName: "vault-active"}},
+		AddressType: discoveryv1.AddressTypeIPv4,
+		Ports:       []discoveryv1.EndpointPort{{Name: new("http"), Port: new(int32(8200))}},
+	}, metav1.CreateOptions{})
+	return err
+}
+
+// publishAddress writes the address of a ready pod with this value of the active label to that slice, without a targetRef.
+func publishAddress(label string) func(*deployedMutant, context.Context) error {
+	return func(d *deployedMutant, ctx context.Context) error {
+		labeled := metav1.ListOptions{LabelSelector: target.ActiveLabel + "=" + label}
+		pods, err := d.client.CoreV1().Pods(d.vault.Namespace()).List(ctx, labeled)
+		if err != nil {
+			return err
+		}
+		for _, pod := range pods.Items {
+			if target.PodReady(&pod) {
+				patch := fmt.Appendf(nil, `{"endpoints":[{"addresses":[%q]}]}`, pod.Status.PodIP)
+				all := d.client.DiscoveryV1().EndpointSlices(pod.Namespace)
+				_, err = all.Patch(ctx, "scripted", types.MergePatchType, patch, metav1.PatchOptions{})
+				break
+			}
+		}
+		return err
+	}
 }

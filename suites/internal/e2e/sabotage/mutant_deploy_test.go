@@ -63,6 +63,7 @@ func (s *mutationTest) deploy(t *testing.T, m mutant) *deployedMutant {
 // editPod adds the mutant's scripts, and makes the pod stop and become ready sooner than the chart's.
 func (m mutant) editPod(pod *corev1.PodSpec) {
 	vault, sidecar := &pod.Containers[0], &pod.Containers[1]
+	vault.Args[0] = m.beforeStart + "\n" + vault.Args[0]
 	vault.Lifecycle.PreStop.Exec.Command = []string{"/bin/sh", "-c", "kill $(pidof vault)"}
 	health := &corev1.HTTPGetAction{Path: "/v1/sys/health?standbyok=true", Port: intstr.FromInt32(8200)}
 	vault.ReadinessProbe = &corev1.Probe{ProbeHandler: corev1.ProbeHandler{HTTPGet: health}, PeriodSeconds: 1, TimeoutSeconds: 3}

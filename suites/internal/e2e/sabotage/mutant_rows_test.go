@@ -18,6 +18,10 @@ type mutant struct {
 	sidecar string
 	// onNewPod is the script of an init container. It runs in the data volume, with the functions of that file.
 	onNewPod string
+	// beforeStart is a script that runs in Vault's container before Vault.
+	beforeStart string
+	// target has additional lines of the target file.
+	target string
 	// prepare runs once, when Vault is healthy.
 	prepare func(*deployedMutant, context.Context) error
 	// reconcile runs periodically after that, as a controller would.
@@ -30,7 +34,7 @@ type mutant struct {
 
 	// checks are the checks of the profile failover that expose the defect.
 	checks []string
-	// violates is the only promise that must be violated.
+	// violates is the only promise that must be violated. Without one, the Vault is a control that keeps them all.
 	violates report.PromiseName
 	// cause is that of a violation, and object is its object, if the promise names one.
 	cause, object string
@@ -73,8 +77,35 @@ var mutants = []mutant{
 		onNewPod: `if [ -e vault.db ]; then sleep 25; fi`,
 		checks:   []string{"RES-01"}, violates: report.Routing, cause: misrouted,
 	},
+	{
+		name: "script-picks-leader", prepare: (*deployedMutant).removeSelector, reconcile: publishAddress("true"),
+		target: "services: {active: vault-active}", checks: []string{"RES-01", "RES-10"},
+	},
+	{
+		name: "script-picks-standby", prepare: (*deployedMutant).removeSelector, reconcile: publishAddress("false"),
+		failsAtRest: true, checks: []string{"RES-01"}, violates: report.Routing, cause: misrouted,
+	},
 
 	// Re-unseal
+	{
+		// For 40 s, the new pod has a transit seal that rejects its token.
+		name: "seal-error-at-start", onNewPod: `if [ -e vault.db ]; then
+			echo "export VAULT_SEAL_TYPE=transit VAULT_ADDR=$active VAULT_TOKEN=revoked" \
+				"VAULT_TRANSIT_SEAL_KEY_NAME=unseal VAULT_TRANSIT_SEAL_MOUNT_PATH=transit" >seal.env
+		fi`,
+		beforeStart: `if [ -e /vault/data/seal.env ]; then . /vault/data/seal.env; fi`,
+		sidecar:     `background() { sleep 40; rm -f $data/seal.env; }`,
+		checks:      []string{"RES-01"}, violates: report.Reunseal, cause: "exits-before-unseal",
+	},
+	{
+		name: "returns-empty", onNewPod: `if [ -e vault.db ]; then rm -r vault.db raft; touch cleared; fi`,
+		sidecar: `background() { [ -e $data/cleared ] && sleep 40 && vault operator raft join $active; }`,
+		checks:  []string{"RES-01"}, violates: report.Reunseal, cause: "returns-without-data",
+	},
+	{
+		name: "slow-entrypoint", beforeStart: `if [ -e /vault/data/vault.db ]; then sleep 27; fi`,
+		checks: []string{"RES-01", "RES-10"},
+	},
 	{
 		// The rehearsal passes, and uses up the only unseal of both standbys.
 		name: "unseals-once", reconcile: (*deployedMutant).unsealLate,

@@ -138,7 +138,7 @@ func (d *deployedMutant) certify(t *testing.T, m mutant, artifacts string, check
 	inputs := t.TempDir() // not in the reports directory, which pipelines publish
 	for option, content := range map[string]string{
 		"token-file": d.vault.Token,
-		"target":     "namespace: " + d.vault.Namespace() + "\nunsealer: " + unsealer,
+		"target":     "namespace: " + d.vault.Namespace() + "\nunsealer: " + unsealer + "\n" + m.target,
 	} {
 		path := filepath.Join(inputs, option)
 		harness.Must(t, os.WriteFile(path, []byte(content+"\n"), 0o600))
