@@ -213,6 +213,12 @@
   pause: true
   args: --vaultproof "$TOOL" --images "$IMAGES" --dir "$BIN/own-cluster" --flavor autopilot --step cluster..certify "$@"
 
+- name: library
+  purpose: A library test verifies all four promises, and is refused a restart from which Vault would not recover.
+  timeout: 30
+  needs: docker
+  package: ./suites/internal/e2e/library
+
 - name: examples
   purpose: The Go examples pass. EXAMPLE=certify selects one, and ARGS are flags of go test.
   measured: 25.1 min

@@ -1,7 +1,9 @@
 package conformance
 
 import (
+	"cmp"
 	"context"
+	"maps"
 	"slices"
 
 	"github.com/vaultproof/vaultproof/pkg/judge"
@@ -36,6 +38,11 @@ func (s *session) evaluatePromises() []report.Promise {
 	}
 	promises := judge.Promises(s.log.Events(), s.history.Load())
 	for _, p := range promises {
+		restated := s.results["REH-06"]
+		if p.Name == report.Reunseal && p.Status == report.NotVerified && restated.Status == report.Passed {
+			restated.Warnings = append(restated.Warnings, "the re-unseal promise is "+p.String())
+			s.results[restated.ID] = restated
+		}
 		for _, c := range catalogue {
 			if !slices.ContainsFunc(p.Violations, func(v report.Violation) bool { return v.Check == c.check.ID }) {
 				continue
@@ -53,5 +60,7 @@ func (s *session) evaluatePromises() []report.Promise {
 			s.results[c.check.ID] = withMonitorResult(before, r.result(r.Violations(unreported), 0))
 		}
 	}
+	byID := func(a, b report.Check) int { return cmp.Compare(a.ID, b.ID) }
+	judge.AgreeWith(promises, slices.SortedFunc(maps.Values(s.results), byID))
 	return promises
 }

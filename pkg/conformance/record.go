@@ -3,17 +3,10 @@ package conformance
 import (
 	"context"
 	"errors"
-	"fmt"
-	"slices"
-	"strings"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/sets"
 
-	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -24,15 +17,12 @@ const (
 	// routingRecovery is the least time that routing gets after a fault that suspended it. A pod that could not reach the
 	// API server backs off for up to 30 s, and then waits 5 s for its next attempt.
 	routingRecovery = 45 * time.Second
-	// pollEvery is how often the pods are read for the record, and pollTimeout how long that may take or keep failing.
+	// pollEvery is how often the pods are read for the record, and pollTimeout how long that may take.
 	pollEvery, pollTimeout = 2 * time.Second, 15 * time.Second
 )
 
 // startRecord records, until stopRecord is called, what routing and re-unseal are evaluated over.
 func (s *session) startRecord(ctx context.Context) {
-	if len(s.plan().Disruptions) == 0 {
-		return
-	}
 	wrongPod := s.promised["ACT-04"].P95 // no election is part of it
 	failedPod := s.budgets["ACT-04"].P95 + s.budgets["ACT-04"].Unsure
 	s.note(timeline.Bound, timeline.BoundWrongPod, wrongPod.String())
@@ -47,7 +37,7 @@ func (s *session) startRecord(ctx context.Context) {
 		s.note(timeline.Unverifiable, string(report.Routing), err.Error())
 	}
 	s.watchesRouting = watch != nil
-	p := &podPoller{session: s, last: map[stateKey]timeline.Event{}, read: time.Now()}
+	p := &podPoller{session: s, last: map[stateKey]timeline.Event{}}
 	p.poll(ctx)
 	polling, stop := context.WithCancel(ctx)
 	stopped := make(chan struct{})
@@ -65,6 +55,15 @@ func (s *session) startRecord(ctx context.Context) {
 			watch.Stop()
 		}
 	}
+}
+
+// Sampling implements inject.Observer.
+func (s *session) Sampling(prober *probe.Prober) *timeline.Log {
+	s.sampler.Store(prober)
+	if s.watchesRouting {
+		return timeline.New(nil) // the prober's watch is then only for its list of pods
+	}
+	return s.log
 }
 
 func (s *session) note(kind timeline.Kind, subject, value string) {
@@ -85,18 +84,16 @@ func (s *session) watchRouting(ctx context.Context) (*probe.Watcher, error) {
 	}); err != nil {
 		return nil, err
 	}
-	activeOnly, all := []string{t.ActiveService}, []string{t.ActiveService}
-	if !s.traits.ActiveRoute {
-		named, err := servicesNamedActive(ctx, t)
-		if err != nil {
-			return nil, err
-		}
-		activeOnly, all = named, sets.List(sets.New(named...).Insert(t.ActiveService))
+	activeOnly, err := t.ActiveServices(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if len(activeOnly) == 0 {
 		s.note(timeline.Unverifiable, string(report.Routing), "no Service selects the active pod by its label")
 	}
 	watch, err := probe.Watch(ctx, t.Client, probe.WatchOptions{
 		Namespace: t.Namespace, Selector: t.Selector.String() + ",!" + target.RunLabel, ActiveLabel: t.ActiveLabel,
-		Services: all, Log: s.log,
+		Services: sets.List(sets.New(activeOnly...).Insert(t.ActiveService)), Log: s.log,
 	})
 	if err != nil {
 		return nil, err
@@ -109,25 +106,3 @@ func (s *session) watchRouting(ctx context.Context) (*probe.Watcher, error) {
 }
 
 var errNoFailover = errors.New("Vault has no standby, or no Service for clients")
-
-// servicesNamedActive returns the Services named *-active that can select a Vault pod. Even without the active label in
-// its selector, clients choose such a Service by its name.
-func servicesNamedActive(ctx context.Context, t *target.Target) (names []string, err error) {
-	pods, err := t.Pods(ctx)
-	if err != nil {
-		return nil, err
-	}
-	list, err := t.Client.CoreV1().Services(t.Namespace).List(ctx, metav1.ListOptions{})
-	if err != nil {
-		return nil, fmt.Errorf("listing Services in namespace %s: %w", t.Namespace, err)
-	}
-	for _, service := range list.Items {
-		eligible := func(pod corev1.Pod) bool {
-			return kube.ServiceSelects(&service, labels.Merge(pod.Labels, labels.Set{t.ActiveLabel: "true"}))
-		}
-		if strings.HasSuffix(service.Name, "-active") && slices.ContainsFunc(pods, eligible) {
-			names = append(names, service.Name)
-		}
-	}
-	return names, nil
-}

@@ -6,7 +6,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
@@ -15,7 +14,6 @@ import (
 type podPoller struct {
 	*session
 	last   map[stateKey]timeline.Event
-	read   time.Time // of the last poll that succeeded
 	failed bool
 }
 
@@ -44,7 +42,7 @@ func (p *podPoller) poll(ctx context.Context) {
 		now[key] = timeline.Event{Value: "unreachable"}
 	}
 	for _, pod := range pods {
-		now[stateKey{timeline.Process, pod.Name}] = timeline.Event{Value: containerID(pod, p.target.Container)}
+		now[stateKey{timeline.Process, pod.Name}] = process(pod, p.target.Container)
 	}
 	for _, s := range states {
 		now[stateKey{timeline.Leader, s.Pod.Name}], now[stateKey{timeline.Seal, s.Pod.Name}] = roleAndSeal(s)
@@ -61,35 +59,29 @@ func (p *podPoller) poll(ctx context.Context) {
 	}
 }
 
-// noteFailure suspends the promises while the pods cannot be read, because the recorded states are then outdated.
+// noteFailure records the time in which the pods cannot be read, because the recorded states are then outdated.
 func (p *podPoller) noteFailure(at time.Time, err error) {
-	for _, promise := range []report.PromiseName{report.Routing, report.Reunseal} {
-		e := timeline.Event{At: at, Subject: string(promise), Value: "the pods could not be read"}
-		switch {
-		case err != nil && !p.failed:
-			e.Kind = timeline.Suspended
-		case err == nil && p.failed:
-			e.Kind = timeline.Resumed
-		case err != nil && time.Since(p.read) > pollTimeout:
-			e.Kind, e.Value = timeline.Unverifiable, err.Error()
-		default:
-			continue
-		}
-		p.log.Append(e)
+	if err != nil && !p.failed {
+		p.log.Append(timeline.Event{At: at, Kind: timeline.Unobserved, Value: err.Error()})
+	} else if err == nil && p.failed {
+		p.log.Append(timeline.Event{At: at, Kind: timeline.Unobserved})
 	}
 	p.failed = err != nil
-	if err == nil {
-		p.read = at
-	}
 }
 
-func containerID(pod corev1.Pod, container string) string {
+func process(pod corev1.Pod, container string) (e timeline.Event) {
 	for _, c := range pod.Status.ContainerStatuses {
-		if c.Name == container {
-			return c.ContainerID
+		if c.Name != container || c.ContainerID == "" {
+			continue
+		}
+		e.Value = c.ContainerID
+		if pod.DeletionTimestamp != nil {
+			e.Detail = timeline.Terminating
+		} else if c.State.Terminated != nil || c.State.Waiting != nil && c.LastTerminationState.Terminated != nil {
+			e.Detail = timeline.Exited
 		}
 	}
-	return ""
+	return e
 }
 
 func roleAndSeal(s target.PodState) (role, seal timeline.Event) {

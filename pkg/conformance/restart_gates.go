@@ -1,6 +1,7 @@
 package conformance
 
 import (
+	"context"
 	"slices"
 	"time"
 
@@ -41,6 +42,11 @@ func (g Gate) checks() []string {
 // harmlessTo reports whether the gate's finding cannot turn a disruption into an outage.
 func (g Gate) harmlessTo(next registered) bool {
 	return g == GateUnlessAccepted || g == GateVolumeReplacement && !next.check.ReplacesVolume || g == GateFaults && !next.injectsFault()
+}
+
+// RestartBlocked returns the result of a check that must not inject a fault, because a gate has not passed.
+func (r *Case) RestartBlocked(context.Context) error {
+	return r.session.restartBlocked(registered{check: r.Check, kind: Chaos})
 }
 
 // restartBlocked returns why a check must not restart a pod or inject a fault; nil if it may, or does neither.

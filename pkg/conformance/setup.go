@@ -94,7 +94,9 @@ func (s *session) setUp(ctx context.Context) error {
 	if s.extended() {
 		s.target.TrustTemplates()
 	}
-	s.startRecord(ctx)
+	if len(s.plan().Disruptions) > 0 {
+		s.startRecord(ctx)
+	}
 	return s.arrangeUnsealing(ctx)
 }
 
@@ -142,6 +144,11 @@ func (s *session) learnTraits(ctx context.Context) (err error) {
 	if err := s.narrow(Checks()); err != nil {
 		return err
 	}
+	s.fitBudgets()
+	return nil
+}
+
+func (s *session) fitBudgets() {
 	for _, c := range Checks() {
 		if s.measuresOnly(c) {
 			delete(s.budgets, c.ID)
@@ -155,5 +162,4 @@ func (s *session) learnTraits(ctx context.Context) (err error) {
 	if s.budgets, s.longer, remark = s.builtIn.held(s.ownBudgets, s.traits, 0, s.asked(Checks())); remark != "" {
 		s.remarks = append(s.remarks, remark)
 	}
-	return nil
 }

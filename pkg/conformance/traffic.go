@@ -18,7 +18,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/leak"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
 // HistoryFile is the file in the run's directory that contains every operation of the load.
@@ -102,14 +101,10 @@ func (s *session) newTraffic(ctx context.Context) (_ *Traffic, err error) {
 	if err := t.startOutside(ctx, s.runID, uint64(s.seed)); err != nil {
 		s.leaveOut("requests from outside the cluster: " + err.Error())
 	}
-	routingLog := s.log
-	if s.watchesRouting {
-		routingLog = timeline.New(nil) // this watch is only for the prober's list of pods
-	}
-	if t.watch, err = access.Watch(ctx, t.prober, routingLog); err != nil {
+	t.watch, err = access.Watch(ctx, t.prober, s.Sampling(t.prober))
+	if err != nil {
 		return nil, err
 	}
-	s.sampler.Store(t.prober)
 	capacity, err := t.fit(ctx, s.log)
 	if err != nil {
 		return nil, err

@@ -15,6 +15,8 @@ type Func struct {
 	Name, Of string
 	// Restarts names the Vault pods that the fault can terminate.
 	Restarts []string
+	// Obstacle declares the promises that the fault makes impossible.
+	Obstacle Obstacle
 	// Do injects the fault, waits until it has taken effect, and returns the evidence.
 	Do func(context.Context) (evidence string, err error)
 	// Undo is optional. It is also called if Do fails.
@@ -23,6 +25,7 @@ type Func struct {
 
 func (f *Func) Kind() string                 { return f.Name }
 func (f *Func) Target() string               { return f.Of }
+func (f *Func) Obstacles() Obstacle          { return f.Obstacle }
 func (f *Func) Terminates(p corev1.Pod) bool { return slices.Contains(f.Restarts, p.Name) }
 
 // Inject calls Do.

@@ -56,7 +56,7 @@ func (f *ProcessStop) Kind() string { return "process-stop" }
 func (f *ProcessStop) Target() string { return f.Pod }
 
 func (*ProcessStop) Terminates(corev1.Pod) bool { return false }
-func (*ProcessStop) Obstacles() Obstacle        { return StaleLabel }
+func (*ProcessStop) Obstacles() Obstacle        { return StaleLabel | NoUnseal }
 
 // Inject stops the container's processes through the Chaos Mesh daemon on its node.
 func (f *ProcessStop) Inject(ctx context.Context) (Injected, error) {

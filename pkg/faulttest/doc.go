@@ -12,6 +12,9 @@
 // it took effect, undoes it and waits until Vault is healthy again. StartLoad and Load.Stop run only the
 // load, around whatever the test does itself. Load.Inject injects several faults under one load.
 //
+// The restart gates, and the promises other than writes, come from the checks. A test that does not use vaulttest gets
+// them with a blank import of package suites.
+//
 // Everything is undone when the test ends, even after a panic. If the process is killed, it leaves a
 // journal. The next test in the same directory undoes the journal's entries, and so does:
 //

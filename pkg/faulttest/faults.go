@@ -33,8 +33,7 @@ func DeleteActive(now State) (fault.Fault, error) {
 	return &fault.PodDelete{Env: now.Faults, Pod: now.Active.Pod.Name}, nil
 }
 
-// KillActive kills the active Vault process, so that it cannot transfer leadership. It requires Chaos
-// Mesh.
+// KillActive kills the active Vault process, so that it cannot transfer leadership.
 func KillActive(now State) (fault.Fault, error) {
 	return &fault.ProcessKill{Env: now.Faults, Pod: now.Active.Pod.Name}, nil
 }

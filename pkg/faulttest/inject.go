@@ -1,23 +1,22 @@
 package faulttest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
-	"github.com/vaultproof/vaultproof/pkg/internal/datasafe"
 	"github.com/vaultproof/vaultproof/pkg/internal/inject"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
 const (
-	// around is how long the load runs before and after a fault, to show that the fault caused any effect in between.
-	around = 3 * time.Second
 	// Lead is the minimum time between the choice of a fault and its injection.
-	Lead = around
+	Lead = inject.Baseline
 	// healthyTimeout is how long Vault may take to become healthy again. It covers the kubelet's backoff, a container
 	// restart and unsealing.
 	healthyTimeout = 2 * time.Minute
@@ -30,7 +29,7 @@ const (
 //
 // The result is not valid if there is an error, for example if the fault cannot be injected
 // (fault.ErrUnavailable), has no witness (fault.ErrNoWitness), or there was too little load to detect an
-// outage (probe.ErrTraffic).
+// outage (probe.ErrTraffic). A restart gate that has not passed makes every fault unavailable.
 func Inject(ctx context.Context, t T, v *Vault, choose Choose, during ...func(context.Context) error) (Result, error) {
 	l, err := StartLoad(ctx, t, v)
 	if err != nil {
@@ -49,58 +48,52 @@ func (l *Load) Inject(ctx context.Context, choose Choose, during ...func(context
 	if l.ended {
 		return Injection{}, errors.New("the load was stopped, so the fault's effect cannot be measured: start a new load")
 	}
-	state, err := l.healthyState(ctx)
-	if err != nil {
+	t := l.newTrial(choose, during)
+	o, err := t.Run(ctx)
+	if t.At.IsZero() {
 		return Injection{}, err
 	}
-	chosen, err := choose(state)
-	if err == nil && chosen == nil {
-		err = errors.New("the function returned neither a fault nor an error")
+	i := Injection{
+		Kind: t.Fault.Kind(), Target: t.Fault.Target(), Active: o.Active, At: t.At, Whole: o.Span.Recovered, Witness: t.Witness,
+		Outage: probe.Total(o.Outages), Outages: o.Outages, Operations: o.Requests, Phases: o.Phases,
 	}
 	if err != nil {
-		return Injection{}, fmt.Errorf("choosing a fault: %w", err)
-	}
-	if err := datasafe.Check(ctx, l.vault, l.vault.Traits, chosen); err != nil {
-		return Injection{}, fmt.Errorf("before the fault: %w", err)
-	}
-	i := Injection{Kind: chosen.Kind(), Target: chosen.Target(), Active: state.Active.Pod.Name}
-	span := probe.Span{Start: time.Now()}
-	if err := l.clients.Flow(ctx, around); err != nil {
-		return i, err
-	}
-	steps := inject.Sequence{Fault: chosen, UndoTimeout: undoTimeout}
-	if err := steps.Start(ctx); err != nil {
 		return i, fmt.Errorf("injecting %s of %s: %w", i.Kind, i.Target, err)
 	}
-	l.later(steps.Undo) // in case the test ends first
-	errs := steps.Hold(ctx, during...)
-	if errs.Undo != nil {
-		errs.Undo = fmt.Errorf("cannot undo the fault: %w", errs.Undo)
+	if o.Undo != nil {
+		o.Undo = fmt.Errorf("cannot undo the fault: %w", o.Undo)
+	} else {
+		i.Latency = probe.Latencies(l.clients.Between(o.Span.Start, o.Span.End), o.Span)
+		i.Lateness = l.clients.Lateness(t.At, o.Span.End)
 	}
-	span.Fault, i.At, i.Witness = steps.At, steps.At, steps.Witness
-	err = errors.Join(errs.Witness, errs.During, errs.Undo, l.recovered(ctx, &span))
-	i.measure(l, span)
-	l.mu.Lock()
 	l.injections = append(l.injections, i)
-	l.mu.Unlock()
-	if err != nil {
+	if err := errors.Join(o.Witness, o.During, o.Undo, cmp.Or(o.Unhealthy, o.LoadErr, o.TrafficErr)); err != nil {
 		return i, fmt.Errorf("after %s of %s: %w", i.Kind, i.Target, err)
 	}
 	return i, nil
 }
 
-// healthyState checks that Vault is healthy and can recover from a fault, and returns its state.
-func (l *Load) healthyState(ctx context.Context) (State, error) {
-	// Other errors are ignored here, because the pods' states explain them better.
-	if _, err := l.vault.Unsealer(ctx); errors.Is(err, target.ErrNoUnsealer) {
-		return State{}, fmt.Errorf("%w: it could leave Vault sealed: %w", fault.ErrUnavailable, err)
+func (l *Load) newTrial(choose Choose, during []func(context.Context) error) *inject.Trial {
+	t := &inject.Trial{
+		Sequence: inject.Sequence{ID: fmt.Sprintf("fault #%d", len(l.injections)+1), Log: l.log, UndoTimeout: undoTimeout},
+		Vault:    l.vault, Traits: l.traits, Service: l.service, Load: l.clients, OwnBaseline: true,
+		Gates: l.observer.Gates, Ready: l.awaitHealthy, During: during,
+		Discarded: func(why error) { slog.Warn("choosing the fault again", "reason", why.Error()) },
 	}
-	pods, err := l.awaitHealthy(ctx)
-	if err != nil {
-		return State{}, fmt.Errorf("before the fault: %w", err)
+	t.Choose = func(_ context.Context, pods []target.PodState, active target.PodState) (fault.Fault, error) {
+		chosen, err := choose(State{Faults: l.faults, Active: active, Pods: pods, Selector: l.selector, Vault: l.target})
+		if err != nil || chosen == nil {
+			err = cmp.Or(err, errors.New("the function returned neither a fault nor an error"))
+			return nil, fmt.Errorf("choosing a fault: %w", err)
+		}
+		return chosen, nil
 	}
-	active, err := target.OnlyActive(pods)
-	return State{Faults: l.faults, Active: active, Pods: pods, Selector: l.selector, Vault: l.target}, err
+	t.Injected = func() { l.later(t.Undo) } // in case the test ends first
+	t.Recovered = func(ctx context.Context) error {
+		_, err := l.awaitHealthy(ctx)
+		return err
+	}
+	return t
 }
 
 func (l *Load) awaitHealthy(ctx context.Context) ([]target.PodState, error) {
@@ -111,34 +104,4 @@ func (l *Load) awaitHealthy(ctx context.Context) ([]target.PodState, error) {
 		return nil, fmt.Errorf("waiting for Vault to become healthy: %w", err)
 	}
 	return pods, nil
-}
-
-// recovered waits until Vault is healthy and clients are served, and records the times in span. It fails if there was
-// too little load to determine that.
-func (l *Load) recovered(ctx context.Context, span *probe.Span) error {
-	flow := func(d time.Duration) error { return l.clients.Flow(ctx, d) }
-	_, healthErr := l.awaitHealthy(ctx)
-	// Even an instantaneous fault must be observed for a minimum time.
-	flowErr := flow(time.Until(span.Fault.Add(around)))
-	span.Recovered = time.Now()
-	flowErr = errors.Join(flowErr, flow(around), probe.Settle(func() (open bool, err error) {
-		span.End = time.Now()
-		err = flow(probe.Lag) // let all events reach the timeline
-		return probe.Outage(l.log.Since(span.Start), span.Fault, span.End).Open, err
-	}, flow))
-	if err := errors.Join(healthErr, flowErr); err != nil {
-		return err
-	}
-	return probe.CheckTraffic(l.log.Since(span.Start), *span, l.clients.Rate())
-}
-
-func (i *Injection) measure(l *Load, span probe.Span) {
-	events := l.log.Since(span.Start)
-	i.Whole = span.Recovered
-	i.Outages = probe.Outages(events, span.Fault, span.End)
-	i.Outage = probe.Total(i.Outages)
-	i.Operations = probe.Measure(events, span.Fault, span.End)
-	i.Latency = probe.Latencies(l.clients.Between(span.Start, span.End), span)
-	i.Phases = probe.Phases(events, probe.Hit{At: span.Fault, Until: span.End, Active: i.Active, Service: l.service})
-	i.Lateness = l.clients.Lateness(span.Fault, span.End)
 }

@@ -12,11 +12,12 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/errgroup"
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/history"
-	"github.com/vaultproof/vaultproof/pkg/internal/datasafe"
+	"github.com/vaultproof/vaultproof/pkg/internal/inject"
 	"github.com/vaultproof/vaultproof/pkg/internal/provision"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -49,6 +50,8 @@ type T interface {
 type Load struct {
 	vault    vault
 	target   *target.Target
+	traits   target.Traits
+	observer inject.Observer
 	service  string // of the active pod
 	selector labels.Selector
 	faults   *fault.Env
@@ -56,30 +59,27 @@ type Load struct {
 	clients  clients
 	started  time.Time
 
-	injecting sync.Mutex // held while there is a fault
-	ended     bool       // guarded by injecting
-	stop      sync.Once
-	result    Result // of stop
-	stopErr   error
-	abandoned atomic.Bool
+	injecting  sync.Mutex  // held while there is a fault
+	ended      bool        // guarded by injecting
+	injections []Injection // guarded by injecting
+	stop       sync.Once
+	result     Result // of stop
+	stopErr    error
+	abandoned  atomic.Bool
 
-	mu         sync.Mutex
-	injections []Injection
-	undo       []func(context.Context) error // the latest is undone first
+	mu   sync.Mutex
+	undo []func(context.Context) error // the latest is undone first
 }
 
 // vault is the part of target.Target that a load uses.
 type vault interface {
-	datasafe.Vault
+	inject.Vault
 	WaitHealthy(context.Context) ([]target.PodState, error)
-	Traits(context.Context) (target.Traits, error)
-	Unsealer(context.Context) (string, error)
 }
 
 // clients is the part of probe.Prober that a load uses.
 type clients interface {
-	Rate() float64
-	Flow(context.Context, time.Duration) error
+	inject.Load
 	Lateness(from, to time.Time) time.Duration
 	Between(from, to time.Time) []probe.Operation
 	AppendHistory([]history.Op) []history.Op
@@ -111,7 +111,10 @@ func (l *Load) start(ctx context.Context, v *Vault) error {
 		return err
 	}
 	l.later(r.end)
-	l.faults = r.faults
+	l.faults, l.traits = r.faults, r.traits
+	if err := l.observe(ctx, v); err != nil {
+		return err
+	}
 	access, err := provision.Load(ctx, v.Target, longestLoad)
 	if err != nil {
 		return err
@@ -134,7 +137,7 @@ func (l *Load) start(ctx context.Context, v *Vault) error {
 		return prober.Stop(ctx)
 	})
 	l.clients = prober
-	watch, err := access.Watch(ctx, prober, l.log)
+	watch, err := access.Watch(ctx, prober, l.observer.Sampling(prober))
 	if err != nil {
 		return err
 	}
@@ -184,8 +187,7 @@ func (l *Load) takeDown(ctx context.Context) error {
 
 // Served reports whether the latest requests since a time have all succeeded. Use it to hold a fault until then.
 func (l *Load) Served(since time.Time) bool {
-	const arrival = 600 * time.Millisecond // until the timeline has a response
-	return probe.Served(l.log.Since(since), since, time.Now().Add(-arrival), l.clients.Rate())
+	return probe.Served(l.log.Since(since), since, time.Now().Add(-inject.SamplingDelay), l.clients.Rate())
 }
 
 // Settle waits until clients are served, for at most 30 seconds. Call it before Stop if Vault has only just
@@ -219,18 +221,24 @@ func (l *Load) finish(ctx context.Context) (Result, error) {
 	ended := time.Now()
 	reading, cancel := context.WithTimeout(ctx, finalTimeout)
 	defer cancel()
+	l.observer.Sampling(nil)
+	var recording errgroup.Group // its last search overlaps with the final reads
+	recording.Go(func() error { return l.observer.Stop(reading) })
 	final, finalErr := l.clients.Final(reading)
 	if finalErr != nil {
 		finalErr = fmt.Errorf("cannot determine whether acknowledged writes were lost: %w", finalErr)
 	}
 	// Let all events reach the timeline.
 	flowErr := l.clients.Flow(ctx, probe.Lag)
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	recordErr := recording.Wait()
 	result := Result{From: l.started, To: ended, Injections: slices.Clone(l.injections)}
 	result.measure(l.log.Since(l.started), l.clients.Between(l.started, ended))
+	ops := l.clients.AppendHistory(nil)
 	if finalErr == nil {
-		result.judge(l.clients.AppendHistory(nil), final)
+		result.judge(ops, final)
+	} else {
+		final.Unread = finalErr.Error()
 	}
-	return result, errors.Join(finalErr, flowErr, result.enough(l.clients.Rate()))
+	result.Promises = l.promises(ctx, ops, final)
+	return result, errors.Join(finalErr, flowErr, recordErr, result.enough(l.clients.Rate()))
 }

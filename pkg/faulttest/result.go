@@ -28,6 +28,8 @@ type Result struct {
 	Lost         []history.Loss
 	// Injections lists the faults that were injected during the load.
 	Injections []Injection
+	// Promises has the results for routing, re-unseal, custody and writes during the load.
+	Promises []report.Promise
 }
 
 // Injection describes an injected fault and its effect on clients.

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
 // defaultArtifacts is also where the vaultproof command looks for journals.
@@ -28,6 +29,7 @@ type run struct {
 	faults           *fault.Env
 	claim            *fault.Claim
 	means            fault.Means
+	traits           target.Traits
 }
 
 // newRunID returns an ID that is sortable, unique and a valid label value.
@@ -67,11 +69,11 @@ func begin(ctx context.Context, v *Vault) (_ *run, err error) {
 	if r.faults, err = fault.NewEnv(v.Config, v.Namespace, v.Container, r.id, r.journal); err != nil {
 		return nil, err
 	}
-	traits, err := v.Traits(ctx)
+	r.traits, err = v.Traits(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("detecting Vault's storage: %w", err)
 	}
-	r.faults.NoStorageLock = !traits.HasStorageLock()
+	r.faults.NoStorageLock = !r.traits.HasStorageLock()
 	if r.claim, err = r.faults.Claim(ctx); err != nil {
 		return nil, err
 	}

@@ -56,6 +56,8 @@ func (s *simulated) served(at time.Time) bool {
 
 func (s *simulated) Rate() float64 { return defaultRate }
 
+func (s *simulated) RateDuring(probe.Span) float64 { return defaultRate }
+
 func (s *simulated) Flow(ctx context.Context, d time.Duration) error {
 	select {
 	case <-time.After(d):
@@ -79,9 +81,6 @@ func (s *simulated) Lateness(_, _ time.Time) time.Duration       { return 0 }
 func (s *simulated) Between(_, _ time.Time) []probe.Operation    { return nil }
 func (s *simulated) AppendHistory(ops []history.Op) []history.Op { return append(ops, s.ops...) }
 func (s *simulated) Unsealer(context.Context) (string, error)    { return "a sidecar", s.unsealer }
-func (s *simulated) Traits(context.Context) (target.Traits, error) {
-	return target.Traits{}, nil
-}
 
 func (s *simulated) Pods(context.Context) ([]corev1.Pod, error) {
 	return []corev1.Pod{{ObjectMeta: metav1.ObjectMeta{Name: "vault-0"}}}, nil
@@ -157,7 +156,7 @@ func under(t *testing.T, f func(t *testing.T, l *Load, s *simulated)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		s := &simulated{log: timeline.New(nil), rate: defaultRate, recovery: 2 * time.Second, seen: time.Now()}
-		l := &Load{vault: s, clients: s, log: s.log, started: time.Now()}
+		l := &Load{vault: s, clients: s, log: s.log, observer: unchecked{s.log}, started: time.Now()}
 		l.later(s.note("released"))
 		l.later(s.note("stopped"))
 		f(t, l, s)

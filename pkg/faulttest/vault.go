@@ -36,7 +36,14 @@ type Options struct {
 // Vault is a Vault that was found in a cluster.
 type Vault struct {
 	*target.Target
-	opts Options
+	opts          Options
+	withoutChecks bool
+}
+
+// WithoutChecks returns the Vault without the restart gates, and with only the promise about writes. Use it if you
+// verify each restart yourself, as an upgrade does.
+func (v *Vault) WithoutChecks() *Vault {
+	return &Vault{Target: v.Target, opts: v.opts, withoutChecks: true}
 }
 
 // Find discovers the Vault that opts selects and checks the permissions to read its resources. It changes

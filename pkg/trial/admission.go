@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/internal/inject"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
@@ -37,7 +38,7 @@ type admission struct {
 // wait returns once the machine has not been overloaded for the length of a trial's baseline. If it had to wait, it
 // reports the attempt as discarded.
 func (a *admission) wait(ctx context.Context) (discarded bool, err error) {
-	current := func() string { return a.overload(time.Now().Add(-minBaseline), time.Now()) }
+	current := func() string { return a.overload(time.Now().Add(-inject.Baseline), time.Now()) }
 	why := current()
 	if why == "" {
 		return false, nil

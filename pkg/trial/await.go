@@ -8,6 +8,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/internal/inject"
+	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -63,4 +65,11 @@ func WaitHealthy(ctx context.Context, t *target.Target) ([]target.PodState, erro
 	ctx, cancel := context.WithTimeout(ctx, WholeTimeout)
 	defer cancel()
 	return t.WaitHealthy(ctx)
+}
+
+// CaughtUp waits until the timeline contains the pod states and the reads and writes through the Service up to now,
+// except for at most one operation. Unless several operations hang, it returns sooner than Traffic.Sync.
+func CaughtUp(ctx context.Context, r *conformance.Case) error {
+	now := time.Now()
+	return inject.CaughtUp(ctx, r.Traffic, r.Log, now.Add(-probe.Lag), now)
 }

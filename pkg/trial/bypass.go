@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/internal/inject"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
@@ -17,7 +18,7 @@ const bypassPollInterval = 500 * time.Millisecond
 // at that point.
 func FlowUntilBypassed(ctx context.Context, r *conformance.Case, hit ActiveFault, limit time.Time) error {
 	for time.Now().Before(limit) {
-		seen := probe.Hit{At: hit.At, Until: time.Now().Add(-samplingDelay), Active: hit.Active, Service: r.Target.ActiveService}
+		seen := probe.Hit{At: hit.At, Until: time.Now().Add(-inject.SamplingDelay), Active: hit.Active, Service: r.Target.ActiveService}
 		events := r.Log.Since(hit.At)
 		if LeadsToActive(r.Traits) && bypassed(events, seen, r.Traffic.Rate()) || !LeadsToActive(r.Traits) && succeeded(events, seen, r.Traffic.Rate()) {
 			return nil
@@ -29,7 +30,7 @@ func FlowUntilBypassed(ctx context.Context, r *conformance.Case, hit ActiveFault
 	return nil
 }
 
-// bypassed reports whether, for the last minBaseline before hit.Until, the Service routed only to a new active pod
+// bypassed reports whether, for the last inject.Baseline before hit.Until, the Service routed only to a new active pod
 // and no operation failed.
 func bypassed(events []timeline.Event, hit probe.Hit, rate float64) bool {
 	return servedSince(Result{At: hit.At, Phases: probe.Phases(events, hit)}.Routed(), events, hit, rate)
@@ -41,12 +42,12 @@ func succeeded(events []timeline.Event, hit probe.Hit, rate float64) bool {
 }
 
 func servedSince(takeover time.Time, events []timeline.Event, hit probe.Hit, rate float64) bool {
-	since := hit.Until.Add(-minBaseline)
+	since := hit.Until.Add(-inject.Baseline)
 	if takeover.IsZero() || takeover.After(since) {
 		return false
 	}
 	// Operations that hang on a connection to the old pod appear in the timeline only after they time out.
-	// A single hanging operation is not detected here; see expectedOperations.
+	// A single hanging operation is not detected here; see inject.ExpectedOperations.
 	answered := probe.Measure(events, hit.At, hit.Until).Total
-	return answered >= expectedOperations(rate, hit.Until.Sub(hit.At)) && len(probe.Outages(events, since, hit.Until)) == 0
+	return answered >= inject.ExpectedOperations(rate, hit.Until.Sub(hit.At)) && len(probe.Outages(events, since, hit.Until)) == 0
 }

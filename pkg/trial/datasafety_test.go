@@ -1,7 +1,6 @@
 package trial
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -85,8 +84,7 @@ func TestFaultsThatDestroyDataAreRefused(t *testing.T) {
 		"the sidecar of the only one":    {vaultOn("file", 1, onNode), &fault.ContainerKill{Env: &fault.Env{Container: "vault"}, Pod: "vault-0", Container: "bootstrap"}, ""},
 		"a partition of all, which ends": {vaultOn("raft", 3, onNode), &fault.QuorumLoss{Pods: all.Pods}, ""},
 	} {
-		plan := Plan{Make: func(context.Context, []target.PodState, target.PodState) (fault.Fault, error) { return c.fault, nil }}
-		_, err := plan.choose(t.Context(), c.vault, nil, target.PodState{})
+		err := checkDataSafety(t.Context(), c.vault, c.fault)
 		if c.want == "" && err != nil || c.want != "" && (!errors.Is(err, fault.ErrUnavailable) || !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}

@@ -86,7 +86,7 @@ func Reopened(r *conformance.Case, res Result, pod string) error {
 // Deprecated: every run evaluates the re-unseal promise.
 func UnsealedInTime(r *conformance.Case, res Result, pod string) error {
 	return asOwn(r, judge.Reunseal(slices.DeleteFunc(slices.Clone(res.Events), func(e timeline.Event) bool {
-		return e.Kind == timeline.Seal && (e.Subject != pod || e.At.Before(res.At))
+		return (e.Kind == timeline.Seal || e.Kind == timeline.Process) && (e.Subject != pod || e.At.Before(res.At))
 	})))
 }
 

@@ -5,13 +5,11 @@ import (
 	"errors"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/internal/inject"
-	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
@@ -27,7 +25,15 @@ const (
 // outage counts against Vault.
 func Disturb(r *conformance.Case, what string) (over func()) {
 	r.Note("%s%s", disturbed, what)
-	return func() { noteDisruptionEnd(r, r.Check.ID, time.Now()) }
+	var obstacles fault.Obstacle
+	if r.Check.ReplacesVolume { // the pod is sealed until it has received its data
+		obstacles = fault.NoUnseal
+	}
+	resume := inject.Suspend(r.Log, what, obstacles)
+	return func() {
+		resume()
+		noteDisruptionEnd(r, r.Check.ID, time.Now())
+	}
 }
 
 // noteDisruptionEnd records when a check or fault stopped affecting Vault.
@@ -42,27 +48,12 @@ func Apply(ctx context.Context, r *conformance.Case, f fault.Fault) error {
 	if err := checkDataSafety(ctx, r, f); err != nil {
 		return err
 	}
-	steps := inject.Sequence{Fault: f, UndoTimeout: time.Minute, OnEnd: suspend(r, f)}
+	steps := inject.Sequence{Fault: f, UndoTimeout: time.Minute, Log: r.Log, Fenced: r.Traits.Fence}
 	if err := steps.Start(ctx); err != nil {
 		return r.ObservationError(err)
 	}
 	errs := steps.Hold(ctx)
 	return r.ObservationError(errors.Join(errs.Witness, errs.Undo))
-}
-
-// suspend records the promises that a fault makes impossible. Their bounds start again when resume is called.
-func suspend(r *conformance.Case, f fault.Fault) (resume func()) {
-	obstacles := fault.ObstaclesOf(f)
-	note := func(kind timeline.Kind) {
-		if obstacles&fault.NoLabelUpdates != 0 || obstacles&fault.StaleLabel != 0 && !r.Traits.Fence {
-			r.Log.Append(timeline.Event{Kind: kind, Subject: string(report.Routing), Value: f.Kind()})
-		}
-		if obstacles&fault.NoUnseal != 0 {
-			r.Log.Append(timeline.Event{Kind: kind, Subject: string(report.Reunseal), Value: f.Kind()})
-		}
-	}
-	note(timeline.Suspended)
-	return sync.OnceFunc(func() { note(timeline.Resumed) })
 }
 
 // QuietPeriod is a period in which no check disrupted Vault.

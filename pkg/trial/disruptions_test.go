@@ -75,7 +75,7 @@ func TestDeferredUndoEndsTheDisruption(t *testing.T) {
 		r := &conformance.Case{Log: timeline.New(nil)}
 		began := time.Now()
 		r.Log.Append(timeline.Event{At: began.Add(time.Nanosecond), Kind: timeline.Fault, Subject: "RES-09#1", Value: "injecting"})
-		in := &Injection{r: r, record: report.Fault{ID: "RES-09#1"}, steps: inject.Sequence{Fault: c.hit}}
+		in := &Injection{r: r, record: report.Fault{ID: "RES-09#1"}, steps: &inject.Sequence{Fault: c.hit}}
 		if err := in.steps.Start(t.Context()); err != nil {
 			t.Fatal(err)
 		}

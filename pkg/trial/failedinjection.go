@@ -15,30 +15,30 @@ import (
 
 // notInjected handles a failed injection and returns the verdict. If the fault may have partly taken effect and
 // caused an outage, it is added to the report and ends when Vault is healthy again.
-func notInjected(ctx context.Context, r *conformance.Case, f report.Fault, note func(state string), why error) error {
+func (in *Injection) notInjected(ctx context.Context, why error) error {
+	r := in.r
 	if !mayHaveStarted(why) {
-		note("recovered")
+		in.Over()
 		if errors.Is(why, fault.ErrUnavailable) {
 			return why
 		}
 		return r.ObservationError(why)
 	}
-	verdict := timedOutSince(ctx, r, f.InjectedAt, r.ObservationError(why))
+	verdict := timedOutSince(ctx, r, in.At(), r.ObservationError(why))
 	_, _ = r.WaitHealthy(ctx, WholeTimeout) // the next injection also waits for this
-	f.RecoveredAt = time.Now()
-	note("recovered")
+	in.Over()
 	var events []timeline.Event
 	if r.Traffic != nil && r.Traffic.Sync(ctx) == nil {
-		events = r.Log.Since(f.InjectedAt)
+		events = r.Log.Since(in.At())
 	}
-	r.Fault(partialInjection(f, events))
+	r.Fault(partialInjection(in.entry(), events))
 	return verdict
 }
 
 // timedOutSince returns the error of an injection or a witness that began at since. It names an overloaded machine as
 // a possible cause: Chaos Mesh starts several programs for each pod, which then takes tens of seconds.
 func timedOutSince(ctx context.Context, r *conformance.Case, since time.Time, err error) error {
-	if r.Traffic == nil || ctx.Err() != nil {
+	if err == nil || r.Traffic == nil || ctx.Err() != nil {
 		return err
 	}
 	return timedOut(r, err, Overload(r, since, time.Now()))

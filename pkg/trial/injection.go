@@ -1,8 +1,8 @@
 package trial
 
 import (
-	"cmp"
 	"context"
+	"errors"
 	"sync/atomic"
 	"time"
 
@@ -11,14 +11,13 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/internal/inject"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/report"
-	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
 // Injection is an injected fault that a check observes in its own way, without a full trial. It appears in the
 // timeline and the report like any other fault.
 type Injection struct {
 	r      *conformance.Case
-	steps  inject.Sequence
+	steps  *inject.Sequence
 	undone atomic.Bool // by the check, as opposed to its cleanup
 	ending time.Time   // when the check requested the undo
 	record report.Fault
@@ -30,21 +29,36 @@ func Inject(ctx context.Context, r *conformance.Case, n int, f fault.Fault) (*In
 	if err := checkDataSafety(ctx, r, f); err != nil {
 		return nil, err
 	}
-	return start(ctx, r, f, report.Fault{ID: r.FaultID(r.Check.ID, n), Check: r.Check.ID})
-}
-
-// start injects a fault, completes its record for the report, and registers its cleanup.
-func start(ctx context.Context, r *conformance.Case, f fault.Fault, record report.Fault) (*Injection, error) {
-	r.By("%s: injecting %s of %s", record.ID, f.Kind(), f.Target())
-	in := &Injection{r: r, record: record}
-	in.steps = inject.Sequence{Fault: f, OnState: in.note, OnEnd: suspend(r, f)}
-	err := in.steps.Start(ctx)
-	in.record.Kind, in.record.Target, in.record.InjectedAt = f.Kind(), f.Target(), in.steps.At
-	if err != nil {
-		return nil, notInjected(ctx, r, in.record, in.note, err)
+	id := r.FaultID(r.Check.ID, n)
+	steps := &inject.Sequence{Fault: f, ID: id, Log: r.Log, Fenced: r.Traits.Fence}
+	in := &Injection{r: r, steps: steps, record: report.Fault{ID: id, Check: r.Check.ID}}
+	r.By("%s: injecting %s of %s", id, f.Kind(), f.Target())
+	if err := steps.Start(ctx); err != nil {
+		return nil, in.notInjected(ctx, err)
 	}
 	r.DeferCleanup(in.cleanUp)
 	return in, nil
+}
+
+// checkDataSafety returns fault.ErrUnavailable if a fault could destroy Vault's data.
+func checkDataSafety(ctx context.Context, r *conformance.Case, f fault.Fault) error {
+	return preflightResult(r, inject.CheckData(ctx, r.Target, r.Traits, f))
+}
+
+func preflightResult(r *conformance.Case, err error) error {
+	if errors.As(err, new(inject.NotReadyError)) {
+		return r.ObservationError(err)
+	}
+	return err
+}
+
+// entry returns the fault as the report shows it.
+func (in *Injection) entry() report.Fault {
+	f, steps := in.record, in.steps
+	f.Kind, f.Target = steps.Fault.Kind(), steps.Fault.Target()
+	f.Witness, f.WitnessedAt = steps.Witness.Evidence, steps.Witness.At
+	f.InjectedAt, f.EndingAt, f.RecoveredAt = steps.At, steps.Ending, steps.Ended
+	return f
 }
 
 // cleanUp undoes the fault if the check has not, and records its end. Otherwise, if a check returned during its fault,
@@ -60,37 +74,12 @@ func (in *Injection) cleanUp(ctx context.Context) error {
 	return err
 }
 
-// hold waits for the witness, calls observe if it is set, and undoes the fault.
-func (in *Injection) hold(ctx context.Context, observe observer, hit ActiveFault) (result, undoErr error) {
-	errs := in.steps.Hold(ctx, func(ctx context.Context) error {
-		if observe == nil {
-			return nil
-		}
-		in.r.By("%s: observing Vault until the fault is undone", in.record.ID)
-		return observe(ctx, hit)
-	})
-	in.undone.Store(errs.Undo == nil)
-	in.record.EndingAt = in.steps.Ending
-	return cmp.Or(in.recordWitness(ctx, errs.Witness), errs.During), errs.Undo
-}
-
-func (in *Injection) note(state string) { Note(in.r, in.record.ID, in.steps.Fault, state) }
-
 // At is when the fault was injected.
-func (in *Injection) At() time.Time { return in.record.InjectedAt }
+func (in *Injection) At() time.Time { return in.steps.At }
 
 // Witness waits for proof that the fault took effect. The check should return the error as its result.
 func (in *Injection) Witness(ctx context.Context) error {
-	return in.recordWitness(ctx, in.steps.AwaitWitness(ctx))
-}
-
-// recordWitness records the witness, or converts the error of the wait for it to the check's result.
-func (in *Injection) recordWitness(ctx context.Context, err error) error {
-	if err != nil {
-		return timedOutSince(ctx, in.r, in.At(), err)
-	}
-	in.record.Witness, in.record.WitnessedAt = in.steps.Witness.Evidence, in.steps.Witness.At
-	return nil
+	return timedOutSince(ctx, in.r, in.At(), in.steps.AwaitWitness(ctx))
 }
 
 // Undo undoes the fault. The check should return the error as its result.
@@ -107,20 +96,16 @@ func (in *Injection) Undo(ctx context.Context) error {
 }
 
 // Over records that the fault has ended, because it was undone or replaced by the next one.
-func (in *Injection) Over() {
-	in.steps.OnEnd()
-	in.note("recovered")
-	in.record.RecoveredAt = time.Now()
-}
+func (in *Injection) Over() { in.steps.Over() }
 
 // Report adds the fault to the report, with the outage if load is running. Defer it once the fault is
 // injected.
 func (in *Injection) Report(ctx context.Context) {
-	if !in.record.RecoveredAt.IsZero() {
+	if !in.steps.Ended.IsZero() {
 		defer func() { noteDisruptionEnd(in.r, in.record.ID, time.Now()) }()
 	}
 	// The verdict on the run needs some load after every fault, also after the last one.
-	if in.r.Traffic != nil && FlowUntil(ctx, in.r, in.record.RecoveredAt.Add(probe.Calm)) == nil && CaughtUp(ctx, in.r) == nil {
+	if in.r.Traffic != nil && FlowUntil(ctx, in.r, in.steps.Ended.Add(probe.Calm)) == nil && CaughtUp(ctx, in.r) == nil {
 		outage := totalUntilUndo(probe.Outages(in.r.Log.Events(), in.At(), time.Now()), in.ending)
 		if outage.Failed > 0 && in.r.Traffic.Sync(ctx) == nil { // the outage may continue
 			outage = totalUntilUndo(probe.Outages(in.r.Log.Events(), in.At(), time.Now()), in.ending)
@@ -130,12 +115,12 @@ func (in *Injection) Report(ctx context.Context) {
 		in.record.FailedRequests = new(requests.Total - requests.OK)
 		in.record.Active, in.record.Successor = leadersAround(in.r.Log.Events(), in.At(), "")
 	}
-	in.r.Fault(in.record)
+	in.r.Fault(in.entry())
 }
 
 // Note records a state change of a fault in the timeline.
 func Note(r *conformance.Case, id string, f fault.Fault, state string) {
-	r.Log.Append(timeline.Event{Kind: timeline.Fault, Subject: id, Value: state, Detail: f.Kind() + " of " + f.Target()})
+	inject.Note(r.Log, id, f, state)
 }
 
 // Undo returns a function that undoes a fault once. The fault is also undone when the check ends, whatever

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/internal/inject"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
@@ -70,7 +71,7 @@ func onlySlow(res Result, overloadSince func(time.Time) string) error {
 	if !res.Outage.Open {
 		return nil
 	}
-	from := res.End.Add(-minBaseline)
+	from := res.End.Add(-inject.Baseline)
 	total, succeeded := 0, 0
 	for _, e := range res.Events {
 		if e.Kind != timeline.Operation || e.At.Before(from) || !e.At.Before(res.End) {

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/internal/inject"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -25,10 +26,7 @@ import (
 
 const (
 	// Calm is the length of the period before a fault that serves as its baseline.
-	Calm = 5 * time.Second
-	// minBaseline is the minimum time that the load runs before and after a fault, to show that the fault caused what
-	// happened in between. It matches what pkg/judge requires. Between two faults, one period serves both.
-	minBaseline = 3 * time.Second
+	Calm = inject.Calm
 	// WholeTimeout is how long Vault may take to become healthy again. It matches the timeout for a standby
 	// restart in the rehearsal, because moving a cloud disk to another node takes minutes. Clients must be
 	// served much sooner, which the budgets enforce.

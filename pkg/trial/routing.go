@@ -5,13 +5,11 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/internal/inject"
 	"github.com/vaultproof/vaultproof/pkg/judge"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
-
-// routingTimeout limits the wait for the routing after a trial, for a Vault whose bounds are longer.
-const routingTimeout = 2 * time.Minute
 
 // RoutingLost is the cause of labels or endpoints that do not follow the leader.
 var RoutingLost = conformance.Cause{
@@ -19,26 +17,12 @@ var RoutingLost = conformance.Cause{
 	Problem: judge.RoutingLost.Advice.Problem, Fix: judge.RoutingLost.Advice.Mend,
 }
 
-// awaitRouting waits until the Service follows the leader or has exceeded its bound, so that the next fault neither
-// hides nor inherits wrong routing.
-func awaitRouting(ctx context.Context, r *conformance.Case) report.Promise {
-	ctx, cancel := context.WithTimeout(ctx, routingTimeout)
-	defer cancel()
-	for {
-		now := time.Now()
-		p, pending := judge.Routing(append(r.Log.Since(now), timeline.Event{At: now}))
-		if !pending || timeline.Sleep(ctx, bypassPollInterval) != nil {
-			return p
-		}
-	}
-}
-
 // RoutingConverged waits until the Service follows the leader, and returns the violations of the routing promise so far.
 func RoutingConverged(ctx context.Context, r *conformance.Case) error {
 	if r.Traffic == nil && timeline.Sleep(ctx, recordDelay) != nil {
 		return r.ObservationError(ctx.Err())
 	}
-	return asOwn(r, awaitRouting(ctx, r))
+	return asOwn(r, inject.AwaitRouting(ctx, r.Log))
 }
 
 // recordDelay is how long the state of a pod may take to reach the record while no load is running.

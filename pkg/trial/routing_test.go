@@ -1,7 +1,6 @@
 package trial
 
 import (
-	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -9,9 +8,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/pkg/fault"
-	"github.com/vaultproof/vaultproof/pkg/fault/schedule"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
@@ -48,35 +44,6 @@ func TestRoutingConverged(t *testing.T) {
 				t.Errorf("fixed after %s: the wait took %s, although the bound is 8s", fixedAfter, took)
 			}
 		})
-	}
-}
-
-func TestFaultsSuspendOnlyThePromisesThatTheyMakeImpossible(t *testing.T) {
-	for name, c := range map[string]struct {
-		fault fault.Fault
-		fence bool
-		want  []string
-	}{
-		"deletion":                 {fault: &fault.PodDelete{}},
-		"partition from peers":     {fault: &fault.ZonePartition{}},
-		"freeze with a fence":      {fault: &fault.ProcessStop{}, fence: true},
-		"freeze without a fence":   {fault: &fault.ProcessStop{}, want: []string{"routing"}},
-		"lost API server":          {fault: &fault.APIPartition{}, fence: true, want: []string{"routing", "re-unseal"}},
-		"overlap with a key store": {fault: &schedule.Overlap{First: &fault.PodDelete{}, Second: &fault.CustodyLoss{}}, want: []string{"re-unseal"}},
-	} {
-		r := &conformance.Case{Log: timeline.New(nil), Traits: target.Traits{Fence: c.fence}}
-		resume := suspend(r, c.fault)
-		resume()
-		resume()
-		got := map[timeline.Kind][]string{}
-		for _, e := range r.Log.Events() {
-			got[e.Kind] = append(got[e.Kind], e.Subject)
-		}
-		for _, kind := range []timeline.Kind{timeline.Suspended, timeline.Resumed} {
-			if !slices.Equal(got[kind], c.want) {
-				t.Errorf("%s: %s %q, want %q", name, kind, got[kind], c.want)
-			}
-		}
 	}
 }
 

@@ -105,7 +105,7 @@ func SealAll(now faulttest.State) (fault.Fault, error) {
 		}
 		return err
 	}
-	return &fault.Func{Name: "seal", Of: strings.Join(pods, ", "), Restarts: pods, Do: seal, Undo: release}, nil
+	return &fault.Func{Name: "seal", Of: strings.Join(pods, ", "), Restarts: pods, Obstacle: fault.NoUnseal, Do: seal, Undo: release}, nil
 }
 
 // Unreachable drops all packets between Vault and the running pods with Vault.PodLabels, and fails the requests of the

@@ -13,6 +13,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/faulttest"
+	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/lifecycle"
 )
 
@@ -37,7 +38,8 @@ type Apps map[string]func(context.Context) error
 // that is part of an outage, and its context ends after another second.
 //
 // The fault lasts until both app and vaultproof's prober are served despite it, or for Options.RecoveryTimeout. Inject
-// fails the test if Vault does not recover or loses an acknowledged write. Assert the outage on its result.
+// fails the test if a restart gate refuses the fault, or Vault does not recover or loses an acknowledged write. Assert
+// the outage and the promises on its result.
 func (v *Vault) Inject(t T, f Fault, app func(context.Context) error) Result {
 	t.Helper()
 	return v.Run(t, Scenario{Fault: f}, app)
@@ -52,6 +54,7 @@ func (v *Vault) Run(t T, s Scenario, app func(context.Context) error) Result {
 // RunAll is [Vault.Run] for several applications, which see the same fault.
 func (v *Vault) RunAll(t T, s Scenario, apps Apps) (results map[string]Result) {
 	t.Helper()
+	var promises []report.Promise
 	v.disrupt(t, "injecting a fault", func(ctx context.Context) (err error) {
 		s.Observe = cmp.Or(s.Observe, v.usage.renewalTime(t))
 		if v.kind != nil {
@@ -64,7 +67,9 @@ func (v *Vault) RunAll(t T, s Scenario, apps Apps) (results map[string]Result) {
 		defer func() { // also if app panics or stops the test
 			if prober != nil {
 				seen, stopErr := prober.Stop(ctx)
-				if err = errors.Join(err, stopErr); len(seen.Lost) > 0 {
+				promises = seen.Promises
+				err = errors.Join(err, stopErr)
+				if len(seen.Lost) > 0 {
 					t.Errorf("Vault lost acknowledged writes: %s", seen)
 				}
 			}
@@ -76,7 +81,13 @@ func (v *Vault) RunAll(t T, s Scenario, apps Apps) (results map[string]Result) {
 		return err
 	})
 	for _, name := range slices.Sorted(maps.Keys(results)) {
-		t.Logf("%s", strings.TrimPrefix(name+": "+results[name].String(), ": "))
+		result := results[name]
+		result.Promises = promises
+		results[name] = result
+		t.Logf("%s", strings.TrimPrefix(name+": "+result.String(), ": "))
+	}
+	for _, p := range promises {
+		t.Logf("%s %s", p.Name, p)
 	}
 	return results
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/pkg/probe"
+	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
 const failoverTime, forever = 3 * time.Second, time.Hour
@@ -327,4 +328,18 @@ func TestInterruptDoesNotWaitForABlockedApplication(t *testing.T) {
 		g.Expect(err).To(MatchError(context.DeadlineExceeded))
 		g.Expect(s.elapsed()).To(BeNumerically("<", 15*time.Second))
 	})
+}
+
+func TestKeepPromises(t *testing.T) {
+	g := NewWithT(t)
+	writes := report.Promise{Name: report.Writes, Status: report.Held}
+	unverified := Result{Promises: []report.Promise{{Name: report.Routing, Status: report.NotVerified}, writes}}
+	violated := Result{Promises: []report.Promise{
+		{Name: report.Reunseal, Status: report.Violated, Text: "pod a stayed sealed", Violations: []report.Violation{{}}}, writes,
+	}}
+	g.Expect(unverified).To(KeepPromises())
+	g.Expect(unverified).NotTo(KeepPromises(report.Routing))
+	g.Expect(Result{}).NotTo(KeepPromises())
+	g.Expect(violated).NotTo(KeepPromises())
+	g.Expect(KeepPromises().FailureMessage(violated)).To(ContainSubstring("re-unseal violated: pod a stayed sealed"))
 }

@@ -8,9 +8,11 @@ import (
 
 	"github.com/onsi/gomega/gcustom"
 	"github.com/onsi/gomega/types"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/pkg/probe"
+	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 	"github.com/vaultproof/vaultproof/pkg/trial"
 )
@@ -35,6 +37,8 @@ type Result struct {
 	Lag time.Duration
 	// Baseline and Latency are the median latencies of the successful calls before and during the fault.
 	Baseline, Latency time.Duration
+	// Promises has Vault's results for routing, re-unseal, custody and writes; see [KeepPromises].
+	Promises []report.Promise
 
 	total        bool           // Vault could not serve the application until the fault ended
 	vaultOutages []probe.Window // the parts of Vault
@@ -122,6 +126,26 @@ func ResumeWithin(limit time.Duration) types.GomegaMatcher {
 	return gcustom.MakeMatcher(func(r Result) (bool, error) {
 		return r.Calls > 0 && !r.stuck() && r.Lag <= limit, nil
 	}).WithTemplate("Expected the application {{.To}} resume within {{.Data}} after Vault, and keep working\n{{.Actual}}", limit)
+}
+
+// KeepPromises matches a [Result] if Vault violated no promise, and the named ones are verified to have held. The default
+// is report.Writes, which every fault tests: routing requires a failover, and re-unseal a restart.
+func KeepPromises(verified ...report.PromiseName) types.GomegaMatcher {
+	if len(verified) == 0 {
+		verified = []report.PromiseName{report.Writes}
+	}
+	return gcustom.MakeMatcher(func(r Result) (bool, error) {
+		missing := sets.New(verified...)
+		for _, p := range r.Promises {
+			if len(p.Violations) > 0 {
+				return false, nil
+			} else if p.Status == report.Held {
+				missing.Delete(p.Name)
+			}
+		}
+		return len(missing) == 0, nil
+	}).WithTemplate("Expected Vault {{.To}} keep its promises, with evidence for {{.Data}}"+
+		"{{range .Actual.Promises}}\n  {{.Name}} {{.}}{{end}}", verified)
 }
 
 func recovery(when string, limit func(Result) time.Duration) types.GomegaMatcher {

@@ -58,7 +58,7 @@ func Replace(ctx context.Context, v *faulttest.Vault, r *Result, apply func(cont
 	say("starting read and write clients")
 	var ends cleanups
 	defer ends.run(r)
-	load, err := faulttest.StartLoad(ctx, &ends, v)
+	load, err := faulttest.StartLoad(ctx, &ends, v.WithoutChecks())
 	if err != nil {
 		return false, err
 	}

@@ -242,7 +242,7 @@ func (u *running) run(ctx context.Context) (*Result, error) {
 	u.opts.Say("starting read and write clients")
 	var ends cleanups
 	defer ends.run(u.result)
-	load, err := faulttest.StartLoad(ctx, &ends, u.vault)
+	load, err := faulttest.StartLoad(ctx, &ends, u.vault.WithoutChecks())
 	if err != nil {
 		return nil, err
 	}

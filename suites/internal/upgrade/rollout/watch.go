@@ -61,7 +61,7 @@ func Watch(ctx context.Context, v *faulttest.Vault, opts WatchOptions) (*Result,
 	opts.Say("starting read and write clients")
 	var ends cleanups
 	defer ends.run(r)
-	load, err := faulttest.StartLoad(ctx, &ends, v)
+	load, err := faulttest.StartLoad(ctx, &ends, v.WithoutChecks())
 	if err != nil {
 		return nil, err
 	}

@@ -1,4 +1,4 @@
-package trial
+package inject
 
 import (
 	"testing"
@@ -62,14 +62,14 @@ func TestCheckStable(t *testing.T) {
 
 func TestExpectedOperations(t *testing.T) {
 	for length, want := range map[time.Duration]int{10 * time.Second: 999, 10*time.Second + 9*time.Millisecond: 999, 5 * time.Millisecond: -1} {
-		if got := expectedOperations(probe.DefaultRate, length); got != want {
+		if got := ExpectedOperations(probe.DefaultRate, length); got != want {
 			t.Errorf("in %s: got %d expected operations, want %d", length, got, want)
 		}
 	}
 }
 
 func TestAwaitOperationsEndsOnceTheyHaveArrived(t *testing.T) {
-	for arrival, want := range map[time.Duration]time.Duration{0: samplingDelay, time.Second: 2 * samplingDelay, time.Hour: probe.Lag} {
+	for arrival, want := range map[time.Duration]time.Duration{0: SamplingDelay, time.Second: 2 * SamplingDelay, time.Hour: probe.Lag} {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
 			err := awaitOperations(func(d time.Duration) error { time.Sleep(d); return nil }, func() bool { return time.Since(began) >= arrival })

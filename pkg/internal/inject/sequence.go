@@ -1,37 +1,48 @@
-// Package inject is the sequence that every fault goes through: inject it, wait for its witness, and undo it.
 package inject
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
 // Sequence takes one fault through its steps. Call Start first.
 type Sequence struct {
 	Fault fault.Fault
-	// OnState, if set, receives each state that the fault reaches, as named in a timeline.
-	OnState func(state string)
-	// OnEnd, if set, is called when the fault is undone or its injection fails, possibly more than once.
-	OnEnd func()
+	// Log receives the promises that the fault suspends and, if it has an ID, each state that it reaches.
+	Log *timeline.Log
+	ID  string
+	// Fenced means that other pods correct the label of a pod that cannot.
+	Fenced bool
 	// UndoTimeout, if set, lets Hold undo the fault even after its context has ended.
 	UndoTimeout time.Duration
 
 	At      time.Time     // when the injection was requested
 	Witness fault.Witness // zero until it is found
 	Ending  time.Time     // when Hold requested the undo
+	Ended   time.Time     // when Over was called
 
+	resume   func()
 	injected fault.Injected
 	undo     func(context.Context) error
 }
 
 // Start injects the fault. If it succeeds, the caller must register Undo as a cleanup.
 func (s *Sequence) Start(ctx context.Context) (err error) {
+	obstacles := fault.ObstaclesOf(s.Fault)
+	if s.Fenced {
+		obstacles &^= fault.StaleLabel
+	}
+	s.resume = Suspend(s.Log, s.Fault.Kind(), obstacles)
 	s.reach("injecting")
 	s.At = time.Now()
-	if s.injected, err = s.Fault.Inject(ctx); err != nil {
-		s.end()
+	s.injected, err = s.Fault.Inject(ctx)
+	if err != nil {
+		s.resume()
 		return err
 	}
 	s.undo = fault.Undo(s.injected)
@@ -55,15 +66,16 @@ func (s *Sequence) AwaitWitness(ctx context.Context) error {
 func (s *Sequence) Undo(ctx context.Context) error {
 	err := s.undo(ctx)
 	if err == nil {
-		s.end()
+		s.resume()
 	}
 	return err
 }
 
-func (s *Sequence) end() {
-	if s.OnEnd != nil {
-		s.OnEnd()
-	}
+// Over records that the fault has ended.
+func (s *Sequence) Over() {
+	s.resume()
+	s.reach("recovered")
+	s.Ended = time.Now()
 }
 
 // Errors holds the error of each step of Hold, because they mean different things for a verdict.
@@ -92,7 +104,26 @@ func (s *Sequence) Hold(ctx context.Context, during ...func(context.Context) err
 }
 
 func (s *Sequence) reach(state string) {
-	if s.OnState != nil {
-		s.OnState(state)
+	if s.ID != "" {
+		Note(s.Log, s.ID, s.Fault, state)
 	}
+}
+
+// Note records a state change of a fault.
+func Note(log *timeline.Log, id string, f fault.Fault, state string) {
+	log.Append(timeline.Event{Kind: timeline.Fault, Subject: id, Value: state, Detail: f.Kind() + " of " + f.Target()})
+}
+
+// Suspend records the promises that obstacles make impossible. Their bounds start again when resume is called.
+func Suspend(log *timeline.Log, cause string, obstacles fault.Obstacle) (resume func()) {
+	note := func(kind timeline.Kind) {
+		if obstacles&(fault.NoLabelUpdates|fault.StaleLabel) != 0 {
+			log.Append(timeline.Event{Kind: kind, Subject: string(report.Routing), Value: cause})
+		}
+		if obstacles&fault.NoUnseal != 0 {
+			log.Append(timeline.Event{Kind: kind, Subject: string(report.Reunseal), Value: cause})
+		}
+	}
+	note(timeline.Suspended)
+	return sync.OnceFunc(func() { note(timeline.Resumed) })
 }

@@ -1,0 +1,95 @@
+package conformance
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+
+	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/internal/inject"
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
+)
+
+func init() { inject.Observe = observe }
+
+// observer is a session that runs only the restart gates and the recorders.
+type observer struct {
+	*session
+	// recording waits until the recorders have read the state at rest, which overlaps with the start of the load.
+	recording func()
+	stopped   sync.Once
+}
+
+func observe(ctx context.Context, t *target.Target, faults *fault.Env, log *timeline.Log) (inject.Observer, error) {
+	s := &session{
+		target: t, faults: faults, runID: faults.RunID, log: log, stopTimeout: stopTimeout, results: map[string]report.Check{},
+		failover: true, required: idsOf(Checks()), selected: []string{"ACT-04"}, // for the bounds of the promises
+		opts: Options{Unseal: true}, // without a declared unsealer, the test or its sandbox unseals the pods
+	}
+	var err error
+	s.budgets, _, err = loadBudgets("")
+	if err != nil {
+		return nil, err
+	}
+	s.traits, err = t.Traits(ctx)
+	if err != nil {
+		return nil, err
+	}
+	s.about.VaultVersion = s.traits.Version
+	s.fitBudgets()
+	s.parallel = newParallelRunner(context.WithoutCancel(ctx), nil, nil)
+	s.startRecord(s.parallel.ctx)
+	var starting sync.WaitGroup
+	starting.Go(func() {
+		s.learnSecrets(s.parallel.ctx)
+		s.startMonitors(s.parallel.ctx, libraryFault)
+	})
+	return &observer{session: s, recording: starting.Wait}, nil
+}
+
+// libraryFault stands for the fault of a library test.
+var libraryFault = registered{kind: Chaos}
+
+// Gates evaluates the gates again for each fault, because a test may change Vault in between. A test has no accepted
+// findings, so what a user could accept does not block it: a finding that is harmless to a fault, or a missing permission.
+func (o *observer) Gates(ctx context.Context) error {
+	o.recording()
+	o.shared.mu.Lock()
+	o.shared.fixtures = nil
+	o.shared.mu.Unlock()
+	results := make([]report.Check, len(catalogue))
+	var running sync.WaitGroup
+	for i, c := range catalogue {
+		if gate := c.check.Gate; gate >= GateAlways && gate <= GateFaults && !gate.harmlessTo(libraryFault) {
+			running.Go(func() { o.runDetached(ctx, c, func(result report.Check) { results[i] = result }) })
+		}
+	}
+	running.Wait()
+	var refusals []error
+	for _, result := range results {
+		switch {
+		case result.ID == "", result.Status == report.Passed, result.Inapplicable:
+		case result.Denied:
+			slog.Warn("injecting a fault without the evidence of a restart gate", "check", result.ID, "reason", result.Reason)
+		default:
+			refusals = append(refusals, fmt.Errorf("%w: Vault might not recover (restart gate %s %s): %s",
+				fault.ErrUnavailable, result.ID, result.Status, o.redactor()(result.Reason)))
+		}
+	}
+	return errors.Join(refusals...)
+}
+
+func (o *observer) Stop(ctx context.Context) (err error) {
+	o.stopped.Do(func() {
+		defer context.AfterFunc(ctx, func() { o.parallel.end(context.Cause(ctx)) })()
+		o.recording()
+		o.finishMonitors()
+		o.stopRecord(ctx)
+		err = errors.Join(o.parallel.close(ctx), o.shared.clear(context.WithoutCancel(ctx)))
+	})
+	return err
+}

@@ -1,0 +1,48 @@
+package conformance
+
+import (
+	"context"
+	"errors"
+	"testing"
+
+	"github.com/onsi/ginkgo/v2"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/vaultproof/vaultproof/pkg/fault"
+)
+
+func TestGatesOfALibraryTest(t *testing.T) {
+	defect := errors.New("Secret vault-tls does not exist")
+	denied := apierrors.NewForbidden(corev1.Resource("secrets"), "vault-tls", errors.New("RBAC"))
+	for name, c := range map[string]struct {
+		gate   Gate
+		result error
+		want   error
+	}{
+		"passed":               {GateAlways, nil, nil},
+		"failed":               {GateAlways, defect, fault.ErrUnavailable},
+		"no standby can lead":  {GateFaults, defect, fault.ErrUnavailable},
+		"timed out":            {GateAlways, inconclusive{context.DeadlineExceeded}, fault.ErrUnavailable},
+		"a missing permission": {GateAlways, inconclusive{denied}, nil},
+		"harmless to a fault":  {GateVolumeReplacement, defect, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withCatalogue(t)
+			var result error
+			check := Check{ID: "OWN-01", Manner: ReadOnly, Gate: c.gate}
+			catalogue = append(catalogue, registered{check: check, kind: Conformance, body: func(ctx ginkgo.SpecContext, r *Case) error {
+				_, err := Share(ctx, r, "next restart", func(context.Context) (bool, error) { return true, result })
+				return err
+			}})
+			o := &observer{session: newTestSession(t), recording: func() {}}
+			if err := o.Gates(t.Context()); err != nil {
+				t.Fatalf("before the change: %v", err)
+			}
+			result = c.result
+			if err := o.Gates(t.Context()); !errors.Is(err, c.want) {
+				t.Errorf("got %v, want %v", err, c.want)
+			}
+		})
+	}
+}

@@ -1,0 +1,52 @@
+package faulttest
+
+import (
+	"context"
+	"log/slog"
+
+	"github.com/vaultproof/vaultproof/pkg/history"
+	"github.com/vaultproof/vaultproof/pkg/internal/inject"
+	"github.com/vaultproof/vaultproof/pkg/judge"
+	"github.com/vaultproof/vaultproof/pkg/probe"
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
+)
+
+// observe starts the record of the promises, and provides the restart gates.
+func (l *Load) observe(ctx context.Context, v *Vault) (err error) {
+	l.observer = unchecked{l.log}
+	if v.withoutChecks {
+		return nil
+	}
+	if inject.Observe == nil {
+		slog.Warn("no restart gate protects Vault, and only its writes are verified: import vaultproof's package suites")
+		return nil
+	}
+	l.observer, err = inject.Observe(ctx, v.Target, l.faults, l.log)
+	if err == nil {
+		l.later(l.observer.Stop)
+	}
+	return err
+}
+
+// unchecked is the observer of a load without the checks.
+type unchecked struct{ log *timeline.Log }
+
+func (unchecked) Gates(context.Context) error            { return nil }
+func (unchecked) Stop(context.Context) error             { return nil }
+func (u unchecked) Sampling(*probe.Prober) *timeline.Log { return u.log }
+
+// promises ends the record, and evaluates it as a run does.
+func (l *Load) promises(ctx context.Context, ops []history.Op, final history.Final) []report.Promise {
+	ctx, cancel := context.WithTimeout(ctx, finalTimeout)
+	defer cancel()
+	l.log.Append(timeline.Event{Kind: timeline.End})
+	events := l.log.Events()
+	final.Rate, final.Storage = l.clients.Rate(), l.traits.Storage
+	if l.traits.StandbyReads {
+		final.OldReads = history.OfAll // it may be a performance secondary
+	}
+	run := judge.Run{Ops: ops, Final: &final}
+	run.Tell(events)
+	return judge.Promises(events, new(judge.Judge(ctx, run)))
+}
