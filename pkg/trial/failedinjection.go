@@ -19,10 +19,7 @@ func (in *Injection) notInjected(ctx context.Context, why error) error {
 	r := in.r
 	if !mayHaveStarted(why) {
 		in.Over()
-		if errors.Is(why, fault.ErrUnavailable) {
-			return why
-		}
-		return r.ObservationError(why)
+		return r.ObservationError(why) // an unavailable fault still skips the check
 	}
 	verdict := timedOutSince(ctx, r, in.At(), r.ObservationError(why))
 	_, _ = r.WaitHealthy(ctx, WholeTimeout) // the next injection also waits for this

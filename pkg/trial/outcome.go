@@ -75,11 +75,7 @@ func (t *checkTrial) conclude(o inject.Outcome, during error) error {
 
 // undoFailed returns the result of a trial whose fault could not be undone. A failure during the fault still counts.
 func undoFailed(r *conformance.Case, id string, verdict, err error) error {
-	stuck := r.Inconclusive("cannot undo %s: %w", id, err)
-	if conformance.IsFailure(verdict) {
-		return JoinErrors([]error{verdict, stuck})
-	}
-	return stuck
+	return errors.Join(verdict, r.Inconclusive("cannot undo %s: %w", id, err))
 }
 
 // firstFailure returns the first error that fails a check or, failing that, the first error.
