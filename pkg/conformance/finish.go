@@ -143,7 +143,7 @@ func (s *session) report(ended time.Time) *report.Report {
 		Target: s.about, Profile: s.opts.Profile, Load: s.opts.Load, Capacity: s.capacity, Faults: slices.Clone(s.injected),
 		Accepted: s.accepted, LongerBudgets: s.longer, Gaps: slices.Clone(s.gaps), Remarks: slices.Clone(s.remarks),
 		Broken: strings.Join(s.broken, "; "), Interrupted: s.interrupted, Conditions: s.conditions, LeftOut: s.leftOut(),
-		Substitutions: s.opts.Substitutions,
+		Substitutions: s.opts.Substitutions, RequirePromises: s.opts.RequirePromises,
 	}
 	for _, c := range Checks() {
 		result, ran := s.results[c.ID]

@@ -63,6 +63,8 @@ type Options struct {
 	Evidence, Key string
 	// Baseline is the report.json of an earlier run, or its directory. This run must not be worse.
 	Baseline string
+	// RequirePromises makes the run inconclusive if one of the four promises is not verified.
+	RequirePromises bool
 	// FailOnSlowdown makes a slowdown since the earlier runs in Artifacts prevent certification. Otherwise it only warns.
 	FailOnSlowdown bool
 	// TrendSince excludes the runs that started before it from that comparison. Zero includes all runs.
@@ -173,6 +175,7 @@ func (o *Options) flags() []runFlag {
 		stringFlag(&o.Accepted, "accepted", "YAML `FILE` of accepted findings, each with check, cause, object, reason, owner and until (a date)"),
 		stringFlag(&o.WriteAccepted, "write-accepted", "write the findings of this run to a new YAML `FILE`, for use with --accepted").unshared(),
 		stringFlag(&o.Baseline, "baseline", "report.json `FILE` of an earlier run; checks that passed then must pass now, and outages must not be significantly longer"),
+		boolFlag(&o.RequirePromises, "require-promises", "end as inconclusive if one of the four promises is not verified; only a profile with faults verifies them all").unshared(),
 		boolFlag(&o.FailOnSlowdown, "fail-on-slowdown", "do not certify if outages are significantly longer than in the earlier runs in --artifacts (default: only warn)").unshared(),
 		dateFlag(&o.TrendSince, "trend-since", "compare outages only with the runs since `DATE` (YYYY-MM-DD, UTC), to accept a slowdown (default: all runs)").unshared(),
 

@@ -20,6 +20,7 @@ func (c *Claim) Print(w io.Writer) error {
 	row("result", string(c.Result))
 	row("subject", c.About)
 	row("verdict", string(c.Run.Verdict))
+	row("scope", c.Run.Scope)
 	if !c.Run.Ended.IsZero() {
 		row("date", c.Run.Ended.Format(time.RFC3339))
 	}

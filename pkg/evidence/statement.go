@@ -53,6 +53,8 @@ type Run struct {
 	Cluster      string         `json:"cluster,omitempty"`
 	Namespace    string         `json:"namespace"`
 	VaultVersion string         `json:"vaultVersion"`
+	// Scope states how many promises the run verified. Older evidence and that of an upgrade lack it.
+	Scope string `json:"scope,omitempty"`
 	// VaultBuild names the build of Vault that was tested.
 	VaultBuild string `json:"vaultBuild,omitempty"`
 	// Conditions and LeftOut are copied from the report. They limit what the verdict covers.
@@ -109,6 +111,7 @@ func predicateOf(r *report.Report) predicate {
 			ID: r.RunID, Verdict: r.Verdict, Started: r.Started.UTC(), Ended: r.Ended.UTC(), Cluster: r.Target.Cluster, Namespace: r.Target.Namespace,
 			VaultVersion: r.Target.VaultVersion, Accepted: append([]report.Acceptance{}, o.Accepted...), Open: list(o.Open), LongerBudgets: r.LongerBudgets,
 			VaultBuild: r.Target.VaultBuild, Conditions: r.Conditions, LeftOut: r.LeftOut, Warnings: r.Warnings(), Samples: r.Samples(),
+			Scope: r.Scope(),
 		},
 	}
 	if r.Verdict == report.Certified {

@@ -28,9 +28,9 @@ type seriesView struct {
 
 type runView struct {
 	*Report
-	Cell gridCell
-	When string
-	Link string // empty if the run has no page
+	Cell        gridCell
+	Title, When string
+	Link        string // empty if the run has no page
 }
 
 // gridRow holds the results of a promise or a check, with one cell for each run.
@@ -100,8 +100,8 @@ func seriesViewOf(runs []*Report) seriesView {
 var verdictStatuses = map[Verdict]Status{Certified: Passed, VerdictPassed: Passed, NotCertified: Failed}
 
 func runViewOf(r *Report) runView {
-	v := runView{Report: r, When: r.Started.UTC().Format("2 Jan 2006, 15:04 UTC")}
-	v.Cell = cellOf(cmp.Or(verdictStatuses[r.Verdict], Inconclusive), r.Verdict.title())
+	v := runView{Report: r, Title: r.Verdict.title(), When: r.Started.UTC().Format("2 Jan 2006, 15:04 UTC")}
+	v.Cell = cellOf(cmp.Or(verdictStatuses[r.Verdict], Inconclusive), r.WithScope(v.Title))
 	if exists(filepath.Join(r.dir, HTMLFile)) {
 		v.Link = "./" + url.PathEscape(filepath.Base(r.dir)) + "/" + HTMLFile
 	}

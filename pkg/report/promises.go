@@ -47,6 +47,46 @@ func (p Promise) String() string {
 	return text
 }
 
+// Scope states what the verdict covers, such as "3 of 4 promises verified; custody not verified". It is empty for a
+// report without promises.
+func (r *Report) Scope() string {
+	if len(r.Promises) == 0 {
+		return ""
+	}
+	names := map[PromiseStatus][]string{}
+	for _, p := range r.Promises {
+		names[p.Status] = append(names[p.Status], string(p.Name))
+	}
+	scope := fmt.Sprintf("%d of %d promises verified", len(names[Held]), len(r.Promises))
+	if len(names[Violated]) > 0 {
+		scope += "; " + list(names[Violated]) + " violated"
+	}
+	if len(r.Faults) == 0 {
+		scope += "; profile " + r.Profile + " injected no fault"
+	} else if len(names[NotVerified]) > 0 {
+		scope += "; " + list(names[NotVerified]) + " not verified"
+	}
+	return bounded.Printable(scope)
+}
+
+// WithScope returns the name of a verdict, followed by the scope if the report has one.
+func (r *Report) WithScope(verdict string) string {
+	if r.Scope() == "" {
+		return verdict
+	}
+	return verdict + " (" + r.Scope() + ")"
+}
+
+// unverifiedPromises describes the promises that the run required and did not verify.
+func unverifiedPromises(r *Report) (open []string) {
+	for _, p := range r.Promises {
+		if r.RequirePromises && p.Status != Held && p.Status != Violated {
+			open = append(open, sentence(fmt.Sprintf("The %s promise is required, but was not verified: %s", p.Name, p.Text)))
+		}
+	}
+	return open
+}
+
 // Unaccepted returns the violations of a promise that no valid acceptance covers.
 func (r *Report) Unaccepted(p Promise) []Violation {
 	return without(p.Violations, func(v Violation) bool { return r.Accepts(Check{ID: v.Check, Findings: []Finding{v.Finding}}) })

@@ -1,9 +1,14 @@
 package report
 
 import (
+	"bytes"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/onsi/gomega"
+
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 )
 
 func TestPromisesAreShownWithTheirOwnEvidence(t *testing.T) {
@@ -53,5 +58,66 @@ func TestAViolationFailsOnlyItsCategory(t *testing.T) {
 	}
 	if !slices.Equal(failed, []Category{Resilience}) {
 		t.Errorf("the failed categories are %q, want only %s", failed, Resilience)
+	}
+}
+
+// runWithCustody returns a passing run with one fault, in which the other three promises held.
+func runWithCustody(status PromiseStatus) *Report {
+	return &Report{
+		Profile: "quick", Checks: []Check{{ID: "RES-01", Status: Passed}}, Faults: []Fault{{ID: "RES-01#1", Witness: "gone"}},
+		Promises: []Promise{
+			{Name: Routing, Status: Held}, {Name: Reunseal, Status: Held},
+			{Name: Custody, Status: status, Text: "no log"}, {Name: Writes, Status: Held},
+		},
+	}
+}
+
+func TestTheVerdictStatesItsScope(t *testing.T) {
+	smoke := runWithCustody(NotVerified)
+	smoke.Profile, smoke.Faults = "smoke", nil
+	for want, r := range map[string]*Report{
+		"4 of 4 promises verified":                                  runWithCustody(Held),
+		"3 of 4 promises verified; custody not verified":            runWithCustody(NotVerified),
+		"3 of 4 promises verified; custody violated":                runWithCustody(Violated),
+		"3 of 4 promises verified; profile smoke injected no fault": smoke,
+	} {
+		Judge(r, nil)
+		var history bytes.Buffer
+		testutil.Must(t, render(&history, "history.gohtml", historyOf([]*Report{r}, nil)))
+		g := gomega.NewWithT(t)
+		g.Expect(summaryOf(t, r)).To(gomega.ContainSubstring("  CERTIFIED (" + want + ")\n"))
+		g.Expect(text(parsed(t, r, nil))).To(gomega.MatchRegexp(`Certified\s+` + want))
+		g.Expect(history.String()).To(gomega.ContainSubstring(`title="Certified (` + want + `)"`))
+		g.Expect(history.String()).To(gomega.ContainSubstring(">" + want + "<"))
+	}
+	if got := new(Report).WithScope("certified"); got != "certified" {
+		t.Errorf("a report without promises has the verdict %q", got)
+	}
+}
+
+func TestRequirePromises(t *testing.T) {
+	for _, c := range []struct {
+		custody  PromiseStatus
+		required bool
+		chosen   []string
+		check    Status
+		want     Verdict
+	}{
+		{NotVerified, false, nil, Passed, Certified},
+		{NotVerified, true, nil, Passed, VerdictInconclusive},
+		{NotVerified, true, []string{"RES-01"}, Passed, VerdictInconclusive},
+		{NotVerified, true, nil, Failed, NotCertified},
+		{Held, true, nil, Passed, Certified},
+	} {
+		r := runWithCustody(c.custody)
+		r.RequirePromises, r.Chosen, r.Checks[0].Status = c.required, c.chosen, c.check
+		Judge(r, nil)
+		if r.Verdict != c.want {
+			t.Errorf("%+v: the verdict is %s", c, r.Verdict)
+		}
+		explained := strings.Contains(summaryOf(t, r), "The custody promise is required, but was not verified: no log.")
+		if explained != (c.want != Certified) {
+			t.Errorf("%+v: the reasons are %q", c, r.Reasons)
+		}
 	}
 }

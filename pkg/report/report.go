@@ -71,6 +71,8 @@ type Report struct {
 	Categories []CategoryResult `json:"categories,omitempty"`
 	// Promises are the results of the four invariants. Older reports and upgrade checks lack them.
 	Promises []Promise `json:"promises,omitempty"`
+	// RequirePromises means that a promise that is not verified makes the run inconclusive.
+	RequirePromises bool `json:"requirePromises,omitempty"`
 	// Reasons are sentences that explain the verdict, most important first, followed by notes that do not affect it.
 	Reasons []string `json:"reasons"`
 	// Broken describes a failure of the cluster or the tooling. If the runner sets it, the verdict is

@@ -110,7 +110,8 @@ func Summary(w io.Writer, r *Report) error {
 	}
 	e := explain(r)
 	line("")
-	write("  " + paint.Verdict(r.Verdict, strings.ToUpper(r.Verdict.title())))
+	title := strings.ToUpper(r.Verdict.title())
+	write(strings.Replace(paint.Wrap("  "+r.WithScope(title), indent), title, paint.Verdict(r.Verdict, title), 1))
 	for _, row := range e.reasonLines() {
 		line("    %s", row)
 	}

@@ -157,7 +157,7 @@ func failed(r *Report) (blocking, notes []string) {
 
 // unproven describes the evidence that certification requires and the run did not provide.
 func unproven(r *Report) []string {
-	open := missingProof(r)
+	open := append(missingProof(r), unverifiedPromises(r)...)
 	if len(open) == 0 && !slices.ContainsFunc(r.Checks, func(c Check) bool { return c.Status == Passed && blocks(r, c) }) {
 		return []string{"No MUST check passed, so there is no evidence for certification."}
 	}

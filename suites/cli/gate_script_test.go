@@ -76,3 +76,16 @@ func TestGateScript(t *testing.T) {
 		})
 	}
 }
+
+func TestPullRequestScriptRequiresPromisesWithFaults(t *testing.T) {
+	g := NewWithT(t)
+	echo, err := exec.LookPath("echo")
+	g.Expect(err).NotTo(HaveOccurred())
+	for setting, want := range map[string]bool{"VP_PROFILE=": true, "VP_PROFILE=smoke": false, "VP_REQUIRE_PROMISES=false": false} {
+		cmd := exec.CommandContext(t.Context(), "bash", "../../deploy/pull-request/run.sh", "certify")
+		cmd.Env = append(os.Environ(), "VP_MANIFESTS=.", "VP_ARTIFACTS="+t.TempDir(), "VP_PROGRAM="+echo, setting)
+		out, err := cmd.CombinedOutput()
+		g.Expect(err).NotTo(HaveOccurred(), "%s", out)
+		g.Expect(strings.Contains(string(out), "--require-promises=true")).To(Equal(want), "%s: %s", setting, out)
+	}
+}

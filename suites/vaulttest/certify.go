@@ -15,8 +15,11 @@ import (
 func (v *Vault) Certify(t T, profile string, adjust ...func(*conformance.Options)) *report.Report {
 	t.Helper()
 	r := v.Report(t, profile, adjust...)
+	verdict := r.WithScope(string(r.Verdict))
 	if report.ExitCode(r.Verdict) != 0 {
-		t.Errorf("the verdict of run %s is %s:\n%s", r.RunID, r.Verdict, strings.Join(r.Reasons, "\n"))
+		t.Errorf("the verdict of run %s is %s:\n%s", r.RunID, verdict, strings.Join(r.Reasons, "\n"))
+	} else {
+		t.Logf("the verdict of run %s is %s", r.RunID, verdict)
 	}
 	return r
 }
@@ -25,7 +28,7 @@ func (v *Vault) Certify(t T, profile string, adjust ...func(*conformance.Options
 func (v *Vault) Report(t T, profile string, adjust ...func(*conformance.Options)) (r *report.Report) {
 	t.Helper()
 	opts := v.run
-	opts.Profile = profile
+	opts.Profile, opts.RequirePromises = profile, v.opts.RequirePromises
 	for _, change := range adjust {
 		change(&opts)
 	}

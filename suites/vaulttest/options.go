@@ -34,6 +34,8 @@ type Options struct {
 	SetUpMachine bool
 	// Artifacts is the directory for reports. The default is "artifacts" in the test's directory.
 	Artifacts string
+	// RequirePromises makes the verdict of [Vault.Certify] and [Vault.Report] inconclusive if a promise is not verified.
+	RequirePromises bool
 	// RecoveryTimeout is how long [Vault.Inject] holds a fault while Vault or your application is down, and how long it
 	// waits for the application before and after the fault. The default is one minute.
 	RecoveryTimeout time.Duration

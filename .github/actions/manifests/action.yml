@@ -14,6 +14,9 @@ inputs:
   profile:
     description: Profile to run on kind, or "none" to only lint.
     default: failover
+  require-promises:
+    description: Whether a profile with faults must verify all four promises.
+    default: "true"
   artifact:
     description: Name of the uploaded artifact.
     default: vaultproof-report
@@ -43,10 +46,11 @@ runs:
         VP_MANIFESTS: ${{ inputs.manifests }}
         VP_ACCEPTED: ${{ inputs.accepted }}
         VP_PROFILE: ${{ inputs.profile }}
+        VP_REQUIRE_PROMISES: ${{ inputs.require-promises }}
         VP_ARTIFACTS: ${{ runner.temp }}/vaultproof-report
       run: |
         trap 'sudo chown -R "$USER" "$VP_ARTIFACTS"' EXIT
-        sudo --preserve-env=VP_MANIFESTS,VP_ACCEPTED,VP_PROFILE,VP_ARTIFACTS env "PATH=$PATH" CI=true \
+        sudo --preserve-env=VP_MANIFESTS,VP_ACCEPTED,VP_PROFILE,VP_REQUIRE_PROMISES,VP_ARTIFACTS env "PATH=$PATH" CI=true \
           bash "$GITHUB_ACTION_PATH/../../../deploy/pull-request/run.sh" certify
     - name: Write the job summary
       if: always()

@@ -107,7 +107,7 @@ jobs:
           # Exit codes: 0 certified, 1 not certified, 2 inconclusive, 3 infrastructure failure.
           exec vaultproof/bin/vaultproof certify \
             --kubeconfig "$RUNNER_TEMP/kubeconfig" --namespace vault --cluster-name staging \
-            --profile cluster --trials 8 --prober-image "$PROBER_IMAGE" \
+            --profile cluster --require-promises --trials 8 --prober-image "$PROBER_IMAGE" \
             --baseline vault/baseline.json --artifacts artifacts
 
       # GitHub kills a canceled job after ten seconds, which is too soon to revert some faults.

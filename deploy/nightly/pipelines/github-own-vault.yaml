@@ -1,6 +1,6 @@
 # Copy to .github/workflows/vault.yaml. Tests your own Vault every night, however it was installed.
 # The faults cause downtime for its clients; --profile smoke injects none. To use it as a gate, add
-# a pull_request trigger. It requires a runner that can reach the API server, and:
+# a pull_request trigger and --require-promises. It requires a runner that can reach the API server, and:
 #   secret KUBECONFIG_FILE   a kubeconfig with the permissions described in suites/docs/permissions.md
 #   secret VAULT_TOKEN       an admin token with the capabilities described there
 #   variable PROBER_IMAGE    a prober image, only if Vault's image has no shell

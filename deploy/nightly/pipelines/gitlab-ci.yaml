@@ -99,7 +99,7 @@ gate:
     - >-
       vaultproof/bin/vaultproof certify
       --kubeconfig "$VAULT_KUBECONFIG" --namespace vault --cluster-name staging
-      --profile cluster --trials 8 --prober-image "$PROBER_IMAGE"
+      --profile cluster --require-promises --trials 8 --prober-image "$PROBER_IMAGE"
       --baseline vault/baseline.json --artifacts artifacts
   # A run that was canceled or timed out may not have reverted its fault.
   after_script:

@@ -15,8 +15,7 @@ const maxLines, maxLineLength = 5, 400
 var slackEscaper = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;")
 
 // chatText summarizes a message for Slack.
-func chatText(m Message) string {
-	verdict := strings.ToUpper(strings.ReplaceAll(string(m.Verdict), "-", " "))
+func chatText(m Message, verdict string) string {
 	lines := []string{fmt.Sprintf("%s: Vault in namespace %s of cluster %s (profile %s)", verdict, m.Namespace, m.Cluster, m.Profile)}
 	section := func(title string, items []string) {
 		if len(items) > 0 {

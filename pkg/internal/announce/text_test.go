@@ -87,3 +87,12 @@ func TestTextIsBounded(t *testing.T) {
 	g.Expect(m.Text).To(ContainSubstring("RES-4, 95 more: passed → failed"))
 	g.Expect(m.Changes).To(HaveLen(101))
 }
+
+func TestTheVerdictStatesItsScope(t *testing.T) {
+	g := NewWithT(t)
+	r := night("run", "2.0.4", report.Passed)
+	r.Promises = []report.Promise{{Name: report.Routing, Status: report.NotVerified}, {Name: report.Custody, Status: report.Held}}
+	m := message(r, nil, "page")
+	g.Expect(m.Scope).To(HavePrefix("1 of 2 promises verified; "))
+	g.Expect(m.Text).To(HavePrefix("CERTIFIED (" + m.Scope + "): Vault in"))
+}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/report"
@@ -32,7 +33,8 @@ type Message struct {
 	VaultBuild   string `json:"vaultBuild,omitempty"`
 	// Categories are the separate results of resilience, hardening and operations.
 	Categories []report.CategoryResult `json:"categories"`
-	// Conditions and LeftOut limit what the verdict covers.
+	// Scope, Conditions and LeftOut limit what the verdict covers.
+	Scope      string           `json:"scope,omitempty"`
 	Conditions []string         `json:"conditions,omitempty"`
 	LeftOut    []report.LeftOut `json:"leftOut,omitempty"`
 	// Reasons are plain sentences, the most important first.
@@ -69,7 +71,7 @@ func message(r *report.Report, earlier []*report.Report, page string) Message {
 		Started: r.Started, Ended: r.Ended, Cluster: r.Target.Cluster, Namespace: r.Target.Namespace, VaultVersion: r.Target.VaultVersion,
 		Reasons: append([]string{}, r.Reasons...), Failed: []Failed{}, Report: page,
 		VaultBuild: r.Target.VaultBuild, Categories: r.CategoryResults(), Conditions: r.Conditions, LeftOut: r.LeftOut,
-		Warnings: r.Warnings(), Samples: r.Samples(), Slowdowns: r.Slowdowns(),
+		Warnings: r.Warnings(), Samples: r.Samples(), Slowdowns: r.Slowdowns(), Scope: r.Scope(),
 	}
 	for _, c := range r.Checks {
 		if c.Status == report.Failed {
@@ -80,7 +82,7 @@ func message(r *report.Report, earlier []*report.Report, page string) Message {
 	if previous != nil {
 		m.Previous, m.Changes = previous.RunID, changesSince(previous, r)
 	}
-	m.Text = chatText(m)
+	m.Text = chatText(m, r.WithScope(strings.ToUpper(strings.ReplaceAll(string(r.Verdict), "-", " "))))
 	return m
 }
 
