@@ -19,13 +19,15 @@ import (
 const kernelLacksAnnotation = "vaultproof.dev/kernel-lacks"
 
 // kernelScript tries what Chaos Mesh does for a partition in a temporary network namespace, and prints the first
-// feature that fails.
+// feature that fails, with its error.
 const kernelScript = `command -v ipset >/dev/null && command -v iptables >/dev/null || { echo "ipset or iptables is missing" >&2; exit 3; }
 exec unshare -n sh -c '
+try() { feature=$1; shift; error=$("$@" 2>&1) || { echo "$feature ($error)"; exit; }; }
+try "the modules ip_tables and iptable_filter of legacy iptables" iptables -w -A INPUT -j ACCEPT
 for type in hash:net hash:net,port list:set; do
-  ipset create "${type##*[:,]}" "$type" 2>/dev/null || { echo "the ipset type $type"; exit; }
+  try "the ipset type $type" ipset create "${type##*[:,]}" "$type"
 done
-iptables -w -A INPUT -m set --match-set set src,dst -j DROP 2>/dev/null || echo "the iptables match for ipsets"'`
+try "the iptables match for ipsets, xt_set" iptables -w -A INPUT -m set --match-set set src,dst -j DROP'`
 
 // ProbeSharedKernel tests whether the kernel that all nodes of a kind cluster share can partition pods. If not, it
 // returns ErrUnavailable, and so does every later partition. Not intended for use outside vaultproof.
@@ -42,7 +44,7 @@ func (e *Env) ProbeSharedKernel(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("testing the kernel: %w", err)
 	}
-	lacks = strings.TrimSpace(lacks)
+	lacks = strings.Join(strings.Fields(lacks), " ")
 	patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:%q}}}`, kernelLacksAnnotation, lacks)
 	for _, pod := range daemons.Items {
 		if pod.Annotations[kernelLacksAnnotation] == lacks {
@@ -69,5 +71,5 @@ func kernelError(lacks string) error {
 		return nil
 	}
 	return fmt.Errorf("%w: Docker's kernel lacks %s, which network partitions require: update Docker's virtual machine, "+
-		"or use a kernel with the ip_set and xt_set modules", ErrUnavailable, lacks)
+		"or use a kernel with that feature", ErrUnavailable, lacks)
 }

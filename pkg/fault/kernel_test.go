@@ -16,7 +16,7 @@ import (
 
 func TestAKernelThatCannotPartitionIsDetected(t *testing.T) {
 	bin := t.TempDir()
-	const program = `case " $* " in *" $UNSUPPORTED "*) exit 1 ;; esac`
+	const program = `case " $* " in *" $UNSUPPORTED "*) printf "no\ntable\n" >&2; exit 1 ;; esac`
 	for name, script := range map[string]string{"unshare": `shift; exec "$@"`, "ipset": program, "iptables": program} {
 		if err := os.WriteFile(filepath.Join(bin, name), []byte("#!/bin/sh\n"+script), 0o755); err != nil {
 			t.Fatal(err)
@@ -30,6 +30,7 @@ func TestAKernelThatCannotPartitionIsDetected(t *testing.T) {
 	env.commands = func(_ context.Context, c kube.Command) (string, error) { return shell(t, c.Args[2]), nil }
 	// The last row shows that an updated kernel is accepted.
 	for _, c := range []struct{ unsupported, want string }{
+		{"INPUT", "of legacy iptables (no table)"},
 		{"list:set", "lacks the ipset type list:set"}, {"--match-set", "lacks the iptables match"}, {"nothing", ""},
 	} {
 		t.Setenv("UNSUPPORTED", c.unsupported)
