@@ -15,32 +15,43 @@ type cause struct{ ID string }
 
 // leakCauses has the check and the cause of a leak in each medium. Releases reported a leak during faults as former.
 var leakCauses = map[timeline.Medium]struct {
-	check           string
-	current, former cause
-	duringFaults    report.Advice
+	check                     string
+	current, former           cause
+	atRest, duringFaults, fix string // two headlines and their advice; empty for those of the check
 }{
-	timeline.Logs: {"OPS-08", cause{ID: "secret-in-log"}, cause{ID: "secret-logged-during-faults"}, report.Advice{
-		Problem: "A restart or a fault writes a secret to a log",
-		Mend:    "Change the script or the unsealer that logs it, for example by removing set -x. Then rotate the secret.",
-	}},
-	timeline.Objects: {"ISO-11", cause{ID: "keys-stored-in-object"}, cause{ID: "keys-stored-during-faults"}, report.Advice{
-		Problem: "A restart or a fault writes Vault's keys or a root token to a Kubernetes object",
-		Mend:    "Change the script or the unsealer that writes them. Then rekey Vault and revoke the root token.",
-	}},
+	timeline.Logs: {
+		check: "OPS-08", current: cause{ID: "secret-in-log"}, former: cause{ID: "secret-logged-during-faults"},
+		atRest: "A container writes a secret to its log", duringFaults: "A restart or a fault writes a secret to a log",
+		fix: "Change the script or the unsealer that logs it, for example by removing echo or set -x. Then rotate the secret.",
+	},
+	timeline.Objects: {
+		check: "ISO-11", current: cause{ID: "keys-stored-in-object"}, former: cause{ID: "keys-stored-during-faults"},
+		duringFaults: "A restart or a fault writes Vault's keys or a root token to a Kubernetes object",
+		fix:          "Change the script or the unsealer that writes them. Then rekey Vault and revoke the root token.",
+	},
+	timeline.Files: {
+		check: "ISO-11", current: cause{ID: "keys-stored-in-file"},
+		atRest: "Vault's keys or a root token are stored in a file in its pod",
+		fix:    "Move the keys out of the cluster and delete the file. Then rekey Vault and revoke the root token.",
+	},
 }
 
-// Custody evaluates that no unseal key, recovery key or root token appears in the logs or objects of anything that
-// handles it. A secret that was there before the run is a violation too.
+// Custody evaluates that no unseal key, recovery key or root token appears in the logs, objects or files of anything
+// that handles it. A secret that was there before the run is a violation too.
 func Custody(events []timeline.Event) report.Promise {
 	p := report.Promise{Name: report.Custody}
 	var suspected, missing, tolerated []string
 	searches, disrupted := map[timeline.Medium]timeline.Search{}, false
+	period := ""
 	for _, e := range events {
 		switch s := e.Sighting; {
 		case e.Kind == timeline.Fault:
 			disrupted = true
 		case e.Search != nil:
 			searches[timeline.Medium(e.Subject)] = *e.Search
+			if !e.Search.Since.IsZero() {
+				period = fmt.Sprintf(" (Vault's cover the last %s)", max(0, e.At.Sub(e.Search.Since)).Truncate(time.Second))
+			}
 		case s == nil:
 		case s.Certainty == timeline.Leaked:
 			p.Violations = withLeak(p.Violations, e)
@@ -60,8 +71,8 @@ func Custody(events []timeline.Event) report.Promise {
 		}
 	}
 	p.OutOfReach = slices.Concat(missing, p.OutOfReach)
-	held := fmt.Sprintf("no unseal key or root token leaked to %d logs and %d objects",
-		searches[timeline.Logs].Read, searches[timeline.Objects].Read)
+	held := fmt.Sprintf("no unseal key or root token leaked to %d logs%s and %d objects",
+		searches[timeline.Logs].Read, period, searches[timeline.Objects].Read)
 	if len(tolerated) > 0 {
 		held += ", but see the warning about " + tolerated[0]
 	}
@@ -76,10 +87,15 @@ func withLeak(all []report.Violation, e timeline.Event) []report.Violation {
 	s, causes := e.Sighting, leakCauses[timeline.Medium(e.Subject)]
 	v := report.Violation{At: cmp.Or(s.Written, e.At), Check: causes.check, Finding: report.Finding{
 		Cause: causes.current.ID, Object: s.Object, Detail: s.Detail, Observed: []string{s.Text},
-		Legacy: !s.During && !s.External, // an acceptance of the entire check never covered more
+		// An acceptance of the entire check never covered more.
+		Legacy: !s.During && !s.External && e.Subject != string(timeline.Files),
 	}}
+	if causes.atRest != "" {
+		v.Advice = &report.Advice{Problem: causes.atRest, Mend: causes.fix}
+	}
 	if s.During {
-		v.Formerly, v.Advice, v.Observed[0] = causes.former.ID, &causes.duringFaults, "at "+clock(v.At)+", "+s.Text
+		v.Advice = &report.Advice{Problem: causes.duringFaults, Mend: causes.fix}
+		v.Formerly, v.Observed[0] = causes.former.ID, "at "+clock(v.At)+", "+s.Text
 	} else if !s.Written.IsZero() {
 		v.Observed[0] += " since " + v.At.UTC().Format(time.DateOnly) + " " + clock(v.At)
 	}

@@ -99,6 +99,7 @@ func TestCustodyReportsALeakOnce(t *testing.T) {
 	want := []report.Violation{{At: atRest.Written, Check: "OPS-08", Finding: report.Finding{
 		Cause: "secret-in-log", Formerly: "secret-logged-during-faults", Legacy: true,
 		Object: loggedKey.Object, Detail: loggedKey.Detail, Observed: []string{loggedKey.Text + " since 2026-02-28 12:00:00 UTC"},
+		Advice: &report.Advice{Problem: "A container writes a secret to its log", Mend: leakCauses[timeline.Logs].fix},
 	}}}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)
@@ -155,5 +156,15 @@ func TestALeakAtAnyTimeViolatesCustody(t *testing.T) {
 		if v := p.Violations[0]; v.Check != check || !v.At.Equal(leak.At) {
 			t.Fatalf("seed %d: got %s at %s, want %s at %s", seed, v.Check, v.At, check, leak.At)
 		}
+	}
+}
+
+func TestAdviceForAnEchoedKeyNamesTheScript(t *testing.T) {
+	advice := Custody(custodyRecord(t, loggedKey.Event(timeline.Logs))).Violations[0].Advice
+	if advice == nil {
+		t.Fatal("the violation has only the advice of its check, which is to change the log level")
+	}
+	if !strings.Contains(advice.Mend, "removing echo") {
+		t.Errorf("the advice is %q", advice.Mend)
 	}
 }

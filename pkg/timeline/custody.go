@@ -17,6 +17,8 @@ type Medium string
 const (
 	Logs    Medium = "logs"
 	Objects Medium = "objects"
+	// Files are those in Vault's containers. The search of the objects records their coverage.
+	Files Medium = "files"
 )
 
 // Certainty is what a sighting proves.
@@ -52,6 +54,8 @@ type Search struct {
 	During bool `json:"during,omitempty"`
 	// Read is the number of logs or objects.
 	Read int `json:"read"`
+	// Since is the start of the period that the logs of all Vault servers cover. Rotation removes older lines.
+	Since time.Time `json:"since,omitzero"`
 	// Missing describes what was not searched although custody depends on it, and Omitted everything else that was not.
 	Missing []string `json:"missing,omitempty"`
 	Omitted []string `json:"omitted,omitempty"`

@@ -28,9 +28,9 @@ var iso11 = conformance.Check{
 	ID: "ISO-11", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
 	Title:     "Kubernetes objects leak no unseal key or root token",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
-	Assertion: "No Kubernetes object contains Vault's unseal keys, recovery keys or a root token, except for the unseal keys in the Secret of an unsealer, and no workload prints them to its log",
+	Assertion: "No Kubernetes object or volume of Vault contains Vault's unseal keys, recovery keys or a root token, except for the unseal keys in the Secret of an unsealer, and no workload prints them to its log",
 	Source:    "HashiCorp's production hardening guide; the output of vault operator init is often saved in a Secret in Vault's namespace",
-	Observe: "searches Secrets, Helm releases, ConfigMaps, the Events in Vault's namespace, and the annotations, labels, environment variables, commands and termination messages of pods and workloads: " +
+	Observe: "searches Secrets, Helm releases, ConfigMaps, the Events in Vault's namespace, and the annotations, labels, environment variables, commands and termination messages of pods and workloads; with pods/exec, also the files on Vault's volumes: " +
 		"by value for the keys and tokens that the run has, and by shape for others. It never prints, stores or uses what it finds. " +
 		"Every run with restarts or faults also searches before and after them, and watches the namespaces of Vault and its unsealer for secrets that appear in between",
 	Remediation: conformance.Remediation{
@@ -71,6 +71,7 @@ var _ = conformance.Assert(iso11, conformance.Conformance, func(ctx ginkgo.SpecC
 func recordStoredKeys(ctx context.Context, r *conformance.Case, finder *storedkeys.Finder, afterFaults bool) *keySearch {
 	search := newKeySearch(r.Target.Client, finder, r.Target.Namespace, r.Target.Workload())
 	search.run(ctx)
+	search.searchFiles(ctx, r.Target)
 	owner := keyOwner{
 		namespace: r.Target.Namespace, seal: r.Traits.Seal, otherServer: search.otherServer, knowsKeys: finder.KnowsKeys(),
 		unsealers: search.unsealers, unsealerNamespace: r.Traits.UnsealerWorkload.Namespace,
@@ -82,17 +83,25 @@ func recordStoredKeys(ctx context.Context, r *conformance.Case, finder *storedke
 	}
 	failures, warnings := owner.evaluate(search.holders)
 	readers := newObjectReaders(r.Target.Client)
-	describe := func(f keyFinding) string { return f.String() + "; " + readers.describe(ctx, f.holder.objectID) }
+	describe := func(f keyFinding) string {
+		if f.holder.kind == filesKind {
+			return f.String()
+		}
+		return f.String() + "; " + readers.describe(ctx, f.holder.objectID)
+	}
 	texts := describeFirst(failures, "objects", describe)
 	for i, f := range slices.Concat(failures, warnings) {
-		s := f.sighting(r.Target.Namespace, afterFaults)
+		s, medium := f.sighting(r.Target.Namespace, afterFaults), timeline.Objects
+		if f.holder.kind == filesKind { // a volume outlives its pod
+			s.Object, s.During, medium = r.Target.Workload(), false, timeline.Files
+		}
 		if i < len(failures) {
 			s.Text = texts[min(i, mostFindings)]
 		}
 		if i < len(failures) && i >= mostFindings {
 			s.Object, s.Detail = fmt.Sprintf("%d more objects", len(failures)-mostFindings), f.holder.String()+" "+s.Detail
 		}
-		r.Log.Append(s.Event(timeline.Objects))
+		r.Log.Append(s.Event(medium))
 	}
 	for i, warning := range describeFirst(warnings, "objects", describe) {
 		if i < mostFindings {

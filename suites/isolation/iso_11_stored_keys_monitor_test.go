@@ -119,6 +119,15 @@ func TestCustodyWithUnreadSecrets(t *testing.T) {
 	}
 }
 
+func TestVolumesAreOutOfReachWithoutExec(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := custodyAfter(t, fake.NewClientset(deploymentWith("other", "unsealer", corev1.Container{Name: "c"})), func() {})
+		if want := "out of reach: Vault's volumes, without pods/exec"; !strings.Contains(p.String(), want) {
+			t.Errorf("custody is %s, want %q in it", p, want)
+		}
+	})
+}
+
 // custodyAfter records the objects while faults runs. The unsealer is in the namespace other.
 func custodyAfter(t *testing.T, client *fake.Clientset, faults func()) runreport.Promise {
 	t.Helper()

@@ -73,6 +73,8 @@ type keySearch struct {
 	// reported has the hits of workloads, so that their ReplicaSets, Jobs and pods do not repeat them.
 	reported map[reportedHit]bool
 	failed   []error
+	// omitted describes the files that are out of reach.
+	omitted string
 	// lookupErr is why it is unknown whether the stored admin token is a root token.
 	lookupErr error
 	// missedWorkloads means that a workload in Vault's namespace may have been left out.
@@ -102,6 +104,9 @@ func (s *keySearch) covered() timeline.Search {
 	}
 	for _, c := range s.coverage {
 		search.Omitted = append(search.Omitted, fmt.Sprintf("all but %s", c))
+	}
+	if s.omitted != "" {
+		search.Omitted = append(search.Omitted, s.omitted)
 	}
 	if s.lookupErr != nil {
 		search.Missing = append(search.Missing, "the policies of the stored admin token: "+bounded.Sentence(s.lookupErr))

@@ -15,7 +15,11 @@ const execTimeout = 20 * time.Second
 
 // mayExec returns the check's result if the user is not allowed to exec into Vault's containers, or else nil.
 func mayExec(ctx context.Context, r *conformance.Case, what string) error {
-	return r.Requires(ctx, what, target.Permission{Verb: "create", Resource: "pods", Subresource: "exec", Namespace: r.Target.Namespace})
+	return r.Requires(ctx, what, execPermission(r.Target))
+}
+
+func execPermission(t *target.Target) target.Permission {
+	return target.Permission{Verb: "create", Resource: "pods", Subresource: "exec", Namespace: t.Namespace}
 }
 
 // run runs a shell script in a pod's Vault container and returns its output. It is meant for reading /proc; the script

@@ -238,15 +238,17 @@ func (f *logFollower) read(ctx context.Context, source logSource, options *corev
 	if options.Previous {
 		name += " (previous)"
 	}
+	var first time.Time
 	var last metav1.Time
 	log, err := f.scan(source, name, stream, func(line []byte) (at time.Time) {
 		stamp, _, _ := bytes.Cut(line, []byte(" "))
 		complete = at.UnmarshalText(stamp) == nil
 		if complete {
-			last.Time, options.SinceTime = at, &last
+			first, last.Time, options.SinceTime = cmp.Or(first, at), at, &last
 		}
 		return at
 	})
+	log.first = first
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.logs = append(f.logs, log)

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -25,7 +26,8 @@ type scanned struct {
 	// tokens counts the lines that appear to contain a Vault token, and debug the sidecar's lines below level info.
 	tokens, debug int
 
-	// Only the log of a container has a source and sightings.
+	// Only the log of a container has a source, sightings and the time of its first line.
+	first     time.Time
 	source    logSource
 	sightings []timeline.Sighting
 }

@@ -1,10 +1,12 @@
 package ops
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/bounded"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
@@ -33,7 +35,7 @@ func recordLogs(ctx context.Context, r *conformance.Case, secrets []leak.Needle)
 
 // recordCoverage records which logs a stopped follower has read. incomplete is another reason why they do not suffice.
 func (f *logFollower) recordCoverage(r *conformance.Case, incomplete error) {
-	search := timeline.Search{During: !f.since.IsZero()}
+	search := timeline.Search{During: !f.since.IsZero(), Since: f.coveredSince()}
 	var lost []string
 	for _, u := range f.unread {
 		// A fault may destroy a log, but one that still exists must be readable.
@@ -77,4 +79,21 @@ func (f *logFollower) recordCoverage(r *conformance.Case, incomplete error) {
 	warnAboutDoubts(r, f.logs)
 	search.Read = len(read)
 	r.Log.Append(search.Event(timeline.Logs))
+}
+
+// coveredSince returns the time from which the log of every Vault server was read.
+func (f *logFollower) coveredSince() (latest time.Time) {
+	starts := map[string][]time.Time{} // by pod
+	for _, log := range f.logs {
+		if s := log.source; s.role == vaultPod && s.container == f.run.Target.Container && !log.first.IsZero() {
+			// The watch also covers the time before the first line of a new pod.
+			starts[s.pod] = append(starts[s.pod], log.first, cmp.Or(f.since, log.first))
+		}
+	}
+	for _, times := range starts {
+		if start := slices.MinFunc(times, time.Time.Compare); start.After(latest) {
+			latest = start
+		}
+	}
+	return latest
 }

@@ -396,3 +396,17 @@ func BenchmarkAuditLog(b *testing.B) {
 	}
 	b.ReportMetric(float64(b.Elapsed().Microseconds())/float64(b.N*lines), "µs/line")
 }
+
+func TestCustodyStatesThePeriodOfTheShortestLog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, r := newLogCluster("an old line")
+		r.Target.Container = "main"
+		time.Sleep(time.Hour)
+		c.start("vault-1", "the first line after a rotation")
+		time.Sleep(3 * time.Second)
+		p := custodyAfter(t, r, func() { c.start("vault-1", "restarted") })
+		if want := "(Vault's cover the last 1m3s)"; !strings.Contains(p.Text, want) {
+			t.Errorf("custody is %s, want %q in it", p, want)
+		}
+	})
+}

@@ -61,7 +61,44 @@ for root in "${home:-/tmp}" /dev/shm /tmp ""; do
   show "$root"
   shown=$shown$root: mounts=$mounts$root:
 done`
+
+	// volumesScript is like filesScript for the writable volumes on disk and for its arguments. A volume outlives the pod,
+	// so the age of a file does not matter. It skips Vault's encrypted storage, prints the first 256 KiB of a file, and
+	// fails after 500 files.
+	volumesScript = `mounts=: volumes= left=500
+while read -r _ at type options _; do
+  mounts=$mounts$at:
+  case $at in / | /proc* | /sys* | /dev*) continue ;; esac
+  case $type,$options in tmpfs,* | ramfs,*) ;; *,rw*) volumes="$volumes $at" ;; esac
+done </proc/self/mounts || exit 1
+show() {
+  if [ -L "$1" ] || [ ! -r "$1" ]; then
+    return 0
+  elif [ -d "$1" ]; then
+    for f in "$1"/* "$1"/.[!.]*; do
+      case $mounts in *":$f:"*) continue ;; esac
+      case ${f##*/} in
+      vault.db | raft.db) continue ;;
+      auth | audit | core | logical | sys) [ -e "$1/core/_keyring" ] && continue ;;
+      esac
+      show "$f"
+    done
+  elif [ -f "$1" ] && size=$(head -c 262144 "$1" | wc -c); then
+    [ $((left -= 1)) -ge 0 ] || { echo "only the first 500 files were searched" >&2; exit 1; }
+    printf '%d %s\0' $size "$1"
+    cat "$1" /dev/zero 2>/dev/null | head -c $size || exit 1
+  fi
+}
+for dir; do case $mounts in *":$dir:"*) ;; *) show "$dir" ;; esac; done
+for dir in $volumes; do show "$dir"; done
+exit 0`
 )
+
+// VolumeFiles visits the files on the volumes of a pod's Vault container, in its /tmp and in its home directory.
+func VolumeFiles(ctx context.Context, t *target.Target, pod string, visit Visit) error {
+	return byExec(t).stream(ctx, container{t.Namespace, pod, t.Container}, `set -- /tmp "${HOME%/}"; `+volumesScript,
+		func(out io.Reader) error { return eachFile(out, "", visit) })
+}
 
 // containers searches the Vault container of every pod, and the planted container. Sidecars rarely have a shell; the
 // memory of the bootstrap sidecar is searched in the lab.
@@ -80,9 +117,10 @@ func containers(opts Options, planted *control) Source {
 		}
 		var errs []error
 		for _, c := range all {
+			files := func(out io.Reader) error { return eachFile(out, filesOf(c), visit) }
 			errs = append(errs,
 				look.stream(ctx, c, processesScript, func(out io.Reader) error { return visit("the processes of "+c.String(), out) }),
-				look.stream(ctx, c, filesScript, func(out io.Reader) error { return eachFile(out, filesOf(c), visit) }))
+				look.stream(ctx, c, filesScript, files), look.stream(ctx, c, volumesScript, files))
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}

@@ -11,6 +11,10 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/onsi/gomega"
+
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 )
 
 // runLocally runs a script on this machine.
@@ -127,4 +131,34 @@ func TestStream(t *testing.T) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
 	}
+}
+
+func TestVolumesScript(t *testing.T) {
+	g, dir := gomega.NewWithT(t), t.TempDir()
+	want := map[string]int{"data/init.json": 9, "data/a b/.keys": 5, "logs/sys/out": 7, "logs/audit.log": 256 << 10, "tmp/init": 3}
+	files := map[string]int{"data/vault.db": 1, "data/core/_keyring": 1, "data/sys/_a": 1, "data/memory/key": 1, "secret/key": 1}
+	maps.Copy(files, want)
+	files["logs/audit.log"] *= 2
+	for name, size := range files {
+		testutil.WriteFile(t, filepath.Join(dir, name), strings.Repeat("x", size))
+	}
+	testutil.WriteFile(t, dir+"/mounts", strings.ReplaceAll(`overlay / overlay rw 0 0
+proc /proc proc rw 0 0
+/dev/sda DIR/data ext4 rw,noatime 0 0
+/dev/sda DIR/logs ext4 rw 0 0
+/dev/sda DIR/secret ext4 ro,noatime 0 0
+tmpfs DIR/data/memory tmpfs rw 0 0
+`, "DIR", dir))
+	script := "set -- " + dir + `/tmp ""; ` + strings.Replace(volumesScript, "/proc/self/mounts", dir+"/mounts", 1)
+	out, err := runLocally(t, script)
+	testutil.Must(t, err)
+	found := map[string]int{}
+	testutil.Must(t, eachFile(strings.NewReader(out), "", func(name string, content io.Reader) error {
+		text, err := io.ReadAll(content)
+		found[strings.TrimPrefix(name, dir+"/")] += len(text)
+		return err
+	}))
+	g.Expect(found).To(gomega.Equal(want))
+	_, err = runLocally(t, strings.Replace(script, "left=500", "left=2", 1))
+	g.Expect(err).To(gomega.HaveOccurred(), "an incomplete search must not look complete")
 }

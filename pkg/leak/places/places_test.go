@@ -198,6 +198,9 @@ func (c *cluster) execFunc(_ context.Context, in container, script string, out i
 	if c.execForbidden {
 		return errors.New("pods/exec is forbidden")
 	}
+	if script == volumesScript {
+		return nil
+	}
 	if script == filesScript {
 		files := c.left
 		if in.name != "vault" {

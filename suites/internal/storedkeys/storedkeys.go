@@ -13,6 +13,7 @@ import (
 	"bytes"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 
@@ -128,6 +129,12 @@ func (f *Finder) Find(object runtime.Object) []Hit {
 		hits = append(hits, found...)
 	}
 	return hits
+}
+
+// FindInFile searches the start of a file. It ignores what cannot be decoded, such as the rest of an archive.
+func (f *Finder) FindInFile(name string, content []byte) []Hit {
+	hits := f.search("", field{name: path.Base(name), label: "file " + name, path: []string{name}, value: content})
+	return slices.DeleteFunc(hits, func(h Hit) bool { return h.Unsearched != "" })
 }
 
 func (f *Finder) search(owner string, field field) []Hit {
