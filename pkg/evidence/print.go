@@ -7,6 +7,8 @@ import (
 	"strings"
 	"text/tabwriter"
 	"time"
+
+	"github.com/vaultproof/vaultproof/pkg/bounded"
 )
 
 // Print writes the claim in human-readable form.
@@ -14,7 +16,7 @@ func (c *Claim) Print(w io.Writer) error {
 	out := tabwriter.NewWriter(w, 0, 4, 2, ' ', 0)
 	row := func(what string, value string) {
 		if value != "" {
-			fmt.Fprintf(out, "%s\t%s\n", what, plain(value))
+			fmt.Fprintf(out, "%s\t%s\n", what, bounded.Printable(value))
 		}
 	}
 	row("result", string(c.Result))
@@ -51,14 +53,4 @@ func (c *Claim) Print(w io.Writer) error {
 		return fmt.Errorf("printing the evidence: %w", err)
 	}
 	return nil
-}
-
-// plain replaces control characters, so that untrusted text cannot break the table or control the terminal.
-func plain(text string) string {
-	return strings.Map(func(r rune) rune {
-		if r < ' ' || r == 0x7f || r >= 0x80 && r < 0xa0 {
-			return ' '
-		}
-		return r
-	}, text)
 }

@@ -50,15 +50,15 @@ func WriteAccepted(path string, r *Report, now time.Time) (n int, err error) {
 		// Every escape that %q writes is also one of YAML's double-quoted style.
 		fmt.Fprintf(text, "- check: %q\n", a.Check)
 		if a.Cause != "" {
-			fmt.Fprintf(text, "  cause: %q\n", redact([]byte(a.Cause)))
+			fmt.Fprintf(text, "  cause: %q\n", Redact([]byte(a.Cause)))
 		}
 		if a.Object != "" {
-			fmt.Fprintf(text, "  object: %q\n", redact([]byte(a.Object)))
+			fmt.Fprintf(text, "  object: %q\n", Redact([]byte(a.Object)))
 		}
 		if a.Detail != "" {
-			fmt.Fprintf(text, "  detail: %q\n", redact([]byte(a.Detail)))
+			fmt.Fprintf(text, "  detail: %q\n", Redact([]byte(a.Detail)))
 		}
-		fmt.Fprintf(text, "  reason: %q\n  owner: %q\n  until: %q\n", redact([]byte(a.Reason)), redact([]byte(a.Owner)), a.Until)
+		fmt.Fprintf(text, "  reason: %q\n  owner: %q\n  until: %q\n", Redact([]byte(a.Reason)), Redact([]byte(a.Owner)), a.Until)
 	}
 	f, err := createAccepted(path)
 	if err != nil {

@@ -40,7 +40,7 @@ var faultActions = map[string]string{
 // waited.
 func (p Painter) Fault(f Fault) string {
 	line := fmt.Appendf(nil, "  → %-18s %s", f.ID, f.description())
-	return p.Wrap(bounded.Printable(string(redact(line))), textColumn)
+	return p.Wrap(bounded.Printable(string(Redact(line))), textColumn)
 }
 
 func (f Fault) description() string {

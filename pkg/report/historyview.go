@@ -109,13 +109,12 @@ func runViewOf(r *Report) runView {
 }
 
 func promiseRows(runs []*Report) (rows []gridRow) {
-	statuses := map[PromiseStatus]Status{Held: Passed, Violated: Failed}
 	for _, name := range []PromiseName{Routing, Reunseal, Custody, Writes} {
 		row := gridRow{Name: string(name), Cells: make([]gridCell, len(runs))}
 		for i, r := range runs {
 			for _, p := range r.Promises {
 				if p.Name == name {
-					row.Cells[i] = cellOf(cmp.Or(statuses[p.Status], Inconclusive), first(p.String()))
+					row.Cells[i] = cellOf(p.checkStatus(), first(p.String()))
 				}
 			}
 		}

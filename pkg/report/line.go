@@ -58,7 +58,7 @@ func qualifications(c Check) string {
 // first returns the first sentence or line of a text, shortened to longestLine. It redacts tokens first, because a
 // truncated token would not be recognized.
 func first(text string) string {
-	text, _, _ = strings.Cut(string(redact([]byte(text))), "\n")
+	text, _, _ = strings.Cut(string(Redact([]byte(text))), "\n")
 	text, _, _ = strings.Cut(text, ". ")
 	if runes := []rune(text); len(runes) > longestLine {
 		text = string(runes[:longestLine])

@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -19,23 +20,21 @@ func (v promiseView) Mark() string { return marks[v.Status] }
 
 func promiseViews(r *Report) (views []promiseView) {
 	for _, p := range r.Promises {
-		view := promiseView{string(p.Name), p.String(), Inconclusive}
-		switch p.Status {
-		case Violated:
-			view.Status = Failed
-			if len(r.Unaccepted(p)) == 0 {
-				view.Text += " (accepted)"
-			}
-		case Held:
-			view.Status = Passed
-			if len(r.Substitutions) > 0 && (p.Name == Reunseal || p.Name == Custody) {
-				view.Text += " (with the sandbox's keys)"
-			}
+		view := promiseView{string(p.Name), p.String(), p.checkStatus()}
+		switch {
+		case p.Status == Violated && len(r.Unaccepted(p)) == 0:
+			view.Text += " (accepted)"
+		case p.Status == Held && len(r.Substitutions) > 0 && (p.Name == Reunseal || p.Name == Custody):
+			view.Text += " (with the sandbox's keys)"
 		}
-		view.Text = string(redact([]byte(bounded.Printable(view.Text))))
+		view.Text = string(Redact([]byte(bounded.Printable(view.Text))))
 		views = append(views, view)
 	}
 	return views
+}
+
+func (p Promise) checkStatus() Status {
+	return cmp.Or(map[PromiseStatus]Status{Held: Passed, Violated: Failed}[p.Status], Inconclusive)
 }
 
 // String returns the result with its evidence and limits.
@@ -80,7 +79,7 @@ func (r *Report) WithScope(verdict string) string {
 // unverifiedPromises describes the promises that the run required and did not verify.
 func unverifiedPromises(r *Report) (open []string) {
 	for _, p := range r.Promises {
-		if r.RequirePromises && p.Status != Held && p.Status != Violated {
+		if r.RequirePromises && p.checkStatus() == Inconclusive {
 			open = append(open, sentence(fmt.Sprintf("The %s promise is required, but was not verified: %s", p.Name, p.Text)))
 		}
 	}

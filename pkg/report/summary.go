@@ -99,7 +99,7 @@ func Summary(w io.Writer, r *Report) error {
 	write := func(text string) { lines = append(lines, text) }
 	paint, indent := PainterFor(w), 6 // of the continuations of a wrapped line
 	line := func(format string, args ...any) {
-		write(paint.Wrap(bounded.Printable(string(redact(fmt.Appendf(nil, format, args...)))), indent))
+		write(paint.Wrap(bounded.Printable(string(Redact(fmt.Appendf(nil, format, args...)))), indent))
 	}
 	// section writes rows under one label.
 	section := func(label string, rows ...string) {

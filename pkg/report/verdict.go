@@ -45,7 +45,8 @@ func (r *Report) evaluate() (verdict Verdict, reasons []string) {
 		verdict = VerdictInconclusive
 	case len(r.Chosen) > 0:
 		verdict = VerdictPassed
-		why = append(why, fmt.Sprintf("Vault is not certified by this run: profile %s also requires %s that the run did not select.", r.Profile, english.Count(leftOut(r), "check")))
+		others := without(r.Required, func(id string) bool { return slices.Contains(r.Chosen, id) })
+		why = append(why, fmt.Sprintf("Vault is not certified by this run: profile %s also requires %s that the run did not select.", r.Profile, english.Count(len(others), "check")))
 	default:
 		verdict = Certified
 	}
@@ -79,16 +80,6 @@ func (r *Report) judged() *Report {
 		}
 	}
 	return &some
-}
-
-// leftOut counts the required checks that were not selected.
-func leftOut(r *Report) (n int) {
-	for _, id := range r.Required {
-		if !slices.Contains(r.Chosen, id) {
-			n++
-		}
-	}
-	return n
 }
 
 // ExitCode returns the process exit code for a verdict: 0 if certified or the selected checks passed, 1 if not
@@ -280,13 +271,7 @@ func reasonOf(c Check) string {
 	return "no reason was given"
 }
 
-func sentences(all []string) []string {
-	var whole []string
-	for _, s := range all {
-		whole = append(whole, sentence(s))
-	}
-	return whole
-}
+func sentences(all []string) []string { return textsOf(all, sentence) }
 
 // sentence makes s one line that ends with a period.
 func sentence(s string) string {

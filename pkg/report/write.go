@@ -55,7 +55,7 @@ func writeFile(path string, render func(*bytes.Buffer) error) error {
 	if err := render(&b); err != nil {
 		return err
 	}
-	return wholefile.Write(path, func(w io.Writer) error { _, err := w.Write(redact(b.Bytes())); return err })
+	return wholefile.Write(path, func(w io.Writer) error { _, err := w.Write(Redact(b.Bytes())); return err })
 }
 
 // Load reads the report.json of the run in dir.
@@ -152,8 +152,8 @@ func writeJSON(b *bytes.Buffer, r *Report) error {
 // in a letter or digit, such as \n in JSON or a terminal color code that ends in m.
 var vaultToken = regexp.MustCompile(`hv[sbr]\.[A-Za-z0-9_-]{16,}\b|(\\[bfnrt]|\\u[0-9a-fA-F]{4}|\[[0-9;]*m|\b)[sbr]\.[A-Za-z0-9]{24}\b`)
 
-// redact is the last safeguard before a file is written. A check's reason may quote a response from Vault, and no token
+// Redact removes Vault tokens from any output about a run. A check's reason may quote a response from Vault, and no token
 // may reach a report.
-func redact(data []byte) []byte {
+func Redact(data []byte) []byte {
 	return vaultToken.ReplaceAll(data, []byte("$1(token redacted)"))
 }
