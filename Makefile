@@ -287,7 +287,7 @@ machine:
 
 NAME    ?=
 SETUPS  ?=
-RELEASE ?= 632afa0
+RELEASE ?= 1455cd5
 FLAVOR  ?= standard
 STEP    ?= cluster
 KEEP    ?= no

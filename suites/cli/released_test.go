@@ -107,18 +107,32 @@ var flags56bb42a = map[string]string{
 	"upgrade rehearse": `chart prober-image release`,
 }
 
+// flags1455cd5 are the flags that release 1455cd5 added, with its command retrieve.
+var flags1455cd5 = map[string]string{
+	"certify":     `fail-on-slowdown trend-since`,
+	"deploy":      `print-objects`,
+	"images push": `vault-version`,
+	"retrieve":    `all cluster context kubeconfig`,
+}
+
 func TestReleasedCommandsAndFlags(t *testing.T) {
 	commands := map[string]*cobra.Command{}
 	for _, cmd := range allCommands(newCall(io.Discard, io.Discard).commandTree(nil, nil)) {
 		commands[commandName(cmd)] = cmd
 	}
-	for name, flags := range flags994a0ac {
+	released := map[string]string{}
+	for _, added := range []map[string]string{flags994a0ac, flags56bb42a, flags1455cd5} {
+		for name, flags := range added {
+			released[name] += " " + flags
+		}
+	}
+	for name, flags := range released {
 		cmd := commands[name]
 		if cmd == nil {
-			t.Errorf("the command %s of release 994a0ac is missing: restore it", name)
+			t.Errorf("the released command %s is missing: restore it", name)
 			continue
 		}
-		for long := range strings.FieldsSeq(flags + " " + flags56bb42a[name]) {
+		for long := range strings.FieldsSeq(flags) {
 			short := map[string]string{"namespace": "n", "output": "o"}[long]
 			if f := cmd.Flag(long); f == nil || short != "" && f.Shorthand != short {
 				t.Errorf("%s lacks the released flag --%s, or its shorthand: restore it", name, long)
