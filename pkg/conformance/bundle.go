@@ -44,6 +44,7 @@ func (s *session) bundle(ctx context.Context, ginkgo []byte) error {
 		b.note("pods", err)
 	}
 	for i := range pods {
+		s.collector.AddPod(&pods[i], true)
 		b.pod(ctx, s.target, &pods[i])
 	}
 	b.events(ctx, s.target)

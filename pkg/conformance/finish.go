@@ -53,6 +53,7 @@ func (s *session) finish(ctx context.Context) (report.Verdict, error) {
 	promises := s.evaluatePromises()
 	r := s.report(time.Now())
 	r.Promises = promises
+	s.explainRun(r)
 	if s.baseline != nil {
 		r.Baseline = baseline.Compare(r, s.baseline)
 	}

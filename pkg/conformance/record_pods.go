@@ -42,6 +42,7 @@ func (p *podPoller) poll(ctx context.Context) {
 		now[key] = timeline.Event{Value: "unreachable"}
 	}
 	for _, pod := range pods {
+		p.collector.AddPod(&pod, true)
 		now[stateKey{timeline.Process, pod.Name}] = process(pod, p.target.Container)
 	}
 	for _, s := range states {

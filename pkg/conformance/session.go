@@ -20,6 +20,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/baseline"
 	"github.com/vaultproof/vaultproof/pkg/evidence"
 	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/internal/diagnose"
 	"github.com/vaultproof/vaultproof/pkg/judge"
 	"github.com/vaultproof/vaultproof/pkg/leak"
 	"github.com/vaultproof/vaultproof/pkg/probe"
@@ -92,8 +93,9 @@ type session struct {
 	sampler        atomic.Pointer[probe.Prober] // while it samples the pods
 	history        atomic.Pointer[judge.Judgement]
 
-	shared   fixtureCache
-	monitors monitorSet
+	shared    fixtureCache
+	monitors  monitorSet
+	collector diagnose.Collector
 
 	mu          sync.Mutex
 	results     map[string]report.Check
@@ -265,6 +267,7 @@ func (s *session) result(id string) (report.Check, bool) {
 }
 
 func (s *session) addFault(f report.Fault) {
+	s.explainTrial(&f)
 	s.progress.fault(f)
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -20,6 +20,7 @@ type explanation struct {
 	NextStep string
 	// Slowdowns are those that only warn.
 	Slowdowns []string
+	OOMKills  []string
 	// Conditions and LeftOut limit what the verdict covers.
 	Conditions, LeftOut []string
 	Categories          []categoryView
@@ -28,7 +29,7 @@ type explanation struct {
 
 func explain(r *Report) explanation {
 	e := explanation{Findings: findingsOf(r), Conditions: sentences(r.Conditions), Categories: categoryViews(r)}
-	e.Promises, e.Slowdowns = promiseViews(r), r.slowdownTexts(false)
+	e.Promises, e.Slowdowns, e.OOMKills = promiseViews(r), r.slowdownTexts(false), oomTexts(r.OOMKills)
 	for _, group := range r.LeftOut {
 		e.LeftOut = append(e.LeftOut, sentence(list(group.Checks)+": "+group.Reason))
 	}

@@ -40,6 +40,9 @@ var faultActions = map[string]string{
 // waited.
 func (p Painter) Fault(f Fault) string {
 	line := fmt.Appendf(nil, "  → %-18s %s", f.ID, f.description())
+	if summary := f.diagnosis().Summary; summary != "" {
+		line = append(line, ". "+summary...)
+	}
 	return p.Wrap(bounded.Printable(string(Redact(line))), textColumn)
 }
 

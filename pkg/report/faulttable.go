@@ -27,6 +27,9 @@ func faultTable(faults []Fault) (lines []string) {
 			fmt.Sprintf(faultColumns, "outages", "median", "longest", "failed", "longest", "failed", "budget"))
 	}
 	lines = append(lines, textsOf(trialsByRole(noticed), Trials.row)...)
+	if sum := failuresOf(faults); sum != nil && *sum != (Failures{}) {
+		lines = append(lines, "Failed requests: "+sum.String()+".")
+	}
 	if n := len(faults) - len(noticed); n > 0 {
 		lines = append(lines, fmt.Sprintf("No client recorded an outage in %d of %s.", n, english.Count(len(faults), "fault")))
 	}

@@ -9,11 +9,12 @@ import (
 // trialsView is a part of the table of faults: the trials of one kind of fault.
 type trialsView struct {
 	Trials
-	Tone   string
-	Only   bool // there is one trial, and so no spread
-	Outage outageView
-	Phases []phaseView // medians over the trials that reached them
-	Lost   int
+	Tone    string
+	Outage  outageView
+	Figures []fact // the columns that follow the budget; a value is empty if it was not measured
+	// Open means that the trials are few, or that one was slow or failed.
+	Open bool
+	Lost int
 	// Witnessed means that every trial has a witness. Proved states how many do.
 	Witnessed bool
 	Proved    string
@@ -22,13 +23,11 @@ type trialsView struct {
 
 // outageView shows how long clients were not served.
 type outageView struct {
-	Median, P95, Max     string
-	Budget               string
-	DefaultClient        string  // empty if it was not measured
-	Failed, ClientFailed string  // requests of the prober and the default client; empty if they were not counted
-	Measured             bool    // there was an outage, and no budget applies to it
-	Limit                float64 // position of the budget on the scale, in percent
-	Dots                 []dot
+	Median, Max    string
+	Budget, Limits string
+	Measured       bool    // there was an outage, and no budget applies to it
+	Limit          float64 // position of the budget on the scale, in percent
+	Dots           []dot
 }
 
 // dot is one trial on the scale.
@@ -42,17 +41,19 @@ type dot struct {
 // faultView is one trial.
 type faultView struct {
 	Fault
-	Tone   string
-	Outage string
-	Client string // the default client's outage; empty if it was not measured
-	Phases []phaseView
-	Seen   string // time from the injection to the witness
-	Lasted string // how long the fault was in effect; empty if it never ended
+	Tone            string
+	Outage          string
+	Figures         []fact
+	Bar             []barPart
+	Summary         string
+	KeyLines, Lines []lineView
 }
 
-type phaseView struct {
-	Name string
-	At   string // empty when not seen
+// barPart is one period in the bar of a trial.
+type barPart struct {
+	Stage   Stage
+	Took    string
+	Percent float64
 }
 
 // trialViews prepares the faults for the table. All dots share one scale, so that they are comparable.
@@ -91,38 +92,34 @@ func problemsFirst(views []trialsView, checks []Check) []trialsView {
 	return views
 }
 
+// maxOpenTrials is how many trials of a fault the page shows without a click.
+const maxOpenTrials = 5
+
 func trialsViewOf(t Trials, scale float64) trialsView {
-	v := trialsView{Trials: t, Tone: t.tone(), Only: len(t.Faults) == 1}
-	times := map[string][]float64{}
-	proved, budget := 0, t.budget()
+	v := trialsView{Trials: t, Tone: t.tone(), Open: len(t.Faults) <= maxOpenTrials, Figures: t.figures()}
+	proved, budget, longest := 0, t.budget(), 1.0
 	for _, f := range t.Faults {
-		row := faultViewOf(f)
-		v.Rows = append(v.Rows, row)
+		length := 0.0
+		for _, p := range f.periods() {
+			length += p.ms
+		}
+		longest = max(longest, length)
+	}
+	for _, f := range t.Faults {
+		row := faultViewOf(f, longest)
+		v.Rows, v.Open = append(v.Rows, row), v.Open || row.Summary != ""
 		v.Lost += f.AckedWritesLost
 		v.Outage.Dots = append(v.Outage.Dots, dot{ID: f.ID, At: round(f.OutageMS / scale * 100), Tone: row.Tone, Says: f.ID + ": " + row.Outage})
-		for _, m := range f.Milestones() {
-			if m.MS != nil {
-				times[m.Name] = append(times[m.Name], *m.MS)
-			}
-		}
 		if f.Witnessed() {
 			proved++
 		}
 	}
-	prober, client := t.outages()
-	v.Outage.Median, v.Outage.P95 = outageText(prober.quantile(.5)), outageText(prober.quantile(.95))
-	v.Outage.Max, v.Outage.DefaultClient = outageText(prober.quantile(1)), client.summary()
-	v.Outage.Failed, v.Outage.ClientFailed = prober.failed(), client.failed()
+	prober, _ := t.outages()
+	v.Outage.Median, v.Outage.Max = outageText(prober.quantile(.5)), outageText(prober.quantile(1))
 	v.Outage.Measured = budget == 0 && prober.quantile(1).OutageMS > 0
 	if budget > 0 {
-		v.Outage.Budget, v.Outage.Limit = span(budget)+t.limits().suffix(), round(budget/scale*100)
-	}
-	for _, m := range t.Faults[0].Milestones()[1:] {
-		phase := phaseView{Name: m.Name}
-		if ms := times[m.Name]; len(ms) > 0 {
-			phase.At = span(SpreadOf(ms).Median)
-		}
-		v.Phases = append(v.Phases, phase)
+		v.Outage.Budget, v.Outage.Limit = span(budget), round(budget/scale*100)
+		v.Outage.Limits = t.limits().suffix()
 	}
 	v.Proved = fmt.Sprintf("%d of %d confirmed%s", proved, len(t.Faults), t.unreliable())
 	v.Witnessed = proved == len(t.Faults)
@@ -134,26 +131,54 @@ func trialsViewOf(t Trials, scale float64) trialsView {
 
 func (f Fault) unjudged() bool { return f.Unjudged != "" }
 
-func faultViewOf(f Fault) faultView {
-	v := faultView{Fault: f, Outage: outageText(f.outage())}
-	if f.DefaultClient != nil {
-		v.Client = outageText(*f.DefaultClient)
+func (t Trials) figures() []fact {
+	var election, loading []float64
+	for _, f := range t.Faults {
+		if f.ElectionMS != nil && f.LoadingMS != nil {
+			election, loading = append(election, *f.ElectionMS), append(loading, *f.LoadingMS)
+		}
 	}
+	var elected, loaded, responses, timeouts, longest string
+	if len(loading) > 0 {
+		elected, loaded = span(SpreadOf(election).Median), span(SpreadOf(loading).Median)
+	}
+	if sum := failuresOf(t.Faults); sum != nil {
+		responses, timeouts = group(sum.Responses), group(sum.Timeouts)
+	}
+	prober, client := t.outages()
+	if len(client) > 0 {
+		longest = outageText(client.quantile(1))
+	}
+	return []fact{
+		{"election", elected}, {"loading", loaded},
+		{"failed requests", prober.failed()}, {"error responses", responses}, {"prober timeouts", timeouts},
+		{"default client", longest}, {"its failed requests", client.failed()},
+	}
+}
+
+// faultViewOf draws the bar so that scale milliseconds fill it.
+func faultViewOf(f Fault, scale float64) faultView {
+	v := faultView{Fault: f, Outage: outageText(f.outage()), Summary: f.diagnosis().Summary}
+	v.KeyLines, v.Lines = f.lines(true), f.lines(false)
 	if f.BudgetMS > 0 && !f.unjudged() {
 		v.Tone = toneOf(f.OutageMS <= f.BudgetMS && !f.LowerBound)
 	}
+	for _, p := range f.periods() {
+		v.Bar = append(v.Bar, barPart{p.stage, span(p.ms), round(p.ms / scale * 100)})
+	}
 	for _, p := range f.Phases.list() {
-		phase := phaseView{Name: p.name}
 		if p.at != nil {
-			phase.At = span(*p.at)
+			v.Figures = append(v.Figures, fact{p.name, span(*p.at)})
 		}
-		v.Phases = append(v.Phases, phase)
 	}
 	if f.Witnessed() && !f.WitnessedAt.IsZero() {
-		v.Seen = span(float64(f.WitnessedAt.Sub(f.InjectedAt).Microseconds()) / 1000)
+		v.Figures = append(v.Figures, fact{"witnessed", span(f.sinceInjection(f.WitnessedAt))})
 	}
 	if !f.RecoveredAt.IsZero() {
-		v.Lasted = span(float64(f.RecoveredAt.Sub(f.InjectedAt).Microseconds()) / 1000)
+		v.Figures = append(v.Figures, fact{"fault ended", span(f.sinceInjection(f.RecoveredAt))})
+	}
+	if f.DefaultClient != nil {
+		v.Figures = append(v.Figures, fact{"default client's outage", outageText(*f.DefaultClient)})
 	}
 	return v
 }

@@ -119,7 +119,7 @@ func TestPageShowsProblemsThenFaultsWithABudget(t *testing.T) {
 	if want := []string{"RES-05", "TEN-08", "TLS-10", "RES-02", "ACT-06", "REH-01", "ACT-05"}; !slices.Equal(order, want) {
 		t.Errorf("got the faults %q, want %q", order, want)
 	}
-	if !collapsed(t, doc, "summary", "Witness") {
+	if !collapsed(t, doc, "p", "Witness") {
 		t.Error("the witness is not collapsed")
 	}
 	if collapsed(t, doc, "b", "No witness") {

@@ -86,6 +86,8 @@ type Report struct {
 	Chosen []string `json:"chosen,omitempty"`
 	Checks []Check  `json:"checks"`
 	Faults []Fault  `json:"faults"`
+	// OOMKills are the containers in Vault's namespace or of its unsealer that ran out of memory during the run.
+	OOMKills []OOMKill `json:"oomKills,omitempty"`
 	// Gaps describe what the profile requires and no check could verify on this target. A run with gaps never
 	// certifies. Remarks are notes on the evaluation that do not affect the verdict.
 	Gaps    []string `json:"gaps,omitempty"`
@@ -266,6 +268,8 @@ type Fault struct {
 	LowerBound bool `json:"lowerBound,omitempty"`
 	// FailedRequests counts the prober's requests that got an error or no response. Older reports lack it.
 	FailedRequests *int `json:"failedRequests,omitempty"`
+	// Failures divides them by how they failed. Older reports lack it.
+	Failures *Failures `json:"failures,omitempty"`
 	// DefaultClient is the outage of a vault/api client with the default transport, which keeps connections that the
 	// prober discards. No budget applies to it. It is nil if it was not measured.
 	DefaultClient *ClientOutage `json:"defaultClient,omitempty"`
@@ -279,6 +283,11 @@ type Fault struct {
 	// unless Unjudged is set.
 	Overload string `json:"overload,omitempty"`
 	Phases   Phases `json:"phases"`
+	// ElectionMS is when a new leader was elected, and LoadingMS how long it then loaded its mounts and other state
+	// before it became active. They and Diagnosis are nil if they were not observed.
+	ElectionMS *float64   `json:"electionMs,omitempty"`
+	LoadingMS  *float64   `json:"loadingMs,omitempty"`
+	Diagnosis  *Diagnosis `json:"diagnosis,omitempty"`
 	// AckedWritesLost counts the writes that Vault acknowledged and that
 	// could not be read afterwards.
 	AckedWritesLost int `json:"ackedWritesLost"`

@@ -40,6 +40,9 @@ func ReadRuns(artifacts string) (runs []*Report, skipped []SkippedRun, err error
 					Status: c.Status, Reason: c.Reason, BlockedBy: c.BlockedBy, Inapplicable: c.Inapplicable,
 				}
 			}
+			for i := range r.Faults {
+				r.Faults[i].Diagnosis = nil
+			}
 			runs = append(runs, r)
 		case !errors.Is(err, fs.ErrNotExist):
 			skipped = append(skipped, SkippedRun{entry.Name(), err.Error()})

@@ -118,6 +118,9 @@ func Summary(w io.Writer, r *Report) error {
 	if e.NextStep != "" {
 		line("    Next step: %s", e.NextStep)
 	}
+	for _, kill := range e.OOMKills {
+		line("    Out of memory: %s", kill)
+	}
 	for _, slowdown := range e.Slowdowns {
 		line("    Slower: %s", slowdown)
 	}
@@ -144,6 +147,9 @@ func Summary(w io.Writer, r *Report) error {
 		line("  %s", row)
 	}
 	indent = 13
+	for _, row := range diagnosisLines(r) {
+		line("  %s", row)
+	}
 	notes := append(e.Tolerated, textsOf(e.Notes, func(note reasonText) string { return note.Head })...)
 	if len(e.Inapplicable) == 1 {
 		notes = append(notes, e.Inapplicable[0].Head)

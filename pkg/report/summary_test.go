@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/onsi/gomega"
 )
 
 // words removes the padding of a table.
@@ -77,11 +79,26 @@ func TestEveryLimitIsPrintedWithTheBudget(t *testing.T) {
 
 func TestPageShowsFailedRequestsOnlyIfTheyWereCounted(t *testing.T) {
 	r := &Report{Faults: []Fault{{OutageMS: 900, DefaultClient: &ClientOutage{OutageMS: 800}}}}
-	if strings.Contains(text(parsed(t, r, nil)), "failed requests:") {
-		t.Error("the page shows a count that the report lacks")
-	}
+	g := gomega.NewWithT(t)
+	g.Expect(columnsOf(t, r)).To(gomega.HaveKeyWithValue("failed requests", "–"))
+	g.Expect(columnsOf(t, r)).To(gomega.HaveKeyWithValue("error responses", "–"))
 	r.Faults[0].FailedRequests, r.Faults[0].DefaultClient.FailedRequests = new(18), new(0)
-	inThisOrder(t, text(parsed(t, r, nil)), "failed requests: 18", "default client: 800 ms", "failed requests: 0")
+	r.Faults[0].Failures = &Failures{Responses: 1, Timeouts: 15, Connections: 2}
+	for name, want := range map[string]string{
+		"failed requests": "18", "error responses": "1", "prober timeouts": "15", "default client": "800 ms", "its failed requests": "0",
+	} {
+		g.Expect(columnsOf(t, r)).To(gomega.HaveKeyWithValue(name, want))
+	}
+	g.Expect(summaryOf(t, r)).To(gomega.ContainSubstring("1 error response, 15 prober timeouts, 2 failed connections"))
+}
+
+// columnsOf returns the cells of the page's last fault by their labels.
+func columnsOf(t *testing.T, r *Report) map[string]string {
+	cells := map[string]string{}
+	for _, cell := range elements(parsed(t, r, nil), "td") {
+		cells[attribute(cell, "data-label")] = text(cell)
+	}
+	return cells
 }
 
 func TestCauseAndAdviceAreNeverCutOff(t *testing.T) {

@@ -61,8 +61,8 @@ func writeFile(path string, render func(*bytes.Buffer) error) error {
 // Load reads the report.json of the run in dir.
 func Load(dir string) (*Report, error) { return Read(filepath.Join(dir, JSONFile)) }
 
-// largestReport is the limit of a report.json, in bytes. A run with hundreds of faults has less
-// than one MiB.
+// largestReport is the limit of a report.json, in bytes. A run with hundreds of faults has a
+// few MiB.
 const largestReport = 64 << 20
 
 // Read reads the report.json at path.

@@ -6,6 +6,7 @@ package timeline
 
 import (
 	"sort"
+	"strings"
 	"time"
 )
 
@@ -84,6 +85,9 @@ type Event struct {
 func (e Event) End() time.Time {
 	return e.At.Add(time.Duration(e.LatencyMS * float64(time.Millisecond)))
 }
+
+// KnownLeader returns the pod that the standby of a Leader event reports as the leader. Any other result is not a pod.
+func (e Event) KnownLeader() string { return strings.TrimPrefix(e.Detail, "knows ") }
 
 // Sort orders events by time. Events of the same instant keep their order.
 func Sort(events []Event) {

@@ -135,6 +135,9 @@ func (f *logFollower) update(pod *corev1.Pod, deleted bool) (added []containerRu
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	source := sourceOf(f.run, pod)
+	if !source.external || source.named {
+		f.run.KeepExits(pod)
+	}
 	if pod.Labels[target.RunLabel] != "" || source.external && !source.named {
 		return nil
 	}
@@ -240,11 +243,15 @@ func (f *logFollower) read(ctx context.Context, source logSource, options *corev
 	}
 	var first time.Time
 	var last metav1.Time
+	resumed := cmp.Or(options.SinceTime, &last).Time // the response repeats the lines of that second
 	log, err := f.scan(source, name, stream, func(line []byte) (at time.Time) {
-		stamp, _, _ := bytes.Cut(line, []byte(" "))
+		stamp, text, _ := bytes.Cut(line, []byte(" "))
 		complete = at.UnmarshalText(stamp) == nil
 		if complete {
 			first, last.Time, options.SinceTime = cmp.Or(first, at), at, &last
+		}
+		if source.role.handlesKeys() && !f.since.IsZero() && at.After(resumed) {
+			f.run.KeepLogLine(source.pod, source.container, at, text)
 		}
 		return at
 	})

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/vaultproof/vaultproof/pkg/history"
+	"github.com/vaultproof/vaultproof/pkg/probe/internal/wire"
 )
 
 // reply is the result of a request.
@@ -72,7 +73,7 @@ func errorsOf(body []byte) string {
 // refused returns the outcome of a write that got an error response.
 func refused(status int, body []byte) (history.Outcome, string) {
 	text := errorsOf(body)
-	message := strings.TrimSpace(fmt.Sprintf("HTTP %d %s", status, text))
+	message := strings.TrimSpace(fmt.Sprintf("%s%d %s", wire.StatusPrefix, status, text))
 	switch {
 	case status == http.StatusTemporaryRedirect:
 		// A standby forwards a write, and redirects only if it got no response: the active pod may have died after it
@@ -97,9 +98,9 @@ func plain(err error) string {
 	var op *net.OpError
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
-		return "timeout: no response in time"
+		return wire.TimeoutMark + ": no response in time"
 	case errors.As(err, &op) && op.Timeout():
-		return op.Op + ": timeout"
+		return op.Op + ": " + wire.TimeoutMark
 	case errors.As(err, &op):
 		return op.Op + ": " + op.Err.Error()
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):

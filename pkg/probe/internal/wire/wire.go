@@ -243,3 +243,7 @@ func (t Ticker) Now() int64 { return t.At(time.Now()) }
 func (t Ticker) At(at time.Time) int64 {
 	return t.base.UnixNano() + int64(at.Sub(t.base))
 }
+
+// The error of an operation starts with StatusPrefix if a server responded. Otherwise it contains TimeoutMark if the
+// prober stopped waiting. Released probers send both, so they must not change.
+const StatusPrefix, TimeoutMark = "HTTP ", "timeout"

@@ -1,0 +1,159 @@
+package diagnose
+
+import (
+	"cmp"
+	"html"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
+)
+
+const (
+	// The evidence of one trial and of all trials may add this many bytes to the page, including a line's markup.
+	trialBytes, runBytes, markupBytes = 32 << 10, 750 << 10, 50
+	maxLines, maxKeyLines             = 200, 5
+)
+
+// Trial is what the run knows about a trial in addition to its [report.Fault].
+type Trial struct {
+	End time.Time
+	// Failed means that its check failed, or that a promise was violated in its time.
+	Failed bool
+	// Of is the number of trials that share the page.
+	Of     int
+	Events []timeline.Event
+	Redact Redactor
+}
+
+// Explain sets the diagnosis and the loading time of a fault. A later call adds the evidence that has arrived since.
+func (c *Collector) Explain(f *report.Fault, t Trial) {
+	entries, complete := c.between(f.InjectedAt.Add(-time.Second), t.End) // events and exits have whole seconds
+	if complete || f.Diagnosis == nil {
+		f.Diagnosis = &report.Diagnosis{End: t.End, Loads: loggedLoads(f, entries, t.End)}
+		if len(f.Diagnosis.Loads) == 0 {
+			f.Diagnosis.Loads = sampledLoads(f, t.Events, t.End)
+		}
+		describe(f, entries, t)
+	}
+	f.Diagnosis.Lines = fit(f.Diagnosis, min(trialBytes, runBytes/max(t.Of, 1)))
+}
+
+// describe stores the lines in the order of their importance.
+func describe(f *report.Fault, entries []entry, t Trial) {
+	d := f.Diagnosis
+	if i := slices.IndexFunc(d.Loads, func(l report.Loading) bool { return l.Complete }); i >= 0 {
+		f.ElectionMS, f.LoadingMS = report.MS(max(0, d.Loads[0].FromMS)), report.MS(d.Loads[i].ToMS-d.Loads[i].FromMS)
+	}
+	stage, sentence := f.LongestStage()
+	weigh(entries, stage)
+	entries = fold(entries)
+	slices.SortStableFunc(entries, func(a, b entry) int { return cmp.Compare(b.weight, a.weight) })
+	entries, d.Omitted = entries[:min(len(entries), maxLines)], max(0, len(entries)-maxLines)
+	t.Redact.clean(entries)
+	if len(entries) > 0 && entries[0].weight >= crashWeight {
+		t.Failed, sentence = true, sentence+"; "+entries[0].Text
+		if entries[0].Similar > 0 {
+			sentence += " (" + strconv.Itoa(entries[0].Similar+1) + " times)"
+		}
+	}
+	if t.Failed || f.Slow() {
+		d.Summary = sentence + "."
+	}
+	for i, e := range entries {
+		e.Key = d.Summary != "" && i < maxKeyLines && e.weight >= relevantWeight
+		d.Lines = append(d.Lines, e.LogLine)
+	}
+}
+
+// weight orders the entries by how much they explain.
+type weight int
+
+const (
+	noticeWeight weight = iota + 1
+	problemWeight
+	milestoneWeight
+	relevantWeight // to the longest stage
+	causeWeight
+	crashWeight
+	oomWeight
+)
+
+var (
+	// causeWords match the problems that do not follow from a fault, and peerWords those that every failover has.
+	causeWords = regexp.MustCompile(`(?i)\b403\b|forbidden|permission denied|no space left|seal (?:keys|config|wrapper)|service_registration`)
+	peerWords  = regexp.MustCompile(`raft|forward|Readiness probe|handshake`)
+)
+
+func weigh(entries []entry, longest report.Stage) {
+	takeover := longest == report.StageElection || longest == report.StageLoading
+	for i := range entries {
+		switch e := &entries[i]; {
+		case e.kind == oomKilled:
+			e.weight = oomWeight
+		case e.kind == crashed:
+			e.weight = crashWeight
+		case e.kind == problem && causeWords.MatchString(e.Text):
+			e.weight = causeWeight
+		case e.kind >= lockAcquired && e.kind != setupStarted && takeover,
+			e.kind == problem && !takeover && !peerWords.MatchString(e.Text),
+			e.kind == problem && longest == report.StageElection && strings.Contains(e.Text, "election"):
+			e.weight = relevantWeight
+		case e.kind > problem:
+			e.weight = milestoneWeight
+		case e.kind == problem:
+			e.weight = problemWeight
+		case e.kind == notice:
+			e.weight = noticeWeight
+		}
+	}
+	for _, exit := range entries {
+		if exit.kind == crashed {
+			weighLastErrors(entries, exit)
+		}
+	}
+}
+
+// weighLastErrors marks the errors that a container logged as it crashed.
+func weighLastErrors(entries []entry, exit entry) {
+	for i, e := range entries {
+		last := e.Source == exit.Source && e.At.Sub(exit.At).Abs() <= time.Second
+		if last && e.kind == problem && !strings.HasPrefix(e.Text, "[WARN") {
+			entries[i].weight = causeWeight
+		}
+	}
+}
+
+// fold keeps the first of similar entries, and counts the others.
+func fold(entries []entry) (folded []entry) {
+	index := map[similarity]int{}
+	for _, e := range entries {
+		if i, ok := index[e.similarity()]; ok {
+			folded[i].Similar += 1 + e.Similar
+			folded[i].weight = max(folded[i].weight, e.weight)
+		} else {
+			index[e.similarity()], folded = len(folded), append(folded, e)
+		}
+	}
+	return folded
+}
+
+// fit returns the lines that have room on the page, and counts the others as omitted.
+func fit(d *report.Diagnosis, room int) []report.LogLine {
+	for i, line := range d.Lines {
+		size := markupBytes + len(line.Source) + len(html.EscapeString(line.Text))
+		if line.Key {
+			size *= 2 // the page also shows it with the summary
+		}
+		room -= size
+		if room < 0 {
+			d.Omitted += len(d.Lines) - i
+			return d.Lines[:i]
+		}
+	}
+	return d.Lines
+}

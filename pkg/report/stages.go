@@ -1,0 +1,116 @@
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Stage is a part of a trial's time.
+type Stage string
+
+// The stages, in their usual order. StageTakeover is the election and the loading, if the run could not separate them.
+const (
+	StageElection Stage = "election"
+	StageLoading  Stage = "loading"
+	StageTakeover Stage = "takeover"
+	StageRouting  Stage = "routing"
+	StageRecovery Stage = "recovery"
+)
+
+// slowLoadingMS is several times what an empty Vault takes on a busy machine.
+const slowLoadingMS = 1500
+
+type period struct {
+	stage Stage
+	ms    float64
+}
+
+// periods divides the time from the injection to the recovery.
+func (f Fault) periods() (all []period) {
+	d, now := f.diagnosis(), 0.0
+	until := func(stage Stage, ms *float64) {
+		if ms != nil && *ms > now {
+			all, now = append(all, period{stage, *ms - now}), *ms
+		}
+	}
+	for _, load := range d.Loads {
+		if served := f.Phases.FirstWrite; served != nil && now > 0 && load.FromMS > *served {
+			break // a later failover is part of the recovery
+		}
+		until(StageElection, &load.FromMS)
+		until(StageLoading, &load.ToMS)
+	}
+	if len(d.Loads) == 0 {
+		until(StageTakeover, f.Phases.Elected)
+	}
+	if f.Phases.Elected != nil {
+		until(StageRouting, f.Phases.FirstWrite)
+		if f.Phases.FirstWrite == nil {
+			until(StageRouting, &f.OutageMS)
+		}
+	}
+	until(StageRecovery, MS(max(f.sinceInjection(cmp.Or(f.RecoveredAt, d.End)), *cmp.Or(f.Phases.Unsealed, MS(0)))))
+	return all
+}
+
+// sinceInjection returns a time in milliseconds after the injection.
+func (f Fault) sinceInjection(at time.Time) float64 {
+	return float64(at.Sub(f.InjectedAt).Microseconds()) / 1000
+}
+
+// Slow reports whether the outage exceeded one of its limits, or a new leader took long to load.
+func (f Fault) Slow() bool {
+	return f.BudgetMS > 0 && (f.LowerBound || f.OutageMS > f.BudgetMS) ||
+		f.MedianBudgetMS > 0 && f.OutageMS > f.MedianBudgetMS+f.MedianNoiseMS ||
+		slices.ContainsFunc(f.diagnosis().Loads, func(l Loading) bool { return l.ToMS-l.FromMS > slowLoadingMS })
+}
+
+// LongestStage returns where most of the trial's time went, and a sentence about it without a period.
+func (f Fault) LongestStage() (longest Stage, text string) {
+	total, failover := map[Stage]float64{}, 0.0
+	for _, p := range f.periods() {
+		total[p.stage] += p.ms
+	}
+	var parts []string
+	for _, stage := range []Stage{StageElection, StageLoading, StageTakeover, StageRouting} {
+		if total[stage] > 0 {
+			parts, failover = append(parts, string(stage)+" "+span(total[stage])), failover+total[stage]
+		}
+		if total[stage] > total[longest] {
+			longest = stage
+		}
+	}
+	// Clients are normally served during the recovery, so it explains a slow outage only if the failover cannot.
+	if total[StageRecovery] > total[longest] && (!f.Slow() || f.OutageMS > 2*failover) || longest == "" {
+		longest = StageRecovery
+	}
+	text = f.describeStage(longest, span(total[longest]), span(failover+total[StageRecovery]))
+	if len(parts) > 0 {
+		text += " (" + strings.Join(parts, ", ") + ")"
+	}
+	return longest, text
+}
+
+func (f Fault) describeStage(stage Stage, took, entire string) string {
+	leader, loads := cmp.Or(f.Successor, "the new leader"), f.diagnosis().Loads
+	switch {
+	case stage == StageElection:
+		return "Vault took " + took + " to elect a leader"
+	case stage == StageLoading && len(loads) > 1:
+		return fmt.Sprintf("Vault spent %s loading its mounts and other state, and elected a leader %d times", took, len(loads))
+	case stage == StageLoading:
+		return "After its election, " + loads[0].Pod + " spent " + took + " loading its mounts and other state"
+	case stage == StageTakeover:
+		return "No pod became active for " + took
+	case stage == StageRouting:
+		return "Clients did not reach " + leader + " for " + took + " after it became active"
+	case f.RecoveredAt.IsZero():
+		return "Vault had not recovered after " + entire
+	case f.Phases.Elected == nil && f.Successor == "" && f.OutageMS > 0:
+		return "No other pod took over, and the fault and the recovery lasted " + entire
+	}
+	return "The fault and the recovery lasted " + entire
+}
