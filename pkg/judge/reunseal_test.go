@@ -40,7 +40,8 @@ func TestReunseal(t *testing.T) {
 		"a start that may hang": {seal(healthy.starts(32).served(93), 150, "unsealed"), report.NotVerified, "could not observe pod a"},
 		"a crash loop": {seal(healthy.starts(32, 34, 45, 66, 99), 100, "unsealed"), report.Violated,
 			"Vault in pod a kept exiting before it was unsealed, for 1m6s"},
-		"one crash": {seal(healthy.starts(32, 34), 35, "unsealed"), report.Held, ""},
+		"sealed without a restart": {seal(seal(healthy, 30, "sealed"), 65, "unsealed"), report.Violated, "for 35s"},
+		"one crash":                {seal(healthy.starts(32, 34), 35, "unsealed"), report.Held, ""},
 		"the back-off after an injected crash loop": {
 			seal(healthy.suspend(29, 40, "re-unseal").starts(32, 41).detail(timeline.Exited), 120, "unsealed"), report.Held, ""},
 		"returns empty":          {seal(empty, 78, "unsealed"), report.Violated, "pod a returned without its data and stayed sealed, for 58s"},
