@@ -57,7 +57,6 @@ var libraryFault = registered{kind: Chaos}
 // Gates evaluates the gates again for each fault, because a test may change Vault in between. A test has no accepted
 // findings, so what a user could accept does not block it: a finding that is harmless to a fault, or a missing permission.
 func (o *observer) Gates(ctx context.Context) error {
-	o.recording()
 	o.shared.mu.Lock()
 	o.shared.fixtures = nil
 	o.shared.mu.Unlock()
@@ -69,6 +68,7 @@ func (o *observer) Gates(ctx context.Context) error {
 		}
 	}
 	running.Wait()
+	o.recording()
 	var refusals []error
 	for _, result := range results {
 		switch {

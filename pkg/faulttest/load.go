@@ -205,15 +205,11 @@ func (l *Load) Settle(ctx context.Context) error {
 // Stop stops the load, cleans it up and returns what clients observed since it started. Vault must be
 // healthy, so that the writes can be verified. Further calls return the same result.
 func (l *Load) Stop(ctx context.Context) (Result, error) {
-	l.stop.Do(func() {
-		var err error
-		l.result, err = l.finish(ctx)
-		l.stopErr = errors.Join(err, l.takeDown(ctx))
-	})
+	l.stop.Do(func() { l.result, l.stopErr = l.finish(ctx) })
 	return l.result, l.stopErr
 }
 
-// finish stops the clients and evaluates their results.
+// finish stops the clients, cleans up and evaluates their results.
 func (l *Load) finish(ctx context.Context) (Result, error) {
 	l.injecting.Lock()
 	defer l.injecting.Unlock()
@@ -222,15 +218,17 @@ func (l *Load) finish(ctx context.Context) (Result, error) {
 	reading, cancel := context.WithTimeout(ctx, finalTimeout)
 	defer cancel()
 	l.observer.Sampling(nil)
-	var recording errgroup.Group // its last search overlaps with the final reads
-	recording.Go(func() error { return l.observer.Stop(reading) })
+	var recording errgroup.Group // its last search overlaps with the final reads and the cleanup
+	recording.Go(func() error {
+		defer l.log.Append(timeline.Event{Kind: timeline.End})
+		return l.observer.Stop(reading)
+	})
 	final, finalErr := l.clients.Final(reading)
 	if finalErr != nil {
 		finalErr = fmt.Errorf("cannot determine whether acknowledged writes were lost: %w", finalErr)
 	}
 	// Let all events reach the timeline.
 	flowErr := l.clients.Flow(ctx, probe.Lag)
-	recordErr := recording.Wait()
 	result := Result{From: l.started, To: ended, Injections: slices.Clone(l.injections)}
 	result.measure(l.log.Since(l.started), l.clients.Between(l.started, ended))
 	ops := l.clients.AppendHistory(nil)
@@ -239,6 +237,7 @@ func (l *Load) finish(ctx context.Context) (Result, error) {
 	} else {
 		final.Unread = finalErr.Error()
 	}
+	cleanupErr := errors.Join(l.takeDown(ctx), recording.Wait())
 	result.Promises = l.promises(ctx, ops, final)
-	return result, errors.Join(finalErr, flowErr, recordErr, result.enough(l.clients.Rate()))
+	return result, errors.Join(finalErr, flowErr, result.enough(l.clients.Rate()), cleanupErr)
 }

@@ -36,11 +36,10 @@ func (unchecked) Gates(context.Context) error            { return nil }
 func (unchecked) Stop(context.Context) error             { return nil }
 func (u unchecked) Sampling(*probe.Prober) *timeline.Log { return u.log }
 
-// promises ends the record, and evaluates it as a run does.
+// promises evaluates the record as a run does.
 func (l *Load) promises(ctx context.Context, ops []history.Op, final history.Final) []report.Promise {
 	ctx, cancel := context.WithTimeout(ctx, finalTimeout)
 	defer cancel()
-	l.log.Append(timeline.Event{Kind: timeline.End})
 	events := l.log.Events()
 	final.Rate, final.Storage = l.clients.Rate(), l.traits.Storage
 	if l.traits.StandbyReads {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
@@ -40,6 +41,7 @@ func (t *Trial) preflight(ctx context.Context, o *Outcome) error {
 		return fmt.Errorf("%w: it could leave Vault sealed: %w", fault.ErrUnavailable, err)
 	}
 	t.Fenced = t.Traits.Fence
+	gates := sync.OnceValue(func() error { return t.Gates(ctx) })
 	var earliest time.Time // excludes a discarded attempt from the baseline
 	admit := func() (waited bool, err error) {
 		if t.Admit != nil {
@@ -63,6 +65,10 @@ func (t *Trial) preflight(ctx context.Context, o *Outcome) error {
 			earliest = now
 		}
 		o.Span.Start = timeline.Later(calmSince(t.Log.Since(now), now), earliest)
+		// The gates take seconds, so they run during the baseline.
+		if err := gates(); err != nil {
+			return err
+		}
 		if err := t.flowUntil(ctx, o.Span.Start.Add(Baseline+t.Jitter)); err != nil {
 			return NotReadyError{err}
 		}
@@ -90,9 +96,6 @@ func (t *Trial) choose(ctx context.Context, o *Outcome) error {
 	pods, err := t.Ready(ctx)
 	if err != nil {
 		return NotReadyError{fmt.Errorf("Vault was not healthy before the fault: %w", err)}
-	}
-	if err := t.Gates(ctx); err != nil {
-		return err
 	}
 	active, err := target.OnlyActive(pods)
 	if err != nil {

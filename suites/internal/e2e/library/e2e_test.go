@@ -42,7 +42,7 @@ func (s *stoppable) Fatalf(format string, args ...any) {
 func TestRestartIsRefusedWithoutTheTLSSecret(t *testing.T) {
 	g, vault := NewWithT(t), vaulttest.Shared(t)
 	secrets := vault.Target.Client.CoreV1().Secrets(vault.Target.Namespace)
-	secret, err := secrets.Get(t.Context(), "vault-tls", metav1.GetOptions{})
+	secret, err := secrets.Get(t.Context(), "vault-server-tls", metav1.GetOptions{})
 	g.Expect(err).NotTo(HaveOccurred())
 	g.Expect(secrets.Delete(t.Context(), secret.Name, metav1.DeleteOptions{})).To(Succeed())
 	t.Cleanup(func() {
@@ -55,6 +55,6 @@ func TestRestartIsRefusedWithoutTheTLSSecret(t *testing.T) {
 	test.Go(func() { vault.Inject(stopped, vaulttest.RestartAll, idle) })
 	test.Wait()
 	t.Log(stopped.message)
-	g.Expect(stopped.message).To(MatchRegexp("restart gate OPS-23 failed.*Secret .*vault-tls"))
+	g.Expect(stopped.message).To(MatchRegexp("restart gate OPS-23 failed.*Secret .*vault-server-tls"))
 	g.Expect(vault.Target.State(t.Context())).To(vaultmatch.BeHealthy(vault.Target))
 }
