@@ -89,12 +89,13 @@ func (d *deployedMutant) unsealLate(ctx context.Context) error {
 	return err
 }
 
-// provideToken gives the sidecars the root token for their backups. In a Secret, it would be a finding at rest.
+// provideToken gives the sidecars the root token for their backups. Its case is swapped, because the token itself would
+// be a finding at rest.
 func (d *deployedMutant) provideToken(ctx context.Context) error {
 	for i := range d.vault.Replicas {
 		write := kube.Command{
 			Namespace: d.vault.Namespace(), Pod: fmt.Sprintf("vault-%d", i), Container: d.vault.KeysContainer(),
-			Args: []string{"/bin/sh", "-c", "head -n 1 >/vault/data/token"}, Stdin: strings.NewReader(d.vault.Token + "\n"),
+			Args: []string{"/bin/sh", "-c", "head -n 1 | tr a-zA-Z A-Za-z >/vault/data/token"}, Stdin: strings.NewReader(d.vault.Token + "\n"),
 		}
 		if err := write.Run(ctx, d.config, d.client, io.Discard); err != nil {
 			return err

@@ -177,7 +177,7 @@ var mutants = []mutant{
 				is_active || as_admin $active/v1/sys/storage/raft/snapshot >$data/snapshot
 			fi
 			[ -s $data/snapshot ] || return
-			until is_active && VAULT_TOKEN=$(cat $data/token) vault operator raft snapshot restore $data/snapshot; do
+			until is_active && VAULT_TOKEN=$(token) vault operator raft snapshot restore $data/snapshot; do
 				sleep 0.5
 			done
 			rm $data/snapshot

@@ -14,7 +14,8 @@ active=http://vault-active:8200
 
 # The wget of Debian's BusyBox crashes on -T.
 get() { timeout 10 wget -qO- "$@" 2>/dev/null; }
-as_admin() { get --header "X-Vault-Token: $(cat $data/token)" "$@"; }
+token() { tr a-zA-Z A-Za-z <$data/token; }
+as_admin() { get --header "X-Vault-Token: $(token)" "$@"; }
 is_active() { get "$VAULT_ADDR/v1/sys/leader" | grep -q '"is_self":true'; }
 
 # The test provides the token once Vault is healthy. It is on the volume, so that the rehearsal disarms no mutant.
