@@ -77,11 +77,11 @@ func TestGateScript(t *testing.T) {
 	}
 }
 
-func TestPullRequestScriptRequiresPromisesWithFaults(t *testing.T) {
+func TestPullRequestScriptCanRequirePromises(t *testing.T) {
 	g := NewWithT(t)
 	echo, err := exec.LookPath("echo")
 	g.Expect(err).NotTo(HaveOccurred())
-	for setting, want := range map[string]bool{"VP_PROFILE=": true, "VP_PROFILE=smoke": false, "VP_REQUIRE_PROMISES=false": false} {
+	for setting, want := range map[string]bool{"VP_REQUIRE_PROMISES=": false, "VP_REQUIRE_PROMISES=true": true} {
 		cmd := exec.CommandContext(t.Context(), "bash", "../../deploy/pull-request/run.sh", "certify")
 		cmd.Env = append(os.Environ(), "VP_MANIFESTS=.", "VP_ARTIFACTS="+t.TempDir(), "VP_PROGRAM="+echo, setting)
 		out, err := cmd.CombinedOutput()

@@ -15,8 +15,8 @@ inputs:
     description: Profile to run on kind, or "none" to only lint.
     default: failover
   require-promises:
-    description: Whether a profile with faults must verify all four promises.
-    default: "true"
+    description: Whether the run must verify all four promises.
+    default: "false"
   artifact:
     description: Name of the uploaded artifact.
     default: vaultproof-report
