@@ -61,6 +61,10 @@ func describe(f *report.Fault, entries []entry, t Trial) {
 			sentence += " (" + strconv.Itoa(entries[0].Similar+1) + " times)"
 		}
 	}
+	labelDenied := func(e entry) bool { return e.pod == f.Successor && registrationDenied.MatchString(e.Text) }
+	if stage == report.StageRouting && slices.ContainsFunc(entries, labelDenied) {
+		sentence += "; it lacks the Kubernetes permission to label its pod"
+	}
 	if t.Failed || f.Slow() {
 		d.Summary = sentence + "."
 	}
@@ -87,6 +91,8 @@ var (
 	// causeWords match the problems that do not follow from a fault, and peerWords those that every failover has.
 	causeWords = regexp.MustCompile(`(?i)\b403\b|forbidden|permission denied|no space left|seal (?:keys|config|wrapper)|service_registration`)
 	peerWords  = regexp.MustCompile(`raft|forward|Readiness probe|handshake`)
+
+	registrationDenied = regexp.MustCompile(`service_registration.*statuscode: 403`)
 )
 
 func weigh(entries []entry, longest report.Stage) {

@@ -101,6 +101,15 @@ func TestSealErrorAtStartup(t *testing.T) {
 	g.Expect(keyLines(f)).To(ContainElements(HavePrefix("error parsing Seal configuration"), "* permission denied"))
 }
 
+func TestMissingPermissionOfTheTutorial(t *testing.T) {
+	g, c := NewWithT(t), new(Collector)
+	replay(t, c, "missing-permission.log", injected, 1)
+	f := report.Fault{Successor: "vault-2", OutageMS: 60_000, BudgetMS: 14_000, Phases: report.Phases{Elected: report.MS(150)}}
+	f = explained(c, f, Trial{})
+	g.Expect(f.Diagnosis.Summary).To(MatchRegexp("^Clients did not reach vault-2 .* permission to label its pod.$"))
+	g.Expect(keyLines(f)).To(ContainElement(ContainSubstring("pods/vault-2, resp statuscode: 403")))
+}
+
 func TestOnlyOOMKillsOfTheRunAreNamed(t *testing.T) {
 	g, c := NewWithT(t), new(Collector)
 	c.AddPod(exited(injected.Add(-time.Hour), 137, oomReason), true)
