@@ -55,7 +55,11 @@ func (s *session) setUpAudit(ctx context.Context) (err error) {
 	if s.target.HasAdminToken() {
 		s.learnSecrets(ctx)
 	}
-	return s.learn(ctx)
+	err = s.learn(ctx)
+	if err == nil {
+		s.readSize(ctx)
+	}
+	return err
 }
 
 // ErrChildNamespace marks a request that Vault denied in a child namespace, or for the list of them. The policy of the

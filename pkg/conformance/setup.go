@@ -85,6 +85,7 @@ func (s *session) setUp(ctx context.Context) error {
 	if err := s.checkToken(ctx); err != nil {
 		return err
 	}
+	s.readSize(ctx)
 	if err := s.prepareProber(ctx); err != nil {
 		return err
 	}

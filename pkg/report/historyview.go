@@ -24,6 +24,7 @@ type seriesView struct {
 	Promises, Checks   []gridRow
 	Versions           []versionChange
 	Plots              []outagePlot
+	Sizes              []sizePlot
 }
 
 type runView struct {
@@ -79,7 +80,7 @@ func historyOf(runs []*Report, skipped []SkippedRun) historyPage {
 func seriesViewOf(runs []*Report) seriesView {
 	latest := runs[len(runs)-1]
 	v := seriesView{
-		Slowdowns: latest.slowdownTexts(false), Plots: outagePlots(runs),
+		Slowdowns: latest.slowdownTexts(false), Plots: outagePlots(runs), Sizes: sizePlots(runs),
 		Promises: promiseRows(runs), Checks: changedChecks(runs), Versions: versionChanges(runs),
 	}
 	var cluster, namespace string

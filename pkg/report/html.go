@@ -207,6 +207,10 @@ func factsOf(r *Report) []fact {
 	}
 	add("Cluster", r.Target.Cluster)
 	add("Vault", r.Target.vault())
+	if size := r.Target.Size; size != nil {
+		add("Size", size.String())
+		add("Mounts", size.mountTypes())
+	}
 	add("Kubernetes", r.Target.KubernetesVersion)
 	add("Namespace", r.Target.Namespace)
 	add("Profile", r.Profile)

@@ -147,6 +147,8 @@ type Target struct {
 	Unseen map[string]string `json:"unseen,omitempty"`
 	// Traits describe the detected configuration.
 	Traits []Trait `json:"traits,omitempty"`
+	// Size is nil if the run ended during its setup. Older reports lack it.
+	Size *Size `json:"size,omitempty"`
 }
 
 // Trait is one property of a Vault's configuration, such as its storage backend.

@@ -166,6 +166,9 @@ func Summary(w io.Writer, r *Report) error {
 	if vault := r.Target.vault(); vault != "" {
 		section("vault", vault)
 	}
+	if r.Target.Size != nil {
+		section("size", r.Target.Size.String())
+	}
 	line("  run      %s, profile %s, seed %d, %s", r.RunID, r.Profile, r.Seed, span(r.Ended.Sub(r.Started).Seconds()*1000))
 	if r.dir != "" {
 		line("  page     %s", filepath.Join(r.dir, HTMLFile))

@@ -91,9 +91,13 @@ func readerToken(ctx context.Context, r *conformance.Case) (token string, err er
 	return token, err
 }
 
-// readerRules extend the audit policy for the temporary token. It revokes itself, and cannot know the paths of the PKI
-// mounts in advance.
+// readerRules extend the audit policy for the temporary token. It revokes itself, counts what Vault stores, and cannot
+// know the paths of the PKI mounts in advance.
 const readerRules = `path "auth/token/revoke-self" { capabilities = ["update"] }
+path "sys/internal/counters/entities" { capabilities = ["read"] }
+path "sys/policies/acl/" { capabilities = ["list"] }
+path "identity/entity-alias/id" { capabilities = ["list"] }
+path "identity/group/name" { capabilities = ["list"] }
 path "+/roles" { capabilities = ["list"] }
 path "+/roles/+" { capabilities = ["read"] }
 path "+/issuer/+" { capabilities = ["read"] }
