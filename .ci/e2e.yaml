@@ -83,6 +83,12 @@
   needs: stack
   package: ./suites/internal/e2e/audit
 
+- name: size
+  purpose: A large Vault is filled and tested within its time and memory. The data stays until `make cluster-down`.
+  timeout: 40
+  needs: stack
+  package: ./suites/internal/e2e/size
+
 - name: manifests
   purpose: Rendered manifests reach nothing outside the cluster, and only a breaking change gets NO.
   measured: 5.7 min

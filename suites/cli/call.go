@@ -19,6 +19,7 @@ import (
 	"github.com/vaultproof/vaultproof/fixtures/images"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/suites/internal/console"
+	"github.com/vaultproof/vaultproof/suites/internal/fill"
 )
 
 // Call is one invocation of a command.
@@ -42,6 +43,8 @@ type Call struct {
 	stderr, rawOut io.Writer
 	// console writes logs and progress to stderr.
 	console *console.Console
+	// fill is nil without --fill.
+	fill *fill.Plan
 	// shared holds the flags that several commands use. runFlags holds the flags from which options is read.
 	shared   *pflag.FlagSet
 	runFlags *flag.FlagSet

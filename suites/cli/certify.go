@@ -24,6 +24,7 @@ const certifyName = "certify"
 
 func (c *Call) certifyCommand() *cobra.Command {
 	var manifests manifestFlags
+	var size string
 	cmd := &cobra.Command{
 		Use:   certifyName,
 		Short: "Run checks against a Vault and give a verdict",
@@ -63,6 +64,10 @@ Exit codes: 0 certified, 1 not certified, 2 inconclusive or invalid arguments, 3
 			return noArgs(cmd, args)
 		},
 		RunE: c.action(func(ctx context.Context) error {
+			err := c.planFill(ctx, size)
+			if err != nil {
+				return err
+			}
 			if c.usesManifests() {
 				return c.certifyManifests(ctx, manifests)
 			}
@@ -70,6 +75,7 @@ Exit codes: 0 certified, 1 not certified, 2 inconclusive or invalid arguments, 3
 		}),
 	}
 	manifests.addTo(cmd, "deploy the rendered manifests in `PATH` (a file, a directory or -) on the kind cluster, and test that Vault")
+	cmd.Flags().StringVar(&size, "fill", "", "first fill the Vault on the kind cluster with synthetic data to `SIZE`: the report.json of an audit, counts such as mounts=100,entities=200,leases=2000,data=30MB, or both")
 	c.useAs(cmd, "namespace", "Vault's `NAMESPACE` (default: "+stack.DefaultNamespace+" on the kind cluster; in your cluster, search for the only Vault)")
 	c.useAs(cmd, "output", "output `FORMAT`: text or json; json prints the report or the list, and moves the progress to standard error")
 	cmd.Flags().AddFlagSet(c.shared)
@@ -163,7 +169,24 @@ func (c *Call) plan() (opts conformance.Options, n lifecycle.Needs, err error) {
 	return opts, lifecycle.NeedsOf(opts, selected), nil
 }
 
+// planFill reads --fill, and refuses it for a Vault that this command does not deploy.
+func (c *Call) planFill(ctx context.Context, size string) (err error) {
+	if !c.cmd.Flags().Changed("fill") {
+		return nil
+	}
+	otherNamespace := !c.usesManifests() && cmp.Or(c.options.Namespace, stack.DefaultNamespace) != stack.DefaultNamespace
+	if c.onUserCluster() || c.options.TargetFile != "" || otherNamespace {
+		return usageErrorf("--fill writes only to the test Vault that vaultproof deploys on its kind cluster: " +
+			"omit --kubeconfig, --context, --target and --namespace")
+	}
+	c.fill, err = lifecycle.PlanFill(ctx, size, c.usesManifests())
+	if err != nil {
+		return usageErrorf("--fill: %w", err)
+	}
+	return nil
+}
+
 // localKind returns the kind cluster with the hardened stack or, if it is set, with a sandbox.
 func (c *Call) localKind(s *sandbox.Sandbox) *lifecycle.Kind {
-	return &lifecycle.Kind{Env: c.Env, Cluster: c.Cluster, Engine: c.Engine, Console: c.console, Sandbox: s}
+	return &lifecycle.Kind{Env: c.Env, Cluster: c.Cluster, Engine: c.Engine, Console: c.console, Sandbox: s, Fill: c.fill}
 }

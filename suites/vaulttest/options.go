@@ -27,6 +27,9 @@ type Options struct {
 	VaultVersion string
 	// Registry mirrors the official images.
 	Registry string
+	// Fill adds synthetic data to the Vault on kind until it has a size: the path of an audit's report.json, counts such
+	// as "mounts=100,entities=200,leases=2000,data=30MB", or the path followed by counts.
+	Fill string
 
 	// Keep leaves the kind cluster, or the Stack, for the next test. The first test without Keep deletes it.
 	Keep bool
@@ -52,6 +55,8 @@ func (o Options) validate() error {
 		return errors.New("Options.Stack is for your own cluster: set Context or Kubeconfig, or omit it to use kind")
 	case !onKind && o.Manifests != "":
 		return errors.New("Options.Manifests run only on kind: omit Context and Kubeconfig")
+	case !onKind && o.Fill != "":
+		return errors.New("Options.Fill writes only to a test Vault on kind: omit Context and Kubeconfig")
 	case !existing && o.TargetFile != "":
 		return errors.New("Options.TargetFile describes an existing Vault: set Context or Kubeconfig, and omit Stack")
 	case existing && o.VaultVersion != "":

@@ -153,6 +153,12 @@ func (v *Vault) onKind(ctx context.Context, out *console.Console) (err error) {
 	if v.kind.Sandbox, err = v.opts.newSandbox(ctx); err != nil {
 		return err
 	}
+	if v.opts.Fill != "" {
+		v.kind.Fill, err = lifecycle.PlanFill(ctx, v.opts.Fill, v.kind.Sandbox != nil)
+		if err != nil {
+			return fmt.Errorf("Options.Fill: %w", err)
+		}
+	}
 	if err := cluster.CheckDocker(ctx); err != nil && !v.opts.SetUpMachine {
 		return err
 	}

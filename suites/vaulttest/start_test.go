@@ -30,6 +30,8 @@ func TestStartRefusesBeforeItCreatesAnything(t *testing.T) {
 		"does not change":           {Context: "staging", VaultVersion: "1.21.4"},
 		"omit Options.Namespace":    {Namespace: "secrets"},
 		"at most 4m0s":              {RecoveryTimeout: time.Hour},
+		"only to a test Vault":      {Context: "staging", Fill: "mounts=1"},
+		"GB of memory":              {Fill: "data=900GB"},
 		"production":                {Context: "staging"},
 	} {
 		_, err := start(t.Context(), opts)

@@ -11,6 +11,7 @@ import (
 	"github.com/vaultproof/vaultproof/fixtures/tenant"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/suites/internal/console"
+	"github.com/vaultproof/vaultproof/suites/internal/fill"
 )
 
 // Kind is the kind cluster with the Vault under test. The caller holds the lock of Env.
@@ -22,6 +23,8 @@ type Kind struct {
 	Console *console.Console
 	// Sandbox, if set, is deployed instead of the hardened stack.
 	Sandbox *sandbox.Sandbox
+	// Fill, if set, is the size that Vault is filled to after its deployment.
+	Fill *fill.Plan
 
 	deployed bool
 	omitted  images.Parts
@@ -48,6 +51,13 @@ func (k *Kind) prepare(ctx context.Context, opts *conformance.Options, n Needs) 
 	}
 	if opts.Kubeconfig, err = k.Env.Kubeconfig(); err != nil {
 		return err
+	}
+	if k.Fill != nil {
+		err := k.fill(ctx, opts.Kubeconfig)
+		if err != nil {
+			return fmt.Errorf("filling Vault: %w", err)
+		}
+		k.Fill = nil
 	}
 	opts.Yes = true // the kind cluster has no real clients
 	if s := k.Sandbox; s != nil {

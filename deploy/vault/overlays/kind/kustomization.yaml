@@ -24,3 +24,17 @@ patches:
           metadata:
             annotations:
               vaultproof.dev/disposable: "true"
+  # Room for the synthetic data of `certify --fill`. An empty Vault uses no more memory for it.
+  - patch: |-
+      apiVersion: apps/v1
+      kind: StatefulSet
+      metadata:
+        name: vault
+      spec:
+        template:
+          spec:
+            containers:
+              - name: vault
+                resources:
+                  limits:
+                    memory: 4Gi
