@@ -2,11 +2,7 @@ package ops
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
-	"io"
-	"strings"
 	"time"
 
 	"github.com/hashicorp/vault/api"
@@ -14,6 +10,8 @@ import (
 	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/suites/internal/size"
 	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
 
@@ -25,8 +23,6 @@ const (
 	maxLongTokens = 10_000
 	// countedWithin is how long a new active pod may take to report the count. It collects metrics every 10 s.
 	countedWithin = 20 * time.Second
-	// maxMetricsBytes limits the size of the sys/metrics response.
-	maxMetricsBytes = 16 << 20
 )
 
 var (
@@ -38,13 +34,13 @@ var ops13 = conformance.Check{
 	ID: "OPS-13", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
 	Title:     "leases and tokens do not accumulate",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
-	Assertion: "leases and tokens do not accumulate, because a new active pod must load all of them before it serves requests",
+	Assertion: "leases and tokens do not accumulate, because a new active pod must load all of them into memory",
 	Source:    "external-secrets#376; hashicorp/vault#14531",
 	Observe:   "reads vault.expire.num_leases from sys/metrics on the active pod; above 10000 leases, lists sys/leases/lookup by login path and samples the TTLs under each path; warns about PKI mounts that accumulate certificates, very many mounts or entities, and volumes with many files whose owner changes at each start",
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskOutage,
 		Problem: "Leases and tokens are accumulating",
-		Impact:  "After a failover, the new active pod loads every lease before it serves requests, which can take minutes.",
+		Impact:  "After a failover, the new active pod loads every lease in the background, which slows requests and can exhaust its memory.",
 		Fix:     "Find the role whose clients log in repeatedly, and give its tokens a short TTL.",
 		Example: "vault write auth/kubernetes/role/ROLE token_ttl=1h token_max_ttl=24h\n",
 	},
@@ -74,51 +70,24 @@ var _ = conformance.Assert(ops13, conformance.Conformance, func(ctx ginkgo.SpecC
 
 // countLeases returns the number of leases, including tokens. It waits for a newly active pod to count them.
 func countLeases(ctx context.Context, r *conformance.Case, c *api.Client) (leases float64, err error) {
-	read := func() (gauges, error) {
+	read := func() (size.Counts, error) {
 		ctx, cancel := context.WithTimeout(ctx, countedWithin)
 		defer cancel()
-		metrics, err := readGauges(ctx, c)
+		metrics, err := size.RecentGauges(ctx, c)
 		return metrics, conformance.Violation(err)
 	}
-	includeLeaseCount := conformance.Matcher(func(metrics gauges) (missing error) {
-		leases, missing = metrics.leases()
-		return missing
+	includeLeaseCount := conformance.Matcher(func(metrics size.Counts) error {
+		count, reported := metrics[report.Leases]
+		if !reported {
+			return errors.New("sys/metrics does not report the number of leases")
+		}
+		leases = float64(count)
+		return nil
 	})
 	err = r.Intercept(ctx, func(g Gomega) {
 		g.Eventually(read).Within(countedWithin).ProbeEvery(time.Second).Should(includeLeaseCount)
 	})
 	return leases, err
-}
-
-// gauge is a gauge in the sys/metrics response.
-type gauge struct {
-	Name  string
-	Value float64
-}
-
-type gauges []gauge
-
-func readGauges(ctx context.Context, c *api.Client) (gauges, error) {
-	response, err := c.Logical().ReadRawWithContext(ctx, "sys/metrics")
-	if err != nil {
-		return nil, fmt.Errorf("reading sys/metrics: %w", err)
-	}
-	defer response.Body.Close()
-	var output struct{ Gauges gauges }
-	if err := json.NewDecoder(io.LimitReader(response.Body, maxMetricsBytes)).Decode(&output); err != nil {
-		return nil, fmt.Errorf("reading sys/metrics: %w", err)
-	}
-	return output.Gauges, nil
-}
-
-// leases returns the lease count. The gauge's name may include the pod's name.
-func (all gauges) leases() (float64, error) {
-	for _, g := range all {
-		if strings.HasSuffix(g.Name, ".expire.num_leases") {
-			return g.Value, nil
-		}
-	}
-	return 0, errors.New("sys/metrics does not report the number of leases")
 }
 
 // beWithinLeaseLimits evaluates the number of leases that a new active pod must load.
@@ -127,12 +96,12 @@ func beWithinLeaseLimits(all []logins) OmegaMatcher {
 		var defects []error
 		for _, l := range all {
 			if long := l.long(); long > maxLongTokens {
-				defects = append(defects, longLivedTokens.Of(l.at).Errorf("", "about %d tokens created at %s have a TTL of more than a week (up to %.0f days), expected at most %d: they accumulate until a failover takes minutes; "+
+				defects = append(defects, longLivedTokens.Of(l.at).Errorf("", "about %d tokens created at %s have a TTL of more than a week (up to %.0f days), expected at most %d: they accumulate until Vault runs out of memory; "+
 					"find the client that logs in there repeatedly, make it reuse its token, and set its role's token_ttl to about an hour", long, l.at, l.longest.Hours()/24, maxLongTokens))
 			}
 		}
 		if leases > maxLeases {
-			defects = append(defects, tooManyLeases.Errorf("", "Vault has %.0f leases, expected at most %d: a new active pod loads all of them before it serves requests; "+
+			defects = append(defects, tooManyLeases.Errorf("", "Vault has %.0f leases, expected at most %d: a new active pod loads all of them into memory; "+
 				"find the client that logs in repeatedly (auth/*/login in the audit log), make it reuse its token, and set its role's token_ttl to about an hour", leases, maxLeases))
 		}
 		return errors.Join(defects...)

@@ -14,32 +14,28 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/assess"
 	"github.com/vaultproof/vaultproof/suites/internal/expiry"
 	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
 
-// The sizes from which loading at startup deserves a warning.
+// The sizes from which loading at startup deserves a warning: each takes about a second or more.
 const (
-	manyMounts   = 2000
-	manyEntities = 200_000
+	manyMounts   = 500
+	manyEntities = 10_000
 	manyFiles    = 20_000
 )
 
-// warnAboutSlowStart looks for what, in addition to leases, a pod must process before it serves requests.
+// warnAboutSlowStart looks for what a pod must process before it serves requests.
 func warnAboutSlowStart(ctx context.Context, r *conformance.Case, leases float64) {
 	var result assess.Result
 	var certificates int
 	r.Unchecked("what else slows down a start", walk.Read(ctx, r, func(c *api.Client) error {
 		result, certificates = expiry.Reader{Client: c, Rand: r.Rand, Now: time.Now()}.StoredCertificates(ctx)
-		engines, err := c.Sys().ListMountsWithContext(ctx)
-		if err != nil {
-			return fmt.Errorf("reading sys/mounts: %w", err)
-		}
-		metrics, err := readGauges(ctx, c)
-		result.Add(loadedAtUnseal(len(engines), metrics))
-		return err
+		return nil
 	}))
+	result.Add(loadedAtUnseal(r.Size()))
 	template, err := r.Target.Template(ctx)
 	result.Unchecked("whether a start changes the owner of every file", err)
 	if why, directories := recursiveChown(template.Spec, r.Target.Container); why != "" {
@@ -54,15 +50,13 @@ func warnAboutSlowStart(ctx context.Context, r *conformance.Case, leases float64
 	_ = result.Record(r) // it has no defects
 }
 
-// loadedAtUnseal evaluates what a new active pod loads into memory. Vault reports the entities only every 10 minutes.
-func loadedAtUnseal(mounts int, metrics gauges) (result assess.Result) {
-	if mounts >= manyMounts {
-		result.Warn("Vault has %d secrets engines, and a new active pod sets up each before it serves requests: remove unused mounts, or share one between tenants", mounts)
+// loadedAtUnseal evaluates what a new active pod loads into memory.
+func loadedAtUnseal(size report.Size) (result assess.Result) {
+	if mounts := size.TotalMounts(); mounts >= manyMounts {
+		result.Warn("Vault has %d secrets engines and auth methods, and a new active pod sets up each before it serves requests: remove unused mounts, or share one between tenants", mounts)
 	}
-	for _, g := range metrics {
-		if strings.HasSuffix(g.Name, ".identity.num_entities") && g.Value >= manyEntities {
-			result.Warn("Vault has %.0f identity entities, and a new active pod loads all of them before it serves requests: delete unused ones, and let auth roles reuse aliases", g.Value)
-		}
+	if entities := size.Counts[report.Entities]; entities >= manyEntities {
+		result.Warn("Vault has %d identity entities, and a new active pod loads all of them before it serves requests: delete unused ones, and let auth roles reuse aliases", entities)
 	}
 	return result
 }

@@ -6,13 +6,17 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/assess/assesstest"
 )
 
 func TestLoadedAtUnseal(t *testing.T) {
-	assesstest.Want(t, loadedAtUnseal(10, gauges{{"vault.identity.num_entities", 10}}), "", "")
-	assesstest.Want(t, loadedAtUnseal(manyMounts, nil), "", "2000 secrets engines")
-	assesstest.Want(t, loadedAtUnseal(10, gauges{{"vault.identity.num_entities", manyEntities}}), "", "200000 identity entities")
+	sized := func(mounts, entities int64) report.Size {
+		return report.Size{Mounts: map[string]int64{"kv": mounts}, Counts: map[report.Quantity]int64{report.Entities: entities}}
+	}
+	assesstest.Want(t, loadedAtUnseal(sized(10, 10)), "", "")
+	assesstest.Want(t, loadedAtUnseal(sized(857, 0)), "", "857 secrets engines")
+	assesstest.Want(t, loadedAtUnseal(sized(10, manyEntities)), "", "10000 identity entities")
 }
 
 func TestRecursiveChown(t *testing.T) {

@@ -32,16 +32,6 @@ func TestCheckLeaseCount(t *testing.T) {
 	}
 }
 
-func TestLeasesAreCounted(t *testing.T) {
-	all := gauges{{"vault.vault-0.expire.num_irrevocable_leases", 7}, {"vault.vault-0.expire.num_leases", 9}}
-	if n, err := all.leases(); n != 9 || err != nil {
-		t.Errorf("%v leases (%v), want 9", n, err)
-	}
-	if _, err := all[:1].leases(); err == nil || !strings.Contains(err.Error(), "does not report the number of leases") {
-		t.Errorf("without that gauge: %v", err)
-	}
-}
-
 // A controller logged in at each reconcile, and each token lived for 32 days.
 func TestTokensByLogin(t *testing.T) {
 	var keys strings.Builder
