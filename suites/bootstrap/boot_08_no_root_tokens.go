@@ -41,8 +41,10 @@ var _ = conformance.Assert(boot08, conformance.Conformance, func(ctx ginkgo.Spec
 	if err == nil {
 		search = newRootSearch(sample)
 		if len(search.roots) > 0 || search.sampled() {
+			// Looking up every token takes minutes, so audit and quick report their sample and warn instead.
+			exhaustive := !r.Target.ReadsOnly() && !r.SingleTrial()
 			err = walk.ReadTokens(ctx, r, func(c *api.Client) error {
-				return search.complete(ctx, c, r.Rand, !r.Target.ReadsOnly() || search.nearlyComplete())
+				return search.complete(ctx, c, r.Rand, exhaustive || search.nearlyComplete())
 			})
 		}
 	}
