@@ -132,7 +132,8 @@ func move(ctx context.Context, r *conformance.Case, from string) (to string, err
 	if err != nil {
 		return from, r.ObservationError(err)
 	}
-	waiting, cancel := context.WithTimeout(ctx, takeOver)
+	timeout := trial.FailoverTimeout(r, takeOver)
+	waiting, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	if to = trial.AwaitSuccessor(waiting, r.Target, from); to == "" {
 		states, err := r.Target.State(ctx)
@@ -141,7 +142,7 @@ func move(ctx context.Context, r *conformance.Case, from string) (to string, err
 		}
 		active, err := target.OnlyActive(states)
 		if err != nil {
-			return from, fmt.Errorf("%s after pod %s stepped down, %w: the next failure of the active pod would have caused an outage", takeOver, from, err)
+			return from, fmt.Errorf("%s after pod %s stepped down, %w: the next failure of the active pod would have caused an outage", timeout, from, err)
 		}
 		to = active.Pod.Name
 	}

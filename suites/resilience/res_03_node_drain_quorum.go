@@ -21,6 +21,7 @@ const unresponsiveTolerance = 3 * time.Second
 // keepQuorum requires that a majority of the pods stayed unsealed during the n-th drain.
 func keepQuorum(r *conformance.Case, n, majority int) types.GomegaMatcher {
 	return conformance.Matcher(func(res trial.Result) error {
+		res.Events = withoutLoading(res.Events)
 		without, observed := withoutQuorum(res.Events, majority, res.At, res.End)
 		if !observed {
 			return r.Inconclusive("cannot verify that quorum was kept: no seal status was recorded")
@@ -31,6 +32,35 @@ func keepQuorum(r *conformance.Case, n, majority int) types.GomegaMatcher {
 		}
 		return nil
 	})
+}
+
+// withoutLoading omits the seal status timeouts of a standby that won an election. Vault responds to no status request
+// while it loads its mounts. Only a quorum can commit the record from which another pod learns of the new leader.
+func withoutLoading(events []timeline.Event) (kept []timeline.Event) {
+	roles := map[string]timeline.Event{} // the last response of each pod
+	silent := map[string]int{}           // the index of each standby's current timeout
+	loading := map[int]bool{}
+	for i, e := range events {
+		switch timedOut := e.Detail == probe.NoResponse; {
+		case e.Kind == timeline.Leader && !timedOut:
+			roles[e.Subject] = e
+		case e.Kind == timeline.Seal && timedOut && roles[e.Subject].Value == "standby":
+			silent[e.Subject] = i
+		case e.Kind == timeline.Seal:
+			delete(silent, e.Subject)
+		}
+		for pod, timeout := range silent {
+			for _, role := range roles {
+				loading[timeout] = loading[timeout] || role.Detail == "knows "+pod
+			}
+		}
+	}
+	for i, e := range events {
+		if !loading[i] {
+			kept = append(kept, e)
+		}
+	}
+	return kept
 }
 
 // keptQuorum checks the longest period in which no majority was unsealed.

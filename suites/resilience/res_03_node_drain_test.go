@@ -147,3 +147,30 @@ func TestThePodToDrainMustBeThere(t *testing.T) {
 		t.Errorf("a pod that is gone: %v", err)
 	}
 }
+
+func TestLoadingLeaderIsNotALostQuorum(t *testing.T) {
+	event := func(kind timeline.Kind, pod, value, detail string, seconds time.Duration) timeline.Event {
+		return timeline.Event{Kind: kind, Subject: pod, Value: value, Detail: detail, At: drained.Add(seconds * time.Second)}
+	}
+	for name, c := range map[string]struct {
+		role, failure, peer string
+		want                time.Duration
+	}{
+		"loading":               {"standby", probe.NoResponse, "knows vault-1", 0},
+		"not elected":           {"standby", probe.NoResponse, "knows no active", 6 * time.Second},
+		"crashed while loading": {"standby", "connection refused", "knows vault-1", 6 * time.Second},
+		"frozen active pod":     {"active", probe.NoResponse, "knows vault-1", 6 * time.Second},
+	} {
+		events := withoutLoading([]timeline.Event{
+			sealEvent("vault-1", "unsealed", 0), sealEvent("vault-2", "unsealed", 0),
+			event(timeline.Leader, "vault-1", c.role, "", 1),
+			event(timeline.Leader, "vault-1", "unreachable", c.failure, 2),
+			event(timeline.Seal, "vault-1", "unreachable", c.failure, 2),
+			event(timeline.Leader, "vault-2", "standby", c.peer, 3),
+			sealEvent("vault-1", "unsealed", 8*time.Second),
+		})
+		if got, _ := withoutQuorum(events, 2, drained, drained.Add(time.Minute)); got != c.want {
+			t.Errorf("%s: %s without quorum, want %s", name, got, c.want)
+		}
+	}
+}

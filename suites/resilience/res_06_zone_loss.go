@@ -62,7 +62,8 @@ var _ = conformance.Assert(res06, conformance.Chaos, func(ctx ginkgo.SpecContext
 			if lost, err = trial.Partition(r, states, active, zoneLife); err != nil {
 				return nil, err
 			}
-			return &fault.ZoneLoss{Env: r.Faults, Zone: lost.Zone, Pods: lost.Inside, Duration: zoneLife + trial.Overtime(r)}, nil
+			life := zoneLife + trial.FailoverTimeout(r, 0) + trial.Overtime(r)
+			return &fault.ZoneLoss{Env: r.Faults, Zone: lost.Zone, Pods: lost.Inside, Duration: life}, nil
 		},
 		Hold: func(ctx context.Context, hit trial.ActiveFault) error {
 			var err error
