@@ -14,6 +14,8 @@ import (
 type KeyServiceOutage struct {
 	Env *Env
 	Pod string
+	// Standbys also lose the key service, and keep running. Set them if Pod is active, so that one must take over.
+	Standbys []string
 	// Host names the key service, and Addresses are its IP addresses.
 	Host      string
 	Addresses []string
@@ -21,8 +23,13 @@ type KeyServiceOutage struct {
 	Duration time.Duration
 }
 
-// Kind returns "key-service-outage".
-func (f *KeyServiceOutage) Kind() string { return "key-service-outage" }
+// Kind returns "key-service-outage", or "key-service-failover" if Standbys is set.
+func (f *KeyServiceOutage) Kind() string {
+	if len(f.Standbys) > 0 {
+		return "key-service-failover"
+	}
+	return "key-service-outage"
+}
 
 // Target returns the pod name and the key service's host.
 func (f *KeyServiceOutage) Target() string { return f.Pod + " from " + f.Host }
@@ -36,7 +43,7 @@ func (f *KeyServiceOutage) Inject(ctx context.Context) (Injected, error) {
 	if len(f.Addresses) == 0 { // which would cut the pod off from everything
 		return nil, fmt.Errorf("%w: the key service %s has no address", ErrUnavailable, f.Host)
 	}
-	pods := []string{f.Pod}
+	pods := append([]string{f.Pod}, f.Standbys...)
 	cut, err := f.Env.isolate(ctx, "key-service", pods, f.Addresses, f.Duration)
 	if err != nil {
 		return nil, err

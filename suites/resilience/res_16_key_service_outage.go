@@ -21,6 +21,8 @@ const (
 	keyServiceDown = 5 * time.Second
 	// keyServiceLife is when the fault expires if the run is killed.
 	keyServiceLife = 3 * time.Minute
+	// sealTimeout is how long a new leader may wait for the key service. The transit seal gives up after a minute.
+	sealTimeout = 75 * time.Second
 	// standbyOutage is the check whose budget applies when only a standby is affected: clients of a Service that selects
 	// all pods lose their connections to it.
 	standbyOutage = "RES-01"
@@ -32,14 +34,14 @@ var res16 = conformance.Check{
 	Profiles:  conformance.ProfileFailover,
 	Assertion: "a pod that restarts while its seal's key service is down unseals automatically once the service is back, and the other pods keep serving",
 	Source:    "hashicorp/vault#10423, hashicorp/vault#23666",
-	Observe:   "restart of Vault in a standby, or the only pod, while the key service is blocked; its seal status during and after the outage; load through the Service",
+	Observe:   "restart of Vault in a standby, or the only pod, while the key service is blocked; its seal status during and after the outage; then a measured failover while it is blocked for all pods; load through the Service",
 	Timeout:   30 * time.Minute,
 	Needs:     conformance.NeedAutoUnseal,
-	Breaks:    "blocks a standby, or the only pod, from reaching its seal's key service, and restarts it",
+	Breaks:    "blocks a standby, or the only pod, from reaching its seal's key service, and restarts it; then blocks all pods and restarts the active one",
 	Uses:      conformance.KindCluster | conformance.ChaosMesh,
 
 	FailoverOnly: true,
-	Duration:     40 * time.Second,
+	Duration:     2 * time.Minute,
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskOutage,
 		Problem: "A pod does not recover from an outage of its key service",
@@ -80,8 +82,43 @@ var _ = conformance.Assert(res16, conformance.Chaos, func(ctx ginkgo.SpecContext
 	}
 	r.By("comparing the outages with the budget")
 	g.Expect(results).To(stayWithinOptionalBudget(r))
-	return nil
+	if r.Target.Replicas < 2 || r.Traits.Standalone {
+		return nil
+	}
+	r.By("restarting the active pod while no pod can reach %s", host)
+	return measureFailover(ctx, r, len(results)+1, host, addresses)
 })
+
+// measureFailover has no budget, because Vault itself calls the key service before a new leader serves requests. Vault
+// only has to recover afterward.
+func measureFailover(ctx context.Context, r *conformance.Case, n int, host string, addresses []string) error {
+	timeout := sealTimeout + trial.FailoverTimeout(r, 0)
+	res, err := trial.Run(ctx, r, n, trial.Plan{
+		Make: func(_ context.Context, states []target.PodState, active target.PodState) (fault.Fault, error) {
+			outage := &fault.KeyServiceOutage{
+				Env: r.Faults, Pod: active.Pod.Name, Host: host, Addresses: addresses, Duration: keyServiceLife + timeout,
+			}
+			for _, s := range states {
+				if s.Pod.Name != active.Pod.Name {
+					outage.Standbys = append(outage.Standbys, s.Pod.Name)
+				}
+			}
+			return outage, nil
+		},
+		Hold: func(ctx context.Context, hit trial.ActiveFault) error {
+			election, cancel := context.WithDeadline(ctx, hit.At.Add(timeout))
+			defer cancel()
+			trial.AwaitSuccessor(election, r.Target, hit.Active) // without one, the outage is a lower bound
+			return trial.FlowUntil(ctx, r, time.Now().Add(keyServiceDown+r.RoutingDelay))
+		},
+	})
+	if err != nil {
+		return err
+	}
+	r.Measure("failover_without_key_service_ms", float64(res.Outage.Length().Milliseconds()))
+	trial.RemarkIfNotBypassed(r, []trial.Result{res})
+	return trial.Ended(res)
+}
 
 // sealOnlyBlockedPod requires that the other pods stay unsealed while one cannot reach the key service.
 func sealOnlyBlockedPod(r *conformance.Case, pod, host string) types.GomegaMatcher {
