@@ -67,7 +67,7 @@ var _ = conformance.Assert(act07, conformance.Chaos, func(ctx ginkgo.SpecContext
 			return isolation(ctx, r, states, active)
 		},
 		Hold: func(ctx context.Context, hit trial.ActiveFault) error {
-			election, cancel := context.WithTimeout(ctx, trial.ElectionTime(trial.TraitsOf(ctx, r), isolationElection))
+			election, cancel := context.WithTimeout(ctx, trial.FailoverTimeout(r, isolationElection))
 			defer cancel()
 			trial.AwaitSuccessor(election, r.Target, hit.Active) // trial.TookOver reports a missing successor
 			return trial.FlowUntil(ctx, r, time.Now().Add(isolationAfter+r.RoutingDelay))
@@ -98,7 +98,7 @@ var _ = conformance.Assert(act07, conformance.Chaos, func(ctx ginkgo.SpecContext
 
 // isolation partitions the active pod, with its zone if possible, from the other Vault pods and the API server.
 func isolation(ctx context.Context, r *conformance.Case, states []target.PodState, active target.PodState) (fault.Fault, error) {
-	p, err := trial.CutOff(r, states, active, isolationLife)
+	p, err := trial.CutOff(r, states, active, isolationLife+trial.FailoverTimeout(r, 0))
 	if err != nil {
 		return nil, err
 	}

@@ -125,7 +125,7 @@ func (o *apiOut) start(ctx context.Context, states []target.PodState, active tar
 		return kill, nil
 	}
 	o.began = time.Now()
-	cut := &fault.APIPartition{Env: o.r.Faults, Duration: apiOutageLife}
+	cut := &fault.APIPartition{Env: o.r.Faults, Duration: apiOutageLife + o.r.Budget.Round(time.Second)}
 	for _, s := range states {
 		cut.Pods = append(cut.Pods, s.Pod.Name)
 	}
@@ -140,7 +140,7 @@ func (o *apiOut) start(ctx context.Context, states []target.PodState, active tar
 // hold waits for a new active pod, writes to it, finds the partition's witness and undoes the partition.
 func (o *apiOut) hold(ctx context.Context, hit trial.ActiveFault) error {
 	defer o.cut.Report(ctx)
-	end := hit.At.Add(apiOutage)
+	end := hit.At.Add(max(apiOutage, o.r.Budget)) // a large Vault may load for longer
 	outage, cancel := context.WithDeadline(ctx, end)
 	defer cancel()
 	if pod := trial.AwaitSuccessor(outage, o.r.Target, hit.Active); pod != "" {
@@ -194,7 +194,7 @@ func activateStandby(back time.Time, budget time.Duration) OmegaMatcher {
 		elected := res.Elected()
 		switch {
 		case elected.IsZero():
-			return fmt.Errorf("no pod became active after %s, while the API server was unreachable for %s; want an active pod within %s", res.ID, apiOutage, budget)
+			return fmt.Errorf("no pod became active after %s, while the API server was unreachable for %s; want an active pod within %s", res.ID, max(apiOutage, budget), budget)
 		case elected.After(back):
 			return fmt.Errorf("no pod became active for %s after %s (%s of %s), until the API server was reachable again; want an active pod within %s: activation waits for a label that cannot be set",
 				trial.Round(elected.Sub(res.ImpactTime())), res.ID, res.Kind, res.Target, budget)
