@@ -21,8 +21,8 @@ const (
 	keyServiceDown = 5 * time.Second
 	// keyServiceLife is when the fault expires if the run is killed.
 	keyServiceLife = 3 * time.Minute
-	// sealTimeout is how long a new leader may wait for the key service. The transit seal gives up after a minute.
-	sealTimeout = 75 * time.Second
+	// sealTimeout is how long a new leader may wait for the key service. We measured 10 s.
+	sealTimeout = 30 * time.Second
 	// standbyOutage is the check whose budget applies when only a standby is affected: clients of a Service that selects
 	// all pods lose their connections to it.
 	standbyOutage = "RES-01"
@@ -41,7 +41,7 @@ var res16 = conformance.Check{
 	Uses:      conformance.KindCluster | conformance.ChaosMesh,
 
 	FailoverOnly: true,
-	Duration:     2 * time.Minute,
+	Duration:     time.Minute,
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskOutage,
 		Problem: "A pod does not recover from an outage of its key service",
