@@ -31,7 +31,7 @@ func (t *Target) podClient(pod string, idleTimeout time.Duration) (*api.Client, 
 			return t.dialPort(ctx, pod, t.Port())
 		},
 		TLSHandshakeTimeout: clientTimeout,
-		MaxIdleConnsPerHost: 8, // each new connection costs a port-forward and a TLS handshake
+		MaxIdleConnsPerHost: 96, // each new connection costs a port-forward and a TLS handshake
 		IdleConnTimeout:     idleTimeout,
 	}
 	if !t.Plaintext {

@@ -18,7 +18,7 @@ import (
 
 const (
 	// attempts allows for elections, which the writes can cause on a small machine.
-	attempts       = 5
+	attempts       = 10
 	requestTimeout = time.Minute
 )
 

@@ -10,6 +10,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/hashicorp/vault/api"
 	"golang.org/x/sync/errgroup"
@@ -22,15 +23,15 @@ import (
 
 const (
 	prefix = "synthetic-"
-	// concurrency lets Raft commit several writes at once. It matches the connections that a pod's client keeps.
-	concurrency = 8
+	// Raft commits concurrent writes together. Tokens gain the most, because Vault serializes most other objects.
+	concurrency, tokenConcurrency = 6, 64
 	// secretBytes is the size of each secret that adds to the data.
 	secretBytes = 64 << 10
 	// tokenTTL is below the week from which OPS-13 reports that tokens accumulate.
 	tokenTTL = "144h"
 )
 
-// writer creates the objects that a Vault lacks. Their names and contents are the same in every run.
+// writer creates the objects that a Vault lacks. Except for the IDs that Vault assigns, they are the same in every run.
 type writer struct {
 	plan   *Plan
 	client *api.Client
@@ -46,9 +47,14 @@ type createFunc func(ctx context.Context, name string) error
 type fields = map[string]any
 
 func (w *writer) write(ctx context.Context) error {
+	type stage []func(context.Context) error
 	// The data is last, because all other objects count toward it.
-	for _, step := range []func(context.Context) error{w.mounts, w.policies, w.entities, w.aliases, w.groups, w.tokens, w.data} {
-		err := step(ctx)
+	for _, steps := range []stage{{w.mounts, w.policies, w.entities, w.groups, w.tokens}, {w.aliases}, {w.data}} {
+		var group errgroup.Group
+		for _, step := range steps {
+			group.Go(func() error { return step(ctx) })
+		}
+		err := group.Wait()
 		if err != nil {
 			return err
 		}
@@ -66,6 +72,9 @@ func (w *writer) add(ctx context.Context, what, stem string, existing []string, 
 	used := sets.New(existing...)
 	group, running := errgroup.WithContext(ctx)
 	group.SetLimit(concurrency)
+	if report.Quantity(what) == report.Tokens {
+		group.SetLimit(tokenConcurrency)
+	}
 	for number, started := 0, int64(0); started < n && running.Err() == nil; number++ {
 		name := fmt.Sprint(stem, number)
 		if used.HasAny(name, name+"/") {
@@ -127,8 +136,20 @@ func (w *writer) policies(ctx context.Context) error {
 	})
 }
 
+// entities saves half of the writes while aliases are missing too: Vault creates an entity for an alias that has none.
 func (w *writer) entities(ctx context.Context) error {
+	methods, methodsErr := w.client.Sys().ListAuthWithContext(ctx)
+	aliases, err := walk.Keys(ctx, w.client, size.Lists[report.Aliases])
+	if err := cmp.Or(methodsErr, err); err != nil {
+		return err
+	}
+	var created atomic.Int64
 	return w.addMissing(ctx, report.Entities, func(ctx context.Context, name string) error {
+		n := created.Add(1)
+		if int64(len(aliases))+n <= w.plan.Counts[report.Aliases] {
+			alias := fmt.Sprintf("%s%d-%d", prefix, len(aliases), n) // differs from those of an earlier fill
+			return w.put(ctx, "identity/entity-alias", fields{"name": alias, "mount_accessor": methods["token/"].Accessor})
+		}
 		return w.put(ctx, "identity/entity", fields{"name": name})
 	})
 }

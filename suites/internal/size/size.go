@@ -84,6 +84,10 @@ func Read(ctx context.Context, c *api.Client) report.Size {
 		}
 		logUnknown(err)
 	}
+	// The gauge lags after a burst of logins or a failover. Only a few root tokens have no lease.
+	if tokens := counts[report.Tokens]; few(report.Leases) && counts[report.Leases] < tokens*9/10 {
+		counts[report.Leases] = tokens
+	}
 	return size
 }
 
