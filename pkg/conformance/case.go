@@ -143,7 +143,12 @@ func (r *Case) AmendFaults(edit func(*report.Fault)) { r.session.amendFaults(edi
 func (r *Case) Selected(id string) bool { return slices.Contains(r.session.selected, id) }
 
 // BudgetOf returns the outage budget of another check, or 0 if that check has none.
-func (r *Case) BudgetOf(id string) time.Duration { return r.session.budgets[id].P95 }
+func (r *Case) BudgetOf(id string) time.Duration {
+	if r.session == nil { // outside a run
+		return 0
+	}
+	return r.session.budgets[id].P95
+}
 
 // Limits returns the limits that apply to a number of trials in addition to Budget. A median needs three trials.
 func (r *Case) Limits(trials int) report.Limits {
