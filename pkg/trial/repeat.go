@@ -156,17 +156,19 @@ func summarizeTrials(bad []error, trials int) error {
 	}
 }
 
-// JoinErrors combines the errors of several trials. The first failure leads the message.
+// JoinErrors combines the errors of several trials. Only the first failure becomes a finding. The others, which are
+// usually its consequences, are included as text.
 func JoinErrors(errs []error) error {
 	errs = slices.DeleteFunc(slices.Clone(errs), func(err error) bool { return err == nil })
 	if slices.ContainsFunc(errs, func(err error) bool { return !isReelected(err) }) {
 		errs = slices.DeleteFunc(errs, isReelected) // other trials may settle that one, but not the rest
 	}
 	failure := slices.IndexFunc(errs, conformance.IsFailure)
-	if failure > 0 {
-		errs[0], errs[failure] = errs[failure], errs[0]
+	if failure < 0 || len(errs) == 1 {
+		return errors.Join(errs...)
 	}
-	return errors.Join(errs...)
+	others := slices.Delete(slices.Clone(errs), failure, failure+1)
+	return fmt.Errorf("%w\n%v", errs[failure], errors.Join(others...))
 }
 
 // Outages runs the plan for the configured number of trials and checks the outages together against the

@@ -172,3 +172,10 @@ func TestEachNeedsATrial(t *testing.T) {
 		t.Error("without any trial it passes")
 	}
 }
+
+func TestAConsequenceIsNoFindingOfItsOwn(t *testing.T) {
+	outage := errors.New("clients waited too long")
+	if errors.Is(JoinErrors([]error{RoutingLost.Errorf("", "no endpoint"), outage}), outage) {
+		t.Error("the outage is a second failure, whose headline would replace that of its cause")
+	}
+}
