@@ -26,6 +26,8 @@ type Set struct {
 	Skipped []string
 	// Values has the values files that [ReadWithValues] found, as objects without a kind.
 	Values []Object
+	// ValuesInDirectories are those that it found in a directory. They may belong to any chart.
+	ValuesInDirectories []Object
 	// Notes has one sentence for each assumption that was made to render some of the objects.
 	Notes []string
 	// Warnings are about the values from which some of the objects were rendered.
@@ -33,6 +35,8 @@ type Set struct {
 	// Origin returns the line of the input from which a line of a rendered object comes. It returns its arguments for
 	// other objects, and is nil if none was rendered.
 	Origin func(file string, line int) (string, int)
+	// Render returns all objects as they would be with additional Helm values. It is nil if no chart was rendered.
+	Render func(values Object) ([]Object, error)
 }
 
 // Warning describes a Helm value that is not used as it is written.

@@ -27,15 +27,14 @@ const (
 // recursively, except hidden ones, and records in [Set.Skipped] what is not a rendered manifest.
 func Read(stdin io.Reader, paths ...string) (*Set, error) { return read(stdin, paths, false) }
 
-// ReadWithValues is like [Read], but also accepts Helm values files among the paths. Those in a directory are skipped,
-// because they may belong to any chart.
+// ReadWithValues is like [Read], but also accepts Helm values files among the paths.
 func ReadWithValues(stdin io.Reader, paths ...string) (*Set, error) { return read(stdin, paths, true) }
 
 func read(stdin io.Reader, paths []string, values bool) (*Set, error) {
 	if len(paths) == 0 {
 		return nil, errors.New("no manifests were specified: pass a file, a directory, or - for standard input")
 	}
-	r := reader{parser: newParser(), left: MaxSize, seen: map[string]bool{}}
+	r := reader{parser: newParser(), left: MaxSize, seen: map[string]bool{}, values: values}
 	for _, path := range paths {
 		err := r.path(stdin, path)
 		if other := (noObjects{}); values && errors.As(err, &other) && other.values != nil {
@@ -70,9 +69,10 @@ func tooLarge(name string) error {
 
 type reader struct {
 	*parser
-	set  Set
-	left int64
-	seen map[string]bool
+	set    Set
+	left   int64
+	seen   map[string]bool
+	values bool // values files are accepted
 }
 
 func (r *reader) path(stdin io.Reader, path string) error {
@@ -154,7 +154,7 @@ func (r *reader) directory(root string) error {
 		return fs.SkipDir
 	})
 	switch {
-	case err != nil, len(r.set.Objects) > objects:
+	case err != nil, len(r.set.Objects) > objects, len(r.set.ValuesInDirectories) > 0:
 		return err
 	case len(r.set.Skipped) > skipped:
 		return errors.New(r.set.Skipped[skipped])
@@ -181,6 +181,14 @@ func (r *reader) directoryEntry(path string) error {
 	}
 	err := r.file(path)
 	if other := (noObjects{}); errors.As(err, &other) {
+		if r.values && other.values != nil {
+			if o, err := r.valuesOf(other.values); err == nil {
+				r.set.ValuesInDirectories = append(r.set.ValuesInDirectories, o)
+				absolute, _ := filepath.Abs(path)
+				delete(r.seen, absolute) // it may also be passed by its name
+				return nil
+			}
+		}
 		if !other.empty {
 			r.set.Skipped = append(r.set.Skipped, err.Error())
 		}

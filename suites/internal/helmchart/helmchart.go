@@ -61,6 +61,9 @@ func readBuilt(ctx context.Context, stdin io.Reader, read func(io.Reader, ...str
 			}
 			set.Skipped = append(set.Skipped, err.Error())
 		}
+		if files, err := read(nil, dir); err == nil {
+			all.ValuesInDirectories = append(all.ValuesInDirectories, files.ValuesInDirectories...)
+		}
 		all.Objects, all.Skipped = append(set.Objects, all.Objects...), append(all.Skipped, set.Skipped...)
 	}
 	return all, nil
@@ -82,6 +85,11 @@ func withChart(ctx context.Context, set *manifest.Set, opts Options) (*manifest.
 	case r == nil && other >= 0:
 		return nil, rootOf(set.Objects[other]).errorf("%s is not evaluated: pass only its Helm values in a file or, "+
 			"for an ApplicationSet, the output of argocd appset generate -o yaml", set.Objects[other])
+	case r == nil && len(set.Values)+len(set.Vaults()) == 0 && len(set.ValuesInDirectories) == 1:
+		r, set.Values = &release{}, set.ValuesInDirectories
+	case r == nil && len(set.Values)+len(set.Vaults()) == 0 && len(set.ValuesInDirectories) > 1:
+		return nil, fmt.Errorf("the input has several values files, such as %s and %s, and no release that selects one: pass those for Vault by name, in Helm's order",
+			set.ValuesInDirectories[0].File, set.ValuesInDirectories[1].File)
 	case r == nil && len(set.Values) == 0 && opts.Optional:
 		return set, nil
 	case r == nil && len(set.Values) == 0:

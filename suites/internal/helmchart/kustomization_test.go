@@ -79,7 +79,7 @@ func TestKustomizationGeneratesTheValuesOfARelease(t *testing.T) {
 func TestKustomizationUsesOnlyLocalFiles(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { t.Errorf("got a request for %s", r.URL) }))
 	defer server.Close()
-	const refused, rejected = "uses a Helm chart, a plugin or a remote resource", "Kustomize rejects it"
+	const refused = "uses a Helm chart, a plugin or a remote resource"
 	for text, want := range map[string]string{
 		"helmCharts: [{name: vault, repo: URL}]":                   refused,
 		"resources: [URL/a.yaml]":                                  refused,
@@ -89,9 +89,10 @@ func TestKustomizationUsesOnlyLocalFiles(t *testing.T) {
 		"openapi: {path: URL/a.json}":                              refused,
 		"secretGenerator: [{name: a, files: ['key=URL/a']}]":       refused,
 		"transformers: [plugin.yaml]":                              refused,
-		"resources: [../base/vault.yaml]":                          rejected,
-		"resources: [absent.yaml]":                                 rejected,
-		"secretGenerator: [{name: a, literals: [" + canary + "]}]": rejected,
+		"resources: [../base/vault.yaml]":                          "directory)", // the file is outside it or, for inner, does not exist
+		"resources: [absent.yaml]":                                 ":2 (absent.yaml: no such file or directory)",
+		"secretGenerator: [{name: a, literals: [" + canary + "]}]": ":2 (invalid literal source)",
+		"resource: []":                                             `:2 (unknown field "resource")`,
 	} {
 		text = "namespace: prod\n" + strings.ReplaceAll(text, "URL", server.URL)
 		linked := overlayWith(t, "other.txt", text)

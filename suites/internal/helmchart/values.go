@@ -67,6 +67,11 @@ func (in *inputs) collect(r *release) (err error) {
 		return err
 	}
 	in.addUnused()
+	for _, o := range in.set.ValuesInDirectories {
+		if !slices.ContainsFunc(in.layers, func(l layer) bool { return l.file == o.File }) {
+			in.set.Skipped = append(in.set.Skipped, o.File+" has values that the release does not name: to use it, pass it as well")
+		}
+	}
 	if in.start = (position{r.object.File, r.object.Line}); r.object.value == nil {
 		in.start = position{in.layers[0].file, 1}
 	}
@@ -207,10 +212,11 @@ var pathPrefix = regexp.MustCompile(`^(\$[^/]*/|\.\./|/)+`)
 // the files of a packaged chart only inside it.
 func (in *inputs) addFile(name field, packaged, optional bool) error {
 	wanted := pathPrefix.ReplaceAllString(path.Clean(name.text()), "")
-	i := slices.IndexFunc(in.unused, func(o manifest.Object) bool {
+	isWanted := func(o manifest.Object) bool {
 		absolute, err := filepath.Abs(o.File)
 		return err == nil && strings.HasSuffix(filepath.ToSlash(absolute), "/"+wanted)
-	})
+	}
+	i := slices.IndexFunc(in.unused, isWanted)
 	if i >= 0 && packaged {
 		in.shadowed[in.unused[i].File] = name
 	} else if i >= 0 {
@@ -226,7 +232,16 @@ func (in *inputs) addFile(name field, packaged, optional bool) error {
 			return err
 		}
 	}
+	// The path starts at the root of the repository, so the shortest match is meant.
+	found := slices.DeleteFunc(slices.Clone(in.set.ValuesInDirectories), func(o manifest.Object) bool { return !isWanted(o) })
+	depth := func(o manifest.Object) int { return strings.Count(o.File, string(filepath.Separator)) }
+	slices.SortFunc(found, func(a, b manifest.Object) int { return depth(a) - depth(b) })
 	switch {
+	case !packaged && len(found) > 1 && (depth(found[0]) == depth(found[1]) || !strings.HasPrefix(name.text(), "$")):
+		return name.errorf("this path matches both %s and %s: pass the right file as well", found[0].File, found[1].File)
+	case !packaged && len(found) > 0:
+		in.layers = append(in.layers, layerOf(rootOf(found[0])))
+		return nil
 	case !optional && packaged:
 		return name.errorf("this path is read inside the chart, which has no such file: %s", outsideChart)
 	case !optional:

@@ -33,16 +33,16 @@ func File(dir string) string {
 // Build returns the objects of a directory. Each has the lines of its source before any patch, or else points to the
 // kustomization.
 func Build(dir string) (*manifest.Set, error) {
-	files := &offlineFiles{FileSystem: filesys.MakeFsOnDisk(), dir: dir}
+	files := &offlineFiles{FileSystem: filesys.MakeFsOnDisk(), dir: dir, kustomizations: map[string]string{}}
 	files.root, _, _ = files.FileSystem.CleanedAbs(dir) // Run reports the error
 	built, err := krusty.MakeKustomizer(krusty.MakeDefaultOptions()).Run(files, string(files.root))
 	var text []byte
 	if err == nil {
 		text, err = built.AsYaml()
 	}
-	if err != nil || files.refusal != "" { // Kustomize's error may quote a Secret
+	if err != nil || files.refusal != "" {
 		return nil, fmt.Errorf("the kustomization in %s was not built, because %s: pass the output of kubectl kustomize --enable-helm %[1]s, "+
-			"with any other flags that your deployment uses", dir, cmp.Or(files.refusal, "Kustomize rejects it"))
+			"with any other flags that your deployment uses", dir, cmp.Or(files.refusal, files.explain(err)))
 	}
 	set, err := manifest.Parse("<output of "+File(dir)+">", text)
 	if err != nil {
@@ -66,6 +66,26 @@ func Build(dir string) (*manifest.Set, error) {
 	return set, nil
 }
 
+// knownCause matches the parts of Kustomize's errors that cannot quote a Secret. A group has the name at fault.
+var knownCause = regexp.MustCompile(`unknown field "(\w+)"|([\w.-]+)'?(?:: no such file or directory| is not in or below)|` +
+	`(?:no matches for Id|already registered id:|no resource matches strategic merge patch) "?[\w./\[\]-]+|` +
+	`yaml: line \d+: [a-z ':]+(?:File: ([\w./-]+))?|missing (?:metadata.name|kind|Resource metadata)|cycle detected|invalid (literal) source|` +
+	`cannot unmarshal \w+ into Go struct field [\w.]*\.(\w+)|\w+ operation does not apply|unable to parse SM or JSON (patch)|cannot merge or replace`)
+
+// explain returns the cause of a failed build, and the line that has the name at fault.
+func (f *offlineFiles) explain(err error) string {
+	cause, where := knownCause.FindStringSubmatch(fmt.Sprint(err)), File(f.dir)
+	if cause == nil {
+		return "Kustomize rejects " + where
+	}
+	for _, name := range slices.Sorted(maps.Keys(f.kustomizations)) {
+		if before, _, found := strings.Cut(f.kustomizations[name], cmp.Or(cause[1:]...)); found && cmp.Or(cause[1:]...) != "" {
+			where = fmt.Sprintf("%s:%d", name, 1+strings.Count(before, "\n"))
+		}
+	}
+	return fmt.Sprintf("Kustomize rejects %s (%s)", where, strings.Replace(cause[0], "' is not in or below", " is outside its directory", 1))
+}
+
 // offlineFiles hides the kustomizations that require the network or a plugin. Kustomize has no option for the former.
 type offlineFiles struct {
 	filesys.FileSystem
@@ -74,6 +94,7 @@ type offlineFiles struct {
 	dir, requested, refusal string
 	read                    []string
 	sources                 []manifest.Object
+	kustomizations          map[string]string // their texts, by path
 }
 
 func (f *offlineFiles) CleanedAbs(path string) (filesys.ConfirmedDir, string, error) {
@@ -92,10 +113,16 @@ func (f *offlineFiles) ReadFile(path string) ([]byte, error) {
 	if set, invalid := manifest.Parse(name, data); invalid == nil {
 		f.sources = append(f.sources, set.Objects...)
 	}
-	var fields any
-	if slices.Contains(konfig.RecognizedKustomizationFileNames(), filepath.Base(f.requested)) && (yaml.Unmarshal(data, &fields) != nil || needsMore("", fields)) {
-		f.refusal = name + " is not valid YAML, or uses a Helm chart, a plugin or a remote resource"
-		return nil, os.ErrPermission
+	if slices.Contains(konfig.RecognizedKustomizationFileNames(), filepath.Base(f.requested)) {
+		f.kustomizations[name] = string(data)
+		var fields any
+		if invalid := yaml.Unmarshal(data, &fields); invalid != nil {
+			f.refusal = fmt.Sprintf("%s is not valid YAML (%s)", name, cmp.Or(knownCause.FindString(invalid.Error()), "no position"))
+			return nil, os.ErrInvalid
+		} else if needsMore("", fields) {
+			f.refusal = name + " uses a Helm chart, a plugin or a remote resource"
+			return nil, os.ErrPermission
+		}
 	}
 	return data, err
 }
