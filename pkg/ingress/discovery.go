@@ -46,6 +46,8 @@ type Door struct {
 	AllowsHTTP bool
 	// Secrets are the TLS Secrets that the object refers to, as "namespace/name".
 	Secrets []string
+	// Issues is true if that reference makes cert-manager issue and renew them.
+	Issues bool
 	// Pods are the controller's pods, and Entries provide a connection to each.
 	Pods    []corev1.Pod
 	Entries []Entry

@@ -63,6 +63,7 @@ func (f *finder) ingresses(ctx context.Context) ([]Door, error) {
 			d.BackendTLS = d.Passthrough || hasAnnotation(ing.Annotations, reencrypt)
 			nginx := strings.Contains(d.Parent, "nginx") || d.Parent == "" && strings.Contains(fmt.Sprint(ing.Annotations), "nginx.ingress.")
 			d.Certain = (nginx || d.Parent == "alb") && !d.Passthrough && !hasAnnotation(ing.Annotations, snippet)
+			d.Issues = ing.Annotations["cert-manager.io/issuer"]+ing.Annotations["cert-manager.io/cluster-issuer"]+ing.Annotations["kubernetes.io/tls-acme"] != ""
 			for _, t := range ing.Spec.TLS {
 				if t.SecretName != "" && (len(t.Hosts) == 0 || slices.Contains(t.Hosts, host)) {
 					d.Secrets = append(d.Secrets, ing.Namespace+"/"+t.SecretName)

@@ -3,18 +3,15 @@ package ingress
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
-
-// proxyName matches the name or image of a sidecar that may forward clients to Vault.
-var proxyName = regexp.MustCompile(`proxy|envoy|nginx|caddy|traefik|tunnel|socat`)
 
 // backendOf returns the Services and ports that lead to a target's Vault, as opposed to a sidecar such as an exporter.
 func backendOf(ctx context.Context, t *target.Target, more ...string) (Vault, error) {
@@ -23,40 +20,28 @@ func backendOf(ctx context.Context, t *target.Target, more ...string) (Vault, er
 	if err != nil {
 		return v, err
 	}
-	var sidecar []corev1.ContainerPort
-	for _, c := range slices.Concat(template.Spec.Containers, template.Spec.InitContainers) {
-		if c.Name != t.Container && !proxyName.MatchString(c.Name+" "+c.Image) {
-			sidecar = append(sidecar, slices.DeleteFunc(c.Ports, func(p corev1.ContainerPort) bool { return int(p.ContainerPort) == t.Port() })...)
-		}
-	}
-	if len(sidecar) == 0 {
+	pod := podspec.Pod{Container: t.Container, Spec: template.Spec}
+	if len(pod.Spec.Containers)+len(pod.Spec.InitContainers) == 1 {
 		return v, nil
 	}
 	list, err := t.Client.CoreV1().Services(t.Namespace).List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return v, fmt.Errorf("listing Services in namespace %s: %w", t.Namespace, err)
 	}
-	v.omitPorts(list.Items, sidecar)
+	v.omitPorts(list.Items, pod, t.Port())
 	return v, nil
 }
 
-// omitPorts excludes the Service ports that lead to one of the sidecar ports. If no client Service has another port,
+// omitPorts excludes the Service ports that lead to a sidecar. If no client Service has another port,
 // clients must reach Vault through a sidecar, so nothing is excluded.
-func (v *Vault) omitPorts(services []corev1.Service, sidecar []corev1.ContainerPort) {
+func (v *Vault) omitPorts(services []corev1.Service, pod podspec.Pod, api int) {
 	var ports, entire []string
 	direct := false
 	for _, s := range services {
 		if !slices.Contains(v.Services, s.Name) {
 			continue
 		}
-		others := slices.DeleteFunc(slices.Clone(s.Spec.Ports), func(p corev1.ServicePort) bool {
-			return !slices.ContainsFunc(sidecar, func(c corev1.ContainerPort) bool {
-				if p.TargetPort.StrVal != "" {
-					return c.Name == p.TargetPort.StrVal
-				}
-				return c.ContainerPort == p.TargetPort.IntVal || p.TargetPort.IntVal == 0 && c.ContainerPort == p.Port
-			})
-		})
+		others := slices.DeleteFunc(slices.Clone(s.Spec.Ports), func(p corev1.ServicePort) bool { return !pod.LeadsToSidecar(p, api) })
 		if len(others) == len(s.Spec.Ports) {
 			entire = append(entire, s.Name)
 		} else if s.Spec.ClusterIP != corev1.ClusterIPNone {

@@ -1,6 +1,7 @@
 package podspec
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -58,12 +59,12 @@ func (f File) ID() string {
 
 // Providers returns the keys that would provide the file at a path of a container, if their objects have them.
 func Providers(spec corev1.PodSpec, c corev1.Container, name string) (keys []File) {
-	mount, inVolume := MountOf(c, name)
+	mount, inVolume := MountOf(c, strings.Replace(name, "/..data/", "/", 1))
 	if mount == nil || inVolume == "." {
 		return nil
 	}
 	for _, r := range VolumeReferences(VolumeNamed(spec, mount.Name), "") {
-		if i := slices.IndexFunc(r.Items, func(item corev1.KeyToPath) bool { return item.Path == inVolume }); i >= 0 {
+		if i := slices.IndexFunc(r.Items, func(item corev1.KeyToPath) bool { return path.Clean(item.Path) == inVolume }); i >= 0 {
 			return []File{{Source: r.Object, Key: r.Items[i].Key}}
 		}
 		if len(r.Items) == 0 && !strings.Contains(inVolume, "/") {
@@ -128,8 +129,11 @@ func (p *Pod) MountedFiles(c corev1.Container) (files []File, err error) {
 var ErrNoFile = errors.New("the file does not exist")
 
 // FileAt returns the file at a path of Vault's container. With ErrNoFile it returns the object that lacks the file.
-func (p *Pod) FileAt(name string) (File, error) {
-	mount, inVolume := MountOf(p.Vault(), p.Absolute(p.Vault(), name))
+func (p *Pod) FileAt(name string) (File, error) { return p.FileIn(p.Vault(), name) }
+
+// FileIn is like FileAt for any container.
+func (p *Pod) FileIn(c corev1.Container, name string) (File, error) {
+	mount, inVolume := MountOf(c, p.Absolute(c, name))
 	if mount == nil || !Literal(name) || mount.SubPathExpr != "" {
 		return File{}, fmt.Errorf("%s does not come from a Secret or ConfigMap", name)
 	}
@@ -142,8 +146,9 @@ func (p *Pod) FileAt(name string) (File, error) {
 		}
 	}
 	sources := VolumeReferences(volume, p.Namespace)
+	mayProvide := func(f File) bool { return p.Contents[Object{f.Source.Kind, p.Namespace, f.Source.Name}].MayHave(f.Key) }
 	switch {
-	case err != nil:
+	case err != nil && (path.Ext(inVolume) == "" || inVolume == "." || slices.ContainsFunc(Providers(p.Spec, c, p.Absolute(c, name)), mayProvide)):
 		return File{}, err
 	case len(sources) == 0 || volume.Projected != nil && len(sources) < len(volume.Projected.Sources):
 		return File{}, fmt.Errorf("%s is on volume %s and does not come from a Secret or ConfigMap", name, volume.Name)
@@ -213,3 +218,23 @@ var placeholder = regexp.MustCompile(`[$<{%@]|__|[A-Z][A-Z_]{3,}`)
 
 // Literal reports whether Vault gets a value as it is written.
 func Literal(value string) bool { return !placeholder.MatchString(value) }
+
+// unlistedMount matches the directories that the runtime, the official images or an admission webhook mount.
+var unlistedMount = regexp.MustCompile(`^/(dev|proc|(vault|openbao)/(logs|file|secrets))(/|$)`)
+
+// ReadOnly returns why a container cannot write to a path, or "" if it may.
+func (p *Pod) ReadOnly(c corev1.Container, name string) string {
+	mount, _ := MountOf(c, name)
+	if mount == nil {
+		readOnly := cmp.Or(c.SecurityContext, &corev1.SecurityContext{}).ReadOnlyRootFilesystem
+		if readOnly == nil || !*readOnly || !path.IsAbs(name) || !Literal(path.Dir(name)) || unlistedMount.MatchString(name) {
+			return ""
+		}
+		return "on no volume, and readOnlyRootFilesystem is true"
+	}
+	v := VolumeNamed(p.Spec, mount.Name)
+	if mount.ReadOnly || len(VolumeReferences(v, "")) > 0 || v.PersistentVolumeClaim != nil && v.PersistentVolumeClaim.ReadOnly {
+		return "on volume " + mount.Name + ", which is read-only"
+	}
+	return ""
+}

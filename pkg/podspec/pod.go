@@ -4,10 +4,12 @@
 package podspec
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -37,8 +39,15 @@ type Content struct {
 	Data map[string][]byte
 	// Err is the error of the API server.
 	Err error
+	// Keys are all keys that a controller may give an object that does not exist yet; nil if they are unknown.
+	Keys []string
 
 	Changed time.Time // zero if unknown
+}
+
+// MayHave reports whether an object that could not be read may have a key.
+func (c Content) MayHave(key string) bool {
+	return c.Err != nil && (c.Keys == nil || slices.Contains(c.Keys, key))
 }
 
 // Missing reports whether the object does not exist.
@@ -144,3 +153,9 @@ func lastChange(object metav1.ObjectMeta) time.Time {
 
 // Vault returns Vault's container. Its name is empty if the template has none.
 func (p *Pod) Vault() corev1.Container { return kube.Container(p.Spec, p.Container) }
+
+// RunAsUser returns the user ID of a container, or nil if the image or the platform chooses it.
+func RunAsUser(spec corev1.PodSpec, c corev1.Container) *int64 {
+	own, pod := cmp.Or(c.SecurityContext, &corev1.SecurityContext{}), cmp.Or(spec.SecurityContext, &corev1.PodSecurityContext{})
+	return cmp.Or(own.RunAsUser, pod.RunAsUser)
+}

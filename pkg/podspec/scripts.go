@@ -2,6 +2,7 @@ package podspec
 
 import (
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -20,6 +21,8 @@ func (p *Pod) StartContainers() []corev1.Container {
 type Command struct {
 	// Words are as [shell.Words] returns them.
 	Words []string
+	// Fatal means that the entire action fails if this command does.
+	Fatal, Background bool
 	// input is the here-document, or the text that the command prints.
 	input string
 	// output is the file that it writes input to, if any.
@@ -31,12 +34,16 @@ type Command struct {
 
 // CommandsOf returns the unconditional commands of a container's action, and of the mounted scripts that it names.
 func (p *Pod) CommandsOf(c corev1.Container, trigger Trigger) []Command {
-	line := trigger.Command(c)
-	all := Unconditional(line, Object{})
+	all := Unconditional(trigger.Command(c), Object{})
 	files, _ := p.MountedFiles(c)
 	for _, f := range files {
-		if f.IsScript() && (slices.Contains(line, f.Path) || slices.ContainsFunc(all, func(one Command) bool { return slices.Contains(one.Words, f.Path) })) {
-			all = append(all, Unconditional([]string{"sh", "-c", string(f.Data)}, f.Source)...)
+		i := slices.IndexFunc(all, func(one Command) bool { return slices.Contains(one.Words, f.Path) })
+		if i < 0 || !f.IsScript() {
+			continue
+		}
+		for _, one := range Unconditional([]string{"sh", "-c", string(f.Data)}, f.Source) {
+			one.Fatal = one.Fatal && all[i].Fatal && shell.ScriptFile(all[i].Words) == f.Path
+			all = append(all, one)
 		}
 	}
 	return all
@@ -50,45 +57,56 @@ func (f File) IsScript() bool {
 // Unconditional returns the commands that are outside all conditions, loops and functions, up to the first statement
 // that may exit.
 func Unconditional(line []string, source Object) (all []Command) {
-	file, _ := shell.Read(line)
+	file, strict := shell.Read(line)
 	if file == nil {
-		return nil
+		return []Command{{Words: line, Fatal: true}}
 	}
-	// visit reports whether the commands after the statement in a && list still run every time.
-	var visit func(*syntax.Stmt) bool
-	visit = func(stmt *syntax.Stmt) bool {
+	// visit reports whether the commands after the statement in a && list still run every time. The status of
+	// the last statement is that of the script.
+	var visit func(stmt *syntax.Stmt, last, fatal bool) bool
+	visit = func(stmt *syntax.Stmt, last, fatal bool) bool {
 		switch cmd := stmt.Cmd.(type) {
 		case *syntax.BinaryCmd:
 			if cmd.Op == syntax.Pipe {
 				before := len(all)
-				visit(cmd.X)
-				if visit(cmd.Y); len(all) > before+1 && all[len(all)-1].input == "" { // a filter such as envsubst or tee
+				visit(cmd.X, false, false)
+				if visit(cmd.Y, last, fatal); len(all) > before+1 && all[len(all)-1].input == "" { // a filter such as envsubst or tee
 					all[len(all)-1].input = all[len(all)-2].input
 				}
 				return false
 			}
-			return visit(cmd.X) && cmd.Op == syntax.AndStmt && visit(cmd.Y)
+			and := cmd.Op == syntax.AndStmt
+			decides := and && last || !and && strings.HasPrefix(shell.Source(cmd.Y), "exit 1")
+			return visit(cmd.X, decides, decides) && and && visit(cmd.Y, last, fatal)
 		case *syntax.CallExpr:
 			one := newCommand(cmd, stmt.Redirs)
-			one.source = source
+			one.source, one.Fatal, one.Background = source, fatal && !stmt.Negated, stmt.Background
+			if option := errexit.FindStringSubmatch(strings.Join(one.Words, " ")); option != nil {
+				strict = option[1] == "-"
+			}
 			all = append(all, one)
 			return len(one.Words) == 0 || !stmt.Negated && !slices.Contains([]string{"[", "test", "grep", "ls"}, one.Words[0])
 		}
 		return false
 	}
-	for _, stmt := range file.Stmts {
-		if visit(stmt); exitsEarly(stmt) {
+	for i, stmt := range file.Stmts {
+		last := i == len(file.Stmts)-1 && !stmt.Background
+		visit(stmt, last, last || strict && !stmt.Background)
+		if exitsEarly(stmt) {
 			break
 		}
 	}
 	return all
 }
 
+var errexit = regexp.MustCompile(`^set ([-+])(\w*e|o errexit)`)
+
 // exitsEarly reports whether a statement can end the script with success, as a guard does.
 func exitsEarly(stmt *syntax.Stmt) (exits bool) {
 	syntax.Walk(stmt, func(node syntax.Node) bool {
-		if call, ok := node.(*syntax.CallExpr); ok && len(call.Args) > 0 && call.Args[0].Lit() == "exit" {
-			exits = exits || len(call.Args) == 1 || call.Args[1].Lit() == "0"
+		if call, ok := node.(*syntax.CallExpr); ok && len(call.Args) > 0 && !exits {
+			name, bare := call.Args[0].Lit(), len(call.Args) == 1
+			exits = name == "exit" && (bare || call.Args[1].Lit() == "0") || name == "exec" && !bare
 		}
 		return true
 	})
@@ -97,6 +115,9 @@ func exitsEarly(stmt *syntax.Stmt) (exits bool) {
 
 func newCommand(call *syntax.CallExpr, redirects []*syntax.Redirect) Command {
 	c := Command{Words: shell.Words(call)}
+	if len(c.Words) > 1 && c.Words[0] == "exec" {
+		c.Words = c.Words[1:]
+	}
 	for _, redirect := range redirects {
 		switch toFile := redirect.Op == syntax.RdrOut || redirect.Op == syntax.AppOut; {
 		case redirect.Hdoc != nil:
@@ -116,6 +137,29 @@ func newCommand(call *syntax.CallExpr, redirects []*syntax.Redirect) Command {
 	}
 	return c
 }
+
+// Paths returns the files that a command is known to read and to write. Some may be empty or relative.
+func (c Command) Paths() (reads, writes []string) {
+	reads, writes = []string{shell.ScriptFile(c.Words)}, []string{c.output}
+	last := len(c.Words) - 1
+	if last < 1 {
+		return reads, writes
+	}
+	switch program := path.Base(c.Words[0]); {
+	case slices.Contains([]string{"cp", "mv", "install"}, program) && !slices.Contains(c.Words, "-t"):
+		return c.Words[1:last], append(writes, c.Words[last])
+	case program == "sed" && slices.ContainsFunc(c.Words, inPlace.MatchString):
+		return nil, append(writes, c.Words[last])
+	case slices.Contains([]string{"cat", "sed", ".", "source"}, program):
+		return c.Words[last:], writes
+	case slices.Contains([]string{"touch", "chown", "chmod"}, program),
+		program == "mkdir" && strings.HasPrefix(c.Words[last], "/tmp/"): // another directory may exist
+		return nil, append(writes, c.Words[last])
+	}
+	return reads, writes
+}
+
+var inPlace = regexp.MustCompile(`^(-[Ern]*i|--in-place)`)
 
 // PathInVault returns where Vault's container sees a path of another container; empty if it does not.
 func (p *Pod) PathInVault(c corev1.Container, name string) string {
@@ -167,4 +211,13 @@ func (p *Pod) writerOf(paths []string) (corev1.Container, bool) {
 		}
 	}
 	return corev1.Container{}, false
+}
+
+// WithScripts returns a text followed by the files that it names, also indirectly.
+func WithScripts(text string, files []File) string {
+	i := slices.IndexFunc(files, func(f File) bool { return strings.Contains(text, path.Base(f.Path)) })
+	if i < 0 {
+		return text
+	}
+	return WithScripts(text+"\n"+string(files[i].Data), slices.Concat(files[:i], files[i+1:]))
 }

@@ -66,24 +66,6 @@ func Parse(script string) *syntax.File {
 	return file
 }
 
-// Sequence returns the words of the simple commands that run in order if each succeeds. It omits those in conditions,
-// loops and the background.
-func Sequence(statements []*syntax.Stmt) (commands [][]string) {
-	for _, s := range statements {
-		switch c := s.Cmd.(type) {
-		case *syntax.CallExpr:
-			if len(c.Args) > 0 && !s.Background {
-				commands = append(commands, Words(c))
-			}
-		case *syntax.BinaryCmd:
-			if commands = append(commands, Sequence([]*syntax.Stmt{c.X})...); c.Op == syntax.AndStmt {
-				commands = append(commands, Sequence([]*syntax.Stmt{c.Y})...)
-			}
-		}
-	}
-	return commands
-}
-
 // Source returns a part of a script as it is written, without comments.
 func Source(node syntax.Node) string {
 	var text strings.Builder

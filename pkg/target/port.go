@@ -37,11 +37,9 @@ func portsOf(explicit int, s settings, spec corev1.PodSpec, container string) []
 	for _, name := range []string{"VAULT_ADDR", "BAO_ADDR"} {
 		all = append(all, declaredPort{port: portIn(podspec.LiteralVariable(kube.Container(spec, container), name)), how: "variable " + name + " of the pods"})
 	}
-	for _, c := range spec.Containers {
-		for _, p := range c.Ports {
-			if c.Name == container && slices.Contains(apiPorts, p.Name) {
-				all = append(all, declaredPort{port: int(p.ContainerPort), how: "port " + p.Name + " of the pods"})
-			}
+	for _, p := range kube.Container(spec, container).Ports {
+		if slices.Contains(apiPorts, p.Name) {
+			all = append(all, declaredPort{port: int(p.ContainerPort), how: "port " + p.Name + " of the pods"})
 		}
 	}
 	all = append(all, declaredPort{port: VaultPort, how: "Vault's default"})

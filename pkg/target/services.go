@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -18,6 +19,7 @@ import (
 	"k8s.io/apimachinery/pkg/version"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 )
 
 // findServices determines the role of each Service. If none selects the active pod, the first client Service is used
@@ -37,6 +39,16 @@ func (t *Target) findServices(ctx context.Context, file File, set *appsv1.Statef
 	t.ActiveService = cmp.Or(explicit.Active, active)
 	t.HeadlessService = cmp.Or(explicit.Headless, headless)
 	t.ClientServices = clients
+	pod := podspec.Pod{Container: t.Container, Spec: set.Spec.Template.Spec}
+	forClients := func(p corev1.ServicePort) bool {
+		isAPI := p.Port == VaultPort || podspec.Port(podspec.TargetOf(p), pod.Vault()) == t.Port()
+		return isAPI || !pod.LeadsToSidecar(p, t.Port()) && !otherPurpose.MatchString(p.Name)
+	}
+	for _, s := range list.Items {
+		if s.Name != active && len(t.ClientServices) > 1 && len(s.Spec.Ports) > 0 && !slices.ContainsFunc(s.Spec.Ports, forClients) {
+			t.ClientServices = slices.DeleteFunc(t.ClientServices, func(name string) bool { return name == s.Name })
+		}
+	}
 	if len(explicit.Clients) > 0 {
 		t.ClientServices = slices.Sorted(slices.Values(explicit.Clients))
 	}
@@ -59,6 +71,9 @@ func (t *Target) findServices(ctx context.Context, file File, set *appsv1.Statef
 	}
 	return list.Items, nil
 }
+
+// otherPurpose matches the name of a port that does not serve Vault's clients.
+var otherPurpose = regexp.MustCompile(`metric|export|prom|stats|monitor|cluster|raft`)
 
 // activeLabels are the labels with which Vault and OpenBao mark the active pod.
 var activeLabels = []string{ActiveLabel, "openbao-active"}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
 )
 
 var iso05 = conformance.Check{
@@ -87,7 +88,7 @@ var _ = conformance.Assert(iso05, conformance.Conformance, func(ctx ginkgo.SpecC
 
 var _ = conformance.Lint(iso05, conformance.Static{Body: ofPolicies(staticIngress), Remaining: policiesEnforced, Settings: []string{"ingress"}})
 
-func staticIngress(_ context.Context, r *conformance.Case, s surroundings, template corev1.PodTemplateSpec) error {
+func staticIngress(ctx context.Context, r *conformance.Case, s surroundings, template corev1.PodTemplateSpec) error {
 	policies, err := s.over(template.Labels)
 	if err != nil {
 		return err
@@ -96,6 +97,12 @@ func staticIngress(_ context.Context, r *conformance.Case, s surroundings, templ
 	apiPort, clusterPort := int32(r.Target.Port()), int32(r.Target.ClusterPort(nil))
 	if len(policies) == 0 {
 		return s.unlessNoPolicy(template.Labels, openIngress).Errorf("", "no NetworkPolicy in the manifests restricts ingress to the Vault pods, so every pod can reach ports %d and %d", apiPort, clusterPort)
+	}
+	start := conformance.Observe(nextstart.ReadManifests(ctx, r.Target))
+	for _, client := range start.Neighbors(ctx, r.Target) {
+		if allowed, err := s.canConnect(client.Labels, template.Labels, netip.Addr{}, int32(client.Port), declared(template.Spec)); err == nil && !allowed {
+			r.Warn("%s connects to port %d of the Vault pods, but no NetworkPolicy in the manifests allows that for its labels", client.Object, client.Port)
+		}
 	}
 	var errs []error
 	for _, p := range policies {

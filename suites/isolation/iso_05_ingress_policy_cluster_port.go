@@ -3,6 +3,7 @@ package isolation
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -11,7 +12,6 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 )
@@ -64,26 +64,11 @@ func peerDetail(peer networkingv1.NetworkPolicyPeer) string {
 
 // opens reports whether a rule's ports include a TCP port. An empty list includes all ports.
 func opens(ports []networkingv1.NetworkPolicyPort, port int32, declared []corev1.ContainerPort) bool {
-	if len(ports) == 0 {
-		return true
-	}
-	for _, p := range ports {
-		switch {
-		case p.Protocol != nil && *p.Protocol != corev1.ProtocolTCP:
-			continue
-		case p.Port == nil:
-			return true
-		case p.Port.Type == intstr.String:
-			for _, d := range declared {
-				if d.Name == p.Port.StrVal && d.ContainerPort == port {
-					return true
-				}
-			}
-		case p.Port.IntVal == port, p.EndPort != nil && p.Port.IntVal <= port && port <= *p.EndPort:
-			return true
-		}
-	}
-	return false
+	return len(ports) == 0 || slices.ContainsFunc(ports, func(p networkingv1.NetworkPolicyPort) bool {
+		_, _, numeric := span(p)
+		named := func(d corev1.ContainerPort) bool { return d.Name == p.Port.StrVal && d.ContainerPort == port }
+		return anyPort(corev1.ProtocolTCP, port)(p) && (numeric || slices.ContainsFunc(declared, named))
+	})
 }
 
 // allowsByLabel reports whether a rule's peer selects a pod by its labels.

@@ -98,7 +98,7 @@ var _ = conformance.Assert(iso06, conformance.Conformance, func(ctx ginkgo.SpecC
 		g.Expect(connections).To(reachRequiredEndpoints(r, s.around, rules, s.template.Labels, declared(s.template.Spec)))
 	})
 	if !slices.ContainsFunc(connections, func(f found) bool { return f.to == "DNS" && f.Open }) { // the test pod tries only TCP
-		blocked = errors.Join(blocked, conformance.Observe(s.around.egressRulesOf(s.template.Labels)).checkDNS(r.Target.Namespace, s.template.Spec, traits))
+		blocked = errors.Join(blocked, egressRules(conformance.Observe(s.around.rulesOf(s.template.Labels, networkingv1.PolicyTypeEgress))).checkDNS(r.Target.Namespace, s.template.Spec, traits))
 	}
 	tooOpen := s.around.unlessNoPolicy(s.template.Labels, openEgress)
 	reached := r.Proven(tooOpen.Wrap("", r.Intercept(ctx, func(g Gomega) { g.Expect(connections).To(blockForbiddenEndpoints(s.guard)) })))
@@ -128,7 +128,7 @@ func staticEgress(ctx context.Context, r *conformance.Case, s surroundings, temp
 	} else {
 		open = cause.WithEach(written.internetPorts()...).Wrap("", open)
 	}
-	rules := conformance.Observe(s.egressRulesOf(template.Labels))
+	rules := egressRules(conformance.Observe(s.rulesOf(template.Labels, networkingv1.PolicyTypeEgress)))
 	start := conformance.Observe(nextstart.ReadManifests(ctx, r.Target))
 	return errors.Join(rules.checkDNS(r.Target.Namespace, template.Spec, r.Traits), rules.checkDestinations(r, start, template.Labels), staticPeers(r, s, template), open)
 }
@@ -152,12 +152,12 @@ func staticPeers(r *conformance.Case, s surroundings, template corev1.PodTemplat
 		}
 	}
 	port := int32(r.Target.ClusterPort(nil))
-	meet, err := s.peersCanConnect(template.Labels, netip.Addr{}, port, declared(template.Spec))
+	meet, err := s.canConnect(template.Labels, template.Labels, netip.Addr{}, port, declared(template.Spec))
 	if err == nil && !meet {
 		return blockedClusterPort.Errorf("", "the NetworkPolicies block the Vault pods from reaching port %d of each other, without which standbys can neither follow the active pod nor forward requests to it", port)
 	}
 	if port = int32(r.Target.Port()); err == nil && r.Traits.Storage == "raft" {
-		if meet, err = s.peersCanConnect(template.Labels, netip.Addr{}, port, declared(template.Spec)); err == nil && !meet {
+		if meet, err = s.canConnect(template.Labels, template.Labels, netip.Addr{}, port, declared(template.Spec)); err == nil && !meet {
 			return blockedJoin.Errorf("", "the NetworkPolicies block the Vault pods from reaching port %d of each other, without which a new pod cannot join the Raft cluster", port)
 		}
 	}

@@ -75,5 +75,5 @@ func (s surroundings) writtenOpen(f found, written egress, vault labels.Set, dec
 	if err != nil {
 		return false, fmt.Errorf("parsing the address of %s: %w", f.to, err)
 	}
-	return s.peersCanConnect(vault, at, int32(number), declared)
+	return s.canConnect(vault, vault, at, int32(number), declared)
 }

@@ -55,7 +55,7 @@ func TestPeersCanConnect(t *testing.T) {
 	} {
 		s := surroundings{policies: c.policies, namespace: labels.Set{corev1.LabelMetadataName: "vault"}}
 		for port, want := range map[int32]bool{8200: c.api, 8201: c.raft} {
-			if got, err := s.peersCanConnect(vaultLabels, netip.MustParseAddr("10.244.1.3"), port, nil); err != nil || got != want {
+			if got, err := s.canConnect(vaultLabels, vaultLabels, netip.MustParseAddr("10.244.1.3"), port, nil); err != nil || got != want {
 				t.Errorf("%s: port %d is open between Vault pods: %t (%v), want %t", name, port, got, err, want)
 			}
 		}

@@ -3,7 +3,6 @@ package isolation
 import (
 	"cmp"
 	"errors"
-	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -40,19 +39,6 @@ const openShiftDNSPort = 5353
 // egressRules are the rules of the policies that restrict a pod's egress. The evaluations prove only that traffic is
 // blocked, because the addresses and labels of the destinations are unknown.
 type egressRules []peerRule
-
-// egressRulesOf returns one rule that allows everything if no policy restricts egress.
-func (s surroundings) egressRulesOf(pod labels.Set) (rules egressRules, _ error) {
-	policies, err := s.over(pod)
-	policies = slices.DeleteFunc(policies, func(p networkingv1.NetworkPolicy) bool { return !restricts(p, networkingv1.PolicyTypeEgress) })
-	if len(policies) == 0 {
-		return egressRules{{}}, err
-	}
-	for _, p := range policies {
-		rules = append(rules, peerRules(p, networkingv1.PolicyTypeEgress)...)
-	}
-	return rules, err
-}
 
 // allow reports whether a rule has a matching peer and a matching port.
 func (rules egressRules) allow(peer func(networkingv1.NetworkPolicyPeer) bool, port func(networkingv1.NetworkPolicyPort) bool) bool {
@@ -101,7 +87,7 @@ func (rules egressRules) checkDNS(namespace string, spec corev1.PodSpec, traits 
 // policies of its own, so a blocked one is only a warning.
 func (rules egressRules) checkDestinations(r *conformance.Case, start *nextstart.Start, pod labels.Set) error {
 	config, _ := start.Config().Parse() // a destination that was not seen is not evaluated
-	if proxy, _ := start.Getenv("HTTPS_PROXY", "https_proxy"); proxy != "" || r.Traits.Mesh != "" {
+	if proxy := start.Getenv("HTTPS_PROXY", "https_proxy"); proxy != "" || r.Traits.Mesh != "" {
 		return nil
 	}
 	outside := func(peer networkingv1.NetworkPolicyPeer) bool { return peer.IPBlock != nil }
@@ -115,7 +101,7 @@ func (rules egressRules) checkDestinations(r *conformance.Case, start *nextstart
 		failures = append(failures, blockedAPIServer.Errorf("", "no egress rule of the NetworkPolicies allows the Kubernetes API server (usually TCP port 443 or 6443), so service_registration cannot label the active pod"))
 	}
 	seal, _ := config.Seals.Last()
-	endpoint, _ := start.Getenv("AWS_KMS_ENDPOINT")
+	endpoint := start.Getenv("AWS_KMS_ENDPOINT")
 	if slices.Contains(cloudSeals, r.Traits.Seal) && endpoint == "" && !seal.Has("endpoint") && !rules.allow(outside, anyPort(corev1.ProtocolTCP, httpsPort)) {
 		failures = append(failures, blockedEgress.Of("kms").Errorf("", "no egress rule of the NetworkPolicies allows TCP port 443 outside the cluster, so the %s seal cannot reach its KMS and Vault does not start", r.Traits.Seal))
 	}
@@ -133,12 +119,8 @@ func (rules egressRules) checkDestinations(r *conformance.Case, start *nextstart
 
 // remotePort returns the port in the address of a storage or seal; 0 if it has none or is in the pod.
 func remotePort(b vaulthcl.Block) int32 {
-	address := cmp.Or(b.Attributes["address"], b.Attributes["connection_url"])
-	if !strings.Contains(address, "://") {
-		address = "//" + address
-	}
-	u, err := url.Parse(address)
-	if err != nil || vaulthcl.IsLoopback(u.Hostname()) || u.Hostname() == "HOST_IP" { // a pod can always reach its node
+	u := nextstart.ParseEndpoint(cmp.Or(b.Attributes["address"], b.Attributes["connection_url"]))
+	if u == nil || vaulthcl.IsLoopback(u.Hostname()) || u.Hostname() == "HOST_IP" { // a pod can always reach its node
 		return 0
 	}
 	port, _ := strconv.ParseUint(u.Port(), 10, 16)

@@ -250,13 +250,19 @@ func checkPermissions(account string, reviews []accessReview) error {
 			wrong = append(wrong, cause.Errorf("", "cannot %s, which Vault needs to publish its state", a))
 		}
 	}
+	cause, want := excessivePermissions, "want"
+	if slices.ContainsFunc(reviews, func(a accessReview) bool { return a.allowed && a.Subresource == "token" }) {
+		want = "except for what the Kubernetes secrets engine needs, want"
+		cause.Fix = "If you use the Kubernetes secrets engine, keep its permissions, but bind them only in the namespaces that it serves, " +
+			"or to its own service account (service_account_jwt). Otherwise allow only get and patch on the Vault pods, by name."
+	}
 	for _, reason := range slices.Sorted(maps.Keys(excess)) {
-		wrong = append(wrong, excessivePermissions.Of(digestOf(excess[reason])).With(scopeOf(excess[reason])).Errorf("", "can %s (%s)", grouped(excess[reason]), cmp.Or(reason, "no reason given")))
+		wrong = append(wrong, cause.Of(digestOf(excess[reason])).With(scopeOf(excess[reason])).Errorf("", "can %s (%s)", grouped(excess[reason]), cmp.Or(reason, "no reason given")))
 	}
 	if len(wrong) == 0 {
 		return nil
 	}
-	return fmt.Errorf("Vault's service account %s %w; want only get and patch on the Vault pods, limited by resourceNames (in HashiCorp's chart, set server.serviceAccount.serviceDiscovery.enabled=false and bind your own Role)", account, conformance.Join("; ", wrong...))
+	return fmt.Errorf("Vault's service account %s %w; %s only get and patch on the Vault pods, limited by resourceNames (in HashiCorp's chart, set server.serviceAccount.serviceDiscovery.enabled=false and bind your own Role)", account, conformance.Join("; ", wrong...), want)
 }
 
 // digestOf identifies a set of permissions, so that an acceptance does not cover one that is added later. It ignores the

@@ -14,6 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
@@ -92,10 +93,7 @@ var _ = conformance.Lint(iso08, conformance.Static{
 })
 
 func staticMlock(ctx context.Context, r *conformance.Case) error {
-	start, err := nextstart.ReadManifests(ctx, r.Target)
-	if err != nil {
-		return r.ObservationError(err)
-	}
+	start := conformance.Observe(nextstart.ReadManifests(ctx, r.Target))
 	files, hidden := map[string]string{}, start.Config().Incomplete
 	for _, f := range start.Config().Files {
 		files[f.Name()+".hcl"] = string(f.Data)
@@ -106,7 +104,7 @@ func staticMlock(ctx context.Context, r *conformance.Case) error {
 			hidden = v.Err
 		}
 	}
-	err = setExplicitly(writtenChoice(files, corev1.PodSpec{Containers: []corev1.Container{vault}}, vault.Name).of(r.Traits))
+	err := setExplicitly(writtenChoice(files, corev1.PodSpec{Containers: []corev1.Container{vault}}, vault.Name).of(r.Traits))
 	if err != nil && hidden != nil {
 		return r.Skip("%v", hidden)
 	}
@@ -169,10 +167,8 @@ func writtenChoice(files map[string]string, spec corev1.PodSpec, container strin
 			m.explicit = target.SourceOf(name)
 		}
 	}
-	for _, c := range spec.Containers {
-		if c.Name == container && slices.ContainsFunc(c.Env, func(e corev1.EnvVar) bool { return e.Name == mlockVariable }) {
-			m.known, m.explicit = true, "variable "+mlockVariable
-		}
+	if slices.ContainsFunc(kube.Container(spec, container).Env, func(e corev1.EnvVar) bool { return e.Name == mlockVariable }) {
+		m.known, m.explicit = true, "variable "+mlockVariable
 	}
 	return m
 }

@@ -18,6 +18,10 @@ var keysInLog = conformance.Cause{
 	Fix:     "Send the output of vault operator init only to a key store, or encrypt it with -recovery-pgp-keys or -pgp-keys and -root-token-pgp-key. If the workload has run, rekey Vault and revoke the root token.",
 }
 
+var keysOnVolume = conformance.Cause{
+	ID: "keys-written-to-volume", Risk: conformance.RiskData, Problem: "A workload stores Vault's keys and root token on a volume", Fix: keysInLog.Fix,
+}
+
 // keepScripts remembers the keys of a ConfigMap in Vault's namespace that may initialize Vault.
 func (s *keySearch) keepScripts(c *corev1.ConfigMap) {
 	scripts := map[string][]byte{}
@@ -29,7 +33,7 @@ func (s *keySearch) keepScripts(c *corev1.ConfigMap) {
 	}
 }
 
-// findPrintedKeys records a workload that initializes this Vault and logs the result. The workload of a pod, a ReplicaSet
+// findPrintedKeys records a workload that initializes this Vault and logs or stores the result. The workload of a pod, a ReplicaSet
 // or a scheduled Job has the same command.
 func (s *keySearch) findPrintedKeys(id objectID, controller *metav1.OwnerReference, spec corev1.PodSpec) {
 	if controller != nil && slices.Contains([]string{"StatefulSet", "Deployment", "DaemonSet", "ReplicaSet", "CronJob", "Job"}, controller.Kind) {
@@ -37,11 +41,10 @@ func (s *keySearch) findPrintedKeys(id objectID, controller *metav1.OwnerReferen
 	}
 	pod := podspec.Pod{Namespace: id.namespace, Spec: spec, Contents: s.scripts}
 	for _, c := range slices.Concat(spec.InitContainers, spec.Containers) {
-		command := slices.Concat(c.Command, c.Args)
 		if len(c.Command) == 0 && len(c.Args) > 0 && c.Args[0] == "operator" { // the image's entrypoint runs vault
-			command = slices.Insert(command, 0, "vault")
+			c.Command = []string{"vault"}
 		}
-		text := strings.Join(command, " ")
+		text := podspec.CommandLines(c)
 		scripts, _ := pod.MountedFiles(c)
 		if !storedkeys.MayInitialize(text) && len(scripts) == 0 {
 			continue
@@ -49,10 +52,22 @@ func (s *keySearch) findPrintedKeys(id objectID, controller *metav1.OwnerReferen
 		for _, e := range c.Env {
 			text += " " + e.Value
 		}
-		ours := id.namespace == s.namespace || strings.Contains(text, "."+s.namespace+".svc") || strings.Contains(text, "."+s.namespace+":")
-		if ours && storedkeys.PrintsKeys(command, scripts) {
-			s.printed = append(s.printed, keysInLog.With(c.Name).Errorf(id.kind+" "+id.name,
-				"%s: the command of container %s prints the result of vault operator init, so anyone who can read pod logs or the log store gets Vault's keys and root token", id, c.Name))
+		if id.namespace != s.namespace && !strings.Contains(text, "."+s.namespace+".svc") && !strings.Contains(text, "."+s.namespace+":") {
+			continue
+		}
+		for _, trigger := range podspec.Triggers {
+			printed, files := storedkeys.FollowKeys(trigger.Command(c), scripts)
+			if printed && trigger == podspec.Main || slices.Contains(files, "/proc/1/fd/1") { // a hook has its own output
+				s.printed = append(s.printed, keysInLog.With(c.Name).Errorf(id.kind+" "+id.name,
+					"%s: the %s of container %s prints the result of vault operator init, so anyone who can read pod logs or the log store gets Vault's keys and root token", id, trigger, c.Name))
+			}
+			for _, name := range files {
+				name = pod.Absolute(c, pod.Expand(c, name))
+				if mount, _ := podspec.MountOf(c, name); mount != nil && podspec.VolumeNamed(spec, mount.Name).EmptyDir == nil {
+					s.printed = append(s.printed, keysOnVolume.With(name).Errorf(id.kind+" "+id.name,
+						"%s: the %s of container %s writes the result of vault operator init to %s, so anyone who can read volume %s or its backups gets Vault's keys and root token", id, trigger, c.Name, name, mount.Name))
+				}
+			}
 		}
 	}
 }

@@ -1,7 +1,7 @@
 package isolation
 
 import (
-	"fmt"
+	"cmp"
 	"net/netip"
 	"slices"
 
@@ -39,34 +39,34 @@ func peerRules(p networkingv1.NetworkPolicy, direction networkingv1.PolicyType) 
 	return all
 }
 
-// peersCanConnect reports whether the policy specs allow one Vault pod to connect to a port of another, whose address
-// is at. Both egress and ingress must be allowed.
-func (s surroundings) peersCanConnect(pod labels.Set, at netip.Addr, port int32, declared []corev1.ContainerPort) (bool, error) {
+// rulesOf returns the rules that apply to a pod. If no policy restricts the direction, one rule allows everything.
+func (s surroundings) rulesOf(pod labels.Set, direction networkingv1.PolicyType) (rules []peerRule, _ error) {
 	policies, err := s.over(pod)
-	if err != nil {
-		return false, err
+	policies = slices.DeleteFunc(policies, func(p networkingv1.NetworkPolicy) bool { return !restricts(p, direction) })
+	if len(policies) == 0 {
+		return []peerRule{{}}, err
 	}
-	for _, direction := range []networkingv1.PolicyType{networkingv1.PolicyTypeEgress, networkingv1.PolicyTypeIngress} {
-		limited, allowed := false, false
-		for _, p := range policies {
-			if !restricts(p, direction) {
-				continue
-			}
-			limited = true
-			for _, r := range peerRules(p, direction) {
-				if allowed || !opens(r.ports, port, declared) {
-					continue
-				}
-				if allowed, err = s.anyPeerMatches(r.peers, pod, at); err != nil {
-					return false, fmt.Errorf("reading the peers that NetworkPolicy %s allows for the Vault pods: %w", p.Name, err)
-				}
+	for _, p := range policies {
+		rules = append(rules, peerRules(p, direction)...)
+	}
+	return rules, err
+}
+
+// canConnect reports whether the policy specs allow one pod in Vault's namespace to connect to a port of another, whose
+// address is at. Both egress and ingress must be allowed.
+func (s surroundings) canConnect(from, to labels.Set, at netip.Addr, port int32, declared []corev1.ContainerPort) (bool, error) {
+	allows := func(own, peer labels.Set, direction networkingv1.PolicyType) (allowed bool, err error) {
+		rules, err := s.rulesOf(own, direction)
+		for _, r := range rules {
+			if err == nil && !allowed && opens(r.ports, port, declared) {
+				allowed, err = s.anyPeerMatches(r.peers, peer, at)
 			}
 		}
-		if limited && !allowed {
-			return false, nil
-		}
+		return allowed, err
 	}
-	return true, nil
+	leaves, egressErr := allows(from, to, networkingv1.PolicyTypeEgress)
+	arrives, err := allows(to, from, networkingv1.PolicyTypeIngress)
+	return leaves && arrives, cmp.Or(egressErr, err)
 }
 
 // anyPeerMatches reports whether any of a rule's peers matches a pod in Vault's namespace with these labels and this

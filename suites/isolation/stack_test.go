@@ -46,7 +46,7 @@ func TestTheStackPasses(t *testing.T) {
 		t.Error("the test pod may share a node with a Vault pod")
 	}
 	for _, port := range []int32{8200, 8201} {
-		if meet, err := s.peersCanConnect(template.Labels, netip.MustParseAddr("10.244.1.3"), port, declared(template.Spec)); err != nil || !meet {
+		if meet, err := s.canConnect(template.Labels, template.Labels, netip.MustParseAddr("10.244.1.3"), port, declared(template.Spec)); err != nil || !meet {
 			t.Errorf("the policies keep peers from port %d (%v)", port, err)
 		}
 	}

@@ -2,7 +2,6 @@ package ops
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"strings"
 
@@ -150,18 +149,12 @@ func ofNextStart(check func(context.Context, nextRestart) nextstart.Report) func
 	return func(ctx context.Context, r *conformance.Case) error {
 		return static.OfConfig(func(r *conformance.Case, start *nextstart.Start) error {
 			found := check(ctx, withoutPods(ctx, r, start))
-			for _, warning := range found.Warnings {
-				if !slices.Contains(found.Unverified, warning) {
-					r.Warn("%s", warning)
-				}
-			}
-			var defects []error
-			for _, d := range found.Defects {
-				if d.Topic != nextstart.ServiceAccount && d.Topic != nextstart.Volumes { // they may be created elsewhere
-					defects = append(defects, d.Err())
-				}
-			}
-			return errors.Join(defects...)
+			found.Gaps = nil
+			found.Warnings = slices.DeleteFunc(found.Warnings, func(w string) bool { return slices.Contains(found.Unverified, w) })
+			found.Defects = slices.DeleteFunc(found.Defects, func(d nextstart.Defect) bool {
+				return d.Topic == nextstart.ServiceAccount || d.Topic == nextstart.Volumes // they may be created elsewhere
+			})
+			return static.Record(r, found)
 		})(ctx, r)
 	}
 }

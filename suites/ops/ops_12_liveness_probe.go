@@ -19,9 +19,9 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
-	"github.com/vaultproof/vaultproof/suites/internal/podports"
 	"github.com/vaultproof/vaultproof/suites/internal/static"
 )
 
@@ -66,12 +66,16 @@ var _ = conformance.Lint(ops12, conformance.Static{
 // checkDeclaredProbes also warns about a short time for the start: Vault opens Raft's database before it listens.
 func checkDeclaredProbes(ctx context.Context, r *conformance.Case) (failure, hidden error) {
 	failure, hidden = checkProbes(ctx, r)
-	vault := kube.Container(conformance.Observe(r.Target.Template(ctx)).Spec, r.Target.Container)
+	start := conformance.Observe(nextstart.ReadManifests(ctx, r.Target))
+	if failure == nil {
+		failure = static.Record(r, start.CheckClients(ctx, r.Target, r.Traits, start.OwnClients(podspec.Startup, podspec.Readiness, podspec.Liveness)))
+	}
+	vault := start.Vault()
 	kind, p := "startup", vault.StartupProbe
 	if p == nil {
 		kind, p = "liveness", vault.LivenessProbe
 	}
-	if to, connects := destinationOf(p, vault); failure == nil && connects && r.Traits.Raft() && podports.Resolve(to.port, vault) == r.Target.Port() {
+	if to, connects := destinationOf(p, vault); failure == nil && connects && r.Traits.Raft() && podspec.Port(to.port, vault) == r.Target.Port() {
 		if seconds := int64(p.InitialDelaySeconds) + int64(cmp.Or(p.PeriodSeconds, 10))*int64(cmp.Or(p.FailureThreshold, 3)); seconds < 60 {
 			r.Warn("the %s probe allows %d s for the start, so Vault is killed at each start once its Raft database has grown and takes longer to open: allow several minutes with a startupProbe or initialDelaySeconds", kind, seconds)
 		}
@@ -81,15 +85,14 @@ func checkDeclaredProbes(ctx context.Context, r *conformance.Case) (failure, hid
 
 func checkProbes(ctx context.Context, r *conformance.Case) (failure, hidden error) {
 	template := conformance.Observe(r.Target.Template(ctx))
-	for _, c := range template.Spec.Containers {
-		if c.Name == r.Target.Container {
-			tolerates := func(kind string, probe *corev1.Probe) error {
-				return r.Proven(r.Intercept(ctx, func(g Gomega) { g.Expect(probe).To(tolerateEveryState(kind, r.Traits)) }))
-			}
-			states := errors.Join(tolerates("liveness", c.LivenessProbe), tolerates("startup", c.StartupProbe))
-			failure, hidden = probeAddresses(ctx, r, c)
-			return errors.Join(states, r.Proven(failure), r.Proven(standbysBlockStart(ctx, r, c.ReadinessProbe))), hidden
+	c := kube.Container(template.Spec, r.Target.Container)
+	if c.Name != "" {
+		tolerates := func(kind string, probe *corev1.Probe) error {
+			return r.Proven(r.Intercept(ctx, func(g Gomega) { g.Expect(probe).To(tolerateEveryState(kind, r.Traits)) }))
 		}
+		states := errors.Join(tolerates("liveness", c.LivenessProbe), tolerates("startup", c.StartupProbe))
+		failure, hidden = probeAddresses(ctx, r, c)
+		return errors.Join(states, r.Proven(failure), r.Proven(standbysBlockStart(ctx, r, c.ReadinessProbe))), hidden
 	}
 	return r.Inconclusive("StatefulSet %s no longer has a container named %s", r.Target.StatefulSet, r.Target.Container), nil
 }

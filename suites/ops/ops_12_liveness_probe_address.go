@@ -7,13 +7,13 @@ import (
 	"fmt"
 	"net/url"
 	"regexp"
-	"strconv"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
 	"github.com/vaultproof/vaultproof/suites/internal/podports"
@@ -38,7 +38,7 @@ func probeAddresses(ctx context.Context, r *conformance.Case, vault corev1.Conta
 		if !connects {
 			continue
 		}
-		cause, port := probeMissesVault.Of(to.port.String()), podports.Resolve(to.port, vault)
+		cause, port := probeMissesVault.Of(to.port.String()), podspec.Port(to.port, vault)
 		if port == 0 {
 			if p.effect = "no pod becomes Ready"; p.field == "livenessProbe" { // the kubelet discards the result of a probe that it cannot run
 				p.effect, cause.Risk = "the kubelet never runs it", conformance.RiskSafeguard
@@ -53,7 +53,11 @@ func probeAddresses(ctx context.Context, r *conformance.Case, vault corev1.Conta
 		problem := ""
 		switch l, found := ports.Listener(port, to.local || r.Traits.Mesh != ""); {
 		case found:
-			problem = to.rejectedBy(l)
+			// The kubelet connects from the node, which the PROXY protocol may authorize.
+			client := nextstart.Client{TLS: to.scheme == "https", Local: true, Anonymous: !to.local}
+			if err := start.Rejects(nextstart.Cluster{}, r.Traits, l, client); err != nil && to.scheme != "" {
+				problem = "fails: " + err.Error()
+			}
 		case ports.Use(port) == podports.Unknown:
 			hidden = ports.Hidden
 		case ports.Use(port) == podports.Undeclared:
@@ -92,10 +96,8 @@ func destinationOf(p *corev1.Probe, c corev1.Container) (probeDestination, bool)
 		return probeDestination{port: p.TCPSocket.Port}, p.TCPSocket.Host == ""
 	case p.Exec != nil && plainStatus(p.Exec.Command):
 		command, address := strings.Join(p.Exec.Command, " "), ""
-		for _, e := range c.Env {
-			if (e.Name == "VAULT_ADDR" && address == "" || e.Name == "BAO_ADDR") && !strings.Contains(command, "_ADDR") {
-				address = e.Value
-			}
+		if !strings.Contains(command, "_ADDR") {
+			address = cmp.Or(podspec.LiteralVariable(c, "BAO_ADDR"), podspec.LiteralVariable(c, "VAULT_ADDR"))
 		}
 		if flag := addressFlag.FindStringSubmatch(command); flag != nil {
 			address = flag[1]
@@ -105,19 +107,4 @@ func destinationOf(p *corev1.Probe, c corev1.Container) (probeDestination, bool)
 		}
 	}
 	return probeDestination{}, false
-}
-
-// rejectedBy returns why a listener does not serve the probe, or "".
-func (d probeDestination) rejectedBy(l vaulthcl.Listener) string {
-	_, placeholder := strconv.ParseBool(cmp.Or(l.Attributes["tls_disable"], "false"))
-	switch {
-	case d.scheme == "" || placeholder != nil:
-	case d.scheme == "https" && l.Plaintext:
-		return fmt.Sprintf("uses the scheme HTTPS, but the listener on port %d has TLS disabled", l.Port)
-	case d.scheme == "http" && !l.Plaintext:
-		return fmt.Sprintf("uses the scheme HTTP, but the listener on port %d requires TLS", l.Port)
-	case !d.local && !l.Plaintext && l.Enabled("tls_require_and_verify_client_cert"):
-		return fmt.Sprintf("presents no client certificate, but the listener on port %d requires one", l.Port)
-	}
-	return ""
 }

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"net/url"
-	"regexp"
 	"strings"
 
 	"github.com/onsi/ginkgo/v2"
@@ -15,6 +15,8 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
+	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
 )
 
 var ops17 = conformance.Check{
@@ -54,7 +56,7 @@ func restartWithValidAddresses(spec corev1.PodSpec, container string) OmegaMatch
 			for _, name := range addressVariables {
 				if value, set := known[name]; set {
 					if err := isAddress(value); err != nil {
-						defects = append(defects, invalidAddress.Of(name).With(declaredValue(spec, container, name)).Errorf("", "pod %s will next start with %s=%s, %w", pods[i].Name, name, value, err))
+						defects = append(defects, invalidAddress.Of(name).With(cmp.Or(podspec.LiteralVariable(kube.Container(spec, container), name), "valueFrom")).Errorf("", "pod %s will next start with %s=%s, %w", pods[i].Name, name, value, err))
 					}
 				}
 			}
@@ -63,59 +65,18 @@ func restartWithValidAddresses(spec corev1.PodSpec, container string) OmegaMatch
 	})
 }
 
-// reference matches a $(NAME) reference to an earlier variable, and the escape $$.
-var reference = regexp.MustCompile(`\$\$|\$\(([-._a-zA-Z][-._a-zA-Z0-9]*)\)`)
-
 // variables expands a container's environment for one pod as the kubelet does. It omits values that come from a
 // Secret or a ConfigMap, and values that refer to them.
 func variables(spec corev1.PodSpec, container string, pod *corev1.Pod) map[string]string {
-	known, hidden := map[string]string{}, map[string]bool{}
 	c := kube.Container(spec, container)
-	for _, e := range c.Env {
-		value, seen := e.Value, true
-		if e.ValueFrom != nil {
-			value, seen = fieldOf(pod, e.ValueFrom.FieldRef)
-		}
-		value = reference.ReplaceAllStringFunc(value, func(match string) string {
-			name := strings.TrimSuffix(strings.TrimPrefix(match, "$("), ")")
-			set, is := known[name]
-			switch {
-			case match == "$$":
-				return "$"
-			case hidden[name], len(c.EnvFrom) > 0 && !is:
-				seen = false
-			case is:
-				return set
-			}
-			return match
-		})
-		delete(known, e.Name)
-		if hidden[e.Name] = !seen; seen {
-			known[e.Name] = value
-		}
-	}
+	known := nextstart.ExpandVariables(c.Env, map[string]string{
+		"metadata.name": pod.Name, "metadata.namespace": pod.Namespace, "spec.nodeName": pod.Spec.NodeName,
+		"status.podIP": pod.Status.PodIP, "status.hostIP": pod.Status.HostIP,
+	})
+	maps.DeleteFunc(known, func(_, value string) bool {
+		return strings.Contains(value, nextstart.Unresolved) || len(c.EnvFrom) > 0 && strings.Contains(value, "$(")
+	})
 	return known
-}
-
-// fieldOf returns the value of a downward API field, or false if the field is unsupported or unset.
-func fieldOf(pod *corev1.Pod, field *corev1.ObjectFieldSelector) (string, bool) {
-	if field == nil {
-		return "", false
-	}
-	switch field.FieldPath {
-	case "metadata.name":
-		return pod.Name, true
-	case "metadata.namespace":
-		return pod.Namespace, true
-	case "spec.nodeName":
-		return pod.Spec.NodeName, true
-	case "status.podIP":
-		return pod.Status.PodIP, pod.Status.PodIP != ""
-	case "status.hostIP":
-		return pod.Status.HostIP, pod.Status.HostIP != ""
-	default:
-		return "", false
-	}
 }
 
 // isAddress validates an advertised URL. The error is a clause that follows the value in the message.
@@ -123,7 +84,7 @@ func isAddress(value string) error {
 	if value == "" || strings.Contains(value, "{{") || strings.Contains(value, "${") {
 		return nil // not set, or filled in by Vault or an entry point
 	}
-	if rest := reference.FindString(value); rest != "" {
+	if rest := nextstart.VariableReference.FindString(value); rest != "" {
 		return fmt.Errorf("in which %s is not expanded: define that variable before this one", rest)
 	}
 	u, err := url.Parse(value)
@@ -151,14 +112,4 @@ func hostOf(value string) string {
 	}
 	host, _, _ := strings.Cut(rest, "/")
 	return host
-}
-
-// declaredValue returns a variable as it is in the template, which is the same for every pod.
-func declaredValue(spec corev1.PodSpec, container, name string) (value string) {
-	for _, e := range kube.Container(spec, container).Env {
-		if e.Name == name {
-			value = cmp.Or(e.Value, "valueFrom")
-		}
-	}
-	return value
 }

@@ -15,7 +15,9 @@ import (
 	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
 	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
@@ -72,14 +74,7 @@ var _ = conformance.Lint(ops18, conformance.Static{
 })
 
 func staticConfig(ctx context.Context, r *conformance.Case) error {
-	start, err := nextstart.ReadManifests(ctx, r.Target)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	files, err := r.Target.ConfigFiles(ctx)
-	if err != nil {
-		return r.ObservationError(err)
-	}
+	start, files := conformance.Observe(nextstart.ReadManifests(ctx, r.Target)), conformance.Observe(r.Target.ConfigFiles(ctx))
 	maps.DeleteFunc(files, func(name, text string) bool { return !startsWith(name, text) })
 	strict := start.RejectsDuplicates(r.Traits.Product, r.Traits.Version)
 	if err := checkSyntax(r, start, files, strict); err != nil {
@@ -92,7 +87,7 @@ func staticConfig(ctx context.Context, r *conformance.Case) error {
 
 // startsWith reports whether Vault loads a file of target.ConfigFiles at startup. ConfigMaps may contain other files.
 func startsWith(name, text string) bool {
-	return !strings.HasPrefix(target.SourceOf(name), "ConfigMap ") || nextstart.IsServers(name, text)
+	return !strings.HasPrefix(target.SourceOf(name), "ConfigMap ") || podspec.HasConfigExtension(name) && vaulthcl.IsServerConfig(text)
 }
 
 // runningRelease returns the product and the version of the first pod that reports one. The version is empty if none does.

@@ -36,7 +36,7 @@ var _ = conformance.Assert(ops21, conformance.Conformance, func(ctx ginkgo.SpecC
 var _ = conformance.Lint(ops21, conformance.Static{
 	Body: func(ctx context.Context, r *conformance.Case) error {
 		start := conformance.Observe(nextstart.ReadManifests(ctx, r.Target))
-		byJob := static.Record(r, start.CheckJobs(conformance.Observe(nextstart.ReadJobs(ctx, r.Target))))
+		byJob := static.Record(r, start.CheckJobs(ctx, r.Target))
 		return errors.Join(dataSurvives(ctx, r, nextstart.ReadManifests), byJob)
 	},
 

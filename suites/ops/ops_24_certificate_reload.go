@@ -40,9 +40,8 @@ var _ = conformance.Assert(ops24, conformance.Conformance, func(ctx ginkgo.SpecC
 var _ = conformance.Lint(ops24, conformance.Static{
 	Remaining: "the certificates that the pods serve",
 	Body: func(ctx context.Context, r *conformance.Case) error {
-		jobs := conformance.Observe(nextstart.ReadJobs(ctx, r.Target))
 		return ofNextStart(func(_ context.Context, next nextRestart) nextstart.Report {
-			return next.CheckRenewal(next.cluster, jobs)
+			return next.CheckRenewal(ctx, r.Target, next.cluster)
 		})(ctx, r)
 	},
 })

@@ -95,8 +95,7 @@ func checkCycles(ctx context.Context, r *conformance.Case) error {
 	if len(config.Seals) != 1 || seal.Type == "" {
 		return nil
 	}
-	fallback, _ := start.Getenv("VAULT_ADDR")
-	u, err := url.Parse(cmp.Or(seal.Attributes["address"], fallback))
+	u, err := url.Parse(cmp.Or(seal.Attributes["address"], start.Getenv("VAULT_ADDR")))
 	if err != nil {
 		return nil
 	}

@@ -1,16 +1,11 @@
 package routing
 
 import (
-	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
-	"path"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 
@@ -18,11 +13,11 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/ingress"
 	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
 	"github.com/vaultproof/vaultproof/suites/internal/podports"
@@ -52,13 +47,6 @@ var (
 	}
 )
 
-func targetOf(p corev1.ServicePort) intstr.IntOrString {
-	if p.TargetPort.IntVal == 0 && p.TargetPort.StrVal == "" {
-		return intstr.FromInt32(p.Port)
-	}
-	return p.TargetPort
-}
-
 // leadToAPIPort reports the client Services that have no port for Vault's API, and one on which nothing serves clients.
 // hidden explains why a port could not be evaluated.
 func leadToAPIPort(ctx context.Context, r *conformance.Case, services []corev1.Service, spec corev1.PodSpec) (failure, hidden error) {
@@ -72,14 +60,14 @@ func leadToAPIPort(ctx context.Context, r *conformance.Case, services []corev1.S
 		// Clients of a headless Service connect to the pods, whatever its ports are.
 		if !slices.Contains(r.Target.ClientServices, s.Name) || s.Spec.ClusterIP == corev1.ClusterIPNone || len(s.Spec.Selector) == 0 ||
 			slices.ContainsFunc(s.Spec.Ports, func(p corev1.ServicePort) bool {
-				return isTCP(p) && podports.Resolve(targetOf(p), containers...) == r.Target.Port()
+				return isTCP(p) && podspec.Port(podspec.TargetOf(p), containers...) == r.Target.Port()
 			}) {
 			continue
 		}
 		problem, serves := "", false
 		for _, p := range s.Spec.Ports {
-			to := targetOf(p)
-			switch port := podports.Resolve(to, containers...); {
+			to := podspec.TargetOf(p)
+			switch port := podspec.Port(to, containers...); {
 			case !isTCP(p):
 				if port == r.Target.Port() {
 					problem = fmt.Sprintf("port %d has the protocol %s instead of TCP", p.Port, p.Protocol)
@@ -147,7 +135,7 @@ func declaredRouting(ctx context.Context, t *target.Target) error {
 			// A pod is an endpoint of a named port only if it declares that name.
 			if d.Name != t.Deployment && (d.Spec.Replicas == nil || *d.Spec.Replicas > 0) && kube.ServiceSelects(&s, d.Spec.Template.Labels) &&
 				slices.ContainsFunc(s.Spec.Ports, func(p corev1.ServicePort) bool {
-					return podports.Resolve(targetOf(p), d.Spec.Template.Spec.Containers...) == t.Port()
+					return podspec.Port(podspec.TargetOf(p), d.Spec.Template.Spec.Containers...) == t.Port()
 				}) {
 				failures = append(failures, selectsOtherPods.Of(d.Name).Errorf("Service "+s.Name, "the selector of Service %s also matches the pods of Deployment %s, so some requests for Vault go to them", s.Name, d.Name))
 			}
@@ -187,49 +175,21 @@ func missingBackendPort(in networkingv1.Ingress, s corev1.Service) string {
 	return ""
 }
 
-const clientResources = "apps/deployments apps/daemonsets apps/statefulsets batch/jobs batch/cronjobs " +
-	"external-secrets.io/secretstores external-secrets.io/clustersecretstores secrets.hashicorp.com/vaultconnections " +
-	"secrets-store.csi.x-k8s.io/secretproviderclasses cert-manager.io/issuers cert-manager.io/clusterissuers"
-
-var (
-	// clientAddress matches the variables and the fields with Vault's address in JSON, with its scheme, host and port.
-	clientAddress = regexp.MustCompile(`(?:(?:VAULT|BAO)_ADDR","value|"(?:server|address|vaultAddress|vault.hashicorp.com/service))":"(https?)://([\w.-]+)(?::(\d+))?[/"]`)
-	otherAddress  = regexp.MustCompile(`-address[= "]|_ADDR=`)
-	otherName     = regexp.MustCompile(`(?i)skip[_-]?(tls)?verify|server[_-]?name`)
-)
-
 // declaredClients follows the routes and the clients in the manifests to Vault's listener.
 func declaredClients(ctx context.Context, r *conformance.Case) error {
 	t, start := r.Target, conformance.Observe(nextstart.ReadManifests(ctx, r.Target))
-	var found nextstart.Report
-	cluster := nextstart.NewCluster(ctx, t.Client, t.Namespace)
-	hasPolicy := len(static.List[struct{}](ctx, r, "gateway.networking.k8s.io", "backendtlspolicies")) > 0
+	clients := append(start.OtherClients(ctx, t), start.OwnClients(podspec.Main, podspec.PostStart, podspec.PreStop)...)
+	hasPolicy := len(nextstart.List[struct{}](ctx, r.Target.Client, "gateway.networking.k8s.io", "", "backendtlspolicies")) > 0
 	for _, d := range conformance.Observe(ingress.ToAnyPod(ctx, t)).Doors {
 		if t.Plaintext && d.Passthrough && !d.Certain && d.Parent == "" {
 			continue // an unknown controller may ignore the annotation, and TLS-05 reports this route
 		}
-		start.CheckClient(&found, cluster, r.Traits, nextstart.Client{
-			Object: d.Object, Host: d.Name(), Verifies: d.Passthrough && d.Host != "", Certain: d.Certain,
-			TLS: d.BackendTLS || hasPolicy && d.AnyDepth, // only Gateway API routes match any depth
-		})
-	}
-	for resource := range strings.FieldsSeq(clientResources) {
-		for _, text := range static.List[json.RawMessage](ctx, r, path.Dir(resource), path.Base(resource)) {
-			var o metav1.PartialObjectMetadata
-			conformance.Prepare(json.Unmarshal(text, &o))
-			local := o.Namespace == t.Namespace
-			for _, m := range clientAddress.FindAllStringSubmatch(string(text), -1) {
-				// OPS-38 and the probes' checks evaluate Vault's own pods. A short name resolves in the client's namespace.
-				if local && o.Name == t.StatefulSet+t.Deployment && strings.HasPrefix(resource, "apps/") || !local && !strings.Contains(m[2]+".", "."+t.Namespace+".") {
-					continue
-				}
-				port, _ := strconv.Atoi(cmp.Or(m[3], map[string]string{"http": "80", "https": "443"}[m[1]]))
-				start.CheckClient(&found, cluster, r.Traits, nextstart.Client{
-					Object: o.Kind + " " + o.Namespace + "/" + o.Name, Host: m[2], Port: port,
-					TLS: m[1] == "https", Verifies: !otherName.Match(text), Certain: !otherAddress.Match(text),
-				})
-			}
+		// Only Gateway API routes match any depth.
+		route := nextstart.Client{Object: d.Object, Certain: d.Certain, Exact: true, TLS: d.BackendTLS || hasPolicy && d.AnyDepth}
+		if d.Passthrough {
+			route.ServerName = d.Name()
 		}
+		clients = append(clients, route)
 	}
-	return static.Record(r, found)
+	return static.Record(r, start.CheckClients(ctx, t, r.Traits, clients))
 }

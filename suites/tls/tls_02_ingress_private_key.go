@@ -89,7 +89,12 @@ func namesNoSecret(d ingress.Door) error {
 	if !d.Passthrough {
 		cause = tlsTerminated // it needs the key for that
 	}
-	return onRoute(cause, d).Errorf(d.Object, "%s references Secret %s for host %q, so its controller loads a private key for Vault's public hostname; remove the TLS section, because TLS must terminate in the Vault pod", d.Object, d.Secrets[0], d.Host)
+	advice := "remove the TLS section, because TLS must terminate in the Vault pod"
+	if d.Issues {
+		advice = "cert-manager renews that Secret only because of the TLS section, so replace the section by a Certificate with the same secretName"
+		cause.Fix = "First request the Secret with a cert-manager Certificate, so that it is still renewed. Then pass TLS through to Vault, without a Secret in the Ingress."
+	}
+	return onRoute(cause, d).Errorf(d.Object, "%s references Secret %s for host %q, so its controller loads a private key for Vault's public hostname; %s", d.Object, d.Secrets[0], d.Host, advice)
 }
 
 // unlessPlaintext makes a route's key a consequence of TLS-05 if Vault has no TLS, because the route then needs that key.

@@ -10,13 +10,12 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/ingress"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
-	"github.com/vaultproof/vaultproof/suites/internal/podports"
 )
 
 // plainExposed is accepted separately from the listener, because plain HTTP inside the cluster is the smaller risk.
@@ -44,7 +43,7 @@ func withExposure(ctx context.Context, r *conformance.Case, failure error) error
 	errs := []error{failure}
 	for _, s := range ways.Services {
 		for _, p := range s.Spec.Ports {
-			port := podports.Resolve(cmp.Or(p.TargetPort, intstr.FromInt32(p.Port)), start.Spec.Containers...)
+			port := podspec.Port(podspec.TargetOf(p), start.Spec.Containers...)
 			if how := exposureOf(s); how != "" && isPlain(port) {
 				errs = append(errs, plainExposed.With(fmt.Sprint(port, " ", how)).Errorf("Service "+s.Name,
 					"Service %s (%s) publishes Vault's plain HTTP port %d outside the cluster", s.Name, how, port))

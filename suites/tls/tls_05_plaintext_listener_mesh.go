@@ -18,7 +18,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/suites/internal/static"
+	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
 )
 
 // proxied is the result of a request through the API server. An error can be evidence of a rejection.
@@ -88,9 +88,9 @@ func staticMesh(ctx context.Context, r *conformance.Case) error {
 	if name := bypassAnnotations[mesh]; slices.Contains(strings.Fields(strings.ReplaceAll(pod.Annotations[name], ",", " ")), port) {
 		return cause.Errorf("", "the pods have the annotation %s, "+exposed, name, mesh, port)
 	}
-	mode, policy := istioMode(static.List[peerAuthentication](ctx, r, istioSecurity, "peerauthentications"), pod.ObjectMeta, port)
+	mode, policy := istioMode(nextstart.List[peerAuthentication](ctx, r.Target.Client, istioSecurity, "", "peerauthentications"), pod.ObjectMeta, port)
 	// An AuthorizationPolicy can reject the clients that have no certificate.
-	permissive := mode == "PERMISSIVE" && len(static.List[struct{}](ctx, r, istioSecurity, "authorizationpolicies")) == 0
+	permissive := mode == "PERMISSIVE" && len(nextstart.List[struct{}](ctx, r.Target.Client, istioSecurity, "", "authorizationpolicies")) == 0
 	if mesh == "istio" && (mode == "DISABLE" || permissive) {
 		return cause.Errorf("", "PeerAuthentication %s has the mode %s, "+exposed, policy, mode, mesh, port)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/ingress"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
 )
 
 // podInfo is the information that a pod provides without authentication.
@@ -155,13 +156,7 @@ func publicHosts(doors []ingress.Door) []string {
 func localNames(spec corev1.PodSpec, vault string) []string {
 	var names []string
 	for _, c := range slices.Concat(spec.InitContainers, spec.Containers) {
-		values := map[string]string{}
-		for _, e := range c.Env {
-			values[e.Name] = e.Value
-			if e.ValueFrom != nil {
-				values[e.Name] = "$(" + e.Name + ")"
-			}
-		}
+		values := nextstart.ExpandVariables(c.Env, nil)
 		// OpenBao prefers its own variables and falls back to Vault's.
 		address := cmp.Or(values["BAO_ADDR"], values["VAULT_ADDR"])
 		if address == "" && c.Name == vault {

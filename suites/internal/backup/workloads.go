@@ -2,7 +2,6 @@ package backup
 
 import (
 	"context"
-	"maps"
 	"path"
 	"regexp"
 	"slices"
@@ -56,7 +55,7 @@ var (
 type workload struct {
 	namespace, name string
 	spec            corev1.PodSpec
-	// commands includes the scripts that they run. settings has the variables as NAME=value, and other mounted files.
+	// commands includes the scripts that they run. settings has the variables as NAME=value, and the mounted files.
 	commands, settings string
 }
 
@@ -101,27 +100,15 @@ func (w *workload) load(ctx context.Context, client kubernetes.Interface, vaultN
 			}
 		}
 	}
-	files := map[string]string{}
+	var files []podspec.File
 	for _, volume := range w.spec.Volumes {
 		mounted, _ := pod.VolumeFiles(volume)
 		for _, f := range mounted {
-			files[f.Key] = string(f.Data)
+			files, settings = append(files, f), append(settings, string(f.Data))
 		}
 	}
 	// Workloads often share one ConfigMap of scripts, so only a script that a command names counts as run.
-	for called := strings.Join(commands, "\n"); ; called = strings.Join(commands, "\n") {
-		before := len(files)
-		for _, name := range slices.Sorted(maps.Keys(files)) {
-			if strings.Contains(called, name) {
-				commands = append(commands, files[name])
-				delete(files, name)
-			}
-		}
-		if len(files) == before {
-			break
-		}
-	}
-	settings = slices.AppendSeq(settings, maps.Values(files))
+	commands = []string{podspec.WithScripts(strings.Join(commands, "\n"), files)}
 	return err
 }
 

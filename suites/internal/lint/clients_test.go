@@ -19,7 +19,7 @@ func TestRemovedBackendProtocolFailsDespiteAcceptedTermination(t *testing.T) {
 		t.Fatalf("the base fails:%s", describe(result.Findings))
 	}
 	result := run(t, edited(t, withIngress("nginx", "")...), opts)
-	wantMessage(t, result, Error, "ACT-03", "Ingress vault/vault: it connects with plain HTTP")
+	wantMessage(t, result, Error, "ACT-03", "Ingress vault/vault: it connects with the scheme HTTP,")
 	wantNote(t, result, "1 introduced by this change")
 }
 
@@ -56,7 +56,7 @@ func TestClientsAndRoutesThatCannotConnect(t *testing.T) {
 		"HTTPRoute":                 {withObjects(httpRoute), "warning uses TLS"},
 		"HTTPRoute with policy":     {edits: and(withObjects(httpRoute), customRoute("gateway.networking.k8s.io", "BackendTLSPolicy", ""))},
 		"working client":            {edits: and(certificate, job("https://vault-active:8200", ""))},
-		"wrong scheme":              {job("http://vault-0.vault-internal:8200", ""), "error Job vault/setup: it connects with plain HTTP"},
+		"wrong scheme":              {job("http://vault-0.vault-internal:8200", ""), "error Job vault/setup: it connects with the scheme HTTP,"},
 		"address in the command":    {job("http://vault-active:8200", ", args: [status, -address=https://vault-active:8200]"), "warning uses TLS"},
 		"wrong port":                {store("web", "https://vault-active.vault.svc"), "error has no port 443"},
 		"absent Service":            {store("web", "https://vault.vault.svc:8200"), "warning does not exist"},

@@ -56,7 +56,7 @@ service_registration "kubernetes" {}
 }
 
 func withCertificate(names string) []string {
-	return []string{"", "{apiVersion: cert-manager.io/v1, kind: Certificate, metadata: {name: server}, spec: {secretName: vault-tls, commonName: vault.example.com, dnsNames: [" + names + "]}}"}
+	return []string{"", "{apiVersion: cert-manager.io/v1, kind: Certificate, metadata: {name: server}, spec: {secretName: vault-tls, commonName: vault.example.com, ipAddresses: [127.0.0.1], dnsNames: [" + names + "]}}"}
 }
 
 func fieldEnv(name, field string) []string {
@@ -146,7 +146,7 @@ func TestConfigurationDefects(t *testing.T) {
 			"OPS-26", "Certificate server does not request the name other.example.com", ""},
 		"another serviceName":                 {[]string{"serviceName: vault-internal", "serviceName: vault"}, "OPS-11", "pods have DNS names only in Service vault,", ""},
 		"only non-voters join":                {[]string{raftPath, raftPath + "\n      retry_join_as_non_voter = true"}, "OPS-26", "the only voter", ""},
-		"a join without a client certificate": {addListener("tls_require_and_verify_client_cert = true"), "OPS-26", "no leader_client_cert_file", "retry_join"},
+		"a join without a client certificate": {addListener("tls_require_and_verify_client_cert = true"), "OPS-26", "set leader_client_cert_file", "retry_join"},
 
 		"a script writes a plaintext listener":  {scripted(persistent + "listener \"tcp\" { address = \"0.0.0.0:8300\", tls_disable = true }\nEND"), "TLS-05", "the command of container prepare, file /vault/config/vault.hcl sets tls_disable", ""},
 		"a script appends a plaintext listener": {scripted(persistent + "END\necho 'listener \"tcp\" { address = \":8300\", tls_disable = 1 }' >>/out/vault.hcl"), "TLS-05", "tls_disable", ""},
@@ -191,7 +191,8 @@ func TestSoundConfigurations(t *testing.T) {
 		"a key from another Secret":        and(withSeal(`seal "azurekeyvault" {}`), []string{firstEnv, "          envFrom: [{secretRef: {name: azure}}]\n" + firstEnv}),
 		"a key from a custom image":        and(withSeal(`seal "azurekeyvault" {}`), []string{"hashicorp/vault:", "example.com/our-vault:"}),
 		"a credential from a Secret":       addEnv("{name: AWS_SECRET_ACCESS_KEY, valueFrom: {secretKeyRef: {name: aws, key: secret}}}"),
-		"placeholders for credentials":     withSeal(`seal "awskms" { secret_key = "${SECRET}", session_token = "AWS_TOKEN", token = "<path:kv/data/aws#token>" }`),
+		"placeholders for credentials": append(withShell(`sed "s|\${SECRET}|$S|" /vault/config/vault.hcl >/tmp/a.hcl; exec vault server -config=/tmp/a.hcl`),
+			withSeal(`seal "awskms" { secret_key = "${SECRET}", session_token = "AWS_TOKEN", access_key = "<path:kv/data/aws#id>" }`)...),
 		"transit through a local proxy":    withTransit(`address = "http://127.0.0.1:8100"`),
 		"transit with a CA":                withTransit(`address = "https://kms.example.com", tls_ca_cert = "/vault/tls/ca.crt", tls_skip_verify = "false"`),
 		"mlock with the capability":        {mlock, "disable_mlock = false", "drop: [ALL]", "drop: [ALL], add: [IPC_LOCK]"},

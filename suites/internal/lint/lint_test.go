@@ -94,7 +94,8 @@ func addEnv(item string) []string {
 }
 
 func withoutTLS() []string {
-	return append(addListener("tls_disable = true"), "https://vault-0.vault-internal", "http://vault-internal")
+	return slices.Concat(addListener("tls_disable = true"), []string{"https://vault-0.vault-internal", "http://vault-internal"},
+		addEnv("{name: VAULT_ADDR, value: 'http://127.0.0.1:8200'}"))
 }
 
 // defects are manifests in which one check fails, with a part of the line of its finding.

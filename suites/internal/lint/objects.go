@@ -93,6 +93,9 @@ func (s *store) add(o *unstructured.Unstructured, source manifest.Object) error 
 		if err := json.Unmarshal(text, typed); err != nil {
 			return invalid(source, err)
 		}
+		if _, removed := typed.(interface{ APILifecycleRemoved() (int, int) }); removed && servedAsV1.MatchString(o.GetKind()) {
+			s.warn(source, []string{"apiVersion"}, "%s has the apiVersion %s, which Kubernetes no longer serves and the checks may ignore: convert it to v1", source, o.GetAPIVersion())
+		}
 	}
 	resource, _ := meta.UnsafeGuessKindToResource(o.GroupVersionKind())
 	if o.GetKind() == "Gateway" { // the guess is gatewaies
@@ -135,6 +138,9 @@ func invalid(o manifest.Object, err error) error {
 
 // kindsWithWarnings are the kinds, besides Vault's workload, whose misspelled fields would change a result.
 var kindsWithWarnings = []string{"Service", "PodDisruptionBudget", "NetworkPolicy", "Ingress", "Role", "RoleBinding", "ConfigMap"}
+
+// servedAsV1 matches the kinds that checks read, and whose beta versions were removed by Kubernetes 1.25.
+var servedAsV1 = regexp.MustCompile(`^(Ingress|NetworkPolicy|PodDisruptionBudget|CronJob|Deployment)$|Set$|Role|Webhook`)
 
 var unknownField = regexp.MustCompile(`^unknown field "([\w.\[\]/-]{1,200})"$`)
 

@@ -20,7 +20,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
-	"github.com/vaultproof/vaultproof/suites/internal/podports"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
@@ -143,7 +142,7 @@ func (s subject) allowedClients() (all sets.Set[string], policy string) {
 		if tcp := p.Protocol == nil || *p.Protocol == "TCP"; !tcp || p.Port == nil {
 			return tcp
 		}
-		first, api := podports.Resolve(*p.Port, s.start.Spec.Containers...), s.target.Port()
+		first, api := podspec.Port(*p.Port, s.start.Spec.Containers...), s.target.Port()
 		return first == api || p.EndPort != nil && first < api && api <= int(*p.EndPort)
 	}
 	for _, o := range s.store.index {

@@ -59,15 +59,7 @@ func hiddenConfig(start *nextstart.Start) error {
 	if len(config.Files) == 0 {
 		return config.Incomplete
 	}
-	known := *start
-	known.Spec = *start.Spec.DeepCopy()
-	for i := range known.Spec.Containers {
-		c := &known.Spec.Containers[i]
-		c.EnvFrom = slices.DeleteFunc(c.EnvFrom, func(from corev1.EnvFromSource) bool {
-			return slices.ContainsFunc(start.Variables(corev1.Container{EnvFrom: []corev1.EnvFromSource{from}}), func(v podspec.Variable) bool { return v.Err != nil })
-		})
-	}
-	return known.Config().Incomplete
+	return start.WithoutUnreadEnvFrom(start).Config().Incomplete
 }
 
 // notesOf describes what the input lacks, and how to supply it.

@@ -126,7 +126,7 @@ func TestProbeAddresses(t *testing.T) {
 		"port of sidecar":  {edits: append(withProbe("livenessProbe: {tcpSocket: {port: 9000}}"), withSidecar("health", "args: ['--listen=:9000'], ")...)},
 		"maybe of sidecar": {append(withProbe("livenessProbe: {tcpSocket: {port: 9000}}"), withSidecar("health", "")...), "OPS-12", "unless a sidecar"},
 		"undeclared name":  {withProbe(alive + "port: api, scheme: HTTPS}}"), "OPS-12", `port "api"`},
-		"HTTP for TLS":     {withProbe(alive + "port: 8200}}"), "OPS-12", "requires TLS"},
+		"HTTP for TLS":     {withProbe(alive + "port: 8200}}"), "OPS-12", "uses TLS"},
 		"CLI, other port":  {addEnv("{name: VAULT_ADDR, value: 'https://127.0.0.1:8300'}"), "OPS-12", "no pod becomes Ready"},
 		"CLI with TLS":     {edits: addEnv("{name: VAULT_ADDR, value: 'https://127.0.0.1:8200'}")},
 	})
@@ -201,7 +201,8 @@ func TestPrintedKeys(t *testing.T) {
 func TestGracefulStop(t *testing.T) {
 	hook := func(handler string) []string { return withProbe("lifecycle: {preStop: " + handler + "}") }
 	mounted := func(text string) []string {
-		return []string{vaultCommand, "command: [/vault/config/start.sh]", "\ndata:\n", "\ndata:\n  start.sh: " + strconv.Quote("#!/bin/sh\n"+text) + "\n"}
+		return []string{vaultCommand, "command: [/vault/config/start.sh]", "configMap: {name: vault-config", "configMap: {defaultMode: 0555, name: vault-config",
+			"\ndata:\n", "\ndata:\n  start.sh: " + strconv.Quote("#!/bin/sh\n"+text) + "\n"}
 	}
 	const child = startVault + "; echo stopped"
 	runWorkloadCases(t, map[string]workloadCase{
@@ -223,7 +224,7 @@ func TestCycles(t *testing.T) {
 	issued := func(server string) []string {
 		return slices.Concat(withPostStart("while sleep 60; do kill -HUP 1; done &"), withObjects(
 			"{apiVersion: cert-manager.io/v1, kind: ClusterIssuer, metadata: {name: pki}, spec: {vault: {server: '"+server+"'}}}",
-			"{apiVersion: cert-manager.io/v1, kind: Certificate, metadata: {name: tls}, spec: {secretName: vault-tls, dnsNames: ['*.vault-internal', vault.example.com, vault-active.vault.svc], issuerRef: {kind: ClusterIssuer, name: pki}}}"))
+			"{apiVersion: cert-manager.io/v1, kind: Certificate, metadata: {name: tls}, spec: {secretName: vault-tls, ipAddresses: [127.0.0.1], dnsNames: ['*.vault-internal', vault.example.com, vault-active.vault.svc], issuerRef: {kind: ClusterIssuer, name: pki}}}"))
 	}
 	runWorkloadCases(t, map[string]workloadCase{
 		"External Secrets":  {syncedTLS(own), "OPS-38", "ExternalSecret vault/tls, through SecretStore vault/store, gets Secret vault-tls"},

@@ -58,7 +58,7 @@ func verifyChain(chain []*x509.Certificate, ca []byte, now time.Time) error {
 
 // nextChain returns the certificates that the listener on a port would serve; none if they are not known.
 func (s *Start) nextChain(next stanzas, port int) ([]*x509.Certificate, podspec.File) {
-	l, found := listenerOn(vaulthcl.TCPListeners(next.Listeners), port)
+	l, found := ListenerOn(vaulthcl.TCPListeners(next.Listeners), port, false)
 	if !found || l.Plaintext {
 		return nil, podspec.File{}
 	}
@@ -110,7 +110,7 @@ func (s *Start) checkReplacement(r *Report, next stanzas, live *Running, now tim
 func (s *Start) localNames() []string {
 	var names []string
 	for _, c := range s.Spec.Containers {
-		values := expand(c.Env, corev1.Pod{})
+		values := ExpandVariables(c.Env, nil)
 		u, err := url.Parse(values["VAULT_ADDR"])
 		switch {
 		case values["VAULT_CACERT"] == "" || values["VAULT_SKIP_VERIFY"] != "":
@@ -141,7 +141,7 @@ func (s *Start) CheckReload(ctx context.Context, live *Running, now time.Time) R
 	const what = "the certificate that Vault would load"
 	var r Report
 	next := s.stanzas()
-	l, found := listenerOn(vaulthcl.TCPListeners(next.Listeners), live.traits.Port)
+	l, found := ListenerOn(vaulthcl.TCPListeners(next.Listeners), live.traits.Port, false)
 	switch {
 	case len(live.pods) == 0:
 		r.skip(TLS, what, errNotRunning)

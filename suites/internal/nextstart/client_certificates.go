@@ -36,7 +36,7 @@ func (s *Start) ClientCertificates() (all []ClientCertificate, failed error) {
 		setting, has := clientCertificateSettings[b.Type]
 		name := b.Attributes[setting.name]
 		if name == "" && setting.variable != "" {
-			name, _ = s.Getenv(setting.variable)
+			name = s.Variable(setting.variable).Value
 		}
 		if !has || name == "" {
 			continue

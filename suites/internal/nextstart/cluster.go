@@ -1,8 +1,8 @@
 package nextstart
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
@@ -14,6 +14,8 @@ import (
 	storagev1 "k8s.io/api/storage/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
+
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 )
 
 // Cluster looks up the objects, other than Secrets and ConfigMaps, that a start depends on. The functions return the
@@ -26,7 +28,7 @@ type Cluster struct {
 	storageClasses func() ([]storagev1.StorageClass, error)
 	quotas         func() ([]corev1.ResourceQuota, error)
 	// certificates returns cert-manager's Certificates. Only manifests are queried, where an error means there are none.
-	certificates func() []certificateRequest
+	certificates func() map[string]certificateRequest
 	// dryRun sends a pod through admission without creating it.
 	dryRun func(corev1.Pod) error
 }
@@ -72,14 +74,7 @@ func NewCluster(ctx context.Context, client kubernetes.Interface, namespace stri
 			}
 			return list.Items, nil
 		},
-		certificates: sync.OnceValue(func() []certificateRequest {
-			var list struct{ Items []certificateRequest }
-			text, err := core.RESTClient().Get().AbsPath("/apis/cert-manager.io/v1/namespaces", namespace, "certificates").DoRaw(ctx)
-			if err != nil || json.Unmarshal(text, &list) != nil {
-				return nil
-			}
-			return list.Items
-		}),
+		certificates: sync.OnceValue(func() map[string]certificateRequest { return requestedCertificates(ctx, client, namespace) }),
 		dryRun: func(pod corev1.Pod) error {
 			_, err := core.Pods(namespace).Create(ctx, &pod, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
 			return err
@@ -97,6 +92,8 @@ type destination struct {
 	// pods are Vault's pods behind the address, and port is the port in them.
 	pods []string
 	port int
+	// active means that the address follows the active pod.
+	active bool
 }
 
 // resolve follows an address as the cluster's DNS and Services would for a Vault pod.
@@ -115,6 +112,7 @@ func (s *Start) follow(service corev1.Service, podName string, port int) (destin
 		return destination{}, fmt.Errorf("%w: it leads outside Vault's pods", errUnknown)
 	}
 	headless, to := service.Spec.ClusterIP == corev1.ClusterIPNone, destination{port: port}
+	to.active = service.Spec.Selector["vault-active"] == "true" || service.Spec.Selector["openbao-active"] == "true"
 	for _, pod := range s.pods() {
 		if selects(service.Spec.Selector, pod) && (podName == "" || podName == pod.Name) {
 			to.pods = append(to.pods, pod.Name)
@@ -135,18 +133,10 @@ func (s *Start) follow(service corev1.Service, podName string, port int) (destin
 		return to, fmt.Errorf("%w: Service %s is not headless", errUnknown, service.Name)
 	}
 	for _, p := range service.Spec.Ports {
-		if int(p.Port) != port {
-			continue
+		if int(p.Port) == port {
+			to.port = cmp.Or(podspec.Port(podspec.TargetOf(p), s.Vault()), port)
+			return to, nil
 		}
-		if p.TargetPort.IntVal != 0 {
-			to.port = int(p.TargetPort.IntVal)
-		}
-		for _, named := range s.Vault().Ports {
-			if named.Name != "" && named.Name == p.TargetPort.StrVal {
-				to.port = int(named.ContainerPort)
-			}
-		}
-		return to, nil
 	}
 	return to, fmt.Errorf("Service %s has no port %d", service.Name, port)
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/vaultproof/vaultproof/pkg/podspec"
+	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
 const entireConfig = "the entire configuration"
@@ -37,12 +38,12 @@ func (s *Start) CheckConfig(ctx context.Context, c Cluster, live *Running, rejec
 		}
 	}
 	s.checkConfigFiles(&r)
-	s.checkCopiedFiles(&r)
+	s.checkActions(&r, next, *current)
 	checkRepeated(&r, next)
 	s.checkValues(&r, next)
-	s.checkDataWritable(&r, next)
 	if len(live.pods) == 0 { // a running pod disproves these
 		s.checkClaimWritable(&r, c)
+		s.warnAboutIgnored(&r, next.Files)
 		if config.OwnEntrypoint {
 			r.Warn("the entrypoint of Vault's image is unknown: the official one also passes the configuration directory, so Vault would load its listeners twice and exit; set command to rule that out")
 		}
@@ -79,8 +80,6 @@ var (
 	// templateSyntax matches what can make a template invalid HCL until it is rendered.
 	templateSyntax = regexp.MustCompile(`\{\{|\{%|<%|\$`)
 	errorPosition  = regexp.MustCompile(`\b(\d+):\d+`)
-	// copies matches a command of its own that copies a file, as in HashiCorp's chart.
-	copies = regexp.MustCompile(`(?m)(?:^|-e?c )\s*cp\s+(?:-\w+\s+)*(/[\w./-]+)\s+[^\s|]+\s*(?:;|&&|$)`)
 )
 
 // checkFileSyntax parses the files that Vault loads. Rendering can repair a template, except for a repeated setting or
@@ -102,20 +101,6 @@ func checkFileSyntax(r *Report, config podspec.Config, rejectsRepeated bool) {
 		}
 		// The file is not evaluated, so an acceptance must end with any change of it.
 		r.failFor(invalidFile.Of(f.Key).With(fmt.Sprintf("sha256:%.4x", sha256.Sum256(f.Data))), ConfigFiles, f.Name(), "%s, so Vault would not start", problem)
-	}
-}
-
-// checkCopiedFiles reports a file that the start script copies and that its Secret or ConfigMap lacks.
-func (s *Start) checkCopiedFiles(r *Report) {
-	script := s.Script(s.Vault())
-	for _, at := range copies.FindAllStringSubmatchIndex(script, -1) {
-		name := script[at[2]:at[3]]
-		if before := script[:at[0]]; strings.Contains(before, "if ") || strings.Contains(before, "case ") {
-			return
-		}
-		if f, err := s.FileAt(name); errors.Is(err, podspec.ErrNoFile) && !s.Contents[f.Source].Missing() && podspec.HasConfigExtension(name) {
-			r.failMissingFile(ConfigFiles, f.Source, name, "the command of container "+s.Container)
-		}
 	}
 }
 
@@ -149,3 +134,17 @@ func (s *Start) checkConfigFiles(r *Report) {
 		}
 	}
 }
+
+// stanzas is the parsed configuration.
+type stanzas struct {
+	vaulthcl.Config
+	// incomplete explains why settings may be missing; nil if the configuration is complete.
+	incomplete error
+}
+
+func parse(c podspec.Config) stanzas {
+	all, incomplete := c.Parse()
+	return stanzas{all, incomplete}
+}
+
+func (s *Start) stanzas() stanzas { return parse(s.Config()) }

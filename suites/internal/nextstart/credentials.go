@@ -142,7 +142,7 @@ func (s *Start) checkConnection(r *Report, b vaulthcl.Block, next stanzas, live 
 		r.failFor(unverified.Of(b.Type).With(b.Name), Credentials, where, "tls_skip_verify of %s is true, so any server that intercepts the connection obtains %s", b, exposed)
 	}
 	host := ""
-	if u := parseEndpoint(address); u != nil {
+	if u := ParseEndpoint(address); u != nil {
 		host = u.Hostname()
 	}
 	if how == "" || vaulthcl.IsLoopback(host) || host == podIP || live.traits.Mesh != "" || strings.HasSuffix(host, "."+s.Namespace+target.StandInSuffix+".svc") {

@@ -60,12 +60,10 @@ func (s *Start) checkSubPath(r *Report, mount corev1.VolumeMount) {
 	if mount.SubPathExpr == "" {
 		return
 	}
-	var variables []corev1.EnvVar
-	for _, v := range s.Variables(s.Vault()) {
-		variables = append(variables, v.EnvVar)
-	}
+	vault := s.Vault()
+	vault.Env = append(slices.Clone(vault.Env), corev1.EnvVar{Name: "subPathExpr", Value: mount.SubPathExpr})
 	for _, pod := range s.pods() {
-		if s.changesWithPod(expand(append(variables, corev1.EnvVar{Name: "subPathExpr", Value: mount.SubPathExpr}), pod)["subPathExpr"]) {
+		if s.changesWithPod(environmentOf(&s.Pod, vault, pod)["subPathExpr"]) {
 			r.failFor(changingDirectory, Storage, s.workloadName(), "subPathExpr %q of volume %s changes when a pod is recreated, so that pod starts without its data", mount.SubPathExpr, mount.Name)
 		}
 	}
@@ -143,23 +141,6 @@ func removesData(pattern string, data []string, recursive bool) bool {
 		}
 	}
 	return false
-}
-
-// checkDataWritable reports a data directory on a read-only volume.
-func (s *Start) checkDataWritable(r *Report, next stanzas) {
-	storage, only := next.OnlyStorage()
-	if !only || !(target.Traits{Storage: storage.Type}).DataInFolder() {
-		return
-	}
-	at := s.dataPath(storage)
-	mount, _ := podspec.MountOf(s.Vault(), at)
-	if at == "" || mount == nil {
-		return
-	}
-	v := podspec.VolumeNamed(s.Spec, mount.Name)
-	if mount.ReadOnly || len(podspec.VolumeReferences(v, s.Namespace)) > 0 || v.PersistentVolumeClaim != nil && v.PersistentVolumeClaim.ReadOnly {
-		r.failFor(readOnlyData, Storage, storage.File.Name, "the storage path %s is on volume %s, which is read-only, so Vault could not store its data", at, mount.Name)
-	}
 }
 
 // DataClaim returns the PVC with Vault's data, unless that comes from volumeClaimTemplates.

@@ -40,8 +40,6 @@ const (
 	generatedName = "generated-by-kubernetes"
 )
 
-var variableReference = regexp.MustCompile(`\$\((\w+)\)`)
-
 // effective is the value of a setting after a variable has overridden it.
 type effective struct {
 	value, where string
@@ -58,20 +56,36 @@ func expand(variables []corev1.EnvVar, pod corev1.Pod) map[string]string {
 	if pod.Name == "" && pod.GenerateName != "" {
 		fields["metadata.name"] = generatedName
 	}
+	return ExpandVariables(variables, fields)
+}
+
+// VariableReference matches a $(NAME) reference to an earlier variable, and the escape $$.
+var VariableReference = regexp.MustCompile(`\$\$|\$\([-._a-zA-Z][-.\w]*\)`)
+
+// ExpandVariables is like expand, given the values of the downward API's fields.
+func ExpandVariables(variables []corev1.EnvVar, fields map[string]string) map[string]string {
 	values := map[string]string{}
 	for _, v := range variables {
-		switch {
-		case v.ValueFrom == nil:
-			values[v.Name] = variableReference.ReplaceAllStringFunc(v.Value, func(reference string) string {
-				return cmp.Or(values[reference[2:len(reference)-1]], reference)
-			})
-		case v.ValueFrom.FieldRef != nil:
-			values[v.Name] = cmp.Or(fields[v.ValueFrom.FieldRef.FieldPath], unresolved)
-		default:
-			values[v.Name] = unresolved
+		values[v.Name] = VariableReference.ReplaceAllStringFunc(v.Value, func(reference string) string {
+			if value, set := values[strings.Trim(reference, "$()")]; set && reference != "$$" {
+				return value
+			}
+			return strings.Replace(reference, "$$", "$", 1)
+		})
+		if v.ValueFrom != nil {
+			values[v.Name] = cmp.Or(fields[cmp.Or(v.ValueFrom.FieldRef, &corev1.ObjectFieldSelector{}).FieldPath], Unresolved)
 		}
 	}
 	return values
+}
+
+// environmentOf is like expand for a container, including the variables from objects.
+func environmentOf(from *podspec.Pod, c corev1.Container, pod corev1.Pod) map[string]string {
+	var variables []corev1.EnvVar
+	for _, v := range from.Variables(c) {
+		variables = append(variables, v.EnvVar)
+	}
+	return expand(variables, pod)
 }
 
 // changesWithPod reports whether an expanded value differs after a pod is recreated.
@@ -79,7 +93,8 @@ func (s *Start) changesWithPod(value string) bool {
 	return strings.Contains(value, generatedName) || strings.Contains(value, podIP) && !s.Spec.HostNetwork
 }
 
-const unresolved, nodeName = "$(unresolved)", "$(spec.nodeName)"
+// Unresolved stands for the value of a variable that is not known.
+const Unresolved, nodeName = "$(unresolved)", "$(spec.nodeName)"
 
 func spellings(variable string) []string {
 	return []string{strings.Replace(variable, "VAULT_", "BAO_", 1), variable}
@@ -91,18 +106,15 @@ func (s *Start) nextValue(pod corev1.Pod, current *running, variable, inFile str
 	if v.Err != nil || strings.Contains(s.Script(s.Vault()), strings.TrimPrefix(variable, "VAULT")+"=") {
 		return effective{}
 	}
-	var all []corev1.EnvVar
+	vault := s.Vault()
 	if v.Name == "" && !current.declared && s.upToDate(current.pod) { // a webhook may add it
 		for _, e := range current.vault.Env {
 			if _, fromObject := podspec.EnvReference(e, ""); !fromObject && slices.Contains(spellings(variable), e.Name) {
-				v, all = podspec.Variable{EnvVar: e}, slices.Clone(current.vault.Env)
+				v, vault.Env = podspec.Variable{EnvVar: e}, slices.Concat(current.vault.Env, vault.Env)
 			}
 		}
 	}
-	for _, one := range s.Variables(s.Vault()) {
-		all = append(all, one.EnvVar)
-	}
-	if value := expand(all, pod)[v.Name]; value != "" {
+	if value := environmentOf(&s.Pod, vault, pod)[v.Name]; value != "" {
 		return effective{value, v.Origin(), !strings.Contains(value, "$(")}
 	}
 	if inFile == "" {
@@ -124,3 +136,6 @@ func (r *running) value(variable, inFile string) (value string, known bool) {
 	}
 	return inFile, r.hasConfig()
 }
+
+// Getenv returns a variable of Vault's container; empty if it is unset or unknown.
+func (s *Start) Getenv(names ...string) string { return s.Variable(names...).Value }

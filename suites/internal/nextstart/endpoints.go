@@ -41,7 +41,7 @@ func (s *Start) checkEndpoints(r *Report, c Cluster, next stanzas, live *Running
 		if e.variable != "" && (one.Type == "postgresql" || before == "" && known) {
 			before, known = current.value(e.variable, before)
 		}
-		to, from := parseEndpoint(now.value), parseEndpoint(before)
+		to, from := ParseEndpoint(now.value), ParseEndpoint(before)
 		if !now.known || to == nil || !podspec.Literal(to.Host+to.Path) || known && from != nil && from.Host == to.Host && from.Path == to.Path {
 			continue
 		}
@@ -62,9 +62,9 @@ func (s *Start) checkEndpoints(r *Report, c Cluster, next stanzas, live *Running
 	}
 }
 
-// parseEndpoint parses a URL or HOST:PORT. It returns nil for anything else, and for a URL in which an unescaped
+// ParseEndpoint parses a URL or HOST:PORT. It returns nil for anything else, and for a URL in which an unescaped
 // password could have become part of the host or the path.
-func parseEndpoint(address string) *url.URL {
+func ParseEndpoint(address string) *url.URL {
 	if !strings.Contains(address, "://") {
 		address = "//" + address
 	}

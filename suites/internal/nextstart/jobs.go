@@ -1,13 +1,15 @@
 package nextstart
 
 import (
+	"cmp"
 	"context"
-	"errors"
+	"encoding/json"
 	"path"
 	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
+	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
@@ -16,43 +18,52 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// Job is a container of a Job or a CronJob that is not suspended.
-type Job struct {
-	name    string
-	command []string
+const (
+	jobResources    = "batch/jobs batch/cronjobs"
+	clientResources = jobResources + " apps/deployments apps/daemonsets apps/statefulsets " +
+		"external-secrets.io/secretstores external-secrets.io/clustersecretstores secrets.hashicorp.com/vaultconnections " +
+		"secrets-store.csi.x-k8s.io/secretproviderclasses cert-manager.io/issuers cert-manager.io/clusterissuers"
+)
+
+// helper is a workload or a custom resource in the manifests.
+type helper struct {
+	metav1.PartialObjectMetadata
+	Spec struct {
+		Suspend     bool
+		Template    *corev1.PodTemplateSpec
+		JobTemplate batchv1.JobTemplateSpec
+	}
+	text string
+	pod  podspec.Pod
 }
 
-// ReadJobs returns the Jobs in Vault's namespace.
-func ReadJobs(ctx context.Context, t *target.Target) (all []Job, _ error) {
-	jobs, jobsErr := t.Client.BatchV1().Jobs(t.Namespace).List(ctx, metav1.ListOptions{})
-	cronJobs, err := t.Client.BatchV1().CronJobs(t.Namespace).List(ctx, metav1.ListOptions{})
-	if err = errors.Join(jobsErr, err); err != nil {
-		return nil, err
-	}
-	add := func(name string, suspend *bool, spec corev1.PodSpec) {
-		for _, c := range slices.Concat(spec.InitContainers, spec.Containers) {
-			if len(c.Command) == 0 && strings.Contains(c.Image, "kubectl") {
-				c.Command = []string{"kubectl"}
+// readHelpers returns the objects of some resources that are not suspended. An empty namespace means all.
+func readHelpers(ctx context.Context, t *target.Target, namespace, resources string) (all []helper) {
+	for resource := range strings.FieldsSeq(resources) {
+		for _, text := range List[json.RawMessage](ctx, t.Client, path.Dir(resource), namespace, path.Base(resource)) {
+			h := helper{text: string(text)}
+			_ = json.Unmarshal(text, &h) // a custom resource may have other fields of these names
+			h.Spec.Template = cmp.Or(h.Spec.Template, &h.Spec.JobTemplate.Spec.Template)
+			h.pod = podspec.Pod{Namespace: h.Namespace, Spec: h.Spec.Template.Spec, Contents: map[podspec.Object]podspec.Content{}}
+			for _, r := range podspec.References(h.pod.Spec, h.Namespace) {
+				h.pod.Contents[r.Object] = orAbsent(ctx, t, r.Object, podspec.Get(ctx, t.Client, r.Object))
 			}
-			if suspend == nil || !*suspend {
-				all = append(all, Job{name, slices.Concat(c.Command, c.Args)})
-			}
+			all = append(all, h)
 		}
 	}
-	for _, j := range jobs.Items {
-		add("Job "+j.Name, j.Spec.Suspend, j.Spec.Template.Spec)
-	}
-	for _, j := range cronJobs.Items {
-		add("CronJob "+j.Name, j.Spec.Suspend, j.Spec.JobTemplate.Spec.Template.Spec)
-	}
-	return all, nil
+	return slices.DeleteFunc(all, func(h helper) bool { return h.Spec.Suspend })
 }
 
 // CheckJobs reports the Jobs that always delete a PVC with Vault's data.
-func (s *Start) CheckJobs(jobs []Job) (r Report) {
-	for _, job := range jobs {
-		if slices.ContainsFunc(podspec.Unconditional(job.command, podspec.Object{}), s.deletesClaim) {
-			r.failFor(claimsDeletedByJob.Of(job.name), Storage, job.name, "its command deletes a PVC that has Vault's data")
+func (s *Start) CheckJobs(ctx context.Context, t *target.Target) (r Report) {
+	for _, job := range readHelpers(ctx, t, s.Namespace, jobResources) {
+		for _, c := range slices.Concat(job.pod.Spec.InitContainers, job.pod.Spec.Containers) {
+			if len(c.Command) == 0 && strings.Contains(c.Image, "kubectl") {
+				c.Command = []string{"kubectl"}
+			}
+			if name := job.Kind + " " + job.Name; slices.ContainsFunc(job.pod.CommandsOf(c, podspec.Main), s.deletesClaim) {
+				r.failFor(claimsDeletedByJob.Of(name), Storage, name, "its command deletes a PVC that has Vault's data")
+			}
 		}
 	}
 	return r

@@ -141,11 +141,10 @@ func joinCause(err error, peers func() Report) conformance.Cause {
 	return conformance.Cause{}
 }
 
-var errNoClientCert = errors.New("the listener sets tls_require_and_verify_client_cert, but the block has no leader_client_cert_file")
-
 var (
-	errProxyOnly = errors.New("proxy_protocol_behavior is deny_unauthorized, and proxy_protocol_authorized_addrs has no network for the pods")
-	errNoSuchPod = errors.New("no StatefulSet in the manifests has a pod with that name")
+	errNoClientCert = errors.New("it presents no client certificate, but the listener sets tls_require_and_verify_client_cert")
+	errProxyOnly    = errors.New("proxy_protocol_behavior is deny_unauthorized, and proxy_protocol_authorized_addrs has no network for the pods")
+	errNoSuchPod    = errors.New("no StatefulSet in the manifests has a pod with that name")
 	// singleHosts matches a list of IPv4 addresses, which cannot cover pods whose addresses change.
 	singleHosts = regexp.MustCompile(`^([\d.]+(/32)?[, ]*)+$`)
 	// podHost matches the DNS name of a pod, with its StatefulSet, its Service and its namespace.
@@ -176,7 +175,7 @@ func (s *Start) tryJoin(c Cluster, next stanzas, live *Running, join vaulthcl.Re
 	}
 	// The peers are the running pods, or else pods of the same template.
 	listeners, known := tcpListeners(next.Listeners)
-	l, found := listenerOn(listeners, to.port)
+	l, found := ListenerOn(listeners, to.port, false)
 	if live.current().err == nil && to.port == live.traits.Port {
 		l.Plaintext, l.Loopback, found, known = live.traits.Plaintext, false, true, true
 	}
@@ -185,21 +184,15 @@ func (s *Start) tryJoin(c Cluster, next stanzas, live *Running, join vaulthcl.Re
 		return nil, fmt.Errorf("%w: the listeners are configured at startup", errUnknown)
 	case !found:
 		return nil, fmt.Errorf("Vault has no listener on port %d", to.port)
-	case l.Loopback && live.traits.Mesh == "":
-		return nil, fmt.Errorf("the listener on port %d accepts only local connections", to.port)
-	case deniesDirect(l) && singleHosts.MatchString(l.Attributes["proxy_protocol_authorized_addrs"]) && live.traits.Mesh == "" && !s.Spec.HostNetwork:
-		return nil, errProxyOnly
-	case l.Plaintext && u.Scheme == "https":
-		return nil, fmt.Errorf("the scheme is https, but the listener on port %d has TLS disabled", to.port)
-	case !l.Plaintext && u.Scheme == "http":
-		return nil, fmt.Errorf("the scheme is http, but the listener on port %d uses TLS", to.port)
-	case l.Plaintext:
-		return to.pods, nil
-	case l.Enabled("tls_require_and_verify_client_cert") && !join.Has(joinTLS.cert) && !join.Has("leader_client_cert"):
-		return nil, errNoClientCert
 	}
-	if err := s.requestedCertificate(c, l).lacks(joinServerName(join, u)); err != nil {
+	client := Client{TLS: u.Scheme == "https", ServerName: joinServerName(join, u), Anonymous: !join.Has(joinTLS.cert) && !join.Has("leader_client_cert")}
+	switch err := s.Rejects(c, live.traits, l, client); {
+	case errors.Is(err, errNoClientCert):
+		return nil, fmt.Errorf("%w; set %s", err, joinTLS.cert)
+	case errors.As(err, new(nameError)):
 		return nil, fmt.Errorf("%w; set leader_tls_servername to one of its dnsNames, or add the name there", err)
+	case err != nil, l.Plaintext:
+		return to.pods, err
 	}
 	chain, _ := s.nextChain(next, to.port)
 	var pods []string
@@ -304,8 +297,12 @@ func (s *Start) verifyPeer(chain []*x509.Certificate, join vaulthcl.RetryJoin, n
 
 func (s *Start) mayTrustOtherCAs() bool {
 	roots := s.Variable("SSL_CERT_FILE", "SSL_CERT_DIR")
-	return !stockImage.MatchString(s.Vault().Image) || roots.Name != "" || roots.Err != nil || s.scriptsMention("cert") ||
-		slices.ContainsFunc(s.Vault().VolumeMounts, func(m corev1.VolumeMount) bool { return strings.HasPrefix(m.MountPath, "/etc/") })
+	return !stockImage.MatchString(s.Vault().Image) || roots.Name != "" || roots.Err != nil || s.scriptsMention("cert") || mountsRoots(s.Vault())
+}
+
+// mountsRoots reports whether a volume may replace the CAs of an image.
+func mountsRoots(c corev1.Container) bool {
+	return slices.ContainsFunc(c.VolumeMounts, func(m corev1.VolumeMount) bool { return strings.HasPrefix(m.MountPath, "/etc/") })
 }
 
 // checkStorageClasses verifies that the PVCs of the StatefulSet could be provisioned again. A class that does not exist

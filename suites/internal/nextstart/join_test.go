@@ -40,8 +40,8 @@ func TestCheckJoin(t *testing.T) {
 		"more blocks than pods": {func(d *deployment) {
 			d.edit("retry_join", "retry_join { leader_api_addr = \"https://vault-4.vault-internal:8200\" }\nretry_join")
 		}, []string{"warn 1 of 3 retry_join blocks cannot work"}},
-		"http":                {func(d *deployment) { d.replace("https://", "http://") }, []string{"fail the scheme is http"}},
-		"https without TLS":   {func(d *deployment) { d.manifestsOnly(); d.replace("tls_key_file", "tls_disable = 1\ntls_key_file") }, []string{"fail the scheme is https"}},
+		"http":                {func(d *deployment) { d.replace("https://", "http://") }, []string{"fail the scheme HTTP,"}},
+		"https without TLS":   {func(d *deployment) { d.manifestsOnly(); d.replace("tls_key_file", "tls_disable = 1\ntls_key_file") }, []string{"fail the scheme HTTPS,"}},
 		"the cluster port":    {func(d *deployment) { d.replace("internal:8200", "internal:8201") }, []string{"fail no listener on port 8201"}},
 		"a wrong name":        {func(d *deployment) { d.replace(ca, ca+"\nleader_tls_servername = \"vault\"") }, []string{"fail not valid for vault;"}},
 		"a wrong CA":          {func(d *deployment) { d.Contents[tlsObject].Data["ca.crt"] = d.otherCA().PEM() }, []string{"fail the CA in Secret vault/tls, key ca.crt rejects"}},

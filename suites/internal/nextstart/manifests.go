@@ -29,13 +29,22 @@ func ReadManifests(ctx context.Context, t *target.Target) (*Start, error) {
 		return nil, err
 	}
 	for o, content := range s.Contents {
-		if content.Missing() {
-			s.Contents[o] = podspec.Content{Err: AbsentError{o}}
-		} else if o.Kind == podspec.ConfigMap && content.Err == nil && !s.UsedByVault()[o] { // it may have a sidecar's script
-			s.Contents[o] = podspec.Get(ctx, t.Client, o)
+		if o.Kind == podspec.ConfigMap && content.Err == nil && !s.UsedByVault()[o] { // it may have a sidecar's script
+			content = podspec.Get(ctx, t.Client, o)
 		}
+		s.Contents[o] = orAbsent(ctx, t, o, content)
 	}
 	return s, nil
+}
+
+func orAbsent(ctx context.Context, t *target.Target, o podspec.Object, content podspec.Content) podspec.Content {
+	if content.Missing() && o.Kind == podspec.Secret && o.Namespace == t.Namespace {
+		content.Keys = futureKeys(ctx, t.Client, o)
+	}
+	if content.Missing() {
+		content.Err = AbsentError{o}
+	}
+	return content
 }
 
 // NotRunning returns the state of a Vault whose pods are not queried, or exist only in manifests.
@@ -101,18 +110,11 @@ func (s *Start) DeclaredSeal() (string, error) {
 // APIListener returns the settings of the listener on the API port, including those of its nested blocks; nil if the
 // configuration has none. A listener that other pods can reach takes precedence over one on loopback.
 func (s *Start) APIListener(port int) map[string]string {
-	var found map[string]string
-	for _, l := range vaulthcl.TCPListeners(s.stanzas().Listeners) {
-		if l.Port != port || found != nil && l.Loopback {
-			continue
-		}
-		found = map[string]string{}
-		for _, nested := range l.Blocks {
-			maps.Copy(found, nested.Attributes)
-		}
-		maps.Copy(found, l.Attributes)
+	l, _ := ListenerOn(vaulthcl.TCPListeners(s.stanzas().Listeners), port, false)
+	for _, nested := range l.Blocks {
+		maps.Copy(l.Attributes, nested.Attributes)
 	}
-	return found
+	return l.Attributes
 }
 
 // Configures reports whether the configuration has a top-level stanza with this name.

@@ -69,11 +69,11 @@ func (s *Start) checkObjects(r *Report) {
 			r.skip(RequiredObjects, "the Secret with the unseal keys", errors.New("its name or namespace is filled in at startup"))
 		case content.Missing():
 			r.failWith("object-missing/"+ref.Name, string(ref.Kind), RequiredObjects, ref.String(), "does not exist, but the pod template requires it")
-		case content.Err != nil:
+		case content.Err != nil && content.Keys == nil:
 			r.skip(RequiredObjects, "required Secrets and ConfigMaps", podspec.Unreadable(ref.Object, content.Err))
 		default:
 			for _, item := range ref.Items {
-				if _, has := content.Data[item.Key]; !has {
+				if _, has := content.Data[item.Key]; !has && !content.MayHave(item.Key) {
 					r.failWith("key-missing/"+ref.Name+"/"+item.Key, string(ref.Kind), RequiredObjects, ref.String(), "has no key %q, but the pod template requires it", item.Key)
 				}
 			}

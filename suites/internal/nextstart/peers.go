@@ -168,7 +168,7 @@ func (s *Start) checkAPIAddress(r *Report, c Cluster, next stanzas, live *Runnin
 	if !address.known || err != nil || u.Port() == "" || s.proxied(live) {
 		return
 	}
-	to := destination{[]string{pod.Name}, portOf(u.Host)}
+	to := destination{pods: []string{pod.Name}, port: portOf(u.Host)}
 	if host := u.Hostname(); vaulthcl.IsLoopback(host) || host == "0.0.0.0" {
 		r.Warn("%s: api_addr is %q, so a standby that cannot forward a request redirects the client to the client's own host", address.where, u.Redacted())
 		return
@@ -178,7 +178,7 @@ func (s *Start) checkAPIAddress(r *Report, c Cluster, next stanzas, live *Runnin
 		}
 	}
 	all, known := tcpListeners(next.Listeners)
-	l, found := listenerOn(all, to.port)
+	l, found := ListenerOn(all, to.port, false)
 	switch {
 	case !known || !found:
 	case !slices.Contains(to.pods, pod.Name):

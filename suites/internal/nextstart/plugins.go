@@ -138,6 +138,7 @@ func (s *Start) checkPluginDirectory(ctx context.Context, r *Report, next stanza
 	problems := make([]string, len(c.plugins))
 	dir, _ := next.Setting("plugin_directory")
 	mount, _ := podspec.MountOf(s.Vault(), dir)
+	admitted := podspec.Pod{Container: s.Container, Spec: current.pod.Spec} // with the containers that webhooks add
 	ephemeral := mount != nil && podspec.VolumeNamed(s.Spec, mount.Name).EmptyDir != nil
 	switch {
 	case dir == "" && next.incomplete != nil:
@@ -146,7 +147,7 @@ func (s *Start) checkPluginDirectory(ctx context.Context, r *Report, next stanza
 		problems = slices.Repeat([]string{"the configuration has no plugin_directory"}, len(problems))
 	case !path.IsAbs(dir) || !podspec.Literal(dir):
 		r.skip(Plugins, what, errors.New("plugin_directory is relative, or filled in at startup"))
-	case ephemeral && !s.fills(*mount) && !s.fillsInRunningPod(current, *mount):
+	case ephemeral && !fills(s.Pod, *mount) && !(s.upToDate(current.pod) && fills(admitted, *mount)):
 		problems = slices.Repeat([]string{fmt.Sprintf("%s is on emptyDir %s, which no container fills at startup", dir, mount.Name)}, len(problems))
 	case !s.upToDate(current.pod):
 		r.skip(Plugins, what, fmt.Errorf("pod %s was created from an older template", current.pod.Name))
@@ -168,15 +169,10 @@ func (s *Start) checkPluginDirectory(ctx context.Context, r *Report, next stanza
 }
 
 // fills reports whether anything in the pod may write to a volume of Vault's container at startup.
-func (s *Start) fills(mount corev1.VolumeMount) bool {
+func fills(s podspec.Pod, mount corev1.VolumeMount) bool {
 	vault := s.Vault()
 	return strings.Contains(s.Script(vault), path.Clean(mount.MountPath)) || vault.Lifecycle != nil && vault.Lifecycle.PostStart != nil ||
 		slices.ContainsFunc(slices.Concat(s.Spec.InitContainers, s.Spec.Containers), func(c corev1.Container) bool {
 			return c.Name != s.Container && slices.ContainsFunc(c.VolumeMounts, func(m corev1.VolumeMount) bool { return m.Name == mount.Name })
 		})
-}
-
-// fillsInRunningPod is like fills for the containers that admission webhooks add.
-func (s *Start) fillsInRunningPod(current *running, mount corev1.VolumeMount) bool {
-	return s.upToDate(current.pod) && (&Start{Pod: podspec.Pod{Namespace: s.Namespace, Container: s.Container, Spec: current.pod.Spec}}).fills(mount)
 }

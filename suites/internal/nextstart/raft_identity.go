@@ -119,8 +119,8 @@ func (s *Start) checkClusterAddress(r *Report, c Cluster, next stanzas, live *Ru
 	}
 	// A Service may map the advertised port to another, so only a port that matches now is compared.
 	all, listenersKnown := tcpListeners(next.Listeners)
-	l, found := listenerOn(all, live.traits.Port)
-	old, hadListener := listenerOn(live.runningListeners(), live.traits.Port)
+	l, found := ListenerOn(all, live.traits.Port, false)
+	old, hadListener := ListenerOn(live.runningListeners(), live.traits.Port, false)
 	if _, advertised := vaulthcl.SplitAddress(before); listenersKnown && found && l.ClusterPort != 0 && hadListener && known && advertised == old.ClusterPort &&
 		!slices.ContainsFunc(all, func(l vaulthcl.Listener) bool { return l.ClusterPort == port }) {
 		r.fail("cluster-port-changed", Settings, l.File.Name, "the listener's cluster_address has port %d and cluster_addr has port %d, but the pods run with %d for both, so the other pods could not reach a restarted pod", l.ClusterPort, port, advertised)

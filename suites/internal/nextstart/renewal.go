@@ -1,21 +1,26 @@
 package nextstart
 
 import (
+	"context"
 	"regexp"
 	"slices"
 	"strings"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/vaultproof/vaultproof/pkg/podspec"
+	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
 var restartsPods = regexp.MustCompile(`rollout\s+restart|delete\s+pods?\b`)
 
 // CheckRenewal warns about a certificate that cert-manager renews and that Vault would not load again.
-func (s *Start) CheckRenewal(c Cluster, jobs []Job) (r Report) {
-	byJob := slices.ContainsFunc(jobs, func(j Job) bool {
-		text := strings.Join(j.command, " ")
-		return strings.HasPrefix(j.name, "CronJob") && (sendsHangup.MatchString(text) || restartsPods.MatchString(text))
+func (s *Start) CheckRenewal(ctx context.Context, t *target.Target, c Cluster) (r Report) {
+	byJob := slices.ContainsFunc(readHelpers(ctx, t, s.Namespace, "batch/cronjobs"), func(job helper) bool {
+		return slices.ContainsFunc(job.pod.Spec.Containers, func(c corev1.Container) bool {
+			return sendsHangup.MatchString(job.pod.Script(c)) || restartsPods.MatchString(job.pod.Script(c))
+		})
 	})
 	for _, l := range vaulthcl.TCPListeners(s.stanzas().Listeners) {
 		const stale = "Vault serves the old certificate until it expires, although cert-manager renews Certificate %s: %s"

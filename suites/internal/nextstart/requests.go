@@ -89,3 +89,11 @@ func (c Cluster) reporting(r *Report) Cluster {
 	}
 	return c
 }
+
+// RequestFailure returns err if a failed request caused it, and nil if it is a limit of what objects can show.
+func RequestFailure(err error) error {
+	if errors.As(err, new(podspec.RequestError)) {
+		return err
+	}
+	return nil
+}

@@ -1,13 +1,15 @@
 package nextstart
 
 import (
-	"path"
+	"errors"
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/podspec"
 )
 
@@ -56,13 +58,8 @@ var (
 // initializesEveryPod reports whether a container's command, hook or probe initializes Vault, without a condition on
 // the pod's name.
 func (s *Start) initializesEveryPod(c corev1.Container) bool {
-	script := podspec.CommandLines(c)
 	files, _ := s.MountedFiles(c)
-	for _, f := range slices.Concat(files, files) { // a script may run one that comes before it
-		if f.IsScript() && strings.Contains(script, path.Base(f.Path)) {
-			script += "\n" + string(f.Data)
-		}
-	}
+	script := podspec.WithScripts(podspec.CommandLines(c), slices.DeleteFunc(files, func(f podspec.File) bool { return !f.IsScript() }))
 	script = inertText.ReplaceAllString(strings.ReplaceAll(script, "\\\n", " "), " ")
 	identity := podIdentity
 	for _, e := range c.Env {
@@ -84,3 +81,75 @@ func (s *Start) initializesEveryPod(c corev1.Container) bool {
 		return initializes.MatchString(call) && !onlyReads.MatchString(call) && !firstPod.MatchString(call)
 	})
 }
+
+// checkActions verifies that Vault, and the commands, hooks and probes of its pod, can read and write their files.
+func (s *Start) checkActions(r *Report, next stanzas, current running) {
+	write := func(c corev1.Container, actor, name string, fatal bool) {
+		// A running pod shows what admission webhooks and the runtime add to the template.
+		now := podspec.Pod{Spec: current.pod.Spec}
+		disproved := current.err == nil && (s.upToDate(current.pod) || now.ReadOnly(kube.Container(now.Spec, c.Name), name) != "")
+		switch why := s.ReadOnly(c, name); {
+		case why == "":
+		case fatal && !disproved:
+			r.failFor(cannotWrite.Of(c.Name).With(name), Settings, s.workloadName(), "%s writes %s, but that is %s, so no pod becomes Ready", actor, name, why)
+		default:
+			r.Warn("%s writes %s, but that is %s", actor, name, why)
+		}
+	}
+	vault, loaded := s.Vault(), s.Config().Paths
+	storage, _ := next.OnlyStorage()
+	if why := s.ReadOnly(vault, s.dataPath(storage)); why != "" {
+		r.failFor(readOnlyData, Storage, storage.File.Name, "the storage path %s is %s, so Vault could not store its data", s.dataPath(storage), why)
+	}
+	for _, setting := range []string{"pid_file", "log_file"} {
+		name, _ := next.Setting(setting)
+		write(vault, "with "+setting+", Vault", name, true)
+	}
+	for _, socket := range next.Listeners.OfType("unix") {
+		write(vault, "the unix listener", socket.Attributes["address"], true)
+	}
+	if s.Variable("VAULT_LOCAL_CONFIG").Value != "" && (len(vault.Command) == 0 || s.scriptsMention("docker-entrypoint")) {
+		write(vault, "with VAULT_LOCAL_CONFIG, the entrypoint", "/vault/config/local.json", podspec.OfficialImage.MatchString(vault.Image))
+	}
+	for _, c := range slices.Concat(s.Spec.InitContainers, s.Spec.Containers) {
+		for _, trigger := range podspec.Triggers {
+			actor := fmt.Sprintf("the %s of container %s", trigger, c.Name)
+			for _, one := range s.CommandsOf(c, trigger) {
+				one.Fatal = one.Fatal && trigger != podspec.PreStop
+				s.checkInputs(r, c, actor, one)
+				_, writes := one.Paths()
+				for _, name := range writes {
+					mount, _ := podspec.MountOf(c, name)
+					write(c, actor, name, one.Fatal || mount == nil && slices.Contains(loaded, name))
+				}
+			}
+		}
+	}
+}
+
+// minimalImage matches the releases of HashiCorp's image whose only other programs are those of BusyBox.
+var minimalImage = regexp.MustCompile(`hashicorp/vault:(1\.(1[89]|2\d)|2\.0)\.\d+(@|$)`)
+
+// checkInputs verifies that a command has its program and the files that it reads.
+func (s *Start) checkInputs(r *Report, c corev1.Container, actor string, one podspec.Command) {
+	program := podspec.Call{Words: one.Words}.Program()
+	if slices.Contains([]string{"bash", "curl", "jq", "kubectl", "envsubst"}, program) && minimalImage.MatchString(c.Image) {
+		r.Warn("%s runs %s, which is not part of image %s", actor, program, c.Image)
+	}
+	reads, _ := one.Paths()
+	for _, name := range reads {
+		f, err := s.FileIn(c, name)
+		content := s.Contents[f.Source]
+		switch {
+		case !plainFile.MatchString(name), content.Missing(), len(content.Data)+len(content.Keys) == 0 && !s.UsedByVault()[f.Source]: // it was not read
+		case errors.Is(err, podspec.ErrNoFile) && (one.Fatal || podspec.HasConfigExtension(name) && !s.scriptsMention("||")):
+			r.failMissingFile(ConfigFiles, f.Source, name, actor)
+		case err == nil && one.Fatal && name == one.Words[0] && (f.Mode == nil || *f.Mode&0o111 == 0) &&
+			(len(c.Command) > 0 || podspec.OfficialImage.MatchString(c.Image)): // another entrypoint may be a shell
+			r.failFor(notExecutable.Of(name), Settings, s.workloadName(), "%s runs %s, whose mode is not executable, so no pod becomes Ready", actor, name)
+		}
+	}
+}
+
+// plainFile matches an absolute path that is neither a pattern nor likely to be a directory.
+var plainFile = regexp.MustCompile(`^/[\w./-]+\.\w{2,}$`)

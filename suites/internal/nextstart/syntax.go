@@ -8,15 +8,9 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/version"
 
-	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
-
-// IsServers reports whether a file of a ConfigMap, by its name and text, configures a Vault server.
-func IsServers(name, text string) bool {
-	return podspec.HasConfigExtension(name) && vaulthcl.IsServerConfig(text)
-}
 
 // ErrRepeated means that a setting occurs twice in the same block. [Start.RejectsDuplicates] reports whether Vault
 // starts with it.

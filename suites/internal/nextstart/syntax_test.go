@@ -4,6 +4,9 @@ import (
 	"errors"
 	"strings"
 	"testing"
+
+	"github.com/vaultproof/vaultproof/pkg/podspec"
+	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
 const asHCL = `
@@ -52,7 +55,7 @@ func TestCheckRefuses(t *testing.T) {
 	}
 }
 
-func TestIsServers(t *testing.T) {
+func TestWhichFilesConfigureAServer(t *testing.T) {
 	for name, c := range map[string]struct {
 		file, text string
 		want       bool
@@ -66,7 +69,7 @@ func TestIsServers(t *testing.T) {
 		"a dashboard":  {"grafana/vault.json", `{"panels": [{"title": "storage"}]}`, false},
 		"another name": {"vault-config/README", asHCL, false},
 	} {
-		if got := IsServers(c.file, c.text); got != c.want {
+		if got := podspec.HasConfigExtension(c.file) && vaulthcl.IsServerConfig(c.text); got != c.want {
 			t.Errorf("%s: %t, want %t", name, got, c.want)
 		}
 	}

@@ -73,16 +73,21 @@ func CompareManifests(ctx context.Context, old, next Revision, pods []corev1.Pod
 // withoutSharedUnknowns omits the envFrom objects that both revisions use and lack. They usually hold the seal's
 // credentials, and would otherwise make every setting unknown.
 func (v Revision) withoutSharedUnknowns(other Revision) Revision {
-	v.Start = new(*v.Start)
-	v.Spec = *v.Spec.DeepCopy()
-	for i, c := range v.Spec.Containers {
-		v.Spec.Containers[i].EnvFrom = slices.DeleteFunc(c.EnvFrom, func(from corev1.EnvFromSource) bool {
-			r, _ := podspec.EnvFromReference(from, v.Namespace)
-			return v.Contents[r.Object].Err != nil && other.Contents[r.Object].Err != nil
-		})
-	}
+	v.Start = v.WithoutUnreadEnvFrom(other.Start)
 	v.config = v.stanzas()
 	return v
+}
+
+// WithoutUnreadEnvFrom returns a copy without the envFrom objects that neither start could read.
+func (s Start) WithoutUnreadEnvFrom(other *Start) *Start {
+	s.Spec = *s.Spec.DeepCopy()
+	for i, c := range s.Spec.Containers {
+		s.Spec.Containers[i].EnvFrom = slices.DeleteFunc(c.EnvFrom, func(from corev1.EnvFromSource) bool {
+			r, _ := podspec.EnvFromReference(from, s.Namespace)
+			return s.Contents[r.Object].Err != nil && other.Contents[r.Object].Err != nil
+		})
+	}
+	return &s
 }
 
 // asRunning returns the state that the first pod would report.
@@ -172,7 +177,7 @@ func (t *transition) checkNodeID(pod corev1.Pod) {
 // checkStoredAddress verifies that the old cluster address still leads to a pod.
 func (t *transition) checkStoredAddress(pod corev1.Pod) {
 	address := t.old.advertised(t.old.config, pod, clusterAddrVariable, "cluster_addr")
-	u := parseEndpoint(address.value)
+	u := ParseEndpoint(address.value)
 	if !address.known || u == nil {
 		return
 	}

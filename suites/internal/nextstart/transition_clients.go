@@ -16,7 +16,7 @@ import (
 
 func (v Revision) listener(port int) (vaulthcl.Listener, bool) {
 	all, known := tcpListeners(v.config.Listeners)
-	l, found := listenerOn(all, port)
+	l, found := ListenerOn(all, port, false)
 	return l, found && known
 }
 

@@ -12,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -106,7 +107,19 @@ func (s *Start) serviceAccount() string {
 }
 
 // user returns the ID that Vault runs as; 0 if the image or the platform chooses it.
-func (s *Start) user() int64 {
-	own, pod := cmp.Or(s.Vault().SecurityContext, &corev1.SecurityContext{}), cmp.Or(s.Spec.SecurityContext, &corev1.PodSecurityContext{})
-	return *cmp.Or(own.RunAsUser, pod.RunAsUser, new(int64))
+func (s *Start) user() int64 { return *cmp.Or(podspec.RunAsUser(s.Spec, s.Vault()), new(int64)) }
+
+// Sidecars returns the containers that run at the same time as Vault's.
+func (s *Start) Sidecars() (all []corev1.Container) {
+	for _, c := range s.Spec.InitContainers {
+		if c.RestartPolicy != nil {
+			all = append(all, c)
+		}
+	}
+	for _, c := range s.Spec.Containers {
+		if c.Name != s.Container {
+			all = append(all, c)
+		}
+	}
+	return all
 }

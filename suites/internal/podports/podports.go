@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
@@ -63,12 +62,8 @@ func Of(start *nextstart.Start, meshed bool) Pod {
 
 // Listener returns Vault's listener on a port, for a client inside or outside the pod.
 func (p Pod) Listener(port int, inside bool) (vaulthcl.Listener, bool) {
-	for _, loopback := range []bool{inside, false} {
-		if i := slices.IndexFunc(p.listeners, func(l vaulthcl.Listener) bool { return l.Port == port && l.Loopback == loopback }); i >= 0 {
-			return p.listeners[i], true
-		}
-	}
-	return vaulthcl.Listener{}, false
+	l, found := nextstart.ListenerOn(p.listeners, port, inside)
+	return l, found && (inside || !l.Loopback)
 }
 
 // Use returns what a client outside the pod reaches on a port.
@@ -108,20 +103,4 @@ func (p Pod) Addresses() string {
 		all = append(all, l.Address)
 	}
 	return strings.Join(all, " and ")
-}
-
-// Resolve returns the number of a port, which may be the name of a TCP port of the containers. It is 0 if they do not
-// declare that name.
-func Resolve(port intstr.IntOrString, containers ...corev1.Container) int {
-	if number := port.IntValue(); number != 0 {
-		return number
-	}
-	for _, c := range containers {
-		for _, p := range c.Ports {
-			if p.Name == port.StrVal && p.Protocol != corev1.ProtocolUDP {
-				return int(p.ContainerPort)
-			}
-		}
-	}
-	return 0
 }

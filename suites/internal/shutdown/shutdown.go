@@ -52,8 +52,9 @@ func PreStopOf(start *nextstart.Start) (hook PreStop) {
 		return PreStop{Signals: true}
 	}
 	hook.Signals = killCall.MatchString(otherKill.ReplaceAllString(strings.Join(command, " "), ""))
-	for _, words := range shell.Sequence(file.Stmts) {
-		switch program := path.Base(words[0]); {
+	for _, one := range podspec.Unconditional([]string{"sh", "-c", shell.Source(file)}, podspec.Object{}) {
+		switch words, program := one.Words, (podspec.Call{Words: one.Words}).Program(); {
+		case one.Background:
 		case slices.Contains(killPrograms, program):
 			text := strings.Join(words, " ") + " "
 			hook.Kills = sigkillFlag.MatchString(text) && namesServer.MatchString(strings.Join(command, " "))

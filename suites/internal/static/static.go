@@ -3,7 +3,6 @@ package static
 
 import (
 	"context"
-	"encoding/json"
 
 	rbacv1 "k8s.io/api/rbac/v1"
 
@@ -15,16 +14,13 @@ import (
 // OfConfig returns a body that evaluates Vault's configuration. If it finds nothing and a part of the configuration is
 // not in the manifests, the check is skipped, because the defect may be in that part.
 func OfConfig(evaluate func(*conformance.Case, *nextstart.Start) error) func(context.Context, *conformance.Case) error {
-	return func(ctx context.Context, r *conformance.Case) error {
+	return UnlessHidden(func(ctx context.Context, r *conformance.Case) (failure, hidden error) {
 		start := conformance.Observe(nextstart.ReadManifests(ctx, r.Target))
-		if err := evaluate(r, start); err != nil {
-			return err
+		if !start.DevMode() {
+			hidden = start.Config().Incomplete
 		}
-		if hidden := start.Config().Incomplete; hidden != nil && !start.DevMode() {
-			return r.Skip("%v", hidden)
-		}
-		return nil
-	}
+		return evaluate(r, start), hidden
+	})
 }
 
 // Implied is an annotation on the Namespace that lint adds if the manifests have none. Its labels are unknown.
@@ -43,16 +39,6 @@ func UnlessHidden(evaluate func(context.Context, *conformance.Case) (failure, hi
 
 // FirstPod returns the name of a pod for messages that need one.
 func FirstPod(t *target.Target) string { return t.StatefulSet + t.Deployment + "-0" }
-
-// List returns the custom resources in the manifests, from all namespaces and of any version. A field with another
-// type than in T keeps its zero value.
-func List[T any](ctx context.Context, r *conformance.Case, group, resource string) []T {
-	var list struct{ Items []T }
-	// The request fails only if the manifests have no such object.
-	text, _ := r.Target.Client.CoreV1().RESTClient().Get().AbsPath("/apis", group, "v1", resource).DoRaw(ctx)
-	_ = json.Unmarshal(text, &list)
-	return list.Items
-}
 
 // MayBeShared reports whether a role that the manifests lack may be defined elsewhere, with access to pods.
 func MayBeShared(role rbacv1.RoleRef) bool {

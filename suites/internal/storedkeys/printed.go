@@ -1,6 +1,7 @@
 package storedkeys
 
 import (
+	"maps"
 	"path"
 	"regexp"
 	"slices"
@@ -23,16 +24,21 @@ var (
 	traceFlag     = regexp.MustCompile(`^-[a-z]*x[a-z]*$`)
 )
 
-// MayInitialize reports whether a text is worth passing to [PrintsKeys] as a script.
+// MayInitialize reports whether a text is worth passing to [FollowKeys] as a script.
 func MayInitialize(text string) bool {
 	return strings.Contains(text, "operator init") || strings.Contains(text, "/sys/init")
 }
 
-// PrintsKeys reports whether a container's command writes the result of initializing Vault to the container's log. It
-// follows that result through pipes, variables, files and functions. scripts are its mounted files.
-func PrintsKeys(command []string, scripts []podspec.File) bool {
+// FollowKeys follows the result of initializing Vault through the pipes, variables, files and functions of a command,
+// whose container mounts scripts. It returns whether the command prints it, and the files in which it remains.
+func FollowKeys(command []string, scripts []podspec.File) (printed bool, files []string) {
 	f := flow{scripts: scripts, variables: map[string]bool{}, files: map[string]bool{}, functions: map[string]*syntax.Stmt{}, budget: 10_000}
-	return f.program(command, false) || f.logged
+	printed = f.program(command, false) || f.logged
+	maps.DeleteFunc(f.files, func(_ string, secret bool) bool { return !secret })
+	for _, name := range slices.Sorted(maps.Keys(f.files)) {
+		files = append(files, strings.NewReplacer(f.paths...).Replace(name))
+	}
+	return printed, files
 }
 
 // flow tracks where the secrets are. Its methods report whether standard output has them, given whether standard input does.
@@ -40,6 +46,8 @@ type flow struct {
 	scripts          []podspec.File
 	variables, files map[string]bool
 	functions        map[string]*syntax.Stmt
+	// paths has pairs of a variable and the text that the script assigns to it.
+	paths []string
 	// tracing means that the shell logs each command, and logged that a secret bypassed standard output.
 	tracing, logged bool
 	// budget ends the recursion of functions and scripts.
@@ -106,6 +114,7 @@ func (f *flow) assign(all []*syntax.Assign) {
 	for _, a := range all {
 		if a.Name != nil && a.Value != nil {
 			secret := f.word(a.Value)
+			f.paths = slices.Insert(f.paths, 0, "$"+a.Name.Value, source(a.Value))
 			f.variables[a.Name.Value], f.logged = secret, f.logged || secret && f.tracing
 		}
 	}
@@ -151,6 +160,12 @@ func (f *flow) call(c *syntax.CallExpr, in bool) bool {
 			f.files[source(w)] = in && !strings.HasPrefix(source(w), "-")
 		}
 		return in
+	case "cp", "mv":
+		f.files[source(c.Args[len(c.Args)-1])] = reads
+	case "rm", "shred":
+		for _, w := range c.Args[1:] {
+			delete(f.files, source(w))
+		}
 	case "cat", "base64", "tr", "cut", "head", "tail":
 		return reads
 	case "awk", "sed":

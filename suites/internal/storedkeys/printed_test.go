@@ -38,7 +38,7 @@ func TestPrintsKeys(t *testing.T) {
 		`set -x; set +x; o=$(vault operator init)`:                                        false,
 		`f() { f; f; }; f`:                                                                false,
 	} {
-		if got := PrintsKeys([]string{"/bin/sh", "-ec", script}, nil); got != want {
+		if got, _ := FollowKeys([]string{"/bin/sh", "-ec", script}, nil); got != want {
 			t.Errorf("%s: got %t, want %t", script, got, want)
 		}
 	}

@@ -60,7 +60,7 @@ func (f *facts) maySetcap() bool { return f.runsAsRoot() && keepsSETFCAP(f.vault
 // forbidsSetcap reports whether the template alone proves that the entrypoint's setcap fails, whatever user the image
 // has. SKIP_SETCAP may be in an envFrom source that could not be read.
 func (f *facts) forbidsSetcap() bool {
-	c, user := f.vault(), f.user()
+	c, user := f.vault(), podspec.RunAsUser(f.pod, f.vault())
 	return f.runsSetcap() && f.envFromError() == nil && (user != nil && *user != 0 || !keepsSETFCAP(c))
 }
 
@@ -70,20 +70,8 @@ func keepsSETFCAP(c corev1.Container) bool {
 
 // runsAsRoot reports whether the pod spec selects root. The images that these searches are for default to another user.
 func (f *facts) runsAsRoot() bool {
-	user := f.user()
+	user := podspec.RunAsUser(f.pod, f.vault())
 	return user != nil && *user == 0
-}
-
-// user returns the user ID of the Vault container, or nil if the image determines it.
-func (f *facts) user() *int64 {
-	var user *int64
-	if pod := f.pod.SecurityContext; pod != nil {
-		user = pod.RunAsUser
-	}
-	if own := f.vault().SecurityContext; own != nil && own.RunAsUser != nil {
-		user = own.RunAsUser
-	}
-	return user
 }
 
 func hasIPCLock(c corev1.Container) bool { return grants(c, "IPC_LOCK") }

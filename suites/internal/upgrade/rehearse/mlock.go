@@ -8,6 +8,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/version"
 
+	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
@@ -44,28 +46,18 @@ func mlockOf(pod *upgrade.Pod) mlock {
 			m.enabled, m.explicit = m.enabled && !disabled, true
 		}
 	}
-	for _, e := range vault.Env {
-		if disabled, err := strconv.ParseBool(e.Value); e.Name == mlockVariable && err == nil {
-			m.enabled, m.explicit = !disabled, true
-		}
+	if disabled, err := strconv.ParseBool(podspec.LiteralVariable(vault, mlockVariable)); err == nil {
+		m.enabled, m.explicit = !disabled, true
 	}
-	var user *int64
-	if pod.Spec.SecurityContext != nil {
-		user = pod.Spec.SecurityContext.RunAsUser
-	}
-	if vault.SecurityContext != nil && vault.SecurityContext.RunAsUser != nil {
-		user = vault.SecurityContext.RunAsUser
-	}
+	user := podspec.RunAsUser(pod.Spec, vault)
 	m.privileged = user != nil && *user == 0 && addsIPCLock(pod.Spec, vault.Name)
 	return m
 }
 
 func addsIPCLock(spec corev1.PodSpec, container string) bool {
-	return slices.ContainsFunc(spec.Containers, func(c corev1.Container) bool {
-		own := c.SecurityContext
-		return c.Name == container && own != nil && own.Capabilities != nil &&
-			(slices.Contains(own.Capabilities.Add, ipcLock) || slices.Contains(own.Capabilities.Add, "CAP_"+ipcLock))
-	})
+	own := kube.Container(spec, container).SecurityContext
+	return own != nil && own.Capabilities != nil &&
+		(slices.Contains(own.Capabilities.Add, ipcLock) || slices.Contains(own.Capabilities.Add, "CAP_"+ipcLock))
 }
 
 // evaluate reports what disabling mlock in the copies hides: either a finding or a part that was not checked.

@@ -1,0 +1,66 @@
+# The settings that Vault and Vault Enterprise read, by the type or the name of their stanza. Other stanzas are not checked.
+
+top = <<END
+administrative_namespace_path allow_audit_log_prefixing adaptive_overload_protection api_addr backend cache_size cloud
+cluster_addr cluster_cipher_suites cluster_name default_lease_ttl default_max_request_duration
+deny_slash_in_templated_paths detect_deadlocks disable_cache disable_clustering disable_goroutine_trace_dump
+disable_indexing disable_mlock disable_performance_standby disable_printable_check disable_sealwrap
+disable_sentinel_trace enable_multiseal enable_post_unseal_trace enable_response_header_hostname
+enable_response_header_raft_node_id enable_unauthenticated_access entropy experiments feature_flags ha_backend
+ha_storage hsm imprecise_lease_role_tracking introspection_endpoint kms kms_library license_entitlement license_path
+listener log_file log_format log_level log_requests_level log_rotate_* max_lease_ttl observations
+operator_namespace_path pid_file plugin_directory plugin_file_permissions plugin_file_uid plugin_tmpdir
+post_unseal_trace_directory raw_storage_endpoint remove_irrevocable_lease_after replication reporting* request_limiter
+seal sentinel service_registration storage telemetry ui user_lockout
+END
+
+listener = <<END
+address chroot_namespace cluster_address cors_* custom_response_headers disable_replication_status_endpoints
+disable_request_limiter http_idle_timeout http_read_header_timeout http_read_timeout http_write_timeout
+inflight_requests_logging max_json_* max_request_duration max_request_size max_token_header_size profiling
+proxy_protocol_authorized_addrs proxy_protocol_behavior purpose redact_addresses redact_cluster_name redact_version
+require_request_header role socket_group socket_mode socket_user telemetry tls_cert_file tls_cipher_suites
+tls_client_ca_file tls_disable tls_disable_client_certs tls_key_file tls_max_version tls_min_version
+tls_prefer_server_cipher_suites tls_require_and_verify_client_cert type x_forwarded_for_*
+END
+
+raft = <<END
+advertise_addr apply_delay autopilot_* cluster_addr disable_clustering max_batch_* max_entry_size
+max_mount_and_namespace_table_entry_size node_id path performance_multiplier raft_log_verifi* raft_wal redirect_addr
+retry_join retry_join_as_non_voter snapshot_delay snapshot_interval snapshot_threshold trailing_logs
+END
+
+retry_join = <<END
+auto_join auto_join_port auto_join_scheme leader_api_addr leader_ca_cert leader_ca_cert_file leader_client_cert
+leader_client_cert_file leader_client_key leader_client_key_file leader_tls_servername
+END
+
+telemetry = <<END
+add_lease_metrics_namespace_labels add_mount_point_rollback_metrics circonus_* disable_hostname dogstatsd_addr
+dogstatsd_tags enable_hostname_label filter_default lease_metrics_epsilon maximum_gauge_cardinality metrics_prefix
+num_lease_metrics_buckets prefix_filter prometheus_retention_time stackdriver_* statsd_address statsite_address
+unauthenticated_metrics_access usage_gauge_period
+END
+
+kubernetes = <<END
+namespace pod_name
+END
+
+awskms = <<END
+access_key disallow_env_vars endpoint key_not_required kms_key_id region role_arn role_session_name secret_key
+session_token shared_creds_* web_identity_token_file disabled name priority purpose
+END
+
+gcpckms = <<END
+credentials crypto_key key_not_required key_ring project region user_agent disabled name priority purpose
+END
+
+azurekeyvault = <<END
+client_id client_secret disallow_env_vars environment key_name key_not_required resource tenant_id vault_name disabled
+name priority purpose
+END
+
+transit = <<END
+address disable_renewal key_id_prefix key_name mount_path namespace tls_ca_* tls_client_cert tls_client_key
+tls_server_name tls_skip_verify token disabled name priority purpose
+END
