@@ -107,13 +107,29 @@ func (in *inputs) render(ctx context.Context, r *release) error {
 	if err := cmp.Or(u.check(), err); err != nil {
 		return err
 	}
-	o := newOrigins(in, values, rendered, func(changed map[string]any) (*manifest.Set, error) {
+	again := func(changed map[string]any) (*manifest.Set, error) {
 		text, err := limited(ctx, func() (string, error) { return c.text(r, changed) })
 		if err != nil {
 			return nil, err
 		}
 		return c.parse(r, text)
-	})
+	}
+	o, others := newOrigins(in, values, rendered, again), in.set.Objects
+	in.set.Render = func(more manifest.Object) ([]manifest.Object, error) {
+		changed := map[string]any{}
+		merge(changed, values)
+		merge(changed, more.Object)
+		for _, dependency := range c.Dependencies() { // of an umbrella chart
+			if strings.Contains(dependency.Name()+dependency.Metadata.Home, "vault") {
+				merge(changed, map[string]any{dependency.Name(): more.Object})
+			}
+		}
+		set, err := again(changed)
+		if err != nil {
+			return nil, err
+		}
+		return slices.Concat(others, set.Objects), nil
+	}
 	in.set.Objects, in.set.Origin = append(in.set.Objects, rendered.Objects...), o.of
 	in.notef("Chart %s %s was rendered as release %s in namespace %s. Findings about its defaults, or about a value whose line is unknown, point to %s:%d",
 		c.Name(), c.Metadata.Version, r.name, r.namespace, o.fallback.file, o.fallback.line)

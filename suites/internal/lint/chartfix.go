@@ -1,7 +1,10 @@
 package lint
 
 import (
+	"context"
 	_ "embed"
+	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"text/template"
@@ -11,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/vaultproof/vaultproof/pkg/bounded"
+	"github.com/vaultproof/vaultproof/pkg/manifest"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -19,44 +23,112 @@ var chartFixTemplate string
 
 // addChartFix fixes the open findings in one document, because Helm replaces an entire list or string. It starts from
 // the rendered objects, so it also works for the output of helm template.
-func (b *builder) addChartFix() error {
+func (b *builder) addChartFix(ctx context.Context, set *manifest.Set, file target.File) (err error) {
 	if b.vault.Container != "vault" || len(b.config) != 1 || b.config[0].name != "extraconfig-from-values.hcl" ||
 		len(validation.IsDNS1123Subdomain(b.vault.GetName()+"."+b.target.Namespace)) > 0 { // the template does not quote them
 		return nil
 	}
-	open := map[string]bool{} // by check and by cause
-	for _, first := range b.Findings {
-		for _, f := range append([]Finding{first}, first.Related...) {
-			// A missing retry_join and a single injector are advice, which cannot be accepted, so only a finding adds their fixes.
-			if kind, _, _ := strings.Cut(f.Cause, "/"); f.Severity != Accepted && (kind != "" || (f.Check == "OPS-26" || f.Check == "OPS-29") && len(open) > 0) {
-				open[f.Check], open[kind] = true, true
+	b.neighbors = b.subject.start.Neighbors(ctx, b.target)
+	var checks []string
+	for _, f := range b.openFindings() {
+		// A missing retry_join and a single injector are advice, which cannot be accepted, so only a finding adds their fixes.
+		if !slices.Contains(checks, f.Check) && (f.Cause != "" || (f.Check == "OPS-26" || f.Check == "OPS-29") && len(checks) > 0) {
+			checks = append(checks, f.Check)
+		}
+	}
+	if set.Render != nil && b.verifyFix(ctx, set, file, checks) != nil {
+		var verified []string
+		for _, id := range checks {
+			if err := b.verifyFix(ctx, set, file, append(verified, id)); err != nil {
+				b.Notes = append(b.Notes, plain(fmt.Sprintf("No values are suggested for %s, because %v", id, err)))
+			} else {
+				verified = append(verified, id)
 			}
+		}
+		checks = verified
+	}
+	b.FixValues, b.FixObjects, err = b.fixFor(checks, true)
+	return err
+}
+
+// openFindings returns the findings that are not accepted, including related ones.
+func (b *builder) openFindings() (all []Finding) {
+	for _, f := range b.Findings {
+		if f.Severity != Accepted {
+			all = append(append(all, f), f.Related...)
+		}
+	}
+	return all
+}
+
+// verifyFix renders the chart with the fix for some checks. The fix must add no finding, and remove one of each check
+// for which it has values.
+func (b *builder) verifyFix(ctx context.Context, set *manifest.Set, file target.File, checks []string) error {
+	invalid := errors.New("this chart does not accept them") // the errors may quote credentials
+	values, objects, err := b.fixFor(checks, false)
+	parsed, parseErr := manifest.ParseValues("fix-values.yaml", []byte(values))
+	if err != nil || parseErr != nil {
+		return invalid
+	}
+	rendered, renderErr := set.Render(parsed)
+	if added, err := manifest.Parse("fix-objects.yaml", []byte(objects)); err == nil { // it fails if there is no object
+		rendered = append(rendered, added.Objects...)
+	}
+	after, err := evaluate(ctx, &manifest.Set{Objects: rendered}, file)
+	if renderErr != nil || err != nil {
+		return invalid
+	}
+	for _, f := range after.Findings {
+		// A blocked check had the defect before, and could not report it.
+		if !slices.ContainsFunc(b.observed, func(old Finding) bool {
+			return old.sameCause(f) || old.Check == f.Check && (f.named() && old.Cause == f.Cause || old.source.BlockedBy != "")
+		}) {
+			return fmt.Errorf("they would add a finding of %s: %s", f.Check, f.Message)
+		}
+	}
+	for i, id := range checks {
+		without, _, _ := b.fixFor(slices.Concat(checks[:i], checks[i+1:]), false)
+		removed := func(old Finding) bool { return old.Check == id && !slices.ContainsFunc(after.Findings, old.sameCause) }
+		if without != values && !slices.ContainsFunc(b.observed, removed) {
+			return errors.New("they would not remove the finding with this chart")
+		}
+	}
+	return nil
+}
+
+// fixFor returns the values and the objects that fix the open findings of some checks. redact omits what may be a credential.
+func (b *builder) fixFor(checks []string, redact bool) (values, added string, _ error) {
+	open := map[string]bool{} // by check and by cause
+	for _, f := range b.openFindings() {
+		if kind, _, _ := strings.Cut(f.Cause, "/"); slices.Contains(checks, f.Check) {
+			open[f.Check], open[kind] = true, true
 		}
 	}
 	open["ISO-04"] = open["ISO-04"] && target.Startable(b.target.ImageIn(b.subject.start.Spec)) == nil
-	config := fixConfig(b.config[0].data, b.vault.GetName(), b.Vault.Replicas, open)
+	config := fixConfig(b.config[0].data, b.vault.GetName(), b.Vault.Replicas, open, redact)
 	objects := map[string]any{}
 	for name, o := range b.objects {
 		objects[name] = o.Object
 	}
 	var text strings.Builder
-	if err := template.Must(template.New("").Funcs(sprig.HermeticTxtFuncMap()).Parse(chartFixTemplate)).Execute(&text, map[string]any{
+	functions := sprig.HermeticTxtFuncMap()
+	functions["redact"] = func() bool { return redact }
+	if err := template.Must(template.New("").Funcs(functions).Parse(chartFixTemplate)).Execute(&text, map[string]any{
 		"Open": open, "Config": config, "Vault": b.Vault, "Name": b.vault.GetName(), "Namespace": b.target.Namespace, "Pod": b.subject.start.Spec,
-		"Workload": b.vault.Unstructured.Object, "Objects": objects, "AutoJoin": strings.Contains(b.config[0].data, "provider=k8s"),
+		"Workload": b.vault.Unstructured.Object, "Objects": objects, "Clients": b.neighbors, "AutoJoin": strings.Contains(b.config[0].data, "provider=k8s"),
 	}); err != nil {
-		return err
+		return "", "", err
 	}
 	var documents []string
 	for document := range strings.SplitSeq(text.String(), "\n---\n") {
 		var root yaml.Node
 		if err := yaml.Unmarshal([]byte(document), &root); err != nil {
-			return err
+			return "", "", err
 		}
 		tidy(root.Content[0], textWidth-len("labelSelector"))
 		documents = append(documents, strings.TrimPrefix(encoded(&root), "{}\n"))
 	}
-	b.FixValues, b.FixObjects = documents[0], strings.Join(documents[1:], "---\n")
-	return nil
+	return documents[0], strings.Join(documents[1:], "---\n"), nil
 }
 
 // tidy removes empty sections, needless quotes and anything like a token, and breaks collections that exceed a width.

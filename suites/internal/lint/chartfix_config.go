@@ -20,7 +20,7 @@ var (
 
 // fixConfig returns the chart's Vault configuration without the open findings; empty if it needs no change. It closes
 // TLS-05 if a listener already has TLS, because a new certificate would break its clients.
-func fixConfig(text, name string, replicas int, open map[string]bool) string {
+func fixConfig(text, name string, replicas int, open map[string]bool, redact bool) string {
 	const tls = "/vault/certs/"
 	root, err := vaulthcl.Parse(vaulthcl.File{}, text)
 	before, listeners := root.HCL(), root.Blocks.Named("listener").OfType("tcp")
@@ -64,8 +64,11 @@ func fixConfig(text, name string, replicas int, open map[string]bool) string {
 	if err != nil || root.HCL() == before {
 		return ""
 	}
+	if root.Enabled("disable_mlock") { // every chart adds it, and before 0.32 even if the values have it
+		delete(root.Attributes, "disable_mlock")
+	}
 	return forChart.Replace(configSetting.ReplaceAllStringFunc(root.HCL(), func(line string) string {
-		if setting, _, _ := strings.Cut(line, " = "); !publicSetting.MatchString(line) {
+		if setting, _, _ := strings.Cut(line, " = "); redact && !publicSetting.MatchString(line) {
 			return setting + " = <UNCHANGED>"
 		}
 		return line

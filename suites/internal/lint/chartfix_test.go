@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	. "github.com/onsi/gomega"
+
+	"github.com/vaultproof/vaultproof/pkg/manifest"
 )
 
 // asChart returns edited manifests that lint takes for HashiCorp's chart. Package e2e/chart uses the real one.
@@ -65,4 +67,26 @@ func TestWhenChartFixesArePrinted(t *testing.T) {
 	g.Expect(written(t, run(t, short, Options{}).WriteText)).To(MatchRegexp(`(?s)# fix-values.yaml.*# fix-objects.yaml`))
 	g.Expect(written(t, run(t, long, Options{}).WriteText)).To(ContainSubstring("add -v to print the values"))
 	g.Expect(run(t, long, Options{Accepted: recordedFindings(t, long)}).chartFix()).To(BeEmpty())
+}
+
+func TestChartFixLeavesDisableMlockToTheChart(t *testing.T) {
+	values := run(t, asChart(t, withSeal("")), Options{}).FixValues
+	NewWithT(t).Expect(values).To(And(ContainSubstring("awskms"), Not(ContainSubstring("disable_mlock"))))
+}
+
+func TestChartFixesAreVerified(t *testing.T) {
+	verbose := addEnv("{name: VAULT_LOG_LEVEL, value: debug}")
+	for note, after := range map[string][]string{
+		"":                              nil,
+		"would not remove the finding":  verbose,
+		"would add a finding of OPS-18": addSetting(mlock),
+	} {
+		set := parse(t, asChart(t, verbose))
+		set.Render = func(manifest.Object) ([]manifest.Object, error) { return parse(t, asChart(t, after)).Objects, nil }
+		result, err := Run(t.Context(), set, Options{})
+		g := NewWithT(t)
+		g.Expect(err).NotTo(HaveOccurred())
+		g.Expect(result.FixValues != "").To(Equal(note == ""), note)
+		g.Expect(strings.Join(result.Notes, " ")).To(ContainSubstring(note))
+	}
 }

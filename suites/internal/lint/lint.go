@@ -109,10 +109,10 @@ func Run(ctx context.Context, set *manifest.Set, opts Options) (*Result, error) 
 	if base != nil {
 		b.markIntroduced(base.Findings)
 	}
-	b.judged.Accepted, b.FailOn = accepted, opts.FailOn
+	b.judged.Accepted, b.FailOn, b.observed = accepted, opts.FailOn, b.Findings
 	b.finish()
 	b.pointToValues(set)
-	if b.addChartFix() != nil { // the error may quote the input
+	if b.addChartFix(ctx, set, opts.Target) != nil { // the error may quote the input
 		b.Notes = append(b.Notes, "No values are suggested, because the workload differs too much from that of HashiCorp's chart")
 	}
 	return b.Result, nil
@@ -124,6 +124,9 @@ type builder struct {
 	*locator
 	subject subject
 	target  *target.Target
+	// A fix must add nothing to the findings that were observed before finish, and must admit the neighbors.
+	observed  []Finding
+	neighbors []nextstart.Client
 }
 
 // evaluate runs the static parts of the checks.

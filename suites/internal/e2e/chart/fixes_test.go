@@ -49,9 +49,8 @@ var setups = map[string]struct{ files, remaining []string }{
 	"HA without raft.enabled": {[]string{"server: {ha: {enabled: true, " + config(plaintext, "", registration) + "}}"},
 		[]string{"OPS-21 data-in-pod"}},
 	// lint cannot know the CA for retry_join.
-	"TLS": {[]string{raft, ownTLS, raftConfig(ownCertificate, "", registration)}, []string{"OPS-26"}},
-	// The plaintext listener hides this finding at first.
-	"ingress": {[]string{raft, "server: {ingress: {enabled: true}}"}, []string{"TLS-01 ingress-terminates-tls"}},
+	"TLS":     {[]string{raft, ownTLS, raftConfig(ownCertificate, "", registration)}, []string{"OPS-26"}},
+	"ingress": {files: []string{raft, "server: {ingress: {enabled: true}}"}},
 	"passthrough": {files: []string{raft,
 		`server: {ingress: {enabled: true, annotations: {nginx.ingress.kubernetes.io/ssl-passthrough: "true"}}}`}},
 	"OpenShift": {files: []string{raft, "{global: {openshift: true}, server: {route: {enabled: true}}}"}},
