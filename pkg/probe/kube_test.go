@@ -114,7 +114,7 @@ func TestActiveLabelOption(t *testing.T) {
 	pod := vaultPod("vault-0", "10.0.0.1", "false")
 	pod.Labels["openbao-active"] = "true"
 	for label, want := range map[string]string{"": "false", "openbao-active": "true", "leader": "absent"} {
-		w := &Watcher{opts: WatchOptions{ActiveLabel: label, Log: timeline.New(nil)}, pods: map[string]*corev1.Pod{}, labels: map[string]string{}}
+		w := &Watcher{opts: WatchOptions{ActiveLabel: label, Log: timeline.New(nil)}, pods: map[string]corev1.Pod{}, labels: map[string]string{}}
 		w.setPod(pod)
 		if got := w.labels["vault-0"]; got != want {
 			t.Errorf("by label %q the pod is %s, want %s", label, got, want)
