@@ -30,9 +30,8 @@ type mark struct {
 // plant writes a random secret to the token's cubbyhole.
 func (c auditScanner) plant(ctx context.Context) (mark, error) {
 	m := mark{name: canaryName(), secret: []byte(rand.Text()), hmac: map[string]string{}, partial: map[string]bool{}}
-	path := "cubbyhole/" + m.name
-	if _, err := c.root.Logical().WriteWithContext(ctx, path, map[string]any{"value": string(m.secret)}); err != nil {
-		return m, fmt.Errorf("writing a canary to %s: %w", path, err)
+	if err := c.write(ctx, m); err != nil {
+		return m, err
 	}
 	list, err := devices(ctx, c.root)
 	if err != nil {
@@ -45,6 +44,15 @@ func (c auditScanner) plant(ctx context.Context) (mark, error) {
 		}
 	}
 	return m, nil
+}
+
+func (c auditScanner) write(ctx context.Context, m mark) error {
+	path := "cubbyhole/" + m.name
+	_, err := c.root.Logical().WriteWithContext(ctx, path, map[string]any{"value": string(m.secret)})
+	if err != nil {
+		return fmt.Errorf("writing a canary to %s: %w", path, err)
+	}
+	return nil
 }
 
 // recordsOf is the scan result for one device on one pod.
@@ -115,6 +123,12 @@ func (c auditScanner) search(ctx context.Context, list []device, m mark) (search
 	}
 	for _, d := range list {
 		for _, pod := range pods {
+			// The kubelet rotates a busy container's log within seconds, and serves only the newest file.
+			if d.stdout() {
+				if err := c.write(ctx, m); err != nil {
+					return s, err
+				}
+			}
 			j := auditReader{target: c.r.Target, pod: pod.Name}
 			records, err := readWithRetry(ctx, func() (recordsOf, error) {
 				return scanRecords(scanner, m.name, func(w io.Writer) error { return j.read(ctx, d, w) })
