@@ -49,7 +49,7 @@ type fields = map[string]any
 func (w *writer) write(ctx context.Context) error {
 	type stage []func(context.Context) error
 	// The data is last, because all other objects count toward it.
-	for _, steps := range []stage{{w.mounts, w.policies, w.entities, w.groups, w.tokens}, {w.aliases}, {w.data}} {
+	for _, steps := range []stage{{w.policies, w.entities, w.groups, w.tokens}, {w.mounts}, {w.aliases}, {w.data}} {
 		var group errgroup.Group
 		for _, step := range steps {
 			group.Go(func() error { return step(ctx) })
