@@ -29,7 +29,7 @@ import (
 )
 
 // awaitSealedFor bounds the wait during shutdown for Vault's announcement that it is sealed. A formerly active Vault
-// stays up as a standby for ten seconds. Together with the preStop hooks (up to 20 s), this must fit in the grace period.
+// stays up as a standby for ten seconds. Together with the preStop hooks (up to 100 s), this must fit in the grace period.
 const awaitSealedFor = 20 * time.Second
 
 // parts are the sidecar's components.
@@ -66,7 +66,8 @@ func (c *config) connect(ctx context.Context, board *status.Board, used func(), 
 	for _, peer := range peers {
 		gate.Peers = append(gate.Peers, peer)
 	}
-	board.Surround(status.Surroundings{Vault: fresh, CatchUp: gate, StorageDir: c.storageDir})
+	files := handover.Files{Done: c.handoverDone}
+	board.Surround(status.Surroundings{Vault: fresh, CatchUp: gate, StorageDir: c.storageDir, Process: files})
 	markers, err := c.markers()
 	if err != nil {
 		return parts{}, err
@@ -82,7 +83,7 @@ func (c *config) connect(ctx context.Context, board *status.Board, used func(), 
 		return parts{}, err
 	}
 	if taker != nil {
-		taker.Leaving = (handover.Files{Done: c.handoverDone}).StopBegun
+		taker.Leaving = files.StopBegun
 	}
 	n, _ := ordinal(c.pod) // checked by parse
 	p := parts{gate: gate, taker: taker, close: func() { _ = store.Close() }, sidecar: sidecar.Options{
@@ -111,7 +112,7 @@ func (c *config) connect(ctx context.Context, board *status.Board, used func(), 
 		return parts{}, err
 	}
 	if p.registrar != nil {
-		role := &handover.Role{Files: handover.Files{Done: c.handoverDone}, Log: log.With("pod", c.pod)}
+		role := &handover.Role{Files: files, Log: log.With("pod", c.pod)}
 		for _, peer := range peers {
 			role.Peers = append(role.Peers, peer)
 		}
@@ -140,7 +141,8 @@ func (c *config) labels(p *parts, client *kube.Client, o fence.Options) (err err
 	if c.registrar != "" {
 		o.Registration = registrar.NewMemory()
 		p.registrar = &registrar.Server{Namespace: client.Namespace(), Pod: c.pod, Memory: o.Registration, Log: o.Log}
-		p.sidecar.Teardown = &sidecar.Teardown{InactiveSince: o.Registration.InactiveSince, End: (handover.Files{Done: c.handoverDone}).Hung}
+		files := handover.Files{Done: c.handoverDone}
+		p.sidecar.Teardown = &sidecar.Teardown{InactiveSince: o.Registration.InactiveSince, End: files.Hung, RoleChange: files}
 	}
 	switch {
 	case !c.fence && p.registrar == nil:

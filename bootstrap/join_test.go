@@ -8,7 +8,7 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/status"
 )
 
-// A wrong unseal key hangs a joining Vault only once. It joins after the restart that its liveness probe would cause.
+// A wrong unseal key hangs a joining Vault only once. It joins after the restart that follows three minutes later.
 func TestJoinDespiteAWrongKey(t *testing.T) {
 	parallel(t)
 	if testing.Short() {

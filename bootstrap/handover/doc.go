@@ -14,8 +14,8 @@
 // Requests queue behind Vault's state lock while it steps down. Vault would release that lock just before its successor
 // is known, and fail them all with status 500. But it announces the step-down to the registrar after the Raft transfer
 // and before it releases the lock (vault/ha.go). [Role] delays the response until a peer is active, so that Vault
-// forwards the queued requests. Without a successor after three seconds, they fail. An unplanned step-down is not
-// delayed, because clients of a partitioned pod need the error in order to reconnect.
+// forwards the queued requests. They fail if no peer has been loading for five seconds, or at the end of [Budget]. An
+// unplanned step-down is not delayed, because clients of a partitioned pod need the error to reconnect.
 //
 // Clients that see no error keep their connections, on which Vault would return 503 once it stops. The script in Vault's
 // container therefore makes every former leader close each connection after its next response. That also removes the
@@ -46,5 +46,9 @@
 //
 //	active  Vault is active: stop it if the sidecar stays down, because the pod is then not in the Service
 //	former  Vault has stepped down: close its connections
-//	hung    Vault hangs while sealing itself: kill it
+//	hung    Vault hangs without loading: kill it
+//
+// It keeps "loading" from Vault's announcement that it becomes active until its next response, so that a restarted
+// sidecar does not mistake a loading Vault for a hung one. The script writes Vault's memory usage to "memory", because
+// the sidecar cannot see Vault's process.
 package handover

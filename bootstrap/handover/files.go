@@ -26,6 +26,8 @@ func (f Files) active() string   { return filepath.Join(filepath.Dir(f.Done), "a
 func (f Files) former() string   { return filepath.Join(filepath.Dir(f.Done), "former") }
 func (f Files) begun() string    { return filepath.Join(filepath.Dir(f.Done), "begun") }
 func (f Files) hung() string     { return filepath.Join(filepath.Dir(f.Done), "hung") }
+func (f Files) loading() string  { return filepath.Join(filepath.Dir(f.Done), "loading") }
+func (f Files) memory() string   { return filepath.Join(filepath.Dir(f.Done), "memory") }
 func (f Files) stuck() string    { return filepath.Join(filepath.Dir(f.Done), "stuck") }
 func (f Files) stopping() string { return filepath.Join(filepath.Dir(f.Done), "stopping") }
 
@@ -62,7 +64,7 @@ func (f Files) End() error { return f.touch(f.Done) }
 // across restarts of the sidecar.
 func (f Files) setRole(active bool) (steppedDown bool, err error) {
 	if active {
-		return false, f.touch(f.active())
+		return false, errors.Join(f.touch(f.loading()), f.touch(f.active()))
 	}
 	err = os.Rename(f.active(), f.former())
 	if errors.Is(err, fs.ErrNotExist) {
@@ -71,8 +73,28 @@ func (f Files) setRole(active bool) (steppedDown bool, err error) {
 	return err == nil, err
 }
 
-// inProgress reports whether Vault is stopping and still waits for the handover.
-func (f Files) inProgress() bool {
+// Loading reports whether Vault has announced that it becomes active, and Loaded has not been called since.
+func (f Files) Loading() bool {
+	_, err := os.Stat(f.loading())
+	return err == nil
+}
+
+// Loaded records that Vault has responded since its announcement.
+func (f Files) Loaded() {
+	_ = os.Remove(f.loading()) // after a failure, the next response repeats this
+}
+
+// Memory returns Vault's anonymous memory and its container's limit, in bytes.
+func (f Files) Memory() (used, limit float64, err error) {
+	text, err := os.ReadFile(f.memory())
+	if err == nil {
+		_, err = fmt.Sscan(string(text), &used, &limit)
+	}
+	return used, limit, err
+}
+
+// InProgress reports whether Vault is stopping and still waits for the handover.
+func (f Files) InProgress() bool {
 	_, err := os.Stat(f.Done)
 	return errors.Is(err, fs.ErrNotExist) && f.StopBegun()
 }
@@ -86,12 +108,18 @@ func (f Files) touch(path string) error {
 
 // maxStopAge exceeds the duration of any stop and the pod's grace period. An older file was left by a hook that did
 // not finish.
-const maxStopAge = time.Minute
+const maxStopAge = 150 * time.Second
 
 // StopBegun reports whether Vault's hook has signaled that Vault is stopping.
-func (f Files) StopBegun() bool {
+func (f Files) StopBegun() bool { return f.stopAge() < maxStopAge }
+
+// stopAge returns the time since that signal, or maxStopAge without one.
+func (f Files) stopAge() time.Duration {
 	signaled, err := os.Stat(f.stopping())
-	return err == nil && time.Since(signaled.ModTime()) < maxStopAge
+	if err != nil {
+		return maxStopAge
+	}
+	return max(0, time.Since(signaled.ModTime()))
 }
 
 // Stopping reports whether Vault is stopping too. It waits up to Company for the signal from Vault's hook.

@@ -10,8 +10,9 @@ import (
 )
 
 const (
-	// Budget is the timeout of a handover. Vault's hook waits slightly longer than Budget plus Settle.
-	Budget = 6 * time.Second
+	// Budget limits a handover that keeps making progress. Vault cancels a request after 90 s (max_request_duration), so
+	// a longer wait would not save it. Vault's hook waits slightly longer than Budget plus Settle.
+	Budget = 85 * time.Second
 	// Settle is how long Vault stays up after a handover so that clients can follow. Traffic arrives here until
 	// every kube-proxy has synced, on GKE up to ten seconds after the successor is labeled; this Vault, now a standby,
 	// forwards it. A pod cannot observe the other nodes' routing. Stopping sooner would not be faster either: for ten
@@ -25,8 +26,10 @@ const (
 	// Company is how much later Vault's preStop hook may start than this one; the kubelet starts
 	// them together.
 	Company      = 2 * time.Second
-	tokenTimeout = 2 * time.Second
-	// moveTimeout bounds the wait for another Vault to become active.
+	tokenTimeout = 5 * time.Second
+	// roleTimeout is how long a busy Vault may take to report whether it is active.
+	roleTimeout = 5 * time.Second
+	// moveTimeout bounds the time in which Vault responds without naming a successor.
 	moveTimeout = 4 * time.Second
 	// againAfter is how long to wait for a step-down to take effect before it is tried again. Vault
 	// carries one out in well under a second.
@@ -40,6 +43,8 @@ const (
 
 // ErrStuck means that Vault stepped down and no pod took over; see the package documentation.
 var ErrStuck = errors.New("Vault stepped down, but no new leader was elected")
+
+var errBlocked = errors.New("Vault is still completing a request, or its successor is still loading")
 
 // Vault is the local Vault, or one of its peers.
 type Vault interface {
@@ -62,7 +67,7 @@ type Handover struct {
 // Run hands leadership over if this Vault has it, and returns one sentence that says what happened.
 // After an error this Vault may still be active.
 func (h *Handover) Run(ctx context.Context) (string, error) {
-	was, err := h.leader(ctx)
+	was, err := h.role(ctx)
 	if err != nil {
 		return fmt.Sprintf("nothing to hand over: cannot confirm that Vault is active (%v)", err), nil
 	}
@@ -79,11 +84,14 @@ func (h *Handover) Run(ctx context.Context) (string, error) {
 	defer clear(token)
 	begin := time.Now()
 	next, err := h.move(ctx, was.Address, token)
+	took := time.Since(begin)
+	// Whichever role Vault has now, it serves or forwards the requests that have waited.
+	if err == nil || errors.Is(err, errBlocked) {
+		sleep(ctx, h.Settle)
+	}
 	if err != nil {
 		return "", fmt.Errorf("leadership was not handed over: %w", err)
 	}
-	took := time.Since(begin)
-	sleep(ctx, h.Settle)
 	return fmt.Sprintf("leadership handed over to %s in %d ms", next, took.Milliseconds()), nil
 }
 
@@ -101,52 +109,69 @@ func (h *Handover) leader(ctx context.Context) (vault.Leader, error) {
 	return h.Vault.Leader(ctx)
 }
 
+// role repeats a query that times out, because a busy leader needs the handover most.
+func (h *Handover) role(ctx context.Context) (vault.Leader, error) {
+	ctx, cancel := context.WithTimeout(ctx, roleTimeout)
+	defer cancel()
+	for {
+		leader, err := h.Vault.Leader(ctx)
+		if !errors.Is(err, context.DeadlineExceeded) || ctx.Err() != nil {
+			return leader, err
+		}
+	}
+}
+
 func (h *Handover) token(ctx context.Context) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, tokenTimeout)
 	defer cancel()
 	return h.Token(ctx)
 }
 
-// move steps down and waits until a Vault other than own is active.
+// move steps down and waits until a Vault other than own is active. Vault does not respond while it completes its
+// requests or while [Role] holds it, so that time counts only against Budget.
 func (h *Handover) move(ctx context.Context, own string, token []byte) (next string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, moveTimeout)
+	ctx, cancel := context.WithTimeout(ctx, Budget)
 	defer cancel()
-	tick := time.NewTicker(pollEvery)
-	defer tick.Stop()
-	var signaled time.Time // time of the last step-down request
-	var trouble error      // of the last call that failed
-	var left time.Time     // when Vault was first seen inactive after that
-	for n := 0; ; {
-		switch now, err := h.leader(ctx); {
-		case err != nil && ctx.Err() == nil:
-			trouble = err
+	var requested time.Time // time of the last step-down request
+	var left time.Time      // when Vault was first seen inactive after that
+	var lastErr error
+	progress := time.Now()
+	for requests := 0; time.Since(progress) < moveTimeout; sleep(ctx, pollEvery) {
+		now, err := h.leader(ctx)
+		switch {
+		case ctx.Err() != nil:
+			return "", errBlocked
+		case errors.Is(err, context.DeadlineExceeded):
+			progress = time.Now()
 		case err != nil:
+			lastErr = err
 		case !now.Self && now.Address != "" && now.Address != own:
 			return now.Address, nil
 		case !now.Self && left.IsZero():
 			left = time.Now()
+			progress = left
 		case !now.Self && time.Since(left) > stuckAfter:
 			return "", ErrStuck
 		case !now.Self:
-		case n < attempts && (!left.IsZero() || time.Since(signaled) > againAfter):
-			n, signaled, left = n+1, time.Now(), time.Time{}
-			trouble = h.Vault.StepDown(ctx, token)
-			if vault.Denied(trouble) {
-				return "", fmt.Errorf("Vault denies sys/step-down to the token in secret %s: the token is no longer valid or lacks the handover policy; "+
-					"the active pod's sidecar uses the provisioner token to issue a new one at its next check, or immediately after a leader change", h.Secret)
+		case requests < attempts && (!left.IsZero() || time.Since(requested) > againAfter):
+			requests++
+			left = time.Time{}
+			lastErr = h.Vault.StepDown(ctx, token)
+			requested = time.Now()
+			progress = requested
+			if vault.Denied(lastErr) {
+				return "", fmt.Errorf("Vault denies sys/step-down to the token in secret %s: the token is no longer valid or "+
+					"lacks the handover policy; the active pod's sidecar uses the provisioner token to issue a new one at its "+
+					"next check, or immediately after a leader change", h.Secret)
 			}
-		}
-		select {
-		case <-ctx.Done():
-			err := errors.New("Vault was asked to step down, but no other pod became active in time")
-			if !left.IsZero() {
-				err = ErrStuck
-			}
-			if trouble != nil {
-				err = fmt.Errorf("%w (last failure: %w)", err, trouble)
-			}
-			return "", err
-		case <-tick.C:
 		}
 	}
+	err = errors.New("no other pod became active after the request to step down")
+	if !left.IsZero() {
+		err = ErrStuck
+	}
+	if lastErr != nil {
+		err = fmt.Errorf("%w (last failure: %w)", err, lastErr)
+	}
+	return "", err
 }

@@ -181,7 +181,7 @@ func TestFails(t *testing.T) {
 			[]string{"no permission"}, busy},
 		"custody stalls": {&standIn{active: true, leader: own}, func(ctx context.Context) ([]byte, error) { <-ctx.Done(); return nil, ctx.Err() },
 			[]string{"cannot read the handover token"}, tokenTimeout + busy},
-		"stays active": {&standIn{active: true, leader: own, onStep: func(*standIn, int) {}}, good, []string{"no other pod"}, moveTimeout + busy},
+		"stays active": {&standIn{active: true, leader: own, onStep: func(*standIn, int) {}}, good, []string{"no other pod"}, againAfter + moveTimeout + busy},
 		"no other": {&standIn{active: true, leader: own, onStep: func(v *standIn, _ int) { v.set(false, "") }}, good,
 			[]string{"no new leader was elected"}, stuckAfter + busy},
 		"sealed on the way": {&standIn{active: true, leader: own, onStep: func(v *standIn, _ int) { v.sealed = true }}, good,
@@ -226,7 +226,7 @@ func TestVaultHangs(t *testing.T) { synctest.Test(t, testVaultHangs) }
 func testVaultHangs(t *testing.T) {
 	begin := time.Now()
 	message, err := (&Handover{Vault: hung{}, Token: good}).Run(t.Context())
-	if err != nil || message == "" || time.Since(begin) > leaderTimeout {
+	if err != nil || message == "" || time.Since(begin) > roleTimeout {
 		t.Errorf("message %q, error %v after %s", message, err, time.Since(begin))
 	}
 }
@@ -292,3 +292,34 @@ func (y *yielding) Leader(context.Context) (vault.Leader, error) {
 }
 
 func (y *yielding) StepDown(context.Context, []byte) error { y.leads = false; return nil }
+
+// draining is a Vault that does not respond for some time after a step-down.
+type draining struct {
+	yielding
+	until time.Time
+}
+
+func (d *draining) Leader(ctx context.Context) (vault.Leader, error) {
+	if !d.leads {
+		sleep(ctx, time.Until(d.until))
+	}
+	leader, _ := d.yielding.Leader(ctx)
+	return leader, ctx.Err()
+}
+
+func TestWaitsForABlockedVaultAndThenForwards(t *testing.T) {
+	for blocked, want := range map[time.Duration]error{30 * time.Second: nil, time.Hour: errBlocked} {
+		synctest.Test(t, func(t *testing.T) {
+			begin := time.Now()
+			h := &Handover{Vault: &draining{yielding{leads: true}, begin.Add(blocked)}, Token: good, Settle: Settle,
+				Stopping: func(context.Context) bool { return true }}
+			_, err := h.Run(t.Context())
+			if !errors.Is(err, want) {
+				t.Errorf("blocked for %s: error %v, want %v", blocked, err, want)
+			}
+			if took, want := time.Since(begin).Round(time.Second), min(blocked, Budget)+Settle; took != want {
+				t.Errorf("blocked for %s: Vault stopped after %s, want %s", blocked, took, want)
+			}
+		})
+	}
+}

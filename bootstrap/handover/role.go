@@ -2,13 +2,16 @@ package handover
 
 import (
 	"context"
+	"crypto/x509"
+	"errors"
 	"log/slog"
 	"time"
 )
 
 const (
-	// holdTimeout bounds the delay of a step-down. It covers a second Raft election, and fits in moveTimeout.
-	holdTimeout = 3 * time.Second
+	// holdTimeout is how long a step-down is delayed while no peer is loading. It covers a second Raft election, and the
+	// query that shows that its winner is loading.
+	holdTimeout = 5 * time.Second
 	// replicationDelay is how long the local Vault may need to learn of a successor that is already active. An idle
 	// Raft leader sends its commit index every 50 to 100 ms.
 	replicationDelay = 150 * time.Millisecond
@@ -22,13 +25,13 @@ type Role struct {
 }
 
 // Announced records Vault's new role for the script in Vault's container. During a handover, it returns from a
-// step-down only when a peer is active, or after a timeout.
+// step-down only when a peer is active, or when no peer makes progress.
 func (r *Role) Announced(ctx context.Context, active bool) {
 	steppedDown, err := r.Files.setRole(active)
 	if err != nil {
 		r.Log.Warn("cannot record Vault's role, so Vault will not close its connections after a step-down", "error", err.Error())
 	}
-	if !steppedDown || !r.Files.inProgress() || len(r.Peers) == 0 {
+	if !steppedDown || !r.Files.InProgress() || len(r.Peers) == 0 {
 		return
 	}
 	began := time.Now()
@@ -36,20 +39,25 @@ func (r *Role) Announced(ctx context.Context, active bool) {
 		r.Log.Warn("no other pod became active in time, so waiting requests will fail", "heldMs", time.Since(began).Milliseconds())
 		return
 	}
-	sleep(ctx, replicationDelay)
 	r.Log.Info("held Vault's requests until another pod was active", "heldMs", time.Since(began).Milliseconds())
 }
 
 // awaitSuccessor reports whether a peer became active in time. It cannot query the local Vault, which is blocked.
 func (r *Role) awaitSuccessor(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, holdTimeout)
+	ctx, cancel := context.WithTimeout(ctx, Budget-r.Files.stopAge())
 	defer cancel()
+	stalled := time.NewTimer(holdTimeout)
+	defer stalled.Stop()
 	found := make(chan struct{}, len(r.Peers))
 	for _, peer := range r.Peers {
 		go func() {
 			for ; ctx.Err() == nil; sleep(ctx, pollEvery/2) {
-				leader, err := peer.Leader(ctx)
-				if err == nil && leader.Self {
+				active, loading := queryPeer(ctx, peer)
+				if !active && !loading {
+					continue
+				}
+				stalled.Reset(holdTimeout)
+				if active && staysActive(ctx, peer) {
 					found <- struct{}{}
 					return
 				}
@@ -59,7 +67,35 @@ func (r *Role) awaitSuccessor(ctx context.Context) bool {
 	select {
 	case <-found:
 		return true
+	case <-stalled.C:
 	case <-ctx.Done():
-		return false
 	}
+	return false
+}
+
+// staysActive reports whether a peer is still active after replicationDelay. A Vault that lost its Raft lease while it
+// was loading is active for a moment.
+func staysActive(ctx context.Context, peer Vault) bool {
+	sleep(ctx, replicationDelay)
+	active, _ := queryPeer(ctx, peer)
+	return active
+}
+
+// handshaker is a peer that can open a new TLS connection.
+type handshaker interface {
+	Certificate(ctx context.Context) (*x509.Certificate, error)
+}
+
+// queryPeer determines a peer's state. A loading Vault responds to no query of its role, but unlike an unreachable or
+// frozen one, it completes a TLS handshake.
+func queryPeer(ctx context.Context, peer Vault) (active, loading bool) {
+	bounded, cancel := context.WithTimeout(ctx, leaderTimeout)
+	defer cancel()
+	leader, err := peer.Leader(bounded)
+	connection, canConnect := peer.(handshaker)
+	if !errors.Is(err, context.DeadlineExceeded) || !canConnect {
+		return leader.Self, false
+	}
+	_, err = connection.Certificate(ctx)
+	return false, err == nil
 }

@@ -2,6 +2,8 @@ package handover
 
 import (
 	"context"
+	"crypto/x509"
+	"errors"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -68,6 +70,10 @@ func TestRoleIsRecordedForVaultsScript(t *testing.T) {
 		want   string
 	}{{false, ""}, {true, "active"}, {false, "former"}, {false, "former"}} {
 		role.Announced(t.Context(), step.active)
+		if role.Files.Loading() != step.active {
+			t.Errorf("after announcement %d, Loading is %t", i, !step.active)
+		}
+		role.Files.Loaded()
 		entries, err := os.ReadDir(dir)
 		if err != nil {
 			t.Fatal(err)
@@ -79,5 +85,48 @@ func TestRoleIsRecordedForVaultsScript(t *testing.T) {
 		if got != step.want {
 			t.Errorf("after announcement %d the directory has %q, want %q", i, got, step.want)
 		}
+	}
+}
+
+// scriptedPeer has one state for each second: loading (l), active (a), active for only 100 ms (b) or standby (s). The
+// last one remains.
+type scriptedPeer struct {
+	Vault
+	start  time.Time
+	states string
+}
+
+func (p scriptedPeer) Certificate(context.Context) (*x509.Certificate, error) { return nil, nil }
+
+func (p scriptedPeer) Leader(ctx context.Context) (vault.Leader, error) {
+	for ; ctx.Err() == nil; sleep(ctx, 10*time.Millisecond) {
+		elapsed := time.Since(p.start)
+		state := p.states[min(int(elapsed.Seconds()), len(p.states)-1)]
+		if state != 'l' {
+			return vault.Leader{Self: state == 'a' || state == 'b' && elapsed%time.Second < 100*time.Millisecond}, nil
+		}
+	}
+	return vault.Leader{}, ctx.Err()
+}
+
+func TestStepDownIsHeldWhileASuccessorLoads(t *testing.T) {
+	for states, want := range map[string]time.Duration{
+		"sllllllllllla":    12 * time.Second,
+		"llllllbsslllllla": 15 * time.Second,
+		"llls":             2*time.Second + holdTimeout,
+		"l":                Budget,
+	} {
+		files := Files{Done: filepath.Join(t.TempDir(), "done")}
+		if err := errors.Join(files.touch(files.active()), files.touch(files.stopping())); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Test(t, func(t *testing.T) {
+			peer := scriptedPeer{start: time.Now(), states: states}
+			role := Role{Files: files, Peers: []Vault{silentPeer{}, peer}, Log: slog.New(slog.DiscardHandler)}
+			role.Announced(t.Context(), false)
+			if held := time.Since(peer.start).Round(time.Second); held != want {
+				t.Errorf("%s: held for %s, want %s", states, held, want)
+			}
+		})
 	}
 }

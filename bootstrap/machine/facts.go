@@ -85,6 +85,7 @@ type Facts struct {
 	Answers     bool
 	Silence     Trouble // why it does not respond
 	SealHangs   bool    // Vault started sealing itself and has not responded since
+	Deadlocked  bool    // Vault has not responded for minutes, and is neither loading nor restoring
 	Ending      Trouble // failure of the last request to kill such a Vault
 	Initialised bool
 	Sealed      bool

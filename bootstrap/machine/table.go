@@ -33,6 +33,8 @@ var firstRows = []Row{
 
 	{Name: "seal-hangs", State: Connecting, Step: EndVault, Pace: Fast, When: func(f Facts) bool { return !f.Answers && f.SealHangs },
 		Trouble: ending, Why: with("Vault is hung while sealing (hashicorp/raft#612) and still has its keys in memory; asking its container to terminate the process", ending)},
+	{Name: "deadlocked", State: Connecting, Step: EndVault, Pace: Fast, When: func(f Facts) bool { return !f.Answers && f.Deadlocked },
+		Trouble: ending, Why: with("Vault has not responded for three minutes and is not loading; restarting it", ending)},
 	{Name: "silent-cold", State: Connecting, Step: Prefetch, Pace: Fast, When: func(f Facts) bool { return !f.Answers && !f.Warm },
 		Trouble: silence, Why: silent},
 	{Name: "silent", State: Connecting, Pace: Fast, When: func(f Facts) bool { return !f.Answers }, Trouble: silence, Why: silent},

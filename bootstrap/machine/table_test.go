@@ -32,6 +32,7 @@ func TestDecide(t *testing.T) {
 	tests := map[string]decision{
 		"vault silent":                 {func(f *Facts) { f.Answers = false }, "silent-cold", Connecting, Prefetch, nil},
 		"vault silent, shares at hand": {func(f *Facts) { f.Answers, f.Warm, f.Silence = false, true, Trouble{"down", "connection refused"} }, "silent", Connecting, None, []string{"connection refused"}},
+		"vault is deadlocked":          {func(f *Facts) { f.Answers, f.Deadlocked = false, true }, "deadlocked", Connecting, EndVault, []string{"not loading"}},
 		"vault hangs as it seals":      {func(f *Facts) { f.Answers, f.SealHangs = false, true }, "seal-hangs", Connecting, EndVault, []string{"hung while sealing"}},
 		"first start":                  {func(*Facts) {}, "empty-uninspected", Uninitialised, Inspect, nil},
 		"custody denies":               {func(f *Facts) { f.Custody = denied }, "empty-uninspected", Uninitialised, Inspect, []string{"denied", "vault-init-claim"}},

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/netip"
 	"strings"
+	"time"
 )
 
 // bodyLimit is the maximum request size in bytes. Vault's largest patch has a few hundred.
@@ -102,6 +103,8 @@ func (s *Server) patch(w http.ResponseWriter, r *http.Request) {
 	s.Log.Debug("vault announced labels", "pod", s.Pod, "labels", labels)
 	role, announced := labels[Active]
 	if announced && s.Role != nil {
+		// A handover can outlast the server's write timeout. If this fails, Vault repeats its announcement.
+		_ = http.NewResponseController(w).SetWriteDeadline(time.Time{})
 		s.Role.Announced(r.Context(), role == "true")
 	}
 	s.answer(w)

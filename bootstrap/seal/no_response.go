@@ -37,7 +37,7 @@ func (e *SilentError) Error() string {
 	case Slow:
 		return took + fmt.Sprintf(" (%v). An additional key confirms that the keys belong to one set, so Vault is slow to join its Raft cluster: it needs a reachable active pod. If it can reach one, all unseal keys in the key store belong to a different Vault", e.Err)
 	case Hangs:
-		return took + fmt.Sprintf(" (%v). Vault is hung on unseal keys that do not belong to the same set as the others in the key store (%s). The sidecar submits different keys after the liveness probe restarts Vault. Restore the secret versions that belong to this Vault's data", e.Err, strings.Join(e.Foreign, ", "))
+		return took + fmt.Sprintf(" (%v). Vault is hung on unseal keys that do not belong to the same set as the others in the key store (%s). The sidecar submits different keys after Vault is restarted, within three minutes. Restore the secret versions that belong to this Vault's data", e.Err, strings.Join(e.Foreign, ", "))
 	}
 	return took + fmt.Sprintf(" (%v). Without an additional unseal key from the key store, the sidecar cannot determine whether Vault is slow to join its Raft cluster or is hung on a wrong key. After Vault restarts, the sidecar submits different keys if there are any", e.Err)
 }

@@ -23,8 +23,9 @@ const (
 	// roleEvery is how often an active Vault's role is polled. A standby is polled on every turn, because its labels
 	// must follow an election quickly.
 	roleEvery = 500 * time.Millisecond
-	// joinFor is how long a Vault may replicate from the active pod before the keys are submitted again.
-	joinFor = 15 * time.Second
+	// joinFor is how long a Vault may replicate from the active pod before the keys are submitted again. Vault
+	// keeps them, and unseals itself once it has the data. A second set fails, or makes it unseal twice.
+	joinFor = time.Hour
 	// silentAfter is the number of consecutive failed requests after which Vault counts as unresponsive. A single
 	// failure may be a closed idle connection.
 	silentAfter = 2
@@ -96,6 +97,7 @@ type Sidecar struct {
 	closedAt      time.Time // when it was first seen sealed or silent
 	answeredAt    time.Time // when a sealed Vault first answered
 	respondedAt   time.Time // when Vault's present process last answered
+	blockedSince  time.Time // start of the current series of unexplained timeouts
 	lastUnseal    time.Duration
 	tokens        map[string]time.Time // the last value passed to TokensLast
 	incomplete    bool                 // provisioning was found incomplete
@@ -177,8 +179,7 @@ func (s *Sidecar) LastUnseal() time.Duration { return s.lastUnseal }
 // Observe implements machine.Actor.
 func (s *Sidecar) Observe(ctx context.Context) machine.Facts {
 	now := s.now()
-	st, err := s.sealStatus(ctx)
-	s.watchTeardown(err)
+	st, err := s.poll(ctx)
 	if err != nil {
 		s.silent(err, now)
 	} else {
@@ -216,7 +217,10 @@ func (s *Sidecar) silent(err error, now time.Time) {
 	}
 	f := &s.facts
 	f.Answers, f.Role, f.Provisioned, f.Inspected = false, machine.Unknown, false, false
-	s.answeredAt, s.joinUntil, s.heldAt = time.Time{}, time.Time{}, time.Time{}
+	s.answeredAt, s.heldAt = time.Time{}, time.Time{}
+	if !errors.Is(err, context.DeadlineExceeded) {
+		s.joinUntil = time.Time{} // the process that had the keys is gone
+	}
 	if s.hand == nil {
 		f.Custody = machine.Trouble{}
 	}

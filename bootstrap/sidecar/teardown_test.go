@@ -11,6 +11,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/machine"
+	"github.com/vaultproof/vaultproof/bootstrap/storage"
 )
 
 func TestDetectsHangWhileSealing(t *testing.T) {
@@ -68,5 +69,56 @@ func TestFailureToKillVaultIsReported(t *testing.T) {
 	}
 	if why := machine.Decide(s.facts).Text; !strings.Contains(why, "read-only file system") {
 		t.Errorf("%q does not report why Vault was not ended", why)
+	}
+}
+
+type fixedChange struct{ loading, handover bool }
+
+func (c fixedChange) Loading() bool    { return c.loading }
+func (c fixedChange) InProgress() bool { return c.handover }
+func (fixedChange) Loaded()            {}
+
+func TestOnlyUnexplainedTimeoutsRestartVault(t *testing.T) {
+	for name, c := range map[string]struct {
+		change  fixedChange
+		restore bool
+		silent  time.Duration
+		killed  bool
+	}{
+		"deadlock":   {silent: blockedFor, killed: true},
+		"slow":       {silent: blockedFor - time.Second},
+		"loading":    {change: fixedChange{loading: true}, silent: time.Hour},
+		"restore":    {restore: true, silent: time.Hour},
+		"a handover": {change: fixedChange{handover: true}, silent: time.Minute},
+	} {
+		var inactive time.Time
+		s := New(Options{Ring: &keys.Ring{}, Teardown: &Teardown{InactiveSince: func() time.Time { return inactive }}})
+		now := time.Now()
+		s.now = func() time.Time { return now }
+		if c.restore {
+			s.facts.Fresh = storage.Restore
+		}
+		if c.change.handover {
+			inactive = now.Add(time.Second)
+		}
+		for _, err := range []error{nil, context.DeadlineExceeded} {
+			s.watchTeardown(err)
+			s.watchBlocked(err, c.change)
+			now = now.Add(c.silent)
+		}
+		if killed := machine.Decide(s.facts).Step == machine.EndVault; killed != c.killed {
+			t.Errorf("%s: Vault is killed: %t, want %t", name, killed, c.killed)
+		}
+	}
+}
+
+func TestJoiningVaultGetsTheKeysAgainOnlyAfterARestart(t *testing.T) {
+	for failure, want := range map[error]bool{syscall.ECONNREFUSED: true, context.DeadlineExceeded: false} {
+		s := New(Options{Ring: &keys.Ring{}})
+		s.joinUntil = time.Now().Add(joinFor)
+		s.silent(failure, time.Now())
+		if again := time.Until(s.joinUntil) < 10*time.Minute; again != want {
+			t.Errorf("after %q, the keys are submitted again: %t, want %t", failure, again, want)
+		}
 	}
 }

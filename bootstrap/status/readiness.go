@@ -20,6 +20,8 @@ var (
 	certificateDesc = describe("certificate_ttl_seconds", "Seconds until the certificate that Vault serves expires.")
 	storageFreeDesc = describe("storage_free_bytes", "Bytes that Vault can still write to its data volume.")
 	storageSizeDesc = describe("storage_size_bytes", "Size of Vault's data volume.")
+	memoryUsedDesc  = describe("memory_used_bytes", "Memory of Vault's process that the kernel cannot reclaim.")
+	memoryLimitDesc = describe("memory_limit_bytes", "Memory limit of Vault's container.")
 )
 
 // Vault is the local Vault. Each call must use a new connection, because a reused one keeps its original certificate.
@@ -34,6 +36,14 @@ type CatchUp interface {
 	Shut()
 }
 
+// Process describes Vault's process without querying it. handover.Files implements it.
+type Process interface {
+	// Loading reports whether Vault is becoming active, and InProgress whether it is handing leadership over.
+	Loading() bool
+	InProgress() bool
+	Memory() (used, limit float64, err error)
+}
+
 // Surroundings are checked on each request, in addition to the state machine's status.
 type Surroundings struct {
 	Vault Vault
@@ -41,6 +51,8 @@ type Surroundings struct {
 	CatchUp CatchUp
 	// StorageDir is a directory on Vault's data volume, or empty if that is not mounted.
 	StorageDir string
+	// Process is optional.
+	Process Process
 }
 
 // Surround enables the live checks of /readyz and /metrics.
@@ -68,7 +80,10 @@ func (b *Board) unready(ctx context.Context) error {
 	if s.Sealed || errors.Is(err, unix.ECONNREFUSED) {
 		around.CatchUp.Shut()
 	}
+	changesRole := around.Process != nil && (around.Process.Loading() || around.Process.InProgress())
 	switch {
+	case errors.Is(err, context.DeadlineExceeded) && changesRole && !restore:
+		return nil // Vault queues requests, whereas a Service without a ready pod would refuse them
 	case err != nil:
 		return err
 	case !s.Initialised:
@@ -88,6 +103,8 @@ func (s Surroundings) Describe(out chan<- *prometheus.Desc) {
 	out <- certificateDesc
 	out <- storageFreeDesc
 	out <- storageSizeDesc
+	out <- memoryUsedDesc
+	out <- memoryLimitDesc
 }
 
 // Collect implements prometheus.Collector. It omits values that cannot be read.
@@ -101,6 +118,14 @@ func (s Surroundings) Collect(out chan<- prometheus.Metric) {
 	if fs, err := s.storage(); err == nil {
 		gauge(storageFreeDesc, float64(fs.Bavail)*float64(fs.Bsize))
 		gauge(storageSizeDesc, float64(fs.Blocks)*float64(fs.Bsize))
+	}
+	if s.Process == nil {
+		return
+	}
+	used, limit, err := s.Process.Memory()
+	if err == nil {
+		gauge(memoryUsedDesc, used)
+		gauge(memoryLimitDesc, limit)
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
+	"github.com/vaultproof/vaultproof/bootstrap/handover"
 	"github.com/vaultproof/vaultproof/bootstrap/vault"
 	"github.com/vaultproof/vaultproof/pkg/issuer"
 )
@@ -210,5 +211,25 @@ func TestSurroundings(t *testing.T) {
 	s.StorageDir = filepath.Join(s.StorageDir, "absent")
 	if n := testutil.CollectAndCount(s); n != 0 {
 		t.Errorf("%d gauges of what cannot be seen", n)
+	}
+}
+
+type blockedVault struct{ Vault }
+
+func (blockedVault) SealStatus(context.Context) (vault.Seal, error) {
+	return vault.Seal{}, context.DeadlineExceeded
+}
+
+func TestBlockedVaultIsReadyOnlyWhileItChangesRole(t *testing.T) {
+	for file, want := range map[string]bool{"loading": true, "stopping": true, "active": false} {
+		dir := t.TempDir()
+		if err := os.WriteFile(filepath.Join(dir, file), nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		b := NewBoard("vault-0")
+		b.Surround(Surroundings{Vault: blockedVault{}, Process: handover.Files{Done: filepath.Join(dir, "done")}})
+		if err := b.unready(t.Context()); (err == nil) != want {
+			t.Errorf("with the file %s: %v, want ready: %t", file, err, want)
+		}
 	}
 }

@@ -90,7 +90,7 @@ func (d *drill) start(ctx context.Context) (*trial, error) {
 	defer log.Close()
 	command := exec.CommandContext(ctx, d.program, "server", "-config="+d.file("vault.hcl"))
 	// Do not inherit the environment, which locates the key store. Vault unpacks an uploaded snapshot in TMPDIR.
-	command.Env = []string{"HOME=" + d.dir, "TMPDIR=" + d.dir}
+	command.Env = []string{"HOME=" + d.dir, "TMPDIR=" + d.dir, "GOMEMLIMIT=" + os.Getenv("GOMEMLIMIT")}
 	// Discard standard output, which may receive audit records.
 	command.Stderr = log
 	ended, err := offline.Start(command)
