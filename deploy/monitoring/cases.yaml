@@ -349,6 +349,18 @@ cases:
       vaultproof_storage_free_bytes{namespace="vault",pod="vault-0"}: 3e9x36
       vaultproof_storage_size_bytes{namespace="vault",pod="vault-0"}: 1e12x36
 
+  - name: Vault stays near its memory limit
+    alert: VaultMemoryFilling
+    series:
+      vaultproof_memory_used_bytes{namespace="vault",pod="vault-0"}: 500x3 900x32
+      vaultproof_memory_limit_bytes{namespace="vault",pod="vault-0"}: 1000x36
+    fires: 6m
+  - name: a new leader briefly needs more memory
+    alert: VaultMemoryFilling
+    series:
+      vaultproof_memory_used_bytes{namespace="vault",pod="vault-0"}: 500x3 900x10 600x21
+      vaultproof_memory_limit_bytes{namespace="vault",pod="vault-0"}: 1000x36
+
   - name: a pod does not become ready
     alert: VaultNotReady
     series: {'vaultproof_ready{namespace="vault",pod="vault-0"}': 1x3 0x30}

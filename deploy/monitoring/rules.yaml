@@ -274,6 +274,15 @@ groups:
           summary: "The data volume of pod {{ $labels.namespace }}/{{ $labels.pod }} has only {{ humanizePercentage $value }} free space."
           action: "Expand the PVC, or find out what is filling it."
 
+      # Go keeps Vault below 95% of the limit for as long as its data fits.
+      - alert: VaultMemoryFilling
+        expr: vaultproof_memory_used_bytes / vaultproof_memory_limit_bytes > 0.85
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: "Vault in pod {{ $labels.namespace }}/{{ $labels.pod }} uses {{ humanizePercentage $value }} of its memory limit."
+          action: "Raise the memory limit, or find the client that accumulates leases. After an OOM kill, the next pod needs as much."
+
       - alert: VaultNotReady
         expr: vaultproof_ready == 0
         for: 5m

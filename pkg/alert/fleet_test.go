@@ -195,6 +195,7 @@ func healthy(address string, changes map[string]float64) found {
 		"vaultproof_vault_up": 1, "vaultproof_sealed": 0, "vaultproof_active": 0, "vaultproof_held": 0, "vaultproof_ready": 1,
 		"vaultproof_labels_pending_seconds": 0, "vaultproof_last_unseal_seconds": 0.4, `vaultproof_token_ttl_seconds{token="provisioner"}`: 80000,
 		"vaultproof_certificate_ttl_seconds": 2e6, "vaultproof_storage_free_bytes": 9e9, "vaultproof_storage_size_bytes": 1e10,
+		"vaultproof_memory_used_bytes": 2e8, "vaultproof_memory_limit_bytes": 4e9,
 	}
 	maps.Copy(samples, changes)
 	return found{address: address, samples: samples}

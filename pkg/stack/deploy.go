@@ -29,7 +29,10 @@ func Deploy(ctx context.Context, config *rest.Config, opts Options) error {
 	if err != nil {
 		return err
 	}
-	if err := replaceStuck(ctx, d.client, d.applier, objects); err != nil {
+	if d.opts.smallSizes && len(d.opts.Patches) == 0 {
+		slog.Warn("this stack keeps its memory limit of 1Gi, which a few hundred mounts can exhaust: raise it with a patch")
+	}
+	if err := replacePods(ctx, d.client, d.applier, objects, d.opts.Timeout); err != nil {
 		return err
 	}
 	start := time.Now()
@@ -73,6 +76,10 @@ func newDeployment(ctx context.Context, config *rest.Config, opts Options) (d *d
 	}
 	if d.client, err = kubernetes.NewForConfig(kube.Fast(config)); err != nil {
 		return nil, fmt.Errorf("creating a Kubernetes client: %w", err)
+	}
+	d.opts, err = withExistingSizes(ctx, d.client, d.opts)
+	if err != nil {
+		return nil, err
 	}
 	if err := preflight(ctx, d.client, d.opts); err != nil {
 		return nil, err

@@ -53,8 +53,8 @@ func TestLeadershipIsHandedOverBeforeTheStop(t *testing.T) {
 			t.Errorf("%s is an argument of the sidecar, which its hook does not see", flag)
 		}
 	}
-	if g := pod.TerminationGracePeriodSeconds; g == nil || *g < 40 {
-		t.Errorf("the grace period is %v, want at least 40 s: 20 for the hooks, 20 for storing unsaved keys", g)
+	if g := pod.TerminationGracePeriodSeconds; g == nil || *g < 120 {
+		t.Errorf("the grace period is %v, want at least 120 s: 100 for the hooks, 20 for storing unsaved keys", g)
 	}
 	i := slices.IndexFunc(pod.Volumes, func(v corev1.Volume) bool { return v.Name == "handover" })
 	if i < 0 || pod.Volumes[i].EmptyDir == nil || pod.Volumes[i].EmptyDir.Medium != corev1.StorageMediumMemory || pod.Volumes[i].EmptyDir.SizeLimit == nil {
@@ -82,7 +82,7 @@ func TestVaultWaitsForTheHandover(t *testing.T) {
 		"handed over already":                     {[]string{"begun", "done"}, "", 0, true},
 		"handed over meanwhile":                   {[]string{"begun"}, "done", 4, true},
 		"the sidecar is not stopped":              {nil, "", 20, false},
-		"the sidecar crashed during the handover": {[]string{"begun"}, "", 175, true},
+		"the sidecar crashed during the handover": {[]string{"begun"}, "", 965, true},
 		"left over from another start":            {[]string{"stopping"}, "", 20, false},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -110,6 +110,9 @@ type Options struct {
 	Store custody.Store
 	// Timeout limits the wait for readiness. The default is 90 s.
 	Timeout time.Duration
+
+	// smallSizes is set by withExistingSizes.
+	smallSizes bool
 }
 
 // Custody specifies how the pods connect to the key store.

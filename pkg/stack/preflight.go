@@ -32,6 +32,10 @@ func Lacks(ctx context.Context, config *rest.Config, opts Options) ([]error, err
 	if err != nil {
 		return nil, fmt.Errorf("creating a Kubernetes client: %w", err)
 	}
+	opts, err = withExistingSizes(ctx, client, opts)
+	if err != nil {
+		return nil, err
+	}
 	objects, _, err := assemble(opts, placeholders)
 	if err != nil {
 		return nil, err

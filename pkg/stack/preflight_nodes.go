@@ -95,7 +95,7 @@ func unusable(node *corev1.Node, pod corev1.PodSpec) string {
 			requested.Add(c.Resources.Requests[name])
 		}
 		if has, known := node.Status.Allocatable[name]; known && has.Cmp(requested) < 0 {
-			return fmt.Sprintf("too small (Vault's pod requests %s of %s, and %s is allocatable)", &requested, name, &has)
+			return fmt.Sprintf("too small (Vault's pod requests %s of %s, and %s is allocatable; a patch can lower the request)", &requested, name, &has)
 		}
 	}
 	if kube.NodeReady(node) {

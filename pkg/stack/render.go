@@ -73,7 +73,7 @@ func assemble(opts Options, f facts) (objects, certManager kube.Objects, err err
 	if certManager, err = certManagerManifests(opts); err != nil {
 		return nil, nil, err
 	}
-	return objects, certManager, applyPatches(slices.Concat(objects, certManager), opts.Patches)
+	return objects, certManager, patchAndResize(slices.Concat(objects, certManager), opts.Patches)
 }
 
 // build runs kustomize over the embedded manifests, in the namespace of opts.
@@ -104,6 +104,9 @@ func build(opts Options) (kube.Objects, error) {
 		})
 	}
 	if err := objects.TakeImagesFrom(opts.Registry, opts.Digests); err != nil {
+		return nil, err
+	}
+	if err := keepSmallSizes(objects, opts); err != nil {
 		return nil, err
 	}
 	return objects, place(objects, opts)

@@ -394,8 +394,11 @@ func TestProbesDoNotKillALoadingVault(t *testing.T) {
 		t.Errorf("an empty Vault is killed after %s, when a snapshot may still be loading", killAfter)
 	}
 	live := vault.LivenessProbe
+	if live.HTTPGet.Path != "/v1/sys/init" {
+		t.Errorf("the liveness probe requests %s, want a path that a loading leader serves", live.HTTPGet.Path)
+	}
 	if killAfter := time.Duration(live.PeriodSeconds) * time.Duration(live.FailureThreshold) * time.Second; killAfter < 3*time.Minute {
-		t.Errorf("a Vault that is becoming active is killed after %s, want at least 3m", killAfter)
+		t.Errorf("an unresponsive Vault is killed after %s, want at least 3m", killAfter)
 	}
 }
 

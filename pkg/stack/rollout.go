@@ -1,7 +1,9 @@
 package stack
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -23,7 +25,7 @@ const (
 	// restartGrace is how long an unavailable pod may take to become ready before it is replaced ahead of the
 	// others. A normal restart takes much less.
 	restartGrace = time.Minute
-	// replacementTimeout is how long the replacement pod may take to become ready.
+	// replacementTimeout is the minimum time for a pod to stop and for its replacement to become ready.
 	replacementTimeout = 3 * time.Minute
 )
 
@@ -33,21 +35,16 @@ type applier interface {
 	Apply(ctx context.Context, objects kube.Objects) error
 }
 
-// replaceStuck replaces the only unavailable pod if the controller would replace a different pod first. The
-// controller starts with the highest ordinal and, with the Parallel pod management that the stack requires, ignores
-// the readiness of lower ordinals, so two of three pods would be down. If more pods are down, quorum is already
-// lost and new pods may restore it.
-func replaceStuck(ctx context.Context, client kubernetes.Interface, cluster applier, objects kube.Objects) error {
+// replacePods updates the pods one at a time: an unavailable pod, then the standbys, and the active pod last, so that
+// the leader changes once. The controller starts with the highest ordinal, which can change the leader three times.
+// With the Parallel pod management that the stack requires, it also ignores the readiness of lower ordinals, so two of
+// three pods could be down. If they already are, quorum is lost, and the controller's new pods may restore it.
+func replacePods(ctx context.Context, client kubernetes.Interface, cluster applier, objects kube.Objects, timeout time.Duration) error {
 	next := objects.Find("StatefulSet", statefulSetName)
 	rolls, err := replacesPods(ctx, client, cluster, next)
 	if err != nil || !rolls {
 		return err
 	}
-	stuck, err := awaitReady(ctx, client, next.GetNamespace(), restartGrace)
-	if err != nil || stuck == nil {
-		return err
-	}
-	slog.Warn("replacing an unavailable pod first, because taking down another pod would cause quorum loss", "pod", stuck.Name)
 	held, err := withOnDeleteStrategy(objects)
 	if err != nil {
 		return err
@@ -55,39 +52,96 @@ func replaceStuck(ctx context.Context, client kubernetes.Interface, cluster appl
 	if err := cluster.Apply(ctx, held); err != nil {
 		return err
 	}
-	err = client.CoreV1().Pods(stuck.Namespace).Delete(ctx, stuck.Name, metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &stuck.UID}})
-	if err != nil && !apierrors.IsNotFound(err) && !apierrors.IsConflict(err) {
-		return fmt.Errorf("replacing unavailable pod %s/%s: %w", stuck.Namespace, stuck.Name, err)
-	}
-	stuck, err = awaitReady(ctx, client, next.GetNamespace(), replacementTimeout)
-	if err != nil || stuck == nil {
+	r := &rollout{client: client, namespace: next.GetNamespace()}
+	timeout = max(timeout, replacementTimeout)
+	err = r.await(ctx, restartGrace, func() bool { return len(r.down) != 1 })
+	if err != nil || len(r.down) > 1 {
 		return err
 	}
-	return fmt.Errorf("pod %s/%s is still not ready after being replaced; the other pods were not changed, to preserve quorum: find the cause with `kubectl describe pod -n %s %s`, then deploy again",
-		stuck.Namespace, stuck.Name, stuck.Namespace, stuck.Name)
+	for len(r.outdated) > 0 {
+		pod := r.outdated[0]
+		if len(r.down) == 0 || r.down[0] == pod.Name {
+			slog.Info("replacing a pod", "pod", pod.Name, "active", pod.Labels[labelActive])
+			err = client.CoreV1().Pods(r.namespace).Delete(ctx, pod.Name, *metav1.NewPreconditionDeleteOptions(string(pod.UID)))
+		}
+		if apierrors.IsForbidden(err) && len(r.down) == 0 {
+			slog.Warn("no permission to delete pods, so Kubernetes replaces them, which can change the leader three times")
+			return nil
+		}
+		if err != nil && !apierrors.IsNotFound(err) && !apierrors.IsConflict(err) {
+			return fmt.Errorf("replacing pod %s/%s: %w", r.namespace, pod.Name, err)
+		}
+		err = r.await(ctx, timeout, func() bool { return len(r.down) == 0 })
+		if err != nil {
+			return err
+		}
+		if len(r.down) > 0 {
+			return fmt.Errorf("pod %s/%s is not ready after %s, so no other pod was replaced, to preserve quorum: find the "+
+				"cause with `kubectl describe pod -n %[1]s %[2]s`, then deploy again%[4]s",
+				r.namespace, r.down[0], timeout, diagnose(ctx, client, r.namespace))
+		}
+	}
+	return nil
 }
 
-// awaitReady waits until no pod blocks the rollout. After the timeout it returns the pod that still does.
-func awaitReady(ctx context.Context, client kubernetes.Interface, namespace string, timeout time.Duration) (*corev1.Pod, error) {
-	var stuck *corev1.Pod
-	err := wait.PollUntilContextTimeout(ctx, readyPoll, timeout, true, func(ctx context.Context) (bool, error) {
-		pods, err := client.CoreV1().Pods(namespace).List(ctx, metav1.ListOptions{LabelSelector: podSelector})
-		if err != nil {
-			return false, fmt.Errorf("listing the pods of namespace %s before they are replaced: %w", namespace, err)
-		}
-		was := stuck
-		if stuck = blockingPod(namespace, pods.Items); stuck != nil && was == nil {
-			slog.Info("waiting for a pod to become ready before replacing the others", "pod", stuck.Name, "atMost", timeout)
-		}
-		return stuck == nil, nil
+// rollout is the last observed state of an update.
+type rollout struct {
+	client    kubernetes.Interface
+	namespace string
+	// down names the pods that are missing, terminating or not ready.
+	down []string
+	// outdated has the pods on an older revision, in the order of their replacement.
+	outdated []corev1.Pod
+}
+
+// await observes the pods until done returns true or the timeout ends. It fails only if the last observation did.
+func (r *rollout) await(ctx context.Context, timeout time.Duration, done func() bool) (err error) {
+	_ = wait.PollUntilContextTimeout(ctx, readyPoll, timeout, true, func(context.Context) (bool, error) {
+		err = r.observe(ctx)
+		return err == nil && done(), nil
 	})
-	switch {
-	case ctx.Err() != nil:
-		return nil, fmt.Errorf("waiting for the pods in namespace %s to become ready before replacing the others: %w", namespace, context.Cause(ctx))
-	case wait.Interrupted(err):
-		return stuck, nil
+	err = cmp.Or(context.Cause(ctx), err)
+	if err != nil {
+		return fmt.Errorf("replacing the pods in namespace %s (deploy again to continue): %w", r.namespace, err)
 	}
-	return nil, err
+	return nil
+}
+
+func (r *rollout) observe(ctx context.Context) error {
+	set, err := r.client.AppsV1().StatefulSets(r.namespace).Get(ctx, statefulSetName, metav1.GetOptions{})
+	if err != nil {
+		return err
+	}
+	if set.Status.ObservedGeneration < set.Generation {
+		return errors.New("the StatefulSet controller has not observed the change")
+	}
+	list, err := r.client.CoreV1().Pods(r.namespace).List(ctx, metav1.ListOptions{LabelSelector: podSelector})
+	if err != nil {
+		return err
+	}
+	var unavailable, standbys, active []corev1.Pod
+	r.down = nil
+	for i := Pods - 1; i >= 0; i-- {
+		name := fmt.Sprintf("%s-%d", statefulSetName, i)
+		at := slices.IndexFunc(list.Items, func(p corev1.Pod) bool { return p.Name == name })
+		if at < 0 || list.Items[at].DeletionTimestamp != nil {
+			r.down = append(r.down, name)
+			continue
+		}
+		pod := list.Items[at]
+		group := &standbys
+		if !kube.HasCondition(&pod, corev1.PodReady) {
+			r.down = append(r.down, name)
+			group = &unavailable
+		} else if pod.Labels[labelActive] == "true" {
+			group = &active
+		}
+		if outdated(&pod, set.Status.UpdateRevision) {
+			*group = append(*group, pod)
+		}
+	}
+	r.outdated = slices.Concat(unavailable, standbys, active)
+	return nil
 }
 
 // withOnDeleteStrategy returns the objects with the StatefulSet's update strategy set to OnDelete.
@@ -123,24 +177,4 @@ func replacesPods(ctx context.Context, client kubernetes.Interface, cluster appl
 // means that a webhook rejected the dry run.
 func replaces(c kube.Change) bool {
 	return c.Action == kube.Remake || c.Action == kube.Update && len(c.Fields) == 0 || slices.ContainsFunc(c.Fields, func(f kube.Field) bool { return strings.HasPrefix(f.Path, "spec.template.") })
-}
-
-// blockingPod returns the only pod that is not ready, unless the controller would replace it first. It returns nil
-// if no pod or several pods are not ready. For a missing pod, only the name and namespace are set.
-func blockingPod(namespace string, pods []corev1.Pod) *corev1.Pod {
-	var down []*corev1.Pod
-	for i := range Pods {
-		name := fmt.Sprintf("%s-%d", statefulSetName, i)
-		at := slices.IndexFunc(pods, func(p corev1.Pod) bool { return p.Name == name })
-		switch {
-		case at < 0:
-			down = append(down, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}})
-		case pods[at].DeletionTimestamp != nil || !kube.HasCondition(&pods[at], corev1.PodReady):
-			down = append(down, &pods[at])
-		}
-	}
-	if len(down) != 1 || down[0].Name == fmt.Sprintf("%s-%d", statefulSetName, Pods-1) {
-		return nil
-	}
-	return down[0]
 }

@@ -11,6 +11,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -31,6 +32,7 @@ type roll struct {
 func rolling(t *testing.T, changes kube.Changes, down ...string) *roll {
 	t.Helper()
 	set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Name: statefulSetName, Namespace: "vault"}}
+	set.Status.CurrentRevision, set.Status.UpdateRevision = "2", "2"
 	objects := []runtime.Object{set}
 	for _, name := range []string{"vault-0", "vault-1", "vault-2"} {
 		objects = append(objects, vaultPod(name, !slices.Contains(down, name)))
@@ -41,7 +43,9 @@ func rolling(t *testing.T, changes kube.Changes, down ...string) *roll {
 			t.Error("a pod was deleted before the new template was applied")
 		}
 		name := action.(clienttesting.DeleteAction).GetName()
-		return true, nil, r.Tracker().Update(corev1.SchemeGroupVersion.WithResource("pods"), vaultPod(name, r.heals), "vault")
+		pod := vaultPod(name, r.heals)
+		pod.Labels[appsv1.ControllerRevisionHashLabelKey] = "2"
+		return true, nil, r.Tracker().Update(corev1.SchemeGroupVersion.WithResource("pods"), pod, "vault")
 	})
 	return r
 }
@@ -71,6 +75,9 @@ func (r *roll) deleted() string {
 func vaultPod(name string, ready bool) *corev1.Pod {
 	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: "vault",
 		Labels: map[string]string{"app.kubernetes.io/name": "vault", "app.kubernetes.io/instance": "vault", "component": "server"}}}
+	if name == "vault-2" {
+		pod.Labels[labelActive] = "true"
+	}
 	if ready {
 		pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
 	}
@@ -80,7 +87,7 @@ func vaultPod(name string, ready bool) *corev1.Pod {
 // newImage is a StatefulSet change that replaces the pods.
 var newImage = kube.Changes{{Action: kube.Update, Fields: []kube.Field{{Path: "spec.template.spec.containers[vault].image"}}}}
 
-func TestUnavailablePodIsReplacedFirst(t *testing.T) {
+func TestUnavailablePodIsReplacedFirstAndActivePodLast(t *testing.T) {
 	objects := rendered(t)
 	other := kube.Changes{{Action: kube.Update, Fields: []kube.Field{{Path: "spec.replicas"}}}}
 	for name, c := range map[string]struct {
@@ -88,22 +95,22 @@ func TestUnavailablePodIsReplacedFirst(t *testing.T) {
 		down    []string
 		want    string
 	}{
-		"all are ready":                  {newImage, nil, ""},
-		"the one that is replaced first": {newImage, []string{"vault-2"}, ""},
-		"quorum is already lost":         {newImage, []string{"vault-0", "vault-1"}, ""},
-		"nothing is replaced":            {other, []string{"vault-0"}, ""},
-		"vault-0 is down":                {newImage, []string{"vault-0"}, "vault-0"},
-		"vault-1 is down":                {newImage, []string{"vault-1"}, "vault-1"},
-		"a webhook rejects the dry run":  {kube.Changes{{Action: kube.Update}}, []string{"vault-1"}, "vault-1"},
-		"the StatefulSet is recreated":   {kube.Changes{{Action: kube.Remake}}, []string{"vault-1"}, "vault-1"},
+		"all are ready":                 {newImage, nil, "vault-1 vault-0 vault-2"},
+		"the active pod is down":        {newImage, []string{"vault-2"}, "vault-2 vault-1 vault-0"},
+		"quorum is already lost":        {newImage, []string{"vault-0", "vault-1"}, ""},
+		"nothing is replaced":           {other, []string{"vault-0"}, ""},
+		"vault-0 is down":               {newImage, []string{"vault-0"}, "vault-0 vault-1 vault-2"},
+		"vault-1 is down":               {newImage, []string{"vault-1"}, "vault-1 vault-0 vault-2"},
+		"a webhook rejects the dry run": {kube.Changes{{Action: kube.Update}}, []string{"vault-1"}, "vault-1 vault-0 vault-2"},
+		"the StatefulSet is recreated":  {kube.Changes{{Action: kube.Remake}}, []string{"vault-1"}, "vault-1 vault-0 vault-2"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			start := time.Now()
 			r := rolling(t, c.changes, c.down...)
-			if err := replaceStuck(t.Context(), r, r, objects); err != nil || r.deleted() != c.want {
+			if err := replacePods(t.Context(), r, r, objects, 0); err != nil || r.deleted() != c.want {
 				t.Errorf("%s: deleted %q, want %q (%v)", name, r.deleted(), c.want, err)
 			}
-			if took := time.Since(start); (c.want == "") != (took == 0) || took > restartGrace+readyPoll {
+			if took := time.Since(start); (c.want == "" || c.down == nil) != (took == 0) || took > restartGrace+readyPoll {
 				t.Errorf("%s: decided after %s", name, took)
 			}
 		})
@@ -118,7 +125,7 @@ func TestRolloutStopsIfTheReplacementIsNotReady(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := rolling(t, newImage, "vault-0")
 		r.heals = false
-		err := replaceStuck(t.Context(), r, r, objects)
+		err := replacePods(t.Context(), r, r, objects, 0)
 		if err == nil || !strings.Contains(err.Error(), "kubectl describe pod -n vault vault-0") || r.deleted() != "vault-0" {
 			t.Errorf("deleted %q: %v", r.deleted(), err)
 		}
@@ -138,7 +145,7 @@ func TestInterruptedDeploymentCountsAsARollout(t *testing.T) {
 		if _, err := r.AppsV1().StatefulSets("vault").UpdateStatus(t.Context(), set, metav1.UpdateOptions{}); err != nil {
 			t.Fatal(err)
 		}
-		if err := replaceStuck(t.Context(), r, r, objects); err != nil || r.deleted() != "vault-0" {
+		if err := replacePods(t.Context(), r, r, objects, 0); err != nil || r.deleted() != "vault-0 vault-1 vault-2" {
 			t.Errorf("deleted %q (%v)", r.deleted(), err)
 		}
 	})
@@ -154,14 +161,24 @@ func TestRolloutWaitsForARestartingPod(t *testing.T) {
 				t.Error(err)
 			}
 		}()
-		if err := replaceStuck(t.Context(), r, r, objects); err != nil || r.deleted() != "" {
+		if err := replacePods(t.Context(), r, r, objects, 0); err != nil || r.deleted() != "vault-1 vault-0 vault-2" {
 			t.Errorf("deleted %q (%v)", r.deleted(), err)
 		}
 	})
 }
 
 func TestAFirstDeploymentReplacesNothing(t *testing.T) {
-	if err := replaceStuck(t.Context(), client(""), nil, rendered(t)); err != nil {
+	if err := replacePods(t.Context(), client(""), nil, rendered(t), 0); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestControllerReplacesThePodsWithoutPermissionToDelete(t *testing.T) {
+	r := rolling(t, newImage)
+	r.PrependReactor("delete", "pods", func(clienttesting.Action) (bool, runtime.Object, error) {
+		return true, nil, apierrors.NewForbidden(corev1.Resource("pods"), "vault-1", errors.New("denied"))
+	})
+	if err := replacePods(t.Context(), r, r, rendered(t), 0); err != nil {
 		t.Error(err)
 	}
 }

@@ -145,6 +145,10 @@ func RenderFor(ctx context.Context, client kubernetes.Interface, opts Options) (
 	if err != nil {
 		return nil, err
 	}
+	opts, err = withExistingSizes(ctx, client, opts)
+	if err != nil {
+		return nil, err
+	}
 	objects, err := Render(opts)
 	if err != nil {
 		return nil, err

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
@@ -137,6 +138,12 @@ func (tw *twin) manifest(template corev1.PodTemplateSpec, name, run string) *cor
 func (tw *twin) makeStandalone(c *corev1.Container) {
 	switch c.Name {
 	case tw.target.Container:
+		// The twin is empty, and the node may have no room for a second Vault of full size.
+		for name, small := range map[corev1.ResourceName]string{corev1.ResourceCPU: "250m", corev1.ResourceMemory: "128Mi"} {
+			if request := c.Resources.Requests[name]; request.Cmp(resource.MustParse(small)) > 0 {
+				c.Resources.Requests[name] = resource.MustParse(small)
+			}
+		}
 		// A single server does not need an address that peers can resolve.
 		setEnv(c, "VAULT_API_ADDR", "https://127.0.0.1:8200")
 		setEnv(c, "VAULT_CLUSTER_ADDR", "https://127.0.0.1:8201")

@@ -189,7 +189,7 @@ func haveMetricsFor(rules alert.Rules) OmegaMatcher {
 }
 
 // standing lists the alerts that no injected fault triggers, so they indicate a real problem with the target.
-var standing = []string{"VaultCertificateExpiring", "VaultTokenExpiring", "VaultDiskFilling"}
+var standing = []string{"VaultCertificateExpiring", "VaultTokenExpiring", "VaultDiskFilling", "VaultMemoryFilling"}
 
 func includeNoStandingAlert() OmegaMatcher {
 	return conformance.Matcher(func(fired []alert.Firing) error {

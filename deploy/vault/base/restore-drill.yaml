@@ -123,6 +123,16 @@ spec:
                     configMapKeyRef:
                       name: vault-custody
                       key: snapshots
+                # Go's limit for the restored Vault is 95% of the container's: 1 MB for each MiB.
+                - name: MEMORY_LIMIT_MIB
+                  valueFrom:
+                    resourceFieldRef:
+                      resource: limits.memory
+                      divisor: 1Mi
+                - name: GOMEMLIMIT
+                  value: $(MEMORY_LIMIT_MIB)000000
+              # `vaultproof deploy` raises the limit to Vault's. The request stays small, so that the
+              # pod fits next to a standby, and is evicted first if that one needs its memory.
               resources: *small
               securityContext: *restricted
               volumeMounts:
@@ -141,7 +151,8 @@ spec:
           volumes:
             # Space for the snapshot and twice its unpacked size. The data is encrypted, so it can
             # be on the node's disk, and is deleted with the pod. If it exceeds the limit, the pod
-            # is evicted and the drill counts as missed.
+            # is evicted and the drill counts as missed. `vaultproof deploy` raises the limit to the
+            # size of Vault's volume.
             - name: drill
               emptyDir:
                 sizeLimit: 10Gi

@@ -5,6 +5,9 @@ metadata:
   labels:
     app.kubernetes.io/name: vault
     app.kubernetes.io/instance: vault
+  annotations:
+    # `vaultproof deploy` keeps the smaller sizes of an existing StatefulSet that lacks this.
+    vaultproof.dev/sizes: production
 spec:
   serviceName: vault-internal
   replicas: 3
@@ -37,10 +40,10 @@ spec:
       # The containers must not see each other's memory.
       shareProcessNamespace: false
       priorityClassName: vaultproof-vault
-      # Time for the preStop hooks (at most 20 s), then for Vault to close its storage and the
+      # Time for the preStop hooks (at most 100 s), then for Vault to close its storage and the
       # sidecar to save keys that are not in the key store yet (20 s). A standby stops in about a
       # second; an active pod keeps running as a standby for ten.
-      terminationGracePeriodSeconds: 45
+      terminationGracePeriodSeconds: 120
       # Vault runs on dedicated nodes.
       nodeSelector:
         dedicated: vault
@@ -144,6 +147,10 @@ spec:
               fi
               # A core dump would hold the keys.
               ulimit -c 0 || exit 1
+              # Without a limit, Go lets the heap grow to twice its contents.
+              if [ -n "$MEMORY_LIMIT" ] && [ -z "$GOMEMLIMIT" ]; then
+                export GOMEMLIMIT=$((MEMORY_LIMIT / 100 * 95))
+              fi
               # This shell becomes Vault, and a background loop supervises it. Only SIGHUP makes
               # Vault reload its certificate and reopen its audit file, and only a process in this
               # container can send it. Vault ignores an early SIGHUP, which is harmless.
@@ -153,6 +160,7 @@ spec:
               #   the renamed file until the signal, so no record is lost.
               # - A leader that was once partitioned can hang while Raft shuts down
               #   (hashicorp/raft#612). After sys/seal, the sidecar detects that and writes "hung".
+              #   It does the same after any deadlock of three minutes.
               #   After SIGTERM, Vault gets ten seconds once it has closed port 8200 (2008 in
               #   hexadecimal). SIGQUIT logs Vault's goroutines.
               # - The sidecar touches the hosts file every second. If it is killed or frozen, its
@@ -165,6 +173,7 @@ spec:
               #   sidecar. It transfers leadership, and is then killed because it would block its
               #   clients while it waits for the registrar. It cannot be unsealed again without the
               #   sidecar, so all pods must be unsealed.
+              # - The sidecar exports Vault's memory usage, but cannot see its process.
               # Kubernetes would replace two consecutive dollar signs with one.
               vault=${$}
               trap '' HUP
@@ -209,6 +218,9 @@ spec:
                 if [ $alone -ge 3 ] && all_unsealed && rm /run/handover/active; then
                   echo "the sidecar is not running, so Vault stops and another pod takes over"
                   kill -TERM $vault; sleep 1; kill -QUIT $vault; break
+                fi
+                if [ -n "$MEMORY_LIMIT" ] && kib=$(awk '/^RssAnon:/ {print $2}' /proc/$vault/status); then
+                  echo "$((${kib:-0} * 1024)) $MEMORY_LIMIT" > /run/handover/memory
                 fi
                 before=$touched; touched=$(stat -c %Y /etc/hosts)
                 if [ "$touched" = "$before" ] && grep -qs '^# Vault peers' /etc/hosts && hosts=$(cat /etc/hosts); then
@@ -269,15 +281,22 @@ spec:
             # volume.
             - name: TMPDIR
               value: /vault/data/tmp
+            - name: MEMORY_LIMIT
+              valueFrom:
+                resourceFieldRef:
+                  resource: limits.memory
+                  divisor: "1"
           # The request determines Vault's CPU share on a busy node. An active Vault that is starved
           # for half a second loses its Raft lease and its leadership, for example when another pod
-          # starts. There is no CPU limit, because throttling has the same effect.
+          # starts. There is no CPU limit, because throttling has the same effect. A standby
+          # needs little memory until it becomes active, so the request equals the limit. These
+          # sizes fit a node with 2 CPUs and 8 GB.
           resources:
             requests:
-              cpu: 500m
-              memory: 128Mi
+              cpu: "1"
+              memory: 4Gi
             limits:
-              memory: 1Gi
+              memory: 4Gi
           # Vault receives SIGTERM only after the sidecar's concurrent hook has made another pod
           # active. While this Vault can still vote, an election takes well under a second; after
           # SIGTERM it closes its Raft listener, and an election can take three.
@@ -305,21 +324,23 @@ spec:
                       n=$((n+1)); sleep 0.1
                     done
                     n=0
-                    until [ -e done ] || [ $n -ge 175 ]; do
+                    until [ -e done ] || [ $n -ge 965 ]; do
                       n=$((n+1)); sleep 0.1
                     done
                     if [ -e stuck ]; then kill -QUIT 1; fi
           # Ready means unsealed, whether active or standby; the label selects the active pod. A
           # standby without heartbeats (474) stays ready so that it can serve immediately if
           # elected, and receives no traffic without the label. The kubelet does not verify the
-          # certificate.
+          # certificate. Vault delays its response while it changes role, and must stay in the
+          # Service meanwhile, so the timeout covers a handover. The sidecar's probe detects a Vault
+          # that hangs at any other time.
           readinessProbe:
             httpGet:
               scheme: HTTPS
               port: https
               path: /v1/sys/health?standbyok=true&perfstandbyok=true&haunhealthycode=200
             periodSeconds: 2
-            timeoutSeconds: 2
+            timeoutSeconds: 60
             failureThreshold: 2
           # Vault does not respond while it restores a snapshot, which can take an hour, and a
           # restart loses the restore. This probe therefore holds off the liveness probe, with no
@@ -334,15 +355,15 @@ spec:
             periodSeconds: 1
             timeoutSeconds: 2
             failureThreshold: 100000000
-          # Any response counts as alive, because a restart does not fix a sealed, uninitialized or
-          # removed Vault. Three minutes without a response means a hung process. A new leader
-          # responds only after loading its mounts and identities; a shorter timeout could kill each
-          # new leader in turn.
+          # Vault serves this path in every state, even while it loads its mounts and identities.
+          # sys/health would block, and the probe would kill each new leader of a large Vault in
+          # turn. Three minutes without a response means a frozen process. The sidecar detects
+          # deadlocks, because it knows whether Vault is loading.
           livenessProbe:
             httpGet:
               scheme: HTTPS
               port: https
-              path: /v1/sys/health?standbyok=true&perfstandbyok=true&drsecondarycode=200&sealedcode=200&uninitcode=200&removedcode=200&haunhealthycode=200
+              path: /v1/sys/init
             initialDelaySeconds: 10
             periodSeconds: 10
             timeoutSeconds: 10
@@ -602,7 +623,10 @@ spec:
                   audience: custody
                   expirationSeconds: 3600
   volumeClaimTemplates:
-    - metadata:
+    # The API server adds the type, and GitOps tools would report its absence as a difference.
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata:
         name: data
         labels:
           app.kubernetes.io/managed-by: vaultproof
@@ -610,4 +634,6 @@ spec:
         accessModes: ["ReadWriteOnce"]
         resources:
           requests:
-            storage: 1Gi
+            # Raft keeps its log next to the data, and a restore needs two more copies. On cloud
+            # disks, throughput also grows with the size.
+            storage: 20Gi

@@ -22,11 +22,6 @@ patches:
       - op: add
         path: /spec/volumeClaimTemplates/0/spec/storageClassName
         value: premium-rwo
-      # The smallest practical size: throughput scales with size, and every Raft write waits for the
-      # disk.
-      - op: replace
-        path: /spec/volumeClaimTemplates/0/spec/resources/requests/storage
-        value: 20Gi
       # A regional cluster has three zones. If one has no node, the pod waits for the autoscaler
       # instead of sharing a zone with another voter.
       - op: add

@@ -12,6 +12,14 @@ patches:
       - op: add
         path: /spec/volumeClaimTemplates/0/spec/storageClassName
         value: standard
+      # local-path does not enforce the size.
+      - op: replace
+        path: /spec/volumeClaimTemplates/0/spec/resources/requests/storage
+        value: 1Gi
+      # All nodes share one machine, which may be small. The limit leaves room for `certify --fill`.
+      - op: replace
+        path: /spec/template/spec/containers/0/resources/requests
+        value: {cpu: 500m, memory: 128Mi}
   # Snapshots need a store that all pods share. A local-path volume is bound to one node, so that
   # would take a hostPath or another server. On kind, OPS-36 reports this as a note.
   - patch: |-
@@ -24,17 +32,3 @@ patches:
           metadata:
             annotations:
               vaultproof.dev/disposable: "true"
-  # Room for the synthetic data of `certify --fill`. An empty Vault uses no more memory for it.
-  - patch: |-
-      apiVersion: apps/v1
-      kind: StatefulSet
-      metadata:
-        name: vault
-      spec:
-        template:
-          spec:
-            containers:
-              - name: vault
-                resources:
-                  limits:
-                    memory: 4Gi
