@@ -18,11 +18,13 @@ import (
 	"github.com/vaultproof/vaultproof/fixtures/images"
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/stack"
+	"github.com/vaultproof/vaultproof/suites/internal/e2e/restarts/load"
 )
 
 var (
 	older     = flag.String("from", images.PortableVault, "version of Vault on the older release line")
 	restarts  = flag.Uint("restarts", 3, "restarts in each series")
+	loading   = flag.Duration("loading", 0, "additional time that a request may wait for a new leader of a large Vault")
 	namespace = flag.String("namespace", stack.DefaultNamespace, "namespace of the stack, with --kubeconfig")
 )
 
@@ -53,6 +55,8 @@ func TestRestarts(t *testing.T) {
 	run("upgrade", *older, k.upgrade)
 	run("deletions", k.defaultVersion, func(t *testing.T) { k.restartActive(t, k.deletion) })
 	run("drains", k.defaultVersion, func(t *testing.T) { k.restartActive(t, k.drain) })
+	run("rollout", k.defaultVersion, k.rollout)
+	run("new-volume", k.defaultVersion, k.replaceVolume)
 	run("sidecar", k.defaultVersion, k.crashSidecar)
 }
 
@@ -71,6 +75,11 @@ func (s *scene) restartActive(t *testing.T, choose func(active corev1.Pod) fault
 	l := s.startLoad(t)
 	for i := range count {
 		f, start := choose(active.Pod), time.Now()
+		l.slow = 0
+		if _, deletes := f.(*fault.PodDelete); deletes && i%2 == 1 {
+			l.slow = 6 * time.Second
+			l.fetch(t, load.Command{Slow: l.slow})
+		}
 		logs := s.followLogs(t, active.Pod.Name, start)
 		injected, undo := s.inject(t, f)
 		_, err := fault.AwaitWitness(s.ctx, injected)

@@ -26,6 +26,7 @@ import (
 const mount = "vaultproof-restarts"
 
 const policy = `path "` + mount + `/*" { capabilities = ["create", "read", "update"] }
+path "` + load.SlowPath + `" { capabilities = ["read"] }
 path "auth/token/revoke-self" { capabilities = ["update"] }`
 
 // runningLoad controls load.Serve in a pod.
@@ -34,6 +35,8 @@ type runningLoad struct {
 	reports  *json.Decoder
 	started  time.Time
 	result   result
+	// slow is the duration of the slow request in the current step, for which the other requests wait.
+	slow time.Duration
 }
 
 // startLoad returns once the clients are running.
@@ -83,7 +86,7 @@ func (s *scene) routes(t *testing.T) ([]load.Route, []corev1.HostAlias) {
 	proxy, err := s.client.CoreV1().Services(ingress.Namespace).Get(s.ctx, "traefik", metav1.GetOptions{})
 	harness.Must(t, err)
 	host := rule.Spec.Rules[0].Host
-	routes = append(routes, load.Route{Name: "ingress", Address: "https://" + host, External: true})
+	routes = append(routes, load.Route{Name: "ingress", Address: "https://" + host, External: true, HTTP1: true})
 	return routes, []corev1.HostAlias{{IP: proxy.Spec.ClusterIP, Hostnames: []string{host}}}
 }
 
@@ -145,7 +148,7 @@ func (l *runningLoad) fetch(t *testing.T, command load.Command) requests {
 		t.Fatalf("reading the load's report: %v", err)
 	}
 	completed := requests(report.Requests)
-	completed.logProblems(t)
+	completed.logProblems(t, maxDuration+*loading+l.slow)
 	l.result.requests = append(l.result.requests, completed...)
 	l.result.lost = append(l.result.lost, report.Lost...)
 	return completed
@@ -157,13 +160,22 @@ func (s *scene) verifyStep(t *testing.T, l *runningLoad, step string, start time
 	t.Helper()
 	completed := l.fetch(t, load.Command{})
 	t.Logf("%s, at %s for %s: %s", step, start.UTC().Format(load.TimeFormat), round(time.Since(start)), completed)
-	longest, limit := completed.longest(), maxDuration
+	longest, limit := completed.longest(), maxDuration+*loading+l.slow
 	if longest > limit && s.electedAfterTimeout(t, start) {
 		limit += maxElectionTimeout
 		t.Logf("RESULT %s: Raft's transfer got no votes, so the limit is %s", step, limit)
 	}
 	if longest > limit {
 		t.Errorf("%s: the longest request took %s, want at most %s", step, round(longest), limit)
+	}
+	pods, err := s.vault.Pods(s.ctx)
+	harness.Must(t, err)
+	for _, pod := range pods {
+		for _, c := range pod.Status.ContainerStatuses {
+			if end := c.LastTerminationState.Terminated; end != nil && end.FinishedAt.After(start) {
+				t.Errorf("%s: container %s of pod %s was restarted: %s", step, c.Name, pod.Name, end.Reason)
+			}
+		}
 	}
 	return completed.failed() == 0 && longest <= limit
 }

@@ -50,10 +50,10 @@ func (all requests) through(route load.Route) requests {
 	return some
 }
 
-func (all requests) logProblems(t *testing.T) {
+func (all requests) logProblems(t *testing.T, limit time.Duration) {
 	t.Helper()
 	for _, r := range all {
-		if r.Error == "" && r.Duration <= maxDuration {
+		if r.Error == "" && r.Duration <= limit {
 			continue
 		}
 		kind := "read"

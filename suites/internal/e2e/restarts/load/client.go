@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"strings"
 	"sync"
@@ -41,6 +42,11 @@ func newClient(config Config, route Route, results *recorder) (*client, error) {
 	if err := settings.ConfigureTLS(&api.TLSConfig{CACertBytes: config.CA}); err != nil {
 		return nil, err
 	}
+	if route.HTTP1 {
+		trust := settings.TLSConfig()
+		trust.NextProtos = nil
+		settings.HttpClient.Transport = &http.Transport{TLSClientConfig: trust, MaxIdleConnsPerHost: Rate}
+	}
 	vault, err := api.NewClient(settings)
 	if err != nil {
 		return nil, err
@@ -77,6 +83,23 @@ func (c *client) request(ctx context.Context, number int) {
 		r.Error = strings.Join(strings.Fields(err.Error()), " ")
 	}
 	c.results.add(r)
+}
+
+// slowRequest keeps Vault busy with one request for a duration, as a slow database would. Only a failure is recorded.
+func (c *client) slowRequest(ctx context.Context, duration time.Duration) {
+	start := time.Now()
+	query := map[string][]string{"seconds": {fmt.Sprint(duration.Seconds())}}
+	response, err := c.vault.Logical().ReadRawWithDataWithContext(ctx, SlowPath, query)
+	if err == nil {
+		defer response.Body.Close()
+		_, err = io.Copy(io.Discard, response.Body)
+	}
+	if err == nil && time.Since(start) < duration {
+		err = errors.New("it ended early")
+	}
+	if err != nil {
+		c.results.add(Request{Route: c.route, Start: start, Error: "the slow request failed: " + err.Error()})
+	}
 }
 
 func (c *client) eachKey(ctx context.Context, do func(context.Context, int) error) error {

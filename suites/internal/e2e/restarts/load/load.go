@@ -14,6 +14,9 @@ import (
 // Rate is the number of requests that each client starts per second. Half of them are writes.
 const Rate = 25
 
+// SlowPath takes as long as the client specifies.
+const SlowPath = "sys/pprof/profile"
+
 // TimeFormat is precise enough to compare a time with the logs of Vault.
 const TimeFormat = "15:04:05.000"
 
@@ -31,12 +34,16 @@ type Route struct {
 	Name, Address string
 	// External makes a redirect a failure, because a client outside the cluster cannot reach the pod that it names.
 	External bool
+	// HTTP1 disables HTTP/2, so that each waiting request needs its own connection.
+	HTTP1 bool
 }
 
 // Command requests a Report.
 type Command struct {
 	// Stop first waits for the pending requests, and reads every key again.
 	Stop bool
+	// Slow starts a request to SlowPath that takes this long.
+	Slow time.Duration
 }
 
 // Report has the results since the previous report.
@@ -116,6 +123,9 @@ func Serve(ctx context.Context, in io.Reader, out io.Writer) error {
 		}
 		if command.Stop {
 			break
+		}
+		if command.Slow > 0 {
+			running.Go(func() { clients[0].slowRequest(ctx, command.Slow) })
 		}
 		if err := output.Encode(results.take()); err != nil {
 			return fmt.Errorf("writing a report: %w", err)
