@@ -1,0 +1,94 @@
+package vaulttest_test
+
+import (
+	"context"
+	"os"
+	"testing"
+	"time"
+
+	"github.com/onsi/gomega"
+
+	"github.com/vaultproof/vaultproof/suites/vaulttest"
+)
+
+// Deploy the hardened Vault on a local kind cluster, and certify it with three faults.
+func Example() {
+	_ = func(t *testing.T) {
+		vault := vaulttest.Start(t, vaulttest.Options{})
+		vault.Certify(t, "quick")
+	}
+}
+
+// Run your rendered manifests on kind instead of the hardened Vault.
+func ExampleStart() {
+	_ = func(t *testing.T) {
+		vault := vaulttest.Start(t, vaulttest.Options{Manifests: "testdata/vault.yaml"})
+		vault.Certify(t, "failover")
+	}
+}
+
+// Share one Vault between the tests of a package. The first function is its TestMain.
+func ExampleMain() {
+	_ = func(m *testing.M) {
+		os.Exit(vaulttest.Main(m, vaulttest.Options{}))
+	}
+	_ = func(t *testing.T) {
+		vaulttest.Shared(t).Certify(t, "smoke")
+	}
+}
+
+// Audit a Vault that already runs in your cluster. This profile only reads.
+func ExampleVault_Certify() {
+	_ = func(t *testing.T) {
+		vault := vaulttest.Start(t, vaulttest.Options{Context: "staging", TargetFile: "testdata/staging.yaml"})
+		vault.Certify(t, "audit")
+	}
+}
+
+// Create a tenant, and write a secret with its client.
+func ExampleVault_Tenant() {
+	_ = func(t *testing.T) {
+		shop := vaulttest.Start(t, vaulttest.Options{}).Tenant(t, "shop")
+		_, err := shop.Client.KVv2(shop.KV).Put(t.Context(), "database", map[string]any{"user": "shop"})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// Kill the active Vault while your code sends requests.
+func ExampleVault_Inject() {
+	_ = func(t *testing.T) {
+		vault := vaulttest.Start(t, vaulttest.Options{})
+		shop := vault.Tenant(t, "shop")
+
+		result := vault.Inject(t, vaulttest.KillActive, func(ctx context.Context) error {
+			_, err := shop.Client.KVv2(shop.KV).Put(ctx, "database", map[string]any{"user": "shop"})
+			return err
+		})
+
+		g := gomega.NewWithT(t)
+		g.Expect(result).To(vaulttest.RecoverWithin(10 * time.Second))
+		g.Expect(result).To(vaulttest.KeepPromises())
+	}
+}
+
+// Run your own image in a tenant's namespace, and keep Vault sealed for 30 seconds.
+func ExampleVault_Run() {
+	_ = func(t *testing.T) {
+		manifests, err := os.ReadFile("testdata/shop.yaml")
+		if err != nil {
+			t.Fatal(err)
+		}
+		vault := vaulttest.Start(t, vaulttest.Options{})
+		shop := vault.Tenant(t, "shop")
+		vault.LoadImage(t, "shop:test")
+		vault.Apply(t, shop.Namespace, string(manifests))
+		address := vault.Forward(t, shop.Namespace, "deployment/shop", 8080)
+
+		sealed := vaulttest.Scenario{Fault: vaulttest.SealAll, Hold: 30 * time.Second}
+		result := vault.Run(t, sealed, vaulttest.Get("http://"+address+"/orders"))
+
+		gomega.NewWithT(t).Expect(result).To(vaulttest.ResumeWithin(5 * time.Second))
+	}
+}
