@@ -5,7 +5,7 @@
 // check to a program that runs them, such as a test that calls suites.Run:
 //
 //	var _ = conformance.It(conformance.Check{
-//		ID: "OWN-01", Area: "own", Level: conformance.Must, Manner: conformance.ReadOnly,
+//		ID: "OWN-01", Area: "own", Level: conformance.Must, Concurrency: conformance.ReadOnly,
 //		Assertion: "Vault has five replicas", Source: "our runbook", Observe: "spec.replicas of the StatefulSet",
 //		Remediation: conformance.Remediation{
 //			Risk: conformance.RiskOutage, Problem: "Vault does not have five replicas", Fix: "Set server.ha.replicas to 5.",
@@ -81,8 +81,10 @@ type Check struct {
 	Strikes bool
 	// RepeatAfterFaults evaluates a read-only check again at the end of a run that injected faults.
 	RepeatAfterFaults bool
-	// Manner determines which checks may run in parallel with a Conformance check. The default is safe but slow: the
-	// check runs alone.
+	// Concurrency determines which checks may run in parallel with a Conformance check: [ReadOnly], [OwnPods] or
+	// [OwnVault]. The default is safe but slow: the check runs alone.
+	Concurrency Concurrency
+	// Manner is the former name of Concurrency. In a registered check, it has the value of whichever was set.
 	Manner Manner
 	// Needs lists the traits that Vault must have for the check to apply.
 	Needs Need
@@ -149,6 +151,7 @@ func It(check Check, kind string, body Body) bool { return register(check, kind,
 
 // register implements It and Assert. The spec's source location is their call site.
 func register(check Check, kind string, body Body) bool {
+	check.Manner = cmp.Or(check.Manner, check.Concurrency)
 	if err := check.validate(kind); err != nil {
 		panic(err)
 	}
@@ -214,17 +217,19 @@ func (c Check) validate(kind string) error {
 		return fmt.Errorf("check %s: MeasuredWithout must be a subset of Needs", c.ID)
 	case c.Remediation.Risk < 0 || c.Remediation.Risk > RiskSafeguard:
 		return fmt.Errorf("check %s: unknown Remediation.Risk %d", c.ID, c.Remediation.Risk)
+	case c.Concurrency != Disturbs && c.Concurrency != c.Manner:
+		return fmt.Errorf("check %s: Concurrency and its former name Manner differ: remove Manner", c.ID)
 	case c.Manner < Disturbs || c.Manner > OwnVault:
-		return fmt.Errorf("check %s: unknown Manner %d", c.ID, c.Manner)
+		return fmt.Errorf("check %s: unknown Concurrency %d", c.ID, c.Manner)
 	case c.Manner != Disturbs && (kind == Chaos || c.Last):
-		return fmt.Errorf("check %s injects faults or sets Last, so it cannot run in parallel: remove its Manner", c.ID)
+		return fmt.Errorf("check %s injects faults or sets Last, so it cannot run in parallel: remove its Concurrency", c.ID)
 	case c.Gate > GateUnprovenUnsealer, c.Gate == GateUnprovenUnsealer && !c.Rehearsal,
 		c.Gate != 0 && c.Gate < GateUnprovenUnsealer && (c.Manner != ReadOnly || c.Restarts+c.Breaks != ""):
 		return fmt.Errorf("check %s: invalid Gate %d: GateUnprovenUnsealer requires a rehearsal, and the others a read-only check", c.ID, c.Gate)
 	case c.Profiles&(ProfileSmoke|ProfileAudit) != 0 && (kind == Chaos || c.Breaks != ""):
 		return fmt.Errorf("check %s injects faults, so it cannot join the profiles smoke and audit", c.ID)
 	case c.Rehearsal && (kind == Chaos || c.Last || c.Manner != Disturbs):
-		return fmt.Errorf("check %s is a rehearsal, which runs alone before any fault: use the kind %s, without Last and Manner", c.ID, Conformance)
+		return fmt.Errorf("check %s is a rehearsal, which runs alone before any fault: use the kind %s, without Last and Concurrency", c.ID, Conformance)
 	}
 	return nil
 }

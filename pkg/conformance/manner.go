@@ -4,6 +4,9 @@ package conformance
 // of different manners never overlap, except for OwnVault.
 type Manner int
 
+// Concurrency is the preferred name of Manner.
+type Concurrency = Manner
+
 const (
 	// Disturbs marks a check that restarts a standby, generates a root token or disrupts Vault in any other way,
 	// however briefly. It runs alone. This is the default.

@@ -21,7 +21,7 @@ import (
 )
 
 var act03 = conformance.Check{
-	ID: "ACT-03", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	ID: "ACT-03", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly,
 	Title:     "no client Service routes to a sealed pod",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick | conformance.ProfileFailover,
 	Assertion: "client Services lead to Vault's API port, and none routes to a sealed pod: client Services have publishNotReadyAddresses=false, the headless or per-pod Services have it true, and a sealed pod is not Ready",
