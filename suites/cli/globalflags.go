@@ -16,7 +16,7 @@ var globalFlags = strings.Fields(`artifacts break-glass changes cluster context 
 	key kubeconfig kubernetes-version namespace registry target to token-file twin vault-version write`)
 
 // silentFlags cause no warning where they are unused: the Makefile and scripts pass them to every command.
-var silentFlags = strings.Fields(`artifacts cluster images registry v arch kind lock only`)
+var silentFlags = strings.Fields(`artifacts cluster images registry v verbose arch kind lock only`)
 
 // targetFlags select a cluster or a Vault.
 var targetFlags = []string{"kubeconfig", "context", "namespace", "target"}
@@ -37,6 +37,12 @@ func inheritHidden(parent *cobra.Command, f *pflag.Flag) {
 	hidden := *f
 	hidden.Hidden = true
 	parent.PersistentFlags().AddFlag(&hidden)
+}
+
+// acceptFormerName keeps the released name of a renamed flag working, without showing it in the help.
+func acceptFormerName(flags *pflag.FlagSet, name, former string) {
+	f := flags.Lookup(name)
+	flags.AddFlag(&pflag.Flag{Name: former, Hidden: true, Usage: f.Usage, Value: f.Value, DefValue: f.DefValue, NoOptDefVal: f.NoOptDefVal})
 }
 
 // uses reports whether a command reads a flag, rather than only accepting it.

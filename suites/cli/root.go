@@ -2,6 +2,7 @@ package cli
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -46,10 +47,15 @@ func (c *Call) commandTree(args []string, more []Command) *cobra.Command {
 		},
 	}
 	root.Flags().BoolVar(&version, "version", false, "print the version and exit")
-	root.PersistentFlags().BoolVarP(&c.verbose, "v", "v", false, "verbose logging")
+	root.PersistentFlags().BoolVarP(&c.verbose, "verbose", "v", false, "verbose logging")
+	acceptFormerName(root.PersistentFlags(), "verbose", "v")
 	root.SetOut(c.rawOut) // help and completion scripts contain no input
 	root.SetErr(c.stderr)
-	root.SetUsageTemplate(strings.NewReplacer(".FlagUsages ", ".FlagUsagesWrapped 120 ", "{{if .Runnable}}", "{{if and .Runnable .HasParent}}").Replace(root.UsageTemplate()))
+	root.SetUsageTemplate(strings.NewReplacer(
+		"Flags:\n{{.LocalFlags.FlagUsages ", "{{groupedFlags .LocalFlags ",
+		".FlagUsages ", fmt.Sprintf(".FlagUsagesWrapped %d ", helpWidth),
+		"{{if .Runnable}}", "{{if and .Runnable .HasParent}}",
+	).Replace(root.UsageTemplate()))
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return usageErrorf("%v%s", err, seeHelp(cmd)) })
 
 	addGroup(root, "Test a Vault:", c.certifyCommand(), c.lintCommand(), c.describeCommand(), c.leakscanCommand(), c.upgradeCommand(), c.recoverCommand())

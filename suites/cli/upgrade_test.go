@@ -35,7 +35,7 @@ func TestInvalidUpgradeArguments(t *testing.T) {
 		"no such snapshot":              {[]string{"rehearse", "--from-snapshot", "/nowhere"}, 2, "invalid --from-snapshot"},
 		"a drill without a cluster":     {[]string{"rehearse", "--from-snapshot", broken}, 2, "requires --context NAME"},
 		"invalid timeout":               {[]string{"rehearse", "-to", "2.0.4", "-timeout", "7d"}, 2, "must be a positive duration"},
-		"negative timeout":              {[]string{"run", "-to", "2.0.4", "-patience", "-5m"}, 2, "must be a positive duration"},
+		"negative timeout":              {[]string{"run", "-to", "2.0.4", "-pod-timeout", "-5m"}, 2, "must be a positive duration"},
 		"no cluster":                    {[]string{"check", "-to", "2.0.4"}, 2, "requires --context NAME or --kubeconfig FILE"},
 		"no such kubeconfig":            {[]string{"run", "-to", "2.0.4", "-kubeconfig", "/nowhere"}, 3, "/nowhere"},
 		"a broken kubeconfig":           {[]string{"rehearse", "-to", "2.0.4", "-kubeconfig", broken}, 3, broken},
@@ -77,11 +77,11 @@ func TestHelpOnAStep(t *testing.T) {
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	for args, c := range map[string]struct{ has, lacks []string }{
 		"upgrade -h":          {[]string{"check       Check", "watch       Measure", "--to"}, []string{"-disks", "-force", "-digest"}},
-		"upgrade check -h":    {[]string{"upgrade check --to VERSION", "-twin", "-accepted", "-namespace", "-evidence"}, []string{"-disks", "-force", "-timeout"}},
-		"upgrade rehearse -h": {[]string{"-timeout", "-json"}, []string{"-twin", "-accepted", "-engine"}},
-		"upgrade run -h":      {[]string{"-force", "-patience", "-outage duration", "-twin", "-accepted", "default 5m0s"}, []string{"-timeout"}},
+		"upgrade check -h":    {[]string{"upgrade check --to VERSION", "-test-pod", "-accepted", "-namespace", "-evidence"}, []string{"-disks", "-force", "-timeout"}},
+		"upgrade rehearse -h": {[]string{"-timeout", "-json"}, []string{"-test-pod", "-accepted", "-engine"}},
+		"upgrade run -h":      {[]string{"-force", "-pod-timeout", "-outage duration", "-test-pod", "-accepted", "default 5m0s"}, []string{"-timeout"}},
 		"upgrade watch -h":    {[]string{"-timeout", "-outage"}, []string{"-force"}},
-		"verify -h":           {[]string{"verify FILE --key PUBLIC.pem", "-profile", "-max-age", "-from", "-to", "-digest"}, []string{"-disks", "-twin"}},
+		"verify -h":           {[]string{"verify FILE --key PUBLIC.pem", "-profile", "-max-age", "-from", "-to", "-digest"}, []string{"-disks", "-test-pod"}},
 		"-h":                  {[]string{"Test a Vault:", "certify", "Examples:"}, []string{"-disks"}},
 	} {
 		var printedText bytes.Buffer

@@ -39,9 +39,9 @@ func TestChartDefaults(t *testing.T) {
 	}
 
 	requiresIPCLock := ContainElement(HaveField("ID", "image-ipc-lock"))
-	g.Expect(check(1, "--to", "2.0.1", "--twin=false").Findings).To(requiresIPCLock)
-	g.Expect(check(0, "--to", "2.0.4", "--twin=false").Findings).NotTo(requiresIPCLock)
-	g.Expect(check(2, "--to", "9.0.0", "--twin=false").Unread).To(ContainElement(HaveField("Changes", ContainElement("unlisted-changes"))))
+	g.Expect(check(1, "--to", "2.0.1", "--test-pod=false").Findings).To(requiresIPCLock)
+	g.Expect(check(0, "--to", "2.0.4", "--test-pod=false").Findings).NotTo(requiresIPCLock)
+	g.Expect(check(2, "--to", "9.0.0", "--test-pod=false").Unread).To(ContainElement(HaveField("Changes", ContainElement("unlisted-changes"))))
 	// Only the official image has the file capability that makes it require IPC_LOCK.
 	if supplied.Vault.Source == images.OfficialImage {
 		g.Expect(check(1, "--to", next).Twin.Refused).NotTo(BeEmpty())

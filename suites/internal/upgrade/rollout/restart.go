@@ -37,7 +37,7 @@ func outageBudget(given time.Duration, traits target.Traits) time.Duration {
 func (u *running) requireUnsealer(ctx context.Context, traits target.Traits) error {
 	if traits.Unsealing == target.UnsealInferred {
 		if traits.UnsealEvery >= u.opts.Patience {
-			return fmt.Errorf("%s unseals pods only every %s: set --patience to a longer time than that", traits.Unsealer, traits.UnsealEvery)
+			return fmt.Errorf("%s unseals pods only every %s: set --pod-timeout to a longer time than that", traits.Unsealer, traits.UnsealEvery)
 		}
 		u.vault.RelyOn(traits.Unsealer)
 		if failsOver(traits) {

@@ -31,7 +31,7 @@ func TestAnInferredUnsealerIsAcceptedIfItRunsInTime(t *testing.T) {
 		vault, _ := cluster(statefulSet(oldImage, onDelete))
 		u := &running{vault: faulttest.On(vault, faulttest.Options{}), opts: Options{Patience: 5 * time.Minute, Say: t.Logf}}
 		err := u.requireUnsealer(t.Context(), target.Traits{Replicas: 3, Unsealer: "CronJob keeper/unseal", Unsealing: target.UnsealInferred, UnsealEvery: every})
-		if (err != nil) != refused || refused && !strings.Contains(err.Error(), "--patience") {
+		if (err != nil) != refused || refused && !strings.Contains(err.Error(), "--pod-timeout") {
 			t.Errorf("every %s: got %v, want refused: %t", every, err, refused)
 		}
 	}
