@@ -49,7 +49,8 @@ func (s *session) isAudit() (bool, error) {
 // setUpAudit is the part of setUp that only reads. The run takes no lock, reverts no earlier faults and records no
 // metrics, because that requires a token of its own.
 func (s *session) setUpAudit(ctx context.Context) (err error) {
-	if s.faults, err = fault.NewEnv(s.target.Config, s.target.Namespace, s.target.Container, s.runID, nil); err != nil {
+	s.faults, err = fault.NewEnv(s.target.Config, s.target.Namespace, s.target.Container, s.runID, nil)
+	if err != nil {
 		return err
 	}
 	if s.target.HasAdminToken() {

@@ -132,16 +132,19 @@ var (
 // parseBudget parses the value of a line in a budgets file. Case and spacing do not matter.
 func parseBudget(text string) (budget Budget, err error) {
 	parts := budgetForm.FindStringSubmatch(strings.Join(strings.Fields(strings.ToLower(text)), " "))
-	if budget.P95, err = positive(parts[1]); err != nil {
+	budget.P95, err = positive(parts[1])
+	if err != nil {
 		return budget, err
 	}
 	if parts[2] != "" {
-		if budget.Median, err = positive(parts[3]); err != nil {
+		budget.Median, err = positive(parts[3])
+		if err != nil {
 			return budget, err
 		}
 	}
 	if parts[4] != "" {
-		if budget.Election, err = positive(parts[5]); err == nil && budget.Election > budget.P95 {
+		budget.Election, err = positive(parts[5])
+		if err == nil && budget.Election > budget.P95 {
 			err = fmt.Errorf("election (%s) is part of the outage and cannot exceed its limit (%s)", budget.Election, budget.P95)
 		}
 	}

@@ -40,7 +40,8 @@ func (s *session) allowForRouting(ctx context.Context) error {
 		s.remark("The budgets assume that the cluster applies a change of a Service within " + usualRouting.String() + ", because that could not be measured: " + bounded.Sentence(err) + ".")
 		return nil
 	}
-	if s.routing = routingAllowance(delay); s.routing > 0 {
+	s.routing = routingAllowance(delay)
+	if s.routing > 0 {
 		before := s.budgets
 		s.budgets, s.longer, _ = s.builtIn.held(s.ownBudgets, s.traits, s.routing, selected)
 		s.remark(fmt.Sprintf("This cluster takes %s to apply a change of a Service, as measured without Vault before any fault; kube-proxy's minSyncPeriod is the usual cause. %s",

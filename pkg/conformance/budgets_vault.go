@@ -153,7 +153,8 @@ func (b Budgets) waitForUnsealer(t target.Traits) string {
 	for _, id := range slices.Sorted(maps.Keys(b)) {
 		if budget := b[id]; budget.Unseal {
 			budget.P95 += t.UnsealEvery + jobStart
-			b[id], ids = budget, append(ids, id)
+			b[id] = budget
+			ids = append(ids, id)
 		}
 	}
 	return fmt.Sprintf("A restarted pod can stay sealed for %s, because %s runs on a schedule; the budget of %s includes that time. A sidecar or auto-unseal would shorten it to seconds.",

@@ -129,7 +129,8 @@ func lastOf(r io.Reader, n int) ([]byte, error) {
 	chunk := make([]byte, 64<<10)
 	for {
 		got, err := r.Read(chunk)
-		if kept = append(kept, chunk[:got]...); len(kept) > 2*n {
+		kept = append(kept, chunk[:got]...)
+		if len(kept) > 2*n {
 			kept = append(kept[:0], kept[len(kept)-n:]...)
 		}
 		if errors.Is(err, io.EOF) {

@@ -83,7 +83,8 @@ func fitted(limit int, try func(n int) (contention float64, err error)) (share i
 			return n, c, err
 		}
 		if contention <= maxIdleContention || n == maxLoadDivisor {
-			share, c.Contention = n, math.Round(contention*100)/100
+			share = n
+			c.Contention = math.Round(contention*100) / 100
 		}
 		if contention > roomToDouble {
 			break

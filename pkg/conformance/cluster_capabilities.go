@@ -67,7 +67,8 @@ func (s *session) detectCapabilities(ctx context.Context) error {
 	}
 	why, err := withoutChaosMesh(ctx, s.target, s.faults)
 	if why != "" {
-		s.lacking[ChaosMesh], s.faults.WithoutChaosMesh = "this fault requires Chaos Mesh, and "+why, true
+		s.lacking[ChaosMesh] = "this fault requires Chaos Mesh, and " + why
+		s.faults.WithoutChaosMesh = true
 	}
 	return err
 }

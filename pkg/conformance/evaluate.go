@@ -24,13 +24,16 @@ func (u *suite) evaluate(ctx context.Context, opts Options) (*report.Report, err
 	if opts.List || opts.DryRun {
 		return nil, errors.New("the options List and DryRun produce no report: use Options.Selected or Options.Plan")
 	}
-	if u.open(ctx, opts); u.session == nil {
+	u.open(ctx, opts)
+	if u.session == nil {
 		return nil, u.err
 	}
-	if u.prepare(ctx); u.ready {
+	u.prepare(ctx)
+	if u.ready {
 		u.runInOrder(ctx)
 	}
-	if u.finish(); u.err != nil {
+	u.finish()
+	if u.err != nil {
 		return nil, u.err
 	}
 	return report.Load(u.session.dir)

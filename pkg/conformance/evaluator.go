@@ -19,8 +19,11 @@ func NewEvaluator(ctx context.Context, t *target.Target, opts Options) (_ *Evalu
 	s := &session{opts: opts, target: t, log: timeline.New(nil), stopTimeout: stopTimeout}
 	if t.ReadsOnly() {
 		err = s.setUpAudit(ctx)
-	} else if s.faults, err = fault.NewEnv(t.Config, t.Namespace, t.Container, s.runID, nil); err == nil {
-		err = s.learn(ctx)
+	} else {
+		s.faults, err = fault.NewEnv(t.Config, t.Namespace, t.Container, s.runID, nil)
+		if err == nil {
+			err = s.learn(ctx)
+		}
 	}
 	if err != nil {
 		return nil, err
@@ -39,7 +42,9 @@ func (e *Evaluator) Evaluate(ctx context.Context, id string) (report.Check, erro
 	if c.kind == Chaos || c.check.Last || c.disruption(s.traits) != "" {
 		return report.Check{}, fmt.Errorf("check %s disrupts Vault or evaluates an entire run: use Run", id)
 	}
-	s.selected, s.results, s.shared.fixtures = []string{id}, map[string]report.Check{}, nil
+	s.selected = []string{id}
+	s.results = map[string]report.Check{}
+	s.shared.fixtures = nil
 	s.log = timeline.New(nil)
 	s.runParallel(ctx, c)
 	result, _ := s.result(id)

@@ -23,7 +23,8 @@ func (r *Case) findingsOf(err error) (findings []report.Finding) {
 		}
 		i := slices.IndexFunc(findings, func(other report.Finding) bool { return sameCause(f, other) && f.BlockedBy == other.BlockedBy })
 		if i < 0 {
-			i, findings = len(findings), append(findings, f)
+			i = len(findings)
+			findings = append(findings, f)
 		}
 		if message := withoutKeys(r.forProduct(part.message)); !slices.Contains(findings[i].Observed, message) {
 			findings[i].Observed = append(findings[i].Observed, message)
@@ -76,7 +77,8 @@ func split(err error, outer causedError) (parts []failurePart) {
 		if before, after, quotes := strings.Cut(err.Error(), inner.Error()); quotes || hasCause {
 			parts = split(inner, outer)
 			for i := range parts {
-				if parts[i].message = before + parts[i].message + after; !quotes {
+				parts[i].message = before + parts[i].message + after
+				if !quotes {
 					parts[i].message = err.Error()
 				}
 			}

@@ -67,7 +67,9 @@ func (s *session) finish(ctx context.Context) (report.Verdict, error) {
 	}
 	for _, write := range []func() error{save, func() error { return s.certifyImages(ctx, r) }} {
 		err := write()
-		if errs = append(errs, err); revokeIfUnsaved(r, err) {
+		errs = append(errs, err)
+		revoked := revokeIfUnsaved(r, err)
+		if revoked {
 			_ = save() // the saved files must show the revoked verdict; the cause is already in errs
 		}
 	}

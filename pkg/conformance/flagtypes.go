@@ -44,7 +44,8 @@ func listFlag(field *[]string, name, usage string) runFlag {
 	return runFlag{name: name, usage: usage, kind: "strings", initial: strings.Join(*field, ","), parse: func(text string) error {
 		*field = nil
 		for item := range strings.SplitSeq(text, ",") {
-			if item = strings.TrimSpace(item); item != "" {
+			item = strings.TrimSpace(item)
+			if item != "" {
 				*field = append(*field, item)
 			}
 		}
@@ -66,7 +67,8 @@ func countFlag[T int | int64](field *T, name, usage string) runFlag {
 
 func durationFlag(field *time.Duration, shortest, longest time.Duration, name, usage string) runFlag {
 	return runFlag{name: name, usage: usage, kind: "duration", initial: field.String(), parse: func(text string) (err error) {
-		if *field, err = time.ParseDuration(text); err != nil || *field < shortest || *field > longest {
+		*field, err = time.ParseDuration(text)
+		if err != nil || *field < shortest || *field > longest {
 			return fmt.Errorf("must be a duration such as 10m, from %s to %s", shortest, longest)
 		}
 		return nil
@@ -79,7 +81,8 @@ func dateFlag(field *time.Time, name, usage string) runFlag {
 		if text == "" {
 			return nil
 		}
-		if *field, err = time.Parse(time.DateOnly, text); err != nil {
+		*field, err = time.Parse(time.DateOnly, text)
+		if err != nil {
 			return errors.New("must be a date such as 2026-11-23")
 		}
 		return nil

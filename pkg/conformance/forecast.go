@@ -90,7 +90,8 @@ func (p *progress) remaining(now time.Time) time.Duration {
 		if c.alone() {
 			alone += takes
 		} else {
-			together, longest = together+takes, max(longest, takes)
+			together += takes
+			longest = max(longest, takes)
 		}
 	}
 	return closing + max(alone+max(together/maxParallel, longest), expiry)

@@ -134,7 +134,8 @@ func withMonitorResult(result, seen report.Check) report.Check {
 	case seen.Status == report.Passed:
 	case seen.Status == report.Failed && result.Status == report.Failed:
 		result.Reason += "; " + seen.Reason
-		result.Findings, result.BlockedBy = slices.Concat(result.Findings, seen.Findings), ""
+		result.Findings = slices.Concat(result.Findings, seen.Findings)
+		result.BlockedBy = ""
 	case seen.Status == report.Failed, result.Status != report.Failed && result.Status != report.Inconclusive:
 		seen.Warnings, seen.Measurements, seen.Coverage, seen.Seconds = result.Warnings, result.Measurements, result.Coverage, result.Seconds
 		return seen

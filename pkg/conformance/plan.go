@@ -46,7 +46,8 @@ func (o Options) Plan(traits target.Traits) (Plan, error) {
 	if err := s.readOptions(); err != nil {
 		return Plan{}, err
 	}
-	if s.about.VaultVersion = traits.Version; !s.onKind {
+	s.about.VaultVersion = traits.Version
+	if !s.onKind {
 		s.lacking = missingCapabilities{KindCluster: needsKind}
 	}
 	return s.plan(), nil
@@ -61,7 +62,8 @@ func inspect(ctx context.Context, opts Options) (_ Plan, onKind bool, err error)
 	if err := s.find(ctx, true); err != nil {
 		return Plan{}, false, err
 	}
-	if s.faults, err = fault.NewEnv(s.target.Config, s.target.Namespace, s.target.Container, "", nil); err != nil {
+	s.faults, err = fault.NewEnv(s.target.Config, s.target.Namespace, s.target.Container, "", nil)
+	if err != nil {
 		return Plan{}, false, err
 	}
 	if err := s.learn(ctx); err != nil {
@@ -102,7 +104,8 @@ func (s *session) plan() Plan {
 		}
 		switch {
 		case why == "":
-			forecast.left, forecast.takes[c.check.ID] = append(forecast.left, c), s.estimate(c)
+			forecast.left = append(forecast.left, c)
+			forecast.takes[c.check.ID] = s.estimate(c)
 			if what != "" {
 				p.Disruptions = append(p.Disruptions, Disruption{Check: c.check.ID, What: what, Trials: s.trials(c)})
 			}
@@ -122,7 +125,8 @@ func (s *session) plan() Plan {
 func (p *Plan) leaveOut(id, why string) {
 	i := slices.IndexFunc(p.LeftOut, func(l report.LeftOut) bool { return l.Reason == why })
 	if i < 0 {
-		i, p.LeftOut = len(p.LeftOut), append(p.LeftOut, report.LeftOut{Reason: why})
+		i = len(p.LeftOut)
+		p.LeftOut = append(p.LeftOut, report.LeftOut{Reason: why})
 	}
 	p.LeftOut[i].Checks = append(p.LeftOut[i].Checks, id)
 }

@@ -35,7 +35,9 @@ func reached(events []timeline.Event) error {
 	for _, e := range events {
 		switch {
 		case e.Kind == timeline.Operation:
-			if served, last = served || e.OK, e.At; first.IsZero() {
+			served = served || e.OK
+			last = e.At
+			if first.IsZero() {
 				first = e.At
 			}
 		case e.Kind == timeline.Leader && e.Value == "active":

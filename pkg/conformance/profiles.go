@@ -199,7 +199,8 @@ func match(globs []string, checks []Check) ([]string, error) {
 			if err != nil {
 				return nil, fmt.Errorf("%q is not a valid pattern of check IDs, such as ACT-*: %w", g, err)
 			}
-			in, out = in || hit && !excludes, out || hit && excludes
+			in = in || hit && !excludes
+			out = out || hit && excludes
 		}
 		if in && !out {
 			ids = append(ids, c.ID)

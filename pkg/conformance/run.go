@@ -75,12 +75,14 @@ func (u *suite) run(ctx context.Context, opts Options) {
 	}
 	if withoutChecks() && !opts.List && !opts.DryRun {
 		s := &session{opts: opts, seed: opts.seed(time.Now())}
-		if u.err = s.readOptions(); u.err == nil {
+		u.err = s.readOptions()
+		if u.err == nil {
 			u.runSpecs(s.ginkgoConfig())
 		}
 		return
 	}
-	if u.open(ctx, opts); u.session == nil {
+	u.open(ctx, opts)
+	if u.session == nil {
 		return
 	}
 	ctx, stop := NotifyContext(ctx)

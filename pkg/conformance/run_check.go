@@ -25,7 +25,8 @@ const stopTimeout = 30 * time.Second
 
 // runInSpec runs the check of the current spec, or waits for it if it runs concurrently. The caller runs undo.
 func (s *session) runInSpec(ctx ginkgo.SpecContext, c registered, undo *cleanUps) {
-	if s.parallel.waitForConflicts(ctx, c); ctx.Err() != nil || s.parallel.await(ctx, c) {
+	s.parallel.waitForConflicts(ctx, c)
+	if ctx.Err() != nil || s.parallel.await(ctx, c) {
 		return
 	}
 	ctx, cancel := withSpecTimeout(ctx, c.most())

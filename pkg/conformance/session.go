@@ -137,7 +137,8 @@ func newSession(opts Options) (*session, error) {
 		return nil, fmt.Errorf("cannot write to the artifacts directory (%w): free disk space, or choose another directory with --artifacts", err)
 	}
 	s.log = timeline.New(file)
-	if s.journal, err = fault.OpenJournal(filepath.Join(s.dir, fault.JournalFile), s.runID); err != nil {
+	s.journal, err = fault.OpenJournal(filepath.Join(s.dir, fault.JournalFile), s.runID)
+	if err != nil {
 		return nil, err
 	}
 	return s, nil
@@ -149,7 +150,8 @@ func (s *session) readOptions() (err error) {
 	if err != nil {
 		return err
 	}
-	if s.required, err = requiredByProfile(profiles, s.opts.Profile, Checks()); err != nil {
+	s.required, err = requiredByProfile(profiles, s.opts.Profile, Checks())
+	if err != nil {
 		return err
 	}
 	s.globs = profiles[s.opts.Profile]
@@ -158,7 +160,8 @@ func (s *session) readOptions() (err error) {
 		s.singleTrial, s.opts.Trials = true, 1
 	}
 	// A check selected with --run-checks runs even if the profile does not require it.
-	if s.selected, err = chosen(s.required, s.opts.RunChecks, Checks()); err != nil {
+	s.selected, err = chosen(s.required, s.opts.RunChecks, Checks())
+	if err != nil {
 		return err
 	}
 	if err := refuseFaults(s.opts.Profile, s.selected); err != nil {
@@ -167,14 +170,17 @@ func (s *session) readOptions() (err error) {
 	if err := s.opts.checkFiles(); err != nil {
 		return err
 	}
-	if s.budgets, s.ownBudgets, err = loadBudgets(s.opts.Budgets); err != nil {
+	s.budgets, s.ownBudgets, err = loadBudgets(s.opts.Budgets)
+	if err != nil {
 		return err
 	}
-	if s.accepted, err = loadAccepted(s.opts.Accepted); err != nil {
+	s.accepted, err = loadAccepted(s.opts.Accepted)
+	if err != nil {
 		return err
 	}
 	if s.opts.Baseline != "" {
-		if s.baseline, err = baseline.Load(s.opts.Baseline); err != nil {
+		s.baseline, err = baseline.Load(s.opts.Baseline)
+		if err != nil {
 			return err
 		}
 	}

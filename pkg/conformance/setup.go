@@ -68,7 +68,8 @@ func (s *session) setUp(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if s.claim, err = s.faults.Claim(ctx); err != nil {
+	s.claim, err = s.faults.Claim(ctx)
+	if err != nil {
 		return err
 	}
 	if s.opts.CustodySwitch != nil {
@@ -103,7 +104,8 @@ func (s *session) setUp(ctx context.Context) error {
 
 // learn collects the information that determines which checks run, and how. It only reads.
 func (s *session) learn(ctx context.Context) (err error) {
-	if s.about, err = describe(ctx, s.target); err != nil {
+	s.about, err = describe(ctx, s.target)
+	if err != nil {
 		return fmt.Errorf("describing the target: %w", err)
 	}
 	if err := s.detectCapabilities(ctx); err != nil {
@@ -113,7 +115,8 @@ func (s *session) learn(ctx context.Context) (err error) {
 		return err
 	}
 	if s.opts.ViaIngress {
-		if s.ingress, s.ingressName, err = provision.Ingress(ctx, s.target); err != nil {
+		s.ingress, s.ingressName, err = provision.Ingress(ctx, s.target)
+		if err != nil {
 			return fmt.Errorf("--via-ingress: %w", err)
 		}
 		s.remark("Outages were measured through " + s.ingressName + ".")
@@ -131,7 +134,8 @@ func (s *session) checkToken(ctx context.Context) error {
 
 // learnTraits detects the target's traits, and adapts the checks and budgets to them.
 func (s *session) learnTraits(ctx context.Context) (err error) {
-	if s.traits, err = TraitsOf(ctx, s.target); err != nil {
+	s.traits, err = TraitsOf(ctx, s.target)
+	if err != nil {
 		return fmt.Errorf("detecting Vault's configuration: %w", err)
 	}
 	s.faults.DataElsewhere = !s.traits.DataInPods()
@@ -160,7 +164,8 @@ func (s *session) fitBudgets() {
 	}
 	var remark string
 	s.builtIn, s.promised = s.budgets, s.budgets.with(s.ownBudgets)
-	if s.budgets, s.longer, remark = s.builtIn.held(s.ownBudgets, s.traits, 0, s.asked(Checks())); remark != "" {
+	s.budgets, s.longer, remark = s.builtIn.held(s.ownBudgets, s.traits, 0, s.asked(Checks()))
+	if remark != "" {
 		s.remarks = append(s.remarks, remark)
 	}
 }

@@ -1,6 +1,7 @@
 package conformance
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -121,9 +122,7 @@ func (s *session) runStatic(ctx context.Context, c registered) (StaticResult, er
 		result.Defects = append(result.Defects, f.Observed...)
 	}
 	if err == nil && (stopped || !static.Decisive) {
-		if result.Remaining = static.Remaining; result.Remaining == "" {
-			result.Remaining = "the running Vault"
-		}
+		result.Remaining = cmp.Or(static.Remaining, "the running Vault")
 	}
 	return result, nil
 }

@@ -48,12 +48,16 @@ func (u *suite) open(ctx context.Context, opts Options) {
 	}
 	if opts.DryRun {
 		var p Plan
-		if p, _, u.err = inspect(ctx, opts); u.err == nil {
+		p, _, u.err = inspect(ctx, opts)
+		if u.err == nil {
 			u.err = p.Print(opts.Out)
 			return
 		}
-	} else if u.err = consent(ctx, opts); u.err == nil {
-		u.session, u.err = newSession(opts)
+	} else {
+		u.err = consent(ctx, opts)
+		if u.err == nil {
+			u.session, u.err = newSession(opts)
+		}
 	}
 	if errors.Is(u.err, ErrDeclined) {
 		u.verdict = report.VerdictInconclusive
@@ -71,7 +75,8 @@ func (u *suite) prepare(ctx context.Context) {
 	defer cancel()
 	defer context.AfterFunc(ctx, u.cancel)()
 	_, err := specFilter()
-	if err = cmp.Or(err, ctx.Err()); err == nil {
+	err = cmp.Or(err, ctx.Err())
+	if err == nil {
 		err = s.guard(func() error { return u.setUp(s, background) })
 	}
 	if errors.Is(ctx.Err(), context.Canceled) {
@@ -79,10 +84,12 @@ func (u *suite) prepare(ctx context.Context) {
 	} else if ctx.Err() != nil {
 		s.interrupted = "timed out during setup"
 	}
-	if err = cmp.Or(err, ctx.Err()); err != nil {
+	err = cmp.Or(err, ctx.Err())
+	if err != nil {
 		s.breakDown(err.Error())
 	}
-	u.ready, u.deadline = err == nil, time.Now().Add(timeFor(u.limit.Deadline()))
+	u.ready = err == nil
+	u.deadline = time.Now().Add(timeFor(u.limit.Deadline()))
 }
 
 // start runs before the first spec.
@@ -94,7 +101,8 @@ func (u *suite) start(ctx ginkgo.SpecContext) {
 		DisableTestCache() // options may skip
 		opts := u.options()
 		opts.Seed = cmp.Or(opts.Seed, ginkgo.GinkgoRandomSeed())
-		if u.open(ctx, opts); u.session != nil {
+		u.open(ctx, opts)
+		if u.session != nil {
 			u.prepare(ctx)
 		}
 	}
@@ -104,11 +112,14 @@ func (u *suite) start(ctx ginkgo.SpecContext) {
 	s := u.session
 	included, _ := specFilter() // prepare has validated the filters
 	var checks []registered
-	u.requested, s.selected, s.steps = s.selected, nil, map[string]*stepLog{}
+	u.requested = s.selected
+	s.selected = nil
+	s.steps = map[string]*stepLog{}
 	for _, one := range u.specs {
 		s.steps[one.check.ID] = &stepLog{}
 		if slices.Contains(u.requested, one.check.ID) && included(one) {
-			checks, s.selected = append(checks, one.registered), append(s.selected, one.check.ID)
+			checks = append(checks, one.registered)
+			s.selected = append(s.selected, one.check.ID)
 		}
 	}
 	s.schedule(checks)
@@ -131,7 +142,8 @@ func (u *suite) runSpec(node ginkgo.SpecContext, c registered) {
 	defer cancel()
 	if !slices.Contains(s.selected, id) {
 		s.parallel.wait(ctx, catalogue) // running checks read the selection
-		s.selected, u.mispredicted = u.requested, true
+		s.selected = u.requested
+		u.mispredicted = true
 	}
 	printable := s.redactor()
 	defer s.steps[id].follow(func(step string) {
@@ -139,7 +151,8 @@ func (u *suite) runSpec(node ginkgo.SpecContext, c registered) {
 			ginkgo.By(printable(step))
 		}
 	})()
-	if _, repeated := u.reached.LoadOrStore(id, true); !repeated && ctx.Err() == nil {
+	_, repeated := u.reached.LoadOrStore(id, true)
+	if !repeated && ctx.Err() == nil {
 		undo := &cleanUps{ctx: context.WithoutCancel(ctx)}
 		ginkgo.DeferCleanup(func(ginkgo.SpecContext) { undo.run() }, ginkgo.NodeTimeout(finishTimeout), ginkgo.GracePeriod(cleanUpTimeout))
 		s.runInSpec(ctx, c, undo)
@@ -171,7 +184,8 @@ func (u *suite) afterSpec(_ ginkgo.SpecContext, r ginkgo.SpecReport) {
 
 // requireVerdict ends the run, and fails the current spec unless the verdict passes.
 func (u *suite) requireVerdict() {
-	switch u.finish(); {
+	u.finish()
+	switch {
 	case u.err != nil:
 		ginkgo.Fail(u.session.redactor()(u.err.Error()))
 	case u.session != nil && report.ExitCode(u.verdict) != 0:

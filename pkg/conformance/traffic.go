@@ -86,7 +86,8 @@ func (s *session) newTraffic(ctx context.Context) (_ *Traffic, err error) {
 			load.Ways = append(load.Ways, probe.DirectRoute{Route: pod, Pod: pod, Rate: podRate})
 		}
 	}
-	if t.prober, err = probe.Start(ctx, s.target.Config, load); err != nil {
+	t.prober, err = probe.Start(ctx, s.target.Config, load)
+	if err != nil {
 		return nil, fmt.Errorf("starting the load: %w", err)
 	}
 	if err := t.setShare(ctx, maxLoadDivisor); err != nil { // until fit has measured the machine
@@ -238,7 +239,8 @@ func (t *Traffic) Final(ctx context.Context) ([]history.Op, history.Final, error
 			return nil, history.Final{}, errors.Join(err, lost)
 		}
 		maps.Copy(final.Registers, left.Registers)
-		final.Unread, readErr = cmp.Or(final.Unread, left.Unread), cmp.Or(readErr, err)
+		final.Unread = cmp.Or(final.Unread, left.Unread)
+		readErr = cmp.Or(readErr, err)
 	}
 	t.finishOutside(ctx, &final)
 	if err := t.Sync(context.WithoutCancel(ctx)); err != nil { // the reads may have used up the time
@@ -246,7 +248,8 @@ func (t *Traffic) Final(ctx context.Context) ([]history.Op, history.Final, error
 	}
 	t.drained = true
 	ops := t.all()
-	final.Operations, final.TokenExpires = len(ops), t.access.Expires().UnixNano()
+	final.Operations = len(ops)
+	final.TokenExpires = t.access.Expires().UnixNano()
 	// Save the history first, so that it is available even if the evaluation fails.
 	if err := t.save(ops); err != nil {
 		return nil, history.Final{}, err

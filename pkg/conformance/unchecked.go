@@ -95,7 +95,8 @@ func (r *Case) conclude(err error) error {
 		}
 		return err
 	}
-	if err = r.withinAudit(err); len(unchecked) == 0 {
+	err = r.withinAudit(err)
+	if len(unchecked) == 0 {
 		return err
 	}
 	if errors.As(err, new(inconclusive)) || errors.As(err, new(skipped)) {

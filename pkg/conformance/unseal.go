@@ -40,7 +40,8 @@ func (s *session) arrangeUnsealing(ctx context.Context) error {
 	}
 	if err == nil && withoutStandby(s.traits) != "" {
 		// There is no standby to try the keys on, and wrong ones would leave the only pod sealed.
-		if err = s.target.BreakGlass(ctx, func(context.Context, *api.Client) error { return nil }); err != nil {
+		err = s.target.BreakGlass(ctx, func(context.Context, *api.Client) error { return nil })
+		if err != nil {
 			err = fmt.Errorf("the keys in sharesFile could not be verified with sys/generate-root, so the only pod is not restarted: %w", err)
 		}
 	}

@@ -94,7 +94,8 @@ func (d *allDeleted) fallback() string {
 	var cause error
 	for _, c := range d.crashes {
 		if c.notFrozen != nil {
-			instead, cause = append(instead, c.fallback()), c.notFrozen
+			instead = append(instead, c.fallback())
+			cause = c.notFrozen
 		}
 	}
 	if cause == nil {
@@ -136,7 +137,8 @@ func (d *allDeleted) Witness(ctx context.Context) (Witness, error) {
 			if err != nil {
 				return "", false, err
 			}
-			seen, taken[c.pod.UID] = append(seen, evidence), true
+			seen = append(seen, evidence)
+			taken[c.pod.UID] = true
 		}
 		for _, c := range d.crashes {
 			pod, err := d.successor(ctx, c.pod, taken)
@@ -147,7 +149,8 @@ func (d *allDeleted) Witness(ctx context.Context) (Witness, error) {
 			if !ok {
 				return evidence, false, nil
 			}
-			seen, taken[pod.UID] = append(seen, evidence), true
+			seen = append(seen, evidence)
+			taken[pod.UID] = true
 		}
 		return strings.Join(seen, "; "), true, nil
 	})

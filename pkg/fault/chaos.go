@@ -94,7 +94,8 @@ func (e *Env) deleteAndWait(ctx context.Context, object ctrl.Object, ref Ref) (s
 	}
 	var last error
 	gone := func(ctx context.Context) (bool, error) {
-		if last = e.Chaos.Get(ctx, ctrl.ObjectKeyFromObject(object), object); last == nil {
+		last = e.Chaos.Get(ctx, ctrl.ObjectKeyFromObject(object), object)
+		if last == nil {
 			e.replaceStuck(ctx, object)
 		}
 		return apierrors.IsNotFound(last), nil // retry other errors until the deadline

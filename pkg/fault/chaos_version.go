@@ -31,7 +31,8 @@ func warnIfOutdated(daemon *corev1.Pod) {
 	if have, err := version.ParseGeneric(tag[1]); err != nil || have.AtLeast(oldestChaosMesh) {
 		return
 	}
-	if _, reported := reportedImages.LoadOrStore(image, true); !reported {
+	_, reported := reportedImages.LoadOrStore(image, true)
+	if !reported {
 		slog.Warn("upgrade Chaos Mesh to "+oldestChaosMesh.String()+" or later: this version has critical vulnerabilities, and cannot undo the partition of a pod in CrashLoopBackOff, so the run replaces such a pod",
 			"image", image)
 	}

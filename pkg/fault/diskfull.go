@@ -134,7 +134,8 @@ func unlimited(limits string) error {
 	read := false
 	for line := range strings.Lines(limits) {
 		soft := fileSize(line)
-		if read = true; soft != "unlimited" {
+		read = true
+		if soft != "unlimited" {
 			return fmt.Errorf("the file size limit is already %s: %s", soft, strings.Join(strings.Fields(line), " "))
 		}
 	}

@@ -120,7 +120,8 @@ func (f *NodeDrain) evicts(p corev1.Pod) drain.PodDeleteStatus {
 	if p.Namespace != f.Env.Namespace {
 		return drain.MakePodDeleteStatusSkip()
 	}
-	owner, ended := metav1.GetControllerOf(&p), p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed
+	owner := metav1.GetControllerOf(&p)
+	ended := p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed
 	if !ended && (owner == nil || owner.Kind == "DaemonSet") { // only an orphaned DaemonSet pod gets here
 		return drain.MakePodDeleteStatusWithError("pods that no controller would replace")
 	}

@@ -50,7 +50,8 @@ type Claim struct {
 func (e *Env) Claim(ctx context.Context) (*Claim, error) {
 	lease, err := e.createClaim(ctx)
 	if apierrors.IsAlreadyExists(err) {
-		if err = e.takeOver(ctx); err == nil {
+		err = e.takeOver(ctx)
+		if err == nil {
 			lease, err = e.createClaim(ctx)
 		}
 	}

@@ -35,7 +35,8 @@ func (p place) startAction(ctx context.Context, g nodeAction, lasting time.Durat
 	}
 	output := ""
 	var err error
-	if g.timer, err = p.later(ctx, lasting, g.release); err == nil {
+	g.timer, err = p.later(ctx, lasting, g.release)
+	if err == nil {
 		output, err = do(ctx)
 	}
 	if err != nil {
@@ -70,8 +71,10 @@ func (g *nodeAction) undo(ctx context.Context) (undone bool, err error) {
 			}
 			return false, nil // retry until the deadline
 		}
-		if output = strings.TrimSpace(output); output != "" {
-			undone, last = true, fmt.Errorf("not undone yet: %s", output)
+		output = strings.TrimSpace(output)
+		if output != "" {
+			undone = true
+			last = fmt.Errorf("not undone yet: %s", output)
 		}
 		return output == "", nil
 	})

@@ -176,7 +176,8 @@ func (c *podCrash) finish(ctx context.Context) error {
 
 func (c *podCrash) killOnNode(ctx context.Context) error {
 	output, err := c.node.run(ctx, killScript, runningContainers(c.pod), strings.Join(c.frozen, " "))
-	if output = strings.TrimSpace(output); err == nil && output != processesEnded {
+	output = strings.TrimSpace(output)
+	if err == nil && output != processesEnded {
 		err = errors.New(output)
 	}
 	if err != nil {

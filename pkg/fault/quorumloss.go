@@ -90,7 +90,8 @@ func (q *quorumLost) part(ctx context.Context) error {
 // were first read, in the network namespaces of the pods.
 func (q *quorumLost) Witness(ctx context.Context) (Witness, error) {
 	first, now := map[string]map[string]uint64{}, map[string]map[string]uint64{} // by pod
-	parted, pairs := map[string]bool{}, len(q.fault.Pods)*(len(q.fault.Pods)-1)/2
+	parted := map[string]bool{}
+	pairs := len(q.fault.Pods) * (len(q.fault.Pods) - 1) / 2
 	poll := witnessPoll{where: "in the network namespaces of the pods: ", unseen: "no rule was read", diagnostics: q.cuts[0].diagnostics}
 	return poll.await(ctx, func(ctx context.Context) (_ string, _ bool, failed error) {
 		for _, victim := range q.victims {

@@ -78,7 +78,8 @@ func (f *HeldSeal) Inject(ctx context.Context) (Injected, error) {
 	if err := f.Env.Journal.Begin(s.ref); err != nil {
 		return nil, err
 	}
-	if err = annotate(ctx, f.Env.Client, s.ref, reason(f.Env.RunID)); err == nil {
+	err = annotate(ctx, f.Env.Client, s.ref, reason(f.Env.RunID))
+	if err == nil {
 		err = s.seal(ctx)
 	}
 	if err != nil {
@@ -103,7 +104,8 @@ func (s *sealed) seal(ctx context.Context) error {
 	}
 	// The container may be replaced between the two reads, so read the current one first.
 	for _, previous := range []bool{false, true} {
-		if s.ended, _ = s.logged(ctx, previous, endedMessage); s.ended != "" {
+		s.ended, _ = s.logged(ctx, previous, endedMessage)
+		if s.ended != "" {
 			return nil
 		}
 	}

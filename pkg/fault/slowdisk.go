@@ -139,7 +139,8 @@ func (d *diskSlowed) Witness(ctx context.Context) (Witness, error) {
 	return poll.await(ctx, func(ctx context.Context) (string, bool, error) {
 		output, err := d.run(ctx, countScript, d.device)
 		now := writes{at: time.Now()}
-		if err = cmp.Or(err, now.read(output)); err != nil {
+		err = cmp.Or(err, now.read(output))
+		if err != nil {
 			return "", false, err
 		}
 		evidence, slow := atTheLimit(first, now, d.fault.Writes)
@@ -158,10 +159,12 @@ type writes struct {
 func (w *writes) read(output string) error {
 	limit, served, _ := strings.Cut(strings.TrimSpace(output), "\n")
 	var err error
-	if w.limit, err = strconv.Atoi(limit); err != nil {
+	w.limit, err = strconv.Atoi(limit)
+	if err != nil {
 		return fmt.Errorf("the kernel reports no limit (%q)", output)
 	}
-	if w.served, err = strconv.Atoi(strings.TrimSpace(served)); err != nil && served != "" {
+	w.served, err = strconv.Atoi(strings.TrimSpace(served))
+	if err != nil && served != "" {
 		return fmt.Errorf("the kernel reports no write count (%q)", output)
 	}
 	return nil

@@ -63,7 +63,8 @@ func Custody(events []timeline.Event) report.Promise {
 	}
 	for _, medium := range []timeline.Medium{timeline.Logs, timeline.Objects} {
 		search := searches[medium]
-		missing, p.OutOfReach = append(missing, search.Missing...), append(p.OutOfReach, search.Omitted...)
+		missing = append(missing, search.Missing...)
+		p.OutOfReach = append(p.OutOfReach, search.Omitted...)
 		if search.Read == 0 {
 			missing = append(missing, fmt.Sprintf("any %s", medium))
 		} else if disrupted && !search.During {
@@ -95,7 +96,8 @@ func withLeak(all []report.Violation, e timeline.Event) []report.Violation {
 	}
 	if s.During {
 		v.Advice = &report.Advice{Problem: causes.duringFaults, Mend: causes.fix}
-		v.Formerly, v.Observed[0] = causes.former.ID, "at "+clock(v.At)+", "+s.Text
+		v.Formerly = causes.former.ID
+		v.Observed[0] = "at " + clock(v.At) + ", " + s.Text
 	} else if !s.Written.IsZero() {
 		v.Observed[0] += " since " + v.At.UTC().Format(time.DateOnly) + " " + clock(v.At)
 	}
@@ -106,6 +108,7 @@ func withLeak(all []report.Violation, e timeline.Event) []report.Violation {
 	if v.At.Before(all[i].At) {
 		all[i].At, all[i].Observed, all[i].Advice = v.At, v.Observed, v.Advice
 	}
-	all[i].Legacy, all[i].Formerly = all[i].Legacy || v.Legacy, cmp.Or(all[i].Formerly, v.Formerly)
+	all[i].Legacy = all[i].Legacy || v.Legacy
+	all[i].Formerly = cmp.Or(all[i].Formerly, v.Formerly)
 	return all
 }

@@ -43,7 +43,8 @@ func firstPerGrant(found []history.Finding) (first []history.Finding) {
 	seen := map[string]bool{}
 	for _, f := range found {
 		if !seen[f.Key] {
-			seen[f.Key], first = true, append(first, f)
+			seen[f.Key] = true
+			first = append(first, f)
 		}
 	}
 	return first

@@ -216,15 +216,18 @@ func failovers(events []timeline.Event) (followed, suspended int) {
 	r.each(func(e timeline.Event, _ time.Duration) {
 		leader := r.leader()
 		if leader != "" && leader != last {
-			last, waiting = leader, last != ""
+			waiting = last != ""
+			last = leader
 		}
 		switch {
 		case !waiting:
 		case r.faults > 0:
-			suspended, waiting = suspended+1, false
+			suspended++
+			waiting = false
 		case e.Kind == timeline.Operation && e.OK &&
 			slices.ContainsFunc(r.subjects(timeline.Service, timeline.ActiveOnly), r.follows):
-			followed, waiting = followed+1, false
+			followed++
+			waiting = false
 		}
 	})
 	return followed, suspended

@@ -105,7 +105,8 @@ func (r *Run) sort() {
 func Read(dir string) (Run, error) {
 	var run Run
 	var err error
-	if run.Ops, err = history.Load(filepath.Join(dir, history.File)); err != nil {
+	run.Ops, err = history.Load(filepath.Join(dir, history.File))
+	if err != nil {
 		if errors.Is(err, fs.ErrNotExist) {
 			return run, fmt.Errorf("%s does not contain %s: specify the directory of a run that injected faults, such as artifacts/latest", dir, history.File)
 		}

@@ -62,7 +62,8 @@ func (t *Target) ask(ctx context.Context, pod string) (a answer, err error) {
 	if a.health.Sealed {
 		return a, nil // sys/leader returns 503 on a sealed pod
 	}
-	if a.leader, err = client.Sys().LeaderWithContext(ctx); err != nil {
+	a.leader, err = client.Sys().LeaderWithContext(ctx)
+	if err != nil {
 		return a, fmt.Errorf("querying %s for sys/leader: %w", pod, err)
 	}
 	return a, nil

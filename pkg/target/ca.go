@@ -94,7 +94,8 @@ func misfit(pem []byte, seen []podChain) string {
 
 // withoutCA records why no CA was found, and which roots verify the certificates instead.
 func (t *Target) withoutCA(seen []podChain, refused, others []string) {
-	if t.PublicCA = publicCA(t.roots, seen); len(t.PublicCA) > 0 {
+	t.PublicCA = publicCA(t.roots, seen)
+	if len(t.PublicCA) > 0 {
 		t.found("CA", "one of the system's roots, which signed the certificates of Vault's pods")
 		return
 	}

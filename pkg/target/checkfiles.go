@@ -9,7 +9,8 @@ import (
 func (o Options) CheckFiles() (err error) {
 	file := o.Told
 	if o.File != "" {
-		if file, err = LoadFile(o.File); err != nil {
+		file, err = LoadFile(o.File)
+		if err != nil {
 			return err
 		}
 	}

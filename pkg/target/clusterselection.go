@@ -33,7 +33,8 @@ func (s ClusterSelection) Files() []string {
 		return []string{s.Kubeconfig}
 	}
 	files := filepath.SplitList(os.Getenv(clientcmd.RecommendedConfigPathEnvVar))
-	if files = slices.DeleteFunc(files, func(file string) bool { return file == "" }); len(files) > 0 {
+	files = slices.DeleteFunc(files, func(file string) bool { return file == "" })
+	if len(files) > 0 {
 		return files
 	}
 	return []string{filepath.Join(homedir.HomeDir(), clientcmd.RecommendedHomeDir, clientcmd.RecommendedFileName)}

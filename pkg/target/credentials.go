@@ -54,7 +54,8 @@ func (t *Target) readCredentials(file File) error {
 			return err
 		}
 		defer clear(content)
-		if t.admin, err = parseToken(content); err != nil {
+		t.admin, err = parseToken(content)
+		if err != nil {
 			t.adminErr = fmt.Errorf("tokenFile %s %w: %s", file.path(file.TokenFile), err, createToken)
 			bounded.Warn(t.adminErr.Error())
 			t.unseen(adminToken, t.adminErr.Error())

@@ -75,7 +75,8 @@ func (t *Target) findCustody(ctx context.Context, file File, opts Options) error
 			return nil
 		}
 	default:
-		if config.TokenSource, err = RunnerTokens(ctx, t.Client, config.Audience); err != nil {
+		config.TokenSource, err = RunnerTokens(ctx, t.Client, config.Audience)
+		if err != nil {
 			return err
 		}
 	}

@@ -48,7 +48,13 @@ func (t *Target) avoidEmptyService(ctx context.Context, services []corev1.Servic
 		return nil
 	}
 	preference := func(s corev1.Service) int {
-		return slices.Index([]bool{s.Name == t.HeadlessService, s.Name != set.Name, true}, true)
+		switch s.Name {
+		case t.HeadlessService:
+			return 0
+		case set.Name:
+			return 2
+		}
+		return 1
 	}
 	best := slices.MaxFunc(serving, func(a, b corev1.Service) int {
 		return cmp.Or(cmp.Compare(preference(a), preference(b)), cmp.Compare(b.Name, a.Name))

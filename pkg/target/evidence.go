@@ -34,10 +34,12 @@ type evidence struct {
 // responded.
 func (t *Target) learn(ctx context.Context) (_ Traits, answered bool, err error) {
 	var e evidence
-	if e.template, err = t.Template(ctx); err != nil {
+	e.template, err = t.Template(ctx)
+	if err != nil {
 		return Traits{}, false, err
 	}
-	if e.pods, err = t.Pods(ctx); err != nil {
+	e.pods, err = t.Pods(ctx)
+	if err != nil {
 		return Traits{}, false, err
 	}
 	var all sync.WaitGroup

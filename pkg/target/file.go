@@ -192,7 +192,8 @@ func checkOutside(place string) error {
 		return fmt.Errorf("outside is %q, whose port is not a number from 1 to 65535: %s", place, fix)
 	}
 	if ip, err := netip.ParseAddr(host); err == nil {
-		if ip = ip.Unmap(); ip.Zone() != "" || ip.IsUnspecified() || ip.IsLoopback() || ip.IsLinkLocalUnicast() || ip.IsMulticast() {
+		ip = ip.Unmap()
+		if ip.Zone() != "" || ip.IsUnspecified() || ip.IsLoopback() || ip.IsLinkLocalUnicast() || ip.IsMulticast() {
 			return fmt.Errorf("outside is %q, an address that is not routed beyond the node: %s", place, fix)
 		}
 		return nil

@@ -37,7 +37,9 @@ func (t FileToleration) toleration() corev1.Toleration {
 }
 
 func (h FileHelpers) clone() FileHelpers {
-	h.NodeSelector, h.Tolerations, h.ImagePullSecrets = maps.Clone(h.NodeSelector), slices.Clone(h.Tolerations), slices.Clone(h.ImagePullSecrets)
+	h.NodeSelector = maps.Clone(h.NodeSelector)
+	h.Tolerations = slices.Clone(h.Tolerations)
+	h.ImagePullSecrets = slices.Clone(h.ImagePullSecrets)
 	return h
 }
 
@@ -86,7 +88,8 @@ func (t *Target) HelperPlacement(ctx context.Context) (kube.Placement, error) {
 	}
 	// During a rollout, a pod that is not Ready may have an image that cannot be pulled.
 	vault := pods[max(0, slices.IndexFunc(pods, func(pod corev1.Pod) bool { return PodReady(&pod) }))]
-	p.Image, p.AssignsUsers = t.ImageIn(vault.Spec), vault.Annotations["openshift.io/scc"] != ""
+	p.Image = t.ImageIn(vault.Spec)
+	p.AssignsUsers = vault.Annotations["openshift.io/scc"] != ""
 	if file.ImagePullSecrets == nil {
 		for _, ref := range vault.Spec.ImagePullSecrets {
 			p.PullSecrets = append(p.PullSecrets, ref.Name)

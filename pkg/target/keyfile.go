@@ -125,10 +125,12 @@ func (f *keyFile) add(where, text string) {
 	case f.seen[string(key)] != "":
 		problem = "ignoring a duplicate of " + f.seen[string(key)]
 	default:
-		f.keys, f.seen[string(key)] = append(f.keys, []byte(text)), where
+		f.keys = append(f.keys, []byte(text))
+		f.seen[string(key)] = where
 		return
 	}
-	switch problem = where + ": " + problem; {
+	problem = where + ": " + problem
+	switch {
 	case len(f.ignored) == mostIgnored:
 		f.ignored = append(f.ignored, where+": too many warnings: the rest are not shown")
 	case len(f.ignored) < mostIgnored && !slices.Contains(f.ignored, problem):

@@ -98,7 +98,8 @@ func (t *Target) learnAvailability(to *Traits, e evidence) {
 	}
 	for _, a := range e.answers {
 		if a.leader != nil {
-			if to.Standalone = !a.leader.HAEnabled; to.Standalone {
+			to.Standalone = !a.leader.HAEnabled
+			if to.Standalone {
 				to.HAStorage = ""
 			}
 			to.from(TraitHA, "sys/leader of %s", a.pod)
@@ -145,7 +146,8 @@ func (t *Target) learnSeal(to *Traits, e evidence) {
 		to.from(TraitSeal, "sys/seal-status of %s", e.answers[0].pod)
 	}
 	t.locateUnsealer(to, e)
-	if to.Unsealer = t.unsealerIn(e.template.Spec); to.Unsealer != "" {
+	to.Unsealer = t.unsealerIn(e.template.Spec)
+	if to.Unsealer != "" {
 		to.Unsealing = UnsealDeclared
 		return
 	}

@@ -47,7 +47,8 @@ func FindInManifests(ctx context.Context, config *rest.Config, file File, declar
 	e := evidence{template: set.Spec.Template, noServers: ErrNotRunning, noNodes: ErrNotRunning, namespace: t.namespaceLabels(ctx)}
 	spec := e.template.Spec
 	e.settings = t.settingsOf(ctx, spec)
-	t.clusterPorts, t.listens = e.settings.clusterPorts(), portsOf(file.Port, e.settings, spec, t.Container)[0]
+	t.clusterPorts = e.settings.clusterPorts()
+	t.listens = portsOf(file.Port, e.settings, spec, t.Container)[0]
 	services, err := t.findServices(ctx, file, set)
 	if err != nil {
 		return nil, err
@@ -57,7 +58,8 @@ func FindInManifests(ctx context.Context, config *rest.Config, file File, declar
 		return nil, err
 	}
 	t.findServerName(file.TLS, nil)
-	if e.pods, err = t.Pods(ctx); err != nil {
+	e.pods, err = t.Pods(ctx)
+	if err != nil {
 		return nil, err
 	}
 	declared, err := declare(t)
@@ -80,7 +82,8 @@ func (t *Target) declaredTraits(ctx context.Context, e evidence, d Declared) Tra
 	traits.Version = versionOfImage(kube.Container(e.template.Spec, t.Container).Image)
 	if d.Seal != "" {
 		seal := api.SealStatusResponse{Type: d.Seal, RecoverySeal: Traits{Seal: d.Seal}.AutoUnseal()}
-		e.answers, e.unsealers = []answer{{pod: "the manifests", seal: seal}}, t.searchUnsealers(ctx, e.template.Spec)
+		e.answers = []answer{{pod: "the manifests", seal: seal}}
+		e.unsealers = t.searchUnsealers(ctx, e.template.Spec)
 		delete(traits.Unknown, TraitSeal)
 		delete(traits.Unknown, TraitUnsealer)
 		t.learnSeal(&traits, e)

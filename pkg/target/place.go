@@ -31,7 +31,8 @@ func (t *Target) learnPlace(to *Traits, e evidence) {
 		to.Zones = len(zones)
 		to.from(TraitZones, "label %s of the nodes for Vault's pods: %s", ZoneLabel, strings.Join(zones, ", "))
 	}
-	if to.IPFamilies = families(e.pods); len(to.IPFamilies) == 0 {
+	to.IPFamilies = families(e.pods)
+	if len(to.IPFamilies) == 0 {
 		to.notKnown(TraitIPFamilies, "no Vault pod has an address")
 	}
 	learnPartitions(to, e)
@@ -51,7 +52,8 @@ func (t *Target) learnPlace(to *Traits, e evidence) {
 		to.Mesh = "istio"
 		to.from(TraitMesh, "label %s of namespace %s", ambientLabel, t.Namespace)
 	}
-	switch to.PodSecurity = e.namespace[enforceLabel]; {
+	to.PodSecurity = e.namespace[enforceLabel]
+	switch {
 	case to.SCC != "":
 	case e.namespace == nil:
 		to.notKnown(TraitPodSecurity, "cannot read the labels of namespace "+t.Namespace)

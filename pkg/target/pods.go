@@ -174,7 +174,8 @@ func OnlyActive(states []PodState) (PodState, error) {
 	for _, s := range states {
 		switch {
 		case s.Err != nil:
-			silent, unanswered = append(silent, s.Pod.Name), cmp.Or(unanswered, s.Err)
+			silent = append(silent, s.Pod.Name)
+			unanswered = cmp.Or(unanswered, s.Err)
 		case s.IsSelf:
 			active = append(active, s)
 			names = append(names, s.Pod.Name)

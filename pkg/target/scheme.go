@@ -120,7 +120,8 @@ func speaksPlain(conn net.Conn) (bool, error) {
 
 // declaredPlain reports whether the Vault container is configured to reach Vault over plain HTTP.
 func declaredPlain(spec corev1.PodSpec, container string) bool {
-	return strings.HasPrefix(cmp.Or(podspec.LiteralVariable(kube.Container(spec, container), "VAULT_ADDR"), podspec.LiteralVariable(kube.Container(spec, container), "BAO_ADDR")), "http://")
+	vault := kube.Container(spec, container)
+	return strings.HasPrefix(cmp.Or(podspec.LiteralVariable(vault, "VAULT_ADDR"), podspec.LiteralVariable(vault, "BAO_ADDR")), "http://")
 }
 
 // findServerName chooses a server name for which a pod's certificate is valid. If there is none, it keeps the default

@@ -120,7 +120,8 @@ func (t *Target) findHosts(ctx context.Context, explicit []FileIngress) error {
 		hosts = append(hosts, t.hosts...)
 	}
 	slices.Sort(hosts)
-	if hosts = slices.Compact(hosts); len(hosts) > 0 {
+	hosts = slices.Compact(hosts)
+	if len(hosts) > 0 {
 		t.found("ingress", strings.Join(hosts, ", "))
 	} else if err == nil {
 		t.unseen("ingress", "no Ingress in namespace "+t.Namespace+" routes to Vault, and no target file names one; the ingress checks also search other namespaces and Gateway routes")

@@ -89,7 +89,8 @@ func (s settings) multiplier() (n int, how string, err error) {
 	for _, one := range slices.Concat(s.Storage, s.HAStorage, s.templated).OfType(raftStorage) {
 		own, specified := 0, fmt.Sprintf("performance_multiplier in %s", one.File.Name)
 		if value, set := one.Attributes["performance_multiplier"]; set {
-			if own, err = strconv.Atoi(value); err != nil || own < 0 {
+			own, err = strconv.Atoi(value)
+			if err != nil || own < 0 {
 				return 0, "", fmt.Errorf("%s has a performance_multiplier that is not a non-negative integer", one.File.Name)
 			}
 		}

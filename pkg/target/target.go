@@ -183,7 +183,8 @@ func Find(ctx context.Context, config *rest.Config, opts Options) (*Target, erro
 	file := opts.Told
 	if opts.File != "" {
 		var err error
-		if file, err = LoadFile(opts.File); err != nil {
+		file, err = LoadFile(opts.File)
+		if err != nil {
 			return nil, err
 		}
 		if opts.Namespace != "" && file.Namespace != "" && opts.Namespace != file.Namespace {
@@ -192,12 +193,14 @@ func Find(ctx context.Context, config *rest.Config, opts Options) (*Target, erro
 	}
 	if opts.TokenFile != "" {
 		var err error
-		if file.TokenFile, err = CheckTokenFile(opts.TokenFile); err != nil {
+		file.TokenFile, err = CheckTokenFile(opts.TokenFile)
+		if err != nil {
 			return nil, err
 		}
 	}
 	if opts.RefuseWrites {
-		opts.ReadOnly, config = true, refusingWrites(config)
+		opts.ReadOnly = true
+		config = refusingWrites(config)
 	}
 	client, err := kubernetes.NewForConfig(config)
 	if err != nil {
@@ -208,7 +211,8 @@ func Find(ctx context.Context, config *rest.Config, opts Options) (*Target, erro
 		return nil, err
 	}
 	dropInvalidVariables()
-	if t.Kubernetes, err = t.serverVersion(ctx); err != nil {
+	t.Kubernetes, err = t.serverVersion(ctx)
+	if err != nil {
 		return nil, err
 	}
 	if err := t.look(ctx, file, opts); err != nil {
@@ -255,7 +259,8 @@ func (t *Target) look(ctx context.Context, file File, opts Options) error {
 	t.findActivePort(services)
 	var seen []podChain
 	if !t.Plaintext {
-		if seen, err = t.certificates(ctx); err != nil {
+		seen, err = t.certificates(ctx)
+		if err != nil {
 			return err
 		}
 	}
@@ -266,7 +271,8 @@ func (t *Target) look(ctx context.Context, file File, opts Options) error {
 		return err
 	}
 	t.findServerName(file.TLS, seen)
-	if t.Outside = cmp.Or(file.Outside, opts.Outside); t.Outside != "" {
+	t.Outside = cmp.Or(file.Outside, opts.Outside)
+	if t.Outside != "" {
 		t.found("place outside", t.Outside)
 	} else {
 		t.unseen("place outside", "no external host is configured (outside in the --target file), so no outbound connection is attempted and the NetworkPolicies are only evaluated statically")

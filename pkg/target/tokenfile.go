@@ -37,7 +37,8 @@ func secretText(content []byte) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("cannot be read (%w)", err)
 	}
-	if text = colorCodes.ReplaceAllString(text, ""); bounded.Trim(text) == "" {
+	text = colorCodes.ReplaceAllString(text, "")
+	if bounded.Trim(text) == "" {
 		return "", errEmpty
 	}
 	return annotation.ReplaceAllString(text, ""), nil
@@ -113,7 +114,8 @@ func tokenInLines(text string) (string, error) {
 		line, _, _ = strings.Cut(strings.Join(strings.Fields(bounded.Trim(line)), " "), " #")
 		lines[i] = line
 		if match := labeledToken.FindStringSubmatch(line); match != nil {
-			labeled, lines[i] = append(labeled, i), match[1]
+			labeled = append(labeled, i)
+			lines[i] = match[1]
 		} else if line != "" {
 			bare = append(bare, i)
 		}

@@ -93,7 +93,8 @@ func (k *KeyHolder) round(ctx context.Context) error {
 		case id == "" || pod.DeletionTimestamp != nil:
 			err = errors.New("it is not running")
 		case !done:
-			if err = k.unseal(ctx, pod.Name); err == nil || errors.Is(err, ErrKeysRejected) {
+			err = k.unseal(ctx, pod.Name)
+			if err == nil || errors.Is(err, ErrKeysRejected) {
 				k.done[id] = err
 			}
 		}

@@ -161,7 +161,8 @@ func longestInterval(schedule string) (longest time.Duration) {
 		if next.IsZero() {
 			break
 		}
-		longest, at = max(longest, next.Sub(at)), next
+		longest = max(longest, next.Sub(at))
+		at = next
 	}
 	return longest
 }

@@ -36,7 +36,8 @@ func (t *Target) podClient(pod string, idleTimeout time.Duration) (*api.Client, 
 	}
 	if !t.Plaintext {
 		var err error
-		if transport.TLSClientConfig, err = t.TLS(); err != nil {
+		transport.TLSClientConfig, err = t.TLS()
+		if err != nil {
 			return nil, nil, err
 		}
 	}

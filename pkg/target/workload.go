@@ -84,7 +84,8 @@ func (t *Target) findStatefulSet(ctx context.Context, namespace string, file Fil
 	}
 	found := candidates(list.Items, file)
 	if file.Deployment != "" || len(found) == 0 && file.StatefulSet == "" {
-		if found, err = t.deployments(ctx, namespace, file); err != nil {
+		found, err = t.deployments(ctx, namespace, file)
+		if err != nil {
 			return nil, err
 		}
 		if len(found) == 0 && file.Deployment != "" {

@@ -37,7 +37,8 @@ func (t runner) recoveryResult(ctx context.Context, p Plan, states []target.PodS
 			return t.r.Inconclusive("the check timed out while waiting for Vault to become healthy after %s of %s: %w", res.Kind, res.Target, err)
 		}
 	}
-	reachable, hint := t.reach(context.WithoutCancel(ctx)) == nil, stillSealed(ctx, t.r, states, err)
+	reachable := t.reach(context.WithoutCancel(ctx)) == nil
+	hint := stillSealed(ctx, t.r, states, err)
 	return func(res Result) error {
 		result := unhealthyResult(t.r, res, states, fmt.Errorf("Vault is not healthy %s after %s of %s: %w%s", p.recoveryTimeout(), res.Kind, res.Target, err, hint))
 		if !reachable {

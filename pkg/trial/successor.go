@@ -23,7 +23,8 @@ func leadersAround(events []timeline.Event, at time.Time, active string) (before
 		case e.Value == "standby" || e.Value == "sealed":
 			leaders = slices.DeleteFunc(leaders, func(pod string) bool { return pod == e.Subject })
 		case e.Value == "active" && !slices.Contains(leaders, e.Subject):
-			if leaders = append(leaders, e.Subject); injected {
+			leaders = append(leaders, e.Subject)
+			if injected {
 				successor = e.Subject
 			}
 		}

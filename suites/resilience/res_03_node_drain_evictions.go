@@ -33,7 +33,8 @@ type drainedPod struct {
 // back. A failure must occur twice: a PodDisruptionBudget's status lags behind the pods, and a readiness probe that
 // is delayed on a busy node briefly makes a pod not Ready.
 func (d drainedPod) checkEvictions(ctx context.Context, r *conformance.Case) (done bool, err error) {
-	if done, err = d.tryEvictions(ctx, r); !conformance.IsFailure(err) {
+	done, err = d.tryEvictions(ctx, r)
+	if !conformance.IsFailure(err) {
 		return done, err
 	}
 	if timeline.Sleep(ctx, evictionInterval) != nil {

@@ -104,7 +104,8 @@ func tryWrite(ctx context.Context, r *conformance.Case, pod, key string, timeout
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	a := attempt{at: time.Now()}
-	if a.err = r.Traffic.WriteTo(ctx, pod, key); errors.Is(a.err, conformance.ErrNotSent) {
+	a.err = r.Traffic.WriteTo(ctx, pod, key)
+	if errors.Is(a.err, conformance.ErrNotSent) {
 		return nil
 	}
 	return []attempt{a}

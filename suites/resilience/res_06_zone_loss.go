@@ -59,7 +59,8 @@ var _ = conformance.Assert(res06, conformance.Chaos, func(ctx ginkgo.SpecContext
 	results, err := trial.Repeat(ctx, r, trial.Plan{
 		Make: func(_ context.Context, states []target.PodState, active target.PodState) (fault.Fault, error) {
 			var err error
-			if lost, err = trial.Partition(r, states, active, zoneLife); err != nil {
+			lost, err = trial.Partition(r, states, active, zoneLife)
+			if err != nil {
 				return nil, err
 			}
 			life := zoneLife + trial.FailoverTimeout(r, 0) + trial.Overtime(r)
@@ -67,7 +68,8 @@ var _ = conformance.Assert(res06, conformance.Chaos, func(ctx ginkgo.SpecContext
 		},
 		Hold: func(ctx context.Context, hit trial.ActiveFault) error {
 			var err error
-			if samples, err = watchSurvivors(ctx, r, hit); err != nil || !r.MeasuresOnly() {
+			samples, err = watchSurvivors(ctx, r, hit)
+			if err != nil || !r.MeasuresOnly() {
 				return err
 			}
 			return trial.FlowUntilBypassed(ctx, r, hit, hit.At.Add(longestStop)) // wait for the readiness probe to fail

@@ -55,7 +55,8 @@ var _ = conformance.Assert(res08, conformance.Chaos, func(ctx ginkgo.SpecContext
 	results, err := trial.Repeat(ctx, r, trial.Plan{
 		Make: func(ctx context.Context, states []target.PodState, _ target.PodState) (fault.Fault, error) {
 			var err error
-			if before, err = clusterOf(ctx, r, states); err != nil {
+			before, err = clusterOf(ctx, r, states)
+			if err != nil {
 				return nil, err
 			}
 			if slices.Contains(slices.Collect(maps.Values(before.ids)), "") {

@@ -95,7 +95,8 @@ var _ = conformance.Assert(res09, conformance.Chaos, func(ctx ginkgo.SpecContext
 			g.Expect(retried).To(retryWithin(pod.Name, mode, budget))
 		}
 		r.By("watching the pod while the key store fails (%s)", mode)
-		last, watch := n == len(outages), failureModeDuration
+		last := n == len(outages)
+		watch := failureModeDuration
 		if last {
 			watch = max(watch, sealedFor-time.Since(restarted))
 		}

@@ -62,7 +62,8 @@ var _ = conformance.Assert(res10, conformance.Chaos, func(ctx ginkgo.SpecContext
 	}
 	// The history is already saved. Saving the final state too allows the run to be evaluated again.
 	final.Rate = r.Traffic.Rate()
-	if final.OldReads, err = oldReads(ctx, r); err != nil {
+	final.OldReads, err = oldReads(ctx, r)
+	if err != nil {
 		final.Unread = cmp.Or(final.Unread, "cannot determine whether Vault is a performance secondary: "+err.Error())
 	}
 	if healthErr != nil {
@@ -71,7 +72,8 @@ var _ = conformance.Assert(res10, conformance.Chaos, func(ctx ginkgo.SpecContext
 			final.Registers, final.Journals = nil, nil
 		}
 	}
-	if final.Storage, err = trial.StorageOf(ctx, r); err != nil {
+	final.Storage, err = trial.StorageOf(ctx, r)
+	if err != nil {
 		r.Note("cannot determine Vault's storage backend, assuming raft: %v", err)
 	}
 	conformance.Prepare(history.SaveFinal(filepath.Join(r.Dir, history.FinalFile), final))

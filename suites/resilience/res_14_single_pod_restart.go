@@ -46,7 +46,8 @@ var _ = conformance.Assert(res14, conformance.Chaos, func(ctx ginkgo.SpecContext
 	var before cluster
 	results, err := trial.Repeat(ctx, r, trial.Plan{
 		Make: func(ctx context.Context, states []target.PodState, active target.PodState) (_ fault.Fault, err error) {
-			if before, err = clusterOf(ctx, r, states); err != nil {
+			before, err = clusterOf(ctx, r, states)
+			if err != nil {
 				return nil, err
 			}
 			return &fault.PodDelete{Env: r.Faults, Pod: active.Pod.Name}, nil

@@ -177,7 +177,8 @@ func missingBackendPort(in networkingv1.Ingress, s corev1.Service) string {
 
 // declaredClients follows the routes and the clients in the manifests to Vault's listener.
 func declaredClients(ctx context.Context, r *conformance.Case) error {
-	t, start := r.Target, conformance.Observe(nextstart.ReadManifests(ctx, r.Target))
+	t := r.Target
+	start := conformance.Observe(nextstart.ReadManifests(ctx, r.Target))
 	clients := append(start.OtherClients(ctx, t), start.OwnClients(podspec.Main, podspec.PostStart, podspec.PreStop)...)
 	hasPolicy := len(nextstart.List[struct{}](ctx, r.Target.Client, "gateway.networking.k8s.io", "", "backendtlspolicies")) > 0
 	for _, d := range conformance.Observe(ingress.ToAnyPod(ctx, t)).Doors {

@@ -102,7 +102,8 @@ func isolation(ctx context.Context, r *conformance.Case, states []target.PodStat
 	if err != nil {
 		return nil, err
 	}
-	if p.External, err = r.Faults.APIServerAddresses(ctx); err != nil {
+	p.External, err = r.Faults.APIServerAddresses(ctx)
+	if err != nil {
 		return nil, r.ObservationError(err)
 	}
 	return p, nil

@@ -145,7 +145,8 @@ func (o *apiOut) hold(ctx context.Context, hit trial.ActiveFault) error {
 	defer cancel()
 	if pod := trial.AwaitSuccessor(outage, o.r.Target, hit.Active); pod != "" {
 		write, cancel := context.WithTimeout(ctx, directWriteTimeout)
-		o.successor, o.refused = pod, o.r.Traffic.WriteTo(write, pod, "api-out/1")
+		o.successor = pod
+		o.refused = o.r.Traffic.WriteTo(write, pod, "api-out/1")
 		cancel()
 	}
 	// A pod that takes over tries to change its label, so there are dropped packets whether or not it succeeded.

@@ -78,7 +78,8 @@ var _ = conformance.Assert(act09, conformance.Chaos, func(ctx ginkgo.SpecContext
 	}
 
 	r.By("waiting for the counters to increase")
-	started, counter := time.Now(), labelErrorCounter{target: r.Target, before: before, latest: before}
+	started := time.Now()
+	counter := labelErrorCounter{target: r.Target, before: before, latest: before}
 	budget, cancel := context.WithTimeout(ctx, r.Budget)
 	defer cancel()
 	result := r.Intercept(budget, func(g Gomega) {
