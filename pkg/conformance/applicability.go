@@ -41,8 +41,8 @@ func (s *session) inapplicable(c Check) (string, error) {
 	return s.outOfScope(c), nil
 }
 
-// narrow removes the checks that do not apply to the target from those that the verdict requires.
-func (s *session) narrow(checks []Check) error {
+// dropInapplicable removes the checks that do not apply to the target from those that the verdict requires.
+func (s *session) dropInapplicable(checks []Check) error {
 	faults, left := 0, 0
 	required := slices.Clone(s.required)
 	for _, c := range checks {
@@ -70,8 +70,8 @@ func (s *session) narrow(checks []Check) error {
 	return nil
 }
 
-// asked returns the IDs of the selected checks that are not known to be inapplicable to the target.
-func (s *session) asked(checks []Check) []string {
+// applicableIDs returns the IDs of the selected checks that are not known to be inapplicable to the target.
+func (s *session) applicableIDs(checks []Check) []string {
 	var ids []string
 	for _, c := range checks {
 		if why, _ := s.inapplicable(c); why == "" && slices.Contains(s.selected, c.ID) {

@@ -20,7 +20,7 @@ func TestSince(t *testing.T) {
 	} {
 		s := &session{required: []string{"BOOT-01", "BOOT-09"}}
 		s.about.VaultVersion = vault
-		if err := s.narrow(checks); err != nil || !slices.Equal(s.required, want) {
+		if err := s.dropInapplicable(checks); err != nil || !slices.Equal(s.required, want) {
 			t.Errorf("Vault %s: required checks are %v (error %v), want %v", vault, s.required, err, want)
 		}
 	}
@@ -31,11 +31,11 @@ func TestSince(t *testing.T) {
 	}
 	s := &session{required: []string{"BOOT-09"}}
 	s.about.VaultVersion = "unknown"
-	if err := s.narrow(checks); err == nil {
+	if err := s.dropInapplicable(checks); err == nil {
 		t.Error("an invalid version caused no error")
 	}
 	s.about.VaultVersion = ""
-	if err := s.narrow(checks); err == nil || !strings.Contains(err.Error(), "no Vault pod reported its version") {
+	if err := s.dropInapplicable(checks); err == nil || !strings.Contains(err.Error(), "no Vault pod reported its version") {
 		t.Errorf("if no pod responds, the error is %v", err)
 	}
 }

@@ -70,7 +70,7 @@ func (r *Case) Intercept(ctx context.Context, assertions func(g gomega.Gomega)) 
 // might recover from. onFailure receives the first failed assertion before the deferred calls of body run.
 func (r *Case) runAssertions(ctx context.Context, body func(gomega.Gomega) error, onFailure func(error)) error {
 	var failed atomic.Pointer[error]
-	g := newAsserter(ctx, r.Check.life(), func(err error) {
+	g := newAsserter(ctx, r.Check.checkTimeout(), func(err error) {
 		if failed.CompareAndSwap(nil, &err) {
 			onFailure(err)
 		}
@@ -107,14 +107,14 @@ func Prepare(err error) {
 	}
 }
 
-// newAsserter returns the Gomega for a check whose timeout is life. fail receives the result of each failed
+// newAsserter returns the Gomega for a check with this timeout. fail receives the result of each failed
 // assertion, and must not return.
-func newAsserter(ctx context.Context, life time.Duration, fail func(error)) gomega.Gomega {
+func newAsserter(ctx context.Context, timeout time.Duration, fail func(error)) gomega.Gomega {
 	settings := gomega.NewGomega(nil).(*gomega.WithT)
 	settings.EnforceDefaultTimeoutsWhenUsingContexts()
-	settings.SetDefaultEventuallyTimeout(min(eventuallyTimeout, life/2))
+	settings.SetDefaultEventuallyTimeout(min(eventuallyTimeout, timeout/2))
 	settings.SetDefaultEventuallyPollingInterval(pollingInterval)
-	settings.SetDefaultConsistentlyDuration(min(consistentlyDuration, life/2))
+	settings.SetDefaultConsistentlyDuration(min(consistentlyDuration, timeout/2))
 	settings.SetDefaultConsistentlyPollingInterval(pollingInterval)
 	return asserter{WithT: settings, ctx: ctx, begin: func(settings gomega.WithT) (*observation, gomega.Gomega) {
 		s := &observation{}

@@ -22,9 +22,9 @@ type asserter struct {
 
 // observation records an assertion's input.
 type observation struct {
-	unseen error           // why the latest attempt had no value to evaluate; nil if it had one
-	looked bool            // the polled function has returned at least once
-	until  context.Context // ends a Consistently assertion; nil for other assertions
+	observationErr error           // why the latest attempt had no value to evaluate; nil if it had one
+	hasReturned    bool            // the polled function has returned at least once
+	until          context.Context // ends a Consistently assertion; nil for other assertions
 
 	mismatch error // the result of a Matcher for the latest value
 	nested   error // the result of a failed assertion in the latest call of the polled function
@@ -35,10 +35,10 @@ type observation struct {
 func (s *observation) verdict(message string) error {
 	var final violation
 	switch {
-	case errors.As(cmp.Or(s.unseen, s.nested, s.mismatch), &final):
+	case errors.As(cmp.Or(s.observationErr, s.nested, s.mismatch), &final):
 		return final.error
-	case s.unseen != nil:
-		return inconclusive{s.unseen}
+	case s.observationErr != nil:
+		return inconclusive{s.observationErr}
 	case s.nested != nil, s.mismatch != nil:
 		return cmp.Or(s.nested, s.mismatch)
 	case s.until != nil && s.until.Err() != nil: // the assertion held until the context ended
@@ -75,7 +75,7 @@ func (a asserter) Expect(actual any, extra ...any) types.Assertion {
 // ExpectWithOffset is like Expect. The offset has no effect, because results do not include source locations.
 func (a asserter) ExpectWithOffset(offset int, actual any, extra ...any) types.Assertion {
 	s, g := a.begin(*a.WithT)
-	s.unseen = observationErrorIn(append([]any{actual}, extra...))
+	s.observationErr = observationErrorIn(append([]any{actual}, extra...))
 	return expectation{g.ExpectWithOffset(offset, actual, extra...), s}
 }
 
@@ -128,12 +128,12 @@ func (a asserter) watch(s *observation, polled reflect.Value) any {
 	}
 	return reflect.MakeFunc(polled.Type(), func(in []reflect.Value) []reflect.Value {
 		before := *s
-		s.unseen, s.nested = nil, nil
+		s.observationErr, s.nested = nil, nil
 		defer func() { // a failed assertion inside the function panics
-			if s.looked && s.unseen != nil && !errors.As(s.unseen, new(violation)) && (a.ctx.Err() != nil || slices.ContainsFunc(in, isCanceled)) {
-				s.unseen, s.nested = before.unseen, before.nested // the call was canceled, so keep the previous observation
+			if s.hasReturned && s.observationErr != nil && !errors.As(s.observationErr, new(violation)) && (a.ctx.Err() != nil || slices.ContainsFunc(in, isCanceled)) {
+				s.observationErr, s.nested = before.observationErr, before.nested // the call was canceled, so keep the previous observation
 			}
-			s.looked = true
+			s.hasReturned = true
 		}()
 		if len(in) > 0 && in[0].Type() == reflect.TypeFor[gomega.Gomega]() {
 			in = slices.Clone(in)
@@ -145,7 +145,7 @@ func (a asserter) watch(s *observation, polled reflect.Value) any {
 			values[i] = out[i].Interface()
 		}
 		if err := observationErrorIn(values); err != nil {
-			s.unseen = err
+			s.observationErr = err
 		}
 		if last := len(out) - 1; last > 0 && out[last].Type() == reflect.TypeFor[error]() && !out[last].IsNil() {
 			out[last] = reflect.ValueOf(plainError{values[last].(error)})
@@ -160,11 +160,11 @@ func (a asserter) within(s *observation, g *gomega.WithT) gomega.Gomega {
 	return asserter{WithT: g, ctx: a.ctx, begin: func(settings gomega.WithT) (*observation, gomega.Gomega) {
 		inner := &observation{}
 		return inner, settings.ConfigureWithFailHandler(func(message string, skip ...int) {
-			if cause := cmp.Or(inner.unseen, inner.mismatch, inner.because); errors.As(cause, new(violation)) {
-				s.unseen = cause
+			if cause := cmp.Or(inner.observationErr, inner.mismatch, inner.because); errors.As(cause, new(violation)) {
+				s.observationErr = cause
 				gomega.StopTrying(cause.Error()).Now()
 			}
-			s.unseen, s.nested = inner.unseen, cmp.Or(inner.mismatch, inner.because)
+			s.observationErr, s.nested = inner.observationErr, cmp.Or(inner.mismatch, inner.because)
 			g.Fail(message, skip...)
 		})
 	}}

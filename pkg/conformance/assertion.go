@@ -34,8 +34,8 @@ func (e expectation) WithOffset(int) types.Assertion                 { return e 
 
 // Error creates an assertion on the error, which then becomes the evaluated value.
 func (e expectation) Error() types.Assertion {
-	if IsFailure(e.unseen) {
-		e.unseen = nil
+	if IsFailure(e.observationErr) {
+		e.observationErr = nil
 	}
 	return expectation{e.inner.Error(), e.observation}
 }

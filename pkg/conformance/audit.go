@@ -54,9 +54,9 @@ func (s *session) setUpAudit(ctx context.Context) (err error) {
 		return err
 	}
 	if s.target.HasAdminToken() {
-		s.learnSecrets(ctx)
+		s.readSecrets(ctx)
 	}
-	err = s.learn(ctx)
+	err = s.inspectTarget(ctx)
 	if err == nil {
 		s.readSize(ctx)
 	}

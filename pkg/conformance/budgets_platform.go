@@ -14,15 +14,15 @@ import (
 )
 
 const (
-	// usualRouting is the routing delay that the built-in budgets include: kube-proxy's default minSyncPeriod.
-	usualRouting = time.Second
+	// defaultRoutingDelay is the routing delay that the built-in budgets include: kube-proxy's default minSyncPeriod.
+	defaultRoutingDelay = time.Second
 	// routingTimeout bounds the measurement, including the start of its pod.
 	routingTimeout = 4 * time.Minute
 )
 
 // allowForRouting measures the cluster's routing delay before any fault, and adds it to the built-in budgets.
 func (s *session) allowForRouting(ctx context.Context) error {
-	selected := s.asked(Checks())
+	selected := s.applicableIDs(Checks())
 	if !slices.ContainsFunc(selected, func(id string) bool { return isChaos(id) && lookup(id).check.Budget.Election > 0 }) {
 		return nil
 	}
@@ -37,7 +37,7 @@ func (s *session) allowForRouting(ctx context.Context) error {
 		return ctx.Err()
 	}
 	if err != nil {
-		s.remark("The budgets assume that the cluster applies a change of a Service within " + usualRouting.String() + ", because that could not be measured: " + bounded.Sentence(err) + ".")
+		s.remark("The budgets assume that the cluster applies a change of a Service within " + defaultRoutingDelay.String() + ", because that could not be measured: " + bounded.Sentence(err) + ".")
 		return nil
 	}
 	s.routing = routingAllowance(delay)
@@ -53,10 +53,10 @@ func (s *session) allowForRouting(ctx context.Context) error {
 // routingAllowance returns the whole seconds by which a measured delay exceeds the usual one. The measurement starts
 // slightly after the change, so it is rounded up. Up to twice the usual delay may be noise.
 func routingAllowance(delay time.Duration) time.Duration {
-	if delay <= 2*usualRouting {
+	if delay <= 2*defaultRoutingDelay {
 		return 0
 	}
-	return (delay + time.Second - 1).Truncate(time.Second) - usualRouting
+	return (delay + time.Second - 1).Truncate(time.Second) - defaultRoutingDelay
 }
 
 // withRouting adds an allowance to the budgets of outages that end when the Service routes to another pod.

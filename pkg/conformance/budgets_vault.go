@@ -75,15 +75,15 @@ func (b Budgets) forVault(t target.Traits, selected []string) (_ Budgets, remark
 func (b Budgets) waitForElections(t target.Traits, concerned []string) string {
 	var wait func(election time.Duration) time.Duration
 	var why string
-	switch life := t.Lock().Life; {
+	switch lockTTL := t.Lock().Life; {
 	case t.PerformanceMultiplier == 1:
 		return ""
 	case t.PerformanceMultiplier > 1:
 		wait = func(election time.Duration) time.Duration { return time.Duration(t.PerformanceMultiplier) * election }
 		why = fmt.Sprintf("Raft's performance_multiplier is %d (%s), which multiplies the time that pods wait before an election", t.PerformanceMultiplier, t.How[target.TraitMultiplier])
-	case life > 0:
-		wait = func(time.Duration) time.Duration { return life }
-		why = fmt.Sprintf("the HA lock is stored in %s, where the lock of a dead pod lasts for up to %s", t.HAStorage, life)
+	case lockTTL > 0:
+		wait = func(time.Duration) time.Duration { return lockTTL }
+		why = fmt.Sprintf("the HA lock is stored in %s, where the lock of a dead pod lasts for up to %s", t.HAStorage, lockTTL)
 	default:
 		return fmt.Sprintf("The budgets of %s assume Raft's performance_multiplier 1, because this Vault's value is not known (%s). "+
 			"A longer outage is inconclusive if it is within the budget for the default value, 5.", strings.Join(concerned, ", "), t.Unknown[target.TraitMultiplier])

@@ -28,9 +28,9 @@ const (
 	fewCPUs = 2
 )
 
-// setShare sets the base rate to one in n operations.
-func (t *Traffic) setShare(ctx context.Context, n int) error {
-	t.share = n
+// setLoadDivisor sets the base rate to one in n operations.
+func (t *Traffic) setLoadDivisor(ctx context.Context, n int) error {
+	t.loadDivisor = n
 	return t.ReduceRate(ctx, 1)
 }
 
@@ -40,7 +40,7 @@ func (t *Traffic) Shed(ctx context.Context) (restore func()) {
 	_ = t.StopDefaultClient(ctx)
 	_ = t.prober.Thin(ctx, 5*maxLoadDivisor)
 	return func() {
-		t.share = maxLoadDivisor
+		t.loadDivisor = maxLoadDivisor
 		_ = t.ReduceRate(context.WithoutCancel(ctx), t.reduced)
 	}
 }
@@ -51,8 +51,8 @@ func (t *Traffic) fit(ctx context.Context, log *timeline.Log) (report.Capacity, 
 	if !t.Apart && runtime.NumCPU() <= fewCPUs {
 		limit = maxLoadDivisor
 	}
-	share, c, err := fitted(limit, func(n int) (float64, error) {
-		if err := t.setShare(ctx, n); err != nil {
+	loadDivisor, c, err := fitted(limit, func(n int) (float64, error) {
+		if err := t.setLoadDivisor(ctx, n); err != nil {
 			return 0, err
 		}
 		began := time.Now()
@@ -62,13 +62,13 @@ func (t *Traffic) fit(ctx context.Context, log *timeline.Log) (report.Capacity, 
 		return probe.Contention(log.Since(began), began, time.Now()), nil
 	})
 	if err == nil {
-		err = t.setShare(ctx, share)
+		err = t.setLoadDivisor(ctx, loadDivisor)
 	}
 	c.Rate = t.Rate()
 	if err != nil {
 		return c, fmt.Errorf("measuring the machine's spare CPU capacity: %w", err)
 	}
-	if t.share > 1 {
+	if t.loadDivisor > 1 {
 		slog.Info("reduced the load to fit the available CPU", "requestsPerSecond", c.Rate, "cpuContention", c.Contention)
 	}
 	return c, nil
@@ -76,19 +76,19 @@ func (t *Traffic) fit(ctx context.Context, log *timeline.Log) (report.Capacity, 
 
 // fitted returns the highest load, up to one in limit operations, that the machine can sustain. It starts with
 // the lowest, because the full load can itself cause an outage on a busy machine.
-func fitted(limit int, try func(n int) (contention float64, err error)) (share int, c report.Capacity, err error) {
+func fitted(limit int, try func(n int) (contention float64, err error)) (loadDivisor int, c report.Capacity, err error) {
 	for n := maxLoadDivisor; n >= limit; n /= 2 {
 		contention, err := try(n)
 		if err != nil {
 			return n, c, err
 		}
 		if contention <= maxIdleContention || n == maxLoadDivisor {
-			share = n
+			loadDivisor = n
 			c.Contention = math.Round(contention*100) / 100
 		}
 		if contention > roomToDouble {
 			break
 		}
 	}
-	return share, c, nil
+	return loadDivisor, c, nil
 }

@@ -16,14 +16,14 @@ func TestTheLoadFitsTheMachine(t *testing.T) {
 		"a busy machine":          {map[int]float64{8: 7}, 1, 8},
 		"a small machine":         {map[int]float64{8: 1}, 8, 8},
 	} {
-		share, got, err := fitted(c.limit, func(n int) (float64, error) {
+		loadDivisor, got, err := fitted(c.limit, func(n int) (float64, error) {
 			if c.takes[n] == 0 {
 				t.Errorf("%s: tried one operation in %d, which would overload the machine", name, n)
 			}
 			return c.takes[n], nil
 		})
-		if err != nil || share != c.want || got.Contention != c.takes[c.want] {
-			t.Errorf("%s: got one operation in %d with %+v (%v), want one in %d", name, share, got, err, c.want)
+		if err != nil || loadDivisor != c.want || got.Contention != c.takes[c.want] {
+			t.Errorf("%s: got one operation in %d with %+v (%v), want one in %d", name, loadDivisor, got, err, c.want)
 		}
 	}
 	broken := errors.New("the prober is gone")

@@ -160,7 +160,7 @@ func (r *Case) Limits(trials int) report.Limits {
 }
 
 // BaseBudgetOf is like BudgetOf, but excludes the extra time allowed for this Vault's elections.
-func (r *Case) BaseBudgetOf(id string) time.Duration { return r.session.promised[id].P95 }
+func (r *Case) BaseBudgetOf(id string) time.Duration { return r.session.baseBudgets[id].P95 }
 
 // Note adds a message to the timeline.
 func (r *Case) Note(format string, args ...any) {
@@ -180,7 +180,7 @@ func (r *Case) DeferCleanup(f func(context.Context) error) {
 	r.later(func(ctx context.Context) error {
 		err := r.session.guard(func() error { return f(ctx) }) // a panic must not skip the other functions
 		if err != nil {
-			r.session.breakDown(fmt.Sprintf("cleaning up after %s: %v", r.Check.ID, err))
+			r.session.recordInfraFailure(fmt.Sprintf("cleaning up after %s: %v", r.Check.ID, err))
 		}
 		return err
 	})

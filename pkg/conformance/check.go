@@ -173,11 +173,11 @@ func lookup(id string) registered {
 // Kind returns Conformance or Chaos for a registered check, and otherwise "".
 func (c Check) Kind() string { return lookup(c.ID).kind }
 
-// life returns the check's timeout.
-func (c Check) life() time.Duration { return cmp.Or(c.Timeout, DefaultTimeout) }
+// checkTimeout returns the check's timeout.
+func (c Check) checkTimeout() time.Duration { return cmp.Or(c.Timeout, DefaultTimeout) }
 
-// most returns the timeout of the check's Ginkgo spec.
-func (c registered) most() time.Duration {
+// specTimeout returns the timeout of the check's Ginkgo spec.
+func (c registered) specTimeout() time.Duration {
 	if c.kind == Chaos {
 		return loadTimeout + c.withClients()
 	}
@@ -187,9 +187,9 @@ func (c registered) most() time.Duration {
 // withClients returns the check's timeout plus the time for the client tests before and after it.
 func (c registered) withClients() time.Duration {
 	if c.mayDisrupt() {
-		return c.check.life() + clientsTimeout
+		return c.check.checkTimeout() + clientsTimeout
 	}
-	return c.check.life()
+	return c.check.checkTimeout()
 }
 
 // mayDisrupt reports whether the check restarts or breaks a Vault that has the traits for it.

@@ -19,8 +19,8 @@ type timeoutSpecContext struct {
 }
 
 // withSpecTimeout applies a check's timeout to the context of its spec.
-func withSpecTimeout(ctx ginkgo.SpecContext, life time.Duration) (ginkgo.SpecContext, func()) {
-	own, cancel := context.WithTimeoutCause(ctx, life, fmt.Errorf("timed out after %s", life.Round(time.Millisecond)))
+func withSpecTimeout(ctx ginkgo.SpecContext, timeout time.Duration) (ginkgo.SpecContext, func()) {
+	own, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("timed out after %s", timeout.Round(time.Millisecond)))
 	return timeoutSpecContext{ctx, own}, cancel
 }
 

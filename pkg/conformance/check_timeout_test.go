@@ -17,10 +17,10 @@ func TestLoadStartupDoesNotCountAgainstTheCheckTimeout(t *testing.T) {
 		load.made, load.value = true, &Traffic{}
 		c := checkOf("RES-01", Disturbs, hangs)
 		c.kind, c.check.Timeout = Chaos, time.Minute
-		if c.most() < 31*time.Minute {
-			t.Errorf("the spec times out after %s, want an additional half hour for the load", c.most())
+		if c.specTimeout() < 31*time.Minute {
+			t.Errorf("the spec times out after %s, want an additional half hour for the load", c.specTimeout())
 		}
-		spec, end := withSpecTimeout(parallelSpec{t.Context()}, c.most())
+		spec, end := withSpecTimeout(parallelSpec{t.Context()}, c.specTimeout())
 		defer end()
 		began := time.Now()
 		s.record(s.evaluate(spec, c, s.newCase(c.check, nil)))

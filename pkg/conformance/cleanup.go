@@ -14,21 +14,21 @@ const cleanUpTimeout = time.Minute
 type cleanUps struct {
 	ctx context.Context // outlives the check
 
-	mu   sync.Mutex
-	put  []func(context.Context) error
-	over bool
+	mu       sync.Mutex
+	funcs    []func(context.Context) error
+	finished bool
 }
 
 // add defers f. If the cleanup has already run, because the check continued after it was canceled, add calls f
 // immediately.
 func (u *cleanUps) add(f func(context.Context) error) {
 	u.mu.Lock()
-	over := u.over
-	if !over {
-		u.put = append(u.put, f)
+	finished := u.finished
+	if !finished {
+		u.funcs = append(u.funcs, f)
 	}
 	u.mu.Unlock()
-	if over {
+	if finished {
 		u.call(f)
 	}
 }
@@ -36,10 +36,10 @@ func (u *cleanUps) add(f func(context.Context) error) {
 // run calls the deferred functions in reverse order.
 func (u *cleanUps) run() {
 	u.mu.Lock()
-	u.over = true
-	put := u.put
+	u.finished = true
+	funcs := u.funcs
 	u.mu.Unlock()
-	for _, f := range slices.Backward(put) {
+	for _, f := range slices.Backward(funcs) {
 		u.call(f)
 	}
 }

@@ -90,7 +90,7 @@ func (v *clientVerifier) run(ctx context.Context, checkErr error) error {
 		return nil
 	}
 	v.mu.Lock()
-	undo := &cleanUps{ctx: context.WithoutCancel(ctx), put: slices.Clone(v.deferred)}
+	undo := &cleanUps{ctx: context.WithoutCancel(ctx), funcs: slices.Clone(v.deferred)}
 	v.mu.Unlock()
 	undo.run()
 	for _, verify := range v.verify {

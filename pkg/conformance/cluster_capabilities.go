@@ -107,7 +107,7 @@ func (s *session) skipIfUnsupported(id string, err error) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.gaveUp = append(s.gaveUp, id)
+	s.neededChaosMesh = append(s.neededChaosMesh, id)
 	return notApplicableError{why}
 }
 
@@ -116,7 +116,7 @@ func (s *session) leftOut() []report.LeftOut {
 	ids := map[string][]string{}
 	for _, c := range Checks() {
 		why := s.lacking.reason(c.Uses)
-		if slices.Contains(s.gaveUp, c.ID) {
+		if slices.Contains(s.neededChaosMesh, c.ID) {
 			why = s.lacking[ChaosMesh]
 		} else if why != s.outOfScope(c) { // the check would not apply even with the capability
 			continue

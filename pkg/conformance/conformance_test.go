@@ -298,7 +298,7 @@ func TestReportIsWrittenForAnIncompleteRun(t *testing.T) {
 		verdict report.Verdict
 		reason  string // of the check that has no result
 	}{
-		"set-up failed": {func(s *session) { s.breakDown("the Kubernetes API does not answer") }, report.Infrastructure, "the Kubernetes API does not answer"},
+		"set-up failed": {func(s *session) { s.recordInfraFailure("the Kubernetes API does not answer") }, report.Infrastructure, "the Kubernetes API does not answer"},
 		"interrupted":   {func(s *session) { s.interrupted = "Interrupted by User" }, report.VerdictInconclusive, "Interrupted by User"},
 		"hung":          {func(*session) {}, report.VerdictInconclusive, "did not finish"},
 	} {

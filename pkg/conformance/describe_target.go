@@ -14,9 +14,9 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// sought returns what is known about the target before discovery. This identifies the target of a run that finds
+// requestedTarget returns what is known about the target before discovery. This identifies the target of a run that finds
 // no Vault, so that its result replaces the previous one.
-func (o Options) sought(config *rest.Config) report.Target {
+func (o Options) requestedTarget(config *rest.Config) report.Target {
 	about := report.Target{Cluster: o.ClusterName, Namespace: o.Namespace}
 	if config != nil {
 		about.Cluster = cmp.Or(about.Cluster, config.Host)

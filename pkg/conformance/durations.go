@@ -100,9 +100,9 @@ func (s *session) estimate(c registered) time.Duration {
 	return trial * time.Duration(s.trials(c))
 }
 
-// loadLife is how long the load may run. A token that crosses the network without TLS should not outlive the run by
+// loadLifetime is how long the load may run. A token that crosses the network without TLS should not outlive the run by
 // much, so a Vault without TLS gets a generous multiple of the estimate instead of the longest run.
-func (s *session) loadLife() time.Duration {
+func (s *session) loadLifetime() time.Duration {
 	if !s.traits.Plaintext {
 		return longestRun
 	}
@@ -119,7 +119,7 @@ func (s *session) forecast(checks []registered) map[string]time.Duration {
 	}
 	takes := durations(s.opts.Artifacts, trials)
 	for _, c := range checks {
-		if why, err := s.inapplicable(c.check); err == nil && why != "" || s.unattended(c) || s.withheld(c) != "" {
+		if why, err := s.inapplicable(c.check); err == nil && why != "" || s.lacksUnsealer(c) || s.withheld(c) != "" {
 			takes[c.check.ID] = time.Millisecond
 		} else if takes[c.check.ID] == 0 || c.check.Estimate.Walk {
 			takes[c.check.ID] = s.estimate(c)

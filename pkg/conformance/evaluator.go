@@ -22,7 +22,7 @@ func NewEvaluator(ctx context.Context, t *target.Target, opts Options) (_ *Evalu
 	} else {
 		s.faults, err = fault.NewEnv(t.Config, t.Namespace, t.Container, s.runID, nil)
 		if err == nil {
-			err = s.learn(ctx)
+			err = s.inspectTarget(ctx)
 		}
 	}
 	if err != nil {

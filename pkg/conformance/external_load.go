@@ -21,21 +21,21 @@ const (
 	routeForward = "port-forward"
 )
 
-// entrance is a route to Vault from the machine that runs the suite.
-type entrance struct {
+// externalRoute is a route to Vault from the machine that runs the suite.
+type externalRoute struct {
 	route, address, serverName string
 	dial                       func(context.Context) (net.Conn, error)
 }
 
-// entranceTo returns the tenants' ingress or, if there is none, a route through port-forwards to the Vault pods.
-func entranceTo(ctx context.Context, t *target.Target) (entrance, error) {
+// externalRouteTo returns the tenants' ingress or, if there is none, a route through port-forwards to the Vault pods.
+func externalRouteTo(ctx context.Context, t *target.Target) (externalRoute, error) {
 	if !t.Plaintext { // that ingress passes TLS through to Vault
-		door, err := tenancy.OpenDoor(ctx, t)
+		endpoint, err := tenancy.OpenDoor(ctx, t)
 		switch {
 		case err == nil:
-			return entrance{route: routeIngress, address: door.Address, serverName: door.Host, dial: door.Dial}, nil
+			return externalRoute{route: routeIngress, address: endpoint.Address, serverName: endpoint.Host, dial: endpoint.Dial}, nil
 		case !errors.Is(err, tenancy.ErrNoDoor) && !errors.Is(err, ingress.ErrNotDialed):
-			return entrance{}, err
+			return externalRoute{}, err
 		}
 	}
 	dial := func(ctx context.Context) (net.Conn, error) {
@@ -53,12 +53,12 @@ func entranceTo(ctx context.Context, t *target.Target) (entrance, error) {
 		}
 		return nil, errors.Join(errs...)
 	}
-	return entrance{route: routeForward, address: t.Address(), serverName: t.ServerName, dial: dial}, nil
+	return externalRoute{route: routeForward, address: t.Address(), serverName: t.ServerName, dial: dial}, nil
 }
 
 // startOutside starts the load from outside the cluster. An error disables only this load.
 func (t *Traffic) startOutside(ctx context.Context, runID string, seed uint64) error {
-	e, err := entranceTo(ctx, t.target)
+	e, err := externalRouteTo(ctx, t.target)
 	if err != nil {
 		return err
 	}
@@ -67,7 +67,7 @@ func (t *Traffic) startOutside(ctx context.Context, runID string, seed uint64) e
 }
 
 // outsideOptions gives the load a prefix that is unique to the run, because the load assumes that its keys are new.
-func (t *Traffic) outsideOptions(e entrance, runID string, seed uint64) probe.OutsideOptions {
+func (t *Traffic) outsideOptions(e externalRoute, runID string, seed uint64) probe.OutsideOptions {
 	return probe.OutsideOptions{
 		Route: e.route, Address: e.address, ServerName: e.serverName, CA: t.access.CA, Dial: e.dial,
 		Token: t.access.Token, Mount: provision.Name, Prefix: "outside/" + runID, Rate: outsideRate, Seed: seed,

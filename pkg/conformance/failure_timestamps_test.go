@@ -52,7 +52,7 @@ func TestDated(t *testing.T) {
 		result := report.Check{Reason: reason, Findings: []report.Finding{
 			{Cause: "first", Object: c.object}, {Cause: "second", Object: c.object},
 		}}
-		if got := dated(t.Context(), vault, c.manner, result); got != reason+c.want {
+		if got := withChangeTimes(t.Context(), vault, c.manner, result); got != reason+c.want {
 			t.Errorf("%s: got %q, want %q", c.object, got, reason+c.want)
 		}
 	}

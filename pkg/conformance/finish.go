@@ -34,7 +34,7 @@ func (s *session) finish(ctx context.Context) (report.Verdict, error) {
 	}
 	s.endRecord(ctx)
 	if err := s.shared.clear(ctx); err != nil {
-		s.breakDown("cleaning up after all checks: " + err.Error())
+		s.recordInfraFailure("cleaning up after all checks: " + err.Error())
 	}
 	if err := s.stopTraffic(ctx); err != nil {
 		slog.Warn("cannot stop and clean up the load", "error", err.Error())
@@ -106,10 +106,10 @@ func (s *session) undoFaults(ctx context.Context) {
 	defer cancel()
 	done, err := s.faults.RecoverOwn(ctx, s.means)
 	if err != nil {
-		s.breakDown("reverting the faults that were still active at the end of the run: " + err.Error())
+		s.recordInfraFailure("reverting the faults that were still active at the end of the run: " + err.Error())
 	}
 	if len(done.Stripped) > 0 {
-		s.breakDown("pods were recreated because Chaos Mesh did not revert these faults: " + strings.Join(done.Stripped, ", "))
+		s.recordInfraFailure("pods were recreated because Chaos Mesh did not revert these faults: " + strings.Join(done.Stripped, ", "))
 	}
 }
 
@@ -133,7 +133,7 @@ func (s *session) release(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 	defer cancel()
 	if err := s.claim.Release(ctx); err != nil {
-		s.breakDown(err.Error())
+		s.recordInfraFailure(err.Error())
 	}
 }
 
@@ -157,7 +157,7 @@ func (s *session) report(ended time.Time) *report.Report {
 		case selected || slices.Contains(s.required, c.ID):
 			left := report.Check{
 				ID: c.ID, Area: c.Area, Level: string(c.Level), Title: c.Title, Assertion: c.Assertion, Source: c.Source,
-				Status: report.Skipped, Reason: s.whyNot(selected),
+				Status: report.Skipped, Reason: s.whyNoResult(selected),
 			}
 			// An incomplete run does not require the checks that would not have applied.
 			if why, err := s.inapplicable(c); s.traits.How != nil && err == nil && why != "" {
@@ -180,8 +180,8 @@ func stillRequired(required []string, results []report.Check) []string {
 	})
 }
 
-// whyNot returns the reason why a check has no result.
-func (s *session) whyNot(selected bool) string {
+// whyNoResult returns the reason why a check has no result.
+func (s *session) whyNoResult(selected bool) string {
 	switch {
 	case !selected:
 		return "excluded by --run-checks or a Ginkgo flag"

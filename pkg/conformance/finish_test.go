@@ -158,7 +158,7 @@ func TestWebhookIdentifiesAVaultThatWasNotFound(t *testing.T) {
 		if err == nil {
 			t.Fatalf("%s: a Vault was found", name)
 		}
-		s.breakDown(err.Error())
+		s.recordInfraFailure(err.Error())
 		if _, err := s.finish(t.Context()); err != nil {
 			t.Fatal(err)
 		}

@@ -48,7 +48,7 @@ func OptionsFromFlags() (Options, error) {
 }
 
 func optionsFrom(set *flag.FlagSet) (Options, error) {
-	if set.NArg() == 0 && !asked(set) {
+	if set.NArg() == 0 && !runRequested(set) {
 		return DefaultOptions(), ErrNotAsked
 	}
 	return OptionsFrom(set)
@@ -77,9 +77,9 @@ func OptionsFrom(set *flag.FlagSet) (Options, error) {
 // commonFlags are flags that other libraries for Kubernetes have as well, with the same meaning.
 var commonFlags = []string{"kubeconfig", "context", "namespace"}
 
-// asked reports whether a flag of a run was given. A flag that the program defines under the same name, such as
+// runRequested reports whether a flag of a run was given. A flag that the program defines under the same name, such as
 // a -seed for its own tests, does not request a run.
-func asked(set *flag.FlagSet) (given bool) {
+func runRequested(set *flag.FlagSet) (given bool) {
 	set.Visit(func(f *flag.Flag) { given = given || definedHere(f) || slices.Contains(commonFlags, f.Name) })
 	return given
 }

@@ -64,8 +64,8 @@ func (c registered) afterLoad() bool {
 	return c.check.Last && !c.check.Strikes && c.kind != Chaos && c.check.Area == tenancyArea
 }
 
-// yields reports whether the checks of a manner must finish before this check starts.
-func (c registered) yields(to Manner) bool {
+// waitsFor reports whether the checks of a manner must finish before this check starts.
+func (c registered) waitsFor(to Manner) bool {
 	switch to {
 	case c.check.Manner:
 		return false

@@ -109,10 +109,10 @@ func TestInapplicableChecksAreNotRequired(t *testing.T) {
 		s := newTestSession(t)
 		s.required, s.selected, s.traits = []string{"ACT-01", "RES-05", "RES-07"}, []string{"ACT-01", "RES-05", "RES-07"}, whole
 		c.edit(&s.traits)
-		if err := s.narrow(checks); err != nil || !slices.Equal(s.required, c.required) {
+		if err := s.dropInapplicable(checks); err != nil || !slices.Equal(s.required, c.required) {
 			t.Errorf("%s: required checks are %v (%v), want %v", name, s.required, err, c.required)
 		}
-		if got := s.asked(checks); !slices.Equal(got, c.required) { // only their budgets are mentioned in the report
+		if got := s.applicableIDs(checks); !slices.Equal(got, c.required) { // only their budgets are mentioned in the report
 			t.Errorf("%s: applicable checks are %v, want %v", name, got, c.required)
 		}
 		for _, check := range catalogue {
@@ -200,7 +200,7 @@ func TestSinceDoesNotApplyToOpenBao(t *testing.T) {
 
 func TestIngressTrait(t *testing.T) {
 	for name, c := range map[string]struct {
-		ways          ingress.Ways
+		routes        ingress.Ways
 		err           error
 		known, exists bool
 	}{
@@ -211,7 +211,7 @@ func TestIngressTrait(t *testing.T) {
 		"an unresponsive server": {ingress.Ways{}, errors.New("no\nanswer"), false, false},
 	} {
 		before := target.Traits{How: map[string]string{}, Unknown: map[string]string{target.TraitEntrance: "only its namespace"}}
-		got := withEntrance(before, c.ways, c.err)
+		got := withIngress(before, c.routes, c.err)
 		if _, unknown := got.Unknown[target.TraitEntrance]; unknown == c.known || got.Entrance != c.exists {
 			t.Errorf("%s: entrance %t, unknown because of %q", name, got.Entrance, got.Unknown[target.TraitEntrance])
 		}

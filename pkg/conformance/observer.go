@@ -45,7 +45,7 @@ func observe(ctx context.Context, t *target.Target, faults *fault.Env, log *time
 	s.startRecord(s.parallel.ctx)
 	var starting sync.WaitGroup
 	starting.Go(func() {
-		s.learnSecrets(s.parallel.ctx)
+		s.readSecrets(s.parallel.ctx)
 		s.startMonitors(s.parallel.ctx, libraryFault)
 	})
 	return &observer{session: s, recording: starting.Wait}, nil

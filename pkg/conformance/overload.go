@@ -53,21 +53,21 @@ func (t *Traffic) Machine(events []timeline.Event, from, to time.Time) Machine {
 	return m
 }
 
-// spoiled marks an inconclusive result that an overloaded machine caused.
-type spoiled struct{ cause error }
+// overloadError marks an inconclusive result that an overloaded machine caused.
+type overloadError struct{ cause error }
 
-func (e spoiled) Error() string { return e.cause.Error() }
-func (e spoiled) Unwrap() error { return e.cause }
+func (e overloadError) Error() string { return e.cause.Error() }
+func (e overloadError) Unwrap() error { return e.cause }
 
 // Overloaded returns the error for a check that is inconclusive because the machine was overloaded. The run does not
 // retry the check.
 func (r *Case) Overloaded(format string, args ...any) error {
-	return inconclusive{spoiled{fmt.Errorf(format, args...)}}
+	return inconclusive{overloadError{fmt.Errorf(format, args...)}}
 }
 
 // IsOverloaded reports whether err, returned by a check, is inconclusive only because the machine was overloaded.
 func IsOverloaded(err error) bool {
-	return errors.As(err, new(spoiled)) && !IsFailure(err)
+	return errors.As(err, new(overloadError)) && !IsFailure(err)
 }
 
 // Repeat records in the timeline and the report why an attempt was discarded. Discard an attempt only for a reason

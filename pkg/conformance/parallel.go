@@ -73,7 +73,7 @@ func (c *parallelRunner) start(m Manner) {
 // waitForConflicts waits for the checks that must not overlap with next.
 func (c *parallelRunner) waitForConflicts(ctx context.Context, next registered) {
 	for m := range c.byManner {
-		if next.yields(m) {
+		if next.waitsFor(m) {
 			c.wait(ctx, c.byManner[m])
 		}
 	}

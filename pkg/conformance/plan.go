@@ -66,7 +66,7 @@ func inspect(ctx context.Context, opts Options) (_ Plan, onKind bool, err error)
 	if err != nil {
 		return Plan{}, false, err
 	}
-	if err := s.learn(ctx); err != nil {
+	if err := s.inspectTarget(ctx); err != nil {
 		return Plan{}, false, err
 	}
 	p := s.plan()
@@ -90,14 +90,14 @@ func (s *session) plan() Plan {
 	p := Plan{Profile: s.opts.Profile, LeftOut: s.leftOut(), Vault: fmt.Sprintf("version %s, replicas %d, storage %s, seal %s, %s",
 		cmp.Or(t.Version, "unknown"), t.Replicas, cmp.Or(t.Storage, "unknown"), cmp.Or(t.Seal, "unknown"), tls)}
 	forecast := progress{takes: map[string]time.Duration{}}
-	required := s.asked(Checks())
+	required := s.applicableIDs(Checks())
 	for _, c := range slices.SortedFunc(slices.Values(catalogue), func(a, b registered) int { return cmp.Compare(a.check.ID, b.check.ID) }) {
 		if !slices.Contains(required, c.check.ID) {
 			continue
 		}
 		what, why := c.disruption(t), s.withheld(c)
-		if s.unattended(c) {
-			_, why = s.whyUnattended()
+		if s.lacksUnsealer(c) {
+			_, why = s.whyNoUnsealer()
 		}
 		if c.check.Uses&KindCluster != 0 && !s.onKind && s.opts.Power == nil {
 			why = needsKind

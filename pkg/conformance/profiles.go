@@ -104,7 +104,7 @@ func loadProfiles(path string, checks []Check) (map[string][]string, error) {
 			for i, glob := range globs {
 				if members, ok := included[glob]; ok {
 					(*own)[name] = slices.Concat((*own)[name], members)
-				} else if err := namesOne(glob, checks); err != nil {
+				} else if err := requireMatch(glob, checks); err != nil {
 					return s.Errorf(fmt.Sprintf("%s[%d]", name, i), "%q in profile %s: %v", glob, name, err)
 				}
 			}
@@ -150,7 +150,7 @@ func requiredByProfile(profiles map[string][]string, profile string, checks []Ch
 	case err != nil || len(ids) > 0:
 	case !includesAny(globs) && profile != "smoke": // smoke is empty until a check joins it
 		err = fmt.Errorf("profile %s %s", profile, includesNone)
-	case slices.ContainsFunc(globs, func(glob string) bool { return !strings.HasPrefix(glob, "!") && namesOne(glob, checks) == nil }):
+	case slices.ContainsFunc(globs, func(glob string) bool { return !strings.HasPrefix(glob, "!") && requireMatch(glob, checks) == nil }):
 		err = fmt.Errorf("profile %s excludes every check that it includes: remove an entry that starts with !", profile)
 	default:
 		err = fmt.Errorf("profile %s requires no check that is compiled into this program: import the packages of its checks", profile)
@@ -164,7 +164,7 @@ func chosen(required []string, globs []string, checks []Check) ([]string, error)
 		return required, nil
 	}
 	for _, glob := range globs { // a typo must not look like a check that ran
-		if err := namesOne(glob, checks); err != nil {
+		if err := requireMatch(glob, checks); err != nil {
 			return nil, fmt.Errorf("--run-checks %s: %w", glob, err)
 		}
 	}
@@ -179,8 +179,8 @@ func chosen(required []string, globs []string, checks []Check) ([]string, error)
 	return ids, err
 }
 
-// namesOne returns an error if a glob, including an exclusion, matches no check.
-func namesOne(glob string, checks []Check) error {
+// requireMatch returns an error if a glob, including an exclusion, matches no check.
+func requireMatch(glob string, checks []Check) error {
 	ids, err := match([]string{strings.TrimPrefix(glob, "!")}, checks)
 	if err == nil && len(ids) == 0 {
 		err = errors.New("no check matches: " + listHint)

@@ -169,9 +169,9 @@ func (p *progress) state(now time.Time) string {
 		return "  … cleaning up and writing the report"
 	}
 	ids := slices.SortedFunc(maps.Keys(p.running), func(a, b string) int { return p.running[a].Compare(p.running[b]) })
-	const most = 4
-	if len(ids) > most {
-		ids = append(ids[:most], fmt.Sprintf("%d more", len(ids)-most))
+	const maxShown = 4
+	if len(ids) > maxShown {
+		ids = append(ids[:maxShown], fmt.Sprintf("%d more", len(ids)-maxShown))
 	}
 	text := fmt.Sprintf("  … %s   %d of %d, about %s left", strings.Join(ids, ", "), len(p.ended), len(p.ended)+len(p.left), minutes(p.remaining(now)))
 	for _, c := range p.left {

@@ -23,12 +23,12 @@ const (
 
 // startRecord records, until stopRecord is called, what routing and re-unseal are evaluated over.
 func (s *session) startRecord(ctx context.Context) {
-	wrongPod := s.promised["ACT-04"].P95 // no election is part of it
+	wrongPod := s.baseBudgets["ACT-04"].P95 // no election is part of it
 	failedPod := s.budgets["ACT-04"].P95 + s.budgets["ACT-04"].Unsure
 	s.note(timeline.Bound, timeline.BoundWrongPod, wrongPod.String())
 	s.note(timeline.Bound, timeline.BoundFailedPod, failedPod.String())
 	s.note(timeline.Bound, timeline.BoundRecovery, max(routingRecovery, failedPod).String())
-	s.note(timeline.Bound, timeline.BoundSealed, s.promised["RES-08"].P95.String())
+	s.note(timeline.Bound, timeline.BoundSealed, s.baseBudgets["RES-08"].P95.String())
 	if s.unsealsItself() {
 		s.note(timeline.Unverifiable, string(report.Reunseal), "this run unsealed the pods itself")
 	}

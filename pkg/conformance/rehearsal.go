@@ -15,14 +15,14 @@ func (c Check) number() int {
 	return n
 }
 
-// heldBack returns an error if a disruptive check must not run, for example because a restart gate or a rehearsal
+// disruptionBlocked returns an error if a disruptive check must not run, for example because a restart gate or a rehearsal
 // failed and the next restart could cause an outage. It returns nil for every other check.
-func (s *session) heldBack(next registered) error {
+func (s *session) disruptionBlocked(next registered) error {
 	if next.kind == Conformance && (next.check.Manner != Disturbs || next.check.Last) {
 		return s.restartBlocked(next) // a Last check may restart a pod too
 	}
-	if s.unattended(next) {
-		by, why := s.whyUnattended()
+	if s.lacksUnsealer(next) {
+		by, why := s.whyNoUnsealer()
 		return report.BlockedError{By: by, NotRun: true, Reason: "nothing was restarted, because " + why}
 	}
 	if why := s.withheld(next); why != "" {
@@ -59,4 +59,4 @@ func (s *session) unsealerUnproven() bool {
 func (r *Case) MayReplaceVolume() bool { return r.session.opts.ReplaceVolume }
 
 // Runs reports whether the check with this ID is selected for the run and applies to this Vault.
-func (r *Case) Runs(id string) bool { return slices.Contains(r.session.asked(Checks()), id) }
+func (r *Case) Runs(id string) bool { return slices.Contains(r.session.applicableIDs(Checks()), id) }

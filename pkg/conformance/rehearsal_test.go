@@ -46,11 +46,11 @@ func TestAFailedRehearsalBlocksAllDisruptions(t *testing.T) {
 	}
 	s.mustEnd(t, "ACT-01", report.Passed, "")
 	s.mustEnd(t, "OPS-07", report.Passed, "")
-	if err := s.heldBack(fault); err == nil || !strings.Contains(err.Error(), why) {
+	if err := s.disruptionBlocked(fault); err == nil || !strings.Contains(err.Error(), why) {
 		t.Errorf("a fault would be injected: %v", err)
 	}
 	s.record(report.Check{ID: "REH-01", Status: report.Failed})
-	if err := s.heldBack(fault); err == nil || !strings.Contains(err.Error(), "REH-01 failed") {
+	if err := s.disruptionBlocked(fault); err == nil || !strings.Contains(err.Error(), "REH-01 failed") {
 		t.Errorf("a fault would be injected: %v", err)
 	}
 }
@@ -59,7 +59,7 @@ func TestAPassedOrSkippedRehearsalBlocksNothing(t *testing.T) {
 	for _, err := range []error{nil, skipped{"no unsealer was found"}} {
 		s, fault := judged(t, err)
 		s.mustEnd(t, "BOOT-04", report.Passed, "")
-		if err := s.heldBack(fault); err != nil {
+		if err := s.disruptionBlocked(fault); err != nil {
 			t.Errorf("no fault would be injected: %v", err)
 		}
 	}

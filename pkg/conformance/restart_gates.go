@@ -61,7 +61,7 @@ func (s *session) restartBlocked(next registered) error {
 			}
 		}
 	}
-	// Without an unsealer, these checks always fail, and unattended decides.
+	// Without an unsealer, these checks always fail, and lacksUnsealer decides.
 	automatic := s.traits.Unsealing != target.UnsealManual && s.traits.Unsealing != target.UnsealUnverified && !s.opts.Unseal
 	for _, id := range GateUnsealer.checks() {
 		if result, _ := s.result(id); automatic && (result.Status == report.Failed || result.Status == report.Inconclusive) {

@@ -54,7 +54,7 @@ func TestRestartGates(t *testing.T) {
 		var blocked []string
 		for _, next := range disruptiveChecks() {
 			var by report.BlockedError
-			if err := s.heldBack(next); errors.As(err, &by) && by.By == c.failed && by.NotRun {
+			if err := s.disruptionBlocked(next); errors.As(err, &by) && by.By == c.failed && by.NotRun {
 				blocked = append(blocked, next.check.ID)
 			} else if err != nil {
 				t.Errorf("%+v, %s: %v", c, next.check.ID, err)
@@ -71,7 +71,7 @@ func TestRestartGatesLetTheRunUnsealPods(t *testing.T) {
 	s := newTestSession(t)
 	s.traits.Unsealing, s.opts.Unseal = target.UnsealManual, true
 	s.store(report.Check{ID: unsealCheck, Status: report.Failed})
-	if err := s.heldBack(rehearsal(restartCheck)); err != nil {
+	if err := s.disruptionBlocked(rehearsal(restartCheck)); err != nil {
 		t.Error(err)
 	}
 }
@@ -82,7 +82,7 @@ func TestRestartGatesRunIfNotSelected(t *testing.T) {
 		withGates(t, func(ginkgo.SpecContext, *Case) error { calls++; return finding }, "OPS-18")
 		s := newTestSession(t)
 		for _, next := range disruptiveChecks()[2:] {
-			if err := s.heldBack(next); (err != nil) != (finding != nil) {
+			if err := s.disruptionBlocked(next); (err != nil) != (finding != nil) {
 				t.Errorf("%s with finding %v: got %v", next.check.ID, finding, err)
 			}
 		}
@@ -100,7 +100,7 @@ func TestDevServerIsBlockedByItsStorage(t *testing.T) {
 		s := newTestSession(t)
 		s.traits = target.Traits{Storage: storage, Unsealing: target.UnsealManual}
 		var blocked report.BlockedError
-		if err := s.heldBack(fault); !errors.As(err, &blocked) || blocked.By != want || !blocked.NotRun {
+		if err := s.disruptionBlocked(fault); !errors.As(err, &blocked) || blocked.By != want || !blocked.NotRun {
 			t.Errorf("storage %s: got %v, want it blocked by %s", storage, err, want)
 		}
 	}
@@ -138,7 +138,7 @@ func TestRestartGatesRequireEvidence(t *testing.T) {
 			}
 			var blocked []string
 			for _, next := range disruptiveChecks() {
-				if by := (report.BlockedError{}); errors.As(s.heldBack(next), &by) && by.By == c.gate && by.NotRun {
+				if by := (report.BlockedError{}); errors.As(s.disruptionBlocked(next), &by) && by.By == c.gate && by.NotRun {
 					blocked = append(blocked, next.check.ID)
 				}
 			}

@@ -105,7 +105,7 @@ func (u *suite) run(ctx context.Context, opts Options) {
 func (u *suite) runSpecs(config types.SuiteConfig, reporter types.ReporterConfig) {
 	defer func() {
 		if p := recover(); p != nil && u.session != nil {
-			u.session.breakDown(fmt.Sprintf("the suite panicked: %v", p))
+			u.session.recordInfraFailure(fmt.Sprintf("the suite panicked: %v", p))
 		} else if p != nil {
 			panic(p)
 		}
@@ -125,7 +125,7 @@ func Main(m *testing.M) int {
 // exitCode combines the tests' exit code with the verdict.
 func exitCode(code int, verdict report.Verdict, set *flag.FlagSet) int {
 	switch {
-	case verdict == "" && code == 0 && asked(set) && !withoutChecks() && set.Lookup("list").Value.String() != "true" && set.Lookup("dry-run").Value.String() != "true":
+	case verdict == "" && code == 0 && runRequested(set) && !withoutChecks() && set.Lookup("list").Value.String() != "true" && set.Lookup("dry-run").Value.String() != "true":
 		slog.Error("vaultproof flags were given, but no check ran: remove the go test flags -run and -skip, which select tests, and select checks with --run-checks")
 		return report.ExitCode(report.Infrastructure)
 	case verdict == "", report.ExitCode(verdict) == 0 && code != 0:

@@ -29,7 +29,7 @@ func (s *session) runInSpec(ctx ginkgo.SpecContext, c registered, undo *cleanUps
 	if ctx.Err() != nil || s.parallel.await(ctx, c) {
 		return
 	}
-	ctx, cancel := withSpecTimeout(ctx, c.most())
+	ctx, cancel := withSpecTimeout(ctx, c.specTimeout())
 	defer cancel()
 	if c.afterLoad() {
 		s.beginToStopTraffic(ctx)
@@ -57,7 +57,7 @@ func (s *session) runUnrecorded(c registered) (result report.Check) {
 
 // runDetached runs a check outside of its spec. done receives the result before the cleanup, which may hang.
 func (s *session) runDetached(ctx context.Context, c registered, done func(report.Check)) {
-	spec, cancel := withSpecTimeout(parallelSpec{ctx}, c.most())
+	spec, cancel := withSpecTimeout(parallelSpec{ctx}, c.specTimeout())
 	defer cancel()
 	undo := &cleanUps{ctx: context.WithoutCancel(ctx)}
 	defer undo.run()
@@ -120,7 +120,7 @@ func (s *session) evaluate(ctx ginkgo.SpecContext, c registered, r *Case) report
 		} else if inapplicable != "" {
 			return r.Skip("%s", inapplicable)
 		}
-		if err := s.heldBack(c); err != nil {
+		if err := s.disruptionBlocked(c); err != nil {
 			return err
 		}
 		s.startMonitors(ctx, c)
@@ -139,7 +139,7 @@ func (s *session) evaluate(ctx ginkgo.SpecContext, c registered, r *Case) report
 		}
 		clients = s.guardClients(ctx, c, r)
 		if c.kind == Chaos || c.mayDisrupt() {
-			ctx, end = withSpecTimeout(ctx, c.check.life())
+			ctx, end = withSpecTimeout(ctx, c.check.checkTimeout())
 		}
 		return s.skipIfUnsupported(c.check.ID, c.body(ctx, r))
 	})
@@ -167,9 +167,9 @@ func (s *session) evaluate(ctx ginkgo.SpecContext, c registered, r *Case) report
 			if r.provenFailure() == nil {
 				result.Status, result.Findings = report.Inconclusive, nil
 			}
-			s.breakDown(fmt.Sprintf("during %s: %v", c.check.ID, apiErr))
+			s.recordInfraFailure(fmt.Sprintf("during %s: %v", c.check.ID, apiErr))
 		} else {
-			result.Reason = dated(context.WithoutCancel(ctx), s.target, c.check.Manner, result)
+			result.Reason = withChangeTimes(context.WithoutCancel(ctx), s.target, c.check.Manner, result)
 			if !failed {
 				result.Advice = new(clientsAdvice)
 			}

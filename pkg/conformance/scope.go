@@ -87,14 +87,14 @@ func (s *session) withheld(c registered) string {
 	return "profile " + s.opts.Profile + " does not disrupt a Vault " + kind + ": use --profile failover to test its failover"
 }
 
-// unattended reports whether a check must not run because nothing would unseal a restarted pod.
-func (s *session) unattended(c registered) bool {
+// lacksUnsealer reports whether a check must not run because nothing would unseal a restarted pod.
+func (s *session) lacksUnsealer(c registered) bool {
 	none := s.traits.Unsealing == target.UnsealManual || s.traits.Unsealing == target.UnsealUnverified
 	return none && !s.opts.Unseal && c.needsUnsealer()
 }
 
-// whyUnattended returns why a restarted pod would not recover, and the check that reports it.
-func (s *session) whyUnattended() (check, reason string) {
+// whyNoUnsealer returns why a restarted pod would not recover, and the check that reports it.
+func (s *session) whyNoUnsealer() (check, reason string) {
 	if s.traits.DataInMemory() {
 		return cmp.Or(GatePersistence.checks()...), "Vault keeps its data in memory: use persistent storage"
 	}

@@ -21,12 +21,12 @@ func TestAnInferredUnsealerIsConfirmedBeforeAnyFault(t *testing.T) {
 	s := &session{failover: true, traits: target.Traits{Replicas: 3, Unsealing: target.UnsealInferred}, results: map[string]report.Check{}}
 	for _, status := range []report.Status{"", report.Skipped} {
 		s.results[restartCheck] = report.Check{Status: status}
-		if err := s.heldBack(aFault()); err == nil || !strings.Contains(err.Error(), restartCheck) {
+		if err := s.disruptionBlocked(aFault()); err == nil || !strings.Contains(err.Error(), restartCheck) {
 			t.Errorf("with %s %q: %v, want the fault held back", restartCheck, status, err)
 		}
 	}
 	s.results[restartCheck] = report.Check{Status: report.Passed}
-	if err := s.heldBack(aFault()); err != nil {
+	if err := s.disruptionBlocked(aFault()); err != nil {
 		t.Errorf("after a standby came back: %v", err)
 	}
 }
@@ -35,11 +35,11 @@ func TestManualUnsealBlocksEveryRestart(t *testing.T) {
 	withGates(t, nil, unsealCheck)
 	s := &session{failover: true, onKind: true, traits: target.Traits{Replicas: 1, Unsealing: target.UnsealManual}}
 	var blocked report.BlockedError
-	if err := s.heldBack(aFault()); !errors.As(err, &blocked) || blocked.By != unsealCheck || !blocked.NotRun {
+	if err := s.disruptionBlocked(aFault()); !errors.As(err, &blocked) || blocked.By != unsealCheck || !blocked.NotRun {
 		t.Errorf("got %v, want the fault blocked by %s", err, unsealCheck)
 	}
-	if s.opts.Unseal = true; s.heldBack(aFault()) != nil {
-		t.Errorf("with -unseal: %v", s.heldBack(aFault()))
+	if s.opts.Unseal = true; s.disruptionBlocked(aFault()) != nil {
+		t.Errorf("with -unseal: %v", s.disruptionBlocked(aFault()))
 	}
 }
 
@@ -77,7 +77,7 @@ func TestAPassWithoutABudgetDoesNotClaimItsTitle(t *testing.T) {
 func TestTheTokenOfALoadWithoutTLSIsShortLived(t *testing.T) {
 	withCatalogue(t, aFault().check)
 	s := &session{failover: true, selected: []string{"RES-01"}, traits: target.Traits{Plaintext: true}}
-	if life := s.loadLife(); life <= 0 || life > time.Hour {
-		t.Errorf("the load may run for %s", life)
+	if lifetime := s.loadLifetime(); lifetime <= 0 || lifetime > time.Hour {
+		t.Errorf("the load may run for %s", lifetime)
 	}
 }

@@ -34,21 +34,21 @@ const TimelineFile = "timeline.ndjson"
 
 // session is one run of the suite.
 type session struct {
-	opts               Options
-	seed               int64
-	runID, dir         string
-	started            time.Time
-	required, selected []string
-	globs              []string // of the profile
-	accepted           []report.Acceptance
-	signer             dsse.Signer // signs the evidence; nil if it is unsigned
-	budgets, promised  Budgets
-	routing            time.Duration    // see Case.RoutingDelay
-	ownBudgets         Budgets          // from the budgets file
-	builtIn            Budgets          // before they are extended for this Vault and cluster
-	longer             []string         // the budgets from the file that exceed the built-in ones
-	baseline           *report.Report   // nil without a baseline
-	earlier            []*report.Report // the earlier runs of this profile, oldest first
+	opts                 Options
+	seed                 int64
+	runID, dir           string
+	started              time.Time
+	required, selected   []string
+	globs                []string // of the profile
+	accepted             []report.Acceptance
+	signer               dsse.Signer // signs the evidence; nil if it is unsigned
+	budgets, baseBudgets Budgets
+	routing              time.Duration    // see Case.RoutingDelay
+	ownBudgets           Budgets          // from the budgets file
+	builtIn              Budgets          // before they are extended for this Vault and cluster
+	longer               []string         // the budgets from the file that exceed the built-in ones
+	baseline             *report.Report   // nil without a baseline
+	earlier              []*report.Report // the earlier runs of this profile, oldest first
 
 	log     *timeline.Log
 	journal *fault.Journal
@@ -97,17 +97,17 @@ type session struct {
 	monitors  monitorSet
 	collector diagnose.Collector
 
-	mu          sync.Mutex
-	results     map[string]report.Check
-	injected    []report.Fault
-	capacity    *report.Capacity // nil until the load has been measured
-	gaps        []string         // what this run cannot verify about the target
-	remarks     []string         // notes on how the run was evaluated
-	conditions  []string         // conditions that qualify the verdict
-	gaveUp      []string         // checks that turned out to need Chaos Mesh
-	broken      []string
-	interrupted string
-	secrets     []leak.Needle // redacted from every file of the run
+	mu              sync.Mutex
+	results         map[string]report.Check
+	injected        []report.Fault
+	capacity        *report.Capacity // nil until the load has been measured
+	gaps            []string         // what this run cannot verify about the target
+	remarks         []string         // notes on how the run was evaluated
+	conditions      []string         // conditions that qualify the verdict
+	neededChaosMesh []string         // checks that turned out to need Chaos Mesh
+	broken          []string
+	interrupted     string
+	secrets         []leak.Needle // redacted from every file of the run
 }
 
 // newSession validates the options and creates the run's directory, so that any later failure can be recorded.
@@ -210,9 +210,9 @@ func runID(now time.Time) string {
 	return now.UTC().Format("20060102t150405") + "-" + hex.EncodeToString(tail[:])
 }
 
-// learnSecrets reads the secrets to search for and to redact from the run's files. Those that are unavailable are only
+// readSecrets reads the secrets to search for and to redact from the run's files. Those that are unavailable are only
 // recognized by pattern.
-func (s *session) learnSecrets(ctx context.Context) {
+func (s *session) readSecrets(ctx context.Context) {
 	needles, err := s.target.Needles(ctx)
 	if err != nil {
 		slog.Warn("cannot read all of Vault's keys and tokens, so some are only redacted by pattern", "reason", err.Error())
@@ -304,8 +304,8 @@ func (s *session) remark(sentence string) {
 	}
 }
 
-// breakDown records a failure of the cluster or the tooling, which takes precedence over all check results.
-func (s *session) breakDown(what string) {
+// recordInfraFailure records a failure of the cluster or the tooling, which takes precedence over all check results.
+func (s *session) recordInfraFailure(what string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !slices.Contains(s.broken, what) {

@@ -16,7 +16,7 @@ import (
 // find discovers the target and verifies the RBAC permissions that a run needs. With readOnly it creates nothing.
 func (s *session) find(ctx context.Context, readOnly bool) error {
 	config, err := s.opts.restConfig()
-	s.about = s.opts.sought(config)
+	s.about = s.opts.requestedTarget(config)
 	if err != nil {
 		return err
 	}
@@ -78,9 +78,9 @@ func (s *session) setUp(ctx context.Context) error {
 		}
 	}
 	waitForRecovery(ctx, recovered, s.target)
-	s.learnSecrets(ctx)
+	s.readSecrets(ctx)
 	s.recordMetrics(ctx)
-	if err := s.learn(ctx); err != nil {
+	if err := s.inspectTarget(ctx); err != nil {
 		return err
 	}
 	if err := s.checkToken(ctx); err != nil {
@@ -102,8 +102,8 @@ func (s *session) setUp(ctx context.Context) error {
 	return s.arrangeUnsealing(ctx)
 }
 
-// learn collects the information that determines which checks run, and how. It only reads.
-func (s *session) learn(ctx context.Context) (err error) {
+// inspectTarget collects the information that determines which checks run, and how. It only reads.
+func (s *session) inspectTarget(ctx context.Context) (err error) {
 	s.about, err = describe(ctx, s.target)
 	if err != nil {
 		return fmt.Errorf("describing the target: %w", err)
@@ -111,7 +111,7 @@ func (s *session) learn(ctx context.Context) (err error) {
 	if err := s.detectCapabilities(ctx); err != nil {
 		return fmt.Errorf("detecting which faults the cluster supports: %w", err)
 	}
-	if err := s.learnTraits(ctx); err != nil {
+	if err := s.detectTraits(ctx); err != nil {
 		return err
 	}
 	if s.opts.ViaIngress {
@@ -132,8 +132,8 @@ func (s *session) checkToken(ctx context.Context) error {
 	return nil
 }
 
-// learnTraits detects the target's traits, and adapts the checks and budgets to them.
-func (s *session) learnTraits(ctx context.Context) (err error) {
+// detectTraits detects the target's traits, and adapts the checks and budgets to them.
+func (s *session) detectTraits(ctx context.Context) (err error) {
 	s.traits, err = TraitsOf(ctx, s.target)
 	if err != nil {
 		return fmt.Errorf("detecting Vault's configuration: %w", err)
@@ -146,7 +146,7 @@ func (s *session) learnTraits(ctx context.Context) (err error) {
 	if s.traits.Entrance { // the search for the traits is wider than the target's
 		delete(s.about.Unseen, "ingress")
 	}
-	if err := s.narrow(Checks()); err != nil {
+	if err := s.dropInapplicable(Checks()); err != nil {
 		return err
 	}
 	s.fitBudgets()
@@ -163,8 +163,8 @@ func (s *session) fitBudgets() {
 		s.remarks = append(s.remarks, s.budgets.waitForUnsealer(s.traits))
 	}
 	var remark string
-	s.builtIn, s.promised = s.budgets, s.budgets.with(s.ownBudgets)
-	s.budgets, s.longer, remark = s.builtIn.held(s.ownBudgets, s.traits, 0, s.asked(Checks()))
+	s.builtIn, s.baseBudgets = s.budgets, s.budgets.with(s.ownBudgets)
+	s.budgets, s.longer, remark = s.builtIn.held(s.ownBudgets, s.traits, 0, s.applicableIDs(Checks()))
 	if remark != "" {
 		s.remarks = append(s.remarks, remark)
 	}

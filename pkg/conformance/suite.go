@@ -86,7 +86,7 @@ func (u *suite) prepare(ctx context.Context) {
 	}
 	err = cmp.Or(err, ctx.Err())
 	if err != nil {
-		s.breakDown(err.Error())
+		s.recordInfraFailure(err.Error())
 	}
 	u.ready = err == nil
 	u.deadline = time.Now().Add(timeFor(u.limit.Deadline()))

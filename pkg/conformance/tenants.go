@@ -23,18 +23,18 @@ func (s *session) tenantsFor(ctx context.Context, c registered) {
 	s.setTenantsPaused(ctx, (c.kind == Chaos || c.check.Last) && c.check.Area != tenancyArea)
 }
 
-func (s *session) setTenantsPaused(ctx context.Context, rest bool) {
+func (s *session) setTenantsPaused(ctx context.Context, pause bool) {
 	sleeper := s.opts.Tenants.Sleeper
-	if sleeper == nil || rest == s.tenantsPaused {
+	if sleeper == nil || pause == s.tenantsPaused {
 		return
 	}
-	if rest {
+	if pause {
 		if err := sleeper.Rest(ctx); err != nil {
 			slog.Warn("cannot pause the tenant cluster, so it keeps running during fault injection", "reason", err.Error())
 			return
 		}
 	} else if err := sleeper.Wake(ctx); err != nil {
-		s.breakDown(fmt.Sprintf("cannot resume the paused tenant cluster: %v", err))
+		s.recordInfraFailure(fmt.Sprintf("cannot resume the paused tenant cluster: %v", err))
 	}
-	s.tenantsPaused = rest
+	s.tenantsPaused = pause
 }

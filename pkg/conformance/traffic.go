@@ -45,9 +45,9 @@ type Traffic struct {
 	dir     string
 	run     *session
 
-	share   int  // the machine sustains one in this many operations; 0 until that is known
-	reduced int  // the last argument of ReduceRate
-	drained bool // the last operations are in the timeline
+	loadDivisor int  // the machine sustains one in this many operations; 0 until that is known
+	reduced     int  // the last argument of ReduceRate
+	drained     bool // the last operations are in the timeline
 }
 
 // startTraffic starts the load on the first call. Checks share the load, so that each fault affects clients that were
@@ -61,7 +61,7 @@ func (s *session) startTraffic(ctx context.Context, r *Case) (*Traffic, error) {
 }
 
 func (s *session) newTraffic(ctx context.Context) (_ *Traffic, err error) {
-	access, err := provision.Load(ctx, s.target, s.loadLife())
+	access, err := provision.Load(ctx, s.target, s.loadLifetime())
 	if err != nil {
 		return nil, err
 	}
@@ -90,7 +90,7 @@ func (s *session) newTraffic(ctx context.Context) (_ *Traffic, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("starting the load: %w", err)
 	}
-	if err := t.setShare(ctx, maxLoadDivisor); err != nil { // until fit has measured the machine
+	if err := t.setLoadDivisor(ctx, maxLoadDivisor); err != nil { // until fit has measured the machine
 		return nil, fmt.Errorf("starting the load: %w", err)
 	}
 	if err := t.compareMachines(ctx, cmp.Or(load.Namespace, probe.DefaultNamespace)); err != nil {
@@ -143,7 +143,7 @@ func (t *Traffic) RateDuring(span probe.Span) float64 { return t.prober.RateDuri
 // that generates so much load of its own that a small machine cannot sustain both.
 func (t *Traffic) ReduceRate(ctx context.Context, n int) error {
 	t.reduced = n
-	return t.prober.Thin(ctx, n*max(1, t.share))
+	return t.prober.Thin(ctx, n*max(1, t.loadDivisor))
 }
 
 // ResetDefaultClient gives the client with vault/api's default transport new connections, so that a trial does not

@@ -42,13 +42,13 @@ func TestWalkFlag(t *testing.T) {
 
 // Once the token expires, Vault rejects every operation of the load, which looks like an outage.
 func TestTheTokenOfTheLoadOutlivesTheRun(t *testing.T) {
-	life := provision.TokenLife(longestRun)
+	lifetime := provision.TokenLife(longestRun)
 	for name, run := range map[string]time.Duration{
 		"no deadline": timeFor(time.Time{}, false),
 		"a day":       timeFor(time.Now().Add(24*time.Hour), true),
 	} {
-		if run < 11*time.Hour || run+finishTimeout >= life {
-			t.Errorf("given %s, a run may take %s, and the token of its load lives for %s", name, run, life)
+		if run < 11*time.Hour || run+finishTimeout >= lifetime {
+			t.Errorf("given %s, a run may take %s, and the token of its load lives for %s", name, run, lifetime)
 		}
 	}
 }

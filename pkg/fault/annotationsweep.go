@@ -31,7 +31,7 @@ func ofRun(_ context.Context, mark string) bool { return strings.HasPrefix(mark,
 // deadMark reports whether a dead run set the annotation. An open journal entry is not enough: it may have been undone
 // from another machine, and a live run may have made the same change since.
 func (r *recovery) deadMark(ctx context.Context, mark string) bool {
-	return ofRun(ctx, mark) && !r.spares(ctx, strings.TrimPrefix(mark, reason("")))
+	return ofRun(ctx, mark) && !r.keepsObjectsOf(ctx, strings.TrimPrefix(mark, reason("")))
 }
 
 func (r *recovery) sweepCordons(ctx context.Context) error {
@@ -66,7 +66,7 @@ func (r *recovery) sweepRoles(ctx context.Context) error {
 		return listError("Roles", err)
 	}
 	for _, role := range roles.Items {
-		if _, marked := role.Annotations[rulesAnnotation]; !marked || r.spares(ctx, role.Annotations[runLabel]) {
+		if _, marked := role.Annotations[rulesAnnotation]; !marked || r.keepsObjectsOf(ctx, role.Annotations[runLabel]) {
 			continue
 		}
 		ref := Ref{Kind: KindRole, Namespace: role.Namespace, Name: role.Name}

@@ -134,7 +134,7 @@ func (o *chaosObject) settle(ctx context.Context) error {
 			return false, nil // retry until the deadline
 		}
 		inner, ok := o.object.(v1alpha1.InnerObject)
-		return ok && inForce(inner.GetStatus()), nil
+		return ok && inEffect(inner.GetStatus()), nil
 	})
 	if err != nil {
 		return fmt.Errorf("waiting for Chaos Mesh to apply %s: %w%s", o.ref, err, o.diagnostics(ctx))
@@ -142,8 +142,8 @@ func (o *chaosObject) settle(ctx context.Context) error {
 	return nil
 }
 
-// inForce reports whether a chaos object has the condition AllInjected.
-func inForce(status *v1alpha1.ChaosStatus) bool {
+// inEffect reports whether a chaos object has the condition AllInjected.
+func inEffect(status *v1alpha1.ChaosStatus) bool {
 	return slices.ContainsFunc(status.Conditions, func(c v1alpha1.ChaosCondition) bool {
 		return c.Type == v1alpha1.ConditionAllInjected && c.Status == corev1.ConditionTrue
 	})

@@ -67,7 +67,7 @@ func TestInForce(t *testing.T) {
 	status := func(s corev1.ConditionStatus) *v1alpha1.ChaosStatus {
 		return &v1alpha1.ChaosStatus{Conditions: []v1alpha1.ChaosCondition{{Type: v1alpha1.ConditionAllInjected, Status: s}}}
 	}
-	if !inForce(status(corev1.ConditionTrue)) || inForce(status(corev1.ConditionFalse)) || inForce(&v1alpha1.ChaosStatus{}) {
+	if !inEffect(status(corev1.ConditionTrue)) || inEffect(status(corev1.ConditionFalse)) || inEffect(&v1alpha1.ChaosStatus{}) {
 		t.Error("inForce does not match the AllInjected condition")
 	}
 }

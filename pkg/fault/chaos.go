@@ -100,9 +100,9 @@ func (e *Env) deleteAndWait(ctx context.Context, object ctrl.Object, ref Ref) (s
 		}
 		return apierrors.IsNotFound(last), nil // retry other errors until the deadline
 	}
-	patient, cancel := context.WithTimeout(ctx, stripAfter)
+	limited, cancel := context.WithTimeout(ctx, stripAfter)
 	defer cancel()
-	if wait.PollUntilContextCancel(patient, pollEvery, true, gone) == nil {
+	if wait.PollUntilContextCancel(limited, pollEvery, true, gone) == nil {
 		return false, nil
 	}
 	if err := ctx.Err(); err != nil {

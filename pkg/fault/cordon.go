@@ -17,7 +17,7 @@ import (
 // KindCordon is the journal kind of a node that was cordoned.
 const KindCordon = "Cordon"
 
-var _ = undoneBy(KindCordon, func(ctx context.Context, r *recovery, ref Ref) (bool, error) {
+var _ = registerUndo(KindCordon, func(ctx context.Context, r *recovery, ref Ref) (bool, error) {
 	return uncordon(ctx, r.client, ref, r.deadMark)
 })
 

@@ -16,7 +16,7 @@ import (
 // The namespace in its Ref is the secret's ID.
 const KindSecretVersion = "SecretVersion"
 
-var _ = undoneBy(KindSecretVersion, func(ctx context.Context, r *recovery, ref Ref) (bool, error) {
+var _ = registerUndo(KindSecretVersion, func(ctx context.Context, r *recovery, ref Ref) (bool, error) {
 	if r.means.Versions == nil {
 		return false, fmt.Errorf("%s was disabled in the key store, which is unreachable from here: enable version %s of secret %s", ref, ref.Name, ref.Namespace)
 	}

@@ -194,10 +194,10 @@ func (d *draining) Patience() time.Duration {
 // Witness waits until the node is unschedulable and none of the evicted pods exists. The API server removes a
 // gracefully deleted pod only after its kubelet has confirmed that the containers have stopped.
 func (d *draining) Witness(ctx context.Context) (Witness, error) {
-	return witnessPoll{diagnostics: func(context.Context) string { return d.output.String() }}.await(ctx, d.look)
+	return witnessPoll{diagnostics: func(context.Context) string { return d.output.String() }}.await(ctx, d.observe)
 }
 
-func (d *draining) look(ctx context.Context) (evidence string, drained bool, err error) {
+func (d *draining) observe(ctx context.Context) (evidence string, drained bool, err error) {
 	client := d.fault.Env.Client.CoreV1()
 	node, err := client.Nodes().Get(ctx, d.fault.Node, metav1.GetOptions{})
 	if err != nil {

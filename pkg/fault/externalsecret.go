@@ -14,7 +14,7 @@ import (
 // Its Ref.Detail is the API version.
 const KindExternalSecret = "ExternalSecret"
 
-var _ = undoneBy(KindExternalSecret, removeExternalSecret)
+var _ = registerUndo(KindExternalSecret, removeExternalSecret)
 
 // removeExternalSecret deletes the object only if it has vaultproof's label.
 func removeExternalSecret(ctx context.Context, r *recovery, ref Ref) (bool, error) {

@@ -23,7 +23,7 @@ import (
 // KindLabel is the journal kind of a changed pod label. Its name is POD/LABEL.
 const KindLabel = "Label"
 
-var _ = undoneBy(KindLabel, func(ctx context.Context, r *recovery, ref Ref) (bool, error) {
+var _ = registerUndo(KindLabel, func(ctx context.Context, r *recovery, ref Ref) (bool, error) {
 	return untamper(ctx, r.client, ref)
 })
 

@@ -19,8 +19,8 @@ import (
 const (
 	// claimName is the name of the Lease. There is one per namespace, so only one run tests a Vault at a time.
 	claimName = "vaultproof-run"
-	// claimLife is how long a Lease may go without renewal before its run counts as dead. The next run waits that long.
-	claimLife = 15 * time.Second
+	// claimTTL is how long a Lease may go without renewal before its run counts as dead. The next run waits that long.
+	claimTTL = 15 * time.Second
 	// claimEvery is the renewal interval.
 	claimEvery = 5 * time.Second
 )
@@ -75,7 +75,7 @@ func (e *Env) createClaim(ctx context.Context) (*coordinationv1.Lease, error) {
 	if err != nil {
 		host = "an unknown host"
 	}
-	holder, now, seconds := e.RunID+" on "+host, metav1.NowMicro(), int32(claimLife/time.Second)
+	holder, now, seconds := e.RunID+" on "+host, metav1.NowMicro(), int32(claimTTL/time.Second)
 	return e.Client.CoordinationV1().Leases(e.Namespace).Create(ctx, &coordinationv1.Lease{
 		ObjectMeta: metav1.ObjectMeta{Name: claimName, Namespace: e.Namespace, Labels: e.labels()},
 		Spec:       coordinationv1.LeaseSpec{HolderIdentity: &holder, LeaseDurationSeconds: &seconds, AcquireTime: &now, RenewTime: &now},
@@ -170,7 +170,7 @@ func (c *Claim) Release(ctx context.Context) error {
 		return errLapsed
 	}
 	if err != nil {
-		slog.Warn("cannot delete the run's Lease: the next run must wait until it expires", "seconds", claimLife.Seconds(), "why", err.Error())
+		slog.Warn("cannot delete the run's Lease: the next run must wait until it expires", "seconds", claimTTL.Seconds(), "why", err.Error())
 	}
 	return nil
 }

@@ -107,7 +107,7 @@ func TestAKilledRunIsNotAlive(t *testing.T) {
 		if _, err := client.CoordinationV1().Leases("vault").Update(t.Context(), lease, metav1.UpdateOptions{}); err != nil {
 			t.Fatal(err)
 		}
-		for _, want := range []time.Duration{claimLife, 0} { // the second call uses the cached result
+		for _, want := range []time.Duration{claimTTL, 0} { // the second call uses the cached result
 			began := time.Now()
 			if run, err := Alive(t.Context(), client); run != "" || err != nil {
 				t.Errorf("%q is alive (%v), want none", run, err)

@@ -14,9 +14,9 @@ import (
 	"k8s.io/client-go/kubernetes"
 )
 
-// silent maps the UID of each Lease that this process saw expire to its last renewal time. The process does not wait
+// expiredLeases maps the UID of each Lease that this process saw expire to its last renewal time. The process does not wait
 // for that Lease again unless it is renewed.
-var silent sync.Map
+var expiredLeases sync.Map
 
 // runs determines from their claims which runs are alive. A run claims its Vault before it creates anything, so the
 // result is correct for the owner of any object that already exists.
@@ -59,7 +59,7 @@ func (r *runs) claims(ctx context.Context) ([]coordinationv1.Lease, error) {
 
 // watch polls all claims until each has been renewed or has expired. It depends only on the local clock.
 func (r *runs) watch(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, 4*claimLife)
+	ctx, cancel := context.WithTimeout(ctx, 4*claimTTL)
 	defer cancel()
 	if r.known == nil {
 		r.known = map[string]time.Time{}
@@ -74,16 +74,16 @@ func (r *runs) watch(ctx context.Context) error {
 		if _, known := r.known[run]; known {
 			continue
 		}
-		if last, died := silent.Load(lease.UID); died && renewed.Equal(last.(time.Time)) {
+		if last, died := expiredLeases.Load(lease.UID); died && renewed.Equal(last.(time.Time)) {
 			r.known[run] = time.Time{}
 			continue
 		}
-		open[run] = &leaseWatch{timeout: claimLife, renewed: renewed, since: time.Now()}
+		open[run] = &leaseWatch{timeout: claimTTL, renewed: renewed, since: time.Now()}
 	}
 	if len(open) == 0 {
 		return nil
 	}
-	slog.Info("waiting for other runs to renew their Leases", "runs", len(open), "at most", claimLife.String())
+	slog.Info("waiting for other runs to renew their Leases", "runs", len(open), "at most", claimTTL.String())
 	err = wait.PollUntilContextCancel(ctx, pollEvery, false, func(ctx context.Context) (bool, error) {
 		claims, err := r.claims(ctx)
 		if err != nil {
@@ -101,12 +101,12 @@ func (r *runs) watch(ctx context.Context) error {
 			case lease == nil: // it has just ended
 				r.known[run] = time.Time{}
 			case !renewedAt(lease).Equal(w.renewed):
-				r.known[run] = renewedAt(lease).Add(claimLife)
+				r.known[run] = renewedAt(lease).Add(claimTTL)
 				slog.Info("another run is in progress: keeping its objects", "run", holderOf(lease), "namespace", lease.Namespace)
 			case w.missed(w.renewed, time.Now()):
 				r.known[run] = time.Time{}
 				if lease.UID != "" { // an API server always sets one
-					silent.Store(lease.UID, w.renewed)
+					expiredLeases.Store(lease.UID, w.renewed)
 				}
 			default:
 				continue
@@ -188,8 +188,8 @@ func (r *recovery) anyAlive(ctx context.Context) bool {
 	return err != nil
 }
 
-// spares reports whether a run's objects must be kept, because it is alive or its state cannot be determined.
-func (r *recovery) spares(ctx context.Context, run string) bool {
+// keepsObjectsOf reports whether a run's objects must be kept, because it is alive or its state cannot be determined.
+func (r *recovery) keepsObjectsOf(ctx context.Context, run string) bool {
 	if r.runs == nil {
 		return false
 	}
@@ -205,7 +205,7 @@ func (r *recovery) sweepClaims(ctx context.Context) error {
 		return err
 	}
 	for _, lease := range claims {
-		if r.spares(ctx, lease.Labels[runLabel]) {
+		if r.keepsObjectsOf(ctx, lease.Labels[runLabel]) {
 			continue
 		}
 		err := dropClaim(ctx, r.client, &lease)

@@ -28,7 +28,7 @@ const (
 	loginRoleTimeout = 45 * time.Second
 )
 
-var _ = undoneBy(KindLoginRole, removeLoginRole)
+var _ = registerUndo(KindLoginRole, removeLoginRole)
 
 // loginRoleDetail is the Ref.Detail of a login role: where it is, and how to find Vault and its token.
 type loginRoleDetail struct {

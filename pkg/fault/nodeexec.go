@@ -126,8 +126,8 @@ func (p place) run(ctx context.Context, script string, args ...string) (string, 
 
 // later runs a script on the node after a delay, in the background. It returns the process group for cancelScript.
 func (p place) later(ctx context.Context, after time.Duration, script string, args ...string) (string, error) {
-	asked := []string{strconv.Itoa(int(after.Seconds())), processesOf + script, "sh"}
-	group, err := p.env.onNode(ctx, p.node, laterScript, append(asked, p.arguments(args...)...)...)
+	timerArgs := []string{strconv.Itoa(int(after.Seconds())), processesOf + script, "sh"}
+	group, err := p.env.onNode(ctx, p.node, laterScript, append(timerArgs, p.arguments(args...)...)...)
 	return strings.TrimSpace(group), err
 }
 

@@ -18,7 +18,7 @@ import (
 // KindNode is the journal kind of a node that was powered off.
 const KindNode = "Node"
 
-var _ = undoneBy(KindNode, turnOn)
+var _ = registerUndo(KindNode, turnOn)
 
 // leaseNamespace contains one Lease per node, which its kubelet renews.
 const leaseNamespace = "kube-node-lease"

@@ -20,8 +20,8 @@ import (
 // KindRole is the journal kind of a Role whose rules were restricted.
 const KindRole = "Role"
 
-var _ = undoneBy(KindRole, func(ctx context.Context, r *recovery, ref Ref) (bool, error) {
-	return restoreRole(ctx, r.client, ref, func(ctx context.Context, run string) bool { return !r.spares(ctx, run) })
+var _ = registerUndo(KindRole, func(ctx context.Context, r *recovery, ref Ref) (bool, error) {
+	return restoreRole(ctx, r.client, ref, func(ctx context.Context, run string) bool { return !r.keepsObjectsOf(ctx, run) })
 })
 
 // rulesAnnotation stores the original rules of a restricted Role. A second annotation, with the key runLabel, names

@@ -14,7 +14,7 @@ import (
 // POD/CONTAINER.
 const KindStoppedProcess = "StoppedProcess"
 
-var _ = undoneBy(KindStoppedProcess, released(continueScript))
+var _ = registerUndo(KindStoppedProcess, released(continueScript))
 
 const (
 	// stopScript sends SIGSTOP to all processes of the container, and prints their IDs as seen inside it. Some of them

@@ -108,16 +108,16 @@ func (q *quorumLost) Witness(ctx context.Context) (Witness, error) {
 		if len(now) < len(q.victims) {
 			return "", false, failed
 		}
-		maps.Copy(parted, partedPairs(q.fault.Pods, first, now))
+		maps.Copy(parted, partitionedPairs(q.fault.Pods, first, now))
 		return fmt.Sprintf("packets are dropped between %d of %d pairs of the pods %s (%s)", len(parted), pairs, q.fault.Target(),
 			strings.Join(slices.Sorted(maps.Keys(parted)), ", ")), len(parted) >= pairs, nil
 	})
 }
 
-// partedPairs returns the pairs of pods between which packets were dropped since the first reading. A partition's chain
+// partitionedPairs returns the pairs of pods between which packets were dropped since the first reading. A partition's chain
 // exists only in the pod that it isolates and in the later pods, so the first pod that has the chain is the isolated
 // one. Each later pod has its own counters for it.
-func partedPairs(pods []string, first, now map[string]map[string]uint64) map[string]bool {
+func partitionedPairs(pods []string, first, now map[string]map[string]uint64) map[string]bool {
 	pairs, cutOff := map[string]bool{}, map[string]string{} // by chain
 	for i, pod := range pods {
 		for rule := range now[pod] {

@@ -91,7 +91,7 @@ func TestPartitionedPairsAreDetectedFromCounters(t *testing.T) {
 			"vault-0": first["vault-0"], "vault-1": rules(map[string]uint64{"a": 2, "b": 7}), "vault-2": rules(map[string]uint64{"a": 1, "b": 1}),
 		}, []string{"vault-0 and vault-1", "vault-0 and vault-2", "vault-1 and vault-2"}},
 	} {
-		if got := slices.Sorted(maps.Keys(partedPairs(pods, first, c.now))); !slices.Equal(got, c.want) {
+		if got := slices.Sorted(maps.Keys(partitionedPairs(pods, first, c.now))); !slices.Equal(got, c.want) {
 			t.Errorf("%s: parted are %q, want %q", name, got, c.want)
 		}
 	}

@@ -177,7 +177,7 @@ func (r *recovery) journal(ctx context.Context, path string) (elsewhere bool, er
 	all := len(entries)
 	entries = slices.DeleteFunc(entries, func(e Entry) bool { return e.elsewhere(r.cluster) })
 	elsewhere = len(entries) < all
-	if len(entries) == 0 || r.spares(ctx, entries[0].Run) {
+	if len(entries) == 0 || r.keepsObjectsOf(ctx, entries[0].Run) {
 		return elsewhere, nil
 	}
 	faults := slices.DeleteFunc(slices.Clone(entries), func(e Entry) bool { return e.Ref.Kind == KindUnseal || e.Ref.Kind == KindLoginRole })
@@ -248,7 +248,7 @@ func (r *recovery) sweepChaos(ctx context.Context, kind string) error {
 		return fmt.Errorf("listing objects of kind %s: %w", kind, err)
 	}
 	for _, object := range list.GetItems() {
-		if r.spares(ctx, object.GetLabels()[runLabel]) {
+		if r.keepsObjectsOf(ctx, object.GetLabels()[runLabel]) {
 			continue
 		}
 		r.fail(r.undo(ctx, Ref{Kind: kind, Namespace: object.GetNamespace(), Name: object.GetName()}))
@@ -262,7 +262,7 @@ func (r *recovery) sweepPods(ctx context.Context) error {
 		return fmt.Errorf("listing pods of earlier runs: %w", err)
 	}
 	for _, p := range pods.Items {
-		if kube.Needed(p.Annotations) || r.spares(ctx, p.Labels[runLabel]) {
+		if kube.Needed(p.Annotations) || r.keepsObjectsOf(ctx, p.Labels[runLabel]) {
 			continue
 		}
 		err := r.client.CoreV1().Pods(p.Namespace).Delete(ctx, p.Name, metav1.DeleteOptions{})
@@ -302,7 +302,7 @@ func (r *recovery) sweepNamespaces(ctx context.Context, prefix string) error {
 		return fmt.Errorf("listing namespaces of earlier runs: %w", err)
 	}
 	for _, n := range list.Items {
-		if !strings.HasPrefix(n.Name, prefix) || r.spares(ctx, n.Labels[runLabel]) {
+		if !strings.HasPrefix(n.Name, prefix) || r.keepsObjectsOf(ctx, n.Labels[runLabel]) {
 			continue
 		}
 		var err error

@@ -59,7 +59,7 @@ func acrossFrom(r *v1alpha1.Record) bool { return r.SelectorKey == ".Target" }
 // replaceAffected replaces, one at a time, the pods with a fault that Chaos Mesh failed to undo. Partition rules last as
 // long as the pod's network namespace, and nothing in the cluster shows them.
 func (e *Env) replaceAffected(ctx context.Context, object ctrl.Object) (pods []string, err error) {
-	hit, across := affectedPods(object, selected), e.inForceAcross(ctx, object)
+	hit, across := affectedPods(object, selected), e.inEffectAcross(ctx, object)
 	if across { // Chaos Mesh may have undone only this side
 		hit = podsOf(object, selected)
 	}
@@ -70,12 +70,12 @@ func (e *Env) replaceAffected(ctx context.Context, object ctrl.Object) (pods []s
 		} else if err != nil {
 			return pods, fmt.Errorf("pod %s cannot be read: %w", key, err)
 		}
-		if !e.inForce(ctx, object, &pod) && !(across && predatesFault(object, &pod)) {
+		if !e.inEffect(ctx, object, &pod) && !(across && predatesFault(object, &pod)) {
 			continue
 		}
 		known, err := e.siblings(ctx, &pod)
 		if err == nil {
-			err = othersBack(object, &pod, known)
+			err = checkReplacementsReady(object, &pod, known)
 		}
 		if err == nil {
 			err = e.replacePod(ctx, &pod)
@@ -91,9 +91,9 @@ func (e *Env) replaceAffected(ctx context.Context, object ctrl.Object) (pods []s
 	return pods, nil
 }
 
-// othersBack refuses to replace a pod while an earlier replacement is not Ready. That one may have been replaced for
+// checkReplacementsReady refuses to replace a pod while an earlier replacement is not Ready. That one may have been replaced for
 // another object, because a quorum loss has one object per pod.
-func othersBack(object ctrl.Object, pod *corev1.Pod, siblings map[types.UID]corev1.Pod) error {
+func checkReplacementsReady(object ctrl.Object, pod *corev1.Pod, siblings map[types.UID]corev1.Pod) error {
 	for _, p := range siblings {
 		if p.UID != pod.UID && !predatesFault(object, &p) && !kube.HasCondition(&p, corev1.PodReady) {
 			return fmt.Errorf("not replacing another pod until %s/%s is Ready: unseal it if it is not unsealed automatically", p.Namespace, p.Name)
@@ -102,17 +102,17 @@ func othersBack(object ctrl.Object, pod *corev1.Pod, siblings map[types.UID]core
 	return nil
 }
 
-// inForceAcross reports whether a partition is still active in a pod on its other side.
-func (e *Env) inForceAcross(ctx context.Context, object ctrl.Object) bool {
+// inEffectAcross reports whether a partition is still active in a pod on its other side.
+func (e *Env) inEffectAcross(ctx context.Context, object ctrl.Object) bool {
 	return slices.ContainsFunc(affectedPods(object, acrossFrom), func(key ctrl.ObjectKey) bool {
 		var pod corev1.Pod
-		return e.Chaos.Get(ctx, key, &pod) == nil && e.inForce(ctx, object, &pod)
+		return e.Chaos.Get(ctx, key, &pod) == nil && e.inEffect(ctx, object, &pod)
 	})
 }
 
-// inForce reports whether a fault is active in a pod. If the node cannot confirm that, it assumes so for any pod that
+// inEffect reports whether a fault is active in a pod. If the node cannot confirm that, it assumes so for any pod that
 // existed when the fault began.
-func (e *Env) inForce(ctx context.Context, object ctrl.Object, pod *corev1.Pod) bool {
+func (e *Env) inEffect(ctx context.Context, object ctrl.Object, pod *corev1.Pod) bool {
 	cut, ok := object.(*v1alpha1.NetworkChaos)
 	running := slices.IndexFunc(pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool { return c.State.Running != nil })
 	if ok && cut.Spec.Action == v1alpha1.PartitionAction && running >= 0 {

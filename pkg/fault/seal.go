@@ -24,7 +24,7 @@ const HoldAnnotation = "vaultproof.dev/hold"
 // KindHold is the journal kind of a hold annotation that must be removed from a pod.
 const KindHold = "Hold"
 
-var _ = undoneBy(KindHold, func(ctx context.Context, r *recovery, ref Ref) (bool, error) {
+var _ = registerUndo(KindHold, func(ctx context.Context, r *recovery, ref Ref) (bool, error) {
 	return releaseHold(ctx, r.client, ref, r.deadMark)
 })
 

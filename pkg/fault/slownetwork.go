@@ -184,14 +184,14 @@ func (s *slowed) Witness(ctx context.Context) (Witness, error) {
 		}
 		now, err := s.fault.counted(ctx, where)
 		first = cmp.Or(first, now)
-		evidence, slow := heldBack(first, now, s.fault.scheduler())
+		evidence, slow := delayedPackets(first, now, s.fault.scheduler())
 		return evidence, slow, err
 	})
 }
 
-// heldBack reports whether a scheduler delayed packets between two readings. tbf counts the packets that it throttled,
+// delayedPackets reports whether a scheduler delayed packets between two readings. tbf counts the packets that it throttled,
 // and netem delays every packet.
-func heldBack(first, now scheduler, kind string) (evidence string, slow bool) {
+func delayedPackets(first, now scheduler, kind string) (evidence string, slow bool) {
 	if !first.there() || !now.there() {
 		return "there is no packet scheduler " + kind, false
 	}

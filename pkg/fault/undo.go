@@ -21,10 +21,10 @@ var errPostponed = errors.New("the cleanup is postponed")
 // undoers holds the undo of every kind that a journal may name.
 var undoers = map[string]undo{}
 
-// undoneBy registers the undo function of a journal kind. Call it in the file of the fault that uses the kind:
+// registerUndo registers the undo function of a journal kind. Call it in the file of the fault that uses the kind:
 //
-//	var _ = undoneBy(KindNode, turnOn)
-func undoneBy(kind string, by undo) struct{} {
+//	var _ = registerUndo(KindNode, turnOn)
+func registerUndo(kind string, by undo) struct{} {
 	if undoers[kind] != nil {
 		panic("duplicate undo function for journal kind " + kind)
 	}
@@ -35,21 +35,21 @@ func undoneBy(kind string, by undo) struct{} {
 // chaosKinds are the Chaos Mesh kinds that faults create and recovery looks for.
 var chaosKinds = map[string]*v1alpha1.ChaosKind{}
 
-// madeOf registers a Chaos Mesh kind that a fault creates. Recovery deletes such objects, which it finds through the
+// registerChaosKind registers a Chaos Mesh kind that a fault creates. Recovery deletes such objects, which it finds through the
 // journal or by their label.
-func madeOf(kind string) struct{} {
+func registerChaosKind(kind string) struct{} {
 	known := v1alpha1.AllKinds()[kind]
 	if known == nil {
 		panic("Chaos Mesh has no kind " + kind)
 	}
 	chaosKinds[kind] = known
-	return undoneBy(kind, removeChaos)
+	return registerUndo(kind, removeChaos)
 }
 
 // Most faults use one of these kinds.
 var (
-	_ = madeOf(v1alpha1.KindPodChaos)
-	_ = madeOf(v1alpha1.KindNetworkChaos)
+	_ = registerChaosKind(v1alpha1.KindPodChaos)
+	_ = registerChaosKind(v1alpha1.KindNetworkChaos)
 )
 
 // Journal kinds of objects that a run creates for itself. Recovery finds them by label, so that a name in
@@ -60,8 +60,8 @@ const (
 )
 
 var (
-	_ = undoneBy(KindPod, leaveToSweep)
-	_ = undoneBy(KindNamespace, leaveToSweep)
+	_ = registerUndo(KindPod, leaveToSweep)
+	_ = registerUndo(KindNamespace, leaveToSweep)
 )
 
 func leaveToSweep(context.Context, *recovery, Ref) (bool, error) { return false, nil }

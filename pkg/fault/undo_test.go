@@ -31,8 +31,8 @@ func TestUnknownJournalKindStaysOpen(t *testing.T) {
 
 func TestInvalidKindRegistrationPanics(t *testing.T) {
 	for name, declare := range map[string]func(){
-		"a second way":               func() { undoneBy(KindHold, leaveToSweep) },
-		"an unknown Chaos Mesh kind": func() { madeOf("FloodChaos") },
+		"a second way":               func() { registerUndo(KindHold, leaveToSweep) },
+		"an unknown Chaos Mesh kind": func() { registerChaosKind("FloodChaos") },
 	} {
 		func() {
 			defer func() {

@@ -21,7 +21,7 @@ const KindUnseal = "Unseal"
 // unsealTimeout is how long pods may take to start after the other faults are undone.
 const unsealTimeout = 90 * time.Second
 
-var _ = undoneBy(KindUnseal, unsealPods)
+var _ = registerUndo(KindUnseal, unsealPods)
 
 // unsealPods unseals the pods that a killed run left sealed.
 func unsealPods(ctx context.Context, r *recovery, ref Ref) (bool, error) {

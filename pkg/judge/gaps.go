@@ -25,7 +25,7 @@ func gaps(run Run) []string {
 		return []string{"the timeline contains no operations, so there is no evidence of load during the faults"}
 	}
 	first, last := time.Unix(0, run.Due[0]), time.Unix(0, run.Due[len(run.Due)-1])
-	for _, h := range hitsIn(run.Events) {
+	for _, h := range injectedFaultsIn(run.Events) {
 		if h.to.Before(first) {
 			continue // it ended before the load started; the check that injected it evaluates it
 		}
@@ -60,16 +60,16 @@ func dueOperations(due []int64, span probe.Span) []timeline.Event {
 	return ops
 }
 
-// hit is a fault that was injected.
-type hit struct {
+// injectedFault is a fault that was injected.
+type injectedFault struct {
 	id, what  string // what: kind and target
 	from, to  time.Time
 	witnessed bool
 }
 
-// hitsIn finds the injected faults, in order of time. A fault without a recorded end lasts until its last event.
-func hitsIn(events []timeline.Event) []hit {
-	var hits []hit
+// injectedFaultsIn finds the injected faults, in order of time. A fault without a recorded end lasts until its last event.
+func injectedFaultsIn(events []timeline.Event) []injectedFault {
+	var hits []injectedFault
 	injected := map[string]int{} // position by fault
 	begun := map[string]time.Time{}
 	for _, e := range events {
@@ -86,7 +86,7 @@ func hitsIn(events []timeline.Event) []hit {
 				from = e.At
 			}
 			injected[e.Subject] = len(hits)
-			hits = append(hits, hit{id: e.Subject, what: e.Detail, from: from, to: from.Add(minFaultSpan)})
+			hits = append(hits, injectedFault{id: e.Subject, what: e.Detail, from: from, to: from.Add(minFaultSpan)})
 		}
 		if i, ok := injected[e.Subject]; ok {
 			hits[i].to = timeline.Later(hits[i].to, e.At)

@@ -38,13 +38,13 @@ func writes(events []timeline.Event, j *Judgement) report.Promise {
 	for _, broken := range j.Broken() {
 		text := fmt.Sprintf("%q failed %s; first: %s", broken.Text, times(len(broken.Broken)), broken.Broken[0])
 		if broken.ID == lostWrites && len(j.Losses) > 0 {
-			text = describeLosses(j.Losses, hitsIn(events)) + "; first: " + broken.Broken[0]
+			text = describeLosses(j.Losses, injectedFaultsIn(events)) + "; first: " + broken.Broken[0]
 		}
 		finding := report.Finding{Cause: report.OtherCause, Legacy: true, Observed: []string{text}}
 		p.Violations = append(p.Violations, report.Violation{Check: "RES-10", Finding: finding})
 	}
 	unverified := strings.Join(j.Gaps, "; ")
-	if len(hitsIn(events)) == 0 {
+	if len(injectedFaultsIn(events)) == 0 {
 		unverified = "no fault was injected"
 	}
 	kept := j.Promises[slices.IndexFunc(j.Promises, func(p Promise) bool { return p.ID == lostWrites })]
@@ -52,7 +52,7 @@ func writes(events []timeline.Event, j *Judgement) report.Promise {
 }
 
 // describeLosses reports when the lost writes were acknowledged, and the first fault that had not ended by then.
-func describeLosses(losses []history.Loss, faults []hit) string {
+func describeLosses(losses []history.Loss, faults []injectedFault) string {
 	byTime := func(a, b history.Loss) int { return a.At.Compare(b.At) }
 	first, last := slices.MinFunc(losses, byTime).At, slices.MaxFunc(losses, byTime).At
 	text := fmt.Sprintf("Vault lost %s acknowledged from %s to %s", english.Count(len(losses), "write"), clock(first), clock(last))

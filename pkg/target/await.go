@@ -13,15 +13,15 @@ import (
 const (
 	// awaitEvery is the polling interval of WaitHealthy.
 	awaitEvery = 500 * time.Millisecond
-	// askUnreadyEvery is the interval for querying Vault while Kubernetes reports a missing or unready pod. Each query
+	// queryUnreadyEvery is the interval for querying Vault while Kubernetes reports a missing or unready pod. Each query
 	// needs a port-forward, which takes CPU time from the pod that is starting.
-	askUnreadyEvery = 5 * time.Second
+	queryUnreadyEvery = 5 * time.Second
 )
 
 // WaitHealthy waits until [Target.Healthy] reports a healthy Vault, and returns the pod states. If the context ends
 // first, it returns the last states and an error that describes what was unhealthy.
 func (t *Target) WaitHealthy(ctx context.Context) ([]PodState, error) {
-	return awaitWhole(ctx, t.unready, func(ctx context.Context) ([]PodState, error) {
+	return waitHealthy(ctx, t.unready, func(ctx context.Context) ([]PodState, error) {
 		states, err := t.State(ctx)
 		if err == nil {
 			err = t.Healthy(states)
@@ -36,16 +36,16 @@ func (t *Target) unready(ctx context.Context) bool {
 	return err == nil && (len(pods) != t.Replicas || slices.ContainsFunc(pods, func(p corev1.Pod) bool { return !PodReady(&p) }))
 }
 
-func awaitWhole(ctx context.Context, unready func(context.Context) bool, look func(context.Context) ([]PodState, error)) ([]PodState, error) {
+func waitHealthy(ctx context.Context, unready func(context.Context) bool, query func(context.Context) ([]PodState, error)) ([]PodState, error) {
 	var states []PodState
-	var asked time.Time
+	var queriedAt time.Time
 	missing := fmt.Errorf("the pods have not been queried yet")
 	err := wait.PollUntilContextCancel(ctx, awaitEvery, true, func(ctx context.Context) (bool, error) {
-		if time.Since(asked) < askUnreadyEvery && unready(ctx) {
+		if time.Since(queriedAt) < queryUnreadyEvery && unready(ctx) {
 			return false, nil
 		}
-		asked = time.Now()
-		seen, err := look(ctx)
+		queriedAt = time.Now()
+		seen, err := query(ctx)
 		// A canceled query reports every pod as unresponsive, even a sealed one, so keep the previous result.
 		// The client's rate limiter and the dialer already fail shortly before the context reports its deadline.
 		deadline, limited := ctx.Deadline()

@@ -13,7 +13,7 @@ func TestACanceledQueryKeepsThePreviousState(t *testing.T) {
 	ctx, end := context.WithCancel(t.Context())
 	sealed := errors.New("pod vault-0 is sealed")
 	looks := 0
-	states, err := awaitWhole(ctx, func(context.Context) bool { return false }, func(ctx context.Context) ([]PodState, error) {
+	states, err := waitHealthy(ctx, func(context.Context) bool { return false }, func(ctx context.Context) ([]PodState, error) {
 		if looks++; looks == 1 {
 			return []PodState{{Initialized: true, Sealed: true}}, sealed
 		}
@@ -31,7 +31,7 @@ func TestVaultIsPolledLessOftenWhileAPodIsNotReady(t *testing.T) {
 		began := time.Now()
 		unready := func(context.Context) bool { return time.Since(began) < away }
 		looks := 0
-		_, err := awaitWhole(t.Context(), unready, func(ctx context.Context) ([]PodState, error) {
+		_, err := waitHealthy(t.Context(), unready, func(ctx context.Context) ([]PodState, error) {
 			if looks++; unready(ctx) {
 				return nil, errors.New("pod vault-0 is sealed")
 			}
@@ -48,7 +48,7 @@ func TestARequestRejectedJustBeforeTheDeadlineKeepsThePreviousState(t *testing.T
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute+time.Millisecond)
 		defer cancel()
 		began, sealed := time.Now(), errors.New("pod vault-0 is sealed")
-		states, err := awaitWhole(ctx, func(context.Context) bool { return false }, func(context.Context) ([]PodState, error) {
+		states, err := waitHealthy(ctx, func(context.Context) bool { return false }, func(context.Context) ([]PodState, error) {
 			if time.Since(began) >= time.Minute {
 				return nil, errors.New("rate: Wait(n=1) would exceed context deadline")
 			}

@@ -44,7 +44,7 @@ func (t *Target) findCA(ctx context.Context, file File, spec corev1.PodSpec, see
 	if file.TLS.CAFile != "" {
 		pem, err := file.read("tls.caFile", file.TLS.CAFile)
 		t.CA, t.ca = pem, bundle{kind: inFile, name: file.TLS.CAFile}
-		t.found("CA", file.TLS.CAFile+misfit(pem, seen))
+		t.found("CA", file.TLS.CAFile+wrongCAHint(pem, seen))
 		return err
 	}
 	explicit := configuredBundle(file.TLS)
@@ -71,7 +71,7 @@ func (t *Target) findCA(ctx context.Context, file File, spec corev1.PodSpec, see
 			return fmt.Errorf("reading %s %s/%s: %w", b.kind, t.Namespace, b.name, err)
 		case len(pem) > 0 && fits(b, pem):
 			t.CA, t.ca = pem, b
-			t.found("CA", fmt.Sprintf("%s, key %s%s", name, b.key, misfit(pem, seen)))
+			t.found("CA", fmt.Sprintf("%s, key %s%s", name, b.key, wrongCAHint(pem, seen)))
 			return nil
 		case len(pem) > 0:
 			others = append(others, name)
@@ -84,8 +84,8 @@ func (t *Target) findCA(ctx context.Context, file File, spec corev1.PodSpec, see
 	return nil
 }
 
-// misfit returns a suffix for the description of a configured or published CA that did not sign the pods' certificates.
-func misfit(pem []byte, seen []podChain) string {
+// wrongCAHint returns a suffix for the description of a configured or published CA that did not sign the pods' certificates.
+func wrongCAHint(pem []byte, seen []podChain) string {
 	if len(seen) == 0 || signedBy(pem, seen) {
 		return ""
 	}

@@ -38,8 +38,8 @@ const (
 // readTimeout limits one read from the key store, whose client retries internally.
 const readTimeout = 10 * time.Second
 
-// tokenLife is the TTL of the runner's key store token, in seconds. The API server's minimum is 600.
-const tokenLife = 3600
+// tokenTTL is the TTL of the runner's key store token, in seconds. The API server's minimum is 600.
+const tokenTTL = 3600
 
 // findCustody connects to the key store that the target file or the ConfigMap vault-custody specifies. A missing key
 // store is not an error; the checks that need one report it.
@@ -219,8 +219,8 @@ type runnerTokens struct {
 }
 
 func (r *runnerTokens) Token() (*oauth2.Token, error) {
-	life := int64(tokenLife)
-	request := &authenticationv1.TokenRequest{Spec: authenticationv1.TokenRequestSpec{ExpirationSeconds: &life}}
+	ttl := int64(tokenTTL)
+	request := &authenticationv1.TokenRequest{Spec: authenticationv1.TokenRequestSpec{ExpirationSeconds: &ttl}}
 	if r.audience != "" {
 		request.Spec.Audiences = []string{r.audience}
 	}

@@ -10,7 +10,7 @@ import (
 // DialPod opens a connection to a port of a pod through the API server's port-forward, so it works from outside the
 // pod network. [VaultPort] is translated to this Vault's API port, unless another Vault listener uses that port.
 func (t *Target) DialPod(ctx context.Context, pod string, port int) (net.Conn, error) {
-	if port == VaultPort && !t.usualPort {
+	if port == VaultPort && !t.usesDefaultPort {
 		port = t.Port()
 	}
 	return t.dialPort(ctx, pod, port)

@@ -37,7 +37,7 @@ func TestEnvToken(t *testing.T) {
 func TestEnvTokenIsUsedAndNeverRecorded(t *testing.T) {
 	t.Setenv("VAULT_TOKEN", "hvs.secret")
 	found := helmRaft().find(t, File{})
-	if err := found.look(t.Context(), File{TokenFile: "absent"}, Options{TokenFromEnv: true, ReadOnly: true}); err != nil {
+	if err := found.discover(t.Context(), File{TokenFile: "absent"}, Options{TokenFromEnv: true, ReadOnly: true}); err != nil {
 		t.Fatal(err)
 	}
 	if token, err := found.ProvisionerToken(t.Context()); err != nil || string(token) != "hvs.secret" {

@@ -16,23 +16,23 @@ import (
 
 // evidence is the data from which traits are derived.
 type evidence struct {
-	template  corev1.PodTemplateSpec
-	pods      []corev1.Pod
-	nodes     []corev1.Node
-	namespace map[string]string // the namespace's labels; nil if they cannot be read
-	answers   []answer
-	silent    []string // the errors of the pods that did not respond
-	settings  settings
-	running   running
-	servers   []RaftServer
-	unsealers unsealerSearch
+	template     corev1.PodTemplateSpec
+	pods         []corev1.Pod
+	nodes        []corev1.Node
+	namespace    map[string]string // the namespace's labels; nil if they cannot be read
+	podResponses []podResponse
+	silent       []string // the errors of the pods that did not respond
+	settings     settings
+	running      running
+	servers      []RaftServer
+	unsealers    unsealerSearch
 	// noServers and noNodes are the reasons why servers and nodes are unknown.
 	noServers, noNodes error
 }
 
-// learn collects the evidence from all pods concurrently and derives the traits. answered reports whether any pod
+// detectTraits collects the evidence from all pods concurrently and derives the traits. responded reports whether any pod
 // responded.
-func (t *Target) learn(ctx context.Context) (_ Traits, answered bool, err error) {
+func (t *Target) detectTraits(ctx context.Context) (_ Traits, responded bool, err error) {
 	var e evidence
 	e.template, err = t.Template(ctx)
 	if err != nil {
@@ -46,38 +46,38 @@ func (t *Target) learn(ctx context.Context) (_ Traits, answered bool, err error)
 	all.Go(func() { e.settings = t.settingsOf(ctx, e.template.Spec) })
 	all.Go(func() { e.nodes, e.noNodes = t.Nodes(ctx) })
 	all.Go(func() { e.namespace = t.namespaceLabels(ctx) })
-	e.answers, e.silent = t.askAll(ctx, e.pods)
-	all.Go(func() { e.servers, e.noServers = t.serversBy(ctx, e.answers) })
-	all.Go(func() { e.running = t.runningBy(ctx, e.answers) })
+	e.podResponses, e.silent = t.queryAll(ctx, e.pods)
+	all.Go(func() { e.servers, e.noServers = t.serversBy(ctx, e.podResponses) })
+	all.Go(func() { e.running = t.runningBy(ctx, e.podResponses) })
 	// The target file may describe an unsealer without saying where it runs.
 	unlocated := t.unsealerIn(e.template.Spec) == t.unsealer && t.namedUnsealer().Name == ""
-	if len(e.answers) > 0 && !e.answers[0].seal.RecoverySeal && unlocated && !t.explicit.manualUnseal() {
+	if len(e.podResponses) > 0 && !e.podResponses[0].seal.RecoverySeal && unlocated && !t.explicit.manualUnseal() {
 		e.unsealers = t.searchUnsealers(ctx, e.template.Spec)
 	}
 	all.Wait()
-	return t.traitsOf(e), len(e.answers) > 0, nil
+	return t.traitsOf(e), len(e.podResponses) > 0, nil
 }
 
-func (t *Target) askAll(ctx context.Context, pods []corev1.Pod) (answers []answer, silent []string) {
-	given, errs := make([]answer, len(pods)), make([]error, len(pods))
+func (t *Target) queryAll(ctx context.Context, pods []corev1.Pod) (podResponses []podResponse, silent []string) {
+	given, errs := make([]podResponse, len(pods)), make([]error, len(pods))
 	var all sync.WaitGroup
 	for i := range pods {
-		all.Go(func() { given[i], errs[i] = t.ask(ctx, pods[i].Name) })
+		all.Go(func() { given[i], errs[i] = t.queryStatus(ctx, pods[i].Name) })
 	}
 	all.Wait()
 	for i, err := range errs {
 		if err == nil {
-			answers = append(answers, given[i])
+			podResponses = append(podResponses, given[i])
 		} else {
 			silent = append(silent, bounded.Sentence(err))
 		}
 	}
 	// The active pod's response takes precedence.
-	slices.SortStableFunc(answers, func(a, b answer) int { return cmp.Compare(rank(a), rank(b)) })
-	return answers, silent
+	slices.SortStableFunc(podResponses, func(a, b podResponse) int { return cmp.Compare(rank(a), rank(b)) })
+	return podResponses, silent
 }
 
-func rank(a answer) int {
+func rank(a podResponse) int {
 	switch {
 	case a.active():
 		return 0
@@ -89,14 +89,14 @@ func rank(a answer) int {
 }
 
 // serversBy reads the Raft servers from the first unsealed pod.
-func (t *Target) serversBy(ctx context.Context, answers []answer) ([]RaftServer, error) {
-	if len(answers) == 0 || answers[0].leader == nil {
+func (t *Target) serversBy(ctx context.Context, podResponses []podResponse) ([]RaftServer, error) {
+	if len(podResponses) == 0 || podResponses[0].leader == nil {
 		return nil, errors.New("no pod is unsealed")
 	}
-	if kind := answers[0].seal.StorageType; kind != "" && kind != raftStorage {
+	if kind := podResponses[0].seal.StorageType; kind != "" && kind != raftStorage {
 		return nil, nil
 	}
-	secret, err := t.ReadPrivilegedOn(ctx, answers[0].pod, raftConfiguration)
+	secret, err := t.ReadPrivilegedOn(ctx, podResponses[0].pod, raftConfiguration)
 	if err != nil {
 		return nil, err
 	}
@@ -110,11 +110,11 @@ type running struct {
 	standbyReads *bool  // OpenBao only; nil for Vault
 }
 
-func (t *Target) runningBy(ctx context.Context, answers []answer) running {
-	if len(answers) == 0 || answers[0].leader == nil {
+func (t *Target) runningBy(ctx context.Context, podResponses []podResponse) running {
+	if len(podResponses) == 0 || podResponses[0].leader == nil {
 		return running{}
 	}
-	secret, err := t.ReadPrivilegedOn(ctx, answers[0].pod, "sys/config/state/sanitized")
+	secret, err := t.ReadPrivilegedOn(ctx, podResponses[0].pod, "sys/config/state/sanitized")
 	if err != nil {
 		return running{} // fall back to the configuration files
 	}

@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// mostProbes limits the probes of a target file, because all of them run around every restart.
-	mostProbes = 100
+	// maxProbes limits the probes of a target file, because all of them run around every restart.
+	maxProbes = 100
 	// defaultClientBudget covers the exponential backoff of External Secrets after an outage of two minutes.
 	defaultClientBudget = 90 * time.Second
 	// longestClientBudget keeps a mistyped unit from stalling a run.
@@ -98,8 +98,8 @@ func checkClients(s *bounded.Source, f *File) error {
 	if f.ClientBudget.Or(0) > longestClientBudget {
 		return s.Errorf("clientBudget", "clientBudget %s is too long: use at most 10m", f.ClientBudget)
 	}
-	if len(f.Probes) > mostProbes {
-		return s.Errorf("probes", "probes has %d entries: keep at most %d", len(f.Probes), mostProbes)
+	if len(f.Probes) > maxProbes {
+		return s.Errorf("probes", "probes has %d entries: keep at most %d", len(f.Probes), maxProbes)
 	}
 	for i, p := range f.Probes {
 		field := fmt.Sprintf("probes[%d]", i)

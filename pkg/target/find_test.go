@@ -57,7 +57,7 @@ func with(labels map[string]string, key, value string) map[string]string {
 func searched(t *testing.T, file File, objects ...runtime.Object) (*Target, error) {
 	t.Helper()
 	target := &Target{Client: fake.NewClientset(objects...), Config: &rest.Config{Host: "https://127.0.0.1:1"}}
-	return target, target.look(t.Context(), file, Options{})
+	return target, target.discover(t.Context(), file, Options{})
 }
 
 func TestVaultsOfTheCommonCharts(t *testing.T) {

@@ -17,8 +17,8 @@ const (
 	shortestKey, longestKey = 16, 33
 	// shortestEncryptedKey is a lower bound for an unseal key that is encrypted with PGP, in bytes.
 	shortestEncryptedKey = 100
-	// mostIgnored limits the warnings about one key file.
-	mostIgnored = 10
+	// maxIgnored limits the warnings about one key file.
+	maxIgnored = 10
 )
 
 var (
@@ -131,9 +131,9 @@ func (f *keyFile) add(where, text string) {
 	}
 	problem = where + ": " + problem
 	switch {
-	case len(f.ignored) == mostIgnored:
+	case len(f.ignored) == maxIgnored:
 		f.ignored = append(f.ignored, where+": too many warnings: the rest are not shown")
-	case len(f.ignored) < mostIgnored && !slices.Contains(f.ignored, problem):
+	case len(f.ignored) < maxIgnored && !slices.Contains(f.ignored, problem):
 		f.ignored = append(f.ignored, problem)
 	}
 }

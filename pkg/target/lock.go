@@ -51,8 +51,8 @@ func (t Traits) Lock() Lock {
 	return lock
 }
 
-// learnLock reads the TTL of the HA lock from the configuration. It is configurable only for Consul and etcd.
-func learnLock(to *Traits, s settings) {
+// detectLock reads the TTL of the HA lock from the configuration. It is configurable only for Consul and etcd.
+func detectLock(to *Traits, s settings) {
 	setting := map[string]string{consulStorage: "session_ttl", "etcd": "lock_timeout"}[to.HAStorage]
 	stanzas := s.HAStorage
 	if len(stanzas) == 0 {

@@ -40,7 +40,7 @@ func TestLockTTL(t *testing.T) {
 			t.Fatal(err)
 		}
 		traits := Traits{HAStorage: "consul"}
-		if learnLock(&traits, s); traits.LockTTL != want {
+		if detectLock(&traits, s); traits.LockTTL != want {
 			t.Errorf("%s: %s, want %s", text, traits.LockTTL, want)
 		}
 	}

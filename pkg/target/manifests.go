@@ -82,11 +82,11 @@ func (t *Target) declaredTraits(ctx context.Context, e evidence, d Declared) Tra
 	traits.Version = versionOfImage(kube.Container(e.template.Spec, t.Container).Image)
 	if d.Seal != "" {
 		seal := api.SealStatusResponse{Type: d.Seal, RecoverySeal: Traits{Seal: d.Seal}.AutoUnseal()}
-		e.answers = []answer{{pod: "the manifests", seal: seal}}
+		e.podResponses = []podResponse{{pod: "the manifests", seal: seal}}
 		e.unsealers = t.searchUnsealers(ctx, e.template.Spec)
 		delete(traits.Unknown, TraitSeal)
 		delete(traits.Unknown, TraitUnsealer)
-		t.learnSeal(&traits, e)
+		t.detectSeal(&traits, e)
 	}
 	return traits
 }

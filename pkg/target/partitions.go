@@ -2,9 +2,9 @@ package target
 
 import "slices"
 
-// learnPartitions determines whether the pods can be partitioned from each other. Chaos Mesh requires a pod to have
+// detectPartitions determines whether the pods can be partitioned from each other. Chaos Mesh requires a pod to have
 // its own network namespace, and supports only IPv4.
-func learnPartitions(to *Traits, e evidence) {
+func detectPartitions(to *Traits, e evidence) {
 	how := "its pods have their own network namespaces and IPv4 addresses"
 	switch {
 	case e.template.Spec.HostNetwork:

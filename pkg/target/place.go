@@ -20,8 +20,8 @@ const (
 // meshes maps the name of an injected proxy container to its service mesh.
 var meshes = map[string]string{"istio-proxy": "istio", "linkerd-proxy": "linkerd", "kuma-sidecar": "kuma", "consul-dataplane": "consul"}
 
-// learnPlace determines the replicas, zones, IP families, service mesh and pod security of the pods.
-func (t *Target) learnPlace(to *Traits, e evidence) {
+// detectPlacement determines the replicas, zones, IP families, service mesh and pod security of the pods.
+func (t *Target) detectPlacement(to *Traits, e evidence) {
 	to.Replicas, to.Deployment = t.Replicas, t.Deployment != ""
 	to.from(TraitReplicas, "%s", t.Workload())
 	if e.noNodes != nil {
@@ -35,7 +35,7 @@ func (t *Target) learnPlace(to *Traits, e evidence) {
 	if len(to.IPFamilies) == 0 {
 		to.notKnown(TraitIPFamilies, "no Vault pod has an address")
 	}
-	learnPartitions(to, e)
+	detectPartitions(to, e)
 	for _, p := range e.pods {
 		for _, c := range containersOf(p.Spec) {
 			if mesh := meshes[c.Name]; mesh != "" {

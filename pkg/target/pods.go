@@ -147,15 +147,15 @@ var ErrNoActive = errors.New("there is not exactly one active Vault pod")
 // up to 20 seconds unless all pods are sealed, because an election may be in progress or the active pod may be slow.
 func (t *Target) Active(ctx context.Context) (PodState, error) { return activeOf(ctx, t.State) }
 
-func activeOf(ctx context.Context, ask func(context.Context) ([]PodState, error)) (PodState, error) {
+func activeOf(ctx context.Context, queryStatus func(context.Context) ([]PodState, error)) (PodState, error) {
 	for end := time.Now().Add(electionTimeout); ; {
-		states, err := ask(ctx)
+		states, err := queryStatus(ctx)
 		if err != nil {
 			return PodState{}, err
 		}
 		active, err := OnlyActive(states)
-		hope := slices.ContainsFunc(states, func(s PodState) bool { return s.Err != nil || s.Unsealed() })
-		if err == nil || !hope || !time.Now().Before(end) {
+		mayElect := slices.ContainsFunc(states, func(s PodState) bool { return s.Err != nil || s.Unsealed() })
+		if err == nil || !mayElect || !time.Now().Before(end) {
 			return active, err
 		}
 		select {
@@ -170,12 +170,12 @@ func activeOf(ctx context.Context, ask func(context.Context) ([]PodState, error)
 func OnlyActive(states []PodState) (PodState, error) {
 	var active []PodState
 	var names, silent []string
-	var unanswered error
+	var noResponse error
 	for _, s := range states {
 		switch {
 		case s.Err != nil:
 			silent = append(silent, s.Pod.Name)
-			unanswered = cmp.Or(unanswered, s.Err)
+			noResponse = cmp.Or(noResponse, s.Err)
 		case s.IsSelf:
 			active = append(active, s)
 			names = append(names, s.Pod.Name)
@@ -185,8 +185,8 @@ func OnlyActive(states []PodState) (PodState, error) {
 		return active[0], nil
 	}
 	err := fmt.Errorf("%w: sys/leader reports is_self on %d of %d pods %v", ErrNoActive, len(active), len(states), names)
-	if unanswered != nil {
-		err = fmt.Errorf("%w, and %s did not respond: %w", err, strings.Join(silent, ", "), unanswered)
+	if noResponse != nil {
+		err = fmt.Errorf("%w, and %s did not respond: %w", err, strings.Join(silent, ", "), noResponse)
 	}
 	return PodState{}, err
 }

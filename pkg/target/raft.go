@@ -59,13 +59,13 @@ func Voters(servers []RaftServer) []RaftServer {
 	return slices.DeleteFunc(slices.Clone(servers), func(s RaftServer) bool { return !s.Voter })
 }
 
-// quorate is the number of voters that Raft needs to tolerate the loss of one.
-const quorate = 3
+// minVoters is the number of voters that Raft needs to tolerate the loss of one.
+const minVoters = 3
 
 // EnoughVote returns an error if there are too few voters in a Raft configuration that may have non-voters. In a new
 // Vault, autopilot promotes most servers later.
 func EnoughVote(servers []RaftServer) error {
-	if votes, want := len(Voters(servers)), min(quorate, len(servers)); votes < want {
+	if votes, want := len(Voters(servers)), min(minVoters, len(servers)); votes < want {
 		return fmt.Errorf("%d of %d raft servers are voters, want at least %d so that the quorum survives the loss of one", votes, len(servers), want)
 	}
 	return nil

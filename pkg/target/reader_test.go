@@ -44,7 +44,7 @@ func TestDiscoveryWithNamespacePermissionsOnly(t *testing.T) {
 		Client: client, Config: &rest.Config{Host: "https://127.0.0.1:1"},
 		dial: func(context.Context, string, int) (net.Conn, error) { return nil, errors.New("forbidden") },
 	}
-	if err := found.look(t.Context(), File{}, Options{Namespace: "secrets"}); err != nil {
+	if err := found.discover(t.Context(), File{}, Options{Namespace: "secrets"}); err != nil {
 		t.Fatal(err)
 	}
 	unseen := found.Unseen()
@@ -57,7 +57,7 @@ func TestDiscoveryWithNamespacePermissionsOnly(t *testing.T) {
 	}
 
 	forbid(client, "list", "statefulsets")
-	if err := found.look(t.Context(), File{}, Options{}); err == nil || !strings.Contains(err.Error(), "with --namespace") {
+	if err := found.discover(t.Context(), File{}, Options{}); err == nil || !strings.Contains(err.Error(), "with --namespace") {
 		t.Errorf("in all namespaces: %v, want an error with the fix", err)
 	}
 }

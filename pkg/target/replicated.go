@@ -26,9 +26,9 @@ func OwnName(ctx context.Context, c *api.Client, name string) (string, error) {
 	return name + "-" + health.ClusterID[:clusterTag], nil
 }
 
-// MakeToken creates a token with the given policy and a maximum TTL of life. The names of the policy and of the token
+// MakeToken creates a token with the given policy and a maximum TTL of ttl. The names of the policy and of the token
 // role start with name. Objects that a killed run left behind are reused.
-func MakeToken(ctx context.Context, c *api.Client, name, policy, life string) (*api.SecretAuth, error) {
+func MakeToken(ctx context.Context, c *api.Client, name, policy, ttl string) (*api.SecretAuth, error) {
 	own, err := OwnName(ctx, c, name)
 	if err != nil {
 		return nil, err
@@ -38,14 +38,14 @@ func MakeToken(ctx context.Context, c *api.Client, name, policy, life string) (*
 		return nil, fmt.Errorf("writing policy %s: %w", own, err)
 	}
 	if _, err := c.Logical().WriteWithContext(ctx, "auth/token/roles/"+own, map[string]any{
-		"allowed_policies": []string{own}, "orphan": true, "renewable": false, "token_explicit_max_ttl": life, "token_type": "service",
+		"allowed_policies": []string{own}, "orphan": true, "renewable": false, "token_explicit_max_ttl": ttl, "token_type": "service",
 		// The default policy has templates, so Vault parses it on every request, which is a tenth of its work under load.
 		"token_no_default_policy": true,
 	}); err != nil {
 		return nil, fmt.Errorf("writing token role %s: %w", own, err)
 	}
 	secret, err := c.Logical().WriteWithContext(ctx, "auth/token/create/"+own, map[string]any{
-		"policies": []string{own}, "ttl": life, "no_default_policy": true,
+		"policies": []string{own}, "ttl": ttl, "no_default_policy": true,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("creating a token with role %s: %w", own, err)

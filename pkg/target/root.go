@@ -21,8 +21,8 @@ import (
 const HandoverTokenSecret = "handover-token"
 
 const (
-	// rootLife is the TTL of the BreakGlass token, in case the run is killed before it revokes the token.
-	rootLife = 30 * time.Minute
+	// rootTTL is the TTL of the BreakGlass token, in case the run is killed before it revokes the token.
+	rootTTL = 30 * time.Minute
 	// revokeFor is how long the revocation is retried, which allows for an election. revokeEvery is the interval.
 	revokeFor   = 45 * time.Second
 	revokeEvery = time.Second
@@ -33,7 +33,7 @@ const (
 // a request with the admin token.
 func (t *Target) WithRoot(ctx context.Context, do func(context.Context, *api.Client) error) error {
 	if len(t.admin) > 0 {
-		return lend(ctx, t.ActiveClient, t.admin, do)
+		return withUserToken(ctx, t.ActiveClient, t.admin, do)
 	}
 	if err := t.unusableToken(); err != nil {
 		return err
@@ -61,9 +61,9 @@ func (t *Target) BreakGlass(ctx context.Context, do func(context.Context, *api.C
 // reach returns a client of the currently active pod, without a token, and a function that closes it.
 type reach func(context.Context) (*api.Client, func(), error)
 
-// lend calls do with a client that uses the user's token. That token is used directly and is not revoked: only a root
+// withUserToken calls do with a client that uses the user's token. That token is used directly and is not revoked: only a root
 // token can create a root token, and next to a new one the user's token would look like a forgotten root token.
-func lend(ctx context.Context, to reach, given []byte, do func(context.Context, *api.Client) error) error {
+func withUserToken(ctx context.Context, to reach, given []byte, do func(context.Context, *api.Client) error) error {
 	client, done, err := to(ctx)
 	if err != nil {
 		return err
@@ -136,7 +136,7 @@ func (r rootAccess) make(ctx context.Context, client *api.Client) ([]byte, error
 	return token, nil
 }
 
-// expiring uses a root token to create an orphan root token with a TTL of rootLife.
+// expiring uses a root token to create an orphan root token with a TTL of rootTTL.
 func expiring(ctx context.Context, client *api.Client, root []byte) ([]byte, error) {
 	as, err := client.Clone()
 	if err != nil {
@@ -144,7 +144,7 @@ func expiring(ctx context.Context, client *api.Client, root []byte) ([]byte, err
 	}
 	as.SetToken(string(root))
 	s, err := as.Auth().Token().CreateOrphanWithContext(ctx, &api.TokenCreateRequest{
-		Policies: []string{"root"}, TTL: rootLife.String(), ExplicitMaxTTL: rootLife.String(), DisplayName: "vaultproof",
+		Policies: []string{"root"}, TTL: rootTTL.String(), ExplicitMaxTTL: rootTTL.String(), DisplayName: "vaultproof",
 	})
 	if err != nil {
 		return nil, fmt.Errorf("creating a root token with a TTL: %w", err)

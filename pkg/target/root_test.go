@@ -74,7 +74,7 @@ func TestWithRoot(t *testing.T) {
 			t.Fatal(err)
 		}
 		ttl, _ := self.TokenTTL()
-		if ttl <= 0 || ttl > rootLife || self.Data["orphan"] != true {
+		if ttl <= 0 || ttl > rootTTL || self.Data["orphan"] != true {
 			t.Errorf("it lives for %s, orphan: %v; want one that expires", ttl, self.Data["orphan"])
 		}
 		if _, err := root.Sys().ListAudit(); err != nil {
@@ -117,14 +117,14 @@ func answering(t *testing.T, bodies map[string]string) (to reach, asked *[]strin
 
 func TestAdminTokenIsUsedDirectly(t *testing.T) {
 	to, asked := answering(t, map[string]string{"/v1/auth/token/lookup-self": `{"data":{"accessor":"a"}}`})
-	err := lend(t.Context(), to, []byte("hvs.admin"), func(ctx context.Context, c *api.Client) error {
+	err := withUserToken(t.Context(), to, []byte("hvs.admin"), func(ctx context.Context, c *api.Client) error {
 		_, err := c.Auth().Token().LookupSelfWithContext(ctx)
 		return err
 	})
 	if want := []string{"hvs.admin /v1/auth/token/lookup-self"}; err != nil || !slices.Equal(*asked, want) {
 		t.Errorf("error %v, requests %v, want %v: no token created or revoked", err, *asked, want)
 	}
-	err = lend(t.Context(), to, []byte("hvs.weak"), func(ctx context.Context, c *api.Client) error {
+	err = withUserToken(t.Context(), to, []byte("hvs.weak"), func(ctx context.Context, c *api.Client) error {
 		_, err := c.Sys().ListAuditWithContext(ctx)
 		return err
 	})
@@ -132,7 +132,7 @@ func TestAdminTokenIsUsedDirectly(t *testing.T) {
 		t.Errorf("a token without admin permissions: %v", err)
 	}
 	boom := errors.New("boom")
-	if err := lend(t.Context(), to, nil, func(context.Context, *api.Client) error { return boom }); !errors.Is(err, boom) || errors.Is(err, ErrNoPrivilege) {
+	if err := withUserToken(t.Context(), to, nil, func(context.Context, *api.Client) error { return boom }); !errors.Is(err, boom) || errors.Is(err, ErrNoPrivilege) {
 		t.Errorf("another error: %v", err)
 	}
 }

@@ -21,8 +21,8 @@ import (
 )
 
 const (
-	// askTimeout limits one request to one pod during discovery.
-	askTimeout = 5 * time.Second
+	// queryTimeout limits one request to one pod during discovery.
+	queryTimeout = 5 * time.Second
 	// firstBytes is how much of a response is read to distinguish HTTP from TLS.
 	firstBytes = 4 << 10
 )
@@ -88,7 +88,7 @@ func onOff(on bool) string {
 
 // servesPlaintext reports whether a port of a pod serves plain HTTP.
 func (t *Target) servesPlaintext(ctx context.Context, pod string, port int) (bool, error) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	conn, err := t.dialPort(ctx, pod, port)
 	if err != nil {
@@ -101,7 +101,7 @@ func (t *Target) servesPlaintext(ctx context.Context, pod string, port int) (boo
 // speaksPlain reports whether the peer serves plain HTTP. A TLS listener closes the connection, sends an alert, or
 // responds with a plaintext status 400.
 func speaksPlain(conn net.Conn) (bool, error) {
-	if err := conn.SetDeadline(time.Now().Add(askTimeout)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(queryTimeout)); err != nil {
 		return false, fmt.Errorf("setting a deadline: %w", err)
 	}
 	const request = "GET /v1/sys/health HTTP/1.1\r\nHost: vault\r\nConnection: close\r\n\r\n"
@@ -175,7 +175,7 @@ func nameFor(leaf *x509.Certificate, names []string) (string, bool) {
 
 // chain returns the certificates that a pod presents.
 func (t *Target) chain(ctx context.Context, pod string) ([]*x509.Certificate, error) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	raw, err := t.dialPort(ctx, pod, t.Port())
 	if err != nil {

@@ -51,32 +51,32 @@ func (t *Target) WatchSeal(ctx context.Context, pod string, every time.Duration,
 	}, done)
 }
 
-func watchSeal(ctx context.Context, every time.Duration, ask func(context.Context) (*api.SealStatusResponse, error), done func(SealObservation) bool) ([]SealObservation, error) {
-	var looks []SealObservation
+func watchSeal(ctx context.Context, every time.Duration, queryStatus func(context.Context) (*api.SealStatusResponse, error), done func(SealObservation) bool) ([]SealObservation, error) {
+	var observations []SealObservation
 	tick := time.NewTicker(every)
 	defer tick.Stop()
 	for {
-		asked, cancel := context.WithTimeout(ctx, sealStatusTimeout)
-		status, err := ask(asked)
+		limited, cancel := context.WithTimeout(ctx, sealStatusTimeout)
+		status, err := queryStatus(limited)
 		cancel()
 		if err == nil && status == nil {
 			err = errors.New("the response was empty")
 		}
-		look := SealObservation{At: time.Now(), Status: status, Err: err}
+		observation := SealObservation{At: time.Now(), Status: status, Err: err}
 		// An error caused by the end of the context is not an observation of the pod.
 		if err == nil || ctx.Err() == nil {
-			looks = append(looks, look)
-			if done(look) {
-				return looks, nil
+			observations = append(observations, observation)
+			if done(observation) {
+				return observations, nil
 			}
 		}
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
-			if len(looks) == 0 {
+			if len(observations) == 0 {
 				return nil, fmt.Errorf("watching the seal: %w", context.Cause(ctx))
 			}
-			return looks, fmt.Errorf("watching the seal: %w; %s", context.Cause(ctx), looks[len(looks)-1])
+			return observations, fmt.Errorf("watching the seal: %w; %s", context.Cause(ctx), observations[len(observations)-1])
 		}
 	}
 }

@@ -14,7 +14,7 @@ import (
 func TestWatchSeal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := 0
-		ask := func(context.Context) (*api.SealStatusResponse, error) {
+		queryStatus := func(context.Context) (*api.SealStatusResponse, error) {
 			switch n++; {
 			case n <= 2:
 				return nil, errors.New("connection refused")
@@ -23,13 +23,13 @@ func TestWatchSeal(t *testing.T) {
 			}
 			return &api.SealStatusResponse{Initialized: true}, nil
 		}
-		looks, err := watchSeal(t.Context(), time.Second, ask, SealObservation.Open)
+		looks, err := watchSeal(t.Context(), time.Second, queryStatus, SealObservation.Open)
 		if err != nil || len(looks) != 6 || !looks[4].Sealed() || looks[1].Sealed() || looks[1].Open() {
 			t.Errorf("%d observations %v (%v), want 6: two refused, three sealed, one unsealed", len(looks), looks, err)
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()
-		looks, err = watchSeal(ctx, time.Second, ask, func(SealObservation) bool { return false })
+		looks, err = watchSeal(ctx, time.Second, queryStatus, func(SealObservation) bool { return false })
 		if err == nil || len(looks) == 0 || !strings.Contains(err.Error(), "sealed=false") {
 			t.Errorf("after the timeout: %d observations, error %v; want the last observation in it", len(looks), err)
 		}

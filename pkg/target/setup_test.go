@@ -138,7 +138,7 @@ func (s setup) find(t *testing.T, file File) *Target {
 			return (&net.Dialer{}).DialContext(ctx, "tcp", pods[pod].Listener.Addr().String())
 		},
 	}
-	if err := found.look(t.Context(), file, Options{}); err != nil {
+	if err := found.discover(t.Context(), file, Options{}); err != nil {
 		t.Fatal(err)
 	}
 	return found

@@ -153,25 +153,25 @@ type Target struct {
 	CustodyReason                 string
 	CustodyProject, CustodyPrefix string
 
-	keyStore  custody.Config  // the settings of Custody, without credentials
-	admin     custody.Payload // the token in tokenFile; may be nil
-	adminErr  error           // why tokenFile has no token
-	given     [][]byte        // the unseal keys in sharesFile
-	givenErr  error           // why sharesFile has no unseal key
-	unsealer  string          // the unsealer in the target file
-	relied    string          // the unsealer given to RelyOn
-	templates bool            // set by TrustTemplates
-	readsOnly bool            // the clients refuse writes
-	listens   declaredPort    // the port of the Vault API
-	usualPort bool            // a Vault listener uses VaultPort
-	seen      seen
-	explicit  File // the target file
-	options   Options
-	ca        bundle // where the CA was found
-	cache     *traitsCache
-	status    *statusClients                                                    // nil unless Find made this Target
-	dial      func(ctx context.Context, pod string, port int) (net.Conn, error) // replaces the port-forward
-	roots     *x509.CertPool                                                    // replaces the system roots
+	keyStore        custody.Config  // the settings of Custody, without credentials
+	admin           custody.Payload // the token in tokenFile; may be nil
+	adminErr        error           // why tokenFile has no token
+	given           [][]byte        // the unseal keys in sharesFile
+	givenErr        error           // why sharesFile has no unseal key
+	unsealer        string          // the unsealer in the target file
+	relied          string          // the unsealer given to RelyOn
+	templates       bool            // set by TrustTemplates
+	readsOnly       bool            // the clients refuse writes
+	listens         declaredPort    // the port of the Vault API
+	usesDefaultPort bool            // a Vault listener uses VaultPort
+	seen            seen
+	explicit        File // the target file
+	options         Options
+	ca              bundle // where the CA was found
+	cache           *traitsCache
+	status          *statusClients                                                    // nil unless Find made this Target
+	dial            func(ctx context.Context, pod string, port int) (net.Conn, error) // replaces the port-forward
+	roots           *x509.CertPool                                                    // replaces the system roots
 
 	clusterPorts map[int]int // the configured cluster ports, by API port
 }
@@ -215,7 +215,7 @@ func Find(ctx context.Context, config *rest.Config, opts Options) (*Target, erro
 	if err != nil {
 		return nil, err
 	}
-	if err := t.look(ctx, file, opts); err != nil {
+	if err := t.discover(ctx, file, opts); err != nil {
 		return nil, err
 	}
 	if opts.ReadOnly { // a run reports a rejected token when it first uses it
@@ -226,8 +226,8 @@ func Find(ctx context.Context, config *rest.Config, opts Options) (*Target, erro
 	return t, nil
 }
 
-// look runs the discovery steps in order. Each depends on the results of the previous ones.
-func (t *Target) look(ctx context.Context, file File, opts Options) error {
+// discover runs the discovery steps in order. Each depends on the results of the previous ones.
+func (t *Target) discover(ctx context.Context, file File, opts Options) error {
 	if opts.TokenFromEnv {
 		token, source, err := envToken()
 		if err != nil {
@@ -244,7 +244,7 @@ func (t *Target) look(ctx context.Context, file File, opts Options) error {
 	spec := set.Spec.Template.Spec
 	configuration := t.settingsOf(ctx, spec)
 	t.clusterPorts = configuration.clusterPorts()
-	t.usualPort = slices.ContainsFunc(configuration.ports(), func(p declaredPort) bool { return p.port == VaultPort })
+	t.usesDefaultPort = slices.ContainsFunc(configuration.ports(), func(p declaredPort) bool { return p.port == VaultPort })
 	services, err := t.findServices(ctx, file, set)
 	if err != nil {
 		return err

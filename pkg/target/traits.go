@@ -248,7 +248,7 @@ type traitsCache struct {
 // responded.
 func (t *Target) Traits(ctx context.Context) (Traits, error) {
 	if t.cache == nil { // the Target was not created by Find
-		traits, _, err := t.learn(ctx)
+		traits, _, err := t.detectTraits(ctx)
 		return traits, err
 	}
 	t.cache.mu.Lock()
@@ -256,8 +256,8 @@ func (t *Target) Traits(ctx context.Context) (Traits, error) {
 	if t.cache.traits != nil {
 		return *t.cache.traits, nil
 	}
-	traits, answered, err := t.learn(ctx)
-	if err == nil && answered {
+	traits, responded, err := t.detectTraits(ctx)
+	if err == nil && responded {
 		t.cache.traits = &traits
 	}
 	return traits, err

@@ -51,7 +51,7 @@ func (k *KeyHolder) Prepare(ctx context.Context) error {
 		if id := k.container(&pods[i]); id != "" {
 			k.done[id] = nil
 		}
-		if a, err := k.target.ask(ctx, pods[i].Name); err == nil {
+		if a, err := k.target.queryStatus(ctx, pods[i].Name); err == nil {
 			threshold = max(threshold, a.seal.T)
 		}
 	}
@@ -147,7 +147,7 @@ func submitKeys(ctx context.Context, client *api.Client, keys [][]byte) (needed 
 	}
 	for _, key := range keys {
 		status, err = client.Sys().UnsealWithContext(ctx, string(key))
-		if answer := (*api.ResponseError)(nil); errors.As(err, &answer) && answer.StatusCode == http.StatusBadRequest {
+		if response := (*api.ResponseError)(nil); errors.As(err, &response) && response.StatusCode == http.StatusBadRequest {
 			return false, fmt.Errorf("%w (HTTP 400 from sys/unseal)", ErrKeysRejected)
 		}
 		if err != nil {

@@ -81,9 +81,9 @@ func (w noRedirectTransport) RoundTrip(request *http.Request) (*http.Response, e
 	}
 	_, _ = io.CopyN(io.Discard, response.Body, 4<<10) // so that the connection is reused
 	_ = response.Body.Close()
-	elsewhere := &RedirectError{Code: response.StatusCode}
-	elsewhere.URL, _ = response.Location() // URL stays nil without a valid Location
-	return nil, elsewhere
+	redirect := &RedirectError{Code: response.StatusCode}
+	redirect.URL, _ = response.Location() // URL stays nil without a valid Location
+	return nil, redirect
 }
 
 // RedirectError is the error for a request that Vault redirected.

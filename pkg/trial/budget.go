@@ -30,12 +30,12 @@ func heldToBudget(r *conformance.Case, results []Result, budget, median time.Dur
 		return nil
 	}
 	if own := evaluate(atBest(results), budget); own != nil {
-		return unsure(r, own, evaluate(atBest(results), budget+r.Unsure))
+		return inconclusiveIfMultiplierUnknown(r, own, evaluate(atBest(results), budget+r.Unsure))
 	}
 	if r.Unsure > 0 && evaluate(results, budget+r.Unsure) == nil {
-		return unsure(r, err, nil)
+		return inconclusiveIfMultiplierUnknown(r, err, nil)
 	}
-	return excused(r, results, err)
+	return inconclusiveIfOverloaded(r, results, err)
 }
 
 // checkMedian checks the median outage. It needs at least three trials, because one may be an outlier.
@@ -44,20 +44,20 @@ func heldToBudget(r *conformance.Case, results []Result, budget, median time.Dur
 // which a true median within that sum causes in at most one run of 8. The margin is fixed, so overload never helps.
 // A Vault without our sidecar always gets that rank. Raft can transfer leadership to a pod that gets no votes, as often
 // as one time in five after many faults, and only the sidecar detects that quickly.
-func checkMedian(results []Result, usual, noise time.Duration) error {
+func checkMedian(results []Result, medianLimit, noise time.Duration) error {
 	results = withoutStandbys(results)
-	if usual <= 0 || len(results) < 3 {
+	if medianLimit <= 0 || len(results) < 3 {
 		return nil
 	}
-	part, rank, limit := "half", 0.5, usual.String()
+	part, rank, limit := "half", 0.5, medianLimit.String()
 	if v := results[0].Vault; noise > 0 || HasTraits(v) && !v.Fence && v.Lock() == (target.Lock{}) {
 		part, rank = "four fifths", 0.2
 	}
 	if noise > 0 {
-		limit = fmt.Sprintf("%s at the median, plus %s of noise", usual, noise)
+		limit = fmt.Sprintf("%s at the median, plus %s of noise", medianLimit, noise)
 	}
 	one := report.Rank(byOutage(results), rank)
-	if one.Outage.Length() <= usual+noise {
+	if one.Outage.Length() <= medianLimit+noise {
 		return nil
 	}
 	return fmt.Errorf("%s of %d outages lasted %s (%s of %s, %s) or longer, want at most %s%s%s",

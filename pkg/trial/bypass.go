@@ -48,6 +48,6 @@ func servedSince(takeover time.Time, events []timeline.Event, hit probe.Hit, rat
 	}
 	// Operations that hang on a connection to the old pod appear in the timeline only after they time out.
 	// A single hanging operation is not detected here; see inject.ExpectedOperations.
-	answered := probe.Measure(events, hit.At, hit.Until).Total
-	return answered >= inject.ExpectedOperations(rate, hit.Until.Sub(hit.At)) && len(probe.Outages(events, since, hit.Until)) == 0
+	completed := probe.Measure(events, hit.At, hit.Until).Total
+	return completed >= inject.ExpectedOperations(rate, hit.Until.Sub(hit.At)) && len(probe.Outages(events, since, hit.Until)) == 0
 }

@@ -32,7 +32,7 @@ func (r Result) Isolation(since, end time.Time) Isolation {
 	return a
 }
 
-// Own returns the successful operations that the pod served itself. judged is the number of operations
+// Own returns the successful operations that the pod served itself. evaluated is the number of operations
 // that could have revealed this; 0 means that nothing is known.
 //
 // Vault names the pod that served a request only if enable_response_header_hostname is set, which is not
@@ -42,7 +42,7 @@ func (r Result) Isolation(since, end time.Time) Isolation {
 //
 // A partitioned leader steps down before its successor is elected. A frozen one cannot, so Own omits its reads until
 // [history.StepDownGrace] after it resumed.
-func (a Isolation) Own(ops []probe.Operation) (own []history.Op, judged int) {
+func (a Isolation) Own(ops []probe.Operation) (own []history.Op, evaluated int) {
 	for _, o := range ops {
 		called, returned := time.Unix(0, o.Call), time.Unix(0, o.Return)
 		if called.Before(a.From) || called.After(a.End) || o.Kind != history.Read && o.Kind != history.Write {
@@ -55,11 +55,11 @@ func (a Isolation) Own(ops []probe.Operation) (own []history.Op, judged int) {
 		if !named && !direct {
 			continue
 		}
-		judged++
+		evaluated++
 		resuming := o.Kind == history.Read && !isolated && called.Before(a.Resumed.Add(history.StepDownGrace))
 		if good && !resuming && (o.Pod == a.Pod || o.Pod == "" && isolated) {
 			own = append(own, o.Op)
 		}
 	}
-	return own, judged
+	return own, evaluated
 }

@@ -19,8 +19,8 @@ func TestOperationsServedByIsolatedPod(t *testing.T) {
 	}
 	const service = probe.RouteService
 	for name, c := range map[string]struct {
-		ops         []probe.Operation
-		own, judged int
+		ops            []probe.Operation
+		own, evaluated int
 	}{
 		"nothing":                        {nil, 0, 0},
 		"the successor":                  {[]probe.Operation{op(service, "vault-1", time.Second, history.OK)}, 0, 1},
@@ -38,8 +38,8 @@ func TestOperationsServedByIsolatedPod(t *testing.T) {
 		"served after the isolation":     {[]probe.Operation{op("vault-0", "vault-0", 11*time.Second, history.OK)}, 1, 1},
 		"only a direct request succeeds": {[]probe.Operation{op("vault-0", "vault-0", time.Second, history.OK)}, 1, 1},
 	} {
-		if own, judged := alone.Own(c.ops); len(own) != c.own || judged != c.judged {
-			t.Errorf("%s: the pod served %d of %d operations, want %d of %d", name, len(own), judged, c.own, c.judged)
+		if own, evaluated := alone.Own(c.ops); len(own) != c.own || evaluated != c.evaluated {
+			t.Errorf("%s: the pod served %d of %d operations, want %d of %d", name, len(own), evaluated, c.own, c.evaluated)
 		}
 	}
 }

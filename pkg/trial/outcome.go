@@ -59,13 +59,13 @@ func (t *checkTrial) conclude(o inject.Outcome, during error) error {
 	r, res := t.r, t.res
 	expired := r.Traffic.Expired(res.End)
 	slow := onlySlow(res, func(from time.Time) string { return Overload(r, from, res.End) })
-	t.record.Unjudged = unjudged(errors.Join(expired, o.LoadErr, o.TrafficErr, slow), res, t.plan.Outage, r.Unsure)
+	t.record.Unjudged = whyInconclusive(errors.Join(expired, o.LoadErr, o.TrafficErr, slow), res, t.plan.Outage, r.Unsure)
 	r.Fault(t.entry())
 	if slow != nil {
 		slow = r.Overloaded("%w", slow)
 	}
-	thin := InconclusiveIfBusy(r, res.Events, o.Span.Start, res.End, r.ObservationError(o.TrafficErr))
-	err := firstFailure(r.ObservationError(expired), during, t.returnErr, t.recovery(res), r.ObservationError(o.LoadErr), slow, thin)
+	trafficErr := InconclusiveIfBusy(r, res.Events, o.Span.Start, res.End, r.ObservationError(o.TrafficErr))
+	err := firstFailure(r.ObservationError(expired), during, t.returnErr, t.recovery(res), r.ObservationError(o.LoadErr), slow, trafficErr)
 	if err == nil || o.Witness != nil {
 		return err
 	}

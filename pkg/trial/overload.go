@@ -45,8 +45,8 @@ func (r Result) atBest() probe.Window {
 	if w.Open {
 		return w
 	}
-	crowdedOut := time.Duration(float64(w.Length()) / r.slowdown())
-	w.End = w.Start.Add(w.Served + max(0, min(crowdedOut, w.Length()-r.pause())))
+	withoutContention := time.Duration(float64(w.Length()) / r.slowdown())
+	w.End = w.Start.Add(w.Served + max(0, min(withoutContention, w.Length()-r.pause())))
 	return w
 }
 
@@ -104,17 +104,17 @@ func atBest(results []Result) []Result {
 // lasted formats the outage length for a message: the measured value, as in the report's fault table, and the
 // evaluated value if that is shorter.
 func (r Result) lasted() string {
-	judged := r.Outage.Length()
+	evaluated := r.Outage.Length()
 	if r.deducted == 0 && r.Outage.Served > 0 {
-		return fmt.Sprintf("%s in total, over %s", Round(judged), Round(judged+r.Outage.Served))
+		return fmt.Sprintf("%s in total, over %s", Round(evaluated), Round(evaluated+r.Outage.Served))
 	} else if r.deducted == 0 {
-		return Round(judged).String()
+		return Round(evaluated).String()
 	}
-	return fmt.Sprintf("%s (%s after subtracting possible delays from the overloaded machine)", Round(judged+r.deducted), Round(judged))
+	return fmt.Sprintf("%s (%s after subtracting possible delays from the overloaded machine)", Round(evaluated+r.deducted), Round(evaluated))
 }
 
-// excused makes the error for an overrun inconclusive if the machine was overloaded during one of the trials.
-func excused(r *conformance.Case, results []Result, overrun error) error {
+// inconclusiveIfOverloaded makes the error for an overrun inconclusive if the machine was overloaded during one of the trials.
+func inconclusiveIfOverloaded(r *conformance.Case, results []Result, overrun error) error {
 	for _, res := range slices.Backward(byOutage(results)) {
 		if why := res.Overload(); why != "" {
 			return r.Overloaded("%w; but the machine was overloaded during %s: %s; rerun with less load on it", overrun, res.ID, why)
@@ -136,12 +136,12 @@ func inTime(r *conformance.Case, res Result, budget time.Duration, evaluate func
 		return nil
 	}
 	if longest := res.atWorst(budget); evaluate(longest) != nil {
-		return unsure(r, err, evaluate(longest+r.Unsure))
+		return inconclusiveIfMultiplierUnknown(r, err, evaluate(longest+r.Unsure))
 	}
 	if r.Unsure > 0 && res.Overload() == "" && evaluate(budget+r.Unsure) == nil {
-		return unsure(r, err, nil)
+		return inconclusiveIfMultiplierUnknown(r, err, nil)
 	}
-	return excused(r, []Result{res}, err)
+	return inconclusiveIfOverloaded(r, []Result{res}, err)
 }
 
 // InconclusiveIfBusy makes a failure inconclusive if the machine was overloaded between from and to, because a
@@ -157,9 +157,9 @@ func InconclusiveIfBusy(r *conformance.Case, events []timeline.Event, from, to t
 	return failure
 }
 
-// unjudged returns why the outage of a trial is inconclusive: an incomplete load, or an overrun that an overloaded
+// whyInconclusive returns why the outage of a trial is inconclusive: an incomplete load, or an overrun that an overloaded
 // machine or an unknown performance_multiplier can explain. It returns "" if the outage counts.
-func unjudged(load error, res Result, budget, more time.Duration) string {
+func whyInconclusive(load error, res Result, budget, more time.Duration) string {
 	switch {
 	case load != nil:
 		return strings.ReplaceAll(load.Error(), "\n", "; ")

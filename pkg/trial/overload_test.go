@@ -16,11 +16,11 @@ func TestExcused(t *testing.T) {
 	beyond := errors.New("9 s, budget 2.5 s")
 	r := &conformance.Case{}
 	calm := []Result{{ID: "RES-01#1", Late: 30 * time.Millisecond}, {ID: "RES-01#2"}}
-	if err := excused(r, calm, beyond); err != beyond { //nolint:errorlint // the very error is wanted
+	if err := inconclusiveIfOverloaded(r, calm, beyond); err != beyond { //nolint:errorlint // the very error is wanted
 		t.Errorf("on an idle machine: got %v, want %v", err, beyond)
 	}
 	starved := append(calm, Result{ID: "RES-01#3", Late: time.Second})
-	if err := excused(r, starved, beyond); !errors.Is(err, beyond) || !strings.Contains(err.Error(), "RES-01#3") || err.Error() == beyond.Error() {
+	if err := inconclusiveIfOverloaded(r, starved, beyond); !errors.Is(err, beyond) || !strings.Contains(err.Error(), "RES-01#3") || err.Error() == beyond.Error() {
 		t.Errorf("on an overloaded machine: got %v, want an inconclusive error that names the trial", err)
 	}
 }
@@ -69,7 +69,7 @@ func TestStallExplainsOnlyABoundedDelay(t *testing.T) {
 				t.Errorf("%s: %s reports %v, want it excused: %t", name, by, err, c.excused)
 			}
 		}
-		if text := unjudged(nil, res, budget, 0); (text != "") != c.excused {
+		if text := whyInconclusive(nil, res, budget, 0); (text != "") != c.excused {
 			t.Errorf("%s: the report calls it unjudged because of %q", name, text)
 		}
 	}
@@ -114,7 +114,7 @@ func TestContentionExplainsOnlyABoundedDelay(t *testing.T) {
 				t.Errorf("%s: %s reports %q (%v), want %q", name, by, got, err, c.want)
 			}
 		}
-		if unsure := unjudged(nil, res, budget, 0) != ""; unsure != (c.want == "unsure") {
+		if unsure := whyInconclusive(nil, res, budget, 0) != ""; unsure != (c.want == "unsure") {
 			t.Errorf("%s: the report calls it unjudged: %v", name, unsure)
 		}
 	}
@@ -145,11 +145,11 @@ func TestUnjudged(t *testing.T) {
 		return res
 	}
 	for name, c := range map[string]struct{ got, want string }{
-		"within budget with a late prober": {unjudged(nil, late(time.Second), 2*time.Second, 0), ""},
-		"no budget and a late prober":      {unjudged(nil, late(time.Second), 0, 0), ""},
-		"over budget with a late prober":   {unjudged(nil, late(3*time.Second), 2*time.Second, 0), "the prober started a request 1s late (limit 250ms)"},
-		"no recovery":                      {unjudged(nil, Result{Late: time.Minute, Outage: probe.Window{Open: true}}, time.Second, time.Second), ""},
-		"incomplete load":                  {unjudged(errors.Join(errors.New("too little traffic"), errors.New("none at all")), Result{}, 0, 0), "too little traffic; none at all"},
+		"within budget with a late prober": {whyInconclusive(nil, late(time.Second), 2*time.Second, 0), ""},
+		"no budget and a late prober":      {whyInconclusive(nil, late(time.Second), 0, 0), ""},
+		"over budget with a late prober":   {whyInconclusive(nil, late(3*time.Second), 2*time.Second, 0), "the prober started a request 1s late (limit 250ms)"},
+		"no recovery":                      {whyInconclusive(nil, Result{Late: time.Minute, Outage: probe.Window{Open: true}}, time.Second, time.Second), ""},
+		"incomplete load":                  {whyInconclusive(errors.Join(errors.New("too little traffic"), errors.New("none at all")), Result{}, 0, 0), "too little traffic; none at all"},
 	} {
 		if c.got != c.want {
 			t.Errorf("%s: got %q, want %q", name, c.got, c.want)

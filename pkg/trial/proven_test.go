@@ -81,14 +81,14 @@ func TestFailedStepIsProvenUnlessAnInterruptionExplainsIt(t *testing.T) {
 	failure := errors.New("no standby took over")
 	for name, c := range map[string]struct {
 		length               time.Duration // of the first step's outage
-		judged               error
+		evaluated            error
 		canceled, lost, want bool
 	}{
-		"failed":              {length: time.Second, judged: failure, want: true},
+		"failed":              {length: time.Second, evaluated: failure, want: true},
 		"over budget, lost":   {length: 9 * time.Second, lost: true, want: true},
 		"passed":              {length: time.Second},
-		"canceled evaluation": {length: time.Second, judged: failure, canceled: true},
-		"lost cluster":        {length: time.Second, judged: failure, lost: true},
+		"canceled evaluation": {length: time.Second, evaluated: failure, canceled: true},
+		"lost cluster":        {length: time.Second, evaluated: failure, lost: true},
 	} {
 		ctx, cancel := context.WithCancel(t.Context())
 		trials := simulatedRunner(simulatedCase(2), func(_ context.Context, n int) (Result, error) {
@@ -107,7 +107,7 @@ func TestFailedStepIsProvenUnlessAnInterruptionExplainsIt(t *testing.T) {
 			if c.canceled {
 				cancel()
 			}
-			return c.judged
+			return c.evaluated
 		})
 		cancel()
 		if err == nil || *proven != c.want {

@@ -163,10 +163,10 @@ func TestFailureTakesPrecedenceOverInconclusive(t *testing.T) {
 }
 
 func TestEachNeedsATrial(t *testing.T) {
-	judged := 0
-	good := func(int, int) error { judged++; return nil }
-	if err := Each([]int{1, 2}, good); err != nil || judged != 2 {
-		t.Errorf("%d of 2 trials were evaluated (%v)", judged, err)
+	evaluated := 0
+	good := func(int, int) error { evaluated++; return nil }
+	if err := Each([]int{1, 2}, good); err != nil || evaluated != 2 {
+		t.Errorf("%d of 2 trials were evaluated (%v)", evaluated, err)
 	}
 	if Each(nil, good) == nil {
 		t.Error("without any trial it passes")

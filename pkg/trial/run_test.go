@@ -45,17 +45,17 @@ func TestFailedTrialIsProvenUnlessAnInterruptionExplainsIt(t *testing.T) {
 	failure := errors.New("no standby took over")
 	for name, c := range map[string]struct {
 		length         time.Duration // of the first trial's outage
-		judged         error
+		evaluated      error
 		canceled, lost bool // while the first trial is evaluated
 		want           bool
 	}{
-		"failed":              {length: time.Second, judged: failure, want: true},
+		"failed":              {length: time.Second, evaluated: failure, want: true},
 		"over budget":         {length: 9 * time.Second, want: true},
 		"over budget, lost":   {length: 9 * time.Second, lost: true, want: true},
 		"passed":              {length: time.Second},
-		"inconclusive":        {length: time.Second, judged: simulatedCase(1).Inconclusive("no witness")},
-		"canceled evaluation": {length: time.Second, judged: context.Canceled, canceled: true},
-		"lost cluster":        {length: time.Second, judged: errors.New("no route"), lost: true},
+		"inconclusive":        {length: time.Second, evaluated: simulatedCase(1).Inconclusive("no witness")},
+		"canceled evaluation": {length: time.Second, evaluated: context.Canceled, canceled: true},
+		"lost cluster":        {length: time.Second, evaluated: errors.New("no route"), lost: true},
 	} {
 		ctx, cancel := context.WithCancel(t.Context())
 		trials := simulatedRunner(simulatedCase(3), func(_ context.Context, n int) (Result, error) {
@@ -77,7 +77,7 @@ func TestFailedTrialIsProvenUnlessAnInterruptionExplainsIt(t *testing.T) {
 			if c.canceled {
 				cancel()
 			}
-			return c.judged
+			return c.evaluated
 		})
 		cancel()
 		if err == nil || proven != c.want {

@@ -19,7 +19,7 @@ func TestFollowSkipsOnlyStepsWithoutAnInjection(t *testing.T) {
 	r := simulatedCase(3)
 	overloaded, broken, lost := r.Overloaded("the machine stalled"), errors.New("broken"), r.Inconclusive("no witness")
 	for name, c := range map[string]struct {
-		runs, judged     map[int]error // by the number of the trial
+		runs, evaluated  map[int]error // by the number of the trial
 		outage           time.Duration
 		trials           []int
 		results, leftOut int
@@ -28,8 +28,8 @@ func TestFollowSkipsOnlyStepsWithoutAnInjection(t *testing.T) {
 		"all pass":                        {trials: []int{1, 2, 3}, results: 3, want: report.Passed},
 		"overloaded before the injection": {runs: map[int]error{2: r.Overloaded("%w", errNotAdmitted)}, trials: []int{1, 2, 3}, results: 2, leftOut: 1, want: report.Passed},
 		"overloaded during the fault":     {runs: map[int]error{2: overloaded}, trials: []int{1, 2}, results: 1, want: report.Inconclusive},
-		"an overrun while overloaded":     {judged: map[int]error{2: overloaded}, trials: []int{1, 2, 3}, results: 3, want: report.Inconclusive},
-		"a failure":                       {judged: map[int]error{2: broken}, trials: []int{1, 2, 3}, results: 3, want: report.Failed},
+		"an overrun while overloaded":     {evaluated: map[int]error{2: overloaded}, trials: []int{1, 2, 3}, results: 3, want: report.Inconclusive},
+		"a failure":                       {evaluated: map[int]error{2: broken}, trials: []int{1, 2, 3}, results: 3, want: report.Failed},
 		"an unsupported fault":            {runs: map[int]error{2: fmt.Errorf("%w: no zone", fault.ErrUnavailable)}, trials: []int{1, 2, 3}, results: 2, leftOut: 1, want: report.Passed},
 		"an error":                        {runs: map[int]error{2: lost}, trials: []int{1, 2}, results: 1, want: report.Inconclusive},
 		"an overrun, then an error":       {runs: map[int]error{2: lost}, outage: time.Minute, trials: []int{1, 2}, results: 1, want: report.Failed},
@@ -40,7 +40,7 @@ func TestFollowSkipsOnlyStepsWithoutAnInjection(t *testing.T) {
 			return outage(c.outage), c.runs[n]
 		}).follow(t.Context(), []schedule.Step{{N: 1}, {N: 2}, {N: 3}},
 			func(schedule.Step) Plan { return Plan{Outage: time.Second} },
-			func(s schedule.Step, _ Result) error { return c.judged[s.N] })
+			func(s schedule.Step, _ Result) error { return c.evaluated[s.N] })
 		if statusOf(err) != c.want || !slices.Equal(trials, c.trials) || len(f.Results) != c.results || len(f.LeftOut) != c.leftOut {
 			t.Errorf("%s: trials %v, %d results, %d skipped, error %v; want %v, %d, %d, %s", name, trials, len(f.Results), len(f.LeftOut), err, c.trials, c.results, c.leftOut, c.want)
 		}

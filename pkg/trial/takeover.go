@@ -71,8 +71,8 @@ func (r Result) electableAt() time.Time {
 
 // enough reports whether the requested number of trials has run, plus any extra trials needed to determine whether
 // a standby can take over.
-func enough(bad []error, made, asked int) bool {
-	return made >= asked && (made >= maxReelections || !allReelected(bad, made))
+func enough(bad []error, made, requested int) bool {
+	return made >= requested && (made >= maxReelections || !allReelected(bad, made))
 }
 
 // allReelected reports whether every trial ended with only the faulted pod active again.

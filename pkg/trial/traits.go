@@ -48,8 +48,8 @@ func ElectionTime(t target.Traits, least time.Duration) time.Duration {
 // Setting describes the setting that slows down this Vault's elections, as a suffix for a message. It
 // returns "" if none exists.
 func Setting(t target.Traits) string {
-	if life := t.Lock().Life; life > 0 {
-		return fmt.Sprintf("; the HA lock is stored in %s, where a dead pod's lock lasts up to %s: raft would elect a new leader sooner", t.HAStorage, life)
+	if lockTTL := t.Lock().Life; lockTTL > 0 {
+		return fmt.Sprintf("; the HA lock is stored in %s, where a dead pod's lock lasts up to %s: raft would elect a new leader sooner", t.HAStorage, lockTTL)
 	}
 	m := t.PerformanceMultiplier
 	if m <= 1 {

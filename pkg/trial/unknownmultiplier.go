@@ -7,9 +7,9 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// unsure makes a budget overrun inconclusive if this Vault's performance_multiplier is unknown and the time is within
+// inconclusiveIfMultiplierUnknown makes a budget overrun inconclusive if this Vault's performance_multiplier is unknown and the time is within
 // the budget for raft's default value.
-func unsure(r *conformance.Case, beyond, byDefault error) error {
+func inconclusiveIfMultiplierUnknown(r *conformance.Case, beyond, byDefault error) error {
 	if r.Unsure == 0 || byDefault != nil {
 		return beyond
 	}

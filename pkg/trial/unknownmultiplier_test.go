@@ -45,7 +45,7 @@ func TestUnknownMultiplierIsInconclusive(t *testing.T) {
 				t.Errorf("%s: %s reports %q (%v), want %q", name, by, got, err, c.want)
 			}
 		}
-		if why := unjudged(nil, res, budget, c.r.Unsure); (why != "") != (c.want == "unsure") {
+		if why := whyInconclusive(nil, res, budget, c.r.Unsure); (why != "") != (c.want == "unsure") {
 			t.Errorf("%s: the report calls it unjudged because of %q", name, why)
 		}
 	}

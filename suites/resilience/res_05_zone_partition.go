@@ -20,8 +20,8 @@ import (
 )
 
 const (
-	// partitionLife is when the partition expires if the run is killed. It covers the election and the writes.
-	partitionLife = 2 * time.Minute
+	// partitionLifetime is when the partition expires if the run is killed. It covers the election and the writes.
+	partitionLifetime = 2 * time.Minute
 	// electionTimeout is how long the majority may take to elect a leader, unless the budgets allow for longer.
 	electionTimeout = 25 * time.Second
 	// afterElection is how long the partition continues after the election, so that an isolated pod that still
@@ -63,7 +63,7 @@ var _ = conformance.Assert(res05, conformance.Chaos, func(ctx ginkgo.SpecContext
 	var directWrites []attempt
 	results, err := trial.Repeat(ctx, r, trial.Plan{
 		Make: func(_ context.Context, states []target.PodState, active target.PodState) (fault.Fault, error) {
-			return trial.CutOff(r, states, active, partitionLife+trial.FailoverTimeout(r, 0)+trial.Overtime(r))
+			return trial.CutOff(r, states, active, partitionLifetime+trial.FailoverTimeout(r, 0)+trial.Overtime(r))
 		},
 		Hold: func(ctx context.Context, hit trial.ActiveFault) (err error) {
 			directWrites = nil

@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	// zoneLife is when the fault expires if the run is killed. It covers the election and the samples.
-	zoneLife = 2 * time.Minute
+	// zoneLifetime is when the fault expires if the run is killed. It covers the election and the samples.
+	zoneLifetime = 2 * time.Minute
 	// zoneAfter is how long the zone stays down after the election, to show that the other pods do not depend on it.
 	zoneAfter = 6 * time.Second
 	// zonePollInterval is how often the pods are queried during that time.
@@ -59,12 +59,12 @@ var _ = conformance.Assert(res06, conformance.Chaos, func(ctx ginkgo.SpecContext
 	results, err := trial.Repeat(ctx, r, trial.Plan{
 		Make: func(_ context.Context, states []target.PodState, active target.PodState) (fault.Fault, error) {
 			var err error
-			lost, err = trial.Partition(r, states, active, zoneLife)
+			lost, err = trial.Partition(r, states, active, zoneLifetime)
 			if err != nil {
 				return nil, err
 			}
-			life := zoneLife + trial.FailoverTimeout(r, 0) + trial.Overtime(r)
-			return &fault.ZoneLoss{Env: r.Faults, Zone: lost.Zone, Pods: lost.Inside, Duration: life}, nil
+			lifetime := zoneLifetime + trial.FailoverTimeout(r, 0) + trial.Overtime(r)
+			return &fault.ZoneLoss{Env: r.Faults, Zone: lost.Zone, Pods: lost.Inside, Duration: lifetime}, nil
 		},
 		Hold: func(ctx context.Context, hit trial.ActiveFault) error {
 			var err error

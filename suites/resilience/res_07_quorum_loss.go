@@ -22,8 +22,8 @@ const (
 	// quorumOutFor is how long quorum is lost: long enough for the active pod to step down (2.5 s) and for several
 	// elections to fail.
 	quorumOutFor = 15 * time.Second
-	// quorumLossLife is when the fault expires if the run is killed.
-	quorumLossLife = 3 * time.Minute
+	// quorumLossLifetime is when the fault expires if the run is killed.
+	quorumLossLifetime = 3 * time.Minute
 	// lostWriteTimeout is how long a pod may take to reject a write. It is short so that every pod is tried more
 	// than once.
 	lostWriteTimeout = 2 * time.Second
@@ -62,7 +62,7 @@ var _ = conformance.Assert(res07, conformance.Chaos, func(ctx ginkgo.SpecContext
 	_, err := trial.Repeat(ctx, r, trial.Plan{
 		Make: func(_ context.Context, states []target.PodState, _ target.PodState) (fault.Fault, error) {
 			loss = quorumLoss{pods: namesOf(states)}
-			return &fault.QuorumLoss{Env: r.Faults, Pods: loss.pods, Duration: quorumLossLife}, nil
+			return &fault.QuorumLoss{Env: r.Faults, Pods: loss.pods, Duration: quorumLossLifetime}, nil
 		},
 		Hold: func(ctx context.Context, hit trial.ActiveFault) error { return loss.hold(ctx, r, hit.Trial) },
 	}, afterEachTrial(ctx, r, func(g Gomega, res trial.Result) {

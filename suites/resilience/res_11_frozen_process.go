@@ -58,8 +58,8 @@ var _ = conformance.Assert(res11, conformance.Chaos, func(ctx ginkgo.SpecContext
 	r.By("freezing the active Vault under load, and resuming it")
 	return runOnceWithinBudget(ctx, r, trial.Plan{
 		Make: func(ctx context.Context, _ []target.PodState, active target.PodState) (fault.Fault, error) {
-			life := freezeDuration(trial.TraitsOf(ctx, r)) + r.RoutingDelay + trial.Overtime(r) + stopMargin
-			return &fault.ProcessStop{Env: r.Faults, Pod: active.Pod.Name, Duration: life}, nil
+			lifetime := freezeDuration(trial.TraitsOf(ctx, r)) + r.RoutingDelay + trial.Overtime(r) + stopMargin
+			return &fault.ProcessStop{Env: r.Faults, Pod: active.Pod.Name, Duration: lifetime}, nil
 		},
 		Hold: func(ctx context.Context, hit trial.ActiveFault) error {
 			return trial.FlowUntilBypassed(ctx, r, hit, hit.At.Add(freezeDuration(trial.TraitsOf(ctx, r))+r.RoutingDelay))

@@ -22,8 +22,8 @@ const (
 	// walkPace is the time allotted to each fault of a walk. Faults are held for up to 20 s, and the affected pods
 	// recover within 30 s.
 	walkPace = time.Minute
-	// walkLife is how long a fault outlasts its hold time if the run is killed. Its witness may take a minute.
-	walkLife = 2 * time.Minute
+	// walkLifetime is how long a fault outlasts its hold time if the run is killed. Its witness may take a minute.
+	walkLifetime = 2 * time.Minute
 )
 
 var res13 = conformance.Check{
@@ -67,7 +67,7 @@ var _ = conformance.Assert(res13, conformance.Chaos, func(ctx ginkgo.SpecContext
 		released = time.Time{}
 		p := trial.Plan{
 			Make: func(ctx context.Context, states []target.PodState, active target.PodState) (fault.Fault, error) {
-				return faultForStep(ctx, s, stepState{r: r, states: states, active: active, life: s.Hold + walkLife})
+				return faultForStep(ctx, s, stepState{r: r, states: states, active: active, lifetime: s.Hold + walkLifetime})
 			},
 		}
 		if s.Hold > 0 {

@@ -33,7 +33,7 @@ const (
 
 // partitionOneWay partitions the pod's zone from the other Vault pods in one direction, chosen by the seed.
 func partitionOneWay(_ context.Context, m stepState) (fault.Fault, error) {
-	p, err := trial.Partition(m.r, m.states, m.victim, m.life)
+	p, err := trial.Partition(m.r, m.states, m.victim, m.lifetime)
 	if err != nil {
 		return nil, err
 	}
@@ -48,7 +48,7 @@ func slowDisk(_ context.Context, m stepState) (fault.Fault, error) {
 	if folder == "" {
 		return nil, fmt.Errorf("cannot locate Vault's data directory: container %s of pod %s mounts no PVC volume named %s", m.r.Target.Container, m.victim.Pod.Name, dataVolume)
 	}
-	return &fault.SlowDisk{Env: m.r.Faults, Pod: m.victim.Pod.Name, Folder: folder, Writes: slowDiskWrites, Duration: m.life}, nil
+	return &fault.SlowDisk{Env: m.r.Faults, Pod: m.victim.Pod.Name, Folder: folder, Writes: slowDiskWrites, Duration: m.lifetime}, nil
 }
 
 // dataFolder returns the mount path of a container's data volume, or "" if it has none.
@@ -72,13 +72,13 @@ func dataFolder(pod corev1.Pod, container string) string {
 
 // limitBandwidth limits the pod's egress bandwidth.
 func limitBandwidth(_ context.Context, m stepState) (fault.Fault, error) {
-	return &fault.SlowNetwork{Env: m.r.Faults, Pod: m.victim.Pod.Name, Rate: bandwidthLimit, Duration: m.life}, nil
+	return &fault.SlowNetwork{Env: m.r.Faults, Pod: m.victim.Pod.Name, Rate: bandwidthLimit, Duration: m.lifetime}, nil
 }
 
 // skewClock sets the clock of the pod's Vault forward.
 func skewClock(_ context.Context, m stepState) (fault.Fault, error) {
 	name := m.victim.Pod.Name
-	return &fault.ClockSkew{Env: m.r.Faults, Pod: name, By: clockAhead, Duration: m.life, Clock: clockOf(m.r.Target, name)}, nil
+	return &fault.ClockSkew{Env: m.r.Faults, Pod: name, By: clockAhead, Duration: m.lifetime, Clock: clockOf(m.r.Target, name)}, nil
 }
 
 // clockOf returns a function that reads the current time from a pod's Vault.

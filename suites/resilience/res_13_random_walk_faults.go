@@ -15,8 +15,8 @@ import (
 
 // Hold times for faults that must be undone: long enough for an election, but too short for Kubernetes to react.
 const (
-	leastHold = 10 * time.Second
-	mostHold  = 20 * time.Second
+	minHold = 10 * time.Second
+	maxHold = 20 * time.Second
 )
 
 // walkFault is a kind of fault that a walk can inject.
@@ -29,11 +29,11 @@ type walkFault struct {
 
 // stepState is the state of Vault when a step of a walk starts.
 type stepState struct {
-	r      *conformance.Case
-	states []target.PodState
-	active target.PodState
-	victim target.PodState // the selected pod
-	life   time.Duration   // when the fault expires if it is not undone
+	r        *conformance.Case
+	states   []target.PodState
+	active   target.PodState
+	victim   target.PodState // the selected pod
+	lifetime time.Duration   // when the fault expires if it is not undone
 }
 
 // walkFaults lists all faults of a walk. One that the cluster does not support is skipped when its step starts.
@@ -50,7 +50,7 @@ var walkFaults = []walkFault{
 		return &fault.ProcessKill{Env: m.r.Faults, Pod: m.victim.Pod.Name}, nil
 	}},
 	{kind: "process-stop", lasts: true, choose: func(_ context.Context, m stepState) (fault.Fault, error) {
-		return &fault.ProcessStop{Env: m.r.Faults, Pod: m.victim.Pod.Name, Duration: m.life}, nil
+		return &fault.ProcessStop{Env: m.r.Faults, Pod: m.victim.Pod.Name, Duration: m.lifetime}, nil
 	}},
 	{kind: "container-kill", choose: killSidecar},
 	{kind: "node-drain", choose: func(_ context.Context, m stepState) (fault.Fault, error) {
@@ -64,10 +64,10 @@ var walkFaults = []walkFault{
 	}},
 	{kind: "zone-loss", lasts: true, choose: loseZone},
 	{kind: "api-partition", lasts: true, choose: func(_ context.Context, m stepState) (fault.Fault, error) {
-		return &fault.APIPartition{Env: m.r.Faults, Pods: []string{m.victim.Pod.Name}, Duration: m.life}, nil
+		return &fault.APIPartition{Env: m.r.Faults, Pods: []string{m.victim.Pod.Name}, Duration: m.lifetime}, nil
 	}},
 	{kind: "quorum-loss", lasts: true, choose: func(_ context.Context, m stepState) (fault.Fault, error) {
-		return &fault.QuorumLoss{Env: m.r.Faults, Pods: namesOf(m.states), Duration: m.life}, nil
+		return &fault.QuorumLoss{Env: m.r.Faults, Pods: namesOf(m.states), Duration: m.lifetime}, nil
 	}},
 	{kind: "all-pods-delete", choose: func(_ context.Context, m stepState) (fault.Fault, error) {
 		return &fault.AllPodsDelete{Env: m.r.Faults, Pods: namesOf(m.states)}, nil
@@ -75,21 +75,21 @@ var walkFaults = []walkFault{
 	{kind: "one-way-partition", lasts: true, choose: partitionOneWay},
 	{kind: "client-partition", lasts: true, choose: func(_ context.Context, m stepState) (fault.Fault, error) {
 		ours := target.RunLabel + "=" + m.r.ID // the run's own clients
-		return &fault.ClientPartition{Env: m.r.Faults, Pods: []string{m.victim.Pod.Name}, Clients: ours, Duration: m.life}, nil
+		return &fault.ClientPartition{Env: m.r.Faults, Pods: []string{m.victim.Pod.Name}, Clients: ours, Duration: m.lifetime}, nil
 	}},
 	{kind: "dns-outage", lasts: true, choose: func(_ context.Context, m stepState) (fault.Fault, error) {
-		return &fault.DNSOutage{Env: m.r.Faults, Pods: []string{m.victim.Pod.Name}, Duration: m.life}, nil
+		return &fault.DNSOutage{Env: m.r.Faults, Pods: []string{m.victim.Pod.Name}, Duration: m.lifetime}, nil
 	}},
 	{kind: "crash-loop", lasts: true, choose: func(_ context.Context, m stepState) (fault.Fault, error) {
-		return &fault.CrashLoop{Env: m.r.Faults, Pod: m.victim.Pod.Name, Duration: m.life}, nil
+		return &fault.CrashLoop{Env: m.r.Faults, Pod: m.victim.Pod.Name, Duration: m.lifetime}, nil
 	}},
 	{kind: "disk-full", lasts: true, choose: func(_ context.Context, m stepState) (fault.Fault, error) {
-		return &fault.DiskFull{Env: m.r.Faults, Pod: m.victim.Pod.Name, Duration: m.life}, nil
+		return &fault.DiskFull{Env: m.r.Faults, Pod: m.victim.Pod.Name, Duration: m.lifetime}, nil
 	}},
 	{kind: "slow-disk", lasts: true, choose: slowDisk},
 	{kind: "bandwidth-limit", lasts: true, choose: limitBandwidth},
 	{kind: "network-delay", lasts: true, choose: func(_ context.Context, m stepState) (fault.Fault, error) {
-		return &fault.SlowNetwork{Env: m.r.Faults, Pod: m.victim.Pod.Name, Delay: networkDelay, Duration: m.life}, nil
+		return &fault.SlowNetwork{Env: m.r.Faults, Pod: m.victim.Pod.Name, Delay: networkDelay, Duration: m.lifetime}, nil
 	}},
 	{kind: "clock-skew", lasts: true, choose: skewClock},
 	{kind: "partition-in-failover", lasts: true, choose: partitionInFailover},
@@ -106,7 +106,7 @@ func killSidecar(_ context.Context, m stepState) (fault.Fault, error) {
 
 // partitionOf cuts the zone of a pod off from the other Vault pods.
 func partitionOf(m stepState, pod target.PodState) (fault.Fault, error) {
-	p, err := trial.Partition(m.r, m.states, pod, m.life)
+	p, err := trial.Partition(m.r, m.states, pod, m.lifetime)
 	if err != nil {
 		return nil, err // not p: a nil pointer would be a non-nil interface
 	}
@@ -115,11 +115,11 @@ func partitionOf(m stepState, pod target.PodState) (fault.Fault, error) {
 
 // loseZone cuts the Vault pods in the zone of the pod off from everything.
 func loseZone(_ context.Context, m stepState) (fault.Fault, error) {
-	p, err := trial.Partition(m.r, m.states, m.victim, m.life)
+	p, err := trial.Partition(m.r, m.states, m.victim, m.lifetime)
 	if err != nil {
 		return nil, err
 	}
-	return &fault.ZoneLoss{Env: m.r.Faults, Zone: p.Zone, Pods: p.Inside, Duration: m.life}, nil
+	return &fault.ZoneLoss{Env: m.r.Faults, Zone: p.Zone, Pods: p.Inside, Duration: m.lifetime}, nil
 }
 
 // partitionInFailover kills the active Vault and partitions another pod during the election, so that there is no
@@ -160,7 +160,7 @@ func kindsOf(all []walkFault) []schedule.Kind {
 	for _, c := range all {
 		k := schedule.Kind{Name: c.kind}
 		if c.lasts {
-			k.MinHold, k.MaxHold = leastHold, mostHold
+			k.MinHold, k.MaxHold = minHold, maxHold
 		}
 		kinds = append(kinds, k)
 	}

@@ -19,7 +19,7 @@ import (
 
 func newStepState() stepState {
 	client := fake.NewClientset(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "node-b"}})
-	m := stepState{life: time.Minute, r: &conformance.Case{
+	m := stepState{lifetime: time.Minute, r: &conformance.Case{
 		ID: "run-1", Rand: rand.New(rand.NewPCG(1, 2)),
 		Target: &target.Target{Client: client, Container: "vault", SidecarContainer: "bootstrap", ClusterName: "gke"},
 		Faults: &fault.Env{Client: client, Namespace: "vault", Container: "vault"},

@@ -19,8 +19,8 @@ import (
 const (
 	// keyServiceDown is how long the key service stays unreachable after the restarted Vault has first tried it.
 	keyServiceDown = 5 * time.Second
-	// keyServiceLife is when the fault expires if the run is killed.
-	keyServiceLife = 3 * time.Minute
+	// keyServiceLifetime is when the fault expires if the run is killed.
+	keyServiceLifetime = 3 * time.Minute
 	// sealTimeout is how long a new leader may wait for the key service. We measured 10 s.
 	sealTimeout = 30 * time.Second
 	// standbyOutage is the check whose budget applies when only a standby is affected: clients of a Service that selects
@@ -64,7 +64,7 @@ var _ = conformance.Assert(res16, conformance.Chaos, func(ctx ginkgo.SpecContext
 			if standby, err := trial.Standby(r, states); err == nil {
 				pod = standby.Name
 			}
-			return &fault.KeyServiceOutage{Env: r.Faults, Pod: pod, Host: host, Addresses: addresses, Duration: keyServiceLife}, nil
+			return &fault.KeyServiceOutage{Env: r.Faults, Pod: pod, Host: host, Addresses: addresses, Duration: keyServiceLifetime}, nil
 		},
 		Hold: func(ctx context.Context, _ trial.ActiveFault) error {
 			if err := trial.FlowUntil(ctx, r, time.Now().Add(keyServiceDown)); err != nil {
@@ -96,7 +96,7 @@ func measureFailover(ctx context.Context, r *conformance.Case, n int, host strin
 	res, err := trial.Run(ctx, r, n, trial.Plan{
 		Make: func(_ context.Context, states []target.PodState, active target.PodState) (fault.Fault, error) {
 			outage := &fault.KeyServiceOutage{
-				Env: r.Faults, Pod: active.Pod.Name, Host: host, Addresses: addresses, Duration: keyServiceLife + timeout,
+				Env: r.Faults, Pod: active.Pod.Name, Host: host, Addresses: addresses, Duration: keyServiceLifetime + timeout,
 			}
 			for _, s := range states {
 				if s.Pod.Name != active.Pod.Name {

@@ -62,12 +62,12 @@ func addressesOf(s target.PodState) []string {
 // unserved interprets the response to a request without a token. It returns nil if Vault rejected the request with a
 // client error, or redirected it to the active pod's address.
 func unserved(err error) error {
-	var answer *api.ResponseError
-	var elsewhere *target.RedirectError
+	var response *api.ResponseError
+	var redirect *target.RedirectError
 	switch {
-	case errors.As(err, &answer) && answer.StatusCode < http.StatusInternalServerError:
+	case errors.As(err, &response) && response.StatusCode < http.StatusInternalServerError:
 		return nil
-	case errors.As(err, &elsewhere) && elsewhere.URL != nil && elsewhere.URL.Host != "":
+	case errors.As(err, &redirect) && redirect.URL != nil && redirect.URL.Host != "":
 		return nil
 	default:
 		return err

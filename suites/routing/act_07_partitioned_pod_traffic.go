@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	// isolationLife is when the partition expires if the run is killed. It is longer than the partition is ever held.
-	isolationLife = 2 * time.Minute
+	// isolationLifetime is when the partition expires if the run is killed. It is longer than the partition is ever held.
+	isolationLifetime = 2 * time.Minute
 	// isolationElection is how long the other pods may take to elect a leader.
 	isolationElection = 25 * time.Second
 	// isolationAfter is how long the partition continues after the election, so that a stale label can have an effect.
@@ -98,7 +98,7 @@ var _ = conformance.Assert(act07, conformance.Chaos, func(ctx ginkgo.SpecContext
 
 // isolation partitions the active pod, with its zone if possible, from the other Vault pods and the API server.
 func isolation(ctx context.Context, r *conformance.Case, states []target.PodState, active target.PodState) (fault.Fault, error) {
-	p, err := trial.CutOff(r, states, active, isolationLife+trial.FailoverTimeout(r, 0))
+	p, err := trial.CutOff(r, states, active, isolationLifetime+trial.FailoverTimeout(r, 0))
 	if err != nil {
 		return nil, err
 	}

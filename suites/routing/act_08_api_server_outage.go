@@ -20,10 +20,10 @@ const (
 	// apiOutage is how long the API server stays unreachable after the active Vault is killed: long enough for Vault's
 	// retries to back off to 30 s.
 	apiOutage = 45 * time.Second
-	// apiOutageLife is when the partition expires if the run is killed.
-	apiOutageLife = 2 * time.Minute
+	// apiOutageLifetime is when the partition expires if the run is killed.
+	apiOutageLifetime = 2 * time.Minute
 	// apiOutageWait is how long the kill may be delayed without the partition ending before apiOutage has passed.
-	apiOutageWait = apiOutageLife - apiOutage - 15*time.Second
+	apiOutageWait = apiOutageLifetime - apiOutage - 15*time.Second
 	// converge is how long the labels may take once the API server is back: Vault's maximum back-off of 30 s, plus its
 	// poll interval of 5 s.
 	converge = 35 * time.Second
@@ -80,7 +80,7 @@ var _ = conformance.Assert(act08, conformance.Chaos, func(ctx ginkgo.SpecContext
 		}
 	}
 	measured("activation_ms", res.Elected(), res.ImpactTime())
-	measured("labels_after_api_ms", labelsRight(res), o.back)
+	measured("labels_after_api_ms", labelsCorrectAt(res), o.back)
 	if r.MeasuresOnly() {
 		trial.RemarkIfNotBypassed(r, []trial.Result{res})
 		return expectAll(ctx, r, res, endOutage())
@@ -125,7 +125,7 @@ func (o *apiOut) start(ctx context.Context, states []target.PodState, active tar
 		return kill, nil
 	}
 	o.began = time.Now()
-	cut := &fault.APIPartition{Env: o.r.Faults, Duration: apiOutageLife + o.r.Budget.Round(time.Second)}
+	cut := &fault.APIPartition{Env: o.r.Faults, Duration: apiOutageLifetime + o.r.Budget.Round(time.Second)}
 	for _, s := range states {
 		cut.Pods = append(cut.Pods, s.Pod.Name)
 	}
@@ -207,8 +207,8 @@ func activateStandby(back time.Time, budget time.Duration) OmegaMatcher {
 	})
 }
 
-// labelsRight returns when only the new active pod had the label, or the zero time if that never happened.
-func labelsRight(res trial.Result) time.Time {
+// labelsCorrectAt returns when only the new active pod had the label, or the zero time if that never happened.
+func labelsCorrectAt(res trial.Result) time.Time {
 	if res.Phases.Labelled == nil {
 		return time.Time{}
 	}
@@ -218,7 +218,7 @@ func labelsRight(res trial.Result) time.Time {
 // correctLabels checks how long the labels took to become correct after the API server was back.
 func correctLabels(back time.Time) OmegaMatcher {
 	return conformance.Matcher(func(res trial.Result) error {
-		right := labelsRight(res)
+		right := labelsCorrectAt(res)
 		switch {
 		case right.IsZero():
 			return fmt.Errorf("the label %s was still not on only the new active pod at %s, although the API server had been reachable since %s; want it corrected within %s",

@@ -65,15 +65,15 @@ func scrape(ctx context.Context, t *target.Target, pod string, port int) (float6
 	if err != nil {
 		return 0, fmt.Errorf("requesting metrics from the sidecar of pod %s: %w", pod, err)
 	}
-	answer, err := (&http.Client{Transport: transport}).Do(request)
+	response, err := (&http.Client{Transport: transport}).Do(request)
 	if err != nil {
 		return 0, fmt.Errorf("requesting metrics from the sidecar of pod %s: %w", pod, err)
 	}
-	defer answer.Body.Close()
-	if answer.StatusCode != http.StatusOK {
-		return 0, fmt.Errorf("the sidecar of pod %s responded to /metrics on port %d with %s", pod, port, answer.Status)
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusOK {
+		return 0, fmt.Errorf("the sidecar of pod %s responded to /metrics on port %d with %s", pod, port, response.Status)
 	}
-	n, err := total(io.LimitReader(answer.Body, metricsLimit), labelErrors)
+	n, err := total(io.LimitReader(response.Body, metricsLimit), labelErrors)
 	if err != nil {
 		return 0, fmt.Errorf("reading metrics from the sidecar of pod %s: %w", pod, err)
 	}

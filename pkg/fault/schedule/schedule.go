@@ -50,14 +50,14 @@ func Rounds(kind string, targets []string, rounds int, random *rand.Rand) []Step
 	return steps
 }
 
-// Run calls strike for each step in sequence, when the step is due. It stops at the first error and adds the step to it.
-func Run(ctx context.Context, steps []Step, strike func(context.Context, Step) error) error {
+// Run calls inject for each step in sequence, when the step is due. It stops at the first error and adds the step to it.
+func Run(ctx context.Context, steps []Step, inject func(context.Context, Step) error) error {
 	start := time.Now()
 	for _, s := range steps {
 		if err := timeline.Sleep(ctx, time.Until(start.Add(s.At))); err != nil {
 			return fmt.Errorf("waiting for %s: %w", s, err)
 		}
-		if err := strike(ctx, s); err != nil {
+		if err := inject(ctx, s); err != nil {
 			return fmt.Errorf("%s: %w", s, err)
 		}
 	}

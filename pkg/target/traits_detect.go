@@ -13,29 +13,29 @@ import (
 // traitsOf derives the traits from the evidence.
 func (t *Target) traitsOf(e evidence) Traits {
 	traits := Traits{How: map[string]string{}, Unknown: map[string]string{}}
-	t.learnProduct(&traits, e)
-	t.learnStorage(&traits, e)
-	t.learnAvailability(&traits, e)
-	learnLock(&traits, e.settings)
-	t.learnRaft(&traits, e)
-	t.learnSeal(&traits, e)
-	t.learnBootstrap(&traits)
-	t.learnRoutes(&traits, e)
-	t.learnReads(&traits, e)
-	t.learnPlace(&traits, e)
+	t.detectProduct(&traits, e)
+	t.detectStorage(&traits, e)
+	t.detectAvailability(&traits, e)
+	detectLock(&traits, e.settings)
+	t.detectRaft(&traits, e)
+	t.detectSeal(&traits, e)
+	t.detectBootstrap(&traits)
+	t.detectRoutes(&traits, e)
+	t.detectReads(&traits, e)
+	t.detectPlacement(&traits, e)
 	return traits
 }
 
-// unanswered returns the reason why the traits that only pods report are unknown.
-func (e evidence) unanswered() string {
+// noResponse returns the reason why the traits that only pods report are unknown.
+func (e evidence) noResponse() string {
 	if len(e.silent) == 0 {
 		return "there is no Vault pod"
 	}
 	return "no pod responds: " + e.silent[0]
 }
 
-func (t *Target) learnProduct(to *Traits, e evidence) {
-	for _, a := range e.answers {
+func (t *Target) detectProduct(to *Traits, e evidence) {
+	for _, a := range e.podResponses {
 		if a.health.Version != "" {
 			to.Product, to.Version = productOf(a.health), a.health.Version
 			to.from(TraitProduct, "sys/health of %s", a.pod)
@@ -43,18 +43,18 @@ func (t *Target) learnProduct(to *Traits, e evidence) {
 			return
 		}
 	}
-	to.notKnown(TraitVersion, e.unanswered())
+	to.notKnown(TraitVersion, e.noResponse())
 	for _, c := range e.template.Spec.Containers {
 		name, _ := imageVersion(c.Image)
 		for _, product := range []string{ProductOpenBao, ProductVault} {
 			if c.Name == t.Container && strings.HasPrefix(name, product) {
 				to.Product = product
-				to.from(TraitProduct, "the name of image %s; %s", c.Image, e.unanswered())
+				to.from(TraitProduct, "the name of image %s; %s", c.Image, e.noResponse())
 				return
 			}
 		}
 	}
-	to.notKnown(TraitProduct, e.unanswered())
+	to.notKnown(TraitProduct, e.noResponse())
 }
 
 // productOf distinguishes OpenBao from Vault. OpenBao's versions start at 2.0, and it lacks the enterprise field that
@@ -67,9 +67,9 @@ func productOf(h health) string {
 	return ProductVault
 }
 
-// learnStorage prefers the storage type that Vault reports, then the target file, then the configuration.
-func (t *Target) learnStorage(to *Traits, e evidence) {
-	for _, a := range e.answers {
+// detectStorage prefers the storage type that Vault reports, then the target file, then the configuration.
+func (t *Target) detectStorage(to *Traits, e evidence) {
+	for _, a := range e.podResponses {
 		if a.seal.StorageType != "" {
 			to.Storage = a.seal.StorageType
 			to.from(TraitStorage, "sys/seal-status of %s", a.pod)
@@ -88,7 +88,7 @@ func (t *Target) learnStorage(to *Traits, e evidence) {
 	}
 }
 
-func (t *Target) learnAvailability(to *Traits, e evidence) {
+func (t *Target) detectAvailability(to *Traits, e evidence) {
 	own := cmp.Or(e.running.haStorage, kindOf(e.settings.HAStorage))
 	switch {
 	case own != "":
@@ -96,7 +96,7 @@ func (t *Target) learnAvailability(to *Traits, e evidence) {
 	case e.running.known, to.Storage == raftStorage, len(e.settings.Storage) > 0 && len(e.settings.HAStorage) == 0:
 		to.HAStorage = to.Storage // cleared below if high availability is disabled
 	}
-	for _, a := range e.answers {
+	for _, a := range e.podResponses {
 		if a.leader != nil {
 			to.Standalone = !a.leader.HAEnabled
 			if to.Standalone {
@@ -114,7 +114,7 @@ func (t *Target) learnAvailability(to *Traits, e evidence) {
 	to.from(TraitHA, "its storage; no pod is unsealed")
 }
 
-func (t *Target) learnRaft(to *Traits, e evidence) {
+func (t *Target) detectRaft(to *Traits, e evidence) {
 	if to.Storage != raftStorage && to.HAStorage != raftStorage {
 		if to.Storage == "" {
 			to.notKnown(TraitMultiplier, "its storage is not known")
@@ -138,12 +138,12 @@ func (t *Target) learnRaft(to *Traits, e evidence) {
 	}
 }
 
-func (t *Target) learnSeal(to *Traits, e evidence) {
-	if len(e.answers) == 0 {
-		to.notKnown(TraitSeal, e.unanswered())
+func (t *Target) detectSeal(to *Traits, e evidence) {
+	if len(e.podResponses) == 0 {
+		to.notKnown(TraitSeal, e.noResponse())
 	} else {
-		to.Seal = e.answers[0].seal.Type
-		to.from(TraitSeal, "sys/seal-status of %s", e.answers[0].pod)
+		to.Seal = e.podResponses[0].seal.Type
+		to.from(TraitSeal, "sys/seal-status of %s", e.podResponses[0].pod)
 	}
 	t.locateUnsealer(to, e)
 	to.Unsealer = t.unsealerIn(e.template.Spec)
@@ -151,11 +151,11 @@ func (t *Target) learnSeal(to *Traits, e evidence) {
 		to.Unsealing = UnsealDeclared
 		return
 	}
-	if len(e.answers) == 0 {
-		to.notKnown(TraitUnsealer, e.unanswered())
+	if len(e.podResponses) == 0 {
+		to.notKnown(TraitUnsealer, e.noResponse())
 		return
 	}
-	who, err := autoUnsealer(&e.answers[0].seal, t.othersIn(e.template.Spec))
+	who, err := autoUnsealer(&e.podResponses[0].seal, t.othersIn(e.template.Spec))
 	switch found := e.unsealers; {
 	case err == nil:
 		to.Unsealer, to.Unsealing = who, UnsealDeclared
@@ -174,9 +174,9 @@ func (t *Target) learnSeal(to *Traits, e evidence) {
 	}
 }
 
-// learnBootstrap treats a Vault with a key store as managed by vaultproof even if its sidecar is missing: that is a
+// detectBootstrap treats a Vault with a key store as managed by vaultproof even if its sidecar is missing: that is a
 // defect, not a different kind of Vault.
-func (t *Target) learnBootstrap(to *Traits) {
+func (t *Target) detectBootstrap(to *Traits) {
 	switch {
 	case t.SidecarContainer != "":
 		to.Bootstrap = true
@@ -187,7 +187,7 @@ func (t *Target) learnBootstrap(to *Traits) {
 	}
 }
 
-func (t *Target) learnRoutes(to *Traits, e evidence) {
+func (t *Target) detectRoutes(to *Traits, e evidence) {
 	to.Port, to.Plaintext = t.Port(), t.Plaintext
 	to.from(TraitPort, "%s", cmp.Or(t.listens.how, "Vault's default"))
 	to.ActiveLabel, to.ActiveRoute = t.ActiveLabel, t.activeRoute
@@ -219,15 +219,15 @@ func (t *Target) learnRoutes(to *Traits, e evidence) {
 // firstStandbyReads is the first OpenBao release whose standbys serve reads locally.
 var firstStandbyReads = []int{2, 5}
 
-func (t *Target) learnReads(to *Traits, e evidence) {
-	if len(e.answers) == 0 {
-		to.notKnown(TraitStandbyReads, e.unanswered())
-		to.notKnown(TraitNamesPods, e.unanswered())
+func (t *Target) detectReads(to *Traits, e evidence) {
+	if len(e.podResponses) == 0 {
+		to.notKnown(TraitStandbyReads, e.noResponse())
+		to.notKnown(TraitNamesPods, e.noResponse())
 		return
 	}
-	to.NamesPods = slices.ContainsFunc(e.answers, func(a answer) bool { return a.named })
-	to.from(TraitNamesPods, "header %s of %s", hostnameHeader, e.answers[0].pod)
-	for _, a := range e.answers {
+	to.NamesPods = slices.ContainsFunc(e.podResponses, func(a podResponse) bool { return a.named })
+	to.from(TraitNamesPods, "header %s of %s", hostnameHeader, e.podResponses[0].pod)
+	for _, a := range e.podResponses {
 		if a.health.PerformanceStandby || a.health.PerformanceMode == "secondary" {
 			to.StandbyReads = true
 			to.from(TraitStandbyReads, "sys/health of %s", a.pod)
@@ -236,7 +236,7 @@ func (t *Target) learnReads(to *Traits, e evidence) {
 	}
 	switch {
 	case to.Product == ProductVault || !atLeast(to.Version, firstStandbyReads):
-		to.from(TraitStandbyReads, "sys/health of %s", e.answers[0].pod)
+		to.from(TraitStandbyReads, "sys/health of %s", e.podResponses[0].pod)
 	case e.running.standbyReads != nil:
 		to.StandbyReads = *e.running.standbyReads
 		to.from(TraitStandbyReads, "disable_standby_reads in sys/config/state/sanitized")

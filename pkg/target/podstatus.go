@@ -10,8 +10,8 @@ import (
 // hostnameHeader carries the pod name in responses, if Vault is configured to send it.
 const hostnameHeader = "X-Vault-Hostname"
 
-// answer holds the status that one pod reports.
-type answer struct {
+// podResponse holds the status that one pod reports.
+type podResponse struct {
 	pod    string
 	health health
 	seal   api.SealStatusResponse
@@ -35,8 +35,8 @@ var healthCodes = map[string][]string{
 	"performancestandbycode": {"299"}, "removedcode": {"299"}, "haunhealthycode": {"299"},
 }
 
-// ask queries the status of a pod, over one connection and without a token.
-func (t *Target) ask(ctx context.Context, pod string) (a answer, err error) {
+// queryStatus queries the status of a pod, over one connection and without a token.
+func (t *Target) queryStatus(ctx context.Context, pod string) (a podResponse, err error) {
 	ctx, cancel := context.WithTimeout(ctx, stateTimeout)
 	defer cancel()
 	client, closeClient, err := t.Pod(ctx, pod)
@@ -70,7 +70,7 @@ func (t *Target) ask(ctx context.Context, pod string) (a answer, err error) {
 }
 
 // active reports whether the pod serves writes itself.
-func (a answer) active() bool { return a.leader != nil && isActive(a.leader) }
+func (a podResponse) active() bool { return a.leader != nil && isActive(a.leader) }
 
 // isActive reports whether a pod is active: it holds the HA lock, or high availability is disabled.
 func isActive(leader *api.LeaderResponse) bool { return leader.IsSelf || !leader.HAEnabled }
