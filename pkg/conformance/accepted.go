@@ -26,6 +26,7 @@ func (s *session) writeAccepted(r *report.Report) error {
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(s.opts.Out, "Findings recorded in %s: %d. Pass that file with --accepted to fail only on new findings.\n", s.opts.WriteAccepted, n)
+	_, err = fmt.Fprintf(s.opts.Out, "Findings recorded in %s: %d. Pass that file with --accepted to fail only on new findings.\n",
+		s.opts.WriteAccepted, n)
 	return err
 }

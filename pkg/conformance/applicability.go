@@ -48,7 +48,8 @@ func (s *session) dropInapplicable(checks []Check) error {
 	for _, c := range checks {
 		why, err := s.inapplicable(c)
 		if err != nil && s.about.VaultVersion == "" {
-			return fmt.Errorf("no Vault pod reported its version: check that the pods in namespace %s are running and respond on the API port", s.about.Namespace)
+			return fmt.Errorf("no Vault pod reported its version: check that the pods in namespace %s are running and respond on the API port",
+				s.about.Namespace)
 		} else if err != nil {
 			return err
 		}

@@ -87,5 +87,6 @@ func routingRemark(allowance time.Duration, before, after Budgets, selected []st
 	if len(changes) == 0 {
 		return "No budget is extended for it."
 	}
-	return fmt.Sprintf("Clients wait that much longer in a failover, so the built-in budgets include an allowance of %s: %s.", allowance, strings.Join(changes, ", "))
+	return fmt.Sprintf("Clients wait that much longer in a failover, so the built-in budgets include an allowance of %s: %s.",
+		allowance, strings.Join(changes, ", "))
 }

@@ -80,7 +80,8 @@ func (b Budgets) waitForElections(t target.Traits, concerned []string) string {
 		return ""
 	case t.PerformanceMultiplier > 1:
 		wait = func(election time.Duration) time.Duration { return time.Duration(t.PerformanceMultiplier) * election }
-		why = fmt.Sprintf("Raft's performance_multiplier is %d (%s), which multiplies the time that pods wait before an election", t.PerformanceMultiplier, t.How[target.TraitMultiplier])
+		why = fmt.Sprintf("Raft's performance_multiplier is %d (%s), which multiplies the time that pods wait before an election",
+			t.PerformanceMultiplier, t.How[target.TraitMultiplier])
 	case lockTTL > 0:
 		wait = func(time.Duration) time.Duration { return lockTTL }
 		why = fmt.Sprintf("the HA lock is stored in %s, where the lock of a dead pod lasts for up to %s", t.HAStorage, lockTTL)
@@ -132,7 +133,8 @@ func (b Budgets) waitForHandover(t target.Traits, concerned []string) string {
 		}
 		change := fmt.Sprintf("%s %s instead of %s", id, one.Median, before.Median)
 		if one.P95 > before.P95 {
-			change += fmt.Sprintf(" (at worst %s instead of %s, because Raft may transfer leadership to a pod that cannot win the election)", one.P95, before.P95)
+			change += fmt.Sprintf(" (at worst %s instead of %s, because Raft may transfer leadership to a pod that cannot win the election)",
+				one.P95, before.P95)
 		}
 		changes = append(changes, change)
 	}
@@ -140,7 +142,8 @@ func (b Budgets) waitForHandover(t target.Traits, concerned []string) string {
 		return ""
 	}
 	slices.Sort(changes)
-	return fmt.Sprintf("The median budget for a graceful shutdown is extended, because %s: %s.", strings.Join(why, ", and "), strings.Join(changes, ", "))
+	return fmt.Sprintf("The median budget for a graceful shutdown is extended, because %s: %s.",
+		strings.Join(why, ", and "), strings.Join(changes, ", "))
 }
 
 // jobStart is how long a CronJob may take from its scheduled time until its pod has unsealed Vault.

@@ -229,7 +229,8 @@ func (c Check) validate(kind string) error {
 	case c.Profiles&(ProfileSmoke|ProfileAudit) != 0 && (kind == Chaos || c.Breaks != ""):
 		return fmt.Errorf("check %s injects faults, so it cannot join the profiles smoke and audit", c.ID)
 	case c.Rehearsal && (kind == Chaos || c.Last || c.Manner != Disturbs):
-		return fmt.Errorf("check %s is a rehearsal, which runs alone before any fault: use the kind %s, without Last and Concurrency", c.ID, Conformance)
+		return fmt.Errorf("check %s is a rehearsal, which runs alone before any fault: use the kind %s, without Last and Concurrency",
+			c.ID, Conformance)
 	}
 	return nil
 }

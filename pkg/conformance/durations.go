@@ -48,7 +48,8 @@ func durations(artifacts string, trials map[string]int) map[string]time.Duration
 			n, several := trials[c.ID]
 			owner := trialOwner(c.ID)
 			// Checks that did not pass may have ended early, and the wait for a token depends on the other checks.
-			if c.Status == report.Passed && c.Seconds > 0 && len(c.Repeated) == 0 && estimateOf(c.ID).TokenExpiry == 0 && (!several || faults[owner] == n) {
+			if c.Status == report.Passed && c.Seconds > 0 && len(c.Repeated) == 0 &&
+				estimateOf(c.ID).TokenExpiry == 0 && (!several || faults[owner] == n) {
 				longest[owner] = max(longest[owner], time.Duration(c.Seconds*float64(time.Second)))
 			}
 		}

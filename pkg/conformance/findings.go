@@ -99,7 +99,8 @@ func linkCauses(results []report.Check, chosen []string) {
 	var all []located
 	for i, c := range results {
 		for j, f := range c.Findings {
-			if c.BlockedBy == "" && f.BlockedBy == "" && f.Cause != report.OtherCause && (len(chosen) == 0 || slices.Contains(chosen, c.ID)) {
+			if c.BlockedBy == "" && f.BlockedBy == "" && f.Cause != report.OtherCause &&
+				(len(chosen) == 0 || slices.Contains(chosen, c.ID)) {
 				all = append(all, located{&results[i], &c.Findings[j]})
 			}
 		}

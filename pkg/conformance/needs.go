@@ -111,7 +111,8 @@ func (n Need) lacking(t target.Traits) string {
 		}
 	case NeedZones:
 		if t.Zones < fewestZones && t.Unknown[target.TraitZones] == "" {
-			return fmt.Sprintf("Vault's nodes span %s (label %s), and keeping a quorum after the loss of a zone requires %d", english.Count(t.Zones, "zone"), target.ZoneLabel, fewestZones)
+			return fmt.Sprintf("Vault's nodes span %s (label %s), and keeping a quorum after the loss of a zone requires %d",
+				english.Count(t.Zones, "zone"), target.ZoneLabel, fewestZones)
 		}
 	case NeedBootstrap:
 		if !t.Bootstrap {

@@ -36,7 +36,8 @@ type Machine struct {
 func (m Machine) Overload() string {
 	var evidence []string
 	if m.Late > MaxLateness {
-		evidence = append(evidence, fmt.Sprintf("the prober started a request %s late (limit %s)", m.Late.Round(10*time.Millisecond), MaxLateness))
+		evidence = append(evidence, fmt.Sprintf("the prober started a request %s late (limit %s)",
+			m.Late.Round(10*time.Millisecond), MaxLateness))
 	}
 	if m.Contention > MaxContention {
 		evidence = append(evidence, fmt.Sprintf("work took %.1f times as long as on an idle machine (limit %.0f)", m.Contention, MaxContention))

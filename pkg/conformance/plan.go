@@ -142,7 +142,8 @@ func (s *session) planNotes() (notes []string) {
 	case s.traits.Unsealing == target.UnsealInferred && alone:
 		notes = append(notes, "Restarted pods are expected to be unsealed by "+s.traits.Unsealer+". There is no standby to confirm that on: have the unseal keys ready.")
 	case s.traits.Unsealing == target.UnsealInferred:
-		notes = append(notes, "Restarted pods are expected to be unsealed by "+s.traits.Unsealer+". The run confirms that on one standby before any fault.")
+		notes = append(notes,
+			"Restarted pods are expected to be unsealed by "+s.traits.Unsealer+". The run confirms that on one standby before any fault.")
 	case s.traits.Unsealer != "":
 		notes = append(notes, "Restarted pods are unsealed by "+s.traits.Unsealer+".")
 	}

@@ -18,7 +18,9 @@ import (
 // need. purpose describes them in errors. To run the prober, give a container the image [Case.ProberImage].
 func (r *Case) HelperPods(ctx context.Context, namespace, purpose string) (probe.Pods, error) {
 	placement, err := r.Target.HelperPlacement(ctx)
-	return probe.Pods{Helpers: kube.Helpers{Client: r.Target.Client, Namespace: namespace, Purpose: purpose, Placement: placement}, Config: r.Target.Config}, err
+	return probe.Pods{
+		Helpers: kube.Helpers{Client: r.Target.Client, Namespace: namespace, Purpose: purpose, Placement: placement}, Config: r.Target.Config,
+	}, err
 }
 
 // proberImage returns the value for [probe.Options.Image].
@@ -45,7 +47,8 @@ func (s *session) prepareProber(ctx context.Context) error {
 	var failures []error
 	for _, n := range nodes {
 		arch := n.Status.NodeInfo.Architecture
-		if arch == "" || slices.Contains(tried, arch) || !kube.TakesPods(&n, corev1.PodSpec{NodeSelector: placement.NodeSelector, Tolerations: placement.Tolerations}) {
+		if arch == "" || slices.Contains(tried, arch) ||
+			!kube.TakesPods(&n, corev1.PodSpec{NodeSelector: placement.NodeSelector, Tolerations: placement.Tolerations}) {
 			continue
 		}
 		tried = append(tried, arch)

@@ -48,7 +48,8 @@ func reached(events []timeline.Event) error {
 	}
 	switch {
 	case !served:
-		return fmt.Errorf("none of the prober's requests succeeded (%s): %s", probe.Outage(events, first, last.Add(time.Nanosecond)).FirstError, fix)
+		return fmt.Errorf("none of the prober's requests succeeded (%s): %s",
+			probe.Outage(events, first, last.Add(time.Nanosecond)).FirstError, fix)
 	case !active:
 		return fmt.Errorf("the prober cannot query Vault's pods directly (%s): %s", silence, fix)
 	}

@@ -143,7 +143,8 @@ func requiredByBuiltIn(profile string, checks []Check) ([]string, error) {
 func requiredByProfile(profiles map[string][]string, profile string, checks []Check) ([]string, error) {
 	globs, ok := profiles[profile]
 	if !ok {
-		return nil, fmt.Errorf("unknown profile %q: set --profile to one of %s", profile, strings.Join(slices.Sorted(maps.Keys(profiles)), ", "))
+		return nil, fmt.Errorf("unknown profile %q: set --profile to one of %s",
+			profile, strings.Join(slices.Sorted(maps.Keys(profiles)), ", "))
 	}
 	ids, err := match(globs, checks)
 	switch {

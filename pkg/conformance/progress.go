@@ -173,7 +173,8 @@ func (p *progress) state(now time.Time) string {
 	if len(ids) > maxShown {
 		ids = append(ids[:maxShown], fmt.Sprintf("%d more", len(ids)-maxShown))
 	}
-	text := fmt.Sprintf("  … %s   %d of %d, about %s left", strings.Join(ids, ", "), len(p.ended), len(p.ended)+len(p.left), minutes(p.remaining(now)))
+	text := fmt.Sprintf("  … %s   %d of %d, about %s left",
+		strings.Join(ids, ", "), len(p.ended), len(p.ended)+len(p.left), minutes(p.remaining(now)))
 	for _, c := range p.left {
 		if len(ids) == 1 && c.check.ID == ids[0] && c.check.Title != "" {
 			text += "; checking that " + c.check.Title

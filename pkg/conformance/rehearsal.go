@@ -43,7 +43,8 @@ func (s *session) disruptionBlocked(next registered) error {
 		}
 	}
 	restartCheck := cmp.Or(append(GateUnprovenUnsealer.checks(), "a rehearsal")...)
-	if result, _ := s.result(restartCheck); next.injectsFault() && s.unsealerUnproven() && withoutStandby(s.traits) == "" && result.Status != report.Passed {
+	if result, _ := s.result(restartCheck); next.injectsFault() && s.unsealerUnproven() &&
+		withoutStandby(s.traits) == "" && result.Status != report.Passed {
 		return skipped{"no fault is injected until " + restartCheck + " has verified on a standby that restarted pods are unsealed, and that check did not run: add it to --run-checks or to your profile"}
 	}
 	return nil

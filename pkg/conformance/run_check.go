@@ -98,7 +98,8 @@ func (s *session) newCase(check Check, later func(func(context.Context) error)) 
 	return &Case{
 		Check: check, Target: s.target, Log: s.log, Trials: cmp.Or(s.opts.Trials, check.Trials, 1), Walk: s.opts.Walk, Faults: s.faults,
 		Traits: s.traits, audit: s.target != nil && s.target.ReadsOnly(),
-		Budget: s.budgets[check.ID].P95, Usual: s.budgets[check.ID].Median, Unsure: s.budgets[check.ID].Unsure, ID: s.runID, Dir: s.dir, session: s, later: later, steps: s.steps[check.ID],
+		Budget: s.budgets[check.ID].P95, Usual: s.budgets[check.ID].Median, Unsure: s.budgets[check.ID].Unsure,
+		ID: s.runID, Dir: s.dir, session: s, later: later, steps: s.steps[check.ID],
 		CustodySwitch: s.opts.CustodySwitch, Power: s.opts.Power, Tenants: s.opts.Tenants,
 		Proofs: s.opts.Proofs, RoutingDelay: s.routing, Noise: noise,
 		ProberImage: probe.ChooseImage(s.proberImage(), nil), Registry: s.opts.Registry,
@@ -187,10 +188,12 @@ func (r *Case) result(err error, took time.Duration) report.Check {
 	result := report.Check{
 		ID: r.Check.ID, Area: r.Check.Area, Level: string(r.Check.Level), Assertion: r.Check.Assertion, Source: r.Check.Source,
 		Title: r.Check.Title, MeasuredOnly: status == report.Passed && r.Check.MeasuredWithout != 0 && r.MeasuresOnly(),
-		Status: status, Reason: withoutKeys(r.forProduct(reason)), Seconds: took.Seconds(), Measurements: maps.Clone(r.measurements), Repeated: slices.Clone(r.tries),
+		Status: status, Reason: withoutKeys(r.forProduct(reason)), Seconds: took.Seconds(),
+		Measurements: maps.Clone(r.measurements), Repeated: slices.Clone(r.tries),
 		Warnings: slices.Clone(r.warnings), Coverage: slices.Clone(r.coverage), Expiries: slices.Clone(r.expiries),
-		Inapplicable: status == report.Skipped && errors.As(deciding, new(notApplicableError)), Denied: status == report.Inconclusive && onlyDenied(err),
-		Excused: slices.Clone(r.excused), BudgetMS: float64(r.Budget.Milliseconds()), Limits: r.Limits(r.Trials),
+		Inapplicable: status == report.Skipped && errors.As(deciding, new(notApplicableError)),
+		Denied:       status == report.Inconclusive && onlyDenied(err),
+		Excused:      slices.Clone(r.excused), BudgetMS: float64(r.Budget.Milliseconds()), Limits: r.Limits(r.Trials),
 	}.WithCause(deciding)
 	if result.Status != report.Failed {
 		return result

@@ -26,7 +26,8 @@ func (s *session) find(ctx context.Context, readOnly bool) error {
 	}
 	s.target, err = target.Find(ctx, config, target.Options{
 		Namespace: s.opts.Namespace, ClusterName: s.opts.ClusterName, CustodyEndpoint: s.opts.CustodyEndpoint,
-		Outside: s.opts.Outside, File: s.opts.TargetFile, TokenFile: s.opts.TokenFile, TokenFromEnv: s.opts.TokenFromEnv, ReadOnly: readOnly,
+		Outside: s.opts.Outside, File: s.opts.TargetFile, TokenFile: s.opts.TokenFile,
+		TokenFromEnv: s.opts.TokenFromEnv, ReadOnly: readOnly,
 		RefuseWrites: audit,
 	})
 	if err != nil {
@@ -38,7 +39,9 @@ func (s *session) find(ctx context.Context, readOnly bool) error {
 	}
 	needed := slices.Concat(s.target.ReadPermissions(), s.target.ChangePermissions())
 	if s.opts.Load > 0 {
-		needed = append(needed, target.Permission{Verb: "create", Group: "batch", Resource: "jobs", Namespace: cmp.Or(s.target.HelperNamespace(), probe.DefaultNamespace)})
+		needed = append(needed, target.Permission{
+			Verb: "create", Group: "batch", Resource: "jobs", Namespace: cmp.Or(s.target.HelperNamespace(), probe.DefaultNamespace),
+		})
 	}
 	return s.target.MustAllow(ctx, needed)
 }
@@ -126,7 +129,8 @@ func (s *session) inspectTarget(ctx context.Context) (err error) {
 
 // checkToken fails early if the load cannot get a token, so that standbys are not restarted for unmeasurable faults.
 func (s *session) checkToken(ctx context.Context) error {
-	if s.failover && s.target.Custody == nil && slices.ContainsFunc(s.plan().Disruptions, func(d Disruption) bool { return isChaos(d.Check) }) {
+	if s.failover && s.target.Custody == nil &&
+		slices.ContainsFunc(s.plan().Disruptions, func(d Disruption) bool { return isChaos(d.Check) }) {
 		return provision.CheckToken(ctx, s.target)
 	}
 	return nil

@@ -54,7 +54,8 @@ func (f *AllPodsDelete) Inject(ctx context.Context) (Injected, error) {
 		group.Go(func() { c.freeze(ctx) })
 	}
 	group.Wait()
-	d.summary = fmt.Sprintf("crash: Vault was frozen in each pod within %s, and then killed with SIGKILL", time.Since(start).Round(time.Millisecond))
+	d.summary = fmt.Sprintf("crash: Vault was frozen in each pod within %s, and then killed with SIGKILL",
+		time.Since(start).Round(time.Millisecond))
 	if err := d.finish(ctx); err != nil {
 		return nil, err
 	}

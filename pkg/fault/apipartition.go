@@ -76,7 +76,9 @@ func (e *Env) APIServerAddresses(ctx context.Context) ([]string, error) {
 // serviceAddresses returns the sorted addresses of Services and of their endpoints.
 func (e *Env) serviceAddresses(ctx context.Context, services ...corev1.Service) (addresses []string, _ error) {
 	for _, s := range services {
-		behind, err := e.Client.DiscoveryV1().EndpointSlices(s.Namespace).List(ctx, metav1.ListOptions{LabelSelector: discoveryv1.LabelServiceName + "=" + s.Name})
+		behind, err := e.Client.DiscoveryV1().EndpointSlices(s.Namespace).List(ctx, metav1.ListOptions{
+			LabelSelector: discoveryv1.LabelServiceName + "=" + s.Name,
+		})
 		if err != nil {
 			return nil, fmt.Errorf("listing the endpoints of Service %s/%s: %w", s.Namespace, s.Name, err)
 		}

@@ -132,7 +132,8 @@ func (e *Env) forceRemove(ctx context.Context, object ctrl.Object, ref Ref) erro
 	} else if err != nil {
 		return fmt.Errorf("%s is stuck in deletion, and its finalizers cannot be removed: %w", ref, err)
 	}
-	return fmt.Errorf("%w from %s, which Chaos Mesh did not undo within %s; the affected pods were replaced: %v", ErrStripped, ref, stripAfter, pods)
+	return fmt.Errorf("%w from %s, which Chaos Mesh did not undo within %s; the affected pods were replaced: %v",
+		ErrStripped, ref, stripAfter, pods)
 }
 
 // errNoDaemon means that Chaos Mesh has no daemon on a node.
@@ -173,7 +174,8 @@ func (e *Env) daemonPod(ctx context.Context, node string) (*corev1.Pod, error) {
 			return &list.Items[i], nil
 		}
 	}
-	return nil, fmt.Errorf("%w: %w labeled %s on node %s; install Chaos Mesh and make its daemon tolerate the node's taints", ErrUnavailable, errNoDaemon, daemonLabel, node)
+	return nil, fmt.Errorf("%w: %w labeled %s on node %s; install Chaos Mesh and make its daemon tolerate the node's taints",
+		ErrUnavailable, errNoDaemon, daemonLabel, node)
 }
 
 // diagnostics returns the problems that Chaos Mesh reports for the object, as a suffix for error messages. It is never

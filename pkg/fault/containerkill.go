@@ -62,7 +62,9 @@ func (k *containerKilled) Witness(ctx context.Context) (Witness, error) {
 
 // awaitRenewed waits until the kubelet runs a replacement for the container before. On a timeout, it appends the
 // injector's diagnostics to the error.
-func (e *Env) awaitRenewed(ctx context.Context, name string, before corev1.ContainerStatus, diagnostics func(context.Context) string) (Witness, error) {
+func (e *Env) awaitRenewed(
+	ctx context.Context, name string, before corev1.ContainerStatus, diagnostics func(context.Context) string,
+) (Witness, error) {
 	return witnessPoll{where: "in pod " + name + " ", diagnostics: diagnostics}.await(ctx, func(ctx context.Context) (string, bool, error) {
 		pod, err := e.Client.CoreV1().Pods(e.Namespace).Get(ctx, name, metav1.GetOptions{})
 		if err != nil {

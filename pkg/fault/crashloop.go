@@ -146,7 +146,8 @@ func crashLooped(before, now corev1.ContainerStatus) (evidence string, ok bool) 
 	case restarts < crashLoopRestarts && !waiting:
 		return fmt.Sprintf("the kubelet reports %d restarts since the injection, the last after exit code %d", restarts, ended.ExitCode), false
 	case waiting:
-		return fmt.Sprintf("the kubelet reports %s after %d restarts, the last container ended with exit code %d", backOff, restarts, ended.ExitCode), true
+		return fmt.Sprintf("the kubelet reports %s after %d restarts, the last container ended with exit code %d",
+			backOff, restarts, ended.ExitCode), true
 	}
 	return fmt.Sprintf("the kubelet reports %d restarts since the injection, the last after exit code %d", restarts, ended.ExitCode), true
 }

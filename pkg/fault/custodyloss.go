@@ -18,7 +18,8 @@ const KindSecretVersion = "SecretVersion"
 
 var _ = registerUndo(KindSecretVersion, func(ctx context.Context, r *recovery, ref Ref) (bool, error) {
 	if r.means.Versions == nil {
-		return false, fmt.Errorf("%s was disabled in the key store, which is unreachable from here: enable version %s of secret %s", ref, ref.Name, ref.Namespace)
+		return false, fmt.Errorf("%s was disabled in the key store, which is unreachable from here: enable version %s of secret %s",
+			ref, ref.Name, ref.Namespace)
 	}
 	return EnableVersion(ctx, r.means.Versions, ref)
 })

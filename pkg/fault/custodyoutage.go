@@ -57,7 +57,8 @@ func (f *CustodyOutage) Inject(ctx context.Context) (Injected, error) {
 		return nil, fmt.Errorf("%w: this key store does not support fault injection", ErrUnavailable)
 	}
 	if failureCodes[f.Fault.Mode] == nil {
-		return nil, fmt.Errorf("%w: mode %q leaves no entry in the key store's access log that could serve as a witness", ErrUnavailable, f.Fault.Mode)
+		return nil, fmt.Errorf("%w: mode %q leaves no entry in the key store's access log that could serve as a witness",
+			ErrUnavailable, f.Fault.Mode)
 	}
 	at := time.Now()
 	if err := f.Switch.Set(ctx, f.Fault); err != nil {

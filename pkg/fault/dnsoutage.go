@@ -66,7 +66,8 @@ func (f *DNSOutage) checkResolver(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	if _, err := where.inside(ctx, resolver, "-version"); err != nil && strings.Contains(err.Error(), "executable file not found") {
-		return fmt.Errorf("%w: container %s of pod %s has no %s, which is required to verify that DNS packets are dropped", ErrUnavailable, f.Env.Container, f.Pods[0], resolver)
+		return fmt.Errorf("%w: container %s of pod %s has no %s, which is required to verify that DNS packets are dropped",
+			ErrUnavailable, f.Env.Container, f.Pods[0], resolver)
 	}
 	return nil
 }

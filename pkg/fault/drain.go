@@ -142,14 +142,16 @@ func (f *NodeDrain) evictable(ctx context.Context, helper *drain.Helper) ([]core
 		return nil, fmt.Errorf("checking whether the API server supports evictions: %w", err)
 	}
 	if version.Empty() {
-		return nil, fmt.Errorf("%w: the API server does not support %s, and vaultproof does not fall back to deleting pods", ErrUnavailable, drain.EvictionSubresource)
+		return nil, fmt.Errorf("%w: the API server does not support %s, and vaultproof does not fall back to deleting pods",
+			ErrUnavailable, drain.EvictionSubresource)
 	}
 	list, problems := helper.GetPodsForDeletion(f.Node)
 	if list == nil {
 		return nil, fmt.Errorf("listing the pods on node %s: %w", f.Node, errors.Join(problems...))
 	}
 	if len(problems) > 0 {
-		return nil, fmt.Errorf("%w: draining node %s would permanently delete pods, and vaultproof does not force a drain: %w", ErrUnavailable, f.Node, errors.Join(problems...))
+		return nil, fmt.Errorf("%w: draining node %s would permanently delete pods, and vaultproof does not force a drain: %w",
+			ErrUnavailable, f.Node, errors.Join(problems...))
 	}
 	pods := list.Pods()
 	if len(pods) == 0 {

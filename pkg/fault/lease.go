@@ -129,7 +129,8 @@ func (c *Claim) keep(ctx context.Context) {
 		}
 		if apierrors.IsForbidden(err) { // also happens briefly after an API server restart
 			warn.Do(func() {
-				slog.Warn("other runs may treat this run as dead and undo its faults: grant permission to patch Leases in Vault's namespace", "why", err.Error())
+				slog.Warn("other runs may treat this run as dead and undo its faults: grant permission to patch Leases in Vault's namespace",
+					"why", err.Error())
 			})
 			continue
 		}

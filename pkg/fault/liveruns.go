@@ -48,7 +48,8 @@ func (r *runs) claims(ctx context.Context) ([]coordinationv1.Lease, error) {
 	list, err := r.client.CoordinationV1().Leases("").List(ctx, metav1.ListOptions{LabelSelector: leftovers})
 	if apierrors.IsForbidden(err) {
 		r.denied = true
-		slog.Warn("cannot distinguish live runs from dead ones, so the changes of all runs are undone: grant permission to list Leases", "why", err.Error())
+		slog.Warn("cannot distinguish live runs from dead ones, so the changes of all runs are undone: grant permission to list Leases",
+			"why", err.Error())
 		return nil, nil
 	}
 	if err != nil {

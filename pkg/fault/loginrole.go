@@ -54,7 +54,9 @@ func (e *Env) CreateLoginRole(ctx context.Context, t *target.Target, admin *api.
 	if err != nil {
 		return "", err
 	}
-	detail, err := json.Marshal(loginRoleDetail{Mounts: mounts, Target: again.Told, CustodyEndpoint: again.CustodyEndpoint, TokenFromEnv: again.TokenFromEnv})
+	detail, err := json.Marshal(loginRoleDetail{
+		Mounts: mounts, Target: again.Told, CustodyEndpoint: again.CustodyEndpoint, TokenFromEnv: again.TokenFromEnv,
+	})
 	if err != nil {
 		return "", fmt.Errorf("encoding the journal entry of role %s: %w", role, err)
 	}
@@ -107,7 +109,8 @@ func (e *Env) createLoginAccount(ctx context.Context) error {
 		return fmt.Errorf("creating ServiceAccount %s/%s: %w", e.Namespace, LoginAccount, err)
 	}
 	if account.Labels[managedBy] != managedByValue {
-		return fmt.Errorf("ServiceAccount %s/%s exists and does not have the label %s=%s: rename it", e.Namespace, LoginAccount, managedBy, managedByValue)
+		return fmt.Errorf("ServiceAccount %s/%s exists and does not have the label %s=%s: rename it",
+			e.Namespace, LoginAccount, managedBy, managedByValue)
 	}
 	return nil
 }
@@ -128,7 +131,8 @@ func removeLoginRole(ctx context.Context, r *recovery, ref Ref) (bool, error) {
 		return deleteLoginRole(ctx, admin, ref.Name, ref.Namespace+"/"+LoginAccount, detail.Mounts)
 	}))
 	if err != nil {
-		return false, fmt.Errorf("%w: role %s, which grants nothing, may still exist at auth/%s: %w", errPostponed, ref.Name, strings.Join(detail.Mounts, ", auth/"), err)
+		return false, fmt.Errorf("%w: role %s, which grants nothing, may still exist at auth/%s: %w",
+			errPostponed, ref.Name, strings.Join(detail.Mounts, ", auth/"), err)
 	}
 	return true, nil
 }
@@ -148,13 +152,15 @@ func (r *recovery) deleteLoginAccount(ctx context.Context, namespace string) err
 // withAdmin uses the token of the current run if that tests the same Vault, and otherwise the token source of the run
 // that created the role.
 func (r *recovery) withAdmin(ctx context.Context, namespace string, detail loginRoleDetail, do func(context.Context, *api.Client) error) error {
-	if t := r.means.Vault; t != nil && t.Namespace == namespace && t.StatefulSet == detail.Target.StatefulSet && t.Deployment == detail.Target.Deployment {
+	if t := r.means.Vault; t != nil && t.Namespace == namespace &&
+		t.StatefulSet == detail.Target.StatefulSet && t.Deployment == detail.Target.Deployment {
 		if err := t.WithRoot(ctx, do); err == nil || r.own {
 			return err
 		}
 	}
 	t, err := target.Find(ctx, r.config, target.Options{
-		Namespace: namespace, Told: detail.Target, CustodyEndpoint: detail.CustodyEndpoint, TokenFromEnv: detail.TokenFromEnv, ReadOnly: true,
+		Namespace: namespace, Told: detail.Target, CustodyEndpoint: detail.CustodyEndpoint,
+		TokenFromEnv: detail.TokenFromEnv, ReadOnly: true,
 	})
 	if err != nil {
 		return err

@@ -24,7 +24,9 @@ type nodeAction struct {
 
 // startAction records the change in the journal, starts a timer on the node that undoes it after lasting, and calls do.
 // It returns the output of do.
-func (p place) startAction(ctx context.Context, g nodeAction, lasting time.Duration, do func(context.Context) (string, error)) (*nodeAction, string, error) {
+func (p place) startAction(
+	ctx context.Context, g nodeAction, lasting time.Duration, do func(context.Context) (string, error),
+) (*nodeAction, string, error) {
 	if err := p.env.has(ctx, p.node, "setsid"); err != nil {
 		return nil, "", err
 	}

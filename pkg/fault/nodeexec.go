@@ -82,7 +82,8 @@ func (e *Env) placeOf(ctx context.Context, pod *corev1.Pod) (place, error) {
 		return place{}, err
 	}
 	if !daemon.Spec.HostPID {
-		return place{}, fmt.Errorf("%w: the Chaos Mesh daemon on node %s cannot see the node's processes; install it with hostPID", ErrUnavailable, pod.Spec.NodeName)
+		return place{}, fmt.Errorf("%w: the Chaos Mesh daemon on node %s cannot see the node's processes; install it with hostPID",
+			ErrUnavailable, pod.Spec.NodeName)
 	}
 	return place{env: e, pod: pod, id: id, node: pod.Spec.NodeName}, nil
 }
@@ -114,7 +115,8 @@ func (e *Env) has(ctx context.Context, node string, tools ...string) error {
 		return fmt.Errorf("checking for %s on node %s: %w", strings.Join(tools, ", "), node, err)
 	}
 	if missing := strings.Fields(lacks); len(missing) > 0 {
-		return fmt.Errorf("%w: the Chaos Mesh daemon image on node %s lacks %s, which the official image includes", ErrUnavailable, node, strings.Join(missing, ", "))
+		return fmt.Errorf("%w: the Chaos Mesh daemon image on node %s lacks %s, which the official image includes",
+			ErrUnavailable, node, strings.Join(missing, ", "))
 	}
 	return nil
 }

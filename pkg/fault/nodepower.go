@@ -95,9 +95,11 @@ func (o *poweredOff) Witness(ctx context.Context) (Witness, error) {
 			return "", false, err
 		}
 		if !watch.missed(renewedAt(lease), time.Now()) {
-			return fmt.Sprintf("the machine of node %s is not running, but its lease was renewed at %s", node, renewedAt(lease).UTC().Format(time.RFC3339)), false, nil
+			return fmt.Sprintf("the machine of node %s is not running, but its lease was renewed at %s",
+				node, renewedAt(lease).UTC().Format(time.RFC3339)), false, nil
 		}
-		return fmt.Sprintf("the machine of node %s is not running, and its kubelet has not renewed its lease for %s (normally every %s)", node, watch.timeout, o.every), true, nil
+		return fmt.Sprintf("the machine of node %s is not running, and its kubelet has not renewed its lease for %s (normally every %s)",
+			node, watch.timeout, o.every), true, nil
 	})
 }
 

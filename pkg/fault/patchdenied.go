@@ -55,7 +55,8 @@ func (f *PatchDenied) Inject(ctx context.Context) (Injected, error) {
 		return nil, err
 	}
 	if !allowed {
-		return nil, fmt.Errorf("%w: service account %s/%s already lacks permission to patch pod %s", ErrUnavailable, f.Env.Namespace, f.ServiceAccount, f.Pod)
+		return nil, fmt.Errorf("%w: service account %s/%s already lacks permission to patch pod %s",
+			ErrUnavailable, f.Env.Namespace, f.ServiceAccount, f.Pod)
 	}
 	roles, err := f.roles(ctx)
 	if err != nil {
@@ -129,7 +130,9 @@ func binds(b rbacv1.RoleBinding, namespace, account string) bool {
 // wildcard verb is removed entirely.
 func withoutPatch(rules []rbacv1.PolicyRule) (kept []rbacv1.PolicyRule, cut bool) {
 	for _, rule := range rules {
-		patch := rbacv1.PolicyRule{APIGroups: []string{""}, Resources: []string{"pods"}, Verbs: []string{"patch"}, ResourceNames: rule.ResourceNames}
+		patch := rbacv1.PolicyRule{
+			APIGroups: []string{""}, Resources: []string{"pods"}, Verbs: []string{"patch"}, ResourceNames: rule.ResourceNames,
+		}
 		if allowed, _ := validation.Covers([]rbacv1.PolicyRule{rule}, []rbacv1.PolicyRule{patch}); !allowed {
 			kept = append(kept, rule)
 			continue
@@ -182,7 +185,8 @@ func (d *denied) Witness(ctx context.Context) (Witness, error) {
 		if allowed, err := f.allowed(ctx); err != nil || allowed {
 			return fmt.Sprintf("service account %s/%s may still patch pod %s", f.Env.Namespace, f.ServiceAccount, f.Pod), false, err
 		}
-		return fmt.Sprintf("the API server denies service account %s/%s permission to patch pod %s", f.Env.Namespace, f.ServiceAccount, f.Pod), true, nil
+		return fmt.Sprintf("the API server denies service account %s/%s permission to patch pod %s",
+			f.Env.Namespace, f.ServiceAccount, f.Pod), true, nil
 	})
 }
 

@@ -204,7 +204,8 @@ func (r *recovery) undoEntries(ctx context.Context, path string, entries []Entry
 	for _, e := range entries {
 		switch err := r.undo(ctx, e.Ref); {
 		case errors.Is(err, errPostponed):
-			slog.Warn("cannot clean up after a run: fix the cause, and run `vaultproof recover` with the same --artifacts", "run", e.Run, "reason", err.Error())
+			slog.Warn("cannot clean up after a run: fix the cause, and run `vaultproof recover` with the same --artifacts",
+				"run", e.Run, "reason", err.Error())
 		case err != nil:
 			r.fail(fmt.Errorf("undoing %s of run %s: %w", e.Ref, e.Run, err))
 		default:

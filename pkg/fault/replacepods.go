@@ -178,7 +178,8 @@ func (e *Env) awaitSuccessor(ctx context.Context, pod *corev1.Pod, known map[typ
 		return false, nil
 	})
 	if err != nil {
-		return fmt.Errorf("pod %s/%s was replaced, but the new pod is not Ready yet: unseal it if it is not unsealed automatically", pod.Namespace, pod.Name)
+		return fmt.Errorf("pod %s/%s was replaced, but the new pod is not Ready yet: unseal it if it is not unsealed automatically",
+			pod.Namespace, pod.Name)
 	}
 	return nil
 }

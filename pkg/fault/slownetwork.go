@@ -96,12 +96,14 @@ func (f *SlowNetwork) Inject(ctx context.Context) (Injected, error) {
 		try = []string{schedulerDelay, "delay", "1ms"}
 	}
 	if _, err := f.Env.onNode(ctx, where.node, tryScript, try...); err != nil {
-		return nil, fmt.Errorf("%w: the kernel of node %s does not support the packet scheduler %s: %w", ErrUnavailable, where.node, f.scheduler(), err)
+		return nil, fmt.Errorf("%w: the kernel of node %s does not support the packet scheduler %s: %w",
+			ErrUnavailable, where.node, f.scheduler(), err)
 	}
 	if before, err := f.counted(ctx, where); err != nil {
 		return nil, err
 	} else if before.there() {
-		return nil, fmt.Errorf("%w: pod %s already has a packet scheduler %s that vaultproof did not create", ErrUnavailable, f.Pod, f.scheduler())
+		return nil, fmt.Errorf("%w: pod %s already has a packet scheduler %s that vaultproof did not create",
+			ErrUnavailable, f.Pod, f.scheduler())
 	}
 	created, err := f.Env.create(ctx, f.object())
 	if err != nil {

@@ -59,7 +59,8 @@ func (f *TenantPartition) address(ctx context.Context) (string, error) {
 	}
 	ip := net.ParseIP(server.Hostname())
 	if ip == nil {
-		return "", fmt.Errorf("%w: Vault reaches the tenant's API server as %q, but a partition requires an IP address", ErrUnavailable, server.Hostname())
+		return "", fmt.Errorf("%w: Vault reaches the tenant's API server as %q, but a partition requires an IP address",
+			ErrUnavailable, server.Hostname())
 	}
 	own, err := f.Env.APIServerAddresses(ctx)
 	if err != nil {

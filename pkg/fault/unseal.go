@@ -26,7 +26,8 @@ var _ = registerUndo(KindUnseal, unsealPods)
 // unsealPods unseals the pods that a killed run left sealed.
 func unsealPods(ctx context.Context, r *recovery, ref Ref) (bool, error) {
 	if _, err := os.Stat(ref.Name); errors.Is(err, fs.ErrNotExist) {
-		slog.Warn("a killed run was unsealing pods, and its target file no longer exists: unseal sealed pods manually", "namespace", ref.Namespace, "file", ref.Name)
+		slog.Warn("a killed run was unsealing pods, and its target file no longer exists: unseal sealed pods manually",
+			"namespace", ref.Namespace, "file", ref.Name)
 		return false, nil
 	}
 	pods, err := r.client.CoreV1().Pods(ref.Namespace).List(ctx, metav1.ListOptions{Limit: 1})

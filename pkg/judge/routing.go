@@ -74,7 +74,8 @@ func Routing(events []timeline.Event) (p report.Promise, pending bool) {
 	})
 	p, unverified := r.result(r.lapses, timeline.BoundWrongPod, "ACT-04")
 	followed, suspended := failovers(events)
-	held := fmt.Sprintf("clients followed the active pod through %s (bound %s)", english.Count(followed, "failover"), r.bound(timeline.BoundWrongPod))
+	held := fmt.Sprintf("clients followed the active pod through %s (bound %s)",
+		english.Count(followed, "failover"), r.bound(timeline.BoundWrongPod))
 	if suspended > 0 {
 		p.OutOfReach = []string{english.Count(suspended, "failover") + " while a fault froze the labels"}
 	}

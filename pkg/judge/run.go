@@ -108,7 +108,8 @@ func Read(dir string) (Run, error) {
 	run.Ops, err = history.Load(filepath.Join(dir, history.File))
 	if err != nil {
 		if errors.Is(err, fs.ErrNotExist) {
-			return run, fmt.Errorf("%s does not contain %s: specify the directory of a run that injected faults, such as artifacts/latest", dir, history.File)
+			return run, fmt.Errorf("%s does not contain %s: specify the directory of a run that injected faults, such as artifacts/latest",
+				dir, history.File)
 		}
 		return run, err
 	}

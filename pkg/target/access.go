@@ -94,5 +94,6 @@ func (t *Target) MustAllow(ctx context.Context, needed []Permission) error {
 	for _, p := range missing {
 		words = append(words, p.String())
 	}
-	return fmt.Errorf("the kubeconfig user lacks these permissions: %s; grant them, or use another --kubeconfig or --context", strings.Join(words, "; "))
+	return fmt.Errorf("the kubeconfig user lacks these permissions: %s; grant them, or use another --kubeconfig or --context",
+		strings.Join(words, "; "))
 }

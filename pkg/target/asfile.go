@@ -14,12 +14,15 @@ import (
 func (t *Target) File() (File, error) {
 	plaintext := t.Plaintext
 	f := File{
-		Namespace: t.Namespace, StatefulSet: t.StatefulSet, Deployment: t.Deployment, Container: t.Container, Port: t.Port(), ActiveLabel: t.ActiveLabel,
+		Namespace: t.Namespace, StatefulSet: t.StatefulSet, Deployment: t.Deployment,
+		Container: t.Container, Port: t.Port(), ActiveLabel: t.ActiveLabel,
 		Services: FileServices{Headless: t.HeadlessService, Clients: slices.Clone(t.ClientServices)},
 		TLS:      FileTLS{Plaintext: &plaintext},
 		Ingress:  slices.Clone(t.Ingress), Unsealer: cmp.Or(t.unsealer, t.explicit.Unsealer), Outside: t.Outside,
-		Fence: t.explicit.Fence, Storage: t.explicit.Storage, PerformanceMultiplier: t.explicit.PerformanceMultiplier, StandbyReads: t.explicit.StandbyReads,
-		Probes: cloneProbes(t.explicit.Probes), ClientBudget: t.explicit.ClientBudget, Backup: t.explicit.Backup, Helpers: t.explicit.Helpers.clone(),
+		Fence: t.explicit.Fence, Storage: t.explicit.Storage,
+		PerformanceMultiplier: t.explicit.PerformanceMultiplier, StandbyReads: t.explicit.StandbyReads,
+		Probes: cloneProbes(t.explicit.Probes), ClientBudget: t.explicit.ClientBudget,
+		Backup: t.explicit.Backup, Helpers: t.explicit.Helpers.clone(),
 	}
 	if t.activeRoute {
 		f.Services.Active = t.ActiveService

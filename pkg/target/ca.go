@@ -78,7 +78,8 @@ func (t *Target) findCA(ctx context.Context, file File, spec corev1.PodSpec, see
 		}
 	}
 	if len(explicit) > 0 && len(refused) == 0 {
-		return fmt.Errorf("the CA that the target file names (%s %s/%s, key %s) does not exist: check its name and key", explicit[0].kind, t.Namespace, explicit[0].name, explicit[0].key)
+		return fmt.Errorf("the CA that the target file names (%s %s/%s, key %s) does not exist: check its name and key",
+			explicit[0].kind, t.Namespace, explicit[0].name, explicit[0].key)
 	}
 	t.withoutCA(seen, refused, others)
 	return nil

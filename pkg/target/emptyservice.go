@@ -72,7 +72,8 @@ func (t *Target) avoidEmptyService(ctx context.Context, services []corev1.Servic
 func whyUnlabeled(pods []corev1.Pod, label string, configuration settings) string {
 	settled := func(p corev1.Pod) bool {
 		return slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool {
-			return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue && !c.LastTransitionTime.IsZero() && time.Since(c.LastTransitionTime.Time) > labelDelay
+			return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue &&
+				!c.LastTransitionTime.IsZero() && time.Since(c.LastTransitionTime.Time) > labelDelay
 		})
 	}
 	switch {

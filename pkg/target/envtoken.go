@@ -29,7 +29,8 @@ func envToken() (token []byte, source string, err error) {
 	if len(token) == 0 {
 		return nil, "", errors.New("--token-from-env found no token in $VAULT_TOKEN or ~/.vault-token: " + login)
 	}
-	if string(token) == "null" || bytes.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' || r == '"' || r == '\'' || r == '{' }) {
+	if string(token) == "null" ||
+		bytes.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' || r == '"' || r == '\'' || r == '{' }) {
 		return nil, "", fmt.Errorf("--token-from-env: %s must contain only a Vault token: %s", source, login)
 	}
 	return token, source, nil

@@ -214,7 +214,8 @@ func (f File) path(name string) string { return bounded.Resolve(f.dir, name) }
 func (f File) read(field, name string) ([]byte, error) {
 	content, err := readSecretFile(f.path(name)) // the value may be a pasted PEM bundle with a private key
 	if err != nil && !strings.Contains(name, "-----BEGIN") && bounded.Redact(name) == name {
-		return nil, fmt.Errorf("cannot read %s %s of the target file (%w): check the path, which is relative to the target file", field, f.path(name), err)
+		return nil, fmt.Errorf("cannot read %s %s of the target file (%w): check the path, which is relative to the target file",
+			field, f.path(name), err)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s of the target file must be the path of a file, not its content", field)

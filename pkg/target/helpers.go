@@ -79,7 +79,9 @@ func (t *Target) HelperPlacement(ctx context.Context) (kube.Placement, error) {
 		return kube.Placement{}, err
 	}
 	file := t.explicit.Helpers.clone()
-	p := kube.Placement{Namespace: file.Namespace, NodeSelector: file.NodeSelector, PullSecrets: file.ImagePullSecrets, PullSecretNamespace: t.Namespace}
+	p := kube.Placement{
+		Namespace: file.Namespace, NodeSelector: file.NodeSelector, PullSecrets: file.ImagePullSecrets, PullSecretNamespace: t.Namespace,
+	}
 	for _, toleration := range file.Tolerations {
 		p.Tolerations = append(p.Tolerations, toleration.toleration())
 	}
@@ -112,12 +114,15 @@ func tolerate(p *kube.Placement, inherit bool, tolerations []corev1.Toleration, 
 	}
 	otherNodeAvailable := func() bool {
 		return slices.ContainsFunc(nodes, func(n corev1.Node) bool {
-			return kube.NodeReady(&n) && !n.Spec.Unschedulable && !runsVault(n) && kube.TakesPods(&n, corev1.PodSpec{NodeSelector: p.NodeSelector, Tolerations: p.Tolerations})
+			return kube.NodeReady(&n) && !n.Spec.Unschedulable && !runsVault(n) &&
+				kube.TakesPods(&n, corev1.PodSpec{NodeSelector: p.NodeSelector, Tolerations: p.Tolerations})
 		})
 	}
 	if inherit && !otherNodeAvailable() {
 		// Vault's tolerations for node conditions often evict a pod sooner than the defaults do.
-		p.Tolerations = slices.DeleteFunc(slices.Clone(tolerations), func(t corev1.Toleration) bool { return strings.HasPrefix(t.Key, "node.kubernetes.io/") })
+		p.Tolerations = slices.DeleteFunc(slices.Clone(tolerations), func(t corev1.Toleration) bool {
+			return strings.HasPrefix(t.Key, "node.kubernetes.io/")
+		})
 	}
 	if len(p.Tolerations) == 0 || !otherNodeAvailable() {
 		return

@@ -57,7 +57,9 @@ func (t *Target) NewImages(ctx context.Context, before map[string]string) ([]str
 		return nil, err
 	}
 	injected := func(s corev1.ContainerStatus) bool {
-		return !slices.ContainsFunc(slices.Concat(template.Spec.InitContainers, template.Spec.Containers), func(c corev1.Container) bool { return c.Name == s.Name })
+		return !slices.ContainsFunc(slices.Concat(template.Spec.InitContainers, template.Spec.Containers), func(c corev1.Container) bool {
+			return c.Name == s.Name
+		})
 	}
 	pods, err := t.Pods(ctx)
 	if err != nil {
@@ -91,7 +93,8 @@ func digest(imageID string) string { return imageID[strings.LastIndexAny(imageID
 func Unpullable(pod *corev1.Pod) error {
 	for _, statuses := range [][]corev1.ContainerStatus{pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses} {
 		for _, c := range statuses {
-			if w := c.State.Waiting; w != nil && (w.Reason == "ImagePullBackOff" || w.Reason == "ErrImageNeverPull" || w.Reason == "InvalidImageName") {
+			if w := c.State.Waiting; w != nil &&
+				(w.Reason == "ImagePullBackOff" || w.Reason == "ErrImageNeverPull" || w.Reason == "InvalidImageName") {
 				return fmt.Errorf("node %s cannot pull image %s (%s): push it to a registry that the nodes can reach, and pass its name with --prober-image", pod.Spec.NodeName, c.Image, w.Message)
 			}
 		}

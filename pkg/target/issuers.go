@@ -45,7 +45,9 @@ func (s podChain) issuers(roots *x509.CertPool) []*x509.Certificate {
 	}
 	var all []*x509.Certificate
 	for _, at := range []time.Time{time.Now(), leaf.NotAfter, leaf.NotBefore} {
-		paths, err := leaf.Verify(x509.VerifyOptions{Roots: roots, Intermediates: between, CurrentTime: at, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}})
+		paths, err := leaf.Verify(x509.VerifyOptions{
+			Roots: roots, Intermediates: between, CurrentTime: at, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny},
+		})
 		if err != nil {
 			continue
 		}

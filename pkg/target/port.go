@@ -35,7 +35,9 @@ func portsOf(explicit int, s settings, spec corev1.PodSpec, container string) []
 	}
 	all := s.ports()
 	for _, name := range []string{"VAULT_ADDR", "BAO_ADDR"} {
-		all = append(all, declaredPort{port: portIn(podspec.LiteralVariable(kube.Container(spec, container), name)), how: "variable " + name + " of the pods"})
+		all = append(all, declaredPort{
+			port: portIn(podspec.LiteralVariable(kube.Container(spec, container), name)), how: "variable " + name + " of the pods",
+		})
 	}
 	for _, p := range kube.Container(spec, container).Ports {
 		if slices.Contains(apiPorts, p.Name) {

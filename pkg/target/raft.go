@@ -81,7 +81,8 @@ func AllVote(servers []RaftServer, replicas int) error {
 		names = append(names, s.ID)
 	}
 	if len(servers) != replicas {
-		return fmt.Errorf("raft's configuration has %d servers (%s), want %d, one for each replica", len(servers), strings.Join(names, ", "), replicas)
+		return fmt.Errorf("raft's configuration has %d servers (%s), want %d, one for each replica",
+			len(servers), strings.Join(names, ", "), replicas)
 	}
 	return nil
 }

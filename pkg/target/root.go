@@ -89,7 +89,8 @@ func Grants(ctx context.Context, client *api.Client, path string, capabilities .
 	}
 	for _, one := range capabilities {
 		if !slices.Contains(have, one) {
-			return fmt.Errorf("%w: the operation requires %s on %s, but the token has %s", ErrNoPrivilege, strings.Join(capabilities, ", "), path, strings.Join(have, ", "))
+			return fmt.Errorf("%w: the operation requires %s on %s, but the token has %s",
+				ErrNoPrivilege, strings.Join(capabilities, ", "), path, strings.Join(have, ", "))
 		}
 	}
 	return nil

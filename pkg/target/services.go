@@ -171,7 +171,9 @@ func apiPort(s *corev1.Service, inPods int) int {
 // headless one, and all that clients can use. governing is the StatefulSet's serviceName, which is preferred as the
 // headless Service. If several select the active label, as the UI Service may, the first with a cluster IP and the
 // Vault API port is chosen.
-func classifyServices(services []corev1.Service, podLabels map[string]string, governing, activeLabel string) (active, headless string, clients []string) {
+func classifyServices(
+	services []corev1.Service, podLabels map[string]string, governing, activeLabel string,
+) (active, headless string, clients []string) {
 	withActive := labels.Merge(podLabels, labels.Set{activeLabel: "true"})
 	best := 0
 	for _, s := range services {

@@ -29,7 +29,8 @@ func (t *Target) shares(ctx context.Context) (ceremony.Shares, error) {
 	}
 	names, err := t.CustodySecrets(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("%w: the operation requires the unseal keys, from the key store or from sharesFile in a target file: %w", ErrNoPrivilege, err)
+		return nil, fmt.Errorf("%w: the operation requires the unseal keys, from the key store or from sharesFile in a target file: %w",
+			ErrNoPrivilege, err)
 	}
 	found := ceremony.Custody{Store: t.Custody}
 	for _, name := range names {

@@ -33,7 +33,8 @@ func Startable(image string) error {
 	if !needs {
 		return nil
 	}
-	return fmt.Errorf("image %s cannot start in a restricted pod, because Vault %s needs the capability IPC_LOCK: use Vault %s or newer", image, version, instead)
+	return fmt.Errorf("image %s cannot start in a restricted pod, because Vault %s needs the capability IPC_LOCK: use Vault %s or newer",
+		image, version, instead)
 }
 
 // imageVersion splits REGISTRY:PORT/FOLDER/NAME:VERSION-EDITION@DIGEST into name and version.

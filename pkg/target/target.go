@@ -188,7 +188,8 @@ func Find(ctx context.Context, config *rest.Config, opts Options) (*Target, erro
 			return nil, err
 		}
 		if opts.Namespace != "" && file.Namespace != "" && opts.Namespace != file.Namespace {
-			return nil, fmt.Errorf("--namespace is %s, but the target file %s specifies %s: remove one of them", opts.Namespace, opts.File, file.Namespace)
+			return nil, fmt.Errorf("--namespace is %s, but the target file %s specifies %s: remove one of them",
+				opts.Namespace, opts.File, file.Namespace)
 		}
 	}
 	if opts.TokenFile != "" {

@@ -126,7 +126,8 @@ func autoUnsealer(seal *api.SealStatusResponse, others []string) (string, error)
 	if len(others) > 0 {
 		known += " (there are " + strings.Join(others, ", ") + ")"
 	}
-	return "", fmt.Errorf("%w: their seal is %s, and %s: if something does unseal them, set unsealer in a target file", ErrNoUnsealer, seal.Type, known)
+	return "", fmt.Errorf("%w: their seal is %s, and %s: if something does unseal them, set unsealer in a target file",
+		ErrNoUnsealer, seal.Type, known)
 }
 
 // fenceIn returns the container that corrects the labels of other pods, or "" if there is none. The sidecar can be

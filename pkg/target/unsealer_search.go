@@ -47,7 +47,8 @@ func (t *Target) searchUnsealers(ctx context.Context, vault corev1.PodSpec) (s u
 		return s
 	}
 	for _, w := range t.workloads(ctx, &s) {
-		if w.namespace == t.Namespace && w.kind+" "+w.name == t.Workload() || w.namespace != t.Namespace && !t.mayServe(w) && !t.mentions(w.name) {
+		if w.namespace == t.Namespace && w.kind+" "+w.name == t.Workload() ||
+			w.namespace != t.Namespace && !t.mayServe(w) && !t.mentions(w.name) {
 			continue
 		}
 		name := WorkloadName{w.kind, w.namespace, w.name}

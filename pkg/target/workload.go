@@ -180,7 +180,8 @@ func chooseStatefulSet(found []appsv1.StatefulSet, namespace string) (*appsv1.St
 		names = append(names, s.Namespace+"/"+s.Name)
 	}
 	slices.Sort(names)
-	return nil, fmt.Errorf("there are %d Vaults %s (%s): choose one with --namespace, or set statefulSet or deployment in a --target file", len(found), where, strings.Join(names, ", "))
+	return nil, fmt.Errorf("there are %d Vaults %s (%s): choose one with --namespace, or set statefulSet or deployment in a --target file",
+		len(found), where, strings.Join(names, ", "))
 }
 
 func componentOf(set *appsv1.StatefulSet) string {

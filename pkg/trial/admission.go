@@ -49,7 +49,8 @@ func (a *admission) wait(ctx context.Context) (discarded bool, err error) {
 	}
 	for ; why != ""; why = current() {
 		if a.waited >= admissionTimeout {
-			return true, a.r.Overloaded("%w for %s, because the machine was still overloaded after %s: %s; rerun with less load on it", errNotAdmitted, a.id, admissionTimeout, why)
+			return true, a.r.Overloaded("%w for %s, because the machine was still overloaded after %s: %s; rerun with less load on it",
+				errNotAdmitted, a.id, admissionTimeout, why)
 		}
 		if err := timeline.Sleep(ctx, admissionInterval); err != nil {
 			return true, a.r.ObservationError(err)

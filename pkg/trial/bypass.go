@@ -20,7 +20,8 @@ func FlowUntilBypassed(ctx context.Context, r *conformance.Case, hit ActiveFault
 	for time.Now().Before(limit) {
 		seen := probe.Hit{At: hit.At, Until: time.Now().Add(-inject.SamplingDelay), Active: hit.Active, Service: r.Target.ActiveService}
 		events := r.Log.Since(hit.At)
-		if LeadsToActive(r.Traits) && bypassed(events, seen, r.Traffic.Rate()) || !LeadsToActive(r.Traits) && succeeded(events, seen, r.Traffic.Rate()) {
+		if LeadsToActive(r.Traits) && bypassed(events, seen, r.Traffic.Rate()) ||
+			!LeadsToActive(r.Traits) && succeeded(events, seen, r.Traffic.Rate()) {
 			return nil
 		}
 		if err := r.Traffic.Flow(ctx, min(bypassPollInterval, time.Until(limit))); err != nil {

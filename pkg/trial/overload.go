@@ -88,7 +88,8 @@ func onlySlow(res Result, overloadSince func(time.Time) string) error {
 	if 2*succeeded <= total || overload == "" {
 		return nil
 	}
-	return fmt.Errorf("after %s, requests were still slow when the trial ended, but %d of the last %d succeeded and %s", res.ID, succeeded, total, overload)
+	return fmt.Errorf("after %s, requests were still slow when the trial ended, but %d of the last %d succeeded and %s",
+		res.ID, succeeded, total, overload)
 }
 
 // atBest returns the results with the delay that the machine's load can explain subtracted from each outage.

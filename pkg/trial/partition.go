@@ -12,7 +12,8 @@ import (
 // duration. It skips the check if the pod has no zone or the other zones have no majority.
 func Partition(r *conformance.Case, states []target.PodState, active target.PodState, duration time.Duration) (*fault.ZonePartition, error) {
 	if active.Zone == "" {
-		return nil, r.Skip("node %s of the active pod %s has no label %s, so there is no zone to partition", active.Pod.Spec.NodeName, active.Pod.Name, target.ZoneLabel)
+		return nil, r.Skip("node %s of the active pod %s has no label %s, so there is no zone to partition",
+			active.Pod.Spec.NodeName, active.Pod.Name, target.ZoneLabel)
 	}
 	p := &fault.ZonePartition{Env: r.Faults, Zone: active.Zone, Duration: duration}
 	for _, s := range states {
@@ -23,7 +24,8 @@ func Partition(r *conformance.Case, states []target.PodState, active target.PodS
 		}
 	}
 	if 2*len(p.Outside) <= len(states) {
-		return nil, r.Skip("%d of %d Vault pods are in zone %s: the remaining pods have no majority to elect a leader", len(p.Inside), len(states), active.Zone)
+		return nil, r.Skip("%d of %d Vault pods are in zone %s: the remaining pods have no majority to elect a leader",
+			len(p.Inside), len(states), active.Zone)
 	}
 	return p, nil
 }

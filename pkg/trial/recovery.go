@@ -40,7 +40,8 @@ func (t runner) recoveryResult(ctx context.Context, p Plan, states []target.PodS
 	reachable := t.reach(context.WithoutCancel(ctx)) == nil
 	hint := stillSealed(ctx, t.r, states, err)
 	return func(res Result) error {
-		result := unhealthyResult(t.r, res, states, fmt.Errorf("Vault is not healthy %s after %s of %s: %w%s", p.recoveryTimeout(), res.Kind, res.Target, err, hint))
+		result := unhealthyResult(t.r, res, states, fmt.Errorf("Vault is not healthy %s after %s of %s: %w%s",
+			p.recoveryTimeout(), res.Kind, res.Target, err, hint))
 		if !reachable {
 			return result
 		}

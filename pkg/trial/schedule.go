@@ -23,7 +23,9 @@ type Followed struct {
 // Neither a trial that evaluate rejects nor a fault that the cluster does not support stops the schedule. A
 // trial from which Vault does not recover does. A step is skipped if the machine stays overloaded before its
 // injection.
-func Follow(ctx context.Context, r *conformance.Case, steps []schedule.Step, plan func(schedule.Step) Plan, evaluate func(schedule.Step, Result) error) (Followed, error) {
+func Follow(
+	ctx context.Context, r *conformance.Case, steps []schedule.Step, plan func(schedule.Step) Plan, evaluate func(schedule.Step, Result) error,
+) (Followed, error) {
 	t := onCluster(r)
 	t.resetBackoff = func(ctx context.Context, _ Result) error { return resetAllBackoffs(ctx, r) }
 	return t.follow(ctx, steps, plan, evaluate)
@@ -32,7 +34,9 @@ func Follow(ctx context.Context, r *conformance.Case, steps []schedule.Step, pla
 // errFollowed ends a schedule after its last required step.
 var errFollowed = errors.New("the schedule is complete")
 
-func (t runner) follow(ctx context.Context, steps []schedule.Step, plan func(schedule.Step) Plan, evaluate func(schedule.Step, Result) error) (Followed, error) {
+func (t runner) follow(
+	ctx context.Context, steps []schedule.Step, plan func(schedule.Step) Plan, evaluate func(schedule.Step, Result) error,
+) (Followed, error) {
 	t.r.Trials = len(steps) // each step is reported as a trial
 	var f Followed
 	var bad []error

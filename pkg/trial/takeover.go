@@ -30,7 +30,8 @@ func (e reelectedError) Error() string { return e.what }
 // trial is inconclusive and Repeat runs more trials.
 func TookOver(res Result) error {
 	if res.Phases.Elected == nil {
-		return fmt.Errorf("no pod became active after %s (%s of %s); want a standby to take over from %s", res.ID, res.Kind, res.Target, res.Active)
+		return fmt.Errorf("no pod became active after %s (%s of %s); want a standby to take over from %s",
+			res.ID, res.Kind, res.Target, res.Active)
 	}
 	if res.Vault.Standalone || !res.onlyFaultedPodReelected() {
 		return nil

@@ -49,7 +49,8 @@ func ElectionTime(t target.Traits, least time.Duration) time.Duration {
 // returns "" if none exists.
 func Setting(t target.Traits) string {
 	if lockTTL := t.Lock().Life; lockTTL > 0 {
-		return fmt.Sprintf("; the HA lock is stored in %s, where a dead pod's lock lasts up to %s: raft would elect a new leader sooner", t.HAStorage, lockTTL)
+		return fmt.Sprintf("; the HA lock is stored in %s, where a dead pod's lock lasts up to %s: raft would elect a new leader sooner",
+			t.HAStorage, lockTTL)
 	}
 	m := t.PerformanceMultiplier
 	if m <= 1 {

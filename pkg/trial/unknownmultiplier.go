@@ -17,5 +17,6 @@ func inconclusiveIfMultiplierUnknown(r *conformance.Case, beyond, byDefault erro
 }
 
 func hiddenMultiplier(t target.Traits) string {
-	return fmt.Sprintf("this is within the budget for raft's default performance_multiplier of %d, and this Vault's value is unknown (%s)", t.Multiplier(), t.Unknown[target.TraitMultiplier])
+	return fmt.Sprintf("this is within the budget for raft's default performance_multiplier of %d, and this Vault's value is unknown (%s)",
+		t.Multiplier(), t.Unknown[target.TraitMultiplier])
 }

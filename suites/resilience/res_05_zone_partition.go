@@ -142,7 +142,8 @@ func beRejectedAfterElection(r *conformance.Case, cutOff string, elected time.Ti
 			}
 		}
 		if tried == 0 {
-			return r.Inconclusive("cannot verify that pod %s rejects writes: no write reached it after the election at %s", cutOff, trial.Clock(elected))
+			return r.Inconclusive("cannot verify that pod %s rejects writes: no write reached it after the election at %s",
+				cutOff, trial.Clock(elected))
 		}
 		return nil
 	})

@@ -121,7 +121,8 @@ func watchSurvivors(ctx context.Context, r *conformance.Case, hit trial.ActiveFa
 func keepQuorumOutside(r *conformance.Case, zone string, outside []string) types.GomegaMatcher {
 	return conformance.Matcher(func(samples []zoneSample) error {
 		if len(samples) == 0 {
-			return r.Inconclusive("cannot verify that pods %s kept quorum: they were not queried while zone %s was down", strings.Join(outside, ", "), zone)
+			return r.Inconclusive("cannot verify that pods %s kept quorum: they were not queried while zone %s was down",
+				strings.Join(outside, ", "), zone)
 		}
 		complete := slices.DeleteFunc(slices.Clone(samples), func(l zoneSample) bool { return missingResponse(zone, outside, l) != nil })
 		if len(complete) == 0 {

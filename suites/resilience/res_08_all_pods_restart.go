@@ -131,7 +131,8 @@ func beSameClusterAs(before cluster) types.GomegaMatcher {
 	return conformance.Matcher(func(after cluster) error {
 		for _, pod := range slices.Sorted(maps.Keys(before.ids)) {
 			if after.ids[pod] != before.ids[pod] {
-				return fmt.Errorf("pod %s reports cluster_id %q after all pods were killed, previously %q: this is a different cluster", pod, after.ids[pod], before.ids[pod])
+				return fmt.Errorf("pod %s reports cluster_id %q after all pods were killed, previously %q: this is a different cluster",
+					pod, after.ids[pod], before.ids[pod])
 			}
 		}
 		names := maps.Clone(before.versions)

@@ -133,7 +133,8 @@ func retryWithin(pod, mode string, budget time.Duration) types.GomegaMatcher {
 		if retried <= budget {
 			return nil
 		}
-		return fmt.Errorf("the sidecar of pod %s retried %s after the key store's failure mode changed to %s; want a retry within %s", pod, trial.Round(retried), mode, budget)
+		return fmt.Errorf("the sidecar of pod %s retried %s after the key store's failure mode changed to %s; want a retry within %s",
+			pod, trial.Round(retried), mode, budget)
 	})
 }
 

@@ -74,7 +74,8 @@ var _ = conformance.Assert(res12, conformance.Chaos, func(ctx ginkgo.SpecContext
 
 		r.By("replaying the alert rules on the recorded metrics")
 		g.Expect(r.Target.SidecarContainer).NotTo(BeEmpty(),
-			r.Skip("Vault survived a full disk, but alerts cannot be tested: the pods of StatefulSet %s have no sidecar that exports metrics", r.Target.StatefulSet))
+			r.Skip("Vault survived a full disk, but alerts cannot be tested: the pods of StatefulSet %s have no sidecar that exports metrics",
+				r.Target.StatefulSet))
 		g.Expect(wouldFire(ctx, r, rules, res)).To(includeDiskAlert(res))
 	})
 })
@@ -113,7 +114,8 @@ func wouldFire(ctx context.Context, r *conformance.Case, rules alert.Rules, res 
 		return nil, err
 	}
 	if recording.To.Before(res.Undone) {
-		return nil, fmt.Errorf("metrics were recorded only until %s, but the disk was full until %s", trial.Clock(recording.To), trial.Clock(res.Undone))
+		return nil, fmt.Errorf("metrics were recorded only until %s, but the disk was full until %s",
+			trial.Clock(recording.To), trial.Clock(res.Undone))
 	}
 	rules = slices.Clone(rules)
 	for i := range rules {

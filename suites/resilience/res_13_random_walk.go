@@ -91,7 +91,8 @@ var _ = conformance.Assert(res13, conformance.Chaos, func(ctx ginkgo.SpecContext
 		return err
 	}
 	if len(freed) == 0 {
-		return fmt.Errorf("none of the %d faults of the walk could be injected and evaluated; last error: %w", len(steps), followed.LeftOut[len(followed.LeftOut)-1])
+		return fmt.Errorf("none of the %d faults of the walk could be injected and evaluated; last error: %w",
+			len(steps), followed.LeftOut[len(followed.LeftOut)-1])
 	}
 	r.By("comparing the outages with the budget")
 	overrun := r.Intercept(ctx, func(g Gomega) { g.Expect(freed).To(stayWithin(r, r.Budget)) })
@@ -107,7 +108,8 @@ func checkEnoughInjected(planned int, leftOutFor []error) error {
 	if 2*len(leftOutFor) <= planned {
 		return nil
 	}
-	return fmt.Errorf("%d of the %d faults of the walk could not be injected and evaluated, and at least half are required: %s", len(leftOutFor), planned, leftOut(leftOutFor))
+	return fmt.Errorf("%d of the %d faults of the walk could not be injected and evaluated, and at least half are required: %s",
+		len(leftOutFor), planned, leftOut(leftOutFor))
 }
 
 // leftOut joins the distinct reasons for which faults were skipped.

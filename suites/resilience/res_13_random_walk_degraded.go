@@ -46,7 +46,8 @@ func partitionOneWay(_ context.Context, m stepState) (fault.Fault, error) {
 func slowDisk(_ context.Context, m stepState) (fault.Fault, error) {
 	folder := dataFolder(m.victim.Pod, m.r.Target.Container)
 	if folder == "" {
-		return nil, fmt.Errorf("cannot locate Vault's data directory: container %s of pod %s mounts no PVC volume named %s", m.r.Target.Container, m.victim.Pod.Name, dataVolume)
+		return nil, fmt.Errorf("cannot locate Vault's data directory: container %s of pod %s mounts no PVC volume named %s",
+			m.r.Target.Container, m.victim.Pod.Name, dataVolume)
 	}
 	return &fault.SlowDisk{Env: m.r.Faults, Pod: m.victim.Pod.Name, Folder: folder, Writes: slowDiskWrites, Duration: m.lifetime}, nil
 }

@@ -128,7 +128,8 @@ func sealOnlyBlockedPod(r *conformance.Case, pod, host string) types.GomegaMatch
 			case s.Pod.Name == pod && s.Unsealed():
 				return r.Inconclusive("pod %s unsealed while it could not reach %s, so its seal must have another key service", pod, host)
 			case s.Pod.Name != pod && s.Err == nil && s.Sealed:
-				return fmt.Errorf("pod %s was sealed while only pod %s was blocked from the key service %s; the other pods must keep serving", s.Pod.Name, pod, host)
+				return fmt.Errorf("pod %s was sealed while only pod %s was blocked from the key service %s; the other pods must keep serving",
+					s.Pod.Name, pod, host)
 			}
 		}
 		return nil

@@ -85,7 +85,9 @@ var _ = conformance.Assert(act02, conformance.Conformance, func(ctx ginkgo.SpecC
 	})
 })
 
-var _ = conformance.Lint(act02, conformance.Static{Body: staticActiveService, Remaining: "the endpoints of the active Service", Settings: []string{"selector"}})
+var _ = conformance.Lint(act02, conformance.Static{
+	Body: staticActiveService, Remaining: "the endpoints of the active Service", Settings: []string{"selector"},
+})
 
 func staticActiveService(ctx context.Context, r *conformance.Case) error {
 	if r.Target.ActiveService == "" {

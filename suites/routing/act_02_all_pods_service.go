@@ -86,7 +86,8 @@ func serveRequests(service string) OmegaMatcher {
 			case e.owner == "":
 				wrong = append(wrong, e.address+" does not belong to a Vault pod")
 			case e.refused != nil:
-				wrong = append(wrong, fmt.Sprintf("%s (%s) does not serve requests: %s", e.address, e.owner, strings.Join(strings.Fields(e.refused.Error()), " ")))
+				wrong = append(wrong, fmt.Sprintf("%s (%s) does not serve requests: %s",
+					e.address, e.owner, strings.Join(strings.Fields(e.refused.Error()), " ")))
 			}
 		}
 		if len(wrong) == 0 {

@@ -93,7 +93,8 @@ func leadToAPIPort(ctx context.Context, r *conformance.Case, services []corev1.S
 	var failures []error
 	for _, problem := range slices.Sorted(maps.Keys(broken)) {
 		names := slices.Sorted(slices.Values(broken[problem]))
-		failures = append(failures, wrongTargetPort.WithEach(names...).Errorf(names[0], "%s: %s, so clients cannot connect", strings.Join(names, ", "), problem))
+		failures = append(failures, wrongTargetPort.WithEach(names...).Errorf(names[0],
+			"%s: %s, so clients cannot connect", strings.Join(names, ", "), problem))
 	}
 	return errors.Join(failures...), hidden
 }
@@ -111,9 +112,11 @@ func activeServiceSelects(t *target.Target, services []corev1.Service, pod label
 		have, fixed := pod[key]
 		switch value := selector[key]; {
 		case fixed && have != value:
-			return selectsNoPod.Errorf("Service "+name, "the selector of Service %s has %s=%s, but the Vault pods have %s=%s, so it has no endpoints", name, key, value, key, have)
+			return selectsNoPod.Errorf("Service "+name,
+				"the selector of Service %s has %s=%s, but the Vault pods have %s=%s, so it has no endpoints", name, key, value, key, have)
 		case (key == target.ActiveLabel || key == "openbao-active") && value != "true":
-			return selectsNoPod.Errorf("Service "+name, "the selector of Service %s has %s=%s, but the active pod gets the value \"true\", so clients never reach it", name, key, value)
+			return selectsNoPod.Errorf("Service "+name,
+				"the selector of Service %s has %s=%s, but the active pod gets the value \"true\", so clients never reach it", name, key, value)
 		}
 	}
 	return nil
@@ -133,11 +136,13 @@ func declaredRouting(ctx context.Context, t *target.Target) error {
 		}
 		for _, d := range deployments.Items {
 			// A pod is an endpoint of a named port only if it declares that name.
-			if d.Name != t.Deployment && (d.Spec.Replicas == nil || *d.Spec.Replicas > 0) && kube.ServiceSelects(&s, d.Spec.Template.Labels) &&
+			if d.Name != t.Deployment && (d.Spec.Replicas == nil || *d.Spec.Replicas > 0) &&
+				kube.ServiceSelects(&s, d.Spec.Template.Labels) &&
 				slices.ContainsFunc(s.Spec.Ports, func(p corev1.ServicePort) bool {
 					return podspec.Port(podspec.TargetOf(p), d.Spec.Template.Spec.Containers...) == t.Port()
 				}) {
-				failures = append(failures, selectsOtherPods.Of(d.Name).Errorf("Service "+s.Name, "the selector of Service %s also matches the pods of Deployment %s, so some requests for Vault go to them", s.Name, d.Name))
+				failures = append(failures, selectsOtherPods.Of(d.Name).Errorf("Service "+s.Name,
+					"the selector of Service %s also matches the pods of Deployment %s, so some requests for Vault go to them", s.Name, d.Name))
 			}
 		}
 		for _, in := range ingresses.Items {

@@ -99,7 +99,8 @@ func haveNoStaleRead() OmegaMatcher {
 		if len(stale) == 0 {
 			return nil
 		}
-		return fmt.Errorf("%d reads returned stale data, which indicates a pod that is no longer active; first: %s (hashicorp/vault#21473)", len(stale), stale[0])
+		return fmt.Errorf("%d reads returned stale data, which indicates a pod that is no longer active; first: %s (hashicorp/vault#21473)",
+			len(stale), stale[0])
 	})
 }
 
@@ -200,7 +201,8 @@ func overruns(faults []report.Fault, traits target.Traits) error {
 			errs = append(errs, fmt.Errorf("Vault was unavailable for at least %.0f ms after %s (%s of %s), and did not recover "+
 				"by itself, budget %.0f ms", f.OutageMS, f.ID, f.Kind, f.Target, f.BudgetMS))
 		} else if worst.OutageMS > worst.BudgetMS {
-			errs = append(errs, fmt.Errorf("Vault was unavailable for %.0f ms after %s (%s of %s), budget %.0f ms%s", worst.OutageMS, worst.ID, worst.Kind, worst.Target, worst.BudgetMS, trial.Setting(traits)))
+			errs = append(errs, fmt.Errorf("Vault was unavailable for %.0f ms after %s (%s of %s), budget %.0f ms%s",
+				worst.OutageMS, worst.ID, worst.Kind, worst.Target, worst.BudgetMS, trial.Setting(traits)))
 		}
 	}
 	return errors.Join(errs...)

@@ -38,7 +38,9 @@ func unprovoked(events []timeline.Event, from, to time.Time) []probe.Window {
 }
 
 // spontaneousOutages returns the outages that began without a fault, each with the state of the machine at that time.
-func spontaneousOutages(r *conformance.Case, events []timeline.Event, from, to time.Time, traits target.Traits) (all []trial.Result, longest trial.Result) {
+func spontaneousOutages(
+	r *conformance.Case, events []timeline.Event, from, to time.Time, traits target.Traits,
+) (all []trial.Result, longest trial.Result) {
 	for _, w := range unprovoked(events, from, to) {
 		if r.Traffic.Expired(w.End) != nil {
 			break
@@ -70,7 +72,9 @@ func endWithinBudget(r *conformance.Case) OmegaMatcher {
 	return conformance.Matcher(func(outages []trial.Result) error {
 		var wrong []error
 		for _, res := range outages {
-			wrong = append(wrong, trial.InTime(r, res, r.Budget, func(budget time.Duration) error { return checkUnprovokedOutage(res.Outage, budget) }))
+			wrong = append(wrong, trial.InTime(r, res, r.Budget, func(budget time.Duration) error {
+				return checkUnprovokedOutage(res.Outage, budget)
+			}))
 		}
 		return trial.JoinErrors(wrong)
 	})

@@ -77,7 +77,8 @@ var _ = conformance.Assert(act05, conformance.Chaos, func(ctx ginkgo.SpecContext
 func startLabeled(r *conformance.Case) OmegaMatcher {
 	return conformance.Matcher(func(res trial.Result) error {
 		if len(labeled(res.Events, res.Active, res.At.Add(-trial.Calm), res.At)) == 0 {
-			return r.Inconclusive("cannot verify that the label is cleared: pod %s was active but not labeled %s=true before %s", res.Active, trial.ActiveLabel(res.Vault), res.ID)
+			return r.Inconclusive("cannot verify that the label is cleared: pod %s was active but not labeled %s=true before %s",
+				res.Active, trial.ActiveLabel(res.Vault), res.ID)
 		}
 		return nil
 	})
@@ -113,7 +114,8 @@ func switchService(service string, budget time.Duration) OmegaMatcher {
 			if !routed.IsZero() {
 				when = trial.Round(routed.Sub(res.ImpactTime())).String() + " after " + res.ID
 			}
-			return fmt.Errorf("Service %s switched to only the new active pod: %s (%s of %s), want within %s", service, when, res.Kind, res.Target, budget)
+			return fmt.Errorf("Service %s switched to only the new active pod: %s (%s of %s), want within %s",
+				service, when, res.Kind, res.Target, budget)
 		}
 		return nil
 	})

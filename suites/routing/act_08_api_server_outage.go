@@ -182,7 +182,8 @@ func acceptDirectWrite(o *apiOut) OmegaMatcher {
 			return o.r.ObservationError(o.refused)
 		}
 		pod, _ := successor(res.Events, res.Active, res.At, res.End)
-		return fmt.Errorf("pod %s took over while the API server was unreachable, but rejected a direct write: %w", cmp.Or(pod, o.successor), o.refused)
+		return fmt.Errorf("pod %s took over while the API server was unreachable, but rejected a direct write: %w",
+			cmp.Or(pod, o.successor), o.refused)
 	})
 }
 
@@ -195,7 +196,8 @@ func activateStandby(back time.Time, budget time.Duration) OmegaMatcher {
 		elected := res.Elected()
 		switch {
 		case elected.IsZero():
-			return fmt.Errorf("no pod became active after %s, while the API server was unreachable for %s; want an active pod within %s", res.ID, max(apiOutage, budget), budget)
+			return fmt.Errorf("no pod became active after %s, while the API server was unreachable for %s; want an active pod within %s",
+				res.ID, max(apiOutage, budget), budget)
 		case elected.After(back):
 			return fmt.Errorf("no pod became active for %s after %s (%s of %s), until the API server was reachable again; want an active pod within %s: activation waits for a label that cannot be set",
 				trial.Round(elected.Sub(res.ImpactTime())), res.ID, res.Kind, res.Target, budget)
@@ -224,7 +226,8 @@ func correctLabels(back time.Time) OmegaMatcher {
 			return fmt.Errorf("the label %s was still not on only the new active pod at %s, although the API server had been reachable since %s; want it corrected within %s",
 				trial.ActiveLabel(res.Vault), trial.Clock(res.End), trial.Clock(back), converge)
 		case right.Sub(back) > converge:
-			return fmt.Errorf("the label %s was corrected %s after the API server was reachable again, want within %s", trial.ActiveLabel(res.Vault), trial.Round(right.Sub(back)), converge)
+			return fmt.Errorf("the label %s was corrected %s after the API server was reachable again, want within %s",
+				trial.ActiveLabel(res.Vault), trial.Round(right.Sub(back)), converge)
 		}
 		return nil
 	})

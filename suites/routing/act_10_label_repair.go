@@ -89,6 +89,7 @@ func haveNoFailedOperation(pod string) OmegaMatcher {
 			example = ", for example: " + text
 			break
 		}
-		return fmt.Errorf("%d of %d operations failed while standby %s was labeled active%s; want none", seen.Total-seen.OK, seen.Total, pod, example)
+		return fmt.Errorf("%d of %d operations failed while standby %s was labeled active%s; want none",
+			seen.Total-seen.OK, seen.Total, pod, example)
 	})
 }
