@@ -11,7 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-var _ = registerChaosKind(v1alpha1.KindTimeChaos)
+var _ = madeOf(v1alpha1.KindTimeChaos)
 
 // fakeClock is the name of the object file, embedded in the Chaos Mesh daemon, that replaces a process's clock.
 const fakeClock = "fakeclock/fake_clock_gettime.o"

@@ -35,9 +35,9 @@ func registerUndo(kind string, by undo) struct{} {
 // chaosKinds are the Chaos Mesh kinds that faults create and recovery looks for.
 var chaosKinds = map[string]*v1alpha1.ChaosKind{}
 
-// registerChaosKind registers a Chaos Mesh kind that a fault creates. Recovery deletes such objects, which it finds through the
+// madeOf registers a Chaos Mesh kind that a fault creates. Recovery deletes such objects, which it finds through the
 // journal or by their label.
-func registerChaosKind(kind string) struct{} {
+func madeOf(kind string) struct{} {
 	known := v1alpha1.AllKinds()[kind]
 	if known == nil {
 		panic("Chaos Mesh has no kind " + kind)
@@ -48,8 +48,8 @@ func registerChaosKind(kind string) struct{} {
 
 // Most faults use one of these kinds.
 var (
-	_ = registerChaosKind(v1alpha1.KindPodChaos)
-	_ = registerChaosKind(v1alpha1.KindNetworkChaos)
+	_ = madeOf(v1alpha1.KindPodChaos)
+	_ = madeOf(v1alpha1.KindNetworkChaos)
 )
 
 // Journal kinds of objects that a run creates for itself. Recovery finds them by label, so that a name in

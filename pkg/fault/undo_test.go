@@ -32,7 +32,7 @@ func TestUnknownJournalKindStaysOpen(t *testing.T) {
 func TestInvalidKindRegistrationPanics(t *testing.T) {
 	for name, declare := range map[string]func(){
 		"a second way":               func() { registerUndo(KindHold, leaveToSweep) },
-		"an unknown Chaos Mesh kind": func() { registerChaosKind("FloodChaos") },
+		"an unknown Chaos Mesh kind": func() { madeOf("FloodChaos") },
 	} {
 		func() {
 			defer func() {
