@@ -165,9 +165,8 @@ const tooLarge = "file too large"
 // Witness reads the file size limit of process 1 from inside the container, through the kubelet. If that process has
 // crashed, a write error in its log is also a witness.
 func (d *diskFilled) Witness(ctx context.Context) (Witness, error) {
-	return witnessPoll{
-		where: "in pod " + d.pod.Name + " ", unseen: "the limits were not read",
-	}.await(ctx, func(ctx context.Context) (string, bool, error) {
+	poll := witnessPoll{where: "in pod " + d.pod.Name + " ", unseen: "the limits were not read"}
+	return poll.await(ctx, func(ctx context.Context) (string, bool, error) {
 		limits, err := d.place.inside(ctx, "grep", "Max file size", "/proc/1/limits")
 		if err == nil && fileSize(limits) == "0" {
 			return "the file size limit of process 1 is 0 bytes", true, nil

@@ -180,9 +180,8 @@ func (p *partitioned) Recover(ctx context.Context) error {
 // at the first reading. It ignores chains that nothing jumps to, because those remain after a recovery.
 func (p *partitioned) Witness(ctx context.Context) (Witness, error) {
 	first := map[string]map[string]uint64{} // by pod
-	return witnessPoll{
-		unseen: "no rule was read", diagnostics: p.diagnostics,
-	}.await(ctx, func(ctx context.Context) (seen string, _ bool, failed error) {
+	poll := witnessPoll{unseen: "no rule was read", diagnostics: p.diagnostics}
+	return poll.await(ctx, func(ctx context.Context) (seen string, _ bool, failed error) {
 		for _, victim := range p.victims {
 			drops, err := p.drops(ctx, victim)
 			if err != nil {

@@ -83,9 +83,8 @@ func (s *processStopped) Witness(ctx context.Context) (Witness, error) {
 	for _, id := range s.inside {
 		command = append(command, "/proc/"+id+"/stat")
 	}
-	return witnessPoll{
-		where: "in pod " + s.pod.Name + " ", unseen: "its processes were not read",
-	}.await(ctx, func(ctx context.Context) (string, bool, error) {
+	poll := witnessPoll{where: "in pod " + s.pod.Name + " ", unseen: "its processes were not read"}
+	return poll.await(ctx, func(ctx context.Context) (string, bool, error) {
 		stats, err := s.place.inside(ctx, command...) // cat fails for a process that has exited, but still prints the others
 		evidence, stopped := allStopped(stats)
 		if stats == "" {

@@ -23,7 +23,8 @@ var locks = map[string]Lock{
 	"etcd": {20 * time.Second, 0}, "mysql": {20 * time.Second, 0}, "zookeeper": {20 * time.Second, 0},
 	// The waiting pods poll these every second.
 	"cockroachdb": {20 * time.Second, time.Second},
-	"dynamodb":    {20 * time.Second, time.Second}, "postgresql": {20 * time.Second, time.Second},
+	"dynamodb":    {20 * time.Second, time.Second},
+	"postgresql":  {20 * time.Second, time.Second},
 	// Consul may take twice the TTL to invalidate a session, holds its locks for another 15 s (lock-delay), and is
 	// then polled every 5 s.
 	consulStorage: {50 * time.Second, 0},

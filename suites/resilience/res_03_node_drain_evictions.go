@@ -94,8 +94,8 @@ func (d drainedPod) watchReturn(ctx context.Context, r *conformance.Case) error 
 		return done, err
 	}
 	err := r.Intercept(ctx, func(g Gomega) {
-		g.Eventually(recovered).Within(res03.Timeout).WithPolling(evictionInterval).Should(BeTrue(), r.Inconclusive("pod %s has not recovered",
-			d.name))
+		g.Eventually(recovered).Within(res03.Timeout).WithPolling(evictionInterval).Should(BeTrue(),
+			r.Inconclusive("pod %s has not recovered", d.name))
 	})
 	if ctx.Err() != nil && !conformance.IsFailure(err) {
 		return nil // the trial ended the watch, and evaluates the recovery itself
