@@ -66,7 +66,11 @@ func TestPodThatMissedARekey(t *testing.T) {
 
 // rekey follows the procedure in the README.
 func (r *rig) rekey(active *pod) {
-	t, sys := r.T, active.Client(r.secret(r.Ring.Root())).Sys()
+	t, root := r.T, active.Client(r.secret(r.Ring.Root())).Auth().Token()
+	admin, err := root.Create(&api.TokenCreateRequest{NoParent: true, Policies: []string{"admin"}, TTL: "1h"})
+	must(t, err)
+	must(t, root.RevokeSelf("")) // as the stack's sidecar does
+	sys := active.Client(admin.Auth.ClientToken).Sys()
 	started, err := sys.RekeyInit(&api.RekeyInitRequest{SecretShares: 5, SecretThreshold: 3, RequireVerification: true})
 	must(t, err)
 	var update *api.RekeyUpdateResponse
