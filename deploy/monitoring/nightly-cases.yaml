@@ -35,6 +35,12 @@ cases:
       'vaultproof_run_end_timestamp_seconds{namespace="vault"}': 1767225600x5 stale
       'vaultproof_run_end_timestamp_seconds{namespace="other"}': 1767225600x23 1767312000x23
     fires: 31h
+  - name: one of two Vaults does not run again, and the scrape renames their labels
+    alert: VaultproofRunMissing
+    series:
+      'vaultproof_run_end_timestamp_seconds{namespace="monitoring",exported_namespace="vault"}': 1767225600x47
+      'vaultproof_run_end_timestamp_seconds{namespace="monitoring",exported_namespace="other"}': 1767225600x23 1767312000x23
+    fires: 31h
   - name: the second run ends five hours later than the first, and another Pushgateway pod has it
     alert: VaultproofRunMissing
     series:

@@ -1,5 +1,6 @@
-# Alert rules for nightly runs, on the metrics of --pushgateway or --metrics-file. Scrape a Pushgateway with
-# honor_labels: true, so that the labels cluster and namespace name the Vault. nightly-cases.yaml tests each rule.
+# Alert rules for nightly runs, on the metrics of --pushgateway or --metrics-file. nightly-cases.yaml tests each rule.
+# The labels cluster and namespace name the Vault. A scrape without honor_labels, as by Google's PodMonitoring, renames
+# them to exported_cluster and exported_namespace.
 #
 # 30 hours are a day plus the six hours that a run can take. Change them for another schedule.
 groups:
@@ -11,15 +12,15 @@ groups:
         expr: vaultproof_verdict{verdict!~"certified|chosen-passed"} == 1
         labels: {severity: ticket}
         annotations:
-          summary: "The last run on Vault {{ $labels.namespace }} in {{ $labels.cluster }} is {{ $labels.verdict }}."
+          summary: "The last run on Vault {{ or $labels.exported_namespace $labels.namespace }} in {{ or $labels.exported_cluster $labels.cluster }} is {{ $labels.verdict }}."
           action: "Read the run's report. For the CronJob, `vaultproof retrieve` copies it."
 
       # The range keeps the last result of a Pushgateway that has restarted without persistence.
       - alert: VaultproofRunMissing
-        expr: time() - max by (cluster, namespace, profile) (max_over_time(vaultproof_run_end_timestamp_seconds[3d])) > 30 * 3600
+        expr: time() - max by (cluster, namespace, exported_cluster, exported_namespace, profile) (max_over_time(vaultproof_run_end_timestamp_seconds[3d])) > 30 * 3600
         labels: {severity: ticket}
         annotations:
-          summary: "No run on Vault {{ $labels.namespace }} in {{ $labels.cluster }} has reported for 30 hours."
+          summary: "No run on Vault {{ or $labels.exported_namespace $labels.namespace }} in {{ or $labels.exported_cluster $labels.cluster }} has reported for 30 hours."
           action: "Check that the schedule is not suspended, and read the log of the last job."
 
       # The rule above requires an earlier result.
