@@ -4,6 +4,7 @@
 #
 # Even a plan runs the pull request's code with the server's identity, which can read the
 # provisioner token. To keep the token from unreviewed code:
+# - Run Atlantis 0.47.1 or later (GHSA-rjh2-4xgw-p2hj).
 # - Use this server for no other repository, and do not add `state` to --allow-commands: that
 #   command has no requirements.
 # - Protect the main branch: require a review, and dismiss approvals when a commit is pushed. On
