@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"time"
 
@@ -229,6 +230,7 @@ func (o Options) proberImage() string {
 
 // checkFiles verifies the files of the flags that are only used later in a run.
 func (o Options) checkFiles() error {
+	o.warnAboutShellSyntax(slog.Default())
 	if err := (target.Options{File: o.TargetFile, TokenFile: o.TokenFile, TokenFromEnv: o.TokenFromEnv}).CheckFiles(); err != nil {
 		return err
 	}
