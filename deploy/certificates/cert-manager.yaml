@@ -14,6 +14,7 @@ metadata:
   name: vault-ca
 spec:
   isCA: true
+  # `vaultproof deploy` keeps the name of a root that the built-in issuer created.
   commonName: vaultproof vault
   secretName: vault-ca-key
   # `vaultproof remove` identifies the Secret by this label.

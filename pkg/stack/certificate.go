@@ -174,5 +174,5 @@ func (p plan) root(authority issuer.Keypair) (*issuer.CA, error) {
 		}
 		slog.Info("replacing the root CA", "secret", p.namespace+"/"+authoritySecret, "because", err)
 	}
-	return issuer.NewCA("vaultproof "+p.namespace, rootLife)
+	return issuer.NewCA(builtinRoot(p.namespace), rootLife)
 }

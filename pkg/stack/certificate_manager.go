@@ -59,6 +59,9 @@ func deployCertificates(ctx context.Context, applier *kube.Client, client kubern
 	if err != nil {
 		return certificates{}, err
 	}
+	if err := keepRootName(ctx, client, objects, opts.Namespace); err != nil {
+		return certificates{}, err
+	}
 	if err := applier.Apply(ctx, objects); err != nil {
 		return certificates{}, err
 	}
@@ -90,6 +93,9 @@ func expectedCertificates(ctx context.Context, client kubernetes.Interface, opts
 		return certificates{}, nil, err
 	}
 	objects, err := certManagerObjects(opts)
+	if err == nil {
+		err = keepRootName(ctx, client, objects, opts.Namespace)
+	}
 	objects = slices.DeleteFunc(objects, func(o *unstructured.Unstructured) bool { return o.GetKind() == "Namespace" })
 	return certificates{server: server, trust: issuer.Bundle(time.Now(), server.CA), managed: true}, objects, err
 }
@@ -196,8 +202,11 @@ func awaitIssued(ctx context.Context, client kubernetes.Interface, opts Options,
 		if err != nil {
 			return err
 		}
+		if err := requestTakeover(ctx, client, secret); err != nil {
+			return err
+		}
 		server = keypairOf(secret)
-		if from := secret.Annotations["cert-manager.io/issuer-name"]; from != "" && from != issuerName {
+		if from := secret.Annotations[certManagerIssuer]; from != "" && from != issuerName {
 			return fmt.Errorf("the certificate is still from issuer %s instead of %s", from, issuerName)
 		}
 		return verifyIssued(secret, opts)
@@ -218,5 +227,8 @@ func verifyIssued(secret *corev1.Secret, opts Options) error {
 	return issuer.Verify(keypairOf(secret), serverNames(opts.Namespace, opts.Host), time.Now())
 }
 
-// certManagerName is the annotation that names a Secret's Certificate.
-const certManagerName = "cert-manager.io/certificate-name"
+// The annotations that name a Secret's Certificate and its issuer.
+const (
+	certManagerName   = "cert-manager.io/certificate-name"
+	certManagerIssuer = "cert-manager.io/issuer-name"
+)
