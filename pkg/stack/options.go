@@ -7,8 +7,7 @@
 //		},
 //	})
 //
-// [Deploy] is idempotent. [Render] returns the manifests, so that you can apply them with another
-// tool.
+// [Deploy] is idempotent. [Manifests] returns the objects for another tool, such as Argo CD or Flux.
 package stack
 
 import (

@@ -5,6 +5,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
+	"path"
+	"regexp"
 	"slices"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -36,8 +39,28 @@ func applyPatches(objects kube.Objects, patches []Patch) error {
 			return fmt.Errorf("%s: %s", origin, bounded.Redact(bounded.Sentence(err)))
 		}
 	}
+	return checkConfigKeys(objects)
+}
+
+// checkConfigKeys rejects an added configuration file that neither the pod nor the configuration refers to.
+func checkConfigKeys(objects kube.Objects) error {
+	files, _, err := unstructured.NestedStringMap(objects.Find("ConfigMap", configMap).Object, "data")
+	if err != nil {
+		return err
+	}
+	references := fmt.Sprint(objects.Find("StatefulSet", statefulSetName).Object, slices.Collect(maps.Values(files)))
+	for _, key := range slices.Sorted(maps.Keys(files)) {
+		isConfig := path.Ext(key) == ".hcl" || path.Ext(key) == ".json"
+		if isConfig && !regexp.MustCompile(`\b`+regexp.QuoteMeta(key)).MatchString(references) {
+			return fmt.Errorf("a patch adds the key %s to ConfigMap %s, but Vault would not load it: "+
+				"move its settings to the key extra.hcl", key, configMap)
+		}
+	}
 	return nil
 }
+
+const onlyShamir = "the sidecar can initialize and unseal Vault only with unseal keys: remove it, or use " +
+	"HashiCorp's chart for auto-unseal"
 
 // checkPatched rejects mistakes that the API server would ignore, or that would show only after a pod was replaced.
 func checkPatched(before, after *unstructured.Unstructured) error {
@@ -62,6 +85,10 @@ func checkPatched(before, after *unstructured.Unstructured) error {
 			if err := vaulthcl.CheckSyntax(o.Data[key]); err != nil {
 				return fmt.Errorf("Vault cannot load %s: %w", key, err)
 			}
+			seals := vaulthcl.Load(map[string]string{key: o.Data[key]}).DeclaredSeals
+			if len(seals) > len(seals.OfType("shamir")) {
+				return fmt.Errorf("%s has a seal block, but %s", key, onlyShamir)
+			}
 		}
 	case *batchv1.CronJob:
 		return checkContainerNames(o.Spec.JobTemplate.Spec.Template.Spec)
@@ -80,11 +107,14 @@ func checkPatchedSet(before *unstructured.Unstructured, set *appsv1.StatefulSet)
 	unlabeled := func(claim corev1.PersistentVolumeClaim) bool {
 		return claim.Labels[kube.ManagedByLabel] != kube.ManagedBy
 	}
+	selectsSeal := func(v corev1.EnvVar) bool { return v.Name == "VAULT_SEAL_TYPE" && v.Value != "shamir" }
 	switch {
 	case set.Spec.Replicas == nil || *set.Spec.Replicas != Pods:
 		return fmt.Errorf("the stack requires %d replicas", Pods)
 	case len(pod.Containers) == 0 || pod.Containers[0].Name != vaultContainer:
 		return fmt.Errorf("%s must remain the first container", vaultContainer)
+	case slices.ContainsFunc(pod.Containers[0].Env, selectsSeal):
+		return errors.New("VAULT_SEAL_TYPE selects a seal, but " + onlyShamir)
 	case imageOf(pod) != imageOf(original): // it would bypass the check for a downgrade
 		return errors.New("a patch cannot change Vault's image: set the Vault version or the registry instead")
 	case len(set.Spec.VolumeClaimTemplates) == 0 || slices.ContainsFunc(set.Spec.VolumeClaimTemplates, unlabeled):

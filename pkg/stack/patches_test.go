@@ -140,6 +140,8 @@ func TestInvalidPatches(t *testing.T) {
 		"requires 3 replicas":                                       {Target: vaultSet, Text: "spec: {replicas: 5}"},
 		"replaces the entire list":                                  {Target: vaultSet, Text: "spec: {volumeClaimTemplates: [{metadata: {name: data}}]}"},
 		"Vault cannot load extra.hcl":                               configPatch(`{extra.hcl: "telemetry {"}`),
+		"extra.hcl has a seal block":                                configPatch(`{extra.hcl: 'seal "gcpckms" {}'}`),
+		"VAULT_SEAL_TYPE selects a seal":                            podPatch("{containers: [{name: vault, env: [{name: VAULT_SEAL_TYPE, value: transit}]}]}"),
 		"without the key extra.hcl":                                 configPatch("{extra.hcl: null}"),
 	} {
 		_, _, err := assemble(withPatches(patch), placeholders)
@@ -148,6 +150,15 @@ func TestInvalidPatches(t *testing.T) {
 			t.Errorf("got %v, want one line with %q", err, want)
 		}
 	}
+}
+
+func TestAnAddedConfigurationFileMustBeUsed(t *testing.T) {
+	file := configPatch(`{agent.hcl: "ui = true", ca.pem: text}`)
+	_, _, err := assemble(withPatches(file), placeholders)
+	testutil.WantError(t, "unused", err, "adds the key agent.hcl")
+	agent := podPatch("{containers: [{name: agent, image: agent, args: [-config=/config/agent.hcl]}]}")
+	_, _, err = assemble(withPatches(file, agent), placeholders)
+	testutil.WantError(t, "used by a later patch", err, "")
 }
 
 func TestPreflightComparesAPatchedSizeWithThePVCs(t *testing.T) {

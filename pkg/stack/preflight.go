@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/netip"
 	"slices"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -185,14 +186,15 @@ func checkGivenNamespace(ctx context.Context, client kubernetes.Interface, given
 // apiServer returns the addresses at which pods reach the Kubernetes API, for the network policy.
 func apiServer(ctx context.Context, client kubernetes.Interface) ([]address, error) {
 	servers, err := kube.APIServers(ctx, client)
-	if err != nil {
-		return nil, err
-	}
+	return hostAddresses(servers), err
+}
+
+func hostAddresses(servers []netip.AddrPort) []address {
 	var out []address
 	for _, s := range servers {
 		out = append(out, address{hostCIDR(s.Addr().String()), int32(s.Port())})
 	}
-	return out, nil
+	return out
 }
 
 // warnAll logs a warning for each problem that may resolve itself.

@@ -20,6 +20,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/suites/internal/console"
 	"github.com/vaultproof/vaultproof/suites/internal/fill"
+	"github.com/vaultproof/vaultproof/suites/internal/lint"
 )
 
 // Call is one invocation of a command.
@@ -119,11 +120,15 @@ func (c *Call) action(do func(context.Context) error) func(*cobra.Command, []str
 			Cluster: c.Cluster, Images: c.imageMode, VaultVersion: c.vaultVersion, KubernetesVersion: c.kubernetesVersion,
 			Registry: c.Registry, Artifacts: c.Artifacts, Kubeconfig: c.options.Kubeconfig, Context: c.options.Context,
 			Log: slog.Default(), Progress: c.console.Progress(), Notices: c.console.Notices(), Phases: c.console,
+			Startup: lint.Startup{},
 		})
 		if err != nil {
 			return err
 		}
 		defer c.console.Close()
+		if err := c.usePatches(cmd.Context()); err != nil {
+			return err
+		}
 		return c.withClusterCode(do(cmd.Context()))
 	}
 }

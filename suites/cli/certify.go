@@ -76,6 +76,7 @@ Exit codes: 0 certified, 1 not certified, 2 inconclusive or invalid arguments, 3
 	}
 	manifests.addTo(cmd, "deploy the rendered manifests in `PATH` (a file, a directory or -) on the kind cluster, and test that Vault")
 	cmd.Flags().StringVar(&size, "fill", "", "first fill the Vault on the kind cluster with synthetic data to `SIZE`: the report.json of an audit, counts such as mounts=100,entities=200,leases=2000,data=30MB, or both")
+	addPatchesFlag(cmd)
 	c.useAs(cmd, "namespace", "Vault's `NAMESPACE` (default: "+stack.DefaultNamespace+" on the kind cluster; in your cluster, search for the only Vault)")
 	c.useAs(cmd, "output", "output `FORMAT`: text or json; json prints the report or the list, and moves the progress to standard error")
 	cmd.Flags().AddFlagSet(c.shared)

@@ -43,7 +43,7 @@ func TestBadArgumentsAreOneClearSentence(t *testing.T) {
 		"not confirmed":         {[]string{"remove", "-kubeconfig", "f", "-data"}, "add --confirm vault"},
 		"confirmed another":     {[]string{"remove", "-kubeconfig", "f", "-namespace", "a", "-data", "-confirm", "b"}, "add --confirm a"},
 		"keys without data":     {[]string{"remove", "-kubeconfig", "f", "-keys", "-confirm", "vault"}, "add --data"},
-		"objects of a real run": {[]string{"deploy", "-print-objects"}, "--print-objects requires --dry-run"},
+		"objects of a real run": {[]string{"deploy", "-kubeconfig", "f", "-print-objects"}, "--print-objects requires --dry-run"},
 		"no flag":               {[]string{"deploy", "stack.yaml"}, `unexpected argument "stack.yaml"`},
 		"another cluster":       {[]string{"up", "-kubeconfig", "f"}, "up does not use --kubeconfig"},
 		"another Vault":         {[]string{"-namespace", "a", "clean"}, "clean does not use --namespace"},

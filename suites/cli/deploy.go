@@ -19,7 +19,8 @@ func (c *Call) deployCommand() *cobra.Command {
 		Use:   "deploy",
 		Short: "Deploy the hardened Vault to your cluster, or update it",
 		Long: `Check the prerequisites of your cluster, print what will change, and deploy the hardened Vault.
-Settings come from the file in --config; flags override them. Requires --context or --kubeconfig.`,
+Settings come from the file in --config; flags override them. Requires --context or --kubeconfig,
+except with --print-objects.`,
 		Example: `  # Create a settings file to edit
   vaultproof deploy --example > stack.yaml
 
@@ -29,6 +30,9 @@ Settings come from the file in --config; flags override them. Requires --context
   # Save the objects, with your patches applied, for review
   vaultproof deploy --context staging --config stack.yaml --dry-run --print-objects > objects.yaml
 
+  # Print manifests for Argo CD or Flux, without a cluster
+  vaultproof deploy --config stack.yaml --print-objects > vault.yaml
+
   # Deploy; this changes the cluster
   vaultproof deploy --context staging --config stack.yaml`,
 		Args: noArgs,
@@ -37,16 +41,19 @@ Settings come from the file in --config; flags override them. Requires --context
 				_, err := fmt.Fprint(c.Out, environment.ExampleSettings())
 				return err
 			}
+			markGiven(opts.Flags, c.cmd.Flags())
+			if printObjects {
+				opts.Objects, opts.Out = c.Out, c.stderr
+			}
+			if printObjects && !c.onUserCluster() {
+				return withEnvironmentCode(c.Env.PrintManifests(ctx, opts))
+			}
 			if printObjects && !opts.DryRun {
-				return usageErrorf("--print-objects requires --dry-run")
+				return usageErrorf("--print-objects requires --dry-run if a cluster is selected")
 			}
 			if err := c.requireUserCluster("up"); err != nil {
 				return err
 			}
-			if printObjects {
-				opts.Objects, opts.Out = c.Out, c.stderr
-			}
-			markGiven(opts.Flags, c.cmd.Flags())
 			return withEnvironmentCode(c.Env.Deploy(ctx, opts))
 		}),
 	}
@@ -54,7 +61,7 @@ Settings come from the file in --config; flags override them. Requires --context
 	cmd.Flags().BoolVar(&example, "example", false, "print a commented settings file and exit")
 	cmd.Flags().BoolVar(&opts.DryRun, "dry-run", false, "print missing prerequisites and pending changes without deploying; temporary test pods may be started")
 	cmd.Flags().BoolVar(&printObjects, "print-objects", false,
-		"with --dry-run, print Vault's objects as YAML, without Secrets; all other output goes to standard error")
+		"print Vault's objects as YAML, without Secrets, and all other output to standard error; with a cluster, requires --dry-run")
 	addStandardFlags(cmd.Flags(), opts.Flags, environment.AddDeployFlags)
 	c.useAs(cmd, "namespace", stackNamespaceUsage)
 	c.useAs(cmd, "custody-endpoint", "`HOST:PORT` at which the pods reach a server with the Secret Manager API (default: Google's)")

@@ -9,7 +9,7 @@ import (
 // kindCommands manage the local kind cluster.
 func (c *Call) kindCommands() []*cobra.Command {
 	return []*cobra.Command{
-		c.use(c.use(&cobra.Command{
+		c.use(c.use(addPatchesFlag(&cobra.Command{
 			Use:   "up",
 			Short: "Create the kind cluster and deploy the hardened Vault",
 			Long: `Create the kind cluster and deploy the hardened Vault, a test Secret Manager and Chaos Mesh.
@@ -17,7 +17,7 @@ Parts that are up to date are left unchanged. Requires Linux and Docker.`,
 			Example: "  vaultproof up",
 			Args:    noArgs,
 			RunE:    c.lockedAction(c.setUp(func(ctx context.Context) error { return c.Env.Up(ctx) })),
-		}, kindFlags...), "vault-version", "kubernetes-version"),
+		}), kindFlags...), "vault-version", "kubernetes-version"),
 		c.use(&cobra.Command{
 			Use:     "kubeconfig",
 			Short:   "Print the path of the kind cluster's kubeconfig",

@@ -17,6 +17,8 @@ type Options struct {
 	// Stack is a settings file, as `vaultproof deploy --example` prints it. The test deploys that stack to a new
 	// namespace of your cluster, and removes it with its data and keys.
 	Stack string
+	// Patches is a settings file, of which only the patches are applied to the hardened stack on kind.
+	Patches string
 	// Manifests is a file or directory of rendered manifests, which the test runs on kind instead of the hardened stack.
 	Manifests string
 	// Namespace is Vault's namespace. The default is that of Stack or Manifests, or of the only Vault in your cluster.
@@ -52,7 +54,9 @@ func (o Options) validate() error {
 	onKind := !o.selection().IsUserCluster()
 	switch existing := !onKind && o.Stack == ""; {
 	case onKind && o.Stack != "":
-		return errors.New("Options.Stack is for your own cluster: set Context or Kubeconfig, or omit it to use kind")
+		return errors.New("Options.Stack is for your own cluster: set Context or Kubeconfig, or use Patches to try its patches on kind")
+	case o.Patches != "" && (!onKind || o.Manifests != ""):
+		return errors.New("Options.Patches change only the hardened stack on kind: omit Context, Kubeconfig and Manifests")
 	case !onKind && o.Manifests != "":
 		return errors.New("Options.Manifests run only on kind: omit Context and Kubeconfig")
 	case !onKind && o.Fill != "":

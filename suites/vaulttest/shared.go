@@ -96,6 +96,6 @@ func (o Options) server() string {
 func (o Options) vault() Options {
 	return Options{
 		Stack: o.Stack, Manifests: o.Manifests, Namespace: o.Namespace, TargetFile: o.TargetFile,
-		VaultVersion: o.VaultVersion, Fill: o.Fill,
+		VaultVersion: o.VaultVersion, Fill: o.Fill, Patches: o.Patches,
 	}
 }

@@ -27,6 +27,7 @@ import (
 	"github.com/vaultproof/vaultproof/suites"
 	"github.com/vaultproof/vaultproof/suites/internal/console"
 	"github.com/vaultproof/vaultproof/suites/internal/lifecycle"
+	"github.com/vaultproof/vaultproof/suites/internal/lint"
 )
 
 // The time that `go test -timeout` must leave. Creating the kind cluster can include building its images.
@@ -116,7 +117,7 @@ func (v *Vault) setUp(ctx context.Context) (err error) {
 	v.env, err = environment.New(environment.Options{
 		Images: images.Auto, VaultVersion: o.VaultVersion, Registry: o.Registry, Artifacts: v.run.Artifacts,
 		Kubeconfig: o.Kubeconfig, Context: o.Context, LeaveMachine: !o.SetUpMachine,
-		Log: out.Logger(), Progress: out.Progress(), Notices: out.Notices(), Phases: out,
+		Log: out.Logger(), Progress: out.Progress(), Notices: out.Notices(), Phases: out, Startup: lint.Startup{},
 	})
 	if err != nil {
 		return err
@@ -152,6 +153,11 @@ func (v *Vault) onKind(ctx context.Context, out *console.Console) (err error) {
 	v.kind = &lifecycle.Kind{Env: v.env, Cluster: cluster.DefaultName, Engine: images.HashiCorp, Console: out}
 	if v.kind.Sandbox, err = v.opts.newSandbox(ctx); err != nil {
 		return err
+	}
+	if v.opts.Patches != "" {
+		if err := v.env.UsePatches(ctx, v.opts.Patches); err != nil {
+			return fmt.Errorf("Options.Patches: %w", err)
+		}
 	}
 	if v.opts.Fill != "" {
 		v.kind.Fill, err = lifecycle.PlanFill(ctx, v.opts.Fill, v.kind.Sandbox != nil)

@@ -10,6 +10,7 @@ import (
 	"github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/fixtures/cluster"
 )
 
@@ -21,6 +22,8 @@ func TestStartRefusesBeforeItCreatesAnything(t *testing.T) {
 	t.Setenv("XDG_CACHE_HOME", empty)
 	t.Setenv("KUBECONFIG", filepath.Join(empty, "production"))
 	g := NewWithT(t)
+	patches := testutil.WriteFile(t, filepath.Join(t.TempDir(), "stack.yaml"),
+		`patches: [{target: {name: vault-config}, patch: 'data: {extra.hcl: log_level = "verbose"}'}]`)
 	for want, opts := range map[string]Options{
 		cluster.ErrNoDocker.Error(): {},
 		"set Context or Kubeconfig": {Stack: "stack.yaml"},
@@ -31,6 +34,8 @@ func TestStartRefusesBeforeItCreatesAnything(t *testing.T) {
 		"omit Options.Namespace":    {Namespace: "secrets"},
 		"at most 4m0s":              {RecoveryTimeout: time.Hour},
 		"only to a test Vault":      {Context: "staging", Fill: "mounts=1"},
+		"only the hardened stack":   {Context: "staging", Patches: patches},
+		"log_level":                 {Patches: patches},
 		"GB of memory":              {Fill: "data=900GB"},
 		"production":                {Context: "staging"},
 	} {
