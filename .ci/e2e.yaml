@@ -186,6 +186,12 @@
   package: ./fixtures/environment/e2e
   run: TestASecondVault|TestEveryDrift # `make smoke` runs the others
 
+- name: gitops
+  purpose: cert-manager issues, takes over and renews; the printed manifests alone pass smoke; patches apply on kind.
+  timeout: 30
+  needs: stack
+  package: ./suites/internal/e2e/gitops
+
 - name: own-cluster
   purpose: The documented commands deploy, certify and remove the stack on a bare cluster.
   measured: 22.6 min

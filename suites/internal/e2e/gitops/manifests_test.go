@@ -1,0 +1,73 @@
+//go:build e2e
+
+package gitops
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	. "github.com/onsi/gomega"
+
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
+	"github.com/vaultproof/vaultproof/fixtures/harness"
+	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/stack"
+	"github.com/vaultproof/vaultproof/pkg/target"
+)
+
+func TestPrintedManifests(t *testing.T) {
+	g := NewWithT(t)
+	prepareCertManager(t)()
+	manifests := printManifests(t, newSettings(t))
+	harness.Command(t, "lint", manifests).MustSucceed()
+
+	kubectl(t, "apply", "--server-side", "-f", manifests)
+	awaitReady(t)
+	g.Expect(kubectl(t, "exec", "vault-0", "-c", "vault", "--", "vault", "status")).To(MatchRegexp("Cluster Name +patched"))
+	g.Expect(kubectl(t, "get", "pvc", "data-vault-0", "-o", "yaml")).To(ContainSubstring("Prune=false"))
+	artifacts := harness.Reports(t, t.Name())
+	got := harness.Certify(t, artifacts, "--namespace", namespace, "--profile", "smoke").Run().Report(artifacts)
+	g.Expect(got.Verdict).To(Equal(report.Certified), "%q", got.Reasons)
+
+	active := kubectl(t, "get", "pods", "-l", "vault-active=true", "-o", "name")
+	kubectl(t, "delete", active)
+	awaitReady(t)
+	g.Expect(kubectl(t, "get", "pods", "-l", "vault-active=true", "-o", "name")).NotTo(Equal(active))
+	kubectl(t, "rollout", "status", "statefulset", "vault", "--timeout=1m") // its status changes the resource version
+	kubectl(t, "diff", "--server-side", "-f", manifests)
+	const versions = `jsonpath={range .items[*]}{.kind}/{.metadata.name}@{.metadata.resourceVersion}{"\n"}{end}`
+	before := kubectl(t, "get", "-f", manifests, "-o", versions)
+	g.Expect(before).To(ContainSubstring("StatefulSet/vault@"))
+	kubectl(t, "apply", "--server-side", "-f", manifests)
+	g.Expect(kubectl(t, "get", "-f", manifests, "-o", versions)).To(Equal(before))
+}
+
+func printManifests(t *testing.T, settings string) (path string) {
+	t.Helper()
+	servers, err := kube.APIServers(t.Context(), harness.Client(t))
+	harness.Must(t, err)
+	var addresses []string
+	for _, server := range servers {
+		addresses = append(addresses, server.String())
+	}
+	// The nodes have the images under their official names.
+	printed := harness.Command(t, "deploy", "--config", settings, "--print-objects", "--registry", "docker.io",
+		"--platform", "other", "--api-server", strings.Join(addresses, ",")).MustSucceed()
+	return testutil.WriteFile(t, filepath.Join(t.TempDir(), "vault.yaml"), printed.Stdout())
+}
+
+func awaitReady(t *testing.T) {
+	t.Helper()
+	harness.Must(t, stack.Ready(t.Context(), harness.Config(t), stack.Options{
+		Namespace: namespace, Custody: stack.Custody{Project: "unused", Audience: "unused"}, Timeout: 3 * time.Minute,
+	}))
+	vault, err := target.Find(t.Context(), harness.Config(t), target.Options{Namespace: namespace})
+	harness.Must(t, err)
+	NewWithT(t).Eventually(func() (int, error) {
+		servers, err := vault.RaftServers(t.Context())
+		return len(target.Voters(servers)), err
+	}, "1m", "1s").Should(Equal(stack.Pods))
+}
