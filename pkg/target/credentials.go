@@ -1,6 +1,7 @@
 package target
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -119,7 +120,11 @@ func (t *Target) verifyToken(ctx context.Context) {
 	_, err = client.Auth().Token().LookupSelfWithContext(ctx)
 	if response := (*api.ResponseError)(nil); errors.As(err, &response) && response.StatusCode == http.StatusForbidden {
 		const problem = "is rejected by Vault (HTTP 403 from auth/token/lookup-self): check that it has not expired and belongs to this Vault"
-		t.found(adminToken, t.explicit.TokenFile+", which "+problem)
-		bounded.Warn("the token in " + t.explicit.path(t.explicit.TokenFile) + " " + problem)
+		source := "$VAULT_TOKEN"
+		if t.explicit.TokenFile != "" {
+			source = t.explicit.path(t.explicit.TokenFile)
+		}
+		t.found(adminToken, cmp.Or(t.explicit.TokenFile, source)+", which "+problem)
+		bounded.Warn("the token in " + source + " " + problem)
 	}
 }
