@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
@@ -64,6 +65,9 @@ func (s *mutationTest) deploy(t *testing.T, m mutant) *deployedMutant {
 func (m mutant) editPod(pod *corev1.PodSpec) {
 	vault, sidecar := &pod.Containers[0], &pod.Containers[1]
 	vault.Args[0] = m.beforeStart + "\n" + vault.Args[0]
+	if m.memory != "" {
+		vault.Resources.Limits = corev1.ResourceList{corev1.ResourceMemory: resource.MustParse(m.memory)}
+	}
 	vault.Lifecycle.PreStop.Exec.Command = []string{"/bin/sh", "-c", "kill $(pidof vault)"}
 	health := &corev1.HTTPGetAction{Path: "/v1/sys/health?standbyok=true", Port: intstr.FromInt32(8200)}
 	vault.ReadinessProbe = &corev1.Probe{ProbeHandler: corev1.ProbeHandler{HTTPGet: health}, PeriodSeconds: 1, TimeoutSeconds: 3}

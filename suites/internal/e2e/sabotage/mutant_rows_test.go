@@ -20,6 +20,8 @@ type mutant struct {
 	onNewPod string
 	// beforeStart is a script that runs in Vault's container before Vault.
 	beforeStart string
+	// memory is the limit of Vault's container, if it has one.
+	memory string
 	// target has additional lines of the target file.
 	target string
 	// prepare runs once, when Vault is healthy.
@@ -40,6 +42,8 @@ type mutant struct {
 	cause, object string
 	// guarantee is the measurement of RES-10 that counts the violations of writes, which all have the same cause.
 	guarantee string
+	// explains is a text that report.html must contain.
+	explains string
 }
 
 const (
@@ -96,6 +100,15 @@ var mutants = []mutant{
 		beforeStart: `if [ -e /vault/data/seal.env ]; then . /vault/data/seal.env; fi`,
 		sidecar:     `background() { sleep 40; rm -f $data/seal.env; }`,
 		checks:      []string{"RES-01"}, violates: report.Reunseal, cause: "exits-before-unseal",
+		explains: "permission denied",
+	},
+	{
+		// For 40 s, the new pod exceeds its memory limit before it listens.
+		name: "oom-at-start", memory: "300Mi", onNewPod: `if [ -e vault.db ]; then touch grow; fi`,
+		beforeStart: `if [ -e /vault/data/grow ]; then sleep 3; exec dd if=/dev/zero of=/dev/null bs=400M count=1; fi`,
+		sidecar:     `background() { sleep 40; rm -f $data/grow; }`,
+		checks:      []string{"RES-01"}, violates: report.Reunseal, cause: "exits-before-unseal",
+		explains: "OOM-killed",
 	},
 	{
 		name: "returns-empty", onNewPod: `if [ -e vault.db ]; then rm -r vault.db raft; touch cleared; fi`,

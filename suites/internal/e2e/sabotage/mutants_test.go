@@ -87,6 +87,7 @@ func (s *mutationTest) test(t *testing.T, m mutant) {
 	if len(r.Promises) != 4 {
 		t.Fatalf("the report has %d promises, want 4", len(r.Promises))
 	}
+	d.verifyFiles(t, m, artifacts)
 	rejudged := harness.Command(t, "rejudge", filepath.Join(artifacts, "latest")).Run().Stdout()
 	for _, p := range r.Promises {
 		t.Logf("%s %s", p.Name, p)
