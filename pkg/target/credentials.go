@@ -1,7 +1,6 @@
 package target
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -120,11 +119,11 @@ func (t *Target) verifyToken(ctx context.Context) {
 	_, err = client.Auth().Token().LookupSelfWithContext(ctx)
 	if response := (*api.ResponseError)(nil); errors.As(err, &response) && response.StatusCode == http.StatusForbidden {
 		const problem = "is rejected by Vault (HTTP 403 from auth/token/lookup-self): check that it has not expired and belongs to this Vault"
-		source := "$VAULT_TOKEN"
+		source := t.seen.facts[adminToken]
+		t.found(adminToken, source+", which "+problem)
 		if t.explicit.TokenFile != "" {
 			source = t.explicit.path(t.explicit.TokenFile)
 		}
-		t.found(adminToken, cmp.Or(t.explicit.TokenFile, source)+", which "+problem)
 		bounded.Warn("the token in " + source + " " + problem)
 	}
 }
