@@ -279,6 +279,16 @@ spec:
       for: 5m
       labels:
         severity: page
+    - alert: VaultMemoryFilling
+      annotations:
+        action: Raise the memory limit, or find the client that accumulates leases.
+          After an OOM kill, the next pod needs as much.
+        summary: Vault in pod {{ $labels.namespace }}/{{ $labels.pod }} uses {{ humanizePercentage
+          $value }} of its memory limit.
+      expr: vaultproof_memory_used_bytes / vaultproof_memory_limit_bytes > 0.85
+      for: 5m
+      labels:
+        severity: page
     - alert: VaultNotReady
       annotations:
         action: Check /status on port 8210 for the cause.
