@@ -111,7 +111,7 @@ func TestVaultWaitsForTheHandover(t *testing.T) {
 	}
 }
 
-func TestStoppingLeaderLengthensItsRaftTimeouts(t *testing.T) {
+func TestStoppingLeaderLengthensItsRaftTimeoutsAndClosesConnections(t *testing.T) {
 	objects := rendered(t)
 	_, command := hookOf(t, typed(t, objects, "StatefulSet", "vault", &appsv1.StatefulSet{}).Spec.Template.Spec, "vault")
 	dir := t.TempDir()
@@ -128,7 +128,9 @@ func TestStoppingLeaderLengthensItsRaftTimeouts(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if want := `performance_multiplier = "3"`; !strings.Contains(string(loaded), want) {
-		t.Errorf("the configuration lacks %s:\n%s", want, loaded)
+	for _, want := range []string{`performance_multiplier = "3"`, ` "Connection" = ["close"] # draining`} {
+		if !strings.Contains(string(loaded), want) {
+			t.Errorf("the configuration lacks %s:\n%s", want, loaded)
+		}
 	}
 }

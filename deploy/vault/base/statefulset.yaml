@@ -202,7 +202,7 @@ spec:
                   echo "Vault hangs as it stops, and is ended"; kill -QUIT $vault; break
                 fi
                 if [ -e /run/handover/former ] && rm /run/handover/former; then
-                  [ $draining != 0 ] || { sed -i '/# draining$/s/#//' /tmp/vault.hcl && kill -HUP $vault; }
+                  [ $draining != 0 ] || { sed -i '/# draining$/s/#"/"/' /tmp/vault.hcl && kill -HUP $vault; }
                   draining=50
                 fi
                 if [ $draining = 1 ] || { [ $draining != 0 ] && [ -e /run/handover/active ]; }; then
@@ -305,7 +305,9 @@ spec:
           # "stopping" signals to the sidecar that Vault is stopping. The sidecar writes "stuck" if
           # Vault stepped down and no pod took over: Vault would lead Raft for ten more seconds
           # without serving, so it is killed. Longer Raft timeouts keep it from winning an election
-          # meanwhile. The hook never fails, so Vault always stops.
+          # meanwhile. Vault starts to close its connections before it steps down: an HTTP/1.1 client
+          # opens one for each waiting request, and would keep them in its pool until Vault stops.
+          # The hook never fails, so Vault always stops.
           lifecycle:
             preStop:
               exec:
@@ -315,7 +317,8 @@ spec:
                   - |
                     cd /run/handover || exit 0
                     if [ -e active ]; then
-                      sed -i '/^ *performance_multiplier/s/"1"/"3"/' /tmp/vault.hcl && kill -HUP 1
+                      sed -i '/^ *performance_multiplier/s/"1"/"3"/; /# draining$/s/#"/"/' /tmp/vault.hcl && kill -HUP 1
+                      sleep 0.3
                     fi
                     echo > stopping
                     n=0
