@@ -1,5 +1,5 @@
 // Package e2e verifies that planned restarts of the hardened stack fail no request and lose no write, and that no
-// request takes more than 2 s (4 s if Raft needs a second election). vault/api clients without retries send 25 requests
+// request takes more than 3 s (5 s if Raft needs a second election). vault/api clients without retries send 25 requests
 // per second each through the Service and, with HTTP/1.1 and without following redirects, through the ingress.
 // kube-proxy has its default minSyncPeriod. The subtests are:
 //

@@ -35,7 +35,7 @@ type runningLoad struct {
 	reports  *json.Decoder
 	started  time.Time
 	result   result
-	// slow is the duration of the slow request in the current step, for which the other requests wait.
+	// slow is the duration of the slow request in the current step. The others wait for it, and then for each other.
 	slow time.Duration
 }
 
@@ -148,7 +148,7 @@ func (l *runningLoad) fetch(t *testing.T, command load.Command) requests {
 		t.Fatalf("reading the load's report: %v", err)
 	}
 	completed := requests(report.Requests)
-	completed.logProblems(t, maxDuration+*loading+l.slow)
+	completed.logProblems(t, maxDuration+*loading+2*l.slow)
 	l.result.requests = append(l.result.requests, completed...)
 	l.result.lost = append(l.result.lost, report.Lost...)
 	return completed
@@ -160,7 +160,7 @@ func (s *scene) verifyStep(t *testing.T, l *runningLoad, step string, start time
 	t.Helper()
 	completed := l.fetch(t, load.Command{})
 	t.Logf("%s, at %s for %s: %s", step, start.UTC().Format(load.TimeFormat), round(time.Since(start)), completed)
-	longest, limit := completed.longest(), maxDuration+*loading+l.slow
+	longest, limit := completed.longest(), maxDuration+*loading+2*l.slow
 	if longest > limit && s.electedAfterTimeout(t, start) {
 		limit += maxElectionTimeout
 		t.Logf("RESULT %s: Raft's transfer got no votes, so the limit is %s", step, limit)

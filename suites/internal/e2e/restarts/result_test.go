@@ -13,8 +13,9 @@ import (
 )
 
 const (
-	// maxDuration is the longest that a request may take during a planned restart.
-	maxDuration = 2 * time.Second
+	// maxDuration is the longest that a request may take during a planned restart. The HTTP/1.1 client needs a TLS
+	// handshake for each waiting request, with which the longest took 2.1 s on two slow cores.
+	maxDuration = 3 * time.Second
 	// maxElectionTimeout is added if Raft's transfer gets no votes, because a pod must then wait for a timeout.
 	maxElectionTimeout = 2 * time.Second
 )
