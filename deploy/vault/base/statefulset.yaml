@@ -151,6 +151,10 @@ spec:
               if [ -n "$MEMORY_LIMIT" ] && [ -z "$GOMEMLIMIT" ]; then
                 export GOMEMLIMIT=$((MEMORY_LIMIT / 100 * 95))
               fi
+              # A new leader restores its leases and serves every waiting request at once. With one
+              # thread per CPU, Raft's heartbeats queue behind those goroutines, and it loses its
+              # lease of 500 ms. With more threads, the kernel runs the heartbeats sooner.
+              export GOMAXPROCS="${GOMAXPROCS:-32}"
               # This shell becomes Vault, and a background loop supervises it. Only SIGHUP makes
               # Vault reload its certificate and reopen its audit file, and only a process in this
               # container can send it. Vault ignores an early SIGHUP, which is harmless.
