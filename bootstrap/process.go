@@ -165,6 +165,8 @@ func transition(ctx context.Context, log *slog.Logger, pod string, t machine.Tur
 	switch {
 	case t.Decision.State == machine.Blocked:
 		level = slog.LevelError
+	case t.Decision.State == machine.Connecting && t.Facts.Silence.Kind == sidecar.NotListening && !t.Facts.Initialised:
+		// Vault starts after its sidecar in every pod.
 	case t.Decision.State == machine.Rebuilding, t.Decision.State == machine.Held, t.Decision.Troubled():
 		level = slog.LevelWarn
 	}

@@ -31,6 +31,9 @@ const (
 	silentAfter = 2
 )
 
+// NotListening is the kind of Facts.Silence if Vault refuses connections.
+const NotListening = "down"
+
 // Options of a sidecar.
 type Options struct {
 	Pod               string
@@ -232,7 +235,7 @@ func (s *Sidecar) silent(err error, now time.Time) {
 	case errors.Is(err, context.DeadlineExceeded):
 		kind, err = "slow", fmt.Errorf("%w (Vault delays its responses while it joins the Raft cluster)", err)
 	case errors.As(err, &op) && op.Op == "dial":
-		kind = "down"
+		kind = NotListening
 	}
 	f.Silence = machine.Trouble{Kind: kind, Text: err.Error()}
 }

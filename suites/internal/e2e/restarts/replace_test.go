@@ -67,11 +67,9 @@ func (k *kindStack) replaceVolume(t *testing.T) {
 	if count := strings.Count(log, `"reason":"sealed"`); count != 1 {
 		t.Errorf("the sidecar submitted the keys %d times, want once", count)
 	}
-	// Every new sidecar reports that Vault does not listen yet.
-	_, joining, _ := strings.Cut(log, `"reason":"sealed"`)
 	for _, level := range []string{"WARN", "ERROR"} {
-		if strings.Contains(joining, `"level":"`+level) {
-			t.Errorf("the sidecar logged at level %s after it submitted the keys", level)
+		if strings.Contains(log, `"level":"`+level) {
+			t.Errorf("the sidecar logged at level %s", level)
 		}
 	}
 	t.Log(log)
