@@ -29,6 +29,8 @@ const (
 	tokenTimeout = 5 * time.Second
 	// roleTimeout is how long a busy Vault may take to report whether it is active.
 	roleTimeout = 5 * time.Second
+	// usualHandover is the longest handover whose waiting requests Settle covers.
+	usualHandover = 3 * time.Second
 	// moveTimeout bounds the time in which Vault responds without naming a successor.
 	moveTimeout = 4 * time.Second
 	// againAfter is how long to wait for a step-down to take effect before it is tried again. Vault
@@ -85,9 +87,10 @@ func (h *Handover) Run(ctx context.Context) (string, error) {
 	begin := time.Now()
 	next, err := h.move(ctx, was.Address, token)
 	took := time.Since(begin)
-	// Whichever role Vault has now, it serves or forwards the requests that have waited.
+	// Whichever role Vault has now, it serves or forwards the requests that have waited. The longer they waited, the
+	// more there are.
 	if err == nil || errors.Is(err, errBlocked) {
-		sleep(ctx, h.Settle)
+		sleep(ctx, h.Settle+max(0, took-usualHandover))
 	}
 	if err != nil {
 		return "", fmt.Errorf("leadership was not handed over: %w", err)

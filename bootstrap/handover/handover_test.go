@@ -313,11 +313,13 @@ func TestWaitsForABlockedVaultAndThenForwards(t *testing.T) {
 			begin := time.Now()
 			h := &Handover{Vault: &draining{yielding{leads: true}, begin.Add(blocked)}, Token: good, Settle: Settle,
 				Stopping: func(context.Context) bool { return true }}
-			_, err := h.Run(t.Context())
+			ctx, cancel := context.WithTimeout(t.Context(), Budget+Settle)
+			defer cancel()
+			_, err := h.Run(ctx)
 			if !errors.Is(err, want) {
 				t.Errorf("blocked for %s: error %v, want %v", blocked, err, want)
 			}
-			if took, want := time.Since(begin).Round(time.Second), min(blocked, Budget)+Settle; took != want {
+			if took, want := time.Since(begin).Round(time.Second), min(2*blocked-usualHandover, Budget)+Settle; took != want {
 				t.Errorf("blocked for %s: Vault stopped after %s, want %s", blocked, took, want)
 			}
 		})
