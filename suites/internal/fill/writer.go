@@ -48,6 +48,7 @@ type fields = map[string]any
 
 func (w *writer) write(ctx context.Context) error {
 	type stage []func(context.Context) error
+	// Vault creates one mount at a time, and each would wait behind the concurrent writes of the first stage.
 	// The data is last, because all other objects count toward it.
 	for _, steps := range []stage{{w.policies, w.entities, w.groups, w.tokens}, {w.mounts}, {w.aliases}, {w.data}} {
 		var group errgroup.Group
