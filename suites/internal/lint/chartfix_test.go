@@ -90,3 +90,8 @@ func TestChartFixesAreVerified(t *testing.T) {
 		g.Expect(strings.Join(result.Notes, " ")).To(ContainSubstring(note))
 	}
 }
+
+func TestChartFixNamesWhatItLeavesUnfixed(t *testing.T) {
+	result := run(t, asChart(t, addEnv("{name: VAULT_LOG_LEVEL, value: debug}"), addSetting(`max_lease_ttl = "1y"`)), Options{})
+	NewWithT(t).Expect(result.Notes).To(ContainElement(ContainSubstring("values do not fix OPS-18:")))
+}

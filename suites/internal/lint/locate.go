@@ -78,6 +78,9 @@ func (l *locator) locate(message string, settings []string) Location {
 		return texts[0].at(line)
 	}
 	named, key := l.named(message)
+	if at := l.inContainer(message); named.Unstructured == nil && at != (Location{}) {
+		return at
+	}
 	mentioned := mentionedIn(message, settings)
 	for _, setting := range mentioned {
 		if at, found := firstOf(inTexts(texts, setting), inObject(named, nil, setting), inTexts(l.config, setting), l.inWorkload(setting)); found {
@@ -102,6 +105,26 @@ func (l *locator) locate(message string, settings []string) Location {
 		return locationOf(named, named.Line)
 	}
 	return locationOf(l.vault.Object, l.vault.FieldLine("spec", "template", "spec"))
+}
+
+var commandOf = regexp.MustCompile(`the command of container ([a-z0-9-]+)`)
+
+// inContainer locates a message about a container's command, unless Vault's configuration may be the cause.
+func (l *locator) inContainer(message string) (at Location) {
+	m := commandOf.FindStringSubmatch(message)
+	if m == nil {
+		return at
+	}
+	for _, list := range []string{"containers", "initContainers"} {
+		fields := mentionedIn(message, []string{"readOnlyRootFilesystem"})
+		if m[1] != l.vault.Container {
+			fields = append(fields, "command", "args")
+		}
+		for _, field := range fields {
+			at = cmp.Or(at, inObject(l.vault.Object, []string{"spec", "template", "spec", list, m[1]}, field))
+		}
+	}
+	return at
 }
 
 // named returns the first object of the manifests that a message names, other than Vault's workload, with its key.

@@ -150,3 +150,14 @@ func TestAdviceKeepsTheKubernetesSecretsEngine(t *testing.T) {
 	text := edited(t, "[get, patch]}", "[get, patch]}\n  - {apiGroups: [''], resources: [serviceaccounts/token], verbs: [create]}")
 	wantMessage(t, run(t, text, Options{}), Error, "ISO-07", "Kubernetes secrets engine")
 }
+
+func TestUnwritableFileIsLocatedAtTheSetting(t *testing.T) {
+	text := edited(t, append(withShell("cp /vault/config/vault.hcl /tmp/own.hcl; exec vault server -config=/tmp/own.hcl"),
+		"Escalation: false", "Escalation: false, readOnlyRootFilesystem: true")...)
+	findings := run(t, text, Options{}).Findings
+	if !slices.ContainsFunc(findings, func(f Finding) bool {
+		return f.Check == "OPS-18" && strings.Contains(strings.Split(text, "\n")[f.Line-1], "readOnlyRootFilesystem")
+	}) {
+		t.Errorf("no finding is at readOnlyRootFilesystem:%s", describe(findings))
+	}
+}

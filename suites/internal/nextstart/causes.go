@@ -19,7 +19,7 @@ var (
 	readOnlyData    = conformance.Cause{ID: "read-only-data", Problem: "Vault cannot write to its data directory", Fix: "Mount a writable PVC at the storage path."}
 	cannotLockPages = conformance.Cause{ID: "mlock-not-permitted", Problem: "Vault cannot lock its memory", Fix: "Set disable_mlock = true, and disable swap on the nodes."}
 	notMounted      = conformance.Cause{ID: "file-not-mounted", Problem: doesNotStart, Fix: "Mount the Secret that has the file, or correct the path."}
-	cannotWrite     = conformance.Cause{ID: "read-only-path", Problem: "The pod cannot write a file that it needs", Fix: "Mount an emptyDir at that directory, or write to a volume that is writable."}
+	cannotWrite     = conformance.Cause{ID: "read-only-path", Problem: "The pod cannot write a file that it needs", Fix: "Mount an emptyDir at that directory, without readOnly, or write to another volume."}
 	notExecutable   = conformance.Cause{ID: "script-not-executable", Problem: "The pod cannot run its script", Fix: "Set defaultMode: 0555 in the volume, or pass the script to sh."}
 	noListener      = conformance.Cause{ID: "no-reachable-listener", Problem: "Clients cannot connect to Vault", Fix: `Add a TCP listener with address = "[::]:8200".`}
 )
