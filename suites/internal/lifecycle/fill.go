@@ -10,7 +10,7 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/fill"
 )
 
-// stackMemoryLimit is the limit of Vault's container in the kind overlay.
+// stackMemoryLimit is the limit of Vault's container in the stack's manifests.
 const stackMemoryLimit = 4 << 30
 
 // PlanFill parses a size, and refuses one that cannot fit before anything is created. The memory limit in a user's

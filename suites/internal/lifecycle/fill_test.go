@@ -8,8 +8,8 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 )
 
-func TestStackMemoryLimitMatchesTheOverlay(t *testing.T) {
+func TestStackMemoryLimitMatchesTheManifests(t *testing.T) {
 	limit := resource.NewQuantity(stackMemoryLimit, resource.BinarySI)
-	NewWithT(t).Expect(os.ReadFile("../../../deploy/vault/overlays/kind/kustomization.yaml")).
-		To(ContainSubstring("memory: %s\n", limit))
+	NewWithT(t).Expect(os.ReadFile("../../../deploy/vault/base/statefulset.yaml")).
+		To(ContainSubstring("limits:\n              memory: %s\n", limit))
 }
