@@ -207,6 +207,9 @@ func (t trouble) level() slog.Level {
 	if t.kind == kube.Kind(kube.ErrForbidden) || t.kind == kube.Kind(kube.ErrInvalid) {
 		return slog.LevelError // not transient
 	}
+	if t.kind == kube.Kind(kube.ErrConflict) {
+		return slog.LevelInfo // the kubelet keeps updating the status of a new pod
+	}
 	return slog.LevelWarn
 }
 
