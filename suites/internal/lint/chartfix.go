@@ -48,20 +48,10 @@ func (b *builder) addChartFix(ctx context.Context, set *manifest.Set, file targe
 		checks = verified
 	}
 	b.FixValues, b.FixObjects, err = b.fixFor(checks, true)
-	b.noteUnfixed(checks)
-	return err
-}
-
-// noteUnfixed names the checks for which the printed fix has nothing, so that it is not mistaken for a complete one.
-func (b *builder) noteUnfixed(checks []string) {
-	noValues, noObjects, _ := b.fixFor(nil, true)
-	unfixed := slices.DeleteFunc(slices.Clone(checks), func(id string) bool {
-		values, objects, _ := b.fixFor([]string{id}, true)
-		return values != noValues || objects != noObjects
-	})
-	if len(unfixed) > 0 && b.chartFix() != "" {
-		b.Notes = append(b.Notes, "The suggested values do not fix "+strings.Join(unfixed, ", ")+": follow the advice above")
+	if len(b.unfixed) > 0 && b.chartFix() != "" {
+		b.Notes = append(b.Notes, "The suggested values leave errors of "+strings.Join(b.unfixed, ", ")+": follow the advice above")
 	}
+	return err
 }
 
 // openFindings returns the findings that are not accepted, including related ones.
@@ -106,6 +96,11 @@ func (b *builder) verifyFix(ctx context.Context, set *manifest.Set, file target.
 			return errors.New("they would not remove the finding with this chart")
 		}
 	}
+	b.unfixed = slices.DeleteFunc(slices.Clone(checks), func(id string) bool {
+		return !slices.ContainsFunc(b.openFindings(), func(f Finding) bool {
+			return f.Check == id && f.Severity == Error && slices.ContainsFunc(after.Findings, f.sameCause)
+		})
+	})
 	return nil
 }
 

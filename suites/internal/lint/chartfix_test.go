@@ -92,6 +92,9 @@ func TestChartFixesAreVerified(t *testing.T) {
 }
 
 func TestChartFixNamesWhatItLeavesUnfixed(t *testing.T) {
-	result := run(t, asChart(t, addEnv("{name: VAULT_LOG_LEVEL, value: debug}"), addSetting(`max_lease_ttl = "1y"`)), Options{})
-	NewWithT(t).Expect(result.Notes).To(ContainElement(ContainSubstring("values do not fix OPS-18:")))
+	fatal := addSetting(`max_lease_ttl = "1y"`)
+	set := parse(t, asChart(t, addEnv("{name: VAULT_LOG_LEVEL, value: debug}"), fatal))
+	set.Render = func(manifest.Object) ([]manifest.Object, error) { return parse(t, asChart(t, fatal)).Objects, nil }
+	NewWithT(t).Expect(Run(t.Context(), set, Options{})).
+		To(HaveField("Notes", ContainElement(ContainSubstring("values leave errors of OPS-18:"))))
 }

@@ -127,6 +127,8 @@ type builder struct {
 	// A fix must add nothing to the findings that were observed before finish, and must admit the neighbors.
 	observed  []Finding
 	neighbors []nextstart.Client
+	// unfixed lists the checks that keep an error with the last fix that was verified.
+	unfixed []string
 }
 
 // evaluate runs the static parts of the checks.

@@ -120,6 +120,11 @@ func verifyFixes(t *testing.T, args []string, initial lint.Result, remaining, fi
 			}
 		}
 		fix := runLint(t, append(args, "--accepted", files(t, accepted)[0])...)
+		// The fix adds a container, which cannot be restricted in a pod that runs as root.
+		if strings.HasSuffix(t.Name(), "/root") && kind == "plaintext-listener" {
+			g.Expect(fix.Notes).To(ContainElement(ContainSubstring("would add a finding of ISO-04")))
+			continue
+		}
 		g.Expect(without(apply(fix), allowed)).To(BeEmpty(), "after only the fix for %s", cause)
 	}
 }
