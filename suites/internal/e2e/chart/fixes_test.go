@@ -4,6 +4,7 @@ package chart
 
 import (
 	"fmt"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -78,6 +79,9 @@ var setups = map[string]struct{ files, remaining []string }{
 		container: {privileged: true, runAsUser: 0, capabilities: {add: [IPC_LOCK]}}}}}`}},
 }
 
+// withheldTLSFix has the setups in which the sidecar of the TLS fix would add a finding, unless that check is fixed too.
+var withheldTLSFix = map[string]string{"root": "ISO-04", "own_configuration": "ACT-01"}
+
 func testFixes(t *testing.T) {
 	// The generator looks up each check and cause that it fixes in its map of open findings.
 	source := read(t, "../../lint/chartfix.tmpl") + read(t, "../../lint/chartfix_config.go")
@@ -120,9 +124,8 @@ func verifyFixes(t *testing.T, args []string, initial lint.Result, remaining, fi
 			}
 		}
 		fix := runLint(t, append(args, "--accepted", files(t, accepted)[0])...)
-		// The fix adds a container, which cannot be restricted in a pod that runs as root.
-		if strings.HasSuffix(t.Name(), "/root") && kind == "plaintext-listener" {
-			g.Expect(fix.Notes).To(ContainElement(ContainSubstring("would add a finding of ISO-04")))
+		if added := withheldTLSFix[path.Base(t.Name())]; added != "" && kind == "plaintext-listener" {
+			g.Expect(fix.Notes).To(ContainElement(ContainSubstring("would add a finding of " + added)))
 			continue
 		}
 		g.Expect(without(apply(fix), allowed)).To(BeEmpty(), "after only the fix for %s", cause)
