@@ -29,8 +29,8 @@ func Deploy(ctx context.Context, config *rest.Config, opts Options) error {
 	if err != nil {
 		return err
 	}
-	if d.opts.smallSizes && len(d.opts.Patches) == 0 {
-		slog.Warn("this stack keeps its memory limit of 1Gi, which a few hundred mounts can exhaust: raise it with a patch")
+	if err := warnOfLowLimit(slog.Default(), objects); err != nil {
+		return err
 	}
 	if err := replacePods(ctx, d.client, d.applier, objects, d.opts.Timeout); err != nil {
 		return err

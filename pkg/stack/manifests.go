@@ -25,18 +25,17 @@ func Manifests(opts Options, apiServer []netip.AddrPort) (kube.Objects, error) {
 	if err != nil {
 		return nil, err
 	}
-	objects, err := render(opts, f)
+	objects, certManager, err := assemble(opts, f)
 	if err != nil {
 		return nil, err
 	}
-	_, certManager, err := assemble(opts, f)
+	objects, err = complete(append(objects, certManager...), opts, f)
 	if err != nil {
 		return nil, err
 	}
 	// The CA does not exist until cert-manager creates it.
 	ca := objects.Find("ConfigMap", caConfigMap)
-	objects = slices.DeleteFunc(append(objects, certManager...), func(o *unstructured.Unstructured) bool { return o == ca })
-	objects.Manage()
+	objects = slices.DeleteFunc(objects, func(o *unstructured.Unstructured) bool { return o == ca })
 	protectData(objects, opts.Namespace)
 	return objects.Sorted(), nil
 }

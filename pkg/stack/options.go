@@ -110,8 +110,8 @@ type Options struct {
 	// Timeout limits the wait for readiness. The default is 90 s.
 	Timeout time.Duration
 
-	// smallSizes is set by withExistingSizes.
-	smallSizes bool
+	// existing is set by withExistingSizes.
+	existing *vaultSizes
 }
 
 // Custody specifies how the pods connect to the key store.

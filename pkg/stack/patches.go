@@ -39,7 +39,7 @@ func applyPatches(objects kube.Objects, patches []Patch) error {
 			return fmt.Errorf("%s: %s", origin, bounded.Redact(bounded.Sentence(err)))
 		}
 	}
-	return checkConfigKeys(objects)
+	return nil
 }
 
 // checkConfigKeys rejects an added configuration file that neither the pod nor the configuration refers to.
@@ -120,7 +120,7 @@ func checkPatchedSet(before *unstructured.Unstructured, set *appsv1.StatefulSet)
 	case len(set.Spec.VolumeClaimTemplates) == 0 || slices.ContainsFunc(set.Spec.VolumeClaimTemplates, unlabeled):
 		return fmt.Errorf("each of volumeClaimTemplates requires the label %s=%s, and a strategic merge patch replaces "+
 			"the entire list: to resize the volume, use a JSON 6902 patch of %s",
-			kube.ManagedByLabel, kube.ManagedBy, "/spec/volumeClaimTemplates/0/spec/resources/requests/storage")
+			kube.ManagedByLabel, kube.ManagedBy, volumeSizePath)
 	}
 	return checkContainerNames(pod)
 }

@@ -23,31 +23,32 @@ const (
 // ours selects the objects that vaultproof manages.
 var ours = metav1.ListOptions{LabelSelector: kube.ManagedByLabel + "=" + kube.ManagedBy}
 
-// NoteImage records the running Vault image on Vault's PVCs, so that a later Deploy keeps that
-// version when only the PVCs remain. Call it before removing Vault. It does nothing if Vault is not
-// deployed.
+// NoteImage records the running Vault image and the stack's default sizes on Vault's PVCs, so that a later Deploy keeps
+// them when only the PVCs remain. Call it before removing Vault. It does nothing if Vault is not deployed.
 func NoteImage(ctx context.Context, client kubernetes.Interface, namespace string) error {
 	image, running, err := newestPod(ctx, client, namespace, "")
 	if err != nil {
 		return err
 	}
-	if running == nil {
-		live, err := client.AppsV1().StatefulSets(namespace).Get(ctx, statefulSetName, metav1.GetOptions{})
-		if apierrors.IsNotFound(err) {
-			return nil
+	annotations := map[string]string{}
+	live, err := client.AppsV1().StatefulSets(namespace).Get(ctx, statefulSetName, metav1.GetOptions{})
+	if err == nil {
+		annotations[sizesAnnotation] = live.Annotations[sizesAnnotation]
+		if running == nil {
+			image, running = settledImage(live, true)
 		}
-		if err != nil {
-			return fmt.Errorf("reading StatefulSet %s/%s: %w", namespace, statefulSetName, err)
-		}
-		if image, running = settledImage(live, true); running == nil {
-			return nil
-		}
+	} else if !apierrors.IsNotFound(err) {
+		return fmt.Errorf("reading StatefulSet %s/%s: %w", namespace, statefulSetName, err)
 	}
+	if running == nil {
+		return nil
+	}
+	annotations[lastImage], annotations[lastVersion] = image, running.String()
 	claims, err := client.CoreV1().PersistentVolumeClaims(namespace).List(ctx, ours)
 	if err != nil {
 		return fmt.Errorf("listing PVCs in namespace %s: %w", namespace, err)
 	}
-	note, err := json.Marshal(map[string]any{"metadata": map[string]any{"annotations": map[string]string{lastImage: image, lastVersion: running.String()}}})
+	note, err := json.Marshal(map[string]any{"metadata": map[string]any{"annotations": annotations}})
 	if err != nil {
 		return fmt.Errorf("recording the Vault version: %w", err)
 	}

@@ -43,6 +43,11 @@ func render(opts Options, f facts) (kube.Objects, error) {
 	if err != nil {
 		return nil, err
 	}
+	return complete(objects, opts, f)
+}
+
+// complete adds the generated objects, the managed-by label and the checksum to assembled objects.
+func complete(objects kube.Objects, opts Options, f facts) (kube.Objects, error) {
 	added, err := runtimeObjects(opts, f)
 	if err != nil {
 		return nil, err
@@ -106,7 +111,7 @@ func build(opts Options) (kube.Objects, error) {
 	if err := objects.TakeImagesFrom(opts.Registry, opts.Digests); err != nil {
 		return nil, err
 	}
-	if err := keepSmallSizes(objects, opts); err != nil {
+	if err := keepExistingSizes(objects, opts.existing); err != nil {
 		return nil, err
 	}
 	return objects, place(objects, opts)

@@ -3,8 +3,11 @@ package stack
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"slices"
+	"strings"
 
+	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -17,43 +20,116 @@ import (
 )
 
 const (
-	// sizesAnnotation marks a StatefulSet that was created with the sizes for production.
+	// sizesAnnotation marks a StatefulSet whose defaults are the sizes for production, and its PVCs after a removal.
 	sizesAnnotation = "vaultproof.dev/sizes"
 	// drillPart names the drill's container and its volume.
 	drillPart = "drill"
+
+	resourcesPath  = "/spec/template/spec/containers/0/resources"
+	volumeSizePath = "/spec/volumeClaimTemplates/0/spec/resources/requests/storage"
 )
 
 var statefulSetTarget = PatchTarget{Kind: "StatefulSet", Name: statefulSetName}
 
-// withExistingSizes makes a stack that was created with smaller defaults keep them. Its volumes bind it to nodes that
-// may not fit larger pods, and a quota may forbid even a higher limit.
+// vaultSizes are Vault's CPU and memory requests, its memory limit and the size of its volume.
+type vaultSizes struct{ cpu, memory, limit, volume resource.Quantity }
+
+// formerSizes are the defaults of earlier releases.
+var formerSizes = vaultSizes{
+	cpu: resource.MustParse("500m"), memory: resource.MustParse("128Mi"),
+	limit: resource.MustParse("1Gi"), volume: resource.MustParse("1Gi"),
+}
+
+func vaultSizesOf(set *appsv1.StatefulSet) (s vaultSizes) {
+	for _, c := range set.Spec.Template.Spec.Containers {
+		if c.Name == vaultContainer {
+			s.cpu, s.memory, s.limit = *c.Resources.Requests.Cpu(), *c.Resources.Requests.Memory(), *c.Resources.Limits.Memory()
+		}
+	}
+	if claims := set.Spec.VolumeClaimTemplates; len(claims) > 0 {
+		s.volume = *claims[0].Spec.Resources.Requests.Storage()
+	}
+	return s
+}
+
+// withExistingSizes makes a stack that was created with smaller defaults keep its sizes. Its volumes bind it to nodes
+// that may not fit larger pods, and a quota may forbid even a higher limit.
 func withExistingSizes(ctx context.Context, client kubernetes.Interface, opts Options) (Options, error) {
-	live, err := client.AppsV1().StatefulSets(opts.Namespace).Get(ctx, statefulSetName, metav1.GetOptions{})
-	if apierrors.IsNotFound(err) || apierrors.IsForbidden(err) { // the permission check reports Forbidden
+	if opts.Overlay == DefaultOverlay {
 		return opts, nil
 	}
-	if err != nil {
-		return opts, fmt.Errorf("reading the sizes of StatefulSet %s/%s: %w", opts.Namespace, statefulSetName, err)
+	live, err := client.AppsV1().StatefulSets(opts.Namespace).Get(ctx, statefulSetName, metav1.GetOptions{})
+	if apierrors.IsNotFound(err) {
+		opts.existing, err = sizesFromPVCs(ctx, client, opts.Namespace)
+	} else if err == nil && live.Annotations[sizesAnnotation] == "" {
+		opts.existing = new(vaultSizesOf(live))
 	}
-	opts.smallSizes = opts.Overlay != DefaultOverlay && live.Annotations[sizesAnnotation] == ""
+	if err != nil && !apierrors.IsForbidden(err) { // the permission check reports Forbidden
+		return opts, fmt.Errorf("reading the sizes of the stack in namespace %s: %w", opts.Namespace, err)
+	}
 	return opts, nil
 }
 
-// keepSmallSizes restores those defaults, before the user's patches.
-func keepSmallSizes(objects kube.Objects, opts Options) error {
-	if !opts.smallSizes {
+// sizesFromPVCs returns the sizes for a removed stack that had the former defaults, and otherwise nil.
+func sizesFromPVCs(ctx context.Context, client kubernetes.Interface, namespace string) (*vaultSizes, error) {
+	claims, err := client.CoreV1().PersistentVolumeClaims(namespace).List(ctx, ours)
+	if err != nil {
+		return nil, err
+	}
+	for _, claim := range claims.Items {
+		if !strings.HasPrefix(claim.Name, "data-"+statefulSetName+"-") || claim.Annotations[sizesAnnotation] != "" {
+			continue
+		}
+		volume := *claim.Spec.Resources.Requests.Storage()
+		if volume.Equal(formerSizes.volume) {
+			return new(formerSizes), nil
+		}
+		// NoteImage found no annotation. The limit is unknown, and the default one does not affect scheduling.
+		if claim.Annotations[lastVersion] != "" {
+			return &vaultSizes{cpu: formerSizes.cpu, memory: formerSizes.memory, volume: volume}, nil
+		}
+	}
+	return nil, nil
+}
+
+// keepExistingSizes lowers each default to the existing size, if there is one, but not below the former default. The
+// user's patches apply afterward.
+func keepExistingSizes(objects kube.Objects, existing *vaultSizes) error {
+	if existing == nil {
 		return nil
 	}
-	text := `
-- {op: remove, path: /metadata/annotations/vaultproof.dev~1sizes}
-- op: replace
-  path: /spec/template/spec/containers/0/resources
-  value: {requests: {cpu: 500m, memory: 128Mi}, limits: {memory: 1Gi}}
-`
-	if opts.Overlay != overlayGKE {
-		text += "- {op: replace, path: /spec/volumeClaimTemplates/0/spec/resources/requests/storage, value: 1Gi}"
+	set, err := statefulSetOf(objects)
+	if err != nil {
+		return err
 	}
+	defaults, text := vaultSizesOf(set), ""
+	keep := func(path string, former, live, production resource.Quantity) {
+		if live.IsZero() || live.Cmp(production) >= 0 {
+			return
+		}
+		if live.Cmp(former) < 0 {
+			live = former
+		}
+		text += fmt.Sprintf("- {op: replace, path: %s, value: %q}\n", path, &live)
+	}
+	keep(resourcesPath+"/requests/cpu", formerSizes.cpu, existing.cpu, defaults.cpu)
+	keep(resourcesPath+"/requests/memory", formerSizes.memory, existing.memory, defaults.memory)
+	keep(resourcesPath+"/limits/memory", formerSizes.limit, existing.limit, defaults.limit)
+	keep(volumeSizePath, formerSizes.volume, existing.volume, defaults.volume)
+	if text == "" {
+		return nil
+	}
+	text += "- {op: remove, path: /metadata/annotations/vaultproof.dev~1sizes}"
 	return Patch{Target: statefulSetTarget, Text: text}.Apply(objects, checkPatched)
+}
+
+// warnOfLowLimit logs a warning if Vault's memory limit is at most the former default.
+func warnOfLowLimit(log *slog.Logger, objects kube.Objects) error {
+	s, err := sizesOf(objects)
+	if limit := s.vault.Limits.Memory(); !limit.IsZero() && limit.Cmp(formerSizes.limit) <= 0 {
+		log.Warn("a few hundred mounts can exhaust Vault's memory limit: raise it with a patch", "limit", limit.String())
+	}
+	return err
 }
 
 // sizes are the quantities that depend on each other. An unset one is zero.
@@ -92,6 +168,9 @@ func patchAndResize(objects kube.Objects, patches []Patch) error {
 	if err := applyPatches(objects, patches); err != nil {
 		return err
 	}
+	if err := checkConfigKeys(objects); err != nil {
+		return err
+	}
 	patched, err := sizesOf(objects)
 	if err != nil {
 		return err
@@ -100,7 +179,7 @@ func patchAndResize(objects kube.Objects, patches []Patch) error {
 	for name, limit := range patched.vault.Limits {
 		request := patched.vault.Requests[name]
 		if request.Equal(defaults.vault.Requests[name]) && request.Cmp(limit) > 0 {
-			const lower = "- {op: replace, path: /spec/template/spec/containers/0/resources/requests/%s, value: %q}"
+			const lower = "- {op: replace, path: " + resourcesPath + "/requests/%s, value: %q}"
 			derived = append(derived, Patch{Target: statefulSetTarget, Text: fmt.Sprintf(lower, name, &limit)})
 		}
 	}
