@@ -198,7 +198,7 @@ test-programs: go
 
 # With the race detector, for which `make unit` has compiled the libraries. `make e2e NAME=deploy` runs the skipped tests.
 smoke: up ## Test the fixtures end to end on the kind cluster
-	$(RACE_ENV) $(COMPILE) test $(TOOLEXEC) $(RACE) -timeout 20m -count=1 -v -tags e2e -skip 'TestASecondVault|TestEveryDrift' \
+	$(RACE_ENV) $(COMPILE) test $(TOOLEXEC) $(RACE) -timeout 20m -count=1 -v -tags e2e -skip 'TestASecondVault|TestEveryDrift|TestPatches' \
 	  ./fixtures/environment/e2e -args --kubeconfig "$$($(VP) kubeconfig)" --cluster $(CLUSTER)
 
 VET = GOGC=800 nice -n 19 go vet -vettool=$(BIN)/lint

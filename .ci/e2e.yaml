@@ -179,18 +179,21 @@
   args: --released "$release/bin" "$@"
 
 - name: deploy
-  purpose: A second Vault is deployed and removed, and a redeployment corrects drift.
+  purpose: A second Vault is deployed and removed, a redeployment corrects drift, and patches apply on kind.
   measured: 4.1 min # on a busy machine
   timeout: 20
   needs: stack
   package: ./fixtures/environment/e2e
-  run: TestASecondVault|TestEveryDrift # `make smoke` runs the others
+  run: TestASecondVault|TestEveryDrift|TestPatches # `make smoke` runs the others
 
 - name: gitops
-  purpose: cert-manager issues, takes over and renews; the printed manifests alone pass smoke; patches apply on kind.
+  purpose: cert-manager issues, takes over and renews; the printed manifests alone pass smoke.
   timeout: 30
-  needs: stack
+  needs: cluster
   package: ./suites/internal/e2e/gitops
+  prepare: | # with the CRDs of a killed run, up would wait for cert-manager
+    kubectl --kubeconfig "$($VP kubeconfig)" delete crd -l vaultproof.test/owner=gitops
+    $VP up
 
 - name: own-cluster
   purpose: The documented commands deploy, certify and remove the stack on a bare cluster.

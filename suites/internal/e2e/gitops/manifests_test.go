@@ -22,16 +22,22 @@ func TestPrintedManifests(t *testing.T) {
 	g := NewWithT(t)
 	prepareCertManager(t)()
 	manifests := printManifests(t, newSettings(t))
-	harness.Command(t, "lint", manifests).MustSucceed()
+	t.Run("lint", func(t *testing.T) { harness.Command(t, "lint", manifests).MustSucceed() })
 
 	kubectl(t, "apply", "--server-side", "-f", manifests)
 	awaitReady(t)
 	g.Expect(kubectl(t, "exec", "vault-0", "-c", "vault", "--", "vault", "status")).To(MatchRegexp("Cluster Name +patched"))
 	g.Expect(kubectl(t, "get", "pvc", "data-vault-0", "-o", "yaml")).To(ContainSubstring("Prune=false"))
-	artifacts := harness.Reports(t, t.Name())
-	got := harness.Certify(t, artifacts, "--namespace", namespace, "--profile", "smoke").Run().Report(artifacts)
-	g.Expect(got.Verdict).To(Equal(report.Certified), "%q", got.Reasons)
+	t.Run("smoke", func(t *testing.T) {
+		artifacts := harness.Reports(t, t.Name())
+		got := harness.Certify(t, artifacts, "--namespace", namespace, "--profile", "smoke").Run().Report(artifacts)
+		NewWithT(t).Expect(got.Verdict).To(Equal(report.Certified), "%q", got.Reasons)
+	})
+	t.Run("second-apply", func(t *testing.T) { applyAfterFailover(t, manifests) })
+}
 
+func applyAfterFailover(t *testing.T, manifests string) {
+	g := NewWithT(t)
 	active := kubectl(t, "get", "pods", "-l", "vault-active=true", "-o", "name")
 	kubectl(t, "delete", active)
 	awaitReady(t)

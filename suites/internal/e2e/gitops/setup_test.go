@@ -16,6 +16,7 @@ import (
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/fixtures/harness"
+	"github.com/vaultproof/vaultproof/fixtures/images"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager/container"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -24,10 +25,10 @@ import (
 
 const (
 	// namespace is also the key prefix. It is not vault, so the two issuers give the root CA different names.
-	namespace = "vaultproof-gitops"
-	// vaultVersion is available without a registry, and its official image starts in a restricted pod.
-	vaultVersion = "1.21.4"
-	controller   = "testdata/cert-manager"
+	namespace  = "vaultproof-gitops"
+	controller = "testdata/cert-manager"
+	// ownCRDs is the label that distinguishes the test's CRDs from an installed cert-manager. .ci/e2e.yaml repeats it.
+	ownCRDs = "vaultproof.test/owner=gitops"
 )
 
 // The patches make room next to the stack of `make up`, and use only the images that the nodes have.
@@ -52,26 +53,46 @@ patches:
 // newSettings returns the settings file of a second stack, which is removed when the test ends.
 func newSettings(t *testing.T) string {
 	t.Helper()
-	kindenv.LoadVault(t, vaultVersion)
+	kindenv.LoadVault(t, images.PortableVault)
 	store, err := container.Find(t.Context(), container.Options{})
 	harness.Must(t, err)
 	keys := "projects/" + store.Project + "/secrets/" + namespace + "-"
-	const account = "system:serviceaccount:"
-	harness.Must(t, store.Admin().AddGrants(t.Context(), append(
-		secretmanager.SidecarGrants(account+namespace+":vault", store.Project, namespace, 5),
-		secretmanager.Grant{Principal: account + namespace + ":vault-remover", Role: secretmanager.RoleAdmin, Prefix: keys},
-		secretmanager.Grant{
-			Principal: account + target.SystemNamespace + ":" + target.RunnerAccount, Role: secretmanager.RoleAccessor, Prefix: keys,
-		},
-	)...))
+	const (
+		vault  = "system:serviceaccount:" + namespace + ":vault"
+		runner = "system:serviceaccount:" + target.SystemNamespace + ":" + target.RunnerAccount
+	)
+	grants := append(secretmanager.SidecarGrants(vault, store.Project, namespace, 5), []secretmanager.Grant{
+		{Principal: vault + "-remover", Role: secretmanager.RoleAdmin, Prefix: keys},
+		{Principal: runner, Role: secretmanager.RoleAccessor, Prefix: keys},
+		// The twins of a Vault pod, which checks start, have secrets of their own.
+		{Principal: vault, Role: secretmanager.RoleKeeper, Prefix: keys + "twin-"},
+		{Principal: vault, Role: secretmanager.RoleDestroyer, Prefix: keys + "twin-"},
+		{Principal: runner, Role: secretmanager.RoleAdmin, Prefix: keys + "twin-"},
+	}...)
+	harness.Must(t, store.Admin().AddGrants(t.Context(), grants...))
+	removeStack(t) // of a killed run
+	t.Cleanup(func() { removeStack(t) })
 	t.Cleanup(func() {
-		run(t, harness.Program(t), "remove", "--kubeconfig", harness.Kubeconfig(), "-n", namespace, "--data", "--keys",
-			"--confirm", namespace)
+		if t.Failed() {
+			t.Log(kubectl(t, "get", "pods,events"))
+			t.Log(kubectl(t, "logs", "-l", "component=server", "--all-containers", "--prefix", "--tail=20", "--ignore-errors"))
+		}
 	})
 	dir := t.TempDir()
 	testutil.WriteFile(t, filepath.Join(dir, "ca.pem"), string(store.CAPEM))
 	return testutil.WriteFile(t, filepath.Join(dir, "stack.yaml"),
-		fmt.Sprintf(settingsFormat, namespace, vaultVersion, store.Project, store.Address, store.Audience))
+		fmt.Sprintf(settingsFormat, namespace, images.PortableVault, store.Project, store.Address, store.Audience))
+}
+
+func removeStack(t *testing.T) {
+	t.Helper()
+	find := func() string { return kubectl(t, "get", "namespace", namespace, "--ignore-not-found") }
+	if find() == "" {
+		return
+	}
+	harness.Command(t, "remove", "--kubeconfig", harness.Kubeconfig(), "-n", namespace, "--data", "--keys",
+		"--confirm", namespace).MustSucceed()
+	NewWithT(t).Expect(find()).To(BeEmpty())
 }
 
 // prepareCertManager returns the function that installs cert-manager. Call it before newSettings, so that the stack is
@@ -80,26 +101,23 @@ func prepareCertManager(t *testing.T) (install func()) {
 	t.Helper()
 	process := exec.Command(testprogram.Build(t, controller), "--kubeconfig", harness.Kubeconfig(), "--namespace", namespace)
 	module := run(t, "go", "list", "-C", controller, "-m", "-f", "{{.Dir}}", "github.com/cert-manager/cert-manager")
-	definitions := filepath.Join(module, "deploy", "crds")
+	labeled := kubectl(t, "label", "--local", "-f", filepath.Join(module, "deploy", "crds"), ownCRDs, "-o", "json")
+	definitions := testutil.WriteFile(t, filepath.Join(t.TempDir(), "crds.json"), labeled)
 	reports := harness.Reports(t, t.Name())
 	harness.Must(t, os.MkdirAll(reports, 0o700))
 	log, err := os.Create(filepath.Join(reports, "cert-manager.log"))
 	harness.Must(t, err)
 	process.Stderr = log
-	installed := false
+	stdin, err := process.StdinPipe()
+	harness.Must(t, err)
 	t.Cleanup(func() {
-		if process.Process != nil {
-			_ = process.Process.Kill() // it may have exited
-			_ = process.Wait()
-		}
-		if installed {
-			kubectl(t, "delete", "-f", definitions)
-		}
+		_ = stdin.Close()  // this stops the controller
+		_ = process.Wait() // it may not have started
+		kubectl(t, "delete", "crd", "-l", ownCRDs)
 		harness.Must(t, log.Close())
 	})
 	return func() {
 		kubectl(t, "create", "-f", definitions)
-		installed = true
 		kubectl(t, "wait", "--for=condition=Established", "-f", definitions)
 		harness.Must(t, process.Start())
 	}

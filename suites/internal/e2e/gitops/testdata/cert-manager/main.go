@@ -5,6 +5,7 @@ package main
 import (
 	"context"
 	"flag"
+	"io"
 	"log"
 	"os"
 	"time"
@@ -30,6 +31,10 @@ func main() {
 	flags.StringVar(&opts.Namespace, "namespace", "", "namespace to watch")
 	_ = flags.Parse(os.Args[1:]) // it exits on an error
 	opts.CertificateRequestMinimumBackoffDuration, opts.CertificateRequestMaximumBackoffDuration = time.Hour, 32*time.Hour
+	go func() { // standard input closes even if the test is killed
+		_, _ = io.Copy(io.Discard, os.Stdin)
+		os.Exit(0)
+	}()
 	log.Fatal(run(context.Background(), opts))
 }
 
