@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/vault/api"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/suites/internal/assess/assesstest"
 )
 
 func TestOpenRoleInAChildNamespace(t *testing.T) {
@@ -62,7 +63,7 @@ func TestOpenRoleInAChildNamespace(t *testing.T) {
 				t.Errorf("%s: %v is excused in an audit: %t", c.path, gap.Err, !c.child)
 			}
 		}
-		wantOne(t, c.path+": failures", result.Defects, c.failure)
+		wantOne(t, c.path+": failures", assesstest.Defects(result), c.failure)
 		wantOne(t, c.path+": gaps", gaps, c.gap)
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/ceremony/vaulttest"
 	"github.com/vaultproof/vaultproof/pkg/issuer"
+	"github.com/vaultproof/vaultproof/suites/internal/assess/assesstest"
 )
 
 func allow(path string, capabilities ...string) string {
@@ -117,7 +118,7 @@ func TestOpenRolesWithARealVault(t *testing.T) {
 	} {
 		write(c.path, c.role)
 		got := read(root).evaluate("")
-		wantOne(t, name+": failures", got.Defects, c.fails)
+		wantOne(t, name+": failures", assesstest.Defects(got), c.fails)
 		wantOne(t, name+": warnings", got.Warnings, c.warn)
 		_, err := root.Logical().Delete(c.path)
 		testutil.Must(t, err)
@@ -166,7 +167,7 @@ func TestOpenRolesWithARealVault(t *testing.T) {
 		testutil.Must(t, root.Sys().PutPolicy("limited", allow("*", "read", "list")+allow("sys/policies/acl/deny-all", "deny")+allow("auth/cert/*", "deny")))
 		settings := read(v.Client(write("auth/token/create", data{"policies": []string{"limited"}}).Auth.ClientToken))
 		got := settings.evaluate("")
-		wantOne(t, "failures", got.Defects, "")
+		wantOne(t, "failures", assesstest.Defects(got), "")
 		wantOne(t, "warnings", got.Warnings, "could not be read: deny-all")
 		if failed := fmt.Sprint(settings.failed); !strings.Contains(failed, "auth/cert/certs") || !strings.Contains(failed, "acl/deny-all") {
 			t.Errorf("got the failed requests %s, want the list of certificates and the policy", failed)
@@ -188,7 +189,7 @@ func TestOpenRolesWithARealVault(t *testing.T) {
 		testutil.Must(t, root.Sys().PutPolicy("default", testPolicies["admin"]))
 		for omitted, want := range map[bool]string{false: "policy default", true: ""} {
 			write(k8s, with(accounts("*", "*", "app"), data{"token_no_default_policy": omitted}))
-			failures := read(root).evaluate("").Defects
+			failures := assesstest.Defects(read(root).evaluate(""))
 			wantOne(t, fmt.Sprint("token_no_default_policy=", omitted), failures, want)
 		}
 	})

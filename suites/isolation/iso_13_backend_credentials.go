@@ -34,7 +34,7 @@ var _ = conformance.Assert(iso13, conformance.Conformance, func(ctx ginkgo.SpecC
 	start, pods := conformance.Observe(nextstart.Read(ctx, r.Target)), nextstart.NotRunning(r.Traits)
 	found := start.CheckCredentials(pods)
 	found.Gaps = start.FailedRequests(pods)
-	if err := static.Record(r, found); err != nil {
+	if err := found.RecordAll(r); err != nil {
 		return err
 	}
 	if hidden := start.Config().Incomplete; hidden != nil && len(found.Gaps) == 0 && !start.DevMode() {
@@ -45,7 +45,7 @@ var _ = conformance.Assert(iso13, conformance.Conformance, func(ctx ginkgo.SpecC
 
 var _ = conformance.Lint(iso13, conformance.Static{
 	Body: static.OfConfig(func(r *conformance.Case, start *nextstart.Start) error {
-		return static.Record(r, start.CheckCredentials(nextstart.NotRunning(r.Traits)))
+		return start.CheckCredentials(nextstart.NotRunning(r.Traits)).RecordAll(r)
 	}),
 	Remaining: "addresses and variables from objects that are not in the manifests",
 	Settings: slices.Concat([]string{"seal", "storage", "tls_skip_verify", "connection_url", "auto_join", "VAULT_PG_CONNECTION_URL", "VAULT_SKIP_VERIFY", "x_forwarded_for_authorized_addrs"},

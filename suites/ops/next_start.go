@@ -25,7 +25,7 @@ type nextRestart struct {
 }
 
 // inspectNextRestart returns the defects that check finds by comparing the next restart with the running pods.
-func inspectNextRestart(ctx context.Context, r *conformance.Case, check func(nextRestart) nextstart.Report) []nextstart.Defect {
+func inspectNextRestart(ctx context.Context, r *conformance.Case, check func(nextRestart) nextstart.Report) []assess.Defect {
 	return inspectPartOfNextRestart(ctx, r, func(next nextRestart) nextstart.Report {
 		found := check(next)
 		found.Gaps = append(found.Gaps, next.FailedRequests(next.live)...)
@@ -35,7 +35,7 @@ func inspectNextRestart(ctx context.Context, r *conformance.Case, check func(nex
 
 // inspectPartOfNextRestart is inspectNextRestart for a check that reports every failed request that it depends on. These
 // checks decide whether the run restarts any pod, so they repeat their requests once after a transient error.
-func inspectPartOfNextRestart(ctx context.Context, r *conformance.Case, check func(nextRestart) nextstart.Report) []nextstart.Defect {
+func inspectPartOfNextRestart(ctx context.Context, r *conformance.Case, check func(nextRestart) nextstart.Report) []assess.Defect {
 	read := func(do func(*api.Client) error) error { return walk.Read(ctx, r, do) }
 	observe := func(ctx context.Context) (next nextRestart, err error) {
 		if next.Start, err = nextstart.Read(ctx, r.Target); err == nil {
@@ -61,19 +61,19 @@ func inspectPartOfNextRestart(ctx context.Context, r *conformance.Case, check fu
 	if len(found.Defects) == 0 && anyTransient(found.Gaps) {
 		found = evaluate()
 	}
-	_ = groupGaps(found).Record(r) // it has no defects
+	_ = groupGaps(found.Result).Record(r) // it has no defects
 	return found.Defects
 }
 
 // haveNoRestartDefects matches an empty list of defects.
 func haveNoRestartDefects(r *conformance.Case) OmegaMatcher {
-	return conformance.Matcher(func(defects []nextstart.Defect) error {
+	return conformance.Matcher(func(defects []assess.Defect) error {
 		return r.Proven(nextRestartFinding(defects, func(id string) bool { return id != r.Check.ID && r.Runs(id) }))
 	})
 }
 
-func anyTransient(gaps []nextstart.Gap) bool {
-	return slices.ContainsFunc(gaps, func(g nextstart.Gap) bool { return g.Transient })
+func anyTransient(gaps []assess.Gap) bool {
+	return slices.ContainsFunc(gaps, func(g assess.Gap) bool { return g.Transient })
 }
 
 // plugins reads the plugin catalog once per run.
@@ -89,8 +89,8 @@ func (n nextRestart) plugins(ctx context.Context, r *conformance.Case) nextstart
 }
 
 // groupGaps returns the warnings, and the gaps by their cause. A limit of the check is only a warning.
-func groupGaps(found nextstart.Report) assess.Result {
-	var causes []nextstart.Gap
+func groupGaps(found assess.Result) assess.Result {
+	var causes []assess.Gap
 	parts := map[string][]string{}
 	for _, gap := range found.Gaps {
 		if parts[gap.Why] == nil {
@@ -112,19 +112,19 @@ func groupGaps(found nextstart.Report) assess.Result {
 }
 
 // reportedByOtherCheck maps the defects that another check reports too to that check.
-var reportedByOtherCheck = map[nextstart.Topic]string{
+var reportedByOtherCheck = map[assess.Topic]string{
 	nextstart.MissingObjects: "OPS-19", nextstart.ServiceAccount: "OPS-23", nextstart.Version: "OPS-09",
 }
 
 // nextRestartFinding describes the defects. If another check of the run reports them all, the result is part of that
 // check's finding.
-func nextRestartFinding(defects []nextstart.Defect, runs func(id string) bool) error {
+func nextRestartFinding(defects []assess.Defect, runs func(id string) bool) error {
 	var own []error
 	var others []string
 	var cause string
 	for _, d := range defects {
 		if id := reportedByOtherCheck[d.Topic]; id != "" && runs(id) {
-			others, cause = append(others, d.Where+": "+d.What), id
+			others, cause = append(others, d.String()), id
 		} else {
 			own = append(own, d.Err())
 		}
@@ -151,10 +151,10 @@ func ofNextStart(check func(context.Context, nextRestart) nextstart.Report) func
 			found := check(ctx, withoutPods(ctx, r, start))
 			found.Gaps = nil
 			found.Warnings = slices.DeleteFunc(found.Warnings, func(w string) bool { return slices.Contains(found.Unverified, w) })
-			found.Defects = slices.DeleteFunc(found.Defects, func(d nextstart.Defect) bool {
+			found.Defects = slices.DeleteFunc(found.Defects, func(d assess.Defect) bool {
 				return d.Topic == nextstart.ServiceAccount || d.Topic == nextstart.Volumes // they may be created elsewhere
 			})
-			return static.Record(r, found)
+			return found.RecordAll(r)
 		})(ctx, r)
 	}
 }

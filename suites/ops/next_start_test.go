@@ -11,18 +11,18 @@ import (
 )
 
 func TestNextRestartFinding(t *testing.T) {
-	missing := nextstart.Defect{Topic: nextstart.MissingObjects, Where: "Secret vault/seal", What: "does not exist"}
-	wrongKey := nextstart.Defect{Topic: nextstart.TLS, Where: "Secret vault/tls", What: "wrong key"}
+	missing := assess.Defect{Topic: nextstart.MissingObjects, Where: "Secret vault/seal", What: "does not exist"}
+	wrongKey := assess.Defect{Topic: nextstart.TLS, Where: "Secret vault/tls", What: "wrong key"}
 	for name, c := range map[string]struct {
-		defects     []nextstart.Defect
+		defects     []assess.Defect
 		withOPS19   bool
 		want, cause string
 	}{
 		"no defect":              {},
-		"OPS-19 reports it":      {[]nextstart.Defect{missing}, true, "Secret vault/seal: does not exist", "OPS-19"},
-		"OPS-19 does not run":    {[]nextstart.Defect{missing}, false, "Secret vault/seal: does not exist", ""},
-		"OPS-19 reports a part":  {[]nextstart.Defect{missing, wrongKey}, true, "Secret vault/tls: wrong key", ""},
-		"two defects of its own": {[]nextstart.Defect{missing, wrongKey}, false, "Secret vault/seal: does not exist; Secret vault/tls: wrong key", ""},
+		"OPS-19 reports it":      {[]assess.Defect{missing}, true, "Secret vault/seal: does not exist", "OPS-19"},
+		"OPS-19 does not run":    {[]assess.Defect{missing}, false, "Secret vault/seal: does not exist", ""},
+		"OPS-19 reports a part":  {[]assess.Defect{missing, wrongKey}, true, "Secret vault/tls: wrong key", ""},
+		"two defects of its own": {[]assess.Defect{missing, wrongKey}, false, "Secret vault/seal: does not exist; Secret vault/tls: wrong key", ""},
 	} {
 		var got string
 		var blocked report.BlockedError
@@ -37,7 +37,7 @@ func TestNextRestartFinding(t *testing.T) {
 
 func TestNextRestartGapsAreWarningsUnlessARequestFailed(t *testing.T) {
 	timeout := errors.New("timeout")
-	got := groupGaps(nextstart.Report{Warnings: []string{"drift"}, Gaps: []nextstart.Gap{
+	got := groupGaps(assess.Result{Warnings: []string{"drift"}, Gaps: []assess.Gap{
 		{What: "the seal", Why: "timeout", Err: timeout}, {What: "the TLS files", Why: "a CSI volume"}, {What: "the storage", Why: "timeout", Err: timeout},
 	}})
 	if want := []string{"drift", "could not check the TLS files: a CSI volume"}; !slices.Equal(got.Warnings, want) {

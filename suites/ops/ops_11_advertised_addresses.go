@@ -19,7 +19,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/ingress"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
-	"github.com/vaultproof/vaultproof/suites/internal/static"
 	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
 
@@ -70,7 +69,7 @@ var _ = conformance.Assert(ops11, conformance.Conformance, func(ctx ginkgo.SpecC
 	g.Expect(defects).To(BeEmpty(), conformance.Because("%w", errors.Join(defects...)))
 	r.By("evaluating the addresses in the configuration")
 	next := withoutPods(ctx, r, conformance.Observe(nextstart.Read(ctx, r.Target)))
-	if err := static.Record(r, next.CheckPeers(next.cluster, next.live)); err != nil {
+	if err := next.CheckPeers(next.cluster, next.live).RecordAll(r); err != nil {
 		return err
 	}
 	r.By("verifying the API addresses against the certificates")

@@ -68,7 +68,7 @@ func checkDeclaredProbes(ctx context.Context, r *conformance.Case) (failure, hid
 	failure, hidden = checkProbes(ctx, r)
 	start := conformance.Observe(nextstart.ReadManifests(ctx, r.Target))
 	if failure == nil {
-		failure = static.Record(r, start.CheckClients(ctx, r.Target, r.Traits, start.OwnClients(podspec.Startup, podspec.Readiness, podspec.Liveness)))
+		failure = start.CheckClients(ctx, r.Target, r.Traits, start.OwnClients(podspec.Startup, podspec.Readiness, podspec.Liveness)).RecordAll(r)
 	}
 	vault := start.Vault()
 	kind, p := "startup", vault.StartupProbe

@@ -10,7 +10,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
-	"github.com/vaultproof/vaultproof/suites/internal/static"
 )
 
 var ops21 = conformance.Check{
@@ -36,7 +35,7 @@ var _ = conformance.Assert(ops21, conformance.Conformance, func(ctx ginkgo.SpecC
 var _ = conformance.Lint(ops21, conformance.Static{
 	Body: func(ctx context.Context, r *conformance.Case) error {
 		start := conformance.Observe(nextstart.ReadManifests(ctx, r.Target))
-		byJob := static.Record(r, start.CheckJobs(ctx, r.Target))
+		byJob := start.CheckJobs(ctx, r.Target).RecordAll(r)
 		return errors.Join(dataSurvives(ctx, r, nextstart.ReadManifests), byJob)
 	},
 
@@ -48,7 +47,7 @@ func dataSurvives(ctx context.Context, r *conformance.Case, read func(context.Co
 	cause := nextstart.DataInPod
 	start, err := read(ctx, r.Target)
 	if r.Unchecked("what deletes the data", err); err == nil {
-		deleted = static.Record(r, start.CheckData())
+		deleted = start.CheckData().RecordAll(r)
 		if start.DevMode() {
 			cause = nextstart.DevServer
 		}

@@ -32,7 +32,7 @@ func TestAuditDestinations(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var result assess.Result
 			if err := checkAuditDestinations(c.list, result.Warn); err != nil {
-				result.Defects = []string{err.Error()}
+				result.Defects = []assess.Defect{{What: err.Error()}}
 			}
 			assesstest.Want(t, result, c.defect, c.warning)
 		})

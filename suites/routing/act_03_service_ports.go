@@ -21,7 +21,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
 	"github.com/vaultproof/vaultproof/suites/internal/podports"
-	"github.com/vaultproof/vaultproof/suites/internal/static"
 )
 
 var (
@@ -197,5 +196,5 @@ func declaredClients(ctx context.Context, r *conformance.Case) error {
 		}
 		clients = append(clients, route)
 	}
-	return static.Record(r, start.CheckClients(ctx, t, r.Traits, clients))
+	return start.CheckClients(ctx, t, r.Traits, clients).RecordAll(r)
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
@@ -24,20 +25,59 @@ const Day = 24 * time.Hour
 
 // Result holds the defects, warnings and rows of the expiry table for some items.
 type Result struct {
-	Defects, Warnings []string
-	Rows              []report.Expiry
-	Coverage          []report.Coverage
-	// Gaps make the check inconclusive unless it has a defect.
-	Gaps []Gap
-
-	// causes has the causes of a defect, by its message.
-	causes map[string]conformance.Causes
+	Defects []Defect
+	// Warnings are advice, and differences that are not proven to be harmful.
+	Warnings []string
+	Rows     []report.Expiry
+	Coverage []report.Coverage
+	Gaps     []Gap
 }
 
-// Gap is an item that was not evaluated, because a request failed.
+// Topic is an optional category, so that a check can select what it decides on.
+type Topic string
+
+// Defect is a proven problem.
+type Defect struct {
+	Topic Topic
+	// What describes the problem. Where names its object, unless What does.
+	Where, What string
+	// Cause defaults to the topic.
+	Cause conformance.Cause
+	// items replaces Cause with a cause for each item that What names.
+	items conformance.Causes
+}
+
+func (d Defect) String() string {
+	if d.Where == "" {
+		return d.What
+	}
+	return d.Where + ": " + d.What
+}
+
+// Err returns the defect as the failure of a check.
+func (d Defect) Err() error { return d.causes().Errorf("", "%s", d) }
+
+func (d Defect) causes() conformance.Causes {
+	switch {
+	case len(d.items) > 0:
+		return d.items
+	case d.Cause.ID != "":
+		return conformance.Causes{d.Cause}
+	}
+	return conformance.Causes{{ID: strings.ToLower(strings.ReplaceAll(string(d.Topic), " ", "-")), Legacy: true}}
+}
+
+// Gap is something that was not checked.
 type Gap struct {
-	What string
-	Err  error
+	Topic     Topic
+	What, Why string
+	// Err is set if a request failed, which makes the check inconclusive unless it has a defect. Other gaps are limits
+	// of the check, such as a file on a CSI volume.
+	Err error
+	// Transient is true if a retry may close the gap.
+	Transient bool
+	// Ambiguous is true if the configuration permits both a start that works and one that does not.
+	Ambiguous bool
 }
 
 // Fail records a proven defect. The cause names its item, so that accepting it does not hide a defect of another.
@@ -48,8 +88,7 @@ func (r *Result) Fail(cause conformance.Cause, format string, args ...any) {
 // FailAll records one message for the defects of several items. It does nothing without causes.
 func (r *Result) FailAll(causes conformance.Causes, format string, args ...any) {
 	if len(causes) > 0 {
-		message := fmt.Sprintf(format, args...)
-		r.Add(Result{Defects: []string{message}, causes: map[string]conformance.Causes{message: causes}})
+		r.Defects = append(r.Defects, Defect{What: fmt.Sprintf(format, args...), items: causes})
 	}
 }
 
@@ -70,7 +109,7 @@ func (r *Result) FailIf(cause conformance.Cause, proven bool, format string, arg
 // Unchecked records a failed request: see [conformance.Case.Unchecked]. It does nothing if err is nil.
 func (r *Result) Unchecked(what string, err error) {
 	if err != nil {
-		r.Gaps = append(r.Gaps, Gap{what, err})
+		r.Gaps = append(r.Gaps, Gap{What: what, Err: err})
 	}
 }
 
@@ -88,18 +127,15 @@ func (r *Result) Add(others ...Result) {
 		r.Rows = append(r.Rows, other.Rows...)
 		r.Coverage = append(r.Coverage, other.Coverage...)
 		r.Gaps = append(r.Gaps, other.Gaps...)
-		for message, causes := range other.causes {
-			if r.causes == nil {
-				r.causes = map[string]conformance.Causes{}
-			}
-			r.causes[message] = slices.Concat(r.causes[message], causes)
-		}
 	}
 }
 
-// Record passes the warnings, gaps, rows and coverage to the check, and returns the defects as its error.
-func (r Result) Record(c *conformance.Case) error {
-	for _, warning := range shorten(r.Warnings, "warnings") {
+// Record is like RecordAll, but replaces the messages beyond maxMessages with a count.
+func (r Result) Record(c *conformance.Case) error { return r.shortened().RecordAll(c) }
+
+// RecordAll passes the warnings, failed requests, rows and coverage to the check, and returns the defects as its error.
+func (r Result) RecordAll(c *conformance.Case) error {
+	for _, warning := range r.Warnings {
 		c.Warn("%s", warning)
 	}
 	for _, gap := range r.Gaps {
@@ -109,29 +145,33 @@ func (r Result) Record(c *conformance.Case) error {
 		c.Cover(coverage)
 	}
 	c.Expires(soonest(r.Rows)...)
-	return c.Proven(r.Err())
+	return c.Proven(join(r.Defects))
 }
 
-// Err returns the defects as one failure, or nil if there are none.
-func (r Result) Err() error {
-	var defects []error
-	for i, message := range shorten(r.Defects, "defects") {
-		causes := r.causes[message]
-		if i == maxMessages { // the defects that are not shown must be accepted too
-			for _, omitted := range r.Defects[i:] {
-				causes = append(causes, r.causes[omitted]...)
-			}
+// Err returns the failure that Record would return, or nil if there are no defects.
+func (r Result) Err() error { return join(r.shortened().Defects) }
+
+func join(defects []Defect) error {
+	var errs []error
+	for _, d := range defects {
+		errs = append(errs, d.Err())
+	}
+	return errors.Join(errs...)
+}
+
+func (r Result) shortened() Result {
+	if more := len(r.Warnings) - maxMessages; more > 0 {
+		r.Warnings = slices.Clone(r.Warnings[:maxMessages])
+		r.Warn("%d more warnings are not shown", more)
+	}
+	if more := len(r.Defects) - maxMessages; more > 0 {
+		count := Defect{What: fmt.Sprintf("%d more defects are not shown", more)}
+		for _, omitted := range r.Defects[maxMessages:] { // they must be accepted too
+			count.items = append(count.items, omitted.causes()...)
 		}
-		defects = append(defects, causes.Wrap("", errors.New(message)))
+		r.Defects = append(slices.Clone(r.Defects[:maxMessages]), count)
 	}
-	return errors.Join(defects...)
-}
-
-func shorten(messages []string, what string) []string {
-	if len(messages) <= maxMessages {
-		return messages
-	}
-	return append(slices.Clone(messages[:maxMessages]), fmt.Sprintf("%d more %s are not shown", len(messages)-maxMessages, what))
+	return r
 }
 
 // soonest keeps all capacities, and the end dates that come first.

@@ -20,7 +20,8 @@ func TestLongListsKeepTheSoonestRows(t *testing.T) {
 	if len(got) != maxRows+1 || !got[0].At.Equal(now.AddDate(0, 0, 1)) || got[maxRows].Name != "volume" {
 		t.Errorf("got %d rows that start with %+v, want the %d soonest and the volume", len(got), got[0], maxRows)
 	}
-	if got := shorten(slices.Repeat([]string{"w"}, maxMessages+2), "warnings"); got[len(got)-1] != "2 more warnings are not shown" {
+	long := Result{Warnings: slices.Repeat([]string{"w"}, maxMessages+2)}
+	if got := long.shortened().Warnings; got[len(got)-1] != "2 more warnings are not shown" {
 		t.Errorf("got %q, want a count of the omitted warnings", got)
 	}
 }

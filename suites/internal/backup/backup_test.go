@@ -15,12 +15,13 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/assess"
+	"github.com/vaultproof/vaultproof/suites/internal/assess/assesstest"
 )
 
 // outcome returns the status of OPS-36 for a result, and the reason.
 func outcome(result assess.Result) (report.Status, string) {
 	if len(result.Defects) > 0 {
-		return report.Failed, strings.Join(result.Defects, "\n")
+		return report.Failed, strings.Join(assesstest.Defects(result), "\n")
 	}
 	if len(result.Gaps) > 0 {
 		return report.Inconclusive, fmt.Sprint(result.Gaps)

@@ -19,6 +19,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/suites/internal/assess"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
@@ -97,14 +98,14 @@ func compareObjects(base, next subject, result *upgrade.ManifestResult) {
 		switch warn := func(effect string) { result.Warnings = append(result.Warnings, name+" is removed: "+effect) }; {
 		case now != nil && now.source.Unstructured != nil:
 			if field := rejectedField(old, now); field != "" {
-				result.Fail(upgrade.ImmutableID, nextstart.Defect{Cause: updateRejected.Of(name + "/" + field), Where: name, What: "Kubernetes does not permit this change of " + field})
+				result.Fail(upgrade.ImmutableID, assess.Defect{Cause: updateRejected.Of(name + "/" + field), Where: name, What: "Kubernetes does not permit this change of " + field})
 			}
 		case kept:
 		case name == "PersistentVolumeClaim "+claim:
-			result.Fail(upgrade.NextStartID, nextstart.Defect{Cause: nextstart.VolumeLost.Of(claim), Where: name, What: "it has Vault's data and is removed, so Helm or a GitOps tool deletes it"})
+			result.Fail(upgrade.NextStartID, assess.Defect{Cause: nextstart.VolumeLost.Of(claim), Where: name, What: "it has Vault's data and is removed, so Helm or a GitOps tool deletes it"})
 		case labelsLost && (name == labeling.role || name == labeling.binding):
 			labelsLost = false // one finding for the role and its binding
-			result.Fail(upgrade.NextStartID, nextstart.Defect{
+			result.Fail(upgrade.NextStartID, assess.Defect{
 				Cause: labelPermissionLost, Where: name,
 				What: "it is removed, so service_registration cannot set the active label, and the active Service does not follow a failover",
 			})
@@ -122,7 +123,7 @@ func compareObjects(base, next subject, result *upgrade.ManifestResult) {
 		result.Warnings = append(result.Warnings, "NetworkPolicy "+policy+": the ingress rules for Vault's API lose or change a source: confirm that they still allow every client")
 	}
 	if claim != "" && base.store.namespace != next.store.namespace {
-		result.Fail(upgrade.NextStartID, nextstart.Defect{Cause: nextstart.VolumeLost.Of(next.store.namespace), Where: next.target.Workload(), What: "it moves to another namespace, but its data stays on PVC " + claim})
+		result.Fail(upgrade.NextStartID, assess.Defect{Cause: nextstart.VolumeLost.Of(next.store.namespace), Where: next.target.Workload(), What: "it moves to another namespace, but its data stays on PVC " + claim})
 	}
 }
 
@@ -174,7 +175,7 @@ func (s subject) allowedClients() (all sets.Set[string], policy string) {
 	return all, policy
 }
 
-func transitionFinding(d nextstart.Defect, workload string) report.Finding {
+func transitionFinding(d assess.Defect, workload string) report.Finding {
 	return report.Finding{Cause: d.Cause.ID, Object: workload, Observed: []string{d.Where + ": " + d.What}, Advice: &report.Advice{
 		Rank: int(cmp.Or(d.Cause.Risk, conformance.RiskOutage)), Problem: d.Cause.Problem, Mend: d.Cause.Fix,
 	}}

@@ -1,10 +1,6 @@
 package nextstart
 
-import (
-	"strings"
-
-	"github.com/vaultproof/vaultproof/pkg/conformance"
-)
+import "github.com/vaultproof/vaultproof/pkg/conformance"
 
 const doesNotStart = "Vault does not start with this configuration"
 
@@ -90,13 +86,4 @@ const rejoinFix = "Revert the change. Or replace one pod at a time: run vault op
 func legacy(c conformance.Cause) conformance.Cause {
 	c.Legacy = true
 	return c
-}
-
-// Err returns the defect as the failure of a check. Without a cause of its own, its topic is the cause.
-func (d Defect) Err() error {
-	cause := d.Cause
-	if cause.ID == "" {
-		cause = conformance.Cause{ID: strings.ToLower(strings.ReplaceAll(string(d.Topic), " ", "-")), Legacy: true}
-	}
-	return cause.Errorf("", "%s: %s", d.Where, d.What)
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
+	"github.com/vaultproof/vaultproof/suites/internal/assess"
 )
 
 // setting is a setting of a stanza, with the variable that overrides it and its default.
@@ -29,7 +30,7 @@ var identities = map[string][]setting{
 }
 
 // checkIdentity reports a storage or seal of the same kind that refers to other data or another key.
-func (s *Start) checkIdentity(r *Report, topic Topic, next vaulthcl.Block, current running, loaded vaulthcl.Blocks) {
+func (s *Start) checkIdentity(r *Report, topic assess.Topic, next vaulthcl.Block, current running, loaded vaulthcl.Blocks) {
 	what := fmt.Sprintf("the settings of %s %q", topic, next.Type)
 	for _, one := range identities[next.Type] {
 		value, where := next.Attributes[one.name], next.File.Name

@@ -22,6 +22,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
+	"github.com/vaultproof/vaultproof/suites/internal/assess"
 )
 
 const (
@@ -133,7 +134,7 @@ func joinCause(err error, peers func() Report) conformance.Cause {
 		return joinsUnknownPod
 	case errors.Is(err, errNoClusterDNS):
 		return noClusterDNS
-	case slices.ContainsFunc(peers().Defects, func(d Defect) bool {
+	case slices.ContainsFunc(peers().Defects, func(d assess.Defect) bool {
 		return d.Cause.ID == unreachableAddress.ID && strings.HasSuffix(d.What, err.Error())
 	}):
 		return legacy(unreachableAddress)

@@ -10,59 +10,34 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/assess"
 )
 
-// Topic is a part of the next start, so that a check can select what it decides on.
-type Topic string
-
-// The topics.
+// The parts of the next start.
 const (
-	RequiredObjects Topic = "required objects"
-	ConfigFiles     Topic = "configuration files"
-	TLS             Topic = "TLS"
-	Storage         Topic = "storage"
-	Seal            Topic = "seal"
+	RequiredObjects assess.Topic = "required objects"
+	ConfigFiles     assess.Topic = "configuration files"
+	TLS             assess.Topic = "TLS"
+	Storage         assess.Topic = "storage"
+	Seal            assess.Topic = "seal"
 	// MissingObjects are the RequiredObjects that do not exist at all. Only [Start.CheckFiles] distinguishes them.
-	MissingObjects Topic = "missing objects"
-	Settings       Topic = "settings"
-	ServiceAccount Topic = "service account"
-	Volumes        Topic = "volumes"
-	Plugins        Topic = "plugins"
-	Admission      Topic = "admission"
-	Join           Topic = "join"
-	Audit          Topic = "audit devices"
-	Version        Topic = "version"
-	Voters         Topic = "voters"
-	Credentials    Topic = "credentials"
+	MissingObjects assess.Topic = "missing objects"
+	Settings       assess.Topic = "settings"
+	ServiceAccount assess.Topic = "service account"
+	Volumes        assess.Topic = "volumes"
+	Plugins        assess.Topic = "plugins"
+	Admission      assess.Topic = "admission"
+	Join           assess.Topic = "join"
+	Audit          assess.Topic = "audit devices"
+	Version        assess.Topic = "version"
+	Voters         assess.Topic = "voters"
+	Credentials    assess.Topic = "credentials"
 )
 
-// Defect is a proven reason why a restarted pod would not serve Vault's clients.
-type Defect struct {
-	Topic Topic
-	// Where names the object, and What its problem.
-	Where, What string
-	// Cause is optional: see [Defect.Err].
-	Cause conformance.Cause
-}
-
-// Gap is something that was not checked.
-type Gap struct {
-	Topic     Topic
-	What, Why string
-	// Err is set if a request failed. Other gaps are limits of the check, such as a file on a CSI volume.
-	Err error
-	// Transient is true if Err is not a missing permission, so that a retry may close the gap.
-	Transient bool
-	// Ambiguous is true if the configuration permits both a start that works and one that does not.
-	Ambiguous bool
-}
-
-// Report is the result of a check.
+// Report is a result whose defects are proven reasons why a restarted pod would not serve Vault's clients. Its methods
+// drop repeated entries, because the rules run for each pod and file.
 type Report struct {
-	Defects []Defect
-	Gaps    []Gap
-	// Warnings are advice, and differences that are not proven to be harmful.
-	Warnings []string
+	assess.Result
 	// Unverified are the Warnings that only state that the available objects cannot confirm a setting.
 	Unverified []string
 }
@@ -75,27 +50,31 @@ func (r *Report) Warn(format string, args ...any) {
 }
 
 // fail records a defect whose cause is [conformance.Cause.Legacy]. A new cause requires failFor.
-func (r *Report) fail(cause string, topic Topic, where, format string, args ...any) {
+func (r *Report) fail(cause string, topic assess.Topic, where, format string, args ...any) {
 	r.failFor(conformance.Cause{ID: cause, Legacy: true}, topic, where, format, args...)
 }
 
 // failWith is like fail, for one form of the defect.
-func (r *Report) failWith(cause, detail string, topic Topic, where, format string, args ...any) {
+func (r *Report) failWith(cause, detail string, topic assess.Topic, where, format string, args ...any) {
 	r.failFor(conformance.Cause{ID: cause, Legacy: true, Detail: detail}, topic, where, format, args...)
 }
 
-func (r *Report) failFor(cause conformance.Cause, topic Topic, where, format string, args ...any) {
-	if d := (Defect{topic, where, fmt.Sprintf(format, args...), cause}); !slices.Contains(r.Defects, d) {
+func (r *Report) failFor(cause conformance.Cause, topic assess.Topic, where, format string, args ...any) {
+	d := assess.Defect{Topic: topic, Where: where, What: fmt.Sprintf(format, args...), Cause: cause}
+	same := func(other assess.Defect) bool {
+		return other.Topic == topic && other.Cause == cause && other.String() == d.String()
+	}
+	if !slices.ContainsFunc(r.Defects, same) {
 		r.Defects = append(r.Defects, d)
 	}
 }
 
-func (r *Report) skip(topic Topic, what string, why error) {
-	g := Gap{Topic: topic, What: what, Why: why.Error()}
+func (r *Report) skip(topic assess.Topic, what string, why error) {
+	g := assess.Gap{Topic: topic, What: what, Why: why.Error()}
 	if errors.As(why, new(podspec.RequestError)) {
 		g.Err, g.Transient = why, !target.Denied(why)
 	}
-	if !slices.ContainsFunc(r.Gaps, func(other Gap) bool { return other.Topic == topic && other.What == what && other.Why == g.Why }) {
+	if !slices.ContainsFunc(r.Gaps, func(other assess.Gap) bool { return other.Topic == topic && other.What == what && other.Why == g.Why }) {
 		r.Gaps = append(r.Gaps, g)
 	}
 }
@@ -131,8 +110,8 @@ func checkRepeated(r *Report, next stanzas) {
 }
 
 // failMissingFile reports a file that an object lacks, unless that object is already reported.
-func (r *Report) failMissingFile(topic Topic, source podspec.Object, file, user string) {
-	if !slices.ContainsFunc(r.Defects, func(d Defect) bool { return d.Topic == RequiredObjects && d.Where == source.String() }) {
+func (r *Report) failMissingFile(topic assess.Topic, source podspec.Object, file, user string) {
+	if !slices.ContainsFunc(r.Defects, func(d assess.Defect) bool { return d.Topic == RequiredObjects && d.Where == source.String() }) {
 		r.fail("file-missing/"+file, topic, source.String(), "does not provide the file %s, which %s requires", file, user)
 	}
 }

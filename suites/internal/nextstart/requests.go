@@ -14,6 +14,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/bounded"
 	"github.com/vaultproof/vaultproof/pkg/podspec"
+	"github.com/vaultproof/vaultproof/suites/internal/assess"
 )
 
 // requestFailed explains a failed request, such as "list services".
@@ -58,7 +59,7 @@ func podFailed(r *running, err error) error {
 
 // FailedRequests returns a gap for each object and each pod that could not be read. The checks omit a comparison
 // whose input is unknown, so their reports do not have all of these.
-func (s *Start) FailedRequests(live *Running) []Gap {
+func (s *Start) FailedRequests(live *Running) []assess.Gap {
 	var r Report
 	for _, o := range slices.SortedFunc(maps.Keys(s.UsedByVault()), func(a, b podspec.Object) int { return cmp.Compare(a.String(), b.String()) }) {
 		if content := s.Contents[o]; content.Err != nil && !content.Missing() {

@@ -15,6 +15,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
+	"github.com/vaultproof/vaultproof/suites/internal/assess"
 )
 
 const (
@@ -42,11 +43,11 @@ func (s *Start) checkStorage(ctx context.Context, r *Report, next stanzas, curre
 
 // checkCandidates checks each storage stanza that Vault may use. A defect is proven only if all of them have one.
 func (s *Start) checkCandidates(ctx context.Context, r *Report, candidates vaulthcl.Blocks, incomplete error, current running) {
-	var defects []Defect
+	var defects []assess.Defect
 	var files []string
 	proven := true
 	for _, storage := range candidates {
-		one := Report{Gaps: r.Gaps}
+		one := Report{Result: assess.Result{Gaps: r.Gaps}}
 		s.checkStanza(ctx, &one, storage, incomplete, current)
 		r.Gaps, defects, files = one.Gaps, append(defects, one.Defects...), append(files, storage.File.Name)
 		proven = proven && len(one.Defects) > 0
@@ -56,7 +57,7 @@ func (s *Start) checkCandidates(ctx context.Context, r *Report, candidates vault
 			r.failFor(d.Cause, d.Topic, d.Where, "%s", d.What)
 			continue
 		}
-		r.Gaps = append(r.Gaps, Gap{Topic: Storage, What: "the storage", Ambiguous: true, Why: fmt.Sprintf(
+		r.Gaps = append(r.Gaps, assess.Gap{Topic: Storage, What: "the storage", Ambiguous: true, Why: fmt.Sprintf(
 			"several files have a storage stanza (%s), and Vault loads the files of a directory in no defined order, so keep only one; if it uses %s: %s",
 			strings.Join(files, "; "), d.Where, d.What)})
 	}

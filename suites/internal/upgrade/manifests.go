@@ -17,6 +17,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/assess"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
 )
 
@@ -49,12 +50,12 @@ type ManifestResult struct {
 	Checks   []report.Check
 	Findings []Finding
 	// Defects are the findings with causes of their own, by check.
-	Defects  map[string][]nextstart.Defect
+	Defects  map[string][]assess.Defect
 	Warnings []string
 }
 
 // Fail adds a defect to the check [ImmutableID] or [NextStartID].
-func (m *ManifestResult) Fail(id string, d nextstart.Defect) {
+func (m *ManifestResult) Fail(id string, d assess.Defect) {
 	c := &m.Checks[slices.IndexFunc(m.Checks, func(c report.Check) bool { return c.ID == id })]
 	if m.Defects[id] = append(m.Defects[id], d); c.Status != report.Failed {
 		c.Status, c.Reason = report.Failed, d.Where+": "+d.What
@@ -85,7 +86,7 @@ func CheckManifests(ctx context.Context, base, next *target.Target, to string, c
 		r.ToProduct = productIn(image, found.image, r.ToProduct)
 	}
 	found.version, found.runsWithoutIPCLock = current.version, current.runsWithoutIPCLock
-	result := &ManifestResult{From: r.From, To: r.To, Defects: map[string][]nextstart.Defect{}}
+	result := &ManifestResult{From: r.From, To: r.To, Defects: map[string][]assess.Defect{}}
 	if err := result.compareVersions(r, found, changes, to != ""); err != nil {
 		return nil, err
 	}

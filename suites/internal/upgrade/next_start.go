@@ -8,6 +8,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/assess"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
 )
 
@@ -52,16 +53,16 @@ func (f *facts) nextStart() *nextstart.Start {
 // checkNextStart checks in place what the test pod does not get.
 func (r *Result) checkNextStart(ctx context.Context, t *target.Target, found *facts) {
 	if found.objects == nil {
-		r.addNextStart(nextstart.Report{Gaps: []nextstart.Gap{{What: "the next restart", Why: found.unread[partConfig], Transient: true}}})
+		r.addNextStart(assess.Result{Gaps: []assess.Gap{{What: "the next restart", Why: found.unread[partConfig], Transient: true}}})
 		return
 	}
-	r.addNextStart(found.nextStart().Check(ctx, t))
+	r.addNextStart(found.nextStart().Check(ctx, t).Result)
 }
 
 // addNextStart adds a report to the result. A failed request may hide a defect that a retry would find, and an ambiguous
 // configuration may cause one, so the answer is then not GO. Other gaps are only listed: the check must remain usable
 // without access to Vault's Secrets.
-func (r *Result) addNextStart(next nextstart.Report) {
+func (r *Result) addNextStart(next assess.Result) {
 	var reasons []string
 	parts := map[string][]string{}
 	for _, g := range next.Gaps {

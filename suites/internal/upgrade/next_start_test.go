@@ -17,24 +17,24 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
+	"github.com/vaultproof/vaultproof/suites/internal/assess"
 )
 
 func TestNextStartDecidesTheAnswer(t *testing.T) {
-	defects := []nextstart.Defect{{Where: "Secret vault/tls", What: "wrong key"}, {Where: "ConfigMap vault/config", What: "another storage"}}
-	forbidden := []nextstart.Gap{{What: "the TLS files", Why: "no permission"}, {What: "the seal", Why: "no permission"}}
+	defects := []assess.Defect{{Where: "Secret vault/tls", What: "wrong key"}, {Where: "ConfigMap vault/config", What: "another storage"}}
+	forbidden := []assess.Gap{{What: "the TLS files", Why: "no permission"}, {What: "the seal", Why: "no permission"}}
 	for name, c := range map[string]struct {
-		next    nextstart.Report
+		next    assess.Result
 		want    Answer
 		status  report.Status
 		printed string
 	}{
-		"nothing":               {nextstart.Report{}, Go, report.Passed, ": GO"},
-		"two defects":           {nextstart.Report{Defects: defects}, No, report.Failed, "tls: wrong key\n           - ConfigMap vault/config: another storage"},
-		"a missing permission":  {nextstart.Report{Gaps: forbidden}, Go, report.Passed, "Not checked:\n           - the TLS files, the seal: no permission"},
-		"a defect despite that": {nextstart.Report{Defects: defects, Gaps: forbidden}, No, report.Failed, "Not checked:"},
-		"an ambiguous storage":  {nextstart.Report{Gaps: []nextstart.Gap{{What: "the storage", Why: "two files", Ambiguous: true}}}, Unsure, report.Inconclusive, "- the storage: two files"},
-		"a failed request":      {nextstart.Report{Gaps: []nextstart.Gap{{What: "the seal", Why: "timeout", Transient: true}}}, Unsure, report.Inconclusive, "- the seal: timeout"},
+		"nothing":               {assess.Result{}, Go, report.Passed, ": GO"},
+		"two defects":           {assess.Result{Defects: defects}, No, report.Failed, "tls: wrong key\n           - ConfigMap vault/config: another storage"},
+		"a missing permission":  {assess.Result{Gaps: forbidden}, Go, report.Passed, "Not checked:\n           - the TLS files, the seal: no permission"},
+		"a defect despite that": {assess.Result{Defects: defects, Gaps: forbidden}, No, report.Failed, "Not checked:"},
+		"an ambiguous storage":  {assess.Result{Gaps: []assess.Gap{{What: "the storage", Why: "two files", Ambiguous: true}}}, Unsure, report.Inconclusive, "- the storage: two files"},
+		"a failed request":      {assess.Result{Gaps: []assess.Gap{{What: "the seal", Why: "timeout", Transient: true}}}, Unsure, report.Inconclusive, "- the seal: timeout"},
 	} {
 		r := &Result{}
 		r.addNextStart(c.next)

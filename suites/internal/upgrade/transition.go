@@ -11,6 +11,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/ingress"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/assess"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
 )
 
@@ -68,7 +69,7 @@ func compareRevisions(ctx context.Context, base, changed *target.Target) (nextst
 	case from == "Vault" && strings.HasPrefix(old.Traits.Version, "1.14."): // the version in OpenBao's migration guide
 		r.Warnings = append(r.Warnings, changed.Workload()+": "+what+": take a snapshot, and follow OpenBao's migration guide")
 	default:
-		r.Defects = append(r.Defects, nextstart.Defect{Cause: OtherProduct.Of(strings.ToLower(to)), Where: changed.Workload(), What: what + ", which is not a supported upgrade of the existing data"})
+		r.Defects = append(r.Defects, assess.Defect{Cause: OtherProduct.Of(strings.ToLower(to)), Where: changed.Workload(), What: what + ", which is not a supported upgrade of the existing data"})
 	}
 	return r, nil
 }
@@ -80,7 +81,7 @@ func compareRoute(r *nextstart.Report, old ingress.Door, routes []ingress.Door) 
 		return now.Host != "" && old.Host != "" && !now.Serves(old.Name()) || servesAPI(old) && !servesAPI(now)
 	})
 	if len(routes) == 0 {
-		r.Defects = append(r.Defects, nextstart.Defect{
+		r.Defects = append(r.Defects, assess.Defect{
 			Cause: nextstart.AddressLost.Of(host), Where: old.Object, What: "no route leads from host " + host + " to Vault's API any longer",
 		})
 	} else if !slices.ContainsFunc(routes, func(now ingress.Door) bool { return now.Parent == old.Parent || now.Object != old.Object }) {

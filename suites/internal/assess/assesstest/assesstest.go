@@ -21,9 +21,17 @@ func Want(t testing.TB, got assess.Result, defect, warning string) {
 	for _, c := range []struct {
 		what, want string
 		got        []string
-	}{{"defects", defect, got.Defects}, {"warnings", warning, warnings}} {
+	}{{"defects", defect, Defects(got)}, {"warnings", warning, warnings}} {
 		if c.want == "" && len(c.got) > 0 || !strings.Contains(strings.Join(c.got, "\n"), c.want) {
 			t.Errorf("got %s %q, want %q", c.what, c.got, c.want)
 		}
 	}
+}
+
+// Defects returns the messages of the defects.
+func Defects(result assess.Result) (messages []string) {
+	for _, d := range result.Defects {
+		messages = append(messages, d.String())
+	}
+	return messages
 }
