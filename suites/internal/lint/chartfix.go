@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"text/template"
 
 	"github.com/Masterminds/sprig/v3"
@@ -19,7 +20,11 @@ import (
 )
 
 //go:embed chartfix.tmpl
-var chartFixTemplate string
+var chartFixText string
+
+var chartFixTemplate = sync.OnceValue(func() *template.Template {
+	return template.Must(template.New("").Funcs(sprig.HermeticTxtFuncMap()).Parse(chartFixText))
+})
 
 // addChartFix fixes the open findings in one document, because Helm replaces an entire list or string. It starts from
 // the rendered objects, so it also works for the output of helm template.
@@ -28,7 +33,6 @@ func (b *builder) addChartFix(ctx context.Context, set *manifest.Set, file targe
 		len(validation.IsDNS1123Subdomain(b.vault.GetName()+"."+b.target.Namespace)) > 0 { // the template does not quote them
 		return nil
 	}
-	b.neighbors = b.subject.start.Neighbors(ctx, b.target)
 	var checks []string
 	for _, f := range b.openFindings() {
 		// A missing retry_join and a single injector are advice, which cannot be accepted, so only a finding adds their fixes.
@@ -36,6 +40,10 @@ func (b *builder) addChartFix(ctx context.Context, set *manifest.Set, file targe
 			checks = append(checks, f.Check)
 		}
 	}
+	if len(checks) == 0 {
+		return nil
+	}
+	b.neighbors = b.subject.start.Neighbors(ctx, b.target)
 	if set.Render != nil && b.verifyFix(ctx, set, file, checks) != nil {
 		var verified []string
 		for _, id := range checks {
@@ -119,11 +127,10 @@ func (b *builder) fixFor(checks []string, redact bool) (values, added string, _ 
 		objects[name] = o.Object
 	}
 	var text strings.Builder
-	functions := sprig.HermeticTxtFuncMap()
-	functions["redact"] = func() bool { return redact }
-	if err := template.Must(template.New("").Funcs(functions).Parse(chartFixTemplate)).Execute(&text, map[string]any{
+	if err := chartFixTemplate().Execute(&text, map[string]any{
 		"Open": open, "Config": config, "Vault": b.Vault, "Name": b.vault.GetName(), "Namespace": b.target.Namespace, "Pod": b.subject.start.Spec,
 		"Workload": b.vault.Unstructured.Object, "Objects": objects, "Clients": b.neighbors, "AutoJoin": strings.Contains(b.config[0].data, "provider=k8s"),
+		"Redact": redact,
 	}); err != nil {
 		return "", "", err
 	}
