@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"log/slog"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -15,6 +14,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/dynamic"
+
+	"github.com/vaultproof/vaultproof/pkg/english"
 )
 
 // applyChange executes a planned change. It is safe to interrupt, because the next Apply completes it.
@@ -184,15 +185,8 @@ func paths(fields []Field) string {
 	for _, f := range fields {
 		all = append(all, f.Path)
 	}
-	return firstOf(all)
+	return english.JoinFirst(all, ", ", maxNames)
 }
 
 // maxNames is the maximum number of names in one line.
 const maxNames = 5
-
-func firstOf(names []string) string {
-	if more := len(names) - maxNames; more > 0 {
-		names = append(slices.Clone(names[:maxNames]), fmt.Sprintf("and %d more", more))
-	}
-	return strings.Join(names, ", ")
-}

@@ -1,6 +1,7 @@
 package kube
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -22,10 +23,7 @@ type Field struct {
 // String returns "path: from -> to".
 func (f Field) String() string {
 	none := func(value string) string {
-		if value == "" {
-			return "(none)"
-		}
-		return value
+		return cmp.Or(value, "(none)")
 	}
 	return f.Path + ": " + none(f.From) + " -> " + none(f.To)
 }

@@ -14,6 +14,8 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/discovery"
+
+	"github.com/vaultproof/vaultproof/pkg/english"
 )
 
 // defaultObjects lists the objects that are created automatically in every namespace.
@@ -38,7 +40,7 @@ func (c Contents) Spare() string {
 	case len(c.Others) > 0:
 		return "it contains objects that vaultproof did not create, such as " + c.Others[0].GetKind() + " " + c.Others[0].GetName()
 	case len(c.Unseen) > 0:
-		return "it may contain objects that vaultproof did not create: the current user cannot list " + firstOf(c.Unseen)
+		return "it may contain objects that vaultproof did not create: the current user cannot list " + english.JoinFirst(c.Unseen, ", ", maxNames)
 	}
 	return ""
 }

@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/vaultproof/vaultproof/pkg/english"
 )
 
 var (
@@ -64,13 +66,10 @@ func (s *Set) SelectVault(namespace, name string) (Vault, error) {
 func listed(vaults []Vault) string {
 	const most = 5
 	var names []string
-	for _, v := range vaults[:min(most, len(vaults))] {
+	for _, v := range vaults {
 		names = append(names, v.String()+" at "+v.Position())
 	}
-	if len(vaults) > most {
-		names = append(names, fmt.Sprintf("and %d more", len(vaults)-most))
-	}
-	return strings.Join(names, ", ")
+	return english.JoinFirst(names, ", ", most)
 }
 
 // noVault explains what the manifests contain instead of a server.

@@ -159,3 +159,14 @@ func RunAsUser(spec corev1.PodSpec, c corev1.Container) *int64 {
 	own, pod := cmp.Or(c.SecurityContext, &corev1.SecurityContext{}), cmp.Or(spec.SecurityContext, &corev1.PodSecurityContext{})
 	return cmp.Or(own.RunAsUser, pod.RunAsUser)
 }
+
+// Containers returns the init containers and then the containers of a pod, for editing.
+func Containers(spec *corev1.PodSpec) []*corev1.Container {
+	var all []*corev1.Container
+	for _, list := range [][]corev1.Container{spec.InitContainers, spec.Containers} {
+		for i := range list {
+			all = append(all, &list[i])
+		}
+	}
+	return all
+}

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/vaultproof/vaultproof/pkg/english"
 )
 
 // Acceptance allows a finding to occur until a given date without failing the run.
@@ -168,11 +170,11 @@ func (r *Report) AcceptanceHints() (hints []string) {
 		}
 	}
 	if len(broad) > 0 {
-		hints = append(hints, fmt.Sprintf("The accepted findings of %s also cover worse forms of their problems: add --write-accepted to narrow them.", list(broad)))
+		hints = append(hints, fmt.Sprintf("The accepted findings of %s also cover worse forms of their problems: add --write-accepted to narrow them.", english.List(broad)))
 	}
 	if len(checkWide) > 0 {
 		hints = append(hints, fmt.Sprintf("The accepted findings file names no cause for %s. Such an entry can hide a new problem, and does not cover the causes "+
-			"that were added after release 994a0ac: add --write-accepted to convert it.", list(checkWide)))
+			"that were added after release 994a0ac: add --write-accepted to convert it.", english.List(checkWide)))
 	}
 	return hints
 }

@@ -80,7 +80,7 @@ func (b *Baseline) worse(of func(id string) bool) []string {
 		}
 	}
 	if len(failed) > 0 {
-		all = append(all, fmt.Sprintf("%s passed in baseline run %s and failed in this run.", list(failed), b.RunID))
+		all = append(all, fmt.Sprintf("%s passed in baseline run %s and failed in this run.", english.List(failed), b.RunID))
 	}
 	var heads []string
 	items := map[string][]string{}
@@ -107,7 +107,7 @@ func (b *Baseline) open() []string {
 	if b == nil || len(b.Unproved) == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("%s passed in baseline run %s and %s skipped or inconclusive in this run.", list(b.Unproved), b.RunID, english.Plural(len(b.Unproved), "was", "were"))}
+	return []string{fmt.Sprintf("%s passed in baseline run %s and %s skipped or inconclusive in this run.", english.List(b.Unproved), b.RunID, english.Plural(len(b.Unproved), "was", "were"))}
 }
 
 // remarks returns the notes that do not affect the verdict.
@@ -117,7 +117,7 @@ func (b *Baseline) remarks() []string {
 	}
 	notes := append([]string{}, b.Notes...)
 	if len(b.Unasked) > 0 {
-		notes = append(notes, fmt.Sprintf("%s passed in baseline run %s and %s not selected or not applicable in this run.", list(b.Unasked), b.RunID, english.Plural(len(b.Unasked), "was", "were")))
+		notes = append(notes, fmt.Sprintf("%s passed in baseline run %s and %s not selected or not applicable in this run.", english.List(b.Unasked), b.RunID, english.Plural(len(b.Unasked), "was", "were")))
 	}
 	enough, seen := 0, map[string]bool{}
 	var few []string
@@ -134,7 +134,7 @@ func (b *Baseline) remarks() []string {
 	}
 	if len(few) > 0 {
 		notes = append(notes, fmt.Sprintf("There are too few trials to detect a slowdown since baseline run %s: %s. Each run needs %d trials.",
-			b.RunID, list(few), enough))
+			b.RunID, english.List(few), enough))
 	}
 	return notes
 }

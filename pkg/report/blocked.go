@@ -104,7 +104,7 @@ func (g blockedGroup) denies(r *Report) bool {
 
 // blockedBy returns "TLS-06 and TLS-07 are blocked by TLS-05".
 func blockedBy(ids []string, cause string) string {
-	return fmt.Sprintf("%s %s blocked by %s", list(ids), english.Plural(len(ids), "is", "are"), cause)
+	return fmt.Sprintf("%s %s blocked by %s", english.List(ids), english.Plural(len(ids), "is", "are"), cause)
 }
 
 // sentence describes the group for the verdict. It includes the cause unless the cause's own check reports it.

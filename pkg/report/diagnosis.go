@@ -89,7 +89,7 @@ func oomTexts(kills []OOMKill) []string {
 		times[k.String()] = append(times[k.String()], k.At.UTC().Format(time.TimeOnly))
 	}
 	return textsOf(sortedIDs(textsOf(kills, OOMKill.String)), func(text string) string {
-		return text + ", at " + list(times[text]) + " UTC."
+		return text + ", at " + english.List(times[text]) + " UTC."
 	})
 }
 

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+
+	"github.com/vaultproof/vaultproof/pkg/english"
 )
 
 // explanation is what the terminal and the page show with a verdict.
@@ -31,7 +33,7 @@ func explain(r *Report) explanation {
 	e := explanation{Findings: findingsOf(r), Conditions: sentences(r.Conditions), Categories: categoryViews(r)}
 	e.Promises, e.Slowdowns, e.OOMKills = promiseViews(r), r.slowdownTexts(false), oomTexts(r.OOMKills)
 	for _, group := range r.LeftOut {
-		e.LeftOut = append(e.LeftOut, sentence(list(group.Checks)+": "+group.Reason))
+		e.LeftOut = append(e.LeftOut, sentence(english.List(group.Checks)+": "+group.Reason))
 	}
 	// report.json has the reasons and the notes in one list, in the wording of its release, so both are derived again.
 	verdict, reasons := r.evaluate()
@@ -70,7 +72,7 @@ func (e explanation) mostSerious(n int) (top []finding, more string) {
 	for _, f := range e.Denying[n:] {
 		ids = append(ids, f.Checks...)
 	}
-	return e.Denying[:n], fmt.Sprintf("%d more under Findings: %s.", len(e.Denying)-n, list(ids))
+	return e.Denying[:n], fmt.Sprintf("%d more under Findings: %s.", len(e.Denying)-n, english.List(ids))
 }
 
 // reasonLines returns the reasons for the verdict as terminal lines, with the findings grouped by risk.

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/vaultproof/vaultproof/pkg/english"
 )
 
 // finding is a failed check, or several that failed for the same reason, as shown to the operator: a headline followed
@@ -95,12 +97,12 @@ var risks = map[int]string{1: "Data at risk", 2: "Outage risk", 3: "Missing safe
 
 // Headline is the finding in one line.
 func (f finding) Headline() string {
-	line := list(f.Checks) + " failed: " + f.Problem
+	line := english.List(f.Checks) + " failed: " + f.Problem
 	if f.Cause != "" {
 		line = blockedBy(f.Checks, f.Cause) + ": " + f.Problem
 	}
 	if len(f.Blocks) > 0 {
-		line += " (blocks " + list(f.Blocks) + ")"
+		line += " (blocks " + english.List(f.Blocks) + ")"
 	}
 	switch {
 	case f.Accepted != "":

@@ -52,7 +52,7 @@ func lanesOf(events []timeline.Event, answering []lane, at func(time.Time) float
 	}
 	add("Active pod", "active", "the pod reports in sys/leader that it is active", states(events, timeline.Leader, at, end))
 	add("vault-active label", "label", "the pod has the label vault-active=true", states(events, timeline.Label, at, end))
-	services := subjects(events, timeline.Endpoints)
+	services := timeline.Subjects(events, timeline.Endpoints)
 	for _, service := range services {
 		short := "endpoints"
 		if len(services) > 1 {
@@ -71,7 +71,7 @@ func lanesOf(events []timeline.Event, answering []lane, at func(time.Time) float
 
 // terms draws the raft term of each pod while it is the active one.
 func terms(events []timeline.Event, at func(time.Time) float64, end float64) []lane {
-	return lanes(subjects(events, timeline.Term), func(l *lane) {
+	return lanes(timeline.Subjects(events, timeline.Term), func(l *lane) {
 		for _, e := range events {
 			switch {
 			case e.Subject != l.Name:
@@ -85,20 +85,8 @@ func terms(events []timeline.Event, at func(time.Time) float64, end float64) []l
 	})
 }
 
-// subjects returns the sorted subjects of the events of a kind.
-func subjects(events []timeline.Event, kind timeline.Kind) []string {
-	var names []string
-	for _, e := range events {
-		if e.Kind == kind && !slices.Contains(names, e.Subject) {
-			names = append(names, e.Subject)
-		}
-	}
-	slices.Sort(names)
-	return names
-}
-
 func states(events []timeline.Event, kind timeline.Kind, at func(time.Time) float64, end float64) []lane {
-	return lanes(subjects(events, kind), func(l *lane) {
+	return lanes(timeline.Subjects(events, kind), func(l *lane) {
 		for _, e := range events {
 			if e.Kind != kind || e.Subject != l.Name {
 				continue

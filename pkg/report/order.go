@@ -59,15 +59,6 @@ func sortedIDs(ids []string) []string {
 	return slices.Compact(sorted)
 }
 
-// list joins words as in a sentence: "a", "a and b", "a, b and c".
-func list(words []string) string {
-	if len(words) < 2 {
-		return strings.Join(words, "")
-	}
-	last := len(words) - 1
-	return strings.Join(words[:last], ", ") + " and " + words[last]
-}
-
 // areaGroup is an area with its checks.
 type areaGroup struct {
 	Area   string

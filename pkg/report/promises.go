@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/vaultproof/vaultproof/pkg/bounded"
+	"github.com/vaultproof/vaultproof/pkg/english"
 )
 
 // promiseView is a promise for display.
@@ -58,12 +59,12 @@ func (r *Report) Scope() string {
 	}
 	scope := fmt.Sprintf("%d of %d promises verified", len(names[Held]), len(r.Promises))
 	if len(names[Violated]) > 0 {
-		scope += "; " + list(names[Violated]) + " violated"
+		scope += "; " + english.List(names[Violated]) + " violated"
 	}
 	if len(r.Faults) == 0 {
 		scope += "; profile " + r.Profile + " injected no fault"
 	} else if len(names[NotVerified]) > 0 {
-		scope += "; " + list(names[NotVerified]) + " not verified"
+		scope += "; " + english.List(names[NotVerified]) + " not verified"
 	}
 	return bounded.Printable(scope)
 }

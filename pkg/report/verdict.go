@@ -182,7 +182,7 @@ func missingProof(r *Report) []string {
 		}
 	}
 	if len(absent) > 0 {
-		open = append(open, fmt.Sprintf("The profile requires %s, which %s not run.", list(absent), english.Plural(len(absent), "was", "were")))
+		open = append(open, fmt.Sprintf("The profile requires %s, which %s not run.", english.List(absent), english.Plural(len(absent), "was", "were")))
 	}
 	for _, f := range inTime(r.Faults) {
 		if !f.Witnessed() {
@@ -246,7 +246,7 @@ func (g *gaps) sentences(one, many string) []string {
 	var out []string
 	for _, reason := range g.reasons {
 		ids := g.ids[reason]
-		out = append(out, sentence(fmt.Sprintf("%s %s %s", list(ids), english.Plural(len(ids), one, many), reason)))
+		out = append(out, sentence(fmt.Sprintf("%s %s %s", english.List(ids), english.Plural(len(ids), one, many), reason)))
 	}
 	return out
 }

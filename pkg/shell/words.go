@@ -72,3 +72,11 @@ func Source(node syntax.Node) string {
 	_ = syntax.NewPrinter().Print(&text, node) // a Builder does not fail
 	return text.String()
 }
+
+// Quote quotes text as a single shell word.
+func Quote(text string) string {
+	if text != "" && strings.Trim(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_./:@=,") == "" {
+		return text
+	}
+	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
+}

@@ -5,6 +5,7 @@
 package timeline
 
 import (
+	"slices"
 	"sort"
 	"strings"
 	"time"
@@ -103,4 +104,16 @@ func Between(events []Event, from, to time.Time) []Event {
 		}
 	}
 	return within
+}
+
+// Subjects returns the sorted subjects of the events of a kind.
+func Subjects(events []Event, kind Kind) []string {
+	var names []string
+	for _, e := range events {
+		if e.Kind == kind && !slices.Contains(names, e.Subject) {
+			names = append(names, e.Subject)
+		}
+	}
+	slices.Sort(names)
+	return names
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/fixtures/cluster"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/english"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -40,10 +41,7 @@ func (c *Call) requireProfile(opts conformance.Options, selected []string) error
 	if len(faults) == 0 || opts.Yes || opts.DryRun {
 		return nil
 	}
-	what := faults[0]
-	if len(faults) > 1 {
-		what += fmt.Sprintf(" and %d more", len(faults)-1)
-	}
+	what := english.ListFirst(faults, 1)
 	return fmt.Errorf("the selected checks inject faults (%s), so all clients of this Vault see outages: confirm that with --profile or --yes, or see the plan with --dry-run", what)
 }
 

@@ -6,6 +6,8 @@ import (
 	"net"
 	"slices"
 	"strings"
+
+	"github.com/vaultproof/vaultproof/pkg/english"
 )
 
 // mostNamed limits the number of pods or probe pods that a message lists.
@@ -72,9 +74,5 @@ func enumerate(words []string) string {
 	if len(words) > mostNamed {
 		words = append(slices.Clone(words[:mostNamed-1]), fmt.Sprintf("%d more", len(words)-mostNamed+1))
 	}
-	last := len(words) - 1
-	if last < 1 {
-		return strings.Join(words, "")
-	}
-	return strings.Join(words[:last], ", ") + " and " + words[last]
+	return english.List(words)
 }

@@ -45,7 +45,7 @@ func observed(events []timeline.Event) []condition {
 		certain:  func(s map[string]string) bool { return count(s, "active") > 1 },
 		possible: func(s map[string]string) bool { return count(s, "active")+count(s, "unreachable") > 1 },
 	}}
-	for _, pod := range subjects(events, timeline.Seal) {
+	for _, pod := range timeline.Subjects(events, timeline.Seal) {
 		conditionRules = append(conditionRules, conditionRule{
 			what: "pod " + pod + " was sealed", alerts: sealAlerts, pod: pod, kind: timeline.Seal,
 			certain:  func(s map[string]string) bool { return s[pod] == "sealed" },
@@ -95,7 +95,7 @@ func probed(events []timeline.Event) []timeline.Event {
 func watched(events []timeline.Event) span {
 	events = probed(events)
 	var s span
-	for _, pod := range subjects(events, timeline.Seal) {
+	for _, pod := range timeline.Subjects(events, timeline.Seal) {
 		first := slices.IndexFunc(events, func(e timeline.Event) bool { return e.Kind == timeline.Seal && e.Subject == pod })
 		if at := events[first].At; at.After(s.from) {
 			s.from = at
@@ -131,17 +131,6 @@ func spans(events []timeline.Event, kind timeline.Kind, holds func(map[string]st
 		found = append(found, span{since, last})
 	}
 	return found
-}
-
-func subjects(events []timeline.Event, kind timeline.Kind) []string {
-	var names []string
-	for _, e := range events {
-		if e.Kind == kind {
-			names = append(names, e.Subject)
-		}
-	}
-	slices.Sort(names)
-	return slices.Compact(names)
 }
 
 func count(states map[string]string, value string) int {

@@ -8,7 +8,6 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/hashicorp/vault/api"
@@ -16,6 +15,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/english"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
@@ -140,10 +140,7 @@ func issueShortLivedTokens() OmegaMatcher {
 			return nil
 		}
 		const named = 5
-		words := strings.Join(long[:min(named, len(long))], ", ")
-		if len(long) > named {
-			words += fmt.Sprintf(" and %d more", len(long)-named)
-		}
+		words := english.ListFirst(long, named)
 		return fmt.Errorf("%d of %d machine auth roles issue tokens with a TTL of more than a week: %s; set token_ttl to about an hour, and lower Vault's default_lease_ttl to cover roles that set no TTL", len(long), len(roles), words)
 	})
 }

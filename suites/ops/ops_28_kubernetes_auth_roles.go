@@ -70,7 +70,7 @@ func readBoundRole(ctx context.Context, c *api.Client, path string) (boundRole, 
 	if selector, _ := role.Data["bound_service_account_namespace_selector"].(string); selector != "" {
 		return boundRole{}, nil
 	}
-	return boundRole{path, clients.Strings(role.Data["bound_service_account_names"]), clients.Strings(role.Data["bound_service_account_namespaces"])}, nil
+	return boundRole{path, walk.Strings(role.Data["bound_service_account_names"]), walk.Strings(role.Data["bound_service_account_namespaces"])}, nil
 }
 
 func warnAboutUnusableRoles(ctx context.Context, r *conformance.Case, roles []boundRole) error {

@@ -23,6 +23,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/ceremony/vaulttest"
 	"github.com/vaultproof/vaultproof/pkg/issuer"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
 
 func TestLoginsAndProbesWithARealVault(t *testing.T) {
@@ -83,7 +84,7 @@ func TestLoginsAndProbesWithARealVault(t *testing.T) {
 	}
 	tokens, err := root.Logical().List("auth/token/accessors")
 	must(t, err)
-	if left := Strings(tokens.Data["keys"]); len(left) != 1 {
+	if left := walk.Strings(tokens.Data["keys"]); len(left) != 1 {
 		t.Errorf("%d tokens exist after the probes, want only the root token", len(left))
 	}
 

@@ -94,7 +94,7 @@ func readMount(ctx context.Context, c *api.Client, path string) (Mount, error) {
 	m.CA, _ = config.Data["kubernetes_ca_cert"].(string)
 	m.Reviewer, m.ReviewerKnown = config.Data["token_reviewer_jwt_set"].(bool)
 	m.NoLocalCredentials, _ = config.Data["disable_local_ca_jwt"].(bool)
-	m.PEMKeys = Strings(config.Data["pem_keys"])
+	m.PEMKeys = walk.Strings(config.Data["pem_keys"])
 	if config.Data["disable_iss_validation"] == false {
 		if m.Issuer, _ = config.Data["issuer"].(string); m.Issuer == "" {
 			m.Issuer = LegacyIssuer
@@ -120,16 +120,4 @@ func (v *Vault) mountsWith(ctx context.Context, read func(func(*api.Client) erro
 		}
 	}
 	return found, err
-}
-
-// Strings returns the strings in an array of a Vault response.
-func Strings(field any) []string {
-	var all []string
-	items, _ := field.([]any)
-	for _, item := range items {
-		if text, ok := item.(string); ok {
-			all = append(all, text)
-		}
-	}
-	return all
 }

@@ -14,6 +14,7 @@ import (
 	"k8s.io/client-go/dynamic"
 
 	"github.com/vaultproof/vaultproof/pkg/bounded"
+	"github.com/vaultproof/vaultproof/pkg/english"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
@@ -121,8 +122,5 @@ const maxListed = 8
 
 // List joins the first entries, and counts the rest.
 func List(entries []string, separator string) string {
-	if len(entries) <= maxListed {
-		return strings.Join(entries, separator)
-	}
-	return fmt.Sprintf("%s%sand %d more", strings.Join(entries[:maxListed], separator), separator, len(entries)-maxListed)
+	return english.JoinFirst(entries, separator, maxListed)
 }

@@ -1,6 +1,7 @@
 package expiry
 
 import (
+	"cmp"
 	"crypto/x509"
 	"encoding/pem"
 	"fmt"
@@ -52,10 +53,7 @@ func (c Certificate) Evaluate(now time.Time) (result assess.Result) {
 	if c.IsCA {
 		kind = "CA certificate"
 	}
-	name := c.Subject.String()
-	if name == "" {
-		name = strings.Join(c.DNSNames, ", ")
-	}
+	name := cmp.Or(c.Subject.String(), strings.Join(c.DNSNames, ", "))
 	result.Row(report.Expiry{Kind: kind, Name: c.Place, At: c.NotAfter, Detail: name})
 	message := func(verb string) string {
 		return fmt.Sprintf("the %s %q of %s %s on %s: %s", kind, name, c.Place, verb, assess.When(c.NotAfter, now), c.Fix)

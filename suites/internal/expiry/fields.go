@@ -41,16 +41,7 @@ func (f fields) date(name string) time.Time {
 
 func (f fields) object(name string) fields { m, _ := f[name].(map[string]any); return m }
 
-func (f fields) texts(name string) []string {
-	items, _ := f[name].([]any)
-	var all []string
-	for _, item := range items {
-		if s, ok := item.(string); ok {
-			all = append(all, s)
-		}
-	}
-	return all
-}
+func (f fields) texts(name string) []string { return walk.Strings(f[name]) }
 
 // read returns no fields for a path that does not exist.
 func (r Reader) read(ctx context.Context, path string) (fields, error) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/vault/api"
 
+	"github.com/vaultproof/vaultproof/pkg/english"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
@@ -111,7 +112,7 @@ func templatedWildcards(f *facts) (hits []Hit) {
 	for _, t := range templates(f) {
 		if affected := owners[t.parameter]; len(affected) > 0 {
 			cause := causeOf("policy", t.policy+":"+t.path).With(digest(affected))
-			hits = append(hits, Hit{"policy " + t.policy, "path " + t.path + " expands to + or * for " + firstFew(affected), cause})
+			hits = append(hits, Hit{"policy " + t.policy, "path " + t.path + " expands to + or * for " + english.ListFirst(affected, maxListed), cause})
 		}
 	}
 	return hits

@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/english"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
@@ -82,10 +83,7 @@ func RootNamespaceOnly(ctx context.Context, r *conformance.Case, what string) {
 		return
 	}
 	const named = 5
-	list := strings.Join(names[:min(len(names), named)], ", ")
-	if len(names) > named {
-		list += fmt.Sprintf(" and %d more", len(names)-named)
-	}
+	list := english.ListFirst(names, named)
 	r.Cover(report.Coverage{What: "or more " + namespaces, Checked: 1, Total: 1 + len(names)})
 	r.Warn("%s were checked only in the root namespace, not in %s", what, list)
 }

@@ -32,7 +32,7 @@ func Keys(ctx context.Context, c *api.Client, path string) ([]string, error) {
 	if list == nil {
 		return nil, nil
 	}
-	return texts(list.Data["keys"]), nil
+	return Strings(list.Data["keys"]), nil
 }
 
 // Sample calls read for every key, or for a random sample of limit keys if there are more, and returns the results in
@@ -72,8 +72,8 @@ func pick[K any](random *rand.Rand, keys []K, limit int) []K {
 	return picked
 }
 
-// texts returns the strings in a JSON array.
-func texts(field any) []string {
+// Strings returns the strings in a JSON array.
+func Strings(field any) []string {
 	items, _ := field.([]any)
 	all := make([]string, 0, len(items))
 	for _, item := range items {

@@ -133,7 +133,7 @@ func parseToken(data map[string]any) Token {
 	seconds := func(key string) time.Duration { return time.Duration(number(key)) * time.Second }
 	token := Token{
 		Accessor: text("accessor"), DisplayName: text("display_name"), Path: text("path"), Role: text("role"), EntityID: text("entity_id"),
-		Policies: append(texts(data["policies"]), texts(data["identity_policies"])...),
+		Policies: append(Strings(data["policies"]), Strings(data["identity_policies"])...),
 		Expires:  date(data["expire_time"]), LastRenewed: date(data["last_renewal"]),
 		CreationTTL: seconds("creation_ttl"), ExplicitMaxTTL: seconds("explicit_max_ttl"), Period: seconds("period"),
 		Renewable: data["renewable"] == true, Orphan: data["orphan"] == true,

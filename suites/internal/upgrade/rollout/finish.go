@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/vaultproof/vaultproof/pkg/faulttest"
+	"github.com/vaultproof/vaultproof/pkg/shell"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/runbook"
 )
@@ -126,9 +127,9 @@ func (u *running) haltBeforeTakeover(ctx context.Context, moved []string, revert
 	r := u.result
 	var commands []string
 	if u.set.readOnly || reverted {
-		image := u.kubectl("get statefulset %s -o jsonpath=%s", u.vault.StatefulSet, runbook.Quote(fmt.Sprintf("{.spec.template.spec.containers[?(@.name==%q)].image}", u.vault.Container)))
+		image := u.kubectl("get statefulset %s -o jsonpath=%s", u.vault.StatefulSet, shell.Quote(fmt.Sprintf("{.spec.template.spec.containers[?(@.name==%q)].image}", u.vault.Container)))
 		r.Next = append(r.Next, fmt.Sprintf("# Make sure that the image in %s is %s. The commands wait until the StatefulSet has it.", u.set.owner.name, u.old))
-		commands = append(commands, runbook.Await(fmt.Sprintf(`[ "$(%s)" = %s ]`, image, runbook.Quote(u.old)), "600",
+		commands = append(commands, runbook.Await(fmt.Sprintf(`[ "$(%s)" = %s ]`, image, shell.Quote(u.old)), "600",
 			"The StatefulSet did not get the old image within 10 minutes: sync it, and repeat these commands."))
 	} else if err := u.set.back(ctx, u.old); err != nil {
 		r.Notes = append(r.Notes, "the StatefulSet still has the new image: "+upgrade.Why(err))
@@ -166,12 +167,12 @@ func (u *running) strategyCommand() string {
 func (u *running) kubectl(format string, args ...any) string {
 	command := "kubectl "
 	if len(filepath.SplitList(u.opts.Kubeconfig)) > 1 { // only the variable accepts a list of files
-		command = "KUBECONFIG=" + runbook.Quote(u.opts.Kubeconfig) + " " + command
+		command = "KUBECONFIG=" + shell.Quote(u.opts.Kubeconfig) + " " + command
 	} else if u.opts.Kubeconfig != "" {
-		command += "--kubeconfig " + runbook.Quote(u.opts.Kubeconfig) + " "
+		command += "--kubeconfig " + shell.Quote(u.opts.Kubeconfig) + " "
 	}
 	if u.opts.Context != "" {
-		command += "--context " + runbook.Quote(u.opts.Context) + " "
+		command += "--context " + shell.Quote(u.opts.Context) + " "
 	}
 	return command + "-n " + u.vault.Namespace + " " + fmt.Sprintf(format, args...)
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/ceremony/vaulttest"
+	"github.com/vaultproof/vaultproof/pkg/shell"
 )
 
 // replicas is 2 so that the first pod is the only voter until the last has joined. It then cannot lose its leadership
@@ -136,7 +137,7 @@ func (c *cluster) configure(l layout) (first string) {
 	if l.tls {
 		host := vaulttest.NewHost(c.t)
 		c.vault.LeaderCA = host.Path("ca.crt")
-		scheme, env = "https", "VAULT_CACERT="+Quote(c.vault.LeaderCA)
+		scheme, env = "https", "VAULT_CACERT="+shell.Quote(c.vault.LeaderCA)
 		security = fmt.Sprintf("tls_cert_file = %q\ntls_key_file = %q", host.Path("tls.crt"), host.Path("tls.key"))
 	}
 	if l.transit {
