@@ -20,6 +20,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/vault/api"
+
+	"github.com/vaultproof/vaultproof/pkg/vaultclient"
 )
 
 const (
@@ -89,7 +91,7 @@ func (e endpoint) client(keepAlive bool) (*Client, error) {
 			return conn, nil
 		},
 	}
-	client, err := api.NewClient(&api.Config{
+	client, err := vaultclient.New(&api.Config{
 		Address: e.addr,
 		HttpClient: &http.Client{
 			Transport: transport,
@@ -99,12 +101,10 @@ func (e endpoint) client(keepAlive bool) (*Client, error) {
 		Timeout:          initTimeout,
 		MaxRetries:       0,
 		DisableRedirects: true,
-	})
+	}, "")
 	if err != nil {
-		return nil, fmt.Errorf("building a client for Vault at %s: %w", e.addr, err)
+		return nil, err
 	}
-	client.ClearToken()
-	client.ClearNamespace()
 	return &Client{api: client, at: e}, nil
 }
 

@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/vaultclient"
 )
 
 // unsealEvery is how often a KeyHolder looks for restarted pods.
@@ -145,19 +146,16 @@ func submitKeys(ctx context.Context, client *api.Client, keys [][]byte) (needed 
 	case !status.Sealed:
 		return false, nil
 	}
-	for _, key := range keys {
-		status, err = client.Sys().UnsealWithContext(ctx, string(key))
-		if response := (*api.ResponseError)(nil); errors.As(err, &response) && response.StatusCode == http.StatusBadRequest {
-			return false, fmt.Errorf("%w (HTTP 400 from sys/unseal)", ErrKeysRejected)
-		}
-		if err != nil {
-			return false, fmt.Errorf("submitting an unseal key: %w", err)
-		}
-		// A pod that joins a Raft cluster accepts the keys, and unseals itself once it has the data. If it gets them
-		// again before that, Vault can unseal twice and then ignore every step-down.
-		if !status.Sealed || status.Progress == 0 {
-			return true, nil
-		}
+	status, err = vaultclient.Unseal(ctx, client.Sys(), keys)
+	switch {
+	case HasStatus(err, http.StatusBadRequest):
+		return false, fmt.Errorf("%w (HTTP 400 from sys/unseal)", ErrKeysRejected)
+	case err != nil:
+		return false, fmt.Errorf("submitting an unseal key: %w", err)
+	case status == nil:
+		return false, fmt.Errorf("%w (no keys)", ErrKeysRejected)
+	case !status.Sealed || status.Progress == 0: // unsealed, or joining a Raft cluster
+		return true, nil
 	}
 	return false, fmt.Errorf("%w (%d of %d distinct keys)", ErrKeysRejected, status.Progress, status.T)
 }

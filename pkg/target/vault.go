@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/vault/api"
+
+	"github.com/vaultproof/vaultproof/pkg/vaultclient"
 )
 
 // clientTimeout bounds one request to one pod.
@@ -52,16 +54,14 @@ func (t *Target) podClient(pod string, idleTimeout time.Duration) (*api.Client, 
 		MaxRetries:   0,
 		CloneHeaders: false,
 	}
-	client, err := api.NewClient(config)
+	client, err := vaultclient.New(config, "")
 	if err != nil {
 		dropInvalidVariables()
-		client, err = api.NewClient(config)
+		client, err = vaultclient.New(config, "")
 	}
 	if err != nil {
-		return nil, nil, fmt.Errorf("preparing a Vault client for pod %s: %w", pod, err)
+		return nil, nil, fmt.Errorf("pod %s: %w", pod, err)
 	}
-	client.ClearToken()
-	client.ClearNamespace()
 	return client, transport.CloseIdleConnections, nil
 }
 

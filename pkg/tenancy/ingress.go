@@ -15,6 +15,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/ingress"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/vaultclient"
 )
 
 // httpsPort is the port used with public host names.
@@ -83,7 +84,7 @@ func Through(found ingress.Door, config *tls.Config) (*Door, error) {
 	return d, d.prepare(config)
 }
 
-func (d *Door) prepare(config *tls.Config) error {
+func (d *Door) prepare(config *tls.Config) (err error) {
 	config = config.Clone()
 	config.ServerName = d.Host
 	d.transport = &http.Transport{
@@ -93,19 +94,12 @@ func (d *Door) prepare(config *tls.Config) error {
 		MaxIdleConns:        idleConnections, MaxIdleConnsPerHost: idleConnections,
 		IdleConnTimeout: time.Minute,
 	}
-	client, err := api.NewClient(&api.Config{
+	d.client, err = vaultclient.New(&api.Config{
 		Address:    d.Address,
 		HttpClient: &http.Client{Transport: target.NoRedirects(d.transport)},
 		Timeout:    clientTimeout,
-		MaxRetries: 0,
-	})
-	if err != nil {
-		return fmt.Errorf("preparing a Vault client for %s: %w", d.Object, err)
-	}
-	client.ClearToken()
-	client.ClearNamespace()
-	d.client = client
-	return nil
+	}, "")
+	return err
 }
 
 // Multiplexed returns a copy with its own connections, which use HTTP/2 if Vault supports it. A request that times

@@ -5,12 +5,13 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
-	"fmt"
 	"net"
 	"net/http"
 	"time"
 
 	"github.com/hashicorp/vault/api"
+
+	"github.com/vaultproof/vaultproof/pkg/vaultclient"
 )
 
 const (
@@ -50,11 +51,8 @@ func (v Vault) client(address, token string) (*api.Client, func(), error) {
 		transport.Proxy = nil
 		transport.DialContext = func(ctx context.Context, _, _ string) (net.Conn, error) { return v.Dial(ctx) }
 	}
-	client, err := api.NewClient(&api.Config{Address: address, HttpClient: &http.Client{Transport: transport}, Timeout: requestTimeout, MaxRetries: retries})
-	if err != nil {
-		return nil, nil, fmt.Errorf("preparing a Vault client: %w", err)
-	}
-	client.ClearNamespace()
-	client.SetToken(token)
-	return client, transport.CloseIdleConnections, nil
+	client, err := vaultclient.New(&api.Config{
+		Address: address, HttpClient: &http.Client{Transport: transport}, Timeout: requestTimeout, MaxRetries: retries,
+	}, token)
+	return client, transport.CloseIdleConnections, err
 }

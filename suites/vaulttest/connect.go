@@ -20,6 +20,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/portforward"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/vaultclient"
 )
 
 // Address returns a loopback URL of Vault for the test process, until t ends. Verify it with CA and ServerName.
@@ -163,15 +164,9 @@ func (v *Vault) newClient(t T) (*api.Client, error) {
 		DialContext:     func(ctx context.Context, _, _ string) (net.Conn, error) { return v.dial(ctx) },
 	}
 	t.Cleanup(pool.CloseIdleConnections)
-	client, err := api.NewClient(&api.Config{
+	return vaultclient.New(&api.Config{
 		Address: v.Target.Address(), HttpClient: &http.Client{Transport: reconnecting{pool}}, Timeout: time.Minute,
-	})
-	if err != nil {
-		return nil, err
-	}
-	client.ClearToken()
-	client.ClearNamespace()
-	return client, nil
+	}, "")
 }
 
 // reconnecting discards its connections after an error, because a deposed leader keeps them open.

@@ -16,6 +16,7 @@ import (
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/child"
+	"github.com/vaultproof/vaultproof/pkg/vaultclient"
 )
 
 const (
@@ -172,11 +173,9 @@ func (s *Server) Terminate() <-chan struct{} {
 // Client returns a client that uses the given token and does not retry.
 func (s *Server) Client(token string) *api.Client {
 	s.host.t.Helper()
-	c, err := api.NewClient(&api.Config{Address: s.URL(), HttpClient: &http.Client{Timeout: responseTimeout,
-		Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: s.host.Roots, ServerName: "localhost"}}}})
+	c, err := vaultclient.New(&api.Config{Address: s.URL(), HttpClient: &http.Client{Timeout: responseTimeout,
+		Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: s.host.Roots, ServerName: "localhost"}}}}, token)
 	testutil.Must(s.host.t, err)
-	c.ClearNamespace()
-	c.SetToken(token)
 	return c
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/vault/api"
 
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
+	"github.com/vaultproof/vaultproof/pkg/vaultclient"
 )
 
 // Shares and Threshold are the seal settings of a [Vault].
@@ -54,10 +55,8 @@ func (s *Server) Initialize() *Vault {
 func (v *Vault) Unseal() {
 	t, client := v.host.t, v.Client("")
 	t.Helper()
-	for _, key := range v.Keys.KeysB64[:Threshold] {
-		_, err := client.Sys().Unseal(key)
-		testutil.Must(t, err)
-	}
+	_, err := vaultclient.Unseal(t.Context(), client.Sys(), v.Keys.KeysB64[:Threshold])
+	testutil.Must(t, err)
 	testutil.Eventually(t, "an active Vault", func() bool {
 		health, err := client.Sys().Health()
 		return err == nil && !health.Sealed && !health.Standby

@@ -18,6 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/vaultproof/vaultproof/pkg/child"
+	"github.com/vaultproof/vaultproof/pkg/vaultclient"
 )
 
 // Question is the name of this trial in the lab command.
@@ -116,12 +117,11 @@ func start(ctx context.Context, binary, dir string, google *fakeAPI, as *account
 		return nil, err
 	}
 	v := &server{process: process}
-	v.client, err = api.NewClient(&api.Config{Address: "http://" + address, HttpClient: &http.Client{Transport: &http.Transport{}}, Timeout: loginTimeout})
+	config := &api.Config{Address: "http://" + address, HttpClient: &http.Client{Transport: &http.Transport{}}, Timeout: loginTimeout}
+	v.client, err = vaultclient.New(config, token)
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("creating a client for %s: %w", binary, err), v.stop())
+		return nil, errors.Join(err, v.stop())
 	}
-	v.client.ClearNamespace()
-	v.client.SetToken(token)
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	err = wait.PollUntilContextCancel(ctx, 100*time.Millisecond, true, func(ctx context.Context) (bool, error) {

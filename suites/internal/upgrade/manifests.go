@@ -78,7 +78,7 @@ func CheckManifests(ctx context.Context, base, next *target.Target, to string, c
 	}
 	r := &Result{Product: current.product(), ToProduct: found.product(), From: current.version, To: found.version}
 	if to != "" {
-		image, err := imageFor(found.image, to)
+		image, err := ImageFor(found.image, to)
 		if err != nil {
 			return nil, err
 		}

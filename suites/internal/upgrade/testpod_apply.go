@@ -17,6 +17,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/vaultclient"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/isolation"
 )
 
@@ -96,7 +97,7 @@ func open(ctx context.Context, client *api.Client) error {
 	if err != nil {
 		return fmt.Errorf("initializing the new version: %w", err)
 	}
-	if _, err := client.Sys().UnsealWithContext(ctx, made.KeysB64[0]); err != nil {
+	if _, err := vaultclient.Unseal(ctx, client.Sys(), made.KeysB64); err != nil {
 		return fmt.Errorf("unsealing the new version: %w", err)
 	}
 	client.SetToken(made.RootToken)

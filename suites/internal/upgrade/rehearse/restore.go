@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/vault/api"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/vaultclient"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
@@ -250,15 +251,9 @@ func loadTimeout(size int64) time.Duration {
 func (c *raftCopy) open(ctx context.Context, pod string, shares [][]byte) error {
 	return c.withClient(pod, "", func(client *api.Client) error {
 		client.SetClientTimeout(loadTimeout(c.size)) // the last key starts Raft, which opens the data
-		for _, share := range shares {
-			status, err := client.Sys().UnsealWithContext(ctx, string(share))
-			if err != nil {
-				why := fmt.Sprintf("cannot be unsealed with the original Vault's unseal keys: %s; %s", upgrade.Why(err), c.lastWords(ctx, pod))
-				return c.failed(ctx, pod, err, refusal{"pod " + pod, why})
-			}
-			if !status.Sealed {
-				return nil
-			}
+		if _, err := vaultclient.Unseal(ctx, client.Sys(), shares); err != nil {
+			why := fmt.Sprintf("cannot be unsealed with the original Vault's unseal keys: %s; %s", upgrade.Why(err), c.lastWords(ctx, pod))
+			return c.failed(ctx, pod, err, refusal{"pod " + pod, why})
 		}
 		return nil // a joining pod unseals only after the active pod admits it
 	})
