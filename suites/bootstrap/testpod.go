@@ -4,21 +4,19 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/custody"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/testpod"
 )
 
 const (
@@ -26,9 +24,6 @@ const (
 	twinStart = 90 * time.Second
 	// twinEnd is how long a twin may take to be deleted.
 	twinEnd = 30 * time.Second
-	// instanceLabel is removed from a twin so that Services, the PodDisruptionBudget and the StatefulSet do not
-	// select it. Network policies do not use this label, so they still apply.
-	instanceLabel = "app.kubernetes.io/instance"
 )
 
 // twin is a test pod created from the target's pod template. It has the same images, arguments and certificates, but
@@ -109,29 +104,11 @@ func (tw *twin) mayErase(ctx context.Context, r *conformance.Case) error {
 	}
 }
 
-// manifest builds the pod. Its name ends in ordinal 0, because only that ordinal initializes Vault.
+// manifest builds the pod.
 func (tw *twin) manifest(template corev1.PodTemplateSpec, name, run string) *corev1.Pod {
-	marks := maps.Clone(template.Labels)
-	delete(marks, instanceLabel)
-	marks[target.ManagedBy], marks[target.RunLabel] = target.ManagedByValue, run
-	spec := template.Spec.DeepCopy()
-	// The twin may share a node with a Vault pod, and must not preempt other pods.
-	spec.Affinity, spec.TopologySpreadConstraints, spec.PriorityClassName = nil, nil, ""
-	grace := int64(1)
-	spec.TerminationGracePeriodSeconds = &grace
-	for _, volume := range target.Unclaimed(*spec) {
-		spec.Volumes = append(spec.Volumes, corev1.Volume{Name: volume, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}})
-	}
-	for i := range spec.InitContainers { // includes native sidecars
-		tw.makeStandalone(&spec.InitContainers[i])
-	}
-	for i := range spec.Containers {
-		tw.makeStandalone(&spec.Containers[i])
-	}
-	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Name: name + "-0", Namespace: tw.target.Namespace, Labels: marks, Annotations: maps.Clone(template.Annotations)},
-		Spec:       *spec,
-	}
+	pod := testpod.New(tw.target, template, name, run, tw.makeStandalone)
+	delete(pod.Labels, testpod.InstanceLabel)
+	return pod
 }
 
 // makeStandalone configures a container for a single-server Vault.
@@ -139,27 +116,21 @@ func (tw *twin) makeStandalone(c *corev1.Container) {
 	switch c.Name {
 	case tw.target.Container:
 		// The twin is empty, and the node may have no room for a second Vault of full size.
-		for name, small := range map[corev1.ResourceName]string{corev1.ResourceCPU: "250m", corev1.ResourceMemory: "128Mi"} {
-			if request := c.Resources.Requests[name]; request.Cmp(resource.MustParse(small)) > 0 {
-				c.Resources.Requests[name] = resource.MustParse(small)
-			}
-		}
+		testpod.CapRequests(c, corev1.ResourceList{
+			corev1.ResourceCPU: resource.MustParse("250m"), corev1.ResourceMemory: resource.MustParse("128Mi"),
+		})
 		// A single server does not need an address that peers can resolve.
-		setEnv(c, "VAULT_API_ADDR", "https://127.0.0.1:8200")
-		setEnv(c, "VAULT_CLUSTER_ADDR", "https://127.0.0.1:8201")
+		testpod.SetEnv(c, corev1.EnvVar{Name: "VAULT_API_ADDR", Value: "https://127.0.0.1:8200"})
+		testpod.SetEnv(c, corev1.EnvVar{Name: "VAULT_CLUSTER_ADDR", Value: "https://127.0.0.1:8201"})
 	case tw.target.SidecarContainer:
 		c.Args = without(without(without(without(c.Args, "peers"), "fence"), "custody-prefix"), "snapshot-url")
-		setEnv(c, "PEERS", "")
-		setEnv(c, "SNAPSHOT_URL", "") // a restore would mistake the twin's snapshot for the real Vault's latest
-		setEnv(c, "FENCE", "false")   // the twin must not change the labels of the real pods
-		setEnv(c, "CUSTODY_PREFIX", tw.prefix)
+		testpod.SetEnv(c, corev1.EnvVar{Name: "PEERS", Value: ""})
+		// A restore would mistake the twin's snapshot for the real Vault's latest.
+		testpod.SetEnv(c, corev1.EnvVar{Name: "SNAPSHOT_URL", Value: ""})
+		// The twin must not change the labels of the real pods.
+		testpod.SetEnv(c, corev1.EnvVar{Name: "FENCE", Value: "false"})
+		testpod.SetEnv(c, corev1.EnvVar{Name: "CUSTODY_PREFIX", Value: tw.prefix})
 	}
-}
-
-// setEnv sets an environment variable, replacing any existing definition.
-func setEnv(c *corev1.Container, name, value string) {
-	c.Env = slices.DeleteFunc(c.Env, func(e corev1.EnvVar) bool { return e.Name == name })
-	c.Env = append(c.Env, corev1.EnvVar{Name: name, Value: value})
 }
 
 // without removes a flag from args, including its value if that is a separate argument.
@@ -184,21 +155,8 @@ func (tw *twin) verifyUnselected(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("listing the Services that could select the test pod: %w", err)
 	}
-	return noSelectorMatches(labels.Set(tw.pod.Labels), services.Items, tw.target.Selector)
-}
-
-// noSelectorMatches verifies that neither the StatefulSet's selector nor a Service's matches the twin's labels.
-func noSelectorMatches(twin labels.Set, services []corev1.Service, own labels.Selector) error {
-	if own.Matches(twin) {
-		return fmt.Errorf("the test pod would match the StatefulSet, whose selector %s does not include %s", own, instanceLabel)
-	}
-	for _, s := range services {
-		// Vault could set the active label later.
-		selector := labels.Set(maps.Clone(s.Spec.Selector))
-		delete(selector, target.ActiveLabel)
-		if len(selector) > 0 && labels.SelectorFromSet(selector).Matches(twin) {
-			return fmt.Errorf("the test pod would become an endpoint of Service %s, whose selector %s does not include %s", s.Name, selector, instanceLabel)
-		}
+	if err := testpod.Unselected(tw.target, tw.pod.Labels, services.Items); err != nil {
+		return fmt.Errorf("%w: the selector does not include %s", err, testpod.InstanceLabel)
 	}
 	return nil
 }

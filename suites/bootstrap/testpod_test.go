@@ -19,6 +19,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/custody"
 	"github.com/vaultproof/vaultproof/pkg/stack"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/testpod"
 )
 
 // rendered returns the StatefulSet and Services of the hardened stack.
@@ -72,7 +73,7 @@ func TestTwinMatchesNoSelector(t *testing.T) {
 	if len(services) < 2 {
 		t.Fatalf("the stack has %d Services", len(services))
 	}
-	if err := noSelectorMatches(tw.pod.Labels, services, tw.target.Selector); err != nil {
+	if err := testpod.Unselected(tw.target, tw.pod.Labels, services); err != nil {
 		t.Error(err)
 	}
 	for name, value := range map[string]string{"app.kubernetes.io/name": "vault", "component": "server", target.RunLabel: "r1", target.ManagedBy: "vaultproof"} {
@@ -81,11 +82,11 @@ func TestTwinMatchesNoSelector(t *testing.T) {
 		}
 	}
 	// With the instance label, the twin would count as a replica.
-	tw.pod.Labels[instanceLabel] = "vault"
-	if noSelectorMatches(tw.pod.Labels, nil, tw.target.Selector) == nil {
+	tw.pod.Labels[testpod.InstanceLabel] = "vault"
+	if testpod.Unselected(tw.target, tw.pod.Labels, nil) == nil {
 		t.Error("a twin that the StatefulSet selects passes")
 	}
-	if noSelectorMatches(tw.pod.Labels, services, labels.Nothing()) == nil {
+	if testpod.Unselected(&target.Target{Selector: labels.Nothing()}, tw.pod.Labels, services) == nil {
 		t.Error("a twin that Services select passes")
 	}
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/static"
+	"github.com/vaultproof/vaultproof/suites/internal/testpod"
 )
 
 const (
@@ -141,9 +142,7 @@ func enforces(ns corev1.Namespace) error {
 // admitted before the label was set.
 func vaultPodCopies(template corev1.PodTemplateSpec, pods []corev1.Pod, run string) []applicant {
 	spec := template.Spec.DeepCopy()
-	for _, name := range target.Unclaimed(*spec) {
-		spec.Volumes = append(spec.Volumes, corev1.Volume{Name: name, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}})
-	}
+	testpod.AddEmptyStorage(spec)
 	// Keep all labels and annotations, because other admission controllers may require them. No selector can match a
 	// pod that is only created in a dry run.
 	meta := func(of metav1.ObjectMeta) metav1.ObjectMeta {

@@ -21,6 +21,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/testpod"
 )
 
 // fromSpec returns the environments of the containers, using only the literal values in their specs.
@@ -187,7 +188,7 @@ func TestImpostorRequestsFewResources(t *testing.T) {
 func TestImpostorManifest(t *testing.T) {
 	yes := true
 	template := corev1.PodTemplateSpec{
-		ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{"app.kubernetes.io/name": "vault", instanceLabel: "vault", "component": "server"}},
+		ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{"app.kubernetes.io/name": "vault", testpod.InstanceLabel: "vault", "component": "server"}},
 		Spec: corev1.PodSpec{
 			PriorityClassName: "high", Affinity: &corev1.Affinity{},
 			Containers: []corev1.Container{
@@ -229,7 +230,7 @@ func TestImpostorManifest(t *testing.T) {
 
 // Neither a Service nor the StatefulSet selects an impostor, whichever labels the deployment uses.
 func TestImpostorMatchesNoSelector(t *testing.T) {
-	common := map[string]string{"app.kubernetes.io/name": "vault", instanceLabel: "vault", "component": "server"}
+	common := map[string]string{"app.kubernetes.io/name": "vault", testpod.InstanceLabel: "vault", "component": "server"}
 	operators := map[string]string{"app.kubernetes.io/name": "vault", "vault_cr": "vault"}
 	for name, c := range map[string]struct {
 		labels, set map[string]string
@@ -237,8 +238,8 @@ func TestImpostorMatchesNoSelector(t *testing.T) {
 		without     string // the label that is removed; empty if removing one is not enough
 		want        string
 	}{
-		"a common chart":                  {common, common, []map[string]string{common}, instanceLabel, ""},
-		"the Service of the active pod":   {common, common, []map[string]string{{instanceLabel: "vault", target.ActiveLabel: "true"}}, instanceLabel, ""},
+		"a common chart":                  {common, common, []map[string]string{common}, testpod.InstanceLabel, ""},
+		"the Service of the active pod":   {common, common, []map[string]string{{testpod.InstanceLabel: "vault", target.ActiveLabel: "true"}}, testpod.InstanceLabel, ""},
 		"bank-vaults":                     {operators, operators, []map[string]string{operators}, "app.kubernetes.io/name", ""},
 		"a Service that asks for less":    {common, common, []map[string]string{{"component": "server"}}, "component", ""},
 		"Services that differ in that":    {operators, operators, []map[string]string{{"vault_cr": "vault"}, {"app.kubernetes.io/name": "vault"}}, "", "endpoint of Service"},

@@ -1,7 +1,6 @@
 package tls
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -12,18 +11,15 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/testpod"
 )
 
 const (
-	// instanceLabel is removed from the impostor so that, with the common charts, Services, the PodDisruptionBudget
-	// and the StatefulSet do not select it.
-	instanceLabel = "app.kubernetes.io/instance"
 	// nowhere is an address on which nothing listens.
 	nowhere = "127.0.0.1:1"
 	// impostorLife is the deadline of an impostor pod, in seconds, in case it is never deleted. The next run deletes
@@ -68,39 +64,17 @@ func startImpostor(ctx context.Context, r *conformance.Case, template corev1.Pod
 
 // manifest builds the impostor pod.
 func (i *impostor) manifest(template corev1.PodTemplateSpec, name, run string) *corev1.Pod {
-	marks := map[string]string{}
-	maps.Copy(marks, template.Labels)
-	marks[target.ManagedBy], marks[target.RunLabel] = target.ManagedByValue, run
-	spec := template.Spec.DeepCopy()
-	// The impostor may share a node with a Vault pod, and must not preempt other pods.
-	spec.Affinity, spec.TopologySpreadConstraints, spec.PriorityClassName = nil, nil, ""
-	grace, life := int64(1), impostorLife
-	spec.TerminationGracePeriodSeconds, spec.ActiveDeadlineSeconds = &grace, &life
-	for n := range spec.Containers {
-		i.adaptContainer(&spec.Containers[n])
-	}
-	for n := range spec.InitContainers { // includes native sidecars
-		i.adaptContainer(&spec.InitContainers[n])
-	}
-	probe.PrepareStream(spec, i.target.ImageIn(template.Spec))
-	for _, volume := range target.Unclaimed(*spec) {
-		spec.Volumes = append(spec.Volumes, corev1.Volume{Name: volume, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}})
-	}
-	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Name: name + "-0", Namespace: i.target.Namespace, Labels: marks, Annotations: maps.Clone(template.Annotations)},
-		Spec:       *spec,
-	}
+	pod := testpod.New(i.target, template, name, run, i.adaptContainer)
+	pod.Spec.ActiveDeadlineSeconds = new(impostorLife)
+	probe.PrepareStream(&pod.Spec, i.target.ImageIn(template.Spec))
+	return pod
 }
 
 // adaptContainer replaces Vault with the mock, and disconnects the sidecar from its peers and the key store.
 func (i *impostor) adaptContainer(c *corev1.Container) {
 	// The pod is idle, and a node that is sized for Vault may have no room for Vault's requests a second time.
 	c.Resources.Requests = kube.SmallRequests().Requests
-	for name, limit := range c.Resources.Limits {
-		if limit.Cmp(c.Resources.Requests[name]) < 0 {
-			c.Resources.Requests[name] = limit
-		}
-	}
+	testpod.CapRequests(c, c.Resources.Limits)
 	switch c.Name {
 	case i.target.Container:
 		readiness := c.ReadinessProbe
@@ -116,17 +90,16 @@ func (i *impostor) adaptContainer(c *corev1.Container) {
 		for name, value := range map[string]string{"PEERS": "", "FENCE": "false", "CUSTODY_ENDPOINT": nowhere} {
 			flag := strings.ToLower(strings.ReplaceAll(name, "_", "-"))
 			c.Args = slices.DeleteFunc(c.Args, func(arg string) bool { return strings.HasPrefix(strings.TrimLeft(arg, "-"), flag+"=") })
-			c.Env = slices.DeleteFunc(c.Env, func(e corev1.EnvVar) bool { return e.Name == name })
-			c.Env = append(c.Env, corev1.EnvVar{Name: name, Value: value})
+			testpod.SetEnv(c, corev1.EnvVar{Name: name, Value: value})
 		}
 		c.Lifecycle, c.LivenessProbe = nil, nil
 	}
 }
 
-// unselectedLabels removes one label so that no Service or StatefulSet selects the impostor. It tries instanceLabel
-// first and then the others, because bank-vaults uses different labels.
+// unselectedLabels removes one label so that no Service or StatefulSet selects the impostor. It tries the instance
+// label first and then the others, because bank-vaults uses different labels.
 func (i *impostor) unselectedLabels(marks map[string]string, services []corev1.Service) (map[string]string, error) {
-	keys := []string{instanceLabel}
+	keys := []string{testpod.InstanceLabel}
 	for _, key := range slices.Sorted(maps.Keys(marks)) {
 		if key != target.ManagedBy && key != target.RunLabel {
 			keys = append(keys, key)
@@ -136,27 +109,12 @@ func (i *impostor) unselectedLabels(marks map[string]string, services []corev1.S
 	for _, key := range keys {
 		fewer := maps.Clone(marks)
 		delete(fewer, key)
-		if last = i.noSelectorMatches(fewer, services); last == nil {
+		last = testpod.Unselected(i.target, fewer, services)
+		if last == nil {
 			return fewer, nil
 		}
 	}
 	return marks, fmt.Errorf("%w, regardless of which label is removed", last)
-}
-
-// noSelectorMatches verifies that neither the StatefulSet's selector nor a Service's matches the labels.
-func (i *impostor) noSelectorMatches(marks map[string]string, services []corev1.Service) error {
-	if i.target.Selector.Matches(labels.Set(marks)) {
-		return fmt.Errorf("the test pod would match the StatefulSet's selector %s", i.target.Selector)
-	}
-	for _, s := range services {
-		// Vault could set the active label later.
-		selector := labels.Set(maps.Clone(s.Spec.Selector))
-		delete(selector, cmp.Or(i.target.ActiveLabel, target.ActiveLabel))
-		if len(selector) > 0 && labels.SelectorFromSet(selector).Matches(labels.Set(marks)) {
-			return fmt.Errorf("the test pod would become an endpoint of Service %s, which selects %s", s.Name, selector)
-		}
-	}
-	return nil
 }
 
 // look updates d with the pod's current readiness and logs.

@@ -18,6 +18,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/assess"
+	"github.com/vaultproof/vaultproof/suites/internal/testpod"
 )
 
 func TestNextStartDecidesTheAnswer(t *testing.T) {
@@ -48,7 +49,7 @@ func TestReadingAConfigurationThatAnInitContainerGenerates(t *testing.T) {
 	spec := podFrom(t, generatedPod)
 	objects := map[string]any{
 		"vault": appsv1.StatefulSet{Spec: appsv1.StatefulSetSpec{
-			Template:             corev1.PodTemplateSpec{Spec: corev1.PodSpec{InitContainers: spec.InitContainers, Containers: spec.Containers, Volumes: append(spec.Volumes, emptyDir("data"))}},
+			Template:             corev1.PodTemplateSpec{Spec: corev1.PodSpec{InitContainers: spec.InitContainers, Containers: spec.Containers, Volumes: append(spec.Volumes, testpod.EmptyDir("data"))}},
 			VolumeClaimTemplates: []corev1.PersistentVolumeClaim{{ObjectMeta: metav1.ObjectMeta{Name: "data"}}},
 		}},
 		"raw":  corev1.ConfigMap{Data: map[string]string{"vault.json": generatedConfig}},

@@ -18,6 +18,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/testpod"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/isolation"
 )
 
@@ -174,18 +175,13 @@ func (tw *twin) start(ctx context.Context, found *facts, image string, witness b
 	if !equality.Semantic.DeepEqual(unfitted, &made.Spec) {
 		made.replace("user and group IDs: assigned by OpenShift")
 	}
-	made.Spec.RestartPolicy = corev1.RestartPolicyNever
 	made.UseFiles(name)
-	life, none, gone := int64(twinDeadline.Seconds()), int32(0), int32(twinRetention.Seconds())
 	namespace := tw.target.Namespace
-	job, err := tw.namespacePods().Helpers().CreateJob(ctx, &batchv1.Job{
-		ObjectMeta: metav1.ObjectMeta{Name: name, Labels: marks},
-		Spec: batchv1.JobSpec{
-			ActiveDeadlineSeconds: &life, BackoffLimit: &none, TTLSecondsAfterFinished: &gone,
-			// The pod waits for its ConfigMap, which is created after the NetworkPolicy that isolates it.
-			Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: marks, Annotations: kube.NeededFor(twinDeadline)}, Spec: made.Spec},
-		},
-	})
+	// The pod waits for its ConfigMap, which is created after the NetworkPolicy that isolates it.
+	job := testpod.Job(metav1.ObjectMeta{Name: name, Labels: marks}, 1, twinDeadline, made.Spec)
+	job.Spec.TTLSecondsAfterFinished = new(int32(twinRetention.Seconds()))
+	job.Spec.Template.Annotations = kube.NeededFor(twinDeadline)
+	job, err = tw.namespacePods().Helpers().CreateJob(ctx, job)
 	if err != nil {
 		return err
 	}

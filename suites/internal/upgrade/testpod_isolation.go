@@ -7,13 +7,13 @@ import (
 	"maps"
 	"time"
 
-	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/testpod"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/isolation"
 )
 
@@ -56,8 +56,6 @@ func (tw *twin) startNeighbors(ctx context.Context, image string, pull []corev1.
 	if err := tw.namespacePods().Fit(&spec); err != nil {
 		return err
 	}
-	spec.RestartPolicy = corev1.RestartPolicyNever
-	two, none, life := int32(2), int32(0), int64(twinDeadline.Seconds())
 	labels := maps.Clone(own.MatchLabels)
 	labels[target.ManagedBy] = target.ManagedByValue
 	helpers := tw.namespacePods().Helpers()
@@ -65,10 +63,9 @@ func (tw *twin) startNeighbors(ctx context.Context, image string, pull []corev1.
 	if helpers.Placement, err = isolation.Scheduling(ctx, tw.target); err != nil {
 		return err
 	}
-	_, err = helpers.CreateJob(ctx, &batchv1.Job{ObjectMeta: meta, Spec: batchv1.JobSpec{
-		Parallelism: &two, Completions: &two, BackoffLimit: &none, ActiveDeadlineSeconds: &life,
-		Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: labels, Annotations: kube.NeededFor(twinDeadline)}, Spec: spec},
-	}})
+	job := testpod.Job(meta, 2, twinDeadline, spec)
+	job.Spec.Template.ObjectMeta = metav1.ObjectMeta{Labels: labels, Annotations: kube.NeededFor(twinDeadline)}
+	_, err = helpers.CreateJob(ctx, job)
 	return err
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
+	"github.com/vaultproof/vaultproof/suites/internal/testpod"
 )
 
 const (
@@ -230,7 +231,7 @@ func (m *Pod) volume(v corev1.Volume, files []podspec.File) corev1.Volume {
 		m.replace("volume %s: replaced with an empty directory", v.Name)
 	}
 	if len(files) == 0 {
-		return emptyDir(v.Name)
+		return testpod.EmptyDir(v.Name)
 	}
 	source := &corev1.ConfigMapVolumeSource{}
 	for _, f := range files {
@@ -239,17 +240,13 @@ func (m *Pod) volume(v corev1.Volume, files []podspec.File) corev1.Volume {
 	return corev1.Volume{Name: v.Name, VolumeSource: corev1.VolumeSource{ConfigMap: source}}
 }
 
-func emptyDir(name string) corev1.Volume {
-	return corev1.Volume{Name: name, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}}
-}
-
 // addDataDirectory creates the data directory if it is a subdirectory of a volume. It exists on Vault's PVC, but not in
 // an empty directory, and Raft does not create it.
 func (m *Pod) addDataDirectory(at string) {
 	vault := &m.Spec.Containers[0]
 	if mount, _ := podspec.MountOf(*vault, at); at != "" && mount != nil && !mount.ReadOnly && path.Clean(mount.MountPath) != at {
 		vault.VolumeMounts = append(vault.VolumeMounts, corev1.VolumeMount{Name: dataDirVolume, MountPath: at})
-		m.Spec.Volumes = append(m.Spec.Volumes, emptyDir(dataDirVolume))
+		m.Spec.Volumes = append(m.Spec.Volumes, testpod.EmptyDir(dataDirVolume))
 		m.replace("data directory %s: replaced with an empty directory", at)
 	}
 }

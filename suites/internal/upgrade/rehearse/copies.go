@@ -18,6 +18,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/portforward"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
+	"github.com/vaultproof/vaultproof/suites/internal/testpod"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/isolation"
 )
@@ -77,7 +78,7 @@ func (p *rehearsalNamespace) newCopies(ctx context.Context, o *original, job, im
 			return nil, err
 		}
 	}
-	setEnv(&spec.Containers[0], corev1.EnvVar{Name: mlockVariable, Value: "true"})
+	testpod.SetEnv(&spec.Containers[0], corev1.EnvVar{Name: mlockVariable, Value: "true"})
 	p.advertisePodIP(&spec.Containers[0], o.pod.Status.PodIP, clusterPort(pod.Files, p.t.Port()))
 	if _, err := p.t.Client.CoreV1().ConfigMaps(p.name).Create(ctx, &corev1.ConfigMap{ObjectMeta: p.meta(job), Data: pod.Files}, metav1.CreateOptions{}); err != nil {
 		return nil, fmt.Errorf("%w: creating the configuration of a copy: %w", ErrCluster, err)
@@ -112,7 +113,7 @@ func (p *rehearsalNamespace) advertisePodIP(vault *corev1.Container, like string
 	if strings.Contains(like, ":") {
 		host = "[" + host + "]"
 	}
-	setEnv(vault,
+	testpod.SetEnv(vault,
 		corev1.EnvVar{Name: "VAULTPROOF_POD_IP", ValueFrom: field("status.podIP")},
 		corev1.EnvVar{Name: "VAULT_API_ADDR", Value: fmt.Sprintf("%s://%s:%d", p.t.Scheme(), host, p.t.Port())},
 		corev1.EnvVar{Name: "VAULT_CLUSTER_ADDR", Value: fmt.Sprintf("https://%s:%d", host, port)},
@@ -123,13 +124,6 @@ func (p *rehearsalNamespace) advertisePodIP(vault *corev1.Container, like string
 func removeProxies(vault *corev1.Container) {
 	proxies := []string{"HTTP_PROXY", "HTTPS_PROXY", "VAULT_HTTP_PROXY", "VAULT_PROXY_ADDR", "VAULT_AGENT_ADDR"}
 	vault.Env = slices.DeleteFunc(vault.Env, func(e corev1.EnvVar) bool { return slices.Contains(proxies, strings.ToUpper(e.Name)) })
-}
-
-// setEnv appends variables, and removes earlier ones with the same names.
-func setEnv(c *corev1.Container, variables ...corev1.EnvVar) {
-	for _, v := range variables {
-		c.Env = append(slices.DeleteFunc(c.Env, func(e corev1.EnvVar) bool { return e.Name == v.Name }), v)
-	}
 }
 
 // clusterPort returns Vault's cluster port: the API port plus one, unless a listener sets cluster_address.

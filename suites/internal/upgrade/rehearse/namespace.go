@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -20,6 +19,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
+	"github.com/vaultproof/vaultproof/suites/internal/testpod"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/isolation"
 )
@@ -179,18 +179,14 @@ func (p *rehearsalNamespace) keeperSpec() corev1.PodSpec {
 func (p *rehearsalNamespace) run(ctx context.Context, role, name string, pods int32, spec corev1.PodSpec) error {
 	meta := p.meta(name)
 	meta.Labels[roleLabel] = role
-	life, again := int64((time.Until(p.until) + keeperGracePeriod).Seconds()), int32(0)
-	switch role {
-	case keeper:
-		again = 6
-	case roleCopy: // before the keeper deletes the namespace
+	deadline := time.Until(p.until) + keeperGracePeriod
+	if role == roleCopy { // before the keeper deletes the namespace
 		p.hasCopies = true
-		life = max(0, int64(time.Until(p.until).Seconds())) + 1
+		deadline = max(0, time.Until(p.until)) + time.Second
 	}
 	if err := p.namespacePods().Fit(&spec); err != nil {
 		return err
 	}
-	spec.RestartPolicy = corev1.RestartPolicyNever
 	if p.ipcLock {
 		spec.Containers[0].SecurityContext.Capabilities.Add = []corev1.Capability{ipcLock}
 	}
@@ -198,13 +194,11 @@ func (p *rehearsalNamespace) run(ctx context.Context, role, name string, pods in
 	if role != roleCopy {
 		helpers.Placement = p.scheduling
 	}
-	_, err := helpers.CreateJob(ctx, &batchv1.Job{
-		ObjectMeta: meta,
-		Spec: batchv1.JobSpec{
-			Parallelism: &pods, Completions: &pods, ActiveDeadlineSeconds: &life, BackoffLimit: &again,
-			Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: meta.Labels}, Spec: spec},
-		},
-	})
+	job := testpod.Job(meta, pods, deadline, spec)
+	if role == keeper {
+		job.Spec.BackoffLimit = new(int32(6))
+	}
+	_, err := helpers.CreateJob(ctx, job)
 	return err
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/testpod"
 )
 
 // sealSecret is the name of the volume with the seal's credentials, and the prefix of each copy's Secret.
@@ -133,12 +134,12 @@ func (a *sealAccess) applyTo(spec *corev1.PodSpec, secret string) {
 	vault.Env = slices.DeleteFunc(vault.Env, func(e corev1.EnvVar) bool {
 		return e.Name != "VAULT_ADDR" && sealVariables[a.kind][e.Name] != ""
 	})
-	setEnv(vault, corev1.EnvVar{Name: "AWS_EC2_METADATA_DISABLED", Value: "true"})
+	testpod.SetEnv(vault, corev1.EnvVar{Name: "AWS_EC2_METADATA_DISABLED", Value: "true"})
 	if a.proxy != "" {
-		setEnv(vault, proxyVariables(a.proxy)...)
+		testpod.SetEnv(vault, proxyVariables(a.proxy)...)
 	}
 	for _, name := range slices.Sorted(maps.Keys(a.variables)) {
-		setEnv(vault, corev1.EnvVar{Name: name, ValueFrom: &corev1.EnvVarSource{SecretKeyRef: &corev1.SecretKeySelector{
+		testpod.SetEnv(vault, corev1.EnvVar{Name: name, ValueFrom: &corev1.EnvVarSource{SecretKeyRef: &corev1.SecretKeySelector{
 			LocalObjectReference: corev1.LocalObjectReference{Name: secret}, Key: name,
 		}}})
 	}
