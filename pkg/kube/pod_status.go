@@ -69,3 +69,8 @@ func Container(spec corev1.PodSpec, name string) corev1.Container {
 	}
 	return corev1.Container{}
 }
+
+// OOMKilled reports whether the kernel killed a process of a container for lack of memory. exit may be nil.
+func OOMKilled(exit *corev1.ContainerStateTerminated) bool {
+	return exit != nil && exit.Reason == "OOMKilled"
+}

@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/suites/internal/assess"
 )
 
@@ -103,12 +104,12 @@ func containerExits(pod *corev1.Pod, status corev1.ContainerStatus, now time.Tim
 	down := status.State.Running == nil && !completed
 	atStartup := ended.Sub(exit.StartedAt.Time) < time.Minute
 	switch {
-	case exit.Reason == "OOMKilled" && exit.ExitCode == exitKilled:
+	case kube.OOMKilled(exit) && exit.ExitCode == exitKilled:
 		result.FailIf(oomKilled.Of(status.Name), recent, "%s was OOM-killed (OOMKilled) %s, and %s", subject, history, limit)
 	case !recent:
 	case !stopped && down && status.RestartCount >= repeatedRestarts:
 		result.Fail(crashLoop.Of(status.Name), "%s is in a crash loop: it exited with code %d %s; see kubectl logs --previous -n %s %s -c %s", subject, exit.ExitCode, history, pod.Namespace, pod.Name, status.Name)
-	case exit.Reason == "OOMKilled": // containerd reports this if any process was killed, such as one from kubectl exec
+	case kube.OOMKilled(exit): // containerd reports this if any process was killed, such as one from kubectl exec
 		result.Warn("a child process in %s was OOM-killed, and %s; the container exited later with code %d %s", subject, limit, exit.ExitCode, history)
 	case stopped && status.RestartCount >= repeatedRestarts && !completed:
 		result.Warn("%s was last stopped with exit code %d %s: unless node restarts or injected faults explain that, check its liveness probe and the pod's events", subject, exit.ExitCode, history)

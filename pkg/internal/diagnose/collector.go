@@ -20,7 +20,6 @@ const (
 	maxEntries = 20_000
 	// burstLength is how long similar lines are only counted. Vault logs a line for each mount that it loads.
 	burstLength = time.Second
-	oomReason   = "OOMKilled"
 )
 
 // Collector holds evidence in memory, where it is not yet redacted. The zero value is ready for concurrent use.
@@ -74,7 +73,7 @@ func (c *Collector) AddPod(pod *corev1.Pod, isVault bool) {
 	defer c.mu.Unlock()
 	for _, status := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
 		for _, exit := range []*corev1.ContainerStateTerminated{status.LastTerminationState.Terminated, status.State.Terminated} {
-			if exit != nil && !c.seen[exit.ContainerID] && (isVault || exit.Reason == oomReason) {
+			if exit != nil && !c.seen[exit.ContainerID] && (isVault || kube.OOMKilled(exit)) {
 				c.addExit(pod, status.Name, exit)
 			}
 		}
@@ -87,7 +86,7 @@ var stopCodes = []int32{0, 137, 143, 255}
 func (c *Collector) addExit(pod *corev1.Pod, container string, exit *corev1.ContainerStateTerminated) {
 	e := entry{LogLine: report.LogLine{At: exit.FinishedAt.Time, Source: pod.Name + "/" + container}, pod: pod.Name, kind: stopped}
 	e.Text = fmt.Sprintf("container %s of %s exited with code %d", container, pod.Name, exit.ExitCode)
-	if exit.Reason == oomReason {
+	if kube.OOMKilled(exit) {
 		limits := kube.Container(pod.Spec, container).Resources.Limits
 		kill := report.OOMKill{At: e.At, Pod: pod.Name, Container: container, LimitBytes: limits.Memory().Value()}
 		c.oomKills = append(c.oomKills, kill)

@@ -112,12 +112,12 @@ func TestMissingPermissionOfTheTutorial(t *testing.T) {
 
 func TestOnlyOOMKillsOfTheRunAreNamed(t *testing.T) {
 	g, c := NewWithT(t), new(Collector)
-	c.AddPod(exited(injected.Add(-time.Hour), 137, oomReason), true)
+	c.AddPod(exited(injected.Add(-time.Hour), 137, "OOMKilled"), true)
 	c.AddPod(exited(injected, 137, "Error"), true)
 	c.AddPod(exited(injected.Add(time.Second), 1, "Error"), false)
 	g.Expect(explained(c, report.Fault{}, Trial{}).Diagnosis.Summary).To(BeEmpty())
 	g.Expect(c.OOMKills(injected)).To(BeEmpty())
-	c.AddPod(exited(injected.Add(2*time.Second), 137, oomReason), false)
+	c.AddPod(exited(injected.Add(2*time.Second), 137, "OOMKilled"), false)
 	g.Expect(explained(c, report.Fault{}, Trial{}).Diagnosis.Summary).To(HaveSuffix("vault of vault-2 was OOM-killed."))
 	g.Expect(c.OOMKills(injected)).To(HaveLen(1))
 }

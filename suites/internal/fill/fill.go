@@ -57,7 +57,7 @@ func waitHealthy(ctx context.Context, t *target.Target, started time.Time) error
 		states, err := t.State(ctx)
 		for _, s := range states {
 			for _, c := range s.Pod.Status.ContainerStatuses {
-				if end := c.LastTerminationState.Terminated; end != nil && end.Reason == "OOMKilled" && end.FinishedAt.After(started) {
+				if end := c.LastTerminationState.Terminated; kube.OOMKilled(end) && end.FinishedAt.After(started) {
 					killed = true
 					return fmt.Errorf("container %s of pod %s was OOM-killed: raise its memory limit, or reduce the size", c.Name, s.Pod.Name)
 				}
