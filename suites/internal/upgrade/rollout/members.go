@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/vaultclient"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
@@ -129,13 +130,9 @@ func (l *live) replace(ctx context.Context, m member) error {
 func (l *live) history(ctx context.Context, release string) (bool, error) {
 	has := false
 	err := l.WithProvisioner(ctx, func(client *api.Client) error {
-		list, err := client.Logical().ListWithContext(ctx, "sys/version-history")
-		if err != nil || list == nil {
-			return err
-		}
-		versions, _ := list.Data["keys"].([]any)
-		has = slices.ContainsFunc(versions, func(v any) bool { return sameRelease(release, fmt.Sprint(v)) })
-		return nil
+		versions, err := vaultclient.List(ctx, client, "sys/version-history")
+		has = slices.ContainsFunc(versions, func(v string) bool { return sameRelease(release, v) })
+		return err
 	})
 	return has, err
 }
