@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
@@ -85,9 +87,9 @@ func haveNoFailedOperation(pod string) OmegaMatcher {
 			return nil
 		}
 		example := ""
-		for text := range seen.Errors {
-			example = ", for example: " + text
-			break
+		if texts := slices.Sorted(maps.Keys(seen.Errors)); len(texts) > 0 {
+			mostFrequent := slices.MaxFunc(texts, func(a, b string) int { return seen.Errors[a] - seen.Errors[b] })
+			example = ", for example: " + mostFrequent
 		}
 		return fmt.Errorf("%d of %d operations failed while standby %s was labeled active%s; want none",
 			seen.Total-seen.OK, seen.Total, pod, example)

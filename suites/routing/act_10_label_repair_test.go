@@ -34,8 +34,10 @@ func TestNoOperationMayFailDuringTheRepair(t *testing.T) {
 	if err := mismatch(t, probe.Availability{Total: 300, OK: 300}, haveNoFailedOperation("vault-1")); err != nil {
 		t.Error(err)
 	}
-	err := mismatch(t, probe.Availability{Total: 300, OK: 298, Errors: map[string]int{"HTTP 500": 2}}, haveNoFailedOperation("vault-1"))
-	if err == nil || !strings.Contains(err.Error(), "2 of 300 operations failed while standby vault-1 was labeled active, for example: HTTP 500") {
+	// The example is the most frequent error, and the first in alphabetical order if several are.
+	counts := map[string]int{"EOF": 1, "HTTP 500": 2, "HTTP 503": 2}
+	err := mismatch(t, probe.Availability{Total: 300, OK: 295, Errors: counts}, haveNoFailedOperation("vault-1"))
+	if err == nil || !strings.Contains(err.Error(), "5 of 300 operations failed while standby vault-1 was labeled active, for example: HTTP 500") {
 		t.Errorf("failures: %v", err)
 	}
 	err = mismatch(t, probe.Availability{Total: 300, OK: 298}, haveNoFailedOperation("vault-1"))
