@@ -83,7 +83,8 @@ func (d *allDeleted) finish(ctx context.Context) error {
 	}
 	group.Wait()
 	err := errors.Join(errs...)
-	if errors.Is(err, ErrUnavailable) && slices.ContainsFunc(errs, func(one error) bool { return !errors.Is(one, ErrUnavailable) }) {
+	mayHaveChanged := slices.ContainsFunc(errs, func(podErr error) bool { return !errors.Is(podErr, ErrUnavailable) })
+	if errors.Is(err, ErrUnavailable) && mayHaveChanged {
 		return errors.New(err.Error()) // ErrUnavailable would wrongly claim that nothing was changed
 	}
 	return err

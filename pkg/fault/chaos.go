@@ -109,7 +109,7 @@ func (e *Env) deleteAndWait(ctx context.Context, object ctrl.Object, ref Ref) (s
 		return false, fmt.Errorf("waiting for %s to be deleted: %w", ref, err)
 	}
 	// Read it again: a stale result from before an API server outage must not cause a pod to be replaced.
-	if is, _ := gone(ctx); is {
+	if deleted, _ := gone(ctx); deleted {
 		return false, nil
 	}
 	if last != nil {

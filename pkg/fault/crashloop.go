@@ -143,13 +143,12 @@ func crashLooped(before, now corev1.ContainerStatus) (evidence string, ok bool) 
 		return fmt.Sprintf("container %s has not exited", short(before.ContainerID)), false
 	case ended.ExitCode != sigkillExit:
 		return fmt.Sprintf("container %s exited with code %d, not %d", short(ended.ContainerID), ended.ExitCode, sigkillExit), false
-	case restarts < crashLoopRestarts && !waiting:
-		return fmt.Sprintf("the kubelet reports %d restarts since the injection, the last after exit code %d", restarts, ended.ExitCode), false
 	case waiting:
 		return fmt.Sprintf("the kubelet reports %s after %d restarts, the last container ended with exit code %d",
 			backOff, restarts, ended.ExitCode), true
 	}
-	return fmt.Sprintf("the kubelet reports %d restarts since the injection, the last after exit code %d", restarts, ended.ExitCode), true
+	evidence = fmt.Sprintf("the kubelet reports %d restarts since the injection, the last after exit code %d", restarts, ended.ExitCode)
+	return evidence, restarts >= crashLoopRestarts
 }
 
 // Patience covers the fault's duration, because the kubelet may delay the next restart for that long.

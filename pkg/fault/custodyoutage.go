@@ -76,7 +76,8 @@ type custodyOut struct {
 
 // Witness waits until the key store's access log has a call that failed in the requested mode.
 func (o *custodyOut) Witness(ctx context.Context) (Witness, error) {
-	return witnessPoll{unseen: "the key store's access log was not read in time"}.await(ctx, func(ctx context.Context) (string, bool, error) {
+	poll := witnessPoll{unseen: "the key store's access log was not read in time"}
+	return poll.await(ctx, func(ctx context.Context) (string, bool, error) {
 		calls, err := o.fault.Switch.Calls(ctx, o.at)
 		evidence, failed := o.fault.failedCall(calls)
 		return evidence, failed, err
@@ -87,8 +88,8 @@ func (o *custodyOut) Witness(ctx context.Context) (Witness, error) {
 func (f *CustodyOutage) failedCall(calls []CustodyCall) (evidence string, found bool) {
 	concerned := 0
 	for _, c := range calls {
-		if f.Principal != "" && c.Principal != f.Principal || !strings.HasPrefix(c.Secret, f.Prefix) ||
-			!hits(f.Fault, c) {
+		otherCaller := f.Principal != "" && c.Principal != f.Principal
+		if otherCaller || !strings.HasPrefix(c.Secret, f.Prefix) || !hits(f.Fault, c) {
 			continue
 		}
 		concerned++

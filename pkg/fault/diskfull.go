@@ -131,16 +131,13 @@ func (p place) others() string {
 
 // unlimited checks that no process has a limit yet, because an existing limit could not be restored.
 func unlimited(limits string) error {
-	read := false
+	if limits == "" {
+		return errors.New("no process limits are readable")
+	}
 	for line := range strings.Lines(limits) {
-		soft := fileSize(line)
-		read = true
-		if soft != "unlimited" {
+		if soft := fileSize(line); soft != "unlimited" {
 			return fmt.Errorf("the file size limit is already %s: %s", soft, strings.Join(strings.Fields(line), " "))
 		}
-	}
-	if !read {
-		return errors.New("no process limits are readable")
 	}
 	return nil
 }

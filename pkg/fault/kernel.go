@@ -50,7 +50,8 @@ func (e *Env) ProbeSharedKernel(ctx context.Context) error {
 		if pod.Annotations[kernelLacksAnnotation] == lacks {
 			continue
 		}
-		if _, err := e.Client.CoreV1().Pods(pod.Namespace).Patch(ctx, pod.Name, types.MergePatchType, patch, metav1.PatchOptions{}); err != nil {
+		_, err := e.Client.CoreV1().Pods(pod.Namespace).Patch(ctx, pod.Name, types.MergePatchType, patch, metav1.PatchOptions{})
+		if err != nil {
 			return fmt.Errorf("recording the kernel's features on pod %s: %w", pod.Name, err)
 		}
 	}

@@ -79,7 +79,7 @@ type killedInside struct {
 
 // Witness waits until the kubelet has recorded the SIGKILL.
 func (k *killedInside) Witness(ctx context.Context) (Witness, error) {
-	return k.fault.witness(ctx, k.before, func(context.Context) string { return "" })
+	return k.fault.witness(ctx, k.before, nil)
 }
 
 // Recover has nothing to undo: the kubelet restarts the container.

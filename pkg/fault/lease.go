@@ -34,7 +34,7 @@ var errCannotListLeases = errors.New("permission to list Leases is missing")
 // errLapsed means that a claim was not renewed in time.
 var errLapsed = errors.New("this run did not renew its Lease in time, possibly because its machine was suspended: other runs may have undone its faults")
 
-// Claim tells other runs that a run is alive and which Vault it is testing. It is a Lease in Vault's
+// Claim shows other runs that a run is alive and which Vault it is testing. It is a Lease in Vault's
 // namespace, renewed until Release.
 type Claim struct {
 	env    *Env
@@ -75,7 +75,9 @@ func (e *Env) createClaim(ctx context.Context) (*coordinationv1.Lease, error) {
 	if err != nil {
 		host = "an unknown host"
 	}
-	holder, now, seconds := e.RunID+" on "+host, metav1.NowMicro(), int32(claimTTL/time.Second)
+	holder := e.RunID + " on " + host
+	now := metav1.NowMicro()
+	seconds := int32(claimTTL / time.Second)
 	return e.Client.CoordinationV1().Leases(e.Namespace).Create(ctx, &coordinationv1.Lease{
 		ObjectMeta: metav1.ObjectMeta{Name: claimName, Namespace: e.Namespace, Labels: e.labels()},
 		Spec:       coordinationv1.LeaseSpec{HolderIdentity: &holder, LeaseDurationSeconds: &seconds, AcquireTime: &now, RenewTime: &now},

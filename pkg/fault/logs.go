@@ -16,9 +16,8 @@ import (
 // lastLogged returns the time of the last log line of Vault's container in a pod, or zero if none exists. The time
 // is from the node's clock, which may differ from the local one.
 func (e *Env) lastLogged(ctx context.Context, pod string) (time.Time, error) {
-	one := int64(1)
 	var last time.Time
-	err := e.readLog(ctx, pod, corev1.PodLogOptions{TailLines: &one}, func(at time.Time, _ []byte) { last = at })
+	err := e.readLog(ctx, pod, corev1.PodLogOptions{TailLines: new(int64(1))}, func(at time.Time, _ []byte) { last = at })
 	return last, err
 }
 

@@ -15,7 +15,8 @@ func (e *Env) checkNoObserverPods(pods []corev1.Pod) error {
 		return fmt.Errorf("determining which pod vaultproof runs in: %w", err)
 	}
 	for _, p := range pods {
-		if run, marked := p.Labels[runLabel]; marked && run == e.RunID || p.Name == host {
+		run, labeled := p.Labels[runLabel]
+		if (labeled && run == e.RunID) || p.Name == host {
 			return fmt.Errorf("%w: pod %s/%s of this run is on node %s and would be evicted too: run it in a different namespace than Vault",
 				ErrUnavailable, p.Namespace, p.Name, p.Spec.NodeName)
 		}

@@ -167,10 +167,8 @@ func (d *denied) cut(ctx context.Context, role *rbacv1.Role) error {
 		return err
 	}
 	d.cuts = append(d.cuts, ref)
-	if role.Annotations == nil {
-		role.Annotations = map[string]string{}
-	}
-	role.Annotations[rulesAnnotation], role.Annotations[runLabel] = string(before), env.RunID
+	metav1.SetMetaDataAnnotation(&role.ObjectMeta, rulesAnnotation, string(before))
+	metav1.SetMetaDataAnnotation(&role.ObjectMeta, runLabel, env.RunID)
 	role.Rules, _ = withoutPatch(role.Rules)
 	if _, err := env.Client.RbacV1().Roles(role.Namespace).Update(ctx, role, metav1.UpdateOptions{}); err != nil {
 		return fmt.Errorf("removing the patch verb from %s: %w", ref, err)

@@ -140,7 +140,8 @@ func runningContainers(pod *corev1.Pod) string {
 // grace returns the grace period of the deletion. A force-deleted pod is replaced soonest, but it accepts no exec, and
 // its kubelet does not confirm that it has stopped.
 func (c *podCrash) grace() time.Duration {
-	if c.env.NoStorageLock || c.notFrozen == nil && c.node == nil {
+	frozenFromInside := c.notFrozen == nil && c.node == nil
+	if c.env.NoStorageLock || frozenFromInside {
 		return shortestGrace
 	}
 	return 0

@@ -118,7 +118,8 @@ func (q *quorumLost) Witness(ctx context.Context) (Witness, error) {
 // exists only in the pod that it isolates and in the later pods, so the first pod that has the chain is the isolated
 // one. Each later pod has its own counters for it.
 func partitionedPairs(pods []string, first, now map[string]map[string]uint64) map[string]bool {
-	pairs, cutOff := map[string]bool{}, map[string]string{} // by chain
+	pairs := map[string]bool{}
+	cutOff := map[string]string{} // the isolated pod, by chain
 	for i, pod := range pods {
 		for rule := range now[pod] {
 			if name := cutName(rule); name != "" && cutOff[name] == "" {

@@ -180,11 +180,20 @@ func (r *recovery) journal(ctx context.Context, path string) (elsewhere bool, er
 	if len(entries) == 0 || r.keepsObjectsOf(ctx, entries[0].Run) {
 		return elsewhere, nil
 	}
-	faults := slices.DeleteFunc(slices.Clone(entries), func(e Entry) bool { return e.Ref.Kind == KindUnseal || e.Ref.Kind == KindLoginRole })
-	roles := slices.DeleteFunc(slices.Clone(entries), func(e Entry) bool { return e.Ref.Kind != KindLoginRole })
+	var faults, roles, unseal []Entry
+	for _, e := range entries {
+		switch e.Ref.Kind {
+		case KindLoginRole:
+			roles = append(roles, e)
+		case KindUnseal:
+			unseal = append(unseal, e)
+		default:
+			faults = append(faults, e)
+		}
+	}
 	r.inVault = append(r.inVault, func() { r.fail(r.undoEntries(ctx, path, roles)) })
 	// A live run closes its own entry when it stops unsealing.
-	if unseal := slices.DeleteFunc(entries, func(e Entry) bool { return e.Ref.Kind != KindUnseal }); len(unseal) > 0 && !r.own {
+	if len(unseal) > 0 && !r.own {
 		r.last = append(r.last, func() { r.fail(r.undoEntries(ctx, path, unseal)) })
 	}
 	return elsewhere, r.undoEntries(ctx, path, faults)

@@ -59,7 +59,8 @@ func acrossFrom(r *v1alpha1.Record) bool { return r.SelectorKey == ".Target" }
 // replaceAffected replaces, one at a time, the pods with a fault that Chaos Mesh failed to undo. Partition rules last as
 // long as the pod's network namespace, and nothing in the cluster shows them.
 func (e *Env) replaceAffected(ctx context.Context, object ctrl.Object) (pods []string, err error) {
-	hit, across := affectedPods(object, selected), e.inEffectAcross(ctx, object)
+	hit := affectedPods(object, selected)
+	across := e.inEffectAcross(ctx, object)
 	if across { // Chaos Mesh may have undone only this side
 		hit = podsOf(object, selected)
 	}
@@ -155,7 +156,8 @@ func (e *Env) siblings(ctx context.Context, pod *corev1.Pod) (map[types.UID]core
 	if err := e.Chaos.List(ctx, &list, ctrl.InNamespace(pod.Namespace)); err != nil {
 		return nil, fmt.Errorf("listing the pods in the same namespace as %s/%s: %w", pod.Namespace, pod.Name, err)
 	}
-	owner, pods := metav1.GetControllerOf(pod), map[types.UID]corev1.Pod{}
+	owner := metav1.GetControllerOf(pod)
+	pods := map[types.UID]corev1.Pod{}
 	for _, p := range list.Items {
 		if o := metav1.GetControllerOf(&p); o != nil && owner != nil && o.UID == owner.UID {
 			pods[p.UID] = p

@@ -110,7 +110,8 @@ func (s *sealed) seal(ctx context.Context) error {
 		}
 	}
 	began, _ := s.logged(ctx, false, sealingMessage)
-	if finished, unread := s.logged(ctx, false, sealedMessage); began != "" && finished == "" && unread == nil {
+	finished, logErr := s.logged(ctx, false, sealedMessage)
+	if began != "" && finished == "" && logErr == nil {
 		return fmt.Errorf("Vault hangs while sealing, which can happen to a leader that was once partitioned (hashicorp/raft#612): restart the pod: %w", err)
 	}
 	return err

@@ -197,9 +197,9 @@ func delayedPackets(first, now scheduler, kind string) (evidence string, slow bo
 	if !first.there() || !now.there() {
 		return "there is no packet scheduler " + kind, false
 	}
-	was, is, what := first.Overlimits, now.Overlimits, "throttled packets"
+	before, after, unit := first.Overlimits, now.Overlimits, "throttled packets"
 	if kind == schedulerDelay {
-		was, is, what = first.Packets, now.Packets, "packets"
+		before, after, unit = first.Packets, now.Packets, "packets"
 	}
-	return fmt.Sprintf("the packet scheduler %s went from %d to %d %s", kind, was, is, what), is > was
+	return fmt.Sprintf("the packet scheduler %s went from %d to %d %s", kind, before, after, unit), after > before
 }

@@ -39,8 +39,7 @@ func (t *Target) File() (File, error) {
 		f.TLS.CAFile = t.ca.name
 	}
 	if t.explicit.Custody != nil {
-		custody := *t.explicit.Custody
-		f.Custody = &custody
+		f.Custody = new(*t.explicit.Custody)
 	}
 	f.TokenFile, f.SharesFile = t.explicit.TokenFile, t.explicit.SharesFile
 	// The paths were relative to the original target file.

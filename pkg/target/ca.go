@@ -1,6 +1,7 @@
 package target
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -114,10 +115,7 @@ func (t *Target) withoutCA(seen []podChain, refused, others []string) {
 }
 
 func configuredBundle(explicit FileTLS) []bundle {
-	key := explicit.CAKey
-	if key == "" {
-		key = caKey
-	}
+	key := cmp.Or(explicit.CAKey, caKey)
 	switch {
 	case explicit.CAConfigMap != "":
 		return []bundle{{inConfigMap, explicit.CAConfigMap, key}}

@@ -45,7 +45,7 @@ func (t *Target) SidecarPort(ctx context.Context) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	for _, c := range slices.Concat(template.Spec.Containers, template.Spec.InitContainers) {
+	for _, c := range containersOf(template.Spec) {
 		for _, p := range c.Ports {
 			if c.Name == t.SidecarContainer && p.Name == sidecarPortName {
 				return int(p.ContainerPort), nil
@@ -58,7 +58,8 @@ func (t *Target) SidecarPort(ctx context.Context) (int, error) {
 // Unclaimed returns the names of the volumes that are mounted but not defined in a pod template. A StatefulSet
 // creates those from its volumeClaimTemplates.
 func Unclaimed(spec corev1.PodSpec) []string {
-	known, missing := map[string]bool{}, []string{}
+	missing := []string{}
+	known := map[string]bool{}
 	for _, v := range spec.Volumes {
 		known[v.Name] = true
 	}
@@ -104,11 +105,12 @@ func (t *Target) readPod(ctx context.Context, spec corev1.PodSpec) (*podspec.Pod
 // configTexts returns the result of ConfigFiles, and the templates that it omits.
 func configTexts(pod *podspec.Pod) (files, templates map[string]string) {
 	files, templates = map[string]string{}, map[string]string{}
-	config, own := pod.Config(), pod.UsedBy(pod.Vault())
+	config := pod.Config()
+	own := pod.UsedBy(pod.Vault())
 	for _, f := range slices.Concat(config.Files, config.Candidates) {
 		mounted := slices.ContainsFunc(own, func(r podspec.Reference) bool { return r.Object == f.Source })
-		_, invalid := vaulthcl.Parse(vaulthcl.File{}, string(f.Data))
-		if f.Source.Kind == podspec.ConfigMap && !mounted || f.InSecret() && invalid != nil {
+		_, parseErr := vaulthcl.Parse(vaulthcl.File{}, string(f.Data))
+		if (f.Source.Kind == podspec.ConfigMap && !mounted) || (f.InSecret() && parseErr != nil) {
 			templates[f.ID()] = string(f.Data)
 		} else {
 			files[f.ID()] = string(f.Data)

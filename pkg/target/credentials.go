@@ -9,8 +9,6 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/hashicorp/vault/api"
-
 	"github.com/vaultproof/vaultproof/pkg/bounded"
 )
 
@@ -23,7 +21,7 @@ const (
 // readSecretFile reads a file with a token or unseal keys. Its errors do not repeat the path, which may be the secret itself.
 func readSecretFile(path string) ([]byte, error) {
 	content, err := bounded.ReadFile(path, bounded.LargestText)
-	if pathErr := (*fs.PathError)(nil); errors.As(err, &pathErr) {
+	if pathErr, ok := errors.AsType[*fs.PathError](err); ok {
 		err = pathErr.Err
 	}
 	return content, err
@@ -117,7 +115,7 @@ func (t *Target) verifyToken(ctx context.Context) {
 	defer done()
 	client.SetToken(string(t.admin))
 	_, err = client.Auth().Token().LookupSelfWithContext(ctx)
-	if response := (*api.ResponseError)(nil); errors.As(err, &response) && response.StatusCode == http.StatusForbidden {
+	if HasStatus(err, http.StatusForbidden) {
 		const problem = "is rejected by Vault (HTTP 403 from auth/token/lookup-self): check that it has not expired and belongs to this Vault"
 		source := t.seen.facts[adminToken]
 		t.found(adminToken, source+", which "+problem)

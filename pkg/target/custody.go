@@ -151,7 +151,9 @@ func (t *Target) custodyData(ctx context.Context, file File) (map[string]string,
 		}
 		return data, nil
 	}
-	for key, value := range map[string]string{"project": explicit.Project, "endpoint": explicit.Endpoint, "audience": explicit.Audience, "prefix": explicit.Prefix} {
+	for key, value := range map[string]string{
+		"project": explicit.Project, "endpoint": explicit.Endpoint, "audience": explicit.Audience, "prefix": explicit.Prefix,
+	} {
 		if value != "" {
 			data[key] = value
 		}

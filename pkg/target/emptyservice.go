@@ -41,8 +41,8 @@ func (t *Target) avoidEmptyService(ctx context.Context, services []corev1.Servic
 	}
 	cause := whyUnlabeled(pods, t.ActiveLabel, configuration)
 	serving := slices.DeleteFunc(slices.Clone(services), func(s corev1.Service) bool {
-		return !slices.Contains(t.ClientServices, s.Name) && s.Name != t.HeadlessService ||
-			!kube.ServiceSelects(&s, set.Spec.Template.Labels) || apiPort(&s, t.Port()) == 0
+		ofVault := slices.Contains(t.ClientServices, s.Name) || s.Name == t.HeadlessService
+		return !ofVault || !kube.ServiceSelects(&s, set.Spec.Template.Labels) || apiPort(&s, t.Port()) == 0
 	})
 	if cause == "" || len(serving) == 0 {
 		return nil
@@ -60,7 +60,9 @@ func (t *Target) avoidEmptyService(ctx context.Context, services []corev1.Servic
 		return cmp.Or(cmp.Compare(preference(a), preference(b)), cmp.Compare(b.Name, a.Name))
 	})
 	t.EmptyService = &EmptyService{Name: t.ActiveService, Label: t.ActiveLabel, Cause: cause}
-	t.ActiveService, t.activeRoute, t.ActiveLabel = best.Name, false, t.explicit.ActiveLabel
+	t.ActiveService = best.Name
+	t.activeRoute = false
+	t.ActiveLabel = t.explicit.ActiveLabel
 	reason := fmt.Sprintf("%s; vaultproof uses Service %s instead, which selects all Vault pods", t.EmptyService, best.Name)
 	t.unseen("service of the active pod", reason)
 	slog.Warn(reason)

@@ -66,7 +66,8 @@ func (t *Target) ActiveServices(ctx context.Context) (names []string, err error)
 				eligible++
 			}
 		}
-		named, leadsHere := strings.HasSuffix(service.Name, "-active"), eligible > 0
+		named := strings.HasSuffix(service.Name, "-active")
+		leadsHere := eligible > 0
 		if named && len(service.Spec.Selector) == 0 {
 			endpoints, err := t.Endpoints(ctx, service.Name)
 			if err != nil {
@@ -76,7 +77,8 @@ func (t *Target) ActiveServices(ctx context.Context) (names []string, err error)
 		}
 		// A Service for one pod or one zone is empty while a pod elsewhere is active.
 		byLabel := service.Spec.Selector[t.ActiveLabel] == "true" && eligible == len(pods)
-		if leadsHere && (named || byLabel) || t.activeRoute && service.Name == t.ActiveService {
+		discovered := t.activeRoute && service.Name == t.ActiveService
+		if discovered || (leadsHere && (named || byLabel)) {
 			names = append(names, service.Name)
 		}
 	}

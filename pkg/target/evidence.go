@@ -49,7 +49,7 @@ func (t *Target) detectTraits(ctx context.Context) (_ Traits, responded bool, er
 	e.podResponses, e.silent = t.queryAll(ctx, e.pods)
 	all.Go(func() { e.servers, e.noServers = t.serversBy(ctx, e.podResponses) })
 	all.Go(func() { e.running = t.runningBy(ctx, e.podResponses) })
-	// The target file may describe an unsealer without saying where it runs.
+	// The target file may describe an unsealer without specifying where it runs.
 	unlocated := t.unsealerIn(e.template.Spec) == t.unsealer && t.namedUnsealer().Name == ""
 	if len(e.podResponses) > 0 && !e.podResponses[0].seal.RecoverySeal && unlocated && !t.explicit.manualUnseal() {
 		e.unsealers = t.searchUnsealers(ctx, e.template.Spec)
@@ -119,12 +119,11 @@ func (t *Target) runningBy(ctx context.Context, podResponses []podResponse) runn
 		return running{} // fall back to the configuration files
 	}
 	r := running{known: true}
-	if own, is := secret.Data["ha_storage"].(map[string]any); is {
-		r.haStorage, _ = own["type"].(string)
+	if stanza, ok := secret.Data["ha_storage"].(map[string]any); ok {
+		r.haStorage, _ = stanza["type"].(string)
 	}
-	if disabled, is := secret.Data["disable_standby_reads"].(bool); is {
-		reads := !disabled
-		r.standbyReads = &reads
+	if disabled, ok := secret.Data["disable_standby_reads"].(bool); ok {
+		r.standbyReads = new(!disabled)
 	}
 	return r
 }

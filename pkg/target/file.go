@@ -156,7 +156,9 @@ func checkFile(s *bounded.Source, f *File) error {
 	case f.Storage != "" && !storageForm.MatchString(f.Storage):
 		return s.Errorf("storage", "invalid storage %q: use the type of the storage stanza in Vault's configuration, such as raft or consul", f.Storage)
 	}
-	for _, object := range [][2]string{{"namespace", f.Namespace}, {"statefulSet", f.StatefulSet}, {"deployment", f.Deployment}, {"container", f.Container}} {
+	for _, object := range [][2]string{
+		{"namespace", f.Namespace}, {"statefulSet", f.StatefulSet}, {"deployment", f.Deployment}, {"container", f.Container},
+	} {
 		if field, name := object[0], object[1]; name != "" && len(validation.IsDNS1123Subdomain(name)) > 0 {
 			s.Warnf(field, "%s %q is not a valid Kubernetes name and matches nothing: use lowercase letters, digits and dashes", field, name)
 		}

@@ -79,12 +79,10 @@ func cloneProbes(probes []FileProbe) []FileProbe {
 	probes = slices.Clone(probes)
 	for i, p := range probes {
 		if p.Login != nil {
-			login := *p.Login
-			probes[i].Login = &login
+			probes[i].Login = new(*p.Login)
 		}
 		if p.HTTP != nil {
-			request := *p.HTTP
-			probes[i].HTTP = &request
+			probes[i].HTTP = new(*p.HTTP)
 		}
 	}
 	return probes

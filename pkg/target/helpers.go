@@ -91,7 +91,7 @@ func (t *Target) HelperPlacement(ctx context.Context) (kube.Placement, error) {
 	// During a rollout, a pod that is not Ready may have an image that cannot be pulled.
 	vault := pods[max(0, slices.IndexFunc(pods, func(pod corev1.Pod) bool { return PodReady(&pod) }))]
 	p.Image = t.ImageIn(vault.Spec)
-	p.AssignsUsers = vault.Annotations["openshift.io/scc"] != ""
+	p.AssignsUsers = vault.Annotations[sccAnnotation] != ""
 	if file.ImagePullSecrets == nil {
 		for _, ref := range vault.Spec.ImagePullSecrets {
 			p.PullSecrets = append(p.PullSecrets, ref.Name)

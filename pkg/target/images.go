@@ -36,15 +36,13 @@ func (t *Target) Versions(ctx context.Context) (Versions, error) {
 }
 
 func addImages(images map[string]string, pod *corev1.Pod) {
-	for _, statuses := range [][]corev1.ContainerStatus{pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses} {
-		for _, c := range statuses {
-			name := c.Image
-			if known := images[name]; known != "" && digest(known) != digest(c.ImageID) {
-				name += " (" + pod.Name + ")"
-			}
-			if c.ImageID != "" {
-				images[name] = c.ImageID
-			}
+	for _, c := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
+		name := c.Image
+		if known := images[name]; known != "" && digest(known) != digest(c.ImageID) {
+			name += " (" + pod.Name + ")"
+		}
+		if c.ImageID != "" {
+			images[name] = c.ImageID
 		}
 	}
 }
@@ -57,21 +55,20 @@ func (t *Target) NewImages(ctx context.Context, before map[string]string) ([]str
 		return nil, err
 	}
 	injected := func(s corev1.ContainerStatus) bool {
-		return !slices.ContainsFunc(slices.Concat(template.Spec.InitContainers, template.Spec.Containers), func(c corev1.Container) bool {
-			return c.Name == s.Name
-		})
+		return !slices.ContainsFunc(containersOf(template.Spec), func(c corev1.Container) bool { return c.Name == s.Name })
 	}
 	pods, err := t.Pods(ctx)
 	if err != nil {
 		return nil, err
 	}
-	now, known := map[string]string{}, map[string]bool{}
+	now := map[string]string{}
 	for i := range pods {
 		status := &pods[i].Status
 		status.InitContainerStatuses = slices.DeleteFunc(status.InitContainerStatuses, injected)
 		status.ContainerStatuses = slices.DeleteFunc(status.ContainerStatuses, injected)
 		addImages(now, &pods[i])
 	}
+	known := map[string]bool{}
 	for _, id := range before {
 		known[digest(id)] = true
 	}
@@ -91,12 +88,10 @@ func digest(imageID string) string { return imageID[strings.LastIndexAny(imageID
 // start because its node cannot pull the image. A pull that has failed only once is not reported, because it may
 // still succeed.
 func Unpullable(pod *corev1.Pod) error {
-	for _, statuses := range [][]corev1.ContainerStatus{pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses} {
-		for _, c := range statuses {
-			if w := c.State.Waiting; w != nil &&
-				(w.Reason == "ImagePullBackOff" || w.Reason == "ErrImageNeverPull" || w.Reason == "InvalidImageName") {
-				return fmt.Errorf("node %s cannot pull image %s (%s): push it to a registry that the nodes can reach, and pass its name with --prober-image", pod.Spec.NodeName, c.Image, w.Message)
-			}
+	for _, c := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
+		w := c.State.Waiting
+		if w != nil && (w.Reason == "ImagePullBackOff" || w.Reason == "ErrImageNeverPull" || w.Reason == "InvalidImageName") {
+			return fmt.Errorf("node %s cannot pull image %s (%s): push it to a registry that the nodes can reach, and pass its name with --prober-image", pod.Spec.NodeName, c.Image, w.Message)
 		}
 	}
 	return nil

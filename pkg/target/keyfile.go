@@ -105,7 +105,8 @@ func (f *keyFile) readLines(text string) {
 		for _, word := range strings.FieldsFunc(line, func(r rune) bool { return r == ' ' || r == ',' }) {
 			word = unquoted(word)
 			key := decodeKey(word)
-			if isNew := isKey(key) && f.seen[string(key)] == ""; isNew || !printed && word != "-" {
+			isNew := isKey(key) && f.seen[string(key)] == ""
+			if isNew || (!printed && word != "-") {
 				f.add(where, word)
 			}
 		}

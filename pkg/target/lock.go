@@ -44,7 +44,8 @@ func (t Traits) Lock() Lock {
 	if !known {
 		lock = slowestLock
 	}
-	if longer := t.LockTTL - lockTTL; t.LockTTL > 0 {
+	if t.LockTTL > 0 {
+		longer := t.LockTTL - lockTTL
 		if t.HAStorage == consulStorage {
 			longer *= 2
 		}

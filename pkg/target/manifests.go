@@ -74,7 +74,8 @@ func FindInManifests(ctx context.Context, config *rest.Config, file File, declar
 // declaredTraits derives the traits from the response that a pod with these manifests would give.
 func (t *Target) declaredTraits(ctx context.Context, e evidence, d Declared) Traits {
 	traits := t.traitsOf(e)
-	traits.Storage, traits.Standalone = cmp.Or(d.Storage, traits.Storage), d.Standalone
+	traits.Storage = cmp.Or(d.Storage, traits.Storage)
+	traits.Standalone = d.Standalone
 	if traits.Storage != "" {
 		delete(traits.Unknown, TraitStorage)
 		delete(traits.Unknown, TraitHA)

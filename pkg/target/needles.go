@@ -66,9 +66,7 @@ func needlesOf(name string, payload []byte) []leak.Needle {
 	if !strings.HasPrefix(name, ShareSecret) {
 		return []leak.Needle{{Name: name, Value: []byte(text)}}
 	}
-	for _, decode := range []func(string) ([]byte, error){
-		hex.DecodeString, base64.StdEncoding.DecodeString,
-	} {
+	for _, decode := range []func(string) ([]byte, error){hex.DecodeString, base64.StdEncoding.DecodeString} {
 		if raw, err := decode(text); err == nil && (len(raw) == 32 || len(raw) == 33) {
 			return []leak.Needle{{Name: name, Value: raw, Kind: leak.UnsealKey}}
 		}

@@ -22,7 +22,8 @@ var meshes = map[string]string{"istio-proxy": "istio", "linkerd-proxy": "linkerd
 
 // detectPlacement determines the replicas, zones, IP families, service mesh and pod security of the pods.
 func (t *Target) detectPlacement(to *Traits, e evidence) {
-	to.Replicas, to.Deployment = t.Replicas, t.Deployment != ""
+	to.Replicas = t.Replicas
+	to.Deployment = t.Deployment != ""
 	to.from(TraitReplicas, "%s", t.Workload())
 	if e.noNodes != nil {
 		to.notKnown(TraitZones, e.noNodes.Error())
@@ -75,13 +76,11 @@ func families(pods []corev1.Pod) []string {
 			if address.Is4() {
 				family = "IPv4"
 			}
-			if !slices.Contains(all, family) {
-				all = append(all, family)
-			}
+			all = append(all, family)
 		}
 	}
 	slices.Sort(all)
-	return all
+	return slices.Compact(all)
 }
 
 // zonesFor returns the zones of the nodes that run a Vault pod or could run one. If all pods run in one zone although

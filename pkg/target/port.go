@@ -1,6 +1,7 @@
 package target
 
 import (
+	"cmp"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
@@ -20,12 +21,7 @@ type declaredPort struct {
 }
 
 // Port returns the port of the Vault API in the pods.
-func (t *Target) Port() int {
-	if t.listens.port == 0 {
-		return VaultPort
-	}
-	return t.listens.port
-}
+func (t *Target) Port() int { return cmp.Or(t.listens.port, VaultPort) }
 
 // portsOf returns the candidate ports of the Vault API, most likely first. A port from the target file is the only
 // candidate. Otherwise the ports in the configuration precede those in the container spec.

@@ -52,7 +52,7 @@ func refusingWrites(config *rest.Config) *rest.Config {
 	return config
 }
 
-// reviews are the resources that answer a question and store nothing.
+// reviews are the resources that evaluate a request and store nothing.
 var reviews = []string{"selfsubjectaccessreviews", "selfsubjectrulesreviews", "subjectaccessreviews", "localsubjectaccessreviews", "selfsubjectreviews", "tokenreviews"}
 
 // readsKubernetes accepts reads, reviews, dry runs and port-forwards. The API server's URL may have a path prefix, as
@@ -75,7 +75,8 @@ func readsKubernetes(request *http.Request) bool {
 }
 
 // vaultLookups are the reads that Vault implements as POST requests.
-var vaultLookups = regexp.MustCompile(`^/v1/(auth/token/lookup-accessor|sys/leases/lookup|sys/capabilities-self|auth/.+/role/[^/]+/secret-id-accessor/lookup)$`)
+var vaultLookups = regexp.MustCompile(
+	`^/v1/(auth/token/lookup-accessor|sys/leases/lookup|sys/capabilities-self|auth/.+/role/[^/]+/secret-id-accessor/lookup)$`)
 
 func readsVault(request *http.Request) bool {
 	switch request.Method {

@@ -153,7 +153,9 @@ var apiPorts = []string{"https", "http", "api-port", "https-api-port", "http-api
 // apiPort returns the port of a Service that routes to the Vault API, matched by the pod port or else by name. It
 // returns 0 if there is none.
 func apiPort(s *corev1.Service, inPods int) int {
-	at := slices.IndexFunc(s.Spec.Ports, func(p corev1.ServicePort) bool { return int(p.Port) == inPods || p.TargetPort.IntValue() == inPods })
+	at := slices.IndexFunc(s.Spec.Ports, func(p corev1.ServicePort) bool {
+		return int(p.Port) == inPods || p.TargetPort.IntValue() == inPods
+	})
 	if at < 0 {
 		at = slices.IndexFunc(s.Spec.Ports, func(p corev1.ServicePort) bool { return slices.Contains(apiPorts, p.Name) })
 	}

@@ -90,7 +90,7 @@ type Options struct {
 	// also verifies the admin token, and logs a warning if Vault rejects it.
 	ReadOnly bool
 	// RefuseWrites implies ReadOnly. It also makes every Kubernetes and Vault client of the target return [ErrReadOnly]
-	// instead of sending a request that could change something, and leaves the key store alone.
+	// instead of sending a request that could change something, and does not access the key store.
 	RefuseWrites bool
 }
 
@@ -234,10 +234,13 @@ func (t *Target) discover(ctx context.Context, file File, opts Options) error {
 		if err != nil {
 			return err
 		}
-		t.admin, file.TokenFile = token, ""
-		t.found("admin token", source)
+		t.admin = token
+		file.TokenFile = ""
+		t.found(adminToken, source)
 	}
-	t.explicit, t.options, t.cache = file, opts, &traitsCache{}
+	t.explicit = file
+	t.options = opts
+	t.cache = &traitsCache{}
 	set, err := t.findStatefulSet(ctx, cmp.Or(opts.Namespace, file.Namespace), file)
 	if err != nil {
 		return err

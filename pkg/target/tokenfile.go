@@ -24,7 +24,8 @@ var (
 	// annotation matches a Markdown code fence or a comment on a line of its own. A key in base64 may start with //.
 	annotation = regexp.MustCompile("(?m)^[ \t]*(?:```\\w* *|(?:#|//) .*)$")
 	// labeledToken matches the token in the table and YAML output of the Vault CLI, and in a shell assignment.
-	labeledToken = regexp.MustCompile(`^(?:(?i:(?:initial )?root token|root_token|client_token|token):\s+|token\s+|(?:export\s+)?(?:VAULT|BAO)_TOKEN=)(\S+)$`)
+	labeledToken = regexp.MustCompile(
+		`^(?:(?i:(?:initial )?root token|root_token|client_token|token):\s+|token\s+|(?:export\s+)?(?:VAULT|BAO)_TOKEN=)(\S+)$`)
 	// anyToken matches what Vault may accept as a token. An operator can choose any ID.
 	anyToken = regexp.MustCompile(`^[!#-z|~]+$`)
 	// generatedToken matches the tokens that Vault generates.
@@ -50,7 +51,7 @@ func isJSON(text string) bool { return strings.IndexAny(bounded.Trim(text), "{["
 // decodeJSON is json.Unmarshal with errors that repeat nothing of the text.
 func decodeJSON[T any](text string, into *T) error {
 	err := json.Unmarshal([]byte(text), into)
-	if syntax := (*json.SyntaxError)(nil); errors.As(err, &syntax) {
+	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
 		return fmt.Errorf("has invalid JSON on line %d", 1+strings.Count(text[:syntax.Offset], "\n"))
 	}
 	if err != nil {

@@ -163,7 +163,8 @@ func (t *Target) detectSeal(to *Traits, e evidence) {
 		to.Unsealing = UnsealManual
 		to.notKnown(TraitUnsealer, fmt.Sprintf("the target file sets unsealer to %q", t.explicit.Unsealer))
 	case found.name != "":
-		to.Unsealer, to.Unsealing, to.UnsealEvery = found.name, UnsealInferred, found.every
+		to.Unsealer, to.Unsealing = found.name, UnsealInferred
+		to.UnsealEvery = found.every
 		to.from(TraitUnsealer, "%s; only a restart confirms it", found.evidence)
 	case len(found.unread) > 0:
 		to.Unsealing = UnsealUnverified

@@ -47,17 +47,21 @@ func (t *Target) searchUnsealers(ctx context.Context, vault corev1.PodSpec) (s u
 		return s
 	}
 	for _, w := range t.workloads(ctx, &s) {
-		if w.namespace == t.Namespace && w.kind+" "+w.name == t.Workload() ||
-			w.namespace != t.Namespace && !t.mayServe(w) && !t.mentions(w.name) {
+		isVault := w.namespace == t.Namespace && w.kind+" "+w.name == t.Workload()
+		unrelated := w.namespace != t.Namespace && !t.mayServe(w) && !t.mentions(w.name)
+		if isVault || unrelated {
 			continue
 		}
 		name := WorkloadName{w.kind, w.namespace, w.name}
-		switch _, evidence, _ := t.unsealsIn(ctx, &s, w); {
+		_, evidence, _ := t.unsealsIn(ctx, &s, w)
+		switch {
 		case evidence == "":
 		case w.inactive != "":
 			s.inactive = append(s.inactive, name.String()+" would unseal them, but "+w.inactive)
 		default:
-			s.workload, s.name, s.evidence, s.every = name, name.String(), evidence, longestInterval(w.schedule)
+			s.name, s.evidence = name.String(), evidence
+			s.workload = name
+			s.every = longestInterval(w.schedule)
 			return s
 		}
 	}
@@ -84,7 +88,8 @@ func (t *Target) unsealsIn(ctx context.Context, s *unsealerSearch, w workload) (
 // mayServe reports whether a workload of another namespace may unseal this Vault: it names Vault's namespace, or it is
 // an unsealing operator, which finds its Vaults by itself.
 func (t *Target) mayServe(w workload) bool {
-	namespace := regexp.MustCompile(`(^|[.=\s,])` + regexp.QuoteMeta(t.Namespace) + `(\.svc|:\d)|(-n|namespace)[=\s]+` + regexp.QuoteMeta(t.Namespace) + `($|\s)`)
+	quoted := regexp.QuoteMeta(t.Namespace)
+	namespace := regexp.MustCompile(`(^|[.=\s,])` + quoted + `(\.svc|:\d)|(-n|namespace)[=\s]+` + quoted + `($|\s)`)
 	return slices.ContainsFunc(w.spec.Containers, func(c corev1.Container) bool {
 		words := slices.Concat(c.Command, c.Args)
 		for _, e := range c.Env {
@@ -99,7 +104,8 @@ func (t *Target) mayServe(w workload) bool {
 // workloads lists the workloads of all namespaces, or only of Vault's namespace if that is forbidden. CronJobs come
 // last, because an unsealer that runs continuously acts before them.
 func (t *Target) workloads(ctx context.Context, s *unsealerSearch) (all []workload) {
-	apps, everything := t.Client.AppsV1(), metav1.ListOptions{}
+	apps := t.Client.AppsV1()
+	everything := metav1.ListOptions{}
 	scaled := func(kind string, meta metav1.ObjectMeta, spec corev1.PodSpec, replicas *int32) {
 		w := workload{kind: kind, namespace: meta.Namespace, name: meta.Name, spec: spec}
 		if replicas != nil && *replicas == 0 {

@@ -1,6 +1,7 @@
 package target
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"path"
@@ -100,7 +101,8 @@ func (t *Target) findStatefulSet(ctx context.Context, namespace string, file Fil
 	if err != nil {
 		return nil, fmt.Errorf("StatefulSet %s/%s has a selector that cannot be parsed: %w", set.Namespace, set.Name, err)
 	}
-	t.Namespace, t.StatefulSet, t.Selector = set.Namespace, set.Name, selector
+	t.Namespace, t.StatefulSet = set.Namespace, set.Name
+	t.Selector = selector
 	if set.Kind == deploymentKind {
 		t.StatefulSet, t.Deployment = "", set.Name
 	}
@@ -185,10 +187,7 @@ func chooseStatefulSet(found []appsv1.StatefulSet, namespace string) (*appsv1.St
 }
 
 func componentOf(set *appsv1.StatefulSet) string {
-	if c := set.Labels["component"]; c != "" {
-		return c
-	}
-	return set.Spec.Template.Labels["component"]
+	return cmp.Or(set.Labels["component"], set.Spec.Template.Labels["component"])
 }
 
 // chooseContainers returns the names of the Vault container and of the unsealing sidecar. explicit, if set, is the

@@ -91,8 +91,8 @@ func withoutQuorum(events []timeline.Event, majority int, from, until time.Time)
 	var since time.Time // when the majority was lost; zero while there is one
 	count := func(at time.Time) {
 		n := 0
-		for _, is := range unsealed {
-			if is {
+		for _, isUnsealed := range unsealed {
+			if isUnsealed {
 				n++
 			}
 		}

@@ -90,7 +90,8 @@ type quorumLoss struct {
 
 // hold keeps the fault in place and sends a write to each pod in turn.
 func (l *quorumLoss) hold(ctx context.Context, r *conformance.Case, n int) error {
-	l.from, l.attempts = time.Now(), map[string][]attempt{}
+	l.from = time.Now()
+	l.attempts = map[string][]attempt{}
 	defer func() { l.until = time.Now() }()
 	for tried := 0; time.Since(l.from) < quorumOutFor; tried++ {
 		pod := l.pods[tried%len(l.pods)]
@@ -124,7 +125,8 @@ func rejectDirectWrites(r *conformance.Case) types.GomegaMatcher {
 func acknowledgeNoWriteDuring(l quorumLoss) types.GomegaMatcher {
 	return conformance.Matcher(func(ops []probe.Operation) error {
 		for _, op := range ops {
-			if op.Kind != history.Write && op.Kind != history.Append || op.Outcome != history.OK {
+			isWrite := op.Kind == history.Write || op.Kind == history.Append
+			if !isWrite || op.Outcome != history.OK {
 				continue
 			}
 			sent, completed := time.Unix(0, op.Call), time.Unix(0, op.Return)
@@ -184,7 +186,8 @@ func outageAfter(res trial.Result, from time.Time) trial.Result {
 	for i, w := range windows {
 		windows[i] = restOf(w, from)
 	}
-	res.Outage, res.Events = probe.Total(windows), nil
+	res.Outage = probe.Total(windows)
+	res.Events = nil
 	return res
 }
 

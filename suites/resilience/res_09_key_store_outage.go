@@ -90,7 +90,8 @@ var _ = conformance.Assert(res09, conformance.Chaos, func(ctx ginkgo.SpecContext
 			restarted = time.Now()
 		}
 		conformance.Prepare(outage.Witness(ctx))
-		if retried := time.Since(outage.At()); n > 1 {
+		if n > 1 {
+			retried := time.Since(outage.At())
 			r.Measure(mode+"_asked_again_ms", float64(retried.Milliseconds()))
 			g.Expect(retried).To(retryWithin(pod.Name, mode, budget))
 		}
@@ -184,7 +185,8 @@ func observeOutage(ctx context.Context, r *conformance.Case, pod corev1.Pod, mod
 	if err := cmp.Or(err, unread); err != nil {
 		return w, err
 	}
-	w.samples, w.span = samples, time.Since(began)
+	w.samples = samples
+	w.span = time.Since(began)
 	calls, err := r.CustodySwitch.Calls(ctx, began)
 	if err != nil {
 		return w, err

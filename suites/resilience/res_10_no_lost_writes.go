@@ -161,7 +161,10 @@ func attributeLosses(r *conformance.Case, losses []history.Loss) {
 		}
 	}
 	i := 0
-	r.AmendFaults(func(f *report.Fault) { f.AckedWritesLost = counts[i]; i++ })
+	r.AmendFaults(func(f *report.Fault) {
+		f.AckedWritesLost = counts[i]
+		i++
+	})
 }
 
 // nextFault returns the index of the first fault after at, or else of the last fault, or -1 if there are no faults.

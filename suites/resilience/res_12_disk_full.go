@@ -129,11 +129,10 @@ func includeDiskAlert(res trial.Result) types.GomegaMatcher {
 	return conformance.Matcher(func(fired []alert.Firing) error {
 		var others []string
 		for _, f := range fired {
-			if !slices.Contains(diskAlerts, f.Alert) || f.At.Before(res.At) {
-				others = append(others, f.Alert)
-				continue
+			if slices.Contains(diskAlerts, f.Alert) && !f.At.Before(res.At) {
+				return nil
 			}
-			return nil
+			others = append(others, f.Alert)
 		}
 		return fmt.Errorf("no alert reported that the disk of pod %s was full from %s to %s (rules that matched: [%s]); want one of %s",
 			res.Active, trial.Clock(res.At), trial.Clock(res.Undone), strings.Join(others, ", "), strings.Join(diskAlerts, ", "))

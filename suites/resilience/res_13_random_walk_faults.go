@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
@@ -170,15 +171,11 @@ func kindsOf(all []walkFault) []schedule.Kind {
 // faultForStep creates the fault of a step. It returns fault.ErrUnavailable if the target does not support the fault,
 // so that the walk continues.
 func faultForStep(ctx context.Context, s schedule.Step, m stepState) (fault.Fault, error) {
-	found := false
-	for _, state := range m.states {
-		if state.Pod.Name == s.Target {
-			m.victim, found = state, true
-		}
-	}
-	if !found {
+	i := slices.IndexFunc(m.states, func(state target.PodState) bool { return state.Pod.Name == s.Target })
+	if i < 0 {
 		return nil, m.r.Inconclusive("pod %s no longer exists", s.Target)
 	}
+	m.victim = m.states[i]
 	for _, c := range walkFaults {
 		if c.kind != s.Kind {
 			continue

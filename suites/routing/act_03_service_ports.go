@@ -57,10 +57,11 @@ func leadToAPIPort(ctx context.Context, r *conformance.Case, services []corev1.S
 	broken := map[string][]string{} // a chart gives several Services the same ports
 	for _, s := range services {
 		// Clients of a headless Service connect to the pods, whatever its ports are.
-		if !slices.Contains(r.Target.ClientServices, s.Name) || s.Spec.ClusterIP == corev1.ClusterIPNone || len(s.Spec.Selector) == 0 ||
-			slices.ContainsFunc(s.Spec.Ports, func(p corev1.ServicePort) bool {
-				return isTCP(p) && podspec.Port(podspec.TargetOf(p), containers...) == r.Target.Port()
-			}) {
+		proxied := s.Spec.ClusterIP != corev1.ClusterIPNone && len(s.Spec.Selector) > 0
+		reachesAPI := slices.ContainsFunc(s.Spec.Ports, func(p corev1.ServicePort) bool {
+			return isTCP(p) && podspec.Port(podspec.TargetOf(p), containers...) == r.Target.Port()
+		})
+		if !slices.Contains(r.Target.ClientServices, s.Name) || !proxied || reachesAPI {
 			continue
 		}
 		problem, serves := "", false
@@ -135,11 +136,11 @@ func declaredRouting(ctx context.Context, t *target.Target) error {
 		}
 		for _, d := range deployments.Items {
 			// A pod is an endpoint of a named port only if it declares that name.
-			if d.Name != t.Deployment && (d.Spec.Replicas == nil || *d.Spec.Replicas > 0) &&
-				kube.ServiceSelects(&s, d.Spec.Template.Labels) &&
-				slices.ContainsFunc(s.Spec.Ports, func(p corev1.ServicePort) bool {
-					return podspec.Port(podspec.TargetOf(p), d.Spec.Template.Spec.Containers...) == t.Port()
-				}) {
+			receivesRequests := slices.ContainsFunc(s.Spec.Ports, func(p corev1.ServicePort) bool {
+				return podspec.Port(podspec.TargetOf(p), d.Spec.Template.Spec.Containers...) == t.Port()
+			})
+			hasPods := d.Spec.Replicas == nil || *d.Spec.Replicas > 0
+			if d.Name != t.Deployment && hasPods && kube.ServiceSelects(&s, d.Spec.Template.Labels) && receivesRequests {
 				failures = append(failures, selectsOtherPods.Of(d.Name).Errorf("Service "+s.Name,
 					"the selector of Service %s also matches the pods of Deployment %s, so some requests for Vault go to them", s.Name, d.Name))
 			}
@@ -168,11 +169,14 @@ func missingBackendPort(in networkingv1.Ingress, s corev1.Service) string {
 			continue
 		}
 		// ingress-nginx also accepts the targetPort, and the AWS controller takes the backend use-annotation from an annotation.
-		switch want := b.Service.Port; {
+		want := b.Service.Port
+		hasName := func(p corev1.ServicePort) bool { return p.Name == want.Name || p.TargetPort.StrVal == want.Name }
+		hasNumber := func(p corev1.ServicePort) bool { return p.Port == want.Number || p.TargetPort.IntVal == want.Number }
+		switch {
 		case want.Name == "use-annotation":
-		case want.Name != "" && !slices.ContainsFunc(s.Spec.Ports, func(p corev1.ServicePort) bool { return p.Name == want.Name || p.TargetPort.StrVal == want.Name }):
+		case want.Name != "" && !slices.ContainsFunc(s.Spec.Ports, hasName):
 			return want.Name
-		case want.Number != 0 && !slices.ContainsFunc(s.Spec.Ports, func(p corev1.ServicePort) bool { return p.Port == want.Number || p.TargetPort.IntVal == want.Number }):
+		case want.Number != 0 && !slices.ContainsFunc(s.Spec.Ports, hasNumber):
 			return fmt.Sprint(want.Number)
 		}
 	}

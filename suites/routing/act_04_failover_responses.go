@@ -194,7 +194,8 @@ func overruns(faults []report.Fault, traits target.Traits) error {
 	}
 	var errs []error
 	for _, check := range slices.Sorted(maps.Keys(byCheck)) {
-		sorted := slices.SortedFunc(slices.Values(byCheck[check]), func(a, b report.Fault) int { return cmp.Compare(a.OutageMS, b.OutageMS) })
+		byOutage := func(a, b report.Fault) int { return cmp.Compare(a.OutageMS, b.OutageMS) }
+		sorted := slices.SortedFunc(slices.Values(byCheck[check]), byOutage)
 		worst := sorted[int(math.Ceil(0.95*float64(len(sorted))))-1]
 		if i := slices.IndexFunc(sorted, func(f report.Fault) bool { return f.LowerBound }); i >= 0 {
 			f := sorted[i]

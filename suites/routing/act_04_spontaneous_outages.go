@@ -14,9 +14,9 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/trial"
 )
 
-// before is how far operations are examined before a quiet period, to distinguish an outage that starts in it from
+// lookBack is how far operations are examined before a quiet period, to distinguish an outage that starts in it from
 // the tail of one that a fault caused.
-const before = 10 * time.Second
+const lookBack = 10 * time.Second
 
 // unprovoked returns the outages that began while no check was disrupting Vault. Events must be in time order. No
 // trial covers these outages: a trial ends soon after its fault, and the next starts only when Vault is healthy.
@@ -27,7 +27,7 @@ func unprovoked(events []timeline.Event, from, to time.Time) []probe.Window {
 		return i
 	}
 	for _, l := range trial.Lulls(events, from, to) {
-		early := l.From.Add(-before)
+		early := l.From.Add(-lookBack)
 		for _, w := range probe.Outages(events[since(early):since(l.To)], early, l.To) {
 			if !w.Start.Before(l.From) {
 				found = append(found, w)

@@ -52,7 +52,8 @@ var _ = conformance.Assert(act06, conformance.Chaos, func(ctx ginkgo.SpecContext
 		if err := expectAll(ctx, r, res, startAsEndpoint(r)); err != nil {
 			return err
 		}
-		dead := lastEnd(listed(res.Events, r.Target.ActiveService, res.Active, res.At, reelectedAt(res)), res.ImpactTime()).Sub(res.ImpactTime())
+		spans := listed(res.Events, r.Target.ActiveService, res.Active, res.At, reelectedAt(res))
+		dead := lastEnd(spans, res.ImpactTime()).Sub(res.ImpactTime())
 		r.Measure(trial.Name(r, n, "dead_endpoint_ms"), float64(dead.Milliseconds()))
 		if r.MeasuresOnly() {
 			return expectAll(ctx, r, res, failOver(), endOutage())

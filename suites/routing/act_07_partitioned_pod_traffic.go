@@ -14,6 +14,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/history"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
 	"github.com/vaultproof/vaultproof/pkg/trial"
 )
 
@@ -130,10 +131,7 @@ func newCutOff(res trial.Result) (cutOff, error) {
 		return cut, fmt.Errorf("pod %s became active at %s but was still not labeled %s=true at %s, while %s was partitioned; clients had no route to the active pod",
 			pod, trial.Clock(at), trial.ActiveLabel(res.Vault), trial.Clock(cut.until), res.Active)
 	}
-	cut.labeled = spans[0].from
-	if cut.labeled.Before(at) { // Vault sets the label while it takes over
-		cut.labeled = at
-	}
+	cut.labeled = timeline.Later(spans[0].from, at) // Vault sets the label while it takes over
 	return cut, nil
 }
 
@@ -178,7 +176,8 @@ func receiveNoTraffic(r *conformance.Case, ops []probe.Operation, budget time.Du
 func (c cutOff) noSuccess(r *conformance.Case, ops []probe.Operation) error {
 	own, evaluated := c.res.Isolation(c.labeled, c.until.Add(-1)).Own(ops)
 	for _, op := range own {
-		if called := time.Unix(0, op.Call); !c.res.Vault.StandbyReads || op.Kind != history.Read {
+		if !c.res.Vault.StandbyReads || op.Kind != history.Read {
+			called := time.Unix(0, op.Call)
 			return fmt.Errorf("the partitioned pod %s served a request (%s) at %s, %s after its successor %s was labeled; it must not serve any (hashicorp/vault#18117)",
 				c.res.Active, op.Kind, trial.Clock(called), trial.Round(called.Sub(c.labeled)), c.pod)
 		}

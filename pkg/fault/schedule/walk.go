@@ -53,7 +53,8 @@ func (w Walk) Plan(random *rand.Rand) ([]Step, error) {
 			Hold:   between(random, kind.MinHold, kind.MaxHold).Truncate(time.Second),
 		})
 		if n >= w.Faults {
-			steps[n].At, steps[n].Spare = steps[n-1].At, true
+			steps[n].At = steps[n-1].At
+			steps[n].Spare = true
 		}
 	}
 	return steps, nil

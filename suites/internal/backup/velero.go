@@ -144,17 +144,26 @@ func (v Vault) addSchedule(ctx context.Context, search *Search, client dynamic.I
 	backups, err := finishedBackups(ctx, search, client, schedule)
 	// attempted means that a Backup tried to copy Vault's data, and skipped that one completed without trying.
 	var attempted, skipped bool
-	for i, examined := 0, 0; i < len(backups) && examined < maxBackups && source.Succeeded.IsZero(); i++ {
-		backup, problem := backups[i], ""
+	examined := 0
+	for i, backup := range backups {
+		if examined >= maxBackups || !source.Succeeded.IsZero() {
+			break
+		}
+		problem := ""
 		if phase := backup.Status.Phase; phase != phaseCompleted && phase != phasePartiallyFailed {
 			problem = "has the phase " + phase
 		} else {
 			var data volumeCopy
-			if data, err = v.copyIn(ctx, search, client, schedule, backup); err != nil {
+			data, err = v.copyIn(ctx, search, client, schedule, backup)
+			if err != nil {
 				break
 			}
 			examined++
-			attempted, skipped = attempted || data.state != notCopied, skipped || data.state == notCopied
+			if data.state == notCopied {
+				skipped = true
+			} else {
+				attempted = true
+			}
 			switch data.state {
 			case notCopied, copyFailed:
 				problem = "has no completed snapshot or file system backup of Vault's volume"
