@@ -14,24 +14,24 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// sweepMarks uses the runs' annotations to undo their changes to objects that they do not own, because a journal may
+// sweepAnnotations uses the runs' annotations to undo their changes to objects that they do not own, because a journal may
 // have been lost with its machine.
-func (r *recovery) sweepMarks(ctx context.Context) {
+func (r *recovery) sweepAnnotations(ctx context.Context) {
 	r.fail(r.sweepCordons(ctx))
 	r.fail(r.sweepHolds(ctx))
 	r.fail(r.sweepRoles(ctx))
 }
 
-// markFilter reports whether an annotation with this value may be removed.
-type markFilter func(ctx context.Context, mark string) bool
+// annotationFilter reports whether an annotation with this value may be removed.
+type annotationFilter func(ctx context.Context, mark string) bool
 
 // ofRun reports whether a run, rather than an operator, set the annotation.
-func ofRun(_ context.Context, mark string) bool { return strings.HasPrefix(mark, reason("")) }
+func ofRun(_ context.Context, mark string) bool { return strings.HasPrefix(mark, runAnnotation("")) }
 
-// deadMark reports whether a dead run set the annotation. An open journal entry is not enough: it may have been undone
+// ofDeadRun reports whether a dead run set the annotation. An open journal entry is not enough: it may have been undone
 // from another machine, and a live run may have made the same change since.
-func (r *recovery) deadMark(ctx context.Context, mark string) bool {
-	return ofRun(ctx, mark) && !r.keepsObjectsOf(ctx, strings.TrimPrefix(mark, reason("")))
+func (r *recovery) ofDeadRun(ctx context.Context, mark string) bool {
+	return ofRun(ctx, mark) && !r.keepsObjectsOf(ctx, strings.TrimPrefix(mark, runAnnotation("")))
 }
 
 func (r *recovery) sweepCordons(ctx context.Context) error {
@@ -40,7 +40,7 @@ func (r *recovery) sweepCordons(ctx context.Context) error {
 		return listError("nodes", err)
 	}
 	for _, n := range nodes.Items {
-		if r.deadMark(ctx, n.Annotations[cordonAnnotation]) {
+		if r.ofDeadRun(ctx, n.Annotations[cordonAnnotation]) {
 			r.fail(r.undo(ctx, Ref{Kind: KindCordon, Name: n.Name}))
 		}
 	}
@@ -53,7 +53,7 @@ func (r *recovery) sweepHolds(ctx context.Context) error {
 		return listError("pods", err)
 	}
 	for _, p := range pods.Items {
-		if r.deadMark(ctx, p.Annotations[HoldAnnotation]) {
+		if r.ofDeadRun(ctx, p.Annotations[HoldAnnotation]) {
 			r.fail(r.undo(ctx, Ref{Kind: KindHold, Namespace: p.Namespace, Name: p.Name}))
 		}
 	}
@@ -89,14 +89,14 @@ func lacksPatch(role *rbacv1.Role) bool {
 		return false
 	}
 	for _, rule := range before {
-		_, cut := withoutPatch([]rbacv1.PolicyRule{rule})
+		_, changed := withoutPatch([]rbacv1.PolicyRule{rule})
 		onlyPods := slices.Equal(rule.APIGroups, []string{""}) && slices.Equal(rule.Resources, []string{"pods"})
-		if cut && (!onlyPods || slices.Contains(rule.Verbs, rbacv1.VerbAll)) {
+		if changed && (!onlyPods || slices.Contains(rule.Verbs, rbacv1.VerbAll)) {
 			return false
 		}
 	}
-	left, cut := withoutPatch(before)
-	return cut && equality.Semantic.DeepEqual(left, role.Rules)
+	left, changed := withoutPatch(before)
+	return changed && equality.Semantic.DeepEqual(left, role.Rules)
 }
 
 // listError wraps the error of a list request, and only logs a missing permission. A user who may not list a resource

@@ -37,11 +37,11 @@ func cutRole(t *testing.T, name string, before, now []rbacv1.PolicyRule) *rbacv1
 func markedCluster(t *testing.T) *fake.Clientset {
 	t.Helper()
 	whole, cut := []rbacv1.PolicyRule{rule("get", "patch")}, []rbacv1.PolicyRule{rule("get")}
-	ours := &corev1.Node{ObjectMeta: marked("ours", cordonAnnotation, reason("r1")), Spec: corev1.NodeSpec{Unschedulable: true}}
+	ours := &corev1.Node{ObjectMeta: marked("ours", cordonAnnotation, runAnnotation("r1")), Spec: corev1.NodeSpec{Unschedulable: true}}
 	theirs := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "theirs"}, Spec: corev1.NodeSpec{Unschedulable: true}}
 	ours.Namespace = ""
 	return fake.NewClientset(ours, theirs,
-		&corev1.Pod{ObjectMeta: marked("vault-0", HoldAnnotation, reason("r1"))},
+		&corev1.Pod{ObjectMeta: marked("vault-0", HoldAnnotation, runAnnotation("r1"))},
 		&corev1.Pod{ObjectMeta: marked("vault-1", HoldAnnotation, "why")},
 		cutRole(t, "registration", whole, cut),
 		cutRole(t, "widened", append(slices.Clone(whole), rule("*")), cut),

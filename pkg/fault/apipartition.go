@@ -22,9 +22,9 @@ const (
 	apiService   = "kubernetes"
 )
 
-// settleTimeout is how long Chaos Mesh may take to apply a fault. For a partition it starts about 30 processes per pod,
+// applyTimeout is how long Chaos Mesh may take to apply a fault. For a partition it starts about 30 processes per pod,
 // one pod after another, which took over 20 s on two busy cores.
-var settleTimeout = 45 * time.Second
+var applyTimeout = 45 * time.Second
 
 // APIPartition blocks traffic in both directions between pods and the API server. Traffic to and from
 // their nodes, other pods and the key store is not affected.
@@ -76,14 +76,14 @@ func (e *Env) APIServerAddresses(ctx context.Context) ([]string, error) {
 // serviceAddresses returns the sorted addresses of Services and of their endpoints.
 func (e *Env) serviceAddresses(ctx context.Context, services ...corev1.Service) (addresses []string, _ error) {
 	for _, s := range services {
-		behind, err := e.Client.DiscoveryV1().EndpointSlices(s.Namespace).List(ctx, metav1.ListOptions{
+		endpointSlices, err := e.Client.DiscoveryV1().EndpointSlices(s.Namespace).List(ctx, metav1.ListOptions{
 			LabelSelector: discoveryv1.LabelServiceName + "=" + s.Name,
 		})
 		if err != nil {
 			return nil, fmt.Errorf("listing the endpoints of Service %s/%s: %w", s.Namespace, s.Name, err)
 		}
 		addresses = append(addresses, s.Spec.ClusterIPs...)
-		for _, slice := range behind.Items {
+		for _, slice := range endpointSlices.Items {
 			for _, e := range slice.Endpoints {
 				addresses = append(addresses, e.Addresses...)
 			}
@@ -126,10 +126,10 @@ func onlyIPv4(pod *corev1.Pod) error {
 	return nil
 }
 
-// settle waits until Chaos Mesh reports that the fault is injected everywhere. That is not a witness, only the signal
+// awaitApplied waits until Chaos Mesh reports that the fault is injected everywhere. That is not a witness, only the signal
 // to start looking for one.
-func (o *chaosObject) settle(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
+func (o *chaosObject) awaitApplied(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, applyTimeout)
 	defer cancel()
 	err := wait.PollUntilContextCancel(ctx, pollEvery, true, func(ctx context.Context) (bool, error) {
 		if err := o.env.Chaos.Get(ctx, ctrl.ObjectKeyFromObject(o.object), o.object); err != nil {

@@ -47,9 +47,9 @@ func TestAPIPartitionIsUndoneIfItIsNeverApplied(t *testing.T) {
 	pod := &corev1.Pod{ObjectMeta: labelled("vault-0", nil), Spec: corev1.PodSpec{NodeName: "n"}}
 	chaos := ctrlfake.NewClientBuilder().WithScheme(chaosScheme(t)).Build()
 	env := &Env{Client: fake.NewClientset(service, slice, pod, daemonAt("n")), Chaos: chaos, Namespace: "vault", Container: "vault", RunID: "r"}
-	old := settleTimeout
-	settleTimeout = 2 * pollEvery
-	t.Cleanup(func() { settleTimeout = old })
+	old := applyTimeout
+	applyTimeout = 2 * pollEvery
+	t.Cleanup(func() { applyTimeout = old })
 	_, err := (&APIPartition{Env: env, Pods: []string{"vault-0"}}).Inject(t.Context())
 	if err == nil || !strings.Contains(err.Error(), "waiting for Chaos Mesh to apply") {
 		t.Errorf("a partition that Chaos Mesh ignores: %v", err)

@@ -227,8 +227,8 @@ func podSelector(namespace string, pods []string) v1alpha1.PodSelector {
 	}
 }
 
-// short returns a container ID without its runtime prefix, abbreviated as in command-line tools.
-func short(id string) string {
+// shortID returns a container ID without its runtime prefix, abbreviated as in command-line tools.
+func shortID(id string) string {
 	if _, rest, ok := strings.Cut(id, "://"); ok {
 		id = rest
 	}

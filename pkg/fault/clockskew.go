@@ -49,7 +49,7 @@ func (f *ClockSkew) Inject(ctx context.Context) (Injected, error) {
 	if f.By.Abs() < 3*clockError {
 		return nil, fmt.Errorf("%w: a clock offset of %s is too small to detect; use at least %s", ErrUnavailable, f.By, 3*clockError)
 	}
-	where, err := f.Env.place(ctx, f.Pod)
+	where, err := f.Env.findContainer(ctx, f.Pod)
 	if err != nil {
 		return nil, err
 	}
@@ -97,11 +97,11 @@ func (f *ClockSkew) offset(ctx context.Context) (time.Duration, error) {
 	if f.Clock == nil {
 		return 0, errors.New("cannot query Vault's time: ClockSkew.Clock is not set")
 	}
-	theirs, err := f.Clock(ctx)
+	vaultTime, err := f.Clock(ctx)
 	if err != nil {
 		return 0, fmt.Errorf("querying the time from Vault in pod %s: %w", f.Pod, err)
 	}
-	return time.Until(theirs), nil
+	return time.Until(vaultTime), nil
 }
 
 type skewed struct {

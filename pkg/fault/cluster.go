@@ -27,16 +27,16 @@ func ClusterID(ctx context.Context, client kubernetes.Interface) (string, error)
 	return "", fmt.Errorf("cannot identify the cluster: it has no namespace %s", metav1.NamespaceSystem)
 }
 
-// elsewhere reports whether the entry belongs to a cluster other than the one with this ID. Entries in older journals
+// inOtherCluster reports whether the entry belongs to a cluster other than the one with this ID. Entries in older journals
 // have no cluster ID and count as local.
-func (e Entry) elsewhere(cluster string) bool { return e.Cluster != "" && e.Cluster != cluster }
+func (e Entry) inOtherCluster(cluster string) bool { return e.Cluster != "" && e.Cluster != cluster }
 
 // OpenElsewhere reports whether the journal at path has open entries for a cluster other than the one with
 // this ID. A missing journal has none.
 func OpenElsewhere(path, cluster string) (bool, error) {
 	entries, err := OpenIn(path)
 	for _, e := range entries {
-		if e.elsewhere(cluster) {
+		if e.inOtherCluster(cluster) {
 			return true, nil
 		}
 	}

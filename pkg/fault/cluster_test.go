@@ -37,7 +37,7 @@ func TestRecoverSkipsEntriesOfOtherClusters(t *testing.T) {
 		path := filepath.Join(dir, "r1", JournalFile)
 		leaveIn(t, path, test.of, Ref{Kind: KindCordon, Name: "n"})
 		node := nodeN()
-		node.Spec.Unschedulable, node.Annotations = true, map[string]string{cordonAnnotation: reason("r1")}
+		node.Spec.Unschedulable, node.Annotations = true, map[string]string{cordonAnnotation: runAnnotation("r1")}
 		client := fake.NewClientset(node)
 		r := &recovery{client: client, chaos: ctrlfake.NewClientBuilder().WithScheme(chaosScheme(t)).Build(), cluster: "a"}
 		if err := r.journals(t.Context(), dir); err != nil || len(r.errs) > 0 {

@@ -57,12 +57,12 @@ func (k *containerKilled) Patience() time.Duration { return restartTimeout }
 
 // Witness waits until the kubelet runs a replacement container.
 func (k *containerKilled) Witness(ctx context.Context) (Witness, error) {
-	return k.env.awaitRenewed(ctx, k.fault.Pod, k.before, k.diagnostics)
+	return k.env.awaitRestart(ctx, k.fault.Pod, k.before, k.diagnostics)
 }
 
-// awaitRenewed waits until the kubelet runs a replacement for the container before. On a timeout, it appends the
+// awaitRestart waits until the kubelet runs a replacement for the container before. On a timeout, it appends the
 // injector's diagnostics to the error.
-func (e *Env) awaitRenewed(
+func (e *Env) awaitRestart(
 	ctx context.Context, name string, before corev1.ContainerStatus, diagnostics func(context.Context) string,
 ) (Witness, error) {
 	return witnessPoll{where: "in pod " + name + " ", diagnostics: diagnostics}.await(ctx, func(ctx context.Context) (string, bool, error) {
@@ -81,13 +81,13 @@ func (e *Env) awaitRenewed(
 func renewed(before, now corev1.ContainerStatus) (evidence string, ok bool) {
 	switch {
 	case now.ContainerID == "" || now.State.Running == nil:
-		return fmt.Sprintf("no container %s is running in place of %s", before.Name, short(before.ContainerID)), false
+		return fmt.Sprintf("no container %s is running in place of %s", before.Name, shortID(before.ContainerID)), false
 	case now.ContainerID == before.ContainerID:
-		return fmt.Sprintf("container %s is still %s", before.Name, short(before.ContainerID)), false
+		return fmt.Sprintf("container %s is still %s", before.Name, shortID(before.ContainerID)), false
 	case now.State.Running.StartedAt.Before(&before.State.Running.StartedAt):
-		return fmt.Sprintf("container %s has been %s since %s, which is before the original container started", before.Name, short(now.ContainerID),
+		return fmt.Sprintf("container %s has been %s since %s, which is before the original container started", before.Name, shortID(now.ContainerID),
 			now.State.Running.StartedAt.UTC().Format(time.RFC3339)), false
 	}
-	return fmt.Sprintf("the kubelet has been running container %s as %s since %s, previously %s", before.Name, short(now.ContainerID),
-		now.State.Running.StartedAt.UTC().Format(time.RFC3339), short(before.ContainerID)), true
+	return fmt.Sprintf("the kubelet has been running container %s as %s since %s, previously %s", before.Name, shortID(now.ContainerID),
+		now.State.Running.StartedAt.UTC().Format(time.RFC3339), shortID(before.ContainerID)), true
 }

@@ -18,7 +18,7 @@ import (
 const KindCordon = "Cordon"
 
 var _ = registerUndo(KindCordon, func(ctx context.Context, r *recovery, ref Ref) (bool, error) {
-	return uncordon(ctx, r.client, ref, r.deadMark)
+	return uncordon(ctx, r.client, ref, r.ofDeadRun)
 })
 
 // cordonAnnotation marks a node that a run cordoned; the value names the run.
@@ -37,7 +37,7 @@ func (e *Env) cordon(ctx context.Context, ref Ref) error {
 		if node.Spec.Unschedulable {
 			return fmt.Errorf("%w: another user or controller has just cordoned it", ErrUnavailable)
 		}
-		return setCordon(ctx, e.Client, node, reason(e.RunID))
+		return setCordon(ctx, e.Client, node, runAnnotation(e.RunID))
 	})
 	if apierrors.IsForbidden(err) {
 		err = fmt.Errorf("%w: %w", ErrUnavailable, err)
@@ -59,7 +59,7 @@ func (e *Env) release(ctx context.Context, ref Ref) error {
 
 // uncordon makes a node schedulable if ours accepts its annotation, and reports whether it did. A node that an operator
 // cordoned has no annotation and is not changed.
-func uncordon(ctx context.Context, client kubernetes.Interface, ref Ref, ours markFilter) (undone bool, err error) {
+func uncordon(ctx context.Context, client kubernetes.Interface, ref Ref, ours annotationFilter) (undone bool, err error) {
 	err = retry.RetryOnConflict(retry.DefaultBackoff, func() error {
 		node, err := client.CoreV1().Nodes().Get(ctx, ref.Name, metav1.GetOptions{})
 		if apierrors.IsNotFound(err) {

@@ -44,21 +44,21 @@ func (f *CrashLoop) Inject(ctx context.Context) (Injected, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &crashing{fault: f, before: before, over: make(chan struct{})}
+	c := &crashing{fault: f, before: before, loopDone: make(chan struct{})}
 	if err := c.kill(ctx); err != nil {
 		return nil, err
 	}
-	lasting, stop := context.WithTimeout(context.WithoutCancel(ctx), c.Patience())
+	background, stop := context.WithTimeout(context.WithoutCancel(ctx), c.Patience())
 	c.stop = stop
-	go c.loop(lasting, time.Now().Add(f.Duration))
+	go c.loop(background, time.Now().Add(f.Duration))
 	return c, nil
 }
 
 type crashing struct {
-	fault  *CrashLoop
-	before corev1.ContainerStatus
-	stop   context.CancelFunc
-	over   chan struct{} // closed when the kill loop has stopped
+	fault    *CrashLoop
+	before   corev1.ContainerStatus
+	stop     context.CancelFunc
+	loopDone chan struct{} // closed when the kill loop has stopped
 
 	mu      sync.Mutex
 	kills   []*chaosObject
@@ -67,7 +67,7 @@ type crashing struct {
 
 // loop kills each new container once, until end.
 func (c *crashing) loop(ctx context.Context, end time.Time) {
-	defer close(c.over)
+	defer close(c.loopDone)
 	killed := map[string]bool{c.before.ContainerID: true}
 	_ = wait.PollUntilContextCancel(ctx, pollEvery, true, func(ctx context.Context) (bool, error) {
 		if len(killed) >= crashLoopRestarts && time.Now().After(end) {
@@ -140,9 +140,9 @@ func crashLooped(before, now corev1.ContainerStatus) (evidence string, ok bool) 
 	waiting := now.State.Waiting != nil && now.State.Waiting.Reason == backOff
 	switch {
 	case ended == nil:
-		return fmt.Sprintf("container %s has not exited", short(before.ContainerID)), false
+		return fmt.Sprintf("container %s has not exited", shortID(before.ContainerID)), false
 	case ended.ExitCode != sigkillExit:
-		return fmt.Sprintf("container %s exited with code %d, not %d", short(ended.ContainerID), ended.ExitCode, sigkillExit), false
+		return fmt.Sprintf("container %s exited with code %d, not %d", shortID(ended.ContainerID), ended.ExitCode, sigkillExit), false
 	case waiting:
 		return fmt.Sprintf("the kubelet reports %s after %d restarts, the last container ended with exit code %d",
 			backOff, restarts, ended.ExitCode), true
@@ -158,7 +158,7 @@ func (c *crashing) Patience() time.Duration { return c.fault.Duration + 20*time.
 func (c *crashing) Recover(ctx context.Context) error {
 	c.stop()
 	select {
-	case <-c.over:
+	case <-c.loopDone:
 	case <-ctx.Done():
 		return fmt.Errorf("waiting for the kills of pod %s to stop: %w", c.fault.Pod, ctx.Err())
 	}

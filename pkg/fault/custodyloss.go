@@ -51,7 +51,7 @@ func (*CustodyLoss) Obstacles() Obstacle        { return NoUnseal }
 
 // Inject disables every enabled version of the secrets. On failure, it undoes its changes.
 func (f *CustodyLoss) Inject(ctx context.Context) (Injected, error) {
-	l := &custodyLost{fault: f}
+	l := &versionsDisabled{fault: f}
 	if err := l.disable(ctx); err != nil {
 		if errors.Is(err, custody.ErrDenied) {
 			err = fmt.Errorf("%w: this run may not disable secret versions in the key store; its account needs the permissions versions.disable and versions.enable (role secretVersionManager): %w", ErrUnavailable, err)
@@ -61,12 +61,12 @@ func (f *CustodyLoss) Inject(ctx context.Context) (Injected, error) {
 	return l, nil
 }
 
-type custodyLost struct {
+type versionsDisabled struct {
 	fault    *CustodyLoss
 	disabled []Ref
 }
 
-func (l *custodyLost) disable(ctx context.Context) error {
+func (l *versionsDisabled) disable(ctx context.Context) error {
 	for _, id := range l.fault.Secrets {
 		versions, err := l.fault.Custody.Versions(ctx, id)
 		if err != nil {
@@ -93,7 +93,7 @@ func (l *custodyLost) disable(ctx context.Context) error {
 }
 
 // Witness lists the versions again and checks that none is enabled.
-func (l *custodyLost) Witness(ctx context.Context) (Witness, error) {
+func (l *versionsDisabled) Witness(ctx context.Context) (Witness, error) {
 	for _, id := range l.fault.Secrets {
 		versions, err := l.fault.Custody.Versions(ctx, id)
 		if err != nil {
@@ -109,7 +109,7 @@ func (l *custodyLost) Witness(ctx context.Context) (Witness, error) {
 }
 
 // Recover enables the versions again and is idempotent. A version that cannot be enabled stays in the journal.
-func (l *custodyLost) Recover(ctx context.Context) error {
+func (l *versionsDisabled) Recover(ctx context.Context) error {
 	var errs []error
 	for _, ref := range l.disabled {
 		_, err := EnableVersion(ctx, l.fault.Custody, ref)

@@ -66,16 +66,16 @@ func (f *CustodyOutage) Inject(ctx context.Context) (Injected, error) {
 		defer cancel()
 		return nil, errors.Join(fmt.Errorf("injecting a key store failure (%s): %w", f.Kind(), err), f.Switch.Heal(ctx))
 	}
-	return &custodyOut{fault: f, at: at}, nil
+	return &keyStoreFailing{fault: f, at: at}, nil
 }
 
-type custodyOut struct {
+type keyStoreFailing struct {
 	fault *CustodyOutage
 	at    time.Time
 }
 
 // Witness waits until the key store's access log has a call that failed in the requested mode.
-func (o *custodyOut) Witness(ctx context.Context) (Witness, error) {
+func (o *keyStoreFailing) Witness(ctx context.Context) (Witness, error) {
 	poll := witnessPoll{unseen: "the key store's access log was not read in time"}
 	return poll.await(ctx, func(ctx context.Context) (string, bool, error) {
 		calls, err := o.fault.Switch.Calls(ctx, o.at)
@@ -86,32 +86,32 @@ func (o *custodyOut) Witness(ctx context.Context) (Witness, error) {
 
 // failedCall looks for a call that the fault made fail.
 func (f *CustodyOutage) failedCall(calls []CustodyCall) (evidence string, found bool) {
-	concerned := 0
+	matching := 0
 	for _, c := range calls {
 		otherCaller := f.Principal != "" && c.Principal != f.Principal
-		if otherCaller || !strings.HasPrefix(c.Secret, f.Prefix) || !hits(f.Fault, c) {
+		if otherCaller || !strings.HasPrefix(c.Secret, f.Prefix) || !matchesCall(f.Fault, c) {
 			continue
 		}
-		concerned++
+		matching++
 		if slices.Contains(failureCodes[f.Fault.Mode], c.Code) {
 			return fmt.Sprintf("key store access log: %s of %s by %s at %s ended with %s", c.Method, c.Secret, c.Principal,
 				c.At.UTC().Format(time.RFC3339), c.Code), true
 		}
 	}
-	return fmt.Sprintf("of %d calls in the key store's access log, %d match %s, and none ended with %s", len(calls), concerned, f.Target(),
+	return fmt.Sprintf("of %d calls in the key store's access log, %d match %s, and none ended with %s", len(calls), matching, f.Target(),
 		strings.Join(failureCodes[f.Fault.Mode], " or ")), false
 }
 
 // Recover restores the key store.
-func (o *custodyOut) Recover(ctx context.Context) error {
+func (o *keyStoreFailing) Recover(ctx context.Context) error {
 	if err := o.fault.Switch.Heal(ctx); err != nil {
 		return fmt.Errorf("restoring the key store after %s: %w", o.fault.Kind(), err)
 	}
 	return nil
 }
 
-// hits reports whether a fault applies to a call.
-func hits(f CustodyFault, c CustodyCall) bool {
+// matchesCall reports whether a fault applies to a call.
+func matchesCall(f CustodyFault, c CustodyCall) bool {
 	if f.Method != "" && c.Method != f.Method {
 		return false
 	}

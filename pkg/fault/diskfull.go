@@ -18,7 +18,7 @@ import (
 // POD/CONTAINER.
 const KindFileLimit = "FileLimit"
 
-var _ = registerUndo(KindFileLimit, released(emptyScript))
+var _ = registerUndo(KindFileLimit, undoByScript(emptyScript))
 
 // limitOf defines a shell function that sets a process's maximum file size, in bytes. It runs as the process's own
 // user, which requires no privileges.
@@ -89,11 +89,11 @@ func (*DiskFull) Obstacles() Obstacle { return NoUnseal }
 
 // Inject sets the limit through the Chaos Mesh daemon on the pod's node.
 func (f *DiskFull) Inject(ctx context.Context) (Injected, error) {
-	where, err := f.Env.place(ctx, f.Pod)
+	where, err := f.Env.findContainer(ctx, f.Pod)
 	if err != nil {
 		return nil, err
 	}
-	if err := f.Env.has(ctx, where.node, "prlimit", "setpriv"); err != nil {
+	if err := f.Env.requireTools(ctx, where.node, "prlimit", "setpriv"); err != nil {
 		return nil, err
 	}
 	limits, err := where.run(ctx, readLimitsScript)
@@ -107,19 +107,19 @@ func (f *DiskFull) Inject(ctx context.Context) (Injected, error) {
 	if err != nil {
 		return nil, err
 	}
-	lasting := strconv.Itoa(int(f.Duration.Seconds()))
-	held, _, err := where.startAction(ctx, nodeAction{ref: Ref{Kind: KindFileLimit}, release: emptyScript}, f.Duration,
+	seconds := strconv.Itoa(int(f.Duration.Seconds()))
+	action, _, err := where.startAction(ctx, nodeAction{ref: Ref{Kind: KindFileLimit}, release: emptyScript}, f.Duration,
 		func(ctx context.Context) (string, error) {
-			return where.later(ctx, 0, fillScript, where.others(), lasting, fillMarker+where.cgroup())
+			return where.runDetached(ctx, 0, fillScript, where.otherContainers(), seconds, fillMarker+where.cgroup())
 		})
 	if err != nil {
 		return nil, fmt.Errorf("blocking file writes in pod %s: %w", f.Pod, err)
 	}
-	return &diskFilled{nodeAction: held, last: last}, nil
+	return &diskFilled{nodeAction: action, last: last}, nil
 }
 
-// others returns a pattern that matches the IDs of the pod's other containers.
-func (p place) others() string {
+// otherContainers returns a pattern that matches the IDs of the pod's other containers.
+func (p nodeContainer) otherContainers() string {
 	ids := []string{"no container"} // a placeholder that matches nothing
 	for _, c := range p.pod.Status.ContainerStatuses {
 		if _, id, _ := strings.Cut(c.ContainerID, "://"); c.Name != p.env.Container && id != "" {
@@ -164,7 +164,7 @@ const tooLarge = "file too large"
 func (d *diskFilled) Witness(ctx context.Context) (Witness, error) {
 	poll := witnessPoll{where: "in pod " + d.pod.Name + " ", unseen: "the limits were not read"}
 	return poll.await(ctx, func(ctx context.Context) (string, bool, error) {
-		limits, err := d.place.inside(ctx, "grep", "Max file size", "/proc/1/limits")
+		limits, err := d.nodeContainer.execInside(ctx, "grep", "Max file size", "/proc/1/limits")
 		if err == nil && fileSize(limits) == "0" {
 			return "the file size limit of process 1 is 0 bytes", true, nil
 		}
@@ -182,11 +182,11 @@ func (d *diskFilled) lastMessage(ctx context.Context) (line string, found bool) 
 	if err != nil {
 		return "", false // no container has exited yet
 	}
-	return refusal(log)
+	return firstWriteError(log)
 }
 
-// refusal returns the first log line that reports a write beyond the limit.
-func refusal(log io.Reader) (line string, found bool) {
+// firstWriteError returns the first log line that reports a write beyond the limit.
+func firstWriteError(log io.Reader) (line string, found bool) {
 	for line, err := range bounded.Lines(log, bounded.LongestLine) {
 		if text := string(line.Text); err == nil && strings.Contains(text, tooLarge) {
 			return strings.TrimSpace(text), true

@@ -46,7 +46,7 @@ func TestFileLimitScriptsOnARealProcess(t *testing.T) {
 	if got := shell(t, processesGiven+emptyScript, pid); got != "" {
 		t.Errorf("made room for %q, which has it", got)
 	}
-	shell(t, laterScript, "0", processesGiven+fillScript, "sh", pid, "no container", "60", fillMarker+pid)
+	shell(t, detachScript, "0", processesGiven+fillScript, "sh", pid, "no container", "60", fillMarker+pid)
 	eventually(t, "the limit", func() bool { return soft() == "0" })
 	if got := shell(t, processesGiven+emptyScript, pid); !strings.Contains(got, "which keeps it full\nprocess "+pid) || soft() != "unlimited" {
 		t.Errorf("made room for %q, which may now write %s bytes", got, soft())
@@ -59,10 +59,10 @@ func TestFileLimitScriptsOnARealProcess(t *testing.T) {
 
 func TestRefusal(t *testing.T) {
 	const output = `{"@message":"failed to commit logs","error":"write /vault/data/raft/raft.db: file too large"}`
-	if line, found := refusal(strings.NewReader("starting\n" + output + "\n")); !found || line != output {
+	if line, found := firstWriteError(strings.NewReader("starting\n" + output + "\n")); !found || line != output {
 		t.Errorf("found %v (%s)", found, line)
 	}
-	if _, found := refusal(strings.NewReader("panic: something else\n")); found {
+	if _, found := firstWriteError(strings.NewReader("panic: something else\n")); found {
 		t.Error("a Vault that died of something else is a witness")
 	}
 }
@@ -72,13 +72,13 @@ func TestDiskFullExcludesOtherContainers(t *testing.T) {
 	status := func(name, id string) corev1.ContainerStatus {
 		return corev1.ContainerStatus{Name: name, ContainerID: id}
 	}
-	p := place{env: &Env{Container: "vault"}, pod: &corev1.Pod{
+	p := nodeContainer{env: &Env{Container: "vault"}, pod: &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{UID: "12-34"},
 		Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{
 			status("bootstrap", "containerd://abc"), status("vault", "containerd://def"), status("starting", ""),
 		}},
 	}}
-	if got := p.others(); got != "no container|abc" {
+	if got := p.otherContainers(); got != "no container|abc" {
 		t.Errorf("other containers %q, want only the sidecar", got)
 	}
 	if got := p.cgroup(); got != "12[-_]34" {

@@ -46,11 +46,11 @@ func (f *DNSOutage) Inject(ctx context.Context) (Injected, error) {
 	if err := f.checkResolver(ctx); err != nil {
 		return nil, err
 	}
-	cut, err := f.Env.isolate(ctx, "dns", f.Pods, addresses, f.Duration)
+	partition, err := f.Env.isolate(ctx, "dns", f.Pods, addresses, f.Duration)
 	if err != nil {
 		return nil, err
 	}
-	return &withoutDNS{partitioned: cut}, nil
+	return &withoutDNS{partitioned: partition}, nil
 }
 
 // resolver is the program in Vault's container that looks names up.
@@ -59,13 +59,13 @@ const resolver = "nslookup"
 // checkResolver checks that the first pod has the resolver program. Without lookups, no packets are dropped and there
 // is no witness.
 func (f *DNSOutage) checkResolver(ctx context.Context) error {
-	where, err := f.Env.place(ctx, f.Pods[0])
+	where, err := f.Env.findContainer(ctx, f.Pods[0])
 	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
-	if _, err := where.inside(ctx, resolver, "-version"); err != nil && strings.Contains(err.Error(), "executable file not found") {
+	if _, err := where.execInside(ctx, resolver, "-version"); err != nil && strings.Contains(err.Error(), "executable file not found") {
 		return fmt.Errorf("%w: container %s of pod %s has no %s, which is required to verify that DNS packets are dropped",
 			ErrUnavailable, f.Env.Container, f.Pods[0], resolver)
 	}
@@ -91,14 +91,14 @@ type withoutDNS struct{ *partitioned }
 // so Witness runs lookups in one of the pods meanwhile.
 func (w *withoutDNS) Witness(ctx context.Context) (Witness, error) {
 	ctx, cancel := context.WithCancel(ctx)
-	over := make(chan struct{})
+	done := make(chan struct{})
 	go func() {
-		defer close(over)
+		defer close(done)
 		w.sendLookups(ctx)
 	}()
 	witness, err := w.partitioned.Witness(ctx)
 	cancel()
-	<-over
+	<-done
 	return witness, err
 }
 
@@ -107,10 +107,10 @@ const lookupTimeout = 2 * time.Second
 
 func (w *withoutDNS) sendLookups(ctx context.Context) {
 	for ctx.Err() == nil {
-		where, err := w.env.place(ctx, w.victims[0].Name)
+		where, err := w.env.findContainer(ctx, w.victims[0].Name)
 		lookupCtx, cancel := context.WithTimeout(ctx, lookupTimeout)
 		if err == nil {
-			_, _ = where.inside(lookupCtx, resolver, apiService+"."+apiNamespace) // only the drop counters matter
+			_, _ = where.execInside(lookupCtx, resolver, apiService+"."+apiNamespace) // only the drop counters matter
 		}
 		<-lookupCtx.Done()
 		cancel()

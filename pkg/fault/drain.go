@@ -54,9 +54,9 @@ func (f *NodeDrain) Terminates(p corev1.Pod) bool { return p.Spec.NodeName == f.
 // eviction may be refused for a while.
 func (f *NodeDrain) Inject(ctx context.Context) (Injected, error) {
 	output := &lastMessage{}
-	lasting, stop := context.WithCancel(context.WithoutCancel(ctx))
+	background, stop := context.WithCancel(context.WithoutCancel(ctx))
 	helper := &drain.Helper{
-		Ctx: lasting, Client: f.Env.Client, GracePeriodSeconds: -1, // use the pod's grace period
+		Ctx: background, Client: f.Env.Client, GracePeriodSeconds: -1, // use the pod's grace period
 		IgnoreAllDaemonSets: true, DeleteEmptyDirData: true, // a deleted pod always loses its emptyDir data
 		Force:   true, // otherwise a pod without a controller blocks the drain even if it is not evicted
 		Timeout: evictTimeout, EvictErrorRetryDelay: evictEvery,
@@ -72,7 +72,7 @@ func (f *NodeDrain) Inject(ctx context.Context) (Injected, error) {
 		return nil, err
 	}
 	d := &draining{
-		fault: f, pods: pods, output: output, stop: stop, over: make(chan struct{}),
+		fault: f, pods: pods, output: output, stop: stop, evictionsDone: make(chan struct{}),
 		ref: Ref{Kind: KindCordon, Name: f.Node},
 	}
 	if err := f.Env.cordon(ctx, d.ref); err != nil {
@@ -80,8 +80,8 @@ func (f *NodeDrain) Inject(ctx context.Context) (Injected, error) {
 		return nil, err
 	}
 	go func() {
-		defer close(d.over)
-		if err := f.evict(lasting, helper, pods); err != nil {
+		defer close(d.evictionsDone)
+		if err := f.evict(background, helper, pods); err != nil {
 			_, _ = output.Write([]byte(err.Error()))
 		}
 	}()
@@ -176,12 +176,12 @@ func (f *NodeDrain) evictable(ctx context.Context, helper *drain.Helper) ([]core
 }
 
 type draining struct {
-	fault  *NodeDrain
-	ref    Ref
-	pods   []corev1.Pod
-	output *lastMessage
-	stop   context.CancelFunc
-	over   chan struct{} // closed when the evictions have stopped
+	fault         *NodeDrain
+	ref           Ref
+	pods          []corev1.Pod
+	output        *lastMessage
+	stop          context.CancelFunc
+	evictionsDone chan struct{} // closed when the evictions have stopped
 }
 
 // Patience covers refused evictions and the longest grace period.
@@ -209,26 +209,26 @@ func (d *draining) observe(ctx context.Context) (evidence string, drained bool, 
 	if err != nil {
 		return "", false, fmt.Errorf("listing the pods on node %s: %w", d.fault.Node, err)
 	}
-	evidence, drained = emptied(node, d.pods, now.Items)
+	evidence, drained = isDrained(node, d.pods, now.Items)
 	if drained && slices.ContainsFunc(d.pods, d.fault.mustStopFirst) {
 		evidence += stoppedFirst
 	}
 	return evidence, drained, nil
 }
 
-// emptied reports whether the node is cordoned and none of the evicted pods is still on it.
-func emptied(node *corev1.Node, evicted, now []corev1.Pod) (evidence string, ok bool) {
+// isDrained reports whether the node is cordoned and none of the evicted pods is still on it.
+func isDrained(node *corev1.Node, evicted, now []corev1.Pod) (evidence string, ok bool) {
 	if !node.Spec.Unschedulable {
 		return fmt.Sprintf("node %s is schedulable", node.Name), false
 	}
-	there := map[types.UID]bool{}
+	present := map[types.UID]bool{}
 	for _, p := range now {
-		there[p.UID] = true
+		present[p.UID] = true
 	}
 	var gone, left []string
 	for _, p := range evicted {
 		name := fmt.Sprintf("%s/%s (UID %s)", p.Namespace, p.Name, p.UID)
-		if there[p.UID] {
+		if present[p.UID] {
 			left = append(left, name)
 		} else {
 			gone = append(gone, name)
@@ -244,7 +244,7 @@ func emptied(node *corev1.Node, evicted, now []corev1.Pod) (evidence string, ok 
 func (d *draining) Recover(ctx context.Context) error {
 	d.stop()
 	select {
-	case <-d.over:
+	case <-d.evictionsDone:
 	case <-ctx.Done():
 		return fmt.Errorf("waiting for the evictions on node %s to stop: %w", d.fault.Node, ctx.Err())
 	}

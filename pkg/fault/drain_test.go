@@ -189,7 +189,7 @@ func TestEmptied(t *testing.T) {
 		"the pod is there still":    {cordoned, []corev1.Pod{old}, false},
 		"gone, but not by a cordon": {nodeN(), nil, false},
 	} {
-		if evidence, got := emptied(c.node, []corev1.Pod{old}, c.now); got != c.want {
+		if evidence, got := isDrained(c.node, []corev1.Pod{old}, c.now); got != c.want {
 			t.Errorf("%s: witness %v, want %v (%s)", name, got, c.want, evidence)
 		}
 	}
@@ -251,7 +251,7 @@ func TestDrainRefusesToEvictObserverPods(t *testing.T) {
 }
 
 func TestRecoverUncordonsWhatARunCordoned(t *testing.T) {
-	for by, want := range map[string]bool{reason("r1"): false, "": true} {
+	for by, want := range map[string]bool{runAnnotation("r1"): false, "": true} {
 		node := nodeN()
 		node.Spec.Unschedulable = true
 		if by != "" {
@@ -280,7 +280,7 @@ func TestCordonIsUndoneAfterALostResponse(t *testing.T) {
 			return false, nil, nil
 		}
 		node := nodeN()
-		node.Spec.Unschedulable, node.Annotations = true, map[string]string{cordonAnnotation: reason("r1")}
+		node.Spec.Unschedulable, node.Annotations = true, map[string]string{cordonAnnotation: runAnnotation("r1")}
 		err := errors.Join(lost, client.Tracker().Update(corev1.SchemeGroupVersion.WithResource("nodes"), node, ""))
 		lost = nil
 		return true, nil, err

@@ -72,7 +72,7 @@ func TestALongLineHidesNoWitness(t *testing.T) {
 	if lineWith(strings.NewReader(log), sealedMessage) == "" {
 		t.Error("the seal message was not found")
 	}
-	if _, found := refusal(strings.NewReader(log)); !found {
+	if _, found := firstWriteError(strings.NewReader(log)); !found {
 		t.Error("the kernel's refusal is not found")
 	}
 }

@@ -27,7 +27,7 @@ exit 3`
 // drops reads the counters of the rules that partition a pod. It reads the pod again, because its container may have
 // restarted.
 func (e *Env) drops(ctx context.Context, victim *corev1.Pod) (map[string]uint64, error) {
-	where, err := e.place(ctx, victim.Name)
+	where, err := e.findContainer(ctx, victim.Name)
 	if err != nil {
 		return nil, err
 	}

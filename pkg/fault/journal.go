@@ -51,10 +51,10 @@ type Entry struct {
 type Journal struct {
 	run string
 
-	mu      sync.Mutex
-	file    *os.File
-	cluster string
-	torn    bool // the file may end in the middle of a line
+	mu          sync.Mutex
+	file        *os.File
+	cluster     string
+	partialLine bool // the file may end in the middle of a line
 }
 
 // OpenJournal opens the journal at path for appending, and creates it if necessary.
@@ -63,21 +63,21 @@ func OpenJournal(path, run string) (*Journal, error) {
 	if err != nil {
 		return nil, fmt.Errorf("opening the fault journal: %w", err)
 	}
-	torn, err := endsTorn(file)
+	partialLine, err := endsMidLine(file)
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("reading the end of the fault journal: %w", err), file.Close())
 	}
-	return &Journal{file: file, run: run, torn: torn}, nil
+	return &Journal{file: file, run: run, partialLine: partialLine}, nil
 }
 
-// endsTorn reports whether a file's last line lacks a newline.
-func endsTorn(file *os.File) (bool, error) {
-	about, err := file.Stat()
-	if err != nil || about.Size() == 0 {
+// endsMidLine reports whether a file's last line lacks a newline.
+func endsMidLine(file *os.File) (bool, error) {
+	info, err := file.Stat()
+	if err != nil || info.Size() == 0 {
 		return false, err
 	}
 	last := make([]byte, 1)
-	_, err = file.ReadAt(last, about.Size()-1)
+	_, err = file.ReadAt(last, info.Size()-1)
 	return last[0] != '\n', err
 }
 
@@ -89,8 +89,8 @@ func (j *Journal) SetCluster(id string) {
 	j.cluster = id
 }
 
-// place returns the journal's path and cluster ID.
-func (j *Journal) place() (path, cluster string) {
+// location returns the journal's path and cluster ID.
+func (j *Journal) location() (path, cluster string) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.file.Name(), j.cluster
@@ -118,14 +118,14 @@ func (j *Journal) write(e Entry) error {
 		return fmt.Errorf("encoding a journal entry: %w", err)
 	}
 	line = append(line, '\n')
-	if j.torn { // an entry appended to a partial line would be unreadable
+	if j.partialLine { // an entry appended to a partial line would be unreadable
 		line = append([]byte{'\n'}, line...)
 	}
 	if _, err := j.file.Write(line); err != nil {
-		j.torn = true
+		j.partialLine = true
 		return fmt.Errorf("writing the fault journal: %w", err)
 	}
-	j.torn = false
+	j.partialLine = false
 	if err := j.file.Sync(); err != nil {
 		return fmt.Errorf("syncing the fault journal to disk: %w", err)
 	}

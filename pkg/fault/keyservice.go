@@ -44,18 +44,18 @@ func (f *KeyServiceOutage) Inject(ctx context.Context) (Injected, error) {
 		return nil, fmt.Errorf("%w: the key service %s has no address", ErrUnavailable, f.Host)
 	}
 	pods := append([]string{f.Pod}, f.Standbys...)
-	cut, err := f.Env.isolate(ctx, "key-service", pods, f.Addresses, f.Duration)
+	partition, err := f.Env.isolate(ctx, "key-service", pods, f.Addresses, f.Duration)
 	if err != nil {
 		return nil, err
 	}
 	restart, err := (&ProcessEnd{Env: f.Env, Pod: f.Pod}).Inject(ctx)
 	if err != nil {
-		return nil, errors.Join(err, cut.Recover(context.WithoutCancel(ctx)))
+		return nil, errors.Join(err, partition.Recover(context.WithoutCancel(ctx)))
 	}
-	return &keyServiceOut{cut: cut, restart: restart}, nil
+	return &keyServiceOut{partition: partition, restart: restart}, nil
 }
 
-type keyServiceOut struct{ cut, restart Injected }
+type keyServiceOut struct{ partition, restart Injected }
 
 // Patience covers the kubelet's back-off, and Vault's first attempts to connect.
 func (*keyServiceOut) Patience() time.Duration { return restartTimeout + witnessTimeout }
@@ -66,7 +66,7 @@ func (k *keyServiceOut) Witness(ctx context.Context) (Witness, error) {
 	if err != nil {
 		return Witness{}, err
 	}
-	dropped, err := k.cut.Witness(ctx)
+	dropped, err := k.partition.Witness(ctx)
 	if err != nil {
 		return Witness{}, err
 	}
@@ -75,5 +75,5 @@ func (k *keyServiceOut) Witness(ctx context.Context) (Witness, error) {
 
 // Recover reconnects the pod.
 func (k *keyServiceOut) Recover(ctx context.Context) error {
-	return errors.Join(k.cut.Recover(ctx), k.restart.Recover(ctx))
+	return errors.Join(k.partition.Recover(ctx), k.restart.Recover(ctx))
 }

@@ -31,17 +31,17 @@ var ErrClaimed = errors.New("another run is testing this Vault")
 // errCannotListLeases means that claims cannot be evaluated, because listing Leases is forbidden.
 var errCannotListLeases = errors.New("permission to list Leases is missing")
 
-// errLapsed means that a claim was not renewed in time.
-var errLapsed = errors.New("this run did not renew its Lease in time, possibly because its machine was suspended: other runs may have undone its faults")
+// errLeaseExpired means that a claim was not renewed in time.
+var errLeaseExpired = errors.New("this run did not renew its Lease in time, possibly because its machine was suspended: other runs may have undone its faults")
 
 // Claim shows other runs that a run is alive and which Vault it is testing. It is a Lease in Vault's
 // namespace, renewed until Release.
 type Claim struct {
-	env    *Env
-	uid    types.UID
-	end    context.CancelFunc
-	ended  chan struct{}
-	lapsed bool // read only after ended is closed
+	env     *Env
+	uid     types.UID
+	end     context.CancelFunc
+	ended   chan struct{}
+	expired bool // read only after ended is closed
 }
 
 // Claim claims the Env's Vault for this run. The claim outlives ctx. If a live run holds it, the error
@@ -66,7 +66,7 @@ func (e *Env) Claim(ctx context.Context) (*Claim, error) {
 	}
 	c := &Claim{env: e, uid: lease.UID, ended: make(chan struct{})}
 	ctx, c.end = context.WithCancel(context.WithoutCancel(ctx))
-	go c.keep(ctx)
+	go c.renewLoop(ctx)
 	return c, nil
 }
 
@@ -111,8 +111,8 @@ func (e *Env) takeOver(ctx context.Context) error {
 	return nil
 }
 
-// keep renews the claim until ctx ends or the claim is lost.
-func (c *Claim) keep(ctx context.Context) {
+// renewLoop renews the claim until ctx ends or the claim is lost.
+func (c *Claim) renewLoop(ctx context.Context) {
 	defer close(c.ended)
 	tick := time.NewTicker(claimEvery)
 	defer tick.Stop()
@@ -125,8 +125,8 @@ func (c *Claim) keep(ctx context.Context) {
 		}
 		err := c.renew(ctx)
 		if apierrors.IsNotFound(err) || apierrors.IsInvalid(err) {
-			slog.Warn(errLapsed.Error())
-			c.lapsed = true
+			slog.Warn(errLeaseExpired.Error())
+			c.expired = true
 			return
 		}
 		if apierrors.IsForbidden(err) { // also happens briefly after an API server restart
@@ -164,13 +164,13 @@ func (c *Claim) Release(ctx context.Context) error {
 	}
 	c.end()
 	<-c.ended
-	if c.lapsed {
-		return errLapsed
+	if c.expired {
+		return errLeaseExpired
 	}
 	own := &metav1.Preconditions{UID: &c.uid}
 	err := c.env.Client.CoordinationV1().Leases(c.env.Namespace).Delete(ctx, claimName, metav1.DeleteOptions{Preconditions: own})
 	if apierrors.IsNotFound(err) || apierrors.IsConflict(err) {
-		return errLapsed
+		return errLeaseExpired
 	}
 	if err != nil {
 		slog.Warn("cannot delete the run's Lease: the next run must wait until it expires", "seconds", claimTTL.Seconds(), "why", err.Error())

@@ -134,7 +134,7 @@ func TestReleaseReportsALapsedClaim(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(2 * claimEvery)
-		if err := claim.Release(t.Context()); !errors.Is(err, errLapsed) {
+		if err := claim.Release(t.Context()); !errors.Is(err, errLeaseExpired) {
 			t.Errorf("%v, want errLapsed", err)
 		}
 	})
@@ -144,13 +144,13 @@ func TestReleaseReportsALapsedClaim(t *testing.T) {
 func leftoversOf(t *testing.T, run string) ([]runtime.Object, *v1alpha1.PodChaos) {
 	t.Helper()
 	labels := map[string]string{managedBy: managedByValue, runLabel: run}
-	node := &corev1.Node{ObjectMeta: marked("node-"+run, cordonAnnotation, reason(run)), Spec: corev1.NodeSpec{Unschedulable: true}}
+	node := &corev1.Node{ObjectMeta: marked("node-"+run, cordonAnnotation, runAnnotation(run)), Spec: corev1.NodeSpec{Unschedulable: true}}
 	node.Namespace = ""
 	role := cutRole(t, "role-"+run, []rbacv1.PolicyRule{rule("patch")}, nil)
 	role.Annotations[runLabel] = run
 	return []runtime.Object{
 		node, role,
-		&corev1.Pod{ObjectMeta: marked("held-"+run, HoldAnnotation, reason(run))},
+		&corev1.Pod{ObjectMeta: marked("held-"+run, HoldAnnotation, runAnnotation(run))},
 		&corev1.Pod{ObjectMeta: labelled("pod-"+run, labels)},
 		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "namespace-" + run, Labels: labels}},
 	}, &v1alpha1.PodChaos{ObjectMeta: labelled("chaos-"+run, labels)}

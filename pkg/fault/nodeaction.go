@@ -14,7 +14,7 @@ import (
 // nodeAction is a change that a command on the node made to a container. Another command undoes it, run either by
 // Recover or by a timer on the node.
 type nodeAction struct {
-	place
+	nodeContainer
 	ref Ref
 	// release is the script that undoes the change. It prints a line for each thing that it undid, so empty output
 	// means that nothing is left.
@@ -22,51 +22,51 @@ type nodeAction struct {
 	timer   string // the process group that runs release when the time is up
 }
 
-// startAction records the change in the journal, starts a timer on the node that undoes it after lasting, and calls do.
+// startAction records the change in the journal, starts a timer on the node that undoes it after lifetime, and calls do.
 // It returns the output of do.
-func (p place) startAction(
-	ctx context.Context, g nodeAction, lasting time.Duration, do func(context.Context) (string, error),
+func (p nodeContainer) startAction(
+	ctx context.Context, a nodeAction, lifetime time.Duration, do func(context.Context) (string, error),
 ) (*nodeAction, string, error) {
-	if err := p.env.has(ctx, p.node, "setsid"); err != nil {
+	if err := p.env.requireTools(ctx, p.node, "setsid"); err != nil {
 		return nil, "", err
 	}
-	g.place = p
-	g.ref.Namespace, g.ref.Name = p.pod.Namespace, p.pod.Name+"/"+p.env.Container
-	if err := p.env.Journal.Begin(g.ref); err != nil {
+	a.nodeContainer = p
+	a.ref.Namespace, a.ref.Name = p.pod.Namespace, p.pod.Name+"/"+p.env.Container
+	if err := p.env.Journal.Begin(a.ref); err != nil {
 		return nil, "", err
 	}
 	output := ""
 	var err error
-	g.timer, err = p.later(ctx, lasting, g.release)
+	a.timer, err = p.runDetached(ctx, lifetime, a.release)
 	if err == nil {
 		output, err = do(ctx)
 	}
 	if err != nil {
-		return nil, "", errors.Join(err, g.Recover(context.WithoutCancel(ctx)))
+		return nil, "", errors.Join(err, a.Recover(context.WithoutCancel(ctx)))
 	}
-	return &g, output, nil
+	return &a, output, nil
 }
 
 // Recover undoes the change and waits until nothing is left to undo. If the container is gone, so is the change.
-func (g *nodeAction) Recover(ctx context.Context) error {
-	if _, err := g.undo(ctx); err != nil {
-		return fmt.Errorf("undoing %s: %w", g.ref, err)
+func (a *nodeAction) Recover(ctx context.Context) error {
+	if _, err := a.undo(ctx); err != nil {
+		return fmt.Errorf("undoing %s: %w", a.ref, err)
 	}
-	if g.timer != "" {
-		if _, err := g.env.onNode(ctx, g.node, cancelScript, g.timer); err != nil {
-			return fmt.Errorf("canceling the timer that undoes %s: %w", g.ref, err)
+	if a.timer != "" {
+		if _, err := a.env.onNode(ctx, a.node, cancelScript, a.timer); err != nil {
+			return fmt.Errorf("canceling the timer that undoes %s: %w", a.ref, err)
 		}
 	}
-	return g.env.Journal.Done(g.ref)
+	return a.env.Journal.Done(a.ref)
 }
 
 // undo runs the release script until it prints nothing, and reports whether it undid anything.
-func (g *nodeAction) undo(ctx context.Context) (undone bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
+func (a *nodeAction) undo(ctx context.Context) (undone bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, applyTimeout)
 	defer cancel()
 	last := errors.New("the node did not respond in time")
 	err = wait.PollUntilContextCancel(ctx, pollEvery, true, func(ctx context.Context) (bool, error) {
-		output, err := g.run(ctx, g.release)
+		output, err := a.run(ctx, a.release)
 		if err != nil {
 			if ctx.Err() == nil {
 				last = err
@@ -86,21 +86,21 @@ func (g *nodeAction) undo(ctx context.Context) (undone bool, err error) {
 	return undone, nil
 }
 
-// released returns the undo function for a nodeAction in the journal of a dead run.
-func released(release string) undo {
+// undoByScript returns the undo function for a nodeAction in the journal of a dead run.
+func undoByScript(release string) undo {
 	return func(ctx context.Context, r *recovery, ref Ref) (bool, error) {
 		name, container, ok := strings.Cut(ref.Name, "/")
 		if !ok {
 			return false, fmt.Errorf("%s does not name a container", ref)
 		}
 		env := &Env{Config: r.config, Client: r.client, Chaos: r.chaos, Namespace: ref.Namespace, Container: container}
-		p, err := env.place(ctx, name)
+		p, err := env.findContainer(ctx, name)
 		if apierrors.IsNotFound(err) || errors.Is(err, errNotRunning) {
 			return false, nil // the change ended with the process
 		}
 		if err != nil {
 			return false, err
 		}
-		return (&nodeAction{place: p, ref: ref, release: release}).undo(ctx)
+		return (&nodeAction{nodeContainer: p, ref: ref, release: release}).undo(ctx)
 	}
 }

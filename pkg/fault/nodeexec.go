@@ -34,16 +34,16 @@ mates() {
 }
 `
 
-// laterScript runs a script after a delay, detached in the daemon's container, so that it survives the caller. Its
+// detachScript runs a script after a delay, detached in the daemon's container, so that it survives the caller. Its
 // arguments are the delay in seconds, the script and the script's own arguments. It prints the ID of its process
 // group, which is used to cancel it.
-const laterScript = `setsid sh -c 'sleep "$0"; exec sh -c "$@"' "$@" </dev/null >/dev/null 2>&1 &
+const detachScript = `setsid sh -c 'sleep "$0"; exec sh -c "$@"' "$@" </dev/null >/dev/null 2>&1 &
 echo "$!"`
 
-// lackScript prints the arguments that are not installed programs.
-const lackScript = `for tool; do command -v "$tool" >/dev/null || echo "$tool"; done`
+// missingToolsScript prints the arguments that are not installed programs.
+const missingToolsScript = `for tool; do command -v "$tool" >/dev/null || echo "$tool"; done`
 
-// cancelScript kills the process that laterScript started, after checking that its ID has not been reused. Right after
+// cancelScript kills the process that detachScript started, after checking that its ID has not been reused. Right after
 // its start, the process has no group of its own yet.
 const cancelScript = `
 grep -qF 'sleep "$0"; exec sh' "/proc/$1/cmdline" 2>/dev/null || exit 0
@@ -52,40 +52,40 @@ kill -- "-$1" 2>/dev/null || kill "$1" 2>/dev/null || true`
 // errNotRunning means that the container has no process.
 var errNotRunning = errors.New("is not running")
 
-// place is Vault's container in a pod, as the daemon of Chaos Mesh sees it on the node.
-type place struct {
+// nodeContainer is Vault's container in a pod, as the daemon of Chaos Mesh sees it on the node.
+type nodeContainer struct {
 	env  *Env
 	pod  *corev1.Pod
 	id   string // container ID without the runtime prefix
 	node string
 }
 
-// place finds Vault's container in a pod. It returns ErrUnavailable if the container is not running or its node has no
+// findContainer finds Vault's container in a pod. It returns ErrUnavailable if the container is not running or its node has no
 // usable daemon.
-func (e *Env) place(ctx context.Context, name string) (place, error) {
+func (e *Env) findContainer(ctx context.Context, name string) (nodeContainer, error) {
 	pod, err := e.Client.CoreV1().Pods(e.Namespace).Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
-		return place{}, fmt.Errorf("reading pod %s/%s to find its container: %w", e.Namespace, name, err)
+		return nodeContainer{}, fmt.Errorf("reading pod %s/%s to find its container: %w", e.Namespace, name, err)
 	}
-	return e.placeOf(ctx, pod)
+	return e.findContainerOf(ctx, pod)
 }
 
-// placeOf is place for a pod that has already been read.
-func (e *Env) placeOf(ctx context.Context, pod *corev1.Pod) (place, error) {
+// findContainerOf is findContainer for a pod that has already been read.
+func (e *Env) findContainerOf(ctx context.Context, pod *corev1.Pod) (nodeContainer, error) {
 	status, ok := containerStatus(pod, e.Container)
 	_, id, _ := strings.Cut(status.ContainerID, "://")
 	if !ok || status.State.Running == nil || id == "" {
-		return place{}, fmt.Errorf("%w: container %s of pod %s %w", ErrUnavailable, e.Container, pod.Name, errNotRunning)
+		return nodeContainer{}, fmt.Errorf("%w: container %s of pod %s %w", ErrUnavailable, e.Container, pod.Name, errNotRunning)
 	}
 	daemon, err := e.daemonPod(ctx, pod.Spec.NodeName)
 	if err != nil {
-		return place{}, err
+		return nodeContainer{}, err
 	}
 	if !daemon.Spec.HostPID {
-		return place{}, fmt.Errorf("%w: the Chaos Mesh daemon on node %s cannot see the node's processes; install it with hostPID",
+		return nodeContainer{}, fmt.Errorf("%w: the Chaos Mesh daemon on node %s cannot see the node's processes; install it with hostPID",
 			ErrUnavailable, pod.Spec.NodeName)
 	}
-	return place{env: e, pod: pod, id: id, node: pod.Spec.NodeName}, nil
+	return nodeContainer{env: e, pod: pod, id: id, node: pod.Spec.NodeName}, nil
 }
 
 // onNode runs a shell script, with its arguments, in the daemon of a node.
@@ -108,9 +108,9 @@ func (e *Env) exec(ctx context.Context, c kube.Command) (string, error) {
 	return c.Output(ctx, e.Config, e.Client)
 }
 
-// has checks that the daemon on a node includes the given programs.
-func (e *Env) has(ctx context.Context, node string, tools ...string) error {
-	lacks, err := e.onNode(ctx, node, lackScript, tools...)
+// requireTools checks that the daemon on a node includes the given programs.
+func (e *Env) requireTools(ctx context.Context, node string, tools ...string) error {
+	lacks, err := e.onNode(ctx, node, missingToolsScript, tools...)
 	if err != nil {
 		return fmt.Errorf("checking for %s on node %s: %w", strings.Join(tools, ", "), node, err)
 	}
@@ -122,26 +122,26 @@ func (e *Env) has(ctx context.Context, node string, tools ...string) error {
 }
 
 // run runs a script on the node with the container's id as its first argument.
-func (p place) run(ctx context.Context, script string, args ...string) (string, error) {
+func (p nodeContainer) run(ctx context.Context, script string, args ...string) (string, error) {
 	return p.env.onNode(ctx, p.node, processesOf+script, p.arguments(args...)...)
 }
 
-// later runs a script on the node after a delay, in the background. It returns the process group for cancelScript.
-func (p place) later(ctx context.Context, after time.Duration, script string, args ...string) (string, error) {
+// runDetached runs a script on the node after a delay, in the background. It returns the process group for cancelScript.
+func (p nodeContainer) runDetached(ctx context.Context, after time.Duration, script string, args ...string) (string, error) {
 	timerArgs := []string{strconv.Itoa(int(after.Seconds())), processesOf + script, "sh"}
-	group, err := p.env.onNode(ctx, p.node, laterScript, append(timerArgs, p.arguments(args...)...)...)
+	group, err := p.env.onNode(ctx, p.node, detachScript, append(timerArgs, p.arguments(args...)...)...)
 	return strings.TrimSpace(group), err
 }
 
 // arguments returns the arguments for processesOf, followed by args.
-func (p place) arguments(args ...string) []string {
+func (p nodeContainer) arguments(args ...string) []string {
 	return append([]string{p.cgroup(), p.id}, args...)
 }
 
 // cgroup returns a pattern for the pod's UID in cgroup names, where systemd replaces hyphens with underscores.
-func (p place) cgroup() string { return strings.ReplaceAll(string(p.pod.UID), "-", "[-_]") }
+func (p nodeContainer) cgroup() string { return strings.ReplaceAll(string(p.pod.UID), "-", "[-_]") }
 
-// inside runs a program in the container itself.
-func (p place) inside(ctx context.Context, args ...string) (string, error) {
+// execInside runs a program in the container itself.
+func (p nodeContainer) execInside(ctx context.Context, args ...string) (string, error) {
 	return p.env.exec(ctx, kube.Command{Namespace: p.pod.Namespace, Pod: p.pod.Name, Container: p.env.Container, Args: args})
 }

@@ -87,7 +87,7 @@ func TestPlaceNeedsAContainerAndADaemonThatSeesIt(t *testing.T) {
 		"no daemon":      {pod(running), &corev1.Pod{ObjectMeta: labelled("other", nil)}, "no ready pod labeled"},
 	} {
 		env := &Env{Client: fake.NewClientset(c.pod, c.daemon), Namespace: "vault", Container: "vault"}
-		where, err := env.place(t.Context(), "vault-0")
+		where, err := env.findContainer(t.Context(), "vault-0")
 		if c.want == "" && (err != nil || where.id != "abc") {
 			t.Errorf("%s: container %q (%v)", name, where.id, err)
 		}
@@ -100,11 +100,11 @@ func TestPlaceNeedsAContainerAndADaemonThatSeesIt(t *testing.T) {
 // The process may be gone by the time a dead run's journal is read.
 func TestNodeActionOnADeletedPodNeedsNoUndo(t *testing.T) {
 	r := &recovery{client: fake.NewClientset()}
-	undone, err := released(continueScript)(t.Context(), r, Ref{Kind: KindStoppedProcess, Namespace: "vault", Name: "vault-0/vault"})
+	undone, err := undoByScript(continueScript)(t.Context(), r, Ref{Kind: KindStoppedProcess, Namespace: "vault", Name: "vault-0/vault"})
 	if undone || err != nil {
 		t.Errorf("undone %v (%v)", undone, err)
 	}
-	if _, err := released(continueScript)(t.Context(), r, Ref{Kind: KindStoppedProcess, Namespace: "vault", Name: "vault-0"}); err == nil {
+	if _, err := undoByScript(continueScript)(t.Context(), r, Ref{Kind: KindStoppedProcess, Namespace: "vault", Name: "vault-0"}); err == nil {
 		t.Error("an entry without a container was accepted")
 	}
 }
@@ -112,8 +112,8 @@ func TestNodeActionOnADeletedPodNeedsNoUndo(t *testing.T) {
 func TestDelayedScriptRunsUnlessCanceled(t *testing.T) {
 	dir := t.TempDir()
 	write := `echo done > "$1/$2"`
-	group := shell(t, laterScript, "1", write, "sh", dir, "first")
-	never := shell(t, laterScript, "1", write, "sh", dir, "second")
+	group := shell(t, detachScript, "1", write, "sh", dir, "first")
+	never := shell(t, detachScript, "1", write, "sh", dir, "second")
 	shell(t, cancelScript, never)
 	eventually(t, "what is to be done later", func() bool { _, err := os.Stat(dir + "/first"); return err == nil })
 	if _, err := os.Stat(dir + "/second"); err == nil {
@@ -147,7 +147,7 @@ func TestProcessesByTheirCgroup(t *testing.T) {
 }
 
 func TestLackScriptListsMissingPrograms(t *testing.T) {
-	if got := shell(t, lackScript, "sh", "no-such-program", "ls"); got != "no-such-program" {
+	if got := shell(t, missingToolsScript, "sh", "no-such-program", "ls"); got != "no-such-program" {
 		t.Errorf("lacks %q, want only no-such-program", got)
 	}
 }

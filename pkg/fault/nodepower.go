@@ -18,7 +18,7 @@ import (
 // KindNode is the journal kind of a node that was powered off.
 const KindNode = "Node"
 
-var _ = registerUndo(KindNode, turnOn)
+var _ = registerUndo(KindNode, powerOnNode)
 
 // leaseNamespace contains one Lease per node, which its kubelet renews.
 const leaseNamespace = "kube-node-lease"
@@ -130,7 +130,7 @@ func (o *poweredOff) Recover(ctx context.Context) error {
 	}
 	missing := "its state was not read"
 	err := wait.PollUntilContextCancel(ctx, pollEvery, true, func(ctx context.Context) (bool, error) {
-		err := o.back(ctx)
+		err := o.checkRecovered(ctx)
 		if err != nil && ctx.Err() == nil {
 			missing = err.Error()
 		}
@@ -161,9 +161,9 @@ func (o *poweredOff) rollBack(ctx context.Context) error {
 // done records in the journal that the node is on.
 func (o *poweredOff) done() error { return o.fault.Env.Journal.Done(o.ref) }
 
-// back returns an error that describes what has not yet recovered on the node. Until the kubelet has reported, the API
+// checkRecovered returns an error that describes what has not yet recovered on the node. Until the kubelet has reported, the API
 // server still shows the state from before the power-off.
-func (o *poweredOff) back(ctx context.Context) error {
+func (o *poweredOff) checkRecovered(ctx context.Context) error {
 	env, node := o.fault.Env, o.fault.Node
 	running, err := o.fault.Power.State(ctx, node)
 	if err != nil {
@@ -191,8 +191,8 @@ func (o *poweredOff) back(ctx context.Context) error {
 func restarted(pods []corev1.Pod, except string, off time.Time) error {
 	var missing []string
 	for _, p := range pods {
-		over := p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed
-		if p.Namespace == except || over || p.DeletionTimestamp != nil {
+		finished := p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed
+		if p.Namespace == except || finished || p.DeletionTimestamp != nil {
 			continue
 		}
 		for _, c := range p.Status.ContainerStatuses {
@@ -231,9 +231,9 @@ func renewedAt(lease *coordinationv1.Lease) time.Time {
 	return lease.Spec.RenewTime.Time
 }
 
-// turnOn powers on a node that an earlier run powered off. A running node also counts as undone, because it may have
+// powerOnNode powers on a node that an earlier run powered off. A running node also counts as undone, because it may have
 // been only disconnected, or may still be booting.
-func turnOn(ctx context.Context, r *recovery, ref Ref) (bool, error) {
+func powerOnNode(ctx context.Context, r *recovery, ref Ref) (bool, error) {
 	if r.means.Power == nil {
 		return false, fmt.Errorf("%s was powered off, and no power control is available: start its machine manually", ref)
 	}

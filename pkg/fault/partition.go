@@ -99,29 +99,29 @@ func (f *ZonePartition) Inject(ctx context.Context) (Injected, error) {
 	if err != nil {
 		return nil, err
 	}
-	cut := &partitioned{chaosObject: created, victims: victims, direction: f.direction()}
+	partition := &partitioned{chaosObject: created, victims: victims, direction: f.direction()}
 	if len(f.External) == 0 {
-		return cut, nil
+		return partition, nil
 	}
 	// This needs a separate object. In the same one, Chaos Mesh would also block these addresses for the outside pods.
-	external := f.Env.cutOff("external", f.Inside, f.External, f.Duration)
+	external := f.Env.partitionObject("external", f.Inside, f.External, f.Duration)
 	external.Spec.Direction = f.direction()
-	cut.also, err = f.Env.create(ctx, external)
-	for _, half := range []*chaosObject{created, cut.also} {
+	partition.also, err = f.Env.create(ctx, external)
+	for _, half := range []*chaosObject{created, partition.also} {
 		if err == nil {
-			err = half.settle(ctx)
+			err = half.awaitApplied(ctx)
 		}
 	}
 	if err != nil {
-		return nil, errors.Join(err, cut.Recover(context.WithoutCancel(ctx)))
+		return nil, errors.Join(err, partition.Recover(context.WithoutCancel(ctx)))
 	}
-	return cut, nil
+	return partition, nil
 }
 
-// cutOff returns an object that partitions pods from addresses, or from everything if none are given, in both
+// partitionObject returns an object that partitions pods from addresses, or from everything if none are given, in both
 // directions. what becomes part of the object's name.
-func (e *Env) cutOff(what string, pods, addresses []string, lasting time.Duration) *v1alpha1.NetworkChaos {
-	duration := lasting.Truncate(time.Second).String()
+func (e *Env) partitionObject(what string, pods, addresses []string, lifetime time.Duration) *v1alpha1.NetworkChaos {
+	duration := lifetime.Truncate(time.Second).String()
 	return &v1alpha1.NetworkChaos{
 		ObjectMeta: e.objectMeta("partition", what),
 		Spec: v1alpha1.NetworkChaosSpec{
@@ -134,30 +134,30 @@ func (e *Env) cutOff(what string, pods, addresses []string, lasting time.Duratio
 	}
 }
 
-// isolate creates the partition of cutOff, and waits until Chaos Mesh reports that it is applied to all pods, because
+// isolate creates the partition of partitionObject, and waits until Chaos Mesh reports that it is applied to all pods, because
 // later steps may depend on it.
-func (e *Env) isolate(ctx context.Context, what string, pods, addresses []string, lasting time.Duration) (*partitioned, error) {
+func (e *Env) isolate(ctx context.Context, what string, pods, addresses []string, lifetime time.Duration) (*partitioned, error) {
 	victims, err := e.victims(ctx, pods)
 	if err != nil {
 		return nil, err
 	}
-	created, err := e.create(ctx, e.cutOff(what, pods, addresses, lasting))
+	created, err := e.create(ctx, e.partitionObject(what, pods, addresses, lifetime))
 	if err != nil {
 		return nil, err
 	}
-	cut := &partitioned{chaosObject: created, victims: victims, direction: v1alpha1.Both}
-	if err := created.settle(ctx); err != nil {
-		return nil, errors.Join(err, cut.Recover(context.WithoutCancel(ctx)))
+	partition := &partitioned{chaosObject: created, victims: victims, direction: v1alpha1.Both}
+	if err := created.awaitApplied(ctx); err != nil {
+		return nil, errors.Join(err, partition.Recover(context.WithoutCancel(ctx)))
 	}
-	return cut, nil
+	return partition, nil
 }
 
 // asInjected keeps a nil pointer from becoming a non-nil interface.
-func asInjected(cut *partitioned, err error) (Injected, error) {
+func asInjected(partition *partitioned, err error) (Injected, error) {
 	if err != nil {
 		return nil, err
 	}
-	return cut, nil
+	return partition, nil
 }
 
 type partitioned struct {

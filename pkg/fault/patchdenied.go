@@ -68,7 +68,7 @@ func (f *PatchDenied) Inject(ctx context.Context) (Injected, error) {
 	}
 	d := &denied{fault: f}
 	for i := range roles {
-		if err := d.cut(ctx, &roles[i]); err != nil {
+		if err := d.restrict(ctx, &roles[i]); err != nil {
 			return nil, errors.Join(err, d.Recover(context.WithoutCancel(ctx)))
 		}
 	}
@@ -113,7 +113,7 @@ func (f *PatchDenied) roles(ctx context.Context) ([]rbacv1.Role, error) {
 		if err != nil {
 			return nil, fmt.Errorf("reading Role %s/%s: %w", f.Env.Namespace, b.RoleRef.Name, err)
 		}
-		if _, cut := withoutPatch(role.Rules); cut {
+		if _, changed := withoutPatch(role.Rules); changed {
 			roles = append(roles, *role)
 		}
 	}
@@ -128,7 +128,7 @@ func binds(b rbacv1.RoleBinding, namespace, account string) bool {
 
 // withoutPatch removes the patch verb from the rules for pods, and reports whether any rule had it. A rule with the
 // wildcard verb is removed entirely.
-func withoutPatch(rules []rbacv1.PolicyRule) (kept []rbacv1.PolicyRule, cut bool) {
+func withoutPatch(rules []rbacv1.PolicyRule) (kept []rbacv1.PolicyRule, changed bool) {
 	for _, rule := range rules {
 		patch := rbacv1.PolicyRule{
 			APIGroups: []string{""}, Resources: []string{"pods"}, Verbs: []string{"patch"}, ResourceNames: rule.ResourceNames,
@@ -137,7 +137,7 @@ func withoutPatch(rules []rbacv1.PolicyRule) (kept []rbacv1.PolicyRule, cut bool
 			kept = append(kept, rule)
 			continue
 		}
-		cut = true
+		changed = true
 		if slices.Contains(rule.Verbs, rbacv1.VerbAll) {
 			continue
 		}
@@ -147,16 +147,16 @@ func withoutPatch(rules []rbacv1.PolicyRule) (kept []rbacv1.PolicyRule, cut bool
 			kept = append(kept, rule)
 		}
 	}
-	return kept, cut
+	return kept, changed
 }
 
 type denied struct {
-	fault *PatchDenied
-	cuts  []Ref
+	fault      *PatchDenied
+	restricted []Ref
 }
 
-// cut records a Role in the journal and removes its patch verb.
-func (d *denied) cut(ctx context.Context, role *rbacv1.Role) error {
+// restrict records a Role in the journal and removes its patch verb.
+func (d *denied) restrict(ctx context.Context, role *rbacv1.Role) error {
 	env := d.fault.Env
 	ref := Ref{Kind: KindRole, Namespace: role.Namespace, Name: role.Name}
 	before, err := json.Marshal(role.Rules)
@@ -166,7 +166,7 @@ func (d *denied) cut(ctx context.Context, role *rbacv1.Role) error {
 	if err := env.Journal.Begin(ref); err != nil {
 		return err
 	}
-	d.cuts = append(d.cuts, ref)
+	d.restricted = append(d.restricted, ref)
 	metav1.SetMetaDataAnnotation(&role.ObjectMeta, rulesAnnotation, string(before))
 	metav1.SetMetaDataAnnotation(&role.ObjectMeta, runLabel, env.RunID)
 	role.Rules, _ = withoutPatch(role.Rules)
@@ -192,7 +192,7 @@ func (d *denied) Witness(ctx context.Context) (Witness, error) {
 func (d *denied) Recover(ctx context.Context) error {
 	env := d.fault.Env
 	var errs []error
-	for _, ref := range d.cuts {
+	for _, ref := range d.restricted {
 		_, err := restoreRole(ctx, env.Client, ref, func(_ context.Context, run string) bool { return run == env.RunID })
 		if err == nil {
 			err = env.Journal.Done(ref)
@@ -204,7 +204,7 @@ func (d *denied) Recover(ctx context.Context) error {
 
 // restoreRole restores a Role's rules from its annotation, if ours accepts the run that restricted it. It reports
 // whether there was anything to restore.
-func restoreRole(ctx context.Context, client kubernetes.Interface, ref Ref, ours markFilter) (restored bool, err error) {
+func restoreRole(ctx context.Context, client kubernetes.Interface, ref Ref, ours annotationFilter) (restored bool, err error) {
 	roles := client.RbacV1().Roles(ref.Namespace)
 	err = retry.RetryOnConflict(retry.DefaultBackoff, func() error {
 		role, err := roles.Get(ctx, ref.Name, metav1.GetOptions{})
@@ -214,8 +214,8 @@ func restoreRole(ctx context.Context, client kubernetes.Interface, ref Ref, ours
 		if err != nil {
 			return err
 		}
-		before, cut := role.Annotations[rulesAnnotation]
-		if !cut || !ours(ctx, role.Annotations[runLabel]) {
+		before, changed := role.Annotations[rulesAnnotation]
+		if !changed || !ours(ctx, role.Annotations[runLabel]) {
 			return nil
 		}
 		var rules []rbacv1.PolicyRule

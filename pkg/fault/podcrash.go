@@ -80,10 +80,10 @@ type podCrash struct {
 	env *Env
 	pod *corev1.Pod
 
-	frozen    []string // IDs of the frozen processes in Vault's container
-	node      *place   // set if they were frozen from the node, and not from inside the container
-	notFrozen error    // why there are none
-	ended     bool     // the node no longer has the processes
+	frozen    []string       // IDs of the frozen processes in Vault's container
+	node      *nodeContainer // set if they were frozen from the node, and not from inside the container
+	notFrozen error          // why there are none
+	ended     bool           // the node no longer has the processes
 }
 
 // freeze sends SIGSTOP from the node, or else from inside the container.
@@ -102,7 +102,7 @@ func (c *podCrash) freeze(ctx context.Context) {
 
 // freezeOnNode includes the sidecars, which would otherwise run their preStop hooks and outlive Vault.
 func (c *podCrash) freezeOnNode(ctx context.Context, expiry string) error {
-	where, err := c.env.placeOf(ctx, c.pod)
+	where, err := c.env.findContainerOf(ctx, c.pod)
 	if err != nil {
 		return err
 	}

@@ -57,7 +57,7 @@ func (*processEnded) Patience() time.Duration { return restartTimeout }
 
 // Witness waits until the kubelet runs a replacement container.
 func (e *processEnded) Witness(ctx context.Context) (Witness, error) {
-	return e.fault.Env.awaitRenewed(ctx, e.fault.Pod, e.before, nil)
+	return e.fault.Env.awaitRestart(ctx, e.fault.Pod, e.before, nil)
 }
 
 // Recover has nothing to undo: the kubelet restarts the container.

@@ -74,15 +74,15 @@ func killedBySignal(before string, now corev1.ContainerStatus) (evidence string,
 	ended := cmp.Or(now.State.Terminated, now.LastTerminationState.Terminated)
 	switch {
 	case ended == nil:
-		return fmt.Sprintf("container %s has not exited", short(before)), false
+		return fmt.Sprintf("container %s has not exited", shortID(before)), false
 	case ended.ContainerID != before:
-		return fmt.Sprintf("the last container to exit was %s, not %s", short(ended.ContainerID), short(before)), false
+		return fmt.Sprintf("the last container to exit was %s, not %s", shortID(ended.ContainerID), shortID(before)), false
 	case ended.ExitCode != sigkillExit:
-		return fmt.Sprintf("container %s exited with code %d, not %d", short(before), ended.ExitCode, sigkillExit), false
+		return fmt.Sprintf("container %s exited with code %d, not %d", shortID(before), ended.ExitCode, sigkillExit), false
 	case now.ContainerID == before && now.State.Running != nil:
-		return fmt.Sprintf("container %s is still running", short(before)), false
+		return fmt.Sprintf("container %s is still running", shortID(before)), false
 	}
-	return fmt.Sprintf("the kubelet recorded exit code %d of container %s at %s", ended.ExitCode, short(before),
+	return fmt.Sprintf("the kubelet recorded exit code %d of container %s at %s", ended.ExitCode, shortID(before),
 		ended.FinishedAt.UTC().Format(time.RFC3339)), true
 }
 

@@ -14,7 +14,7 @@ import (
 // POD/CONTAINER.
 const KindStoppedProcess = "StoppedProcess"
 
-var _ = registerUndo(KindStoppedProcess, released(continueScript))
+var _ = registerUndo(KindStoppedProcess, undoByScript(continueScript))
 
 const (
 	// stopScript sends SIGSTOP to all processes of the container, and prints their IDs as seen inside it. Some of them
@@ -60,16 +60,16 @@ func (*ProcessStop) Obstacles() Obstacle        { return StaleLabel | NoUnseal }
 
 // Inject stops the container's processes through the Chaos Mesh daemon on its node.
 func (f *ProcessStop) Inject(ctx context.Context) (Injected, error) {
-	where, err := f.Env.place(ctx, f.Pod)
+	where, err := f.Env.findContainer(ctx, f.Pod)
 	if err != nil {
 		return nil, err
 	}
-	held, output, err := where.startAction(ctx, nodeAction{ref: Ref{Kind: KindStoppedProcess}, release: continueScript}, f.Duration,
+	action, output, err := where.startAction(ctx, nodeAction{ref: Ref{Kind: KindStoppedProcess}, release: continueScript}, f.Duration,
 		func(ctx context.Context) (string, error) { return where.run(ctx, stopScript) })
 	if err != nil {
 		return nil, fmt.Errorf("stopping the processes of pod %s: %w", f.Pod, err)
 	}
-	return &processStopped{nodeAction: held, inside: strings.Fields(output)}, nil
+	return &processStopped{nodeAction: action, inside: strings.Fields(output)}, nil
 }
 
 type processStopped struct {
@@ -85,7 +85,7 @@ func (s *processStopped) Witness(ctx context.Context) (Witness, error) {
 	}
 	poll := witnessPoll{where: "in pod " + s.pod.Name + " ", unseen: "its processes were not read"}
 	return poll.await(ctx, func(ctx context.Context) (string, bool, error) {
-		stats, err := s.place.inside(ctx, command...) // cat fails for a process that has exited, but still prints the others
+		stats, err := s.nodeContainer.execInside(ctx, command...) // cat fails for a process that has exited, but still prints the others
 		evidence, stopped := allStopped(stats)
 		if stats == "" {
 			return "", false, errors.Join(errors.New(evidence), err)

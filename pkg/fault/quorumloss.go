@@ -43,10 +43,10 @@ func (f *QuorumLoss) Inject(ctx context.Context) (Injected, error) {
 		return nil, err
 	}
 	lost := &quorumLost{fault: f, victims: victims}
-	err = lost.part(ctx)
-	for _, cut := range lost.cuts {
+	err = lost.partitionAll(ctx)
+	for _, partition := range lost.partitions {
 		if err == nil {
-			err = cut.settle(ctx)
+			err = partition.awaitApplied(ctx)
 		}
 	}
 	if err != nil {
@@ -56,19 +56,19 @@ func (f *QuorumLoss) Inject(ctx context.Context) (Injected, error) {
 }
 
 type quorumLost struct {
-	fault   *QuorumLoss
-	victims []*corev1.Pod
-	cuts    []*partitioned // one for each pod but the last
+	fault      *QuorumLoss
+	victims    []*corev1.Pod
+	partitions []*partitioned // one for each pod but the last
 }
 
-// part partitions each pod from all later ones. With five pods on a small machine, Chaos Mesh could not undo one object
+// partitionAll partitions each pod from all later ones. With five pods on a small machine, Chaos Mesh could not undo one object
 // per pair within a minute.
-func (q *quorumLost) part(ctx context.Context) error {
+func (q *quorumLost) partitionAll(ctx context.Context) error {
 	env := q.fault.Env
 	duration := q.fault.Duration.Truncate(time.Second).String()
 	for i, one := range q.fault.Pods[:len(q.fault.Pods)-1] {
 		target := podSelector(env.Namespace, q.fault.Pods[i+1:])
-		cut, err := env.create(ctx, &v1alpha1.NetworkChaos{
+		partition, err := env.create(ctx, &v1alpha1.NetworkChaos{
 			ObjectMeta: env.objectMeta("part", one),
 			Spec: v1alpha1.NetworkChaosSpec{
 				PodSelector: podSelector(env.Namespace, []string{one}),
@@ -81,7 +81,7 @@ func (q *quorumLost) part(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		q.cuts = append(q.cuts, &partitioned{chaosObject: cut, direction: v1alpha1.Both})
+		q.partitions = append(q.partitions, &partitioned{chaosObject: partition, direction: v1alpha1.Both})
 	}
 	return nil
 }
@@ -90,12 +90,12 @@ func (q *quorumLost) part(ctx context.Context) error {
 // were first read, in the network namespaces of the pods.
 func (q *quorumLost) Witness(ctx context.Context) (Witness, error) {
 	first, now := map[string]map[string]uint64{}, map[string]map[string]uint64{} // by pod
-	parted := map[string]bool{}
+	separated := map[string]bool{}
 	pairs := len(q.fault.Pods) * (len(q.fault.Pods) - 1) / 2
-	poll := witnessPoll{where: "in the network namespaces of the pods: ", unseen: "no rule was read", diagnostics: q.cuts[0].diagnostics}
+	poll := witnessPoll{where: "in the network namespaces of the pods: ", unseen: "no rule was read", diagnostics: q.partitions[0].diagnostics}
 	return poll.await(ctx, func(ctx context.Context) (_ string, _ bool, failed error) {
 		for _, victim := range q.victims {
-			drops, err := q.cuts[0].drops(ctx, victim) // includes the rules of all partitions
+			drops, err := q.partitions[0].drops(ctx, victim) // includes the rules of all partitions
 			if err != nil {
 				failed = err // the daemon may be busy
 				continue
@@ -108,9 +108,9 @@ func (q *quorumLost) Witness(ctx context.Context) (Witness, error) {
 		if len(now) < len(q.victims) {
 			return "", false, failed
 		}
-		maps.Copy(parted, partitionedPairs(q.fault.Pods, first, now))
-		return fmt.Sprintf("packets are dropped between %d of %d pairs of the pods %s (%s)", len(parted), pairs, q.fault.Target(),
-			strings.Join(slices.Sorted(maps.Keys(parted)), ", ")), len(parted) >= pairs, nil
+		maps.Copy(separated, partitionedPairs(q.fault.Pods, first, now))
+		return fmt.Sprintf("packets are dropped between %d of %d pairs of the pods %s (%s)", len(separated), pairs, q.fault.Target(),
+			strings.Join(slices.Sorted(maps.Keys(separated)), ", ")), len(separated) >= pairs, nil
 	})
 }
 
@@ -119,15 +119,15 @@ func (q *quorumLost) Witness(ctx context.Context) (Witness, error) {
 // one. Each later pod has its own counters for it.
 func partitionedPairs(pods []string, first, now map[string]map[string]uint64) map[string]bool {
 	pairs := map[string]bool{}
-	cutOff := map[string]string{} // the isolated pod, by chain
+	isolated := map[string]string{} // the isolated pod, by chain
 	for i, pod := range pods {
 		for rule := range now[pod] {
-			if name := cutName(rule); name != "" && cutOff[name] == "" {
-				cutOff[name] = pod
+			if name := partitionName(rule); name != "" && isolated[name] == "" {
+				isolated[name] = pod
 			}
 		}
-		for name := range droppingCuts(first[pod], now[pod]) {
-			if from := cutOff[name]; from != pod {
+		for name := range droppingPartitions(first[pod], now[pod]) {
+			if from := isolated[name]; from != pod {
 				pairs[from+" and "+pod] = true
 			} else if i == len(pods)-2 { // this partition involves only one other pod
 				pairs[pod+" and "+pods[i+1]] = true
@@ -137,20 +137,20 @@ func partitionedPairs(pods []string, first, now map[string]map[string]uint64) ma
 	return pairs
 }
 
-// droppingCuts returns the partitions whose rules dropped more packets than at the first reading.
-func droppingCuts(first, now map[string]uint64) map[string]bool {
-	cuts := map[string]bool{}
+// droppingPartitions returns the partitions whose rules dropped more packets than at the first reading.
+func droppingPartitions(first, now map[string]uint64) map[string]bool {
+	partitions := map[string]bool{}
 	for rule, packets := range now {
-		if name := cutName(rule); name != "" && packets > first[rule] {
-			cuts[name] = true
+		if name := partitionName(rule); name != "" && packets > first[rule] {
+			partitions[name] = true
 		}
 	}
-	return cuts
+	return partitions
 }
 
-// cutName returns the name of a rule's partition, which is the same on both sides. A rule starts with its chain,
+// partitionName returns the name of a rule's partition, which is the same on both sides. A rule starts with its chain,
 // DIRECTION/NAME.
-func cutName(rule string) string {
+func partitionName(rule string) string {
 	chain, _, _ := strings.Cut(rule, " ")
 	_, name, _ := strings.Cut(chain, "/")
 	return name
@@ -162,23 +162,23 @@ func (q *quorumLost) Patience() time.Duration { return time.Minute }
 // Recover reconnects all pods at once and waits until that is done. If Chaos Mesh fails to undo the partitions, it
 // replaces the pods one at a time and waits for each to be Ready.
 func (q *quorumLost) Recover(ctx context.Context) error {
-	errs, stuck := make([]error, len(q.cuts)), make([]bool, len(q.cuts))
+	errs, stuck := make([]error, len(q.partitions)), make([]bool, len(q.partitions))
 	var all sync.WaitGroup
-	for i, cut := range q.cuts {
-		all.Go(func() { stuck[i], errs[i] = cut.env.deleteAndWait(ctx, cut.object, cut.ref) })
+	for i, partition := range q.partitions {
+		all.Go(func() { stuck[i], errs[i] = partition.env.deleteAndWait(ctx, partition.object, partition.ref) })
 	}
 	all.Wait()
 	missing := false
-	for i, cut := range q.cuts {
+	for i, partition := range q.partitions {
 		if stuck[i] && missing {
-			errs[i] = fmt.Errorf("%s is still in effect", cut.ref)
+			errs[i] = fmt.Errorf("%s is still in effect", partition.ref)
 			continue
 		}
 		if stuck[i] {
-			errs[i] = cut.env.forceRemove(ctx, cut.object, cut.ref)
+			errs[i] = partition.env.forceRemove(ctx, partition.object, partition.ref)
 			missing = errs[i] != nil && !errors.Is(errs[i], ErrStripped)
 		}
-		errs[i] = cut.undone(errs[i])
+		errs[i] = partition.undone(errs[i])
 	}
 	return errors.Join(errs...)
 }

@@ -25,7 +25,7 @@ func TestEveryPairOfPodsIsPartitioned(t *testing.T) {
 	chaos := ctrlfake.NewClientBuilder().WithScheme(chaosScheme(t)).Build()
 	env := &Env{Client: client, Chaos: chaos, Namespace: "vault", Container: "vault", RunID: "r"}
 	lost := &quorumLost{fault: &QuorumLoss{Env: env, Pods: names, Duration: time.Minute}}
-	if err := lost.part(t.Context()); err != nil {
+	if err := lost.partitionAll(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	var list v1alpha1.NetworkChaosList

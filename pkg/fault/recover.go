@@ -77,7 +77,7 @@ func (e *Env) RecoverOwn(ctx context.Context, means Means) (Recovered, error) {
 	if e.Journal == nil {
 		return Recovered{}, nil
 	}
-	path, cluster := e.Journal.place()
+	path, cluster := e.Journal.location()
 	r := &recovery{config: e.Config, client: e.Client, chaos: e.Chaos, cluster: cluster, means: means, dataElsewhere: e.DataElsewhere, own: true}
 	_, err := r.journal(ctx, path)
 	r.fail(err)
@@ -92,7 +92,7 @@ func (r *recovery) all(ctx context.Context, journalDir string) (Recovered, error
 		r.fail(r.means.Heal(ctx))
 	}
 	r.fail(r.journals(ctx, journalDir))
-	r.sweepMarks(ctx)
+	r.sweepAnnotations(ctx)
 	for _, kind := range slices.Sorted(maps.Keys(chaosKinds)) {
 		r.fail(r.sweepChaos(ctx, kind))
 	}
@@ -175,7 +175,7 @@ func (r *recovery) journal(ctx context.Context, path string) (elsewhere bool, er
 	}
 	r.fail(err) // still undo the entries that could be read
 	all := len(entries)
-	entries = slices.DeleteFunc(entries, func(e Entry) bool { return e.elsewhere(r.cluster) })
+	entries = slices.DeleteFunc(entries, func(e Entry) bool { return e.inOtherCluster(r.cluster) })
 	elsewhere = len(entries) < all
 	if len(entries) == 0 || r.keepsObjectsOf(ctx, entries[0].Run) {
 		return elsewhere, nil

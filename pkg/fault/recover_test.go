@@ -321,7 +321,7 @@ func TestRecoverEnablesVersions(t *testing.T) {
 func TestRecoverReleasesHolds(t *testing.T) {
 	dir := leftBy(t, Ref{Kind: KindHold, Namespace: "vault", Name: "vault-0"})
 	pod := &corev1.Pod{ObjectMeta: labelled("vault-0", nil)}
-	pod.Annotations = map[string]string{HoldAnnotation: reason("r1")}
+	pod.Annotations = map[string]string{HoldAnnotation: runAnnotation("r1")}
 	client := fake.NewClientset(pod)
 	chaos := ctrlfake.NewClientBuilder().WithScheme(chaosScheme(t)).Build()
 	_, err := (&recovery{client: client, chaos: chaos}).all(t.Context(), dir)

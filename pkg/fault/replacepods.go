@@ -59,12 +59,12 @@ func acrossFrom(r *v1alpha1.Record) bool { return r.SelectorKey == ".Target" }
 // replaceAffected replaces, one at a time, the pods with a fault that Chaos Mesh failed to undo. Partition rules last as
 // long as the pod's network namespace, and nothing in the cluster shows them.
 func (e *Env) replaceAffected(ctx context.Context, object ctrl.Object) (pods []string, err error) {
-	hit := affectedPods(object, selected)
+	affected := affectedPods(object, selected)
 	across := e.inEffectAcross(ctx, object)
 	if across { // Chaos Mesh may have undone only this side
-		hit = podsOf(object, selected)
+		affected = podsOf(object, selected)
 	}
-	for _, key := range hit {
+	for _, key := range affected {
 		var pod corev1.Pod
 		if err := e.Chaos.Get(ctx, key, &pod); apierrors.IsNotFound(err) {
 			continue
@@ -117,9 +117,9 @@ func (e *Env) inEffect(ctx context.Context, object ctrl.Object, pod *corev1.Pod)
 	cut, ok := object.(*v1alpha1.NetworkChaos)
 	running := slices.IndexFunc(pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool { return c.State.Running != nil })
 	if ok && cut.Spec.Action == v1alpha1.PartitionAction && running >= 0 {
-		there := *e // all containers of a pod share its network
-		there.Namespace, there.Container = pod.Namespace, pod.Status.ContainerStatuses[running].Name
-		if drops, err := there.drops(ctx, pod); err == nil {
+		podEnv := *e // all containers of a pod share its network
+		podEnv.Namespace, podEnv.Container = pod.Namespace, pod.Status.ContainerStatuses[running].Name
+		if drops, err := podEnv.drops(ctx, pod); err == nil {
 			return len(drops) > 0
 		}
 	}

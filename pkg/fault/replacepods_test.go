@@ -191,7 +191,7 @@ func TestPodsWithoutQuorumAreReplacedOneAfterAnother(t *testing.T) {
 			).WithInterceptorFuncs(replacing(isReady, &deleted)).Build()}
 			lost := &quorumLost{}
 			for _, cut := range cuts {
-				lost.cuts = append(lost.cuts, &partitioned{chaosObject: &chaosObject{env: env, object: cut, ref: refOf(cut)}})
+				lost.partitions = append(lost.partitions, &partitioned{chaosObject: &chaosObject{env: env, object: cut, ref: refOf(cut)}})
 			}
 			if err := lost.Recover(t.Context()); err == nil || !slices.Equal(deleted, want) {
 				t.Errorf("with the next pods Ready %s: %v with %v replaced, want %v", isReady, err, deleted, want)

@@ -25,7 +25,7 @@ const HoldAnnotation = "vaultproof.dev/hold"
 const KindHold = "Hold"
 
 var _ = registerUndo(KindHold, func(ctx context.Context, r *recovery, ref Ref) (bool, error) {
-	return releaseHold(ctx, r.client, ref, r.deadMark)
+	return releaseHold(ctx, r.client, ref, r.ofDeadRun)
 })
 
 // Messages about sealing in the log of Vault's container.
@@ -57,8 +57,8 @@ func (f *HeldSeal) Target() string { return f.Pod }
 func (*HeldSeal) Terminates(corev1.Pod) bool { return false }
 func (*HeldSeal) Obstacles() Obstacle        { return NoUnseal }
 
-// reason returns the value of a run's annotations. It names the run, so that only holds set by runs are ever removed.
-func reason(run string) string { return managedByValue + " run " + run }
+// runAnnotation returns the value of a run's annotations. It names the run, so that only holds set by runs are ever removed.
+func runAnnotation(run string) string { return managedByValue + " run " + run }
 
 // Inject sets the hold annotation and seals Vault.
 func (f *HeldSeal) Inject(ctx context.Context) (Injected, error) {
@@ -78,7 +78,7 @@ func (f *HeldSeal) Inject(ctx context.Context) (Injected, error) {
 	if err := f.Env.Journal.Begin(s.ref); err != nil {
 		return nil, err
 	}
-	err = annotate(ctx, f.Env.Client, s.ref, reason(f.Env.RunID))
+	err = annotate(ctx, f.Env.Client, s.ref, runAnnotation(f.Env.RunID))
 	if err == nil {
 		err = s.seal(ctx)
 	}
@@ -178,7 +178,7 @@ func ReleaseHold(ctx context.Context, client kubernetes.Interface, ref Ref) erro
 }
 
 // releaseHold removes a hold that ours accepts, and reports whether there was one.
-func releaseHold(ctx context.Context, client kubernetes.Interface, ref Ref, ours markFilter) (undone bool, err error) {
+func releaseHold(ctx context.Context, client kubernetes.Interface, ref Ref, ours annotationFilter) (undone bool, err error) {
 	pod, err := client.CoreV1().Pods(ref.Namespace).Get(ctx, ref.Name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
 		return false, nil

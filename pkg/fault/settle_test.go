@@ -23,7 +23,7 @@ var settling = interceptor.Funcs{
 // fastSettling shortens the wait for a Chaos Mesh that does not respond.
 func fastSettling(t *testing.T) {
 	t.Helper()
-	old := settleTimeout
-	settleTimeout = 2 * pollEvery
-	t.Cleanup(func() { settleTimeout = old })
+	old := applyTimeout
+	applyTimeout = 2 * pollEvery
+	t.Cleanup(func() { applyTimeout = old })
 }

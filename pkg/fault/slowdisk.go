@@ -15,7 +15,7 @@ import (
 // POD/CONTAINER.
 const KindThrottledDisk = "ThrottledDisk"
 
-var _ = registerUndo(KindThrottledDisk, released(unthrottleScript))
+var _ = registerUndo(KindThrottledDisk, undoByScript(unthrottleScript))
 
 // groupOf defines a shell function that prints the two files in the container's cgroup (v1 or v2) that hold its write
 // limits and its write counters. The Chaos Mesh daemon sees the node's /sys as /host-sys.
@@ -100,7 +100,7 @@ func (*SlowDisk) Terminates(corev1.Pod) bool { return false }
 
 // Inject finds the disk and sets the limit through the Chaos Mesh daemon on the pod's node.
 func (f *SlowDisk) Inject(ctx context.Context) (Injected, error) {
-	where, err := f.Env.place(ctx, f.Pod)
+	where, err := f.Env.findContainer(ctx, f.Pod)
 	if err != nil {
 		return nil, err
 	}
@@ -112,14 +112,14 @@ func (f *SlowDisk) Inject(ctx context.Context) (Injected, error) {
 	if limits != "" {
 		return nil, fmt.Errorf("%w: the writes of pod %s are already limited: %s", ErrUnavailable, f.Pod, limits)
 	}
-	held, _, err := where.startAction(ctx, nodeAction{ref: Ref{Kind: KindThrottledDisk}, release: unthrottleScript}, f.Duration,
+	action, _, err := where.startAction(ctx, nodeAction{ref: Ref{Kind: KindThrottledDisk}, release: unthrottleScript}, f.Duration,
 		func(ctx context.Context) (string, error) {
 			return where.run(ctx, throttleScript, device, strconv.Itoa(f.Writes))
 		})
 	if err != nil {
 		return nil, fmt.Errorf("throttling the disk of pod %s: %w", f.Pod, err)
 	}
-	return &diskSlowed{nodeAction: held, fault: f, device: device}, nil
+	return &diskSlowed{nodeAction: action, fault: f, device: device}, nil
 }
 
 type diskSlowed struct {

@@ -84,11 +84,11 @@ func (f *SlowNetwork) Inject(ctx context.Context) (Injected, error) {
 	if (f.Rate > 0) == (f.Delay > 0) {
 		return nil, fmt.Errorf("%w: set exactly one of Rate and Delay, got %d bytes/s and %s", ErrUnavailable, f.Rate, f.Delay)
 	}
-	where, err := f.Env.place(ctx, f.Pod)
+	where, err := f.Env.findContainer(ctx, f.Pod)
 	if err != nil {
 		return nil, err
 	}
-	if err := f.Env.has(ctx, where.node, "unshare", "tc", "nsenter"); err != nil {
+	if err := f.Env.requireTools(ctx, where.node, "unshare", "tc", "nsenter"); err != nil {
 		return nil, err
 	}
 	try := []string{schedulerRate, "rate", "1mbit", "burst", "32768", "limit", "65536"}
@@ -99,9 +99,9 @@ func (f *SlowNetwork) Inject(ctx context.Context) (Injected, error) {
 		return nil, fmt.Errorf("%w: the kernel of node %s does not support the packet scheduler %s: %w",
 			ErrUnavailable, where.node, f.scheduler(), err)
 	}
-	if before, err := f.counted(ctx, where); err != nil {
+	if before, err := f.readScheduler(ctx, where); err != nil {
 		return nil, err
-	} else if before.there() {
+	} else if before.exists() {
 		return nil, fmt.Errorf("%w: pod %s already has a packet scheduler %s that vaultproof did not create",
 			ErrUnavailable, f.Pod, f.scheduler())
 	}
@@ -110,7 +110,7 @@ func (f *SlowNetwork) Inject(ctx context.Context) (Injected, error) {
 		return nil, err
 	}
 	slow := &slowed{chaosObject: created, fault: f}
-	if err := created.settle(ctx); err != nil {
+	if err := created.awaitApplied(ctx); err != nil {
 		return nil, errors.Join(err, slow.Recover(context.WithoutCancel(ctx)))
 	}
 	return slow, nil
@@ -150,10 +150,10 @@ type scheduler struct {
 	Overlimits uint64 `json:"overlimits"` // throttled packets
 }
 
-func (s scheduler) there() bool { return s.Kind != "" }
+func (s scheduler) exists() bool { return s.Kind != "" }
 
-// counted reads the scheduler that the fault sets.
-func (f *SlowNetwork) counted(ctx context.Context, where place) (scheduler, error) {
+// readScheduler reads the scheduler that the fault sets.
+func (f *SlowNetwork) readScheduler(ctx context.Context, where nodeContainer) (scheduler, error) {
 	output, err := where.run(ctx, schedulersScript)
 	if err != nil {
 		return scheduler{}, fmt.Errorf("reading the packet schedulers of pod %s: %w", f.Pod, err)
@@ -180,11 +180,11 @@ func (s *slowed) Witness(ctx context.Context) (Witness, error) {
 	var first scheduler
 	poll := witnessPoll{where: "in the network namespace of pod " + s.fault.Pod + " ", unseen: "the packet schedulers were not read", diagnostics: s.diagnostics}
 	return poll.await(ctx, func(ctx context.Context) (string, bool, error) {
-		where, err := s.env.place(ctx, s.fault.Pod)
+		where, err := s.env.findContainer(ctx, s.fault.Pod)
 		if err != nil {
 			return "", false, err
 		}
-		now, err := s.fault.counted(ctx, where)
+		now, err := s.fault.readScheduler(ctx, where)
 		first = cmp.Or(first, now)
 		evidence, slow := delayedPackets(first, now, s.fault.scheduler())
 		return evidence, slow, err
@@ -194,7 +194,7 @@ func (s *slowed) Witness(ctx context.Context) (Witness, error) {
 // delayedPackets reports whether a scheduler delayed packets between two readings. tbf counts the packets that it throttled,
 // and netem delays every packet.
 func delayedPackets(first, now scheduler, kind string) (evidence string, slow bool) {
-	if !first.there() || !now.there() {
+	if !first.exists() || !now.exists() {
 		return "there is no packet scheduler " + kind, false
 	}
 	before, after, unit := first.Overlimits, now.Overlimits, "throttled packets"

@@ -19,7 +19,7 @@ func TestSchedulerOf(t *testing.T) {
 	if s, err := schedulerOf(schedulers, schedulerRate); err != nil || s.Packets != 12 || s.Overlimits != 5 {
 		t.Errorf("scheduler %+v (%v)", s, err)
 	}
-	if s, err := schedulerOf(schedulers, schedulerDelay); err != nil || s.there() {
+	if s, err := schedulerOf(schedulers, schedulerDelay); err != nil || s.exists() {
 		t.Errorf("a scheduler that is not there: %+v (%v)", s, err)
 	}
 	if _, err := schedulerOf("Error: Specified qdisc kind is unknown.", schedulerRate); err == nil {

@@ -23,7 +23,7 @@ var undoers = map[string]undo{}
 
 // registerUndo registers the undo function of a journal kind. Call it in the file of the fault that uses the kind:
 //
-//	var _ = registerUndo(KindNode, turnOn)
+//	var _ = registerUndo(KindNode, powerOnNode)
 func registerUndo(kind string, by undo) struct{} {
 	if undoers[kind] != nil {
 		panic("duplicate undo function for journal kind " + kind)

@@ -45,7 +45,7 @@ func (t *Target) findCA(ctx context.Context, file File, spec corev1.PodSpec, see
 	if file.TLS.CAFile != "" {
 		pem, err := file.read("tls.caFile", file.TLS.CAFile)
 		t.CA, t.ca = pem, bundle{kind: inFile, name: file.TLS.CAFile}
-		t.found("CA", file.TLS.CAFile+wrongCAHint(pem, seen))
+		t.recordFound("CA", file.TLS.CAFile+wrongCAHint(pem, seen))
 		return err
 	}
 	explicit := configuredBundle(file.TLS)
@@ -56,7 +56,7 @@ func (t *Target) findCA(ctx context.Context, file File, spec corev1.PodSpec, see
 		if err != nil && !apierrors.IsForbidden(err) { // if access is denied, use the files read so far
 			return err
 		}
-		bundles = append([]bundle{{inConfigMap, caName, caKey}, {inSecret, caName, caKey}}, givenBundles(spec, t.Container, files)...)
+		bundles = append([]bundle{{inConfigMap, caName, caKey}, {inSecret, caName, caKey}}, referencedBundles(spec, t.Container, files)...)
 	}
 	// A configured or published CA is used even if it did not sign the certificates, because clients use it too.
 	fits := func(b bundle, pem []byte) bool {
@@ -72,7 +72,7 @@ func (t *Target) findCA(ctx context.Context, file File, spec corev1.PodSpec, see
 			return fmt.Errorf("reading %s %s/%s: %w", b.kind, t.Namespace, b.name, err)
 		case len(pem) > 0 && fits(b, pem):
 			t.CA, t.ca = pem, b
-			t.found("CA", fmt.Sprintf("%s, key %s%s", name, b.key, wrongCAHint(pem, seen)))
+			t.recordFound("CA", fmt.Sprintf("%s, key %s%s", name, b.key, wrongCAHint(pem, seen)))
 			return nil
 		case len(pem) > 0:
 			others = append(others, name)
@@ -98,7 +98,7 @@ func wrongCAHint(pem []byte, seen []podChain) string {
 func (t *Target) withoutCA(seen []podChain, refused, others []string) {
 	t.PublicCA = publicCA(t.roots, seen)
 	if len(t.PublicCA) > 0 {
-		t.found("CA", "one of the system's roots, which signed the certificates of Vault's pods")
+		t.recordFound("CA", "one of the system's roots, which signed the certificates of Vault's pods")
 		return
 	}
 	once := func(names []string) string {
@@ -111,7 +111,7 @@ func (t *Target) withoutCA(seen []podChain, refused, others []string) {
 	case len(others) > 0:
 		why = "the CA that Vault's pods mount (" + once(others) + ") did not sign the certificates of Vault's pods: set tls.caFile in a target file to the CA that did"
 	}
-	t.unseen("CA", why+"; certificates are verified with the system's roots")
+	t.recordMissing("CA", why+"; certificates are verified with the system's roots")
 }
 
 func configuredBundle(explicit FileTLS) []bundle {
@@ -134,24 +134,24 @@ func (t *Target) readBundle(ctx context.Context, b bundle) ([]byte, error) {
 	return content.Data[b.key], content.Err
 }
 
-// givenBundles returns the distinct CA locations that the containers of Vault's pods refer to, most likely first. With
+// referencedBundles returns the distinct CA locations that the containers of Vault's pods refer to, most likely first. With
 // bank-vaults, only the unsealer container is configured with the CA file. The Secrets that the Vault container mounts
 // come last, because a CA is often stored with the certificate that it signed.
-func givenBundles(spec corev1.PodSpec, container string, files map[string]string) []bundle {
+func referencedBundles(spec corev1.PodSpec, container string, files map[string]string) []bundle {
 	vault := kube.Container(spec, container)
-	given := mountedBundles(spec, vault, caPaths(spec, container, files)...)
+	referenced := mountedBundles(spec, vault, caPaths(spec, container, files)...)
 	for _, c := range containersOf(spec) {
-		given = append(given, mountedBundles(spec, c, podspec.LiteralVariable(c, "VAULT_CACERT"))...)
+		referenced = append(referenced, mountedBundles(spec, c, podspec.LiteralVariable(c, "VAULT_CACERT"))...)
 	}
 	for _, m := range vault.VolumeMounts {
 		nextToCertificate := mountedBundles(spec, vault, path.Join(m.MountPath, caKey))
 		for _, name := range SecretsIn([]corev1.Volume{podspec.VolumeNamed(spec, m.Name)}) {
 			nextToCertificate = append(nextToCertificate, bundle{inSecret, name, caKey}) // the key need not be mounted
 		}
-		given = append(given, slices.DeleteFunc(nextToCertificate, func(b bundle) bool { return b.kind != inSecret })...)
+		referenced = append(referenced, slices.DeleteFunc(nextToCertificate, func(b bundle) bool { return b.kind != inSecret })...)
 	}
 	var once []bundle
-	for _, b := range given {
+	for _, b := range referenced {
 		if !slices.Contains(once, b) {
 			once = append(once, b)
 		}

@@ -56,9 +56,9 @@ func (t *Target) readCredentials(file File) error {
 		if err != nil {
 			t.adminErr = fmt.Errorf("tokenFile %s %w: %s", file.path(file.TokenFile), err, createToken)
 			bounded.Warn(t.adminErr.Error())
-			t.unseen(adminToken, t.adminErr.Error())
+			t.recordMissing(adminToken, t.adminErr.Error())
 		} else {
-			t.found(adminToken, file.TokenFile)
+			t.recordFound(adminToken, file.TokenFile)
 		}
 	}
 	if file.SharesFile == "" {
@@ -70,21 +70,21 @@ func (t *Target) readCredentials(file File) error {
 	}
 	defer clear(content)
 	var ignored []string
-	t.given, ignored, err = parseUnsealKeys(content)
+	t.fileKeys, ignored, err = parseUnsealKeys(content)
 	name := "sharesFile " + file.path(file.SharesFile)
 	for _, line := range ignored {
 		bounded.Warn(name + ": " + line)
 	}
 	if err == nil {
-		t.found(unsealKeys, file.SharesFile)
+		t.recordFound(unsealKeys, file.SharesFile)
 		return nil
 	}
-	t.givenErr = fmt.Errorf("%s %w: write one unseal key on each line, or save the output of `vault operator init`", name, err)
+	t.fileKeysErr = fmt.Errorf("%s %w: write one unseal key on each line, or save the output of `vault operator init`", name, err)
 	if errors.Is(err, errEmpty) {
-		return t.givenErr
+		return t.fileKeysErr
 	}
-	bounded.Warn(t.givenErr.Error())
-	t.unseen(unsealKeys, t.givenErr.Error())
+	bounded.Warn(t.fileKeysErr.Error())
+	t.recordMissing(unsealKeys, t.fileKeysErr.Error())
 	return nil
 }
 
@@ -118,7 +118,7 @@ func (t *Target) verifyToken(ctx context.Context) {
 	if HasStatus(err, http.StatusForbidden) {
 		const problem = "is rejected by Vault (HTTP 403 from auth/token/lookup-self): check that it has not expired and belongs to this Vault"
 		source := t.seen.facts[adminToken]
-		t.found(adminToken, source+", which "+problem)
+		t.recordFound(adminToken, source+", which "+problem)
 		if t.explicit.TokenFile != "" {
 			source = t.explicit.path(t.explicit.TokenFile)
 		}

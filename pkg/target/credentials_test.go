@@ -109,8 +109,8 @@ func TestCredentialsInTheHomeDirectory(t *testing.T) {
 	t.Setenv("HOME", filepath.Dir(path))
 	name := "~/" + filepath.Base(path)
 	var vault Target
-	if err := vault.readCredentials(File{dir: t.TempDir(), TokenFile: name, SharesFile: name}); err != nil || string(vault.admin) != sampleToken || len(vault.given) != 2 {
-		t.Errorf("a token of %d bytes and %d keys (%v)", len(vault.admin), len(vault.given), err)
+	if err := vault.readCredentials(File{dir: t.TempDir(), TokenFile: name, SharesFile: name}); err != nil || string(vault.admin) != sampleToken || len(vault.fileKeys) != 2 {
+		t.Errorf("a token of %d bytes and %d keys (%v)", len(vault.admin), len(vault.fileKeys), err)
 	}
 }
 

@@ -124,7 +124,7 @@ func (t *Target) custodyData(ctx context.Context, file File) (map[string]string,
 	explicit := file.Custody
 	namespace, name := t.Namespace, custodyName
 	if explicit != nil {
-		namespace, name = explicit.place(t.Namespace)
+		namespace, name = explicit.configMapName(t.Namespace)
 	}
 	data := map[string]string{}
 	if name != "" {
@@ -168,8 +168,8 @@ func (t *Target) custodyData(ctx context.Context, file File) (map[string]string,
 	return data, nil
 }
 
-// place returns the namespace and name of the ConfigMap. The name is empty if none is configured.
-func (c *FileCustody) place(own string) (namespace, name string) {
+// configMapName returns the namespace and name of the ConfigMap. The name is empty if none is configured.
+func (c *FileCustody) configMapName(own string) (namespace, name string) {
 	namespace, name, found := strings.Cut(c.ConfigMap, "/")
 	if !found {
 		return own, c.ConfigMap

@@ -44,7 +44,7 @@ func (t *Target) DataLossReason(ctx context.Context, traits Traits, pods []corev
 	if err != nil {
 		return "", err
 	}
-	const so = "which is deleted with the pod: Vault loses all data once every pod has restarted; " +
+	const consequence = "which is deleted with the pod: Vault loses all data once every pod has restarted; " +
 		"use a PVC (volumeClaimTemplates, or server.dataStorage.enabled=true in HashiCorp's chart)"
 	for _, p := range pods {
 		at, err := dataDirectory(next, kube.Container(p.Spec, t.Container), t.templates)
@@ -54,11 +54,11 @@ func (t *Target) DataLossReason(ctx context.Context, traits Traits, pods []corev
 		case err != nil:
 			return "", fmt.Errorf("pod %s: %w", p.Name, err)
 		case volume == nil:
-			return fmt.Sprintf("pod %s keeps Vault's data in %s of its container, %s", p.Name, at, so), nil
+			return fmt.Sprintf("pod %s keeps Vault's data in %s of its container, %s", p.Name, at, consequence), nil
 		case volume.EmptyDir != nil:
-			return fmt.Sprintf("pod %s keeps Vault's data in %s, an emptyDir, %s", p.Name, at, so), nil
+			return fmt.Sprintf("pod %s keeps Vault's data in %s, an emptyDir, %s", p.Name, at, consequence), nil
 		case volume.Ephemeral != nil:
-			return fmt.Sprintf("pod %s keeps Vault's data in %s, an ephemeral volume, %s", p.Name, at, so), nil
+			return fmt.Sprintf("pod %s keeps Vault's data in %s, an ephemeral volume, %s", p.Name, at, consequence), nil
 		}
 	}
 	return "", nil

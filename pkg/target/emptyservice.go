@@ -64,7 +64,7 @@ func (t *Target) avoidEmptyService(ctx context.Context, services []corev1.Servic
 	t.activeRoute = false
 	t.ActiveLabel = t.explicit.ActiveLabel
 	reason := fmt.Sprintf("%s; vaultproof uses Service %s instead, which selects all Vault pods", t.EmptyService, best.Name)
-	t.unseen("service of the active pod", reason)
+	t.recordMissing("service of the active pod", reason)
 	slog.Warn(reason)
 	return nil
 }

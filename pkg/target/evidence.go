@@ -21,13 +21,13 @@ type evidence struct {
 	nodes        []corev1.Node
 	namespace    map[string]string // the namespace's labels; nil if they cannot be read
 	podResponses []podResponse
-	silent       []string // the errors of the pods that did not respond
+	unresponsive []string // the errors of the pods that did not respond
 	settings     settings
 	running      running
 	servers      []RaftServer
 	unsealers    unsealerSearch
-	// noServers and noNodes are the reasons why servers and nodes are unknown.
-	noServers, noNodes error
+	// serversErr and nodesErr are the reasons why servers and nodes are unknown.
+	serversErr, nodesErr error
 }
 
 // detectTraits collects the evidence from all pods concurrently and derives the traits. responded reports whether any pod
@@ -44,11 +44,11 @@ func (t *Target) detectTraits(ctx context.Context) (_ Traits, responded bool, er
 	}
 	var all sync.WaitGroup
 	all.Go(func() { e.settings = t.settingsOf(ctx, e.template.Spec) })
-	all.Go(func() { e.nodes, e.noNodes = t.Nodes(ctx) })
+	all.Go(func() { e.nodes, e.nodesErr = t.Nodes(ctx) })
 	all.Go(func() { e.namespace = t.namespaceLabels(ctx) })
-	e.podResponses, e.silent = t.queryAll(ctx, e.pods)
-	all.Go(func() { e.servers, e.noServers = t.serversBy(ctx, e.podResponses) })
-	all.Go(func() { e.running = t.runningBy(ctx, e.podResponses) })
+	e.podResponses, e.unresponsive = t.queryAll(ctx, e.pods)
+	all.Go(func() { e.servers, e.serversErr = t.readRaftServers(ctx, e.podResponses) })
+	all.Go(func() { e.running = t.readRunningConfig(ctx, e.podResponses) })
 	// The target file may describe an unsealer without specifying where it runs.
 	unlocated := t.unsealerIn(e.template.Spec) == t.unsealer && t.namedUnsealer().Name == ""
 	if len(e.podResponses) > 0 && !e.podResponses[0].seal.RecoverySeal && unlocated && !t.explicit.manualUnseal() {
@@ -58,23 +58,23 @@ func (t *Target) detectTraits(ctx context.Context) (_ Traits, responded bool, er
 	return t.traitsOf(e), len(e.podResponses) > 0, nil
 }
 
-func (t *Target) queryAll(ctx context.Context, pods []corev1.Pod) (podResponses []podResponse, silent []string) {
-	given, errs := make([]podResponse, len(pods)), make([]error, len(pods))
+func (t *Target) queryAll(ctx context.Context, pods []corev1.Pod) (podResponses []podResponse, unresponsive []string) {
+	responses, errs := make([]podResponse, len(pods)), make([]error, len(pods))
 	var all sync.WaitGroup
 	for i := range pods {
-		all.Go(func() { given[i], errs[i] = t.queryStatus(ctx, pods[i].Name) })
+		all.Go(func() { responses[i], errs[i] = t.queryStatus(ctx, pods[i].Name) })
 	}
 	all.Wait()
 	for i, err := range errs {
 		if err == nil {
-			podResponses = append(podResponses, given[i])
+			podResponses = append(podResponses, responses[i])
 		} else {
-			silent = append(silent, bounded.Sentence(err))
+			unresponsive = append(unresponsive, bounded.Sentence(err))
 		}
 	}
 	// The active pod's response takes precedence.
 	slices.SortStableFunc(podResponses, func(a, b podResponse) int { return cmp.Compare(rank(a), rank(b)) })
-	return podResponses, silent
+	return podResponses, unresponsive
 }
 
 func rank(a podResponse) int {
@@ -88,8 +88,8 @@ func rank(a podResponse) int {
 	}
 }
 
-// serversBy reads the Raft servers from the first unsealed pod.
-func (t *Target) serversBy(ctx context.Context, podResponses []podResponse) ([]RaftServer, error) {
+// readRaftServers reads the Raft servers from the first unsealed pod.
+func (t *Target) readRaftServers(ctx context.Context, podResponses []podResponse) ([]RaftServer, error) {
 	if len(podResponses) == 0 || podResponses[0].leader == nil {
 		return nil, errors.New("no pod is unsealed")
 	}
@@ -110,7 +110,7 @@ type running struct {
 	standbyReads *bool  // OpenBao only; nil for Vault
 }
 
-func (t *Target) runningBy(ctx context.Context, podResponses []podResponse) running {
+func (t *Target) readRunningConfig(ctx context.Context, podResponses []podResponse) running {
 	if len(podResponses) == 0 || podResponses[0].leader == nil {
 		return running{}
 	}

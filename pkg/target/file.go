@@ -130,18 +130,18 @@ var storageForm = regexp.MustCompile(`^[a-z0-9_-]+$`)
 
 // checkFile rejects invalid values and fields that contradict each other.
 func checkFile(s *bounded.Source, f *File) error {
-	places := 0
-	for _, place := range []string{f.TLS.CAFile, f.TLS.CAConfigMap, f.TLS.CASecret} {
-		if place != "" {
-			places++
+	caSources := 0
+	for _, location := range []string{f.TLS.CAFile, f.TLS.CAConfigMap, f.TLS.CASecret} {
+		if location != "" {
+			caSources++
 		}
 	}
 	switch {
 	case f.StatefulSet != "" && f.Deployment != "":
 		return s.Errorf("deployment", "statefulSet and deployment are both set: keep the one that runs Vault")
-	case places > 1:
+	case caSources > 1:
 		return s.Errorf("tls", "tls specifies more than one CA: keep one of caFile, caConfigMap and caSecret")
-	case places > 0 && f.TLS.Plaintext != nil && *f.TLS.Plaintext:
+	case caSources > 0 && f.TLS.Plaintext != nil && *f.TLS.Plaintext:
 		return s.Errorf("tls.plaintext", "tls.plaintext is true, but tls also specifies a CA: remove one of them")
 	case f.TLS.CAKey != "" && f.TLS.CAConfigMap == "" && f.TLS.CASecret == "":
 		return s.Errorf("tls.caKey", "tls.caKey requires tls.caConfigMap or tls.caSecret")
@@ -181,22 +181,22 @@ func checkFile(s *bounded.Source, f *File) error {
 }
 
 // checkOutside rejects a value that is not HOST:PORT, and hosts that cannot be external.
-func checkOutside(place string) error {
-	if place == "" {
+func checkOutside(location string) error {
+	if location == "" {
 		return nil
 	}
 	const fix = "use an external host that the cluster's pods can reach, such as probe.example.org:443 or [2001:db8::7]:443"
-	host, port, err := net.SplitHostPort(place)
+	host, port, err := net.SplitHostPort(location)
 	if err != nil {
-		return fmt.Errorf("outside is %q, which is not HOST:PORT: %s", place, fix)
+		return fmt.Errorf("outside is %q, which is not HOST:PORT: %s", location, fix)
 	}
 	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
-		return fmt.Errorf("outside is %q, whose port is not a number from 1 to 65535: %s", place, fix)
+		return fmt.Errorf("outside is %q, whose port is not a number from 1 to 65535: %s", location, fix)
 	}
 	if ip, err := netip.ParseAddr(host); err == nil {
 		ip = ip.Unmap()
 		if ip.Zone() != "" || ip.IsUnspecified() || ip.IsLoopback() || ip.IsLinkLocalUnicast() || ip.IsMulticast() {
-			return fmt.Errorf("outside is %q, an address that is not routed beyond the node: %s", place, fix)
+			return fmt.Errorf("outside is %q, an address that is not routed beyond the node: %s", location, fix)
 		}
 		return nil
 	}
@@ -204,7 +204,7 @@ func checkOutside(place string) error {
 	last := name[strings.LastIndex(name, ".")+1:]
 	// A name that ends in a number is a mistyped address.
 	if _, err := strconv.Atoi(last); err == nil || len(validation.IsDNS1123Subdomain(name)) > 0 || last == "localhost" {
-		return fmt.Errorf("outside is %q, whose host is neither an IP address nor an external DNS name: %s", place, fix)
+		return fmt.Errorf("outside is %q, whose host is neither an IP address nor an external DNS name: %s", location, fix)
 	}
 	return nil
 }

@@ -248,7 +248,7 @@ func TestCALocationsInThePodSpec(t *testing.T) {
 		"a sidecar that starts first": {corev1.PodSpec{Containers: []corev1.Container{vault}, InitContainers: []corev1.Container{sidecar}}, []bundle{{inConfigMap, "roots", "root.pem"}, nextToCertificate}},
 	} {
 		c.spec.Volumes = volumes
-		if got := givenBundles(c.spec, "vault", nil); !slices.Equal(got, c.want) {
+		if got := referencedBundles(c.spec, "vault", nil); !slices.Equal(got, c.want) {
 			t.Errorf("%s: %v, want %v", name, got, c.want)
 		}
 	}
@@ -264,14 +264,14 @@ func TestPlaintextDetection(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, err := speaksPlain(conn); err != nil || got != want {
+		if got, err := isPlainHTTP(conn); err != nil || got != want {
 			t.Errorf("%s: plain %t, error %v, want %t", address, got, err, want)
 		}
 		conn.Close()
 	}
 	mute, refused := net.Pipe()
 	refused.Close()
-	if _, err := speaksPlain(mute); err == nil {
+	if _, err := isPlainHTTP(mute); err == nil {
 		t.Error("a connection that closes immediately caused no error")
 	}
 }

@@ -39,14 +39,14 @@ func (t *Target) certificates(ctx context.Context) ([]podChain, error) {
 // the certificate, and whether the certificate or its CA has expired.
 func (s podChain) issuers(roots *x509.CertPool) []*x509.Certificate {
 	leaf := s.chain[0]
-	between := x509.NewCertPool()
+	intermediates := x509.NewCertPool()
 	for _, c := range s.chain[1:] {
-		between.AddCert(c)
+		intermediates.AddCert(c)
 	}
 	var all []*x509.Certificate
 	for _, at := range []time.Time{time.Now(), leaf.NotAfter, leaf.NotBefore} {
 		paths, err := leaf.Verify(x509.VerifyOptions{
-			Roots: roots, Intermediates: between, CurrentTime: at, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny},
+			Roots: roots, Intermediates: intermediates, CurrentTime: at, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny},
 		})
 		if err != nil {
 			continue
@@ -68,11 +68,11 @@ func signedBy(bundle []byte, seen []podChain) bool {
 // publicCA returns, in PEM, the roots that verify the pods' chains. Nil roots means the system roots.
 func publicCA(roots *x509.CertPool, seen []podChain) []byte {
 	var text bytes.Buffer
-	var once []*x509.Certificate
+	var distinct []*x509.Certificate
 	for _, s := range seen {
 		for _, root := range s.issuers(roots) {
-			if !slices.ContainsFunc(once, root.Equal) {
-				once = append(once, root)
+			if !slices.ContainsFunc(distinct, root.Equal) {
+				distinct = append(distinct, root)
 				_ = pem.Encode(&text, &pem.Block{Type: "CERTIFICATE", Bytes: root.Raw}) // writing to a buffer cannot fail
 			}
 		}

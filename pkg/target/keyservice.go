@@ -49,12 +49,12 @@ func (t *Target) KeyService(ctx context.Context, seal string) (host string, addr
 	if err != nil {
 		return host, nil, fmt.Errorf("reading the Service of the key service %s: %w", host, err)
 	}
-	behind, err := kube.EndpointSlices(ctx, t.Client, service.Namespace, service.Name)
+	endpointSlices, err := kube.EndpointSlices(ctx, t.Client, service.Namespace, service.Name)
 	if err != nil {
 		return host, nil, fmt.Errorf("the key service %s: %w", host, err)
 	}
 	addresses = slices.DeleteFunc(service.Spec.ClusterIPs, func(a string) bool { return a == corev1.ClusterIPNone })
-	for _, e := range kube.ReadyEndpoints(behind, nil) {
+	for _, e := range kube.ReadyEndpoints(endpointSlices, nil) {
 		addresses = append(addresses, e.Address)
 	}
 	if len(addresses) == 0 {

@@ -44,7 +44,7 @@ func FindInManifests(ctx context.Context, config *rest.Config, file File, declar
 	if err != nil {
 		return nil, err
 	}
-	e := evidence{template: set.Spec.Template, noServers: ErrNotRunning, noNodes: ErrNotRunning, namespace: t.namespaceLabels(ctx)}
+	e := evidence{template: set.Spec.Template, serversErr: ErrNotRunning, nodesErr: ErrNotRunning, namespace: t.namespaceLabels(ctx)}
 	spec := e.template.Spec
 	e.settings = t.settingsOf(ctx, spec)
 	t.clusterPorts = e.settings.clusterPorts()

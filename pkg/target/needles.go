@@ -24,7 +24,7 @@ func (t *Target) Needles(ctx context.Context) ([]leak.Needle, error) {
 	if len(t.admin) > 0 {
 		needles = append(needles, leak.Needle{Name: AdminTokenNeedle, Value: t.admin})
 	}
-	for i, key := range t.given {
+	for i, key := range t.fileKeys {
 		needles = append(needles, leak.Needle{Name: fmt.Sprintf("key %d of sharesFile", i+1), Value: decodeKey(string(key)), Kind: leak.UnsealKey})
 	}
 	names, err := t.CustodySecrets(ctx)

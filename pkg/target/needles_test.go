@@ -42,7 +42,7 @@ func TestNeedlesIncludeSharesFile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	needles, err := (&Target{given: given, CustodyReason: "there is none"}).Needles(t.Context())
+	needles, err := (&Target{fileKeys: given, CustodyReason: "there is none"}).Needles(t.Context())
 	if err != nil || len(needles) != 2 {
 		t.Fatalf("got %d needles (%v), want both keys", len(needles), err)
 	}

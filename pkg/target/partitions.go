@@ -14,5 +14,5 @@ func detectPartitions(to *Traits, e evidence) {
 	case slices.Contains(to.IPFamilies, "IPv6"):
 		to.NoPartition = "its pods have IPv6 addresses, and Chaos Mesh can only partition IPv4"
 	}
-	to.from(TraitPartitions, "%s", cmp.Or(to.NoPartition, "its pods have their own network namespaces and IPv4 addresses"))
+	to.setSource(TraitPartitions, "%s", cmp.Or(to.NoPartition, "its pods have their own network namespaces and IPv4 addresses"))
 }

@@ -169,12 +169,12 @@ func activeOf(ctx context.Context, queryStatus func(context.Context) ([]PodState
 // OnlyActive returns the only active pod in states, or [ErrNoActive].
 func OnlyActive(states []PodState) (PodState, error) {
 	var active []PodState
-	var names, silent []string
+	var names, unresponsive []string
 	var noResponse error
 	for _, s := range states {
 		switch {
 		case s.Err != nil:
-			silent = append(silent, s.Pod.Name)
+			unresponsive = append(unresponsive, s.Pod.Name)
 			noResponse = cmp.Or(noResponse, s.Err)
 		case s.IsSelf:
 			active = append(active, s)
@@ -186,7 +186,7 @@ func OnlyActive(states []PodState) (PodState, error) {
 	}
 	err := fmt.Errorf("%w: sys/leader reports is_self on %d of %d pods %v", ErrNoActive, len(active), len(states), names)
 	if noResponse != nil {
-		err = fmt.Errorf("%w, and %s did not respond: %w", err, strings.Join(silent, ", "), noResponse)
+		err = fmt.Errorf("%w, and %s did not respond: %w", err, strings.Join(unresponsive, ", "), noResponse)
 	}
 	return PodState{}, err
 }

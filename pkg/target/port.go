@@ -41,11 +41,11 @@ func portsOf(explicit int, s settings, spec corev1.PodSpec, container string) []
 		}
 	}
 	all = append(all, declaredPort{port: VaultPort, how: "Vault's default"})
-	var once []declaredPort
+	var distinct []declaredPort
 	for _, one := range all {
-		if one.port != 0 && !slices.ContainsFunc(once, func(d declaredPort) bool { return d.port == one.port }) {
-			once = append(once, one)
+		if one.port != 0 && !slices.ContainsFunc(distinct, func(d declaredPort) bool { return d.port == one.port }) {
+			distinct = append(distinct, one)
 		}
 	}
-	return once
+	return distinct
 }

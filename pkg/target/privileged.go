@@ -15,12 +15,12 @@ import (
 // ErrNoPrivilege means that no available token has the permissions for a request.
 var ErrNoPrivilege = errors.New("no available token has the required permissions")
 
-// givenToken identifies the user's admin token in messages.
-const givenToken = "in --token-file or tokenFile"
+// userToken identifies the user's admin token in messages.
+const userToken = "in --token-file or tokenFile"
 
 // token returns the user's admin token, or the named token from the key store.
 func (t *Target) token(ctx context.Context, name string) ([]byte, error) {
-	if name == givenToken {
+	if name == userToken {
 		return t.admin, nil
 	}
 	return t.Secret(ctx, name)
@@ -87,7 +87,7 @@ func (t *Target) ReadPrivilegedOn(ctx context.Context, pod, path string) (*api.S
 	var refused []error
 	names := []string{RootTokenSecret, ProvisionerTokenSecret}
 	if len(t.admin) > 0 {
-		names = append([]string{givenToken}, names...)
+		names = append([]string{userToken}, names...)
 	}
 	for _, name := range names {
 		token, err := t.token(ctx, name)

@@ -63,16 +63,16 @@ type reach func(context.Context) (*api.Client, func(), error)
 
 // withUserToken calls do with a client that uses the user's token. That token is used directly and is not revoked: only a root
 // token can create a root token, and next to a new one the user's token would look like a forgotten root token.
-func withUserToken(ctx context.Context, to reach, given []byte, do func(context.Context, *api.Client) error) error {
+func withUserToken(ctx context.Context, to reach, token []byte, do func(context.Context, *api.Client) error) error {
 	client, done, err := to(ctx)
 	if err != nil {
 		return err
 	}
 	defer done()
-	client.SetToken(string(given))
+	client.SetToken(string(token))
 	err = do(ctx, client)
 	if HasStatus(err, http.StatusForbidden) {
-		return fmt.Errorf("%w: the token %s was denied: %w", ErrNoPrivilege, givenToken, err)
+		return fmt.Errorf("%w: the token %s was denied: %w", ErrNoPrivilege, userToken, err)
 	}
 	return err
 }
@@ -122,29 +122,29 @@ func (r rootAccess) use(ctx context.Context, do func(context.Context, *api.Clien
 // make returns a root token with a TTL. The token from the ceremony has none, so it only creates that token and is
 // then revoked.
 func (r rootAccess) make(ctx context.Context, client *api.Client) ([]byte, error) {
-	lasting, err := ceremony.Root(ctx, client, r.shares, r.starter)
+	permanent, err := ceremony.Root(ctx, client, r.shares, r.starter)
 	if errors.Is(err, ceremony.ErrShares) || errors.Is(err, ceremony.ErrDenied) {
 		return nil, fmt.Errorf("%w: %w", ErrNoPrivilege, err)
 	} else if err != nil {
 		return nil, err
 	}
-	defer clear(lasting)
-	token, err := expiring(ctx, client, lasting)
-	if err := errors.Join(err, r.revoke(ctx, lasting)); err != nil {
+	defer clear(permanent)
+	token, err := createExpiringRoot(ctx, client, permanent)
+	if err := errors.Join(err, r.revoke(ctx, permanent)); err != nil {
 		clear(token) // the token expires by itself
 		return nil, err
 	}
 	return token, nil
 }
 
-// expiring uses a root token to create an orphan root token with a TTL of rootTTL.
-func expiring(ctx context.Context, client *api.Client, root []byte) ([]byte, error) {
-	as, err := client.Clone()
+// createExpiringRoot uses a root token to create an orphan root token with a TTL of rootTTL.
+func createExpiringRoot(ctx context.Context, client *api.Client, root []byte) ([]byte, error) {
+	rootClient, err := client.Clone()
 	if err != nil {
 		return nil, fmt.Errorf("copying the client of the active pod: %w", err)
 	}
-	as.SetToken(string(root))
-	s, err := as.Auth().Token().CreateOrphanWithContext(ctx, &api.TokenCreateRequest{
+	rootClient.SetToken(string(root))
+	s, err := rootClient.Auth().Token().CreateOrphanWithContext(ctx, &api.TokenCreateRequest{
 		Policies: []string{"root"}, TTL: rootTTL.String(), ExplicitMaxTTL: rootTTL.String(), DisplayName: "vaultproof",
 	})
 	if err != nil {

@@ -53,10 +53,10 @@ func (t *Target) ServiceAddress() string {
 // falls back to the manifests if none responds.
 func (t *Target) findScheme(ctx context.Context, explicit FileTLS, spec corev1.PodSpec, ports []declaredPort) error {
 	t.listens = ports[0]
-	defer func() { t.found("port", fmt.Sprintf("%d, from %s", t.listens.port, t.listens.how)) }()
+	defer func() { t.recordFound("port", fmt.Sprintf("%d, from %s", t.listens.port, t.listens.how)) }()
 	if explicit.Plaintext != nil {
 		t.Plaintext = *explicit.Plaintext
-		t.found("tls", onOff(!t.Plaintext)+", from the target file")
+		t.recordFound("tls", onOff(!t.Plaintext)+", from the target file")
 		return nil
 	}
 	pods, err := t.Pods(ctx)
@@ -70,12 +70,12 @@ func (t *Target) findScheme(ctx context.Context, explicit FileTLS, spec corev1.P
 				continue // the next pod may respond
 			}
 			t.Plaintext, t.listens = plain, port
-			t.found("tls", fmt.Sprintf("%s, detected on port %d of pod %s", onOff(!plain), port.port, pod.Name))
+			t.recordFound("tls", fmt.Sprintf("%s, detected on port %d of pod %s", onOff(!plain), port.port, pod.Name))
 			return nil
 		}
 	}
 	t.Plaintext = declaredPlain(spec, t.Container)
-	t.found("tls", onOff(!t.Plaintext)+", from the pods' VAULT_ADDR, because no pod responds")
+	t.recordFound("tls", onOff(!t.Plaintext)+", from the pods' VAULT_ADDR, because no pod responds")
 	return nil
 }
 
@@ -95,12 +95,12 @@ func (t *Target) servesPlaintext(ctx context.Context, pod string, port int) (boo
 		return false, err
 	}
 	defer conn.Close()
-	return speaksPlain(conn)
+	return isPlainHTTP(conn)
 }
 
-// speaksPlain reports whether the peer serves plain HTTP. A TLS listener closes the connection, sends an alert, or
+// isPlainHTTP reports whether the peer serves plain HTTP. A TLS listener closes the connection, sends an alert, or
 // responds with a plaintext status 400.
-func speaksPlain(conn net.Conn) (bool, error) {
+func isPlainHTTP(conn net.Conn) (bool, error) {
 	if err := conn.SetDeadline(time.Now().Add(queryTimeout)); err != nil {
 		return false, fmt.Errorf("setting a deadline: %w", err)
 	}
@@ -135,7 +135,7 @@ func (t *Target) findServerName(explicit FileTLS, seen []podChain) {
 	if name, fits := nameFor(seen[0].chain[0], names); fits {
 		t.ServerName = name
 	} else {
-		t.unseen("server name", fmt.Sprintf("the certificate of pod %s is not valid for any of %s", seen[0].pod, strings.Join(names, ", ")))
+		t.recordMissing("server name", fmt.Sprintf("the certificate of pod %s is not valid for any of %s", seen[0].pod, strings.Join(names, ", ")))
 	}
 }
 

@@ -58,7 +58,7 @@ func (t *Target) findServices(ctx context.Context, file File, set *appsv1.Statef
 		}
 	}
 	if t.ActiveService == "" {
-		t.unseen("service of the active pod", fmt.Sprintf("no Service in namespace %s selects the Vault pods with %s=true (service_registration \"kubernetes\" sets that label)", t.Namespace, cmp.Or(t.ActiveLabel, ActiveLabel)))
+		t.recordMissing("service of the active pod", fmt.Sprintf("no Service in namespace %s selects the Vault pods with %s=true (service_registration \"kubernetes\" sets that label)", t.Namespace, cmp.Or(t.ActiveLabel, ActiveLabel)))
 		if len(t.ClientServices) > 0 {
 			t.ActiveService = t.ClientServices[0]
 		}
@@ -112,7 +112,7 @@ func (t *Target) findHosts(ctx context.Context, explicit []FileIngress) error {
 	list, err := t.Client.NetworkingV1().Ingresses(t.Namespace).List(ctx, metav1.ListOptions{})
 	switch {
 	case apierrors.IsForbidden(err):
-		t.unseen("ingress", "the kubeconfig user lacks permission to list Ingresses in namespace "+t.Namespace)
+		t.recordMissing("ingress", "the kubeconfig user lacks permission to list Ingresses in namespace "+t.Namespace)
 	case err != nil:
 		return fmt.Errorf("listing Ingresses in namespace %s: %w", t.Namespace, err)
 	default:
@@ -122,9 +122,9 @@ func (t *Target) findHosts(ctx context.Context, explicit []FileIngress) error {
 	slices.Sort(hosts)
 	hosts = slices.Compact(hosts)
 	if len(hosts) > 0 {
-		t.found("ingress", strings.Join(hosts, ", "))
+		t.recordFound("ingress", strings.Join(hosts, ", "))
 	} else if err == nil {
-		t.unseen("ingress", "no Ingress in namespace "+t.Namespace+" routes to Vault, and no target file names one; the ingress checks also search other namespaces and Gateway routes")
+		t.recordMissing("ingress", "no Ingress in namespace "+t.Namespace+" routes to Vault, and no target file names one; the ingress checks also search other namespaces and Gateway routes")
 	}
 	return nil
 }
@@ -190,15 +190,15 @@ func classifyServices(
 				headless = s.Name
 			}
 		case follows:
-			fits := 1
+			score := 1
 			if !isHeadless {
-				fits++
+				score++
 				if apiPort(&s, VaultPort) != 0 {
-					fits++
+					score++
 				}
 			}
-			if fits > best {
-				active, best = s.Name, fits
+			if score > best {
+				active, best = s.Name, score
 			}
 			clients = append(clients, s.Name)
 		default:

@@ -156,8 +156,8 @@ type Target struct {
 	keyStore        custody.Config  // the settings of Custody, without credentials
 	admin           custody.Payload // the token in tokenFile; may be nil
 	adminErr        error           // why tokenFile has no token
-	given           [][]byte        // the unseal keys in sharesFile
-	givenErr        error           // why sharesFile has no unseal key
+	fileKeys        [][]byte        // the unseal keys in sharesFile
+	fileKeysErr     error           // why sharesFile has no unseal key
 	unsealer        string          // the unsealer in the target file
 	relied          string          // the unsealer given to RelyOn
 	templates       bool            // set by TrustTemplates
@@ -236,7 +236,7 @@ func (t *Target) discover(ctx context.Context, file File, opts Options) error {
 		}
 		t.admin = token
 		file.TokenFile = ""
-		t.found(adminToken, source)
+		t.recordFound(adminToken, source)
 	}
 	t.explicit = file
 	t.options = opts
@@ -277,9 +277,9 @@ func (t *Target) discover(ctx context.Context, file File, opts Options) error {
 	t.findServerName(file.TLS, seen)
 	t.Outside = cmp.Or(file.Outside, opts.Outside)
 	if t.Outside != "" {
-		t.found("place outside", t.Outside)
+		t.recordFound("place outside", t.Outside)
 	} else {
-		t.unseen("place outside", "no external host is configured (outside in the --target file), so no outbound connection is attempted and the NetworkPolicies are only evaluated statically")
+		t.recordMissing("place outside", "no external host is configured (outside in the --target file), so no outbound connection is attempted and the NetworkPolicies are only evaluated statically")
 	}
 	return t.findCustody(ctx, file, opts)
 }

@@ -234,9 +234,11 @@ func yesNo(yes bool) string {
 	return "no"
 }
 
-func (t *Traits) from(name, format string, args ...any) { t.How[name] = fmt.Sprintf(format, args...) }
+func (t *Traits) setSource(name, format string, args ...any) {
+	t.How[name] = fmt.Sprintf(format, args...)
+}
 
-func (t *Traits) notKnown(name, why string) { t.Unknown[name] = why }
+func (t *Traits) setUnknown(name, why string) { t.Unknown[name] = why }
 
 // traitsCache caches the traits of a target.
 type traitsCache struct {

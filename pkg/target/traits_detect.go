@@ -28,33 +28,33 @@ func (t *Target) traitsOf(e evidence) Traits {
 
 // noResponse returns the reason why the traits that only pods report are unknown.
 func (e evidence) noResponse() string {
-	if len(e.silent) == 0 {
+	if len(e.unresponsive) == 0 {
 		return "there is no Vault pod"
 	}
-	return "no pod responds: " + e.silent[0]
+	return "no pod responds: " + e.unresponsive[0]
 }
 
 func (t *Target) detectProduct(to *Traits, e evidence) {
 	for _, a := range e.podResponses {
 		if a.health.Version != "" {
 			to.Product, to.Version = productOf(a.health), a.health.Version
-			to.from(TraitProduct, "sys/health of %s", a.pod)
-			to.from(TraitVersion, "sys/health of %s", a.pod)
+			to.setSource(TraitProduct, "sys/health of %s", a.pod)
+			to.setSource(TraitVersion, "sys/health of %s", a.pod)
 			return
 		}
 	}
-	to.notKnown(TraitVersion, e.noResponse())
+	to.setUnknown(TraitVersion, e.noResponse())
 	for _, c := range e.template.Spec.Containers {
 		name, _ := imageVersion(c.Image)
 		for _, product := range []string{ProductOpenBao, ProductVault} {
 			if c.Name == t.Container && strings.HasPrefix(name, product) {
 				to.Product = product
-				to.from(TraitProduct, "the name of image %s; %s", c.Image, e.noResponse())
+				to.setSource(TraitProduct, "the name of image %s; %s", c.Image, e.noResponse())
 				return
 			}
 		}
 	}
-	to.notKnown(TraitProduct, e.noResponse())
+	to.setUnknown(TraitProduct, e.noResponse())
 }
 
 // productOf distinguishes OpenBao from Vault. OpenBao's versions start at 2.0, and it lacks the enterprise field that
@@ -72,19 +72,19 @@ func (t *Target) detectStorage(to *Traits, e evidence) {
 	for _, a := range e.podResponses {
 		if a.seal.StorageType != "" {
 			to.Storage = a.seal.StorageType
-			to.from(TraitStorage, "sys/seal-status of %s", a.pod)
+			to.setSource(TraitStorage, "sys/seal-status of %s", a.pod)
 			return
 		}
 	}
 	switch kind := kindOf(e.settings.Storage); {
 	case t.explicit.Storage != "":
 		to.Storage = t.explicit.Storage
-		to.from(TraitStorage, "the target file")
+		to.setSource(TraitStorage, "the target file")
 	case kind != "":
 		to.Storage = kind
-		to.from(TraitStorage, "%s", e.settings.Storage[0].File.Name)
+		to.setSource(TraitStorage, "%s", e.settings.Storage[0].File.Name)
 	default:
-		to.notKnown(TraitStorage, e.settings.lacks("exactly one storage stanza")+"; set storage in a target file")
+		to.setUnknown(TraitStorage, e.settings.lacks("exactly one storage stanza")+"; set storage in a target file")
 	}
 }
 
@@ -102,48 +102,48 @@ func (t *Target) detectAvailability(to *Traits, e evidence) {
 			if to.Standalone {
 				to.HAStorage = ""
 			}
-			to.from(TraitHA, "sys/leader of %s", a.pod)
+			to.setSource(TraitHA, "sys/leader of %s", a.pod)
 			return
 		}
 	}
 	if own == "" && to.Storage != raftStorage {
 		to.HAStorage = ""
-		to.notKnown(TraitHA, "no pod is unsealed")
+		to.setUnknown(TraitHA, "no pod is unsealed")
 		return
 	}
-	to.from(TraitHA, "its storage; no pod is unsealed")
+	to.setSource(TraitHA, "its storage; no pod is unsealed")
 }
 
 func (t *Target) detectRaft(to *Traits, e evidence) {
 	if to.Storage != raftStorage && to.HAStorage != raftStorage {
 		if to.Storage == "" {
-			to.notKnown(TraitMultiplier, "its storage is not known")
+			to.setUnknown(TraitMultiplier, "its storage is not known")
 		}
 		return
 	}
 	to.Servers, to.Voters = e.servers, len(Voters(e.servers))
-	if e.noServers != nil {
-		to.notKnown(TraitServers, bounded.Sentence(e.noServers))
+	if e.serversErr != nil {
+		to.setUnknown(TraitServers, bounded.Sentence(e.serversErr))
 	}
 	n, how, err := e.settings.multiplier()
 	switch {
 	case t.explicit.PerformanceMultiplier != 0:
 		to.PerformanceMultiplier = t.explicit.PerformanceMultiplier
-		to.from(TraitMultiplier, "the target file")
+		to.setSource(TraitMultiplier, "the target file")
 	case err != nil:
-		to.notKnown(TraitMultiplier, err.Error()+"; set performanceMultiplier in a target file")
+		to.setUnknown(TraitMultiplier, err.Error()+"; set performanceMultiplier in a target file")
 	default:
 		to.PerformanceMultiplier = n
-		to.from(TraitMultiplier, "%s", how)
+		to.setSource(TraitMultiplier, "%s", how)
 	}
 }
 
 func (t *Target) detectSeal(to *Traits, e evidence) {
 	if len(e.podResponses) == 0 {
-		to.notKnown(TraitSeal, e.noResponse())
+		to.setUnknown(TraitSeal, e.noResponse())
 	} else {
 		to.Seal = e.podResponses[0].seal.Type
-		to.from(TraitSeal, "sys/seal-status of %s", e.podResponses[0].pod)
+		to.setSource(TraitSeal, "sys/seal-status of %s", e.podResponses[0].pod)
 	}
 	t.locateUnsealer(to, e)
 	to.Unsealer = t.unsealerIn(e.template.Spec)
@@ -152,26 +152,26 @@ func (t *Target) detectSeal(to *Traits, e evidence) {
 		return
 	}
 	if len(e.podResponses) == 0 {
-		to.notKnown(TraitUnsealer, e.noResponse())
+		to.setUnknown(TraitUnsealer, e.noResponse())
 		return
 	}
-	who, err := autoUnsealer(&e.podResponses[0].seal, t.othersIn(e.template.Spec))
+	component, err := autoUnsealer(&e.podResponses[0].seal, t.otherContainers(e.template.Spec))
 	switch found := e.unsealers; {
 	case err == nil:
-		to.Unsealer, to.Unsealing = who, UnsealDeclared
+		to.Unsealer, to.Unsealing = component, UnsealDeclared
 	case t.explicit.manualUnseal():
 		to.Unsealing = UnsealManual
-		to.notKnown(TraitUnsealer, fmt.Sprintf("the target file sets unsealer to %q", t.explicit.Unsealer))
+		to.setUnknown(TraitUnsealer, fmt.Sprintf("the target file sets unsealer to %q", t.explicit.Unsealer))
 	case found.name != "":
 		to.Unsealer, to.Unsealing = found.name, UnsealInferred
 		to.UnsealEvery = found.every
-		to.from(TraitUnsealer, "%s; only a restart confirms it", found.evidence)
+		to.setSource(TraitUnsealer, "%s; only a restart confirms it", found.evidence)
 	case len(found.unread) > 0:
 		to.Unsealing = UnsealUnverified
-		to.notKnown(TraitUnsealer, err.Error()+"; not searched: "+strings.Join(found.unread, "; "))
+		to.setUnknown(TraitUnsealer, err.Error()+"; not searched: "+strings.Join(found.unread, "; "))
 	default:
 		to.Unsealing = UnsealManual
-		to.notKnown(TraitUnsealer, strings.Join(append([]string{err.Error()}, found.inactive...), "; "))
+		to.setUnknown(TraitUnsealer, strings.Join(append([]string{err.Error()}, found.inactive...), "; "))
 	}
 }
 
@@ -181,39 +181,39 @@ func (t *Target) detectBootstrap(to *Traits) {
 	switch {
 	case t.SidecarContainer != "":
 		to.Bootstrap = true
-		to.from(TraitBootstrap, "container %s", t.SidecarContainer)
+		to.setSource(TraitBootstrap, "container %s", t.SidecarContainer)
 	case t.Custody != nil:
 		to.Bootstrap = true
-		to.from(TraitBootstrap, "the key store is available, with secrets %s-*", t.CustodyPrefix)
+		to.setSource(TraitBootstrap, "the key store is available, with secrets %s-*", t.CustodyPrefix)
 	}
 }
 
 func (t *Target) detectRoutes(to *Traits, e evidence) {
 	to.Port, to.Plaintext = t.Port(), t.Plaintext
-	to.from(TraitPort, "%s", cmp.Or(t.listens.how, "Vault's default"))
+	to.setSource(TraitPort, "%s", cmp.Or(t.listens.how, "Vault's default"))
 	to.ActiveLabel, to.ActiveRoute = t.ActiveLabel, t.activeRoute
 	if t.activeRoute {
-		to.from(TraitActiveRoute, "Service %s", t.ActiveService)
+		to.setSource(TraitActiveRoute, "Service %s", t.ActiveService)
 	} else if t.EmptyService != nil {
-		to.from(TraitActiveRoute, "Service %s has no endpoints, so Service %s is used", t.EmptyService.Name, t.ActiveService)
+		to.setSource(TraitActiveRoute, "Service %s has no endpoints, so Service %s is used", t.EmptyService.Name, t.ActiveService)
 	}
-	switch who := t.fenceIn(e.template.Spec); {
+	switch component := t.fenceIn(e.template.Spec); {
 	case t.explicit.Fence != "" && !meansNone(t.explicit.Fence):
 		to.Fence = true
-		to.from(TraitFence, "%s, from the target file", t.explicit.Fence)
-	case who != "":
+		to.setSource(TraitFence, "%s, from the target file", t.explicit.Fence)
+	case component != "":
 		to.Fence = true
-		to.from(TraitFence, "container %s", who)
+		to.setSource(TraitFence, "container %s", component)
 	}
 	switch {
 	case len(t.Ingress) > 0:
 		to.Entrance = true
-		to.from(TraitEntrance, "%s, from the target file", t.Ingress[0].Host)
+		to.setSource(TraitEntrance, "%s, from the target file", t.Ingress[0].Host)
 	case len(t.hosts) > 0:
 		to.Entrance = true
-		to.from(TraitEntrance, "an Ingress for %s", t.hosts[0])
+		to.setSource(TraitEntrance, "an Ingress for %s", t.hosts[0])
 	default:
-		to.notKnown(TraitEntrance, "only Ingresses in namespace "+t.Namespace+" were searched")
+		to.setUnknown(TraitEntrance, "only Ingresses in namespace "+t.Namespace+" were searched")
 	}
 }
 
@@ -222,36 +222,36 @@ var firstStandbyReads = []int{2, 5}
 
 func (t *Target) detectReads(to *Traits, e evidence) {
 	if len(e.podResponses) == 0 {
-		to.notKnown(TraitStandbyReads, e.noResponse())
-		to.notKnown(TraitNamesPods, e.noResponse())
+		to.setUnknown(TraitStandbyReads, e.noResponse())
+		to.setUnknown(TraitNamesPods, e.noResponse())
 		return
 	}
 	to.NamesPods = slices.ContainsFunc(e.podResponses, func(a podResponse) bool { return a.named })
-	to.from(TraitNamesPods, "header %s of %s", hostnameHeader, e.podResponses[0].pod)
+	to.setSource(TraitNamesPods, "header %s of %s", hostnameHeader, e.podResponses[0].pod)
 	for _, a := range e.podResponses {
 		if a.health.PerformanceStandby || a.health.PerformanceMode == "secondary" {
 			to.StandbyReads = true
-			to.from(TraitStandbyReads, "sys/health of %s", a.pod)
+			to.setSource(TraitStandbyReads, "sys/health of %s", a.pod)
 			return
 		}
 	}
 	switch {
 	case to.Product == ProductVault || !atLeast(to.Version, firstStandbyReads):
-		to.from(TraitStandbyReads, "sys/health of %s", e.podResponses[0].pod)
+		to.setSource(TraitStandbyReads, "sys/health of %s", e.podResponses[0].pod)
 	case e.running.standbyReads != nil:
 		to.StandbyReads = *e.running.standbyReads
-		to.from(TraitStandbyReads, "disable_standby_reads in sys/config/state/sanitized")
+		to.setSource(TraitStandbyReads, "disable_standby_reads in sys/config/state/sanitized")
 	case t.explicit.StandbyReads != nil:
 		to.StandbyReads = *t.explicit.StandbyReads
-		to.from(TraitStandbyReads, "the target file")
+		to.setSource(TraitStandbyReads, "the target file")
 	case e.settings.Has("disable_standby_reads"):
 		to.StandbyReads = !e.settings.Enabled("disable_standby_reads")
-		to.from(TraitStandbyReads, "disable_standby_reads in its configuration")
+		to.setSource(TraitStandbyReads, "disable_standby_reads in its configuration")
 	case len(e.settings.Storage) > 0:
 		to.StandbyReads = true
-		to.from(TraitStandbyReads, "the default: its configuration does not set disable_standby_reads")
+		to.setSource(TraitStandbyReads, "the default: its configuration does not set disable_standby_reads")
 	default:
-		to.notKnown(TraitStandbyReads, e.settings.lacks("disable_standby_reads")+"; set standbyReads in a target file")
+		to.setUnknown(TraitStandbyReads, e.settings.lacks("disable_standby_reads")+"; set standbyReads in a target file")
 	}
 }
 

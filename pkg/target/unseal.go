@@ -32,10 +32,10 @@ type KeyHolder struct {
 
 // KeyHolder returns a KeyHolder for the pods as they are now, sealed ones included.
 func (t *Target) KeyHolder() (*KeyHolder, error) {
-	if t.givenErr != nil {
-		return nil, t.givenErr
+	if t.fileKeysErr != nil {
+		return nil, t.fileKeysErr
 	}
-	if len(t.given) == 0 {
+	if len(t.fileKeys) == 0 {
 		return nil, errors.New("unsealing pods requires the unseal keys: set sharesFile in the --target file")
 	}
 	return &KeyHolder{target: t, done: map[string]error{}}, nil
@@ -56,8 +56,8 @@ func (k *KeyHolder) Prepare(ctx context.Context) error {
 			threshold = max(threshold, a.seal.T)
 		}
 	}
-	if len(k.target.given) < threshold {
-		return fmt.Errorf("sharesFile has %d unseal keys, and Vault requires %d: add the others, one on each line", len(k.target.given), threshold)
+	if len(k.target.fileKeys) < threshold {
+		return fmt.Errorf("sharesFile has %d unseal keys, and Vault requires %d: add the others, one on each line", len(k.target.fileKeys), threshold)
 	}
 	return nil
 }
@@ -125,7 +125,7 @@ func (k *KeyHolder) unseal(ctx context.Context, pod string) error {
 		return err
 	}
 	defer done()
-	unsealed, err := submitKeys(ctx, client, k.target.given)
+	unsealed, err := submitKeys(ctx, client, k.target.fileKeys)
 	switch {
 	case unsealed:
 		slog.Info("unsealed a restarted pod with the keys in sharesFile", "pod", pod)

@@ -65,7 +65,7 @@ func holderOf(t *testing.T, owner string, keys ...string) (*KeyHolder, *sealedPo
 		},
 	}
 	for _, key := range keys {
-		target.given = append(target.given, []byte(key))
+		target.fileKeys = append(target.fileKeys, []byte(key))
 	}
 	holder, err := target.KeyHolder()
 	if err != nil {

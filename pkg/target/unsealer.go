@@ -91,7 +91,7 @@ func (t *Target) Unsealer(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("querying pod %s for sys/seal-status: %w", pods[0].Name, err)
 	}
-	return autoUnsealer(seal, t.othersIn(template.Spec))
+	return autoUnsealer(seal, t.otherContainers(template.Spec))
 }
 
 // unsealerIn returns the unsealer from the target file, or the unsealer container of a common chart, or "".
@@ -105,8 +105,8 @@ func (t *Target) unsealerIn(spec corev1.PodSpec) string {
 	return ""
 }
 
-// othersIn returns the names of the containers other than Vault and mesh proxies. One of them may be an unsealer.
-func (t *Target) othersIn(spec corev1.PodSpec) []string {
+// otherContainers returns the names of the containers other than Vault and mesh proxies. One of them may be an unsealer.
+func (t *Target) otherContainers(spec corev1.PodSpec) []string {
 	var names []string
 	for _, c := range spec.Containers {
 		if c.Name != t.Container && meshes[c.Name] == "" {
@@ -139,7 +139,7 @@ func (t *Target) fenceIn(spec corev1.PodSpec) string {
 		}
 		explicit := podspec.LiteralVariable(c, "FENCE")
 		for _, argument := range slices.Concat(c.Command, c.Args) {
-			if value, is := strings.CutPrefix(strings.TrimLeft(argument, "-"), "fence="); is {
+			if value, ok := strings.CutPrefix(strings.TrimLeft(argument, "-"), "fence="); ok {
 				explicit = value
 			}
 		}

@@ -48,6 +48,6 @@ func (t Traits) KeyNamespaces(vault string) []string {
 // locateUnsealer determines where the unsealer runs.
 func (t *Target) locateUnsealer(to *Traits, e evidence) {
 	to.UnsealerWorkload = cmp.Or(t.namedUnsealer(), e.unsealers.workload)
-	found := e.unsealers.name != "" || to.UnsealerWorkload.Name != "" || slices.ContainsFunc(t.othersIn(e.template.Spec), t.mentions)
+	found := e.unsealers.name != "" || to.UnsealerWorkload.Name != "" || slices.ContainsFunc(t.otherContainers(e.template.Spec), t.mentions)
 	to.UnsealerHidden = e.unsealers.done && !found && (t.unsealer != "" || len(e.unsealers.unread) > 0)
 }

@@ -43,7 +43,7 @@ func (t *Target) podClient(pod string, idleTimeout time.Duration) (*api.Client, 
 			return nil, nil, err
 		}
 	}
-	sender := NoRedirects(explained{transport, t.listens.host})
+	sender := NoRedirects(hintTransport{transport, t.listens.host})
 	if t.readsOnly {
 		sender = readOnlyTransport{sender, readsVault}
 	}

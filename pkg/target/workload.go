@@ -112,15 +112,15 @@ func (t *Target) findStatefulSet(ctx context.Context, namespace string, file Fil
 		t.Replicas = int(*set.Spec.Replicas)
 	}
 	t.unsealer = file.unsealer()
-	if others := othersThan(set, list.Items); len(others) > 0 && file.StatefulSet == "" {
-		t.found("other Vaults", strings.Join(others, ", ")+": not tested; select one with --namespace, or with statefulSet in a target file")
+	if others := otherVaults(set, list.Items); len(others) > 0 && file.StatefulSet == "" {
+		t.recordFound("other Vaults", strings.Join(others, ", ")+": not tested; select one with --namespace, or with statefulSet in a target file")
 	}
 	t.Container, t.SidecarContainer, err = chooseContainers(set, file.Container)
 	return set, err
 }
 
-// othersThan returns the other StatefulSets with a Vault container, as namespace/name.
-func othersThan(chosen *appsv1.StatefulSet, all []appsv1.StatefulSet) []string {
+// otherVaults returns the other StatefulSets with a Vault container, as namespace/name.
+func otherVaults(chosen *appsv1.StatefulSet, all []appsv1.StatefulSet) []string {
 	var names []string
 	for i := range all {
 		s := &all[i]
@@ -138,20 +138,20 @@ func othersThan(chosen *appsv1.StatefulSet, all []appsv1.StatefulSet) []string {
 
 // candidates returns the StatefulSets that may be the target.
 func candidates(all []appsv1.StatefulSet, file File) []appsv1.StatefulSet {
-	like := func(fits func(*appsv1.StatefulSet) bool) []appsv1.StatefulSet {
-		var some []appsv1.StatefulSet
+	filter := func(fits func(*appsv1.StatefulSet) bool) []appsv1.StatefulSet {
+		var matching []appsv1.StatefulSet
 		for i := range all {
 			if fits(&all[i]) {
-				some = append(some, all[i])
+				matching = append(matching, all[i])
 			}
 		}
-		return some
+		return matching
 	}
 	if file.StatefulSet != "" {
-		return like(func(s *appsv1.StatefulSet) bool { return s.Name == file.StatefulSet })
+		return filter(func(s *appsv1.StatefulSet) bool { return s.Name == file.StatefulSet })
 	}
 	for _, product := range []string{NameValue, ProductOpenBao} {
-		labelled := like(func(s *appsv1.StatefulSet) bool {
+		labelled := filter(func(s *appsv1.StatefulSet) bool {
 			c := componentOf(s)
 			return s.Labels[NameLabel] == product && (c == "" || c == "server")
 		})
@@ -159,7 +159,7 @@ func candidates(all []appsv1.StatefulSet, file File) []appsv1.StatefulSet {
 			return labelled
 		}
 	}
-	return like(func(s *appsv1.StatefulSet) bool {
+	return filter(func(s *appsv1.StatefulSet) bool {
 		_, _, err := chooseContainers(s, "")
 		return err == nil
 	})

@@ -135,12 +135,12 @@ func evictable(ctx context.Context, r *conformance.Case, pod *corev1.Pod, servin
 
 // disruptionsAllowed computes evictable's result from the PodDisruptionBudgets.
 func disruptionsAllowed(pod *corev1.Pod, budgets []policyv1.PodDisruptionBudget, serving int) int {
-	room := serving
+	allowed := serving
 	for _, b := range budgets {
 		selector, err := metav1.LabelSelectorAsSelector(b.Spec.Selector)
 		if err == nil && selector.Matches(labels.Set(pod.Labels)) {
-			room = min(room, max(1, int(b.Status.DisruptionsAllowed)))
+			allowed = min(allowed, max(1, int(b.Status.DisruptionsAllowed)))
 		}
 	}
-	return room
+	return allowed
 }

@@ -14,19 +14,19 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/standby"
 )
 
-// votes is the raft configuration before the first drain.
-type votes struct {
+// raftVoters is the raft configuration before the first drain.
+type raftVoters struct {
 	servers []target.RaftServer
 	// spares is true if non-voters are expected. With redundancy zones, one is promoted when a voter is lost.
 	spares bool
 }
 
 // majority returns the quorum size.
-func (v votes) majority() int { return len(target.Voters(v.servers))/2 + 1 }
+func (v raftVoters) majority() int { return len(target.Voters(v.servers))/2 + 1 }
 
 // readVoters reads the raft configuration before the first drain. Its error is the check's result.
-func readVoters(ctx context.Context, r *conformance.Case, traits target.Traits) (votes, error) {
-	v := votes{spares: traits.MayHaveSpares()}
+func readVoters(ctx context.Context, r *conformance.Case, traits target.Traits) (raftVoters, error) {
+	v := raftVoters{spares: traits.MayHaveSpares()}
 	var err error
 	v.servers, err = standby.AwaitVotes(ctx, r, func(now []target.RaftServer) error {
 		if v.spares {
@@ -46,7 +46,7 @@ func readVoters(ctx context.Context, r *conformance.Case, traits target.Traits) 
 // tolerateLosingOneOf requires that the voters keep quorum without any one pod. They do not with two pods, or with
 // dead servers in the raft configuration.
 func tolerateLosingOneOf(pods int) types.GomegaMatcher {
-	return conformance.Matcher(func(v votes) error {
+	return conformance.Matcher(func(v raftVoters) error {
 		if pods-1 >= v.majority() {
 			return nil
 		}
@@ -56,20 +56,20 @@ func tolerateLosingOneOf(pods int) types.GomegaMatcher {
 }
 
 // awaitRestored checks the raft configuration after a drain.
-func (v votes) awaitRestored(ctx context.Context, r *conformance.Case) error {
+func (v raftVoters) awaitRestored(ctx context.Context, r *conformance.Case) error {
 	if v.spares {
-		_, err := standby.AwaitVotes(ctx, r, v.asBefore)
+		_, err := standby.AwaitVotes(ctx, r, v.checkRestored)
 		return err
 	}
 	now, err := r.Target.RaftServers(ctx)
 	if err != nil {
 		return r.ObservationError(err)
 	}
-	return v.asBefore(now)
+	return v.checkRestored(now)
 }
 
-// asBefore checks that all voters are back. With spares, another server may have been promoted instead.
-func (v votes) asBefore(now []target.RaftServer) error {
+// checkRestored checks that all voters are back. With spares, another server may have been promoted instead.
+func (v raftVoters) checkRestored(now []target.RaftServer) error {
 	if !v.spares {
 		return target.AllVote(now, len(v.servers))
 	}

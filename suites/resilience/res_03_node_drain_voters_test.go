@@ -21,19 +21,19 @@ func TestVotersAreComparedWithTheInitialConfiguration(t *testing.T) {
 	moved := servers(3, 3)
 	moved[0].Voter, moved[3].Voter = false, true
 	for name, c := range map[string]struct {
-		before votes
+		before raftVoters
 		now    []target.RaftServer
 		want   string
 	}{
-		"all vote":                        {votes{servers: servers(3, 0)}, servers(3, 0), ""},
-		"one lost its vote":               {votes{servers: servers(3, 0)}, servers(2, 1), "is not a voter"},
-		"one is gone":                     {votes{servers: servers(3, 0)}, servers(2, 0), "has 2 servers"},
-		"with spares":                     {votes{servers: servers(3, 3), spares: true}, servers(3, 3), ""},
-		"a spare has the vote of another": {votes{servers: servers(3, 3), spares: true}, moved, ""},
-		"a vote is lost with spares":      {votes{servers: servers(3, 3), spares: true}, servers(2, 4), "2 of 6 raft servers are voters (a, b)"},
-		"a spare is gone":                 {votes{servers: servers(3, 3), spares: true}, servers(3, 2), "3 of 5 raft servers are voters"},
+		"all vote":                        {raftVoters{servers: servers(3, 0)}, servers(3, 0), ""},
+		"one lost its vote":               {raftVoters{servers: servers(3, 0)}, servers(2, 1), "is not a voter"},
+		"one is gone":                     {raftVoters{servers: servers(3, 0)}, servers(2, 0), "has 2 servers"},
+		"with spares":                     {raftVoters{servers: servers(3, 3), spares: true}, servers(3, 3), ""},
+		"a spare has the vote of another": {raftVoters{servers: servers(3, 3), spares: true}, moved, ""},
+		"a vote is lost with spares":      {raftVoters{servers: servers(3, 3), spares: true}, servers(2, 4), "2 of 6 raft servers are voters (a, b)"},
+		"a spare is gone":                 {raftVoters{servers: servers(3, 3), spares: true}, servers(3, 2), "3 of 5 raft servers are voters"},
 	} {
-		err := c.before.asBefore(c.now)
+		err := c.before.checkRestored(c.now)
 		testutil.WantError(t, name, err, c.want)
 	}
 }
@@ -50,7 +50,7 @@ func TestDrainThatWouldLoseQuorumIsRefused(t *testing.T) {
 		"scaled down, and five vote": {5, 0, 3, "raft has 5 voters (a, b, c, d, e) and there are 3 Vault pods"},
 		"two":                        {2, 0, 2, "no node was drained"},
 	} {
-		err := mismatch(votes{servers: servers(c.vote, c.spare)}, tolerateLosingOneOf(c.pods))
+		err := mismatch(raftVoters{servers: servers(c.vote, c.spare)}, tolerateLosingOneOf(c.pods))
 		testutil.WantError(t, name, err, c.want)
 	}
 }

@@ -65,15 +65,15 @@ var _ = conformance.Assert(res05, conformance.Chaos, func(ctx ginkgo.SpecContext
 		Make: func(_ context.Context, states []target.PodState, active target.PodState) (fault.Fault, error) {
 			return trial.CutOff(r, states, active, partitionLifetime+trial.FailoverTimeout(r, 0)+trial.Overtime(r))
 		},
-		Hold: func(ctx context.Context, hit trial.ActiveFault) (err error) {
+		Hold: func(ctx context.Context, injected trial.ActiveFault) (err error) {
 			directWrites = nil
-			if electionTimedOut(ctx, r, hit) {
+			if electionTimedOut(ctx, r, injected) {
 				return nil // failOverToStandby reports it
 			}
-			r.By("writing directly to the partitioned pod %s", hit.Active)
+			r.By("writing directly to the partitioned pod %s", injected.Active)
 			for end := time.Now().Add(afterElection + r.RoutingDelay); err == nil && time.Now().Before(end); {
-				key := fmt.Sprintf("cut-off/%d-%d", hit.Trial, time.Now().UnixMilli())
-				directWrites = append(directWrites, tryWrite(ctx, r, hit.Active, key, refusalTimeout)...)
+				key := fmt.Sprintf("cut-off/%d-%d", injected.Trial, time.Now().UnixMilli())
+				directWrites = append(directWrites, tryWrite(ctx, r, injected.Active, key, refusalTimeout)...)
 				err = r.Traffic.Flow(ctx, 500*time.Millisecond)
 			}
 			return r.ObservationError(err)
@@ -93,10 +93,10 @@ var _ = conformance.Assert(res05, conformance.Chaos, func(ctx ginkgo.SpecContext
 })
 
 // electionTimedOut waits until another pod is active, and reports whether none was in time.
-func electionTimedOut(ctx context.Context, r *conformance.Case, hit trial.ActiveFault) bool {
+func electionTimedOut(ctx context.Context, r *conformance.Case, injected trial.ActiveFault) bool {
 	election, cancel := context.WithTimeout(ctx, trial.FailoverTimeout(r, electionTimeout))
 	defer cancel()
-	return trial.AwaitSuccessor(election, r.Target, hit.Active) == "" && ctx.Err() == nil
+	return trial.AwaitSuccessor(election, r.Target, injected.Active) == "" && ctx.Err() == nil
 }
 
 // tryWrite writes directly to a pod. It returns no attempt if the request could not be sent.
@@ -128,7 +128,7 @@ type attempt struct {
 }
 
 // beRejectedAfterElection requires that the isolated pod rejected all direct writes after the election.
-func beRejectedAfterElection(r *conformance.Case, cutOff string, elected time.Time) types.GomegaMatcher {
+func beRejectedAfterElection(r *conformance.Case, isolatedPod string, elected time.Time) types.GomegaMatcher {
 	return conformance.Matcher(func(attempts []attempt) error {
 		tried := 0
 		for _, a := range attempts {
@@ -138,12 +138,12 @@ func beRejectedAfterElection(r *conformance.Case, cutOff string, elected time.Ti
 			tried++
 			if a.err == nil {
 				return fmt.Errorf("pod %s, isolated from the majority, acknowledged a write at %s, %s after another pod was elected; it must reject writes (hashicorp/vault#22063)",
-					cutOff, trial.Clock(a.at), trial.Round(a.at.Sub(elected)))
+					isolatedPod, trial.Clock(a.at), trial.Round(a.at.Sub(elected)))
 			}
 		}
 		if tried == 0 {
 			return r.Inconclusive("cannot verify that pod %s rejects writes: no write reached it after the election at %s",
-				cutOff, trial.Clock(elected))
+				isolatedPod, trial.Clock(elected))
 		}
 		return nil
 	})

@@ -66,13 +66,13 @@ var _ = conformance.Assert(res06, conformance.Chaos, func(ctx ginkgo.SpecContext
 			lifetime := zoneLifetime + trial.FailoverTimeout(r, 0) + trial.Overtime(r)
 			return &fault.ZoneLoss{Env: r.Faults, Zone: lost.Zone, Pods: lost.Inside, Duration: lifetime}, nil
 		},
-		Hold: func(ctx context.Context, hit trial.ActiveFault) error {
+		Hold: func(ctx context.Context, injected trial.ActiveFault) error {
 			var err error
-			samples, err = watchSurvivors(ctx, r, hit)
+			samples, err = watchSurvivors(ctx, r, injected)
 			if err != nil || !r.MeasuresOnly() {
 				return err
 			}
-			return trial.FlowUntilBypassed(ctx, r, hit, hit.At.Add(longestStop)) // wait for the readiness probe to fail
+			return trial.FlowUntilBypassed(ctx, r, injected, injected.At.Add(longestStop)) // wait for the readiness probe to fail
 		},
 		Outage: r.Budget,
 	}, afterEachTrial(ctx, r, func(g Gomega, res trial.Result) {
@@ -96,8 +96,8 @@ type zoneSample struct {
 }
 
 // watchSurvivors waits for the election and then samples the pods for a while.
-func watchSurvivors(ctx context.Context, r *conformance.Case, hit trial.ActiveFault) ([]zoneSample, error) {
-	if electionTimedOut(ctx, r, hit) {
+func watchSurvivors(ctx context.Context, r *conformance.Case, injected trial.ActiveFault) ([]zoneSample, error) {
+	if electionTimedOut(ctx, r, injected) {
 		return nil, nil // failOverToStandby reports it
 	}
 	var samples []zoneSample

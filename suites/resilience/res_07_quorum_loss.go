@@ -64,7 +64,7 @@ var _ = conformance.Assert(res07, conformance.Chaos, func(ctx ginkgo.SpecContext
 			loss = quorumLoss{pods: namesOf(states)}
 			return &fault.QuorumLoss{Env: r.Faults, Pods: loss.pods, Duration: quorumLossLifetime}, nil
 		},
-		Hold: func(ctx context.Context, hit trial.ActiveFault) error { return loss.hold(ctx, r, hit.Trial) },
+		Hold: func(ctx context.Context, injected trial.ActiveFault) error { return loss.hold(ctx, r, injected.Trial) },
 	}, afterEachTrial(ctx, r, func(g Gomega, res trial.Result) {
 		late := outageAfter(res, loss.until)
 		r.Measure(trial.Name(r, len(returned)+1, "return_ms"), late.Outage.MS())
@@ -153,9 +153,9 @@ func keepWritesFromBefore(r *conformance.Case, l quorumLoss, n int, res trial.Re
 }
 
 // readAgain checks that no read after recovery returns a version older than the last one acknowledged before the
-// fault, and returns the number of keys read. Standbys that serve reads must catch up first, so with mayBeOld only the
+// fault, and returns the number of keys read. Standbys that serve reads must catch up first, so with staleAllowed only the
 // newest version read of each key counts.
-func (l *quorumLoss) readAgain(ops []history.Op, mayBeOld bool) (keys int, err error) {
+func (l *quorumLoss) readAgain(ops []history.Op, staleAllowed bool) (keys int, err error) {
 	acknowledged := map[string]int{} // version by key
 	for _, op := range ops {
 		if op.Kind == history.Write && op.Outcome == history.OK && time.Unix(0, op.Return).Before(l.from) {
@@ -171,7 +171,7 @@ func (l *quorumLoss) readAgain(ops []history.Op, mayBeOld bool) (keys int, err e
 	}
 	for _, op := range after {
 		version := acknowledged[op.Key]
-		if op.Version < version && (!mayBeOld || read[op.Key] < version) && err == nil {
+		if op.Version < version && (!staleAllowed || read[op.Key] < version) && err == nil {
 			err = fmt.Errorf("an acknowledged write is lost: key %s was acknowledged at version %d before quorum was lost, but pod %s returned version %d at %s, after quorum was restored (hashicorp/vault#20336)",
 				op.Key, version, op.Pod, op.Version, trial.Clock(time.Unix(0, op.Return)))
 		}

@@ -172,17 +172,17 @@ type outageObservation struct {
 func observeOutage(ctx context.Context, r *conformance.Case, pod corev1.Pod, mode string, watch time.Duration) (outageObservation, error) {
 	w := outageObservation{pod: pod.Name, mode: mode, pods: r.Target.Replicas}
 	began := time.Now()
-	var unread error
+	var readErr error
 	samples, err := r.Target.WatchSeal(ctx, pod.Name, sealPollInterval, func(target.SealObservation) bool {
 		now, err := r.Target.Client.CoreV1().Pods(pod.Namespace).Get(ctx, pod.Name, metav1.GetOptions{})
 		if err != nil {
-			unread = fmt.Errorf("reading pod %s/%s: %w", pod.Namespace, pod.Name, err)
+			readErr = fmt.Errorf("reading pod %s/%s: %w", pod.Namespace, pod.Name, err)
 		} else if target.PodReady(now) {
 			w.ready = true
 		}
 		return time.Since(began) >= watch
 	})
-	if err := cmp.Or(err, unread); err != nil {
+	if err := cmp.Or(err, readErr); err != nil {
 		return w, err
 	}
 	w.samples = samples

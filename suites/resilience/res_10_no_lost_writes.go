@@ -62,7 +62,7 @@ var _ = conformance.Assert(res10, conformance.Chaos, func(ctx ginkgo.SpecContext
 	}
 	// The history is already saved. Saving the final state too allows the run to be evaluated again.
 	final.Rate = r.Traffic.Rate()
-	final.OldReads, err = oldReads(ctx, r)
+	final.OldReads, err = allowedStaleReads(ctx, r)
 	if err != nil {
 		final.Unread = cmp.Or(final.Unread, "cannot determine whether Vault is a performance secondary: "+err.Error())
 	}
@@ -107,8 +107,8 @@ var _ = conformance.Assert(res10, conformance.Chaos, func(ctx ginkgo.SpecContext
 	return err
 })
 
-// oldReads returns which pods may serve stale reads by design.
-func oldReads(ctx context.Context, r *conformance.Case) (history.OldReads, error) {
+// allowedStaleReads returns which pods may serve stale reads by design.
+func allowedStaleReads(ctx context.Context, r *conformance.Case) (history.OldReads, error) {
 	if !trial.TraitsOf(ctx, r).StandbyReads {
 		return "", nil
 	}

@@ -61,8 +61,8 @@ var _ = conformance.Assert(res11, conformance.Chaos, func(ctx ginkgo.SpecContext
 			lifetime := freezeDuration(trial.TraitsOf(ctx, r)) + r.RoutingDelay + trial.Overtime(r) + stopMargin
 			return &fault.ProcessStop{Env: r.Faults, Pod: active.Pod.Name, Duration: lifetime}, nil
 		},
-		Hold: func(ctx context.Context, hit trial.ActiveFault) error {
-			return trial.FlowUntilBypassed(ctx, r, hit, hit.At.Add(freezeDuration(trial.TraitsOf(ctx, r))+r.RoutingDelay))
+		Hold: func(ctx context.Context, injected trial.ActiveFault) error {
+			return trial.FlowUntilBypassed(ctx, r, injected, injected.At.Add(freezeDuration(trial.TraitsOf(ctx, r))+r.RoutingDelay))
 		},
 		Outage: r.Budget,
 	}, func(g Gomega, res trial.Result) {

@@ -63,9 +63,9 @@ var _ = conformance.Assert(res12, conformance.Chaos, func(ctx ginkgo.SpecContext
 		Make: func(_ context.Context, _ []target.PodState, active target.PodState) (fault.Fault, error) {
 			return &fault.DiskFull{Env: r.Faults, Pod: active.Pod.Name, Duration: fullFor + trial.Overtime(r) + fullMargin}, nil
 		},
-		Hold: func(ctx context.Context, hit trial.ActiveFault) error {
+		Hold: func(ctx context.Context, injected trial.ActiveFault) error {
 			full = time.Now()
-			return trial.FlowUntil(ctx, r, hit.At.Add(fullFor))
+			return trial.FlowUntil(ctx, r, injected.At.Add(fullFor))
 		},
 		Outage: r.Budget,
 	}, func(g Gomega, res trial.Result) {

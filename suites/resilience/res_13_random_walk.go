@@ -61,8 +61,8 @@ var _ = conformance.Assert(res13, conformance.Chaos, func(ctx ginkgo.SpecContext
 		r.Note("planned: %s", s)
 	}
 	r.By("injecting %d faults under load", walk.Faults)
-	var released time.Time   // when the undo of the step's fault started, if it is held
-	var freed []trial.Result // outages measured from that time
+	var released time.Time        // when the undo of the step's fault started, if it is held
+	var recoveries []trial.Result // outages measured from that time
 	followed, err := trial.Follow(ctx, r, steps, func(s schedule.Step) trial.Plan {
 		released = time.Time{}
 		p := trial.Plan{
@@ -79,23 +79,23 @@ var _ = conformance.Assert(res13, conformance.Chaos, func(ctx ginkgo.SpecContext
 		}
 		return p
 	}, func(_ schedule.Step, res trial.Result) error {
-		freed = append(freed, outageAfter(res, released))
+		recoveries = append(recoveries, outageAfter(res, released))
 		return trial.Ended(res)
 	})
 	r.Measure("faults_total", float64(len(followed.Results)))
 	r.Measure("left_out_total", float64(len(followed.LeftOut)))
 	if len(followed.LeftOut) > 0 {
-		slog.Warn("the random walk skipped some faults", "check", r.Check.ID, "reasons", leftOut(followed.LeftOut))
+		slog.Warn("the random walk skipped some faults", "check", r.Check.ID, "reasons", skipReasons(followed.LeftOut))
 	}
-	if err != nil && len(freed) == 0 {
+	if err != nil && len(recoveries) == 0 {
 		return err
 	}
-	if len(freed) == 0 {
+	if len(recoveries) == 0 {
 		return fmt.Errorf("none of the %d faults of the walk could be injected and evaluated; last error: %w",
 			len(steps), followed.LeftOut[len(followed.LeftOut)-1])
 	}
 	r.By("comparing the outages with the budget")
-	overrun := r.Intercept(ctx, func(g Gomega) { g.Expect(freed).To(stayWithin(r, r.Budget)) })
+	overrun := r.Intercept(ctx, func(g Gomega) { g.Expect(recoveries).To(stayWithin(r, r.Budget)) })
 	if err := trial.JoinErrors([]error{err, overrun}); err != nil {
 		return err
 	}
@@ -104,16 +104,16 @@ var _ = conformance.Assert(res13, conformance.Chaos, func(ctx ginkgo.SpecContext
 
 // checkEnoughInjected returns an error if more than half of the planned faults were skipped. Not every cluster
 // supports every fault, but that many skips mean that fault injection is broken.
-func checkEnoughInjected(planned int, leftOutFor []error) error {
-	if 2*len(leftOutFor) <= planned {
+func checkEnoughInjected(planned int, skipped []error) error {
+	if 2*len(skipped) <= planned {
 		return nil
 	}
 	return fmt.Errorf("%d of the %d faults of the walk could not be injected and evaluated, and at least half are required: %s",
-		len(leftOutFor), planned, leftOut(leftOutFor))
+		len(skipped), planned, skipReasons(skipped))
 }
 
-// leftOut joins the distinct reasons for which faults were skipped.
-func leftOut(reasons []error) string {
+// skipReasons joins the distinct reasons for which faults were skipped.
+func skipReasons(reasons []error) string {
 	var texts []string
 	for _, err := range reasons {
 		if text := err.Error(); !slices.Contains(texts, text) {

@@ -108,7 +108,7 @@ func TestSlowDiskTargetsTheDataVolume(t *testing.T) {
 // A walk reports each reason for a skipped fault once.
 func TestSkipReasonsAreDeduplicated(t *testing.T) {
 	netem := errors.New("the kernel does not take netem")
-	got := leftOut([]error{netem, errors.New("no volume data"), netem})
+	got := skipReasons([]error{netem, errors.New("no volume data"), netem})
 	if want := "the kernel does not take netem; no volume data"; got != want {
 		t.Errorf("left out: %q, want %q", got, want)
 	}

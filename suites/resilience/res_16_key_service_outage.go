@@ -105,10 +105,10 @@ func measureFailover(ctx context.Context, r *conformance.Case, n int, host strin
 			}
 			return outage, nil
 		},
-		Hold: func(ctx context.Context, hit trial.ActiveFault) error {
-			election, cancel := context.WithDeadline(ctx, hit.At.Add(timeout))
+		Hold: func(ctx context.Context, injected trial.ActiveFault) error {
+			election, cancel := context.WithDeadline(ctx, injected.At.Add(timeout))
 			defer cancel()
-			trial.AwaitSuccessor(election, r.Target, hit.Active) // without one, the outage is a lower bound
+			trial.AwaitSuccessor(election, r.Target, injected.Active) // without one, the outage is a lower bound
 			return trial.FlowUntil(ctx, r, time.Now().Add(keyServiceDown+r.RoutingDelay))
 		},
 	})

@@ -109,9 +109,9 @@ func excludeSealedPods(spec corev1.PodSpec, t *target.Target, active string) Ome
 		if why == "" && err == nil {
 			return nil
 		}
-		browsers := uiServices(services, t.ClientServices)
+		forUI := uiServices(services, t.ClientServices)
 		for _, s := range services {
-			if slices.Contains(t.ClientServices, s.Name) && !slices.Contains(browsers, s.Name) && s.Spec.Selector[active] == "" {
+			if slices.Contains(t.ClientServices, s.Name) && !slices.Contains(forUI, s.Name) && s.Spec.Selector[active] == "" {
 				if err != nil {
 					return fmt.Errorf("Service %s routes clients to every Ready pod, and %w", s.Name, err)
 				}
@@ -132,14 +132,14 @@ func publishNotReadyOnlyToPeers(t *target.Target) OmegaMatcher {
 		if len(t.ClientServices) == 0 {
 			return serviceMissing.Errorf("", "no client Service selects the Vault pods")
 		}
-		browsers := uiServices(services, t.ClientServices)
+		forUI := uiServices(services, t.ClientServices)
 		var errs []error
 		for _, name := range t.ClientServices {
 			spec, ok := specs[name]
 			if !ok {
 				return fmt.Errorf("Service %s no longer exists", name)
 			}
-			if spec.PublishNotReadyAddresses && !slices.Contains(browsers, name) {
+			if spec.PublishNotReadyAddresses && !slices.Contains(forUI, name) {
 				errs = append(errs, publishesNotReady.Errorf("Service "+name,
 					"Service %s has publishNotReadyAddresses=true, want false (server.service.publishNotReadyAddresses in HashiCorp's chart): it routes clients to sealed pods (vault-helm#430)", name))
 			}

@@ -78,7 +78,7 @@ var _ = conformance.Assert(act04, conformance.Chaos, func(ctx ginkgo.SpecContext
 	r.Measure("unprovoked_outage_ms", math.Round(longest.Outage.MS()))
 	spontaneous := expectAll(ctx, r, outages, endWithinBudget(r))
 	if spontaneous == nil && longest.Outage.Length() >= probe.Patience {
-		r.Remark("%s", attributed(longest, r.Budget))
+		r.Remark("%s", describeOutage(longest, r.Budget))
 	}
 	tooLong := trial.JoinErrors([]error{expectAll(ctx, r, faults, meetTheirBudgets(r, traits)), spontaneous})
 	return r.Proven(trial.JoinErrors([]error{routing, tooLong})) // the routing explains the outages
@@ -149,12 +149,12 @@ func haveNoInactiveResponder() OmegaMatcher {
 			status = "reported " + strings.Join(first.Said, ", then ")
 		}
 		return fmt.Errorf("%d responses came from a pod that was not active; first: pod %s served a request (%s) at %s, although since %s it had %s, while %s active; only the active pod may serve requests (hashicorp/vault#21473)",
-			len(strays), first.Pod, first.Operation, trial.Clock(first.At), trial.Clock(first.Due), status, are(first.Active))
+			len(strays), first.Pod, first.Operation, trial.Clock(first.At), trial.Clock(first.Due), status, podsWithVerb(first.Active))
 	})
 }
 
-// are formats pods as a subject with the matching verb, such as "a and b were".
-func are(pods []string) string {
+// podsWithVerb formats pods as a subject with the matching verb, such as "a and b were".
+func podsWithVerb(pods []string) string {
 	switch len(pods) {
 	case 0:
 		return "no pod was"

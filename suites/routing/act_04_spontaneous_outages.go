@@ -18,9 +18,9 @@ import (
 // the tail of one that a fault caused.
 const lookBack = 10 * time.Second
 
-// unprovoked returns the outages that began while no check was disrupting Vault. Events must be in time order. No
+// outagesWithoutFault returns the outages that began while no check was disrupting Vault. Events must be in time order. No
 // trial covers these outages: a trial ends soon after its fault, and the next starts only when Vault is healthy.
-func unprovoked(events []timeline.Event, from, to time.Time) []probe.Window {
+func outagesWithoutFault(events []timeline.Event, from, to time.Time) []probe.Window {
 	var found []probe.Window
 	since := func(at time.Time) int {
 		i, _ := slices.BinarySearchFunc(events, at, func(e timeline.Event, at time.Time) int { return e.At.Compare(at) })
@@ -41,7 +41,7 @@ func unprovoked(events []timeline.Event, from, to time.Time) []probe.Window {
 func spontaneousOutages(
 	r *conformance.Case, events []timeline.Event, from, to time.Time, traits target.Traits,
 ) (all []trial.Result, longest trial.Result) {
-	for _, w := range unprovoked(events, from, to) {
+	for _, w := range outagesWithoutFault(events, from, to) {
 		if r.Traffic.Expired(w.End) != nil {
 			break
 		}
@@ -56,8 +56,8 @@ func spontaneousOutages(
 	return all, longest
 }
 
-// attributed describes an outage that did not fail the check, with the state of the machine as evidence.
-func attributed(res trial.Result, budget time.Duration) string {
+// describeOutage describes an outage that did not fail the check, with the state of the machine as evidence.
+func describeOutage(res trial.Result, budget time.Duration) string {
 	w := res.Outage
 	what := fmt.Sprintf("no fault was being injected, but Vault was unavailable for %s starting at %s (budget %s; first error: %s).",
 		trial.Round(w.Length()), trial.Clock(w.Start), budget, w.FirstError)

@@ -36,7 +36,7 @@ func TestUnprovokedOutages(t *testing.T) {
 	} {
 		events := load(c.from, c.to)
 		timeline.Sort(events)
-		got := probe.Longest(unprovoked(events, sec(0), sec(60))).Length()
+		got := probe.Longest(outagesWithoutFault(events, sec(0), sec(60))).Length()
 		if (got - c.want).Abs() > 200*time.Millisecond {
 			t.Errorf("%s: an outage of %s, want %s", name, got, c.want)
 		}
@@ -83,7 +83,7 @@ func TestUnprovokedOutageIsAttributed(t *testing.T) {
 		"overloaded: the prober started a request 5s late": {Outage: outage, Late: 5 * time.Second},
 		"no overload: check Vault's logs":                  {Outage: outage, Contention: 2},
 	} {
-		if got := attributed(res, 8*time.Second); !strings.Contains(got, want) {
+		if got := describeOutage(res, 8*time.Second); !strings.Contains(got, want) {
 			t.Errorf("the note is %q, want %q in it", got, want)
 		}
 	}

@@ -51,8 +51,8 @@ var _ = conformance.Assert(act05, conformance.Chaos, func(ctx ginkgo.SpecContext
 		Make: func(_ context.Context, _ []target.PodState, active target.PodState) (fault.Fault, error) {
 			return &fault.CrashLoop{Env: r.Faults, Pod: active.Pod.Name, Duration: crashLoopDuration}, nil
 		},
-		Hold: func(ctx context.Context, hit trial.ActiveFault) error {
-			return trial.FlowUntil(ctx, r, hit.At.Add(crashLoopDuration))
+		Hold: func(ctx context.Context, injected trial.ActiveFault) error {
+			return trial.FlowUntil(ctx, r, injected.At.Add(crashLoopDuration))
 		},
 	}, func(res trial.Result) error {
 		r.By("checking when the label was cleared and the Service switched")

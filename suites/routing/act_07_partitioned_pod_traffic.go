@@ -67,10 +67,10 @@ var _ = conformance.Assert(act07, conformance.Chaos, func(ctx ginkgo.SpecContext
 		Make: func(ctx context.Context, states []target.PodState, active target.PodState) (fault.Fault, error) {
 			return isolation(ctx, r, states, active)
 		},
-		Hold: func(ctx context.Context, hit trial.ActiveFault) error {
+		Hold: func(ctx context.Context, injected trial.ActiveFault) error {
 			election, cancel := context.WithTimeout(ctx, trial.FailoverTimeout(r, isolationElection))
 			defer cancel()
-			trial.AwaitSuccessor(election, r.Target, hit.Active) // trial.TookOver reports a missing successor
+			trial.AwaitSuccessor(election, r.Target, injected.Active) // trial.TookOver reports a missing successor
 			return trial.FlowUntil(ctx, r, time.Now().Add(isolationAfter+r.RoutingDelay))
 		},
 	}, func(res trial.Result) error {
@@ -78,19 +78,19 @@ var _ = conformance.Assert(act07, conformance.Chaos, func(ctx ginkgo.SpecContext
 		if err := expectAll(ctx, r, res, failOver(), startAsEndpoint(r)); err != nil {
 			return err
 		}
-		cut, err := newCutOff(res)
+		partition, err := newPartitionTrial(res)
 		if err != nil {
 			return err
 		}
-		last := lastEnd(listed(res.Events, r.Target.ActiveService, res.Active, cut.labeled, cut.until), cut.labeled)
-		r.Measure("stale_endpoint_ms", float64(last.Sub(cut.labeled).Milliseconds()))
+		last := lastEnd(listed(res.Events, r.Target.ActiveService, res.Active, partition.labeled, partition.until), partition.labeled)
+		r.Measure("stale_endpoint_ms", float64(last.Sub(partition.labeled).Milliseconds()))
 		if r.MeasuresOnly() {
 			trial.RemarkIfNotBypassed(r, []trial.Result{res})
-			return expectAll(ctx, r, cut, serveNothing(r, r.Traffic.Operations()), endPartitionOutage())
+			return expectAll(ctx, r, partition, serveNothing(r, r.Traffic.Operations()), endPartitionOutage())
 		}
 		ops := r.Traffic.Operations()
 		return trial.InTime(r, res, r.Budget, func(budget time.Duration) error {
-			return expectAll(ctx, r, cut, leaveService(r.Target.ActiveService, budget),
+			return expectAll(ctx, r, partition, leaveService(r.Target.ActiveService, budget),
 				receiveNoTraffic(r, ops, budget), endPartitionOutage())
 		})
 	})
@@ -110,34 +110,34 @@ func isolation(ctx context.Context, r *conformance.Case, states []target.PodStat
 	return p, nil
 }
 
-// cutOff describes a trial in which a partitioned pod was replaced by a successor.
-type cutOff struct {
+// partitionTrial describes a trial in which a partitioned pod was replaced by a successor.
+type partitionTrial struct {
 	res     trial.Result
 	pod     string    // the successor
 	labeled time.Time // when the successor was both labeled and active
 	until   time.Time // when the partitioned pod was reconnected or reelected
 }
 
-// newCutOff finds the successor and the time at which it was both labeled and active.
-func newCutOff(res trial.Result) (cutOff, error) {
-	cut := cutOff{res: res, until: reelectedAt(res)}
-	if res.Undone.Before(cut.until) && !res.Undone.IsZero() {
-		cut.until = res.Undone
+// newPartitionTrial finds the successor and the time at which it was both labeled and active.
+func newPartitionTrial(res trial.Result) (partitionTrial, error) {
+	partition := partitionTrial{res: res, until: reelectedAt(res)}
+	if res.Undone.Before(partition.until) && !res.Undone.IsZero() {
+		partition.until = res.Undone
 	}
-	pod, at := successor(res.Events, res.Active, res.At, cut.until)
-	cut.pod = pod
-	spans := labeled(res.Events, pod, res.At, cut.until)
+	pod, at := successor(res.Events, res.Active, res.At, partition.until)
+	partition.pod = pod
+	spans := labeled(res.Events, pod, res.At, partition.until)
 	if len(spans) == 0 {
-		return cut, fmt.Errorf("pod %s became active at %s but was still not labeled %s=true at %s, while %s was partitioned; clients had no route to the active pod",
-			pod, trial.Clock(at), trial.ActiveLabel(res.Vault), trial.Clock(cut.until), res.Active)
+		return partition, fmt.Errorf("pod %s became active at %s but was still not labeled %s=true at %s, while %s was partitioned; clients had no route to the active pod",
+			pod, trial.Clock(at), trial.ActiveLabel(res.Vault), trial.Clock(partition.until), res.Active)
 	}
-	cut.labeled = timeline.Later(spans[0].from, at) // Vault sets the label while it takes over
-	return cut, nil
+	partition.labeled = timeline.Later(spans[0].from, at) // Vault sets the label while it takes over
+	return partition, nil
 }
 
 // leaveService succeeds if the Service drops the pod within the budget.
 func leaveService(service string, budget time.Duration) OmegaMatcher {
-	return conformance.Matcher(func(c cutOff) error {
+	return conformance.Matcher(func(c partitionTrial) error {
 		if budget <= 0 {
 			return errors.New("no budget is set for the stale endpoint")
 		}
@@ -154,7 +154,7 @@ func leaveService(service string, budget time.Duration) OmegaMatcher {
 // receiveNoTraffic succeeds if the pod returned no success after its successor took over, and no response at all once
 // clients had had time to disconnect.
 func receiveNoTraffic(r *conformance.Case, ops []probe.Operation, budget time.Duration) OmegaMatcher {
-	return conformance.Matcher(func(c cutOff) error {
+	return conformance.Matcher(func(c partitionTrial) error {
 		success := c.noSuccess(r, ops)
 		if conformance.IsFailure(success) {
 			return success
@@ -173,7 +173,7 @@ func receiveNoTraffic(r *conformance.Case, ops []probe.Operation, budget time.Du
 }
 
 // noSuccess checks that the pod served no request after its successor took over.
-func (c cutOff) noSuccess(r *conformance.Case, ops []probe.Operation) error {
+func (c partitionTrial) noSuccess(r *conformance.Case, ops []probe.Operation) error {
 	own, evaluated := c.res.Isolation(c.labeled, c.until.Add(-1)).Own(ops)
 	for _, op := range own {
 		if !c.res.Vault.StandbyReads || op.Kind != history.Read {
@@ -189,9 +189,9 @@ func (c cutOff) noSuccess(r *conformance.Case, ops []probe.Operation) error {
 }
 
 func serveNothing(r *conformance.Case, ops []probe.Operation) OmegaMatcher {
-	return conformance.Matcher(func(c cutOff) error { return c.noSuccess(r, ops) })
+	return conformance.Matcher(func(c partitionTrial) error { return c.noSuccess(r, ops) })
 }
 
 func endPartitionOutage() OmegaMatcher {
-	return conformance.Matcher(func(c cutOff) error { return trial.Ended(c.res) })
+	return conformance.Matcher(func(c partitionTrial) error { return trial.Ended(c.res) })
 }

@@ -19,10 +19,10 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
-func cutOffWith(t *testing.T, events ...timeline.Event) cutOff {
+func cutOffWith(t *testing.T, events ...timeline.Event) partitionTrial {
 	t.Helper()
 	taken := []timeline.Event{leader("vault-0", "standby", 2.6), label("vault-1", "true", 3), leader("vault-1", "active", 3.2)}
-	cut, err := newCutOff(crash(append(taken, events...)...))
+	cut, err := newPartitionTrial(crash(append(taken, events...)...))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -34,7 +34,7 @@ func TestNewCutOff(t *testing.T) {
 	if cut.pod != "vault-1" || !cut.labeled.Equal(sec(3.2)) || !cut.until.Equal(sec(30)) {
 		t.Errorf("successor %s from %v until %v, want vault-1 from 3.2 s to 30 s", cut.pod, cut.labeled, cut.until)
 	}
-	_, err := newCutOff(crash(leader("vault-1", "active", 3.2)))
+	_, err := newPartitionTrial(crash(leader("vault-1", "active", 3.2)))
 	if err == nil || !strings.Contains(err.Error(), "was still not labeled") {
 		t.Errorf("a successor without label: %v", err)
 	}

@@ -24,9 +24,9 @@ const (
 	apiOutageLifetime = 2 * time.Minute
 	// apiOutageWait is how long the kill may be delayed without the partition ending before apiOutage has passed.
 	apiOutageWait = apiOutageLifetime - apiOutage - 15*time.Second
-	// converge is how long the labels may take once the API server is back: Vault's maximum back-off of 30 s, plus its
+	// labelTimeout is how long the labels may take once the API server is back: Vault's maximum back-off of 30 s, plus its
 	// poll interval of 5 s.
-	converge = 35 * time.Second
+	labelTimeout = 35 * time.Second
 	// directWriteTimeout bounds a direct write to the new active pod.
 	directWriteTimeout = 5 * time.Second
 )
@@ -61,7 +61,7 @@ var _ = conformance.Assert(act08, conformance.Chaos, func(ctx ginkgo.SpecContext
 	}
 
 	r.By("killing the active Vault while the pods cannot reach the API server")
-	o := &apiOut{r: r}
+	o := &apiOutageTrial{r: r}
 	res, err := trial.Run(ctx, r, 1, trial.Plan{Make: o.start, Hold: o.hold, UndoBegan: func() time.Time { return o.ending }})
 	if ctx.Err() != nil && o.witnessed && !r.MeasuresOnly() { // a later cancellation does not explain a rejected write
 		_ = r.Proven(expectAll(ctx, r, res, acceptDirectWrite(o)))
@@ -80,13 +80,13 @@ var _ = conformance.Assert(act08, conformance.Chaos, func(ctx ginkgo.SpecContext
 		}
 	}
 	measured("activation_ms", res.Elected(), res.ImpactTime())
-	measured("labels_after_api_ms", labelsCorrectAt(res), o.back)
+	measured("labels_after_api_ms", labelsCorrectAt(res), o.restored)
 	if r.MeasuresOnly() {
 		trial.RemarkIfNotBypassed(r, []trial.Result{res})
 		return expectAll(ctx, r, res, endOutage())
 	}
 	return r.Proven(trial.InTime(r, res, r.Budget, func(budget time.Duration) error {
-		return expectAll(ctx, r, res, activateStandby(o.back, budget), acceptDirectWrite(o), correctLabels(o.back), endOutage())
+		return expectAll(ctx, r, res, activateStandby(o.restored, budget), acceptDirectWrite(o), correctLabels(o.restored), endOutage())
 	}))
 })
 
@@ -99,81 +99,81 @@ func usesAPIServer(r *conformance.Case) error {
 	return nil
 }
 
-// apiOut partitions only the Vault pods from the API server while the active Vault is killed.
-type apiOut struct {
-	r   *conformance.Case
-	cut interface { // a trial.Injection
+// apiOutageTrial partitions only the Vault pods from the API server while the active Vault is killed.
+type apiOutageTrial struct {
+	r         *conformance.Case
+	partition interface { // a trial.Injection
 		Witness(ctx context.Context) error
 		Undo(ctx context.Context) error
 		Report(ctx context.Context)
 	}
 	began     time.Time
 	ending    time.Time // when the undo began
-	back      time.Time // when it was undone
+	restored  time.Time // when it was undone
 	successor string    // the new active pod; an interrupted trial has no events that name it
 	refused   error     // result of the write to the new active pod
 	witnessed bool      // the write ended and the partition was confirmed before any cancellation
 }
 
 // start partitions the pods and returns the fault that kills the active Vault.
-func (o *apiOut) start(ctx context.Context, states []target.PodState, active target.PodState) (fault.Fault, error) {
+func (o *apiOutageTrial) start(ctx context.Context, states []target.PodState, active target.PodState) (fault.Fault, error) {
 	kill := &fault.ProcessKill{Env: o.r.Faults, Pod: active.Pod.Name}
-	if o.cut != nil { // an earlier attempt was discarded
+	if o.partition != nil { // an earlier attempt was discarded
 		if waited := time.Since(o.began); waited > apiOutageWait {
 			return nil, o.r.Inconclusive("the active pod was not killed, because the partition from the API server would end too soon: the trial had to wait for %s", trial.Round(waited))
 		}
 		return kill, nil
 	}
 	o.began = time.Now()
-	cut := &fault.APIPartition{Env: o.r.Faults, Duration: apiOutageLifetime + o.r.Budget.Round(time.Second)}
+	partition := &fault.APIPartition{Env: o.r.Faults, Duration: apiOutageLifetime + o.r.Budget.Round(time.Second)}
 	for _, s := range states {
-		cut.Pods = append(cut.Pods, s.Pod.Name)
+		partition.Pods = append(partition.Pods, s.Pod.Name)
 	}
-	injection, err := trial.Inject(ctx, o.r, 2, cut)
+	injection, err := trial.Inject(ctx, o.r, 2, partition)
 	if err != nil {
 		return nil, err
 	}
-	o.cut = injection
+	o.partition = injection
 	return kill, nil
 }
 
 // hold waits for a new active pod, writes to it, finds the partition's witness and undoes the partition.
-func (o *apiOut) hold(ctx context.Context, hit trial.ActiveFault) error {
-	defer o.cut.Report(ctx)
-	end := hit.At.Add(max(apiOutage, o.r.Budget)) // a large Vault may load for longer
+func (o *apiOutageTrial) hold(ctx context.Context, injected trial.ActiveFault) error {
+	defer o.partition.Report(ctx)
+	end := injected.At.Add(max(apiOutage, o.r.Budget)) // a large Vault may load for longer
 	outage, cancel := context.WithDeadline(ctx, end)
 	defer cancel()
-	if pod := trial.AwaitSuccessor(outage, o.r.Target, hit.Active); pod != "" {
+	if pod := trial.AwaitSuccessor(outage, o.r.Target, injected.Active); pod != "" {
 		write, cancel := context.WithTimeout(ctx, directWriteTimeout)
 		o.successor = pod
 		o.refused = o.r.Traffic.WriteTo(write, pod, "api-out/1")
 		cancel()
 	}
 	// A pod that takes over tries to change its label, so there are dropped packets whether or not it succeeded.
-	err := o.cut.Witness(ctx)
+	err := o.partition.Witness(ctx)
 	if err == nil {
 		o.witnessed = ctx.Err() == nil
 		err = trial.FlowUntil(ctx, o.r, end)
 	}
 	o.ending = time.Now()
-	err = errors.Join(err, o.cut.Undo(ctx))
-	o.back = time.Now()
+	err = errors.Join(err, o.partition.Undo(ctx))
+	o.restored = time.Now()
 	return err
 }
 
 // end undoes the partition if no pod was killed, because Vault was unstable or the kill failed.
-func (o *apiOut) end(ctx context.Context) error {
-	if o.cut == nil || !o.back.IsZero() {
+func (o *apiOutageTrial) end(ctx context.Context) error {
+	if o.partition == nil || !o.restored.IsZero() {
 		return nil
 	}
-	defer o.cut.Report(ctx)
-	err := errors.Join(o.cut.Witness(ctx), o.cut.Undo(ctx))
-	o.back = time.Now()
+	defer o.partition.Report(ctx)
+	err := errors.Join(o.partition.Witness(ctx), o.partition.Undo(ctx))
+	o.restored = time.Now()
 	return err
 }
 
 // acceptDirectWrite succeeds unless the direct write to the new active pod failed.
-func acceptDirectWrite(o *apiOut) OmegaMatcher {
+func acceptDirectWrite(o *apiOutageTrial) OmegaMatcher {
 	return conformance.Matcher(func(res trial.Result) error {
 		switch {
 		case o.refused == nil:
@@ -187,8 +187,8 @@ func acceptDirectWrite(o *apiOut) OmegaMatcher {
 	})
 }
 
-// activateStandby checks how long another pod took to become active. back is when the API server was reachable again.
-func activateStandby(back time.Time, budget time.Duration) OmegaMatcher {
+// activateStandby checks how long another pod took to become active. restored is when the API server was reachable again.
+func activateStandby(restored time.Time, budget time.Duration) OmegaMatcher {
 	return conformance.Matcher(func(res trial.Result) error {
 		if budget <= 0 {
 			return errors.New("no budget is set for the activation")
@@ -198,7 +198,7 @@ func activateStandby(back time.Time, budget time.Duration) OmegaMatcher {
 		case elected.IsZero():
 			return fmt.Errorf("no pod became active after %s, while the API server was unreachable for %s; want an active pod within %s",
 				res.ID, max(apiOutage, budget), budget)
-		case elected.After(back):
+		case elected.After(restored):
 			return fmt.Errorf("no pod became active for %s after %s (%s of %s), until the API server was reachable again; want an active pod within %s: activation waits for a label that cannot be set",
 				trial.Round(elected.Sub(res.ImpactTime())), res.ID, res.Kind, res.Target, budget)
 		case elected.Sub(res.ImpactTime()) > budget:
@@ -218,16 +218,16 @@ func labelsCorrectAt(res trial.Result) time.Time {
 }
 
 // correctLabels checks how long the labels took to become correct after the API server was back.
-func correctLabels(back time.Time) OmegaMatcher {
+func correctLabels(restored time.Time) OmegaMatcher {
 	return conformance.Matcher(func(res trial.Result) error {
-		right := labelsCorrectAt(res)
+		corrected := labelsCorrectAt(res)
 		switch {
-		case right.IsZero():
+		case corrected.IsZero():
 			return fmt.Errorf("the label %s was still not on only the new active pod at %s, although the API server had been reachable since %s; want it corrected within %s",
-				trial.ActiveLabel(res.Vault), trial.Clock(res.End), trial.Clock(back), converge)
-		case right.Sub(back) > converge:
+				trial.ActiveLabel(res.Vault), trial.Clock(res.End), trial.Clock(restored), labelTimeout)
+		case corrected.Sub(restored) > labelTimeout:
 			return fmt.Errorf("the label %s was corrected %s after the API server was reachable again, want within %s",
-				trial.ActiveLabel(res.Vault), trial.Round(right.Sub(back)), converge)
+				trial.ActiveLabel(res.Vault), trial.Round(corrected.Sub(restored)), labelTimeout)
 		}
 		return nil
 	})

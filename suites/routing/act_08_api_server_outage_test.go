@@ -25,7 +25,7 @@ func outage(elected, labeled *float64) trial.Result {
 }
 
 func TestActivated(t *testing.T) {
-	back := sec(45)
+	restored := sec(45)
 	for name, c := range map[string]struct {
 		elected *float64
 		want    string
@@ -35,16 +35,16 @@ func TestActivated(t *testing.T) {
 		"too late":          {report.MS(9000), "a pod became active 9s after"},
 		"once the API came": {report.MS(46000), "for 46s after ACT-05#1 (crash-loop of vault-0), until the API server was reachable again"},
 	} {
-		err := mismatch(t, outage(c.elected, nil), activateStandby(back, 5*time.Second))
+		err := mismatch(t, outage(c.elected, nil), activateStandby(restored, 5*time.Second))
 		testutil.WantError(t, name, err, c.want)
 	}
-	if err := mismatch(t, outage(report.MS(1), nil), activateStandby(back, 0)); err == nil {
+	if err := mismatch(t, outage(report.MS(1), nil), activateStandby(restored, 0)); err == nil {
 		t.Error("without a budget everything passes")
 	}
 }
 
 func TestConverged(t *testing.T) {
-	back := sec(45)
+	restored := sec(45)
 	for name, c := range map[string]struct {
 		labeled *float64
 		want    string
@@ -54,24 +54,24 @@ func TestConverged(t *testing.T) {
 		"too late":   {report.MS(85000), "40s after the API server was reachable again"},
 		"at the end": {report.MS(80000), ""},
 	} {
-		err := mismatch(t, outage(nil, c.labeled), correctLabels(back))
+		err := mismatch(t, outage(nil, c.labeled), correctLabels(restored))
 		testutil.WantError(t, name, err, c.want)
 	}
 }
 
 func TestServed(t *testing.T) {
-	if err := mismatch(t, crash(), acceptDirectWrite(&apiOut{})); err != nil {
+	if err := mismatch(t, crash(), acceptDirectWrite(&apiOutageTrial{})); err != nil {
 		t.Error(err)
 	}
-	err := mismatch(t, crash(leader("vault-1", "active", 2)), acceptDirectWrite(&apiOut{refused: errors.New("Vault is sealed")}))
+	err := mismatch(t, crash(leader("vault-1", "active", 2)), acceptDirectWrite(&apiOutageTrial{refused: errors.New("Vault is sealed")}))
 	if err == nil || !strings.Contains(err.Error(), "pod vault-1 took over") {
 		t.Errorf("a refused write: %v", err)
 	}
-	err = mismatch(t, trial.Result{}, acceptDirectWrite(&apiOut{successor: "vault-2", refused: errors.New("Vault is sealed")}))
+	err = mismatch(t, trial.Result{}, acceptDirectWrite(&apiOutageTrial{successor: "vault-2", refused: errors.New("Vault is sealed")}))
 	if !conformance.IsFailure(err) || !strings.Contains(err.Error(), "pod vault-2 took over") {
 		t.Errorf("a refused write in an interrupted trial: %v", err)
 	}
-	err = mismatch(t, crash(), acceptDirectWrite(&apiOut{r: &conformance.Case{}, refused: fmt.Errorf("%w: no port-forward", conformance.ErrNotSent)}))
+	err = mismatch(t, crash(), acceptDirectWrite(&apiOutageTrial{r: &conformance.Case{}, refused: fmt.Errorf("%w: no port-forward", conformance.ErrNotSent)}))
 	if err == nil || conformance.IsFailure(err) {
 		t.Errorf("a write that never reached the pod: %v, want inconclusive", err)
 	}
@@ -86,11 +86,11 @@ func (s *steps) Report(context.Context)        { *s = append(*s, "report") }
 
 // A partition must not outlast an attempt that killed no pod, or it would overlap the next attempt's partition.
 func TestPartitionIsUndoneIfNoPodWasKilled(t *testing.T) {
-	if err := (&apiOut{}).end(t.Context()); err != nil {
+	if err := (&apiOutageTrial{}).end(t.Context()); err != nil {
 		t.Errorf("without any outage: %v", err)
 	}
 	var did steps
-	o := &apiOut{cut: &did}
+	o := &apiOutageTrial{partition: &did}
 	for range 2 { // the second call does nothing
 		if err := o.end(t.Context()); err != nil || !slices.Equal(did, []string{"witness", "undo", "report"}) {
 			t.Errorf("got the calls %v (%v)", did, err)

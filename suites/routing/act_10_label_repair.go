@@ -18,8 +18,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/trial"
 )
 
-// settle is how long after a repair the old endpoints may still be in use. kube-proxy syncs once per second.
-const settle = 2 * time.Second
+// endpointSyncTime is how long after a repair the old endpoints may still be in use. kube-proxy syncs once per second.
+const endpointSyncTime = 2 * time.Second
 
 var act10 = conformance.Check{
 	ID: "ACT-10", Area: area, Level: conformance.Should,
@@ -54,14 +54,14 @@ var _ = conformance.Assert(act10, conformance.Chaos, func(ctx ginkgo.SpecContext
 			}
 			return &fault.LabelTamper{Env: r.Faults, Pod: standby.Name, Label: trial.ActiveLabel(trial.TraitsOf(ctx, r))}, nil
 		},
-		Hold: func(ctx context.Context, hit trial.ActiveFault) error {
-			return trial.FlowUntil(ctx, r, hit.At.Add(r.Budget+settle+r.RoutingDelay))
+		Hold: func(ctx context.Context, injected trial.ActiveFault) error {
+			return trial.FlowUntil(ctx, r, injected.At.Add(r.Budget+endpointSyncTime+r.RoutingDelay))
 		},
 	}, func(res trial.Result) error {
 		n++
 		wrong := lastEnd(labeled(res.Events, res.Target, res.At, res.Undone), res.At)
 		r.Measure(trial.Name(r, n, "repair_ms"), float64(wrong.Sub(res.At).Milliseconds()))
-		seen := probe.Measure(res.Events, res.At, wrong.Add(settle+r.RoutingDelay))
+		seen := probe.Measure(res.Events, res.At, wrong.Add(endpointSyncTime+r.RoutingDelay))
 		return errors.Join(expectAll(ctx, r, res, revertLabel(r.Budget)), expectAll(ctx, r, seen, haveNoFailedOperation(res.Target)))
 	})
 	return err

@@ -38,7 +38,7 @@ var _ = conformance.Assert(act11, conformance.Chaos, func(ctx ginkgo.SpecContext
 	r.By("finding the pods that were labeled active in this run")
 	conformance.Prepare(trial.CaughtUp(ctx, r))
 	events := r.Log.Events()
-	published := publications(events)
+	published := labelPeriods(events)
 	r.Measure("labels_published_total", float64(len(published)))
 	const noFailover = "no pod was newly labeled active under load in this run: run this check together with checks that " +
 		"inject faults, such as RES-*"
@@ -53,28 +53,28 @@ var _ = conformance.Assert(act11, conformance.Chaos, func(ctx ginkgo.SpecContext
 		if !p.serves.IsZero() {
 			worst = max(worst, p.serves.Sub(p.at))
 		}
-		errs = append(errs, trial.InconclusiveIfBusy(r, events, p.at, p.over(), expectAll(ctx, r, p, serveWithin(r.Budget))))
+		errs = append(errs, trial.InconclusiveIfBusy(r, events, p.at, p.waitEnd(), expectAll(ctx, r, p, serveWithin(r.Budget))))
 	}
 	r.Measure("label_before_service_ms", float64(worst.Milliseconds()))
 	return r.Proven(trial.JoinErrors(errs))
 })
 
-// publication is a period in which a pod was labeled active.
-type publication struct {
+// labelPeriod is a period in which a pod was labeled active.
+type labelPeriod struct {
 	pod     string
 	at, end time.Time // when the label was true
 	serves  time.Time // when the pod could serve: never before at, and zero if not before end
 	failed  []timeline.Event
 }
 
-// publications returns all such periods, except those in which a check set the label.
-func publications(events []timeline.Event) []publication {
+// labelPeriods returns all such periods, except those in which a check set the label.
+func labelPeriods(events []timeline.Event) []labelPeriod {
 	if len(events) == 0 {
 		return nil
 	}
 	begin, end := events[0].At, events[len(events)-1].At.Add(time.Nanosecond)
 	pods := map[string]bool{}
-	var found []publication
+	var found []labelPeriod
 	for _, e := range events {
 		if e.Kind != timeline.Label || pods[e.Subject] {
 			continue
@@ -85,7 +85,7 @@ func publications(events []timeline.Event) []publication {
 			if slices.ContainsFunc(tampered, func(t span) bool { return !s.from.Before(t.from) && s.from.Before(t.to) }) {
 				continue
 			}
-			p := publication{pod: e.Subject, at: s.from, end: s.to}
+			p := labelPeriod{pod: e.Subject, at: s.from, end: s.to}
 			p.watch(events)
 			found = append(found, p)
 		}
@@ -93,10 +93,10 @@ func publications(events []timeline.Event) []publication {
 	return found
 }
 
-// underLoad returns the publications that began while clients sent requests. Without requests, as in a rehearsal's
+// underLoad returns the periods that began while clients sent requests. Without requests, as in a rehearsal's
 // step-down, only the roles show when a pod serves, and they are sampled less often than the budget requires.
-func underLoad(events []timeline.Event, all []publication) []publication {
-	return slices.DeleteFunc(slices.Clone(all), func(p publication) bool {
+func underLoad(events []timeline.Event, all []labelPeriod) []labelPeriod {
+	return slices.DeleteFunc(slices.Clone(all), func(p labelPeriod) bool {
 		return !slices.ContainsFunc(events, func(e timeline.Event) bool {
 			return e.Kind == timeline.Operation && e.At.Before(p.at.Add(time.Second)) && e.End().After(p.at)
 		})
@@ -104,9 +104,9 @@ func underLoad(events []timeline.Event, all []publication) []publication {
 }
 
 // watch finds when the pod could first serve, and the operations that failed on it before that.
-func (p *publication) watch(events []timeline.Event) {
+func (p *labelPeriod) watch(events []timeline.Event) {
 	isActive := func(v string) bool { return v == "active" }
-	if active := held(events, timeline.Leader, p.pod, isActive, p.at, p.end); len(active) > 0 {
+	if active := intervalsWhere(events, timeline.Leader, p.pod, isActive, p.at, p.end); len(active) > 0 {
 		p.serves = active[0].from
 	}
 	for _, e := range events {
@@ -118,7 +118,7 @@ func (p *publication) watch(events []timeline.Event) {
 		}
 	}
 	for _, e := range events {
-		if e.Kind == timeline.Operation && e.Value == p.pod && !e.OK && !e.At.Before(p.at) && e.End().Before(p.over()) {
+		if e.Kind == timeline.Operation && e.Value == p.pod && !e.OK && !e.At.Before(p.at) && e.End().Before(p.waitEnd()) {
 			p.failed = append(p.failed, e)
 		}
 	}
@@ -126,7 +126,7 @@ func (p *publication) watch(events []timeline.Event) {
 
 // serveWithin fails if the pod was labeled too long before it could serve, or an operation failed meanwhile.
 func serveWithin(budget time.Duration) OmegaMatcher {
-	return conformance.Matcher(func(p publication) error {
+	return conformance.Matcher(func(p labelPeriod) error {
 		switch {
 		case p.serves.IsZero() && p.end.Sub(p.at) > budget:
 			return fmt.Errorf("pod %s was labeled active from %s to %s but could not serve requests in that time; want it to serve within %s",
@@ -142,8 +142,8 @@ func serveWithin(budget time.Duration) OmegaMatcher {
 	})
 }
 
-// over returns when the pod could serve or, if it never could, when it lost the label.
-func (p publication) over() time.Time {
+// waitEnd returns when the pod could serve or, if it never could, when it lost the label.
+func (p labelPeriod) waitEnd() time.Time {
 	if p.serves.IsZero() {
 		return p.end
 	}

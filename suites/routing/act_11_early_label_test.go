@@ -39,7 +39,7 @@ func TestEarlyLabels(t *testing.T) {
 		events = append(events, event(timeline.Note, "end", "", 60))
 		timeline.Sort(events)
 		var errs []error
-		for _, p := range publications(events) {
+		for _, p := range labelPeriods(events) {
 			errs = append(errs, mismatch(t, p, serveWithin(time.Second)))
 		}
 		err := errors.Join(errs...)
@@ -49,10 +49,10 @@ func TestEarlyLabels(t *testing.T) {
 
 func TestPublicationsAreCounted(t *testing.T) {
 	events := []timeline.Event{leader("a", "active", 0), label("a", "true", 1), label("a", "false", 10), label("b", "true", 11), leader("b", "active", 11.1), event(timeline.Note, "end", "", 20)}
-	if got := publications(events); len(got) != 2 {
+	if got := labelPeriods(events); len(got) != 2 {
 		t.Errorf("%d publications, want those of a and b", len(got))
 	}
-	if got := publications(nil); len(got) != 0 {
+	if got := labelPeriods(nil); len(got) != 0 {
 		t.Errorf("%d publications in an empty timeline", len(got))
 	}
 }
@@ -64,7 +64,7 @@ func TestLabelsWithoutLoadAreNotEvaluated(t *testing.T) {
 		label("b", "true", 31), op("b", true, 31.1, 20), event(timeline.Note, "end", "", 60),
 	}
 	var pods []string
-	for _, p := range underLoad(events, publications(events)) {
+	for _, p := range underLoad(events, labelPeriods(events)) {
 		pods = append(pods, p.pod)
 	}
 	if got := strings.Join(pods, ","); got != "b" {

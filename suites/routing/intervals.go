@@ -12,9 +12,9 @@ import (
 // span is the interval [from, to).
 type span struct{ from, to time.Time }
 
-// held returns the intervals between from and to in which a subject's state satisfied the predicate is. Events must
+// intervalsWhere returns the intervals between from and to in which a subject's state satisfied matches. Events must
 // be in time order, and a state lasts until the next event.
-func held(events []timeline.Event, kind timeline.Kind, subject string, is func(value string) bool, from, to time.Time) []span {
+func intervalsWhere(events []timeline.Event, kind timeline.Kind, subject string, matches func(value string) bool, from, to time.Time) []span {
 	var spans []span
 	var since time.Time // zero while it does not hold
 	end := func(at time.Time) {
@@ -28,7 +28,7 @@ func held(events []timeline.Event, kind timeline.Kind, subject string, is func(v
 			continue
 		}
 		at := timeline.Later(e.At, from)
-		switch holds := is(e.Value); {
+		switch holds := matches(e.Value); {
 		case holds && since.IsZero():
 			since = at
 		case !holds:
@@ -41,12 +41,12 @@ func held(events []timeline.Event, kind timeline.Kind, subject string, is func(v
 
 // labeled returns the intervals in which a pod had vault-active=true.
 func labeled(events []timeline.Event, pod string, from, to time.Time) []span {
-	return held(events, timeline.Label, pod, func(v string) bool { return v == "true" }, from, to)
+	return intervalsWhere(events, timeline.Label, pod, func(v string) bool { return v == "true" }, from, to)
 }
 
 // listed returns the intervals in which a pod was a ready endpoint of a Service.
 func listed(events []timeline.Event, service, pod string, from, to time.Time) []span {
-	return held(events, timeline.Endpoints, service, func(v string) bool {
+	return intervalsWhere(events, timeline.Endpoints, service, func(v string) bool {
 		return slices.Contains(strings.Split(v, ","), pod)
 	}, from, to)
 }

@@ -22,7 +22,7 @@ func TestConnectionErrorsIncludeTheFix(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	response, err := explained{transport, ""}.RoundTrip(request)
+	response, err := hintTransport{transport, ""}.RoundTrip(request)
 	if err == nil {
 		response.Body.Close()
 	}

@@ -24,42 +24,42 @@ var meshes = map[string]string{"istio-proxy": "istio", "linkerd-proxy": "linkerd
 func (t *Target) detectPlacement(to *Traits, e evidence) {
 	to.Replicas = t.Replicas
 	to.Deployment = t.Deployment != ""
-	to.from(TraitReplicas, "%s", t.Workload())
-	if e.noNodes != nil {
-		to.notKnown(TraitZones, e.noNodes.Error())
+	to.setSource(TraitReplicas, "%s", t.Workload())
+	if e.nodesErr != nil {
+		to.setUnknown(TraitZones, e.nodesErr.Error())
 	} else {
 		zones := zonesFor(e.template.Spec, e.pods, e.nodes)
 		to.Zones = len(zones)
-		to.from(TraitZones, "label %s of the nodes for Vault's pods: %s", ZoneLabel, strings.Join(zones, ", "))
+		to.setSource(TraitZones, "label %s of the nodes for Vault's pods: %s", ZoneLabel, strings.Join(zones, ", "))
 	}
 	to.IPFamilies = families(e.pods)
 	if len(to.IPFamilies) == 0 {
-		to.notKnown(TraitIPFamilies, "no Vault pod has an address")
+		to.setUnknown(TraitIPFamilies, "no Vault pod has an address")
 	}
 	detectPartitions(to, e)
 	for _, p := range e.pods {
 		for _, c := range containersOf(p.Spec) {
 			if mesh := meshes[c.Name]; mesh != "" {
 				to.Mesh = mesh
-				to.from(TraitMesh, "container %s of %s", c.Name, p.Name)
+				to.setSource(TraitMesh, "container %s of %s", c.Name, p.Name)
 			}
 		}
 		if scc := p.Annotations[sccAnnotation]; scc != "" {
 			to.SCC = scc
-			to.from(TraitPodSecurity, "annotation %s of %s", sccAnnotation, p.Name)
+			to.setSource(TraitPodSecurity, "annotation %s of %s", sccAnnotation, p.Name)
 		}
 	}
 	if to.Mesh == "" && e.namespace[ambientLabel] == "ambient" {
 		to.Mesh = "istio"
-		to.from(TraitMesh, "label %s of namespace %s", ambientLabel, t.Namespace)
+		to.setSource(TraitMesh, "label %s of namespace %s", ambientLabel, t.Namespace)
 	}
 	to.PodSecurity = e.namespace[enforceLabel]
 	switch {
 	case to.SCC != "":
 	case e.namespace == nil:
-		to.notKnown(TraitPodSecurity, "cannot read the labels of namespace "+t.Namespace)
+		to.setUnknown(TraitPodSecurity, "cannot read the labels of namespace "+t.Namespace)
 	default:
-		to.from(TraitPodSecurity, "label %s of namespace %s", enforceLabel, t.Namespace)
+		to.setSource(TraitPodSecurity, "label %s of namespace %s", enforceLabel, t.Namespace)
 	}
 }
 

@@ -6,22 +6,22 @@ import (
 	"strings"
 )
 
-// explained is a RoundTripper that adds a remediation to known connection errors.
-type explained struct {
+// hintTransport is a RoundTripper that adds a remediation to known connection errors.
+type hintTransport struct {
 	http.RoundTripper
 	host string // the only address on which Vault listens; empty if a port-forward can reach it
 }
 
-func (e explained) RoundTrip(request *http.Request) (*http.Response, error) {
+func (e hintTransport) RoundTrip(request *http.Request) (*http.Response, error) {
 	response, err := e.RoundTripper.RoundTrip(request)
 	if err != nil {
-		err = explain(err, e.host)
+		err = withHint(err, e.host)
 	}
 	return response, err
 }
 
-// explain matches on the messages of crypto/tls, which has no types for these errors, and of the kubelet.
-func explain(err error, host string) error {
+// withHint matches on the messages of crypto/tls, which has no types for these errors, and of the kubelet.
+func withHint(err error, host string) error {
 	const second = `set port in a target file to the port of a second "tcp" listener on 127.0.0.1`
 	switch text := err.Error(); {
 	case strings.Contains(text, "remote error: tls: certificate required"), strings.Contains(text, "remote error: tls: bad certificate"):

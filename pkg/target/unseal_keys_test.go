@@ -7,7 +7,7 @@ import (
 )
 
 func TestUnsealKeysFromSharesFile(t *testing.T) {
-	vault := &Target{given: [][]byte{[]byte("one"), []byte("two"), []byte("three")}}
+	vault := &Target{fileKeys: [][]byte{[]byte("one"), []byte("two"), []byte("three")}}
 	for range 2 { // the caller overwrites the result
 		shares, err := vault.SealShares(t.Context(), 2)
 		if err != nil || len(shares) != 2 || string(shares[0]) != "one" || string(shares[1]) != "two" {

@@ -21,11 +21,11 @@ func (t *Target) SealShares(ctx context.Context, n int) ([][]byte, error) {
 
 // shares returns the source of the unseal keys.
 func (t *Target) shares(ctx context.Context) (ceremony.Shares, error) {
-	if len(t.given) > 0 {
-		return t.givenShares, nil
+	if len(t.fileKeys) > 0 {
+		return t.copyFileKeys, nil
 	}
-	if t.givenErr != nil {
-		return nil, fmt.Errorf("%w: %w", ErrNoPrivilege, t.givenErr)
+	if t.fileKeysErr != nil {
+		return nil, fmt.Errorf("%w: %w", ErrNoPrivilege, t.fileKeysErr)
 	}
 	names, err := t.CustodySecrets(ctx)
 	if err != nil {
@@ -41,14 +41,14 @@ func (t *Target) shares(ctx context.Context) (ceremony.Shares, error) {
 	return found.Shares, nil
 }
 
-// givenShares implements ceremony.Shares. It returns copies, because the caller overwrites them.
-func (t *Target) givenShares(_ context.Context, n int) ([][]byte, error) {
-	if len(t.given) < n {
-		return nil, fmt.Errorf("sharesFile has %d unseal keys, and Vault requires %d: add the others, one on each line", len(t.given), n)
+// copyFileKeys implements ceremony.Shares. It returns copies, because the caller overwrites them.
+func (t *Target) copyFileKeys(_ context.Context, n int) ([][]byte, error) {
+	if len(t.fileKeys) < n {
+		return nil, fmt.Errorf("sharesFile has %d unseal keys, and Vault requires %d: add the others, one on each line", len(t.fileKeys), n)
 	}
 	shares := make([][]byte, n)
 	for i := range shares {
-		shares[i] = bytes.Clone(t.given[i])
+		shares[i] = bytes.Clone(t.fileKeys[i])
 	}
 	return shares, nil
 }

@@ -10,14 +10,14 @@ import (
 // seen holds the discovered facts about a Vault, and the reasons why others were not found, by name.
 type seen struct{ facts, reasons map[string]string }
 
-func (t *Target) found(what, value string) {
+func (t *Target) recordFound(what, value string) {
 	if t.seen.facts == nil {
 		t.seen.facts = map[string]string{}
 	}
 	t.seen.facts[what] = value
 }
 
-func (t *Target) unseen(what, reason string) {
+func (t *Target) recordMissing(what, reason string) {
 	if t.seen.reasons == nil {
 		t.seen.reasons = map[string]string{}
 	}
