@@ -71,7 +71,8 @@ func (r *recovery) sweepRoles(ctx context.Context) error {
 		}
 		ref := Ref{Kind: KindRole, Namespace: role.Namespace, Name: role.Name}
 		if !lacksPatch(&role) {
-			slog.Warn("a run's annotation marks this Role as restricted, but restoring it would change more than the permission to patch pods: fix its rules manually, then remove the annotation",
+			slog.Warn("a run's annotation marks this Role as restricted, but restoring it would change "+
+				"more than the permission to patch pods: fix its rules manually, then remove the annotation",
 				"object", ref.String(), "annotation", rulesAnnotation)
 			continue
 		}

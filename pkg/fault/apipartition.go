@@ -120,7 +120,8 @@ func (e *Env) victims(ctx context.Context, names []string) ([]*corev1.Pod, error
 func onlyIPv4(pod *corev1.Pod) error {
 	for _, ip := range pod.Status.PodIPs {
 		if address, err := netip.ParseAddr(ip.IP); err == nil && address.Is6() {
-			return fmt.Errorf("%w: pod %s has the IPv6 address %s, and Chaos Mesh drops only IPv4 packets, so the partition would be incomplete", ErrUnavailable, pod.Name, address)
+			return fmt.Errorf("%w: pod %s has the IPv6 address %s, and Chaos Mesh drops only IPv4 packets, "+
+				"so the partition would be incomplete", ErrUnavailable, pod.Name, address)
 		}
 	}
 	return nil

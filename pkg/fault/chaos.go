@@ -53,7 +53,8 @@ func (e *Env) create(ctx context.Context, object ctrl.Object) (*chaosObject, err
 	created := &chaosObject{env: e, object: object, ref: ref}
 	if err := e.Chaos.Create(ctx, object); err != nil {
 		if meta.IsNoMatchError(err) || apierrors.IsNotFound(err) {
-			return nil, errors.Join(fmt.Errorf("%w: the cluster has no %s CRD; install Chaos Mesh", ErrUnavailable, gvk.Kind), created.done())
+			missingCRD := fmt.Errorf("%w: the cluster has no %s CRD; install Chaos Mesh", ErrUnavailable, gvk.Kind)
+			return nil, errors.Join(missingCRD, created.done())
 		}
 		// The object may have been created even though the response was lost.
 		return nil, errors.Join(fmt.Errorf("creating %s: %w", ref, err), created.Recover(context.WithoutCancel(ctx)))
@@ -124,7 +125,8 @@ func (e *Env) deleteAndWait(ctx context.Context, object ctrl.Object, ref Ref) (s
 func (e *Env) forceRemove(ctx context.Context, object ctrl.Object, ref Ref) error {
 	pods, err := e.replaceAffected(ctx, object)
 	if err != nil {
-		return fmt.Errorf("%s is still in effect, because Chaos Mesh did not undo it within %s: %w; make sure that Chaos Mesh is running, or delete the pod manually", ref, stripAfter, err)
+		return fmt.Errorf("%s is still in effect, because Chaos Mesh did not undo it within %s: %w; "+
+			"make sure that Chaos Mesh is running, or delete the pod manually", ref, stripAfter, err)
 	}
 	patch := ctrl.RawPatch("application/merge-patch+json", []byte(`{"metadata":{"finalizers":null}}`))
 	if err := e.Chaos.Patch(ctx, object, patch); apierrors.IsNotFound(err) {
@@ -199,7 +201,8 @@ func (o *chaosObject) diagnostics(ctx context.Context) string {
 	}
 	for _, c := range status.Conditions {
 		if c.Type == v1alpha1.ConditionAllInjected && c.Status != corev1.ConditionTrue {
-			return fmt.Sprintf("; Chaos Mesh has not injected %s: check its controller's log, the only place that shows a webhook rejecting updates", o.ref)
+			return fmt.Sprintf("; Chaos Mesh has not injected %s: "+
+				"check its controller's log, the only place that shows a webhook rejecting updates", o.ref)
 		}
 	}
 	return ""

@@ -33,7 +33,7 @@ func warnIfOutdated(daemon *corev1.Pod) {
 	}
 	_, reported := reportedImages.LoadOrStore(image, true)
 	if !reported {
-		slog.Warn("upgrade Chaos Mesh to "+oldestChaosMesh.String()+" or later: this version has critical vulnerabilities, and cannot undo the partition of a pod in CrashLoopBackOff, so the run replaces such a pod",
-			"image", image)
+		slog.Warn("upgrade Chaos Mesh to "+oldestChaosMesh.String()+" or later: this version has critical vulnerabilities, "+
+			"and cannot undo the partition of a pod in CrashLoopBackOff, so the run replaces such a pod", "image", image)
 	}
 }

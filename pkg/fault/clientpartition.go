@@ -42,7 +42,8 @@ func (f *ClientPartition) Inject(ctx context.Context) (Injected, error) {
 	}
 	addresses := clientAddresses(list.Items, f.Env.Namespace, f.Pods)
 	if len(addresses) == 0 || len(f.Pods) == 0 {
-		return nil, fmt.Errorf("%w: none of the %d pods with %s is running with its own IP address, so there is no client to partition from the %d Vault pods",
+		return nil, fmt.Errorf("%w: none of the %d pods with %s is running with its own IP address, "+
+			"so there is no client to partition from the %d Vault pods",
 			ErrUnavailable, len(list.Items), f.Clients, len(f.Pods))
 	}
 	return asInjected(f.Env.isolate(ctx, "clients", f.Pods, addresses, f.Duration))

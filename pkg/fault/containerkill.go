@@ -85,8 +85,8 @@ func renewed(before, now corev1.ContainerStatus) (evidence string, ok bool) {
 	case now.ContainerID == before.ContainerID:
 		return fmt.Sprintf("container %s is still %s", before.Name, shortID(before.ContainerID)), false
 	case now.State.Running.StartedAt.Before(&before.State.Running.StartedAt):
-		return fmt.Sprintf("container %s has been %s since %s, which is before the original container started", before.Name, shortID(now.ContainerID),
-			now.State.Running.StartedAt.UTC().Format(time.RFC3339)), false
+		return fmt.Sprintf("container %s has been %s since %s, which is before the original container started",
+			before.Name, shortID(now.ContainerID), now.State.Running.StartedAt.UTC().Format(time.RFC3339)), false
 	}
 	return fmt.Sprintf("the kubelet has been running container %s as %s since %s, previously %s", before.Name, shortID(now.ContainerID),
 		now.State.Running.StartedAt.UTC().Format(time.RFC3339), shortID(before.ContainerID)), true

@@ -54,7 +54,8 @@ func (f *CustodyLoss) Inject(ctx context.Context) (Injected, error) {
 	l := &versionsDisabled{fault: f}
 	if err := l.disable(ctx); err != nil {
 		if errors.Is(err, custody.ErrDenied) {
-			err = fmt.Errorf("%w: this run may not disable secret versions in the key store; its account needs the permissions versions.disable and versions.enable (role secretVersionManager): %w", ErrUnavailable, err)
+			err = fmt.Errorf("%w: this run may not disable secret versions in the key store; its account needs the "+
+				"permissions versions.disable and versions.enable (role secretVersionManager): %w", ErrUnavailable, err)
 		}
 		return nil, errors.Join(err, l.Recover(context.WithoutCancel(ctx)))
 	}
@@ -136,7 +137,8 @@ func EnableVersion(ctx context.Context, store Versions, ref Ref) (enabled bool, 
 			continue
 		}
 		if err := store.Enable(ctx, ref.Namespace, ref.Name); err != nil {
-			return enabled, fmt.Errorf("re-enabling version %s of secret %s, which Vault may need to unseal: %w", ref.Name, ref.Namespace, err)
+			return enabled, fmt.Errorf("re-enabling version %s of secret %s, which Vault may need to unseal: %w",
+				ref.Name, ref.Namespace, err)
 		}
 		enabled = true
 	}

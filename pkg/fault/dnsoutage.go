@@ -80,7 +80,8 @@ func (e *Env) dnsAddresses(ctx context.Context) ([]string, error) {
 	}
 	addresses, err := e.serviceAddresses(ctx, services.Items...)
 	if err == nil && len(addresses) == 0 {
-		err = fmt.Errorf("%w: no Service with %s in namespace %s has an address for the cluster DNS", ErrUnavailable, dnsLabel, dnsNamespace)
+		err = fmt.Errorf("%w: no Service with %s in namespace %s has an address for the cluster DNS",
+			ErrUnavailable, dnsLabel, dnsNamespace)
 	}
 	return addresses, err
 }

@@ -32,7 +32,8 @@ var ErrClaimed = errors.New("another run is testing this Vault")
 var errCannotListLeases = errors.New("permission to list Leases is missing")
 
 // errLeaseExpired means that a claim was not renewed in time.
-var errLeaseExpired = errors.New("this run did not renew its Lease in time, possibly because its machine was suspended: other runs may have undone its faults")
+var errLeaseExpired = errors.New("this run did not renew its Lease in time, possibly because its machine was suspended: " +
+	"other runs may have undone its faults")
 
 // Claim shows other runs that a run is alive and which Vault it is testing. It is a Lease in Vault's
 // namespace, renewed until Release.
@@ -57,7 +58,8 @@ func (e *Env) Claim(ctx context.Context) (*Claim, error) {
 	}
 	switch {
 	case apierrors.IsForbidden(err), errors.Is(err, errCannotListLeases):
-		slog.Warn("other runs cannot detect this run and may undo its faults: grant permissions to list Leases, and to create, patch and delete them in Vault's namespace", "why", err.Error())
+		slog.Warn("other runs cannot detect this run and may undo its faults: "+
+			"grant permissions to list Leases, and to create, patch and delete them in Vault's namespace", "why", err.Error())
 		return nil, nil
 	case errors.Is(err, ErrClaimed):
 		return nil, err
@@ -103,7 +105,8 @@ func (e *Env) takeOver(ctx context.Context) error {
 			return err
 		}
 		if !until.IsZero() {
-			return fmt.Errorf("%w: %s holds the Lease in namespace %s until %s and renews it while it is running; wait for that run to finish, or stop it",
+			return fmt.Errorf("%w: %s holds the Lease in namespace %s until %s and renews it while it is running; "+
+				"wait for that run to finish, or stop it",
 				ErrClaimed, holderOf(&lease), e.Namespace, until.Local().Format(time.TimeOnly))
 		}
 		return dropClaim(ctx, e.Client, &lease)
@@ -131,8 +134,8 @@ func (c *Claim) renewLoop(ctx context.Context) {
 		}
 		if apierrors.IsForbidden(err) { // also happens briefly after an API server restart
 			warn.Do(func() {
-				slog.Warn("other runs may treat this run as dead and undo its faults: grant permission to patch Leases in Vault's namespace",
-					"why", err.Error())
+				slog.Warn("other runs may treat this run as dead and undo its faults: "+
+					"grant permission to patch Leases in Vault's namespace", "why", err.Error())
 			})
 			continue
 		}
@@ -173,7 +176,8 @@ func (c *Claim) Release(ctx context.Context) error {
 		return errLeaseExpired
 	}
 	if err != nil {
-		slog.Warn("cannot delete the run's Lease: the next run must wait until it expires", "seconds", claimTTL.Seconds(), "why", err.Error())
+		slog.Warn("cannot delete the run's Lease: the next run must wait until it expires",
+			"seconds", claimTTL.Seconds(), "why", err.Error())
 	}
 	return nil
 }

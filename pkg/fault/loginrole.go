@@ -151,7 +151,9 @@ func (r *recovery) deleteLoginAccount(ctx context.Context, namespace string) err
 
 // withAdmin uses the token of the current run if that tests the same Vault, and otherwise the token source of the run
 // that created the role.
-func (r *recovery) withAdmin(ctx context.Context, namespace string, detail loginRoleDetail, do func(context.Context, *api.Client) error) error {
+func (r *recovery) withAdmin(
+	ctx context.Context, namespace string, detail loginRoleDetail, do func(context.Context, *api.Client) error,
+) error {
 	if t := r.means.Vault; t != nil && t.Namespace == namespace &&
 		t.StatefulSet == detail.Target.StatefulSet && t.Deployment == detail.Target.Deployment {
 		if err := t.WithRoot(ctx, do); err == nil || r.own {
@@ -186,7 +188,9 @@ func deleteLoginRole(ctx context.Context, admin *api.Client, role, alias string,
 
 // deleteIdentity deletes the entity of an alias, or only the alias if an administrator has merged it into another entity.
 func deleteIdentity(ctx context.Context, admin *api.Client, alias, accessor string) error {
-	entity, err := admin.Logical().WriteWithContext(ctx, "identity/lookup/entity", map[string]any{"alias_name": alias, "alias_mount_accessor": accessor})
+	entity, err := admin.Logical().WriteWithContext(ctx, "identity/lookup/entity", map[string]any{
+		"alias_name": alias, "alias_mount_accessor": accessor,
+	})
 	if err != nil {
 		return fmt.Errorf("looking up the entity of alias %s: %w", alias, err)
 	}

@@ -17,8 +17,8 @@ func (e *Env) checkNoObserverPods(pods []corev1.Pod) error {
 	for _, p := range pods {
 		run, labeled := p.Labels[runLabel]
 		if (labeled && run == e.RunID) || p.Name == host {
-			return fmt.Errorf("%w: pod %s/%s of this run is on node %s and would be evicted too: run it in a different namespace than Vault",
-				ErrUnavailable, p.Namespace, p.Name, p.Spec.NodeName)
+			return fmt.Errorf("%w: pod %s/%s of this run is on node %s and would be evicted too: "+
+				"run it in a different namespace than Vault", ErrUnavailable, p.Namespace, p.Name, p.Spec.NodeName)
 		}
 	}
 	return nil

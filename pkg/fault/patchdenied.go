@@ -63,8 +63,8 @@ func (f *PatchDenied) Inject(ctx context.Context) (Injected, error) {
 		return nil, err
 	}
 	if len(roles) == 0 {
-		return nil, fmt.Errorf("%w: no Role in namespace %s allows service account %s to patch pods, so the permission is granted elsewhere",
-			ErrUnavailable, f.Env.Namespace, f.ServiceAccount)
+		return nil, fmt.Errorf("%w: no Role in namespace %s allows service account %s to patch pods, "+
+			"so the permission is granted elsewhere", ErrUnavailable, f.Env.Namespace, f.ServiceAccount)
 	}
 	d := &denied{fault: f}
 	for i := range roles {

@@ -60,7 +60,9 @@ func (k *processKilled) Witness(ctx context.Context) (Witness, error) {
 }
 
 // witness waits for the kubelet to record the kill. On a timeout, it appends the injector's diagnostics to the error.
-func (f *ProcessKill) witness(ctx context.Context, before corev1.ContainerStatus, diagnostics func(context.Context) string) (Witness, error) {
+func (f *ProcessKill) witness(
+	ctx context.Context, before corev1.ContainerStatus, diagnostics func(context.Context) string,
+) (Witness, error) {
 	return witnessPoll{diagnostics: diagnostics}.await(ctx, func(ctx context.Context) (string, bool, error) {
 		status, err := f.Env.vaultStatus(ctx, f.Pod)
 		evidence, killed := killedBySignal(before.ContainerID, status)

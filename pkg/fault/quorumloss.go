@@ -92,7 +92,9 @@ func (q *quorumLost) Witness(ctx context.Context) (Witness, error) {
 	first, now := map[string]map[string]uint64{}, map[string]map[string]uint64{} // by pod
 	separated := map[string]bool{}
 	pairs := len(q.fault.Pods) * (len(q.fault.Pods) - 1) / 2
-	poll := witnessPoll{where: "in the network namespaces of the pods: ", unseen: "no rule was read", diagnostics: q.partitions[0].diagnostics}
+	poll := witnessPoll{
+		where: "in the network namespaces of the pods: ", unseen: "no rule was read", diagnostics: q.partitions[0].diagnostics,
+	}
 	return poll.await(ctx, func(ctx context.Context) (_ string, _ bool, failed error) {
 		for _, victim := range q.victims {
 			drops, err := q.partitions[0].drops(ctx, victim) // includes the rules of all partitions

@@ -78,7 +78,9 @@ func (e *Env) RecoverOwn(ctx context.Context, means Means) (Recovered, error) {
 		return Recovered{}, nil
 	}
 	path, cluster := e.Journal.location()
-	r := &recovery{config: e.Config, client: e.Client, chaos: e.Chaos, cluster: cluster, means: means, dataElsewhere: e.DataElsewhere, own: true}
+	r := &recovery{
+		config: e.Config, client: e.Client, chaos: e.Chaos, cluster: cluster, means: means, dataElsewhere: e.DataElsewhere, own: true,
+	}
 	_, err := r.journal(ctx, path)
 	r.fail(err)
 	r.finish()
@@ -153,7 +155,8 @@ func (r *recovery) journals(ctx context.Context, dir string) error {
 		}
 	}
 	if len(elsewhere) > 0 {
-		slog.Warn("earlier runs left changes on other clusters: run `vaultproof recover` there with the same --artifacts, or delete these runs if those clusters no longer exist",
+		slog.Warn("earlier runs left changes on other clusters: "+
+			"run `vaultproof recover` there with the same --artifacts, or delete these runs if those clusters no longer exist",
 			"journals", elsewhere)
 	}
 	return nil

@@ -42,7 +42,8 @@ func StopCopies(ctx context.Context, client kubernetes.Interface, namespace stri
 	if last != nil {
 		err = last
 	}
-	return fmt.Errorf("namespace %s was not deleted, because its NetworkPolicy must remain until the copies of Vault have stopped: %w; run `vaultproof recover` after they have", namespace, err)
+	return fmt.Errorf("namespace %s was not deleted, because its NetworkPolicy must remain until the copies of Vault have stopped: %w; "+
+		"run `vaultproof recover` after they have", namespace, err)
 }
 
 // deleteCopies requests the deletion of the copies' Jobs. It returns nil only if no Job and no pod is left.

@@ -97,7 +97,8 @@ func (e *Env) replaceAffected(ctx context.Context, object ctrl.Object) (pods []s
 func checkReplacementsReady(object ctrl.Object, pod *corev1.Pod, siblings map[types.UID]corev1.Pod) error {
 	for _, p := range siblings {
 		if p.UID != pod.UID && !predatesFault(object, &p) && !kube.HasCondition(&p, corev1.PodReady) {
-			return fmt.Errorf("not replacing another pod until %s/%s is Ready: unseal it if it is not unsealed automatically", p.Namespace, p.Name)
+			return fmt.Errorf("not replacing another pod until %s/%s is Ready: unseal it if it is not unsealed automatically",
+				p.Namespace, p.Name)
 		}
 	}
 	return nil

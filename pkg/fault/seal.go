@@ -112,7 +112,8 @@ func (s *sealed) seal(ctx context.Context) error {
 	began, _ := s.logged(ctx, false, sealingMessage)
 	finished, logErr := s.logged(ctx, false, sealedMessage)
 	if began != "" && finished == "" && logErr == nil {
-		return fmt.Errorf("Vault hangs while sealing, which can happen to a leader that was once partitioned (hashicorp/raft#612): restart the pod: %w", err)
+		return fmt.Errorf("Vault hangs while sealing, "+
+			"which can happen to a leader that was once partitioned (hashicorp/raft#612): restart the pod: %w", err)
 	}
 	return err
 }
@@ -133,7 +134,9 @@ func (s *sealed) Witness(ctx context.Context) (Witness, error) {
 	if s.ended != "" {
 		awaited, before = startedMessage, s.ended+"; then: "
 	}
-	poll := witnessPoll{where: fmt.Sprintf("the log of container %s in pod %s: ", s.fault.Env.Container, s.fault.Pod), unseen: "it was not read in time"}
+	poll := witnessPoll{
+		where: fmt.Sprintf("the log of container %s in pod %s: ", s.fault.Env.Container, s.fault.Pod), unseen: "it was not read in time",
+	}
 	return poll.await(ctx, func(ctx context.Context) (string, bool, error) {
 		line, err := s.logged(ctx, false, awaited)
 		if line == "" {

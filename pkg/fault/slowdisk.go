@@ -135,7 +135,9 @@ func (d *diskSlowed) Patience() time.Duration { return 10 * slowFor }
 // Vault writes less than that.
 func (d *diskSlowed) Witness(ctx context.Context) (Witness, error) {
 	var first writes
-	poll := witnessPoll{where: fmt.Sprintf("on device %s of pod %s ", d.device, d.pod.Name), unseen: "the writes were not counted", every: slowFor}
+	poll := witnessPoll{
+		where: fmt.Sprintf("on device %s of pod %s ", d.device, d.pod.Name), unseen: "the writes were not counted", every: slowFor,
+	}
 	return poll.await(ctx, func(ctx context.Context) (string, bool, error) {
 		output, err := d.run(ctx, countScript, d.device)
 		now := writes{at: time.Now()}

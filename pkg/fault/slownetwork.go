@@ -178,7 +178,10 @@ func schedulerOf(output, kind string) (scheduler, error) {
 // namespace held packets back.
 func (s *slowed) Witness(ctx context.Context) (Witness, error) {
 	var first scheduler
-	poll := witnessPoll{where: "in the network namespace of pod " + s.fault.Pod + " ", unseen: "the packet schedulers were not read", diagnostics: s.diagnostics}
+	poll := witnessPoll{
+		where:  "in the network namespace of pod " + s.fault.Pod + " ",
+		unseen: "the packet schedulers were not read", diagnostics: s.diagnostics,
+	}
 	return poll.await(ctx, func(ctx context.Context) (string, bool, error) {
 		where, err := s.env.findContainer(ctx, s.fault.Pod)
 		if err != nil {

@@ -57,8 +57,8 @@ func (e *Env) expireDeadline(ctx context.Context, pod *corev1.Pod, options metav
 	patch := fmt.Appendf(nil, `{"metadata":{"uid":%q},"spec":{"activeDeadlineSeconds":1}}`, pod.UID)
 	_, err := e.Client.CoreV1().Pods(pod.Namespace).Patch(ctx, pod.Name, types.MergePatchType, patch, options)
 	if apierrors.IsForbidden(err) {
-		return fmt.Errorf("%w: Vault's storage has no lock, so pod %s/%s must stop before it is deleted: allow the kubeconfig user to patch it: %w",
-			ErrUnavailable, pod.Namespace, pod.Name, err)
+		return fmt.Errorf("%w: Vault's storage has no lock, so pod %s/%s must stop before it is deleted: "+
+			"allow the kubeconfig user to patch it: %w", ErrUnavailable, pod.Namespace, pod.Name, err)
 	} else if err != nil {
 		return fmt.Errorf("setting activeDeadlineSeconds of pod %s/%s to stop it: %w", pod.Namespace, pod.Name, err)
 	}

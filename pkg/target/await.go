@@ -36,7 +36,9 @@ func (t *Target) unready(ctx context.Context) bool {
 	return err == nil && (len(pods) != t.Replicas || slices.ContainsFunc(pods, func(p corev1.Pod) bool { return !PodReady(&p) }))
 }
 
-func waitHealthy(ctx context.Context, unready func(context.Context) bool, query func(context.Context) ([]PodState, error)) ([]PodState, error) {
+func waitHealthy(
+	ctx context.Context, unready func(context.Context) bool, query func(context.Context) ([]PodState, error),
+) ([]PodState, error) {
 	var states []PodState
 	var queriedAt time.Time
 	missing := fmt.Errorf("the pods have not been queried yet")

@@ -109,7 +109,8 @@ func (t *Target) withoutCA(seen []podChain, refused, others []string) {
 	case len(refused) > 0:
 		why = "the kubeconfig user lacks permission to read " + once(refused)
 	case len(others) > 0:
-		why = "the CA that Vault's pods mount (" + once(others) + ") did not sign the certificates of Vault's pods: set tls.caFile in a target file to the CA that did"
+		why = "the CA that Vault's pods mount (" + once(others) + ") did not sign the certificates of Vault's pods: " +
+			"set tls.caFile in a target file to the CA that did"
 	}
 	t.recordMissing("CA", why+"; certificates are verified with the system's roots")
 }

@@ -31,7 +31,11 @@ func (o Options) CheckFiles() (err error) {
 		field, name string
 		read        func(field, name string) ([]byte, error)
 	}
-	referenced := []reference{{"tokenFile", file.TokenFile, file.readSecret}, {"sharesFile", file.SharesFile, file.readSecret}, {"tls.caFile", file.TLS.CAFile, file.read}}
+	referenced := []reference{
+		{"tokenFile", file.TokenFile, file.readSecret},
+		{"sharesFile", file.SharesFile, file.readSecret},
+		{"tls.caFile", file.TLS.CAFile, file.read},
+	}
 	if file.Custody != nil {
 		referenced = append(referenced, reference{"custody.caFile", file.Custody.CAFile, file.read})
 	}

@@ -56,7 +56,8 @@ func (s ClusterSelection) Validate() error {
 	if _, err := os.Stat(s.Kubeconfig); err == nil || !strings.ContainsRune(s.Kubeconfig, os.PathListSeparator) {
 		return nil
 	}
-	return fmt.Errorf("--kubeconfig takes one file, and %s does not exist: to merge several files, list them in $KUBECONFIG, omit --kubeconfig, and pass --context", s.Kubeconfig)
+	return fmt.Errorf("--kubeconfig takes one file, and %s does not exist: "+
+		"to merge several files, list them in $KUBECONFIG, omit --kubeconfig, and pass --context", s.Kubeconfig)
 }
 
 // Config returns the client configuration of the selected context.

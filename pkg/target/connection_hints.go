@@ -25,7 +25,8 @@ func withHint(err error, host string) error {
 	const second = `set port in a target file to the port of a second "tcp" listener on 127.0.0.1`
 	switch text := err.Error(); {
 	case strings.Contains(text, "remote error: tls: certificate required"), strings.Contains(text, "remote error: tls: bad certificate"):
-		return fmt.Errorf("Vault's listener requires a client certificate (tls_require_and_verify_client_cert), and vaultproof has none: %s that does not require one: %w", second, err)
+		return fmt.Errorf("Vault's listener requires a client certificate (tls_require_and_verify_client_cert), "+
+			"and vaultproof has none: %s that does not require one: %w", second, err)
 	case host != "" && strings.Contains(text, "refused"):
 		return fmt.Errorf("Vault listens only on %s, which a port-forward cannot reach: %s: %w", host, second, err)
 	}

@@ -116,7 +116,8 @@ func (t *Target) verifyToken(ctx context.Context) {
 	client.SetToken(string(t.admin))
 	_, err = client.Auth().Token().LookupSelfWithContext(ctx)
 	if HasStatus(err, http.StatusForbidden) {
-		const problem = "is rejected by Vault (HTTP 403 from auth/token/lookup-self): check that it has not expired and belongs to this Vault"
+		const problem = "is rejected by Vault (HTTP 403 from auth/token/lookup-self): " +
+			"check that it has not expired and belongs to this Vault"
 		source := t.seen.facts[adminToken]
 		t.recordFound(adminToken, source+", which "+problem)
 		if t.explicit.TokenFile != "" {

@@ -71,7 +71,8 @@ func (t *Target) findCustody(ctx context.Context, file File, opts Options) error
 	case opts.ReadOnly:
 		config.TokenSource = tokensOfRunner(ctx, t.Client, config.Audience)
 		if _, err := config.TokenSource.Token(); err != nil {
-			t.CustodyReason = fmt.Sprintf("reading the key store at %s requires a service account that the first run creates: %v", endpoint, err)
+			t.CustodyReason = fmt.Sprintf("reading the key store at %s requires a service account that the first run creates: %v",
+				endpoint, err)
 			return nil
 		}
 	default:
@@ -131,12 +132,14 @@ func (t *Target) custodyData(ctx context.Context, file File) (map[string]string,
 		cm, err := t.Client.CoreV1().ConfigMaps(namespace).Get(ctx, name, metav1.GetOptions{})
 		switch {
 		case apierrors.IsNotFound(err) && explicit == nil:
-			t.CustodyReason = fmt.Sprintf("there is no ConfigMap %s in namespace %s, and no target file specifies a key store", name, namespace)
+			t.CustodyReason = fmt.Sprintf("there is no ConfigMap %s in namespace %s, and no target file specifies a key store",
+				name, namespace)
 			return nil, nil
 		case apierrors.IsNotFound(err):
 			return nil, fmt.Errorf("ConfigMap %s/%s does not exist: check custody.configMap in the target file", namespace, name)
 		case apierrors.IsForbidden(err) && explicit == nil:
-			t.CustodyReason = fmt.Sprintf("the kubeconfig user lacks permission to read ConfigMap %s in namespace %s, which specifies the key store", name, namespace)
+			t.CustodyReason = fmt.Sprintf("the kubeconfig user lacks permission to read ConfigMap %s in namespace %s, "+
+				"which specifies the key store", name, namespace)
 			return nil, nil
 		case err != nil:
 			return nil, fmt.Errorf("reading ConfigMap %s/%s: %w", namespace, name, err)

@@ -50,7 +50,8 @@ func (t *Target) DataLossReason(ctx context.Context, traits Traits, pods []corev
 		at, err := dataDirectory(next, kube.Container(p.Spec, t.Container), t.templates)
 		switch volume := VolumeAt(p.Spec, t.Container, at); {
 		case traits.DataInMemory():
-			return fmt.Sprintf("pod %s keeps Vault's data in memory (storage %q), so Vault loses all data when it restarts: use Raft storage on a PVC", p.Name, traits.Storage), nil
+			return fmt.Sprintf("pod %s keeps Vault's data in memory (storage %q), so Vault loses all data when it restarts: "+
+				"use Raft storage on a PVC", p.Name, traits.Storage), nil
 		case err != nil:
 			return "", fmt.Errorf("pod %s: %w", p.Name, err)
 		case volume == nil:
@@ -92,7 +93,8 @@ func dataDirectory(pod *podspec.Pod, vault corev1.Container, trustTemplates bool
 	at := pod.StoragePath(vault, possible[0])
 	for _, other := range possible[1:] {
 		if pod.StoragePath(vault, other) != at {
-			return "", fmt.Errorf("%w: it may load %s or %s, whose storage differs; remove the unused file, or name the other one with -config",
+			return "", fmt.Errorf("%w: it may load %s or %s, whose storage differs; "+
+				"remove the unused file, or name the other one with -config",
 				ErrDataUnseen, possible[0].File.Name, other.File.Name)
 		}
 	}

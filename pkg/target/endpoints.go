@@ -26,7 +26,8 @@ type Endpoint struct {
 // found by its address, because an outdated EndpointSlice may name a pod whose address has changed.
 func (t *Target) ActiveEndpoints(ctx context.Context) ([]Endpoint, error) {
 	if t.ActiveService == "" {
-		return nil, fmt.Errorf("no Service in namespace %s selects the Vault pods: create one, or set services.active in the --target file", t.Namespace)
+		return nil, fmt.Errorf("no Service in namespace %s selects the Vault pods: "+
+			"create one, or set services.active in the --target file", t.Namespace)
 	}
 	return t.Endpoints(ctx, t.ActiveService)
 }

@@ -150,17 +150,20 @@ func checkFile(s *bounded.Source, f *File) error {
 	case f.Port < 0 || f.Port > 65535:
 		return s.Errorf("port", "invalid port %d: use the port in the listener's address, such as 8200", f.Port)
 	case f.PerformanceMultiplier < 0 || f.PerformanceMultiplier > largestMultiplier:
-		return s.Errorf("performanceMultiplier", "invalid performanceMultiplier %d: use the value in the storage \"raft\" stanza, from 1 to %d, or %d if it is not set there", f.PerformanceMultiplier, largestMultiplier, defaultMultiplier)
+		return s.Errorf("performanceMultiplier", "invalid performanceMultiplier %d: use the value in the storage \"raft\" stanza, "+
+			"from 1 to %d, or %d if it is not set there", f.PerformanceMultiplier, largestMultiplier, defaultMultiplier)
 	case f.ActiveLabel != "" && len(validation.IsQualifiedName(f.ActiveLabel)) > 0:
 		return s.Errorf("activeLabel", "invalid activeLabel %q: use only the label key, such as %s", f.ActiveLabel, ActiveLabel)
 	case f.Storage != "" && !storageForm.MatchString(f.Storage):
-		return s.Errorf("storage", "invalid storage %q: use the type of the storage stanza in Vault's configuration, such as raft or consul", f.Storage)
+		return s.Errorf("storage",
+			"invalid storage %q: use the type of the storage stanza in Vault's configuration, such as raft or consul", f.Storage)
 	}
 	for _, object := range [][2]string{
 		{"namespace", f.Namespace}, {"statefulSet", f.StatefulSet}, {"deployment", f.Deployment}, {"container", f.Container},
 	} {
 		if field, name := object[0], object[1]; name != "" && len(validation.IsDNS1123Subdomain(name)) > 0 {
-			s.Warnf(field, "%s %q is not a valid Kubernetes name and matches nothing: use lowercase letters, digits and dashes", field, name)
+			s.Warnf(field, "%s %q is not a valid Kubernetes name and matches nothing: use lowercase letters, digits and dashes",
+				field, name)
 		}
 	}
 	for i, in := range f.Ingress {
@@ -229,7 +232,8 @@ func (f File) read(field, name string) ([]byte, error) {
 func (f File) readSecret(field, name string) ([]byte, error) {
 	content, err := readSecretFile(f.path(name))
 	if err != nil {
-		return nil, fmt.Errorf("cannot read %s of the target file (%w): set it to the path of a file, not to the secret itself; a relative path starts at %s", field, err, cmp.Or(f.dir, "."))
+		return nil, fmt.Errorf("cannot read %s of the target file (%w): set it to the path of a file, "+
+			"not to the secret itself; a relative path starts at %s", field, err, cmp.Or(f.dir, "."))
 	}
 	return content, nil
 }

@@ -15,7 +15,8 @@ func (t *Target) Backup() FileBackup { return t.explicit.Backup }
 
 func (b FileBackup) check(s *bounded.Source) error {
 	if b.External != "" && meansNone(b.External) {
-		return s.Errorf("backup.external", "backup.external is %q: describe the backup, such as \"nightly RDS snapshots\", or remove the field",
+		return s.Errorf("backup.external",
+			"backup.external is %q: describe the backup, such as \"nightly RDS snapshots\", or remove the field",
 			b.External)
 	}
 	return b.MaxAge.check(s, "backup.maxAge", "26h or 7d")

@@ -139,7 +139,8 @@ func (l FileLogin) check(s *bounded.Source, field string) error {
 	case len(validation.IsDNS1123Label(namespace)) > 0 || len(validation.IsDNS1123Subdomain(name)) > 0:
 		return s.Errorf(field+".serviceAccount", "%s.serviceAccount must be NAMESPACE/NAME, such as shop/web", field)
 	case l.Mount != "" && !isAPIPath(l.Mount):
-		return s.Errorf(field+".mount", "%s.mount is not the path of an auth mount: use the path that `vault auth list` shows, such as kubernetes", field)
+		return s.Errorf(field+".mount",
+			"%s.mount is not the path of an auth mount: use the path that `vault auth list` shows, such as kubernetes", field)
 	}
 	return nil
 }

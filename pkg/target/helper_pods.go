@@ -33,7 +33,9 @@ type FileToleration struct {
 }
 
 func (t FileToleration) toleration() corev1.Toleration {
-	return corev1.Toleration{Key: t.Key, Operator: corev1.TolerationOperator(t.Operator), Value: t.Value, Effect: corev1.TaintEffect(t.Effect)}
+	return corev1.Toleration{
+		Key: t.Key, Operator: corev1.TolerationOperator(t.Operator), Value: t.Value, Effect: corev1.TaintEffect(t.Effect),
+	}
 }
 
 func (h FileHelpers) clone() FileHelpers {
@@ -49,7 +51,8 @@ func (h FileHelpers) check(s *bounded.Source) error {
 	}
 	for _, key := range slices.Sorted(maps.Keys(h.NodeSelector)) {
 		if value := h.NodeSelector[key]; len(validation.IsQualifiedName(key))+len(validation.IsValidLabelValue(value)) > 0 {
-			return s.Errorf("helpers.nodeSelector", "invalid label %q in helpers.nodeSelector: use node labels, such as {pool: tools}", key+": "+value)
+			return s.Errorf("helpers.nodeSelector",
+				"invalid label %q in helpers.nodeSelector: use node labels, such as {pool: tools}", key+": "+value)
 		}
 	}
 	for i, t := range h.Tolerations {

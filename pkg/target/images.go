@@ -91,7 +91,8 @@ func Unpullable(pod *corev1.Pod) error {
 	for _, c := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
 		w := c.State.Waiting
 		if w != nil && (w.Reason == "ImagePullBackOff" || w.Reason == "ErrImageNeverPull" || w.Reason == "InvalidImageName") {
-			return fmt.Errorf("node %s cannot pull image %s (%s): push it to a registry that the nodes can reach, and pass its name with --prober-image", pod.Spec.NodeName, c.Image, w.Message)
+			return fmt.Errorf("node %s cannot pull image %s (%s): push it to a registry that the nodes can reach, "+
+				"and pass its name with --prober-image", pod.Spec.NodeName, c.Image, w.Message)
 		}
 	}
 	return nil

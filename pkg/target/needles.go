@@ -25,7 +25,9 @@ func (t *Target) Needles(ctx context.Context) ([]leak.Needle, error) {
 		needles = append(needles, leak.Needle{Name: AdminTokenNeedle, Value: t.admin})
 	}
 	for i, key := range t.fileKeys {
-		needles = append(needles, leak.Needle{Name: fmt.Sprintf("key %d of sharesFile", i+1), Value: decodeKey(string(key)), Kind: leak.UnsealKey})
+		needles = append(needles, leak.Needle{
+			Name: fmt.Sprintf("key %d of sharesFile", i+1), Value: decodeKey(string(key)), Kind: leak.UnsealKey,
+		})
 	}
 	names, err := t.CustodySecrets(ctx)
 	if errors.Is(err, ErrNoCustody) && len(needles) > 0 {

@@ -66,7 +66,8 @@ const minVoters = 3
 // Vault, autopilot promotes most servers later.
 func EnoughVote(servers []RaftServer) error {
 	if votes, want := len(Voters(servers)), min(minVoters, len(servers)); votes < want {
-		return fmt.Errorf("%d of %d raft servers are voters, want at least %d so that the quorum survives the loss of one", votes, len(servers), want)
+		return fmt.Errorf("%d of %d raft servers are voters, want at least %d so that the quorum survives the loss of one",
+			votes, len(servers), want)
 	}
 	return nil
 }

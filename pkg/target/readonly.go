@@ -53,7 +53,10 @@ func refusingWrites(config *rest.Config) *rest.Config {
 }
 
 // reviews are the resources that evaluate a request and store nothing.
-var reviews = []string{"selfsubjectaccessreviews", "selfsubjectrulesreviews", "subjectaccessreviews", "localsubjectaccessreviews", "selfsubjectreviews", "tokenreviews"}
+var reviews = []string{
+	"selfsubjectaccessreviews", "selfsubjectrulesreviews", "subjectaccessreviews",
+	"localsubjectaccessreviews", "selfsubjectreviews", "tokenreviews",
+}
 
 // readsKubernetes accepts reads, reviews, dry runs and port-forwards. The API server's URL may have a path prefix, as
 // behind Rancher, so only the end of the path is examined.

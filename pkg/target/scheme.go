@@ -135,7 +135,8 @@ func (t *Target) findServerName(explicit FileTLS, seen []podChain) {
 	if name, fits := nameFor(seen[0].chain[0], names); fits {
 		t.ServerName = name
 	} else {
-		t.recordMissing("server name", fmt.Sprintf("the certificate of pod %s is not valid for any of %s", seen[0].pod, strings.Join(names, ", ")))
+		t.recordMissing("server name",
+			fmt.Sprintf("the certificate of pod %s is not valid for any of %s", seen[0].pod, strings.Join(names, ", ")))
 	}
 }
 

@@ -40,7 +40,9 @@ func (l SealObservation) String() string {
 // WatchSeal polls sys/seal-status on a pod until done returns true or the context ends, and returns all observations.
 // A pod that does not respond is not an error, and broken connections are reopened. If the context ends first, the
 // error includes the last observation.
-func (t *Target) WatchSeal(ctx context.Context, pod string, every time.Duration, done func(SealObservation) bool) ([]SealObservation, error) {
+func (t *Target) WatchSeal(
+	ctx context.Context, pod string, every time.Duration, done func(SealObservation) bool,
+) ([]SealObservation, error) {
 	client, closeClient, err := t.Pod(ctx, pod)
 	if err != nil {
 		return nil, err
@@ -51,7 +53,10 @@ func (t *Target) WatchSeal(ctx context.Context, pod string, every time.Duration,
 	}, done)
 }
 
-func watchSeal(ctx context.Context, every time.Duration, queryStatus func(context.Context) (*api.SealStatusResponse, error), done func(SealObservation) bool) ([]SealObservation, error) {
+func watchSeal(
+	ctx context.Context, every time.Duration,
+	queryStatus func(context.Context) (*api.SealStatusResponse, error), done func(SealObservation) bool,
+) ([]SealObservation, error) {
 	var observations []SealObservation
 	tick := time.NewTicker(every)
 	defer tick.Stop()

@@ -54,11 +54,13 @@ func (t *Target) findServices(ctx context.Context, file File, set *appsv1.Statef
 	}
 	for _, name := range slices.Concat([]string{explicit.Active, explicit.Headless}, explicit.Clients) {
 		if name != "" && !slices.ContainsFunc(list.Items, func(s corev1.Service) bool { return s.Name == name }) {
-			return nil, fmt.Errorf("the target file names Service %s, which does not exist in namespace %s: check its name", name, t.Namespace)
+			return nil, fmt.Errorf("the target file names Service %s, which does not exist in namespace %s: check its name",
+				name, t.Namespace)
 		}
 	}
 	if t.ActiveService == "" {
-		t.recordMissing("service of the active pod", fmt.Sprintf("no Service in namespace %s selects the Vault pods with %s=true (service_registration \"kubernetes\" sets that label)", t.Namespace, cmp.Or(t.ActiveLabel, ActiveLabel)))
+		t.recordMissing("service of the active pod", fmt.Sprintf("no Service in namespace %s selects the Vault pods with "+
+			"%s=true (service_registration \"kubernetes\" sets that label)", t.Namespace, cmp.Or(t.ActiveLabel, ActiveLabel)))
 		if len(t.ClientServices) > 0 {
 			t.ActiveService = t.ClientServices[0]
 		}
@@ -124,7 +126,8 @@ func (t *Target) findHosts(ctx context.Context, explicit []FileIngress) error {
 	if len(hosts) > 0 {
 		t.recordFound("ingress", strings.Join(hosts, ", "))
 	} else if err == nil {
-		t.recordMissing("ingress", "no Ingress in namespace "+t.Namespace+" routes to Vault, and no target file names one; the ingress checks also search other namespaces and Gateway routes")
+		t.recordMissing("ingress", "no Ingress in namespace "+t.Namespace+" routes to Vault, and no target file names one; "+
+			"the ingress checks also search other namespaces and Gateway routes")
 	}
 	return nil
 }

@@ -279,7 +279,8 @@ func (t *Target) discover(ctx context.Context, file File, opts Options) error {
 	if t.Outside != "" {
 		t.recordFound("place outside", t.Outside)
 	} else {
-		t.recordMissing("place outside", "no external host is configured (outside in the --target file), so no outbound connection is attempted and the NetworkPolicies are only evaluated statically")
+		t.recordMissing("place outside", "no external host is configured (outside in the --target file), "+
+			"so no outbound connection is attempted and the NetworkPolicies are only evaluated statically")
 	}
 	return t.findCustody(ctx, file, opts)
 }
@@ -302,11 +303,13 @@ func (t *Target) serverVersion(ctx context.Context) (version.Info, error) {
 	defer cancel()
 	body, err := client.Discovery().RESTClient().Get().AbsPath("/version").Do(ctx).Raw()
 	if err != nil {
-		return version.Info{}, fmt.Errorf("the Kubernetes API at %s does not respond (%w): check that the cluster is running, and that --kubeconfig and --context select it", t.Config.Host, err)
+		return version.Info{}, fmt.Errorf("the Kubernetes API at %s does not respond (%w): "+
+			"check that the cluster is running, and that --kubeconfig and --context select it", t.Config.Host, err)
 	}
 	info, err := parseVersion(body)
 	if err != nil {
-		return version.Info{}, fmt.Errorf("the server at %s is not a Kubernetes API (%w): check the server in the kubeconfig", t.Config.Host, err)
+		return version.Info{}, fmt.Errorf("the server at %s is not a Kubernetes API (%w): check the server in the kubeconfig",
+			t.Config.Host, err)
 	}
 	return info, nil
 }

@@ -78,6 +78,7 @@ func RemoveRole(ctx context.Context, c *api.Client, name string) error {
 func deleteLegacyRole(ctx context.Context, c *api.Client, name string) {
 	_, roleErr := c.Logical().DeleteWithContext(ctx, "auth/token/roles/"+name)
 	if err := errors.Join(roleErr, c.Sys().DeletePolicyWithContext(ctx, name)); err != nil {
-		slog.Debug("cannot delete the policy and token role that an earlier release may have left in Vault", "name", name, "why", err.Error())
+		slog.Debug("cannot delete the policy and token role that an earlier release may have left in Vault",
+			"name", name, "why", err.Error())
 	}
 }

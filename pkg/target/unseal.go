@@ -57,7 +57,8 @@ func (k *KeyHolder) Prepare(ctx context.Context) error {
 		}
 	}
 	if len(k.target.fileKeys) < threshold {
-		return fmt.Errorf("sharesFile has %d unseal keys, and Vault requires %d: add the others, one on each line", len(k.target.fileKeys), threshold)
+		return fmt.Errorf("sharesFile has %d unseal keys, and Vault requires %d: add the others, one on each line",
+			len(k.target.fileKeys), threshold)
 	}
 	return nil
 }

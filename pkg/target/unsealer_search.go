@@ -135,7 +135,10 @@ func (t *Target) workloads(ctx context.Context, s *unsealerSearch) (all []worklo
 			list, err := paged.List(ctx, t.Client.BatchV1().CronJobs(namespace).List, everything)
 			for i := 0; err == nil && i < len(list.Items); i++ {
 				c := &list.Items[i]
-				w := workload{kind: "CronJob", namespace: c.Namespace, name: c.Name, spec: c.Spec.JobTemplate.Spec.Template.Spec, schedule: c.Spec.Schedule}
+				w := workload{
+					kind: "CronJob", namespace: c.Namespace, name: c.Name,
+					spec: c.Spec.JobTemplate.Spec.Template.Spec, schedule: c.Spec.Schedule,
+				}
 				if c.Spec.Suspend != nil && *c.Spec.Suspend {
 					w.inactive = "it is suspended"
 				}

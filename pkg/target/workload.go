@@ -90,7 +90,8 @@ func (t *Target) findStatefulSet(ctx context.Context, namespace string, file Fil
 			return nil, err
 		}
 		if len(found) == 0 && file.Deployment != "" {
-			return nil, fmt.Errorf("the target file names Deployment %s, which does not exist: check its name and namespace", file.Deployment)
+			return nil, fmt.Errorf("the target file names Deployment %s, which does not exist: check its name and namespace",
+				file.Deployment)
 		}
 	}
 	set, err := chooseStatefulSet(found, namespace)
@@ -113,7 +114,8 @@ func (t *Target) findStatefulSet(ctx context.Context, namespace string, file Fil
 	}
 	t.unsealer = file.unsealer()
 	if others := otherVaults(set, list.Items); len(others) > 0 && file.StatefulSet == "" {
-		t.recordFound("other Vaults", strings.Join(others, ", ")+": not tested; select one with --namespace, or with statefulSet in a target file")
+		t.recordFound("other Vaults",
+			strings.Join(others, ", ")+": not tested; select one with --namespace, or with statefulSet in a target file")
 	}
 	t.Container, t.SidecarContainer, err = chooseContainers(set, file.Container)
 	return set, err
@@ -175,7 +177,8 @@ func chooseStatefulSet(found []appsv1.StatefulSet, namespace string) (*appsv1.St
 	case 1:
 		return &found[0], nil
 	case 0:
-		return nil, fmt.Errorf("found no StatefulSet labeled %s=%s, and no StatefulSet or Deployment with a container named vault, %s: install Vault first, specify its namespace with --namespace, or describe it in a --target file", NameLabel, NameValue, where)
+		return nil, fmt.Errorf("found no StatefulSet labeled %s=%s, and no StatefulSet or Deployment with a container named vault, %s: "+
+			"install Vault first, specify its namespace with --namespace, or describe it in a --target file", NameLabel, NameValue, where)
 	}
 	var names []string
 	for _, s := range found {
@@ -211,7 +214,8 @@ func chooseContainers(set *appsv1.StatefulSet, explicit string) (vault, sidecar 
 		}
 	}
 	if vault == "" {
-		return "", "", fmt.Errorf("StatefulSet %s/%s has no container named %s: this does not look like a Vault server; set container in a --target file", set.Namespace, set.Name, strings.Join(names, " or "))
+		return "", "", fmt.Errorf("StatefulSet %s/%s has no container named %s: this does not look like a Vault server; "+
+			"set container in a --target file", set.Namespace, set.Name, strings.Join(names, " or "))
 	}
 	return vault, sidecar, nil
 }

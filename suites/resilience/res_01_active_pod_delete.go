@@ -39,7 +39,8 @@ var res01 = conformance.Check{
 		Risk:    conformance.RiskOutage,
 		Problem: "Failover takes too long when the active pod is deleted",
 		Impact:  "Every rollout and every node drain causes an outage.",
-		Fix:     "Make sure that Vault receives SIGTERM immediately, so that it transfers leadership, and set raft's performance_multiplier to 1.",
+		Fix: "Make sure that Vault receives SIGTERM immediately, " +
+			"so that it transfers leadership, and set raft's performance_multiplier to 1.",
 		Example: "storage \"raft\" { performance_multiplier = 1 }\n",
 	},
 }

@@ -20,17 +20,21 @@ import (
 
 var res03 = conformance.Check{
 	ID: "RES-03", Area: area, Level: conformance.Must,
-	Title:     "node drains preserve the quorum",
-	Profiles:  conformance.ProfileQuick | conformance.ProfileFailover,
-	Estimate:  conformance.Estimate{EveryPod: true},
-	Assertion: "draining each node in turn never loses quorum: evictions that would lose it are refused until the drained pod is back, each pod returns unsealed and as a voter, every outage is within the budget, and draining a standby does not affect the active pod",
-	Source:    "hashicorp/vault-helm#522, hashicorp/vault#24995",
-	Observe:   "drain of each Vault node through the eviction API, in an order chosen by the seed; dry-run evictions of the other pods until the drained pod is back; seal status of all pods; raft configuration; load through the active Service",
-	Trials:    3,
-	Timeout:   3 * time.Hour, // covers many rounds; each drain has its own timeout
-	Needs:     conformance.NeedRaft | conformance.NeedStandby,
-	Breaks:    "cordons the node of each Vault pod in turn, at least once each (profile quick: only the active pod's node), and evicts the Vault pod",
-	Duration:  70 * time.Second,
+	Title:    "node drains preserve the quorum",
+	Profiles: conformance.ProfileQuick | conformance.ProfileFailover,
+	Estimate: conformance.Estimate{EveryPod: true},
+	Assertion: "draining each node in turn never loses quorum: " +
+		"evictions that would lose it are refused until the drained pod is back, each pod returns unsealed and as a voter, " +
+		"every outage is within the budget, and draining a standby does not affect the active pod",
+	Source: "hashicorp/vault-helm#522, hashicorp/vault#24995",
+	Observe: "drain of each Vault node through the eviction API, in an order chosen by the seed; dry-run evictions of the " +
+		"other pods until the drained pod is back; seal status of all pods; raft configuration; load through the active Service",
+	Trials:  3,
+	Timeout: 3 * time.Hour, // covers many rounds; each drain has its own timeout
+	Needs:   conformance.NeedRaft | conformance.NeedStandby,
+	Breaks: "cordons the node of each Vault pod in turn, at least once each " +
+		"(profile quick: only the active pod's node), and evicts the Vault pod",
+	Duration: 70 * time.Second,
 	// An eviction is a graceful delete, while other pods are evicted from the same node.
 	Budget: conformance.Budget{P95: 8 * time.Second, Median: 2 * time.Second, Election: 6 * time.Second},
 	Remediation: conformance.Remediation{
@@ -150,7 +154,8 @@ func checkNoElection(standby string, res trial.Result) error {
 	if res.Phases.Elected == nil {
 		return nil
 	}
-	return fmt.Errorf("draining standby %s (%s of %s, %s) made the active pod %s lose leadership: raft elected a leader again %s later; restarting a standby must not cause an election (hashicorp/vault#24995)",
+	return fmt.Errorf("draining standby %s (%s of %s, %s) made the active pod %s lose leadership: "+
+		"raft elected a leader again %s later; restarting a standby must not cause an election (hashicorp/vault#24995)",
 		standby, res.Kind, res.Target, res.ID, res.Active, trial.Round(res.Elected().Sub(res.At)))
 }
 

@@ -116,7 +116,8 @@ func (d drainedPod) admittedInTime(admitted string, left int, states []target.Po
 		}
 		seen = fmt.Sprintf("has not recovered (Ready %t, unsealed %t)", s.Ready(), s.Unsealed())
 	}
-	return false, fmt.Errorf("the API server would evict pod %s while the previously evicted pod %s %s, leaving %d pods where quorum requires %d; a PodDisruptionBudget must refuse the eviction until that pod is unsealed (hashicorp/vault-helm#522)",
+	return false, fmt.Errorf("the API server would evict pod %s while the previously evicted pod %s %s, leaving %d pods where "+
+		"quorum requires %d; a PodDisruptionBudget must refuse the eviction until that pod is unsealed (hashicorp/vault-helm#522)",
 		admitted, d.name, seen, left, d.majority)
 }
 

@@ -68,7 +68,8 @@ func keptQuorum(without time.Duration, majority, replicas int, res trial.Result)
 	if without <= unresponsiveTolerance {
 		return nil
 	}
-	return fmt.Errorf("quorum was lost for %s during %s (%s of %s): fewer than %d of %d pods reported that they were unsealed (up to %s without a response is tolerated)",
+	return fmt.Errorf("quorum was lost for %s during %s (%s of %s): "+
+		"fewer than %d of %d pods reported that they were unsealed (up to %s without a response is tolerated)",
 		trial.Round(without), res.ID, res.Kind, res.Target, majority, replicas, unresponsiveTolerance)
 }
 

@@ -28,8 +28,8 @@ func restartInTime(r *conformance.Case, pod string) types.GomegaMatcher {
 			if took <= budget {
 				return nil
 			}
-			return fmt.Errorf("pod %s took %s from the end of the drain until it was unsealed, so a restart of all pods would exceed the budget of %s, %s",
-				pod, trial.Round(took), res08.ID, budget)
+			return fmt.Errorf("pod %s took %s from the end of the drain until it was unsealed, "+
+				"so a restart of all pods would exceed the budget of %s, %s", pod, trial.Round(took), res08.ID, budget)
 		})
 	})
 }

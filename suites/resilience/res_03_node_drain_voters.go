@@ -50,7 +50,8 @@ func tolerateLosingOneOf(pods int) types.GomegaMatcher {
 		if pods-1 >= v.majority() {
 			return nil
 		}
-		return fmt.Errorf("raft has %d voters (%s) and there are %d Vault pods, so losing any pod leaves fewer than the quorum of %d; no node was drained: add pods, or remove dead servers (vault operator raft remove-peer)",
+		return fmt.Errorf("raft has %d voters (%s) and there are %d Vault pods, so losing any pod leaves fewer than the quorum of %d; "+
+			"no node was drained: add pods, or remove dead servers (vault operator raft remove-peer)",
 			len(target.Voters(v.servers)), idsOf(target.Voters(v.servers)), pods, v.majority())
 	})
 }
@@ -74,7 +75,8 @@ func (v raftVoters) checkRestored(now []target.RaftServer) error {
 		return target.AllVote(now, len(v.servers))
 	}
 	if before, after := target.Voters(v.servers), target.Voters(now); len(after) < len(before) || len(now) != len(v.servers) {
-		return fmt.Errorf("after the drain, %d of %d raft servers are voters (%s); want the same numbers as before the first drain: %d of %d (%s)",
+		return fmt.Errorf("after the drain, %d of %d raft servers are voters (%s); "+
+			"want the same numbers as before the first drain: %d of %d (%s)",
 			len(after), len(now), idsOf(after), len(before), len(v.servers), idsOf(before))
 	}
 	return nil

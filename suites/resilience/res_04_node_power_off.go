@@ -19,10 +19,11 @@ import (
 // volume and name.
 var res04 = conformance.Check{
 	ID: "RES-04", Area: area, Level: conformance.Must,
-	Title:           "service resumes after the active node loses power",
-	Profiles:        conformance.ProfileFailover,
-	NotIn:           conformance.ProfileAny | conformance.ProfileCluster,
-	Assertion:       "after the active pod's node is powered off, service resumes within the budget, and the pod returns with its node and is not replaced elsewhere",
+	Title:    "service resumes after the active node loses power",
+	Profiles: conformance.ProfileFailover,
+	NotIn:    conformance.ProfileAny | conformance.ProfileCluster,
+	Assertion: "after the active pod's node is powered off, service resumes within the budget, " +
+		"and the pod returns with its node and is not replaced elsewhere",
 	Source:          "kubernetes/kubernetes#96090",
 	Observe:         "power-off of the active pod's node; load through the active Service; the pod's UID and node before and after",
 	Trials:          3,
@@ -67,11 +68,13 @@ var _ = conformance.Assert(res04, conformance.Chaos, func(ctx ginkgo.SpecContext
 func beSamePodAs(before corev1.Pod) types.GomegaMatcher {
 	return conformance.Matcher(func(after corev1.Pod) error {
 		if after.Spec.NodeName != before.Spec.NodeName {
-			return fmt.Errorf("pod %s was recreated on node %s while its node %s was powered off; it must wait for its node, because Kubernetes cannot confirm that the old pod has stopped (kubernetes/kubernetes#96090)",
+			return fmt.Errorf("pod %s was recreated on node %s while its node %s was powered off; it must wait for its node, "+
+				"because Kubernetes cannot confirm that the old pod has stopped (kubernetes/kubernetes#96090)",
 				before.Name, after.Spec.NodeName, before.Spec.NodeName)
 		}
 		if after.UID != before.UID {
-			return fmt.Errorf("pod %s was recreated (UID %s, previously %s); the same pod must return with its node, and nothing may delete pods without the kubelet's confirmation",
+			return fmt.Errorf("pod %s was recreated (UID %s, previously %s); "+
+				"the same pod must return with its node, and nothing may delete pods without the kubelet's confirmation",
 				before.Name, after.UID, before.UID)
 		}
 		return nil

@@ -33,17 +33,19 @@ const (
 
 var res05 = conformance.Check{
 	ID: "RES-05", Area: area, Level: conformance.Must,
-	Title:     "service resumes when the active zone is partitioned",
-	Profiles:  conformance.ProfileQuick | conformance.ProfileFailover,
-	Assertion: "when the active pod's zone is partitioned, that pod acknowledges no writes, another pod takes over within the budget, and the cluster recovers",
-	Source:    "hashicorp/vault#22063",
-	Observe:   "two-way partition of the active pod's zone, or of only that pod if the other zones have no majority; load through the active Service; direct writes to the partitioned pod",
-	Trials:    3,
-	Timeout:   60 * time.Minute,
-	Needs:     conformance.NeedRaft | conformance.NeedStandby | conformance.NeedPartition,
-	Breaks:    "partitions the active pod from the other Vault pods",
-	Uses:      conformance.ChaosMesh,
-	Duration:  42 * time.Second,
+	Title:    "service resumes when the active zone is partitioned",
+	Profiles: conformance.ProfileQuick | conformance.ProfileFailover,
+	Assertion: "when the active pod's zone is partitioned, that pod acknowledges no writes, " +
+		"another pod takes over within the budget, and the cluster recovers",
+	Source: "hashicorp/vault#22063",
+	Observe: "two-way partition of the active pod's zone, or of only that pod if the other zones have no majority; " +
+		"load through the active Service; direct writes to the partitioned pod",
+	Trials:   3,
+	Timeout:  60 * time.Minute,
+	Needs:    conformance.NeedRaft | conformance.NeedStandby | conformance.NeedPartition,
+	Breaks:   "partitions the active pod from the other Vault pods",
+	Uses:     conformance.ChaosMesh,
+	Duration: 42 * time.Second,
 	// The leader on the minority side steps down after 2.5 s, and the majority elects a new one.
 	Budget: conformance.Budget{P95: 8 * time.Second, Election: 6 * time.Second},
 	Remediation: conformance.Remediation{
@@ -137,7 +139,8 @@ func beRejectedAfterElection(r *conformance.Case, isolatedPod string, elected ti
 			}
 			tried++
 			if a.err == nil {
-				return fmt.Errorf("pod %s, isolated from the majority, acknowledged a write at %s, %s after another pod was elected; it must reject writes (hashicorp/vault#22063)",
+				return fmt.Errorf("pod %s, isolated from the majority, acknowledged a write at %s, "+
+					"%s after another pod was elected; it must reject writes (hashicorp/vault#22063)",
 					isolatedPod, trial.Clock(a.at), trial.Round(a.at.Sub(elected)))
 			}
 		}
@@ -160,11 +163,13 @@ func haveNoneServedByOldLeader(r *conformance.Case, res trial.Result) types.Gome
 				continue
 			}
 			called := time.Unix(0, op.Call)
-			return fmt.Errorf("pod %s, isolated from the majority, acknowledged a request (%s) at %s, %s after another pod was elected; it must not acknowledge any (hashicorp/vault#22063)",
+			return fmt.Errorf("pod %s, isolated from the majority, acknowledged a request (%s) at %s, "+
+				"%s after another pod was elected; it must not acknowledge any (hashicorp/vault#22063)",
 				res.Active, op.Kind, trial.Clock(called), trial.Round(called.Sub(elected)))
 		}
 		if evaluated == 0 {
-			return r.Inconclusive("no response after the election at %s names the pod that served it, and no request went directly to pod %s, so it is unknown whether that pod acknowledged any", trial.Clock(elected), res.Active)
+			return r.Inconclusive("no response after the election at %s names the pod that served it, and no request went "+
+				"directly to pod %s, so it is unknown whether that pod acknowledged any", trial.Clock(elected), res.Active)
 		}
 		return nil
 	})

@@ -31,13 +31,16 @@ const (
 // affected, because they may belong to other users.
 var res06 = conformance.Check{
 	ID: "RES-06", Area: area, Level: conformance.Must,
-	Title:           "service resumes after the active zone is lost",
-	Profiles:        conformance.ProfileFailover,
-	Assertion:       "when the active pod's zone is lost, service resumes within the budget, the other zones keep quorum, and the zone rejoins afterward",
-	Source:          "one voter in each zone (ISO-03); hashicorp/vault#22063",
-	Observe:         "full network isolation of the Vault pods in the active pod's zone; load through the active Service; sys/health and sys/leader of every pod during the fault",
-	Timeout:         60 * time.Minute,
-	Needs:           conformance.NeedStandby | conformance.NeedZones | conformance.NeedActiveRoute | conformance.NeedFence | conformance.NeedPartition,
+	Title:    "service resumes after the active zone is lost",
+	Profiles: conformance.ProfileFailover,
+	Assertion: "when the active pod's zone is lost, service resumes within the budget, " +
+		"the other zones keep quorum, and the zone rejoins afterward",
+	Source: "one voter in each zone (ISO-03); hashicorp/vault#22063",
+	Observe: "full network isolation of the Vault pods in the active pod's zone; " +
+		"load through the active Service; sys/health and sys/leader of every pod during the fault",
+	Timeout: 60 * time.Minute,
+	Needs: conformance.NeedStandby | conformance.NeedZones |
+		conformance.NeedActiveRoute | conformance.NeedFence | conformance.NeedPartition,
 	Breaks:          "disconnects the Vault pods in the active pod's zone from the network",
 	Uses:            conformance.ChaosMesh,
 	MeasuredWithout: conformance.NeedFence | conformance.NeedActiveRoute,
@@ -48,7 +51,8 @@ var res06 = conformance.Check{
 		Risk:    conformance.RiskOutage,
 		Problem: "Losing a zone causes an outage",
 		Impact:  "Clients cannot use Vault although a majority of its pods is healthy.",
-		Fix:     "Run one pod in each of three zones, set raft's performance_multiplier to 1, and run a sidecar or controller that corrects the active label of the lost pod.",
+		Fix: "Run one pod in each of three zones, set raft's performance_multiplier to 1, " +
+			"and run a sidecar or controller that corrects the active label of the lost pod.",
 	},
 }
 
@@ -135,7 +139,8 @@ func keepQuorumOutside(r *conformance.Case, zone string, outside []string) types
 					continue
 				}
 				if !s.Unsealed() {
-					return fmt.Errorf("at %s, pod %s reported initialized=%t, sealed=%t while another zone (%s) was down; it must stay unsealed, because two of three voters are a quorum",
+					return fmt.Errorf("at %s, pod %s reported initialized=%t, sealed=%t while another zone (%s) was down; "+
+						"it must stay unsealed, because two of three voters are a quorum",
 						trial.Clock(sample.at), s.Pod.Name, s.Initialized, s.Sealed, zone)
 				}
 				if s.IsSelf {
@@ -143,7 +148,8 @@ func keepQuorumOutside(r *conformance.Case, zone string, outside []string) types
 				}
 			}
 			if len(active) != 1 {
-				return fmt.Errorf("at %s, while zone %s was down, sys/leader reported is_self on %d of the remaining pods %s (active: %v); want exactly one active pod at all times",
+				return fmt.Errorf("at %s, while zone %s was down, sys/leader reported is_self on %d of the remaining pods %s (active: %v); "+
+					"want exactly one active pod at all times",
 					trial.Clock(sample.at), zone, len(active), strings.Join(outside, ", "), active)
 			}
 		}
@@ -155,7 +161,8 @@ func keepQuorumOutside(r *conformance.Case, zone string, outside []string) types
 func missingResponse(zone string, outside []string, sample zoneSample) error {
 	for _, s := range sample.states {
 		if s.Err != nil && slices.Contains(outside, s.Pod.Name) {
-			return fmt.Errorf("at %s, pod %s did not respond while another zone (%s) was down, and the remaining pods never all responded at once: %w", trial.Clock(sample.at), s.Pod.Name, zone, s.Err)
+			return fmt.Errorf("at %s, pod %s did not respond while another zone (%s) was down, "+
+				"and the remaining pods never all responded at once: %w", trial.Clock(sample.at), s.Pod.Name, zone, s.Err)
 		}
 	}
 	return nil

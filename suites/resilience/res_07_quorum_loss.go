@@ -31,16 +31,18 @@ const (
 
 var res07 = conformance.Check{
 	ID: "RES-07", Area: area, Level: conformance.Must,
-	Title:     "writes stop without quorum, and resume with it",
-	Profiles:  conformance.ProfileFailover,
-	Assertion: "without quorum, no pod acknowledges a write; when quorum returns, service resumes within the budget, with every acknowledged write and without manual intervention",
-	Source:    "hashicorp/vault#20336; hashicorp/vault#22063",
-	Observe:   "partition between every pair of Vault pods; direct writes to each pod; load through the active Service; reads after recovery compared with the writes acknowledged before the fault",
-	Timeout:   60 * time.Minute, // covers many trials; each has its own timeout
-	Needs:     conformance.NeedRaft | conformance.NeedStandby | conformance.NeedPartition,
-	Breaks:    "partitions all Vault pods from each other",
-	Uses:      conformance.ChaosMesh,
-	Duration:  34 * time.Second,
+	Title:    "writes stop without quorum, and resume with it",
+	Profiles: conformance.ProfileFailover,
+	Assertion: "without quorum, no pod acknowledges a write; when quorum returns, " +
+		"service resumes within the budget, with every acknowledged write and without manual intervention",
+	Source: "hashicorp/vault#20336; hashicorp/vault#22063",
+	Observe: "partition between every pair of Vault pods; direct writes to each pod; " +
+		"load through the active Service; reads after recovery compared with the writes acknowledged before the fault",
+	Timeout:  60 * time.Minute, // covers many trials; each has its own timeout
+	Needs:    conformance.NeedRaft | conformance.NeedStandby | conformance.NeedPartition,
+	Breaks:   "partitions all Vault pods from each other",
+	Uses:     conformance.ChaosMesh,
+	Duration: 34 * time.Second,
 	// Measured from when reconnection starts. Chaos Mesh needs a second to reconnect the pods, raft resends
 	// dropped messages only after its timeouts (up to 10 s), and an election follows.
 	Budget: conformance.Budget{P95: 15 * time.Second, Election: 4 * time.Second},
@@ -109,7 +111,8 @@ func rejectDirectWrites(r *conformance.Case) types.GomegaMatcher {
 		for _, pod := range l.pods {
 			for _, a := range l.attempts[pod] {
 				if a.err == nil {
-					return fmt.Errorf("pod %s acknowledged a write at %s, %s after all pods were partitioned from each other; it must reject writes that it cannot replicate to a majority (hashicorp/vault#22063)",
+					return fmt.Errorf("pod %s acknowledged a write at %s, %s after all pods were partitioned from each other; "+
+						"it must reject writes that it cannot replicate to a majority (hashicorp/vault#22063)",
 						pod, trial.Clock(a.at), trial.Round(a.at.Sub(l.from)))
 				}
 			}
@@ -133,7 +136,8 @@ func acknowledgeNoWriteDuring(l quorumLoss) types.GomegaMatcher {
 			if sent.Before(l.from) || completed.After(l.until) {
 				continue
 			}
-			return fmt.Errorf("pod %s acknowledged a write to %s that was sent at %s, %s after all pods were partitioned from each other; it must reject writes that it cannot replicate to a majority (hashicorp/vault#22063)",
+			return fmt.Errorf("pod %s acknowledged a write to %s that was sent at %s, %s after all pods were partitioned "+
+				"from each other; it must reject writes that it cannot replicate to a majority (hashicorp/vault#22063)",
 				op.Pod, op.Key, trial.Clock(sent), trial.Round(sent.Sub(l.from)))
 		}
 		return nil
@@ -172,7 +176,8 @@ func (l *quorumLoss) readAgain(ops []history.Op, staleAllowed bool) (keys int, e
 	for _, op := range after {
 		version := acknowledged[op.Key]
 		if op.Version < version && (!staleAllowed || read[op.Key] < version) && err == nil {
-			err = fmt.Errorf("an acknowledged write is lost: key %s was acknowledged at version %d before quorum was lost, but pod %s returned version %d at %s, after quorum was restored (hashicorp/vault#20336)",
+			err = fmt.Errorf("an acknowledged write is lost: key %s was acknowledged at version %d before quorum was lost, "+
+				"but pod %s returned version %d at %s, after quorum was restored (hashicorp/vault#20336)",
 				op.Key, version, op.Pod, op.Version, trial.Clock(time.Unix(0, op.Return)))
 		}
 	}

@@ -24,15 +24,18 @@ import (
 
 var res08 = conformance.Check{
 	ID: "RES-08", Area: area, Level: conformance.Must,
-	Title:     "Vault recovers after all pods are killed",
-	Profiles:  conformance.ProfileFailover,
-	Assertion: "after all Vault pods are killed, the same cluster recovers within the budget, using only the key store and without manual intervention",
-	Source:    "hashicorp/vault#17470",
-	Observe:   "freezes Vault in all pods at once, deletes the pods, sends SIGKILL and verifies that the processes have ended, or reports that it could only delete the pods; load through the active Service; cluster_id and the secret versions in the key store before and after",
-	Trials:    3,
-	Timeout:   60 * time.Minute,
-	Breaks:    "kills and deletes all Vault pods at once",
-	Duration:  52 * time.Second,
+	Title:    "Vault recovers after all pods are killed",
+	Profiles: conformance.ProfileFailover,
+	Assertion: "after all Vault pods are killed, the same cluster recovers within the budget, " +
+		"using only the key store and without manual intervention",
+	Source: "hashicorp/vault#17470",
+	Observe: "freezes Vault in all pods at once, deletes the pods, " +
+		"sends SIGKILL and verifies that the processes have ended, or reports that it could only delete the pods; " +
+		"load through the active Service; cluster_id and the secret versions in the key store before and after",
+	Trials:   3,
+	Timeout:  60 * time.Minute,
+	Breaks:   "kills and deletes all Vault pods at once",
+	Duration: 52 * time.Second,
 	// All pods restart at once: startup, at most three elections, and one fetch of the unseal keys per pod.
 	Budget: conformance.Budget{P95: 20 * time.Second, Election: 6 * time.Second, Unseal: true},
 	Remediation: conformance.Remediation{
@@ -89,7 +92,8 @@ func startsInOrder(set *appsv1.StatefulSet) string {
 	if set.Spec.PodManagementPolicy == appsv1.ParallelPodManagement || set.Spec.Replicas != nil && *set.Spec.Replicas < 2 {
 		return ""
 	}
-	return fmt.Sprintf("; StatefulSet %s starts each pod only after the previous one is unsealed and Ready (podManagementPolicy OrderedReady): recreate it with podManagementPolicy Parallel to restore quorum sooner", set.Name)
+	return fmt.Sprintf("; StatefulSet %s starts each pod only after the previous one is unsealed and Ready "+
+		"(podManagementPolicy OrderedReady): recreate it with podManagementPolicy Parallel to restore quorum sooner", set.Name)
 }
 
 // cluster identifies a Vault cluster by the ID that each pod reports and the number of versions of each unseal key.
@@ -139,7 +143,8 @@ func beSameClusterAs(before cluster) types.GomegaMatcher {
 		maps.Copy(names, after.versions)
 		for _, name := range slices.Sorted(maps.Keys(names)) {
 			if before.versions[name] != after.versions[name] {
-				return fmt.Errorf("%s went from %d to %d versions in the key store when all pods were killed; the unseal keys must not be regenerated", name, before.versions[name], after.versions[name])
+				return fmt.Errorf("%s went from %d to %d versions in the key store when all pods were killed; "+
+					"the unseal keys must not be regenerated", name, before.versions[name], after.versions[name])
 			}
 		}
 		return nil

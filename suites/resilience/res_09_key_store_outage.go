@@ -43,14 +43,16 @@ var outages = []string{"deny", "unavailable", "quota", "deadline"}
 
 var res09 = conformance.Check{
 	ID: "RES-09", Area: area, Level: conformance.Must, Needs: conformance.NeedBootstrap,
-	Title:     "a restarted pod recovers from a key store outage",
-	NotIn:     conformance.ProfileAny | conformance.ProfileCluster,
-	Assertion: "a pod that restarts during a key store outage stays sealed and not Ready, retries at a bounded rate, and recovers within its retry interval plus 5 s after the outage ends",
-	Source:    "Secret Manager quotas",
-	Observe:   "seal status and readiness of a restarted standby, and the key store's access log, while the key store denies access, is unavailable, is over quota and times out, in an order chosen by the seed",
-	Timeout:   20 * time.Minute,
-	Breaks:    "makes Secret Manager fail, and restarts a standby",
-	Duration:  108 * time.Second,
+	Title: "a restarted pod recovers from a key store outage",
+	NotIn: conformance.ProfileAny | conformance.ProfileCluster,
+	Assertion: "a pod that restarts during a key store outage stays sealed and not Ready, " +
+		"retries at a bounded rate, and recovers within its retry interval plus 5 s after the outage ends",
+	Source: "Secret Manager quotas",
+	Observe: "seal status and readiness of a restarted standby, and the key store's access log, " +
+		"while the key store denies access, is unavailable, is over quota and times out, in an order chosen by the seed",
+	Timeout:  20 * time.Minute,
+	Breaks:   "makes Secret Manager fail, and restarts a standby",
+	Duration: 108 * time.Second,
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskOutage,
 		Problem: "Pods do not recover after a key store outage",
@@ -198,7 +200,8 @@ func observeOutage(ctx context.Context, r *conformance.Case, pod corev1.Pod, mod
 	}
 	r.Measure(mode+"_calls_per_minute", w.rate())
 	if w.responses() == 0 {
-		return w, r.Inconclusive("cannot verify that pod %s stayed sealed: it never responded during the key store outage (%s)", pod.Name, mode)
+		return w, r.Inconclusive("cannot verify that pod %s stayed sealed: it never responded during the key store outage (%s)",
+			pod.Name, mode)
 	}
 	return w, nil
 }
@@ -220,7 +223,8 @@ func staySealedWithinQuota() types.GomegaMatcher {
 	return conformance.Matcher(func(w outageObservation) error {
 		for _, l := range w.samples {
 			if l.Err == nil && !l.Sealed() {
-				return fmt.Errorf("during the key store outage (%s), the restarted pod %s did not stay initialized and sealed: %s", w.mode, w.pod, l)
+				return fmt.Errorf("during the key store outage (%s), the restarted pod %s did not stay initialized and sealed: %s",
+					w.mode, w.pod, l)
 			}
 		}
 		if w.ready {
@@ -228,7 +232,8 @@ func staySealedWithinQuota() types.GomegaMatcher {
 		}
 		share := float64(quotaPerMinute) / float64(w.pods)
 		if w.rate() > share {
-			return fmt.Errorf("during the key store outage (%s), the sidecar of pod %s made %d calls in %s (%.0f per minute); want at most %.0f, because %d pods share a quota of %d",
+			return fmt.Errorf("during the key store outage (%s), the sidecar of pod %s made %d calls in %s (%.0f per minute); "+
+				"want at most %.0f, because %d pods share a quota of %d",
 				w.mode, w.pod, w.calls, trial.Round(w.span), w.rate(), share, w.pods, quotaPerMinute)
 		}
 		return nil

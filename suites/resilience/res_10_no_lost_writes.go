@@ -31,11 +31,13 @@ const (
 
 var res10 = conformance.Check{
 	ID: "RES-10", Area: area, Level: conformance.Must,
-	Title:     "no acknowledged write, token or lease is lost",
-	Profiles:  conformance.ProfileQuick | conformance.ProfileFailover,
-	Assertion: "every acknowledged write is readable after all faults, the client history is linearizable, and what Vault granted to clients stays valid",
-	Source:    "raft: an acknowledged write is stored on a majority of servers",
-	Observe: "history of all client operations, saved before it is evaluated; final state of every key and journal; linearizability check (Porcupine); " +
+	Title:    "no acknowledged write, token or lease is lost",
+	Profiles: conformance.ProfileQuick | conformance.ProfileFailover,
+	Assertion: "every acknowledged write is readable after all faults, " +
+		"the client history is linearizable, and what Vault granted to clients stays valid",
+	Source: "raft: an acknowledged write is stored on a majority of servers",
+	Observe: "history of all client operations, saved before it is evaluated; " +
+		"final state of every key and journal; linearizability check (Porcupine); " +
 		"cluster_id, raft index and term of each pod",
 	Timeout:  finalTimeout + evaluationTimeout + trial.WholeTimeout + time.Minute,
 	Last:     true,
@@ -93,7 +95,8 @@ var _ = conformance.Assert(res10, conformance.Chaos, func(ctx ginkgo.SpecContext
 		r.Measure(p.ID+"_judged_total", float64(p.Judged))
 	}
 	if j.StaleOnResume > 0 {
-		r.Remark("Stale reads from a frozen leader within %s after it resumed: %d. This is not a violation, because every Vault serves reads until it notices that it was replaced.",
+		r.Remark("Stale reads from a frozen leader within %s after it resumed: %d. "+
+			"This is not a violation, because every Vault serves reads until it notices that it was replaced.",
 			history.StepDownGrace, j.StaleOnResume)
 	}
 	attributeLosses(r, j.Losses)

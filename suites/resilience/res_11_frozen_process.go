@@ -32,11 +32,13 @@ const (
 // is not tested: raft heartbeats bypass the disk, so the other pods do not start an election.
 var res11 = conformance.Check{
 	ID: "RES-11", Area: area, Level: conformance.Should,
-	Title:           "traffic moves away from a Vault that hangs",
-	Profiles:        conformance.ProfileFailover,
-	Assertion:       "when the active Vault hangs, traffic moves to another pod within the budget, and the old pod acknowledges nothing when it resumes",
-	Source:          "post-mortem of a stalled fsync, viktorbarzin.me 2026-04-22; hashicorp/vault#18117",
-	Observe:         "SIGSTOP of the active pod's processes, then SIGCONT; load through the active Service; the pod named in every response",
+	Title:    "traffic moves away from a Vault that hangs",
+	Profiles: conformance.ProfileFailover,
+	Assertion: "when the active Vault hangs, traffic moves to another pod within the budget, " +
+		"and the old pod acknowledges nothing when it resumes",
+	Source: "post-mortem of a stalled fsync, viktorbarzin.me 2026-04-22; hashicorp/vault#18117",
+	Observe: "SIGSTOP of the active pod's processes, then SIGCONT; " +
+		"load through the active Service; the pod named in every response",
 	Timeout:         20 * time.Minute,
 	Needs:           conformance.NeedStandby | conformance.NeedActiveRoute | conformance.NeedFence,
 	Breaks:          "freezes the active Vault with SIGSTOP",
@@ -74,7 +76,8 @@ var _ = conformance.Assert(res11, conformance.Chaos, func(ctx ginkgo.SpecContext
 		}
 		ops := r.Traffic.Operations()
 		if !slices.ContainsFunc(ops, func(op probe.Operation) bool { return op.Pod != "" }) {
-			r.Warn("responses do not name their pod, so it is unknown whether the resumed pod served or forwarded them; RES-10 still detects stale reads and lost writes. To check this, set enable_response_header_hostname = true")
+			r.Warn("responses do not name their pod, so it is unknown whether the resumed pod served or forwarded them; " +
+				"RES-10 still detects stale reads and lost writes. To check this, set enable_response_header_hostname = true")
 		}
 		g.Expect(ops).To(haveNoneServedByOldLeader(r, res))
 	})
@@ -90,11 +93,12 @@ func bypassFrozenPod() types.GomegaMatcher {
 	return conformance.Matcher(func(res trial.Result) error {
 		routed := res.Routed()
 		if routed.IsZero() || routed.After(res.Undone) {
-			return fmt.Errorf("the Service did not switch away from pod %s between its freeze at %s and its resumption at %s; a pod that hangs must be detected and bypassed",
-				res.Active, trial.Clock(res.At), trial.Clock(res.Undone))
+			return fmt.Errorf("the Service did not switch away from pod %s between its freeze at %s and its resumption at %s; "+
+				"a pod that hangs must be detected and bypassed", res.Active, trial.Clock(res.At), trial.Clock(res.Undone))
 		}
 		if res.Outage.LowerBound() {
-			return fmt.Errorf("operations failed until %s, and pod %s was frozen from %s to %s; another pod must serve clients before the frozen one resumes (first error: %s)",
+			return fmt.Errorf("operations failed until %s, and pod %s was frozen from %s to %s; "+
+				"another pod must serve clients before the frozen one resumes (first error: %s)",
 				trial.Clock(res.Outage.End), res.Active, trial.Clock(res.At), trial.Clock(res.Undone), res.Outage.FirstError)
 		}
 		return nil

@@ -35,16 +35,18 @@ var diskAlerts = []string{
 
 var res12 = conformance.Check{
 	ID: "RES-12", Area: area, Level: conformance.Should,
-	Title:     "a standby takes over when the disks are full",
-	NotIn:     conformance.ProfileAny,
-	Assertion: "when the active Vault's data and audit disks are full, it acknowledges no writes, another pod takes over within the budget, an alert fires, and Vault recovers once space is available",
-	Source:    "hashicorp/vault#3725, #18943, #11949",
-	Observe:   "file size limit of 0 on the active pod's processes; load through the active Service; the alert rules, without their `for` duration, evaluated on the metrics recorded during the fault",
-	Timeout:   20 * time.Minute,
-	Needs:     conformance.NeedStandby,
-	Breaks:    "makes disk writes of the active Vault fail",
-	Uses:      conformance.ChaosMesh,
-	Duration:  42 * time.Second,
+	Title: "a standby takes over when the disks are full",
+	NotIn: conformance.ProfileAny,
+	Assertion: "when the active Vault's data and audit disks are full, it acknowledges no writes, " +
+		"another pod takes over within the budget, an alert fires, and Vault recovers once space is available",
+	Source: "hashicorp/vault#3725, #18943, #11949",
+	Observe: "file size limit of 0 on the active pod's processes; load through the active Service; " +
+		"the alert rules, without their `for` duration, evaluated on the metrics recorded during the fault",
+	Timeout:  20 * time.Minute,
+	Needs:    conformance.NeedStandby,
+	Breaks:   "makes disk writes of the active Vault fail",
+	Uses:     conformance.ChaosMesh,
+	Duration: 42 * time.Second,
 	// The active pod steps down when its disk is full, and another pod takes over as after a kill.
 	Budget: conformance.Budget{P95: 8 * time.Second, Election: 6 * time.Second},
 	Remediation: conformance.Remediation{
@@ -74,8 +76,8 @@ var _ = conformance.Assert(res12, conformance.Chaos, func(ctx ginkgo.SpecContext
 
 		r.By("replaying the alert rules on the recorded metrics")
 		g.Expect(r.Target.SidecarContainer).NotTo(BeEmpty(),
-			r.Skip("Vault survived a full disk, but alerts cannot be tested: the pods of StatefulSet %s have no sidecar that exports metrics",
-				r.Target.StatefulSet))
+			r.Skip("Vault survived a full disk, but alerts cannot be tested: "+
+				"the pods of StatefulSet %s have no sidecar that exports metrics", r.Target.StatefulSet))
 		g.Expect(wouldFire(ctx, r, rules, res)).To(includeDiskAlert(res))
 	})
 })
@@ -96,7 +98,8 @@ func failClosed(r *conformance.Case, res trial.Result, full, until time.Time) ty
 			if op.Outcome != history.OK || !own {
 				continue
 			}
-			return fmt.Errorf("pod %s acknowledged a change (%s) at %s, %s after its disk was confirmed full; it must not acknowledge changes that it cannot store (hashicorp/vault#3725)",
+			return fmt.Errorf("pod %s acknowledged a change (%s) at %s, %s after its disk was confirmed full; "+
+				"it must not acknowledge changes that it cannot store (hashicorp/vault#3725)",
 				res.Active, op.Kind, trial.Clock(called), trial.Round(called.Sub(full)))
 		}
 		if sent == 0 {

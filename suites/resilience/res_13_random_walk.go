@@ -33,10 +33,11 @@ var res13 = conformance.Check{
 	Estimate:  conformance.Estimate{Walk: true},
 	Assertion: "after each fault of a random walk, service resumes within the budget and Vault becomes healthy without manual intervention",
 	Source:    "a sequence of faults finds defects that a single fault does not",
-	Observe:   "faults whose kinds, targets and times are chosen by the seed, for the duration of --walk; load through the active Service; after each fault, all pods unsealed and Ready with one active",
-	Timeout:   24 * time.Hour, // covers a walk of any length; each fault has its own timeout
-	Breaks:    "injects a random fault every minute, for the duration of --walk",
-	Uses:      conformance.PrivilegedPods,
+	Observe: "faults whose kinds, targets and times are chosen by the seed, for the duration of --walk; " +
+		"load through the active Service; after each fault, all pods unsealed and Ready with one active",
+	Timeout: 24 * time.Hour, // covers a walk of any length; each fault has its own timeout
+	Breaks:  "injects a random fault every minute, for the duration of --walk",
+	Uses:    conformance.PrivilegedPods,
 	// The worst fault of a walk is the loss of all pods at once; see RES-08. For a fault that is held, the
 	// outage is measured from when the undo starts.
 	Budget: conformance.Budget{P95: 20 * time.Second, Election: 6 * time.Second},

@@ -21,11 +21,12 @@ var res14 = conformance.Check{
 	Profiles:  conformance.ProfileFailover,
 	Assertion: "after a graceful restart, a single-pod Vault is unsealed, has its data and serves clients again",
 	Source:    "konstructio/kubefirst#1906",
-	Observe:   "graceful delete of the pod; load through the Service; cluster_id before and after. The outage is reported, and has no budget unless --budgets sets one",
-	Trials:    3,
-	Timeout:   60 * time.Minute, // covers many trials; each has its own timeout
-	Needs:     conformance.NeedOnePod,
-	Breaks:    "deletes the only pod",
+	Observe: "graceful delete of the pod; load through the Service; cluster_id before and after. " +
+		"The outage is reported, and has no budget unless --budgets sets one",
+	Trials:  3,
+	Timeout: 60 * time.Minute, // covers many trials; each has its own timeout
+	Needs:   conformance.NeedOnePod,
+	Breaks:  "deletes the only pod",
 
 	FailoverOnly: true,
 	Duration:     45 * time.Second,
@@ -39,7 +40,8 @@ var res14 = conformance.Check{
 
 var _ = conformance.Assert(res14, conformance.Chaos, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	if r.Traits.Deployment && !r.Traits.HasStorageLock() {
-		r.Remark("%s starts a new pod while the old one is still stopping, and the storage has no lock, so two Vault servers can write the same data after a delete or an eviction; "+
+		r.Remark("%s starts a new pod while the old one is still stopping, and the storage has no lock, "+
+			"so two Vault servers can write the same data after a delete or an eviction; "+
 			"a StatefulSet prevents that. This run stops the pod before deleting it", r.Target.Workload())
 	}
 	r.By("deleting the only pod under load")

@@ -27,15 +27,17 @@ const (
 
 var res15 = conformance.Check{
 	ID: "RES-15", Area: area, Level: conformance.Must,
-	Title:     "service resumes after the active node is drained",
-	Profiles:  conformance.ProfileFailover,
-	Assertion: "without a raft quorum to protect, the active pod's node can be drained and service resumes: on a standby within the budget, or on the only pod when it returns",
-	Source:    "Kubernetes documentation, Safely Drain a Node",
-	Observe:   "dry-run eviction, then cordon and eviction of the active pod; load through the Service; the node of the new pod. With one pod the outage is reported, and has no budget unless --budgets sets one",
-	Trials:    3,
-	Timeout:   60 * time.Minute, // covers many trials; each has its own timeout
-	Needs:     conformance.NeedNoQuorum | conformance.NeedStandby,
-	Breaks:    "cordons the node of the active pod, and evicts the Vault pod",
+	Title:    "service resumes after the active node is drained",
+	Profiles: conformance.ProfileFailover,
+	Assertion: "without a raft quorum to protect, the active pod's node can be drained and service resumes: " +
+		"on a standby within the budget, or on the only pod when it returns",
+	Source: "Kubernetes documentation, Safely Drain a Node",
+	Observe: "dry-run eviction, then cordon and eviction of the active pod; load through the Service; " +
+		"the node of the new pod. With one pod the outage is reported, and has no budget unless --budgets sets one",
+	Trials:  3,
+	Timeout: 60 * time.Minute, // covers many trials; each has its own timeout
+	Needs:   conformance.NeedNoQuorum | conformance.NeedStandby,
+	Breaks:  "cordons the node of the active pod, and evicts the Vault pod",
 
 	MeasuredWithout: conformance.NeedStandby,
 	FailoverOnly:    true,
@@ -46,7 +48,8 @@ var res15 = conformance.Check{
 		Risk:    conformance.RiskOutage,
 		Problem: "A node drain hangs, or interrupts clients for too long",
 		Impact:  "Node upgrades stall, or each one causes an outage.",
-		Fix:     "Allow one unavailable pod in the PodDisruptionBudget, and give Vault a grace period that is long enough to release its lock.",
+		Fix: "Allow one unavailable pod in the PodDisruptionBudget, " +
+			"and give Vault a grace period that is long enough to release its lock.",
 	},
 }
 
@@ -73,7 +76,8 @@ var _ = conformance.Assert(res15, conformance.Chaos, func(ctx ginkgo.SpecContext
 		return err
 	}
 	if pods, err := r.Target.Pods(ctx); err == nil && onePod && len(pods) == 1 && pods[0].Spec.NodeName == results[len(results)-1].Target {
-		r.Remark("the pod could not move to another node, and started again when node %s was uncordoned; in a real drain the outage lasts as long as the node's maintenance", pods[0].Spec.NodeName)
+		r.Remark("the pod could not move to another node, and started again when node %s was uncordoned; "+
+			"in a real drain the outage lasts as long as the node's maintenance", pods[0].Spec.NodeName)
 	}
 	r.By("comparing the outages with the budget")
 	g.Expect(results).To(stayWithinOptionalBudget(r))
@@ -93,8 +97,8 @@ func mayBeEvicted(ctx context.Context, r *conformance.Case, client kubernetes.In
 	case apierrors.IsForbidden(err):
 		return fmt.Errorf("%w: %w", fault.ErrUnavailable, err)
 	case refusal != "" && ctx.Err() == nil:
-		return fmt.Errorf("pod %s cannot be evicted although Vault is healthy (%s), so every drain of node %s hangs: allow one unavailable pod in the PodDisruptionBudget, or remove it",
-			pod.Name, refusal, pod.Spec.NodeName)
+		return fmt.Errorf("pod %s cannot be evicted although Vault is healthy (%s), so every drain of node %s hangs: "+
+			"allow one unavailable pod in the PodDisruptionBudget, or remove it", pod.Name, refusal, pod.Spec.NodeName)
 	}
 	return r.ObservationError(err)
 }

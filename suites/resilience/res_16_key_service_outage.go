@@ -30,15 +30,18 @@ const (
 
 var res16 = conformance.Check{
 	ID: "RES-16", Area: area, Level: conformance.Must,
-	Title:     "a restarted pod recovers from a key service outage",
-	Profiles:  conformance.ProfileFailover,
-	Assertion: "a pod that restarts while its seal's key service is down unseals automatically once the service is back, and the other pods keep serving",
-	Source:    "hashicorp/vault#10423, hashicorp/vault#23666",
-	Observe:   "restart of Vault in a standby, or the only pod, while the key service is blocked; its seal status during and after the outage; then a measured failover while it is blocked for all pods; load through the Service",
-	Timeout:   30 * time.Minute,
-	Needs:     conformance.NeedAutoUnseal,
-	Breaks:    "blocks a standby, or the only pod, from reaching its seal's key service, and restarts it; then blocks all pods and restarts the active one",
-	Uses:      conformance.KindCluster | conformance.ChaosMesh,
+	Title:    "a restarted pod recovers from a key service outage",
+	Profiles: conformance.ProfileFailover,
+	Assertion: "a pod that restarts while its seal's key service is down unseals automatically once the service is back, " +
+		"and the other pods keep serving",
+	Source: "hashicorp/vault#10423, hashicorp/vault#23666",
+	Observe: "restart of Vault in a standby, or the only pod, while the key service is blocked; its seal status " +
+		"during and after the outage; then a measured failover while it is blocked for all pods; load through the Service",
+	Timeout: 30 * time.Minute,
+	Needs:   conformance.NeedAutoUnseal,
+	Breaks: "blocks a standby, or the only pod, from reaching its seal's key service, and restarts it; " +
+		"then blocks all pods and restarts the active one",
+	Uses: conformance.KindCluster | conformance.ChaosMesh,
 
 	FailoverOnly: true,
 	Duration:     time.Minute,
@@ -46,7 +49,8 @@ var res16 = conformance.Check{
 		Risk:    conformance.RiskOutage,
 		Problem: "A pod does not recover from an outage of its key service",
 		Impact:  "A short outage of the KMS or of the transit Vault leaves pods sealed after it has ended.",
-		Fix:     "Let the container restart when the seal cannot be initialized, and give the seal credentials that are valid for more than one start.",
+		Fix: "Let the container restart when the seal cannot be initialized, " +
+			"and give the seal credentials that are valid for more than one start.",
 	},
 }
 
@@ -128,8 +132,8 @@ func sealOnlyBlockedPod(r *conformance.Case, pod, host string) types.GomegaMatch
 			case s.Pod.Name == pod && s.Unsealed():
 				return r.Inconclusive("pod %s unsealed while it could not reach %s, so its seal must have another key service", pod, host)
 			case s.Pod.Name != pod && s.Err == nil && s.Sealed:
-				return fmt.Errorf("pod %s was sealed while only pod %s was blocked from the key service %s; the other pods must keep serving",
-					s.Pod.Name, pod, host)
+				return fmt.Errorf("pod %s was sealed while only pod %s was blocked from the key service %s; "+
+					"the other pods must keep serving", s.Pod.Name, pod, host)
 			}
 		}
 		return nil

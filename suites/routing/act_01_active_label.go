@@ -31,7 +31,8 @@ var act01 = conformance.Check{
 		Risk:    conformance.RiskOutage,
 		Problem: "The active label is not on exactly the active pod",
 		Impact:  "Clients are routed to a pod that cannot serve them, or to no pod at all.",
-		Fix:     "Enable Kubernetes service registration so that Vault labels its own pods, and find out why the label is wrong now. A pod that lost leadership keeps its old label until it can reach the API server.",
+		Fix: "Enable Kubernetes service registration so that Vault labels its own pods, and find out why the label is wrong now. " +
+			"A pod that lost leadership keeps its old label until it can reach the API server.",
 		Example: "service_registration \"kubernetes\" {}\n",
 	},
 }
@@ -67,7 +68,9 @@ func fillEmptyService(t *target.Target) OmegaMatcher {
 	})
 }
 
-var _ = conformance.Lint(act01, conformance.Static{Body: staticLabel, Remaining: "the labels of the running pods", Settings: []string{"selector"}})
+var _ = conformance.Lint(act01, conformance.Static{
+	Body: staticLabel, Remaining: "the labels of the running pods", Settings: []string{"selector"},
+})
 
 // staticLabel finds a Service that selects a label which nothing sets.
 func staticLabel(ctx context.Context, r *conformance.Case) error {
@@ -81,7 +84,9 @@ func staticLabel(ctx context.Context, r *conformance.Case) error {
 	if hidden := start.Config().Incomplete; hidden != nil {
 		return r.Skip("%v", hidden)
 	}
-	finding := labelNeverSet.Errorf("Service "+r.Target.ActiveService, `Service %s selects the label %s=true, but Vault's configuration has no service_registration "kubernetes" stanza, so Vault does not set that label and the Service has no endpoints`,
+	finding := labelNeverSet.Errorf("Service "+r.Target.ActiveService, `Service %s selects the label %s=true, `+
+		`but Vault's configuration has no service_registration "kubernetes" stanza, `+
+		`so Vault does not set that label and the Service has no endpoints`,
 		r.Target.ActiveService, r.Traits.ActiveLabel)
 	if len(start.Spec.Containers) > 1 {
 		r.Warn("%v, unless a sidecar sets it", finding)
@@ -117,7 +122,8 @@ func haveOneLeader(r *conformance.Case, label string) OmegaMatcher {
 		case len(states) == 0:
 			return errors.New("no Vault pods found")
 		case len(labeled) > 1 && len(active) == 0:
-			return fmt.Errorf("found %s with the label %s=true; only the active pod must have it (hashicorp/vault#18117)", names(labeled), label)
+			return fmt.Errorf("found %s with the label %s=true; only the active pod must have it (hashicorp/vault#18117)",
+				names(labeled), label)
 		case len(active) == 0:
 			return errors.New("sys/leader reports is_self on no pod, want exactly one pod")
 		case len(active) > 1:
@@ -132,9 +138,11 @@ func labelOnlyLeader(label string) OmegaMatcher {
 	return conformance.Matcher(func(states []target.PodState) error {
 		switch labeled, active := labeledAndActive(states, label); {
 		case len(labeled) != 1:
-			return labelMisplaced.Errorf("", "found %s with the label %s=true while %s is active; exactly that pod must have it (hashicorp/vault#18117)", names(labeled), label, active[0])
+			return labelMisplaced.Errorf("", "found %s with the label %s=true while %s is active; "+
+				"exactly that pod must have it (hashicorp/vault#18117)", names(labeled), label, active[0])
 		case labeled[0] != active[0]:
-			return labelMisplaced.Errorf("", "pod %s is labeled %s=true, but sys/leader reports is_self on %s", labeled[0], label, active[0])
+			return labelMisplaced.Errorf("", "pod %s is labeled %s=true, but sys/leader reports is_self on %s",
+				labeled[0], label, active[0])
 		}
 		return nil
 	})

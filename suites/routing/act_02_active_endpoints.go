@@ -27,8 +27,9 @@ var act02 = conformance.Check{
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick | conformance.ProfileFailover,
 	Assertion: "the only ready address in the active Service's EndpointSlices is the active pod's IP",
 	Source:    "vault-helm#326",
-	Observe:   "EndpointSlices of every Service that selects the active label or is named *-active, compared with sys/leader of every pod; if none selects on the label, a request to each pod",
-	Needs:     conformance.NeedStandby,
+	Observe: "EndpointSlices of every Service that selects the active label or is named *-active, " +
+		"compared with sys/leader of every pod; if none selects on the label, a request to each pod",
+	Needs: conformance.NeedStandby,
 
 	RepeatAfterFaults: true,
 	Remediation: conformance.Remediation{
@@ -121,7 +122,8 @@ func staticActiveService(ctx context.Context, r *conformance.Case) error {
 }
 
 func noService(t *target.Target) error {
-	return serviceMissing.Errorf("", "no Service in namespace %s selects the Vault pods; want one that routes clients to the active pod", t.Namespace)
+	return serviceMissing.Errorf("",
+		"no Service in namespace %s selects the Vault pods; want one that routes clients to the active pod", t.Namespace)
 }
 
 // activeSuffix ends the name of the Service that the common charts create for the active pod.

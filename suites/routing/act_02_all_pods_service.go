@@ -78,7 +78,8 @@ func unserved(err error) error {
 func serveRequests(service string) OmegaMatcher {
 	return conformance.Matcher(func(endpoints []endpoint) error {
 		if len(endpoints) == 0 {
-			return fmt.Errorf("the EndpointSlices of Service %s have no ready address; want the addresses of pods that serve clients", service)
+			return fmt.Errorf("the EndpointSlices of Service %s have no ready address; "+
+				"want the addresses of pods that serve clients", service)
 		}
 		var wrong []string
 		for _, e := range endpoints {
@@ -93,7 +94,8 @@ func serveRequests(service string) OmegaMatcher {
 		if len(wrong) == 0 {
 			return nil
 		}
-		return fmt.Errorf("Service %s routes clients to %d ready addresses, of which %s; each must serve requests or forward them to the active pod", service, len(endpoints), strings.Join(wrong, ", and "))
+		return fmt.Errorf("Service %s routes clients to %d ready addresses, of which %s; "+
+			"each must serve requests or forward them to the active pod", service, len(endpoints), strings.Join(wrong, ", and "))
 	})
 }
 

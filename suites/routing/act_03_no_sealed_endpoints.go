@@ -22,11 +22,13 @@ import (
 
 var act03 = conformance.Check{
 	ID: "ACT-03", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly,
-	Title:     "no client Service routes to a sealed pod",
-	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick | conformance.ProfileFailover,
-	Assertion: "client Services lead to Vault's API port, and none routes to a sealed pod: client Services have publishNotReadyAddresses=false, the headless or per-pod Services have it true, and a sealed pod is not Ready",
-	Source:    "vault-helm#430, vault-helm#817, vault-helm PR#902",
-	Observe:   "spec of every Service that selects Vault pods, except a UI Service for unsealing in a browser; the result of the pods' readiness probes for a sealed Vault",
+	Title:    "no client Service routes to a sealed pod",
+	Profiles: conformance.ProfileSmoke | conformance.ProfileQuick | conformance.ProfileFailover,
+	Assertion: "client Services lead to Vault's API port, and none routes to a sealed pod: client Services have " +
+		"publishNotReadyAddresses=false, the headless or per-pod Services have it true, and a sealed pod is not Ready",
+	Source: "vault-helm#430, vault-helm#817, vault-helm PR#902",
+	Observe: "spec of every Service that selects Vault pods, except a UI Service for unsealing in a browser; " +
+		"the result of the pods' readiness probes for a sealed Vault",
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskOutage,
 		Problem: "A client Service routes to pods that are not Ready",
@@ -38,7 +40,9 @@ var act03 = conformance.Check{
 
 var (
 	publishesNotReady = conformance.Cause{ID: "service-publishes-unready-pods", Legacy: true}
-	peersNotPublished = conformance.Cause{ID: "unready-peers-not-published", Legacy: true, Problem: "The Vault pods cannot find a peer that is not Ready"}
+	peersNotPublished = conformance.Cause{
+		ID: "unready-peers-not-published", Legacy: true, Problem: "The Vault pods cannot find a peer that is not Ready",
+	}
 )
 
 var _ = conformance.Assert(act03, conformance.Conformance, func(ctx ginkgo.SpecContext, _ Gomega, r *conformance.Case) error {
@@ -115,7 +119,8 @@ func excludeSealedPods(spec corev1.PodSpec, t *target.Target, active string) Ome
 				if err != nil {
 					return fmt.Errorf("Service %s routes clients to every Ready pod, and %w", s.Name, err)
 				}
-				return readiness.SealedIsReady.Errorf("", "a sealed pod counts as Ready, because %s: Service %s routes clients to it", why, s.Name)
+				return readiness.SealedIsReady.Errorf("",
+					"a sealed pod counts as Ready, because %s: Service %s routes clients to it", why, s.Name)
 			}
 		}
 		return nil
@@ -141,7 +146,8 @@ func publishNotReadyOnlyToPeers(t *target.Target) OmegaMatcher {
 			}
 			if spec.PublishNotReadyAddresses && !slices.Contains(forUI, name) {
 				errs = append(errs, publishesNotReady.Errorf("Service "+name,
-					"Service %s has publishNotReadyAddresses=true, want false (server.service.publishNotReadyAddresses in HashiCorp's chart): it routes clients to sealed pods (vault-helm#430)", name))
+					"Service %s has publishNotReadyAddresses=true, want false (server.service.publishNotReadyAddresses "+
+						"in HashiCorp's chart): it routes clients to sealed pods (vault-helm#430)", name))
 			}
 		}
 		if t.Deployment != "" || t.Replicas == 1 { // no peer needs to resolve a pod's name
@@ -153,7 +159,8 @@ func publishNotReadyOnlyToPeers(t *target.Target) OmegaMatcher {
 		}
 		if !spec.PublishNotReadyAddresses {
 			errs = append(errs, peersNotPublished.Errorf("Service "+t.HeadlessService,
-				"headless Service %s has publishNotReadyAddresses=false, want true: peers cannot reach sealed pods to join them", t.HeadlessService))
+				"headless Service %s has publishNotReadyAddresses=false, want true: peers cannot reach sealed pods to join them",
+				t.HeadlessService))
 		}
 		return errors.Join(errs...)
 	})
@@ -167,7 +174,8 @@ func eachPublished(services []corev1.Service, t *target.Target) error {
 		if !slices.ContainsFunc(services, func(s corev1.Service) bool {
 			return s.Spec.PublishNotReadyAddresses && s.Spec.Selector[appsv1.StatefulSetPodNameLabel] == pod
 		}) {
-			return peersNotPublished.Errorf("", "no headless Service selects the Vault pods, and no Service with publishNotReadyAddresses=true selects only pod %s: peers cannot find it until it is Ready", pod)
+			return peersNotPublished.Errorf("", "no headless Service selects the Vault pods, "+
+				"and no Service with publishNotReadyAddresses=true selects only pod %s: peers cannot find it until it is Ready", pod)
 		}
 	}
 	return nil

@@ -81,9 +81,11 @@ func leadToAPIPort(ctx context.Context, r *conformance.Case, services []corev1.S
 				hidden = ports().Hidden
 			case problem != "":
 			case ports().Use(port) == podports.Closed, ports().Use(port) == podports.Cluster && int(p.Port) == r.Target.Port():
-				problem = fmt.Sprintf("port %d has the targetPort %s, but Vault's API listens on %s", p.Port, to.String(), ports().Addresses())
+				problem = fmt.Sprintf("port %d has the targetPort %s, but Vault's API listens on %s",
+					p.Port, to.String(), ports().Addresses())
 			case ports().Use(port) == podports.Undeclared && s.Name == r.Target.ActiveService:
-				r.Warn("Service %s has the targetPort %d, which no sidecar declares, and Vault listens on %s: unless a sidecar listens there, clients cannot connect", s.Name, port, ports().Addresses())
+				r.Warn("Service %s has the targetPort %d, which no sidecar declares, and Vault listens on %s: "+
+					"unless a sidecar listens there, clients cannot connect", s.Name, port, ports().Addresses())
 			}
 		}
 		if problem != "" && !serves {
@@ -116,7 +118,8 @@ func activeServiceSelects(t *target.Target, services []corev1.Service, pod label
 				"the selector of Service %s has %s=%s, but the Vault pods have %s=%s, so it has no endpoints", name, key, value, key, have)
 		case (key == target.ActiveLabel || key == "openbao-active") && value != "true":
 			return selectsNoPod.Errorf("Service "+name,
-				"the selector of Service %s has %s=%s, but the active pod gets the value \"true\", so clients never reach it", name, key, value)
+				"the selector of Service %s has %s=%s, but the active pod gets the value \"true\", so clients never reach it",
+				name, key, value)
 		}
 	}
 	return nil
@@ -142,12 +145,15 @@ func declaredRouting(ctx context.Context, t *target.Target) error {
 			hasPods := d.Spec.Replicas == nil || *d.Spec.Replicas > 0
 			if d.Name != t.Deployment && hasPods && kube.ServiceSelects(&s, d.Spec.Template.Labels) && receivesRequests {
 				failures = append(failures, selectsOtherPods.Of(d.Name).Errorf("Service "+s.Name,
-					"the selector of Service %s also matches the pods of Deployment %s, so some requests for Vault go to them", s.Name, d.Name))
+					"the selector of Service %s also matches the pods of Deployment %s, so some requests for Vault go to them",
+					s.Name, d.Name))
 			}
 		}
 		for _, in := range ingresses.Items {
 			if port := missingBackendPort(in, s); port != "" {
-				failures = append(failures, wrongBackendPort.With(s.Name+":"+port).Errorf("Ingress "+in.Name, "Ingress %s has a backend with the port %s, which Service %s does not have, so its clients cannot reach Vault", in.Name, port, s.Name))
+				failures = append(failures, wrongBackendPort.With(s.Name+":"+port).Errorf("Ingress "+in.Name,
+					"Ingress %s has a backend with the port %s, which Service %s does not have, so its clients cannot reach Vault",
+					in.Name, port, s.Name))
 			}
 		}
 	}

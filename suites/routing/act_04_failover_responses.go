@@ -26,11 +26,14 @@ var act04 = conformance.Check{
 	ID: "ACT-04", Area: area, Level: conformance.Must,
 	Title:    "routing follows the active pod in every failover",
 	Profiles: conformance.ProfileQuick | conformance.ProfileFailover,
-	Assertion: "during every failover, only the active pod returns successful responses; while there is a leader, the Service routes to no other pod for longer than this check's budget; " +
+	Assertion: "during every failover, only the active pod returns successful responses; " +
+		"while there is a leader, the Service routes to no other pod for longer than this check's budget; " +
 		"outages stay within the fault's budget, or within this check's budget when no fault is injected",
 	Source: "hashicorp/vault#21473, hashicorp/vault#8522",
-	Observe: "sys/leader of every pod every 250 ms, and every 10 to 50 ms during a failover, labels, EndpointSlices and the X-Vault-Hostname header of every response, on one clock: " +
-		"which pod responded and which was active, and how long no pod or two pods were active; if responses name no pod, responses while no pod was active and stale reads; outages that began while no check was disrupting Vault",
+	Observe: "sys/leader of every pod every 250 ms, and every 10 to 50 ms during a failover, " +
+		"labels, EndpointSlices and the X-Vault-Hostname header of every response, on one clock: " +
+		"which pod responded and which was active, and how long no pod or two pods were active; if responses name no pod, " +
+		"responses while no pod was active and stale reads; outages that began while no check was disrupting Vault",
 	Last:  true,
 	Needs: conformance.NeedStandby,
 	// Applies to an outage that begins while no check is disrupting Vault, such as an extra election after a
@@ -39,8 +42,10 @@ var act04 = conformance.Check{
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskData,
 		Problem: "Clients waited too long for an active pod, or an inactive pod responded",
-		Impact:  "Requests fail while no pod is active. A pod that is not active can return stale data, or acknowledge a write that is not stored.",
-		Fix:     "Check the run's timeline for which pod was active and which responded. Route clients through a Service that selects only the active pod.",
+		Impact: "Requests fail while no pod is active. " +
+			"A pod that is not active can return stale data, or acknowledge a write that is not stored.",
+		Fix: "Check the run's timeline for which pod was active and which responded. " +
+			"Route clients through a Service that selects only the active pod.",
 	},
 }
 
@@ -57,7 +62,8 @@ var _ = conformance.Assert(act04, conformance.Chaos, func(ctx ginkgo.SpecContext
 	events := r.Log.Events()
 	failovers := failoversIn(events)
 	r.Measure("failovers_total", float64(failovers))
-	g.Expect(failovers).NotTo(BeZero(), r.Inconclusive("no failover happened in this run: run this check together with checks that inject faults, such as RES-*"))
+	g.Expect(failovers).NotTo(BeZero(), r.Inconclusive("no failover happened in this run: "+
+		"run this check together with checks that inject faults, such as RES-*"))
 
 	r.By("checking which pod served each request")
 	from, to := loadPeriod(events)
@@ -141,14 +147,16 @@ func haveNoInactiveResponder() OmegaMatcher {
 		}
 		first := strays[0]
 		if first.Pod == "" {
-			return fmt.Errorf("%d responses came from a pod that was not active; first: a request (%s) scheduled for %s succeeded at %s, while every pod reported that it was not active; only the active pod may serve requests (hashicorp/vault#21473)",
+			return fmt.Errorf("%d responses came from a pod that was not active; first: a request (%s) scheduled for %s succeeded at "+
+				"%s, while every pod reported that it was not active; only the active pod may serve requests (hashicorp/vault#21473)",
 				len(strays), first.Operation, trial.Clock(first.Due), trial.Clock(first.At))
 		}
 		status := "reported no status"
 		if len(first.Said) > 0 {
 			status = "reported " + strings.Join(first.Said, ", then ")
 		}
-		return fmt.Errorf("%d responses came from a pod that was not active; first: pod %s served a request (%s) at %s, although since %s it had %s, while %s active; only the active pod may serve requests (hashicorp/vault#21473)",
+		return fmt.Errorf("%d responses came from a pod that was not active; first: pod %s served a request (%s) at %s, "+
+			"although since %s it had %s, while %s active; only the active pod may serve requests (hashicorp/vault#21473)",
 			len(strays), first.Pod, first.Operation, trial.Clock(first.At), trial.Clock(first.Due), status, podsWithVerb(first.Active))
 	})
 }

@@ -85,6 +85,7 @@ func checkUnprovokedOutage(w probe.Window, budget time.Duration) error {
 	if w.Length() <= budget {
 		return nil
 	}
-	return fmt.Errorf("no fault was being injected, but an outage began at %s and lasted %s, budget %s; %d operations failed, first error: %s; check Vault's logs for that period",
+	return fmt.Errorf("no fault was being injected, but an outage began at %s and lasted %s, budget %s; "+
+		"%d operations failed, first error: %s; check Vault's logs for that period",
 		trial.Clock(w.Start), trial.Round(w.Length()), budget, w.Failed, w.FirstError)
 }

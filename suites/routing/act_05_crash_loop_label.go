@@ -22,9 +22,10 @@ const crashLoopDuration = 10 * time.Second
 
 var act05 = conformance.Check{
 	ID: "ACT-05", Area: area, Level: conformance.Must,
-	Title:           "a pod in a crash loop loses the active label",
-	Profiles:        conformance.ProfileFailover,
-	Assertion:       "while the active pod's container is in a crash loop, its stale label is cleared within the budget and the Service recovers",
+	Title:    "a pod in a crash loop loses the active label",
+	Profiles: conformance.ProfileFailover,
+	Assertion: "while the active pod's container is in a crash loop, " +
+		"its stale label is cleared within the budget and the Service recovers",
 	Source:          "hashicorp/vault serviceregistration/kubernetes/retry_handler.go: only a new process resets the label",
 	Observe:         "SIGKILL of every new container of the active pod for 10 s; labels and EndpointSlices in the timeline",
 	Timeout:         60 * time.Minute, // covers many trials; each has its own timeout
@@ -40,7 +41,8 @@ var act05 = conformance.Check{
 		Risk:    conformance.RiskOutage,
 		Problem: "The Service keeps routing to a crash-looping pod",
 		Impact:  "Requests fail for as long as the pod keeps its label, although another pod is active.",
-		Fix:     "Vault updates only its own pod's label. Run a sidecar or controller that clears the label of a dead pod, as the sidecar of the hardened stack does.",
+		Fix: "Vault updates only its own pod's label. " +
+			"Run a sidecar or controller that clears the label of a dead pod, as the sidecar of the hardened stack does.",
 	},
 }
 
@@ -94,7 +96,8 @@ func clearLabel(budget time.Duration) OmegaMatcher {
 		for _, s := range labeled(res.Events, res.Active, res.At, until) {
 			if stale := s.to.Sub(res.ImpactTime()); stale > budget {
 				return fmt.Errorf("pod %s was labeled %s=true from %s to %s, until %s after %s (%s); want the label cleared within %s",
-					res.Active, trial.ActiveLabel(res.Vault), trial.Clock(s.from), trial.Clock(s.to), trial.Round(stale), res.ID, res.Kind, budget)
+					res.Active, trial.ActiveLabel(res.Vault), trial.Clock(s.from),
+					trial.Clock(s.to), trial.Round(stale), res.ID, res.Kind, budget)
 			}
 		}
 		return nil

@@ -13,11 +13,12 @@ import (
 
 var act06 = conformance.Check{
 	ID: "ACT-06", Area: area, Level: conformance.Must,
-	Title:           "a pod on a dead node is removed from the Service",
-	Profiles:        conformance.ProfileFailover,
-	NotIn:           conformance.ProfileAny | conformance.ProfileCluster,
-	Estimate:        conformance.Estimate{TrialsOf: "RES-04"},
-	Assertion:       "after the active pod's node is powered off, its address is removed from the active Service's ready endpoints within the budget",
+	Title:    "a pod on a dead node is removed from the Service",
+	Profiles: conformance.ProfileFailover,
+	NotIn:    conformance.ProfileAny | conformance.ProfileCluster,
+	Estimate: conformance.Estimate{TrialsOf: "RES-04"},
+	Assertion: "after the active pod's node is powered off, " +
+		"its address is removed from the active Service's ready endpoints within the budget",
 	Source:          "kubernetes/kubernetes#126287, kubernetes/kubernetes#118952",
 	Observe:         "power-off of the active pod's node; changes to the EndpointSlices of the active Service",
 	Trials:          3,
@@ -70,7 +71,8 @@ var _ = conformance.Assert(act06, conformance.Chaos, func(ctx ginkgo.SpecContext
 func startAsEndpoint(r *conformance.Case) OmegaMatcher {
 	return conformance.Matcher(func(res trial.Result) error {
 		if len(listed(res.Events, r.Target.ActiveService, res.Active, res.At.Add(-trial.Calm), res.At)) == 0 {
-			return r.Inconclusive("cannot verify that the endpoint is removed: the EndpointSlices of Service %s did not list pod %s as ready before %s", r.Target.ActiveService, res.Active, res.ID)
+			return r.Inconclusive("cannot verify that the endpoint is removed: "+
+				"the EndpointSlices of Service %s did not list pod %s as ready before %s", r.Target.ActiveService, res.Active, res.ID)
 		}
 		return nil
 	})

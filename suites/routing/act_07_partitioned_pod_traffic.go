@@ -35,13 +35,16 @@ const (
 // traffic indefinitely.
 var act07 = conformance.Check{
 	ID: "ACT-07", Area: area, Level: conformance.Must,
-	Title:           "a partitioned pod stops receiving traffic",
-	Profiles:        conformance.ProfileFailover,
-	Assertion:       "an active pod that is partitioned from its peers and the API server receives no Service traffic once its successor is labeled",
-	Source:          "hashicorp/vault#18117",
-	Observe:         "two-way partition of the active pod's zone, or of only that pod if the other zones have no majority, from its peers and the API server; EndpointSlices; the pod named in every response or, if none is named, direct requests to the pod",
-	Timeout:         30 * time.Minute,
-	Needs:           conformance.NeedRaft | conformance.NeedStandby | conformance.NeedActiveRoute | conformance.NeedFence | conformance.NeedPartition,
+	Title:    "a partitioned pod stops receiving traffic",
+	Profiles: conformance.ProfileFailover,
+	Assertion: "an active pod that is partitioned from its peers and the " +
+		"API server receives no Service traffic once its successor is labeled",
+	Source: "hashicorp/vault#18117",
+	Observe: "two-way partition of the active pod's zone, or of only that pod if the other zones have no majority, from its " +
+		"peers and the API server; EndpointSlices; the pod named in every response or, if none is named, direct requests to the pod",
+	Timeout: 30 * time.Minute,
+	Needs: conformance.NeedRaft | conformance.NeedStandby |
+		conformance.NeedActiveRoute | conformance.NeedFence | conformance.NeedPartition,
 	Breaks:          "partitions the active pod from the other Vault pods and the API server",
 	Uses:            conformance.ChaosMesh,
 	MeasuredWithout: conformance.NeedFence,
@@ -53,7 +56,8 @@ var act07 = conformance.Check{
 		Risk:    conformance.RiskOutage,
 		Problem: "A partitioned pod still receives traffic",
 		Impact:  "Clients are routed to a pod that has lost leadership and cannot serve them.",
-		Fix:     "Run a sidecar or controller that corrects the active label of a partitioned pod, as the sidecar of the hardened stack does.",
+		Fix: "Run a sidecar or controller that corrects the active label of a partitioned pod, " +
+			"as the sidecar of the hardened stack does.",
 	},
 }
 
@@ -128,7 +132,8 @@ func newPartitionTrial(res trial.Result) (partitionTrial, error) {
 	partition.pod = pod
 	spans := labeled(res.Events, pod, res.At, partition.until)
 	if len(spans) == 0 {
-		return partition, fmt.Errorf("pod %s became active at %s but was still not labeled %s=true at %s, while %s was partitioned; clients had no route to the active pod",
+		return partition, fmt.Errorf("pod %s became active at %s but was still not labeled %s=true at %s, "+
+			"while %s was partitioned; clients had no route to the active pod",
 			pod, trial.Clock(at), trial.ActiveLabel(res.Vault), trial.Clock(partition.until), res.Active)
 	}
 	partition.labeled = timeline.Later(spans[0].from, at) // Vault sets the label while it takes over
@@ -146,7 +151,8 @@ func leaveService(service string, budget time.Duration) OmegaMatcher {
 			return nil
 		}
 		until := lastEnd(spans, c.labeled)
-		return fmt.Errorf("the EndpointSlices of Service %s list the partitioned pod %s as ready until %s, %s after its successor %s was labeled; want it removed within %s (hashicorp/vault#18117)",
+		return fmt.Errorf("the EndpointSlices of Service %s list the partitioned pod %s as ready until %s, "+
+			"%s after its successor %s was labeled; want it removed within %s (hashicorp/vault#18117)",
 			service, c.res.Active, trial.Clock(until), trial.Round(until.Sub(c.labeled)), c.pod, budget)
 	})
 }
@@ -164,7 +170,8 @@ func receiveNoTraffic(r *conformance.Case, ops []probe.Operation, budget time.Du
 			called := time.Unix(0, op.Call)
 			register := op.Route == probe.RouteService && (op.Kind == history.Read || op.Kind == history.Write)
 			if register && op.Pod == c.res.Active && op.Outcome != history.OK && called.After(left) && called.Before(c.until) {
-				return fmt.Errorf("a %s at %s still reached the partitioned pod %s, %s after its successor %s was labeled, and failed (%s); the Service must no longer route to it",
+				return fmt.Errorf("a %s at %s still reached the partitioned pod %s, "+
+					"%s after its successor %s was labeled, and failed (%s); the Service must no longer route to it",
 					op.Kind, trial.Clock(called), c.res.Active, trial.Round(called.Sub(c.labeled)), c.pod, op.Error)
 			}
 		}
@@ -178,12 +185,14 @@ func (c partitionTrial) noSuccess(r *conformance.Case, ops []probe.Operation) er
 	for _, op := range own {
 		if !c.res.Vault.StandbyReads || op.Kind != history.Read {
 			called := time.Unix(0, op.Call)
-			return fmt.Errorf("the partitioned pod %s served a request (%s) at %s, %s after its successor %s was labeled; it must not serve any (hashicorp/vault#18117)",
+			return fmt.Errorf("the partitioned pod %s served a request (%s) at %s, %s after its successor %s was labeled; "+
+				"it must not serve any (hashicorp/vault#18117)",
 				c.res.Active, op.Kind, trial.Clock(called), trial.Round(called.Sub(c.labeled)), c.pod)
 		}
 	}
 	if evaluated == 0 {
-		return r.Inconclusive("cannot verify that pod %s serves no requests: during the partition, no response named a pod and no request went directly to it", c.res.Active)
+		return r.Inconclusive("cannot verify that pod %s serves no requests: "+
+			"during the partition, no response named a pod and no request went directly to it", c.res.Active)
 	}
 	return nil
 }

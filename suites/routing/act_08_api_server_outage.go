@@ -33,11 +33,14 @@ const (
 
 var act08 = conformance.Check{
 	ID: "ACT-08", Area: area, Level: conformance.Must,
-	Title:           "a standby takes over without the API server",
-	Profiles:        conformance.ProfileFailover,
-	Assertion:       "while the Vault pods cannot reach the API server, a standby takes over within the budget, and the labels are correct within 35 s after the API server is reachable again",
-	Source:          "hashicorp/vault serviceregistration/kubernetes/client/client.go: a PATCH is tried 10 times before activation continues",
-	Observe:         "Vault pods partitioned from the API server's addresses for 45 s; SIGKILL of the active Vault; sys/leader of each pod and direct writes; labels",
+	Title:    "a standby takes over without the API server",
+	Profiles: conformance.ProfileFailover,
+	Assertion: "while the Vault pods cannot reach the API server, a standby takes over within the budget, " +
+		"and the labels are correct within 35 s after the API server is reachable again",
+	Source: "hashicorp/vault serviceregistration/kubernetes/client/client.go: " +
+		"a PATCH is tried 10 times before activation continues",
+	Observe: "Vault pods partitioned from the API server's addresses for 45 s; " +
+		"SIGKILL of the active Vault; sys/leader of each pod and direct writes; labels",
 	Timeout:         20 * time.Minute,
 	Needs:           conformance.NeedStandby | conformance.NeedFence | conformance.NeedPartition,
 	Breaks:          "partitions all Vault pods from the API server for 45 s, and kills the active Vault",
@@ -51,7 +54,8 @@ var act08 = conformance.Check{
 		Risk:    conformance.RiskOutage,
 		Problem: "No standby takes over while the API server is unreachable",
 		Impact:  "A control plane outage becomes a Vault outage.",
-		Fix:     "Vault tries to label its pod before it serves requests. Run a registrar in the pod that accepts the label change and writes it to the API server later, as the sidecar of the hardened stack does.",
+		Fix: "Vault tries to label its pod before it serves requests. Run a registrar in the pod that accepts " +
+			"the label change and writes it to the API server later, as the sidecar of the hardened stack does.",
 	},
 }
 
@@ -120,7 +124,8 @@ func (o *apiOutageTrial) start(ctx context.Context, states []target.PodState, ac
 	kill := &fault.ProcessKill{Env: o.r.Faults, Pod: active.Pod.Name}
 	if o.partition != nil { // an earlier attempt was discarded
 		if waited := time.Since(o.began); waited > apiOutageWait {
-			return nil, o.r.Inconclusive("the active pod was not killed, because the partition from the API server would end too soon: the trial had to wait for %s", trial.Round(waited))
+			return nil, o.r.Inconclusive("the active pod was not killed, "+
+				"because the partition from the API server would end too soon: the trial had to wait for %s", trial.Round(waited))
 		}
 		return kill, nil
 	}
@@ -199,10 +204,12 @@ func activateStandby(restored time.Time, budget time.Duration) OmegaMatcher {
 			return fmt.Errorf("no pod became active after %s, while the API server was unreachable for %s; want an active pod within %s",
 				res.ID, max(apiOutage, budget), budget)
 		case elected.After(restored):
-			return fmt.Errorf("no pod became active for %s after %s (%s of %s), until the API server was reachable again; want an active pod within %s: activation waits for a label that cannot be set",
+			return fmt.Errorf("no pod became active for %s after %s (%s of %s), until the API server was reachable again; "+
+				"want an active pod within %s: activation waits for a label that cannot be set",
 				trial.Round(elected.Sub(res.ImpactTime())), res.ID, res.Kind, res.Target, budget)
 		case elected.Sub(res.ImpactTime()) > budget:
-			return fmt.Errorf("a pod became active %s after %s (%s of %s), while the API server was unreachable; want an active pod within %s",
+			return fmt.Errorf("a pod became active %s after %s (%s of %s), while the API server was unreachable; "+
+				"want an active pod within %s",
 				trial.Round(elected.Sub(res.ImpactTime())), res.ID, res.Kind, res.Target, budget)
 		}
 		return nil
@@ -223,7 +230,8 @@ func correctLabels(restored time.Time) OmegaMatcher {
 		corrected := labelsCorrectAt(res)
 		switch {
 		case corrected.IsZero():
-			return fmt.Errorf("the label %s was still not on only the new active pod at %s, although the API server had been reachable since %s; want it corrected within %s",
+			return fmt.Errorf("the label %s was still not on only the new active pod at %s, "+
+				"although the API server had been reachable since %s; want it corrected within %s",
 				trial.ActiveLabel(res.Vault), trial.Clock(res.End), trial.Clock(restored), labelTimeout)
 		case corrected.Sub(restored) > labelTimeout:
 			return fmt.Errorf("the label %s was corrected %s after the API server was reachable again, want within %s",

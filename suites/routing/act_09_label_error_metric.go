@@ -42,7 +42,8 @@ var act09 = conformance.Check{
 
 var _ = conformance.Assert(act09, conformance.Chaos, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	g.Expect(r.Target.SidecarContainer).NotTo(BeEmpty(),
-		r.Skip("the pods of StatefulSet %s have no bootstrap sidecar, and Vault itself has no metric for label errors", r.Target.StatefulSet))
+		r.Skip("the pods of StatefulSet %s have no bootstrap sidecar, and Vault itself has no metric for label errors",
+			r.Target.StatefulSet))
 	g.Expect(r.Budget).To(BeNumerically(">", 0), conformance.Because("no budget is set for the alert"))
 	states, err := r.WaitHealthy(ctx, trial.WholeTimeout)
 	if err != nil {
@@ -128,7 +129,8 @@ func increaseFrom(before float64, within time.Duration) OmegaMatcher {
 		if after > before {
 			return nil
 		}
-		return fmt.Errorf("%s of all sidecars stayed at %g for %s while the API server refused to change a wrong label; it must increase, because a log line does not trigger an alert (hashicorp/vault#10331)",
+		return fmt.Errorf("%s of all sidecars stayed at %g for %s while the API server refused to change a wrong label; "+
+			"it must increase, because a log line does not trigger an alert (hashicorp/vault#10331)",
 			labelErrors, before, within)
 	})
 }

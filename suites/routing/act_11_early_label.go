@@ -129,10 +129,11 @@ func serveWithin(budget time.Duration) OmegaMatcher {
 	return conformance.Matcher(func(p labelPeriod) error {
 		switch {
 		case p.serves.IsZero() && p.end.Sub(p.at) > budget:
-			return fmt.Errorf("pod %s was labeled active from %s to %s but could not serve requests in that time; want it to serve within %s",
-				p.pod, trial.Clock(p.at), trial.Clock(p.end), budget)
+			return fmt.Errorf("pod %s was labeled active from %s to %s but could not serve requests in that time; "+
+				"want it to serve within %s", p.pod, trial.Clock(p.at), trial.Clock(p.end), budget)
 		case len(p.failed) > 0:
-			return fmt.Errorf("%d operations failed on pod %s, which was labeled active at %s but could not serve yet; the first failed at %s: %s",
+			return fmt.Errorf("%d operations failed on pod %s, which was labeled active at %s but could not serve yet; "+
+				"the first failed at %s: %s",
 				len(p.failed), p.pod, trial.Clock(p.at), trial.Clock(p.failed[0].At), p.failed[0].Detail)
 		case p.serves.Sub(p.at) > budget:
 			return fmt.Errorf("pod %s was labeled active at %s and could serve requests only %s later; want within %s",

@@ -20,20 +20,23 @@ import (
 // through their own timeout. By then, the Service must route them to another pod.
 var act12 = conformance.Check{
 	ID: "ACT-12", Area: area, Level: conformance.Should,
-	Title:     "keep-alive clients reach the new active pod",
-	NotIn:     conformance.ProfileAny | conformance.ProfileCluster,
-	Assertion: "clients with a keep-alive connection to a failed node reach the new active pod within their timeout after the Service switches to it",
-	Source:    "kubernetes/kubernetes#104098",
-	Observe:   "after each power-off in the run: operations that were sent on a connection and got no response, and the last failure after the Service routed only to the new active pod",
-	Last:      true,
-	Needs:     conformance.NeedStandby | conformance.NeedActiveRoute,
+	Title: "keep-alive clients reach the new active pod",
+	NotIn: conformance.ProfileAny | conformance.ProfileCluster,
+	Assertion: "clients with a keep-alive connection to a failed node reach " +
+		"the new active pod within their timeout after the Service switches to it",
+	Source: "kubernetes/kubernetes#104098",
+	Observe: "after each power-off in the run: operations that were sent on a connection and got no response, " +
+		"and the last failure after the Service routed only to the new active pod",
+	Last:  true,
+	Needs: conformance.NeedStandby | conformance.NeedActiveRoute,
 	// Covers a client timeout of 2 s and one kube-proxy sync.
 	Budget: conformance.Budget{P95: 3 * time.Second},
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskOutage,
 		Problem: "Clients keep using old connections to a failed node",
 		Impact:  "The outage lasts as long as those connections stay open.",
-		Fix:     "Set a request timeout of a few seconds in clients. In HTTP/2 clients such as vault/api, also enable pings, because a timeout does not close a connection that other requests share.",
+		Fix: "Set a request timeout of a few seconds in clients. In HTTP/2 clients such as vault/api, " +
+			"also enable pings, because a timeout does not close a connection that other requests share.",
 		Example: probe.HTTP2PingSetting + "\n",
 	},
 }
@@ -50,7 +53,8 @@ var _ = conformance.Assert(act12, conformance.Chaos, func(ctx ginkgo.SpecContext
 			dead = append(dead, s)
 		}
 	})
-	g.Expect(dead).NotTo(BeEmpty(), r.Skip("no node with client connections was powered off in this run; all other faults reset connections, which clients notice immediately"))
+	g.Expect(dead).NotTo(BeEmpty(), r.Skip("no node with client connections was powered off in this run; "+
+		"all other faults reset connections, which clients notice immediately"))
 
 	r.By("checking how long requests failed after the Service switched")
 	worst := time.Duration(0)
@@ -105,7 +109,8 @@ func reconnectWithin(budget time.Duration) OmegaMatcher {
 		if s.length() <= budget {
 			return nil
 		}
-		return fmt.Errorf("after %s, which left %d operations hanging on their connections, an operation still failed at %s (%s), %s after the Service routed only to the new active pod; want no failures after %s (kubernetes/kubernetes#104098)",
+		return fmt.Errorf("after %s, which left %d operations hanging on their connections, an operation still failed at %s (%s), "+
+			"%s after the Service routed only to the new active pod; want no failures after %s (kubernetes/kubernetes#104098)",
 			s.fault, s.hung, trial.Clock(s.last), s.error, trial.Round(s.length()), budget)
 	})
 }

@@ -14,7 +14,9 @@ type span struct{ from, to time.Time }
 
 // intervalsWhere returns the intervals between from and to in which a subject's state satisfied matches. Events must
 // be in time order, and a state lasts until the next event.
-func intervalsWhere(events []timeline.Event, kind timeline.Kind, subject string, matches func(value string) bool, from, to time.Time) []span {
+func intervalsWhere(
+	events []timeline.Event, kind timeline.Kind, subject string, matches func(value string) bool, from, to time.Time,
+) []span {
 	var spans []span
 	var since time.Time // zero while it does not hold
 	end := func(at time.Time) {
