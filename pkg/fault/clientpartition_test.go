@@ -53,8 +53,14 @@ func TestClientPartitionDoesNotBlockPeers(t *testing.T) {
 		t.Fatalf("%d objects (%v), want 1", len(list.Items), err)
 	}
 	spec := list.Items[0].Spec
-	if spec.Target != nil || !slices.Equal(spec.ExternalTargets, []string{"10.0.0.7"}) || *spec.Duration != "1m0s" {
-		t.Errorf("target %v, addresses %v, duration %s; want only the prober's address, for a minute", spec.Target, spec.ExternalTargets, *spec.Duration)
+	if spec.Target != nil {
+		t.Errorf("Target = %v, want nil", spec.Target)
+	}
+	if want := []string{"10.0.0.7"}; !slices.Equal(spec.ExternalTargets, want) {
+		t.Errorf("ExternalTargets = %v, want %v", spec.ExternalTargets, want)
+	}
+	if got := *spec.Duration; got != "1m0s" {
+		t.Errorf("Duration = %q, want 1m0s", got)
 	}
 	if err := cut.Recover(t.Context()); err != nil {
 		t.Fatal(err)

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 )
 
 func TestJournalReturnsOpenEntries(t *testing.T) {
@@ -25,8 +27,9 @@ func TestJournalReturnsOpenEntries(t *testing.T) {
 	}
 	defer file.Close()
 	open, _, err := Open(file)
-	if err != nil || len(open) != 1 || open[0].Ref != b || open[0].Run != "run-1" {
-		t.Errorf("open entries %+v, error %v; want only %s", open, err, b)
+	testutil.Must(t, err)
+	if len(open) != 1 || open[0].Ref != b || open[0].Run != "run-1" {
+		t.Errorf("open entries %+v; want only %s", open, b)
 	}
 }
 
@@ -66,7 +69,8 @@ func TestJournalAppendsAfterAPartialLine(t *testing.T) {
 		t.Fatal(err)
 	}
 	disk := j.file
-	if j.file, err = os.Open(path); err != nil { // read-only
+	j.file, err = os.Open(path) // read-only
+	if err != nil {
 		t.Fatal(err)
 	}
 	if err := j.Begin(b); err == nil {

@@ -3,6 +3,7 @@ package fault
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -13,6 +14,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/fake"
 	ctrlfake "sigs.k8s.io/controller-runtime/pkg/client/fake"
+
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 )
 
 // plug is an in-memory NodePower. Nodes in cut run without their network.
@@ -97,8 +100,9 @@ func TestAPowerOffThatFailsLeavesNoNodeOff(t *testing.T) {
 		env := aCluster(t, nil)
 		env.Client = fake.NewClientset(lease, node) // nothing runs there
 		_, err := (&PowerOff{Env: env, Power: power, Node: "n"}).Inject(t.Context())
-		if err == nil || !strings.Contains(err.Error(), "powering off node n") || power.off["n"] || power.cut["n"] {
-			t.Errorf("off before it failed: %v; the node is off: %v, without a network: %v (%v)", late, power.off["n"], power.cut["n"], err)
+		testutil.WantError(t, fmt.Sprint("off before it failed: ", late), err, "powering off node n")
+		if power.off["n"] || power.cut["n"] {
+			t.Errorf("off before it failed: %v; the node is off: %v, without a network: %v", late, power.off["n"], power.cut["n"])
 		}
 		if open := openEntries(t, env.Journal.file.Name()); len(open) > 0 {
 			t.Errorf("off before it failed: %v; the journal has %v to undo", late, open)
@@ -155,8 +159,12 @@ func TestNodeIsPoweredOnAfterAKilledRun(t *testing.T) {
 	// The run may have died when it had only cut the network of the node.
 	for _, power := range []*plug{{off: map[string]bool{"n": true}}, {cut: map[string]bool{"n": true}}} {
 		done, err := (&recovery{client: fake.NewClientset(), chaos: chaos, means: Means{Power: power}}).all(t.Context(), leftBy(t, Ref{Kind: KindNode, Name: "n"}))
-		if err != nil || power.off["n"] || power.cut["n"] || !slices.Equal(done.Removed, []string{"Node n"}) {
-			t.Errorf("off %v, cut %v, undone %v (%v)", power.off, power.cut, done.Removed, err)
+		testutil.Must(t, err)
+		if power.off["n"] || power.cut["n"] {
+			t.Errorf("off %v, disconnected %v, want neither", power.off, power.cut)
+		}
+		if !slices.Equal(done.Removed, []string{"Node n"}) {
+			t.Errorf("undone %v, want Node n", done.Removed)
 		}
 	}
 }

@@ -102,8 +102,14 @@ func TestPartitionInOneDirection(t *testing.T) {
 		Env: env, Zone: "a", Inside: []string{"vault-0"}, Outside: []string{"vault-1", "vault-2"},
 		External: []string{"10.96.0.1"}, Direction: v1alpha1.To, Duration: time.Minute,
 	}
-	if f.Target() != "a (vault-0), outbound traffic" || f.Kind() != "one-way-partition" || (&ZonePartition{Zone: "a"}).Kind() != "zone-partition" {
-		t.Errorf("a %s of %q does not show the direction", f.Kind(), f.Target())
+	if got := f.Target(); got != "a (vault-0), outbound traffic" {
+		t.Errorf("Target() = %q, want a (vault-0), outbound traffic", got)
+	}
+	if got := f.Kind(); got != "one-way-partition" {
+		t.Errorf("Kind() = %q, want one-way-partition", got)
+	}
+	if got := (&ZonePartition{Zone: "a"}).Kind(); got != "zone-partition" {
+		t.Errorf("the default Kind() = %q, want zone-partition", got)
 	}
 	if _, err := f.Inject(t.Context()); err != nil {
 		t.Fatal(err)

@@ -53,12 +53,27 @@ func TestHeldBack(t *testing.T) {
 func TestSlowNetworkObjects(t *testing.T) {
 	env := &Env{Namespace: "vault", RunID: "r"}
 	limited := (&SlowNetwork{Env: env, Pod: "vault-0", Rate: 1 << 20, Duration: time.Minute}).object().Spec
-	if limited.Action != v1alpha1.BandwidthAction || limited.Bandwidth.Rate != "1048576bps" || limited.Bandwidth.Limit != 1<<20 || limited.Delay != nil {
-		t.Errorf("limit %+v", limited.TcParameter)
+	if got := limited.Action; got != v1alpha1.BandwidthAction {
+		t.Errorf("Action = %v, want %v", got, v1alpha1.BandwidthAction)
+	}
+	if got := limited.Bandwidth.Rate; got != "1048576bps" {
+		t.Errorf("Bandwidth.Rate = %q, want 1048576bps", got)
+	}
+	if got := limited.Bandwidth.Limit; got != 1<<20 {
+		t.Errorf("Bandwidth.Limit = %v, want %v", got, 1<<20)
+	}
+	if limited.Delay != nil {
+		t.Errorf("Delay = %v, want nil", limited.Delay)
 	}
 	delayed := (&SlowNetwork{Env: env, Pod: "vault-0", Delay: 30 * time.Millisecond, Duration: time.Minute}).object().Spec
-	if delayed.Action != v1alpha1.DelayAction || delayed.Delay.Latency != "30000us" || delayed.Bandwidth != nil {
-		t.Errorf("delay %+v", delayed.TcParameter)
+	if got := delayed.Action; got != v1alpha1.DelayAction {
+		t.Errorf("Action = %v, want %v", got, v1alpha1.DelayAction)
+	}
+	if got := delayed.Delay.Latency; got != "30000us" {
+		t.Errorf("Delay.Latency = %q, want 30000us", got)
+	}
+	if delayed.Bandwidth != nil {
+		t.Errorf("Bandwidth = %v, want nil", delayed.Bandwidth)
 	}
 	for _, neither := range []*SlowNetwork{{Env: env}, {Env: env, Rate: 1, Delay: 1}} {
 		if _, err := neither.Inject(t.Context()); !errors.Is(err, ErrUnavailable) {

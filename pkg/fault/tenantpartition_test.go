@@ -27,8 +27,15 @@ func TestTenantPartitionDropsOneAddress(t *testing.T) {
 	if err := chaos.List(t.Context(), &list); err != nil || len(list.Items) != 1 {
 		t.Fatalf("%d objects (%v), want 1", len(list.Items), err)
 	}
-	if spec := list.Items[0].Spec; spec.Target != nil || !slices.Equal(spec.ExternalTargets, []string{"172.18.0.9"}) || *spec.Duration != "1m0s" {
-		t.Errorf("target %v, addresses %v, duration %s; want only the tenant's API server, for a minute", spec.Target, spec.ExternalTargets, *spec.Duration)
+	spec := list.Items[0].Spec
+	if spec.Target != nil {
+		t.Errorf("Target = %v, want nil", spec.Target)
+	}
+	if want := []string{"172.18.0.9"}; !slices.Equal(spec.ExternalTargets, want) {
+		t.Errorf("ExternalTargets = %v, want %v", spec.ExternalTargets, want)
+	}
+	if got := *spec.Duration; got != "1m0s" {
+		t.Errorf("Duration = %q, want 1m0s", got)
 	}
 	if err := cut.Recover(t.Context()); err != nil {
 		t.Fatal(err)

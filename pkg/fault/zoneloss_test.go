@@ -41,8 +41,14 @@ func TestZoneLossAffectsOnlyVaultPods(t *testing.T) {
 	if want := map[string][]string{"vault": {"vault-0"}}; !maps.EqualFunc(spec.Selector.Pods, want, slices.Equal) {
 		t.Errorf("cut off are %v, want %v", spec.Selector.Pods, want)
 	}
-	if spec.Target != nil || spec.ExternalTargets != nil || spec.Direction != v1alpha1.Both {
-		t.Errorf("%+v, want vault-0 cut off from everything", spec)
+	if spec.Target != nil {
+		t.Errorf("Target = %v, want nil", spec.Target)
+	}
+	if spec.ExternalTargets != nil {
+		t.Errorf("ExternalTargets = %v, want nil", spec.ExternalTargets)
+	}
+	if got := spec.Direction; got != v1alpha1.Both {
+		t.Errorf("Direction = %v, want %v", got, v1alpha1.Both)
 	}
 	if err := hit.Recover(t.Context()); err != nil {
 		t.Fatal(err)

@@ -15,6 +15,8 @@ import (
 
 	"github.com/hashicorp/vault/api"
 	"k8s.io/client-go/rest"
+
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 )
 
 const sampleToken = "hvs.CAESIJ0123456789abcdefghijklmnop"
@@ -66,8 +68,9 @@ func TestCheckTokenFile(t *testing.T) {
 		sampleToken[:30] + "…" + "abcdefgh": "characters that are not ASCII",
 	} {
 		_, err := CheckTokenFile(writeFile(t, content))
-		if (err == nil) != (want == "") || err != nil && (!strings.Contains(err.Error(), want) || leaks(err.Error())) {
-			t.Errorf("%q: %v, want %q", content, err, want)
+		testutil.WantError(t, fmt.Sprintf("%q", content), err, want)
+		if err != nil && leaks(err.Error()) {
+			t.Errorf("%q: the error contains a secret: %v", content, err)
 		}
 	}
 	if _, err := CheckTokenFile(sampleToken); err == nil || leaks(err.Error()) {
@@ -98,8 +101,12 @@ func TestKeyFileFormats(t *testing.T) {
 		if got := string(bytes.Join(keys, []byte(" "))); got != c.keys || (err == nil) != (c.keys != "") {
 			t.Errorf("%q: got %q (%v), want %q", content, got, err, c.keys)
 		}
-		if all := strings.Join(ignored, "\n"); (all == "") != (c.warning == "") || !strings.HasPrefix(all, c.warning) || len(ignored) > 1 || leaks(all) {
+		all := strings.Join(ignored, "\n")
+		if (all == "") != (c.warning == "") || !strings.HasPrefix(all, c.warning) || len(ignored) > 1 {
 			t.Errorf("%q: warnings %q, want %q", content, ignored, c.warning)
+		}
+		if leaks(all) {
+			t.Errorf("%q: the warnings contain a secret: %q", content, ignored)
 		}
 	}
 }
@@ -131,7 +138,8 @@ func TestCheckFilesDoesNotRepeatASecret(t *testing.T) {
 		"tls: {caFile: " + key1 + "}": "tls.caFile", "custody: {project: p, caFile: " + key1 + "}": "custody.caFile",
 	} {
 		err := Options{File: writeFile(t, text)}.CheckFiles()
-		if err == nil || !strings.Contains(err.Error(), field) || leaks(err.Error()) || strings.Contains(err.Error(), customToken) {
+		testutil.WantError(t, field, err, field)
+		if err != nil && (leaks(err.Error()) || strings.Contains(err.Error(), customToken)) {
 			t.Errorf("%s: %v, want an error without the value", field, err)
 		}
 	}

@@ -23,11 +23,26 @@ backup: {external: nightly disk snapshots, maxAge: 7d}
 	}
 	v := &Target{explicit: file}
 	probes := v.Probes()
-	if probes[0].Login.Mount != "kubernetes" || probes[1].Login.Mount != "k8s/prod" || probes[2].HTTP.Status != 200 || probes[2].HTTP.CAFile != filepath.Join(filepath.Dir(path), "ca.pem") {
-		t.Errorf("got %+v, %+v and %+v", probes[0].Login, probes[1].Login, probes[2].HTTP)
+	if got := probes[0].Login.Mount; got != "kubernetes" {
+		t.Errorf("probes[0].Login.Mount = %q, want kubernetes", got)
 	}
-	if v.ClientBudget() != 2*time.Minute || v.Backup().MaxAge.Or(0) != 7*24*time.Hour || (&Target{}).ClientBudget() != defaultClientBudget {
-		t.Errorf("got the budget %s and the backup %+v", v.ClientBudget(), v.Backup())
+	if got := probes[1].Login.Mount; got != "k8s/prod" {
+		t.Errorf("probes[1].Login.Mount = %q, want k8s/prod", got)
+	}
+	if got := probes[2].HTTP.Status; got != 200 {
+		t.Errorf("probes[2].HTTP.Status = %v, want %v", got, 200)
+	}
+	if got := probes[2].HTTP.CAFile; got != filepath.Join(filepath.Dir(path), "ca.pem") {
+		t.Errorf("probes[2].HTTP.CAFile = %v, want %v", got, filepath.Join(filepath.Dir(path), "ca.pem"))
+	}
+	if got := v.ClientBudget(); got != 2*time.Minute {
+		t.Errorf("ClientBudget() = %v, want %v", got, 2*time.Minute)
+	}
+	if got := v.Backup().MaxAge.Or(0); got != 7*24*time.Hour {
+		t.Errorf("Backup().MaxAge.Or(0) = %v, want %v", got, 7*24*time.Hour)
+	}
+	if got := (&Target{}).ClientBudget(); got != defaultClientBudget {
+		t.Errorf("the default ClientBudget() = %v, want %v", got, defaultClientBudget)
 	}
 	text, err := file.YAML()
 	if err != nil {

@@ -35,9 +35,29 @@ outside: probe.example.org:443
 	if err != nil {
 		t.Fatal(err)
 	}
-	if f.Namespace != "secrets" || f.StatefulSet != "keeper" || !slices.Equal(f.Services.Clients, []string{"keeper", "keeper-active"}) ||
-		f.TLS.CASecret != "keeper-tls" || f.Ingress[0].Address != "203.0.113.5" || f.Custody.Prefix != "keeper" || f.Outside != "probe.example.org:443" || f.TLS.Plaintext != nil {
-		t.Errorf("read %+v", f)
+	if got := f.Namespace; got != "secrets" {
+		t.Errorf("Namespace = %q, want secrets", got)
+	}
+	if got := f.StatefulSet; got != "keeper" {
+		t.Errorf("StatefulSet = %q, want keeper", got)
+	}
+	if want := []string{"keeper", "keeper-active"}; !slices.Equal(f.Services.Clients, want) {
+		t.Errorf("Services.Clients = %v, want %v", f.Services.Clients, want)
+	}
+	if got := f.TLS.CASecret; got != "keeper-tls" {
+		t.Errorf("TLS.CASecret = %q, want keeper-tls", got)
+	}
+	if got := f.Ingress[0].Address; got != "203.0.113.5" {
+		t.Errorf("Ingress[0].Address = %q, want 203.0.113.5", got)
+	}
+	if got := f.Custody.Prefix; got != "keeper" {
+		t.Errorf("Custody.Prefix = %q, want keeper", got)
+	}
+	if got := f.Outside; got != "probe.example.org:443" {
+		t.Errorf("Outside = %q, want probe.example.org:443", got)
+	}
+	if f.TLS.Plaintext != nil {
+		t.Errorf("TLS.Plaintext = %v, want nil", f.TLS.Plaintext)
 	}
 	if f, err := LoadFile(writeFile(t, "# nothing but this\n")); err != nil || f.Namespace != "" {
 		t.Errorf("an empty file: %+v, %v", f, err)
@@ -136,8 +156,9 @@ func TestOutside(t *testing.T) {
 		"224.0.0.1:443":           "not routed beyond the node",
 	} {
 		err := checkOutside(place)
-		if (err == nil) != (want == "") || err != nil && (!strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "such as probe.example.org:443")) {
-			t.Errorf("%q: %v, want %q", place, err, want)
+		testutil.WantError(t, place, err, want)
+		if err != nil && !strings.Contains(err.Error(), "such as probe.example.org:443") {
+			t.Errorf("%q: the error has no example: %v", place, err)
 		}
 	}
 }

@@ -173,8 +173,17 @@ func TestTargetFileTakesPrecedence(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if target.Container != "server" || target.ActiveService != "leader" || target.Address() != "http://keeper.example.org:8200" || target.Ingress[0].Address != "203.0.113.5" {
-		t.Errorf("found %v", target.Found())
+	if got := target.Container; got != "server" {
+		t.Errorf("Container = %q, want server", got)
+	}
+	if got := target.ActiveService; got != "leader" {
+		t.Errorf("ActiveService = %q, want leader", got)
+	}
+	if got := target.Address(); got != "http://keeper.example.org:8200" {
+		t.Errorf("Address() = %q, want http://keeper.example.org:8200", got)
+	}
+	if got := target.Ingress[0].Address; got != "203.0.113.5" {
+		t.Errorf("Ingress[0].Address = %q, want 203.0.113.5", got)
 	}
 	data, err := target.custodyData(t.Context(), File{Custody: &FileCustody{ConfigMap: "vault/" + custodyName, Prefix: "keeper"}})
 	if err != nil || data["project"] != "p" || data["prefix"] != "keeper" {

@@ -3,6 +3,8 @@ package target
 import (
 	"strings"
 	"testing"
+
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 )
 
 func raftAnswer(servers ...any) map[string]any {
@@ -12,8 +14,9 @@ func raftAnswer(servers ...any) map[string]any {
 func TestRaftServers(t *testing.T) {
 	voter := map[string]any{"node_id": "vault-0", "address": "vault-0.vault-internal:8201", "voter": true}
 	got, err := parseRaftServers(raftAnswer(voter, map[string]any{"node_id": "vault-1", "voter": false}))
-	if err != nil || len(got) != 2 || got[0] != (RaftServer{ID: "vault-0", Address: "vault-0.vault-internal:8201", Voter: true}) || got[1] != (RaftServer{ID: "vault-1"}) {
-		t.Errorf("servers %v (%v)", got, err)
+	testutil.Must(t, err)
+	if len(got) != 2 || got[0] != (RaftServer{ID: "vault-0", Address: "vault-0.vault-internal:8201", Voter: true}) || got[1] != (RaftServer{ID: "vault-1"}) {
+		t.Errorf("servers %v", got)
 	}
 	for name, data := range map[string]map[string]any{
 		"nothing":  nil,

@@ -16,6 +16,8 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 	"k8s.io/client-go/rest"
 	kubetesting "k8s.io/client-go/testing"
+
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 )
 
 // forbid makes the API server deny one verb on the resources.
@@ -52,8 +54,9 @@ func TestDiscoveryWithNamespacePermissionsOnly(t *testing.T) {
 		t.Errorf("the reasons for missing facts are %v", unseen)
 	}
 	states, err := found.State(t.Context())
-	if err != nil || len(states) != 1 || states[0].Pod.Name != "vault-0" || states[0].Zone != "" {
-		t.Errorf("the pods are %+v (%v), want vault-0 in no zone", states, err)
+	testutil.Must(t, err)
+	if len(states) != 1 || states[0].Pod.Name != "vault-0" || states[0].Zone != "" {
+		t.Errorf("the pods are %+v, want vault-0 in no zone", states)
 	}
 
 	forbid(client, "list", "statefulsets")

@@ -74,8 +74,11 @@ func TestWithRoot(t *testing.T) {
 			t.Fatal(err)
 		}
 		ttl, _ := self.TokenTTL()
-		if ttl <= 0 || ttl > rootTTL || self.Data["orphan"] != true {
-			t.Errorf("it lives for %s, orphan: %v; want one that expires", ttl, self.Data["orphan"])
+		if ttl <= 0 || ttl > rootTTL {
+			t.Errorf("the TTL is %s, want a token that expires within %s", ttl, rootTTL)
+		}
+		if self.Data["orphan"] != true {
+			t.Errorf("orphan is %v, want true", self.Data["orphan"])
 		}
 		if _, err := root.Sys().ListAudit(); err != nil {
 			t.Errorf("it is not a root token: %v", err)

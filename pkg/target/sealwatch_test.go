@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/vault/api"
+
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 )
 
 func TestWatchSeal(t *testing.T) {
@@ -24,8 +26,9 @@ func TestWatchSeal(t *testing.T) {
 			return &api.SealStatusResponse{Initialized: true}, nil
 		}
 		looks, err := watchSeal(t.Context(), time.Second, queryStatus, SealObservation.Open)
-		if err != nil || len(looks) != 6 || !looks[4].Sealed() || looks[1].Sealed() || looks[1].Open() {
-			t.Errorf("%d observations %v (%v), want 6: two refused, three sealed, one unsealed", len(looks), looks, err)
+		testutil.Must(t, err)
+		if len(looks) != 6 || !looks[4].Sealed() || looks[1].Sealed() || looks[1].Open() {
+			t.Errorf("%d observations %v, want 6: two refused, three sealed, one unsealed", len(looks), looks)
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()

@@ -7,6 +7,8 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 )
 
 func TestSettings(t *testing.T) {
@@ -42,8 +44,12 @@ listener "tcp" { address = "0.0.0.0" }`}, "", 0, `has a storage "raft" stanza`, 
 			}
 		}
 		n, _, err := s.multiplier()
-		if kindOf(s.Storage) != c.storage || n != c.multiplier || (err != nil) != (c.wrong != "") || err != nil && !strings.Contains(err.Error(), c.wrong) {
-			t.Errorf("%s: storage %q with multiplier %d (%v), want %q and %d (%s)", name, kindOf(s.Storage), n, err, c.storage, c.multiplier, c.wrong)
+		testutil.WantError(t, name, err, c.wrong)
+		if got := kindOf(s.Storage); got != c.storage {
+			t.Errorf("%s: storage %q, want %q", name, got, c.storage)
+		}
+		if n != c.multiplier {
+			t.Errorf("%s: multiplier %d, want %d", name, n, c.multiplier)
 		}
 		var ports []int
 		for _, p := range s.ports() {

@@ -62,7 +62,8 @@ func (s setup) serve(w http.ResponseWriter, r *http.Request, active bool) {
 	maps.Copy(w.Header(), s.header)
 	answer := map[string]string{"/v1/sys/health": s.health, "/v1/sys/seal-status": s.seal, "/v1/sys/leader": s.leader}[r.URL.Path]
 	if private, is := map[string]string{"/v1/" + raftConfiguration: s.raft, "/v1/sys/config/state/sanitized": s.sanitized}[r.URL.Path]; is {
-		if answer = private; answer == "" || r.Header.Get("X-Vault-Token") == "" {
+		answer = private
+		if answer == "" || r.Header.Get("X-Vault-Token") == "" {
 			w.WriteHeader(http.StatusForbidden)
 			answer = `{"errors":["permission denied"]}`
 		}

@@ -36,8 +36,11 @@ func TestStatusRequestsShareAConnection(t *testing.T) {
 	} {
 		step.change()
 		state := vault.podState(t.Context(), pod)
-		if got := dials.Swap(0); state.Err != nil || !state.Sealed || got != step.dials {
-			t.Errorf("%s: sealed=%t with %d new connections (%v), want sealed with %d", step.name, state.Sealed, got, state.Err, step.dials)
+		if state.Err != nil || !state.Sealed {
+			t.Errorf("%s: sealed=%t (%v), want sealed", step.name, state.Sealed, state.Err)
+		}
+		if got := dials.Swap(0); got != step.dials {
+			t.Errorf("%s: %d new connections, want %d", step.name, got, step.dials)
 		}
 	}
 }

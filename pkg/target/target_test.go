@@ -67,8 +67,14 @@ func TestClassifyServices(t *testing.T) {
 		service("other", "10.96.0.10", map[string]string{NameLabel: "web"}),
 		service("external", "", nil),
 	}, pod, "vault-internal", ActiveLabel)
-	if active != "vault-active" || headless != "vault-internal" || strings.Join(clients, ",") != "vault,vault-active" {
-		t.Errorf("active %q, headless %q, clients %v", active, headless, clients)
+	if got := active; got != "vault-active" {
+		t.Errorf("active = %q, want vault-active", got)
+	}
+	if got := headless; got != "vault-internal" {
+		t.Errorf("headless = %q, want vault-internal", got)
+	}
+	if got := strings.Join(clients, ","); got != "vault,vault-active" {
+		t.Errorf("clients = %q, want vault,vault-active", got)
 	}
 	ports := func(s corev1.Service, ports ...corev1.ServicePort) corev1.Service { s.Spec.Ports = ports; return s }
 	api, web := corev1.ServicePort{Name: "https", Port: 8200}, corev1.ServicePort{Name: "web", Port: 80, TargetPort: intstr.FromInt32(8080)}
@@ -182,8 +188,12 @@ func TestActiveRetriesUntilAPodIsActive(t *testing.T) {
 				asked++
 				return []PodState{state("vault-0", c.answers[min(asked, len(c.answers))-1]), state("vault-1", nil)}, nil
 			})
-			if c.want == "" && (err != nil || active.Pod.Name != "vault-0") || c.want != "" && (!errors.Is(err, ErrNoActive) || !strings.HasSuffix(err.Error(), c.want)) {
-				t.Errorf("%s: active is %q, error %v, want %q", name, active.Pod.Name, err, c.want)
+			testutil.WantError(t, name, err, c.want)
+			if c.want == "" && active.Pod.Name != "vault-0" {
+				t.Errorf("%s: active is %q, want vault-0", name, active.Pod.Name)
+			}
+			if c.want != "" && (!errors.Is(err, ErrNoActive) || !strings.HasSuffix(err.Error(), c.want)) {
+				t.Errorf("%s: got %v, want ErrNoActive that ends with %q", name, err, c.want)
 			}
 			if asked != c.asked {
 				t.Errorf("%s: queried %d times, want %d", name, asked, c.asked)

@@ -17,6 +17,8 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 )
 
 const tcpListener = `
@@ -273,8 +275,15 @@ func TestGeneratedFileHasAbsolutePaths(t *testing.T) {
 	plaintext := false
 	found := helmRaft().find(t, File{dir: dir, TLS: FileTLS{CAFile: "ca.pem", Plaintext: &plaintext, ServerName: "a.example.org"}, TokenFile: "token"})
 	file, err := found.File()
-	if err != nil || file.TLS.CAFile != filepath.Join(dir, "ca.pem") || file.TokenFile != filepath.Join(dir, "token") || *file.TLS.Plaintext {
-		t.Errorf("the file has %+v, token %s (%v), want absolute paths", file.TLS, file.TokenFile, err)
+	testutil.Must(t, err)
+	if got := file.TLS.CAFile; got != filepath.Join(dir, "ca.pem") {
+		t.Errorf("TLS.CAFile = %v, want %v", got, filepath.Join(dir, "ca.pem"))
+	}
+	if got := file.TokenFile; got != filepath.Join(dir, "token") {
+		t.Errorf("TokenFile = %v, want %v", got, filepath.Join(dir, "token"))
+	}
+	if *file.TLS.Plaintext {
+		t.Error("tls.plaintext is true, want false")
 	}
 }
 

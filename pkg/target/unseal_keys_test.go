@@ -4,14 +4,17 @@ import (
 	"errors"
 	"strings"
 	"testing"
+
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 )
 
 func TestUnsealKeysFromSharesFile(t *testing.T) {
 	vault := &Target{fileKeys: [][]byte{[]byte("one"), []byte("two"), []byte("three")}}
 	for range 2 { // the caller overwrites the result
 		shares, err := vault.SealShares(t.Context(), 2)
-		if err != nil || len(shares) != 2 || string(shares[0]) != "one" || string(shares[1]) != "two" {
-			t.Fatalf("got %q (%v), want the first two", shares, err)
+		testutil.Must(t, err)
+		if len(shares) != 2 || string(shares[0]) != "one" || string(shares[1]) != "two" {
+			t.Fatalf("got %q, want the first two", shares)
 		}
 		for _, share := range shares {
 			clear(share)

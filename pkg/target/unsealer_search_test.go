@@ -14,6 +14,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes/fake"
 	kubetesting "k8s.io/client-go/testing"
+
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 )
 
 func shell(script string) corev1.Container {
@@ -95,8 +97,15 @@ func TestFindingTheUnsealer(t *testing.T) {
 			if c.want == "" {
 				want = UnsealManual
 			}
-			if err != nil || traits.Unsealer != c.want || traits.Unsealing != want || traits.UnsealEvery != c.every {
-				t.Errorf("unsealer %q, mode %d, every %s (%v); want %q, %d, %s", traits.Unsealer, traits.Unsealing, traits.UnsealEvery, err, c.want, want, c.every)
+			testutil.Must(t, err)
+			if got := traits.Unsealer; got != c.want {
+				t.Errorf("Unsealer = %v, want %v", got, c.want)
+			}
+			if got := traits.Unsealing; got != want {
+				t.Errorf("Unsealing = %v, want %v", got, want)
+			}
+			if got := traits.UnsealEvery; got != c.every {
+				t.Errorf("UnsealEvery = %v, want %v", got, c.every)
 			}
 			// Faults and upgrades use Unsealer, which must not rely on an inferred unsealer.
 			if who, err := vault.Unsealer(t.Context()); !errors.Is(err, ErrNoUnsealer) {

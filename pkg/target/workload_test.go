@@ -5,14 +5,23 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 )
 
 func TestFindsAVaultInADeployment(t *testing.T) {
 	server := deploymentOf("secrets", "keeper", 1, corev1.Container{Name: "vault", Command: []string{"sh", "-c", "exec vault server -config=/config"}})
 	agent := deploymentOf("shop", "web", 2, corev1.Container{Name: "vault", Args: []string{"agent", "-config=/config"}})
 	found, err := searched(t, File{}, server, agent)
-	if err != nil || found.Workload() != "Deployment keeper" || found.StatefulSet != "" || found.Namespace != "secrets" {
-		t.Fatalf("found %s in %q (%v)", found.Workload(), found.Namespace, err)
+	testutil.Must(t, err)
+	if got := found.Workload(); got != "Deployment keeper" {
+		t.Errorf("Workload() = %q, want Deployment keeper", got)
+	}
+	if got := found.StatefulSet; got != "" {
+		t.Errorf("StatefulSet = %q, want none", got)
+	}
+	if got := found.Namespace; got != "secrets" {
+		t.Errorf("Namespace = %q, want secrets", got)
 	}
 	if file, err := found.File(); err != nil || file.Deployment != "keeper" || file.StatefulSet != "" {
 		t.Errorf("its target file is %+v (%v)", file, err)

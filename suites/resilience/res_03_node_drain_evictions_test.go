@@ -16,6 +16,7 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 	clienttesting "k8s.io/client-go/testing"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
@@ -74,8 +75,9 @@ func TestOnlyEvictionsThatLoseQuorumMustBeRefused(t *testing.T) {
 	} {
 		r := withBudget(t, c.pods, c.room)
 		_, err := drainedPod{name: "vault-0", majority: c.majority, readStates: gone}.checkEvictions(t.Context(), r)
-		if (c.want == "") != (err == nil) || err != nil && (!conformance.IsFailure(err) || !strings.Contains(err.Error(), c.want)) {
-			t.Errorf("%s: %v, want %q", name, err, c.want)
+		testutil.WantError(t, name, err, c.want)
+		if err != nil && !conformance.IsFailure(err) {
+			t.Errorf("%s: %v, want a failure", name, err)
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/history"
 	"github.com/vaultproof/vaultproof/pkg/probe"
@@ -94,8 +95,9 @@ func TestAcknowledgedWritesSurviveQuorumLoss(t *testing.T) {
 		"never read":    {anOp(history.Write, 5, 25*time.Second, 26*time.Second), 0, ""},
 	} {
 		keys, err := l.readAgain(append(before[:3:3], c.op), false)
-		if keys != c.keys || (c.err == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.err) {
-			t.Errorf("%s: %d keys, %v; want %d, %q", name, keys, err, c.keys, c.err)
+		testutil.WantError(t, name, err, c.err)
+		if keys != c.keys {
+			t.Errorf("%s: %d keys, want %d", name, keys, c.keys)
 		}
 	}
 }

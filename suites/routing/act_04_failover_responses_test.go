@@ -103,8 +103,9 @@ func TestResponsesWithoutPodNamesAreEvaluated(t *testing.T) {
 		from, to := loadPeriod(events)
 		seen := probe.Route(events, "vault-active", from, to)
 		err := mismatch(t, seen.Strays, haveNoInactiveResponder())
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) || seen.Unnamed != 1 {
-			t.Errorf("%s: %v, want %q", name, err, c.want)
+		testutil.WantError(t, name, err, c.want)
+		if seen.Unnamed != 1 {
+			t.Errorf("%s: %d responses name no pod, want 1", name, seen.Unnamed)
 		}
 	}
 	if err := mismatch(t, []history.Finding{}, haveNoStaleRead()); err != nil {

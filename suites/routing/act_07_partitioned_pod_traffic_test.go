@@ -89,8 +89,9 @@ func TestResponsesOfAPartitionedPod(t *testing.T) {
 		"no direct request": {answer("", 31, 31.1, history.OK), "cannot verify", true},
 	} {
 		err := mismatch(t, cutOffWith(t), receiveNoTraffic(r, []probe.Operation{unnamed, through("vault-0", c.op)}, time.Second))
-		if (c.want == "") != (err == nil) || err != nil && (!strings.Contains(err.Error(), c.want) || conformance.IsFailure(err) == c.unsure) {
-			t.Errorf("%s: %v, want %q", name, err, c.want)
+		testutil.WantError(t, name, err, c.want)
+		if err != nil && conformance.IsFailure(err) == c.unsure {
+			t.Errorf("%s: %v, want inconclusive=%t", name, err, c.unsure)
 		}
 	}
 	// A standby that serves reads itself may do so while it is cut off.
