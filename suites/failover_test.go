@@ -124,7 +124,7 @@ func TestSmokeRefusesEveryFault(t *testing.T) {
 		if c.Breaks != "" && (err == nil || !strings.Contains(err.Error(), c.ID)) {
 			t.Errorf("-profile smoke -run-checks %s: %v, want it refused", c.ID, err)
 		}
-		if (c.Restarts != "" || c.Manner == conformance.ReadOnly) && err != nil {
+		if (c.Restarts != "" || c.Concurrency == conformance.ReadOnly) && err != nil {
 			t.Errorf("-profile smoke -run-checks %s: %v", c.ID, err)
 		}
 	}

@@ -19,7 +19,7 @@ const auditProfile = "audit"
 
 // auditable reports whether a check joins the profile audit without being listed. The checks of the vaultproof sidecar
 // do not, because they read the unseal keys from the key store or create service account tokens.
-func (c Check) auditable() bool { return c.Manner == ReadOnly && !c.Needs.Include(NeedBootstrap) }
+func (c Check) auditable() bool { return c.Concurrency == ReadOnly && !c.Needs.Include(NeedBootstrap) }
 
 // isAudit reports whether the profile is audit or includes it. It returns an error if the run would have to write.
 func (s *session) isAudit() (bool, error) {

@@ -21,8 +21,8 @@ import (
 
 func TestAuditSelectsOnlyChecksThatRead(t *testing.T) {
 	withCatalogue(t, []Check{
-		{ID: "BOOT-08", Profiles: ProfileAudit}, {ID: "OWN-01", Manner: ReadOnly}, {ID: "OWN-02", Manner: OwnPods}, {ID: "OWN-03"},
-		{ID: "OWN-04", Manner: ReadOnly, Needs: NeedBootstrap},
+		{ID: "BOOT-08", Profiles: ProfileAudit}, {ID: "OWN-01", Concurrency: ReadOnly}, {ID: "OWN-02", Concurrency: OwnPods}, {ID: "OWN-03"},
+		{ID: "OWN-04", Concurrency: ReadOnly, Needs: NeedBootstrap},
 	}...)
 	profiles := func(text string) string {
 		path := filepath.Join(t.TempDir(), "profiles.yaml")

@@ -48,9 +48,9 @@ type Case struct {
 	Walk time.Duration
 	// Budget is the longest allowed outage, or 0 if the check has no budget.
 	Budget time.Duration
-	// Usual is the longest allowed median outage, or 0 if the median is not limited.
+	// Usual stores the value of [Case.MedianBudget], which is the preferred name.
 	Usual time.Duration
-	// Noise is [MedianNoise] if Usual is a built-in limit, and 0 if it is from a budgets file and therefore exact.
+	// Noise is [MedianNoise] if the median budget is built in, and 0 if it is from a budgets file and therefore exact.
 	Noise time.Duration
 	// Unsure is the margin above Budget in which an outage is inconclusive instead of a failure. It is 0 unless the
 	// target's election time is unknown.
@@ -150,11 +150,15 @@ func (r *Case) BudgetOf(id string) time.Duration {
 	return r.session.budgets[id].P95
 }
 
+// MedianBudget returns the longest allowed median outage, or 0 if the median is not limited.
+func (r *Case) MedianBudget() time.Duration { return r.Usual }
+
 // Limits returns the limits that apply to a number of trials in addition to Budget. A median needs three trials.
 func (r *Case) Limits(trials int) report.Limits {
 	limits := report.Limits{InconclusiveMS: float64(r.Unsure.Milliseconds())}
-	if r.Usual > 0 && trials >= 3 {
-		limits.MedianBudgetMS, limits.MedianNoiseMS = float64(r.Usual.Milliseconds()), float64(r.Noise.Milliseconds())
+	if r.MedianBudget() > 0 && trials >= 3 {
+		limits.MedianBudgetMS = float64(r.MedianBudget().Milliseconds())
+		limits.MedianNoiseMS = float64(r.Noise.Milliseconds())
 	}
 	return limits
 }

@@ -77,15 +77,13 @@ type Check struct {
 	// Last runs the check after all others, because it evaluates the entire run or waits for something that takes
 	// longer than the other checks.
 	Last bool
-	// Strikes marks a Last check that injects faults. It runs before the Last checks that evaluate the entire run.
-	Strikes bool
+	// InjectsFaults marks a Last check that injects faults. It runs before the Last checks that evaluate the entire run.
+	InjectsFaults bool
 	// RepeatAfterFaults evaluates a read-only check again at the end of a run that injected faults.
 	RepeatAfterFaults bool
 	// Concurrency determines which checks may run in parallel with a Conformance check: [ReadOnly], [OwnPods] or
 	// [OwnVault]. The default is safe but slow: the check runs alone.
 	Concurrency Concurrency
-	// Manner is the former name of Concurrency. In a registered check, it has the value of whichever was set.
-	Manner Manner
 	// Needs lists the traits that Vault must have for the check to apply.
 	Needs Need
 	// Rehearsal marks a check that performs a controlled restart before any fault. Rehearsals run after the
@@ -120,6 +118,11 @@ type Check struct {
 	// Remediation is what the report shows if the check fails. It is optional: without it, the report shows only the
 	// check's error.
 	Remediation Remediation
+
+	// Deprecated: use Concurrency. In a registered check, both have the same value.
+	Manner Concurrency
+	// Deprecated: use InjectsFaults. In a registered check, both have the same value.
+	Strikes bool
 }
 
 // DefaultTimeout is the default of Check.Timeout. It is long enough for one pod to restart and unseal on a busy
@@ -151,7 +154,10 @@ func It(check Check, kind string, body Body) bool { return register(check, kind,
 
 // register implements It and Assert. The spec's source location is their call site.
 func register(check Check, kind string, body Body) bool {
+	check.Concurrency = cmp.Or(check.Concurrency, check.Manner)
 	check.Manner = cmp.Or(check.Manner, check.Concurrency)
+	check.InjectsFaults = check.InjectsFaults || check.Strikes
+	check.Strikes = check.InjectsFaults
 	if err := check.validate(kind); err != nil {
 		panic(err)
 	}
@@ -217,18 +223,18 @@ func (c Check) validate(kind string) error {
 		return fmt.Errorf("check %s: MeasuredWithout must be a subset of Needs", c.ID)
 	case c.Remediation.Risk < 0 || c.Remediation.Risk > RiskSafeguard:
 		return fmt.Errorf("check %s: unknown Remediation.Risk %d", c.ID, c.Remediation.Risk)
-	case c.Concurrency != Disturbs && c.Concurrency != c.Manner:
+	case c.Manner != Disturbs && c.Manner != c.Concurrency:
 		return fmt.Errorf("check %s: Concurrency and its former name Manner differ: remove Manner", c.ID)
-	case c.Manner < Disturbs || c.Manner > OwnVault:
-		return fmt.Errorf("check %s: unknown Concurrency %d", c.ID, c.Manner)
-	case c.Manner != Disturbs && (kind == Chaos || c.Last):
+	case c.Concurrency < Disturbs || c.Concurrency > OwnVault:
+		return fmt.Errorf("check %s: unknown Concurrency %d", c.ID, c.Concurrency)
+	case c.Concurrency != Disturbs && (kind == Chaos || c.Last):
 		return fmt.Errorf("check %s injects faults or sets Last, so it cannot run in parallel: remove its Concurrency", c.ID)
 	case c.Gate > GateUnprovenUnsealer, c.Gate == GateUnprovenUnsealer && !c.Rehearsal,
-		c.Gate != 0 && c.Gate < GateUnprovenUnsealer && (c.Manner != ReadOnly || c.Restarts+c.Breaks != ""):
+		c.Gate != 0 && c.Gate < GateUnprovenUnsealer && (c.Concurrency != ReadOnly || c.Restarts+c.Breaks != ""):
 		return fmt.Errorf("check %s: invalid Gate %d: GateUnprovenUnsealer requires a rehearsal, and the others a read-only check", c.ID, c.Gate)
 	case c.Profiles&(ProfileSmoke|ProfileAudit) != 0 && (kind == Chaos || c.Breaks != ""):
 		return fmt.Errorf("check %s injects faults, so it cannot join the profiles smoke and audit", c.ID)
-	case c.Rehearsal && (kind == Chaos || c.Last || c.Manner != Disturbs):
+	case c.Rehearsal && (kind == Chaos || c.Last || c.Concurrency != Disturbs):
 		return fmt.Errorf("check %s is a rehearsal, which runs alone before any fault: use the kind %s, without Last and Concurrency",
 			c.ID, Conformance)
 	}

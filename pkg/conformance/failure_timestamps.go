@@ -16,10 +16,10 @@ import (
 // withChangeTimes returns the reason of a failure, followed by when and by which manager the objects of its findings were last
 // changed. Vault's workload is the default object, so it is included only for a ReadOnly check, together with the start
 // of the oldest Vault process, which may precede that change. It omits objects that cannot be read.
-func withChangeTimes(ctx context.Context, t *target.Target, manner Manner, result report.Check) string {
+func withChangeTimes(ctx context.Context, t *target.Target, concurrency Concurrency, result report.Check) string {
 	var objects, notes []string
 	for _, f := range result.Findings {
-		if slices.Contains(objects, f.Object) || f.Object == t.Workload() && manner != ReadOnly {
+		if slices.Contains(objects, f.Object) || f.Object == t.Workload() && concurrency != ReadOnly {
 			continue
 		}
 		objects = append(objects, f.Object)

@@ -38,7 +38,7 @@ func TestDated(t *testing.T) {
 	}
 	const reason = "pod vault-0 and Service edge/way differ since 12:00:01"
 	for _, c := range []struct {
-		manner       Manner
+		concurrency  Concurrency
 		object, want string
 	}{
 		{ReadOnly, "StatefulSet vault",
@@ -52,7 +52,7 @@ func TestDated(t *testing.T) {
 		result := report.Check{Reason: reason, Findings: []report.Finding{
 			{Cause: "first", Object: c.object}, {Cause: "second", Object: c.object},
 		}}
-		if got := withChangeTimes(t.Context(), vault, c.manner, result); got != reason+c.want {
+		if got := withChangeTimes(t.Context(), vault, c.concurrency, result); got != reason+c.want {
 			t.Errorf("%s: got %q, want %q", c.object, got, reason+c.want)
 		}
 	}

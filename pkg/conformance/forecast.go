@@ -20,7 +20,7 @@ const (
 
 // alone reports whether no other check runs at the same time.
 func (c registered) alone() bool {
-	return c.kind == Chaos || c.check.Last || c.check.Manner == Disturbs
+	return c.kind == Chaos || c.check.Last || c.check.Concurrency == Disturbs
 }
 
 // expected is how long a check takes at the usual pace.

@@ -30,7 +30,7 @@ func TestGatesOfALibraryTest(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			withCatalogue(t)
 			var result error
-			check := Check{ID: "OWN-01", Manner: ReadOnly, Gate: c.gate}
+			check := Check{ID: "OWN-01", Concurrency: ReadOnly, Gate: c.gate}
 			catalogue = append(catalogue, registered{check: check, kind: Conformance, body: func(ctx ginkgo.SpecContext, r *Case) error {
 				_, err := Share(ctx, r, "next restart", func(context.Context) (bool, error) { return true, result })
 				return err

@@ -9,7 +9,7 @@ import (
 	"sync"
 )
 
-// maxParallel limits how many checks of one manner run in parallel. Checks mostly wait for responses, but more than
+// maxParallel limits how many checks of one concurrency class run in parallel. Checks mostly wait for responses, but more than
 // this would overload two cores.
 const maxParallel = 8
 
@@ -18,9 +18,9 @@ const maxParallel = 8
 type parallelRunner struct {
 	// run evaluates one check and records its result before it returns.
 	run func(context.Context, registered)
-	// byManner holds the checks of this run, longest first, so that the run does not end up waiting for a long check
+	// byConcurrency holds the checks of this run, longest first, so that the run does not end up waiting for a long check
 	// that started last.
-	byManner map[Manner][]registered
+	byConcurrency map[Concurrency][]registered
 
 	ctx context.Context // shared by all parallel checks
 	end context.CancelCauseFunc
@@ -31,24 +31,24 @@ type parallelRunner struct {
 
 // newParallelRunner returns a runner for the checks. Canceling ctx stops them.
 func newParallelRunner(ctx context.Context, checks []registered, run func(context.Context, registered)) *parallelRunner {
-	c := &parallelRunner{run: run, byManner: map[Manner][]registered{}, ended: map[string]chan struct{}{}}
+	c := &parallelRunner{run: run, byConcurrency: map[Concurrency][]registered{}, ended: map[string]chan struct{}{}}
 	c.ctx, c.end = context.WithCancelCause(ctx)
 	longestFirst := func(a, b registered) int { return cmp.Compare(b.check.Duration, a.check.Duration) }
 	for _, one := range slices.SortedStableFunc(slices.Values(checks), longestFirst) {
-		if one.check.Manner != Disturbs {
-			c.byManner[one.check.Manner] = append(c.byManner[one.check.Manner], one)
+		if one.check.Concurrency != Disturbs {
+			c.byConcurrency[one.check.Concurrency] = append(c.byConcurrency[one.check.Concurrency], one)
 		}
 	}
 	return c
 }
 
-// start starts all checks of a manner, unless they were already started.
-func (c *parallelRunner) start(m Manner) {
+// start starts all checks of a concurrency class, unless they were already started.
+func (c *parallelRunner) start(m Concurrency) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	queue := make(chan func(), len(c.byManner[m]))
+	queue := make(chan func(), len(c.byConcurrency[m]))
 	defer close(queue)
-	for _, one := range c.byManner[m] {
+	for _, one := range c.byConcurrency[m] {
 		if c.ended[one.check.ID] != nil {
 			return
 		}
@@ -72,21 +72,21 @@ func (c *parallelRunner) start(m Manner) {
 
 // waitForConflicts waits for the checks that must not overlap with next.
 func (c *parallelRunner) waitForConflicts(ctx context.Context, next registered) {
-	for m := range c.byManner {
+	for m := range c.byConcurrency {
 		if next.waitsFor(m) {
-			c.wait(ctx, c.byManner[m])
+			c.wait(ctx, c.byConcurrency[m])
 		}
 	}
-	if next.kind == Conformance && !next.check.Last && next.check.Manner == Disturbs {
+	if next.kind == Conformance && !next.check.Last && next.check.Concurrency == Disturbs {
 		c.start(OwnVault) // the next check mostly waits for pods, one at a time
 	}
 }
 
-// await starts all checks with the same manner as one, and waits for one to finish. It returns false if one is not a
+// await starts all checks with the same concurrency class as one, and waits for one to finish. It returns false if one is not a
 // parallel check.
 func (c *parallelRunner) await(ctx context.Context, one registered) bool {
-	m := one.check.Manner
-	if !slices.ContainsFunc(c.byManner[m], func(r registered) bool { return r.check.ID == one.check.ID }) {
+	m := one.check.Concurrency
+	if !slices.ContainsFunc(c.byConcurrency[m], func(r registered) bool { return r.check.ID == one.check.ID }) {
 		return false
 	}
 	c.start(m)

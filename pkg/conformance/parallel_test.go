@@ -18,9 +18,9 @@ import (
 )
 
 // checkOf is a registered check.
-func checkOf(id string, m Manner, body Body) registered {
+func checkOf(id string, m Concurrency, body Body) registered {
 	c := good()
-	c.ID, c.Manner = id, m
+	c.ID, c.Concurrency = id, m
 	return registered{check: c, kind: Conformance, body: body}
 }
 
@@ -293,7 +293,7 @@ func TestMannersAreInOrder(t *testing.T) {
 	last := checkOf("OPS-07", Disturbs, nil)
 	last.check.Last = true
 	strikes := checkOf("OPS-04", Disturbs, nil)
-	strikes.check.Last, strikes.check.Strikes = true, true
+	strikes.check.Last, strikes.check.InjectsFaults = true, true
 	ofTenants := checkOf("TEN-01", Disturbs, nil)
 	ofTenants.check.Last, ofTenants.check.Area = true, tenancyArea
 	judgesLoad := ofTenants
@@ -309,9 +309,9 @@ func TestMannersAreInOrder(t *testing.T) {
 		t.Error("the priorities are not in order")
 	}
 	for name, edit := range map[string]func(*Check){
-		"a parallel fault":      func(c *Check) { c.Manner = ReadOnly },
-		"a parallel Last check": func(c *Check) { c.Manner, c.Last = OwnPods, true },
-		"an unknown manner":     func(c *Check) { c.Manner = OwnVault + 1 },
+		"a parallel fault":       func(c *Check) { c.Concurrency = ReadOnly },
+		"a parallel Last check":  func(c *Check) { c.Concurrency, c.Last = OwnPods, true },
+		"an unknown concurrency": func(c *Check) { c.Concurrency = OwnVault + 1 },
 	} {
 		c := good()
 		edit(&c)

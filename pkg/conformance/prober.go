@@ -30,7 +30,7 @@ func (s *session) proberImage() string { return cmp.Or(s.opts.proberImage(), s.d
 // compiling it may take longer than a check's timeout, and would compete with the measurements for CPU.
 func (s *session) prepareProber(ctx context.Context) error {
 	faults := slices.ContainsFunc(s.selected, isChaos)
-	ownPods := slices.ContainsFunc(Checks(), func(c Check) bool { return c.Manner == OwnPods && slices.Contains(s.selected, c.ID) })
+	ownPods := slices.ContainsFunc(Checks(), func(c Check) bool { return c.Concurrency == OwnPods && slices.Contains(s.selected, c.ID) })
 	nodes, err := s.target.Nodes(ctx)
 	if err != nil {
 		return err

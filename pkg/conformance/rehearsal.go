@@ -18,7 +18,7 @@ func (c Check) number() int {
 // disruptionBlocked returns an error if a disruptive check must not run, for example because a restart gate or a rehearsal
 // failed and the next restart could cause an outage. It returns nil for every other check.
 func (s *session) disruptionBlocked(next registered) error {
-	if next.kind == Conformance && (next.check.Manner != Disturbs || next.check.Last) {
+	if next.kind == Conformance && (next.check.Concurrency != Disturbs || next.check.Last) {
 		return s.restartBlocked(next) // a Last check may restart a pod too
 	}
 	if s.lacksUnsealer(next) {

@@ -170,7 +170,7 @@ func (s *session) evaluate(ctx ginkgo.SpecContext, c registered, r *Case) report
 			}
 			s.recordInfraFailure(fmt.Sprintf("during %s: %v", c.check.ID, apiErr))
 		} else {
-			result.Reason = withChangeTimes(context.WithoutCancel(ctx), s.target, c.check.Manner, result)
+			result.Reason = withChangeTimes(context.WithoutCancel(ctx), s.target, c.check.Concurrency, result)
 			if !failed {
 				result.Advice = new(clientsAdvice)
 			}

@@ -58,7 +58,7 @@ func (c registered) disruption(t target.Traits) string {
 
 // injectsFault reports whether a check does more than restart a standby.
 func (c registered) injectsFault() bool {
-	return c.check.Breaks != "" || c.kind == Chaos && (!c.check.Last || c.check.Strikes)
+	return c.check.Breaks != "" || c.kind == Chaos && (!c.check.Last || c.check.InjectsFaults)
 }
 
 // needsUnsealer reports whether a check may leave a pod sealed, or evaluates the faults of other checks.

@@ -29,7 +29,7 @@ const fakeSecret = "an-unseal-key-of-the-fake"
 func registerFakes(scenario string) {
 	event := func(name string) { fmt.Printf("<event %s>\n", name) }
 	checks := checksNamed("ACT-01", "ACT-02", "RES-01", "OPS-01")
-	checks[0].Manner, checks[0].Profiles, checks[1].Manner = ReadOnly, ProfileSmoke, ReadOnly
+	checks[0].Concurrency, checks[0].Profiles, checks[1].Concurrency = ReadOnly, ProfileSmoke, ReadOnly
 	checks[2].Area, checks[3].Area, checks[3].Last = "resilience", "ops", true
 	var faultCase *Case
 	Assert(checks[2], Chaos, func(ctx ginkgo.SpecContext, g gomega.Gomega, r *Case) error {

@@ -18,7 +18,7 @@ func (r *Case) Violations(p report.Promise) error {
 		m := message{v.Object, strings.Join(v.Observed, "; ")}
 		cause := Cause{ID: v.Cause, Detail: v.Detail, Formerly: v.Formerly, Legacy: v.Legacy}
 		if v.Advice != nil {
-			cause.Risk, cause.Problem, cause.Fix = Risk(v.Advice.Rank), v.Advice.Problem, v.Advice.Mend
+			cause.Risk, cause.Problem, cause.Fix = Risk(v.Advice.Rank), v.Advice.Problem, v.Advice.Fix()
 		}
 		switch {
 		case v.Check != r.Check.ID:

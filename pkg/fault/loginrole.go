@@ -55,7 +55,7 @@ func (e *Env) CreateLoginRole(ctx context.Context, t *target.Target, admin *api.
 		return "", err
 	}
 	detail, err := json.Marshal(loginRoleDetail{
-		Mounts: mounts, Target: again.Told, CustodyEndpoint: again.CustodyEndpoint, TokenFromEnv: again.TokenFromEnv,
+		Mounts: mounts, Target: again.Settings, CustodyEndpoint: again.CustodyEndpoint, TokenFromEnv: again.TokenFromEnv,
 	})
 	if err != nil {
 		return "", fmt.Errorf("encoding the journal entry of role %s: %w", role, err)
@@ -161,7 +161,7 @@ func (r *recovery) withAdmin(
 		}
 	}
 	t, err := target.Find(ctx, r.config, target.Options{
-		Namespace: namespace, Told: detail.Target, CustodyEndpoint: detail.CustodyEndpoint,
+		Namespace: namespace, Settings: detail.Target, CustodyEndpoint: detail.CustodyEndpoint,
 		TokenFromEnv: detail.TokenFromEnv, ReadOnly: true,
 	})
 	if err != nil {

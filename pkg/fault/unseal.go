@@ -41,7 +41,7 @@ func unsealPods(ctx context.Context, r *recovery, ref Ref) (bool, error) {
 	file.TokenFile, file.Custody = "", nil // unsealing needs neither, and they may be gone
 	ctx, cancel := context.WithTimeout(ctx, unsealTimeout)
 	defer cancel()
-	vault, err := target.Find(ctx, r.config, target.Options{Namespace: ref.Namespace, Told: file, ReadOnly: true})
+	vault, err := target.Find(ctx, r.config, target.Options{Namespace: ref.Namespace, Settings: file, ReadOnly: true})
 	if err != nil {
 		return false, err
 	}

@@ -54,7 +54,8 @@ func (l *Load) Inject(ctx context.Context, choose Choose, during ...func(context
 		return Injection{}, err
 	}
 	i := Injection{
-		Kind: t.Fault.Kind(), Target: t.Fault.Target(), Active: o.Active, At: t.At, Whole: o.Span.Recovered, Witness: t.Witness,
+		Kind: t.Fault.Kind(), Target: t.Fault.Target(), Active: o.Active, Witness: t.Witness,
+		At: t.At, Recovered: o.Span.Recovered, Whole: o.Span.Recovered,
 		Outage: probe.Total(o.Outages), Outages: o.Outages, Operations: o.Requests, Phases: o.Phases,
 	}
 	if err != nil {

@@ -38,8 +38,10 @@ type Injection struct {
 	Kind, Target string
 	// Active is the pod that was active before the fault.
 	Active string
-	// At is when the fault was injected. Whole is when Vault was healthy again.
-	At, Whole time.Time
+	// At is when the fault was injected. Recovered is when Vault was healthy again.
+	At, Recovered time.Time
+	// Deprecated: use Recovered.
+	Whole time.Time
 	// Witness is the proof that the fault took effect.
 	Witness fault.Witness
 	// Outage is the sum of Outages. Its Length is 0 if there was none.

@@ -228,7 +228,7 @@ type Check struct {
 type Advice struct {
 	// Problem is the headline of the finding.
 	Problem string `json:"problem"`
-	// Cost is the impact of the problem, and Mend describes the fix.
+	// Cost is the impact of the problem, and Mend stores the value of [Advice.Fix].
 	Cost string `json:"cost"`
 	Mend string `json:"mend"`
 	// Change contains the manifest lines, configuration or commands of the fix. It is optional.
@@ -237,6 +237,9 @@ type Advice struct {
 	// possible, 3 if a safeguard is missing. Findings with any other value come after those.
 	Rank int `json:"rank"`
 }
+
+// Fix describes how to fix the problem.
+func (a Advice) Fix() string { return a.Mend }
 
 // Fault describes one injected fault and its effect.
 type Fault struct {

@@ -3,11 +3,20 @@ package target
 import (
 	"errors"
 	"fmt"
+	"reflect"
 )
+
+// settings returns Settings, or the deprecated field if only that is set.
+func (o Options) settings() File {
+	if reflect.ValueOf(o.Settings).IsZero() {
+		return o.Told
+	}
+	return o.Settings
+}
 
 // CheckFiles reads the target file, the files that it refers to and the token, without contacting a cluster.
 func (o Options) CheckFiles() (err error) {
-	file := o.Told
+	file := o.settings()
 	if o.File != "" {
 		file, err = LoadFile(o.File)
 		if err != nil {

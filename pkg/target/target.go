@@ -80,7 +80,9 @@ type Options struct {
 	Outside string
 	// File is the path of a target file, with the settings that cannot be discovered.
 	File string
-	// Told provides those settings directly. It is ignored if File is set.
+	// Settings provides those settings directly. It is ignored if File is set.
+	Settings File
+	// Deprecated: use Settings. Told is ignored if that is set.
 	Told File
 	// TokenFile is the path of a file with an admin token. It replaces tokenFile of the target file.
 	TokenFile string
@@ -180,7 +182,7 @@ type Target struct {
 // environment variable has a value that would keep Vault's library from creating any client, Find unsets it and logs
 // a warning.
 func Find(ctx context.Context, config *rest.Config, opts Options) (*Target, error) {
-	file := opts.Told
+	file := opts.settings()
 	if opts.File != "" {
 		var err error
 		file, err = LoadFile(opts.File)

@@ -72,7 +72,7 @@ func replace(ctx context.Context, r *conformance.Case, pod corev1.Pod) (replaced
 	if err := Apply(ctx, r, deletion); err != nil {
 		return false, fmt.Errorf("replacing pod %s between two trials: %w", pod.Name, err)
 	}
-	if _, err := r.WaitHealthy(ctx, WholeTimeout); err != nil {
+	if _, err := r.WaitHealthy(ctx, HealthyTimeout); err != nil {
 		return true, fmt.Errorf("Vault is not healthy after pod %s was replaced between two trials: %w", pod.Name, err)
 	}
 	return true, nil

@@ -12,6 +12,11 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
+// WholeTimeout is the former name of HealthyTimeout.
+//
+// Deprecated: use [HealthyTimeout].
+const WholeTimeout = HealthyTimeout
+
 // Blow is the former name of Injection.
 //
 // Deprecated: use [Injection].

@@ -22,7 +22,7 @@ func (in *Injection) notInjected(ctx context.Context, why error) error {
 		return r.ObservationError(why) // an unavailable fault still skips the check
 	}
 	verdict := timedOutSince(ctx, r, in.At(), r.ObservationError(why))
-	_, _ = r.WaitHealthy(ctx, WholeTimeout) // the next injection also waits for this
+	_, _ = r.WaitHealthy(ctx, HealthyTimeout) // the next injection also waits for this
 	in.Over()
 	var events []timeline.Event
 	if r.Traffic != nil && r.Traffic.Sync(ctx) == nil {

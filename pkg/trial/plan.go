@@ -27,10 +27,10 @@ import (
 const (
 	// Calm is the length of the period before a fault that serves as its baseline.
 	Calm = inject.Calm
-	// WholeTimeout is how long Vault may take to become healthy again. It matches the timeout for a standby
+	// HealthyTimeout is how long Vault may take to become healthy again. It matches the timeout for a standby
 	// restart in the rehearsal, because moving a cloud disk to another node takes minutes. Clients must be
 	// served much sooner, which the budgets enforce.
-	WholeTimeout = 5 * time.Minute
+	HealthyTimeout = 5 * time.Minute
 	// faultTime is how long a trial may take, excluding the waits for a healthy Vault before and after the fault.
 	faultTime = 4 * time.Minute
 )
@@ -56,7 +56,7 @@ type Plan struct {
 }
 
 // recoveryTimeout is how long Vault may take to become healthy after the fault. It is at least the outage budget.
-func (p Plan) recoveryTimeout() time.Duration { return max(WholeTimeout, p.Outage) }
+func (p Plan) recoveryTimeout() time.Duration { return max(HealthyTimeout, p.Outage) }
 
 // ActiveFault describes a fault that has taken effect.
 type ActiveFault struct {

@@ -53,7 +53,7 @@ func TestLeftSealedNamesTheUnsealer(t *testing.T) {
 
 // Moving a disk with its pod takes minutes. A longer outage budget also extends the recovery timeout.
 func TestRecoveryTimeout(t *testing.T) {
-	for outage, want := range map[time.Duration]time.Duration{0: WholeTimeout, 8 * time.Second: 5 * time.Minute, 10 * time.Minute: 10 * time.Minute} {
+	for outage, want := range map[time.Duration]time.Duration{0: HealthyTimeout, 8 * time.Second: 5 * time.Minute, 10 * time.Minute: 10 * time.Minute} {
 		if got := (Plan{Outage: outage}).recoveryTimeout(); got != want {
 			t.Errorf("with a budget of %s pods have %s to be back, want %s", outage, got, want)
 		}

@@ -17,7 +17,7 @@ import (
 // for an overloaded machine before the injection. It returns an error, which the check should return as its
 // result, if there was no witness, too little traffic or no recovery.
 func Run(ctx context.Context, r *conformance.Case, n int, p Plan) (Result, error) {
-	timeout := admissionTimeout + WholeTimeout + faultTime + overtime(p.Outage+r.Unsure) + p.recoveryTimeout() + inject.RoutingTimeout
+	timeout := admissionTimeout + HealthyTimeout + faultTime + overtime(p.Outage+r.Unsure) + p.recoveryTimeout() + inject.RoutingTimeout
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	t := newCheckTrial(ctx, r, n, p)
@@ -68,7 +68,7 @@ func newCheckTrial(ctx context.Context, r *conformance.Case, n int, p Plan) *che
 	t.engine = inject.Trial{
 		Sequence: inject.Sequence{ID: id, Log: r.Log},
 		Vault:    r.Target, Traits: r.Traits, Service: r.Target.ActiveService, Load: r.Traffic,
-		Ready: func(ctx context.Context) ([]target.PodState, error) { return r.WaitHealthy(ctx, WholeTimeout) },
+		Ready: func(ctx context.Context) ([]target.PodState, error) { return r.WaitHealthy(ctx, HealthyTimeout) },
 		Gates: r.RestartBlocked, Admit: machine.wait, Discarded: r.Repeat,
 		Choose: t.choose, Injected: t.injected, Recovered: t.recovered,
 	}

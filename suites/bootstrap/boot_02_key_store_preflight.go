@@ -26,7 +26,7 @@ const (
 )
 
 var boot02 = conformance.Check{
-	ID: "BOOT-02", Area: area, Level: conformance.Must, Manner: conformance.OwnPods, Needs: conformance.NeedBootstrap,
+	ID: "BOOT-02", Area: area, Level: conformance.Must, Concurrency: conformance.OwnPods, Needs: conformance.NeedBootstrap,
 	Title:     "initialization waits for a writable key store",
 	NotIn:     conformance.ProfileAny,
 	Assertion: "a test write to the key store is read back before sys/init, and Vault stays uninitialized while writes are denied",

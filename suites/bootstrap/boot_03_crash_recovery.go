@@ -21,7 +21,7 @@ const (
 )
 
 var boot03 = conformance.Check{
-	ID: "BOOT-03", Area: area, Level: conformance.Must, Manner: conformance.OwnVault, Needs: conformance.NeedBootstrap,
+	ID: "BOOT-03", Area: area, Level: conformance.Must, Concurrency: conformance.OwnVault, Needs: conformance.NeedBootstrap,
 	Title:     "a crash during initialization loses no unseal key",
 	NotIn:     conformance.ProfileAny,
 	Assertion: "if the sidecar is killed at any point of the first start, in any state of the key store, Vault ends up unsealed with all unseal keys stored",

@@ -25,7 +25,7 @@ import (
 const claimSecret = "init-claim"
 
 var boot06 = conformance.Check{
-	ID: "BOOT-06", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly, Needs: conformance.NeedBootstrap,
+	ID: "BOOT-06", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly, Needs: conformance.NeedBootstrap,
 	Title:     "only the first pod initializes Vault",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	NotIn:     conformance.ProfileAny,

@@ -18,7 +18,7 @@ import (
 )
 
 var boot07 = conformance.Check{
-	ID: "BOOT-07", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly, Needs: conformance.NeedBootstrap,
+	ID: "BOOT-07", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly, Needs: conformance.NeedBootstrap,
 	Title:     "the initial root token is revoked",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	NotIn:     conformance.ProfileAny,

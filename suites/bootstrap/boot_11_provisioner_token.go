@@ -23,7 +23,7 @@ const provisionerName = "provisioner"
 const rolePath = "auth/token/roles/" + provisionerName
 
 var boot11 = conformance.Check{
-	ID: "BOOT-11", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly, Needs: conformance.NeedBootstrap,
+	ID: "BOOT-11", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly, Needs: conformance.NeedBootstrap,
 	Title:     "the provisioner token is renewable and has one policy",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "the provisioner token is a periodic, renewable orphan token with only the provisioner policy, and outlives the initial root token",

@@ -22,7 +22,7 @@ import (
 const rotationTimeout = 15 * time.Second
 
 var boot12 = conformance.Check{
-	ID: "BOOT-12", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly, Needs: conformance.NeedBootstrap,
+	ID: "BOOT-12", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly, Needs: conformance.NeedBootstrap,
 	Title:     "the provisioner token is renewed and rotated in time",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "the provisioner token's TTL never falls below a third of its period, and the token is rotated in the key store without a root token, with the old version disabled",

@@ -24,7 +24,7 @@ import (
 )
 
 var boot13 = conformance.Check{
-	ID: "BOOT-13", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly, Needs: conformance.NeedBootstrap,
+	ID: "BOOT-13", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly, Needs: conformance.NeedBootstrap,
 	Title:     "the key store denies other service accounts",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "the key store grants access per secret and per principal: service accounts other than Vault's get PermissionDenied for every secret, and Vault's has no access outside its own prefix",

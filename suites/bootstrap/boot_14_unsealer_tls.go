@@ -28,7 +28,7 @@ const (
 )
 
 var boot14 = conformance.Check{
-	ID: "BOOT-14", Area: area, Level: conformance.Must, Manner: conformance.OwnPods, Needs: conformance.NeedBootstrap,
+	ID: "BOOT-14", Area: area, Level: conformance.Must, Concurrency: conformance.OwnPods, Needs: conformance.NeedBootstrap,
 	Title:     "the unsealer sends keys only to its own pod, over TLS",
 	Assertion: "the unsealer sends unseal keys only to its own pod, over verified TLS",
 	Source:    "vault-init, VAULT_SKIP_VERIFY; Vault's helm chart, -tls-skip-verify",

@@ -39,7 +39,7 @@ var boot15 = conformance.Check{
 	Assertion: "invalid unseal keys that a third party submits to sys/unseal cannot block unsealing",
 	Source:    `Vault API, system/unseal, parameter "reset"`,
 	Observe:   "submits an invalid unseal key every 200 ms to a standby whose Vault process is killed or, if that unseals before a key arrives, to a pod sealed with a hold that is then removed; polls the pod's sys/seal-status and counts the keys that reached a sealed Vault",
-	Timeout:   3*(responseTimeout+trial.WholeTimeout) + trial.WholeTimeout,
+	Timeout:   3*(responseTimeout+trial.HealthyTimeout) + trial.HealthyTimeout,
 	Breaks:    "kills a standby, and submits invalid unseal keys to it",
 	Duration:  20 * time.Second,
 	Remediation: conformance.Remediation{
@@ -59,8 +59,8 @@ var _ = conformance.Assert(boot15, conformance.Chaos, func(ctx ginkgo.SpecContex
 		pod := standbys[i].Pod.Name
 		r.By("killing Vault in pod %s while submitting invalid unseal keys", pod)
 		d = conformance.Observe(disturb(ctx, r, i+1, pod))
-		if _, err := r.WaitHealthy(ctx, trial.WholeTimeout); err != nil {
-			return fmt.Errorf("%s after invalid unseal keys were submitted to pod %s: %w", trial.WholeTimeout, pod, err)
+		if _, err := r.WaitHealthy(ctx, trial.HealthyTimeout); err != nil {
+			return fmt.Errorf("%s after invalid unseal keys were submitted to pod %s: %w", trial.HealthyTimeout, pod, err)
 		}
 	}
 	if d.bogus() == 0 {

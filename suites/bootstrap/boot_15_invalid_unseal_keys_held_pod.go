@@ -71,8 +71,8 @@ func disturbHeld(ctx context.Context, r *conformance.Case, n int) (disturbance, 
 	if ctx.Err() != nil {
 		return d, r.ObservationError(watchErr)
 	}
-	if _, err := r.WaitHealthy(ctx, trial.WholeTimeout); err != nil {
-		return d, fmt.Errorf("%s after the hold on pod %s was removed: %w", trial.WholeTimeout, d.pod, err)
+	if _, err := r.WaitHealthy(ctx, trial.HealthyTimeout); err != nil {
+		return d, fmt.Errorf("%s after the hold on pod %s was removed: %w", trial.HealthyTimeout, d.pod, err)
 	}
 	return d, nil
 }

@@ -29,7 +29,7 @@ var boot16 = conformance.Check{
 	Assertion: "a pod that is deliberately sealed and has a hold stays sealed, and the sidecar logs the reason, until the hold is removed",
 	Source:    "kelseyhightower/vault-init PR#7",
 	Observe:   "calls sys/seal on the active pod (standbys do not accept it) with the annotation " + fault.HoldAnnotation + " set, and reads its sys/seal-status and sidecar log; then removes the annotation",
-	Timeout:   heldFor + 3*trial.WholeTimeout,
+	Timeout:   heldFor + 3*trial.HealthyTimeout,
 	Breaks:    "seals the active pod",
 	Duration:  28 * time.Second,
 	Remediation: conformance.Remediation{
@@ -64,14 +64,14 @@ var _ = conformance.Assert(boot16, conformance.Chaos, func(ctx ginkgo.SpecContex
 	r.By("removing the hold")
 	conformance.Prepare(seal.Undo(ctx))
 	released := time.Now()
-	if observations, err = waitUnsealed(ctx, r.Target, pod, fastPollInterval, trial.WholeTimeout); err != nil {
-		return fmt.Errorf("pod %s is still sealed %s after its hold was removed: %w", pod, trial.WholeTimeout, err)
+	if observations, err = waitUnsealed(ctx, r.Target, pod, fastPollInterval, trial.HealthyTimeout); err != nil {
+		return fmt.Errorf("pod %s is still sealed %s after its hold was removed: %w", pod, trial.HealthyTimeout, err)
 	}
 	took := observations[len(observations)-1].At.Sub(released)
 	r.Measure("unseal_ms", float64(took.Milliseconds()))
 	g.Expect(took).To(beWithinReleaseBudget(pod))
-	if _, err := r.WaitHealthy(ctx, trial.WholeTimeout); err != nil {
-		return fmt.Errorf("%s after the hold on pod %s was removed: %w", trial.WholeTimeout, pod, err)
+	if _, err := r.WaitHealthy(ctx, trial.HealthyTimeout); err != nil {
+		return fmt.Errorf("%s after the hold on pod %s was removed: %w", trial.HealthyTimeout, pod, err)
 	}
 	return nil
 })

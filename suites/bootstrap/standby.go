@@ -39,7 +39,7 @@ func requireSidecar(g Gomega, r *conformance.Case) {
 // they disrupt a standby.
 func healthyStandbys(ctx context.Context, g Gomega, r *conformance.Case) []target.PodState {
 	requireSidecar(g, r)
-	states, err := r.WaitHealthy(ctx, trial.WholeTimeout)
+	states, err := r.WaitHealthy(ctx, trial.HealthyTimeout)
 	if err != nil {
 		conformance.Prepare(fmt.Errorf("Vault must be healthy before a pod is disrupted: %w", err))
 	}

@@ -22,7 +22,7 @@ import (
 )
 
 var iso01 = conformance.Check{
-	ID: "ISO-01", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	ID: "ISO-01", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly,
 	Title:     "Vault runs on dedicated nodes",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "all Vault pods run on a dedicated node pool (labeled, with a NoSchedule taint) or on per-pod nodes, shared only with DaemonSets and other Vault servers",

@@ -26,7 +26,7 @@ const scheduleTimeout = 30 * time.Second
 const absent = "absent"
 
 var iso02 = conformance.Check{
-	ID: "ISO-02", Area: area, Level: conformance.Must, Manner: conformance.OwnPods, Needs: conformance.NeedStandby,
+	ID: "ISO-02", Area: area, Level: conformance.Must, Concurrency: conformance.OwnPods, Needs: conformance.NeedStandby,
 	Title:     "two Vault pods cannot share a node",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "the pods have required anti-affinity, or a spread constraint with a minDomains of N: N pods run on N nodes, and an extra pod restricted to those nodes stays Pending",

@@ -18,7 +18,7 @@ import (
 )
 
 var iso03 = conformance.Check{
-	ID: "ISO-03", Area: area, Level: conformance.Should, Manner: conformance.ReadOnly, Needs: conformance.NeedStandby,
+	ID: "ISO-03", Area: area, Level: conformance.Should, Concurrency: conformance.ReadOnly, Needs: conformance.NeedStandby,
 	Title:     "the pods are spread across zones",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "the pods are spread across zones with a skew of at most 1 (DoNotSchedule, or required anti-affinity), and each volume is usable in its pod's zone, so that the pod can restart there",

@@ -31,7 +31,7 @@ const (
 )
 
 var iso04 = conformance.Check{
-	ID: "ISO-04", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	ID: "ISO-04", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly,
 	Title:     "the pods run with restricted privileges",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "the namespace rejects pods that violate the restricted Pod Security Standard, and the Vault pods comply with it",

@@ -21,7 +21,7 @@ import (
 )
 
 var iso05 = conformance.Check{
-	ID: "ISO-05", Area: area, Level: conformance.Must, Manner: conformance.OwnPods,
+	ID: "ISO-05", Area: area, Level: conformance.Must, Concurrency: conformance.OwnPods,
 	Title:     "only allowed clients can reach Vault's ports",
 	Profiles:  conformance.ProfileSmoke,
 	Assertion: "network policies are enforced: only allowed clients reach port 8200, only peers reach 8201, and only the scraper reaches the metrics port",

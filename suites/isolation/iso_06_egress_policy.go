@@ -42,7 +42,7 @@ const (
 )
 
 var iso06 = conformance.Check{
-	ID: "ISO-06", Area: area, Level: conformance.Must, Manner: conformance.OwnPods,
+	ID: "ISO-06", Area: area, Level: conformance.Must, Concurrency: conformance.OwnPods,
 	Title:     "Vault can reach only the services that it needs",
 	Profiles:  conformance.ProfileSmoke,
 	Assertion: "a Vault pod can reach only its peers, the API server, the key store and its metadata server, the seal's KMS, tenants' API servers, DNS and NTP",

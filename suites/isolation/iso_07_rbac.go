@@ -31,7 +31,7 @@ const (
 )
 
 var iso07 = conformance.Check{
-	ID: "ISO-07", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	ID: "ISO-07", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly,
 	Title:     "Vault's service account has minimal permissions",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "Vault's service account can change labels on the Vault pods, and only on them, and cannot read Secrets, exec into containers or escalate its permissions",

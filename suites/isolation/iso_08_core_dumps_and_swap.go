@@ -40,7 +40,7 @@ echo "no process is named vault or bao" >&2
 exit 3`
 
 var iso08 = conformance.Check{
-	ID: "ISO-08", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	ID: "ISO-08", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly,
 	Title:     "Vault's memory is not swapped or dumped to disk",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "Vault's memory is never written to disk: core dumps are disabled, swap is off or unavailable to the container, and disable_mlock is set explicitly with Raft storage",

@@ -25,7 +25,7 @@ exit 0`
 const nameLength = 15
 
 var iso10 = conformance.Check{
-	ID: "ISO-10", Area: area, Level: conformance.Should, Manner: conformance.ReadOnly, Needs: conformance.NeedBootstrap,
+	ID: "ISO-10", Area: area, Level: conformance.Should, Concurrency: conformance.ReadOnly, Needs: conformance.NeedBootstrap,
 	Title:     "Vault's and the sidecar's processes are isolated",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	NotIn:     conformance.ProfileAny,

@@ -25,7 +25,7 @@ import (
 const mostFindings = 10
 
 var iso11 = conformance.Check{
-	ID: "ISO-11", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	ID: "ISO-11", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly,
 	Title:     "Kubernetes objects leak no unseal key or root token",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "No Kubernetes object or volume of Vault contains Vault's unseal keys, recovery keys or a root token, except for the unseal keys in the Secret of an unsealer, and no workload prints them to its log",

@@ -21,7 +21,7 @@ import (
 var openRootRole = conformance.Cause{ID: "open-root-role", Legacy: true}
 
 var iso12 = conformance.Check{
-	ID: "ISO-12", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	ID: "ISO-12", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly,
 	Title:     "no auth role gives root access to every client",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "No auth role that accepts any client has a policy that is equivalent to root",

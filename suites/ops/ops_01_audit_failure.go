@@ -29,7 +29,7 @@ var ops01 = conformance.Check{
 	Source:    "audit/index.mdx; vault#11949 (sys/health still reports healthy); vault#18943, vault#3725 (full audit device)",
 	Observe: "reads sys/audit with the supplied admin token, or with a root token that is revoked afterward; sends a uniquely named request and looks for it in every device; then, under load, replaces the active pod's audit file with a directory and sends SIGHUP; " +
 		"then briefly disables the other devices, and evaluates the alert rules on the metrics from that period",
-	Timeout:  trial.WholeTimeout + 3*time.Minute,
+	Timeout:  trial.HealthyTimeout + 3*time.Minute,
 	Breaks:   "makes an audit device of the active pod fail",
 	Duration: 41 * time.Second,
 	Remediation: conformance.Remediation{
@@ -57,7 +57,7 @@ const (
 
 var _ = conformance.Assert(ops01, conformance.Chaos, func(ctx ginkgo.SpecContext, _ Gomega, r *conformance.Case) error {
 	rules := conformance.Observe(alert.Stock())
-	if _, err := r.WaitHealthy(ctx, trial.WholeTimeout); err != nil {
+	if _, err := r.WaitHealthy(ctx, trial.HealthyTimeout); err != nil {
 		return r.Inconclusive("cannot inject an audit device failure because Vault is not healthy: %w", err)
 	}
 	hasMetrics := r.Target.SidecarContainer != ""

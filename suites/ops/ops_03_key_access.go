@@ -17,7 +17,7 @@ import (
 )
 
 var ops03 = conformance.Check{
-	ID: "OPS-03", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly, Needs: conformance.NeedBootstrap,
+	ID: "OPS-03", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly, Needs: conformance.NeedBootstrap,
 	Title:     "every read of an unseal key is logged and expected",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	NotIn:     conformance.ProfileAny,

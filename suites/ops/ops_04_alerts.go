@@ -30,11 +30,11 @@ var ops04 = conformance.Check{
 	Observe: "evaluates every rule with the Prometheus engine, on two synthetic series (one that must fire and one that must not) and on the metrics that the pods exported during the run; " +
 		"a seal or leader condition that the run's independent probe observed for longer than the rule's `for` duration must fire the alert, and nothing else may; " +
 		"if no condition lasted that long, seals a pod and holds it sealed",
-	Timeout:  15 * time.Minute,
-	Last:     true,
-	Strikes:  true,
-	Breaks:   "seals a pod, unless another fault has already triggered an alert",
-	Duration: 8 * time.Second,
+	Timeout:       15 * time.Minute,
+	Last:          true,
+	InjectsFaults: true,
+	Breaks:        "seals a pod, unless another fault has already triggered an alert",
+	Duration:      8 * time.Second,
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskSafeguard,
 		Problem: "An expected alert does not fire",
@@ -132,7 +132,7 @@ func keepRecording(ctx context.Context, r *conformance.Case, rules alert.Rules) 
 
 // sealForAlerts holds the active pod sealed long enough for an alert to fire.
 func sealForAlerts(ctx context.Context, r *conformance.Case, rules alert.Rules) (condition, error) {
-	if _, err := r.WaitHealthy(ctx, trial.WholeTimeout); err != nil {
+	if _, err := r.WaitHealthy(ctx, trial.HealthyTimeout); err != nil {
 		return condition{}, r.Inconclusive("cannot seal a pod because Vault is not healthy: %w", err)
 	}
 	active, err := r.Target.Active(ctx)
@@ -162,8 +162,8 @@ func sealForAlerts(ctx context.Context, r *conformance.Case, rules alert.Rules) 
 	if err := injection.Undo(ctx); err != nil {
 		return own, err
 	}
-	if _, err := r.WaitHealthy(ctx, trial.WholeTimeout); err != nil {
-		return own, provenIfReachable(ctx, r, fmt.Errorf("Vault did not recover within %s after the hold on pod %s was released: %w", trial.WholeTimeout, pod, err))
+	if _, err := r.WaitHealthy(ctx, trial.HealthyTimeout); err != nil {
+		return own, provenIfReachable(ctx, r, fmt.Errorf("Vault did not recover within %s after the hold on pod %s was released: %w", trial.HealthyTimeout, pod, err))
 	}
 	return own, nil
 }

@@ -18,7 +18,7 @@ import (
 )
 
 var ops05 = conformance.Check{
-	ID: "OPS-05", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	ID: "OPS-05", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly,
 	Title:     "diagnostic endpoints require a token",
 	Profiles:  conformance.ProfileSmoke,
 	Assertion: "sys/metrics, sys/pprof, sys/in-flight-req, sys/raw and the other diagnostic endpoints require a token; raw_storage_endpoint and introspection_endpoint are disabled",

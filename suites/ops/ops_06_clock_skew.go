@@ -17,7 +17,7 @@ import (
 )
 
 var ops06 = conformance.Check{
-	ID: "OPS-06", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly, Needs: conformance.NeedStandby,
+	ID: "OPS-06", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly, Needs: conformance.NeedStandby,
 	Title:     "the pods' clocks differ by less than a second",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "clock skew between the pods is less than one second",

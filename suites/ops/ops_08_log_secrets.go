@@ -17,7 +17,7 @@ import (
 )
 
 var ops08 = conformance.Check{
-	ID: "OPS-08", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	ID: "OPS-08", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly,
 	Title:     "no pod logs a secret, and debug logging is off",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "Vault and its sidecar do not log at debug or trace level, and neither a pod in Vault's namespace nor the unsealer logs a secret",

@@ -15,7 +15,7 @@ import (
 )
 
 var ops09 = conformance.Check{
-	ID: "OPS-09", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	ID: "OPS-09", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly,
 	Title:     "all pods run the latest revision",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "no rollout is incomplete: all Vault pods are at the StatefulSet's latest revision and run the same Vault version",

@@ -20,7 +20,7 @@ import (
 )
 
 var ops10 = conformance.Check{
-	ID: "OPS-10", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly, Needs: conformance.NeedRaft,
+	ID: "OPS-10", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly, Needs: conformance.NeedRaft,
 	Title:     "Raft has an odd number of voters and no dead server",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "the Raft cluster has no dead servers and an odd number of voters, at most seven",

@@ -23,7 +23,7 @@ import (
 )
 
 var ops11 = conformance.Check{
-	ID: "OPS-11", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly, Needs: conformance.NeedStandby,
+	ID: "OPS-11", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly, Needs: conformance.NeedStandby,
 	Title:     "each pod advertises addresses that work",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "each pod's cluster address resolves to that pod, also after a restart, and its certificate is valid for the API address that it advertises to clients",

@@ -26,7 +26,7 @@ import (
 )
 
 var ops12 = conformance.Check{
-	ID: "OPS-12", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	ID: "OPS-12", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly,
 	Title:     "probes do not kill a sealed or standby Vault",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "the probes connect to a listener of Vault, and liveness and startup probes do not kill a Vault that is sealed, uninitialized, a standby or unresponsive for a few seconds",

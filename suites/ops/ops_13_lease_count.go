@@ -31,7 +31,7 @@ var (
 )
 
 var ops13 = conformance.Check{
-	ID: "OPS-13", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	ID: "OPS-13", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly,
 	Title:     "leases and tokens do not accumulate",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "leases and tokens do not accumulate, because a new active pod must load all of them into memory",

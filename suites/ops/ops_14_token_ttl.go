@@ -28,7 +28,7 @@ const (
 )
 
 var ops14 = conformance.Check{
-	ID: "OPS-14", Area: area, Level: conformance.Should, Manner: conformance.ReadOnly,
+	ID: "OPS-14", Area: area, Level: conformance.Should, Concurrency: conformance.ReadOnly,
 	Title:     "machine tokens expire within a week",
 	NotIn:     conformance.ProfileAudit | conformance.ProfileAny, // the TTL of other tokens is the owner's decision
 	Assertion: "no machine auth role issues tokens with a TTL of more than a week",

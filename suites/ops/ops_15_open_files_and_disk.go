@@ -64,7 +64,7 @@ var (
 )
 
 var ops15 = conformance.Check{
-	ID: "OPS-15", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	ID: "OPS-15", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly,
 	Title:     "Vault has enough file descriptors and disk space",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "Vault's open file limit is above 1024, and its data and audit log volumes have free space",

@@ -22,7 +22,7 @@ import (
 )
 
 var ops16 = conformance.Check{
-	ID: "OPS-16", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	ID: "OPS-16", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly,
 	Title:     "Vault can review tokens wherever it needs to",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "Vault has permission to review service account tokens for every Kubernetes auth method that uses this cluster",

@@ -20,7 +20,7 @@ import (
 )
 
 var ops17 = conformance.Check{
-	ID: "OPS-17", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	ID: "OPS-17", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly,
 	Title:     "the addresses for the next start are valid URLs",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "the addresses that Vault pods will use at their next start are URLs that every Vault version accepts",

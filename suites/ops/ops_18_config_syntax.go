@@ -23,7 +23,7 @@ import (
 )
 
 var ops18 = conformance.Check{
-	ID: "OPS-18", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	ID: "OPS-18", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly,
 	Title:     "the configuration will load at the next start",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Gate:      conformance.GateAlways,

@@ -22,7 +22,7 @@ import (
 )
 
 var ops19 = conformance.Check{
-	ID: "OPS-19", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	ID: "OPS-19", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly,
 	Title:     "automatic unsealing is configured",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick | conformance.ProfileFailover,
 	Gate:      conformance.GateUnsealer,

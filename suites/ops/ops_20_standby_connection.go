@@ -11,7 +11,7 @@ import (
 )
 
 var ops20 = conformance.Check{
-	ID: "OPS-20", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly, Needs: conformance.NeedStandby, Since: "1.19",
+	ID: "OPS-20", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly, Needs: conformance.NeedStandby, Since: "1.19",
 	Title:     "every standby is connected to the active pod",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "every standby is connected to the active pod, and none was removed from the cluster",

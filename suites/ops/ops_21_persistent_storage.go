@@ -13,7 +13,7 @@ import (
 )
 
 var ops21 = conformance.Check{
-	ID: "OPS-21", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly, Needs: conformance.NeedData,
+	ID: "OPS-21", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly, Needs: conformance.NeedData,
 	Title:     "Vault's data is on a persistent volume",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick | conformance.ProfileFailover,
 	Gate:      conformance.GatePersistence,

@@ -39,7 +39,7 @@ var (
 )
 
 var ops22 = conformance.Check{
-	ID: "OPS-22", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	ID: "OPS-22", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly,
 	Title:     "no server certificate or license is about to expire",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "no certificate that a pod presents is overdue for renewal, and no license expires within a month",

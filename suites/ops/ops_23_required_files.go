@@ -12,7 +12,7 @@ import (
 )
 
 var ops23 = conformance.Check{
-	ID: "OPS-23", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	ID: "OPS-23", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly,
 	Title:     "a restarted pod gets the files and volumes it needs",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Gate:      conformance.GateAlways,

@@ -12,7 +12,7 @@ import (
 )
 
 var ops24 = conformance.Check{
-	ID: "OPS-24", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	ID: "OPS-24", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly,
 	Title:     "every pod serves the current certificate",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Gate:      conformance.GateUnlessAccepted, // a restart loads the certificate that OPS-23 has verified

@@ -9,7 +9,7 @@ import (
 )
 
 var ops25 = conformance.Check{
-	ID: "OPS-25", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	ID: "OPS-25", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly,
 	Title:     "the API server would admit a new Vault pod",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Gate:      conformance.GateAlways,

@@ -12,7 +12,7 @@ import (
 )
 
 var ops26 = conformance.Check{
-	ID: "OPS-26", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly, Needs: conformance.NeedRaft | conformance.NeedStandby,
+	ID: "OPS-26", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly, Needs: conformance.NeedRaft | conformance.NeedStandby,
 	Title:     "a pod that loses its volume is configured to rejoin",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Gate:      conformance.GateVolumeReplacement,

@@ -11,7 +11,7 @@ import (
 )
 
 var ops27 = conformance.Check{
-	ID: "OPS-27", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly, Needs: conformance.NeedStandby,
+	ID: "OPS-27", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly, Needs: conformance.NeedStandby,
 	Title:     "every standby has what it needs to become active",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Gate:      conformance.GateFaults,

@@ -19,7 +19,7 @@ import (
 var loginsFail = conformance.Cause{ID: "logins-fail", Legacy: true}
 
 var ops28 = conformance.Check{
-	ID: "OPS-28", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	ID: "OPS-28", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly,
 	Title:     "Kubernetes auth can verify its clients' tokens",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "every Kubernetes auth mount can verify the tokens of its clients",

@@ -24,7 +24,7 @@ var (
 )
 
 var ops29 = conformance.Check{
-	ID: "OPS-29", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	ID: "OPS-29", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly,
 	Title:     "every pod that requested a Vault Agent has one",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "the agent injector is available, and every pod that requested an agent has one",

@@ -17,7 +17,7 @@ import (
 var notSynced = conformance.Cause{ID: "not-synced", Legacy: true}
 
 var ops30 = conformance.Check{
-	ID: "OPS-30", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	ID: "OPS-30", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly,
 	Title:     "synced secrets are up to date",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "the secrets that External Secrets and the Vault Secrets Operator sync from this Vault are in sync",

@@ -15,7 +15,7 @@ import (
 var probeFails = conformance.Cause{ID: "probe-fails", Legacy: true}
 
 var ops31 = conformance.Check{
-	ID: "OPS-31", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	ID: "OPS-31", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly,
 	Title:     "the probes in the target file succeed",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "the probes in the target file succeed",

@@ -20,7 +20,7 @@ import (
 )
 
 var ops32 = conformance.Check{
-	ID: "OPS-32", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	ID: "OPS-32", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly,
 	Title:     "no token known to be in use is about to expire",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "no token that is known to be in use has expired or is about to",

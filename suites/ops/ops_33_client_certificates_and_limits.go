@@ -20,7 +20,7 @@ import (
 )
 
 var ops33 = conformance.Check{
-	ID: "OPS-33", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	ID: "OPS-33", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly,
 	Title:     "clients' certificates and quotas are not running out",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "no certificate that clients depend on has expired or is about to, PKI roles can keep issuing, and no lease count quota is exhausted",

@@ -34,7 +34,7 @@ var (
 )
 
 var ops34 = conformance.Check{
-	ID: "OPS-34", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	ID: "OPS-34", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly,
 	Title:     "no container was OOM-killed or is in a crash loop",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "no container of a Vault pod was recently OOM-killed or is in a crash loop",

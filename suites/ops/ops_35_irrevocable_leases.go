@@ -24,7 +24,7 @@ import (
 var revocationFailed = conformance.Cause{ID: "irrevocable-leases", Legacy: true}
 
 var ops35 = conformance.Check{
-	ID: "OPS-35", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	ID: "OPS-35", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly,
 	Title:     "Vault has no irrevocable leases",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "Vault has no irrevocable leases",

@@ -21,7 +21,7 @@ import (
 )
 
 var ops36 = conformance.Check{
-	ID: "OPS-36", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	ID: "OPS-36", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly,
 	Title:     "no configured backup has failed or is overdue",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "the last backup of Vault succeeded, and the newest one is not too old",

@@ -18,7 +18,7 @@ import (
 )
 
 var ops37 = conformance.Check{
-	ID: "OPS-37", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	ID: "OPS-37", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly,
 	Title:     "Vault receives SIGTERM and has time to shut down",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "Vault receives SIGTERM when its pod is deleted, and has time to shut down",

@@ -24,7 +24,7 @@ import (
 )
 
 var ops38 = conformance.Check{
-	ID: "OPS-38", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	ID: "OPS-38", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly,
 	Title:     "no audit socket or self-dependency can block Vault",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "no single audit socket or syslog daemon can block every request, and Vault does not need itself to start",

@@ -44,7 +44,7 @@ func checkPreconditions(ctx context.Context, r *conformance.Case) ([]target.PodS
 func waitHealthy(ctx context.Context, r *conformance.Case) ([]target.PodState, error) {
 	crashing := standby.Crashing(ctx, r.Target)
 	if crashing == nil {
-		states, err := r.WaitHealthy(ctx, trial.WholeTimeout)
+		states, err := r.WaitHealthy(ctx, trial.HealthyTimeout)
 		if err == nil {
 			return states, nil
 		}

@@ -68,7 +68,7 @@ var _ = conformance.Assert(res09, conformance.Chaos, func(ctx ginkgo.SpecContext
 	if r.Target.SidecarContainer == "" {
 		return r.Skip("the pods of StatefulSet %s have no bootstrap sidecar", r.Target.StatefulSet)
 	}
-	states, err := r.WaitHealthy(ctx, trial.WholeTimeout)
+	states, err := r.WaitHealthy(ctx, trial.HealthyTimeout)
 	if err != nil {
 		return r.Inconclusive("Vault was not healthy before the key store outage: %w", err)
 	}
@@ -116,8 +116,8 @@ var _ = conformance.Assert(res09, conformance.Chaos, func(ctx ginkgo.SpecContext
 		}
 		r.Measure(mode+"_unseal_ms", float64(took.Milliseconds()))
 		g.Expect(took).To(unsealWithin(pod.Name, mode, budget))
-		if _, err := r.WaitHealthy(ctx, trial.WholeTimeout); err != nil {
-			return fmt.Errorf("Vault is not healthy %s after the key store outage (%s) ended: %w", trial.WholeTimeout, mode, err)
+		if _, err := r.WaitHealthy(ctx, trial.HealthyTimeout); err != nil {
+			return fmt.Errorf("Vault is not healthy %s after the key store outage (%s) ended: %w", trial.HealthyTimeout, mode, err)
 		}
 		return nil
 	}
@@ -243,14 +243,14 @@ func staySealedWithinQuota() types.GomegaMatcher {
 // awaitUnseal measures how long the pod takes to unseal after the key store recovers.
 func awaitUnseal(ctx context.Context, r *conformance.Case, pod, mode string) (time.Duration, error) {
 	healed := time.Now()
-	watched, cancel := context.WithTimeout(ctx, trial.WholeTimeout)
+	watched, cancel := context.WithTimeout(ctx, trial.HealthyTimeout)
 	defer cancel()
 	samples, err := r.Target.WatchSeal(watched, pod, sealPollInterval, target.SealObservation.Open)
 	if err != nil && ctx.Err() != nil {
 		return 0, r.ObservationError(err)
 	}
 	if err != nil {
-		return 0, fmt.Errorf("pod %s is still sealed %s after the key store outage (%s) ended: %w", pod, trial.WholeTimeout, mode, err)
+		return 0, fmt.Errorf("pod %s is still sealed %s after the key store outage (%s) ended: %w", pod, trial.HealthyTimeout, mode, err)
 	}
 	return samples[len(samples)-1].At.Sub(healed), nil
 }

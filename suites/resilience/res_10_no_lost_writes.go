@@ -39,7 +39,7 @@ var res10 = conformance.Check{
 	Observe: "history of all client operations, saved before it is evaluated; " +
 		"final state of every key and journal; linearizability check (Porcupine); " +
 		"cluster_id, raft index and term of each pod",
-	Timeout:  finalTimeout + evaluationTimeout + trial.WholeTimeout + time.Minute,
+	Timeout:  finalTimeout + evaluationTimeout + trial.HealthyTimeout + time.Minute,
 	Last:     true,
 	Duration: 7 * time.Second,
 	Remediation: conformance.Remediation{
@@ -53,7 +53,7 @@ var res10 = conformance.Check{
 var _ = conformance.Assert(res10, conformance.Chaos, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	r.By("reading the final state of every key")
 	// The history may prove a loss even if Vault is not healthy or the final state is unreadable.
-	_, healthErr := r.WaitHealthy(ctx, trial.WholeTimeout)
+	_, healthErr := r.WaitHealthy(ctx, trial.HealthyTimeout)
 	finalCtx, cancel := context.WithTimeout(ctx, finalTimeout)
 	defer cancel()
 	ops, final, err := r.Traffic.Final(finalCtx)

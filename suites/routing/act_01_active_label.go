@@ -18,7 +18,7 @@ import (
 )
 
 var act01 = conformance.Check{
-	ID: "ACT-01", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	ID: "ACT-01", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly,
 	Title:     "only the active pod has the active label",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick | conformance.ProfileFailover,
 	Assertion: "in steady state, exactly one pod is labeled vault-active=true, and its own sys/leader reports is_self",

@@ -22,7 +22,7 @@ import (
 )
 
 var act02 = conformance.Check{
-	ID: "ACT-02", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	ID: "ACT-02", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly,
 	Title:     "the Service routes to the active pod",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick | conformance.ProfileFailover,
 	Assertion: "the only ready address in the active Service's EndpointSlices is the active pod's IP",

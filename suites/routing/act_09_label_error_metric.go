@@ -24,7 +24,7 @@ var act09 = conformance.Check{
 	Assertion: "a label change that the API server refuses is counted in a metric that can trigger an alert, not only logged",
 	Source:    "hashicorp/vault#10331, devantler-tech/platform PR#1990",
 	Observe:   "removal of the patch verb from the pods' Role, a wrong label on a standby, and /metrics of every sidecar before and after",
-	Timeout:   trial.WholeTimeout + 3*time.Minute,
+	Timeout:   trial.HealthyTimeout + 3*time.Minute,
 	Needs:     conformance.NeedStandby | conformance.NeedFence,
 	Breaks:    "removes the pods' permission to patch their labels, and mislabels a standby",
 	Uses:      conformance.PrivilegedPods,
@@ -45,7 +45,7 @@ var _ = conformance.Assert(act09, conformance.Chaos, func(ctx ginkgo.SpecContext
 		r.Skip("the pods of StatefulSet %s have no bootstrap sidecar, and Vault itself has no metric for label errors",
 			r.Target.StatefulSet))
 	g.Expect(r.Budget).To(BeNumerically(">", 0), conformance.Because("no budget is set for the alert"))
-	states, err := r.WaitHealthy(ctx, trial.WholeTimeout)
+	states, err := r.WaitHealthy(ctx, trial.HealthyTimeout)
 	if err != nil {
 		return r.Inconclusive("Vault was not healthy before the fault: %w", err)
 	}

@@ -28,7 +28,7 @@ import (
 
 // stepCheck runs stepUnderTest as a check, because the complete checks require Terraform and a tenant cluster.
 var (
-	stepCheck     = conformance.Check{ID: "TEST-01", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly, Assertion: "test", Source: "test", Observe: "test"}
+	stepCheck     = conformance.Check{ID: "TEST-01", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly, Assertion: "test", Source: "test", Observe: "test"}
 	stepUnderTest func(context.Context, *conformance.Case) error
 
 	_ = conformance.Assert(stepCheck, conformance.Conformance, func(ctx ginkgo.SpecContext, _ Gomega, r *conformance.Case) error {

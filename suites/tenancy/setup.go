@@ -74,7 +74,7 @@ func setUp(ctx context.Context, r *conformance.Case, tool terraform.Tool) (*Env,
 		return nil, err
 	}
 	// Setup runs once for all checks, so a brief loss of the active pod would fail all of them.
-	if _, err := r.WaitHealthy(ctx, trial.WholeTimeout); err != nil {
+	if _, err := r.WaitHealthy(ctx, trial.HealthyTimeout); err != nil {
 		return nil, err
 	}
 	door, err := tenancy.OpenDoor(ctx, r.Target)

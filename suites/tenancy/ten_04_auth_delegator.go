@@ -24,7 +24,7 @@ import (
 )
 
 var ten04 = conformance.Check{
-	ID: "TEN-04", Area: area, Level: conformance.Must, Manner: conformance.OwnPods,
+	ID: "TEN-04", Area: area, Level: conformance.Must, Concurrency: conformance.OwnPods,
 	Title:     "tenant accounts are bound only to auth-delegator",
 	Assertion: "in the tenant cluster, the service accounts that log in to Vault are bound only to system:auth-delegator, and no group of accounts is bound to it",
 	Source:    "HashiCorp Vault, auth/kubernetes: use the Vault client's JWT as the reviewer JWT; hashicorp/vault-plugin-auth-kubernetes#106",

@@ -26,7 +26,7 @@ import (
 var leaky embed.FS
 
 var ten05 = conformance.Check{
-	ID: "TEN-05", Area: area, Level: conformance.Must, Manner: conformance.OwnPods,
+	ID: "TEN-05", Area: area, Level: conformance.Must, Concurrency: conformance.OwnPods,
 	Title:     "Terraform's files contain no token or unseal key",
 	Assertion: "Terraform's files (state, state backup, plan, .terraform, lock file, log) contain no Vault token, unseal key or service account token",
 	Source:    "hashicorp/terraform-provider-vault#2742 and #2715 (the reviewer's token in the state); HashiCorp Terraform, sensitive data in state",

@@ -22,7 +22,7 @@ const adminsFile = "gcp-logins.json"
 // therefore tests the auth method in a separate Vault from the target's binary, with Google's endpoints pointed at a
 // mock. This does not show that Google itself signs and responds as documented.
 var ten10 = conformance.Check{
-	ID: "TEN-10", Area: area, Level: conformance.Must, Manner: conformance.OwnVault,
+	ID: "TEN-10", Area: area, Level: conformance.Must, Concurrency: conformance.OwnVault,
 	Title:     "only the listed GCP accounts log in as admins",
 	Assertion: "with GCP auth as the Terraform module configures it, only the listed service accounts log in and get the admin policy; their JWTs are rejected if they have expired, are valid for too long, or were signed with a skewed clock or another key",
 	Source:    "HashiCorp Vault, auth/gcp: IAM login, max_jwt_exp",

@@ -119,7 +119,7 @@ type apply struct {
 // interrupt starts an apply and kills the active Vault after a delay. It reports whether the apply was still running
 // when the outage began.
 func interrupt(ctx context.Context, r *conformance.Case, w *terraform.Workspace, n int, after time.Duration) (apply, bool, error) {
-	states, err := r.WaitHealthy(ctx, trial.WholeTimeout)
+	states, err := r.WaitHealthy(ctx, trial.HealthyTimeout)
 	if err != nil {
 		return apply{}, false, r.Inconclusive("Vault was not healthy before the fault: %w", err)
 	}
@@ -147,8 +147,8 @@ func interrupt(ctx context.Context, r *conformance.Case, w *terraform.Workspace,
 	if err := errors.Join(err, kill.Undo(ctx)); err != nil {
 		return interrupted, false, err
 	}
-	if _, err := r.WaitHealthy(ctx, trial.WholeTimeout); err != nil {
-		return interrupted, false, fmt.Errorf("%s after the active pod was killed: %w", trial.WholeTimeout, err)
+	if _, err := r.WaitHealthy(ctx, trial.HealthyTimeout); err != nil {
+		return interrupted, false, fmt.Errorf("%s after the active pod was killed: %w", trial.HealthyTimeout, err)
 	}
 	if err := trial.CaughtUp(ctx, r); err != nil {
 		return interrupted, false, r.ObservationError(err)

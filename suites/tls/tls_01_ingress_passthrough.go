@@ -15,7 +15,7 @@ import (
 )
 
 var tls01 = conformance.Check{
-	ID: "TLS-01", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly, Needs: conformance.NeedEntrance,
+	ID: "TLS-01", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly, Needs: conformance.NeedEntrance,
 	Title:     "the ingress passes TLS through to Vault",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "TLS is passed through the ingress: clients see the certificate that the active pod serves",

@@ -22,7 +22,7 @@ import (
 )
 
 var tls02 = conformance.Check{
-	ID: "TLS-02", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly, Needs: conformance.NeedEntrance,
+	ID: "TLS-02", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly, Needs: conformance.NeedEntrance,
 	Title:     "the ingress holds no private key for Vault",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "the ingress holds no private key for Vault's public host",

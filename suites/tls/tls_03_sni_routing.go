@@ -16,7 +16,7 @@ import (
 )
 
 var tls03 = conformance.Check{
-	ID: "TLS-03", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly, Needs: conformance.NeedEntrance,
+	ID: "TLS-03", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly, Needs: conformance.NeedEntrance,
 	Title:     "the ingress exposes Vault only under its host name",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "a shared ingress exposes neither Vault's certificate nor its API unless the TLS server name (SNI) is Vault's public host",

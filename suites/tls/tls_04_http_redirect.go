@@ -22,7 +22,7 @@ import (
 )
 
 var tls04 = conformance.Check{
-	ID: "TLS-04", Area: area, Level: conformance.Must, Manner: conformance.OwnPods, Needs: conformance.NeedEntrance,
+	ID: "TLS-04", Area: area, Level: conformance.Must, Concurrency: conformance.OwnPods, Needs: conformance.NeedEntrance,
 	Title:     "plain HTTP is redirected and never reaches Vault",
 	Profiles:  conformance.ProfileSmoke,
 	Uses:      conformance.PrivilegedPods,

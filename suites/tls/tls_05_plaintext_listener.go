@@ -23,7 +23,7 @@ import (
 )
 
 var tls05 = conformance.Check{
-	ID: "TLS-05", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	ID: "TLS-05", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly,
 	Title:     "no listener serves plaintext",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "no listener serves plaintext, including on loopback",

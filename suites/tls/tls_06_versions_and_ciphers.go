@@ -18,7 +18,7 @@ import (
 )
 
 var tls06 = conformance.Check{
-	ID: "TLS-06", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly, Needs: conformance.NeedOwnTLS,
+	ID: "TLS-06", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly, Needs: conformance.NeedOwnTLS,
 	Title:     "old TLS versions and weak ciphers are rejected",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "every pod requires TLS 1.2 or later, supports TLS 1.3, and rejects ciphers that lack forward secrecy or have known weaknesses",

@@ -21,7 +21,7 @@ import (
 )
 
 var tls07 = conformance.Check{
-	ID: "TLS-07", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly, Needs: conformance.NeedOwnTLS,
+	ID: "TLS-07", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly, Needs: conformance.NeedOwnTLS,
 	Title:     "certificates are valid for every name in use",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "every pod's certificate is valid for all names that peers, clients and its sidecar use to reach it, and peers join over verified TLS",

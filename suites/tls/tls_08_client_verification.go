@@ -22,7 +22,7 @@ const (
 )
 
 var tls08 = conformance.Check{
-	ID: "TLS-08", Area: area, Level: conformance.Must, Manner: conformance.OwnPods, Needs: conformance.NeedOwnTLS,
+	ID: "TLS-08", Area: area, Level: conformance.Must, Concurrency: conformance.OwnPods, Needs: conformance.NeedOwnTLS,
 	Title:     "clients in the Vault pod verify its certificate",
 	Profiles:  conformance.ProfileSmoke,
 	Assertion: "clients inside the Vault pod verify Vault's certificate: a pod that serves a certificate from another CA never becomes ready",

@@ -26,7 +26,7 @@ const (
 const rejectionTimeout = 5 * time.Second
 
 var tls09 = conformance.Check{
-	ID: "TLS-09", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	ID: "TLS-09", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly,
 	Title:     "the cluster port rejects unknown clients",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "the cluster port rejects plaintext, unknown protocols, and clients with no certificate or one from another CA",

@@ -38,7 +38,7 @@ var tls10 = conformance.Check{
 	Assertion: "every pod serves a renewed certificate without a restart or a failed request",
 	Source:    "hashicorp/vault#10442, hashicorp/vault#5387, hashicorp/vault#12923",
 	Observe:   "renews the certificate in the Secret with the CA that clients trust; checks the serial number that each pod serves in verified handshakes, container restarts, and every request of an open-loop load of 100 requests per second",
-	Timeout:   servedWithin + 2*trial.Calm + trial.WholeTimeout,
+	Timeout:   servedWithin + 2*trial.Calm + trial.HealthyTimeout,
 	Breaks:    "renews Vault's certificate",
 	Duration:  15 * time.Second,
 	Remediation: conformance.Remediation{
@@ -55,7 +55,7 @@ var _ = conformance.Assert(tls10, conformance.Chaos, func(ctx ginkgo.SpecContext
 		r.Skip("StatefulSet %s/%s was not installed by vaultproof (no label %s=%s), and vaultproof renews only certificates that it manages", r.Target.Namespace, r.Target.StatefulSet, target.ManagedBy, target.ManagedByValue))
 
 	r.By("running the load against a healthy Vault")
-	if _, err := r.WaitHealthy(ctx, trial.WholeTimeout); err != nil {
+	if _, err := r.WaitHealthy(ctx, trial.HealthyTimeout); err != nil {
 		return r.Inconclusive("Vault was not healthy before the renewal: %w", err)
 	}
 	before := conformance.Observe(r.Target.Pods(ctx))

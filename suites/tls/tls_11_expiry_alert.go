@@ -32,7 +32,7 @@ const (
 )
 
 var tls11 = conformance.Check{
-	ID: "TLS-11", Area: area, Level: conformance.Should, Manner: conformance.ReadOnly, Needs: conformance.NeedBootstrap,
+	ID: "TLS-11", Area: area, Level: conformance.Should, Concurrency: conformance.ReadOnly, Needs: conformance.NeedBootstrap,
 	Title:     "an alert fires a week before a certificate expires",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	NotIn:     conformance.ProfileAny,

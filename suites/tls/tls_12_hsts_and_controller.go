@@ -24,7 +24,7 @@ import (
 const hstsAtLeast = 180 * 24 * time.Hour
 
 var tls12 = conformance.Check{
-	ID: "TLS-12", Area: area, Level: conformance.Should, Manner: conformance.ReadOnly, Needs: conformance.NeedOwnTLS,
+	ID: "TLS-12", Area: area, Level: conformance.Should, Concurrency: conformance.ReadOnly, Needs: conformance.NeedOwnTLS,
 	Title:     "HSTS is on, and the ingress controller is maintained",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "every pod sends the Strict-Transport-Security header, and the ingress controller runs a maintained release",

@@ -31,7 +31,7 @@ type (
 // Constants of pkg/trial.
 const (
 	Calm         = trial.Calm
-	WholeTimeout = trial.WholeTimeout
+	WholeTimeout = trial.HealthyTimeout
 )
 
 // AwaitSuccessor is trial.AwaitSuccessor.

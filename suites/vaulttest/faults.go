@@ -58,7 +58,7 @@ func RestartAll(now faulttest.State) (fault.Fault, error) {
 func RollingRestart(now faulttest.State) (fault.Fault, error) {
 	pods := activeLast(now)
 	restart := func(ctx context.Context) (string, error) {
-		ctx, cancel := context.WithTimeout(ctx, time.Duration(len(pods))*trial.WholeTimeout)
+		ctx, cancel := context.WithTimeout(ctx, time.Duration(len(pods))*trial.HealthyTimeout)
 		defer cancel()
 		for _, pod := range pods {
 			deleted, err := (&fault.PodDelete{Env: now.Faults, Pod: pod}).Inject(ctx)

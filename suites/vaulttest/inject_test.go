@@ -36,7 +36,7 @@ func (s *simulated) Inject(ctx context.Context, choose Fault, during ...func(con
 	s.at.Store(new(i.At))
 	err := during[0](ctx)
 	s.undone.Store(new(time.Now()))
-	if i.Whole = time.Now(); s.down > 0 {
+	if i.Recovered = time.Now(); s.down > 0 {
 		i.Outage = probe.Window{Start: i.At, End: i.At.Add(min(s.down, time.Since(i.At)))}
 		i.Outages = []probe.Window{i.Outage}
 	}

@@ -61,7 +61,7 @@ func (m *measurement) result(a *application, i faulttest.Injection) Result {
 		i.Outages = append([]probe.Window{{Start: i.At, End: m.ended}}, i.Outages...)
 	}
 	for _, outage := range r.Outages {
-		from := slices.MinFunc([]time.Time{outage.Start, i.Whole}, time.Time.Compare)
+		from := slices.MinFunc([]time.Time{outage.Start, i.Recovered}, time.Time.Compare)
 		for _, down := range i.Outages {
 			if down.End.After(from) && down.Start.Before(outage.End) {
 				r.Lag, from = max(r.Lag, down.Start.Sub(from)), down.End

@@ -118,7 +118,7 @@ func (d defect) test(t *testing.T, check conformance.Check, setup []injection) {
 			d.verify(t, i, must(r.Evaluate(t.Context(), d.check)))
 		}
 	}
-	if check.Manner == conformance.ReadOnly && c.keyStore == nil {
+	if check.Concurrency == conformance.ReadOnly && c.keyStore == nil {
 		d.testAudit(t, c.mustSetUp(true))
 	}
 }
@@ -183,7 +183,7 @@ type run struct {
 }
 
 func (c *cluster) setUp(audit bool) (r run, err error) {
-	opts, find := conformance.Options{ProberImage: "registry.test/prober"}, target.Options{Told: c.file, RefuseWrites: audit}
+	opts, find := conformance.Options{ProberImage: "registry.test/prober"}, target.Options{Settings: c.file, RefuseWrites: audit}
 	if c.keyStore == nil {
 		find.TokenFile = filepath.Join(c.t.TempDir(), "token")
 		if err := os.WriteFile(find.TokenFile, []byte(adminToken), 0o600); err != nil {

@@ -52,7 +52,7 @@ func (p *Plan) Apply(ctx context.Context, t *target.Target, log *slog.Logger) er
 // waitHealthy fails at once if a container ran out of memory during the fill, because another attempt would repeat that.
 func waitHealthy(ctx context.Context, t *target.Target, started time.Time) error {
 	var killed bool
-	retry := kube.Retry{Interval: 2 * time.Second, Timeout: trial.WholeTimeout, Permanent: func(error) bool { return killed }}
+	retry := kube.Retry{Interval: 2 * time.Second, Timeout: trial.HealthyTimeout, Permanent: func(error) bool { return killed }}
 	return retry.Do(ctx, func(ctx context.Context) error {
 		states, err := t.State(ctx)
 		for _, s := range states {

@@ -1,16 +1,18 @@
 package conformance
 
-// Manner describes how a check uses the target, and therefore which checks may run in parallel with it. Checks
-// of different manners never overlap, except for OwnVault.
-type Manner int
+// Concurrency describes how a check uses the target, and therefore which checks may run in parallel with it. Checks
+// of different classes never overlap, except for OwnVault.
+type Concurrency int
 
-// Concurrency is the preferred name of Manner.
-type Concurrency = Manner
+// Manner is the former name of Concurrency.
+//
+// Deprecated: use [Concurrency].
+type Manner = Concurrency
 
 const (
 	// Disturbs marks a check that restarts a standby, generates a root token or disrupts Vault in any other way,
 	// however briefly. It runs alone. This is the default.
-	Disturbs Manner = iota
+	Disturbs Concurrency = iota
 	// ReadOnly marks a check that only reads from the target and creates nothing that another check could see.
 	// These checks run first, in parallel.
 	ReadOnly
@@ -44,7 +46,7 @@ func (c registered) priority() int {
 	switch {
 	case c.check.Rehearsal:
 		return 299 - c.check.number()
-	case c.check.Last && c.check.Strikes:
+	case c.check.Last && c.check.InjectsFaults:
 		return -50
 	case c.afterLoad():
 		return -150
@@ -55,23 +57,23 @@ func (c registered) priority() int {
 	case c.kind == Chaos:
 		return 0
 	}
-	return map[Manner]int{ReadOnly: 400, OwnPods: 300, Disturbs: 200, OwnVault: 100}[c.check.Manner]
+	return map[Concurrency]int{ReadOnly: 400, OwnPods: 300, Disturbs: 200, OwnVault: 100}[c.check.Concurrency]
 }
 
 // afterLoad reports whether a check runs after all checks that need the load. The last tenancy check does, so that
 // the tenant cluster is resumed only once, for both that check and the cleanup.
 func (c registered) afterLoad() bool {
-	return c.check.Last && !c.check.Strikes && c.kind != Chaos && c.check.Area == tenancyArea
+	return c.check.Last && !c.check.InjectsFaults && c.kind != Chaos && c.check.Area == tenancyArea
 }
 
-// waitsFor reports whether the checks of a manner must finish before this check starts.
-func (c registered) waitsFor(to Manner) bool {
+// waitsFor reports whether the checks of a concurrency class must finish before this check starts.
+func (c registered) waitsFor(to Concurrency) bool {
 	switch to {
-	case c.check.Manner:
+	case c.check.Concurrency:
 		return false
 	case OwnVault:
 		return c.kind == Chaos || c.check.Last
 	default:
-		return c.check.Manner != OwnVault
+		return c.check.Concurrency != OwnVault
 	}
 }
