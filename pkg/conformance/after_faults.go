@@ -17,7 +17,8 @@ func (s *session) repeatAfterFaults(checks []registered) {
 		if !due || !c.check.RepeatAfterFaults || result.Status != report.Passed {
 			continue
 		}
-		if second := s.runUnrecorded(c); second.Status != report.Passed {
+		second := s.runUnrecorded(c)
+		if second.Status != report.Passed {
 			result.Status, result.Reason = report.Inconclusive, "after the faults: "+cmp.Or(second.Reason, "the check did not finish")
 			if second.Status == report.Failed {
 				result.Status, result.Findings = report.Failed, second.Findings

@@ -43,12 +43,13 @@ func (s *session) inapplicable(c Check) (string, error) {
 
 // dropInapplicable removes the checks that do not apply to the target from those that the verdict requires.
 func (s *session) dropInapplicable(checks []Check) error {
-	faults, left := 0, 0
+	faults, applicable := 0, 0
 	required := slices.Clone(s.required)
 	for _, c := range checks {
 		why, err := s.inapplicable(c)
 		if err != nil && s.about.VaultVersion == "" {
-			return fmt.Errorf("no Vault pod reported its version: check that the pods in namespace %s are running and respond on the API port",
+			return fmt.Errorf("no Vault pod reported its version: "+
+				"check that the pods in namespace %s are running and respond on the API port",
 				s.about.Namespace)
 		} else if err != nil {
 			return err
@@ -60,12 +61,13 @@ func (s *session) dropInapplicable(checks []Check) error {
 		if why != "" {
 			required = slices.DeleteFunc(required, func(id string) bool { return id == c.ID })
 		} else if needed {
-			left++
+			applicable++
 		}
 	}
 	s.required = required
-	if faults > 0 && left == 0 {
-		s.gaps = append(s.gaps, fmt.Sprintf("Profile %s requires fault injection, but none of its fault checks (%d) applies to this Vault, so resilience was not tested. "+
+	if faults > 0 && applicable == 0 {
+		s.gaps = append(s.gaps, fmt.Sprintf("Profile %s requires fault injection, "+
+			"but none of its fault checks (%d) applies to this Vault, so resilience was not tested. "+
 			"Use --profile smoke for a verdict without faults.", s.opts.Profile, faults))
 	}
 	return nil

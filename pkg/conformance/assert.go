@@ -71,7 +71,8 @@ func (r *Case) Intercept(ctx context.Context, assertions func(g gomega.Gomega)) 
 func (r *Case) runAssertions(ctx context.Context, body func(gomega.Gomega) error, onFailure func(error)) error {
 	var failed atomic.Pointer[error]
 	g := newAsserter(ctx, r.Check.checkTimeout(), func(err error) {
-		if failed.CompareAndSwap(nil, &err) {
+		isFirst := failed.CompareAndSwap(nil, &err)
+		if isFirst {
 			onFailure(err)
 		}
 		runtime.Goexit()

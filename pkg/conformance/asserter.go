@@ -130,9 +130,9 @@ func (a asserter) watch(s *observation, polled reflect.Value) any {
 		before := *s
 		s.observationErr, s.nested = nil, nil
 		defer func() { // a failed assertion inside the function panics
-			if s.hasReturned && s.observationErr != nil && !errors.As(s.observationErr, new(violation)) &&
-				(a.ctx.Err() != nil || slices.ContainsFunc(in, isCanceled)) {
-				s.observationErr, s.nested = before.observationErr, before.nested // the call was canceled, so keep the previous observation
+			unobserved := s.observationErr != nil && !errors.As(s.observationErr, new(violation))
+			if s.hasReturned && unobserved && (a.ctx.Err() != nil || slices.ContainsFunc(in, isCanceled)) {
+				s.observationErr, s.nested = before.observationErr, before.nested // a canceled call observes nothing
 			}
 			s.hasReturned = true
 		}()

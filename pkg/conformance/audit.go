@@ -41,7 +41,8 @@ func (s *session) isAudit() (bool, error) {
 		}
 	}
 	if len(others) > 0 {
-		return true, fmt.Errorf("profile %s only reads, so it cannot run %s: select other checks, or use another profile, such as --profile smoke", s.opts.Profile, strings.Join(others, ", "))
+		return true, fmt.Errorf("profile %s only reads, so it cannot run %s: "+
+			"select other checks, or use another profile, such as --profile smoke", s.opts.Profile, strings.Join(others, ", "))
 	}
 	return true, nil
 }
@@ -127,7 +128,7 @@ var rbacDenial = regexp.MustCompile(`cannot (\w+) resource "([^"/]+)/?([^"]*)" i
 func auditOmission(err error, namespace string) string {
 	var p missingPermission
 	message := err.Error()
-	if status := (*apierrors.StatusError)(nil); errors.As(err, &status) { // a check may have replaced the text
+	if status, ok := errors.AsType[*apierrors.StatusError](err); ok { // a check may have replaced the text
 		message = status.Error()
 	}
 	if match := rbacDenial.FindStringSubmatch(message); match != nil {

@@ -110,7 +110,8 @@ func budgetsFormat(builtIn Budgets, own *Budgets) bounded.Format[map[string]stri
 				s.Warnf(key, "%s injects no fault and has no built-in budget to override: check the ID", id)
 			}
 			if budget.Median > budget.P95 {
-				s.Warnf(key, "the median of %s (%s) has no effect, because it exceeds the limit for the longest outage (%s): check the order of the values", id, budget.Median, budget.P95)
+				s.Warnf(key, "the median of %s (%s) has no effect, because it exceeds the limit for the longest outage (%s): "+
+					"check the order of the values", id, budget.Median, budget.P95)
 			}
 			if budget.Election > 0 {
 				s.Warnf(key, "election has no effect for %s, because a budget from a file is never extended: remove it", id)
@@ -132,18 +133,12 @@ var (
 // parseBudget parses the value of a line in a budgets file. Case and spacing do not matter.
 func parseBudget(text string) (budget Budget, err error) {
 	parts := budgetForm.FindStringSubmatch(strings.Join(strings.Fields(strings.ToLower(text)), " "))
-	budget.P95, err = positive(parts[1])
-	if err != nil {
-		return budget, err
+	budget.P95, err = parsePositiveDuration(parts[1])
+	if err == nil && parts[2] != "" {
+		budget.Median, err = parsePositiveDuration(parts[3])
 	}
-	if parts[2] != "" {
-		budget.Median, err = positive(parts[3])
-		if err != nil {
-			return budget, err
-		}
-	}
-	if parts[4] != "" {
-		budget.Election, err = positive(parts[5])
+	if err == nil && parts[4] != "" {
+		budget.Election, err = parsePositiveDuration(parts[5])
 		if err == nil && budget.Election > budget.P95 {
 			err = fmt.Errorf("election (%s) is part of the outage and cannot exceed its limit (%s)", budget.Election, budget.P95)
 		}
@@ -151,7 +146,7 @@ func parseBudget(text string) (budget Budget, err error) {
 	return budget, err
 }
 
-func positive(text string) (time.Duration, error) {
+func parsePositiveDuration(text string) (time.Duration, error) {
 	d, err := time.ParseDuration(spacedUnit.ReplaceAllString(text, "$1$2$3$4"))
 	if err != nil || d <= 0 {
 		return 0, fmt.Errorf(`%q is not a positive duration with a unit: write, for example, "1.5s" or "8s, median 2s"`, text)

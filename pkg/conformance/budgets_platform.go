@@ -32,19 +32,22 @@ func (s *session) allowForRouting(ctx context.Context) error {
 	}
 	measuring, cancel := context.WithTimeout(ctx, routingTimeout)
 	defer cancel()
-	delay, err := probe.RoutingDelay(measuring, s.target.Config, probe.Options{RunID: s.runID, Image: s.proberImage(), Placement: placement})
+	opts := probe.Options{RunID: s.runID, Image: s.proberImage(), Placement: placement}
+	delay, err := probe.RoutingDelay(measuring, s.target.Config, opts)
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
 	if err != nil {
-		s.remark("The budgets assume that the cluster applies a change of a Service within " + defaultRoutingDelay.String() + ", because that could not be measured: " + bounded.Sentence(err) + ".")
+		s.remark("The budgets assume that the cluster applies a change of a Service within " + defaultRoutingDelay.String() +
+			", because that could not be measured: " + bounded.Sentence(err) + ".")
 		return nil
 	}
 	s.routing = routingAllowance(delay)
 	if s.routing > 0 {
 		before := s.budgets
-		s.budgets, s.longer, _ = s.builtIn.held(s.ownBudgets, s.traits, s.routing, selected)
-		s.remark(fmt.Sprintf("This cluster takes %s to apply a change of a Service, as measured without Vault before any fault; kube-proxy's minSyncPeriod is the usual cause. %s",
+		s.budgets, s.longer, _ = s.builtIn.effective(s.ownBudgets, s.traits, s.routing, selected)
+		s.remark(fmt.Sprintf("This cluster takes %s to apply a change of a Service, as measured without Vault before any fault; "+
+			"kube-proxy's minSyncPeriod is the usual cause. %s",
 			delay.Round(100*time.Millisecond), routingRemark(s.routing, before, s.budgets, selected)))
 	}
 	return nil
@@ -62,16 +65,16 @@ func routingAllowance(delay time.Duration) time.Duration {
 // withRouting adds an allowance to the budgets of outages that end when the Service routes to another pod.
 func (b Budgets) withRouting(allowance time.Duration, t target.Traits) Budgets {
 	extended := maps.Clone(b)
-	for id, one := range b {
-		if one.Election == 0 || one.BeforeRouting {
+	for id, budget := range b {
+		if budget.Election == 0 || budget.BeforeRouting {
 			continue
 		}
-		one.P95 += allowance
+		budget.P95 += allowance
 		// With the sidecar's handover, the old pod forwards requests until the Service has switched.
-		if one.Median > 0 && !t.Fence {
-			one.Median += allowance
+		if budget.Median > 0 && !t.Fence {
+			budget.Median += allowance
 		}
-		extended[id] = one
+		extended[id] = budget
 	}
 	return extended
 }

@@ -30,11 +30,11 @@ func TestAllowanceExtendsOnlyBuiltInBudgetsOfRoutedOutages(t *testing.T) {
 	for fence, median := range map[bool]time.Duration{true: 2 * s, false: 11 * s} {
 		traits, own := target.Traits{Fence: fence, Standalone: true}, Budgets{"own": {P95: 12 * s}}
 		selected := []string{"graceful", "own", "label", "fixed"}
-		usual, longer, _ := before.held(own, traits, 0, selected)
+		usual, longer, _ := before.effective(own, traits, 0, selected)
 		if len(longer) != 1 {
 			t.Errorf("without an allowance, the longer budgets are %q, want the one from the file", longer)
 		}
-		got, longer, _ := before.held(own, traits, 9*s, selected)
+		got, longer, _ := before.effective(own, traits, 9*s, selected)
 		if len(longer) > 0 {
 			t.Errorf("%q are reported as longer, although they are within the allowance", longer)
 		}

@@ -19,20 +19,22 @@ const (
 	lostHandover = 14 * time.Second
 )
 
-// held returns the effective budgets for a Vault with these traits on a cluster with this routing allowance: those from
+// effective returns the budgets for a Vault with these traits on a cluster with this routing allowance: those from
 // the file unchanged, and the others extended. longer lists the budgets from the file that exceed the extended ones.
-func (b Budgets) held(own Budgets, t target.Traits, routing time.Duration, selected []string) (_ Budgets, longer []string, remark string) {
-	fitted, _ := b.forVault(t, selected) // a check in the file may inherit its median from these
-	fitted = fitted.withRouting(routing, t)
+func (b Budgets) effective(
+	own Budgets, t target.Traits, routing time.Duration, selected []string,
+) (_ Budgets, longer []string, remark string) {
+	extended, _ := b.forVault(t, selected) // a check in the file may inherit its median from these
+	extended = extended.withRouting(routing, t)
 	_, remark = b.forVault(t, own.omitFrom(selected))
-	all := fitted.with(own)
+	all := extended.with(own)
 	for _, id := range slices.Sorted(slices.Values(selected)) {
-		ours, held := fitted[id], all[id]
-		if ours.P95 > 0 && held.P95 > ours.P95 {
-			longer = append(longer, fmt.Sprintf("%s %s instead of %s", id, held.P95, ours.P95))
+		builtIn, actual := extended[id], all[id]
+		if builtIn.P95 > 0 && actual.P95 > builtIn.P95 {
+			longer = append(longer, fmt.Sprintf("%s %s instead of %s", id, actual.P95, builtIn.P95))
 		}
-		if ours.Median > 0 && held.Median > ours.Median {
-			longer = append(longer, fmt.Sprintf("%s median %s instead of %s", id, held.Median, ours.Median))
+		if builtIn.Median > 0 && actual.Median > builtIn.Median {
+			longer = append(longer, fmt.Sprintf("%s median %s instead of %s", id, actual.Median, builtIn.Median))
 		}
 	}
 	return all, longer, remark
@@ -47,32 +49,32 @@ func (b Budgets) omitFrom(ids []string) []string {
 // stack. Budgets without Election are not changed. remark describes the extension for the selected checks, its reason
 // and how to avoid it; it is empty if no budget changes.
 func (b Budgets) forVault(t target.Traits, selected []string) (_ Budgets, remark string) {
-	var concerned []string
+	var affected []string
 	for _, id := range slices.Sorted(maps.Keys(b)) {
 		if b[id].Election > 0 && slices.Contains(selected, id) {
-			concerned = append(concerned, id)
+			affected = append(affected, id)
 		}
 	}
-	if len(concerned) == 0 || t.Standalone {
+	if len(affected) == 0 || t.Standalone {
 		return b, ""
 	}
-	fitted := maps.Clone(b)
-	remarks := []string{fitted.waitForElections(t, concerned), fitted.waitForHandover(t, concerned)}
+	extended := maps.Clone(b)
+	remarks := []string{extended.extendForElections(t, affected), extended.extendForHandover(t, affected)}
 	if t.Multiplier() != t.PerformanceMultiplier {
-		usual := t
-		usual.PerformanceMultiplier = t.Multiplier()
-		longer, _ := b.forVault(usual, selected)
-		for id, one := range fitted {
-			one.Unsure = longer[id].P95 - one.P95
-			fitted[id] = one
+		withDefault := t
+		withDefault.PerformanceMultiplier = t.Multiplier()
+		longer, _ := b.forVault(withDefault, selected)
+		for id, budget := range extended {
+			budget.Unsure = longer[id].P95 - budget.P95
+			extended[id] = budget
 		}
 	}
-	return fitted, strings.Join(slices.DeleteFunc(remarks, func(s string) bool { return s == "" }), " ")
+	return extended, strings.Join(slices.DeleteFunc(remarks, func(s string) bool { return s == "" }), " ")
 }
 
-// waitForElections adds the time until a standby replaces a lost active pod: Raft's timers, or the TTL of the HA
-// lock. It returns the remark for the concerned checks.
-func (b Budgets) waitForElections(t target.Traits, concerned []string) string {
+// extendForElections adds the time until a standby replaces a lost active pod: Raft's timers, or the TTL of the HA
+// lock. It returns the remark for the affected checks.
+func (b Budgets) extendForElections(t target.Traits, affected []string) string {
 	var wait func(election time.Duration) time.Duration
 	var why string
 	switch lockTTL := t.Lock().Life; {
@@ -87,27 +89,30 @@ func (b Budgets) waitForElections(t target.Traits, concerned []string) string {
 		why = fmt.Sprintf("the HA lock is stored in %s, where the lock of a dead pod lasts for up to %s", t.HAStorage, lockTTL)
 	default:
 		return fmt.Sprintf("The budgets of %s assume Raft's performance_multiplier 1, because this Vault's value is not known (%s). "+
-			"A longer outage is inconclusive if it is within the budget for the default value, 5.", strings.Join(concerned, ", "), t.Unknown[target.TraitMultiplier])
+			"A longer outage is inconclusive if it is within the budget for the default value, 5.",
+			strings.Join(affected, ", "), t.Unknown[target.TraitMultiplier])
 	}
 	before := maps.Clone(b)
-	for id, one := range b {
-		if one.Election > 0 {
-			one.P95 += wait(one.Election) - one.Election
-			b[id] = one
+	for id, budget := range b {
+		if budget.Election > 0 {
+			budget.P95 += wait(budget.Election) - budget.Election
+			b[id] = budget
 		}
 	}
 	var changes []string
-	for _, id := range concerned {
+	for _, id := range affected {
 		changes = append(changes, fmt.Sprintf("%s %s instead of %s", id, b[id].P95, before[id].P95))
 	}
-	return fmt.Sprintf("The outage budgets are extended for this Vault, because %s: %s. For the shorter outages, use Raft with performance_multiplier = 1, as Vault's documentation recommends for production.",
+	return fmt.Sprintf("The outage budgets are extended for this Vault, because %s: %s. "+
+		"For the shorter outages, use Raft with performance_multiplier = 1, as Vault's documentation recommends for production.",
 		why, strings.Join(changes, ", "))
 }
 
-// waitForHandover adds the typical outage after a graceful step-down. It returns the remark for the concerned checks.
-func (b Budgets) waitForHandover(t target.Traits, concerned []string) string {
+// extendForHandover adds the typical outage after a graceful step-down. It returns the remark for the affected checks.
+func (b Budgets) extendForHandover(t target.Traits, affected []string) string {
 	lock := t.Lock()
-	longer, worst := lock.Notice, time.Duration(0)
+	longer := lock.Notice
+	var worst time.Duration
 	var why []string
 	if lock.Notice > 0 {
 		why = append(why, fmt.Sprintf("pods poll %s every %s for a released lock", t.HAStorage, lock.Notice))
@@ -120,21 +125,21 @@ func (b Budgets) waitForHandover(t target.Traits, concerned []string) string {
 		why = append(why, "the Service follows labels that only Vault updates")
 	}
 	var changes []string
-	for id, one := range b {
-		if one.Election == 0 || one.Median == 0 || longer == 0 {
+	for id, budget := range b {
+		if budget.Election == 0 || budget.Median == 0 || longer == 0 {
 			continue
 		}
-		before := one
-		one.Median += longer
-		one.P95 = max(one.P95, worst)
-		b[id] = one
-		if !slices.Contains(concerned, id) {
+		before := budget
+		budget.Median += longer
+		budget.P95 = max(budget.P95, worst)
+		b[id] = budget
+		if !slices.Contains(affected, id) {
 			continue
 		}
-		change := fmt.Sprintf("%s %s instead of %s", id, one.Median, before.Median)
-		if one.P95 > before.P95 {
+		change := fmt.Sprintf("%s %s instead of %s", id, budget.Median, before.Median)
+		if budget.P95 > before.P95 {
 			change += fmt.Sprintf(" (at worst %s instead of %s, because Raft may transfer leadership to a pod that cannot win the election)",
-				one.P95, before.P95)
+				budget.P95, before.P95)
 		}
 		changes = append(changes, change)
 	}
@@ -149,9 +154,9 @@ func (b Budgets) waitForHandover(t target.Traits, concerned []string) string {
 // jobStart is how long a CronJob may take from its scheduled time until its pod has unsealed Vault.
 const jobStart = 15 * time.Second
 
-// waitForUnsealer adds the interval of an unsealer that runs on a schedule. Otherwise the moment of a restart would decide
+// extendForUnsealer adds the interval of an unsealer that runs on a schedule. Otherwise the moment of a restart would decide
 // the verdict. It returns the remark for the report.
-func (b Budgets) waitForUnsealer(t target.Traits) string {
+func (b Budgets) extendForUnsealer(t target.Traits) string {
 	var ids []string
 	for _, id := range slices.Sorted(maps.Keys(b)) {
 		if budget := b[id]; budget.Unseal {
@@ -160,6 +165,7 @@ func (b Budgets) waitForUnsealer(t target.Traits) string {
 			ids = append(ids, id)
 		}
 	}
-	return fmt.Sprintf("A restarted pod can stay sealed for %s, because %s runs on a schedule; the budget of %s includes that time. A sidecar or auto-unseal would shorten it to seconds.",
+	return fmt.Sprintf("A restarted pod can stay sealed for %s, because %s runs on a schedule; "+
+		"the budget of %s includes that time. A sidecar or auto-unseal would shorten it to seconds.",
 		t.UnsealEvery+jobStart, t.Unsealer, strings.Join(ids, ", "))
 }

@@ -70,7 +70,7 @@ type Case struct {
 
 	mu           sync.Mutex
 	measurements map[string]float64
-	tries        []string // why attempts were discarded
+	discarded    []string // why attempts were discarded
 	warnings     []string
 	warnedAbout  map[string]string // the objects of WarnAbout, by warning
 	unchecked    []error

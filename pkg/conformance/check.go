@@ -231,7 +231,8 @@ func (c Check) validate(kind string) error {
 		return fmt.Errorf("check %s injects faults or sets Last, so it cannot run in parallel: remove its Concurrency", c.ID)
 	case c.Gate > GateUnprovenUnsealer, c.Gate == GateUnprovenUnsealer && !c.Rehearsal,
 		c.Gate != 0 && c.Gate < GateUnprovenUnsealer && (c.Concurrency != ReadOnly || c.Restarts+c.Breaks != ""):
-		return fmt.Errorf("check %s: invalid Gate %d: GateUnprovenUnsealer requires a rehearsal, and the others a read-only check", c.ID, c.Gate)
+		return fmt.Errorf("check %s: invalid Gate %d: GateUnprovenUnsealer requires a rehearsal, "+
+			"and the others a read-only check", c.ID, c.Gate)
 	case c.Profiles&(ProfileSmoke|ProfileAudit) != 0 && (kind == Chaos || c.Breaks != ""):
 		return fmt.Errorf("check %s injects faults, so it cannot join the profiles smoke and audit", c.ID)
 	case c.Rehearsal && (kind == Chaos || c.Last || c.Concurrency != Disturbs):

@@ -41,7 +41,8 @@ var clientsAdvice = report.Advice{
 	Rank:    int(RiskOutage),
 	Problem: "Clients stopped working after a restart or a fault",
 	Cost:    "Vault looks healthy, but workloads cannot log in or get their secrets.",
-	Mend: "Fix the clients that the check names, which may still be broken. If logins return 403, check whether token_reviewer_jwt was bound to a pod " +
+	Mend: "Fix the clients that the check names, which may still be broken. " +
+		"If logins return 403, check whether token_reviewer_jwt was bound to a pod " +
 		"that was replaced, and configure the mount without it. If the clients only recover slowly, raise clientBudget in the target file.",
 }
 
@@ -131,7 +132,8 @@ func (s *session) clientNotes() []string {
 	if s.mayLogIn() {
 		logins = loginNote
 	}
-	return []string{"Clients that work before a disruption must work again after it. External Secrets is tested with a temporary ExternalSecret for each store, which writes no Secret.", logins}
+	return []string{"Clients that work before a disruption must work again after it. " +
+		"External Secrets is tested with a temporary ExternalSecret for each store, which writes no Secret.", logins}
 }
 
 const loginNote = "Logins at this cluster's Kubernetes auth mounts are tested with a temporary ServiceAccount and a role that grants nothing."

@@ -78,8 +78,8 @@ func (s *session) trials(c registered) int {
 const (
 	// perMultiplier is how much longer a failover usually takes with each step of raft's performance_multiplier.
 	perMultiplier = 2 * time.Second
-	// unbypassed is how much longer a fault typically lasts without a label fence to route around it.
-	unbypassed = 30 * time.Second
+	// unfencedFaultTime is how much longer a fault typically lasts without a label fence to route around it.
+	unfencedFaultTime = 30 * time.Second
 )
 
 // estimate returns the expected duration of a check on the target, based on its duration on the hardened stack.
@@ -95,7 +95,7 @@ func (s *session) estimate(c registered) time.Duration {
 	if c.kind == Chaos && withoutStandby(s.traits) == "" {
 		trial += perMultiplier*time.Duration(max(s.traits.Multiplier(), 1)-1) + s.traits.Lock().Life
 		if s.measuresOnly(c.check) {
-			trial += unbypassed
+			trial += unfencedFaultTime
 		}
 	}
 	return trial * time.Duration(s.trials(c))
@@ -120,7 +120,7 @@ func (s *session) forecast(checks []registered) map[string]time.Duration {
 	}
 	takes := durations(s.opts.Artifacts, trials)
 	for _, c := range checks {
-		if why, err := s.inapplicable(c.check); err == nil && why != "" || s.lacksUnsealer(c) || s.withheld(c) != "" {
+		if why, _ := s.inapplicable(c.check); why != "" || s.lacksUnsealer(c) || s.withheld(c) != "" {
 			takes[c.check.ID] = time.Millisecond
 		} else if takes[c.check.ID] == 0 || c.check.Estimate.Walk {
 			takes[c.check.ID] = s.estimate(c)

@@ -23,13 +23,13 @@ func withChangeTimes(ctx context.Context, t *target.Target, concurrency Concurre
 			continue
 		}
 		objects = append(objects, f.Object)
-		if object, err := named(ctx, t, f.Object); object != nil && err == nil {
-			notes = append(notes, f.Object+" was last changed at "+changed(object))
+		if object, err := getObject(ctx, t, f.Object); object != nil && err == nil {
+			notes = append(notes, f.Object+" was last changed at "+describeLastChange(object))
 		}
 	}
 	if slices.Contains(objects, t.Workload()) {
 		pods, _ := t.Pods(ctx) // the failure is reported without this note
-		start := func(p corev1.Pod) time.Time { return started(&p, t.Container) }
+		start := func(p corev1.Pod) time.Time { return containerStart(&p, t.Container) }
 		pods = slices.DeleteFunc(pods, func(p corev1.Pod) bool { return start(p).IsZero() })
 		if len(pods) > 0 {
 			oldest := slices.MinFunc(pods, func(a, b corev1.Pod) int { return start(a).Compare(start(b)) })
@@ -42,8 +42,8 @@ func withChangeTimes(ctx context.Context, t *target.Target, concurrency Concurre
 	return result.Reason + " (" + strings.Join(notes, ", ") + ")"
 }
 
-// started returns the last start time of a container, or zero if it is not running.
-func started(pod *corev1.Pod, container string) time.Time {
+// containerStart returns the last start time of a container, or zero if it is not running.
+func containerStart(pod *corev1.Pod, container string) time.Time {
 	for _, c := range pod.Status.ContainerStatuses {
 		if c.Name == container && c.State.Running != nil {
 			return c.State.Running.StartedAt.Time
@@ -52,15 +52,16 @@ func started(pod *corev1.Pod, container string) time.Time {
 	return time.Time{}
 }
 
-// named gets the object of a finding, such as "Ingress edge/vault". The default namespace is Vault's. It returns nil for
+// getObject gets the object of a finding, such as "Ingress edge/vault". The default namespace is Vault's. It returns nil for
 // an unsupported kind.
-func named(ctx context.Context, t *target.Target, object string) (metav1.Object, error) {
+func getObject(ctx context.Context, t *target.Target, object string) (metav1.Object, error) {
 	kind, name, _ := strings.Cut(object, " ")
 	namespace := t.Namespace
 	if before, after, both := strings.Cut(name, "/"); both {
 		namespace, name = before, after
 	}
-	switch get := (metav1.GetOptions{}); kind {
+	get := metav1.GetOptions{}
+	switch kind {
 	case "Node":
 		return t.Client.CoreV1().Nodes().Get(ctx, name, get)
 	case "Service":
@@ -75,8 +76,8 @@ func named(ctx context.Context, t *target.Target, object string) (metav1.Object,
 	return nil, nil
 }
 
-// changed describes when and by which field manager an object was last changed, ignoring its status.
-func changed(object metav1.Object) string {
+// describeLastChange reports when and by which field manager an object was last changed, ignoring its status.
+func describeLastChange(object metav1.Object) string {
 	at, by := object.GetCreationTimestamp().Time, ""
 	for _, m := range object.GetManagedFields() {
 		if m.Subresource == "" && m.Time != nil && !m.Time.Time.Before(at) {

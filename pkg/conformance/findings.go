@@ -14,11 +14,12 @@ import (
 func (r *Case) findingsOf(err error) (findings []report.Finding) {
 	for _, part := range split(err, causedError{cause: Cause{ID: report.OtherCause, Legacy: true}}) {
 		f := report.Finding{Cause: part.cause.ID, Object: r.objectName(part.object), Legacy: part.cause.Legacy}
-		f.Detail, f.Formerly = bounded.Redact(part.cause.Detail), part.cause.Formerly
+		f.Detail = bounded.Redact(part.cause.Detail)
+		f.Formerly = part.cause.Formerly
 		if c := part.cause; c.Risk != 0 || c.Problem != "" || c.Fix != "" {
 			f.Advice = &report.Advice{Rank: int(c.Risk), Problem: c.Problem, Mend: r.forProduct(c.Fix)}
 		}
-		if blocked := (report.BlockedError{}); errors.As(part.error, &blocked) && blocked.By != r.Check.ID {
+		if blocked, ok := errors.AsType[report.BlockedError](part.error); ok && blocked.By != r.Check.ID {
 			f.BlockedBy = blocked.By
 		}
 		i := slices.IndexFunc(findings, func(other report.Finding) bool { return sameCause(f, other) && f.BlockedBy == other.BlockedBy })

@@ -124,7 +124,9 @@ func (s *session) compareImages(ctx context.Context) {
 	case err != nil:
 		s.gap("Cannot determine whether the Vault pods still run the same images as at the start of the run: " + err.Error())
 	case len(added) > 0:
-		s.gap(fmt.Sprintf("Vault's images changed during the run, so neither the old nor the new images are certified: the pods now run %s. Either a rollout happened during the run, or a pod restart applied a pending one. Run again when no rollout is in progress", strings.Join(added, ", ")))
+		s.gap(fmt.Sprintf("Vault's images changed during the run, so neither the old nor the new images are certified: "+
+			"the pods now run %s. Either a rollout happened during the run, or a pod restart applied a pending one. "+
+			"Run again when no rollout is in progress", strings.Join(added, ", ")))
 	}
 }
 
@@ -145,7 +147,7 @@ func (s *session) report(ended time.Time) *report.Report {
 		Schema: report.Schema, RunID: s.runID, Seed: s.seed, Started: s.started, Ended: ended,
 		Target: s.about, Profile: s.opts.Profile, Load: s.opts.Load, Capacity: s.capacity, Faults: slices.Clone(s.injected),
 		Accepted: s.accepted, LongerBudgets: s.longer, Gaps: slices.Clone(s.gaps), Remarks: slices.Clone(s.remarks),
-		Broken: strings.Join(s.broken, "; "), Interrupted: s.interrupted, Conditions: s.conditions, LeftOut: s.leftOut(),
+		Broken: strings.Join(s.infraFailures, "; "), Interrupted: s.interrupted, Conditions: s.conditions, LeftOut: s.leftOut(),
 		Substitutions: s.opts.Substitutions, RequirePromises: s.opts.RequirePromises,
 	}
 	for _, c := range Checks() {
@@ -155,15 +157,15 @@ func (s *session) report(ended time.Time) *report.Report {
 		case ran:
 			r.Checks = append(r.Checks, result)
 		case selected || slices.Contains(s.required, c.ID):
-			left := report.Check{
+			notRun := report.Check{
 				ID: c.ID, Area: c.Area, Level: string(c.Level), Title: c.Title, Assertion: c.Assertion, Source: c.Source,
 				Status: report.Skipped, Reason: s.whyNoResult(selected),
 			}
 			// An incomplete run does not require the checks that would not have applied.
 			if why, err := s.inapplicable(c); s.traits.How != nil && err == nil && why != "" {
-				left.Reason, left.Inapplicable = why, true
+				notRun.Reason, notRun.Inapplicable = why, true
 			}
-			r.Checks = append(r.Checks, left)
+			r.Checks = append(r.Checks, notRun)
 		}
 	}
 	if s.partial() {
@@ -185,8 +187,8 @@ func (s *session) whyNoResult(selected bool) string {
 	switch {
 	case !selected:
 		return "excluded by --run-checks or a Ginkgo flag"
-	case len(s.broken) > 0:
-		return "did not run: " + s.broken[0]
+	case len(s.infraFailures) > 0:
+		return "did not run: " + s.infraFailures[0]
 	case s.interrupted != "":
 		return "did not run or did not finish: " + s.interrupted
 	default:

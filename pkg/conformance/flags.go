@@ -11,7 +11,8 @@ import (
 // RegistryUsage was the help text of --registry.
 //
 // Deprecated: Use the Usage of the flag that RegisterFlags adds.
-const RegistryUsage = "registry, and a folder in it, that has the images under their official names, as the command images push puts them there; default: the official registries"
+const RegistryUsage = "registry, and a folder in it, that has the images under their official names, " +
+	"as the command images push puts them there; default: the official registries"
 
 // ErrNotAsked means that the process received no flag of a run, so it was
 // most likely started to run unit tests.
@@ -59,7 +60,8 @@ func OptionsFrom(set *flag.FlagSet) (Options, error) {
 	o := DefaultOptions()
 	// Package flag stops at the first argument that is not a flag, and would silently drop the rest.
 	if set.NArg() > 0 {
-		return o, fmt.Errorf("unexpected argument %q, after which no flag was read: remove it, or check the value of the flag before it", set.Arg(0))
+		return o, fmt.Errorf("unexpected argument %q, after which no flag was read: "+
+			"remove it, or check the value of the flag before it", set.Arg(0))
 	}
 	for _, f := range o.flags() {
 		given := set.Lookup(f.name)

@@ -11,15 +11,15 @@ import (
 const (
 	// defaultDuration is the estimate for a check without a Duration.
 	defaultDuration = 3 * time.Second
-	// closing is how long a run takes after its last check.
-	closing = 10 * time.Second
+	// finishDuration is how long a run takes after its last check.
+	finishDuration = 10 * time.Second
 	// paceWeight is how much time at the expected pace is added to the observed one, so that the first short
 	// checks do not decide the forecast.
 	paceWeight = 2 * time.Minute
 )
 
-// alone reports whether no other check runs at the same time.
-func (c registered) alone() bool {
+// exclusive reports whether no other check runs at the same time.
+func (c registered) exclusive() bool {
 	return c.kind == Chaos || c.check.Last || c.check.Concurrency == Disturbs
 }
 
@@ -50,7 +50,7 @@ func (p *progress) noteBegin(c registered, now time.Time) {
 // notePace adds a finished check to the observed pace. It ignores checks that overlap, wait for a fixed time or end
 // early.
 func (p *progress) notePace(c registered, result report.Check) {
-	if c.alone() && c.check.Estimate.TokenExpiry == 0 && !c.check.Estimate.Walk && result.Status == report.Passed {
+	if c.exclusive() && c.check.Estimate.TokenExpiry == 0 && !c.check.Estimate.Walk && result.Status == report.Passed {
 		p.planned += p.expected(c.check.ID)
 		p.spent += time.Duration(result.Seconds * float64(time.Second))
 	}
@@ -66,7 +66,8 @@ func (p *progress) paced(id string) time.Duration {
 
 // untilExpiry is how long a check must still wait for its token to expire.
 func (p *progress) untilExpiry(id string, now time.Time) time.Duration {
-	expiry, began := estimateOf(id).TokenExpiry, p.areaBegan[lookup(id).check.Area]
+	expiry := estimateOf(id).TokenExpiry
+	began := p.areaBegan[lookup(id).check.Area]
 	switch {
 	case expiry == 0, p.takes[id] == time.Millisecond: // or it will not run
 		return 0
@@ -78,7 +79,7 @@ func (p *progress) untilExpiry(id string, now time.Time) time.Duration {
 
 // remaining estimates the time until all checks have finished, allowing for those that run in parallel.
 func (p *progress) remaining(now time.Time) time.Duration {
-	var alone, together, longest, expiry time.Duration
+	var serial, parallel, longest, expiry time.Duration
 	for _, c := range p.left {
 		id := c.check.ID
 		takes := p.paced(id)
@@ -87,12 +88,12 @@ func (p *progress) remaining(now time.Time) time.Duration {
 			takes = max(takes, -takes/2) // a check that is overdue is not about to end
 		}
 		expiry = max(expiry, p.untilExpiry(id, now))
-		if c.alone() {
-			alone += takes
+		if c.exclusive() {
+			serial += takes
 		} else {
-			together += takes
+			parallel += takes
 			longest = max(longest, takes)
 		}
 	}
-	return closing + max(alone+max(together/maxParallel, longest), expiry)
+	return finishDuration + max(serial+max(parallel/maxParallel, longest), expiry)
 }

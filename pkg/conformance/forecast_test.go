@@ -20,11 +20,11 @@ func TestForecastFollowsThePace(t *testing.T) {
 		defer p.stop()
 		p.begin(first)
 		time.Sleep(6 * time.Minute)
-		if got, want := p.remaining(time.Now()), 12*time.Minute+closing; got != want {
+		if got, want := p.remaining(time.Now()), 12*time.Minute+finishDuration; got != want {
 			t.Errorf("with an overdue check %s are left, want %s", got, want)
 		}
 		p.end(report.Check{ID: "RES-01", Status: report.Passed, Seconds: 360})
-		if got, want := p.remaining(time.Now()), 20*time.Minute+closing; got != want {
+		if got, want := p.remaining(time.Now()), 20*time.Minute+finishDuration; got != want {
 			t.Errorf("after a slow check %s are left, want %s", got, want)
 		}
 		p.stopRefresh() // it writes to out
@@ -48,7 +48,7 @@ func TestForecastIncludesTheTokenExpiry(t *testing.T) {
 		p.end(report.Check{ID: "TEN-02", Status: report.Passed, Seconds: 20})
 		p.begin(expiry)
 		time.Sleep(5 * time.Minute)
-		if got, want := p.remaining(time.Now()), 6*time.Minute+closing; got != want {
+		if got, want := p.remaining(time.Now()), 6*time.Minute+finishDuration; got != want {
 			t.Errorf("%s are left, want %s", got, want)
 		}
 		p.stopRefresh() // it writes to out
@@ -69,7 +69,7 @@ func TestForecastCountsSharedTrialsOnce(t *testing.T) {
 		before := p.remaining(time.Now()).Round(time.Second)
 		p.begin(first)
 		p.end(report.Check{ID: first.check.ID, Status: report.Passed, Seconds: 120})
-		if after := p.remaining(time.Now()).Round(time.Second); before != 2*time.Minute+closing || after != closing {
+		if after := p.remaining(time.Now()).Round(time.Second); before != 2*time.Minute+finishDuration || after != finishDuration {
 			t.Errorf("%s are left before %s and %s after it, want the trials counted once", before, first.check.ID, after)
 		}
 		p.stop()

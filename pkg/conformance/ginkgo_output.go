@@ -44,7 +44,8 @@ type stepLog struct {
 // By names the next step of the check with Ginkgo's By. Unlike that, it is safe in concurrent checks, in any goroutine
 // and outside of Ginkgo.
 func (r *Case) By(format string, args ...any) {
-	l, step := r.steps, fmt.Sprintf(format, args...)
+	l := r.steps
+	step := fmt.Sprintf(format, args...)
 	if l == nil {
 		return
 	}
@@ -64,7 +65,8 @@ func (l *stepLog) follow(emit func(string)) (stop func()) {
 	for _, step := range l.pending {
 		emit(step)
 	}
-	l.pending, l.emit = nil, emit
+	l.pending = nil
+	l.emit = emit
 	return func() { l.follow(func(string) {}) }
 }
 

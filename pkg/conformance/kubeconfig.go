@@ -43,7 +43,8 @@ func (o Options) load() (*rest.Config, error) {
 		return nil, errors.New("no cluster is selected: pass --kubeconfig FILE or --context NAME, or set $KUBECONFIG")
 	}
 	if err != nil {
-		return nil, fmt.Errorf("cannot use the service account of this pod (%w): mount its token (automountServiceAccountToken), or pass --kubeconfig FILE", err)
+		return nil, fmt.Errorf("cannot use the service account of this pod (%w): "+
+			"mount its token (automountServiceAccountToken), or pass --kubeconfig FILE", err)
 	}
 	return config, nil
 }

@@ -95,52 +95,56 @@ func (s *session) startMonitors(ctx context.Context, next registered) {
 // there only if it affects the verdict.
 func (s *session) finishMonitors() {
 	s.mu.Lock()
-	running, interrupted := s.monitors.running, s.interrupted != ""
+	running := s.monitors.running
+	interrupted := s.interrupted != ""
 	s.mu.Unlock()
 	if interrupted {
 		return
 	}
 	for _, c := range running {
-		seen := s.runUnrecorded(c)
-		if seen.Denied {
-			s.remark(c.check.ID + " was not fully evaluated during the restarts and faults: " + seen.Reason)
-			seen.Status, seen.Reason, seen.Denied = report.Passed, "", false
+		monitored := s.runUnrecorded(c)
+		if monitored.Denied {
+			s.remark(c.check.ID + " was not fully evaluated during the restarts and faults: " + monitored.Reason)
+			monitored.Status, monitored.Reason, monitored.Denied = report.Passed, "", false
 		}
-		if seen.Status != report.Passed {
-			seen.Reason = "during the restarts and faults: " + cmp.Or(seen.Reason, "the check did not finish")
+		if monitored.Status != report.Passed {
+			monitored.Reason = "during the restarts and faults: " + cmp.Or(monitored.Reason, "the check did not finish")
 		}
 		if atRest, ran := s.result(c.check.ID); ran {
-			seen = withMonitorResult(atRest, seen)
-		} else if seen.Status == report.Passed {
-			for _, warning := range seen.Warnings {
+			monitored = withMonitorResult(atRest, monitored)
+		} else if monitored.Status == report.Passed {
+			for _, warning := range monitored.Warnings {
 				s.remark(c.check.ID + ": " + warning)
 			}
 			continue
 		}
 		s.mu.Lock()
-		s.results[c.check.ID] = seen
+		s.results[c.check.ID] = monitored
 		s.mu.Unlock()
 	}
 }
 
 // withMonitorResult keeps the findings of both results, so that accepting one at rest does not hide a new one.
-func withMonitorResult(result, seen report.Check) report.Check {
-	for _, warning := range seen.Warnings {
+func withMonitorResult(result, monitored report.Check) report.Check {
+	for _, warning := range monitored.Warnings {
 		if !slices.Contains(result.Warnings, warning) {
 			result.Warnings = append(result.Warnings, warning)
 		}
 	}
 	switch {
-	case seen.Status == report.Passed:
-	case seen.Status == report.Failed && result.Status == report.Failed:
-		result.Reason += "; " + seen.Reason
-		result.Findings = slices.Concat(result.Findings, seen.Findings)
+	case monitored.Status == report.Passed:
+	case monitored.Status == report.Failed && result.Status == report.Failed:
+		result.Reason += "; " + monitored.Reason
+		result.Findings = slices.Concat(result.Findings, monitored.Findings)
 		result.BlockedBy = ""
-	case seen.Status == report.Failed, result.Status != report.Failed && result.Status != report.Inconclusive:
-		seen.Warnings, seen.Measurements, seen.Coverage, seen.Seconds = result.Warnings, result.Measurements, result.Coverage, result.Seconds
-		return seen
+	case monitored.Status == report.Failed, result.Status != report.Failed && result.Status != report.Inconclusive:
+		monitored.Warnings = result.Warnings
+		monitored.Measurements = result.Measurements
+		monitored.Coverage = result.Coverage
+		monitored.Seconds = result.Seconds
+		return monitored
 	default:
-		result.Warnings = append(result.Warnings, seen.Reason)
+		result.Warnings = append(result.Warnings, monitored.Reason)
 	}
 	return result
 }

@@ -48,7 +48,10 @@ const (
 
 // Needs returns every defined Need.
 func Needs() []Need {
-	return []Need{NeedRaft, NeedStandby, NeedActiveRoute, NeedFence, NeedEntrance, NeedZones, NeedPartition, NeedBootstrap, NeedOwnTLS, NeedData, NeedOnePod, NeedNoQuorum, NeedAutoUnseal}
+	return []Need{
+		NeedRaft, NeedStandby, NeedActiveRoute, NeedFence, NeedEntrance, NeedZones, NeedPartition,
+		NeedBootstrap, NeedOwnTLS, NeedData, NeedOnePod, NeedNoQuorum, NeedAutoUnseal,
+	}
 }
 
 // Include reports whether n contains one.
@@ -62,8 +65,8 @@ func (n Need) known() bool {
 	return n == 0
 }
 
-// fewestZones is the number of zones required to keep a quorum after the loss of one.
-const fewestZones = 3
+// minZones is the number of zones required to keep a quorum after the loss of one.
+const minZones = 3
 
 // lacking returns why a Vault with these traits does not meet the need, and how to fix that. It returns "" if the
 // need is met or the trait is unknown.
@@ -75,7 +78,8 @@ func (n Need) lacking(t target.Traits) string {
 		}
 	case NeedData:
 		if !t.DataInPods() {
-			return fmt.Sprintf("the storage backend is %s, which keeps the data outside the Vault pods, so durability depends on that backend", t.Storage)
+			return fmt.Sprintf("the storage backend is %s, which keeps the data outside the Vault pods, "+
+				"so durability depends on that backend", t.Storage)
 		}
 	case NeedStandby:
 		return withoutStandby(t)
@@ -98,21 +102,25 @@ func (n Need) lacking(t target.Traits) string {
 		if why := withoutStandby(t); why != "" {
 			return why
 		}
-		return `no Service selects only the active pod, so standbys receive requests and forward them. To avoid that hop, configure service_registration "kubernetes" and a Service that selects the vault-active label`
+		return `no Service selects only the active pod, so standbys receive requests and forward them. ` +
+			`To avoid that hop, configure service_registration "kubernetes" and a Service that selects the vault-active label`
 	case NeedFence:
 		if t.Fence || t.Unknown[target.TraitFence] != "" {
 			return ""
 		}
-		return "nothing removes the vault-active label from a crashed, paused or partitioned pod, which is a limitation of Vault itself (hashicorp/vault#18117). " +
-			"The vaultproof sidecar corrects stale labels. Without it, publishNotReadyAddresses: false on the active Service and a fast readiness probe remove most failed pods from the endpoints"
+		return "nothing removes the vault-active label from a crashed, paused or partitioned pod, " +
+			"which is a limitation of Vault itself (hashicorp/vault#18117). " +
+			"The vaultproof sidecar corrects stale labels. Without it, publishNotReadyAddresses: false on the active Service " +
+			"and a fast readiness probe remove most failed pods from the endpoints"
 	case NeedEntrance:
 		if !t.Entrance && t.Unknown[target.TraitEntrance] == "" {
-			return "no Ingress, Gateway or Route exposes Vault outside the cluster. If Vault is exposed in another way, set ingress in the target file"
+			return "no Ingress, Gateway or Route exposes Vault outside the cluster. " +
+				"If Vault is exposed in another way, set ingress in the target file"
 		}
 	case NeedZones:
-		if t.Zones < fewestZones && t.Unknown[target.TraitZones] == "" {
+		if t.Zones < minZones && t.Unknown[target.TraitZones] == "" {
 			return fmt.Sprintf("Vault's nodes span %s (label %s), and keeping a quorum after the loss of a zone requires %d",
-				english.Count(t.Zones, "zone"), target.ZoneLabel, fewestZones)
+				english.Count(t.Zones, "zone"), target.ZoneLabel, minZones)
 		}
 	case NeedBootstrap:
 		if !t.Bootstrap {
@@ -124,7 +132,8 @@ func (n Need) lacking(t target.Traits) string {
 		}
 	case NeedOwnTLS:
 		if t.Plaintext && t.Mesh != "" {
-			return fmt.Sprintf("the service mesh %s provides TLS, and traffic between Vault and the proxy in its pod, including tokens, is plaintext. TLS-05 tests whether the mesh enforces TLS", t.Mesh)
+			return fmt.Sprintf("the service mesh %s provides TLS, and traffic between Vault and the proxy in its pod, "+
+				"including tokens, is plaintext. TLS-05 tests whether the mesh enforces TLS", t.Mesh)
 		}
 	}
 	return ""
@@ -133,7 +142,8 @@ func (n Need) lacking(t target.Traits) string {
 func withoutStandby(t target.Traits) string {
 	switch {
 	case t.Standalone && t.Unknown[target.TraitHA] == "":
-		return "Vault is standalone (one pod, no high availability), so there is no standby to fail over or route to. Use raft with three replicas for failover"
+		return "Vault is standalone (one pod, no high availability), so there is no standby to fail over or route to. " +
+			"Use raft with three replicas for failover"
 	case t.Replicas == 1:
 		return "Vault has one pod, so there is no standby to fail over to. Use raft with three replicas for failover"
 	}

@@ -249,7 +249,7 @@ func TestBudgetsFollowTheVault(t *testing.T) {
 		"standalone":          {target.Traits{Storage: "file", Standalone: true}, 7 * time.Second, 2 * time.Second, nil},
 		"raft for lock":       {fenced(target.Traits{Storage: "s3", HAStorage: "raft", PerformanceMultiplier: 2}), 13 * time.Second, 2 * time.Second, []string{"performance_multiplier is 2"}},
 	} {
-		got, _, remark := built.held(own, c.traits, 0, selected)
+		got, _, remark := built.effective(own, c.traits, 0, selected)
 		if got["RES-02"].P95 != c.killed || got["RES-01"].Median != c.median || got["ACT-07"] != built["ACT-07"] {
 			t.Errorf("%s: RES-02 %s, the median of RES-01 %s, ACT-07 %s; want %s, %s and the other as it was", name, got["RES-02"].P95, got["RES-01"].Median, got["ACT-07"].P95, c.killed, c.median)
 		}
@@ -283,7 +283,7 @@ func TestBudgetsFollowTheVault(t *testing.T) {
 	}
 	// A shorter limit in the file keeps this Vault's median; a longer limit removes it.
 	for longest, want := range map[time.Duration]time.Duration{time.Minute: 0, 20 * time.Second: 4 * time.Second, 3 * time.Second: 3 * time.Second} {
-		if got, _, _ := built.held(Budgets{"RES-01": {P95: longest}}, chart, 0, []string{"RES-01"}); got["RES-01"] != (Budget{P95: longest, Median: want}) {
+		if got, _, _ := built.effective(Budgets{"RES-01": {P95: longest}}, chart, 0, []string{"RES-01"}); got["RES-01"] != (Budget{P95: longest, Median: want}) {
 			t.Errorf("with RES-01: %s it is held to %+v, want the median %s", longest, got["RES-01"], want)
 		}
 	}
@@ -292,7 +292,7 @@ func TestBudgetsFollowTheVault(t *testing.T) {
 		"": {P95: 32 * time.Second}, "RES-01 10m0s instead of 32s": {P95: 10 * time.Minute},
 		"RES-01 median 5s instead of 4s": {P95: 8 * time.Second, Median: 5 * time.Second},
 	} {
-		if _, longer, _ := built.held(Budgets{"RES-01": one, "RES-08": {P95: time.Hour}}, chart, 0, []string{"RES-01"}); strings.Join(longer, ", ") != want {
+		if _, longer, _ := built.effective(Budgets{"RES-01": one, "RES-08": {P95: time.Hour}}, chart, 0, []string{"RES-01"}); strings.Join(longer, ", ") != want {
 			t.Errorf("%+v: the longer budgets are %q, want %q", one, longer, want)
 		}
 	}

@@ -152,13 +152,16 @@ func (o *Options) flags() []runFlag {
 		stringFlag(&o.Context, "context", "`NAME` of the kubeconfig context (default: the current context)"),
 		stringFlag(&o.Namespace, "namespace", "Vault's `NAMESPACE` (default: search for the only Vault in the cluster)"),
 		stringFlag(&o.TargetFile, "target", "YAML `FILE` with target settings that cannot be discovered"),
-		stringFlag(&o.TokenFile, "token-file", "`FILE` that contains an admin token for Vault; overrides tokenFile in the target file").unshared(),
+		stringFlag(&o.TokenFile, "token-file",
+			"`FILE` that contains an admin token for Vault; overrides tokenFile in the target file").unshared(),
 		boolFlag(&o.TokenFromEnv, "token-from-env", "read the admin token from $VAULT_TOKEN, or else from ~/.vault-token").unshared(),
 		stringFlag(&o.CustodyEndpoint, "custody-endpoint",
 			"`HOST:PORT` at which this machine reaches the key store (default: from the ConfigMap vault-custody)"),
 		stringFlag(&o.ClusterName, "cluster-name", "`NAME` of the cluster in the report (default: the API server's address)"),
 
-		stringFlag(&o.Profile, "profile", "`NAME` of the set of checks that the verdict requires: quick (three faults, once each), audit (read-only), smoke (no faults), failover (faults, no hardening), any, unprivileged, cluster, cluster-unprivileged, certify, vault, resilience or tenancy"),
+		stringFlag(&o.Profile, "profile", "`NAME` of the set of checks that the verdict requires: "+
+			"quick (three faults, once each), audit (read-only), smoke (no faults), failover (faults, no hardening), "+
+			"any, unprivileged, cluster, cluster-unprivileged, certify, vault, resilience or tenancy"),
 		stringFlag(&o.Profiles, "profiles", "YAML `FILE` of custom profiles, such as mine: [ACT-*, \"!ACT-05\"]"),
 		listFlag(&o.RunChecks, "run-checks", "run only the checks whose IDs match these comma-separated `GLOBS`, such as ACT-*,RES-01"),
 		boolFlag(&o.List, "list", "list the checks and their effect on Vault, then exit; --profile and --run-checks filter the list"),
@@ -166,19 +169,25 @@ func (o *Options) flags() []runFlag {
 		boolFlag(&o.Yes, "yes", "do not prompt before disrupting your cluster; the prompt appears only on a terminal").unshared(),
 
 		countFlag(&o.Seed, "seed", "seed for the order, targets and timing of faults (default: from the clock)"),
-		countFlag(&o.Trials, "trials", "number of times to inject each fault (default: 3 for the loss of a pod, its process, a node, a zone or all pods; 1 for the others)"),
+		countFlag(&o.Trials, "trials", "number of times to inject each fault "+
+			"(default: 3 for the loss of a pod, its process, a node, a zone or all pods; 1 for the others)"),
 		countFlag(&o.Load, "load", "additional load in operations per second, not used to measure outages"),
-		durationFlag(&o.Walk, time.Minute, longestWalk, "walk", "duration of the random walk through all faults (RES-13), at one fault per minute"),
-		boolFlag(&o.ReplaceVolume, "replace-volume", "let REH-02 delete the PVC of one standby, which must then replicate its data from the other pods; always on for the stack that vaultproof deployed, unless its volumes are retained"),
+		durationFlag(&o.Walk, time.Minute, longestWalk, "walk",
+			"duration of the random walk through all faults (RES-13), at one fault per minute"),
+		boolFlag(&o.ReplaceVolume, "replace-volume", "let REH-02 delete the PVC of one standby, which must then replicate its "+
+			"data from the other pods; always on for the stack that vaultproof deployed, unless its volumes are retained"),
 		boolFlag(&o.Unseal, "unseal",
 			"unseal restarted pods with the keys in sharesFile of the target file, for a Vault that is unsealed manually").unshared(),
-		boolFlag(&o.TestLogins, "test-logins", "log in at each Kubernetes auth mount before and after every disruption, with a temporary role that grants nothing; always on for the kind cluster").unshared(),
+		boolFlag(&o.TestLogins, "test-logins", "log in at each Kubernetes auth mount before and after every disruption, "+
+			"with a temporary role that grants nothing; always on for the kind cluster").unshared(),
 		boolFlag(&o.ViaIngress, "via-ingress",
 			"measure outages through the Ingress, Gateway or Route in front of Vault, instead of its Service").unshared(),
 
 		stringFlag(&o.Budgets, "budgets", "YAML `FILE` of outage budgets, such as RES-01: 8s"),
-		stringFlag(&o.Accepted, "accepted", "YAML `FILE` of accepted findings, each with check, cause, object, reason, owner and until (a date)"),
-		stringFlag(&o.WriteAccepted, "write-accepted", "write the findings of this run to a new YAML `FILE`, for use with --accepted").unshared(),
+		stringFlag(&o.Accepted, "accepted",
+			"YAML `FILE` of accepted findings, each with check, cause, object, reason, owner and until (a date)"),
+		stringFlag(&o.WriteAccepted, "write-accepted",
+			"write the findings of this run to a new YAML `FILE`, for use with --accepted").unshared(),
 		stringFlag(&o.Baseline, "baseline",
 			"report.json `FILE` of an earlier run; checks that passed then must pass now, and outages must not be significantly longer"),
 		boolFlag(&o.RequirePromises, "require-promises",
@@ -189,21 +198,30 @@ func (o *Options) flags() []runFlag {
 			"compare outages only with the runs since `DATE` (YYYY-MM-DD, UTC), to accept a slowdown (default: all runs)").unshared(),
 
 		stringFlag(&o.Artifacts, "artifacts", "`DIR` that stores the results of runs"),
-		countFlag(&o.Keep, "keep", "number of runs to keep in the artifacts directory, including this one; older runs are deleted (default: keep all)"),
+		countFlag(&o.Keep, "keep",
+			"number of runs to keep in the artifacts directory, including this one; older runs are deleted (default: keep all)"),
 		stringFlag(&o.Evidence, "evidence", "write an in-toto attestation for the digests of the tested images to `FILE`"),
 		stringFlag(&o.Key, "key", "PEM `FILE` with the Ed25519 or ECDSA private key that signs the evidence (default: unsigned)"),
 		stringFlag(&o.MetricsFile, "metrics-file", "write the result as metrics to `FILE` (*.prom), for node-exporter's textfile collector"),
 		stringFlag(&o.Pushgateway, "pushgateway", "push the result as metrics to the Pushgateway at `URL`"),
 		stringFlag(&o.Webhook, "webhook", "post the verdict, the failed checks and the path of the report as JSON to `URL`"),
 
-		stringFlag(&o.Registry, "registry", "`REGISTRY`, with an optional path, that mirrors the images under their official names; see 'vaultproof images push' (default: the official registries)"),
-		stringFlag(&o.ProberImage, "prober-image", "`IMAGE` of the load generator and the test pods, or "+probe.NoImage+" to stream the prober into Vault's image (default: the one in --registry or preloaded on kind, else "+probe.NoImage+")"),
-		stringFlag(&o.CustodyAdmin, "custody-admin", "`URL` of the admin API of a test key store (default: the one of vaultproof's kind cluster)"),
-		stringFlag(&o.KindCluster, "kind-cluster", "`NAME` of a kind cluster created by vaultproof whose nodes may be powered off (default: --cluster-name, if vaultproof created that cluster)"),
-		stringFlag(&o.Proofs, "proofs", "`DIR` with crash test results for this build of the sidecar, which BOOT-03 then reuses (default: earlier runs in --artifacts; on the kind cluster, certify creates them)"),
-		stringFlag(&o.Tenants.Kubeconfig, "tenant-kubeconfig", "kubeconfig `FILE` of the tenant cluster; the tenancy checks are skipped without one"),
+		stringFlag(&o.Registry, "registry", "`REGISTRY`, with an optional path, "+
+			"that mirrors the images under their official names; see 'vaultproof images push' (default: the official registries)"),
+		stringFlag(&o.ProberImage, "prober-image", "`IMAGE` of the load generator and the test pods, or "+probe.NoImage+
+			" to stream the prober into Vault's image "+
+			"(default: the one in --registry or preloaded on kind, else "+probe.NoImage+")"),
+		stringFlag(&o.CustodyAdmin, "custody-admin",
+			"`URL` of the admin API of a test key store (default: the one of vaultproof's kind cluster)"),
+		stringFlag(&o.KindCluster, "kind-cluster", "`NAME` of a kind cluster created by vaultproof whose nodes may be powered off "+
+			"(default: --cluster-name, if vaultproof created that cluster)"),
+		stringFlag(&o.Proofs, "proofs", "`DIR` with crash test results for this build of the sidecar, which BOOT-03 then reuses "+
+			"(default: earlier runs in --artifacts; on the kind cluster, certify creates them)"),
+		stringFlag(&o.Tenants.Kubeconfig, "tenant-kubeconfig",
+			"kubeconfig `FILE` of the tenant cluster; the tenancy checks are skipped without one"),
 		stringFlag(&o.Tenants.Terraform, "terraform", "`PATH` of the terraform or tofu binary that provisions tenants (default: from $PATH)"),
-		stringFlag(&o.Tenants.Mirror, "terraform-mirror", "`DIR` with a filesystem mirror of the Terraform providers (default: the public registry)"),
+		stringFlag(&o.Tenants.Mirror, "terraform-mirror",
+			"`DIR` with a filesystem mirror of the Terraform providers (default: the public registry)"),
 	}
 }
 

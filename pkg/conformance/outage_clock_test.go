@@ -168,7 +168,7 @@ func TestOutageClockAgainstPackets(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	if err := traffic.Flow(ctx, 2*lateness); err != nil {
+	if err := traffic.Flow(ctx, 2*probe.Lag); err != nil {
 		t.Fatal(err)
 	}
 	var errs []time.Duration
@@ -178,7 +178,7 @@ func TestOutageClockAgainstPackets(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := traffic.Flow(ctx, lateness+probe.Calm); err != nil {
+		if err := traffic.Flow(ctx, probe.Lag+probe.Calm); err != nil {
 			t.Fatal(err)
 		}
 		events := s.log.Events()

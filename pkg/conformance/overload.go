@@ -40,7 +40,8 @@ func (m Machine) Overload() string {
 			m.Late.Round(10*time.Millisecond), MaxLateness))
 	}
 	if m.Contention > MaxContention {
-		evidence = append(evidence, fmt.Sprintf("work took %.1f times as long as on an idle machine (limit %.0f)", m.Contention, MaxContention))
+		evidence = append(evidence, fmt.Sprintf("work took %.1f times as long as on an idle machine (limit %.0f)",
+			m.Contention, MaxContention))
 	}
 	return strings.Join(evidence, ", and ")
 }
@@ -77,7 +78,7 @@ func (r *Case) Repeat(why error) {
 	r.Note("%v", why)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.tries = append(r.tries, why.Error())
+	r.discarded = append(r.discarded, why.Error())
 }
 
 // FaultID returns the ID of the n-th fault that the check injects.

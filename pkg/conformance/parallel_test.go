@@ -201,8 +201,8 @@ func TestInterruptCancelsAllParallelChecks(t *testing.T) {
 		if err := s.parallel.close(t.Context()); err != nil {
 			t.Error(err)
 		}
-		if begun.Load() != maxParallel+1 || cleaned.Load() != begun.Load() || len(s.broken) > 0 {
-			t.Errorf("%d began, %d cleaned up (%v); want %d, and none after the interrupt", begun.Load(), cleaned.Load(), s.broken, maxParallel+1)
+		if begun.Load() != maxParallel+1 || cleaned.Load() != begun.Load() || len(s.infraFailures) > 0 {
+			t.Errorf("%d began, %d cleaned up (%v); want %d, and none after the interrupt", begun.Load(), cleaned.Load(), s.infraFailures, maxParallel+1)
 		}
 		results := 0
 		for _, c := range checks {
@@ -284,8 +284,8 @@ func TestCaseIsSafeForManyGoroutines(t *testing.T) {
 	}
 	all.Wait()
 	u.run()
-	if len(s.broken) != 1 || !strings.Contains(s.broken[0], "cleaning up after ACT-01: it is still there") || len(s.injected) != 8 {
-		t.Errorf("broken %v, %d faults", s.broken, len(s.injected))
+	if len(s.infraFailures) != 1 || !strings.Contains(s.infraFailures[0], "cleaning up after ACT-01: it is still there") || len(s.injected) != 8 {
+		t.Errorf("broken %v, %d faults", s.infraFailures, len(s.injected))
 	}
 }
 
@@ -328,7 +328,7 @@ func TestAPanickingCleanupDoesNotSkipTheOthers(t *testing.T) {
 		r.DeferCleanup(func(context.Context) error { Prepare(errors.New("forbidden")); return nil })
 		return nil
 	}))
-	if !undone || !slices.Equal(s.broken, []string{"cleaning up after ACT-01: forbidden"}) {
-		t.Errorf("undone: %t, failures: %q", undone, s.broken)
+	if !undone || !slices.Equal(s.infraFailures, []string{"cleaning up after ACT-01: forbidden"}) {
+		t.Errorf("undone: %t, failures: %q", undone, s.infraFailures)
 	}
 }

@@ -90,12 +90,10 @@ func (s *session) plan() Plan {
 	p := Plan{Profile: s.opts.Profile, LeftOut: s.leftOut(), Vault: fmt.Sprintf("version %s, replicas %d, storage %s, seal %s, %s",
 		cmp.Or(t.Version, "unknown"), t.Replicas, cmp.Or(t.Storage, "unknown"), cmp.Or(t.Seal, "unknown"), tls)}
 	forecast := progress{takes: map[string]time.Duration{}}
-	required := s.applicableIDs(Checks())
-	for _, c := range slices.SortedFunc(slices.Values(catalogue), func(a, b registered) int { return cmp.Compare(a.check.ID, b.check.ID) }) {
-		if !slices.Contains(required, c.check.ID) {
-			continue
-		}
-		what, why := c.disruption(t), s.withheld(c)
+	for _, id := range s.applicableIDs(Checks()) {
+		c := lookup(id)
+		what := c.disruption(t)
+		why := s.withheld(c)
 		if s.lacksUnsealer(c) {
 			_, why = s.whyNoUnsealer()
 		}
@@ -113,7 +111,8 @@ func (s *session) plan() Plan {
 			p.leaveOut(c.check.ID, why)
 		}
 	}
-	p.Checks, p.Duration = len(forecast.left), forecast.remaining(time.Time{})
+	p.Checks = len(forecast.left)
+	p.Duration = forecast.remaining(time.Time{})
 	if len(p.Disruptions) > 0 {
 		p.Notes = append(s.planNotes(), s.clientNotes()...)
 	} else if s.opts.TestLogins && s.mayLogIn() {
@@ -133,14 +132,17 @@ func (p *Plan) leaveOut(id, why string) {
 
 // planNotes describes what the run relies on to recover Vault.
 func (s *session) planNotes() (notes []string) {
-	alone := withoutStandby(s.traits) != ""
+	noStandby := withoutStandby(s.traits) != ""
 	switch {
-	case s.unsealsItself() && alone:
-		notes = append(notes, "This run unseals the pod with the keys in sharesFile. It verifies them first by generating a root token, which it revokes.")
+	case s.unsealsItself() && noStandby:
+		notes = append(notes, "This run unseals the pod with the keys in sharesFile. "+
+			"It verifies them first by generating a root token, which it revokes.")
 	case s.unsealsItself():
-		notes = append(notes, "This run unseals restarted pods with the keys in sharesFile. It verifies them on one standby before any fault.")
-	case s.traits.Unsealing == target.UnsealInferred && alone:
-		notes = append(notes, "Restarted pods are expected to be unsealed by "+s.traits.Unsealer+". There is no standby to confirm that on: have the unseal keys ready.")
+		notes = append(notes, "This run unseals restarted pods with the keys in sharesFile. "+
+			"It verifies them on one standby before any fault.")
+	case s.traits.Unsealing == target.UnsealInferred && noStandby:
+		notes = append(notes, "Restarted pods are expected to be unsealed by "+s.traits.Unsealer+". "+
+			"There is no standby to confirm that on: have the unseal keys ready.")
 	case s.traits.Unsealing == target.UnsealInferred:
 		notes = append(notes,
 			"Restarted pods are expected to be unsealed by "+s.traits.Unsealer+". The run confirms that on one standby before any fault.")

@@ -14,7 +14,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/released"
 )
 
-// HelperPods returns the means to start helper pods in a namespace, with the tolerations and pull secrets that they
+// HelperPods returns a launcher for helper pods in a namespace, with the tolerations and pull secrets that they
 // need. purpose describes them in errors. To run the prober, give a container the image [Case.ProberImage].
 func (r *Case) HelperPods(ctx context.Context, namespace, purpose string) (probe.Pods, error) {
 	placement, err := r.Target.HelperPlacement(ctx)

@@ -44,14 +44,14 @@ func (t *Traffic) compareMachines(ctx context.Context, namespace string) error {
 	if err != nil {
 		return err
 	}
-	t.Apart = apart(nodes, prober.Spec.NodeName, vaults)
+	t.Apart = onSeparateMachines(nodes, prober.Spec.NodeName, vaults)
 	return nil
 }
 
-// apart reports whether any Vault pod is known to run on a different kernel than the prober. The nodes of kind share
+// onSeparateMachines reports whether any Vault pod is known to run on a different kernel than the prober. The nodes of kind share
 // a kernel and report the same boot ID. A node that is missing or has no boot ID is assumed to share the kernel, so
 // that an overloaded machine makes an outage inconclusive instead of failing a healthy Vault.
-func apart(nodes []corev1.Node, prober string, vaults []corev1.Pod) bool {
+func onSeparateMachines(nodes []corev1.Node, prober string, vaults []corev1.Pod) bool {
 	boots := map[string]string{}
 	for _, n := range nodes {
 		boots[n.Name] = n.Status.NodeInfo.BootID

@@ -26,7 +26,7 @@ func TestApart(t *testing.T) {
 		for node, boot := range c.boots {
 			nodes = append(nodes, corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: node}, Status: corev1.NodeStatus{NodeInfo: corev1.NodeSystemInfo{BootID: boot}}})
 		}
-		if got := apart(nodes, "prober", vaults); got != c.want {
+		if got := onSeparateMachines(nodes, "prober", vaults); got != c.want {
 			t.Errorf("%s: apart is %t, want %t", name, got, c.want)
 		}
 	}

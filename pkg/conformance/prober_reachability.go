@@ -31,7 +31,7 @@ func reached(events []timeline.Event) error {
 	const fix = "allow the prober pod (label vaultproof.dev/client=vault) in NetworkPolicies and in the service mesh"
 	var served, active bool
 	var first, last time.Time
-	silence := "no pod reports that it is active"
+	podProblem := "no pod reports that it is active"
 	for _, e := range events {
 		switch {
 		case e.Kind == timeline.Operation:
@@ -43,7 +43,7 @@ func reached(events []timeline.Event) error {
 		case e.Kind == timeline.Leader && e.Value == "active":
 			active = true
 		case e.Kind == timeline.Leader && e.Value == "unreachable":
-			silence = "pod " + e.Subject + ": " + e.Detail
+			podProblem = "pod " + e.Subject + ": " + e.Detail
 		}
 	}
 	switch {
@@ -51,7 +51,7 @@ func reached(events []timeline.Event) error {
 		return fmt.Errorf("none of the prober's requests succeeded (%s): %s",
 			probe.Outage(events, first, last.Add(time.Nanosecond)).FirstError, fix)
 	case !active:
-		return fmt.Errorf("the prober cannot query Vault's pods directly (%s): %s", silence, fix)
+		return fmt.Errorf("the prober cannot query Vault's pods directly (%s): %s", podProblem, fix)
 	}
 	return nil
 }

@@ -89,7 +89,8 @@ func loadProfiles(path string, checks []Check) (map[string][]string, error) {
 	}
 	included := map[string][]string{}
 	for _, name := range includable {
-		included[name], profiles[name] = profiles[name], append(slices.Clone(profiles[name]), name)
+		included[name] = profiles[name]
+		profiles[name] = append(slices.Clone(profiles[name]), name)
 	}
 	if path == "" {
 		return profiles, nil
@@ -236,5 +237,6 @@ func refuseFaults(profile string, selected []string) error {
 	if profile != "smoke" || len(faults) == 0 {
 		return nil
 	}
-	return fmt.Errorf("profile smoke injects no fault, but --run-checks selects %s: remove that from --run-checks, or use a profile with faults, such as --profile failover", strings.Join(faults, ", "))
+	return fmt.Errorf("profile smoke injects no fault, but --run-checks selects %s: "+
+		"remove that from --run-checks, or use a profile with faults, such as --profile failover", strings.Join(faults, ", "))
 }

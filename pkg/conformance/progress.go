@@ -41,8 +41,10 @@ type progress struct {
 
 // watch starts reporting the progress of the checks.
 func watch(out io.Writer, checks []registered, takes map[string]time.Duration) *progress {
-	p := &progress{out: out, takes: takes, left: slices.Clone(checks), running: map[string]time.Time{}}
-	p.areaBegan, p.performers = map[string]time.Time{}, map[string]string{}
+	p := &progress{
+		out: out, takes: takes, left: slices.Clone(checks),
+		running: map[string]time.Time{}, areaBegan: map[string]time.Time{}, performers: map[string]string{},
+	}
 	p.printLine("%s, about %s", english.Count(len(checks), "check"), minutes(p.remaining(time.Now())))
 	p.stopRefresh = every(time.Second, p.refresh)
 	return p
@@ -113,7 +115,8 @@ func (p *progress) begin(c registered) {
 			p.printLine("  %s; starting fault injection, about %s", tally(p.ended), minutes(p.remaining(time.Now())))
 		}
 	}
-	id, now := c.check.ID, time.Now()
+	id := c.check.ID
+	now := time.Now()
 	p.running[id] = now
 	p.noteBegin(c, now)
 	wait := p.untilExpiry(id, now)
@@ -195,7 +198,8 @@ func tally(checks []report.Check) string {
 		}
 	}
 	text := fmt.Sprintf("%d of %s passed so far", passed, english.Count(len(checks), "check"))
-	for _, outcome := range []string{string(report.Failed), string(report.Inconclusive), string(report.Skipped), report.Blocked, report.NotApplicable} {
+	order := []string{string(report.Failed), string(report.Inconclusive), string(report.Skipped), report.Blocked, report.NotApplicable}
+	for _, outcome := range order {
 		if ids := others[outcome]; len(ids) > 0 {
 			slices.Sort(ids)
 			text += fmt.Sprintf(", %s: %s", outcome, strings.Join(ids, " "))

@@ -21,7 +21,7 @@ func (s *session) endRecord(ctx context.Context) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.interrupted != "" || len(s.broken) > 0 {
+	if s.interrupted != "" || len(s.infraFailures) > 0 {
 		s.note(timeline.End, "", "stopped early")
 	} else {
 		s.note(timeline.End, "", "")
@@ -38,16 +38,17 @@ func (s *session) evaluatePromises() []report.Promise {
 	}
 	promises := judge.Promises(s.log.Events(), s.history.Load())
 	for _, p := range promises {
-		restated := s.results["REH-06"]
-		if p.Name == report.Reunseal && p.Status == report.NotVerified && restated.Status == report.Passed {
-			restated.Warnings = append(restated.Warnings, "the re-unseal promise is "+p.String())
-			s.results[restated.ID] = restated
+		unsealResult := s.results["REH-06"]
+		if p.Name == report.Reunseal && p.Status == report.NotVerified && unsealResult.Status == report.Passed {
+			unsealResult.Warnings = append(unsealResult.Warnings, "the re-unseal promise is "+p.String())
+			s.results[unsealResult.ID] = unsealResult
 		}
 		for _, c := range catalogue {
 			if !slices.ContainsFunc(p.Violations, func(v report.Violation) bool { return v.Check == c.check.ID }) {
 				continue
 			}
-			r, before := s.newCase(c.check, nil), s.results[c.check.ID]
+			r := s.newCase(c.check, nil)
+			before := s.results[c.check.ID]
 			unreported := p
 			unreported.Violations = nil
 			for i, v := range p.Violations {

@@ -3,6 +3,7 @@ package conformance
 import (
 	"context"
 	"errors"
+	"sync"
 	"time"
 
 	"k8s.io/apimachinery/pkg/util/sets"
@@ -40,16 +41,15 @@ func (s *session) startRecord(ctx context.Context) {
 	p := &podPoller{session: s, last: map[stateKey]timeline.Event{}}
 	p.poll(ctx)
 	polling, stop := context.WithCancel(ctx)
-	stopped := make(chan struct{})
-	go func() {
-		defer close(stopped)
+	var poller sync.WaitGroup
+	poller.Go(func() {
 		for timeline.Sleep(polling, pollEvery) == nil {
 			p.poll(ctx)
 		}
-	}()
+	})
 	s.stopRecord = func(ctx context.Context) {
 		stop()
-		<-stopped
+		poller.Wait()
 		p.poll(ctx)
 		if watch != nil {
 			watch.Stop()

@@ -25,7 +25,8 @@ type stateKey struct {
 func (p *podPoller) poll(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
-	began, prober := time.Now(), p.sampler.Load()
+	began := time.Now()
+	prober := p.sampler.Load()
 	sampled := prober != nil && prober.Err() == nil
 	var states []target.PodState
 	pods, err := p.target.Pods(ctx)
@@ -37,18 +38,18 @@ func (p *podPoller) poll(ctx context.Context) {
 		return
 	}
 	// A pod that no longer exists keeps these values.
-	now := map[stateKey]timeline.Event{}
+	current := map[stateKey]timeline.Event{}
 	for key := range p.last {
-		now[key] = timeline.Event{Value: "unreachable"}
+		current[key] = timeline.Event{Value: "unreachable"}
 	}
 	for _, pod := range pods {
 		p.collector.AddPod(&pod, true)
-		now[stateKey{timeline.Process, pod.Name}] = process(pod, p.target.Container)
+		current[stateKey{timeline.Process, pod.Name}] = process(pod, p.target.Container)
 	}
 	for _, s := range states {
-		now[stateKey{timeline.Leader, s.Pod.Name}], now[stateKey{timeline.Seal, s.Pod.Name}] = roleAndSeal(s)
+		current[stateKey{timeline.Leader, s.Pod.Name}], current[stateKey{timeline.Seal, s.Pod.Name}] = roleAndSeal(s)
 	}
-	for key, e := range now {
+	for key, e := range current {
 		last, known := p.last[key]
 		p.last[key] = e
 		if sampled && key.kind != timeline.Process {

@@ -37,15 +37,17 @@ func (s *session) disruptionBlocked(next registered) error {
 		}
 		switch result, _ := s.result(c.ID); result.Status {
 		case report.Failed:
-			return report.BlockedError{By: c.ID, NotRun: true, Reason: "the rehearsal " + c.ID + " failed, so this run performs no further restarts or faults"}
+			reason := "the rehearsal " + c.ID + " failed, so this run performs no further restarts or faults"
+			return report.BlockedError{By: c.ID, NotRun: true, Reason: reason}
 		case report.Inconclusive:
 			return skipped{"the rehearsal " + c.ID + " was inconclusive, so this run performs no further restarts or faults"}
 		}
 	}
 	restartCheck := cmp.Or(append(GateUnprovenUnsealer.checks(), "a rehearsal")...)
-	if result, _ := s.result(restartCheck); next.injectsFault() && s.unsealerUnproven() &&
-		withoutStandby(s.traits) == "" && result.Status != report.Passed {
-		return skipped{"no fault is injected until " + restartCheck + " has verified on a standby that restarted pods are unsealed, and that check did not run: add it to --run-checks or to your profile"}
+	result, _ := s.result(restartCheck)
+	if next.injectsFault() && s.unsealerUnproven() && withoutStandby(s.traits) == "" && result.Status != report.Passed {
+		return skipped{"no fault is injected until " + restartCheck + " has verified on a standby that restarted pods are " +
+			"unsealed, and that check did not run: add it to --run-checks or to your profile"}
 	}
 	return nil
 }

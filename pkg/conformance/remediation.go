@@ -48,14 +48,14 @@ func advise(results []report.Check, checks []Check) {
 			results[i].Advice = &report.Advice{Rank: int(r.Risk), Problem: r.Problem, Cost: r.Impact, Mend: r.Fix, Change: r.Example}
 		}
 		for j, f := range result.Findings {
-			result.Findings[j].Advice = completed(f.Advice, results[i].Advice)
+			result.Findings[j].Advice = withDefaults(f.Advice, results[i].Advice)
 		}
 	}
 }
 
-// completed fills in what the advice of a cause lacks from that of its check. The check's impact belongs to its
+// withDefaults fills in what the advice of a cause lacks from that of its check. The check's impact belongs to its
 // headline, and its example to its fix.
-func completed(own, ofCheck *report.Advice) *report.Advice {
+func withDefaults(own, ofCheck *report.Advice) *report.Advice {
 	if own == nil || ofCheck == nil {
 		return cmp.Or(own, ofCheck)
 	}

@@ -97,7 +97,8 @@ func (s *session) blockedUnlessAccepted(gate report.Check, harmless bool) error 
 	}
 	reason := gate.ID + " failed, so nothing was restarted and no fault was injected: fix that finding first"
 	if gate.Status != report.Failed {
-		reason = gate.ID + " could not verify that a restart is safe, so nothing was restarted and no fault was injected: fix the cause that it reports"
+		reason = gate.ID + " could not verify that a restart is safe, so nothing was restarted and no fault was injected: " +
+			"fix the cause that it reports"
 	}
 	if acceptable {
 		reason += ", or accept it with --accepted"
@@ -119,8 +120,8 @@ func (s *session) gateResult(gate registered) report.Check {
 	once := s.shared.get("restart gate " + gate.check.ID)
 	once.mu.Lock()
 	defer once.mu.Unlock()
-	if !once.made {
-		once.made, once.value = true, s.runUnrecorded(gate)
+	if !once.built {
+		once.built, once.value = true, s.runUnrecorded(gate)
 	}
 	return once.value.(report.Check)
 }

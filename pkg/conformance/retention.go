@@ -26,7 +26,7 @@ func (s *session) dropOld() error {
 	}
 	var errs []error
 	for _, id := range runs[:max(0, len(runs)+1-s.opts.Keep)] {
-		needed, err := s.needs(id)
+		needed, err := s.mustKeep(id)
 		if err == nil && !needed {
 			slog.Info("deleting an old run", "run", id, "keep", s.opts.Keep)
 			err = os.RemoveAll(filepath.Join(s.opts.Artifacts, id))
@@ -54,9 +54,9 @@ func runsIn(artifacts string) ([]string, error) {
 	return runs, nil
 }
 
-// needs reports whether an earlier run must be kept: it is the baseline of this run, its journal has faults that were
+// mustKeep reports whether an earlier run must be kept: it is the baseline of this run, its journal has faults that were
 // not reverted, or it may still be running.
-func (s *session) needs(id string) (bool, error) {
+func (s *session) mustKeep(id string) (bool, error) {
 	if s.baseline != nil && s.baseline.RunID == id {
 		return true, nil
 	}

@@ -124,10 +124,11 @@ func Main(m *testing.M) int {
 
 // exitCode combines the tests' exit code with the verdict.
 func exitCode(code int, verdict report.Verdict, set *flag.FlagSet) int {
+	enabled := func(name string) bool { return set.Lookup(name).Value.String() == "true" }
 	switch {
-	case verdict == "" && code == 0 && runRequested(set) && !withoutChecks() &&
-		set.Lookup("list").Value.String() != "true" && set.Lookup("dry-run").Value.String() != "true":
-		slog.Error("vaultproof flags were given, but no check ran: remove the go test flags -run and -skip, which select tests, and select checks with --run-checks")
+	case verdict == "" && code == 0 && runRequested(set) && !withoutChecks() && !enabled("list") && !enabled("dry-run"):
+		slog.Error("vaultproof flags were given, but no check ran: " +
+			"remove the go test flags -run and -skip, which select tests, and select checks with --run-checks")
 		return report.ExitCode(report.Infrastructure)
 	case verdict == "", report.ExitCode(verdict) == 0 && code != 0:
 		return code

@@ -66,10 +66,15 @@ func (s *session) runDetached(ctx context.Context, c registered, done func(repor
 
 // supervise evaluates a check, and abandons it if it ignores the end of ctx.
 func (s *session) supervise(ctx ginkgo.SpecContext, c registered, undo *cleanUps) report.Check {
-	r, started := s.newCase(c.check, undo.add), time.Now()
+	r := s.newCase(c.check, undo.add)
+	started := time.Now()
 	ended := make(chan report.Check, 1)
 	go func() {
-		if err := s.guard(func() error { ended <- s.evaluate(ctx, c, r); return nil }); err != nil {
+		err := s.guard(func() error {
+			ended <- s.evaluate(ctx, c, r)
+			return nil
+		})
+		if err != nil {
 			ended <- r.result(r.conclude(err), time.Since(started))
 		}
 	}()
@@ -112,49 +117,35 @@ func (s *session) newCase(check Check, later func(func(context.Context) error)) 
 func (s *session) evaluate(ctx ginkgo.SpecContext, c registered, r *Case) report.Check {
 	started := time.Now()
 	inapplicable, applyErr := s.inapplicable(c.check)
-	spec, end := ctx, func() {} // ctx is replaced by one with the check's own timeout
+	checkCtx, cancel := ctx, func() {}
+	defer func() { cancel() }()
 	var clients *clientVerifier
-	defer func() { end() }()
 	err := s.guard(func() error {
 		if applyErr != nil {
 			return inconclusive{applyErr}
 		} else if inapplicable != "" {
 			return r.Skip("%s", inapplicable)
 		}
-		if err := s.disruptionBlocked(c); err != nil {
+		if err := s.prepareCheck(ctx, c, r); err != nil {
 			return err
 		}
-		s.startMonitors(ctx, c)
-		if c.check.Last { // it evaluates the entire run, including the bundle
-			s.bundleOnce.Do(func() { s.bundleErr = s.bundle(ctx, nil) })
-			if s.bundleErr != nil {
-				return inconclusive{fmt.Errorf("collecting the diagnostics bundle: %w", s.bundleErr)}
-			}
-		}
-		if c.kind == Chaos {
-			traffic, err := s.startTraffic(ctx, r)
-			if err != nil {
-				return inconclusive{fmt.Errorf("cannot start the load that measures outages: %w", err)}
-			}
-			r.Traffic = traffic
-		}
 		clients = s.guardClients(ctx, c, r)
-		if c.kind == Chaos || c.mayDisrupt() {
-			ctx, end = withSpecTimeout(ctx, c.check.checkTimeout())
+		if c.kind == Chaos || c.mayDisrupt() { // the spec's timeout also covers the load and the clients
+			checkCtx, cancel = withSpecTimeout(ctx, c.check.checkTimeout())
 		}
-		return s.skipIfUnsupported(c.check.ID, c.body(ctx, r))
+		return s.skipIfUnsupported(c.check.ID, c.body(checkCtx, r))
 	})
-	if err != nil && ctx.Err() != nil {
-		err = inconclusive{fmt.Errorf("the check was stopped after %s (%w): %w", time.Since(started).Round(time.Second), context.Cause(ctx), err)}
+	if err != nil && checkCtx.Err() != nil {
+		err = r.Inconclusive("the check was stopped after %s (%w): %w", time.Since(started).Round(time.Second), context.Cause(checkCtx), err)
 	}
 	if proven := r.provenFailure(); proven != nil && !IsFailure(err) {
 		err = proven
 	}
 	failed := IsFailure(err)
-	if failed && clients != nil && s.target.Reach(ctx) == nil {
+	if failed && clients != nil && s.target.Reach(checkCtx) == nil {
 		_ = r.Proven(err) // the cluster may be lost during the cleanup and the verification of the clients
 	}
-	clientErr := s.guard(func() error { return clients.run(spec, err) })
+	clientErr := s.guard(func() error { return clients.run(ctx, err) })
 	if IsFailure(clientErr) {
 		err = r.Proven(withClientFailure(err, clientErr))
 	} else if err == nil {
@@ -179,6 +170,28 @@ func (s *session) evaluate(ctx ginkgo.SpecContext, c registered, r *Case) report
 	return result
 }
 
+// prepareCheck applies the restart gates, and starts the monitors and the load if the check needs them.
+func (s *session) prepareCheck(ctx context.Context, c registered, r *Case) error {
+	if err := s.disruptionBlocked(c); err != nil {
+		return err
+	}
+	s.startMonitors(ctx, c)
+	if c.check.Last { // it evaluates the entire run, including the bundle
+		s.bundleOnce.Do(func() { s.bundleErr = s.bundle(ctx, nil) })
+		if s.bundleErr != nil {
+			return r.Inconclusive("collecting the diagnostics bundle: %w", s.bundleErr)
+		}
+	}
+	if c.kind == Chaos {
+		traffic, err := s.startTraffic(ctx, r)
+		if err != nil {
+			return r.Inconclusive("cannot start the load that measures outages: %w", err)
+		}
+		r.Traffic = traffic
+	}
+	return nil
+}
+
 // result converts a check's error to its result.
 func (r *Case) result(err error, took time.Duration) report.Check {
 	status, reason := outcome(err)
@@ -189,7 +202,7 @@ func (r *Case) result(err error, took time.Duration) report.Check {
 		ID: r.Check.ID, Area: r.Check.Area, Level: string(r.Check.Level), Assertion: r.Check.Assertion, Source: r.Check.Source,
 		Title: r.Check.Title, MeasuredOnly: status == report.Passed && r.Check.MeasuredWithout != 0 && r.MeasuresOnly(),
 		Status: status, Reason: withoutKeys(r.forProduct(reason)), Seconds: took.Seconds(),
-		Measurements: maps.Clone(r.measurements), Repeated: slices.Clone(r.tries),
+		Measurements: maps.Clone(r.measurements), Repeated: slices.Clone(r.discarded),
 		Warnings: slices.Clone(r.warnings), Coverage: slices.Clone(r.coverage), Expiries: slices.Clone(r.expiries),
 		Inapplicable: status == report.Skipped && errors.As(deciding, new(notApplicableError)),
 		Denied:       status == report.Inconclusive && onlyDenied(err),

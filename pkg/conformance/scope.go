@@ -98,7 +98,8 @@ func (s *session) whyNoUnsealer() (check, reason string) {
 	if s.traits.DataInMemory() {
 		return cmp.Or(GatePersistence.checks()...), "Vault keeps its data in memory: use persistent storage"
 	}
-	return cmp.Or(GateUnsealer.checks()...), "no unsealer is known, so a restarted pod would stay sealed: set unsealer in the target file, or set sharesFile and pass --unseal"
+	return cmp.Or(GateUnsealer.checks()...), "no unsealer is known, so a restarted pod would stay sealed: " +
+		"set unsealer in the target file, or set sharesFile and pass --unseal"
 }
 
 // MeasuresOnly reports whether the check has no budget for this Vault. Such a check reports its timings, and fails

@@ -105,7 +105,7 @@ type session struct {
 	remarks         []string         // notes on how the run was evaluated
 	conditions      []string         // conditions that qualify the verdict
 	neededChaosMesh []string         // checks that turned out to need Chaos Mesh
-	broken          []string
+	infraFailures   []string
 	interrupted     string
 	secrets         []leak.Needle // redacted from every file of the run
 }
@@ -129,12 +129,13 @@ func newSession(opts Options) (*session, error) {
 	}
 	s.runID = runID(s.started)
 	s.dir = filepath.Join(opts.Artifacts, s.runID)
+	const unwritable = "cannot write to the artifacts directory (%w): free disk space, or choose another directory with --artifacts"
 	if err := os.MkdirAll(s.dir, 0o755); err != nil {
-		return nil, fmt.Errorf("cannot write to the artifacts directory (%w): free disk space, or choose another directory with --artifacts", err)
+		return nil, fmt.Errorf(unwritable, err)
 	}
 	file, err := os.Create(filepath.Join(s.dir, TimelineFile))
 	if err != nil {
-		return nil, fmt.Errorf("cannot write to the artifacts directory (%w): free disk space, or choose another directory with --artifacts", err)
+		return nil, fmt.Errorf(unwritable, err)
 	}
 	s.log = timeline.New(file)
 	s.journal, err = fault.OpenJournal(filepath.Join(s.dir, fault.JournalFile), s.runID)
@@ -156,7 +157,7 @@ func (s *session) readOptions() (err error) {
 	}
 	s.globs = profiles[s.opts.Profile]
 	s.failover = slices.Contains(s.globs, failoverProfile)
-	if s.opts.Trials == 0 && slices.Contains(profiles[s.opts.Profile], quickProfile) {
+	if s.opts.Trials == 0 && slices.Contains(s.globs, quickProfile) {
 		s.singleTrial, s.opts.Trials = true, 1
 	}
 	// A check selected with --run-checks runs even if the profile does not require it.
@@ -194,11 +195,6 @@ func (o Options) Selected() ([]string, error) {
 	s := session{opts: o}
 	if err := s.readOptions(); err != nil {
 		return nil, err
-	}
-	if o.TargetFile != "" {
-		if _, err := target.LoadFile(o.TargetFile); err != nil {
-			return nil, err
-		}
 	}
 	return s.selected, nil
 }
@@ -308,8 +304,8 @@ func (s *session) remark(sentence string) {
 func (s *session) recordInfraFailure(what string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !slices.Contains(s.broken, what) {
-		s.broken = append(s.broken, what)
+	if !slices.Contains(s.infraFailures, what) {
+		s.infraFailures = append(s.infraFailures, what)
 	}
 }
 

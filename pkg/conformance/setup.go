@@ -61,7 +61,8 @@ func (s *session) setUp(ctx context.Context) error {
 		return err
 	}
 	s.journal.SetCluster(cluster)
-	s.means.Power, s.means.Vault = s.opts.Power, s.target
+	s.means.Power = s.opts.Power
+	s.means.Vault = s.target
 	s.means.Versions, _ = s.target.Custody.(fault.Versions)
 	recovered, err := fault.Recover(ctx, config, s.opts.Artifacts, s.means)
 	if err != nil {
@@ -144,8 +145,8 @@ func (s *session) detectTraits(ctx context.Context) (err error) {
 	}
 	s.faults.DataElsewhere = !s.traits.DataInPods()
 	s.faults.NoStorageLock = !s.traits.HasStorageLock()
-	for _, one := range s.traits.List() {
-		s.about.Traits = append(s.about.Traits, report.Trait(one))
+	for _, trait := range s.traits.List() {
+		s.about.Traits = append(s.about.Traits, report.Trait(trait))
 	}
 	if s.traits.Entrance { // the search for the traits is wider than the target's
 		delete(s.about.Unseen, "ingress")
@@ -164,11 +165,12 @@ func (s *session) fitBudgets() {
 		}
 	}
 	if s.traits.UnsealEvery > 0 && s.extended() && !s.unsealsItself() {
-		s.remarks = append(s.remarks, s.budgets.waitForUnsealer(s.traits))
+		s.remarks = append(s.remarks, s.budgets.extendForUnsealer(s.traits))
 	}
 	var remark string
-	s.builtIn, s.baseBudgets = s.budgets, s.budgets.with(s.ownBudgets)
-	s.budgets, s.longer, remark = s.builtIn.held(s.ownBudgets, s.traits, 0, s.applicableIDs(Checks()))
+	s.builtIn = s.budgets
+	s.baseBudgets = s.budgets.with(s.ownBudgets)
+	s.budgets, s.longer, remark = s.builtIn.effective(s.ownBudgets, s.traits, 0, s.applicableIDs(Checks()))
 	if remark != "" {
 		s.remarks = append(s.remarks, remark)
 	}

@@ -21,7 +21,7 @@ type fixtureCache struct {
 // sharedFixture is built by the first check that requests it, while the others wait.
 type sharedFixture struct {
 	mu    sync.Mutex
-	made  bool
+	built bool
 	value any
 	err   error
 }
@@ -30,18 +30,18 @@ type sharedFixture struct {
 // from build is cached too, unless the calling check timed out or the machine was overloaded. build should register
 // its cleanup with [Case.AtEnd] before it creates anything.
 func Share[T any](ctx context.Context, r *Case, name string, build func(context.Context) (T, error)) (T, error) {
-	one := r.session.shared.get(name)
-	one.mu.Lock()
-	defer one.mu.Unlock()
-	if !one.made {
+	fixture := r.session.shared.get(name)
+	fixture.mu.Lock()
+	defer fixture.mu.Unlock()
+	if !fixture.built {
 		value, err := build(ctx)
 		if err != nil && ctx.Err() != nil || IsOverloaded(err) {
 			return value, err // the next check tries again
 		}
-		one.made, one.value, one.err = true, value, err
+		fixture.built, fixture.value, fixture.err = true, value, err
 	}
-	value, _ := one.value.(T)
-	return value, one.err
+	value, _ := fixture.value.(T)
+	return value, fixture.err
 }
 
 // AtEnd runs f after the last check, however the run ends. The functions run in reverse order of registration. An

@@ -9,29 +9,29 @@ import (
 	"syscall"
 )
 
-// closed ensures that only the first SIGHUP is forwarded.
-var closed sync.Once
+// forwardHangup ensures that only the first SIGHUP is forwarded.
+var forwardHangup sync.Once
 
 // NotifyContext returns a context that is canceled by SIGINT or SIGTERM, for a program that must clean up before it
 // exits. SIGHUP is treated as SIGTERM unless it is ignored, as under nohup. A write to a closed pipe returns an
 // error instead of killing the process, because an interrupt also stops the pipe's reader.
 func NotifyContext(parent context.Context) (ctx context.Context, stop context.CancelFunc) {
 	ctx, cancel := signal.NotifyContext(parent, os.Interrupt, syscall.SIGTERM)
-	unread, hangups := make(chan os.Signal, 1), make(chan os.Signal, 1)
-	signal.Notify(unread, syscall.SIGPIPE) // not signal.Ignore, which child processes would inherit
+	brokenPipes, hangups := make(chan os.Signal, 1), make(chan os.Signal, 1)
+	signal.Notify(brokenPipes, syscall.SIGPIPE) // not signal.Ignore, which child processes would inherit
 	if !signal.Ignored(syscall.SIGHUP) {
 		signal.Notify(hangups, syscall.SIGHUP)
 	}
 	go func() {
 		select {
 		case <-hangups:
-			closed.Do(terminate)
+			forwardHangup.Do(terminate)
 		case <-ctx.Done():
 		}
 	}()
 	return ctx, func() {
 		cancel()
-		signal.Stop(unread)
+		signal.Stop(brokenPipes)
 		signal.Stop(hangups)
 	}
 }

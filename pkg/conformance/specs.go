@@ -47,7 +47,8 @@ func (u *suite) describe() bool {
 		ginkgo.BeforeAll(u.start, grace)
 		for _, c := range inRunOrder(ginkgo.GinkgoRandomSeed()) {
 			ginkgo.Describe(c.check.Area, func() {
-				text, labels := c.check.ID+" "+c.check.Assertion, c.labels(profiles)
+				text := c.check.ID + " " + c.check.Assertion
+				labels := c.labels(profiles)
 				ginkgo.It(text, labels, c.location, grace, func(ctx ginkgo.SpecContext) { u.runSpec(ctx, c) })
 				parents := ginkgo.CurrentTreeConstructionNodeReport()
 				u.specs = append(u.specs, spec{
@@ -83,7 +84,7 @@ func inRunOrder(seed int64) (checks []registered) {
 		checks = append(checks, sorted[i])
 	}
 	slices.SortStableFunc(checks, func(a, b registered) int {
-		if phase := b.priority() - a.priority(); phase != 0 || a.alone() {
+		if phase := b.priority() - a.priority(); phase != 0 || a.exclusive() {
 			return phase
 		}
 		return cmp.Or(cmp.Compare(a.check.Area, b.check.Area), cmp.Compare(a.check.ID, b.check.ID))

@@ -90,7 +90,7 @@ func TestSpecsProcess(t *testing.T) {
 	registerFakes(scenario)
 	u := &suite{limit: goTest{}, setUp: func(s *session, _ context.Context) error {
 		load := s.shared.get("load")
-		load.made, load.value = true, &Traffic{}
+		load.built, load.value = true, &Traffic{}
 		s.bundleOnce.Do(func() {})
 		s.keepSecret(leak.Needle{Name: "key", Value: []byte(fakeSecret)})
 		switch scenario {
@@ -264,8 +264,8 @@ func TestInvalidGinkgoFilterStopsTheSetup(t *testing.T) {
 	}
 	defer func() { _ = flag.Set(name, "") }()
 	u := &suite{session: newTestSession(t), limit: t}
-	if u.prepare(t.Context()); u.ready || !strings.Contains(fmt.Sprint(u.session.broken), "parsing Ginkgo's filter flags") {
-		t.Errorf("ready: %t, failures: %q", u.ready, u.session.broken)
+	if u.prepare(t.Context()); u.ready || !strings.Contains(fmt.Sprint(u.session.infraFailures), "parsing Ginkgo's filter flags") {
+		t.Errorf("ready: %t, failures: %q", u.ready, u.session.infraFailures)
 	}
 }
 

@@ -73,7 +73,8 @@ func RunStatic(ctx context.Context, t *target.Target) ([]StaticResult, error) {
 		if err != nil {
 			return nil, fmt.Errorf("evaluating %s: %w", check.ID, err)
 		}
-		results, checks = append(results, result), append(checks, result.Check)
+		results = append(results, result)
+		checks = append(checks, result.Check)
 	}
 	linkCauses(checks, nil)
 	for i := range results {
@@ -88,10 +89,10 @@ func (s *session) runStatic(ctx context.Context, c registered) (StaticResult, er
 	applicable := c.check
 	applicable.Needs &^= applicable.MeasuredWithout
 	applicable.FailoverOnly = false
-	why, unversioned := s.inapplicable(applicable)
+	why, versionErr := s.inapplicable(applicable)
 	var err error
 	switch {
-	case unversioned != nil:
+	case versionErr != nil:
 		err = r.Skip("it applies to Vault %s and later, and the tag of the image is not a version", c.check.Since)
 	case why != "" && (declared || s.traits.Unknown[target.TraitSeal] == ""):
 		err = r.NotApplicable("%s", why)

@@ -42,12 +42,12 @@ func TestTenantClusterIsPausedDuringOtherFaults(t *testing.T) {
 	cluster.fail = errors.New("no Docker")
 	s.setTenantsPaused(t.Context(), true)
 	s.setTenantsPaused(t.Context(), false)
-	if len(s.broken) > 0 || s.tenantsPaused {
-		t.Errorf("a cluster that could not be stopped counts as stopped, or as broken: %v", s.broken)
+	if len(s.infraFailures) > 0 || s.tenantsPaused {
+		t.Errorf("a cluster that could not be stopped counts as stopped, or as broken: %v", s.infraFailures)
 	}
 	s.tenantsPaused = true
 	s.setTenantsPaused(t.Context(), false)
-	if len(s.broken) != 1 || !strings.Contains(s.broken[0], "no Docker") {
-		t.Errorf("infrastructure failures are %v, want the cluster that cannot be resumed", s.broken)
+	if len(s.infraFailures) != 1 || !strings.Contains(s.infraFailures[0], "no Docker") {
+		t.Errorf("infrastructure failures are %v, want the cluster that cannot be resumed", s.infraFailures)
 	}
 }

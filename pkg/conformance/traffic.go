@@ -23,9 +23,6 @@ import (
 // HistoryFile is the file in the run's directory that contains every operation of the load.
 const HistoryFile = history.File
 
-// lateness is the longest delay until an operation appears in the timeline.
-const lateness = probe.Lag
-
 // outsideReadTimeout limits reading the final state of the keys written from outside the cluster.
 const outsideReadTimeout = 15 * time.Second
 
@@ -77,12 +74,14 @@ func (s *session) newTraffic(ctx context.Context) (_ *Traffic, err error) {
 		}
 	}()
 	load := access.Options
-	load.RunID, load.Image, load.Seed, load.Log = s.runID, s.proberImage(), uint64(s.seed), s.log
+	load.RunID = s.runID
+	load.Image = s.proberImage()
+	load.Seed = uint64(s.seed)
+	load.Log = s.log
 	load.Rate, load.Mix, load.WriteShare = mix.Total(), mix, writeShare
 	load.Ingress = s.ingress
-	names := slices.Sorted(maps.Keys(load.Pods))
 	if !s.traits.Deployment { // a Deployment's pods get new names when they are replaced
-		for _, pod := range names {
+		for _, pod := range slices.Sorted(maps.Keys(load.Pods)) {
 			load.Ways = append(load.Ways, probe.DirectRoute{Route: pod, Pod: pod, Rate: podRate})
 		}
 	}
@@ -193,7 +192,7 @@ func (t *Traffic) Sync(ctx context.Context) error {
 	if t.drained {
 		return t.prober.Err()
 	}
-	return t.Flow(ctx, lateness)
+	return t.Flow(ctx, probe.Lag)
 }
 
 // ErrNotSent means that a request never reached the pod, so nothing can be concluded about the pod.
@@ -204,8 +203,8 @@ var ErrNotSent = errors.New("the request was not sent")
 // acknowledge it.
 func (t *Traffic) WriteTo(ctx context.Context, pod, key string) error {
 	var sent atomic.Bool
-	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{WroteRequest: func(w httptrace.WroteRequestInfo) { sent.Store(w.Err == nil) }})
-	err := t.writeTo(ctx, pod, key)
+	trace := &httptrace.ClientTrace{WroteRequest: func(w httptrace.WroteRequestInfo) { sent.Store(w.Err == nil) }}
+	err := t.writeTo(httptrace.WithClientTrace(ctx, trace), pod, key)
 	if err != nil && !sent.Load() {
 		return fmt.Errorf("%w to pod %s: %w", ErrNotSent, pod, err)
 	}
@@ -234,12 +233,12 @@ func (t *Traffic) Final(ctx context.Context) ([]history.Op, history.Final, error
 		return nil, history.Final{}, readErr
 	}
 	if t.fleet != nil {
-		left, err := t.fleet.Final(ctx)
-		if lost := t.fleet.Err(); lost != nil || err != nil && left.Unread == "" {
-			return nil, history.Final{}, errors.Join(err, lost)
+		state, err := t.fleet.Final(ctx)
+		if fleetErr := t.fleet.Err(); fleetErr != nil || err != nil && state.Unread == "" {
+			return nil, history.Final{}, errors.Join(err, fleetErr)
 		}
-		maps.Copy(final.Registers, left.Registers)
-		final.Unread = cmp.Or(final.Unread, left.Unread)
+		maps.Copy(final.Registers, state.Registers)
+		final.Unread = cmp.Or(final.Unread, state.Unread)
 		readErr = cmp.Or(readErr, err)
 	}
 	t.finishOutside(ctx, &final)
@@ -277,14 +276,15 @@ func (t *Traffic) finishOutside(ctx context.Context, final *history.Final) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, outsideReadTimeout)
 	defer cancel()
-	left, err := t.outside.Final(ctx)
+	state, err := t.outside.Final(ctx)
 	if err != nil {
 		t.outside = nil
 		slog.Warn("writes from outside the cluster are not evaluated", "reason", err.Error())
-		t.run.remark("Reads and writes from outside the cluster are not evaluated, because the final state of their keys could not be read: " + err.Error())
+		t.run.remark("Reads and writes from outside the cluster are not evaluated, " +
+			"because the final state of their keys could not be read: " + err.Error())
 		return
 	}
-	maps.Copy(final.Registers, left.Registers)
+	maps.Copy(final.Registers, state.Registers)
 }
 
 func (t *Traffic) save(ops []history.Op) error {

@@ -36,9 +36,11 @@ func withIngress(traits target.Traits, routes ingress.Ways, err error) target.Tr
 	case len(routes.Unnamed) > 0:
 		traits.Unknown[target.TraitEntrance] = strings.Join(routes.Unnamed, "; ") + ": set ingress to its public host name in the target file"
 	case len(routes.Hidden) > 0:
-		traits.Unknown[target.TraitEntrance] = "an ingress may exist that the kubeconfig user lacks permission to read: " + strings.Join(routes.Hidden, "; ")
+		traits.Unknown[target.TraitEntrance] = "an ingress may exist that the kubeconfig user lacks permission to read: " +
+			strings.Join(routes.Hidden, "; ")
 	default:
-		traits.How[target.TraitEntrance] = "no Ingress, TLSRoute, HTTPRoute or Route points to Vault's Services, nor does any Traefik, Istio, Contour or NGINX resource"
+		traits.How[target.TraitEntrance] = "no Ingress, TLSRoute, HTTPRoute or Route points to Vault's Services, " +
+			"nor does any Traefik, Istio, Contour or NGINX resource"
 	}
 	return traits
 }

@@ -143,7 +143,7 @@ func (e missingEvidence) texts() []string {
 // onlyDenied reports whether every cause of an error is a missing permission, so that a retry would not help.
 func onlyDenied(err error) bool {
 	causes := joined(err)
-	if unchecked := (missingEvidence)(nil); errors.As(err, &unchecked) {
+	if unchecked, ok := errors.AsType[missingEvidence](err); ok {
 		causes = unchecked
 	}
 	return !slices.ContainsFunc(causes, func(cause error) bool { return !target.Denied(cause) && !errors.As(cause, new(missingPermission)) })

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"path/filepath"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/vault/api"
@@ -60,14 +61,11 @@ func (s *session) arrangeUnsealing(ctx context.Context) error {
 	s.conditions = append(s.conditions, "This run unsealed restarted pods itself, with the keys in sharesFile (--unseal). "+
 		"Without it, the outages last until an operator or an unsealer enters the keys.")
 	running, stop := context.WithCancel(context.WithoutCancel(ctx)) // an interrupt must not leave a pod sealed
-	stopped := make(chan struct{})
-	go func() {
-		defer close(stopped)
-		keys.Run(running)
-	}()
+	var unsealer sync.WaitGroup
+	unsealer.Go(func() { keys.Run(running) })
 	s.stopUnsealing = func(ctx context.Context) {
 		stop()
-		<-stopped
+		unsealer.Wait()
 		ctx, cancel := context.WithTimeout(ctx, lastUnseal)
 		defer cancel()
 		err := keys.Finish(ctx)

@@ -20,7 +20,7 @@ const (
 	// minRecoveryWait applies to a Vault that has been unhealthy for longer than that, because a node that was just
 	// powered on reports nothing for its first seconds.
 	minRecoveryWait = 30 * time.Second
-	// recheckTimeout limits the wait for a Vault that an earlier check has already waited for in vain.
+	// recheckTimeout limits the wait for a Vault that did not become healthy for an earlier check.
 	recheckTimeout = 10 * time.Second
 )
 
@@ -86,9 +86,8 @@ func recoveryWait(states []target.PodState, nodes []corev1.Node, now time.Time) 
 		if s.Unsealed() && s.Ready() {
 			continue
 		}
-		for _, since := range []time.Time{unreadySince(&s.Pod, now), changedAt(s.Pod.Spec.NodeName, nodes)} {
-			last = timeline.Later(last, since)
-		}
+		last = timeline.Later(last, unreadySince(&s.Pod, now))
+		last = timeline.Later(last, changedAt(s.Pod.Spec.NodeName, nodes))
 	}
 	if last.IsZero() { // a pod has yet to be created or to become active
 		last = now

@@ -41,7 +41,8 @@ var leakCauses = map[timeline.Medium]struct {
 func Custody(events []timeline.Event) report.Promise {
 	p := report.Promise{Name: report.Custody}
 	var suspected, missing, tolerated []string
-	searches, disrupted := map[timeline.Medium]timeline.Search{}, false
+	searches := map[timeline.Medium]timeline.Search{}
+	disrupted := false
 	period := ""
 	for _, e := range events {
 		switch s := e.Sighting; {
@@ -85,7 +86,8 @@ func Custody(events []timeline.Event) report.Promise {
 
 // withLeak keeps one violation for each place and kind of secret, which describes its earliest sighting.
 func withLeak(all []report.Violation, e timeline.Event) []report.Violation {
-	s, causes := e.Sighting, leakCauses[timeline.Medium(e.Subject)]
+	s := e.Sighting
+	causes := leakCauses[timeline.Medium(e.Subject)]
 	v := report.Violation{At: cmp.Or(s.Written, e.At), Check: causes.check, Finding: report.Finding{
 		Cause: causes.current.ID, Object: s.Object, Detail: s.Detail, Observed: []string{s.Text},
 		// An acceptance of the entire check never covered more.

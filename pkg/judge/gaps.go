@@ -25,23 +25,27 @@ func gaps(run Run) []string {
 		return []string{"the timeline contains no operations, so there is no evidence of load during the faults"}
 	}
 	first, last := time.Unix(0, run.Due[0]), time.Unix(0, run.Due[len(run.Due)-1])
-	for _, h := range injectedFaultsIn(run.Events) {
-		if h.to.Before(first) {
+	for _, f := range injectedFaultsIn(run.Events) {
+		if f.to.Before(first) {
 			continue // it ended before the load started; the check that injected it evaluates it
 		}
-		if h.from.After(last) {
-			out = append(out, fmt.Sprintf("%s (%s) was injected after the load had stopped, so no client observed its effect", h.id, h.what))
+		if f.from.After(last) {
+			out = append(out, fmt.Sprintf("%s (%s) was injected after the load had stopped, so no client observed its effect", f.id, f.what))
 			continue
 		}
-		if !h.witnessed {
-			out = append(out, fmt.Sprintf("%s (%s) has no witness: nothing confirms that it took effect", h.id, h.what))
+		if !f.witnessed {
+			out = append(out, fmt.Sprintf("%s (%s) has no witness: nothing confirms that it took effect", f.id, f.what))
 		}
-		span := probe.Span{Start: timeline.Later(first, h.from.Add(-loadMargin)), Fault: h.from, Recovered: h.to, End: timeline.Earlier(last, h.to.Add(loadMargin))}
+		span := probe.Span{
+			Start: timeline.Later(first, f.from.Add(-loadMargin)), Fault: f.from,
+			Recovered: f.to, End: timeline.Earlier(last, f.to.Add(loadMargin)),
+		}
 		if run.Final == nil {
 			continue // already reported as a gap, and the rate of the load is unknown
 		}
-		if err := probe.CheckTraffic(dueOperations(run.Due, span), span, min(run.Final.Rate, probe.LowestRate(run.Events, span))); err != nil {
-			out = append(out, fmt.Sprintf("%s: %s", h.id, strings.ReplaceAll(err.Error(), "\n", "; ")))
+		rate := min(run.Final.Rate, probe.LowestRate(run.Events, span))
+		if err := probe.CheckTraffic(dueOperations(run.Due, span), span, rate); err != nil {
+			out = append(out, fmt.Sprintf("%s: %s", f.id, strings.ReplaceAll(err.Error(), "\n", "; ")))
 		}
 	}
 	return out
@@ -69,7 +73,7 @@ type injectedFault struct {
 
 // injectedFaultsIn finds the injected faults, in order of time. A fault without a recorded end lasts until its last event.
 func injectedFaultsIn(events []timeline.Event) []injectedFault {
-	var hits []injectedFault
+	var faults []injectedFault
 	injected := map[string]int{} // position by fault
 	begun := map[string]time.Time{}
 	for _, e := range events {
@@ -85,13 +89,13 @@ func injectedFaultsIn(events []timeline.Event) []injectedFault {
 			if !ok {
 				from = e.At
 			}
-			injected[e.Subject] = len(hits)
-			hits = append(hits, injectedFault{id: e.Subject, what: e.Detail, from: from, to: from.Add(minFaultSpan)})
+			injected[e.Subject] = len(faults)
+			faults = append(faults, injectedFault{id: e.Subject, what: e.Detail, from: from, to: from.Add(minFaultSpan)})
 		}
 		if i, ok := injected[e.Subject]; ok {
-			hits[i].to = timeline.Later(hits[i].to, e.At)
-			hits[i].witnessed = hits[i].witnessed || e.Value == "witnessed"
+			faults[i].to = timeline.Later(faults[i].to, e.At)
+			faults[i].witnessed = faults[i].witnessed || e.Value == "witnessed"
 		}
 	}
-	return hits
+	return faults
 }

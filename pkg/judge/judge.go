@@ -105,8 +105,8 @@ const lostWrites = "lost_writes"
 
 // writes compares the acknowledged writes with the final state.
 func (j *Judgement) writes(run Run) {
-	kept := Promise{ID: lostWrites, Text: "acknowledged writes are not lost", Of: "acknowledged writes and entries"}
-	none := Promise{ID: "invented_entries", Text: "journals contain only entries that a client appended", Of: "entries"}
+	durable := Promise{ID: lostWrites, Text: "acknowledged writes are not lost", Of: "acknowledged writes and entries"}
+	invented := Promise{ID: "invented_entries", Text: "journals contain only entries that a client appended", Of: "entries"}
 	acknowledged := count(run.Ops, history.OK, history.Write, history.Append)
 	if acknowledged == 0 {
 		j.gap("no write was acknowledged, so durability was not tested")
@@ -114,7 +114,7 @@ func (j *Judgement) writes(run Run) {
 	final := history.Final{Unread: run.unread()}
 	if op, lost := run.lostAccess(); lost && history.MountMissing(op.Error) {
 		final.Unread = "" // no key exists
-		kept.Broken = []string{"the load's secrets engine was lost with all its keys: " + rejectedSince(op)}
+		durable.Broken = []string{"the load's secrets engine was lost with all its keys: " + rejectedSince(op)}
 	} else if run.Final != nil {
 		final = *run.Final
 	}
@@ -123,17 +123,17 @@ func (j *Judgement) writes(run Run) {
 	}
 	j.Losses = history.Lost(run.Ops, final)
 	for _, l := range j.Losses {
-		kept.Broken = append(kept.Broken, l.String())
+		durable.Broken = append(durable.Broken, l.String())
 	}
-	if final.Unread == "" || len(kept.Broken) > 0 {
-		kept.Judged = acknowledged
+	if final.Unread == "" || len(durable.Broken) > 0 {
+		durable.Judged = acknowledged
 	}
-	j.promise(kept, nil)
+	j.promise(durable, nil)
 	if run.Final == nil {
 		return
 	}
 	for _, entries := range run.Final.Journals {
-		none.Judged += len(entries)
+		invented.Judged += len(entries)
 	}
 	if sent(run.Ops, history.Append) && count(run.Ops, history.OK, history.Append) == 0 {
 		j.gap("no journal entry was acknowledged, so journals were not tested")
@@ -142,12 +142,13 @@ func (j *Judgement) writes(run Run) {
 	if err != nil {
 		j.gap("%v", err)
 	}
-	j.promise(none, found)
+	j.promise(invented, found)
 }
 
 // rejectedSince explains the result of [history.LostAccess].
 func rejectedSince(first history.Op) string {
-	return fmt.Sprintf("Vault has rejected every read since %s (%s), so it has returned with older data, unless an operator removed the load's resources",
+	return fmt.Sprintf("Vault has rejected every read since %s (%s), so it has returned with older data, "+
+		"unless an operator removed the load's resources",
 		time.Unix(0, first.Return).UTC().Format("15:04:05.000"), first.Error)
 }
 
@@ -170,7 +171,8 @@ func (j *Judgement) order(ctx context.Context, run Run) {
 	switch {
 	case reads > 0, run.oldReads() == history.OfAll: // a secondary does not guarantee fresh reads
 	case run.oldReads() == history.OfStandbys:
-		j.gap("no read is known to have been served by the active pod, so stale reads cannot be detected: set enable_response_header_hostname = true")
+		j.gap("no read is known to have been served by the active pod, so stale reads cannot be detected: " +
+			"set enable_response_header_hostname = true")
 	default:
 		j.gap("no read succeeded, so stale reads cannot be detected")
 	}
@@ -193,18 +195,18 @@ func (j *Judgement) decryptions(run Run) {
 // cluster evaluates the state that the pods reported, if they were sampled. Only some tokens may read the raft term.
 func (j *Judgement) cluster(run Run) {
 	sampled := slices.ContainsFunc(run.Events, func(e timeline.Event) bool { return e.Kind == timeline.Leader })
-	one, samples := history.Clusters(run.Events)
+	otherClusters, samples := history.Clusters(run.Events)
 	if sampled && samples == 0 {
 		j.gap("no pod reported its cluster_id, so a second cluster cannot be detected")
 	}
-	j.promise(Promise{ID: "other_clusters", Text: "the cluster_id never changes", Of: "responses", Judged: samples}, one)
-	back, samples := history.Indexes(run.Events)
+	j.promise(Promise{ID: "other_clusters", Text: "the cluster_id never changes", Of: "responses", Judged: samples}, otherClusters)
+	regressions, samples := history.Indexes(run.Events)
 	if sampled && samples == 0 && run.onRaft() {
 		j.gap("no pod reported its raft index, so a decrease cannot be detected")
 	}
-	j.promise(Promise{ID: "index_regressions", Text: "a pod's raft index never decreases", Of: "responses", Judged: samples}, back)
-	back, samples = history.Terms(run.Events)
-	j.promise(Promise{ID: "term_regressions", Text: "the raft term never decreases", Of: "responses", Judged: samples}, back)
+	j.promise(Promise{ID: "index_regressions", Text: "a pod's raft index never decreases", Of: "responses", Judged: samples}, regressions)
+	regressions, samples = history.Terms(run.Events)
+	j.promise(Promise{ID: "term_regressions", Text: "the raft term never decreases", Of: "responses", Judged: samples}, regressions)
 }
 
 // sent reports whether the load included one of the kinds. It omits those that the token cannot set up, and the report
@@ -217,10 +219,8 @@ func sent(ops []history.Op, kinds ...history.Kind) bool {
 func count(ops []history.Op, outcome history.Outcome, kinds ...history.Kind) int {
 	n := 0
 	for i := range ops {
-		for _, kind := range kinds {
-			if ops[i].Outcome == outcome && ops[i].Kind == kind {
-				n++
-			}
+		if ops[i].Outcome == outcome && slices.Contains(kinds, ops[i].Kind) {
+			n++
 		}
 	}
 	return n

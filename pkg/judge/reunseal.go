@@ -53,7 +53,7 @@ type unsealing struct {
 	recoveries map[string]*recovery
 	// isNew has the pods that had no data when they first responded, until they are unsealed.
 	isNew map[string]bool
-	// began is the first observation of a container, and resumed the end of the latest obstacle.
+	// began is the first observation of a container, and resumed the end of the latest fault that prevented unsealing.
 	began, resumed  time.Time
 	starts, unseals int
 }
@@ -90,25 +90,26 @@ func Reunseal(events []timeline.Event) report.Promise {
 
 // standing defines the good state of a pod, and lists the exemptions.
 func (u *unsealing) standing(pod string) standing {
-	since := u.recoveries[pod]
-	seal, process := u.value(timeline.Seal, pod), u.latest[timeline.Process][pod]
-	silent := seal == unreachable || seal == ""
+	rec := u.recoveries[pod]
+	seal := u.value(timeline.Seal, pod)
+	process := u.latest[timeline.Process][pod]
+	unresponsive := seal == unreachable || seal == ""
 	switch {
 	case u.faults > 0:
-		return exempt // a declared obstacle
+		return exempt // a fault prevents unsealing
 	case u.outdated():
 		return unobserved
 	case seal == "unsealed":
 		return good
 	case u.isNew[pod]:
 		return exempt // a new pod is receiving its data
-	case process.Detail == timeline.Terminating, silent && !isContainer(process):
+	case process.Detail == timeline.Terminating, unresponsive && !isContainer(process):
 		return exempt // the pod is being deleted, scheduled or initialized
-	case !silent, since.crashed:
+	case !unresponsive, rec.crashed:
 		return wrong
 	case process.Detail == timeline.Exited:
 		return exempt // the kubelet has yet to restart a Vault that had been unsealed
-	case u.now.Sub(since.started) < startupAllowance:
+	case u.now.Sub(rec.started) < startupAllowance:
 		return exempt // the entrypoint has yet to start Vault
 	}
 	return unobserved // for example, Vault does not respond while it loads its mounts
@@ -120,24 +121,24 @@ func isContainer(process timeline.Event) bool {
 
 // count adds the time since the last event to the lapse of a pod.
 func (u *unsealing) count(pod string, elapsed time.Duration) {
-	since := u.recoveries[pod]
+	rec := u.recoveries[pod]
 	state := u.standing(pod)
 	if state == good && elapsed > 0 || u.faults > 0 { // the events of one poll have the same time, in any order
-		*since = recovery{}
+		*rec = recovery{}
 	}
 	if state == good || state == exempt {
 		return
 	}
-	if since.lapse == nil {
-		since.lapse = &lapse{subject: "pod " + pod, from: u.now, bound: u.bound(timeline.BoundSealed)}
-		u.lapses = append(u.lapses, since.lapse)
+	if rec.lapse == nil {
+		rec.lapse = &lapse{subject: "pod " + pod, from: u.now, bound: u.bound(timeline.BoundSealed)}
+		u.lapses = append(u.lapses, rec.lapse)
 	}
-	l, seal := since.lapse, u.latest[timeline.Seal][pod]
+	l := rec.lapse
 	switch {
 	case state == unobserved, l.length > l.bound: // keep the state in which the bound expired
-	case seal.Detail == timeline.NotInitialized:
+	case u.latest[timeline.Seal][pod].Detail == timeline.NotInitialized:
 		l.what, l.finding = l.subject+" returned without its data and stayed sealed", returnsEmpty
-	case since.crashed && !since.listened:
+	case rec.crashed && !rec.listened:
 		l.what, l.finding = "Vault in "+l.subject+" kept exiting before it was unsealed", failsToStart
 	default:
 		l.what, l.finding = l.subject+" stayed sealed", staysSealed
@@ -148,8 +149,8 @@ func (u *unsealing) count(pod string, elapsed time.Duration) {
 func (u *unsealing) apply(e timeline.Event) {
 	if u.concerns(e, timeline.Resumed) {
 		u.resumed = e.At
-		for _, since := range u.recoveries {
-			since.started = e.At
+		for _, rec := range u.recoveries {
+			rec.started = e.At
 		}
 	}
 	if e.Kind != timeline.Process && e.Kind != timeline.Seal {
@@ -165,23 +166,25 @@ func (u *unsealing) apply(e timeline.Event) {
 	}
 }
 
-func (u *unsealing) applyProcess(e timeline.Event, since *recovery) {
+func (u *unsealing) applyProcess(e timeline.Event, rec *recovery) {
 	u.began = cmp.Or(u.began, e.At)
 	if !isContainer(e) || e.Detail == timeline.Terminating {
-		since.starts = 0 // a container that ends with its pod has not crashed
+		rec.starts = 0 // a container that ends with its pod has not crashed
 		return
 	}
 	if e.Value != u.value(timeline.Process, e.Subject) && e.At.After(u.began) {
 		u.starts++
-		since.started = e.At
-		if e.At.Sub(u.resumed) > statusDelay { // otherwise the obstacle may end this container
-			since.starts++
+		rec.started = e.At
+		if e.At.Sub(u.resumed) > statusDelay { // otherwise the fault may end this container
+			rec.starts++
 		}
 	}
-	since.crashed = since.crashed || since.starts > 1 || since.starts == 1 && e.Detail == timeline.Exited
+	if rec.starts > 1 || rec.starts == 1 && e.Detail == timeline.Exited {
+		rec.crashed = true
+	}
 }
 
-func (u *unsealing) applySeal(e timeline.Event, since *recovery) {
+func (u *unsealing) applySeal(e timeline.Event, rec *recovery) {
 	before := u.value(timeline.Seal, e.Subject)
 	_, responded := u.isNew[e.Subject]
 	if e.Value == "unsealed" || e.Value == "sealed" && !responded {
@@ -190,12 +193,12 @@ func (u *unsealing) applySeal(e timeline.Event, since *recovery) {
 	switch {
 	case e.Value == before:
 	case e.Value == "sealed":
-		since.listened = true
-		since.started = time.Time{}
-		since.stopping = before == "unsealed"
+		rec.listened = true
+		rec.started = time.Time{}
+		rec.stopping = before == "unsealed"
 	case e.Value == "unsealed" && before == "sealed":
 		u.unseals++
-	case since.stopping:
-		*since = recovery{started: since.started}
+	case rec.stopping:
+		*rec = recovery{started: rec.started}
 	}
 }

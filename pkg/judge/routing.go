@@ -91,7 +91,7 @@ func Routing(events []timeline.Event) (p report.Promise, pending bool) {
 func (r *routing) standing(service string, elapsed time.Duration) standing {
 	switch {
 	case r.faults > 0:
-		return exempt // a declared obstacle
+		return exempt // a fault prevents label updates
 	case r.outdated():
 		return unobserved
 	case r.follows(service):
@@ -106,7 +106,8 @@ func (r *routing) standing(service string, elapsed time.Duration) standing {
 
 // count adds the time since the last event to the lapses of a Service.
 func (r *routing) count(service string, elapsed time.Duration) {
-	state, leader := r.standing(service, elapsed), r.leader()
+	state := r.standing(service, elapsed)
+	leader := r.leader()
 	if r.faults > 0 {
 		r.recovering[service] = true
 	} else if state == good && r.noneLabeledBut(leader) {
@@ -209,11 +210,12 @@ func (r *replay) noneLabeledBut(pod string) bool {
 }
 
 // failovers counts the changes of the leader that clients followed: a request succeeded while the Service routed only to
-// the new leader. Those during a fault that suspends routing are counted apart, because its undo may be what moved the
+// the new leader. Those during a fault that suspends routing are counted separately, because its undo may be what moved the
 // clients.
 func failovers(events []timeline.Event) (followed, suspended int) {
 	r := &replay{promise: report.Routing, events: events}
-	last, waiting := "", false
+	var last string
+	var waiting bool
 	r.each(func(e timeline.Event, _ time.Duration) {
 		leader := r.leader()
 		if leader != "" && leader != last {

@@ -82,12 +82,12 @@ func (r Run) current() Run {
 // Tell adds the timeline's events to a run that has none yet.
 func (r *Run) Tell(events []timeline.Event) {
 	for _, e := range events {
-		r.take(e)
+		r.addEvent(e)
 	}
 	r.sort()
 }
 
-func (r *Run) take(e timeline.Event) {
+func (r *Run) addEvent(e timeline.Event) {
 	if e.Kind == timeline.Operation {
 		r.Due = append(r.Due, e.At.UnixNano())
 		return
@@ -106,11 +106,11 @@ func Read(dir string) (Run, error) {
 	var run Run
 	var err error
 	run.Ops, err = history.Load(filepath.Join(dir, history.File))
+	if errors.Is(err, fs.ErrNotExist) {
+		return run, fmt.Errorf("%s does not contain %s: specify the directory of a run that injected faults, such as artifacts/latest",
+			dir, history.File)
+	}
 	if err != nil {
-		if errors.Is(err, fs.ErrNotExist) {
-			return run, fmt.Errorf("%s does not contain %s: specify the directory of a run that injected faults, such as artifacts/latest",
-				dir, history.File)
-		}
 		return run, err
 	}
 	if err := run.readTimeline(filepath.Join(dir, timeline.File)); err != nil {
@@ -133,7 +133,7 @@ func (r *Run) readTimeline(path string) error {
 		return fmt.Errorf("opening the timeline: %w", err)
 	}
 	defer file.Close()
-	if err := timeline.Scan(file, r.take); err != nil {
+	if err := timeline.Scan(file, r.addEvent); err != nil {
 		return fmt.Errorf("in %s: %w", path, err)
 	}
 	r.sort()

@@ -29,8 +29,8 @@ func heldToBudget(r *conformance.Case, results []Result, budget, median time.Dur
 		}
 		return nil
 	}
-	if own := evaluate(atBest(results), budget); own != nil {
-		return inconclusiveIfMultiplierUnknown(r, own, evaluate(atBest(results), budget+r.Unsure))
+	if unexplained := evaluate(atBest(results), budget); unexplained != nil {
+		return inconclusiveIfMultiplierUnknown(r, unexplained, evaluate(atBest(results), budget+r.Unsure))
 	}
 	if r.Unsure > 0 && evaluate(results, budget+r.Unsure) == nil {
 		return inconclusiveIfMultiplierUnknown(r, err, nil)
@@ -49,19 +49,21 @@ func checkMedian(results []Result, medianLimit, noise time.Duration) error {
 	if medianLimit <= 0 || len(results) < 3 {
 		return nil
 	}
-	part, rank, limit := "half", 0.5, medianLimit.String()
+	part, rank := "half", 0.5
+	limit := medianLimit.String()
 	if v := results[0].Vault; noise > 0 || HasTraits(v) && !v.Fence && v.Lock() == (target.Lock{}) {
 		part, rank = "four fifths", 0.2
 	}
 	if noise > 0 {
 		limit = fmt.Sprintf("%s at the median, plus %s of noise", medianLimit, noise)
 	}
-	one := report.Rank(byOutage(results), rank)
-	if one.Outage.Length() <= medianLimit+noise {
+	ranked := report.Rank(byOutage(results), rank)
+	if ranked.Outage.Length() <= medianLimit+noise {
 		return nil
 	}
 	return fmt.Errorf("%s of %d outages lasted %s (%s of %s, %s) or longer, want at most %s%s%s",
-		part, len(results), one.lasted(), one.Kind, one.Target, one.ID, limit, describeMilestones(one.Phases), one.slowRecoveryHint())
+		part, len(results), ranked.lasted(), ranked.Kind, ranked.Target, ranked.ID, limit,
+		describeMilestones(ranked.Phases), ranked.slowRecoveryHint())
 }
 
 // WithinBudget checks the 95th percentile of the outages against budget. With fewer than twenty trials,
@@ -113,7 +115,8 @@ var milestoneText = strings.NewReplacer("_", " ", "labelled", "labeled")
 func describeMilestones(p report.Phases) string {
 	text := ""
 	for _, m := range milestones {
-		name, at := milestoneText.Replace(m.name), m.at(p)
+		name := milestoneText.Replace(m.name)
+		at := m.at(p)
 		if at == nil {
 			text += ", " + name + " not observed"
 			continue

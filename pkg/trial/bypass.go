@@ -17,11 +17,13 @@ const bypassPollInterval = 500 * time.Millisecond
 // served clients for a few seconds, or until limit. A fault that only has to outlast the failover can end
 // at that point.
 func FlowUntilBypassed(ctx context.Context, r *conformance.Case, hit ActiveFault, limit time.Time) error {
+	recovered := servedBySuccessor
+	if LeadsToActive(r.Traits) {
+		recovered = bypassed
+	}
 	for time.Now().Before(limit) {
 		seen := probe.Hit{At: hit.At, Until: time.Now().Add(-inject.SamplingDelay), Active: hit.Active, Service: r.Target.ActiveService}
-		events := r.Log.Since(hit.At)
-		if LeadsToActive(r.Traits) && bypassed(events, seen, r.Traffic.Rate()) ||
-			!LeadsToActive(r.Traits) && succeeded(events, seen, r.Traffic.Rate()) {
+		if recovered(r.Log.Since(hit.At), seen, r.Traffic.Rate()) {
 			return nil
 		}
 		if err := r.Traffic.Flow(ctx, min(bypassPollInterval, time.Until(limit))); err != nil {
@@ -37,8 +39,8 @@ func bypassed(events []timeline.Event, hit probe.Hit, rate float64) bool {
 	return servedSince(Result{At: hit.At, Phases: probe.Phases(events, hit)}.Routed(), events, hit, rate)
 }
 
-// succeeded is like bypassed for a Service that selects all pods, where electing another pod is sufficient.
-func succeeded(events []timeline.Event, hit probe.Hit, rate float64) bool {
+// servedBySuccessor is like bypassed for a Service that selects all pods, where electing another pod is sufficient.
+func servedBySuccessor(events []timeline.Event, hit probe.Hit, rate float64) bool {
 	return servedSince(Result{At: hit.At, Phases: probe.Phases(events, hit)}.Elected(), events, hit, rate)
 }
 

@@ -15,13 +15,13 @@ import (
 
 // notInjected handles a failed injection and returns the verdict. If the fault may have partly taken effect and
 // caused an outage, it is added to the report and ends when Vault is healthy again.
-func (in *Injection) notInjected(ctx context.Context, why error) error {
+func (in *Injection) notInjected(ctx context.Context, cause error) error {
 	r := in.r
-	if !mayHaveStarted(why) {
+	if !mayHaveStarted(cause) {
 		in.Over()
-		return r.ObservationError(why) // an unavailable fault still skips the check
+		return r.ObservationError(cause) // an unavailable fault still skips the check
 	}
-	verdict := timedOutSince(ctx, r, in.At(), r.ObservationError(why))
+	verdict := timedOutSince(ctx, r, in.At(), r.ObservationError(cause))
 	_, _ = r.WaitHealthy(ctx, HealthyTimeout) // the next injection also waits for this
 	in.Over()
 	var events []timeline.Event
@@ -51,8 +51,8 @@ func timedOut(r *conformance.Case, err error, overload string) error {
 }
 
 // mayHaveStarted reports whether an injection may have affected Vault before it failed with the given error.
-func mayHaveStarted(why error) bool {
-	return !errors.Is(why, fault.ErrUnavailable) && !errors.Is(why, target.ErrNoPrivilege) && !errors.Is(why, target.ErrNoCustody)
+func mayHaveStarted(cause error) bool {
+	return !errors.Is(cause, fault.ErrUnavailable) && !errors.Is(cause, target.ErrNoPrivilege) && !errors.Is(cause, target.ErrNoCustody)
 }
 
 // partialInjection returns the report entry for a fault that may have partly taken effect.

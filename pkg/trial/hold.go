@@ -58,7 +58,8 @@ func (h *holding) after(own observer) observer {
 // wait returns once clients are served, or the outage is too long for the budget.
 func (h *holding) wait(ctx context.Context, hit ActiveFault) error {
 	for limit := time.Now().Add(overtime(h.budget)); ; {
-		res, until := h.observe(hit), time.Now().Add(-inject.SamplingDelay)
+		res := h.observe(hit)
+		until := time.Now().Add(-inject.SamplingDelay)
 		h.served = probe.Served(res.Events, hit.At, until, h.rate())
 		res.Outage = probe.Total(probe.Outages(res.Events, hit.At, until))
 		failing := res.Outage.Open

@@ -48,16 +48,17 @@ func (a Isolation) Own(ops []probe.Operation) (own []history.Op, evaluated int) 
 		if called.Before(a.From) || called.After(a.End) || o.Kind != history.Read && o.Kind != history.Write {
 			continue
 		}
-		good, isolated := o.Outcome == history.OK, returned.Before(a.Until)
+		succeeded := o.Outcome == history.OK
+		isolated := returned.Before(a.Until)
 		// A pod that is elected again serves requests a moment before it is sampled as active.
-		named := good && o.Pod != "" && (isolated || returned.Before(a.End.Add(-probe.DetectionDelay)))
+		named := succeeded && o.Pod != "" && (isolated || returned.Before(a.End.Add(-probe.DetectionDelay)))
 		direct := o.Route == a.Pod && called.Before(a.Until)
 		if !named && !direct {
 			continue
 		}
 		evaluated++
 		resuming := o.Kind == history.Read && !isolated && called.Before(a.Resumed.Add(history.StepDownGrace))
-		if good && !resuming && (o.Pod == a.Pod || o.Pod == "" && isolated) {
+		if succeeded && !resuming && (o.Pod == a.Pod || o.Pod == "" && isolated) {
 			own = append(own, o.Op)
 		}
 	}

@@ -25,11 +25,14 @@ func (t *checkTrial) measure(ctx context.Context, o inject.Outcome) {
 			undo = t.plan.UndoBegan()
 		}
 	}
-	res.Hit, res.Ending, res.Undone, res.End = t.steps.Witness.At, t.steps.Ending, t.steps.Ended, o.Span.End
+	res.Hit = t.steps.Witness.At
+	res.Ending, res.Undone = t.steps.Ending, t.steps.Ended
+	res.End = o.Span.End
 	res.Events, res.Phases = o.Events, o.Phases
 	res.Outage = t.held.total(o.Outages, undo)
 	machine := r.Traffic.Machine(res.Events, res.At, res.End)
-	res.Late, res.Contention, res.Apart = machine.Late, machine.Contention, r.Traffic.Apart
+	res.Late, res.Contention = machine.Late, machine.Contention
+	res.Apart = r.Traffic.Apart
 
 	record.OutageMS, record.LowerBound = res.Outage.MS(), res.Outage.LowerBound()
 	record.Phases = res.Phases
@@ -54,8 +57,8 @@ func (t *checkTrial) measure(ctx context.Context, o inject.Outcome) {
 	}
 }
 
-// conclude reports a measured trial, and returns its result. during is that of the witness and of Plan.Hold.
-func (t *checkTrial) conclude(o inject.Outcome, during error) error {
+// conclude reports a measured trial, and returns its result. faultErr is the error of the witness or of Plan.Hold.
+func (t *checkTrial) conclude(o inject.Outcome, faultErr error) error {
 	r, res := t.r, t.res
 	expired := r.Traffic.Expired(res.End)
 	slow := onlySlow(res, func(from time.Time) string { return Overload(r, from, res.End) })
@@ -65,7 +68,7 @@ func (t *checkTrial) conclude(o inject.Outcome, during error) error {
 		slow = r.Overloaded("%w", slow)
 	}
 	trafficErr := InconclusiveIfBusy(r, res.Events, o.Span.Start, res.End, r.ObservationError(o.TrafficErr))
-	err := firstFailure(r.ObservationError(expired), during, t.returnErr, t.recovery(res), r.ObservationError(o.LoadErr), slow, trafficErr)
+	err := firstFailure(r.ObservationError(expired), faultErr, t.returnErr, t.recovery(res), r.ObservationError(o.LoadErr), slow, trafficErr)
 	if err == nil || o.Witness != nil {
 		return err
 	}
@@ -95,7 +98,8 @@ func provenOutage(res Result, rate float64, expired func(by time.Time) error) pr
 	outages := probe.Outages(valid, res.At, res.End)
 	for i, w := range outages {
 		covered := time.Duration(float64(w.Failed+w.Succeeded) / rate * float64(time.Second))
-		outages[i].End, outages[i].Open = w.Start.Add(min(w.Length(), covered)), false
+		outages[i].End = w.Start.Add(min(w.Length(), covered))
+		outages[i].Open = false
 	}
 	return probe.Total(outages)
 }

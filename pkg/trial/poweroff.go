@@ -18,7 +18,8 @@ const controlPlaneLabel = "node-role.kubernetes.io/control-plane"
 // powered off, or if the node runs the control plane or a pod that measures this run.
 func PowerOff(ctx context.Context, r *conformance.Case, active target.PodState) (fault.Fault, error) {
 	if r.Power == nil {
-		return nil, r.Skip("cannot power off the nodes of cluster %s: if it is a kind cluster that vaultproof created, name it with --kind-cluster", r.Target.ClusterName)
+		return nil, r.Skip("cannot power off the nodes of cluster %s: "+
+			"if it is a kind cluster that vaultproof created, name it with --kind-cluster", r.Target.ClusterName)
 	}
 	name := active.Pod.Spec.NodeName
 	node, err := r.Target.Client.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})

@@ -48,7 +48,7 @@ func Blackouts(ctx context.Context, r *conformance.Case) ([]Blackout, error) {
 	}
 	shared, err := conformance.Share(ctx, r, "blackouts", func(ctx context.Context) (outcome, error) {
 		var before corev1.Pod
-		var made []Blackout
+		var trials []Blackout
 		_, err := onCluster(r).collect(ctx, Plan{
 			Check: powerOffCheck,
 			Make: func(ctx context.Context, _ []target.PodState, active target.PodState) (fault.Fault, error) {
@@ -71,10 +71,10 @@ func Blackouts(ctx context.Context, r *conformance.Case) ([]Blackout, error) {
 				return r.ObservationError(fmt.Errorf("reading pod %s after its node restarted: %w", before.Name, err))
 			}
 			res.Events = slices.DeleteFunc(res.Events, func(e timeline.Event) bool { return e.Kind == timeline.Operation })
-			made = append(made, Blackout{Result: res, Before: before, After: *after})
+			trials = append(trials, Blackout{Result: res, Before: before, After: *after})
 			return nil
 		})
-		return outcome{made, err}, nil
+		return outcome{trials, err}, nil
 	})
 	return shared.trials, cmp.Or(err, shared.err)
 }

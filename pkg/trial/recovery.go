@@ -16,11 +16,11 @@ func (p Plan) watchReturn(ctx context.Context, hit ActiveFault) func() error {
 	if p.Return == nil {
 		return func() error { return nil }
 	}
-	ctx, end := context.WithCancel(ctx)
+	ctx, cancel := context.WithCancel(ctx)
 	seen := make(chan error, 1)
 	go func() { seen <- p.Return(ctx, hit) }()
 	return func() error {
-		end()
+		cancel()
 		return <-seen
 	}
 }
@@ -34,7 +34,8 @@ func (t runner) recoveryResult(ctx context.Context, p Plan, states []target.PodS
 	}
 	if ctx.Err() != nil {
 		return func(res Result) error {
-			return t.r.Inconclusive("the check timed out while waiting for Vault to become healthy after %s of %s: %w", res.Kind, res.Target, err)
+			return t.r.Inconclusive("the check timed out while waiting for Vault to become healthy after %s of %s: %w",
+				res.Kind, res.Target, err)
 		}
 	}
 	reachable := t.reach(context.WithoutCancel(ctx)) == nil
@@ -52,19 +53,19 @@ func (t runner) recoveryResult(ctx context.Context, p Plan, states []target.PodS
 // unhealthyResult evaluates a Vault that did not become healthy in time. On an overloaded machine, status requests
 // may merely be slow, so the result is inconclusive if all pods are Ready and the outage has ended. If all pods did
 // respond, the problem is with the active pod, and the check fails.
-func unhealthyResult(r *conformance.Case, res Result, left []target.PodState, failure error) error {
+func unhealthyResult(r *conformance.Case, res Result, states []target.PodState, failure error) error {
 	why := res.Overload()
-	if why == "" || res.Outage.Open || left != nil && len(left) != r.Target.Replicas {
+	if why == "" || res.Outage.Open || states != nil && len(states) != r.Target.Replicas {
 		return failure
 	}
-	silent := left == nil // the API server did not respond
-	for _, s := range left {
+	unresponsive := states == nil // the API server did not respond
+	for _, s := range states {
 		if !s.Ready() || s.Err == nil && !s.Unsealed() {
 			return failure
 		}
-		silent = silent || s.Err != nil
+		unresponsive = unresponsive || s.Err != nil
 	}
-	if !silent {
+	if !unresponsive {
 		return failure
 	}
 	return r.Overloaded("%w; but %s", failure, why)
@@ -81,11 +82,11 @@ func stillSealed(ctx context.Context, r *conformance.Case, states []target.PodSt
 		if sealed := "pod " + s.Pod.Name + " is sealed"; !strings.Contains(unhealthy.Error(), sealed) {
 			named = "; " + sealed
 		}
-		who, err := r.Target.Unsealer(ctx)
+		unsealer, err := r.Target.Unsealer(ctx)
 		if err != nil {
 			return named
 		}
-		return named + leftSealed(s.Pod, r.Target.Container, who)
+		return named + leftSealed(s.Pod, r.Target.Container, unsealer)
 	}
 	return ""
 }
@@ -94,7 +95,8 @@ func stillSealed(ctx context.Context, r *conformance.Case, states []target.PodSt
 func leftSealed(pod corev1.Pod, container, unsealer string) string {
 	for _, c := range pod.Status.ContainerStatuses {
 		if c.Name == container && c.RestartCount > 0 {
-			return fmt.Sprintf("; its container %s restarted in the same pod, and %s did not unseal it: the unsealer must watch Vault's seal status, not only new pods", container, unsealer)
+			return fmt.Sprintf("; its container %s restarted in the same pod, and %s did not unseal it: "+
+				"the unsealer must watch Vault's seal status, not only new pods", container, unsealer)
 		}
 	}
 	return fmt.Sprintf("; %s did not unseal it", unsealer)

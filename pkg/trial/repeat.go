@@ -89,7 +89,7 @@ func (t runner) keepOverrun(results []Result, budget time.Duration) {
 // collect is repeat without regard to the plan's budget.
 func (t runner) collect(ctx context.Context, p Plan, evaluate func(Result) error) ([]Result, error) {
 	var results []Result
-	var bad []error
+	var errs []error
 	defer func() {
 		for name, ms := range spread(results) {
 			t.r.Measure(name, ms)
@@ -98,18 +98,18 @@ func (t runner) collect(ctx context.Context, p Plan, evaluate func(Result) error
 	for n := 1; ; n++ {
 		res, err := t.run(ctx, n, p)
 		if err != nil {
-			return results, JoinErrors(append(bad, err))
+			return results, JoinErrors(append(errs, err))
 		}
 		if err := evaluate(res); err != nil {
-			bad = append(bad, err)
+			errs = append(errs, err)
 			t.keepFailure(ctx, err)
 		}
 		results = append(results, res.withoutEvents())
-		if enough(bad, len(results), t.r.Trials) {
-			return results, summarizeTrials(bad, len(results))
+		if enough(errs, len(results), t.r.Trials) {
+			return results, summarizeTrials(errs, len(results))
 		}
 		if err := t.resetBackoff(ctx, res); err != nil {
-			return results, JoinErrors(append(bad, t.r.ObservationError(err)))
+			return results, JoinErrors(append(errs, t.r.ObservationError(err)))
 		}
 	}
 }
@@ -131,28 +131,28 @@ func Each[T any](trials []T, evaluate func(n int, one T) error) error {
 	if len(trials) == 0 {
 		return errors.New("no trial was run")
 	}
-	var bad []error
+	var errs []error
 	for i, one := range trials {
 		if err := evaluate(i+1, one); err != nil {
-			bad = append(bad, err)
+			errs = append(errs, err)
 		}
 	}
-	return summarizeTrials(bad, len(trials))
+	return summarizeTrials(errs, len(trials))
 }
 
 // summarizeTrials combines the errors of the trials that did not pass. A failure takes precedence over
 // inconclusive trials.
-func summarizeTrials(bad []error, trials int) error {
-	bad = resolveReelections(bad, trials)
-	switch failure := slices.IndexFunc(bad, conformance.IsFailure); {
-	case len(bad) == 0:
+func summarizeTrials(errs []error, trials int) error {
+	errs = resolveReelections(errs, trials)
+	switch failure := slices.IndexFunc(errs, conformance.IsFailure); {
+	case len(errs) == 0:
 		return nil
 	case trials == 1:
-		return bad[0]
+		return errs[0]
 	case failure > 0:
-		return fmt.Errorf("%d of %d trials did not pass; first conclusive one: %w", len(bad), trials, bad[failure])
+		return fmt.Errorf("%d of %d trials did not pass; first conclusive one: %w", len(errs), trials, errs[failure])
 	default:
-		return fmt.Errorf("%d of %d trials did not pass; first: %w", len(bad), trials, bad[0])
+		return fmt.Errorf("%d of %d trials did not pass; first: %w", len(errs), trials, errs[0])
 	}
 }
 

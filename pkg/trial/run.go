@@ -25,22 +25,23 @@ func Run(ctx context.Context, r *conformance.Case, n int, p Plan) (Result, error
 		return t.res, r.ObservationError(err)
 	}
 	r.By("%s: waiting until Vault is healthy and serves the load", t.res.ID)
-	o, err := t.engine.Run(ctx)
-	if err != nil && t.At().IsZero() {
+	outcome, err := t.engine.Run(ctx)
+	if err != nil && t.At().IsZero() { // the injection never began
 		return t.res, preflightResult(r, err)
-	} else if err != nil {
+	}
+	if err != nil {
 		return t.res, t.notInjected(ctx, err)
 	}
-	during := cmp.Or(timedOutSince(ctx, r, t.At(), o.Witness), o.During)
-	if o.Undo != nil {
+	faultErr := cmp.Or(timedOutSince(ctx, r, t.At(), outcome.Witness), outcome.During)
+	if outcome.Undo != nil {
 		t.record.Unjudged = "the fault could not be undone"
 		r.Fault(t.entry())
-		return t.res, undoFailed(r, t.res.ID, during, o.Undo)
+		return t.res, undoFailed(r, t.res.ID, faultErr, outcome.Undo)
 	}
 	t.undone.Store(true)
-	noteDisruptionEnd(r, t.res.ID, o.Span.End)
-	t.measure(ctx, o)
-	return t.res, t.conclude(o, during)
+	noteDisruptionEnd(r, t.res.ID, outcome.Span.End)
+	t.measure(ctx, outcome)
+	return t.res, t.conclude(outcome, faultErr)
 }
 
 // checkTrial connects the engine to a check and its report.
@@ -97,10 +98,10 @@ func (t *checkTrial) choose(ctx context.Context, pods []target.PodState, active 
 
 // onlyStandbys reports whether a fault's target is a standby, or a node that runs only standbys.
 func onlyStandbys(name string, states []target.PodState) bool {
-	hit := slices.DeleteFunc(slices.Clone(states), func(s target.PodState) bool {
+	affected := slices.DeleteFunc(slices.Clone(states), func(s target.PodState) bool {
 		return s.Pod.Name != name && s.Pod.Spec.NodeName != name
 	})
-	return len(hit) > 0 && !slices.ContainsFunc(hit, func(s target.PodState) bool { return s.IsSelf })
+	return len(affected) > 0 && !slices.ContainsFunc(affected, func(s target.PodState) bool { return s.IsSelf })
 }
 
 func (t *checkTrial) injected() {

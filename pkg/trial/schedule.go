@@ -24,7 +24,8 @@ type Followed struct {
 // trial from which Vault does not recover does. A step is skipped if the machine stays overloaded before its
 // injection.
 func Follow(
-	ctx context.Context, r *conformance.Case, steps []schedule.Step, plan func(schedule.Step) Plan, evaluate func(schedule.Step, Result) error,
+	ctx context.Context, r *conformance.Case, steps []schedule.Step, plan func(schedule.Step) Plan,
+	evaluate func(schedule.Step, Result) error,
 ) (Followed, error) {
 	t := onCluster(r)
 	t.resetBackoff = func(ctx context.Context, _ Result) error { return resetAllBackoffs(ctx, r) }
@@ -39,7 +40,7 @@ func (t runner) follow(
 ) (Followed, error) {
 	t.r.Trials = len(steps) // each step is reported as a trial
 	var f Followed
-	var bad []error
+	var errs []error
 	var budget time.Duration // the longest of any step
 	err := schedule.Run(ctx, steps, func(ctx context.Context, s schedule.Step) error {
 		p := plan(s)
@@ -54,12 +55,14 @@ func (t runner) follow(
 		default:
 			if err := evaluate(s, res); err != nil {
 				err = fmt.Errorf("%s: %w", s, err)
-				bad = append(bad, err)
+				errs = append(errs, err)
 				t.keepFailure(ctx, err)
 			}
 			f.Results = append(f.Results, res.withoutEvents())
 		}
-		if done := len(f.Results) + len(f.LeftOut); done == len(steps) || steps[done].Spare && 2*len(f.LeftOut) <= done {
+		done := len(f.Results) + len(f.LeftOut)
+		// Spare steps run only while more than half of the steps were skipped.
+		if done == len(steps) || steps[done].Spare && 2*len(f.LeftOut) <= done {
 			return errFollowed
 		}
 		return t.r.ObservationError(t.resetBackoff(ctx, res))
@@ -69,7 +72,7 @@ func (t runner) follow(
 	}
 	if err != nil && !errors.Is(err, errFollowed) {
 		t.keepOverrun(f.Results, budget)
-		return f, orOverrun(t.r, JoinErrors(append(bad, err)), f.Results, budget)
+		return f, orOverrun(t.r, JoinErrors(append(errs, err)), f.Results, budget)
 	}
-	return f, orOverrun(t.r, summarizeTrials(bad, len(f.Results)+len(f.LeftOut)), f.Results, budget)
+	return f, orOverrun(t.r, summarizeTrials(errs, len(f.Results)+len(f.LeftOut)), f.Results, budget)
 }

@@ -36,11 +36,12 @@ func TookOver(res Result) error {
 	if res.Vault.Standalone || !res.onlyFaultedPodReelected() {
 		return nil
 	}
-	again := reelectedError{fmt.Sprintf("after %s (%s of %s), only %s itself became active again; want a standby to take over", res.ID, res.Kind, res.Target, res.Active)}
-	if away := res.electableAt().Sub(res.At); away >= ElectionTime(res.Vault, maxElectionTime) {
-		return fmt.Errorf("%s while that pod is down, which it was for %s", again, Round(away))
+	reelected := reelectedError{fmt.Sprintf("after %s (%s of %s), only %s itself became active again; "+
+		"want a standby to take over", res.ID, res.Kind, res.Target, res.Active)}
+	if downtime := res.electableAt().Sub(res.At); downtime >= ElectionTime(res.Vault, maxElectionTime) {
+		return fmt.Errorf("%s while that pod is down, which it was for %s", reelected, Round(downtime))
 	}
-	return new(conformance.Case).ObservationError(again)
+	return new(conformance.Case).ObservationError(reelected)
 }
 
 // onlyFaultedPodReelected reports whether the faulted pod, and no other, became active after the fault.
@@ -72,29 +73,28 @@ func (r Result) electableAt() time.Time {
 
 // enough reports whether the requested number of trials has run, plus any extra trials needed to determine whether
 // a standby can take over.
-func enough(bad []error, made, requested int) bool {
-	return made >= requested && (made >= maxReelections || !allReelected(bad, made))
+func enough(errs []error, completed, requested int) bool {
+	return completed >= requested && (completed >= maxReelections || !allReelected(errs, completed))
 }
 
 // allReelected reports whether every trial ended with only the faulted pod active again.
-func allReelected(bad []error, trials int) bool {
-	return len(bad) == trials && !slices.ContainsFunc(bad, func(err error) bool { return !isReelected(err) })
+func allReelected(errs []error, trials int) bool {
+	return len(errs) == trials && !slices.ContainsFunc(errs, func(err error) bool { return !isReelected(err) })
 }
 
 func isReelected(err error) bool {
-	var again reelectedError
-	return errors.As(err, &again)
+	return errors.As(err, new(reelectedError))
 }
 
 // resolveReelections drops the reelection errors if another pod took over in some trial. If none did in
 // maxReelections trials, it returns a failure.
-func resolveReelections(bad []error, trials int) []error {
+func resolveReelections(errs []error, trials int) []error {
 	switch {
-	case !allReelected(bad, trials):
-		return slices.DeleteFunc(slices.Clone(bad), isReelected)
+	case !allReelected(errs, trials):
+		return slices.DeleteFunc(slices.Clone(errs), isReelected)
 	case trials >= maxReelections:
-		return []error{fmt.Errorf("no standby took over in any of %d trials; first: %v", trials, bad[0])}
+		return []error{fmt.Errorf("no standby took over in any of %d trials; first: %v", trials, errs[0])}
 	default:
-		return bad
+		return errs
 	}
 }

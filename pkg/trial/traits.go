@@ -56,7 +56,8 @@ func Setting(t target.Traits) string {
 	if m <= 1 {
 		return ""
 	}
-	return fmt.Sprintf("; raft's performance_multiplier is %d: with 1, which is recommended for production, the other pods detect the loss of the active pod %d times as fast", m, m)
+	return fmt.Sprintf("; raft's performance_multiplier is %d: with 1, which is recommended for production, "+
+		"the other pods detect the loss of the active pod %d times as fast", m, m)
 }
 
 // slowRecoveryHint returns a message suffix with the known causes of this Vault's slow recovery.
@@ -67,7 +68,8 @@ func (r Result) slowRecoveryHint() string {
 			return text + "; the Service never switched to only the new active pod: check its selector, " +
 				"and that the pods can update their labels (hashicorp/vault#18117)"
 		}
-		text += "; the Service switched late, which is a limitation of Vault itself: the label of a pod that cannot update it stays wrong (hashicorp/vault#18117), unless a sidecar such as vaultproof's corrects it"
+		text += "; the Service switched late, which is a limitation of Vault itself: the label of a pod that cannot update it " +
+			"stays wrong (hashicorp/vault#18117), unless a sidecar such as vaultproof's corrects it"
 	}
 	return text
 }
@@ -82,11 +84,11 @@ func (r Result) routedLate() bool {
 }
 
 // explained appends the known causes of a slow recovery to a trial's error.
-func (r Result) explained(wrong error) error {
-	if why := r.slowRecoveryHint(); wrong != nil && why != "" {
-		return fmt.Errorf("%w%s", wrong, why)
+func (r Result) explained(err error) error {
+	if why := r.slowRecoveryHint(); err != nil && why != "" {
+		return fmt.Errorf("%w%s", err, why)
 	}
-	return wrong
+	return err
 }
 
 // StorageOf returns the name of Vault's storage backend, as written in its configuration.

@@ -7,13 +7,13 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// inconclusiveIfMultiplierUnknown makes a budget overrun inconclusive if this Vault's performance_multiplier is unknown and the time is within
-// the budget for raft's default value.
-func inconclusiveIfMultiplierUnknown(r *conformance.Case, beyond, byDefault error) error {
-	if r.Unsure == 0 || byDefault != nil {
-		return beyond
+// inconclusiveIfMultiplierUnknown makes a budget overrun inconclusive if this Vault's performance_multiplier is
+// unknown and the time is within the budget for raft's default value.
+func inconclusiveIfMultiplierUnknown(r *conformance.Case, overrun, overrunWithDefault error) error {
+	if r.Unsure == 0 || overrunWithDefault != nil {
+		return overrun
 	}
-	return r.Inconclusive("%w; but %s", beyond, hiddenMultiplier(r.Traits))
+	return r.Inconclusive("%w; but %s", overrun, hiddenMultiplier(r.Traits))
 }
 
 func hiddenMultiplier(t target.Traits) string {
