@@ -54,7 +54,8 @@ func TestAssertions(t *testing.T) {
 		"holds later": {func(_ context.Context, g gomega.Gomega, _ *Case) error {
 			looks := 0
 			g.Eventually(func() (int, error) {
-				if looks++; looks < 3 {
+				looks++
+				if looks < 3 {
 					return 0, away
 				}
 				return looks, nil

@@ -48,8 +48,14 @@ func TestAuditSelectsOnlyChecksThatRead(t *testing.T) {
 			t.Fatalf("%s: %v", name, err)
 		}
 		audit, err := s.isAudit()
-		if !slices.Equal(s.selected, strings.Fields(c.selected)) || audit != c.audit || (err == nil) != (c.refusal == "") || !strings.Contains(fmt.Sprint(err), c.refusal) {
-			t.Errorf("%s: selected %v, read-only %t, error %v; want %s, %t, %q", name, s.selected, audit, err, c.selected, c.audit, c.refusal)
+		if !slices.Equal(s.selected, strings.Fields(c.selected)) {
+			t.Errorf("%s: selected %v, want %s", name, s.selected, c.selected)
+		}
+		if audit != c.audit {
+			t.Errorf("%s: read-only is %t, want %t", name, audit, c.audit)
+		}
+		if (err == nil) != (c.refusal == "") || !strings.Contains(fmt.Sprint(err), c.refusal) {
+			t.Errorf("%s: got error %v, want %q", name, err, c.refusal)
 		}
 	}
 	if _, err := (&session{opts: Options{Profile: "audit", Unseal: true}}).isAudit(); !strings.Contains(fmt.Sprint(err), "remove --unseal") {

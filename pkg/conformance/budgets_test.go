@@ -57,8 +57,11 @@ func TestBudgetsFile(t *testing.T) {
 			messages = append(messages, err.Error())
 		}
 		all := strings.Join(messages, "\n")
-		if (err != nil) != (c.id == "") || own[c.id] != c.want || (all == "") != (c.message == "") || !strings.Contains(all, c.message) {
-			t.Errorf("%q: got %+v and %q, want %+v and %q", text, own, all, c.want, c.message)
+		if (err != nil) != (c.id == "") || own[c.id] != c.want {
+			t.Errorf("%q: got %+v (%v), want %+v", text, own, err, c.want)
+		}
+		if (all == "") != (c.message == "") || !strings.Contains(all, c.message) {
+			t.Errorf("%q: got message %q, want %q", text, all, c.message)
 		}
 	}
 }

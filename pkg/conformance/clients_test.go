@@ -75,8 +75,11 @@ func TestClientsAreVerifiedAfterADisruption(t *testing.T) {
 		check.check.Remediation = Remediation{Problem: "the check's own"}
 		advise(results, []Check{check.check})
 		got := results[0]
-		if got.Status != c.status || got.Reason != c.reason || !slices.Equal(steps, c.steps) {
-			t.Errorf("%s: got %s (%q) after %v, want %s (%q) after %v", name, got.Status, got.Reason, steps, c.status, c.reason, c.steps)
+		if got.Status != c.status || got.Reason != c.reason {
+			t.Errorf("%s: got %s (%q), want %s (%q)", name, got.Status, got.Reason, c.status, c.reason)
+		}
+		if !slices.Equal(steps, c.steps) {
+			t.Errorf("%s: got steps %v, want %v", name, steps, c.steps)
 		}
 		if (got.Advice != nil && got.Advice.Problem == clientsAdvice.Problem) != c.clientRemediation {
 			t.Errorf("%s: got the remediation %+v", name, got.Advice)

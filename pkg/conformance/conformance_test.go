@@ -97,17 +97,30 @@ func TestProfiles(t *testing.T) {
 
 func TestBudgets(t *testing.T) {
 	b, err := LoadBudgets("")
-	if err != nil || b["RES-01"] != (Budget{P95: 8 * time.Second, Median: 2 * time.Second, Election: 6 * time.Second}) || b["RES-02"] != (Budget{P95: 7 * time.Second, Election: 6 * time.Second}) {
-		t.Fatalf("built-in budgets %v (%v)", b, err)
+	if err != nil || b["RES-01"] != (Budget{P95: 8 * time.Second, Median: 2 * time.Second, Election: 6 * time.Second}) {
+		t.Fatalf("built-in budget of RES-01: %+v (%v)", b["RES-01"], err)
+	}
+	if b["RES-02"] != (Budget{P95: 7 * time.Second, Election: 6 * time.Second}) {
+		t.Fatalf("built-in budget of RES-02: %+v", b["RES-02"])
 	}
 	path := filepath.Join(t.TempDir(), "budgets.yaml")
 	write(t, path, "RES-01: 5s\nRES-02: 4s, median 3s\nRES-03: 9s, median 1s, election 6s\n")
-	if b, err = LoadBudgets(path); err != nil || b["RES-01"] != (Budget{P95: 5 * time.Second, Median: 2 * time.Second}) || b["RES-02"] != (Budget{P95: 4 * time.Second, Median: 3 * time.Second}) || b["RES-05"].P95 != 8*time.Second ||
-		b["RES-03"] != (Budget{P95: 9 * time.Second, Median: time.Second}) {
-		t.Errorf("own budgets %v (%v), want 4s over the built-in ones", b, err)
+	b, err = LoadBudgets(path)
+	if err != nil || b["RES-01"] != (Budget{P95: 5 * time.Second, Median: 2 * time.Second}) {
+		t.Errorf("budget of RES-01: %+v (%v)", b["RES-01"], err)
+	}
+	if b["RES-02"] != (Budget{P95: 4 * time.Second, Median: 3 * time.Second}) {
+		t.Errorf("budget of RES-02: %+v", b["RES-02"])
+	}
+	if b["RES-05"].P95 != 8*time.Second {
+		t.Errorf("budget of RES-05: %+v", b["RES-05"])
+	}
+	if b["RES-03"] != (Budget{P95: 9 * time.Second, Median: time.Second}) {
+		t.Errorf("budget of RES-03: %+v", b["RES-03"])
 	}
 	write(t, path, "RES-01: 60s\n")
-	if b, err = LoadBudgets(path); err != nil || b["RES-01"] != (Budget{P95: time.Minute}) {
+	b, err = LoadBudgets(path)
+	if err != nil || b["RES-01"] != (Budget{P95: time.Minute}) {
 		t.Errorf("a budget of one minute became %v (%v), want no median", b["RES-01"], err)
 	}
 	for _, text := range []string{"RES-02: fast", "RES-02: -1s", "RES-02: 2s, median", "RES-02: 2s, median 0s", "RES-02: 2s, election", "RES-02: 2s, election 3s", "res2: 1s", "- 1", "RSE-01: 3s", "RES-99: 3s"} {
@@ -423,7 +436,8 @@ func TestSeed(t *testing.T) {
 	if o.seed(time.Now()) <= 0 {
 		t.Error("the seed from the clock is not positive")
 	}
-	if o.Seed = 9; o.seed(time.Now()) != 9 {
+	o.Seed = 9
+	if o.seed(time.Now()) != 9 {
 		t.Error("the given seed is not used")
 	}
 }

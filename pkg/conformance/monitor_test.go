@@ -57,7 +57,8 @@ func TestMonitorResults(t *testing.T) {
 				s.selected = append(s.selected, result.ID)
 				s.store(result)
 			}
-			if s.runUnrecorded(check); starts > 0 {
+			s.runUnrecorded(check)
+			if starts > 0 {
 				t.Fatal("a read-only check started the monitor")
 			}
 			for range 2 {
@@ -65,8 +66,14 @@ func TestMonitorResults(t *testing.T) {
 			}
 			s.finishMonitors()
 			got, _ := s.result("OWN-08")
-			if starts > 1 || got.Status != c.want || len(got.Findings) != c.findings || !strings.Contains(strings.Join(s.remarks, " "), c.remark) {
-				t.Errorf("%d starts, result %+v, remarks %q", starts, got, s.remarks)
+			if starts > 1 {
+				t.Errorf("the monitor started %d times, want at most once", starts)
+			}
+			if got.Status != c.want || len(got.Findings) != c.findings {
+				t.Errorf("got %+v, want %s with %d findings", got, c.want, c.findings)
+			}
+			if !strings.Contains(strings.Join(s.remarks, " "), c.remark) {
+				t.Errorf("got remarks %q, want %q", s.remarks, c.remark)
 			}
 		})
 	}

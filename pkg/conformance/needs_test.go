@@ -85,8 +85,11 @@ func TestInapplicableChecksAreNotStarted(t *testing.T) {
 	s := newTestSession(t)
 	s.traits = target.Traits{Storage: "consul"}
 	got := s.evaluate(parallelSpec{t.Context()}, c, s.newCase(c.check, func(func(context.Context) error) {}))
-	if got.Status != report.Skipped || !got.Inapplicable || !strings.Contains(got.Reason, "not raft") || s.traffic != nil {
-		t.Errorf("%+v, want it not applicable, with the reason, and no load", got)
+	if got.Status != report.Skipped || !got.Inapplicable || !strings.Contains(got.Reason, "not raft") {
+		t.Errorf("%+v, want it not applicable, with the reason", got)
+	}
+	if s.traffic != nil {
+		t.Error("a check that does not apply started the load")
 	}
 }
 
@@ -166,8 +169,14 @@ func TestRunsReportsSelectedApplicableChecks(t *testing.T) {
 	s := newTestSession(t)
 	s.selected, s.traits = []string{"REH-01", "REH-02"}, target.Traits{Storage: "consul"}
 	r := s.newCase(catalogue[0].check, nil)
-	if !r.Runs("REH-01") || r.Runs("REH-02") || r.Runs("REH-03") {
-		t.Errorf("REH-01 runs: %t, REH-02, which is not applicable: %t, REH-03, which was not chosen: %t", r.Runs("REH-01"), r.Runs("REH-02"), r.Runs("REH-03"))
+	if !r.Runs("REH-01") {
+		t.Error("REH-01 does not run")
+	}
+	if r.Runs("REH-02") {
+		t.Error("REH-02 runs, although it is not applicable")
+	}
+	if r.Runs("REH-03") {
+		t.Error("REH-03 runs, although it is not selected")
 	}
 }
 
@@ -250,8 +259,14 @@ func TestBudgetsFollowTheVault(t *testing.T) {
 		"raft for lock":       {fenced(target.Traits{Storage: "s3", HAStorage: "raft", PerformanceMultiplier: 2}), 13 * time.Second, 2 * time.Second, []string{"performance_multiplier is 2"}},
 	} {
 		got, _, remark := built.effective(own, c.traits, 0, selected)
-		if got["RES-02"].P95 != c.killed || got["RES-01"].Median != c.median || got["ACT-07"] != built["ACT-07"] {
-			t.Errorf("%s: RES-02 %s, the median of RES-01 %s, ACT-07 %s; want %s, %s and the other as it was", name, got["RES-02"].P95, got["RES-01"].Median, got["ACT-07"].P95, c.killed, c.median)
+		if got["RES-02"].P95 != c.killed {
+			t.Errorf("%s: RES-02 has %s, want %s", name, got["RES-02"].P95, c.killed)
+		}
+		if got["RES-01"].Median != c.median {
+			t.Errorf("%s: RES-01 has the median %s, want %s", name, got["RES-01"].Median, c.median)
+		}
+		if got["ACT-07"] != built["ACT-07"] {
+			t.Errorf("%s: ACT-07 has %+v, want it unchanged", name, got["ACT-07"])
 		}
 		unsure := time.Duration(0) // the additional time for RES-02 if Raft's multiplier is the default
 		if _, hidden := c.traits.Unknown[target.TraitMultiplier]; hidden {
@@ -260,8 +275,11 @@ func TestBudgetsFollowTheVault(t *testing.T) {
 		if got["RES-02"].Unsure != unsure || got["ACT-07"].Unsure != 0 {
 			t.Errorf("%s: the inconclusive margin is %s for RES-02 and %s for ACT-07; want %s and 0", name, got["RES-02"].Unsure, got["ACT-07"].Unsure, unsure)
 		}
-		if got["RES-03"] != own["RES-03"] || got["RES-05"] != own["RES-05"] || strings.Contains(remark, "RES-03") || strings.Contains(remark, "RES-05") {
+		if got["RES-03"] != own["RES-03"] || got["RES-05"] != own["RES-05"] {
 			t.Errorf("%s: the budgets from the file became %+v and %+v", name, got["RES-03"], got["RES-05"])
+		}
+		if strings.Contains(remark, "RES-03") || strings.Contains(remark, "RES-05") {
+			t.Errorf("%s: the remark names a budget from the file: %s", name, remark)
 		}
 		if c.killed > 7*time.Second {
 			c.remarks = append(c.remarks, "RES-02 "+c.killed.String()+" instead of 7s")

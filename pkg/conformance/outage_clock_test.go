@@ -139,7 +139,8 @@ func TestDropsAreCompared(t *testing.T) {
 func realVault(t *testing.T) *target.Target {
 	t.Helper()
 	opts := DefaultOptions()
-	if opts.Kubeconfig = os.Getenv(clockKubeconfig); opts.Kubeconfig == "" {
+	opts.Kubeconfig = os.Getenv(clockKubeconfig)
+	if opts.Kubeconfig == "" {
 		t.Skip(clockKubeconfig + " names no kubeconfig")
 	}
 	config, err := opts.restConfig()

@@ -28,7 +28,8 @@ func TestOverloadedCheckIsNotRetried(t *testing.T) {
 	withCatalogue(t)
 	attempts := 0
 	check := checkOf("RES-01", Disturbs, func(_ ginkgo.SpecContext, r *Case) error {
-		if attempts++; attempts > 1 {
+		attempts++
+		if attempts > 1 {
 			return nil
 		}
 		r.Repeat(errors.New("discarded before the injection"))

@@ -201,8 +201,14 @@ func TestInterruptCancelsAllParallelChecks(t *testing.T) {
 		if err := s.parallel.close(t.Context()); err != nil {
 			t.Error(err)
 		}
-		if begun.Load() != maxParallel+1 || cleaned.Load() != begun.Load() || len(s.infraFailures) > 0 {
-			t.Errorf("%d began, %d cleaned up (%v); want %d, and none after the interrupt", begun.Load(), cleaned.Load(), s.infraFailures, maxParallel+1)
+		if begun.Load() != maxParallel+1 {
+			t.Errorf("%d checks began, want %d and none after the interrupt", begun.Load(), maxParallel+1)
+		}
+		if cleaned.Load() != begun.Load() {
+			t.Errorf("%d of %d checks cleaned up", cleaned.Load(), begun.Load())
+		}
+		if len(s.infraFailures) > 0 {
+			t.Errorf("unexpected infrastructure failures: %v", s.infraFailures)
 		}
 		results := 0
 		for _, c := range checks {
@@ -284,12 +290,15 @@ func TestCaseIsSafeForManyGoroutines(t *testing.T) {
 	}
 	all.Wait()
 	u.run()
-	if len(s.infraFailures) != 1 || !strings.Contains(s.infraFailures[0], "cleaning up after ACT-01: it is still there") || len(s.injected) != 8 {
-		t.Errorf("broken %v, %d faults", s.infraFailures, len(s.injected))
+	if len(s.infraFailures) != 1 || !strings.Contains(s.infraFailures[0], "cleaning up after ACT-01: it is still there") {
+		t.Errorf("got infrastructure failures %v, want only the failed cleanup", s.infraFailures)
+	}
+	if len(s.injected) != 8 {
+		t.Errorf("got %d faults, want 8", len(s.injected))
 	}
 }
 
-func TestMannersAreInOrder(t *testing.T) {
+func TestPhasesAreInOrder(t *testing.T) {
 	last := checkOf("OPS-07", Disturbs, nil)
 	last.check.Last = true
 	strikes := checkOf("OPS-04", Disturbs, nil)

@@ -111,8 +111,11 @@ func TestNoFaultIfAMeshProvidesTLS(t *testing.T) {
 		s.traits.Plaintext, s.traits.Mesh = c.mesh != "", c.mesh
 		began = ""
 		got := s.evaluate(parallelSpec{t.Context()}, c.next, s.newCase(c.next.check, nil))
-		if got.Status != c.want || got.Inapplicable || (began != "") != (c.want == report.Passed) {
-			t.Errorf("%s: %s (%s), not applicable: %t, began: %q; want %s", name, got.Status, got.Reason, got.Inapplicable, began, c.want)
+		if got.Status != c.want || got.Inapplicable {
+			t.Errorf("%s: %s (%s), not applicable: %t; want %s", name, got.Status, got.Reason, got.Inapplicable, c.want)
+		}
+		if (began != "") != (c.want == report.Passed) {
+			t.Errorf("%s: began %q, want the body to run only for a pass", name, began)
 		}
 		if c.want == report.Skipped && !strings.Contains(got.Reason, "use --profile failover") {
 			t.Errorf("%s: got %q, want a reason with the fix", name, got.Reason)

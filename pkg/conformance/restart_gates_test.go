@@ -143,8 +143,12 @@ func TestRestartGatesRequireEvidence(t *testing.T) {
 				}
 			}
 			_, reported := s.result(c.gate)
-			if got := strings.Join(blocked, " "); got != c.blocked || reported != (selected || got != "") {
-				t.Errorf("%s, selected %t: blocked %q, want %q; in the report: %t", name, selected, got, c.blocked, reported)
+			got := strings.Join(blocked, " ")
+			if got != c.blocked {
+				t.Errorf("%s, selected %t: blocked %q, want %q", name, selected, got, c.blocked)
+			}
+			if reported != (selected || got != "") {
+				t.Errorf("%s, selected %t: in the report: %t", name, selected, reported)
 			}
 			if waived := c.accepted && c.blocked != all; waived != (len(s.remarks) == 1) {
 				t.Errorf("%s, selected %t: got the remarks %q", name, selected, s.remarks)

@@ -38,7 +38,8 @@ func TestManualUnsealBlocksEveryRestart(t *testing.T) {
 	if err := s.disruptionBlocked(aFault()); !errors.As(err, &blocked) || blocked.By != unsealCheck || !blocked.NotRun {
 		t.Errorf("got %v, want the fault blocked by %s", err, unsealCheck)
 	}
-	if s.opts.Unseal = true; s.disruptionBlocked(aFault()) != nil {
+	s.opts.Unseal = true
+	if s.disruptionBlocked(aFault()) != nil {
 		t.Errorf("with -unseal: %v", s.disruptionBlocked(aFault()))
 	}
 }
@@ -49,10 +50,12 @@ func TestOnlyTheUsersBudgetAppliesWithoutAFence(t *testing.T) {
 	if !s.measuresOnly(c) || s.outOfScope(c) != "" {
 		t.Errorf("without a fence the check is not just measured: %q", s.outOfScope(c))
 	}
-	if s.ownBudgets = (Budgets{c.ID: {P95: time.Minute}}); s.measuresOnly(c) {
+	s.ownBudgets = Budgets{c.ID: {P95: time.Minute}}
+	if s.measuresOnly(c) {
 		t.Error("a budget given with -budgets is ignored")
 	}
-	if s = (&session{failover: true, traits: target.Traits{Fence: true}}); s.measuresOnly(c) {
+	s = &session{failover: true, traits: target.Traits{Fence: true}}
+	if s.measuresOnly(c) {
 		t.Error("a Vault with a fence is not held to the budget")
 	}
 }

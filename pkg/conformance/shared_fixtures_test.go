@@ -52,8 +52,11 @@ func TestSharedFixturesAreCleanedUpInReverseOrder(t *testing.T) {
 	r.AtEnd(func(context.Context) error { order += "a"; return nil })
 	r.AtEnd(func(context.Context) error { order += "b"; return errors.New("b stays") })
 	err := r.session.shared.clear(t.Context())
-	if order != "ba" || err == nil || !strings.Contains(err.Error(), "b stays") {
-		t.Errorf("cleaned up in the order %q with the error %v, want ba and the error of b", order, err)
+	if order != "ba" {
+		t.Errorf("cleaned up in the order %q, want ba", order)
+	}
+	if err == nil || !strings.Contains(err.Error(), "b stays") {
+		t.Errorf("got %v, want the error of b", err)
 	}
 	if err := r.session.shared.clear(t.Context()); err != nil || order != "ba" {
 		t.Errorf("a second cleanup ran: %q (%v)", order, err)

@@ -63,7 +63,8 @@ func registerFakes(scenario string) {
 		It(c, Conformance, func(_ ginkgo.SpecContext, r *Case) error {
 			r.By("reading %s", c.ID)
 			r.DeferCleanup(func(context.Context) error { event("read"); return nil })
-			if both.Done(); scenario == "concurrent" {
+			both.Done()
+			if scenario == "concurrent" {
 				both.Wait()
 			}
 			return nil
@@ -102,7 +103,8 @@ func TestSpecsProcess(t *testing.T) {
 		return nil
 	}}
 	if mode == "standalone" {
-		if u.run(t.Context(), DefaultOptions()); u.err != nil || u.verdict != "" && report.ExitCode(u.verdict) != 0 {
+		u.run(t.Context(), DefaultOptions())
+		if u.err != nil || u.verdict != "" && report.ExitCode(u.verdict) != 0 {
 			t.Errorf("verdict %s (%v)", u.verdict, u.err)
 		}
 		return
@@ -188,8 +190,11 @@ func TestSpecsVerdicts(t *testing.T) {
 	} {
 		inBothModes(t, c.scenario+" "+c.flag, func(t *testing.T, mode string) {
 			got := runFakes(t, mode, c.scenario, "-ginkgo."+c.flag)
-			if got.events != c.events || got.report.Verdict != c.verdict || got.passed != (c.verdict == "" || report.ExitCode(c.verdict) == 0) {
-				t.Errorf("events %q, verdict %q, passed %t; want %q and %q", got.events, got.report.Verdict, got.passed, c.events, c.verdict)
+			if got.events != c.events {
+				t.Errorf("events %q, want %q", got.events, c.events)
+			}
+			if got.report.Verdict != c.verdict || got.passed != (c.verdict == "" || report.ExitCode(c.verdict) == 0) {
+				t.Errorf("verdict %q, passed %t; want %q", got.report.Verdict, got.passed, c.verdict)
 			}
 		})
 	}
@@ -213,8 +218,12 @@ func TestSpecsFollowTheFiltersOfAUsersSuite(t *testing.T) {
 		"label-filter=!vaultproof":    {},
 		"label-filter=!MUST":          {},
 	} {
-		if got := runFakes(t, "mounted", "pass", "-ginkgo."+filter); got.events != want.events || got.report.Verdict != want.verdict || !got.passed {
-			t.Errorf("%s: events %q, verdict %q, passed %t; want %+v", filter, got.events, got.report.Verdict, got.passed, want)
+		got := runFakes(t, "mounted", "pass", "-ginkgo."+filter)
+		if got.events != want.events {
+			t.Errorf("%s: events %q, want %q", filter, got.events, want.events)
+		}
+		if got.report.Verdict != want.verdict || !got.passed {
+			t.Errorf("%s: verdict %q, passed %t; want a pass with %q", filter, got.report.Verdict, got.passed, want.verdict)
 		}
 	}
 }
@@ -228,8 +237,14 @@ func TestSpecsUndoTheFaultAfterATimeout(t *testing.T) {
 		t.Run(c.mode+"/"+c.timeout, func(t *testing.T) {
 			t.Parallel()
 			got := runFakes(t, c.mode, "hang "+c.timeout)
-			if got.events != "read read inject undo" || got.passed || got.report.Verdict != report.VerdictInconclusive || !strings.Contains(got.report.Interrupted, suiteTimeout) {
-				t.Errorf("events %q, verdict %q (%s), passed %t", got.events, got.report.Verdict, got.report.Interrupted, got.passed)
+			if got.events != "read read inject undo" {
+				t.Errorf("events %q, want two reads, an injection and its undo", got.events)
+			}
+			if got.passed || got.report.Verdict != report.VerdictInconclusive {
+				t.Errorf("verdict %q, passed %t; want inconclusive", got.report.Verdict, got.passed)
+			}
+			if !strings.Contains(got.report.Interrupted, suiteTimeout) {
+				t.Errorf("interrupted by %q, want the suite timeout", got.report.Interrupted)
 			}
 		})
 	}
@@ -264,7 +279,8 @@ func TestInvalidGinkgoFilterStopsTheSetup(t *testing.T) {
 	}
 	defer func() { _ = flag.Set(name, "") }()
 	u := &suite{session: newTestSession(t), limit: t}
-	if u.prepare(t.Context()); u.ready || !strings.Contains(fmt.Sprint(u.session.infraFailures), "parsing Ginkgo's filter flags") {
+	u.prepare(t.Context())
+	if u.ready || !strings.Contains(fmt.Sprint(u.session.infraFailures), "parsing Ginkgo's filter flags") {
 		t.Errorf("ready: %t, failures: %q", u.ready, u.session.infraFailures)
 	}
 }

@@ -35,7 +35,8 @@ func TestTenantClusterIsPausedDuringOtherFaults(t *testing.T) {
 		{check("resilience", Conformance, true), "rest "},
 		{check(tenancyArea, Conformance, true), "rest wake "},
 	} {
-		if s.tenantsFor(t.Context(), step.c); cluster.received != step.want {
+		s.tenantsFor(t.Context(), step.c)
+		if cluster.received != step.want {
 			t.Errorf("at a check of area %s (last: %t) the calls were %q, want %q", step.c.check.Area, step.c.check.Last, cluster.received, step.want)
 		}
 	}

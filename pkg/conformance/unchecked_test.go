@@ -36,7 +36,8 @@ func TestFailedRequestIsNeverAPass(t *testing.T) {
 			}
 		}
 	}
-	if r.Unchecked("the roles", nil); r.conclude(nil) != nil {
+	r.Unchecked("the roles", nil)
+	if r.conclude(nil) != nil {
 		t.Error("an attempt without a failed request does not pass")
 	}
 }

@@ -15,8 +15,16 @@ func TestWarningsAndCoverageReachTheResult(t *testing.T) {
 	r.Cover(report.Coverage{What: "tokens", Checked: 1, Total: 2})
 	r.Expires(report.Expiry{Kind: "token", Name: "ci"})
 	got := r.result(nil, 0)
-	if got.Status != report.Passed || !slices.Equal(got.Warnings, []string{"no backup of vault"}) ||
-		got.Sampled() != "sampled 1 of 2 tokens" || len(got.Expiries) != 1 {
-		t.Errorf("result %+v", got)
+	if got.Status != report.Passed {
+		t.Errorf("got %s, want a pass", got.Status)
+	}
+	if !slices.Equal(got.Warnings, []string{"no backup of vault"}) {
+		t.Errorf("got warnings %q, want one about the backup", got.Warnings)
+	}
+	if got.Sampled() != "sampled 1 of 2 tokens" {
+		t.Errorf("got coverage %q, want 1 of 2 tokens", got.Sampled())
+	}
+	if len(got.Expiries) != 1 {
+		t.Errorf("got %d expiries, want 1", len(got.Expiries))
 	}
 }

@@ -83,7 +83,8 @@ func storeScript(b *testing.B, dir string, s *script) {
 	for op := range s.operations() {
 		ops(op)
 		events(operation(op))
-		if n++; n%interval == interval/3 {
+		n++
+		if n%interval == interval/3 {
 			id := fmt.Sprintf("RES-01#%d", n/interval+1)
 			for i, step := range []string{"injecting", "injected", "witnessed", "recovered"} {
 				events(timeline.Event{At: time.Unix(0, op.Call+int64(i)*3e8), Kind: timeline.Fault, Subject: id, Value: step})

@@ -251,16 +251,21 @@ func TestAStoredRunIsEvaluatedAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	j := Judge(t.Context(), again)
-	if drawn, err := j.Draw(dir); j.Verdict != report.Certified || drawn != "" || err != nil {
-		t.Errorf("a good run, stored, is %s (picture %q, %v): %q", j.Verdict, drawn, err, j.Gaps)
+	drawn, err := j.Draw(dir)
+	if j.Verdict != report.Certified {
+		t.Errorf("a good run, stored, is %s: %q", j.Verdict, j.Gaps)
+	}
+	if drawn != "" || err != nil {
+		t.Errorf("got picture %q (%v), want none", drawn, err)
 	}
 	first(run, history.Read, history.OK, func(op *history.Op) { op.Version, op.Value = 0, "" })
 	store(t, dir, run)
-	if again, err = Read(dir); err != nil {
+	again, err = Read(dir)
+	if err != nil {
 		t.Fatal(err)
 	}
 	j = Judge(t.Context(), again)
-	drawn, err := j.Draw(dir)
+	drawn, err = j.Draw(dir)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -99,8 +99,11 @@ func TestPartialInjectionIsReported(t *testing.T) {
 		events = append(events, timeline.Event{Kind: timeline.Operation, At: at.Add(time.Duration(i) * 100 * time.Millisecond), OK: i < 10 || i >= 60})
 	}
 	got := partialInjection(report.Fault{ID: "RES-07#1", InjectedAt: at, RecoveredAt: at.Add(10 * time.Second)}, events)
-	if got.Unjudged == "" || got.Witnessed() || got.OutageMS < 4900 || got.OutageMS > 5100 {
-		t.Errorf("got %+v, want an unevaluated outage of 5 s and no witness", got)
+	if got.Unjudged == "" || got.Witnessed() {
+		t.Errorf("got %+v, want an unevaluated fault without a witness", got)
+	}
+	if got.OutageMS < 4900 || got.OutageMS > 5100 {
+		t.Errorf("got an outage of %v ms, want 5 s", got.OutageMS)
 	}
 	for err, want := range map[error]bool{
 		errors.New("2 of 3 pods were cut off"):                 true,

@@ -134,8 +134,12 @@ func TestNoRecoveryStaysAFailureAfterALaterInterruption(t *testing.T) {
 		}
 		recovery := trials.recoveryResult(ctx, Plan{}, nil, errors.New("no pod is active"))
 		cancel()
-		if err := recovery(Result{}); err == nil || conformance.IsFailure(err) != c.failure || *proven != c.proven {
-			t.Errorf("%s: got %v with proven=%t, want failure=%t and proven=%t", name, err, *proven, c.failure, c.proven)
+		err := recovery(Result{})
+		if err == nil || conformance.IsFailure(err) != c.failure {
+			t.Errorf("%s: got %v, want failure=%t", name, err, c.failure)
+		}
+		if *proven != c.proven {
+			t.Errorf("%s: got proven=%t, want %t", name, *proven, c.proven)
 		}
 	}
 }

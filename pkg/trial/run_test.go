@@ -132,8 +132,15 @@ func TestAdmissionWaitsForTheMachine(t *testing.T) {
 			if shedFor != c.wait {
 				t.Errorf("%s: the load was reduced for %s, want %s", name, shedFor, c.wait)
 			}
-			if waited := time.Since(began); statusOf(err) != c.want || waited != c.wait || errors.Is(err, errNotAdmitted) != (err != nil) {
-				t.Errorf("%s: got %v after %s, want %s after %s", name, err, waited, c.want, c.wait)
+			waited := time.Since(began)
+			if statusOf(err) != c.want {
+				t.Errorf("%s: got %v, want %s", name, err, c.want)
+			}
+			if waited != c.wait {
+				t.Errorf("%s: waited %s, want %s", name, waited, c.wait)
+			}
+			if errors.Is(err, errNotAdmitted) != (err != nil) {
+				t.Errorf("%s: got %v, want errNotAdmitted", name, err)
 			}
 			notes := r.Log.Events()
 			if noted := len(notes) == 1 && strings.Contains(notes[0].Value, "RES-01#1 was discarded"); noted != (c.wait > 0) || discarded != noted {

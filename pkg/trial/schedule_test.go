@@ -41,8 +41,14 @@ func TestFollowSkipsOnlyStepsWithoutAnInjection(t *testing.T) {
 		}).follow(t.Context(), []schedule.Step{{N: 1}, {N: 2}, {N: 3}},
 			func(schedule.Step) Plan { return Plan{Outage: time.Second} },
 			func(s schedule.Step, _ Result) error { return c.evaluated[s.N] })
-		if statusOf(err) != c.want || !slices.Equal(trials, c.trials) || len(f.Results) != c.results || len(f.LeftOut) != c.leftOut {
-			t.Errorf("%s: trials %v, %d results, %d skipped, error %v; want %v, %d, %d, %s", name, trials, len(f.Results), len(f.LeftOut), err, c.trials, c.results, c.leftOut, c.want)
+		if statusOf(err) != c.want {
+			t.Errorf("%s: got %v, want %s", name, err, c.want)
+		}
+		if !slices.Equal(trials, c.trials) {
+			t.Errorf("%s: ran trials %v, want %v", name, trials, c.trials)
+		}
+		if len(f.Results) != c.results || len(f.LeftOut) != c.leftOut {
+			t.Errorf("%s: %d results and %d skipped, want %d and %d", name, len(f.Results), len(f.LeftOut), c.results, c.leftOut)
 		}
 	}
 }

@@ -95,8 +95,11 @@ func TestReelectionIsEvaluatedAcrossTrials(t *testing.T) {
 			t.Errorf("%s: enough trials: %t, want %t", name, got, !c.more)
 		}
 		err := summarizeTrials(bad, len(c.trials))
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) || conformance.IsFailure(err) != (c.want != "" && !c.neither) {
-			t.Errorf("%s: %v (failure: %t), want %q", name, err, conformance.IsFailure(err), c.want)
+		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%s: got %v, want %q", name, err, c.want)
+		}
+		if conformance.IsFailure(err) != (c.want != "" && !c.neither) {
+			t.Errorf("%s: IsFailure(%v) is %t", name, err, conformance.IsFailure(err))
 		}
 	}
 }
