@@ -102,19 +102,19 @@ func testWaitsForFinalAnnouncement(t *testing.T) {
 	if took := time.Since(began); took > handover.Company+time.Second {
 		t.Errorf("waited %s for a Vault that stays", took)
 	}
-	heard := make(chan struct{})
-	go func() { c.awaitSealed(t.Context(), s); close(heard) }()
+	received := make(chan struct{})
+	go func() { c.awaitSealed(t.Context(), s); close(received) }()
 	time.Sleep(100 * time.Millisecond) // the kubelet starts Vault's hook a moment later
 	must(t, os.WriteFile(filepath.Join(dir, "stopping"), nil, 0o600))
 	select {
-	case <-heard:
+	case <-received:
 		t.Error("gave up on a Vault that is not sealed yet")
 	case <-time.After(handover.Company + 100*time.Millisecond):
 	}
 	s.Memory.Announce(map[string]string{registrar.Sealed: "true"})
 	s.Memory.Carried(2)
 	select {
-	case <-heard:
+	case <-received:
 	case <-time.After(time.Second):
 		t.Error("still waiting after Vault's final announcement")
 	}

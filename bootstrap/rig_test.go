@@ -47,7 +47,7 @@ func parallel(t *testing.T) {
 
 // rig is a cluster of real Vault processes on loopback, with a real key store and TLS, but without Kubernetes.
 type rig struct {
-	*realvault.Ground
+	*realvault.Environment
 	*realvault.Custody
 	pods []*pod
 	http *http.Client
@@ -66,9 +66,9 @@ type pod struct {
 
 func newRig(t *testing.T, n int) *rig {
 	t.Helper()
-	ground := realvault.New(t)
-	r := &rig{Ground: ground, Custody: ground.Custody(), http: &http.Client{Timeout: 3 * time.Second,
-		Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: ground.Roots, ServerName: "localhost"}}}}
+	env := realvault.New(t)
+	r := &rig{Environment: env, Custody: env.Custody(), http: &http.Client{Timeout: 3 * time.Second,
+		Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: env.Roots, ServerName: "localhost"}}}}
 	for _, v := range r.Vaults(n) {
 		p := &pod{Vault: v, rig: r, statusPort: testprogram.Port(t)}
 		must(t, os.MkdirAll(p.markers(), 0o700))

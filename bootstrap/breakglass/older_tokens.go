@@ -32,7 +32,7 @@ func (b *breakGlass) begin(ctx context.Context, client *api.Client, token []byte
 			return root, olderErr
 		}
 	}
-	return nil, fmt.Errorf("%w; %s", err, b.remedy(disabled))
+	return nil, fmt.Errorf("%w; %s", err, b.remediation(disabled))
 }
 
 // older tries the handover token versions, newest first. It also returns the disabled versions that this account
@@ -86,13 +86,13 @@ func (b *breakGlass) readVersion(ctx context.Context, id string, v custody.Versi
 	return s.Payload, err
 }
 
-// remedy describes the administrator's options when Vault accepts none of the available tokens.
-func (b *breakGlass) remedy(disabled []string) string {
-	ways := []string{"pass a token with the admin policy in --admin-token-file"}
+// remediation describes the administrator's options when Vault accepts none of the available tokens.
+func (b *breakGlass) remediation(disabled []string) string {
+	options := []string{"pass a token with the admin policy in --admin-token-file"}
 	if len(disabled) > 0 {
-		ways = append(ways, fmt.Sprintf("if Vault was restored from a snapshot, enable the versions of secret %s that it might accept (%s) and run this command again",
+		options = append(options, fmt.Sprintf("if Vault was restored from a snapshot, enable the versions of secret %s that it might accept (%s) and run this command again",
 			b.ring.Handover(), strings.Join(disabled, ", ")))
 	}
-	ways = append(ways, `if no administrator can log in, add enable_unauthenticated_access = ["generate-root"] to Vault's configuration, restart this pod, run this command again, and then remove the setting`)
-	return strings.Join(ways, "; or, ")
+	options = append(options, `if no administrator can log in, add enable_unauthenticated_access = ["generate-root"] to Vault's configuration, restart this pod, run this command again, and then remove the setting`)
+	return strings.Join(options, "; or, ")
 }

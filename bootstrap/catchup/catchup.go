@@ -29,8 +29,8 @@ const (
 	leaderWait = time.Minute
 	// pause is the Raft leader's maximum retry backoff (10 ms, doubled ten times), plus time for the attempt.
 	pause = 11 * time.Second
-	// askTimeout bounds one request to a Vault.
-	askTimeout = 500 * time.Millisecond
+	// requestTimeout bounds one request to a Vault.
+	requestTimeout = 500 * time.Millisecond
 )
 
 // Asker queries one Vault for the current leader and its applied Raft index.
@@ -142,7 +142,7 @@ func (g *Gate) active(ctx context.Context) uint64 {
 }
 
 func queryLeader(ctx context.Context, who Asker) (vault.Leader, error) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	return who.Leader(ctx)
 }

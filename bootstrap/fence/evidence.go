@@ -24,12 +24,12 @@ const (
 // evidence describes the local Vault's role. At most one of active and notActive is set; with neither, the role is
 // unknown and nothing is written.
 type evidence struct {
-	active    bool // the local Vault reports active; a majority agrees unless trouble is set
+	active    bool // the local Vault reports active; a majority agrees unless problem is set
 	notActive bool // the local Vault is certainly not active
-	alone     bool // active without a majority for long enough; see doc.go
+	solo      bool // active without a majority for long enough; see doc.go
 	silent    bool // the local Vault gave no usable response yet
 	text      string
-	trouble   trouble
+	problem   problem
 	voters    []string // the pods that confirm that the local Vault is active
 }
 
@@ -50,7 +50,7 @@ func (f *Fence) evidence(ctx context.Context, announced registrar.Said, labelled
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return evidence{notActive: true, text: "Vault is not listening in the pod"}
 	}
-	bounded, cancel := context.WithTimeout(ctx, askTimeout)
+	bounded, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	if s, err := f.o.Self.SealStatus(bounded); err == nil && s.Sealed {
 		return evidence{notActive: true, text: "the pod's sys/seal-status reports that it is sealed"}
@@ -62,7 +62,7 @@ func (f *Fence) evidence(ctx context.Context, announced registrar.Said, labelled
 // trusted only once Vault serves requests, because the announcement comes earlier.
 func (f *Fence) registered(ctx context.Context, announced registrar.Said, labelled bool) evidence {
 	off := evidence{notActive: true, text: "the pod's service registration reported that it is not active"}
-	if announced.Off() && announced.Seq != f.heard {
+	if announced.Off() && announced.Seq != f.lastAnnouncement {
 		return off
 	}
 	h, err := f.health(ctx)
@@ -97,13 +97,13 @@ func (f *Fence) role(ctx context.Context, h vault.Health, l vault.Leader) eviden
 }
 
 func (f *Fence) health(ctx context.Context) (vault.Health, error) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	return f.o.Self.Health(ctx)
 }
 
 func (f *Fence) queryLeader(ctx context.Context, v LeaderAsker) (vault.Leader, error) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	return v.Leader(ctx)
 }
@@ -117,8 +117,8 @@ type answer struct {
 
 // tally queries all peers concurrently to confirm that own is the active Vault's address.
 func (f *Fence) tally(ctx context.Context, own string) evidence {
-	alone := f.alone.extended(time.Now())
-	f.alone = soloStreak{} // restored below if this round extends the streak
+	solo := f.solo.extended(time.Now())
+	f.solo = soloStreak{} // restored below if this round extends the streak
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	answers := make(chan answer, len(f.o.Peers)) // never blocks a peer that is late
@@ -131,17 +131,17 @@ func (f *Fence) tally(ctx context.Context, own string) evidence {
 	voters := []string{f.o.Pod}
 	other := "" // a different leader reported by a peer
 	var late <-chan time.Time
-	for heard := 0; heard < len(f.o.Peers); {
+	for responses := 0; responses < len(f.o.Peers); {
 		if late == nil && len(voters) >= f.majority {
 			late = time.After(settle)
 		}
 		select {
 		case a := <-answers:
-			heard++
+			responses++
 			switch {
 			case a.err != nil:
 			case a.leader.Self:
-				return evidence{active: true, trouble: trouble{kind: disputed,
+				return evidence{active: true, problem: problem{kind: disputed,
 					text: fmt.Sprintf("both %s and %s report that they are active: labels are left unchanged until one of them steps down", f.o.Pod, a.pod)}}
 			case own != "" && a.leader.Address == own:
 				voters = append(voters, a.pod)
@@ -155,10 +155,10 @@ func (f *Fence) tally(ctx context.Context, own string) evidence {
 	}
 	if len(voters) < f.majority {
 		if other == "" {
-			f.alone = alone
+			f.solo = solo
 		}
-		text := fmt.Sprintf("the pod's sys/leader has reported it as active for %s, and no pod reports a different leader", aloneFor)
-		return evidence{active: true, alone: f.alone.believed(), text: text, trouble: trouble{kind: noMajority,
+		text := fmt.Sprintf("the pod's sys/leader has reported it as active for %s, and no pod reports a different leader", soloPeriod)
+		return evidence{active: true, solo: f.solo.believed(), text: text, problem: problem{kind: noMajority,
 			text: fmt.Sprintf("%s reports that it is active, but only %d of %d pods confirm it: labels are left unchanged", f.o.Pod, len(voters), len(f.o.Pods))}}
 	}
 	slices.Sort(voters)

@@ -26,8 +26,8 @@ const (
 	// activationPoll is the polling interval while Vault becomes active, for at most activationTimeout.
 	activationPoll    = 25 * time.Millisecond
 	activationTimeout = 30 * time.Second
-	// askTimeout bounds one request to a Vault.
-	askTimeout = time.Second
+	// requestTimeout bounds one request to a Vault.
+	requestTimeout = time.Second
 	// settle is how long to wait for the remaining pods once there is a majority. A running Vault responds in a few
 	// milliseconds.
 	settle = 50 * time.Millisecond
@@ -98,15 +98,15 @@ type Fence struct {
 	hint     atomic.Bool // the last value passed to Role
 
 	// Accessed only by Run's goroutine.
-	leading     bool       // the local Vault reported active in the last round
-	activeSince time.Time  // first of the consecutive rounds that found it active
-	alone       soloStreak // the streak that includes the last round
-	wroteOwn    bool       // the previous round set the local label, so this one verifies it
-	failures    int        // consecutive failed rounds
-	trouble     trouble
-	wrongSince  map[string]time.Time // by pod: when its wrong label was first seen
-	heard       uint64               // sequence number of the last announcement processed
-	carrier     carrier
+	leading          bool       // the local Vault reported active in the last round
+	activeSince      time.Time  // first of the consecutive rounds that found it active
+	solo             soloStreak // the streak that includes the last round
+	wroteOwn         bool       // the previous round set the local label, so this one verifies it
+	failures         int        // consecutive failed rounds
+	problem          problem
+	wrongSince       map[string]time.Time // by pod: when its wrong label was first seen
+	lastAnnouncement uint64               // sequence number of the last announcement processed
+	carrier          carrier
 }
 
 // New returns a Fence.
@@ -148,7 +148,7 @@ func (f *Fence) Run(ctx context.Context) {
 
 // next returns the delay before the next round.
 func (f *Fence) next(r result) time.Duration {
-	if r.trouble.kind != "" {
+	if r.problem.kind != "" {
 		f.failures++
 		return min(soon<<min(f.failures-1, 10), backOff)
 	}
@@ -171,8 +171,8 @@ func (f *Fence) pause(ctx context.Context, d time.Duration) {
 	}
 }
 
-// trouble describes why a round failed.
-type trouble struct {
+// problem describes why a round failed.
+type problem struct {
 	kind   string // a kube.Kind, noMajority or disputed
 	text   string
 	since  time.Time
@@ -183,27 +183,27 @@ type trouble struct {
 func (f *Fence) publish(ctx context.Context, r result) {
 	now := time.Now()
 	switch {
-	case r.trouble.kind == "":
-		if f.trouble.logged {
-			f.o.Log.Info("label updates for the Vault pods have recovered", "pod", f.o.Pod, "trouble", f.trouble.kind,
-				"lastedMs", now.Sub(f.trouble.since).Milliseconds())
+	case r.problem.kind == "":
+		if f.problem.logged {
+			f.o.Log.Info("label updates for the Vault pods have recovered", "pod", f.o.Pod, "trouble", f.problem.kind,
+				"lastedMs", now.Sub(f.problem.since).Milliseconds())
 		}
-		f.trouble = trouble{}
-	case r.trouble.kind != f.trouble.kind:
-		f.trouble = r.trouble
-		f.trouble.since = now
+		f.problem = problem{}
+	case r.problem.kind != f.problem.kind:
+		f.problem = r.problem
+		f.problem.since = now
 	default:
-		f.trouble.text = r.trouble.text
+		f.problem.text = r.problem.text
 	}
-	if f.trouble.kind != "" && !f.trouble.logged && now.Sub(f.trouble.since) >= logAfter {
-		f.trouble.logged = true
-		f.o.Log.Log(ctx, f.trouble.level(), "cannot update the labels of the Vault pods", "pod", f.o.Pod,
-			"trouble", f.trouble.kind, "why", f.trouble.text, "remedy", f.trouble.remedy())
+	if f.problem.kind != "" && !f.problem.logged && now.Sub(f.problem.since) >= logAfter {
+		f.problem.logged = true
+		f.o.Log.Log(ctx, f.problem.level(), "cannot update the labels of the Vault pods", "pod", f.o.Pod,
+			"trouble", f.problem.kind, "why", f.problem.text, "remedy", f.problem.remediation())
 	}
-	f.o.Board.SetLabels(r.desired, f.trouble.text)
+	f.o.Board.SetLabels(r.desired, f.problem.text)
 }
 
-func (t trouble) level() slog.Level {
+func (t problem) level() slog.Level {
 	if t.kind == kube.Kind(kube.ErrForbidden) || t.kind == kube.Kind(kube.ErrInvalid) {
 		return slog.LevelError // not transient
 	}
@@ -213,8 +213,8 @@ func (t trouble) level() slog.Level {
 	return slog.LevelWarn
 }
 
-// remedy returns advice for the administrator.
-func (t trouble) remedy() string {
+// remediation returns advice for the administrator.
+func (t problem) remediation() string {
 	switch t.kind {
 	case kube.Kind(kube.ErrForbidden):
 		return "grant this pod's service account permission to get and patch all Vault pods (a Role with their resourceNames), or disable label correction with --fence=false"

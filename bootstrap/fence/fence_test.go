@@ -30,7 +30,7 @@ func TestLabels(t *testing.T) {
 		}, "vault-1", "vault-1"},
 		"of a hanging pod": {func(w *world) {
 			w.elect("vault-0")
-			w.set("vault-0", func(v *fakeVault) { v.hanged = true })
+			w.set("vault-0", func(v *fakeVault) { v.hung = true })
 			w.elect("vault-1", "vault-2")
 		}, "vault-1", "vault-1"},
 		"a missing own label comes back": {func(w *world) {
@@ -55,7 +55,7 @@ func TestLabels(t *testing.T) {
 		}, "vault-2", ""},
 		"one that hangs proves nothing": {func(w *world) {
 			w.put("vault-2", "true")
-			w.set("vault-2", func(v *fakeVault) { v.hanged = true })
+			w.set("vault-2", func(v *fakeVault) { v.hung = true })
 		}, "vault-2", "vault-2"},
 		"no majority, no write": {func(w *world) {
 			w.put("vault-0", "true")
@@ -103,7 +103,7 @@ func TestFirstWriteIsFast(t *testing.T) {
 		w.run(f)
 		time.Sleep(longEnough)
 		// A node fails: its Vault stops responding and keeps its label.
-		w.set("vault-0", func(v *fakeVault) { v.hanged = true })
+		w.set("vault-0", func(v *fakeVault) { v.hung = true })
 		w.elect("vault-1", "vault-2")
 		began := time.Now()
 		f.Role(true)

@@ -149,7 +149,7 @@ func event(w *world, r *rand.Rand, names []string, active string) string {
 		w.cut[[2]string{pod, peer}] = r.IntN(2) == 0
 		w.mu.Unlock()
 	case 2: // a pod that fails
-		w.set(pod, func(v *fakeVault) { v.dead, v.hanged = r.IntN(2) == 0, r.IntN(4) == 0 })
+		w.set(pod, func(v *fakeVault) { v.dead, v.hung = r.IntN(2) == 0, r.IntN(4) == 0 })
 	default: // an election that only some pods learn of
 		old := active
 		active = pod
@@ -228,7 +228,7 @@ func TestWronglyClearedLabelIsRepaired(t *testing.T) {
 	in(t, func(t *testing.T, w *world) {
 		// vault-1 is elected and still preparing; vault-2 has not heard of it.
 		w.elect("vault-0", "vault-2")
-		w.set("vault-1", func(v *fakeVault) { v.hanged = true })
+		w.set("vault-1", func(v *fakeVault) { v.hung = true })
 		w.put("vault-1", "true")
 		old := w.fence("vault-0")
 		old.Role(true)
@@ -237,7 +237,7 @@ func TestWronglyClearedLabelIsRepaired(t *testing.T) {
 		if w.labels() != "vault-0" {
 			t.Fatalf("labeled %q: the label was not cleared by mistake", w.labels())
 		}
-		w.set("vault-1", func(v *fakeVault) { v.hanged, v.active, v.names = false, true, "vault-1" })
+		w.set("vault-1", func(v *fakeVault) { v.hung, v.active, v.names = false, true, "vault-1" })
 		for _, pod := range []string{"vault-0", "vault-2"} {
 			w.set(pod, func(v *fakeVault) { v.active, v.names = false, "vault-1" })
 		}

@@ -15,7 +15,7 @@ import (
 // result of a round.
 type result struct {
 	desired map[string]string // desired label by pod; omitted if unknown
-	trouble trouble
+	problem problem
 	again   time.Duration // pause before the next round
 }
 
@@ -36,8 +36,8 @@ func (f *Fence) round(ctx context.Context) result {
 	f.carrier.seen(pods[f.o.Pod])
 
 	e := f.evidence(ctx, announced, pods[f.o.Pod].pod.Labels[Label] == "true")
-	if e.alone && !f.maybeLabelled(pods) {
-		e.trouble = trouble{}
+	if e.solo && !f.maybeLabelled(pods) {
+		e.problem = problem{}
 	}
 	f.lead(e.active)
 	now := f.o.Registration.Said() // includes what sys/health reported
@@ -49,12 +49,12 @@ func (f *Fence) round(ctx context.Context) result {
 	if left := keepLabelFor(now, pods[f.o.Pod].pod); e.notActive && left > 0 {
 		return result{again: left}
 	}
-	f.heard = now.Seq
-	r := result{desired: f.desired(e, pods[f.o.Pod].pod), trouble: f.failed(pods), again: every}
-	if e.trouble.kind != "" {
-		r.trouble = e.trouble
+	f.lastAnnouncement = now.Seq
+	r := result{desired: f.desired(e, pods[f.o.Pod].pod), problem: f.failed(pods), again: every}
+	if e.problem.kind != "" {
+		r.problem = e.problem
 	}
-	if e.alone {
+	if e.solo {
 		r.again = backOff // with peer timeouts, the normal interval would exceed maxRoundGap
 	}
 	if e.silent && now.On() && time.Since(now.At) < activationTimeout {
@@ -132,7 +132,7 @@ func (f *Fence) lead(active bool) {
 		f.activeSince = time.Now()
 	}
 	if !active {
-		f.alone = soloStreak{}
+		f.solo = soloStreak{}
 	}
 	f.leading = active
 }
@@ -140,7 +140,7 @@ func (f *Fence) lead(active bool) {
 // desired returns the labels implied by the evidence. A standby determines only its own label.
 func (f *Fence) desired(e evidence, own kube.Pod) map[string]string {
 	switch {
-	case e.trouble.kind != "":
+	case e.problem.kind != "":
 		return nil
 	case e.active:
 		d := map[string]string{}
@@ -200,7 +200,7 @@ func (f *Fence) maybeLabelled(pods map[string]seen) bool {
 }
 
 // failed counts and returns read failures. A missing pod is not a failure, because it has no label.
-func (f *Fence) failed(pods map[string]seen) (t trouble) {
+func (f *Fence) failed(pods map[string]seen) (t problem) {
 	for _, s := range pods {
 		if s.err != nil && kube.Kind(s.err) != kube.Kind(kube.ErrNotFound) {
 			t = f.note(s.err)
@@ -210,13 +210,13 @@ func (f *Fence) failed(pods map[string]seen) (t trouble) {
 }
 
 // note counts one failed call.
-func (f *Fence) note(err error) trouble {
+func (f *Fence) note(err error) problem {
 	if errors.Is(err, context.Canceled) {
-		return trouble{} // shutting down
+		return problem{} // shutting down
 	}
 	kind := kube.Kind(err)
 	f.o.Board.LabelFailed(kind)
-	return trouble{kind: kind, text: err.Error()}
+	return problem{kind: kind, text: err.Error()}
 }
 
 // repair writes the changes concurrently.
@@ -235,7 +235,7 @@ func (f *Fence) repair(ctx context.Context, wrong []change, e evidence, r *resul
 		}
 		switch {
 		case errs[i] != nil:
-			r.trouble = f.note(errs[i])
+			r.problem = f.note(errs[i])
 		case f.carried(c):
 			f.published(ctx, c, e)
 		case to == "false" && f.handedOver(c.pod, e):

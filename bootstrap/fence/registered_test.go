@@ -13,8 +13,8 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/status"
 )
 
-// becoming sets up vault-1 as elected, announced and still holding its state lock. Its peers know that it leads.
-func becoming(w *world) *Fence {
+// newlyElected sets up vault-1 as elected, announced and still holding its state lock. Its peers know that it leads.
+func newlyElected(w *world) *Fence {
 	w.register()
 	for _, pod := range []string{"vault-0", "vault-1", "vault-2"} {
 		w.set(pod, func(v *fakeVault) { v.names = "vault-1" })
@@ -22,7 +22,7 @@ func becoming(w *world) *Fence {
 	f := w.fence("vault-1")
 	w.run(f)
 	time.Sleep(longEnough)
-	w.set("vault-1", func(v *fakeVault) { v.hanged = true })
+	w.set("vault-1", func(v *fakeVault) { v.hung = true })
 	w.announce("vault-1", "true")
 	return f
 }
@@ -31,12 +31,12 @@ func becoming(w *world) *Fence {
 func TestTrueWhenVaultServes(t *testing.T) {
 	for _, takes := range []time.Duration{0, 20 * time.Millisecond, 700 * time.Millisecond, 1100 * time.Millisecond, 5 * time.Second, 40 * time.Second} {
 		in(t, func(t *testing.T, w *world) {
-			becoming(w)
+			newlyElected(w)
 			time.Sleep(takes)
 			if got := w.labels(); got != "" {
 				t.Errorf("takes %s: labeled %q before it serves", takes, got)
 			}
-			w.set("vault-1", func(v *fakeVault) { v.hanged, v.active = false, true })
+			w.set("vault-1", func(v *fakeVault) { v.hung, v.active = false, true })
 			within := 100 * time.Millisecond
 			if takes > activationTimeout {
 				within = every + 100*time.Millisecond
@@ -53,10 +53,10 @@ func TestTrueWhenVaultServes(t *testing.T) {
 func TestTrueWithoutOnePeer(t *testing.T) {
 	in(t, func(t *testing.T, w *world) {
 		w.put("vault-0", "true")
-		becoming(w)
-		w.set("vault-0", func(v *fakeVault) { v.hanged = true })
+		newlyElected(w)
+		w.set("vault-0", func(v *fakeVault) { v.hung = true })
 		time.Sleep(200 * time.Millisecond)
-		w.set("vault-1", func(v *fakeVault) { v.hanged, v.active = false, true })
+		w.set("vault-1", func(v *fakeVault) { v.hung, v.active = false, true })
 		time.Sleep(100 * time.Millisecond)
 		if got := w.labels(); got != "vault-0 vault-1" {
 			t.Errorf("labeled %q; want vault-1 too within 100 ms", got)
@@ -75,11 +75,11 @@ func TestTrueWithoutOnePeer(t *testing.T) {
 // With peers, the local Vault's claim is not enough.
 func TestTrueRequiresMajority(t *testing.T) {
 	in(t, func(t *testing.T, w *world) {
-		becoming(w)
+		newlyElected(w)
 		for _, pod := range []string{"vault-0", "vault-2"} {
 			w.set(pod, func(v *fakeVault) { v.names = "vault-0" })
 		}
-		w.set("vault-1", func(v *fakeVault) { v.hanged, v.active = false, true })
+		w.set("vault-1", func(v *fakeVault) { v.hung, v.active = false, true })
 		time.Sleep(longEnough)
 		if got := w.labels(); got != "" {
 			t.Errorf("labeled %q without a majority", got)
@@ -98,7 +98,7 @@ func TestFalseWithoutSuccessor(t *testing.T) {
 			if got := w.labels(); got != "vault-1" {
 				t.Fatalf("labeled %q; want vault-1", got)
 			}
-			w.set("vault-1", func(v *fakeVault) { v.hanged = true })
+			w.set("vault-1", func(v *fakeVault) { v.hung = true })
 			w.announce("vault-1", "false")
 			w.announced["vault-1"].Announce(map[string]string{registrar.Sealed: sealed})
 			time.Sleep(wait + 20*time.Millisecond)
@@ -113,18 +113,18 @@ func TestFalseWithoutSuccessor(t *testing.T) {
 func TestAnnouncedWithoutAPIServer(t *testing.T) {
 	for _, last := range []string{"true", "false"} {
 		in(t, func(t *testing.T, w *world) {
-			becoming(w)
+			newlyElected(w)
 			w.mu.Lock()
 			w.cut[[2]string{"vault-1", "api"}] = true
 			w.mu.Unlock()
 			for i := range 5 { // true at first and in the end
 				active := i%2 == 0
-				w.set("vault-1", func(v *fakeVault) { v.hanged, v.active, v.version = false, active, "1.21.2" })
+				w.set("vault-1", func(v *fakeVault) { v.hung, v.active, v.version = false, active, "1.21.2" })
 				w.announce("vault-1", word(active))
 				time.Sleep(11 * time.Second)
 			}
 			if last == "false" {
-				w.set("vault-1", func(v *fakeVault) { v.hanged = true })
+				w.set("vault-1", func(v *fakeVault) { v.hung = true })
 				w.announce("vault-1", "false")
 			}
 			time.Sleep(11 * time.Second)
@@ -141,7 +141,7 @@ func TestAnnouncedWithoutAPIServer(t *testing.T) {
 			// Allow for a call that times out, the backoff, and repeated queries, which time out if Vault hangs.
 			time.Sleep(5 * time.Second)
 			if last == "false" {
-				time.Sleep(2 * askTimeout)
+				time.Sleep(2 * requestTimeout)
 			}
 			want := map[string]string{"true": "vault-1", "false": ""}[last]
 			if got := w.labels(); got != want {
@@ -164,8 +164,8 @@ func TestAnnouncedWithoutAPIServer(t *testing.T) {
 func TestOthersAreRefused(t *testing.T) {
 	in(t, func(t *testing.T, w *world) {
 		w.refuseOthers = true
-		becoming(w)
-		w.set("vault-1", func(v *fakeVault) { v.hanged, v.active = false, true })
+		newlyElected(w)
+		w.set("vault-1", func(v *fakeVault) { v.hung, v.active = false, true })
 		time.Sleep(100 * time.Millisecond)
 		if got := w.labels(); got != "vault-1" {
 			t.Errorf("labeled %q; want vault-1", got)
@@ -213,9 +213,9 @@ func TestRestartedSidecar(t *testing.T) {
 // A Vault that announces itself but fails to become active is polled no more often than a standby.
 func TestActivationFails(t *testing.T) {
 	in(t, func(t *testing.T, w *world) {
-		becoming(w)
+		newlyElected(w)
 		time.Sleep(time.Second)
-		w.set("vault-1", func(v *fakeVault) { v.hanged = false })
+		w.set("vault-1", func(v *fakeVault) { v.hung = false })
 		time.Sleep(longEnough)
 		before := w.reads.Load()
 		time.Sleep(time.Minute)
@@ -228,7 +228,7 @@ func TestActivationFails(t *testing.T) {
 // An activation that hangs causes few additional reads.
 func TestActivationHangs(t *testing.T) {
 	in(t, func(t *testing.T, w *world) {
-		becoming(w)
+		newlyElected(w)
 		before := w.reads.Load()
 		time.Sleep(activationTimeout)
 		if n := w.reads.Load() - before; n > 110 {
@@ -260,8 +260,8 @@ func TestRegisteredAlone(t *testing.T) {
 // Announced labels are logged as published; changes by other writers are logged as repaired.
 func TestPublishedOrRepaired(t *testing.T) {
 	in(t, func(t *testing.T, w *world) {
-		becoming(w)
-		w.set("vault-1", func(v *fakeVault) { v.hanged, v.active = false, true })
+		newlyElected(w)
+		w.set("vault-1", func(v *fakeVault) { v.hung, v.active = false, true })
 		time.Sleep(longEnough)
 		if log := w.log.String(); strings.Contains(log, "repaired") || !strings.Contains(log, "published") {
 			t.Errorf("log:\n%s", log)

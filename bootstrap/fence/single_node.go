@@ -3,9 +3,9 @@ package fence
 import "time"
 
 const (
-	// aloneFor is how long the local Vault must report active without a majority before it is trusted. A Vault
+	// soloPeriod is how long the local Vault must report active without a majority before it is trusted. A Vault
 	// without a quorum steps down within seconds.
-	aloneFor = 15 * time.Second
+	soloPeriod = 15 * time.Second
 	// maxRoundGap is the longest gap between two rounds of a streak. A longer gap means that this process, and
 	// perhaps Vault, was paused.
 	maxRoundGap = 3 * time.Second
@@ -22,4 +22,4 @@ func (s soloStreak) extended(now time.Time) soloStreak {
 	return soloStreak{s.first, now}
 }
 
-func (s soloStreak) believed() bool { return s.last.Sub(s.first) >= aloneFor }
+func (s soloStreak) believed() bool { return s.last.Sub(s.first) >= soloPeriod }

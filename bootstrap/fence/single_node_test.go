@@ -20,10 +20,10 @@ func TestTheOnlyVault(t *testing.T) {
 			w.register()
 			lonely(w)
 			for _, pod := range []string{"vault-0", "vault-2"} {
-				w.set(pod, func(v *fakeVault) { v.hanged = hang })
+				w.set(pod, func(v *fakeVault) { v.hung = hang })
 			}
 			w.run(w.fence("vault-1"))
-			time.Sleep(aloneFor - time.Second)
+			time.Sleep(soloPeriod - time.Second)
 			if got := w.wrote(); len(got) != 0 {
 				t.Errorf("%s: wrote %q too early", name, got)
 			}
@@ -53,7 +53,7 @@ func TestNotTheOnlyVault(t *testing.T) {
 			f := w.fence("vault-1")
 			change(w, f)
 			w.run(f)
-			time.Sleep(4 * aloneFor)
+			time.Sleep(4 * soloPeriod)
 			if got := w.wrote(); len(got) != 0 {
 				t.Errorf("%s: wrote %q; want nothing", name, got)
 			}
@@ -61,13 +61,13 @@ func TestNotTheOnlyVault(t *testing.T) {
 	}
 }
 
-// The time that a Vault was active before it was partitioned from its peers must not count toward aloneFor.
+// The time that a Vault was active before it was partitioned from its peers must not count toward soloPeriod.
 func TestTimeBeforePartitionDoesNotCount(t *testing.T) {
 	in(t, func(t *testing.T, w *world) {
 		w.register()
 		w.elect("vault-1", "vault-0", "vault-2")
 		w.run(w.fence("vault-1"))
-		time.Sleep(4 * aloneFor)
+		time.Sleep(4 * soloPeriod)
 		w.mu.Lock()
 		w.cut[[2]string{"vault-1", "vault-0"}], w.cut[[2]string{"vault-1", "vault-2"}] = true, true
 		w.mu.Unlock()

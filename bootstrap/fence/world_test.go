@@ -54,12 +54,12 @@ type world struct {
 
 // fakeVault is the state of one Vault.
 type fakeVault struct {
-	active       bool
-	names        string // the leader that this Vault reports
-	sealed       bool
-	dead, hanged bool
-	late         time.Duration // delay of its responses
-	version      string        // 1.21.1+ent if empty
+	active     bool
+	names      string // the leader that this Vault reports
+	sealed     bool
+	dead, hung bool
+	late       time.Duration // delay of its responses
+	version    string        // 1.21.1+ent if empty
 }
 
 func newWorld(t *testing.T) *world {
@@ -150,13 +150,13 @@ func (w *world) fence(pod string) *Fence {
 	w.t.Helper()
 	board := status.NewBoard(pod)
 	w.boards[pod] = board
-	o := Options{Pod: pod, Registration: w.announced[pod], Kube: api{w, pod}, Self: asker{w, pod, pod}, Peers: map[string]LeaderAsker{}, Board: board,
+	o := Options{Pod: pod, Registration: w.announced[pod], Kube: api{w, pod}, Self: vaultClient{w, pod, pod}, Peers: map[string]LeaderAsker{}, Board: board,
 		Log: slog.New(slog.NewTextHandler(&w.log, nil))}
 	for i := range len(w.pods) {
 		name := fmt.Sprintf("vault-%d", i)
 		o.Pods = append(o.Pods, name)
 		if name != pod {
-			o.Peers[name] = asker{w, pod, name}
+			o.Peers[name] = vaultClient{w, pod, name}
 		}
 	}
 	f, err := New(o)
@@ -260,17 +260,17 @@ func (a api) SetLabels(ctx context.Context, p kube.Pod, labels map[string]string
 	return nil
 }
 
-// asker is one Vault as a pod reaches it.
-type asker struct {
+// vaultClient is one Vault as a pod reaches it.
+type vaultClient struct {
 	w        *world
 	from, to string
 }
 
-func (a asker) state(ctx context.Context) (fakeVault, error) {
+func (a vaultClient) state(ctx context.Context) (fakeVault, error) {
 	a.w.mu.Lock()
 	v, cut, moved := *a.w.vaults[a.to], a.w.cut[[2]string{a.from, a.to}], a.w.moved
 	a.w.mu.Unlock()
-	if cut || v.hanged {
+	if cut || v.hung {
 		select {
 		case <-moved: // as a Vault that held its lock responds when it is done
 			return a.state(ctx)
@@ -285,7 +285,7 @@ func (a asker) state(ctx context.Context) (fakeVault, error) {
 	return v, nil
 }
 
-func (a asker) Leader(ctx context.Context) (vault.Leader, error) {
+func (a vaultClient) Leader(ctx context.Context) (vault.Leader, error) {
 	v, err := a.state(ctx)
 	if err == nil && v.sealed {
 		err = fmt.Errorf("vault is sealed")
@@ -296,12 +296,12 @@ func (a asker) Leader(ctx context.Context) (vault.Leader, error) {
 	return vault.Leader{Self: v.active, Address: url(v.names)}, nil
 }
 
-func (a asker) SealStatus(ctx context.Context) (vault.Seal, error) {
+func (a vaultClient) SealStatus(ctx context.Context) (vault.Seal, error) {
 	v, err := a.state(ctx)
 	return vault.Seal{Initialised: true, Sealed: v.sealed}, err
 }
 
-func (a asker) Health(ctx context.Context) (vault.Health, error) {
+func (a vaultClient) Health(ctx context.Context) (vault.Health, error) {
 	v, err := a.state(ctx)
 	return vault.Health{Initialised: true, Sealed: v.sealed, Active: v.active && !v.sealed, Version: cmp.Or(v.version, "1.21.1+ent")}, err
 }

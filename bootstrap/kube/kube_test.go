@@ -142,10 +142,10 @@ func TestTokenIsReread(t *testing.T) {
 
 func TestErrorResponses(t *testing.T) {
 	for name, tt := range map[string]struct {
-		answer func(w http.ResponseWriter)
-		want   error
-		kind   string
-		says   string
+		answer  func(w http.ResponseWriter)
+		want    error
+		kind    string
+		message string
 	}{
 		"403": {func(w http.ResponseWriter) {
 			fail(w, apierrors.NewForbidden(podResource, "vault-1", errors.New(`User "system:serviceaccount:vault:vault" cannot patch resource "pods"`)))
@@ -167,8 +167,8 @@ func TestErrorResponses(t *testing.T) {
 			s := newAPIServer(t, "vault-0")
 			s.deny = func(w http.ResponseWriter, _ *http.Request) bool { tt.answer(w); return true }
 			_, err := s.client().Pod(t.Context(), "vault-0")
-			if !errors.Is(err, tt.want) || Kind(err) != tt.kind || !strings.Contains(err.Error(), tt.says) {
-				t.Errorf("error %v, kind %q; want %v, kind %q, with %q", err, Kind(err), tt.want, tt.kind, tt.says)
+			if !errors.Is(err, tt.want) || Kind(err) != tt.kind || !strings.Contains(err.Error(), tt.message) {
+				t.Errorf("error %v, kind %q; want %v, kind %q, with %q", err, Kind(err), tt.want, tt.kind, tt.message)
 			}
 		})
 	}

@@ -57,7 +57,7 @@ type Trouble struct {
 // HoldAnnotation keeps a Vault pod sealed. Its value is the reason.
 const HoldAnnotation = "vaultproof.dev/hold"
 
-// Is reports whether there is any trouble.
+// Is reports whether there is a problem.
 func (t Trouble) Is() bool { return t.Kind != "" }
 
 // Role of the pod among its peers.

@@ -59,7 +59,7 @@ func sets() []set {
 		flag(func(f *Facts, on bool) { f.RootKey = on }),
 		flag(func(f *Facts, on bool) { f.TooFew = on }),
 		choice(func(f *Facts, v string) { f.PeerData = v }, "", "vault-1"),
-		choice(func(f *Facts, v string) { f.Claimant = v }, "", "vault-0", holder, twin),
+		choice(func(f *Facts, v string) { f.Claimant = v }, "", "vault-0", holder, sameNamePod),
 		choice(func(f *Facts, v int) { f.Ordinal = v }, 0, 1),
 		choice(func(f *Facts, v int) { f.KeyShares = v }, 0, 2, 3, 5),
 		choice(func(f *Facts, v Role) { f.Role = v }, Unknown, Active, Standby),

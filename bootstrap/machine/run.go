@@ -9,7 +9,7 @@ import (
 type Decision struct {
 	Row
 	Text    string
-	trouble Trouble
+	problem Trouble
 }
 
 // Decide finds the first row that fits.
@@ -20,7 +20,7 @@ func Decide(f Facts) Decision {
 		}
 		d := Decision{Row: r, Text: r.Why(f)}
 		if r.Trouble != nil {
-			d.trouble = r.Trouble(f)
+			d.problem = r.Trouble(f)
 		}
 		return d
 	}
@@ -73,7 +73,7 @@ func Run(ctx context.Context, a Actor, grace time.Duration, before, after func(T
 		if d.Name != last.Name {
 			turns = 0
 		}
-		t := Turn{Facts: f, Decision: d, News: turns == 0 || d.trouble.Kind != last.trouble.Kind}
+		t := Turn{Facts: f, Decision: d, News: turns == 0 || d.problem.Kind != last.problem.Kind}
 		before(t)
 		if d.Step != None {
 			t.Err = a.Do(ctx, d.Step)
@@ -99,4 +99,4 @@ func pause(ctx context.Context, d time.Duration) {
 }
 
 // Troubled reports whether something fails in this state.
-func (d Decision) Troubled() bool { return d.trouble.Is() }
+func (d Decision) Troubled() bool { return d.problem.Is() }

@@ -92,14 +92,14 @@ func TestRunReportsEachChangeOnce(t *testing.T) {
 			}
 			return f
 		}
-		var news []string
+		var changes []string
 		Run(ctx, s, 0, func(turn Turn) {
 			if turn.News && n <= 20 {
-				news = append(news, turn.Decision.trouble.Kind)
+				changes = append(changes, turn.Decision.problem.Kind)
 			}
 		}, quiet)
-		if len(news) != 3 || news[0] != "" || news[1] != "denied" || news[2] != "unavailable" {
-			t.Errorf("reported %q, want one for the state and one for each kind of error", news)
+		if len(changes) != 3 || changes[0] != "" || changes[1] != "denied" || changes[2] != "unavailable" {
+			t.Errorf("reported %q, want one for the state and one for each kind of error", changes)
 		}
 	})
 }

@@ -31,7 +31,7 @@ var sealedRows = []Row{
 				f.PeerData, f.PeerData, f.Pod)
 		}},
 	{Name: "sealed-rebuild", State: Rebuilding, Step: Rebuild, Pace: Slow, When: func(f Facts) bool { return f.Sealed && (f.begun() || f.Fresh == storage.Restore) },
-		Trouble: rebuildTrouble, Why: rebuilding},
+		Trouble: rebuildProblem, Why: rebuilding},
 	{Name: "sealed-fresh-foreign", State: Blocked, Step: Inspect, Pace: Slow, When: func(f Facts) bool { return f.Sealed && f.Fresh != "" },
 		Trouble: custody, Why: func(f Facts) string {
 			return fmt.Sprintf("this storage was marked as never unsealed under initialization claim %q, but the claim in secret %s-init-claim is now %q, so the sidecar neither unseals nor wipes it. If this Vault never held data, delete the PVC of %s and then the pod",
@@ -96,7 +96,7 @@ func emptied(why string, f Facts) string {
 	return why + "; deleting this pod to restart Vault"
 }
 
-func rebuildTrouble(f Facts) Trouble {
+func rebuildProblem(f Facts) Trouble {
 	if f.Marking.Is() {
 		return f.Marking
 	}

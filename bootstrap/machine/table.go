@@ -70,9 +70,9 @@ func fixedText(s string) func(Facts) string { return func(Facts) string { return
 func withCustody(doing string) func(Facts) string { return with(doing, custody) }
 
 // with returns a Why function that appends the last failure to the description.
-func with(doing string, trouble func(Facts) Trouble) func(Facts) string {
+func with(doing string, problem func(Facts) Trouble) func(Facts) string {
 	return func(f Facts) string {
-		if t := trouble(f); t.Is() {
+		if t := problem(f); t.Is() {
 			return doing + " (the last attempt failed; retrying): " + t.Text
 		}
 		return doing

@@ -10,8 +10,8 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 )
 
-// holder is vault-0's identity, and twin is a pod of the same name in another cluster.
-const holder, twin = "vault-0.safe@1a2b3c4d", "vault-0.safe@5e6f7a8b"
+// holder is vault-0's identity, and sameNamePod is a pod of the same name in another cluster.
+const holder, sameNamePod = "vault-0.safe@1a2b3c4d", "vault-0.safe@5e6f7a8b"
 
 // base is an ordinal 0 whose Vault responds and is empty.
 func base() Facts {
@@ -43,10 +43,10 @@ func TestDecide(t *testing.T) {
 		"resumed claim, unproven":      {func(f *Facts) { f.Inspected, f.Claimant = true, "vault-0" }, "empty-unproven", Uninitialised, Prove, nil},
 		"claim is ours, by full name":  {func(f *Facts) { f.Inspected, f.Proven, f.Claimant = true, true, holder }, "empty-claimed", InitClaimed, Init, nil},
 		"foreign claim":                {func(f *Facts) { f.Inspected, f.Proven, f.Claimant = true, true, "other-0" }, "empty-foreign-claim", Blocked, Inspect, []string{"other-0", "vault-init-claim", "prefix"}},
-		"claim of a namesake":          {func(f *Facts) { f.Inspected, f.Proven, f.Claimant = true, true, twin }, "empty-foreign-claim", Blocked, Inspect, []string{twin, holder, "prefix"}},
+		"claim of a namesake":          {func(f *Facts) { f.Inspected, f.Proven, f.Claimant = true, true, sameNamePod }, "empty-foreign-claim", Blocked, Inspect, []string{sameNamePod, holder, "prefix"}},
 		"keys of a namesake": {func(f *Facts) {
-			f.Inspected, f.Proven, f.Claimant, f.ClaimDone, f.KeyShares, f.ClaimAt = true, true, twin, true, 5, claimedAt
-		}, "empty-keys-exist", Waiting, Inspect, []string{"initialized by " + twin, "2026-01-02T03:04:05Z", "its own --custody-prefix", holder, "restore a snapshot"}},
+			f.Inspected, f.Proven, f.Claimant, f.ClaimDone, f.KeyShares, f.ClaimAt = true, true, sameNamePod, true, 5, claimedAt
+		}, "empty-keys-exist", Waiting, Inspect, []string{"initialized by " + sameNamePod, "2026-01-02T03:04:05Z", "its own --custody-prefix", holder, "restore a snapshot"}},
 		"claim complete, Vault empty": {func(f *Facts) {
 			f.Inspected, f.Proven, f.Claimant, f.ClaimDone, f.KeyShares = true, true, "vault-0", true, 5
 		}, "empty-keys-exist", Waiting, Inspect, []string{"will not be initialized"}},

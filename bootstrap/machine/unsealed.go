@@ -14,7 +14,7 @@ var openRows = []Row{
 		Trouble: custody, Why: withCustody("a snapshot restore was interrupted; checking whether it is safe to wipe the storage")},
 	{Name: "open-restore-broken", State: Rebuilding, Step: Rebuild, Pace: Slow, When: func(f Facts) bool {
 		return f.Fresh == storage.Restore && f.PeerData == "" && !f.Held && !f.Storage.Is()
-	}, Trouble: rebuildTrouble, Why: func(f Facts) string {
+	}, Trouble: rebuildProblem, Why: func(f Facts) string {
 		return emptied(brokenRestore+"; after that, run bootstrap restore again", f)
 	}},
 	{Name: "open-restore-blocked", State: Blocked, Step: Inspect, Pace: Slow, When: func(f Facts) bool { return f.Fresh == storage.Restore },

@@ -63,7 +63,7 @@ func (p *Provisioner) replace(ctx context.Context, root rootFound, have tokens, 
 			errs = append(errs, err)
 		case !wasAlive:
 			warn.add("secret %s needs a new token, but creating one failed (%s), so %s: if this persists, %s",
-				k.secret(p.Ring), err, k.without, p.remedy())
+				k.secret(p.Ring), err, k.without, p.remediation())
 		default:
 			warn.add("the %s token is valid but could not be rotated: %s", k.policy, err)
 		}

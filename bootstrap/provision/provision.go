@@ -126,7 +126,7 @@ func (p *Provisioner) ensure(ctx context.Context, have tokens) (Result, error) {
 	}
 	if root.client == nil && !have.of(provisioner).alive {
 		return Result{}, fmt.Errorf("secret %s needs a new token, but no root token is available to create it (%s): %s",
-			p.Ring.Provisioner(), root.why, p.remedy())
+			p.Ring.Provisioner(), root.why, p.remediation())
 	}
 	var warn warnings
 	if root.client != nil {
@@ -185,8 +185,8 @@ func (w *warnings) add(format string, args ...any) {
 	w.texts = append(w.texts, fmt.Sprintf(format, args...))
 }
 
-// remedy tells an administrator how to provide a root token.
-func (p *Provisioner) remedy() string {
+// remediation tells an administrator how to provide a root token.
+func (p *Provisioner) remediation() string {
 	return "run \"" + Command(p.Namespace, p.Pod) + "\", which generates a root token from the unseal keys (sys/generate-root) and stores it in secret " +
 		p.Ring.Root() + "; the sidecar then uses that token to fix the problem and revokes it"
 }

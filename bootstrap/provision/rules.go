@@ -142,7 +142,7 @@ func (p *Provisioner) compare(ctx context.Context, as *api.Client, noRoot string
 	}
 	if len(differ) > 0 {
 		warn.add("in Vault, %s differ from the sidecar's configuration, and no valid root token is available to fix them (%s): %s",
-			strings.Join(differ, ", "), noRoot, p.remedy())
+			strings.Join(differ, ", "), noRoot, p.remediation())
 	}
 	if p.KeepRoot {
 		warn.add("--keep-root-token is set, but there is no valid root token (%s)", noRoot)

@@ -169,8 +169,8 @@ func TestTokenLifecycle(t *testing.T) {
 	})
 	t.Run("drift is reported, and fixed by break-glass", func(t *testing.T) { drift(t, r) })
 	t.Run("the audit file is moved, and two have one name", func(t *testing.T) {
-		moved, twin := filepath.Join(t.TempDir(), "audit.log"), filepath.Join(t.TempDir(), "audit.log")
-		r.AuditFiles = []string{moved, twin, moved, "stdout"}
+		moved, duplicate := filepath.Join(t.TempDir(), "audit.log"), filepath.Join(t.TempDir(), "audit.log")
+		r.AuditFiles = []string{moved, duplicate, moved, "stdout"}
 		token := r.breakGlass()
 		r.ensure()
 		r.ensure() // nothing is missing now
@@ -180,7 +180,7 @@ func TestTokenLifecycle(t *testing.T) {
 		root := r.root()
 		devices, err := root.Sys().ListAudit()
 		must(r.t, err)
-		for name, file := range map[string]string{"file-audit-2/": moved, "file-audit-3/": twin} {
+		for name, file := range map[string]string{"file-audit-2/": moved, "file-audit-3/": duplicate} {
 			if devices[name] == nil || devices[name].Options["file_path"] != file {
 				t.Errorf("the audit device %s is not that of %s: %+v", name, file, devices[name])
 			}

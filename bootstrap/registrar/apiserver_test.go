@@ -69,8 +69,8 @@ func (r *rig) direct() {
 	r.mounted = r.api.dir
 }
 
-// asked counts the requests that it received without responding.
-func (a *apiServer) asked() int {
+// pendingRequests counts the requests that it received without responding.
+func (a *apiServer) pendingRequests() int {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.unanswered

@@ -41,13 +41,13 @@ type Memory struct {
 	state   Said
 	carried uint64 // announcements up to this number are published
 	due     bool   // Vault was unsealed, and has not announced yet that it seals
-	news    chan struct{}
+	updates chan struct{}
 	changed chan struct{} // closed and replaced with each change of anything
 }
 
 // NewMemory returns an empty Memory.
 func NewMemory() *Memory {
-	return &Memory{state: Said{Labels: map[string]string{}}, news: make(chan struct{}, 1), changed: make(chan struct{})}
+	return &Memory{state: Said{Labels: map[string]string{}}, updates: make(chan struct{}, 1), changed: make(chan struct{})}
 }
 
 // Said returns a copy of the current state.
@@ -76,7 +76,7 @@ func (m *Memory) News() <-chan struct{} {
 	if m == nil {
 		return nil
 	}
-	return m.news
+	return m.updates
 }
 
 // Announce records labels that Vault sets.
@@ -93,7 +93,7 @@ func (m *Memory) Announce(labels map[string]string) {
 	}
 	m.change()
 	select {
-	case m.news <- struct{}{}:
+	case m.updates <- struct{}{}:
 	default: // a signal is already pending
 	}
 }

@@ -33,7 +33,7 @@ var must = testutil.Must
 
 // rig is a real Vault with its registrar and fence, and an API server.
 type rig struct {
-	*realvault.Ground
+	*realvault.Environment
 	vault         *realvault.Vault
 	registrarPort int
 	api           *apiServer
@@ -46,7 +46,7 @@ type rig struct {
 
 func newRig(t *testing.T) *rig {
 	t.Helper()
-	r := &rig{Ground: realvault.New(t), registrarPort: testprogram.Port(t)}
+	r := &rig{Environment: realvault.New(t), registrarPort: testprogram.Port(t)}
 	r.api = newAPIServer(t, r.Path("kube"), r.activations)
 	r.mounted = r.access().Dir
 	must(t, os.Mkdir(r.mounted, 0o700))
@@ -141,20 +141,20 @@ func (r *rig) stopSidecar() {
 	}
 }
 
-// asking bounds one request, because a starting Vault accepts connections without responding.
-func (r *rig) asking() (context.Context, context.CancelFunc) {
+// requestContext bounds one request, because a starting Vault accepts connections without responding.
+func (r *rig) requestContext() (context.Context, context.CancelFunc) {
 	return context.WithTimeout(context.WithoutCancel(r.T.Context()), time.Second)
 }
 
 func (r *rig) answers() bool {
-	ctx, cancel := r.asking()
+	ctx, cancel := r.requestContext()
 	defer cancel()
 	_, err := r.client.Sys().SealStatusWithContext(ctx)
 	return err == nil
 }
 
 func (r *rig) active() bool {
-	ctx, cancel := r.asking()
+	ctx, cancel := r.requestContext()
 	defer cancel()
 	l, err := r.client.Sys().LeaderWithContext(ctx)
 	return err == nil && l.IsSelf

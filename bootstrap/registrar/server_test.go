@@ -16,8 +16,8 @@ func newServer() *Server {
 	return &Server{Namespace: "vault", Pod: "vault-0", Memory: NewMemory(), Log: slog.New(slog.DiscardHandler)}
 }
 
-// ask sends a request as Vault does.
-func ask(s *Server, method, path, body string, change func(*http.Request)) *httptest.ResponseRecorder {
+// sendRequest sends a request as Vault does.
+func sendRequest(s *Server, method, path, body string, change func(*http.Request)) *httptest.ResponseRecorder {
 	r := httptest.NewRequest(method, path, strings.NewReader(body))
 	r.RemoteAddr = "127.0.0.1:40000"
 	r.Header.Set("Content-Type", "application/json-patch+json")
@@ -39,7 +39,7 @@ func TestVaultsPatches(t *testing.T) {
 		"all at once": `[{"op":"add","path":"/metadata/labels","value":{"vault-version":"1.21.1","vault-active":"false","vault-sealed":"true","vault-perf-standby":"false","vault-initialized":"false"}}]`,
 	} {
 		s := newServer()
-		if w := ask(s, http.MethodPatch, ownPod, body, nil); w.Code != http.StatusOK {
+		if w := sendRequest(s, http.MethodPatch, ownPod, body, nil); w.Code != http.StatusOK {
 			t.Errorf("%s: %d %s", name, w.Code, w.Body)
 		}
 		if got := s.Memory.Said(); !maps.Equal(got.Labels, want) || got.Seq != 1 {
@@ -52,7 +52,7 @@ func TestVaultsPatches(t *testing.T) {
 				Labels          map[string]string
 			}
 		}
-		w := ask(s, http.MethodGet, ownPod, "", nil)
+		w := sendRequest(s, http.MethodGet, ownPod, "", nil)
 		if err := json.Unmarshal(w.Body.Bytes(), &pod); err != nil || pod.Kind != "Pod" || pod.Metadata.Name != "vault-0" || pod.Metadata.Namespace != "vault" ||
 			!maps.Equal(pod.Metadata.Labels, want) {
 			t.Errorf("%s: read back %s, error %v", name, w.Body, err)
@@ -62,7 +62,7 @@ func TestVaultsPatches(t *testing.T) {
 
 // The labels field is present from the start, so that Vault sets labels individually.
 func TestLabelsAreNeverAbsent(t *testing.T) {
-	if w := ask(newServer(), http.MethodGet, ownPod, "", nil); !strings.Contains(w.Body.String(), `"labels":{}`) {
+	if w := sendRequest(newServer(), http.MethodGet, ownPod, "", nil); !strings.Contains(w.Body.String(), `"labels":{}`) {
 		t.Errorf("%s", w.Body)
 	}
 }
@@ -99,7 +99,7 @@ func TestRefused(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newServer()
-			w := ask(s, tt.method, tt.path, tt.body, tt.change)
+			w := sendRequest(s, tt.method, tt.path, tt.body, tt.change)
 			var st struct {
 				Kind, Status, Reason string
 				Code                 int

@@ -109,7 +109,7 @@ func TestVaultWithoutRegistrar(t *testing.T) {
 	r.api.away(true)
 	r.direct()
 	r.startVault()
-	r.await("a request from Vault to the API server", settles, func() bool { return r.api.asked() > 0 })
+	r.await("a request from Vault to the API server", settles, func() bool { return r.api.pendingRequests() > 0 })
 	if testutil.Within(5*time.Second, r.answers) {
 		t.Error("Vault responds although its API server does not, so TestVault proves nothing")
 	}

@@ -24,15 +24,15 @@ type staged struct {
 	kept             [][]byte // all readable keys in the key store
 	shares           [][]byte // the subset used to unseal
 	fits             bool     // the keys are known to match
-	hand             *vault.Keys
+	manualKeys       *vault.Keys
 }
 
 func (s *staged) close() {
 	for _, share := range s.kept {
 		clear(share)
 	}
-	if s.hand != nil {
-		s.hand.Wipe()
+	if s.manualKeys != nil {
+		s.manualKeys.Wipe()
 	}
 	_ = os.Remove(s.path)
 }
@@ -119,14 +119,14 @@ func (r *restore) match(ctx context.Context, s *staged) error {
 	if err := r.readShares(ctx, s); err != nil {
 		return err
 	}
-	trouble := s.choose()
+	chooseErr := s.choose()
 	switch {
-	case errors.Is(trouble, errUnknown):
-		r.log.Warn("cannot verify that the unseal keys in the key store match the snapshot; continuing", "reason", trouble.Error())
+	case errors.Is(chooseErr, errUnknown):
+		r.log.Warn("cannot verify that the unseal keys in the key store match the snapshot; continuing", "reason", chooseErr.Error())
 	case !s.fits:
 		err := fmt.Errorf("nothing was changed, %w: the snapshot is from a different Vault, or Vault was rekeyed after it was taken; after a rekey, disable the newer versions of %s and the other unseal keys so that the earlier keys are read, or restore a different snapshot", ErrForeign, r.ring.Share(0))
-		if trouble != nil {
-			err = fmt.Errorf("%w. In addition, %w", err, trouble)
+		if chooseErr != nil {
+			err = fmt.Errorf("%w. In addition, %w", err, chooseErr)
 		}
 		return err
 	}
@@ -160,12 +160,12 @@ func (r *restore) readShares(ctx context.Context, s *staged) error {
 const maxKeySets = 1000
 
 // choose finds keys that match the snapshot, and falls back to the first ones.
-func (s *staged) choose() (trouble error) {
-	s.shares, trouble = Opening(s.info, s.kept, s.threshold)
+func (s *staged) choose() (chooseErr error) {
+	s.shares, chooseErr = Opening(s.info, s.kept, s.threshold)
 	if s.fits = s.shares != nil; !s.fits {
 		s.shares = s.kept[:s.threshold]
 	}
-	return trouble
+	return chooseErr
 }
 
 // Opening returns threshold keys (base64) that are known to match the snapshot, or nil. It tries several sets, because
@@ -175,7 +175,7 @@ func Opening(info snapshot.Info, shares [][]byte, threshold int) ([][]byte, erro
 	if len(shares) < threshold {
 		return nil, nil
 	}
-	var trouble error
+	var chooseErr error
 	tried := 0
 	for set := range ceremony.Sets(len(shares), threshold) {
 		var chosen [][]byte
@@ -189,10 +189,10 @@ func Opening(info snapshot.Info, shares [][]byte, threshold int) ([][]byte, erro
 		if fits {
 			return chosen, nil
 		}
-		trouble = cmp.Or(trouble, err)
+		chooseErr = cmp.Or(chooseErr, err)
 		if tried++; tried == maxKeySets {
 			break
 		}
 	}
-	return nil, trouble
+	return nil, chooseErr
 }

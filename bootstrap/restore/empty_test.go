@@ -128,7 +128,7 @@ func TestLeftoversOfAnEarlierRestore(t *testing.T) {
 	for name, tt := range map[string]struct {
 		vault           string
 		loaded, discard bool
-		says            string
+		message         string
 		keeps           bool // what was loaded
 	}{
 		"was not loaded":               {"data", false, false, "deletes its leftover data", false},
@@ -144,8 +144,8 @@ func TestLeftoversOfAnEarlierRestore(t *testing.T) {
 			must(t, err)
 			must(t, dir.Begin(storage.Fresh{Purpose: storage.Restore, Loaded: tt.loaded, At: time.Now()}))
 			r := &restore{vault: peers(t, map[string]string{own: tt.vault})[own], dir: dir, discard: tt.discard}
-			if err := r.ownEmpty(t.Context()); err == nil || !strings.Contains(err.Error(), tt.says) {
-				t.Errorf("error %v; want one that contains %q", err, tt.says)
+			if err := r.ownEmpty(t.Context()); err == nil || !strings.Contains(err.Error(), tt.message) {
+				t.Errorf("error %v; want one that contains %q", err, tt.message)
 			}
 			if mark, _, err := dir.Fresh(); err != nil || mark.Loaded != tt.keeps {
 				t.Errorf("what was loaded is kept: %t, error %v; want %t", mark.Loaded, err, tt.keeps)

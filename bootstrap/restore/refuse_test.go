@@ -70,7 +70,7 @@ func TestRefusals(t *testing.T) {
 	}
 	t.Run("shares of another Vault", func(t *testing.T) {
 		for i, share := range shares {
-			must(t, r.Ring.Put(t.Context(), r.Ring.Share(i), spoiled([]byte(share))))
+			must(t, r.Ring.Put(t.Context(), r.Ring.Share(i), wrongKey([]byte(share))))
 		}
 		must(t, r.Ring.Put(t.Context(), r.Ring.Share(4), []byte("a bad paste")))
 		err := attempt(r, store, taken.Name).run(t.Context())
@@ -99,14 +99,14 @@ func TestForeignFoundLate(t *testing.T) {
 	t.Parallel()
 	r, store, taken := disaster(t, 1)
 	raw := contents(t, store, taken.Name)
-	const dumb = "vault-dumb.snap"
-	must(t, store.Put(t.Context(), dumb, bytes.NewReader(resealed(t, raw, odd))))
+	const invalidSnapshot = "vault-dumb.snap"
+	must(t, store.Put(t.Context(), invalidSnapshot, bytes.NewReader(resealed(t, raw, odd))))
 	var kept [][]byte
 	for i := range 5 {
 		kept = append(kept, []byte(r.secret(r.Ring.Share(i))))
-		must(t, r.Ring.Put(t.Context(), r.Ring.Share(i), spoiled(kept[i])))
+		must(t, r.Ring.Put(t.Context(), r.Ring.Share(i), wrongKey(kept[i])))
 	}
-	err := attempt(r, store, dumb).run(t.Context())
+	err := attempt(r, store, invalidSnapshot).run(t.Context())
 	if !errors.Is(err, ErrForeign) || !strings.Contains(err.Error(), "/status") {
 		t.Errorf("error %v; want one that reports that the shares do not fit, and what comes next", err)
 	}
@@ -115,7 +115,7 @@ func TestForeignFoundLate(t *testing.T) {
 	for i, share := range kept {
 		must(t, r.Ring.Put(t.Context(), r.Ring.Share(i), share))
 	}
-	must(t, attempt(r, store, dumb).run(t.Context()))
+	must(t, attempt(r, store, invalidSnapshot).run(t.Context()))
 	holds(t, r.pods[0], r.secret(r.Ring.Root()))
 }
 
@@ -124,9 +124,9 @@ func TestNotLoaded(t *testing.T) {
 	t.Parallel()
 	r, store, taken := disaster(t, 1)
 	p := r.pods[0]
-	const dumb = "vault-dumb.snap"
-	must(t, store.Put(t.Context(), dumb, bytes.NewReader(resealed(t, contents(t, store, taken.Name), odd))))
-	for _, name := range []string{taken.Name, dumb} {
+	const invalidSnapshot = "vault-dumb.snap"
+	must(t, store.Put(t.Context(), invalidSnapshot, bytes.NewReader(resealed(t, contents(t, store, taken.Name), odd))))
+	for _, name := range []string{taken.Name, invalidSnapshot} {
 		a := attempt(r, store, name)
 		a.vault = p.full(t)
 		if err := a.run(t.Context()); !errors.Is(err, ErrNotLoaded) || errors.Is(err, ErrForeign) || !strings.Contains(err.Error(), "without space") {
@@ -134,7 +134,7 @@ func TestNotLoaded(t *testing.T) {
 		}
 		emptied(t, p)
 	}
-	must(t, attempt(r, store, dumb).run(t.Context()))
+	must(t, attempt(r, store, invalidSnapshot).run(t.Context()))
 	holds(t, p, r.secret(r.Ring.Root()))
 }
 
@@ -166,8 +166,8 @@ func (p *pod) full(t *testing.T) *vault.Client {
 	return c
 }
 
-// spoiled returns a well-formed but wrong key.
-func spoiled(share []byte) []byte {
+// wrongKey returns a well-formed but wrong key.
+func wrongKey(share []byte) []byte {
 	raw, err := base64.StdEncoding.DecodeString(string(share))
 	if err != nil {
 		panic(err)

@@ -95,18 +95,18 @@ func (r *restore) load(ctx context.Context, s *staged) error {
 		return err
 	}
 	r.hit("restore-before-init")
-	hand, err := r.vault.Init(ctx, s.total, s.threshold)
+	manualKeys, err := r.vault.Init(ctx, s.total, s.threshold)
 	if err != nil {
 		return fmt.Errorf("%w; run the restore again", err)
 	}
-	s.hand = hand
+	s.manualKeys = manualKeys
 	r.hit("restore-after-init")
 	r.log.Info("initialized Vault with temporary keys; loading the snapshot")
-	if err := r.unseal(ctx, hand.Shares, s.threshold); err != nil {
+	if err := r.unseal(ctx, manualKeys.Shares, s.threshold); err != nil {
 		return fmt.Errorf("unsealing Vault to load the snapshot: %w", err)
 	}
 	r.hit("restore-before-load")
-	if err := r.upload(ctx, hand.Root, s); err != nil {
+	if err := r.upload(ctx, manualKeys.Root, s); err != nil {
 		return err
 	}
 	r.hit("restore-after-upload")
@@ -164,9 +164,9 @@ func (r *restore) open(ctx context.Context, s *staged) error {
 func (r *restore) closed(ctx context.Context, s *staged) error {
 	const then = "the partial data is deleted the next time Vault starts (see /status)"
 	failed := s.fits
-	if !failed && r.unseal(ctx, s.hand.Shares, s.threshold) == nil {
+	if !failed && r.unseal(ctx, s.manualKeys.Shares, s.threshold) == nil {
 		failed = true
-		if client, err := r.vault.As(s.hand.Root); err == nil {
+		if client, err := r.vault.As(s.manualKeys.Root); err == nil {
 			_ = client.Sys().SealWithContext(ctx) // on failure, the sidecar restarts it
 		}
 	}
@@ -182,9 +182,9 @@ func (r *restore) unseal(ctx context.Context, shares [][]byte, threshold int) er
 	if err != nil {
 		return err
 	}
-	opener := &seal.Opener{Vault: r.vault, Shares: inMemory(shares), N: len(shares)}
-	defer opener.Wipe()
-	if _, err := opener.Open(ctx, threshold, st, time.Now()); err != nil {
+	unsealer := &seal.Opener{Vault: r.vault, Shares: inMemory(shares), N: len(shares)}
+	defer unsealer.Wipe()
+	if _, err := unsealer.Open(ctx, threshold, st, time.Now()); err != nil {
 		return err
 	}
 	err = r.await(ctx, r.vault.Active)

@@ -125,7 +125,7 @@ func TestRestore(t *testing.T) {
 	t.Parallel()
 	r, store, taken := disaster(t, 3)
 	a := attempt(r, store, taken.Name)
-	asked := 0
+	requests := 0
 	a.hit = func(moment string) {
 		loading := moment == "restore-before-load" || moment == "restore-after-upload"
 		if turn, _ := r.pods[0].state(); loading && turn.Facts.Initialised && turn.Facts.Fresh == "" {
@@ -136,16 +136,16 @@ func TestRestore(t *testing.T) {
 		}
 		// The other pods hold join challenges of the temporary Vault, which their sidecars' keys do not match.
 		testutil.Retry(t, "peer that asks to join", func() error {
-			asked = 0
+			requests = 0
 			for _, p := range r.pods[1:] {
 				if turn, _ := p.state(); turn.Facts.Initialised {
-					asked++
+					requests++
 					if has, _ := p.own(t).HasData(t.Context()); has { // one that was given shares is silent
 						t.Errorf("%s only tried to join, but is reported to have data", p.Name)
 					}
 				}
 			}
-			if asked == 0 {
+			if requests == 0 {
 				return errors.New("none does")
 			}
 			return nil
@@ -153,7 +153,7 @@ func TestRestore(t *testing.T) {
 	}
 	begin := time.Now()
 	must(t, a.run(t.Context()))
-	t.Logf("restored in %s, %d peers had asked to join", time.Since(begin).Round(time.Millisecond), asked)
+	t.Logf("restored in %s, %d peers had asked to join", time.Since(begin).Round(time.Millisecond), requests)
 	clean(t, r)
 	holds(t, r.pods[0], r.secret(r.Ring.Root()))
 	r.pods[0].await("open-active")
@@ -164,8 +164,8 @@ func TestRestore(t *testing.T) {
 	}
 	t.Logf("three voters after %s", time.Since(begin).Round(time.Millisecond))
 	// Without a restart, they would take more than a minute to retry.
-	if n := strings.Count(r.pods[0].log.String(), "restarted a pod"); n < asked {
-		t.Errorf("%d pods were restarted, but %d had tried to join too early", n, asked)
+	if n := strings.Count(r.pods[0].log.String(), "restarted a pod"); n < requests {
+		t.Errorf("%d pods were restarted, but %d had tried to join too early", n, requests)
 	}
 	ids := map[string]bool{}
 	for _, p := range r.pods {
@@ -220,7 +220,7 @@ func TestMainRestoresTheLatest(t *testing.T) {
 		sealed[len(sealed)-1] ^= 1 // as with another key
 		return sealed
 	}))))
-	must(t, r.Ring.Put(t.Context(), r.Ring.Share(0), spoiled([]byte(r.secret(r.Ring.Share(0))))))
+	must(t, r.Ring.Put(t.Context(), r.Ring.Share(0), wrongKey([]byte(r.secret(r.Ring.Share(0))))))
 	r.Custody.Fault(secretmanager.Fault{Mode: secretmanager.FaultDeny, Secret: r.Ring.Share(1)})
 	place := strings.TrimSuffix(store.URL(""), "/")
 	args := []string{"-vault-addr", p.URL(), "-vault-ca", r.Path("ca.crt"), "-custody-endpoint", r.Custody.Endpoint, "-custody-project", "vaultproof-test",

@@ -25,7 +25,7 @@ var must = testutil.Must
 
 // rig is a cluster of real Vaults, each with the sidecar's state machine, and a real key store.
 type rig struct {
-	*realvault.Ground
+	*realvault.Environment
 	*realvault.Custody
 	pods []*pod
 }
@@ -44,8 +44,8 @@ type pod struct {
 
 func newRig(t *testing.T, n int) *rig {
 	t.Helper()
-	ground := realvault.New(t)
-	r := &rig{Ground: ground, Custody: ground.Custody()}
+	env := realvault.New(t)
+	r := &rig{Environment: env, Custody: env.Custody()}
 	for _, v := range r.Vaults(n) {
 		p := &pod{Vault: v, rig: r}
 		must(t, os.MkdirAll(p.markers(), 0o700))
@@ -66,12 +66,12 @@ func newRig(t *testing.T, n int) *rig {
 func (p *pod) markers() string { return filepath.Join(p.Data(), "bootstrap") }
 
 // startVault does what the container's command does: it empties the storage if
-// that is asked for, and runs Vault.
+// that is requested, and runs Vault.
 func (p *pod) startVault() {
 	p.rig.T.Helper()
-	if ask := filepath.Join(p.markers(), "rebuild"); exists(ask) {
+	if marker := filepath.Join(p.markers(), "rebuild"); exists(marker) {
 		p.empty()
-		must(p.rig.T, os.Remove(ask))
+		must(p.rig.T, os.Remove(marker))
 	}
 	command := p.Command()
 	if len(p.rig.pods) == 1 {

@@ -11,9 +11,9 @@ import (
 )
 
 const (
-	// lookEvery is the interval for polling one unseal key while too few are readable or the quota is exhausted.
+	// keyPollInterval is the interval for polling one unseal key while too few are readable or the quota is exhausted.
 	// Three sealed pods then make fewer than 60 calls a minute, and still unseal within seconds of a fix.
-	lookEvery = 4 * time.Second
+	keyPollInterval = 4 * time.Second
 	// olderEvery makes every nth poll check all versions of a key, because an administrator may enable an older one.
 	// It is prime so that each key gets a turn.
 	olderEvery = 11
@@ -28,7 +28,7 @@ type Peeker interface {
 type shortage struct {
 	err   error    // the error of that attempt
 	ids   []string // the secrets that it could not read
-	looks int
+	polls int
 	next  time.Time // time of the next poll
 }
 
@@ -39,7 +39,7 @@ func (o *Opener) note(err error, failed map[int]error, now time.Time) {
 	if !errors.As(err, &few) && !errors.Is(err, custody.ErrQuota) {
 		return
 	}
-	s := &shortage{err: err, next: now.Add(lookEvery)}
+	s := &shortage{err: err, next: now.Add(keyPollInterval)}
 	for _, i := range slices.Sorted(maps.Keys(failed)) {
 		s.ids = append(s.ids, o.Shares.Share(i))
 	}
@@ -56,10 +56,10 @@ func (o *Opener) lastShortage(ctx context.Context, now time.Time) error {
 	if now.Before(s.next) {
 		return s.err
 	}
-	s.next = now.Add(lookEvery)
-	id := s.ids[s.looks%len(s.ids)]
-	s.looks++
-	err := o.readable(ctx, id, s.looks%olderEvery == 0)
+	s.next = now.Add(keyPollInterval)
+	id := s.ids[s.polls%len(s.ids)]
+	s.polls++
+	err := o.readable(ctx, id, s.polls%olderEvery == 0)
 	busy := errors.Is(err, custody.ErrQuota)
 	if err != nil && (busy || !errors.Is(s.err, custody.ErrQuota)) {
 		return s.err

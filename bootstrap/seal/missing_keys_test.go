@@ -27,13 +27,13 @@ func (c *counted) Readable(ctx context.Context, id string) error {
 	return err
 }
 
-// failingOpener returns an Opener whose key store fails with kind for every key.
-func failingOpener(kind error) (*Opener, *counted) {
+// failingUnsealer returns an Opener whose key store fails with kind for every key.
+func failingUnsealer(kind error) (*Opener, *counted) {
 	c := &counted{source: &source{fails: map[int]error{}}}
 	for i := range 5 {
 		c.fails[i] = kind
 	}
-	return &Opener{Vault: newDoor(), Shares: lockedCount{make(chan struct{}, 1), c}, N: 5}, c
+	return &Opener{Vault: newSealedVault(), Shares: lockedCount{make(chan struct{}, 1), c}, N: 5}, c
 }
 
 // lockedCount makes counted safe for concurrent use.
@@ -52,7 +52,7 @@ func (l lockedCount) Get(ctx context.Context, id string) ([]byte, error) {
 // unseals Vault.
 func TestFewCallsWhileSharesAreMissing(t *testing.T) {
 	for _, kind := range []error{custody.ErrNotFound, custody.ErrQuota} {
-		o, c := failingOpener(kind)
+		o, c := failingUnsealer(kind)
 		now := time.Now()
 		_, first := o.Open(t.Context(), 3, vault.Seal{}, now)
 		if !errors.Is(first, kind) {
@@ -71,7 +71,7 @@ func TestFewCallsWhileSharesAreMissing(t *testing.T) {
 			}
 		}
 		clear(c.fails)
-		if opened, err := o.Open(t.Context(), 3, vault.Seal{}, now.Add(lookEvery)); !opened || err != nil {
+		if opened, err := o.Open(t.Context(), 3, vault.Seal{}, now.Add(keyPollInterval)); !opened || err != nil {
 			t.Errorf("%v: unsealed %t, error %v; want it open as soon as a share can be read", kind, opened, err)
 		}
 	}
@@ -79,14 +79,14 @@ func TestFewCallsWhileSharesAreMissing(t *testing.T) {
 
 // An administrator may enable an older version, which polling only the newest would miss.
 func TestOlderVersionsAreAlsoRead(t *testing.T) {
-	o, c := failingOpener(custody.ErrNotFound)
+	o, c := failingUnsealer(custody.ErrNotFound)
 	now := time.Now()
 	if _, err := o.Open(t.Context(), 3, vault.Seal{}, now); err == nil {
 		t.Fatal("no error without shares")
 	}
 	o.Shares = older{c}
 	for range olderEvery {
-		now = now.Add(lookEvery)
+		now = now.Add(keyPollInterval)
 		if opened, _ := o.Open(t.Context(), 3, vault.Seal{}, now); opened {
 			return
 		}
@@ -101,7 +101,7 @@ func (older) Get(_ context.Context, id string) ([]byte, error) { return []byte(i
 
 // A failed prefetch does not delay the unseal that follows.
 func TestNewKeysAreFetchedImmediately(t *testing.T) {
-	o, c := failingOpener(custody.ErrNotFound)
+	o, c := failingUnsealer(custody.ErrNotFound)
 	now := time.Now()
 	if o.Fetch(t.Context(), 3, now) == nil {
 		t.Fatal("no error without shares")
@@ -114,7 +114,7 @@ func TestNewKeysAreFetchedImmediately(t *testing.T) {
 
 // If enough keys are certainly missing, the error is TooFewError, whatever the other keys' errors are.
 func TestTooFewWhileKeyStoreFlaps(t *testing.T) {
-	_, _, err := open(t, newDoor(), &source{fails: map[int]error{0: custody.ErrNotFound, 1: custody.ErrNotFound, 2: custody.ErrNotFound, 3: custody.ErrUnavailable, 4: custody.ErrUnavailable}}, vault.Seal{})
+	_, _, err := open(t, newSealedVault(), &source{fails: map[int]error{0: custody.ErrNotFound, 1: custody.ErrNotFound, 2: custody.ErrNotFound, 3: custody.ErrUnavailable, 4: custody.ErrUnavailable}}, vault.Seal{})
 	var few *TooFewError
 	if !errors.As(err, &few) || len(few.Missing) != 3 {
 		t.Errorf("error %v; want it to name the three shares that are gone", err)

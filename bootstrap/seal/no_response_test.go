@@ -15,13 +15,13 @@ import (
 // joining is a Vault that is joining a Raft cluster. It responds to the last key only once it has joined, which
 // requires correct keys and an active pod.
 type joining struct {
-	*door
+	*sealedVault
 	leaderless bool
 	hung       int // submissions that were not answered
 }
 
 func (j *joining) Submit(ctx context.Context, share []byte) (vault.Seal, error) {
-	s, err := j.door.Submit(ctx, share)
+	s, err := j.sealedVault.Submit(ctx, share)
 	if vault.Invalid(err) || (err == nil && s.Progress == 0 && j.leaderless) {
 		j.hung++
 		return vault.Seal{}, fmt.Errorf("submitting a share: %w", context.DeadlineExceeded)
@@ -44,7 +44,7 @@ func (m memory) Get(_ context.Context, id string) ([]byte, error) {
 }
 
 func newJoining(shares memory) *joining {
-	d := &joining{door: &door{threshold: 3, good: map[string]bool{}, joins: true}}
+	d := &joining{sealedVault: &sealedVault{threshold: 3, good: map[string]bool{}, joins: true}}
 	for _, s := range shares {
 		d.good[string(s)] = true
 	}

@@ -32,7 +32,7 @@ func TestOpenWithOlderKeys(t *testing.T) {
 	} {
 		var read [][]byte
 		reported := false
-		o := &Opener{Vault: newDoor(), Shares: &c.newest, N: 5, UsedOlder: func() { reported = true }}
+		o := &Opener{Vault: newSealedVault(), Shares: &c.newest, N: 5, UsedOlder: func() { reported = true }}
 		o.Older = func(_ context.Context, id string) (versions [][]byte, err error) {
 			for _, suffix := range c.older[id] {
 				versions = append(versions, []byte(id+suffix))

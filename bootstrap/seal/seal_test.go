@@ -17,31 +17,31 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/custody"
 )
 
-// door counts shares as Vault does.
-type door struct {
+// sealedVault counts shares as Vault does.
+type sealedVault struct {
 	good      map[string]bool
 	threshold int
 	parts     []string
 	attempt   int
 	resets    int
-	before    func(d *door) // runs before each submission, to simulate another client
-	joins     bool          // a full set starts a raft join instead of opening
+	before    func(d *sealedVault) // runs before each submission, to simulate another client
+	joins     bool                 // a full set starts a raft join instead of opening
 }
 
-func (d *door) ResetUnseal(context.Context) (vault.Seal, error) {
+func (d *sealedVault) ResetUnseal(context.Context) (vault.Seal, error) {
 	d.resets++
 	d.parts = nil
 	return d.seal(true), nil
 }
 
-func (d *door) Submit(_ context.Context, share []byte) (vault.Seal, error) {
+func (d *sealedVault) Submit(_ context.Context, share []byte) (vault.Seal, error) {
 	if d.before != nil {
 		d.before(d)
 	}
 	return d.post(string(share))
 }
 
-func (d *door) post(share string) (vault.Seal, error) {
+func (d *sealedVault) post(share string) (vault.Seal, error) {
 	if share == badPaste {
 		return vault.Seal{}, &api.ResponseError{StatusCode: http.StatusBadRequest, Errors: []string{"'key' must be a valid hex or base64 string"}}
 	}
@@ -65,7 +65,7 @@ func (d *door) post(share string) (vault.Seal, error) {
 	return d.seal(d.joins), nil
 }
 
-func (d *door) seal(sealed bool) vault.Seal {
+func (d *sealedVault) seal(sealed bool) vault.Seal {
 	return vault.Seal{Initialised: true, Sealed: sealed, Threshold: d.threshold, Progress: len(d.parts), Nonce: fmt.Sprint(d.attempt)}
 }
 
@@ -98,15 +98,15 @@ func (s *source) Get(_ context.Context, id string) ([]byte, error) {
 	return []byte(id), nil
 }
 
-func newDoor() *door {
-	d := &door{threshold: 3, good: map[string]bool{}}
+func newSealedVault() *sealedVault {
+	d := &sealedVault{threshold: 3, good: map[string]bool{}}
 	for i := range 5 {
 		d.good[fmt.Sprintf("share-%d", i)] = true
 	}
 	return d
 }
 
-func open(t *testing.T, d *door, s *source, at vault.Seal) (bool, *Opener, error) {
+func open(t *testing.T, d *sealedVault, s *source, at vault.Seal) (bool, *Opener, error) {
 	t.Helper()
 	o := &Opener{Vault: d, Shares: lockedSource{make(chan struct{}, 1), s}, N: 5}
 	opened, err := o.Open(t.Context(), 3, at, time.Now())
@@ -117,14 +117,14 @@ func open(t *testing.T, d *door, s *source, at vault.Seal) (bool, *Opener, error
 }
 
 func TestOpen(t *testing.T) {
-	opened, _, err := open(t, newDoor(), &source{}, vault.Seal{})
+	opened, _, err := open(t, newSealedVault(), &source{}, vault.Seal{})
 	if !opened || err != nil {
 		t.Errorf("unsealed %t, error %v", opened, err)
 	}
 }
 
 func TestOpenJoining(t *testing.T) {
-	d := newDoor()
+	d := newSealedVault()
 	d.joins = true
 	if opened, _, err := open(t, d, &source{}, vault.Seal{}); opened || err != nil {
 		t.Errorf("unsealed %t, error %v; want neither while Vault joins raft", opened, err)
@@ -132,7 +132,7 @@ func TestOpenJoining(t *testing.T) {
 }
 
 func TestOpenWithTwoSharesGone(t *testing.T) {
-	opened, _, err := open(t, newDoor(), &source{fails: map[int]error{0: custody.ErrNotFound, 2: custody.ErrCorrupt}}, vault.Seal{})
+	opened, _, err := open(t, newSealedVault(), &source{fails: map[int]error{0: custody.ErrNotFound, 2: custody.ErrCorrupt}}, vault.Seal{})
 	if !opened || err != nil {
 		t.Errorf("unsealed %t, error %v; three shares are left", opened, err)
 	}
@@ -141,7 +141,7 @@ func TestOpenWithTwoSharesGone(t *testing.T) {
 // Vault rejects a malformed key before the set is complete. That must not be mistaken for interference.
 func TestOpenWithAMalformedKey(t *testing.T) {
 	for at := range 5 {
-		o := &Opener{Vault: newDoor(), Shares: lockedSource{make(chan struct{}, 1), &source{paste: map[int]bool{at: true}}}, N: 5}
+		o := &Opener{Vault: newSealedVault(), Shares: lockedSource{make(chan struct{}, 1), &source{paste: map[int]bool{at: true}}}, N: 5}
 		opened := false
 		for tries := 0; tries < 10 && !opened; tries++ { // as many sets as there are
 			var err error
@@ -156,7 +156,7 @@ func TestOpenWithAMalformedKey(t *testing.T) {
 }
 
 func TestOpenTooFew(t *testing.T) {
-	_, _, err := open(t, newDoor(), &source{fails: map[int]error{0: custody.ErrNotFound, 2: custody.ErrNotFound, 4: custody.ErrNotFound}}, vault.Seal{})
+	_, _, err := open(t, newSealedVault(), &source{fails: map[int]error{0: custody.ErrNotFound, 2: custody.ErrNotFound, 4: custody.ErrNotFound}}, vault.Seal{})
 	var few *TooFewError
 	if !errors.As(err, &few) || !slices.Equal(few.Missing, []string{"share-0", "share-2", "share-4"}) {
 		t.Errorf("error %v; want one that names the three shares", err)
@@ -165,7 +165,7 @@ func TestOpenTooFew(t *testing.T) {
 
 // A threshold above the configured number of keys is a configuration error.
 func TestOpenMoreThanConfigured(t *testing.T) {
-	o := &Opener{Vault: newDoor(), Shares: &source{}, N: 2}
+	o := &Opener{Vault: newSealedVault(), Shares: &source{}, N: 2}
 	var few *TooFewError
 	if _, err := o.Open(t.Context(), 3, vault.Seal{}, time.Now()); err == nil || !strings.Contains(err.Error(), "-shares") || errors.As(err, &few) {
 		t.Errorf("error %v; want one that names the flag, and no lost share", err)
@@ -179,7 +179,7 @@ func TestOpenKeyStoreUnreachable(t *testing.T) {
 		for i := range 5 {
 			fails[i] = kind
 		}
-		_, _, err := open(t, newDoor(), &source{fails: fails}, vault.Seal{})
+		_, _, err := open(t, newSealedVault(), &source{fails: fails}, vault.Seal{})
 		var few *TooFewError
 		if !errors.Is(err, kind) || errors.As(err, &few) {
 			t.Errorf("error %v; want the key store's %v, not missing shares", err, kind)
@@ -188,7 +188,7 @@ func TestOpenKeyStoreUnreachable(t *testing.T) {
 }
 
 func TestOpenResetsForeignProgress(t *testing.T) {
-	d := newDoor()
+	d := newSealedVault()
 	if _, err := d.post("bogus"); err != nil {
 		t.Fatal(err)
 	}
@@ -199,9 +199,9 @@ func TestOpenResetsForeignProgress(t *testing.T) {
 }
 
 func TestOpenAgainstThirdParty(t *testing.T) {
-	d := newDoor()
+	d := newSealedVault()
 	moments := 0
-	d.before = func(d *door) {
+	d.before = func(d *sealedVault) {
 		// Three bogus shares, at the worst moments.
 		if moments++; moments == 2 || moments == 4 || moments == 7 {
 			_, _ = d.post(fmt.Sprintf("bogus-%d", moments))
@@ -214,9 +214,9 @@ func TestOpenAgainstThirdParty(t *testing.T) {
 }
 
 func TestOpenAgainstFlood(t *testing.T) {
-	d := newDoor()
+	d := newSealedVault()
 	n := 0
-	d.before = func(d *door) { n++; _, _ = d.post(fmt.Sprintf("bogus-%d", n)) }
+	d.before = func(d *sealedVault) { n++; _, _ = d.post(fmt.Sprintf("bogus-%d", n)) }
 	_, _, err := open(t, d, &source{}, vault.Seal{})
 	if !errors.Is(err, ErrDisturbed) {
 		t.Errorf("error %v; want ErrDisturbed", err)
@@ -225,7 +225,7 @@ func TestOpenAgainstFlood(t *testing.T) {
 
 // One key belongs to another Vault. Trying other sets avoids it.
 func TestOpenDespiteOneWrongKey(t *testing.T) {
-	d, s := newDoor(), &source{bad: map[int]bool{1: true}}
+	d, s := newSealedVault(), &source{bad: map[int]bool{1: true}}
 	opened, o, err := open(t, d, s, vault.Seal{})
 	if opened || !errors.Is(err, ErrWrong) {
 		t.Fatalf("unsealed %t, error %v; want the keys reported as wrong", opened, err)
@@ -242,7 +242,7 @@ func TestOpenDespiteOneWrongKey(t *testing.T) {
 func TestOpenDespiteTwoWrongKeys(t *testing.T) {
 	for a := range 5 {
 		for b := range a {
-			o := &Opener{Vault: newDoor(), Shares: lockedSource{make(chan struct{}, 1), &source{bad: map[int]bool{a: true, b: true}}}, N: 5}
+			o := &Opener{Vault: newSealedVault(), Shares: lockedSource{make(chan struct{}, 1), &source{bad: map[int]bool{a: true, b: true}}}, N: 5}
 			opened := false
 			for try := 0; try < 10 && !opened; try++ {
 				opened, _ = o.Open(t.Context(), 3, vault.Seal{}, time.Now())
@@ -271,7 +271,7 @@ func TestNextSetVisitsEverySet(t *testing.T) {
 }
 
 func TestSharesAreDroppedInTime(t *testing.T) {
-	o := &Opener{Vault: newDoor(), Shares: lockedSource{make(chan struct{}, 1), &source{}}, N: 5}
+	o := &Opener{Vault: newSealedVault(), Shares: lockedSource{make(chan struct{}, 1), &source{}}, N: 5}
 	begin := time.Now()
 	if err := o.Fetch(t.Context(), 3, begin); err != nil {
 		t.Fatal(err)

@@ -34,12 +34,12 @@ type holder struct {
 	self Self
 	file string // persists the hold across container restarts; may be empty
 
-	mu     sync.Mutex
-	held   bool
-	reason string
-	seen   time.Time // start of the poll that returned held and reason
-	asked  time.Time // start of the last poll
-	done   chan struct{}
+	mu       sync.Mutex
+	held     bool
+	reason   string
+	seen     time.Time // start of the poll that returned held and reason
+	polledAt time.Time // start of the last poll
+	done     chan struct{}
 }
 
 // get returns the cached hold.
@@ -60,16 +60,16 @@ func (h *holder) refresh(ctx context.Context, now time.Time, every time.Duration
 		default:
 			return h.done
 		}
-		if now.Sub(h.asked) < every {
+		if now.Sub(h.polledAt) < every {
 			return h.done
 		}
 	}
-	h.asked, h.done = now, make(chan struct{})
-	go h.look(context.WithoutCancel(ctx), now, h.done)
+	h.polledAt, h.done = now, make(chan struct{})
+	go h.poll(context.WithoutCancel(ctx), now, h.done)
 	return h.done
 }
 
-func (h *holder) look(ctx context.Context, now time.Time, done chan struct{}) {
+func (h *holder) poll(ctx context.Context, now time.Time, done chan struct{}) {
 	defer close(done)
 	ctx, cancel := context.WithTimeout(ctx, holdTimeout)
 	defer cancel()
@@ -98,8 +98,8 @@ func (h *holder) keep(held bool, reason string) {
 	}
 }
 
-// recall loads the hold that a previous run of the container persisted.
-func (h *holder) recall() {
+// loadPersisted loads the hold that a previous run of the container persisted.
+func (h *holder) loadPersisted() {
 	if h.file == "" {
 		return
 	}
@@ -143,7 +143,7 @@ func (s *Sidecar) hold(ctx context.Context, now time.Time) {
 		s.holder.refresh(ctx, now, holdEvery)
 	}
 	if f.Held, f.Hold = s.holder.get(); f.Held && sealed {
-		s.opener.Wipe() // discard prefetched keys
+		s.unsealer.Wipe() // discard prefetched keys
 	}
 }
 

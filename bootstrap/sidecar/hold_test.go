@@ -47,7 +47,7 @@ func TestHold(t *testing.T) {
 		b.vault.sealed = false
 		sealed := false
 		b.until("held", func(s *Sidecar, turn machine.Turn) bool {
-			if row("open-standby")(s, turn) && !sealed { // the API server was just asked
+			if row("open-standby")(s, turn) && !sealed { // the API server was just queried
 				sealed = true
 				b.pod.set(func(p *fakePod) { p.hold = held("maintenance") })
 				b.vault.seals()

@@ -66,7 +66,7 @@ func (s *Sidecar) createAbsent(ctx context.Context, step machine.Step, err error
 // inspectIfStale queries the peers, and also the key store if a peer has changed or the last inspection is old.
 func (s *Sidecar) inspectIfStale(ctx context.Context) error {
 	peer := s.peerData(ctx)
-	if s.facts.Inspected && peer == s.facts.PeerData && s.now().Before(s.lookAt) {
+	if s.facts.Inspected && peer == s.facts.PeerData && s.now().Before(s.nextInspection) {
 		return nil
 	}
 	s.facts.PeerData = peer
@@ -76,18 +76,18 @@ func (s *Sidecar) inspectIfStale(ctx context.Context) error {
 // explain reads the claim for a Vault with too few keys, which decides between two opposite remedies. It does so once
 // per full attempt to fetch the keys.
 func (s *Sidecar) explain(ctx context.Context, few *seal.TooFewError) {
-	if few == s.few && (s.explained || s.now().Before(s.lookAt)) {
+	if few == s.few && (s.explained || s.now().Before(s.nextInspection)) {
 		return
 	}
-	s.few, s.lookAt = few, s.now().Add(inspectInterval)
-	err := s.lookAtClaim(ctx)
+	s.few, s.nextInspection = few, s.now().Add(inspectInterval)
+	err := s.inspectClaim(ctx)
 	if s.explained = err == nil; err != nil {
 		s.facts.Claimant = ""
 	}
 }
 
-// lookAtClaim reads the claim, and counts the keys if the claim is incomplete.
-func (s *Sidecar) lookAtClaim(ctx context.Context) error {
+// inspectClaim reads the claim, and counts the keys if the claim is incomplete.
+func (s *Sidecar) inspectClaim(ctx context.Context) error {
 	c, err := s.o.Ring.ReadClaim(ctx)
 	if err != nil {
 		return err

@@ -145,7 +145,7 @@ func TestExhaustedQuota(t *testing.T) {
 	_, before := m.calls()
 	m.turns(12*time.Second, nil)
 	_, after := m.calls()
-	// Each pod asks for three shares, then for one every 4 s, and each time twice.
+	// Each pod requests three shares, then one every 4 s, and each time twice.
 	if n := after - before; n > 3*2*(3+3) {
 		t.Errorf("%d calls of three pods in 12 s", n)
 	}

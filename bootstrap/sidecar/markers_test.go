@@ -87,9 +87,9 @@ func TestRebuild(t *testing.T) {
 	}
 	ours := func(b *bench) { take(b, "vault-0"); mark(b, storage.Init) }
 	tests := map[string]struct {
-		prepare func(*bench)
-		row     string
-		asked   bool
+		prepare          func(*bench)
+		row              string
+		rebuildRequested bool
 	}{
 		"no key stored":            {ours, "sealed-rebuild", true},
 		"some shares stored":       {func(b *bench) { ours(b); keep(b, 2) }, "sealed-rebuild", true},
@@ -129,11 +129,11 @@ func TestRebuild(t *testing.T) {
 				return settled(s, turn)
 			})
 			_, fresh := os.Stat(filepath.Join(b.folder, "fresh"))
-			_, asked := os.Stat(filepath.Join(b.folder, "rebuild"))
-			if b.folder != "" && (asked == nil) != tt.asked {
-				t.Errorf("storage wipe requested: %t, want %t", asked == nil, tt.asked)
+			_, statErr := os.Stat(filepath.Join(b.folder, "rebuild"))
+			if b.folder != "" && (statErr == nil) != tt.rebuildRequested {
+				t.Errorf("storage wipe requested: %t, want %t", statErr == nil, tt.rebuildRequested)
 			}
-			if want := map[bool]int{true: 1}[tt.asked]; b.pod.deleted != want {
+			if want := map[bool]int{true: 1}[tt.rebuildRequested]; b.pod.deleted != want {
 				t.Errorf("the pod was deleted %d times, want %d", b.pod.deleted, want)
 			}
 			if tt.row == "open-standby" && !errors.Is(fresh, os.ErrNotExist) {
@@ -233,8 +233,8 @@ func TestReinitializesAfterWipe(t *testing.T) {
 	if v, err := store.Versions(t.Context(), b.ring.Share(1)); err != nil || len(v) != 2 || v[0].State != "enabled" || v[1].State != "disabled" {
 		t.Errorf("versions %+v, error %v; want the lost one disabled", v, err)
 	}
-	if asked, err := d.RebuildAsked(); asked || err != nil {
-		t.Errorf("storage wipe still requested: %t, error %v", asked, err)
+	if rebuildRequested, err := d.RebuildAsked(); rebuildRequested || err != nil {
+		t.Errorf("storage wipe still requested: %t, error %v", rebuildRequested, err)
 	}
 }
 

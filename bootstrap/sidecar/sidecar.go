@@ -76,12 +76,12 @@ type Resume struct {
 // Sidecar is the machine's actor. It is not safe for concurrent use: the
 // machine is its only caller.
 type Sidecar struct {
-	o      Options
-	opener *seal.Opener
-	holder *holder // nil without Self
-	facts  machine.Facts
-	last   vault.Seal // the last seal status
-	hand   *vault.Keys
+	o          Options
+	unsealer   *seal.Opener
+	holder     *holder // nil without Self
+	facts      machine.Facts
+	last       vault.Seal // the last seal status
+	manualKeys *vault.Keys
 
 	silences   int
 	roleAt     time.Time
@@ -90,25 +90,25 @@ type Sidecar struct {
 	prefetchAt time.Time // not before
 	prefetched bool      // since Vault stopped responding; keys are prefetched only once per outage
 	// prefetchPause is the last prefetch backoff in this outage.
-	prefetchPause time.Duration
-	took          *seal.SilentError // set if Vault stopped responding after receiving its keys
-	few           *seal.TooFewError // the last failed unseal for which the claim was read
-	explained     bool              // reading that claim succeeded
-	lookAt        time.Time         // next key store inspection for a waiting Vault
-	quota         quotaPause
-	created       bool      // every secret exists
-	closedAt      time.Time // when it was first seen sealed or silent
-	answeredAt    time.Time // when a sealed Vault first answered
-	respondedAt   time.Time // when Vault's present process last answered
-	blockedSince  time.Time // start of the current series of unexplained timeouts
-	lastUnseal    time.Duration
-	tokens        map[string]time.Time // the last value passed to TokensLast
-	incomplete    bool                 // provisioning was found incomplete
-	settled       bool                 // an unsealed Vault's storage has no markers
-	heldAt        time.Time            // when the hold was first checked after Vault sealed
-	open          bool                 // Vault was unsealed at the last poll
-	deleteAt      time.Time            // earliest time to delete this pod again
-	now           func() time.Time
+	prefetchPause  time.Duration
+	took           *seal.SilentError // set if Vault stopped responding after receiving its keys
+	few            *seal.TooFewError // the last failed unseal for which the claim was read
+	explained      bool              // reading that claim succeeded
+	nextInspection time.Time         // next key store inspection for a waiting Vault
+	quota          quotaPause
+	created        bool      // every secret exists
+	closedAt       time.Time // when it was first seen sealed or silent
+	answeredAt     time.Time // when a sealed Vault first answered
+	respondedAt    time.Time // when Vault's present process last answered
+	blockedSince   time.Time // start of the current series of unexplained timeouts
+	lastUnseal     time.Duration
+	tokens         map[string]time.Time // the last value passed to TokensLast
+	incomplete     bool                 // provisioning was found incomplete
+	settled        bool                 // an unsealed Vault's storage has no markers
+	heldAt         time.Time            // when the hold was first checked after Vault sealed
+	open           bool                 // Vault was unsealed at the last poll
+	deleteAt       time.Time            // earliest time to delete this pod again
+	now            func() time.Time
 }
 
 // New returns a Sidecar.
@@ -119,8 +119,8 @@ func New(o Options) *Sidecar {
 			"progress, or if this pod missed one. After a canceled rekey, disable the versions that it added", "pod", o.Pod)
 	}
 	s := &Sidecar{
-		o:      o,
-		opener: &seal.Opener{Vault: o.Vault, Shares: o.Ring, N: o.Shares, Older: o.Ring.Older, UsedOlder: usedOlder},
+		o:        o,
+		unsealer: &seal.Opener{Vault: o.Vault, Shares: o.Ring, N: o.Shares, Older: o.Ring.Older, UsedOlder: usedOlder},
 		facts: machine.Facts{Pod: o.Pod, Holder: o.Holder, Namespace: o.Namespace, Ordinal: o.Ordinal, Shares: o.Shares,
 			Threshold: o.Threshold, Prefix: o.Ring.Prefix, Markers: o.Markers != nil, CanRestart: o.Self != nil},
 		silences: silentAfter, // until the first answer
@@ -128,7 +128,7 @@ func New(o Options) *Sidecar {
 	}
 	if o.Self != nil {
 		s.holder = &holder{self: o.Self, file: o.HoldFile}
-		s.holder.recall()
+		s.holder.loadPersisted()
 	}
 	s.resume(o.Resume)
 	return s
@@ -158,13 +158,13 @@ func (s *Sidecar) Resume() Resume {
 }
 
 // Holding implements machine.Actor.
-func (s *Sidecar) Holding() bool { return s.hand != nil }
+func (s *Sidecar) Holding() bool { return s.manualKeys != nil }
 
 // Close overwrites what is left in memory.
 func (s *Sidecar) Close() {
-	s.opener.Wipe()
-	if s.hand != nil {
-		s.hand.Wipe()
+	s.unsealer.Wipe()
+	if s.manualKeys != nil {
+		s.manualKeys.Wipe()
 	}
 }
 
@@ -193,8 +193,8 @@ func (s *Sidecar) Observe(ctx context.Context) machine.Facts {
 	if s.tokens != nil && s.facts.Role != machine.Active {
 		s.tokensLast(nil)
 	}
-	s.facts.KeysInHand = s.hand != nil
-	s.facts.Warm = s.opener.Warm(now) || s.prefetched || now.Before(s.prefetchAt)
+	s.facts.KeysInHand = s.manualKeys != nil
+	s.facts.Warm = s.unsealer.Warm(now) || s.prefetched || now.Before(s.prefetchAt)
 	s.facts.Joining = now.Before(s.joinUntil)
 	s.facts.RenewDue = s.facts.Provisioned && !now.Before(s.renewAt)
 	return s.facts
@@ -224,7 +224,7 @@ func (s *Sidecar) silent(err error, now time.Time) {
 	if !errors.Is(err, context.DeadlineExceeded) {
 		s.joinUntil = time.Time{} // the process that had the keys is gone
 	}
-	if s.hand == nil {
+	if s.manualKeys == nil {
 		f.Custody = machine.Trouble{}
 	}
 	var op *net.OpError
@@ -272,7 +272,7 @@ func (s *Sidecar) opened(now time.Time) {
 			"sinceClosedMs", sinceOr(now, s.closedAt, s.answeredAt).Milliseconds())
 	}
 	s.answeredAt, s.joinUntil, s.closedAt = time.Time{}, time.Time{}, time.Time{}
-	s.opener.Wipe()
+	s.unsealer.Wipe()
 	f := &s.facts
 	f.Missing, f.TooFew, f.BadShares, f.Unsealing, f.Custody = nil, false, machine.Trouble{}, machine.Trouble{}, machine.Trouble{}
 }

@@ -181,10 +181,10 @@ func TestNeverInitializes(t *testing.T) {
 			b.options.Peers = map[string]*vault.Client{"vault-2": b.client(&fakeVault{initialised: true, sealed: true})}
 		}, "empty-peer-has-data"},
 		"a peer shows its data after the first look": {"vault-0", 0, func(b *bench) {
-			late, asked := &fakeVault{sealed: true}, 0
+			late, requests := &fakeVault{sealed: true}, 0
 			late.onCall = func(string) {
-				asked++
-				late.initialised = asked > 1
+				requests++
+				late.initialised = requests > 1
 			}
 			b.options.Peers = map[string]*vault.Client{"vault-2": b.client(late)}
 		}, "empty-peer-has-data"},

@@ -46,7 +46,7 @@ func (s *Sidecar) try(ctx context.Context, step machine.Step) error {
 		// A failure is reported when the shares are needed.
 		s.prefetchPause = min(max(2*s.prefetchPause, prefetchAgain), prefetchRarely)
 		s.prefetchAt = s.now().Add(s.prefetchPause)
-		if s.opener.Fetch(ctx, s.facts.Threshold, s.now()) == nil {
+		if s.unsealer.Fetch(ctx, s.facts.Threshold, s.now()) == nil {
 			s.prefetched = true
 		}
 		return nil
@@ -154,7 +154,7 @@ func (s *Sidecar) look(ctx context.Context) error {
 	s.claim(c)
 	f := &s.facts
 	f.KeyShares, f.RootKey, f.LiveKeys, f.Inspected = inv.Shares, inv.Root, inv.Live, true
-	s.lookAt = s.now().Add(inspectInterval)
+	s.nextInspection = s.now().Add(inspectInterval)
 	return nil
 }
 
@@ -169,12 +169,12 @@ func (s *Sidecar) init(ctx context.Context) error {
 		s.facts.InitFailed = machine.Trouble{Kind: "refused", Text: err.Error()}
 		return err
 	}
-	s.hand, s.facts.KeysInHand, s.incomplete = k, true, true
+	s.manualKeys, s.facts.KeysInHand, s.incomplete = k, true, true
 	return nil
 }
 
 func (s *Sidecar) keep(ctx context.Context) error {
-	if err := s.o.Ring.Keep(ctx, s.hand); err != nil {
+	if err := s.o.Ring.Keep(ctx, s.manualKeys); err != nil {
 		return err
 	}
 	c, err := s.o.Ring.Sign(ctx, keys.Claim{Holder: s.o.Holder, Phase: keys.Stored, At: s.now()})
@@ -182,14 +182,14 @@ func (s *Sidecar) keep(ctx context.Context) error {
 		return err
 	}
 	s.claim(c)
-	s.hand.Wipe()
-	s.hand = nil
+	s.manualKeys.Wipe()
+	s.manualKeys = nil
 	return nil
 }
 
 func (s *Sidecar) unseal(ctx context.Context) error {
 	f := &s.facts
-	opened, err := s.opener.Open(ctx, f.Threshold, s.last, s.now())
+	opened, err := s.unsealer.Open(ctx, f.Threshold, s.last, s.now())
 	f.Missing, f.TooFew, f.BadShares, f.Unsealing, f.Custody = nil, false, machine.Trouble{}, machine.Trouble{}, machine.Trouble{}
 	var few *seal.TooFewError
 	var failed *keys.Failure

@@ -29,7 +29,7 @@ func TestStoreStatus(t *testing.T) {
 			if err := drill.Write(t.Context(), b.store); err != nil {
 				t.Fatal(err)
 			}
-			time.Sleep(lookEvery)
+			time.Sleep(statusInterval)
 			synctest.Wait()
 		})
 		if s := seen[len(seen)-1]; s.Drill.Error != drill.Error || s.Drill.Seconds != 4 || !s.DrillDue.Equal(drill.At.Add(24*time.Hour)) {

@@ -5,11 +5,11 @@ import (
 	"time"
 )
 
-// lookEvery is how often the store's status is refreshed for alerts.
-const lookEvery = 5 * time.Minute
+// statusInterval is how often the store's status is refreshed for alerts.
+const statusInterval = 5 * time.Minute
 
-// lookTimeout bounds one refresh, which delays snapshots.
-const lookTimeout = 30 * time.Second
+// statusTimeout bounds one refresh, which delays snapshots.
+const statusTimeout = 30 * time.Second
 
 // Stored is the status of the store, other than its newest snapshot.
 type Stored struct {
@@ -19,12 +19,12 @@ type Stored struct {
 	DrillDue time.Time
 }
 
-// look refreshes the store's status if it is stale. A failure is only a warning, because snapshots do not depend on it.
-func (t *Taker) look(ctx context.Context) {
-	if t.Stored == nil || !t.looked.IsZero() && time.Since(t.looked) < lookEvery {
+// refreshStatus refreshes the store's status if it is stale. A failure is only a warning, because snapshots do not depend on it.
+func (t *Taker) refreshStatus(ctx context.Context) {
+	if t.Stored == nil || !t.refreshedAt.IsZero() && time.Since(t.refreshedAt) < statusInterval {
 		return
 	}
-	t.looked = time.Now()
+	t.refreshedAt = time.Now()
 	stored, err := t.stored(ctx)
 	switch {
 	case err == nil:
@@ -35,7 +35,7 @@ func (t *Taker) look(ctx context.Context) {
 }
 
 func (t *Taker) stored(ctx context.Context) (s Stored, err error) {
-	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	cluster, err := t.Source.Cluster(ctx)
 	if err != nil {

@@ -69,12 +69,12 @@ type Taker struct {
 	abort        atomic.Pointer[func()] // cancels the running snapshot
 
 	// Accessed only by Run's goroutine.
-	report   Report
-	failures int
-	checked  Checked
-	looked   time.Time // last store status refresh; zero forces one
-	again    time.Time // earliest attempt after a cancellation
-	yielded  int       // consecutive cancellations
+	report      Report
+	failures    int
+	checked     Checked
+	refreshedAt time.Time // last store status refresh; zero forces one
+	again       time.Time // earliest attempt after a cancellation
+	yielded     int       // consecutive cancellations
 }
 
 // New returns a Taker.
@@ -130,13 +130,13 @@ func (t *Taker) Busy() bool { return t.busy.Load() }
 func (t *Taker) Run(ctx context.Context) {
 	for ctx.Err() == nil {
 		if !t.active.Load() {
-			t.report, t.failures, t.checked, t.looked = Report{}, 0, Checked{}, time.Time{}
+			t.report, t.failures, t.checked, t.refreshedAt = Report{}, 0, Checked{}, time.Time{}
 			t.pause(ctx, nil)
 			continue
 		}
-		t.look(ctx)
+		t.refreshStatus(ctx)
 		if wait := max(time.Until(t.report.Next), time.Until(t.again)); wait > 0 {
-			t.sleep(ctx, min(wait, lookEvery))
+			t.sleep(ctx, min(wait, statusInterval))
 			continue
 		}
 		due, err := t.due(ctx)

@@ -22,11 +22,11 @@ import (
 
 // fakeVault returns the configured snapshot or error.
 type fakeVault struct {
-	mu      sync.Mutex
-	standby bool
-	err     error
-	raw     []byte
-	asked   int
+	mu       sync.Mutex
+	standby  bool
+	err      error
+	raw      []byte
+	requests int
 }
 
 func (v *fakeVault) Active(context.Context) (bool, error) {
@@ -43,7 +43,7 @@ func (v *fakeVault) Cluster(context.Context) (string, error) { return ours, nil 
 func (v *fakeVault) Snapshot(_ context.Context, token []byte) (io.ReadCloser, error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.asked++
+	v.requests++
 	if v.err != nil {
 		return nil, v.err
 	}
@@ -54,7 +54,7 @@ func (v *fakeVault) Snapshot(_ context.Context, token []byte) (io.ReadCloser, er
 func (v *fakeVault) count() int {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return v.asked
+	return v.requests
 }
 
 func (v *fakeVault) set(change func(*fakeVault)) {
@@ -300,7 +300,7 @@ func TestResumedProgressIsDroppedOnStandby(t *testing.T) {
 // No old snapshot is deleted before the new one is verified.
 func TestOldSnapshotsSurviveAFailure(t *testing.T) {
 	old := []string{Name(time.Unix(1e9, 0), 1, ours), Name(time.Unix(2e9, 0), 2, ours)}
-	for name, spoil := range map[string]func(*bench){
+	for name, corrupt := range map[string]func(*bench){
 		"torn":          func(b *bench) { b.vault.raw = b.vault.raw[:len(b.vault.raw)-30] },
 		"no snapshot":   func(b *bench) { b.vault.raw = []byte("oops") },
 		"Vault gave up": func(b *bench) { b.vault.raw = pack(valid(10)[:3]) },
@@ -314,7 +314,7 @@ func TestOldSnapshotsSurviveAFailure(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			spoil(b)
+			corrupt(b)
 			if done, err := b.taker.Take(t.Context()); err == nil || done.Name != "" {
 				t.Errorf("%+v, error %v; want a failure", done, err)
 			} else {
@@ -353,14 +353,14 @@ func (c *crammed) Put(ctx context.Context, name string, r io.Reader) error {
 // On a full volume, pruning comes first. Otherwise lowering Keep would have no effect.
 func TestNoRoom(t *testing.T) {
 	for name, tt := range map[string]struct {
-		keep  int
-		spoil func(*bench)
-		left  int    // of the four that were there
-		want  string // in the error; empty if one is taken
+		keep    int
+		corrupt func(*bench)
+		left    int    // of the four that were there
+		want    string // in the error; empty if one is taken
 	}{
 		"fewer are to be kept":          {keep: 2, left: 1},
 		"all are to be kept":            {keep: 4, left: 4, want: "SNAPSHOT_KEEP"},
-		"the newest does not read back": {keep: 1, spoil: func(b *bench) { b.store.on.Store(true) }, left: 4, want: "older snapshots are kept"},
+		"the newest does not read back": {keep: 1, corrupt: func(b *bench) { b.store.on.Store(true) }, left: 4, want: "older snapshots are kept"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := newBench(t, tt.keep)
@@ -369,8 +369,8 @@ func TestNoRoom(t *testing.T) {
 				old = append(old, b.add(time.Now().Add(time.Duration(i-5)*time.Hour), uint64(i)))
 			}
 			b.taker.Store = &crammed{Store: b.store, room: 4}
-			if tt.spoil != nil {
-				tt.spoil(b)
+			if tt.corrupt != nil {
+				tt.corrupt(b)
 			}
 			done, err := b.taker.Take(t.Context())
 			if (err == nil) != (tt.want == "") || err != nil && (!strings.Contains(err.Error(), tt.want) || !errors.Is(err, syscall.ENOSPC)) {

@@ -56,8 +56,8 @@ func (l *listener) serve(ca *issuer.CA) {
 	l.served.Store(&served)
 }
 
-// surroundings returns Surroundings that reach the listener and trust ca.
-func (l *listener) surroundings(ca *issuer.CA) Surroundings {
+// environment returns Surroundings that reach the listener and trust ca.
+func (l *listener) environment(ca *issuer.CA) Surroundings {
 	l.t.Helper()
 	dir := l.t.TempDir()
 	caFile := filepath.Join(dir, "ca.crt")
@@ -84,10 +84,10 @@ func authority(t *testing.T) *issuer.CA {
 }
 
 const (
-	open     = `{"initialized":true,"sealed":false,"t":3,"n":5}`
-	shut     = `{"initialized":true,"sealed":true,"t":3,"n":5}`
-	empty    = `{"initialized":false,"sealed":true}`
-	expelled = `{"initialized":true,"sealed":false,"removed_from_cluster":true}`
+	open         = `{"initialized":true,"sealed":false,"t":3,"n":5}`
+	sealedStatus = `{"initialized":true,"sealed":true,"t":3,"n":5}`
+	empty        = `{"initialized":false,"sealed":true}`
+	expelled     = `{"initialized":true,"sealed":false,"removed_from_cluster":true}`
 )
 
 // Unlike Status.Ready, /readyz ignores the key store and provisioning.
@@ -101,7 +101,7 @@ func TestReadinessDependsOnlyOnLocalVault(t *testing.T) {
 	}{
 		"open":                      {open, ca, Status{State: "serving", Ready: true}, ""},
 		"open, and custody is down": {open, ca, Status{State: "unsealed", Why: "provisioning is not through: custody does not answer"}, ""},
-		"sealed":                    {shut, ca, Status{State: "serving", Ready: true}, "sealed"},
+		"sealed":                    {sealedStatus, ca, Status{State: "serving", Ready: true}, "sealed"},
 		"empty":                     {empty, ca, Status{}, "not initialized"},
 		"removed":                   {expelled, ca, Status{}, "removed"},
 		"open, without its data":    {open, ca, Status{State: "blocked", Restore: true}, "restore"},
@@ -111,7 +111,7 @@ func TestReadinessDependsOnlyOnLocalVault(t *testing.T) {
 		l := listen(t, c.seal)
 		l.serve(c.serves)
 		b := NewBoard("vault-0")
-		b.Surround(l.surroundings(ca))
+		b.Surround(l.environment(ca))
 		b.Set(c.machine, false)
 		code, body := get(t, b, "/readyz")
 		if want := map[bool]int{true: http.StatusOK, false: http.StatusServiceUnavailable}[c.want == ""]; code != want || !strings.Contains(body, c.want) {
@@ -125,23 +125,23 @@ func TestReadinessDependsOnlyOnLocalVault(t *testing.T) {
 
 // standby is a fake CatchUp.
 type standby struct {
-	lacks error
-	shut  int // number of Shut calls
+	lacks     error
+	shutCalls int // number of Shut calls
 }
 
 func (s *standby) Behind(context.Context) error { return s.lacks }
-func (s *standby) Shut()                        { s.shut++ }
+func (s *standby) Shut()                        { s.shutCalls++ }
 
 // An unsealed Vault that lags is not ready, and a sealed one must catch up again.
 func TestReadyWhenCaughtUp(t *testing.T) {
 	ca := authority(t)
 	for name, c := range map[string]struct {
-		seal string
-		code int
-		shut int
+		seal      string
+		code      int
+		shutCalls int
 	}{
 		"open":                    {open, http.StatusServiceUnavailable, 0},
-		"sealed":                  {shut, http.StatusServiceUnavailable, 1},
+		"sealed":                  {sealedStatus, http.StatusServiceUnavailable, 1},
 		"gone":                    {"", http.StatusServiceUnavailable, 1},
 		"temporarily no response": {"junk", http.StatusServiceUnavailable, 0},
 	} {
@@ -150,13 +150,13 @@ func TestReadyWhenCaughtUp(t *testing.T) {
 		if c.seal == "" {
 			l.close()
 		}
-		around, gate := l.surroundings(ca), &standby{lacks: errors.New("lacks 45 entries")}
+		around, gate := l.environment(ca), &standby{lacks: errors.New("lacks 45 entries")}
 		around.CatchUp = gate
 		b := NewBoard("vault-0")
 		b.Surround(around)
 		code, body := get(t, b, "/readyz")
-		if code != c.code || gate.shut != c.shut || strings.Contains(body, "45 entries") != (name == "open") {
-			t.Errorf("%s: %d %s, shut %d times; want %d, shut %d times", name, code, body, gate.shut, c.code, c.shut)
+		if code != c.code || gate.shutCalls != c.shutCalls || strings.Contains(body, "45 entries") != (name == "open") {
+			t.Errorf("%s: %d %s, shut %d times; want %d, shut %d times", name, code, body, gate.shutCalls, c.code, c.shutCalls)
 		}
 	}
 }
@@ -167,7 +167,7 @@ func TestUntrustedCertificateIsNotReady(t *testing.T) {
 	l := listen(t, open)
 	l.serve(ca)
 	b := NewBoard("vault-0")
-	b.Surround(l.surroundings(ca))
+	b.Surround(l.environment(ca))
 	if code, body := get(t, b, "/readyz"); code != http.StatusOK {
 		t.Fatalf("%d %s", code, body)
 	}
@@ -203,7 +203,7 @@ func TestSurroundings(t *testing.T) {
 	ca := authority(t)
 	l := listen(t, open)
 	l.serve(ca)
-	s := l.surroundings(ca)
+	s := l.environment(ca)
 	if n := testutil.CollectAndCount(s); n != 3 {
 		t.Errorf("%d gauges, want 3", n)
 	}

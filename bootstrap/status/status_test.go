@@ -62,7 +62,7 @@ func TestPaths(t *testing.T) {
 func TestStarted(t *testing.T) {
 	for name, tt := range map[string]struct {
 		s              Status
-		before, asking time.Duration // time in that state before and since the first probe
+		before, probed time.Duration // time in that state before and since the first probe
 		want           int
 	}{
 		"not heard of yet":                {Status{State: "connecting"}, 0, time.Minute, http.StatusServiceUnavailable},
@@ -81,7 +81,7 @@ func TestStarted(t *testing.T) {
 		b.Set(tt.s, false)
 		now = now.Add(tt.before)
 		code, body := get(t, b, "/status?started")
-		for end := now.Add(tt.asking); now.Before(end); {
+		for end := now.Add(tt.probed); now.Before(end); {
 			now = now.Add(probePause)
 			code, body = get(t, b, "/status?started")
 		}

@@ -118,7 +118,7 @@ func (d *Dir) Begin(f Fresh) error {
 	return d.write(fresh, append(raw, '\n'))
 }
 
-// AskRebuild asks for the storage to be emptied when Vault starts next. It
+// AskRebuild requests that the storage be emptied when Vault starts next. It
 // refuses if the storage is not marked as fresh.
 func (d *Dir) AskRebuild() error {
 	if _, found, err := d.Fresh(); err != nil {
@@ -126,7 +126,7 @@ func (d *Dir) AskRebuild() error {
 	} else if !found {
 		return fmt.Errorf("refusing to request a wipe: %s does not mark the storage as never unsealed", d.path)
 	}
-	if asked, err := d.RebuildAsked(); asked || err != nil {
+	if rebuildRequested, err := d.RebuildAsked(); rebuildRequested || err != nil {
 		return err
 	}
 	return d.write(rebuild, nil)

@@ -24,38 +24,38 @@ func open(t *testing.T) *Dir {
 
 var must = testutil.Must
 
-// look reads both markers.
-func look(t *testing.T, d *Dir) (f Fresh, found, asked bool) {
+// readMarkers reads both markers.
+func readMarkers(t *testing.T, d *Dir) (f Fresh, found, rebuildRequested bool) {
 	t.Helper()
 	f, found, err := d.Fresh()
 	must(t, err)
-	asked, err = d.RebuildAsked()
+	rebuildRequested, err = d.RebuildAsked()
 	must(t, err)
-	return f, found, asked
+	return f, found, rebuildRequested
 }
 
 func TestMarkerLifecycle(t *testing.T) {
 	d := open(t)
-	if _, found, asked := look(t, d); found || asked {
+	if _, found, rebuildRequested := readMarkers(t, d); found || rebuildRequested {
 		t.Error("an empty folder has markers")
 	}
 	must(t, d.Begin(begun))
-	if f, found, asked := look(t, d); f != begun || !found || asked {
-		t.Errorf("marker %+v (found %t, rebuild %t); want only %+v", f, found, asked, begun)
+	if f, found, rebuildRequested := readMarkers(t, d); f != begun || !found || rebuildRequested {
+		t.Errorf("marker %+v (found %t, rebuild %t); want only %+v", f, found, rebuildRequested, begun)
 	}
 	must(t, d.AskRebuild())
 	must(t, d.AskRebuild())
-	if _, found, asked := look(t, d); !found || !asked {
-		t.Errorf("fresh %t, rebuild %t; want both", found, asked)
+	if _, found, rebuildRequested := readMarkers(t, d); !found || !rebuildRequested {
+		t.Errorf("fresh %t, rebuild %t; want both", found, rebuildRequested)
 	}
 	must(t, d.Begin(begun)) // the storage is empty again
-	if _, found, asked := look(t, d); !found || asked {
-		t.Errorf("fresh %t, rebuild %t; want the request met", found, asked)
+	if _, found, rebuildRequested := readMarkers(t, d); !found || rebuildRequested {
+		t.Errorf("fresh %t, rebuild %t; want the request met", found, rebuildRequested)
 	}
 	must(t, d.AskRebuild())
 	for range 2 {
 		must(t, d.Settle())
-		if _, found, asked := look(t, d); found || asked {
+		if _, found, rebuildRequested := readMarkers(t, d); found || rebuildRequested {
 			t.Error("markers are left after Settle")
 		}
 	}
@@ -66,7 +66,7 @@ func TestRebuildRequiresFreshMarker(t *testing.T) {
 	if err := d.AskRebuild(); err == nil || !strings.Contains(err.Error(), "does not mark the storage as never unsealed") {
 		t.Errorf("error %v; want a refusal", err)
 	}
-	if _, _, asked := look(t, d); asked {
+	if _, _, rebuildRequested := readMarkers(t, d); rebuildRequested {
 		t.Error("the request was written all the same")
 	}
 }
@@ -85,7 +85,7 @@ func TestGarbledMarker(t *testing.T) {
 				t.Errorf("error %v; want a refusal to empty the storage", err)
 			}
 			must(t, d.Begin(begun))
-			if f, found, _ := look(t, d); f != begun || !found {
+			if f, found, _ := readMarkers(t, d); f != begun || !found {
 				t.Error("empty storage cannot be marked again")
 			}
 		})
@@ -106,9 +106,9 @@ func TestCrashAtEveryMoment(t *testing.T) {
 	}
 	begin := func(d *Dir) error { return d.Begin(begun) }
 	for name, tt := range map[string]struct {
-		prepare      func(*testing.T, *Dir)
-		change       func(*Dir) error
-		fresh, asked bool // after the change
+		prepare                 func(*testing.T, *Dir)
+		change                  func(*Dir) error
+		fresh, rebuildRequested bool // after the change
 	}{
 		"begin":                {prepared(), begin, true, false},
 		"begin after a wipe":   {prepared(begin, (*Dir).AskRebuild), begin, true, false},
@@ -136,16 +136,16 @@ func TestCrashAtEveryMoment(t *testing.T) {
 					through = true
 				}()
 				d.hit = func(string) {}
-				f, found, asked := look(t, d) // fails if a marker is garbled
+				f, found, rebuildRequested := readMarkers(t, d) // fails if a marker is garbled
 				if found && f != begun {
 					t.Errorf("moment %d: marker %+v", at, f)
 				}
-				if asked && !found {
+				if rebuildRequested && !found {
 					t.Errorf("moment %d: the storage would be emptied although it is not fresh", at)
 				}
 				must(t, tt.change(d))
-				if _, found, asked := look(t, d); found != tt.fresh || asked != tt.asked {
-					t.Errorf("moment %d: fresh %t, rebuild %t after a repetition; want %t, %t", at, found, asked, tt.fresh, tt.asked)
+				if _, found, requested := readMarkers(t, d); found != tt.fresh || requested != tt.rebuildRequested {
+					t.Errorf("moment %d: fresh %t, rebuild %t after a repetition; want %t, %t", at, found, requested, tt.fresh, tt.rebuildRequested)
 				}
 				if through {
 					t.Logf("%d moments", at)

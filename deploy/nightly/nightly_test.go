@@ -330,14 +330,14 @@ func TestPipelinesAreYAML(t *testing.T) {
 			t.Errorf("%s: %v", e.Name(), err)
 			continue
 		}
-		for _, wrong := range wrongs(pipeline, string(text)) {
+		for _, wrong := range pipelineDefects(pipeline, string(text)) {
 			t.Errorf("%s: %s", e.Name(), wrong)
 		}
 	}
 }
 
-// wrongs lists the defects of an example pipeline.
-func wrongs(pipeline map[string]any, text string) []string {
+// pipelineDefects lists the defects of an example pipeline.
+func pipelineDefects(pipeline map[string]any, text string) []string {
 	var found []string
 	jobs, github := pipeline["jobs"].(map[string]any)
 	for name, one := range jobs {
@@ -393,7 +393,7 @@ func TestInvalidPipelinesAreDetected(t *testing.T) {
 		if err := yaml.UnmarshalStrict([]byte(text), &pipeline); err != nil {
 			t.Fatal(err)
 		}
-		if found := wrongs(pipeline, text); len(found) != 1 {
+		if found := pipelineDefects(pipeline, text); len(found) != 1 {
 			t.Errorf("%s: %q, want one complaint", name, found)
 		}
 	}

@@ -104,8 +104,8 @@ func scoped(c call) call {
 	return c
 }
 
-// asked returns the permissions that a run checks at startup: the literals in pkg/target/access.go.
-func asked(t *testing.T) []call {
+// checkedPermissions returns the permissions that a run checks at startup: the literals in pkg/target/access.go.
+func checkedPermissions(t *testing.T) []call {
 	t.Helper()
 	file, err := parser.ParseFile(token.NewFileSet(), filepath.Join(root, "pkg/target/access.go"), nil, parser.SkipObjectResolution)
 	if err != nil {
@@ -146,7 +146,7 @@ func asked(t *testing.T) []call {
 }
 
 // gaps compares what is granted with what is called.
-func gaps(granted map[call]bool, called map[call]string, beforehand []call) (missing, needless []string) {
+func gaps(granted map[call]bool, called map[call]string, atStartup []call) (missing, needless []string) {
 	wanted := map[call]bool{}
 	for c, where := range called {
 		if _, without := elsewhere[c]; without {
@@ -157,7 +157,7 @@ func gaps(granted map[call]bool, called map[call]string, beforehand []call) (mis
 			missing = append(missing, fmt.Sprintf("%s, for %s", c, where))
 		}
 	}
-	for _, c := range beforehand {
+	for _, c := range atStartup {
 		wanted[c] = true
 		if !granted[c] {
 			missing = append(missing, string(c)+", which a run asks for before it begins")
@@ -175,11 +175,11 @@ func gaps(granted map[call]bool, called map[call]string, beforehand []call) (mis
 
 // The manifest grants exactly the permissions that a run uses.
 func TestPermissionsMatchTheCode(t *testing.T) {
-	granted, called, beforehand := grants(rendered(t, "base")), apicalls.Under(t, root, sourceOfRun...), asked(t)
-	if len(called) < 20 || len(beforehand) < 10 {
-		t.Fatalf("only %d calls and %d permissions were found in the code: is it read as it should be?", len(called), len(beforehand))
+	granted, called, atStartup := grants(rendered(t, "base")), apicalls.Under(t, root, sourceOfRun...), checkedPermissions(t)
+	if len(called) < 20 || len(atStartup) < 10 {
+		t.Fatalf("only %d calls and %d permissions were found in the code: is it read as it should be?", len(called), len(atStartup))
 	}
-	missing, needless := gaps(granted, called, beforehand)
+	missing, needless := gaps(granted, called, atStartup)
 	for _, m := range missing {
 		t.Errorf("base/rbac.yaml does not grant: %s; if only a FailoverOnly check needs it, add it to elsewhere", m)
 	}

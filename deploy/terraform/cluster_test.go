@@ -122,7 +122,7 @@ func (d *workstation) cluster(command string, settings ...string) (output string
 	return string(out), strings.FieldsFunc(strings.ReplaceAll(string(made), d.dir, "DIR"), func(r rune) bool { return r == '\n' }), err
 }
 
-var asked = []string{"PROJECT=my-project", "REGION=europe-west1", "HOST=vault.example.com"}
+var requiredVariables = []string{"PROJECT=my-project", "REGION=europe-west1", "HOST=vault.example.com"}
 
 // What Terraform is called with.
 const (
@@ -151,7 +151,7 @@ var (
 // Each command can be retried after an error, or follow the other in any state.
 func TestClusterUpAndDown(t *testing.T) {
 	type step struct {
-		spoil   func(*workstation)
+		corrupt func(*workstation)
 		command string
 		fails   bool
 		calls   []string
@@ -185,10 +185,10 @@ func TestClusterUpAndDown(t *testing.T) {
 	} {
 		d := newWorkstation(t)
 		for i, s := range steps {
-			if s.spoil != nil {
-				s.spoil(d)
+			if s.corrupt != nil {
+				s.corrupt(d)
 			}
-			settings := asked
+			settings := requiredVariables
 			if s.command == "down" {
 				settings = []string{"DELETE=my-project"}
 			}
@@ -209,7 +209,7 @@ func TestStackFileIsCompleteAndKeepsEdits(t *testing.T) {
 	const file = "out/my-project/stack.yaml"
 	up := func(host, want string) string {
 		t.Helper()
-		if output, _, err := d.cluster("up", asked[0], asked[1], "HOST="+host); err != nil {
+		if output, _, err := d.cluster("up", requiredVariables[0], requiredVariables[1], "HOST="+host); err != nil {
 			t.Fatalf("%v: %s", err, output)
 		}
 		got, err := os.ReadFile(filepath.Join(d.dir, file))
@@ -237,33 +237,33 @@ func TestStackFileIsCompleteAndKeepsEdits(t *testing.T) {
 // All missing prerequisites are reported together, before anything is created.
 func TestMissingPrerequisitesCreateNothing(t *testing.T) {
 	for name, c := range map[string]struct {
-		spoil    func(*workstation)
+		corrupt  func(*workstation)
 		command  string
 		settings []string
-		says     []string
+		messages []string
 	}{
 		"no settings": {nil, "up", nil, []string{"PROJECT must be", "REGION must be", "HOST must be"}},
 		"wrong ones": {nil, "up", []string{"PROJECT=My Project", "REGION=europe-west1-b", "HOST=laptop"},
 			[]string{"PROJECT must be", "REGION must be", "HOST must be"}},
 		"an old organisation's": {nil, "up", []string{"PROJECT=example.com:my-project", "REGION=europe-west1", "HOST=vault.example.com"}, []string{"without a colon"}},
-		"nothing installed": {func(d *workstation) { d.without("gcloud", "terraform", "gke-gcloud-auth-plugin") }, "up", asked,
+		"nothing installed": {func(d *workstation) { d.without("gcloud", "terraform", "gke-gcloud-auth-plugin") }, "up", requiredVariables,
 			[]string{"Terraform is missing", "gcloud is missing", "gke-gcloud-auth-plugin is missing"}},
-		"not logged in":   {func(d *workstation) { d.without("login") }, "up", asked, []string{"gcloud auth login", "gcloud auth application-default login"}},
-		"another region":  {func(d *workstation) { d.write("region", "us-central1"); d.write("resources", stateWith(true)) }, "up", asked, []string{"already has a cluster in us-central1"}},
-		"a corrupt state": {func(d *workstation) { d.write("resources", "{") }, "up", asked, []string{"Cannot read the Terraform state"}},
-		"not confirmed":   {nil, "down", asked, []string{"permanently deletes", "DELETE=my-project"}},
+		"not logged in":   {func(d *workstation) { d.without("login") }, "up", requiredVariables, []string{"gcloud auth login", "gcloud auth application-default login"}},
+		"another region":  {func(d *workstation) { d.write("region", "us-central1"); d.write("resources", stateWith(true)) }, "up", requiredVariables, []string{"already has a cluster in us-central1"}},
+		"a corrupt state": {func(d *workstation) { d.write("resources", "{") }, "up", requiredVariables, []string{"Cannot read the Terraform state"}},
+		"not confirmed":   {nil, "down", requiredVariables, []string{"permanently deletes", "DELETE=my-project"}},
 		"never made":      {nil, "down", []string{"DELETE=my-project"}, []string{"No Terraform state for project my-project"}},
 		"no such command": {nil, "sideways", nil, []string{"usage: cluster up|down"}},
 	} {
 		d := newWorkstation(t)
-		if c.spoil != nil {
-			c.spoil(d)
+		if c.corrupt != nil {
+			c.corrupt(d)
 		}
 		output, calls, err := d.cluster(c.command, c.settings...)
 		if err == nil {
 			t.Errorf("%s: no error", name)
 		}
-		for _, want := range c.says {
+		for _, want := range c.messages {
 			if !strings.Contains(output, want) {
 				t.Errorf("%s: it does not say %q:\n%s", name, want, output)
 			}

@@ -151,7 +151,7 @@ func TestModulesByTheirOwnTests(t *testing.T) {
 
 // Each module's own tests must detect each of these mutations.
 func TestAWrongModuleIsCaught(t *testing.T) {
-	for name, wrongs := range map[string][]struct{ from, to, says string }{
+	for name, defects := range map[string][]struct{ from, to, message string }{
 		Tenant: {
 			{`path "${local.kv}/data/*"`, `path "tenant-*/data/*"`, "a path outside the tenant's secrets engines"},
 			{`path "${local.kv}/data/*"`, `path "secret/data/*"`, "a path outside the tenant's secrets engines"},
@@ -188,11 +188,11 @@ func TestAWrongModuleIsCaught(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := copyOf(t, name)
-			for _, wrong := range wrongs {
+			for _, wrong := range defects {
 				undo := m.edit(wrong.from, wrong.to)
-				out, err := m.run("test", "-no-color", m.isolate(name, wrong.says))
-				if output := strings.Join(strings.Fields(out), " "); err == nil || !strings.Contains(output, wrong.says) {
-					t.Errorf("with %q its tests do not say %q (%v):\n%s", wrong.to, wrong.says, err, out)
+				out, err := m.run("test", "-no-color", m.isolate(name, wrong.message))
+				if output := strings.Join(strings.Fields(out), " "); err == nil || !strings.Contains(output, wrong.message) {
+					t.Errorf("with %q its tests do not say %q (%v):\n%s", wrong.to, wrong.message, err, out)
 				}
 				undo()
 			}

@@ -18,12 +18,12 @@ func stock(t *testing.T) Rules {
 
 // A rolling update, a handover, sequential restarts and an idle fleet do not fire any alert.
 func TestPlannedOperationsDoNotAlert(t *testing.T) {
-	handover := calm(300)
+	handover := healthyFleet(300)
 	handover.active = append(handover.active, turn{120, "vault-0"}, turn{180, "vault-1"})
-	reelected := calm(300)
+	reelected := healthyFleet(300)
 	reelected.active = append(reelected.active, turn{120, ""}, turn{123, "vault-1"})
 	for name, f := range map[string]fleet{
-		"nothing":              calm(300),
+		"nothing":              healthyFleet(300),
 		"two handovers":        handover,
 		"an election":          reelected,
 		"restarts one by one":  restarts(),
@@ -39,21 +39,21 @@ func TestPlannedOperationsDoNotAlert(t *testing.T) {
 
 // Each failure fires the expected alerts and no others.
 func TestFailuresAlert(t *testing.T) {
-	lost := calm(600)
+	lost := healthyFleet(600)
 	lost.active = append(lost.active, turn{123, "vault-0"})
 	lost.pods["vault-2"] = append(lost.pods["vault-2"], stage{120, found{address: address(2, 0), slow: true}})
-	all := calm(400)
+	all := healthyFleet(400)
 	all.active = append(all.active, turn{120, ""})
 	for pod, stages := range all.pods {
 		all.pods[pod] = append(stages, stage{120, found{address: stages[0].address, slow: true}})
 	}
-	shut := calm(600)
-	shut.pods["vault-1"] = append(shut.pods["vault-1"], stage{120, healthy(address(1, 0), sealedVault)})
-	hung := calm(600)
+	sealed := healthyFleet(600)
+	sealed.pods["vault-1"] = append(sealed.pods["vault-1"], stage{120, healthy(address(1, 0), sealedVault)})
+	hung := healthyFleet(600)
 	hung.pods["vault-1"] = append(hung.pods["vault-1"], stage{120, healthy(address(1, 0), silentVault)})
-	leaderless := calm(300)
+	leaderless := healthyFleet(300)
 	leaderless.active = append(leaderless.active, turn{120, ""})
-	stuck := calm(600)
+	stuck := healthyFleet(600)
 	stuck.pods["vault-1"] = append(stuck.pods["vault-1"], stage{120, found{}}, stage{123, found{address: address(1, 1)}})
 	for name, c := range map[string]struct {
 		fleet fleet
@@ -61,7 +61,7 @@ func TestFailuresAlert(t *testing.T) {
 	}{
 		"the active pod's node is off": {lost, "VaultPodUnreachable VaultQuorumAtRisk"},
 		"every node is off":            {all, "VaultNoActive VaultPodUnreachable"},
-		"a pod stays sealed":           {shut, "VaultNotReady VaultQuorumAtRisk VaultSealed"},
+		"a pod stays sealed":           {sealed, "VaultNotReady VaultQuorumAtRisk VaultSealed"},
 		"a Vault hangs":                {hung, "VaultNotReady VaultQuorumAtRisk VaultSilent"},
 		"no pod is elected":            {leaderless, "VaultNoActive"},
 		"a new pod does not start":     {stuck, "VaultPodUnreachable VaultQuorumAtRisk"},

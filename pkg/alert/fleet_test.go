@@ -206,8 +206,8 @@ var (
 	sealedVault = map[string]float64{"vaultproof_sealed": 1, "vaultproof_ready": 0}
 )
 
-// calm returns a fleet in which nothing happens.
-func calm(seconds int) fleet {
+// healthyFleet returns a fleet in which nothing happens.
+func healthyFleet(seconds int) fleet {
 	f := fleet{seconds: seconds, pods: map[string][]stage{}, active: []turn{{0, "vault-2"}}}
 	for n := range 3 {
 		f.pods[fmt.Sprintf("vault-%d", n)] = []stage{{0, healthy(address(n, 0), nil)}}
@@ -216,12 +216,12 @@ func calm(seconds int) fleet {
 }
 
 // address returns the address of a pod's n-th incarnation.
-func address(pod, life int) string { return fmt.Sprintf("10.0.%d.%d:8210", life, pod) }
+func address(pod, generation int) string { return fmt.Sprintf("10.0.%d.%d:8210", generation, pod) }
 
 // rollout replaces the pods from the highest ordinal down, each as soon as the previous one is ready. Each time, the active
 // pod hands over to the pod that is replaced next.
 func rollout(pull int) fleet {
-	f := calm(600)
+	f := healthyFleet(600)
 	at := 60
 	for n := 2; n >= 0; n-- {
 		pod, old, renewed := fmt.Sprintf("vault-%d", n), address(n, 0), address(n, 1)
@@ -239,7 +239,7 @@ func rollout(pull int) fleet {
 
 // restarts kills every Vault in place, one after the other.
 func restarts() fleet {
-	f := calm(400)
+	f := healthyFleet(400)
 	for n := 2; n >= 0; n-- {
 		pod, at, is := fmt.Sprintf("vault-%d", n), 120+60*(2-n), address(n, 0)
 		f.active = append(f.active, turn{at, ""}, turn{at + 3, fmt.Sprintf("vault-%d", (n+2)%3)})

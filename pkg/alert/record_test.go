@@ -31,9 +31,9 @@ vault_audit_sink_failure 12
 
 func TestScrape(t *testing.T) {
 	answer := func(w http.ResponseWriter) { _, _ = io.WriteString(w, exported) }
-	asked := ""
+	requested := ""
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		asked = r.Header.Get("X-Vault-Token")
+		requested = r.Header.Get("X-Vault-Token")
 		answer(w)
 	}))
 	defer server.Close()
@@ -46,8 +46,8 @@ func TestScrape(t *testing.T) {
 	// Prometheus treats an empty label as absent.
 	delete(want, `vault_core_unsealed{cluster=""}`)
 	want["vault_core_unsealed"] = 0
-	if err != nil || !maps.Equal(found, want) || asked != "t" {
-		t.Errorf("found %v, error %v, token %q", found, err, asked)
+	if err != nil || !maps.Equal(found, want) || requested != "t" {
+		t.Errorf("found %v, error %v, token %q", found, err, requested)
 	}
 	for name, c := range map[string]struct {
 		answer func(http.ResponseWriter)
@@ -75,13 +75,13 @@ func TestScrape(t *testing.T) {
 
 // fakeSource returns its responses in sequence.
 type fakeSource struct {
-	answers []map[string]float64 // nil is a failure
-	asked   int
+	answers  []map[string]float64 // nil is a failure
+	requests int
 }
 
 func (f *fakeSource) scrape(context.Context, []string) (map[string]float64, error) {
-	a := f.answers[f.asked]
-	f.asked++
+	a := f.answers[f.requests]
+	f.requests++
 	if a == nil {
 		return nil, errors.New("refused")
 	}

@@ -74,7 +74,7 @@ func evaluate(ctx context.Context, engine *promql.Engine, series *Series, expr s
 	holds := make([][]labels.Labels, span.To.Sub(span.From)/span.Every+1)
 	// One range query is many times faster. However, it changes the meaning of @ start() and @ end(), and may fail where
 	// instant queries do not.
-	if !strings.Contains(expr, "@") && wholeSpan(ctx, engine, series, expr, span, holds) == nil {
+	if !strings.Contains(expr, "@") && queryFullRange(ctx, engine, series, expr, span, holds) == nil {
 		return holds, nil
 	}
 	for i := range holds {
@@ -89,8 +89,8 @@ func evaluate(ctx context.Context, engine *promql.Engine, series *Series, expr s
 	return holds, nil
 }
 
-// wholeSpan adds the results of one range query to holds. It adds nothing if the query fails.
-func wholeSpan(ctx context.Context, engine *promql.Engine, series *Series, expr string, span Span, holds [][]labels.Labels) error {
+// queryFullRange adds the results of one range query to holds. It adds nothing if the query fails.
+func queryFullRange(ctx context.Context, engine *promql.Engine, series *Series, expr string, span Span, holds [][]labels.Labels) error {
 	// The engine counts in whole milliseconds, in which the span could contain one more evaluation.
 	last := span.From.Add(time.Duration(len(holds)-1) * span.Every)
 	query, err := engine.NewRangeQuery(ctx, series, nil, expr, span.From, last, span.Every)

@@ -237,11 +237,11 @@ func TestLoad(t *testing.T) {
 		}
 		return path
 	}
-	whole, err := json.Marshal(machine{random: rand.New(rand.NewPCG(1, 1)), checks: 1}.run(1))
+	complete, err := json.Marshal(machine{random: rand.New(rand.NewPCG(1, 1)), checks: 1}.run(1))
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, path := range []string{write(report.JSONFile, string(whole)), dir} {
+	for _, path := range []string{write(report.JSONFile, string(complete)), dir} {
 		if r, err := Load(path); err != nil || len(r.Faults) != 1 {
 			t.Errorf("%s: %v", path, err)
 		}

@@ -53,26 +53,26 @@ func (r ranks) greater() float64 {
 	}
 	// dealt[k][s] is the number of ways to assign k of the values seen so far to the first sample with rank sum s.
 	// Values are added in rank order.
-	dealt := make([][]float64, r.n+1)
-	for k := range dealt {
-		dealt[k] = make([]float64, lowest[len(r.doubled)]+1)
+	counts := make([][]float64, r.n+1)
+	for k := range counts {
+		counts[k] = make([]float64, lowest[len(r.doubled)]+1)
 	}
-	dealt[0][0] = 1
+	counts[0][0] = 1
 	for i, d := range r.doubled {
 		left := len(r.doubled) - i
 		for k := min(i, r.n-1); k >= max(r.n-left, 0); k-- { // a smaller k could not fill the sample
 			from, to := lowest[k], lowest[i]-lowest[i-k]+1
-			taken := dealt[k+1][from+d/unit : to+d/unit]
-			for s, ways := range dealt[k][from:to] {
-				taken[s] += ways
+			taken := counts[k+1][from+d/unit : to+d/unit]
+			for s, combinations := range counts[k][from:to] {
+				taken[s] += combinations
 			}
 		}
 	}
 	reached := 0.0
-	for _, ways := range dealt[r.n][r.sum/unit:] {
-		reached += ways
+	for _, combinations := range counts[r.n][r.sum/unit:] {
+		reached += combinations
 	}
-	return min(reached/ways(r.n+r.m, r.n), 1)
+	return min(reached/binomial(r.n+r.m, r.n), 1)
 }
 
 // approximately computes greater with the normal approximation, corrected for ties and for continuity.
@@ -116,11 +116,11 @@ func (r ranks) least() float64 {
 			above++
 		}
 	}
-	return ways(equal, r.n-above) / ways(r.n+r.m, r.n)
+	return binomial(equal, r.n-above) / binomial(r.n+r.m, r.n)
 }
 
-// ways returns the binomial coefficient n choose k.
-func ways(n, k int) float64 {
+// binomial returns the binomial coefficient n choose k.
+func binomial(n, k int) float64 {
 	c := 1.0
 	for i := 1; i <= k; i++ {
 		c = c * float64(n-k+i) / float64(i)
@@ -131,7 +131,7 @@ func ways(n, k int) float64 {
 // enough returns the number of trials per run needed to reach a significance level.
 func enough(level float64) int {
 	n := 2
-	for 1/ways(2*n, n) > level {
+	for 1/binomial(2*n, n) > level {
 		n++
 	}
 	return n

@@ -102,9 +102,9 @@ func FuzzLines(f *testing.F) {
 		}
 		n := 0
 		for want := range strings.Lines(text) {
-			whole := strings.TrimSuffix(want, "\n")
-			if n >= len(got) || string(got[n].Text) != whole[:min(len(whole), longest)] ||
-				got[n].Cut != (len(whole) > longest) || got[n].Torn != (len(whole) == len(want)) || got[n].Number != n+1 {
+			complete := strings.TrimSuffix(want, "\n")
+			if n >= len(got) || string(got[n].Text) != complete[:min(len(complete), longest)] ||
+				got[n].Cut != (len(complete) > longest) || got[n].Torn != (len(complete) == len(want)) || got[n].Number != n+1 {
 				t.Fatalf("line %d of %.100q is wrong", n+1, text)
 			}
 			n++

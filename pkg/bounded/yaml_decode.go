@@ -263,16 +263,16 @@ func (d *decoder) integer(n *yaml.Node, to reflect.Value, field string) error {
 		}
 		number = float64(quoted)
 	}
-	whole := math.Trunc(number)
+	integer := math.Trunc(number)
 	switch {
 	case math.Abs(number) > math.MaxInt32:
 		return d.errorAt(n.Line, "%s is out of range", describe(field))
-	case whole != number && (!d.truncate || math.IsNaN(number)):
+	case integer != number && (!d.truncate || math.IsNaN(number)):
 		return d.mismatch(n, to.Type(), field)
-	case whole != number:
-		d.warnAt(n.Line, "%s must be an integer: %s is read as %d", describe(field), n.Value, int(whole))
+	case integer != number:
+		d.warnAt(n.Line, "%s must be an integer: %s is read as %d", describe(field), n.Value, int(integer))
 	}
-	to.SetInt(int64(whole))
+	to.SetInt(int64(integer))
 	return nil
 }
 

@@ -78,7 +78,7 @@ func (s *session) finish(ctx context.Context) (report.Verdict, error) {
 	}
 	s.progress.stop()
 	errs = append(errs, report.Summary(s.opts.Out, r), s.writeAccepted(r))
-	s.opts.places().Tell(ctx, r, s.earlier, filepath.Join(s.dir, report.HTMLFile))
+	s.opts.places().Notify(ctx, r, s.earlier, filepath.Join(s.dir, report.HTMLFile))
 	if err := errors.Join(errs...); err != nil {
 		return r.Verdict, fmt.Errorf("saving the results in %s: %w", s.dir, err)
 	}

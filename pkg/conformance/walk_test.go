@@ -42,7 +42,7 @@ func TestWalkFlag(t *testing.T) {
 
 // Once the token expires, Vault rejects every operation of the load, which looks like an outage.
 func TestTheTokenOfTheLoadOutlivesTheRun(t *testing.T) {
-	lifetime := provision.TokenLife(longestRun)
+	lifetime := provision.TokenTTL(longestRun)
 	for name, run := range map[string]time.Duration{
 		"no deadline": timeFor(time.Time{}, false),
 		"a day":       timeFor(time.Now().Add(24*time.Hour), true),

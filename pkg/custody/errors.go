@@ -99,7 +99,7 @@ func wrap(op, resource string, err, last error, secret []byte) error {
 // kindOf maps a gRPC code to an error category and a remedy.
 //
 //lint:ignore ST1008 the kind is what is looked up, not a failure of looking
-func kindOf(err, cause error) (kind error, remedy string) {
+func kindOf(err, cause error) (kind error, remediation string) {
 	switch status.Code(cause) {
 	case codes.AlreadyExists:
 		return ErrExists, "use the existing secret, or delete it first"

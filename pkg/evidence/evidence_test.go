@@ -210,7 +210,7 @@ func TestVerifyRejectsInvalidEvidence(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, other := pair(t, edKey(t))
-	stranger, err := PublicKey(other)
+	otherKey, err := PublicKey(other)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -239,7 +239,7 @@ func TestVerifyRejectsInvalidEvidence(t *testing.T) {
 		key  dsse.Verifier
 		want string
 	}{
-		"another key": {good, stranger, "no signature matches this key"},
+		"another key": {good, otherKey, "no signature matches this key"},
 		"changed": {envelope(func(e *dsse.Envelope) {
 			e.Payload = base64.StdEncoding.EncodeToString(bytes.Replace(statement, []byte("WARNED"), []byte("PASSED"), 1))
 		}), verifier, "no signature matches this key"},

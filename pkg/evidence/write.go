@@ -13,7 +13,7 @@ import (
 	"github.com/secure-systems-lab/go-securesystemslib/dsse"
 
 	"github.com/vaultproof/vaultproof/pkg/bounded"
-	"github.com/vaultproof/vaultproof/pkg/internal/wholefile"
+	"github.com/vaultproof/vaultproof/pkg/internal/atomicfile"
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
@@ -48,7 +48,7 @@ func Write(ctx context.Context, path string, signer dsse.Signer, r *report.Repor
 		text, err = sign(ctx, signer, text)
 	}
 	if err == nil {
-		err = wholefile.Write(path, func(w io.Writer) error { _, err := w.Write(append(text, '\n')); return err })
+		err = atomicfile.Write(path, func(w io.Writer) error { _, err := w.Write(append(text, '\n')); return err })
 	}
 	if err != nil {
 		return fmt.Errorf("writing the evidence %s: %w", path, err)

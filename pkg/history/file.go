@@ -10,12 +10,12 @@ import (
 	"unique"
 
 	"github.com/vaultproof/vaultproof/pkg/bounded"
-	"github.com/vaultproof/vaultproof/pkg/internal/wholefile"
+	"github.com/vaultproof/vaultproof/pkg/internal/atomicfile"
 )
 
 // Save atomically writes operations to path as newline-delimited JSON.
 func Save(path string, ops []Op) error {
-	err := wholefile.Write(path, func(w io.Writer) error {
+	err := atomicfile.Write(path, func(w io.Writer) error {
 		enc := json.NewEncoder(w)
 		for i := range ops {
 			if err := enc.Encode(&ops[i]); err != nil {
@@ -32,7 +32,7 @@ func Save(path string, ops []Op) error {
 
 // SaveFinal atomically writes the load's final state to path.
 func SaveFinal(path string, final Final) error {
-	err := wholefile.Write(path, func(w io.Writer) error { return json.NewEncoder(w).Encode(final) })
+	err := atomicfile.Write(path, func(w io.Writer) error { return json.NewEncoder(w).Encode(final) })
 	if err != nil {
 		return fmt.Errorf("saving the final state to %s: %w", path, err)
 	}

@@ -49,13 +49,13 @@ func TestGone(t *testing.T) {
 }
 
 func TestUndead(t *testing.T) {
-	const undead = "token-1 was still valid on vault-0 at 00:00:00.011, in a request sent 4ms after vault-0 acknowledged its revocation"
+	const survived = "token-1 was still valid on vault-0 at 00:00:00.011, in a request sent 4ms after vault-0 acknowledged its revocation"
 	for name, c := range map[string]struct {
 		ops  []Op
 		want string
 	}{
 		"revoked":                 {[]Op{issued(0, 1, 100), on(Revoke, 5, 6, OK), denied(10, 11)}, ""},
-		"lives on":                {[]Op{issued(0, 1, 100), on(Revoke, 5, 6, OK), on(Use, 10, 11, OK)}, undead},
+		"lives on":                {[]Op{issued(0, 1, 100), on(Revoke, 5, 6, OK), on(Use, 10, 11, OK)}, survived},
 		"used during revocation":  {[]Op{issued(0, 1, 100), on(Revoke, 5, 6, OK), on(Use, 6, 11, OK)}, ""},
 		"a revoke in doubt":       {[]Op{issued(0, 1, 100), on(Revoke, 5, 6, Unknown), on(Use, 10, 11, OK)}, ""},
 		"a revoke that failed":    {[]Op{issued(0, 1, 100), on(Revoke, 5, 6, Fail), on(Use, 10, 11, OK)}, ""},

@@ -24,7 +24,7 @@ func evaluate(t *testing.T, ops []Op) Result {
 
 func TestLinearizable(t *testing.T) {
 	base := []Op{read("", 0, 0, 1), write("a", 0, 1, 2, 4, OK), read("a", 1, 5, 6), write("b", 1, 2, 7, 9, OK), read("b", 2, 10, 11)}
-	doubt := write("c", 2, 0, 12, 14, Unknown)
+	uncertain := write("c", 2, 0, 12, 14, Unknown)
 	with := func(more ...Op) []Op { return append(base[:len(base):len(base)], more...) }
 	for name, test := range map[string]struct {
 		ops  []Op
@@ -33,11 +33,11 @@ func TestLinearizable(t *testing.T) {
 		"plain":                              {base, true},
 		"read while writing, old":            {with(read("a", 1, 7, 9)), true},
 		"read while writing, new":            {with(read("b", 2, 7, 8)), true},
-		"doubtful write never seen":          {with(doubt, read("b", 2, 20, 21)), true},
-		"doubtful write seen late":           {with(doubt, read("b", 2, 20, 21), read("c", 3, 30, 31)), true},
-		"doubtful write lost to another":     {with(doubt, write("d", 2, 3, 20, 21, OK), read("d", 3, 22, 23)), true},
-		"doubtful write seen, then unseen":   {with(doubt, read("c", 3, 20, 21), read("b", 2, 30, 31)), false},
-		"doubtful write and another":         {with(doubt, read("c", 3, 20, 21), write("d", 2, 3, 30, 31, OK)), false},
+		"doubtful write never seen":          {with(uncertain, read("b", 2, 20, 21)), true},
+		"doubtful write seen late":           {with(uncertain, read("b", 2, 20, 21), read("c", 3, 30, 31)), true},
+		"doubtful write lost to another":     {with(uncertain, write("d", 2, 3, 20, 21, OK), read("d", 3, 22, 23)), true},
+		"doubtful write seen, then unseen":   {with(uncertain, read("c", 3, 20, 21), read("b", 2, 30, 31)), false},
+		"doubtful write and another":         {with(uncertain, read("c", 3, 20, 21), write("d", 2, 3, 30, 31, OK)), false},
 		"failed write seen":                  {with(write("c", 2, 0, 12, 14, Fail), read("c", 3, 20, 21)), false},
 		"stale read":                         {with(read("a", 1, 20, 21)), false},
 		"read of a key that vanished":        {with(read("", 0, 20, 21)), false},

@@ -54,8 +54,8 @@ func TestStaleTokenResponses(t *testing.T) {
 	for pod, want := range map[string]int{"vault-0": 1, "vault-1": 0} {
 		denied.Pod, alive.Pod = pod, pod
 		ops := WithoutOld([]Op{issue, denied, revoke, alive}, OfStandbys, handedOver)
-		if gone, undead := Gone(ops), SurvivedRevocation(ops); len(gone) != want || len(undead) != want {
-			t.Errorf("according to %s, %d tokens are lost and %d survived revocation, want %d", pod, len(gone), len(undead), want)
+		if gone, survived := Gone(ops), SurvivedRevocation(ops); len(gone) != want || len(survived) != want {
+			t.Errorf("according to %s, %d tokens are lost and %d survived revocation, want %d", pod, len(gone), len(survived), want)
 		}
 	}
 }

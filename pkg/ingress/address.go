@@ -39,12 +39,12 @@ func (f *finder) discoveredEntry(host string, secure int) Entry {
 	return entry
 }
 
-// Dialable returns the doors without the entries whose dial would fail with [ErrNotDialed], and records the reasons in
+// Dialable returns the routes without the entries whose dial would fail with [ErrNotDialed], and records the reasons in
 // NotDialed. It is separate from Find because it looks up host names, which only a caller that connects needs.
-func Dialable(ctx context.Context, doors []Door) []Door {
-	doors = slices.Clone(doors)
-	for i := range doors {
-		d := &doors[i]
+func Dialable(ctx context.Context, routes []Door) []Door {
+	routes = slices.Clone(routes)
+	for i := range routes {
+		d := &routes[i]
 		d.Entries = slices.DeleteFunc(slices.Clone(d.Entries), func(e Entry) bool {
 			if e.verify == nil {
 				return false
@@ -57,5 +57,5 @@ func Dialable(ctx context.Context, doors []Door) []Door {
 			return true
 		})
 	}
-	return doors
+	return routes
 }

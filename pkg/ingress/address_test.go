@@ -49,16 +49,16 @@ func TestDiscoveredAddressesAreGuarded(t *testing.T) {
 		others := strings.NewReplacer("MODE", "Passthrough", "PARENT", "edge", "vault.apps.example.org", test.address,
 			"name: edge}\n", "name: edge}\n  status: {addresses: [{value: "+test.address+"}]}\n").Replace(gatewayObjects + openShiftRoute)
 		c := clusterOf(t, []runtime.Object{namespace, ingress}, objectsIn(t, others)...)
-		doors := c.ways(t).Doors
-		if len(doors) != 3 {
-			t.Fatalf("found %+v, want an Ingress, a Route and a TLSRoute", doors)
+		routes := c.discover(t).Doors
+		if len(routes) != 3 {
+			t.Fatalf("found %+v, want an Ingress, a Route and a TLSRoute", routes)
 		}
-		for i, d := range Dialable(t.Context(), doors) {
+		for i, d := range Dialable(t.Context(), routes) {
 			if len(d.Entries) != len(test.dialed) || len(d.NotDialed) != 1-len(test.dialed) || len(c.dialed) > 0 {
 				t.Errorf("%+v: %s has %d entries, refusals %q and connections %q", test, d.Object, len(d.Entries), d.NotDialed, c.dialed)
 			}
 			// The guard also applies to a caller that does not use Dialable.
-			if _, err := doors[i].Entries[0].DialHTTP(t.Context()); errors.Is(err, ErrNotDialed) != (test.dialed == nil) || !slices.Equal(c.dialed, test.dialed) {
+			if _, err := routes[i].Entries[0].DialHTTP(t.Context()); errors.Is(err, ErrNotDialed) != (test.dialed == nil) || !slices.Equal(c.dialed, test.dialed) {
 				t.Errorf("%+v: %s: got %v and connections %q", test, d.Object, err, c.dialed)
 			}
 			c.dialed = nil

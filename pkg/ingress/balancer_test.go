@@ -39,7 +39,7 @@ func TestLoadBalancersThatTerminateTLS(t *testing.T) {
 			ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: c.service, Annotations: c.annotations},
 			Spec:       corev1.ServiceSpec{Type: c.kind, Selector: map[string]string{"a": "b"}, Ports: []corev1.ServicePort{{Port: c.port}}},
 		}
-		got := strings.Join(clusterOf(t, []runtime.Object{s}).ways(t).Unnamed, "; ")
+		got := strings.Join(clusterOf(t, []runtime.Object{s}).discover(t).Unnamed, "; ")
 		if (c.want == "") != (got == "") || !strings.Contains(got, c.want) {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}
@@ -47,9 +47,9 @@ func TestLoadBalancersThatTerminateTLS(t *testing.T) {
 }
 
 func TestEndTLS(t *testing.T) {
-	doors := []Door{{Host: "vault.example.org", Passthrough: true}, {Host: "*.apps.example.org"}}
+	routes := []Door{{Host: "vault.example.org", Passthrough: true}, {Host: "*.apps.example.org"}}
 	for name, want := range map[string]bool{"vault.example.org": false, "vault.apps.example.org": true, "vault.vault.svc": false, "": false} {
-		if got := EndTLS(doors, name); got != want {
+		if got := EndTLS(routes, name); got != want {
 			t.Errorf("clients of %q see the certificate of an ingress: %t, want %t", name, got, want)
 		}
 	}

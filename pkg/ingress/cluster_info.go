@@ -38,8 +38,8 @@ var documented = facts{
 	vault:   netip.MustParseAddr("192.0.2.3"),
 }
 
-// look reads the facts from the cluster. gap is the reason why no TLSRoute will be created, or "".
-func look(ctx context.Context, client kubernetes.Interface, opts Options) (f facts, gap string, err error) {
+// readClusterInfo reads the facts from the cluster. gap is the reason why no TLSRoute will be created, or "".
+func readClusterInfo(ctx context.Context, client kubernetes.Interface, opts Options) (f facts, gap string, err error) {
 	if f.servers, err = kube.APIServers(ctx, client); err != nil {
 		return f, "", err
 	}

@@ -105,8 +105,8 @@ func isKnown(controller string) bool {
 	return false
 }
 
-// way describes how a route is reached.
-type way struct {
+// routeAccess describes how a route is reached.
+type routeAccess struct {
 	controller string
 	// port is the port that the route specifies, or 0.
 	port int
@@ -115,7 +115,7 @@ type way struct {
 }
 
 // addEntries sets the entries of d: each pod of its controller or, if those cannot be listed, its public addresses.
-func (f *finder) addEntries(ctx context.Context, d *Door, w way) error {
+func (f *finder) addEntries(ctx context.Context, d *Door, w routeAccess) error {
 	d.Addresses, d.Port = w.addresses, w.port
 	pods, err := f.controllerPods(ctx, w)
 	if err != nil {

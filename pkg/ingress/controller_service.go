@@ -17,7 +17,7 @@ import (
 
 // controllerPods returns the pods that serve a route. Several installations of a controller share its name, so the
 // Service that has the route's address decides between them.
-func (f *finder) controllerPods(ctx context.Context, w way) ([]corev1.Pod, error) {
+func (f *finder) controllerPods(ctx context.Context, w routeAccess) ([]corev1.Pod, error) {
 	for _, address := range w.addresses {
 		if s := f.serviceWithClusterIP(address); s != nil {
 			return f.readyPodsOf(ctx, s)

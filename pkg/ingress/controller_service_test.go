@@ -38,7 +38,7 @@ func TestTheAddressSelectsTheController(t *testing.T) {
 			i.Status.LoadBalancer.Ingress = []networkingv1.IngressLoadBalancerIngress{{IP: c.address}}
 		})
 		var got []string
-		for _, e := range doorsIn(t, append(slices.Clone(objects), route))[0].Entries {
+		for _, e := range routesIn(t, append(slices.Clone(objects), route))[0].Entries {
 			got = append(got, e.Name)
 		}
 		if slices.Sort(got); !slices.Equal(got, c.want) {

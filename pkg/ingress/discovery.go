@@ -156,17 +156,17 @@ func ToAnyPod(ctx context.Context, t *target.Target) (Ways, error) {
 		return Ways{}, err
 	}
 	vault.moreKinds = []proxyKind{{gatewayGroup, "tcproutes", "backendRefs", "name"}}
-	ways, err := Find(ctx, t.Config, t.Client, vault)
-	ways.Services = services
-	return ways, err
+	discovered, err := Find(ctx, t.Config, t.Client, vault)
+	discovered.Services = services
+	return discovered, err
 }
 
 // stateLabel matches the labels that service registration sets.
 var stateLabel = regexp.MustCompile(`^(vault|openbao)-(active|initialized|sealed|perf-standby|version)$`)
 
 // EndTLS reports whether clients that use a host name see the certificate of an ingress instead of Vault's.
-func EndTLS(doors []Door, name string) bool {
-	return slices.ContainsFunc(doors, func(d Door) bool { return !d.Passthrough && d.Serves(name) })
+func EndTLS(routes []Door, name string) bool {
+	return slices.ContainsFunc(routes, func(d Door) bool { return !d.Passthrough && d.Serves(name) })
 }
 
 // finder discovers the routes to Vault.
@@ -203,7 +203,7 @@ func (f *finder) find(ctx context.Context) (Ways, error) {
 	if err := f.findAliases(ctx); err != nil {
 		return Ways{}, err
 	}
-	doors, err := f.ingresses(ctx)
+	ingressRoutes, err := f.ingresses(ctx)
 	if err := f.lacks("Ingress", err); err != nil {
 		return Ways{}, err
 	}
@@ -212,7 +212,7 @@ func (f *finder) find(ctx context.Context) (Ways, error) {
 		if err := f.lacks(kind.name, err); err != nil {
 			return Ways{}, err
 		}
-		doors = append(doors, routes...)
+		ingressRoutes = append(ingressRoutes, routes...)
 	}
 	plain, err := f.routes(ctx, plainRoutes)
 	if !apierrors.IsNotFound(err) { // NotFound was already recorded
@@ -224,7 +224,7 @@ func (f *finder) find(ctx context.Context) (Ways, error) {
 	if err := f.lacks("OpenShift's Route", err); err != nil {
 		return Ways{}, err
 	}
-	doors, plain = append(doors, routes...), append(plain, inClear...)
+	ingressRoutes, plain = append(ingressRoutes, routes...), append(plain, inClear...)
 	unnamed, err := f.balancers(ctx)
 	if err != nil {
 		return Ways{}, err
@@ -234,8 +234,8 @@ func (f *finder) find(ctx context.Context) (Ways, error) {
 		return Ways{}, err
 	}
 	unnamed = append(unnamed, proxies...)
-	slices.SortStableFunc(doors, func(a, b Door) int { return cmp.Or(cmp.Compare(a.Object, b.Object), cmp.Compare(a.Host, b.Host)) })
-	return Ways{Doors: doors, Plain: plain, Absent: f.absent, Hidden: f.hidden, Unnamed: unnamed, Proxies: f.unnamed}, nil
+	slices.SortStableFunc(ingressRoutes, func(a, b Door) int { return cmp.Or(cmp.Compare(a.Object, b.Object), cmp.Compare(a.Host, b.Host)) })
+	return Ways{Doors: ingressRoutes, Plain: plain, Absent: f.absent, Hidden: f.hidden, Unnamed: unnamed, Proxies: f.unnamed}, nil
 }
 
 // lacks records a Forbidden or NotFound error as the reason why a kind of route cannot be searched. It returns other

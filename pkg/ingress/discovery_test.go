@@ -60,20 +60,20 @@ func refuse(f *ktesting.Fake, resource string, refusal error) {
 	f.PrependReactor("list", resource, func(ktesting.Action) (bool, runtime.Object, error) { return true, nil, refusal })
 }
 
-func (c *cluster) ways(t *testing.T) Ways {
+func (c *cluster) discover(t *testing.T) Ways {
 	t.Helper()
 	f := &finder{client: c.client, dynamic: c.dynamic, vault: Vault{Namespace: "vault", Services: []string{"vault-active", "vault-internal"}}}
 	f.guard = c.offlineGuard()
-	ways, err := f.find(t.Context())
+	discovered, err := f.find(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
-	return ways
+	return discovered
 }
 
-func doorsIn(t *testing.T, objects []runtime.Object, gateways ...*unstructured.Unstructured) []Door {
+func routesIn(t *testing.T, objects []runtime.Object, gateways ...*unstructured.Unstructured) []Door {
 	t.Helper()
-	return clusterOf(t, objects, gateways...).ways(t).Doors
+	return clusterOf(t, objects, gateways...).discover(t).Doors
 }
 
 func controllerPod(namespace, app string) *corev1.Pod {
@@ -123,7 +123,7 @@ func TestRoutesOfOurManifestsAreFound(t *testing.T) {
 	traefik := controllerPod(Namespace, "traefik")
 	traefik.Spec.Containers[0].Ports = append(traefik.Spec.Containers[0].Ports, corev1.ContainerPort{Name: "gateway", ContainerPort: 8444})
 	found := map[string]Door{}
-	for _, d := range doorsIn(t, append(objects, traefik), all...) {
+	for _, d := range routesIn(t, append(objects, traefik), all...) {
 		found[d.Object] = d
 	}
 	for _, object := range []string{"Ingress ingress/vault", "TLSRoute ingress/vault"} {
@@ -164,9 +164,9 @@ func TestThirdPartyIngresses(t *testing.T) {
 			i.Spec.DefaultBackend = &networkingv1.IngressBackend{Service: &networkingv1.IngressServiceBackend{Name: "vault-internal"}}
 		}), func(d Door) bool { return d.Host == "" }},
 	} {
-		doors := doorsIn(t, append(slices.Clone(nginx), c.ingress))
-		if len(doors) != 1 || !c.judge(doors[0]) {
-			t.Errorf("%s: found %+v", name, doors)
+		routes := routesIn(t, append(slices.Clone(nginx), c.ingress))
+		if len(routes) != 1 || !c.judge(routes[0]) {
+			t.Errorf("%s: found %+v", name, routes)
 		}
 	}
 }
@@ -204,15 +204,15 @@ func TestForeignControllers(t *testing.T) {
 		"without a class":             {"", false, false},
 		"whose pods cannot be listed": {"cloud.example.org/ingress", true, false},
 	} {
-		way := ingressTo("vault", "vault-active", "v.example.org", func(i *networkingv1.Ingress) {
+		rule := ingressTo("vault", "vault-active", "v.example.org", func(i *networkingv1.Ingress) {
 			i.Status.LoadBalancer.Ingress = []networkingv1.IngressLoadBalancerIngress{{IP: "192.0.2.9"}}
 		})
-		in := clusterOf(t, []runtime.Object{class("nginx", c.controller), way})
+		in := clusterOf(t, []runtime.Object{class("nginx", c.controller), rule})
 		if c.blind {
 			refuse(&in.client.Fake, "pods", apierrors.NewForbidden(schema.GroupResource{}, "", nil))
 		}
-		if doors := in.ways(t).Doors; len(doors) != 1 || doors[0].Foreign != c.want {
-			t.Errorf("a controller %s: found %+v, want it foreign: %t", name, doors, c.want)
+		if routes := in.discover(t).Doors; len(routes) != 1 || routes[0].Foreign != c.want {
+			t.Errorf("a controller %s: found %+v, want it foreign: %t", name, routes, c.want)
 		}
 	}
 }
@@ -227,17 +227,17 @@ func TestControllerClassSelectsTheInstallation(t *testing.T) {
 	const inside = "k8s.io/internal-ingress-nginx"
 	both := []runtime.Object{expected("public", nginxController), expected("inside", inside), class("nginx", nginxController), class("internal", inside)}
 	for name, want := range map[string]string{"nginx": "public", "internal": "inside"} {
-		way := ingressTo("vault", "vault-active", "v.example.org", func(i *networkingv1.Ingress) { i.Spec.IngressClassName = &name })
-		doors := doorsIn(t, append(slices.Clone(both), way))
-		if len(doors) != 1 || len(doors[0].Pods) != 1 || doors[0].Pods[0].Namespace != want {
-			t.Errorf("class %s: found %+v, want the pod in namespace %s", name, doors, want)
+		rule := ingressTo("vault", "vault-active", "v.example.org", func(i *networkingv1.Ingress) { i.Spec.IngressClassName = &name })
+		routes := routesIn(t, append(slices.Clone(both), rule))
+		if len(routes) != 1 || len(routes[0].Pods) != 1 || routes[0].Pods[0].Namespace != want {
+			t.Errorf("class %s: found %+v, want the pod in namespace %s", name, routes, want)
 		}
 	}
 }
 
 func TestRoutesToOtherServicesAreIgnored(t *testing.T) {
 	elsewhere := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "web", Name: "alias"}, Spec: corev1.ServiceSpec{Type: corev1.ServiceTypeExternalName, ExternalName: "vault-active.other.svc.cluster.local"}}
-	byHand := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "web", Name: "by-hand"}}
+	manual := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "web", Name: "by-hand"}}
 	endpoint := &discoveryv1.EndpointSlice{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "web", Name: "by-hand", Labels: map[string]string{discoveryv1.LabelServiceName: "by-hand"}},
 		Endpoints:  []discoveryv1.Endpoint{{Addresses: []string{"192.0.2.77"}}},
@@ -248,8 +248,8 @@ func TestRoutesToOtherServicesAreIgnored(t *testing.T) {
 		"an alias of another service": ingressTo("web", "alias", "shop.example.org", nil),
 		"endpoints written by hand":   ingressTo("web", "by-hand", "shop.example.org", nil),
 	} {
-		if doors := doorsIn(t, []runtime.Object{ing, elsewhere, byHand, endpoint}); len(doors) > 0 {
-			t.Errorf("%s: found %+v", name, doors)
+		if routes := routesIn(t, []runtime.Object{ing, elsewhere, manual, endpoint}); len(routes) > 0 {
+			t.Errorf("%s: found %+v", name, routes)
 		}
 	}
 }
@@ -260,7 +260,7 @@ func TestMissingAndForbiddenKindsAreReported(t *testing.T) {
 	objects := []runtime.Object{class("nginx", "k8s.io/ingress-nginx"), controllerPod("edge", "traefik"), ingressTo("vault", "vault-active", "v.example.org", nil)}
 	for name, c := range map[string]struct {
 		edit     func(*cluster)
-		doors    int
+		routes   int
 		expected string
 	}{
 		"no Gateway API": {func(c *cluster) {
@@ -275,12 +275,12 @@ func TestMissingAndForbiddenKindsAreReported(t *testing.T) {
 	} {
 		in := clusterOf(t, objects)
 		c.edit(in)
-		ways := in.ways(t)
-		if len(ways.Doors) != c.doors || !strings.Contains(strings.Join(ways.Absent, "\n"), c.expected) || (c.expected == "") != (len(ways.Absent) == 0) {
-			t.Errorf("%s: found %d routes, absent %q", name, len(ways.Doors), ways.Absent)
+		discovered := in.discover(t)
+		if len(discovered.Doors) != c.routes || !strings.Contains(strings.Join(discovered.Absent, "\n"), c.expected) || (c.expected == "") != (len(discovered.Absent) == 0) {
+			t.Errorf("%s: found %d routes, absent %q", name, len(discovered.Doors), discovered.Absent)
 		}
-		if secret := strings.HasSuffix(name, "are secret") && c.expected != ""; secret != (len(ways.Hidden) > 0) {
-			t.Errorf("%s: %q are hidden", name, ways.Hidden)
+		if secret := strings.HasSuffix(name, "are secret") && c.expected != ""; secret != (len(discovered.Hidden) > 0) {
+			t.Errorf("%s: %q are hidden", name, discovered.Hidden)
 		}
 	}
 }
@@ -296,8 +296,8 @@ func TestIngressFromTheTargetFile(t *testing.T) {
 // The wildcard of an Ingress matches one label; that of a TLSRoute matches any number.
 func TestServes(t *testing.T) {
 	for name, c := range map[string]struct {
-		door Door
-		want []string
+		route Door
+		want  []string
 	}{
 		"one name":          {Door{Host: "v.example.org"}, []string{"v.example.org"}},
 		"no name":           {Door{}, nil},
@@ -306,7 +306,7 @@ func TestServes(t *testing.T) {
 	} {
 		var served []string
 		for _, name := range []string{"", "example.org", "v.example.org", "x.v.example.org", "vexample.org", ".example.org"} {
-			if c.door.Serves(name) {
+			if c.route.Serves(name) {
 				served = append(served, name)
 			}
 		}

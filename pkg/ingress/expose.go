@@ -19,10 +19,10 @@ import (
 const (
 	// balancerType is the annotation that makes GKE create an internal load balancer.
 	balancerType = "networking.gke.io/load-balancer-type"
-	// doorService is the Service of the load balancer.
-	doorService  = "traefik"
-	allAddresses = "0.0.0.0/0"
-	overlayGKE   = "gke"
+	// loadBalancerService is the Service of the load balancer.
+	loadBalancerService = "traefik"
+	allAddresses        = "0.0.0.0/0"
+	overlayGKE          = "gke"
 )
 
 // sharedSpace is also not routed on the internet (RFC 6598), and GKE uses it for pods.
@@ -34,9 +34,9 @@ func expose(objects kube.Objects, opts Options, f facts) error {
 	if len(opts.AllowFrom) == 0 {
 		return nil
 	}
-	service := objects.Find("Service", doorService)
+	service := objects.Find("Service", loadBalancerService)
 	if service == nil {
-		return fmt.Errorf("the manifests have no Service %s", doorService)
+		return fmt.Errorf("the manifests have no Service %s", loadBalancerService)
 	}
 	if kind, _, _ := unstructured.NestedString(service.Object, "spec", "type"); kind != string(corev1.ServiceTypeLoadBalancer) {
 		return fmt.Errorf("ingress overlay %s has no load balancer on which to allow %s: omit AllowFrom", opts.Overlay, strings.Join(opts.AllowFrom, ", "))
@@ -52,7 +52,7 @@ func expose(objects kube.Objects, opts Options, f facts) error {
 		if f.internal && opts.Overlay == overlayGKE {
 			return fmt.Errorf("allowing the public network %s would replace Vault's internal load balancer with a public one "+
 				"at another address, and disconnect its clients: remove that network from allowFrom or, to make Vault public, "+
-				"run `kubectl delete service -n %s %s` and deploy again", network, Namespace, doorService)
+				"run `kubectl delete service -n %s %s` and deploy again", network, Namespace, loadBalancerService)
 		}
 		annotations := service.GetAnnotations()
 		delete(annotations, balancerType)
@@ -63,11 +63,11 @@ func expose(objects kube.Objects, opts Options, f facts) error {
 
 // readBalancer records whether the existing load balancer is internal, or else the networks to which it is open.
 func (f *facts) readBalancer(ctx context.Context, client kubernetes.Interface) error {
-	service, err := client.CoreV1().Services(Namespace).Get(ctx, doorService, metav1.GetOptions{})
+	service, err := client.CoreV1().Services(Namespace).Get(ctx, loadBalancerService, metav1.GetOptions{})
 	switch {
 	case apierrors.IsNotFound(err):
 	case err != nil:
-		return fmt.Errorf("reading Service %s/%s: %w", Namespace, doorService, err)
+		return fmt.Errorf("reading Service %s/%s: %w", Namespace, loadBalancerService, err)
 	case service.Spec.Type != corev1.ServiceTypeLoadBalancer:
 	case strings.EqualFold(service.Annotations[balancerType], "Internal"):
 		f.internal = true
@@ -86,6 +86,6 @@ func (f facts) stillOpen(opts Options) []string {
 		return opts.AllowFrom
 	}
 	slog.Warn("Vault's load balancer remains open to the internet: delete its Service so that the next deployment creates an internal one, or specify the allowed source ranges",
-		"service", Namespace+"/"+doorService, "open to", strings.Join(f.open, ","))
+		"service", Namespace+"/"+loadBalancerService, "open to", strings.Join(f.open, ","))
 	return f.open
 }

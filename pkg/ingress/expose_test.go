@@ -39,14 +39,14 @@ func TestLoadBalancerAllowsOnlyTheSpecifiedNetworks(t *testing.T) {
 // An external load balancer must not become internal unless the user requests that.
 func TestExternalLoadBalancerStaysExternal(t *testing.T) {
 	service := func(kind corev1.ServiceType, internal string, ranges ...string) *corev1.Service {
-		return &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: Namespace, Name: doorService, Annotations: map[string]string{balancerType: internal}},
+		return &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: Namespace, Name: loadBalancerService, Annotations: map[string]string{balancerType: internal}},
 			Spec: corev1.ServiceSpec{Type: kind, LoadBalancerSourceRanges: ranges}}
 	}
 	office := []string{"198.51.100.0/24"}
 	for name, c := range map[string]struct {
-		there *corev1.Service
-		asked []string
-		want  []string
+		there    *corev1.Service
+		requests []string
+		want     []string
 	}{
 		"the first time":     {nil, nil, nil},
 		"kind":               {service(corev1.ServiceTypeNodePort, ""), nil, nil},
@@ -61,7 +61,7 @@ func TestExternalLoadBalancerStaysExternal(t *testing.T) {
 		}
 		var f facts
 		err := f.readBalancer(t.Context(), client)
-		if got := f.stillOpen(Options{Overlay: "gke", AllowFrom: c.asked}); err != nil || !slices.Equal(got, c.want) {
+		if got := f.stillOpen(Options{Overlay: "gke", AllowFrom: c.requests}); err != nil || !slices.Equal(got, c.want) {
 			t.Errorf("%s: open to %v (%v), want %v", name, got, err, c.want)
 		}
 	}
@@ -70,7 +70,7 @@ func TestExternalLoadBalancerStaysExternal(t *testing.T) {
 // A public load balancer has another address, so the clients of the internal one would lose access to Vault.
 func TestInternalLoadBalancerStaysInternal(t *testing.T) {
 	service := func(balancer string) *corev1.Service {
-		meta := metav1.ObjectMeta{Namespace: Namespace, Name: doorService, Annotations: map[string]string{balancerType: balancer}}
+		meta := metav1.ObjectMeta{Namespace: Namespace, Name: loadBalancerService, Annotations: map[string]string{balancerType: balancer}}
 		return &corev1.Service{ObjectMeta: meta, Spec: corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer}}
 	}
 	const intranet, office = "10.0.0.0/8", "198.51.100.0/24"

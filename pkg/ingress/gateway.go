@@ -34,21 +34,21 @@ var routeKinds = []routeKind{
 // so it is not included.
 var plainRoutes = routeKind{"HTTPRoute", "httproutes", "HTTP", []string{"v1", "v1beta1"}}
 
-// routes returns the doors for the routes of one kind. It returns a NotFound error if the cluster does not serve it.
+// routes returns the Doors for the routes of one kind. It returns a NotFound error if the cluster does not serve it.
 func (f *finder) routes(ctx context.Context, kind routeKind) ([]Door, error) {
 	list, err := f.listRoutes(ctx, kind)
 	if err != nil {
 		return nil, err
 	}
-	var doors []Door
+	var routes []Door
 	for i := range list.Items {
 		more, err := f.route(ctx, kind, &list.Items[i])
 		if err != nil {
 			return nil, err
 		}
-		doors = append(doors, more...)
+		routes = append(routes, more...)
 	}
-	return doors, nil
+	return routes, nil
 }
 
 func (f *finder) listRoutes(ctx context.Context, kind routeKind) (list *unstructured.UnstructuredList, err error) {
@@ -69,7 +69,7 @@ type listener struct {
 	host        string
 	passthrough bool
 	secrets     []string
-	way         way
+	way         routeAccess
 }
 
 // route returns a Door for each listener and host name of a route to Vault.
@@ -79,7 +79,7 @@ func (f *finder) route(ctx context.Context, kind routeKind, route *unstructured.
 		return nil, nil
 	}
 	names, _, _ := unstructured.NestedStringSlice(route.Object, "spec", "hostnames")
-	var doors []Door
+	var routes []Door
 	for _, parent := range items(route.Object, "spec", "parentRefs") {
 		listeners, err := f.listeners(ctx, parent, route.GetNamespace(), kind.protocol)
 		if err != nil {
@@ -99,11 +99,11 @@ func (f *finder) route(ctx context.Context, kind routeKind, route *unstructured.
 				if err := f.addEntries(ctx, &d, l.way); err != nil {
 					return nil, err
 				}
-				doors = append(doors, d)
+				routes = append(routes, d)
 			}
 		}
 	}
-	return doors, nil
+	return routes, nil
 }
 
 func (f *finder) pathsToVault(route *unstructured.Unstructured) (paths []string) {
@@ -139,7 +139,7 @@ func (f *finder) listeners(ctx context.Context, parent map[string]any, namespace
 	if err != nil {
 		return nil, fmt.Errorf("reading a Gateway in namespace %s: %w", namespace, err)
 	}
-	w, err := f.gatewayWay(ctx, gateway)
+	w, err := f.gatewayAccess(ctx, gateway)
 	if err != nil {
 		return nil, err
 	}
@@ -167,17 +167,17 @@ func attached(parent, listener map[string]any, protocol string) bool {
 		(port == 0 || port == number(listener["port"]))
 }
 
-// gatewayWay returns how a gateway is reached, or the zero value if its class does not exist.
-func (f *finder) gatewayWay(ctx context.Context, gateway *unstructured.Unstructured) (way, error) {
+// gatewayAccess returns how a gateway is reached, or the zero value if its class does not exist.
+func (f *finder) gatewayAccess(ctx context.Context, gateway *unstructured.Unstructured) (routeAccess, error) {
 	className, _, _ := unstructured.NestedString(gateway.Object, "spec", "gatewayClassName")
 	class, err := f.dynamic.Resource(gatewayResource("gatewayclasses")).Get(ctx, className, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
-		return way{}, nil
+		return routeAccess{}, nil
 	}
 	if err != nil {
-		return way{}, fmt.Errorf("reading GatewayClass %s of Gateway %s/%s: %w", className, gateway.GetNamespace(), gateway.GetName(), err)
+		return routeAccess{}, fmt.Errorf("reading GatewayClass %s of Gateway %s/%s: %w", className, gateway.GetNamespace(), gateway.GetName(), err)
 	}
-	var w way
+	var w routeAccess
 	w.controller, _, _ = unstructured.NestedString(class.Object, "spec", "controllerName")
 	for _, address := range items(gateway.Object, "status", "addresses") {
 		if value := orDefault(address, "value", ""); value != "" && !slices.Contains(w.addresses, value) {

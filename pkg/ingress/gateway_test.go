@@ -62,8 +62,8 @@ func TestRoutes(t *testing.T) {
 		if c.edit != nil {
 			text = c.edit(text)
 		}
-		if doors := doorsIn(t, []runtime.Object{controllerPod("ingress", "traefik")}, objectsIn(t, text)...); !c.want(doors) {
-			t.Errorf("a route that %s: found %+v", name, doors)
+		if routes := routesIn(t, []runtime.Object{controllerPod("ingress", "traefik")}, objectsIn(t, text)...); !c.want(routes) {
+			t.Errorf("a route that %s: found %+v", name, routes)
 		}
 	}
 }
@@ -72,9 +72,9 @@ func TestRoutes(t *testing.T) {
 func TestPlainRoutes(t *testing.T) {
 	for listener, want := range map[string]int{"web": 1, "vault": 0} {
 		text := strings.NewReplacer("kind: TLSRoute", "kind: HTTPRoute", "sectionName: vault", "sectionName: "+listener, "PARENT", "edge", "MODE", "Passthrough").Replace(gatewayObjects)
-		ways := clusterOf(t, nil, objectsIn(t, text)...).ways(t)
-		if len(ways.Plain) != want || len(ways.Doors) != 0 {
-			t.Errorf("a route at listener %s: %d plain and %d TLS routes, want %d and none", listener, len(ways.Plain), len(ways.Doors), want)
+		discovered := clusterOf(t, nil, objectsIn(t, text)...).discover(t)
+		if len(discovered.Plain) != want || len(discovered.Doors) != 0 {
+			t.Errorf("a route at listener %s: %d plain and %d TLS routes, want %d and none", listener, len(discovered.Plain), len(discovered.Doors), want)
 		}
 	}
 }

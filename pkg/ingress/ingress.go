@@ -111,7 +111,7 @@ func wanted(ctx context.Context, config *rest.Config, opts Options) (kube.Object
 	if err != nil {
 		return nil, fmt.Errorf("creating a Kubernetes client: %w", err)
 	}
-	facts, gap, err := look(ctx, client, opts)
+	facts, gap, err := readClusterInfo(ctx, client, opts)
 	if err != nil {
 		return nil, err
 	}
@@ -196,12 +196,12 @@ func vaultShown(ctx context.Context, config *rest.Config, opts Options) error {
 	if err != nil {
 		return fmt.Errorf("creating a Kubernetes client: %w", err)
 	}
-	ways, err := Find(ctx, config, client, Vault{Namespace: opts.VaultNamespace, Services: []string{opts.VaultService}})
+	discovered, err := Find(ctx, config, client, Vault{Namespace: opts.VaultNamespace, Services: []string{opts.VaultService}})
 	if err != nil {
 		return err
 	}
 	own := 0
-	for _, d := range ways.Doors {
+	for _, d := range discovered.Doors {
 		if d.Namespace != Namespace || d.Host != opts.Host {
 			continue
 		}

@@ -16,7 +16,7 @@ var openShiftRoutes = schema.GroupVersionResource{Group: "route.openshift.io", V
 
 // openShift returns the OpenShift Routes to Vault, with and without TLS. The routers are dialed by the public host
 // name, as clients do. Only OpenShift has Routes, so a missing API is not recorded in Ways.Absent.
-func (f *finder) openShift(ctx context.Context) (doors, plain []Door, err error) {
+func (f *finder) openShift(ctx context.Context) (routes, plain []Door, err error) {
 	list, err := paged.List(ctx, f.dynamic.Resource(openShiftRoutes).List, metav1.ListOptions{})
 	if apierrors.IsNotFound(err) {
 		return nil, nil, nil
@@ -29,13 +29,13 @@ func (f *finder) openShift(ctx context.Context) (doors, plain []Door, err error)
 		if !f.routeToVault(route) {
 			continue
 		}
-		if d := f.doorOf(route); d.Entries != nil {
-			doors = append(doors, d)
+		if d := f.convertRoute(route); d.Entries != nil {
+			routes = append(routes, d)
 		} else {
 			plain = append(plain, d)
 		}
 	}
-	return doors, plain, nil
+	return routes, plain, nil
 }
 
 func (f *finder) routeToVault(route *unstructured.Unstructured) bool {
@@ -49,8 +49,8 @@ func (f *finder) routeToVault(route *unstructured.Unstructured) bool {
 	return false
 }
 
-// doorOf returns the Door of one Route. A Route without TLS has no entries.
-func (f *finder) doorOf(route *unstructured.Unstructured) Door {
+// convertRoute returns the Door of one Route. A Route without TLS has no entries.
+func (f *finder) convertRoute(route *unstructured.Unstructured) Door {
 	host, _, _ := unstructured.NestedString(route.Object, "spec", "host")
 	tls, secure, _ := unstructured.NestedMap(route.Object, "spec", "tls")
 	d := Door{

@@ -15,9 +15,9 @@ const openShiftRoute = `
 
 func TestRoutesOfOpenShift(t *testing.T) {
 	for name, c := range map[string]struct {
-		from, to     string
-		doors, plain int
-		want         func(Door) bool
+		from, to      string
+		routes, plain int
+		want          func(Door) bool
 	}{
 		"passes TLS through": {"", "", 1, 0, func(d Door) bool {
 			return d.Passthrough && d.Foreign && d.Host == "vault.apps.example.org" && d.Object == "Route vault/vault" && len(d.Entries) == 1 && len(d.Secrets) == 0
@@ -29,9 +29,9 @@ func TestRoutesOfOpenShift(t *testing.T) {
 		"has another backend":               {"vault-active", "shop", 0, 0, nil},
 		"has Vault as an alternate backend": {"to: {kind: Service, name: vault-active}", "to: {kind: Service, name: shop}, alternateBackends: [{kind: Service, name: vault-active}]", 1, 0, nil},
 	} {
-		ways := clusterOf(t, nil, objectsIn(t, strings.Replace(openShiftRoute, c.from, c.to, 1))...).ways(t)
-		if len(ways.Doors) != c.doors || len(ways.Plain) != c.plain || c.want != nil && !c.want(ways.Doors[0]) {
-			t.Errorf("a Route that %s: found %+v", name, ways)
+		discovered := clusterOf(t, nil, objectsIn(t, strings.Replace(openShiftRoute, c.from, c.to, 1))...).discover(t)
+		if len(discovered.Doors) != c.routes || len(discovered.Plain) != c.plain || c.want != nil && !c.want(discovered.Doors[0]) {
+			t.Errorf("a Route that %s: found %+v", name, discovered)
 		}
 	}
 }

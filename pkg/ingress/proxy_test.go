@@ -37,12 +37,12 @@ func TestProxiesWithCustomResources(t *testing.T) {
 		if err := in.dynamic.Tracker().Create(object.GroupVersionKind().GroupVersion().WithResource(c.resource), object, c.namespace); err != nil {
 			t.Fatal(err)
 		}
-		ways := in.ways(t)
-		if got := strings.Join(ways.Unnamed, "; "); c.want != strings.HasPrefix(got, c.kind+" "+c.namespace+"/way (") || !c.want && got != "" {
+		discovered := in.discover(t)
+		if got := strings.Join(discovered.Unnamed, "; "); c.want != strings.HasPrefix(got, c.kind+" "+c.namespace+"/way (") || !c.want && got != "" {
 			t.Errorf("%s: %q, want it found: %t", name, got, c.want)
 		}
-		if len(ways.Doors) > 0 || len(ways.Hidden) > 0 {
-			t.Errorf("%s: unexpectedly found %+v", name, ways)
+		if len(discovered.Doors) > 0 || len(discovered.Hidden) > 0 {
+			t.Errorf("%s: unexpectedly found %+v", name, discovered)
 		}
 	}
 }
@@ -55,7 +55,7 @@ func TestForbiddenProxyResources(t *testing.T) {
 		if served {
 			in.client.Resources = []*metav1.APIResourceList{{GroupVersion: "networking.istio.io/v1"}}
 		}
-		if hidden := in.ways(t).Hidden; served != (len(hidden) == 1 && strings.HasPrefix(hidden[0], "virtualservices.networking.istio.io: ")) {
+		if hidden := in.discover(t).Hidden; served != (len(hidden) == 1 && strings.HasPrefix(hidden[0], "virtualservices.networking.istio.io: ")) {
 			t.Errorf("with Istio in the cluster %t: %q are hidden", served, hidden)
 		}
 	}

@@ -35,7 +35,7 @@ func hasAnnotation(annotations map[string]string, pattern *regexp.Regexp) bool {
 	return false
 }
 
-// ingresses returns the doors for the rules of Ingress objects.
+// ingresses returns the Doors for the rules of Ingress objects.
 func (f *finder) ingresses(ctx context.Context) ([]Door, error) {
 	list, err := paged.List(ctx, f.client.NetworkingV1().Ingresses("").List, metav1.ListOptions{})
 	if err != nil {
@@ -45,7 +45,7 @@ func (f *finder) ingresses(ctx context.Context) ([]Door, error) {
 	if err != nil {
 		return nil, err
 	}
-	var doors []Door
+	var routes []Door
 	for i := range list.Items {
 		ing := &list.Items[i]
 		var addresses []string
@@ -69,13 +69,13 @@ func (f *finder) ingresses(ctx context.Context) ([]Door, error) {
 					d.Secrets = append(d.Secrets, ing.Namespace+"/"+t.SecretName)
 				}
 			}
-			if err := f.addEntries(ctx, &d, way{controller: classes[classOf(ing)], addresses: addresses}); err != nil {
+			if err := f.addEntries(ctx, &d, routeAccess{controller: classes[classOf(ing)], addresses: addresses}); err != nil {
 				return nil, err
 			}
-			doors = append(doors, d)
+			routes = append(routes, d)
 		}
 	}
-	return doors, nil
+	return routes, nil
 }
 
 // hosts returns the hosts of the Ingress rules that route to Vault, and their paths.

@@ -38,8 +38,8 @@ type api struct {
 	// granted are the resources in the rules of the objects' roles.
 	granted []string
 
-	mu    sync.Mutex
-	asked []string
+	mu       sync.Mutex
+	requests []string
 }
 
 // served maps the only paths that Traefik is permitted to use to their group version and kind.
@@ -85,7 +85,7 @@ func (a *api) allows(path string) bool {
 
 func (a *api) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	a.mu.Lock()
-	a.asked = append(a.asked, r.URL.Path)
+	a.requests = append(a.requests, r.URL.Path)
 	a.mu.Unlock()
 	resource := served[r.URL.Path]
 	w.Header().Set("Content-Type", "application/json")
@@ -120,7 +120,7 @@ func (a *api) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (a *api) outside() []string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return slices.DeleteFunc(slices.Clone(a.asked), a.allows)
+	return slices.DeleteFunc(slices.Clone(a.requests), a.allows)
 }
 
 // lead points the manifests at a server on loopback.
@@ -261,23 +261,23 @@ func testPassthrough(t *testing.T, f facts) {
 
 	ctx, cancel := context.WithTimeout(t.Context(), 60*time.Second)
 	defer cancel()
-	door := Door{Host: DefaultHost}
+	route := Door{Host: DefaultHost}
 	passthrough := []int{at.secure}
 	if f.vault.IsValid() {
 		passthrough = append(passthrough, at.gateway)
 	}
 	for _, port := range passthrough {
-		door.Entries = append(door.Entries, Entry{Name: "traefik at " + local(port), DialTLS: func(ctx context.Context) (net.Conn, error) {
+		route.Entries = append(route.Entries, Entry{Name: "traefik at " + local(port), DialTLS: func(ctx context.Context) (net.Conn, error) {
 			return (&net.Dialer{}).DialContext(ctx, "tcp", local(port))
 		}})
 	}
-	testutil.Retry(t, "a route to the backend", func() error { return door.showsVault(ctx, ca.PEM()) })
+	testutil.Retry(t, "a route to the backend", func() error { return route.showsVault(ctx, ca.PEM()) })
 	for name, secure := range map[string]bool{"": true, "other.example.org": true, "vault": true, "x." + DefaultHost: true, DefaultHost: false} {
-		doors := []int{at.web, at.health}
+		entryPorts := []int{at.web, at.health}
 		if secure {
-			doors = append(doors, passthrough...)
+			entryPorts = append(entryPorts, passthrough...)
 		}
-		for _, port := range doors {
+		for _, port := range entryPorts {
 			if leaf, err := leafAt(ctx, port, name); err == nil {
 				t.Errorf("port %d shows %q a certificate of %s", port, name, leaf.Subject)
 			}
@@ -304,7 +304,7 @@ func testPassthrough(t *testing.T, f facts) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := door.showsVault(ctx, other.PEM()); err == nil {
+	if err := route.showsVault(ctx, other.PEM()); err == nil {
 		t.Error("a certificate of another CA was accepted as Vault's")
 	}
 }

@@ -28,9 +28,9 @@ func TestTryEviction(t *testing.T) {
 	} {
 		client := fake.NewClientset(pod)
 		client.PrependReactor("create", "pods", func(a k8stesting.Action) (bool, runtime.Object, error) {
-			asked, ok := a.(k8stesting.CreateAction).GetObject().(*policyv1.Eviction)
-			if !ok || len(asked.DeleteOptions.DryRun) == 0 || *asked.DeleteOptions.Preconditions.UID != "a" {
-				t.Errorf("%s: requested %v, want a dry run with the pod's UID", name, asked)
+			eviction, ok := a.(k8stesting.CreateAction).GetObject().(*policyv1.Eviction)
+			if !ok || len(eviction.DeleteOptions.DryRun) == 0 || *eviction.DeleteOptions.Preconditions.UID != "a" {
+				t.Errorf("%s: requested %v, want a dry run with the pod's UID", name, eviction)
 			}
 			return true, nil, c.answer
 		})

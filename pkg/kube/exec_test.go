@@ -11,9 +11,9 @@ import (
 )
 
 func TestCommandErrorNamesTheContainer(t *testing.T) {
-	var asked string
+	var requested string
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		asked = r.URL.String()
+		requested = r.URL.String()
 		http.Error(w, "you may not", http.StatusForbidden)
 	}))
 	defer server.Close()
@@ -27,8 +27,8 @@ func TestCommandErrorNamesTheContainer(t *testing.T) {
 		t.Errorf("the error is %v", err)
 	}
 	for _, part := range []string{"/namespaces/vault/pods/vault-0/exec", "container=bootstrap", "command=version"} {
-		if !strings.Contains(asked, part) {
-			t.Errorf("requested %q, want it to contain %q", asked, part)
+		if !strings.Contains(requested, part) {
+			t.Errorf("requested %q, want it to contain %q", requested, part)
 		}
 	}
 }

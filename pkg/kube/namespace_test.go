@@ -44,13 +44,13 @@ func TestEnsureNamespace(t *testing.T) {
 }
 
 // terminating returns a cluster whose namespace is terminating for the given number of reads.
-func terminating(looks int) *fake.Clientset {
+func terminating(polls int) *fake.Clientset {
 	client := fake.NewClientset()
 	client.PrependReactor("get", "namespaces", func(a k8stesting.Action) (bool, runtime.Object, error) {
-		if looks == 0 {
+		if polls == 0 {
 			return false, nil, nil
 		}
-		looks--
+		polls--
 		now := metav1.Now()
 		return true, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: a.(k8stesting.GetAction).GetName(), DeletionTimestamp: &now}}, nil
 	})

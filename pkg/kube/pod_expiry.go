@@ -7,8 +7,8 @@ const untilAnnotation = "vaultproof.dev/until"
 
 // NeededFor returns annotations that protect a pod from cleanup for the given duration. Use it if the pod's creator
 // holds no claim on a Vault, because a new run would otherwise treat the pod as abandoned.
-func NeededFor(life time.Duration) map[string]string {
-	return map[string]string{untilAnnotation: time.Now().Add(life).UTC().Format(time.RFC3339)}
+func NeededFor(lifetime time.Duration) map[string]string {
+	return map[string]string{untilAnnotation: time.Now().Add(lifetime).UTC().Format(time.RFC3339)}
 }
 
 // Needed reports whether a pod with these annotations may still be needed.

@@ -12,9 +12,9 @@ import (
 
 func TestRestartPause(t *testing.T) {
 	for name, c := range map[string]struct {
-		code int
-		says string
-		want time.Duration
+		code    int
+		message string
+		want    time.Duration
 	}{
 		"short":            {200, `{"kubeletconfig":{"crashLoopBackOff":{"maxContainerRestartPeriod":"1s"},"failCgroupV1":false}}`, time.Second},
 		"the default":      {200, `{"kubeletconfig":{"crashLoopBackOff":{"maxContainerRestartPeriod":"5m0s"}}}`, 5 * time.Minute},
@@ -28,7 +28,7 @@ func TestRestartPause(t *testing.T) {
 			}
 			w.Header().Set("Content-Type", "application/json")
 			w.WriteHeader(c.code)
-			_, _ = w.Write([]byte(c.says))
+			_, _ = w.Write([]byte(c.message))
 		}))
 		client, err := kubernetes.NewForConfig(&rest.Config{Host: server.URL})
 		if err != nil {

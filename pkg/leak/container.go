@@ -58,18 +58,18 @@ func signature(magic string) func([]byte, int, int) int {
 	}
 }
 
-// look opens every container in the buffered data.
-func (l *layer) look() {
+// openContainers opens every container in the buffered data.
+func (l *layer) openContainers() {
 	for {
 		limit := len(l.buffer)
 		if l.err == nil {
 			limit -= lookahead
 		}
-		if l.looked >= limit {
+		if l.searched >= limit {
 			return
 		}
 		at, kind := l.first(limit)
-		l.looked = at
+		l.searched = at
 		if kind == nil {
 			return
 		}
@@ -82,8 +82,8 @@ func (l *layer) first(limit int) (int, *kind) {
 	at, kind := limit, (*kind)(nil)
 	for i := range l.finders {
 		f := &l.finders[i]
-		if f.next < l.looked {
-			f.next, f.found = l.looked, false
+		if f.next < l.searched {
+			f.next, f.found = l.searched, false
 		}
 		if !f.found && f.next < at {
 			f.next = f.find(l.buffer, f.next, at)
@@ -101,8 +101,8 @@ var errExpanded = errors.New("expands too far")
 
 // open searches the container at looked, and advances looked past it.
 func (l *layer) open(k *kind) {
-	start := l.base + int64(l.looked)
-	l.mark = l.looked
+	start := l.base + int64(l.searched)
+	l.mark = l.searched
 	inner, err := k.open(tap{l})
 	if err == nil && inner.Reader != nil {
 		err = l.descend(inner, start)
@@ -114,11 +114,11 @@ func (l *layer) open(k *kind) {
 		l.unseen(start, k.name+" needs too much memory to unpack: not searched")
 	}
 	switch {
-	case err == nil && l.base+int64(l.looked) > start:
+	case err == nil && l.base+int64(l.searched) > start:
 	case l.mark >= 0: // a false match may contain a real container, or be followed by one
-		l.looked = l.mark + 1
+		l.searched = l.mark + 1
 	default: // a real container whose end the decoder did not recognize
-		l.looked = max(l.looked-behind, 0)
+		l.searched = max(l.searched-behind, 0)
 	}
 	l.mark = -1
 }

@@ -107,7 +107,7 @@ func TestFindsEveryWindow(t *testing.T) {
 			for at := f.secret; at+f.window <= len(f.text); at++ {
 				part := f.text[at : at+f.window]
 				for _, before := range []string{"", ">", ">>", ">>>", ">>>>"} { // all remainders of the step
-					if !s.sees(needle, []byte(before+string(part)+"<<<")) {
+					if !s.detects(needle, []byte(before+string(part)+"<<<")) {
 						t.Fatalf("the part of %s from %d to %d was not found after %d bytes", f.name, at, at+f.window, len(before))
 					}
 				}
@@ -116,7 +116,7 @@ func TestFindsEveryWindow(t *testing.T) {
 	}
 	raw := s.forms[0][0]
 	for at := range len(raw.text) - MinNeedle + 1 {
-		if s.sees(0, raw.text[at:at+MinNeedle-1]) {
+		if s.detects(0, raw.text[at:at+MinNeedle-1]) {
 			t.Fatalf("%d bytes of the secret were taken for it", MinNeedle-1)
 		}
 	}

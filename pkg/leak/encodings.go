@@ -64,8 +64,8 @@ func forms(value []byte) []form {
 			list = append(list, escaped(plain)...)
 		}
 	}
-	whole := raw.base64(0)
-	for _, inner := range append([]form{lower, upper}, append(whole, jsonEscaped(whole[0])...)...) {
+	complete := raw.base64(0)
+	for _, inner := range append([]form{lower, upper}, append(complete, jsonEscaped(complete[0])...)...) {
 		for shift := range 3 {
 			list = append(list, inner.base64(shift)...)
 		}

@@ -28,10 +28,10 @@ type search struct {
 	*Scanner
 	found    []Finding
 	seen     map[key]bool
-	expanded int64             // decompressed bytes so far
-	free     []*layer          // released layers, for reuse
-	sighted  map[sighting]bool // complete matches, recorded for the positive control; may be nil
-	shapes   *[]Shape          // collects the shapes; nil if the pass ignores them
+	expanded int64              // decompressed bytes so far
+	free     []*layer           // released layers, for reuse
+	matched  map[formMatch]bool // complete matches, recorded for the positive control; may be nil
+	shapes   *[]Shape           // collects the shapes; nil if the pass ignores them
 }
 
 // key deduplicates findings: only the first with each key is kept.
@@ -48,10 +48,10 @@ func (s *search) add(f Finding) {
 	}
 }
 
-// scan is like Scan, but includes the findings of the positive control. It records complete matches in sighted, unless
+// scan is like Scan, but includes the findings of the positive control. It records complete matches in matched, unless
 // that is nil.
-func (s *Scanner) scan(r io.Reader, sighted map[sighting]bool) ([]Finding, error) {
-	return (&search{Scanner: s, seen: map[key]bool{}, sighted: sighted}).read(r)
+func (s *Scanner) scan(r io.Reader, matched map[formMatch]bool) ([]Finding, error) {
+	return (&search{Scanner: s, seen: map[key]bool{}, matched: matched}).read(r)
 }
 
 // read performs the pass.
@@ -80,16 +80,16 @@ type layer struct {
 	origin int64  // offset of the outermost container in the input
 	depth  int
 
-	buffer  []byte
-	base    int64 // offset of the buffer in the stream
-	sampled int   // the next step of the search, in buffer
-	shaped  int   // up to here shapes were searched for, in buffer
-	looked  int   // up to here containers were looked for, in buffer
-	mark    int   // start of the current container in buffer; -1 if it is no longer buffered
-	err     error // why there is no more to read
-	finders []finder
-	last    []match // the latest match of each needle that was seen
-	matches []match // scratch space
+	buffer   []byte
+	base     int64 // offset of the buffer in the stream
+	sampled  int   // the next step of the search, in buffer
+	shaped   int   // up to here shapes were searched for, in buffer
+	searched int   // up to here containers were searched for, in buffer
+	mark     int   // start of the current container in buffer; -1 if it is no longer buffered
+	err      error // why there is no more to read
+	finders  []finder
+	last     []match // the latest match of each needle that was seen
+	matches  []match // scratch space
 }
 
 // layers pools the layers of earlier searches, because most containers are small. A search also reuses its own released
@@ -125,7 +125,7 @@ func (l *layer) release() {
 // run searches the stream to its end.
 func (l *layer) run() error {
 	for {
-		l.look()
+		l.openContainers()
 		if !l.fill() {
 			break
 		}
@@ -142,10 +142,10 @@ func (l *layer) fill() bool {
 		return false
 	}
 	// Retain the bytes that a match may extend back to, and those that may be examined again.
-	if l.looked-l.mark > chunk {
+	if l.searched-l.mark > chunk {
 		l.mark = -1
 	}
-	drop := min(l.sampled-l.index.longest, l.looked-behind, l.shaped-behind)
+	drop := min(l.sampled-l.index.longest, l.searched-behind, l.shaped-behind)
 	if l.mark >= 0 {
 		drop = min(drop, l.mark-behind)
 	}
@@ -154,7 +154,7 @@ func (l *layer) fill() bool {
 	l.base += int64(drop)
 	l.sampled -= drop
 	l.shaped -= drop
-	l.looked -= drop
+	l.searched -= drop
 	l.mark = max(l.mark-drop, -1)
 	for i := range l.last {
 		l.last[i].start -= drop
@@ -206,8 +206,8 @@ func (l *layer) sample() {
 
 // report converts a match to a finding, unless it is part of the previous match.
 func (l *layer) report(m match) {
-	if l.sighted != nil && !m.truncated {
-		l.sighted[sighting{m.needle, m.form, l.within}] = true
+	if l.matched != nil && !m.truncated {
+		l.matched[formMatch{m.needle, m.form, l.within}] = true
 	}
 	i := slices.IndexFunc(l.last, func(o match) bool { return o.needle == m.needle })
 	switch {
@@ -239,7 +239,7 @@ type tap struct{ *layer }
 func (t tap) Read(p []byte) (int, error) {
 	rest, err := t.rest()
 	n := copy(p, rest)
-	t.looked += n
+	t.searched += n
 	return n, err
 }
 
@@ -249,23 +249,23 @@ func (t tap) ReadByte() (byte, error) {
 	if err != nil {
 		return 0, err
 	}
-	t.looked++
+	t.searched++
 	return rest[0], nil
 }
 
 // rest returns what can be read without copying: at least one byte, or an error.
 func (t tap) rest() ([]byte, error) {
-	for t.looked >= len(t.buffer) {
+	for t.searched >= len(t.buffer) {
 		if !t.fill() {
 			return nil, t.err
 		}
 	}
-	return t.buffer[t.looked:], nil
+	return t.buffer[t.searched:], nil
 }
 
 // peek returns the buffered data without advancing: at least lookahead bytes, if the stream has that many.
 func (t tap) peek() []byte {
-	for len(t.buffer)-t.looked < lookahead && t.fill() {
+	for len(t.buffer)-t.searched < lookahead && t.fill() {
 	}
-	return t.buffer[t.looked:]
+	return t.buffer[t.searched:]
 }

@@ -8,8 +8,8 @@ import (
 	"slices"
 )
 
-// sighting is a complete match of a form of a needle, and the kind of container that it was in.
-type sighting struct {
+// formMatch is a complete match of a form of a needle, and the kind of container that it was in.
+type formMatch struct {
 	needle, form int
 	within       string
 }
@@ -24,7 +24,7 @@ func (s *Scanner) SelfTest() error {
 		return errors.New("the scanner has no secrets to search for")
 	}
 	var planted bytes.Buffer
-	var wanted []sighting
+	var wanted []formMatch
 	for needle := range s.needles {
 		wanted = append(wanted, s.plant(&planted, needle)...)
 	}
@@ -34,7 +34,7 @@ func (s *Scanner) SelfTest() error {
 	for needle := range s.needles {
 		for _, f := range s.forms[needle] {
 			// Use the first window: later ones may include what all tokens have in common.
-			if !s.sees(needle, f.text[f.secret:f.secret+f.window]) {
+			if !s.detects(needle, f.text[f.secret:f.secret+f.window]) {
 				return fmt.Errorf("the scanner missed a part of %s planted as %s", s.needles[needle].Name, f.name)
 			}
 		}
@@ -54,7 +54,7 @@ func (s *Scanner) ScanPlace(place string, r io.Reader) (found []Finding, size in
 		return nil, 0, err
 	}
 	counted := &counter{Reader: r}
-	seen := map[sighting]bool{}
+	seen := map[formMatch]bool{}
 	found, err = s.scan(io.MultiReader(bytes.NewReader(control.text), counted), seen)
 	found = slices.DeleteFunc(found, func(f Finding) bool { return f.Needle == s.needles[s.control].Name })
 	for i := range found {
@@ -83,21 +83,21 @@ func (c *counter) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// sees reports whether text contains a match for a needle.
-func (s *Scanner) sees(needle int, text []byte) bool {
+// detects reports whether text contains a match for a needle.
+func (s *Scanner) detects(needle int, text []byte) bool {
 	return slices.ContainsFunc(s.index.all(text), func(m match) bool { return m.needle == needle })
 }
 
 // expect returns an error unless a search of r finds every wanted sighting.
-func (s *Scanner) expect(r io.Reader, wanted []sighting) error {
-	seen := map[sighting]bool{}
+func (s *Scanner) expect(r io.Reader, wanted []formMatch) error {
+	seen := map[formMatch]bool{}
 	if _, err := s.scan(r, seen); err != nil {
 		return err
 	}
 	return s.missed(seen, wanted)
 }
 
-func (s *Scanner) missed(seen map[sighting]bool, wanted []sighting) error {
+func (s *Scanner) missed(seen map[formMatch]bool, wanted []formMatch) error {
 	for _, w := range wanted {
 		if !seen[w] {
 			within := "plain text"
@@ -111,12 +111,12 @@ func (s *Scanner) missed(seen map[sighting]bool, wanted []sighting) error {
 }
 
 // plant writes every form of a needle as lines of a log.
-func (s *Scanner) plant(w *bytes.Buffer, needle int) []sighting {
-	var planted []sighting
+func (s *Scanner) plant(w *bytes.Buffer, needle int) []formMatch {
+	var planted []formMatch
 	for i, f := range s.index.forms {
 		if f.needle == needle {
 			fmt.Fprintf(w, "time=12:00 msg=\"%s\" level=info\n", f.text)
-			planted = append(planted, sighting{needle: needle, form: i})
+			planted = append(planted, formMatch{needle: needle, form: i})
 		}
 	}
 	return planted
@@ -126,7 +126,7 @@ func (s *Scanner) plant(w *bytes.Buffer, needle int) []sighting {
 // of it must produce.
 type control struct {
 	text   []byte
-	wanted []sighting
+	wanted []formMatch
 	err    error
 }
 
@@ -168,7 +168,7 @@ func (s *Scanner) hide(needle int) control {
 	for i, f := range s.index.forms {
 		if f.needle == needle && !bytes.ContainsFunc(f.text, func(r rune) bool { return r <= ' ' || r > '~' }) {
 			fmt.Fprintf(&all, "wrapped, as %s:\n  %s\nend of it\n", f.name, wrap(f.text, narrow, "\n  "))
-			c.wanted = append(c.wanted, sighting{needle: needle, form: i, within: "wrapped lines"})
+			c.wanted = append(c.wanted, formMatch{needle: needle, form: i, within: "wrapped lines"})
 		}
 	}
 	c.text = all.Bytes()

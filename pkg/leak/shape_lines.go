@@ -108,20 +108,20 @@ func (l *Lines) findKeys(line []byte, found func(start, end int, shape Shape)) {
 			continue
 		}
 		label := describe(before)
-		alone := label == ""
-		if header := bytes.TrimSpace(l.previous); alone || bytes.HasSuffix(header, []byte("[")) {
+		startsLine := label == ""
+		if header := bytes.TrimSpace(l.previous); startsLine || bytes.HasSuffix(header, []byte("[")) {
 			label = strings.TrimSpace(describe(header) + " " + label)
 		}
 		switch {
-		case alone && wrapped:
+		case startsLine && wrapped:
 			continue
-		case alone && last.Evidence != 0: // the next item of a list
+		case startsLine && last.Evidence != 0: // the next item of a list
 			l.last = last
-		case otherValue.MatchString(label) && (!alone || size == keySize || bytes.HasSuffix(bytes.TrimSpace(l.previous), []byte(":"))):
+		case otherValue.MatchString(label) && (!startsLine || size == keySize || bytes.HasSuffix(bytes.TrimSpace(l.previous), []byte(":"))):
 			continue
 		default:
 			l.last = l.classify(keyCandidate{
-				size: size, isHex: len(value) == 2*size, alone: alone, audited: isAuditRecord(line), label: label,
+				size: size, isHex: len(value) == 2*size, startsLine: startsLine, audited: isAuditRecord(line), label: label,
 				context: describe(line[max(0, start-contextSize):start]) + " " + describe(line[end:min(len(line), end+contextSize)]),
 			})
 		}
@@ -138,8 +138,8 @@ func (l *Lines) findKeys(line []byte, found func(start, end int, shape Shape)) {
 // keyCandidate is a value with the format of a key.
 type keyCandidate struct {
 	size int
-	// alone means that no word precedes it in its line, and audited that the line is an audit record.
-	isHex, alone, audited bool
+	// startsLine means that no word precedes it in its line, and audited that the line is an audit record.
+	isHex, startsLine, audited bool
 	// label has the words before the value, and context those on both sides.
 	label, context string
 }
@@ -160,10 +160,10 @@ func (l *Lines) classify(c keyCandidate) Shape {
 		return Shape{kind, Label}
 	case c.audited: // clients choose its paths and names
 	case keyCommand.MatchString(c.label), share && topical, !c.isHex && keyNearby.MatchString(c.label),
-		l.HandlesKeys && share && (c.alone || shareWord.MatchString(c.label)),
+		l.HandlesKeys && share && (c.startsLine || shareWord.MatchString(c.label)),
 		l.HandlesKeys && named && !c.isHex:
 		return Shape{kind, Label}
-	case share, l.HandlesKeys && (named || !c.isHex && (c.alone || topical)):
+	case share, l.HandlesKeys && (named || !c.isHex && (c.startsLine || topical)):
 		return Shape{kind, Format}
 	}
 	return Shape{}

@@ -137,9 +137,9 @@ type run struct {
 func (r *run) Read(p []byte) (int, error) {
 	done := 0
 	for done < len(p) && !r.ended {
-		n, used := r.decode(p[done:], r.buffer[r.looked:])
+		n, used := r.decode(p[done:], r.buffer[r.searched:])
 		done += n
-		r.looked += used
+		r.searched += used
 		r.line += used
 		if done == len(p) {
 			break
@@ -193,7 +193,7 @@ func (r *run) character() (byte, bool) {
 		}
 		c := rest[0]
 		if r.values[c] < escape {
-			r.looked++
+			r.searched++
 			r.line++
 			return c, true
 		}
@@ -207,10 +207,10 @@ func (r *run) character() (byte, bool) {
 		plain, size := unescape(r.peek())
 		switch {
 		case size > 0 && (plain == '\n' || plain == '\r'):
-			r.looked += size
+			r.searched += size
 			r.passSpaces()
 		case size > 0 && r.values[plain] < escape:
-			r.looked += size
+			r.searched += size
 			r.line++
 			return plain, true
 		default:
@@ -222,7 +222,7 @@ func (r *run) character() (byte, bool) {
 // passSpaces skips the indentation after an escaped line break.
 func (r *run) passSpaces() {
 	for rest := r.peek(); len(rest) > 0 && rest[0] == ' '; rest = r.peek() {
-		r.looked++
+		r.searched++
 	}
 }
 
@@ -237,7 +237,7 @@ func (r *run) passBreak() bool {
 	if indent > maxIndent || indent == len(ahead) || r.values[ahead[indent]] >= escape {
 		return false
 	}
-	r.looked += indent
+	r.searched += indent
 	r.line = 0
 	return true
 }

@@ -94,5 +94,5 @@ func (j *joined) advance() {
 	}
 	j.ended = len(line) < j.width
 	j.line = append(j.line[:0], line...)
-	j.looked += len(ahead) - len(after)
+	j.searched += len(ahead) - len(after)
 }

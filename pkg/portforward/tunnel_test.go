@@ -106,21 +106,21 @@ func (a *apiServer) hangUp() {
 // hungConnection is a port-forward that never responds. It counts as broken once closed is closed.
 type hungConnection struct {
 	httpstream.Connection
-	closed chan bool
-	asked  chan struct{}
+	closed    chan bool
+	requested chan struct{}
 }
 
 func (d *hungConnection) CreateStream(http.Header) (httpstream.Stream, error) {
-	close(d.asked)
+	close(d.requested)
 	select {} // like the library, block for longer than any caller waits
 }
 func (d *hungConnection) CloseChan() <-chan bool { return d.closed }
 
 func TestOpenFailsImmediatelyIfThePortForwardBreaks(t *testing.T) {
-	conn := &hungConnection{closed: make(chan bool), asked: make(chan struct{})}
+	conn := &hungConnection{closed: make(chan bool), requested: make(chan struct{})}
 	tunnel := &Tunnel{conn: conn}
 	go func() {
-		<-conn.asked
+		<-conn.requested
 		close(conn.closed)
 	}()
 	began := time.Now()
@@ -130,22 +130,22 @@ func TestOpenFailsImmediatelyIfThePortForwardBreaks(t *testing.T) {
 }
 
 // unreachableDialer dials an API server that is unreachable until the test ends.
-type unreachableDialer struct{ asked, over chan struct{} }
+type unreachableDialer struct{ requested, over chan struct{} }
 
 func (s *unreachableDialer) Dial(...string) (httpstream.Connection, string, error) {
-	close(s.asked)
+	close(s.requested)
 	<-s.over
 	return nil, "", io.ErrUnexpectedEOF
 }
 
 // The end of a run must not wait for a dial that cannot be canceled.
 func TestCloseDoesNotWaitForADial(t *testing.T) {
-	server := &unreachableDialer{asked: make(chan struct{}), over: make(chan struct{})}
+	server := &unreachableDialer{requested: make(chan struct{}), over: make(chan struct{})}
 	defer close(server.over)
 	tunnel := &Tunnel{dialer: server}
 	ctx, cancel := context.WithCancel(t.Context())
 	go func() {
-		<-server.asked
+		<-server.requested
 		cancel()
 	}()
 	if _, err := tunnel.Dial(ctx, 7070); !errors.Is(err, context.Canceled) {
@@ -179,8 +179,8 @@ func served(t *testing.T) (*apiServer, *rest.Config, kubernetes.Interface) {
 	return api, config, client
 }
 
-// ask sends a request over a connection and reads the response.
-func ask(conn net.Conn) (string, error) {
+// roundTrip sends a request over a connection and reads the response.
+func roundTrip(conn net.Conn) (string, error) {
 	if _, err := io.WriteString(conn, "GET / HTTP/1.1\r\nHost: server\r\nConnection: close\r\n\r\n"); err != nil {
 		return "", err
 	}
@@ -206,7 +206,7 @@ func TestTunnelCarriesManyConnectionsAndReconnects(t *testing.T) {
 			return err
 		}
 		defer conn.Close()
-		if text, err := ask(conn); err != nil || text != "server" {
+		if text, err := roundTrip(conn); err != nil || text != "server" {
 			return fmt.Errorf("answer %q: %w", text, err)
 		}
 		return nil

@@ -38,13 +38,13 @@ func syncClock(ctx context.Context, l *link) (clock, error) {
 	var best clock
 	for i := range 15 {
 		var remote wire.Clock
-		asked := time.Now()
+		requestedAt := time.Now()
 		if err := l.send(ctx, "GET", wire.PathClock, nil, &remote); err != nil {
 			return clock{}, err
 		}
-		half := time.Since(asked) / 2
+		half := time.Since(requestedAt) / 2
 		if i == 0 || half < best.uncertainty {
-			best = clock{base: asked.Add(half), remote: remote.Now, uncertainty: half}
+			best = clock{base: requestedAt.Add(half), remote: remote.Now, uncertainty: half}
 		}
 	}
 	return best, nil

@@ -68,15 +68,15 @@ func TestOtherKindsDoNotCountAsTraffic(t *testing.T) {
 		t.Fatal(err)
 	}
 	due := 0
-	ways := map[string]int{}
+	routes := map[string]int{}
 	for _, o := range p.Operations() {
-		ways[o.Route]++
+		routes[o.Route]++
 		if o.clocked() {
 			due++
 		}
 	}
-	if ways[RouteService] == 0 || ways["vault-0"] == 0 {
-		t.Errorf("operations by route: %v", ways)
+	if routes[RouteService] == 0 || routes["vault-0"] == 0 {
+		t.Errorf("operations by route: %v", routes)
 	}
 	if got := Measure(opts.Log.Events(), started.Add(-time.Minute), time.Now()); got.Total != due || due < 60 {
 		t.Errorf("the timeline has %d operations, want the %d on registers through the Service", got.Total, due)

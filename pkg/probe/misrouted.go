@@ -29,9 +29,9 @@ func (r *Routing) strays(events []timeline.Event, from, to time.Time) {
 			continue
 		}
 		r.Answers++
-		log, asked := logs[e.Value]
+		log, sampled := logs[e.Value]
 		var own []string
-		if asked {
+		if sampled {
 			own = log.between(begin, end)
 		}
 		if slices.Contains(own, "active") || slices.Contains(own, unknown) {
@@ -46,7 +46,7 @@ func (r *Routing) strays(events []timeline.Event, from, to time.Time) {
 				throughout = throughout || len(theirs) == 1
 			}
 		}
-		if (!asked || slices.Contains(own, "unreachable")) && !throughout {
+		if (!sampled || slices.Contains(own, "unreachable")) && !throughout {
 			continue
 		}
 		r.Strays = append(r.Strays, Answer{Pod: e.Value, Operation: e.Subject, Due: e.At, At: answered, Said: own, Active: others})

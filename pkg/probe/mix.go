@@ -95,8 +95,8 @@ func (o Options) rates() (registers float64, others []wire.Stream) {
 	return math.Max(0, o.Mix.Registers*part), others
 }
 
-// ways returns the streams that bypass the Service.
-func (o Options) ways() []wire.Stream {
+// directStreams returns the streams that bypass the Service.
+func (o Options) directStreams() []wire.Stream {
 	var streams []wire.Stream
 	for _, w := range o.Ways {
 		streams = append(streams, wire.Stream{

@@ -114,8 +114,8 @@ func detected(events []timeline.Event, hit Hit) time.Time {
 			}
 			continue
 		}
-		known, says := strings.CutPrefix(e.Detail, "knows ")
-		if e.Value == "active" || (e.Value == "standby" && says && known != hit.Active) {
+		known, found := strings.CutPrefix(e.Detail, "knows ")
+		if e.Value == "active" || (e.Value == "standby" && found && known != hit.Active) {
 			return e.At
 		}
 	}

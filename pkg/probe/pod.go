@@ -78,7 +78,7 @@ func podManifest(opts Options, selector map[string]string) *corev1.Pod {
 	if args == nil {
 		args = []string{"run"}
 	}
-	grace, life := int64(1), int64(podDeadline/time.Second)
+	grace, deadline := int64(1), int64(podDeadline/time.Second)
 	return &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{
 			GenerateName: "prober-", Namespace: opts.Namespace,
@@ -90,7 +90,7 @@ func podManifest(opts Options, selector map[string]string) *corev1.Pod {
 		Spec: corev1.PodSpec{
 			// A prober keeps its records in memory and would lose them in a restart.
 			RestartPolicy:                 corev1.RestartPolicyNever,
-			ActiveDeadlineSeconds:         &life,
+			ActiveDeadlineSeconds:         &deadline,
 			TerminationGracePeriodSeconds: &grace,
 			AutomountServiceAccountToken:  &no,
 			EnableServiceLinks:            &no,

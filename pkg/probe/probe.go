@@ -185,7 +185,7 @@ func (o Options) toWire() (wire.Config, error) {
 	cfg := wire.Config{
 		Address: o.Address, CAPEM: o.CA, ServerName: o.ServerName, Token: o.Token, Mount: o.Mount, Prefix: o.Prefix,
 		Name: o.name, FirstClient: o.firstClient,
-		Rate: registers, Streams: slices.Concat(streams, o.ways(), o.logins()), WriteShare: o.WriteShare, Keys: o.Keys, Timeout: o.Timeout, DialTimeout: o.DialTimeout,
+		Rate: registers, Streams: slices.Concat(streams, o.directStreams(), o.logins()), WriteShare: o.WriteShare, Keys: o.Keys, Timeout: o.Timeout, DialTimeout: o.DialTimeout,
 		FreshConnections: o.FreshConnections, Seed: o.Seed, Pods: o.Pods, SamplePort: o.PodPort, SampleEvery: o.SampleEvery,
 		PodDomain: o.PodDomain,
 	}.WithDefaults()

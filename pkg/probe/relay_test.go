@@ -15,9 +15,9 @@ type relay struct {
 	dial     func(context.Context) (net.Conn, error)
 	running  sync.WaitGroup
 
-	mu    sync.Mutex
-	shut  bool
-	conns map[net.Conn]bool
+	mu     sync.Mutex
+	closed bool
+	conns  map[net.Conn]bool
 }
 
 func newRelay(t testing.TB, listener net.Listener, dial func(context.Context) (net.Conn, error)) *relay {
@@ -57,9 +57,9 @@ func (r *relay) carry(from, to net.Conn) {
 	for {
 		n, err := from.Read(buf)
 		r.mu.Lock()
-		shut := r.shut
+		closed := r.closed
 		r.mu.Unlock()
-		if shut {
+		if closed {
 			return // dropped; the connection stays open but receives nothing more
 		}
 		if n > 0 {
@@ -76,7 +76,7 @@ func (r *relay) carry(from, to net.Conn) {
 func (r *relay) drop() time.Time {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.shut = true
+	r.closed = true
 	return time.Now()
 }
 
@@ -91,6 +91,6 @@ func (r *relay) open() time.Time {
 		_ = c.Close()
 	}
 	clear(r.conns)
-	r.shut = false
+	r.closed = false
 	return time.Now()
 }

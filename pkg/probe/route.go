@@ -89,7 +89,7 @@ func Route(events []timeline.Event, service string, from, to time.Time) Routing 
 // moment is an interval [from, to) in which nothing changed.
 type moment struct {
 	from, to  time.Time
-	says      map[string]string // by pod
+	reported  map[string]string // by pod
 	blind     map[string]bool   // pods in an unknown state
 	endpoints []string          // of the Service, sorted
 	labelled  []string          // pods with vault-active=true, sorted
@@ -98,8 +98,8 @@ type moment struct {
 // active returns the pods known to be active.
 func (m moment) active() []string {
 	var pods []string
-	for _, pod := range slices.Sorted(maps.Keys(m.says)) {
-		if m.says[pod] == "active" && !m.blind[pod] {
+	for _, pod := range slices.Sorted(maps.Keys(m.reported)) {
+		if m.reported[pod] == "active" && !m.blind[pod] {
 			pods = append(pods, pod)
 		}
 	}
@@ -107,7 +107,7 @@ func (m moment) active() []string {
 }
 
 // unknown reports whether a pod in an unknown state may have been active.
-func (m moment) unknown() bool { return len(m.says) == 0 || len(m.blind) > 0 }
+func (m moment) unknown() bool { return len(m.reported) == 0 || len(m.blind) > 0 }
 
 // momentsIn splits a span at every change.
 func momentsIn(events []timeline.Event, service string, from, to time.Time) []moment {
@@ -126,7 +126,7 @@ func momentsIn(events []timeline.Event, service string, from, to time.Time) []mo
 	cuts = append(cuts, to)
 	slices.SortFunc(cuts, time.Time.Compare)
 	var moments []moment
-	now := moment{says: map[string]string{}}
+	now := moment{reported: map[string]string{}}
 	labels := map[string]bool{}
 	next, open := 0, 0 // the first unprocessed event and gap
 	var blind []gap
@@ -142,7 +142,7 @@ func momentsIn(events []timeline.Event, service string, from, to time.Time) []mo
 		}
 		blind = slices.DeleteFunc(blind, func(g gap) bool { return !g.to.After(at) })
 		m := now
-		m.from, m.to, m.says, m.blind = at, cuts[i+1], maps.Clone(now.says), map[string]bool{}
+		m.from, m.to, m.reported, m.blind = at, cuts[i+1], maps.Clone(now.reported), map[string]bool{}
 		for _, g := range blind {
 			m.blind[g.pod] = true
 		}
@@ -155,7 +155,7 @@ func momentsIn(events []timeline.Event, service string, from, to time.Time) []mo
 func (m *moment) take(e timeline.Event, service string, labels map[string]bool) {
 	switch {
 	case e.Kind == timeline.Leader:
-		m.says[e.Subject] = e.Value
+		m.reported[e.Subject] = e.Value
 	case e.Kind == timeline.Endpoints && e.Subject == service:
 		m.endpoints = strings.FieldsFunc(e.Value, func(c rune) bool { return c == ',' })
 		slices.Sort(m.endpoints)

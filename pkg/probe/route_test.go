@@ -69,12 +69,12 @@ func TestRouteCountsActivePods(t *testing.T) {
 	for name, c := range map[string]struct {
 		events                  string
 		zero, one, two, unknown int
-		astray, mislabelled     int
+		misrouted, mislabelled  int
 		strays, answers         int
 	}{
 		"steady":               {events: steady, one: 10000},
 		"nothing at all":       {events: "0 label vault-0 true", unknown: 10000},
-		"a failover":           {events: killed, zero: 2000, one: 8000, astray: 200, mislabelled: 100},
+		"a failover":           {events: killed, zero: 2000, one: 8000, misrouted: 200, mislabelled: 100},
 		"no successor":         {events: steady + "4000 leader vault-0 sealed", zero: 6000, one: 4000},
 		"two at a time":        {events: steady + "2000 leader vault-2 active\n2040 leader vault-0 standby\n2040 endpoints vault-active vault-2\n2040 label vault-0 false\n2040 label vault-2 true", one: 9960, two: 40},
 		"two, cut off":         {events: killed + "3000 leader vault-0 active\n3500 leader vault-0 standby\n", zero: 2000, one: 7500, two: 500},
@@ -82,16 +82,16 @@ func TestRouteCountsActivePods(t *testing.T) {
 		"a gap of a standby":   {events: steady + "5000 gap vault-1 300", one: 9700, unknown: 300},
 		"gaps that overlap":    {events: steady + "5000 gap vault-1 300\n5200 gap vault-2 300", one: 9500, unknown: 500},
 		"two and a gap":        {events: steady + "5000 leader vault-1 active\n5000 gap vault-2 100\n5100 leader vault-1 standby", one: 9900, two: 100},
-		"a gap over a change":  {events: steady + "5000 gap vault-0 300\n5300 leader vault-0 standby\n5400 leader vault-1 active", zero: 100, one: 9600, unknown: 300, astray: 4600, mislabelled: 4600},
+		"a gap over a change":  {events: steady + "5000 gap vault-0 300\n5300 leader vault-0 standby\n5400 leader vault-1 active", zero: 100, one: 9600, unknown: 300, misrouted: 4600, mislabelled: 4600},
 		"a gap past the end":   {events: steady + "9900 gap vault-0 300", one: 9900, unknown: 100},
-		"no endpoint":          {events: steady + "6000 endpoints vault-active -", one: 10000, astray: 4000},
+		"no endpoint":          {events: steady + "6000 endpoints vault-active -", one: 10000, misrouted: 4000},
 		"another Service":      {events: steady + "6000 endpoints vault vault-0,vault-1", one: 10000},
-		"another endpoint too": {events: steady + "6000 endpoints vault-active vault-1,vault-0", one: 10000, astray: 4000},
-		"out of order":         {events: "3000 leader vault-1 active\n1000 leader vault-0 unreachable" + steady, zero: 2000, one: 8000, astray: 7000, mislabelled: 7000},
+		"another endpoint too": {events: steady + "6000 endpoints vault-active vault-1,vault-0", one: 10000, misrouted: 4000},
+		"out of order":         {events: "3000 leader vault-1 active\n1000 leader vault-0 unreachable" + steady, zero: 2000, one: 8000, misrouted: 7000, mislabelled: 7000},
 	} {
 		r := Route(script(t, c.events), "vault-active", instant(0), instant(10000))
 		got := []time.Duration{r.Zero, r.One, r.Two, r.Unknown, r.Astray, r.Mislabelled}
-		for i, want := range []int{c.zero, c.one, c.two, c.unknown, c.astray, c.mislabelled} {
+		for i, want := range []int{c.zero, c.one, c.two, c.unknown, c.misrouted, c.mislabelled} {
 			if got[i] != time.Duration(want)*time.Millisecond {
 				t.Errorf("%s: %s is %s, want %d ms", name, []string{"zero", "one", "two", "unknown", "astray", "mislabelled"}[i], got[i], want)
 			}

@@ -27,11 +27,11 @@ func Served(events []timeline.Event, from, to time.Time, rate float64) bool {
 // Settle checks whether clients are served at the end of a fault. While they are not, it runs more load and checks
 // again, for at most 30 s. Otherwise even a short stall that begins just before the end would count as a Vault that
 // never recovered.
-func Settle(look func() (open bool, err error), flow func(time.Duration) error) error {
-	open, err := look()
+func Settle(observe func() (open bool, err error), flow func(time.Duration) error) error {
+	open, err := observe()
 	for limit := time.Now().Add(settleTimeout); open && err == nil && time.Now().Before(limit); {
 		if err = flow(settleInterval); err == nil {
-			open, err = look()
+			open, err = observe()
 		}
 	}
 	return err

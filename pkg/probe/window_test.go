@@ -181,8 +181,8 @@ func TestCheckTraffic(t *testing.T) {
 		t.Errorf("enough traffic is refused: %v", err)
 	}
 	// Operations that were due just before the fault were still in flight when it hit.
-	underWay := func(ms float64) (bool, float64) { return !between(ms, 2600, 4000), 1000 }
-	if err := CheckTraffic(traffic(0, 8000, underWay), span, 100); err != nil {
+	inFlight := func(ms float64) (bool, float64) { return !between(ms, 2600, 4000), 1000 }
+	if err := CheckTraffic(traffic(0, 8000, inFlight), span, 100); err != nil {
 		t.Errorf("operations that the fault interrupted are held against the time before it: %v", err)
 	}
 	for name, test := range map[string]struct {

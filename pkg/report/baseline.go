@@ -110,8 +110,8 @@ func (b *Baseline) open() []string {
 	return []string{fmt.Sprintf("%s passed in baseline run %s and %s skipped or inconclusive in this run.", english.List(b.Unproved), b.RunID, english.Plural(len(b.Unproved), "was", "were"))}
 }
 
-// remarks returns the notes that do not affect the verdict.
-func (b *Baseline) remarks() []string {
+// notes returns the notes that do not affect the verdict.
+func (b *Baseline) notes() []string {
 	if b == nil {
 		return nil
 	}

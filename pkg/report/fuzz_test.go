@@ -7,11 +7,11 @@ import (
 
 // Any report that can be read survives a round trip unchanged.
 func FuzzParse(f *testing.F) {
-	var whole bytes.Buffer
-	if err := writeJSON(&whole, tidy(sampleReport())); err != nil {
+	var complete bytes.Buffer
+	if err := writeJSON(&complete, tidy(sampleReport())); err != nil {
 		f.Fatal(err)
 	}
-	f.Add(whole.Bytes())
+	f.Add(complete.Bytes())
 	f.Add([]byte(`{"schema":"vaultproof.report/v1","checks":[{"id":"RES-01","seconds":1e308,"measurements":{"a":-0}}],"faults":[{"phases":{"detected":1}}]}`))
 	f.Add([]byte(`{"schema":"vaultproof.report/v2"}`))
 	f.Fuzz(func(t *testing.T, data []byte) {

@@ -122,7 +122,7 @@ func junitArea(r *Report, group areaGroup) junitSuite {
 	}
 	total := 0.0
 	for _, c := range group.Checks {
-		kase := junitCase{Name: c.ID + " " + c.Assertion, Class: c.Area, Time: seconds(c.Seconds)}
+		testCase := junitCase{Name: c.ID + " " + c.Assertion, Class: c.Area, Time: seconds(c.Seconds)}
 		total += c.Seconds
 		properties := []junitProperty{{"level", c.Level}}
 		for _, name := range slices.Sorted(maps.Keys(c.Measurements)) {
@@ -132,47 +132,47 @@ func junitArea(r *Report, group areaGroup) junitSuite {
 			properties = append(properties, junitProperty{"coverage", sampled})
 		}
 		for _, warning := range c.Warnings {
-			kase.Output += "warning: " + warning + "\n"
+			testCase.Output += "warning: " + warning + "\n"
 		}
-		kase.Properties = &junitProperties{properties}
+		testCase.Properties = &junitProperties{properties}
 		message := &junitMessage{Message: sentence(reasonOf(c)), Text: c.Reason}
 		switch c.Status {
 		case Passed:
 		case Failed:
 			if a, ok := r.accepted(c); ok {
 				message.Message = sentence(a.String())
-				kase.Skipped = message
+				testCase.Skipped = message
 				s.Skipped++
 				break
 			}
 			if c.blocked() && r.has(c.BlockedBy, Failed) { // the cause is the one failure
 				message.Type, message.Message = Blocked, "blocked by "+c.BlockedBy+": "+message.Message
-				kase.Skipped = message
+				testCase.Skipped = message
 				s.Skipped++
 				break
 			}
 			message.Type = c.Level
 			message.Text += "\nsource: " + c.Source
-			kase.Failure = message
+			testCase.Failure = message
 			s.Failures++
 		case Skipped:
 			if denied(r) && blocks(r, c) && (len(r.Chosen) == 0 || slices.Contains(r.Chosen, c.ID)) {
 				message.Type = string(Skipped)
-				kase.Error = message
+				testCase.Error = message
 				s.Errors++
 				break
 			}
 			if !c.applicable() {
 				message.Type, message.Message = NotApplicable, NotApplicable+": "+message.Message
 			}
-			kase.Skipped = message
+			testCase.Skipped = message
 			s.Skipped++
 		default:
 			message.Type = string(Inconclusive)
-			kase.Error = message
+			testCase.Error = message
 			s.Errors++
 		}
-		s.Cases = append(s.Cases, kase)
+		s.Cases = append(s.Cases, testCase)
 	}
 	s.Time = seconds(total)
 	return s

@@ -35,8 +35,8 @@ type state struct {
 	Look  string  `json:"l"`
 }
 
-// looks maps the values of each kind to their look. Any other value is drawn as gone.
-var looks = map[timeline.Kind]map[string]string{
+// laneStyles maps the values of each kind to their style. Any other value is drawn as gone.
+var laneStyles = map[timeline.Kind]map[string]string{
 	timeline.Leader: {"active": "on", "standby": "off", "sealed": "warn"},
 	timeline.Seal:   {"unsealed": "on", "sealed": "warn"},
 	timeline.Label:  {"true": "on", "false": "off"},
@@ -91,7 +91,7 @@ func states(events []timeline.Event, kind timeline.Kind, at func(time.Time) floa
 			if e.Kind != kind || e.Subject != l.Name {
 				continue
 			}
-			l.become(at(e.At), e.Value, cmp.Or(looks[kind][e.Value], "gone"))
+			l.become(at(e.At), e.Value, cmp.Or(laneStyles[kind][e.Value], "gone"))
 		}
 		l.close(end)
 	})
@@ -163,7 +163,7 @@ func lanes(names []string, fill func(*lane)) []lane {
 }
 
 // become ends the current state and starts a new one. A repeated value continues the current state.
-func (l *lane) become(at float64, value, look string) {
+func (l *lane) become(at float64, value, style string) {
 	if n := len(l.Spans); n > 0 {
 		last := &l.Spans[n-1]
 		if last.Value == value {
@@ -171,7 +171,7 @@ func (l *lane) become(at float64, value, look string) {
 		}
 		last.To = at
 	}
-	l.Spans = append(l.Spans, state{From: at, Value: value, Look: look})
+	l.Spans = append(l.Spans, state{From: at, Value: value, Look: style})
 }
 
 // close ends the last state at the end of the run.

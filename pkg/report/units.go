@@ -9,20 +9,20 @@ import (
 
 // measured formats a measurement for display: outage_ms 2310 becomes "outage" and "2.31 s".
 func measured(name string, v float64) fact {
-	say := func(unit string) string { return strings.ReplaceAll(strings.TrimSuffix(name, unit), "_", " ") }
+	format := func(unit string) string { return strings.ReplaceAll(strings.TrimSuffix(name, unit), "_", " ") }
 	switch {
 	case strings.HasSuffix(name, "_ms"):
-		return fact{say("_ms"), span(v)}
+		return fact{format("_ms"), span(v)}
 	case strings.HasSuffix(name, "_seconds"):
-		return fact{say("_seconds"), span(v * 1000)}
+		return fact{format("_seconds"), span(v * 1000)}
 	case strings.HasSuffix(name, "_percent"):
-		return fact{say("_percent"), number(v) + " %"}
+		return fact{format("_percent"), number(v) + " %"}
 	case strings.HasSuffix(name, "_bytes"):
-		return fact{say("_bytes"), bytesOf(v)}
+		return fact{format("_bytes"), bytesOf(v)}
 	case strings.HasSuffix(name, "_total"):
-		return fact{say("_total"), number(v)}
+		return fact{format("_total"), number(v)}
 	default:
-		return fact{say(""), number(v)}
+		return fact{format(""), number(v)}
 	}
 }
 
@@ -57,12 +57,12 @@ func bytesOf(v float64) string {
 }
 
 // percent never rounds up to 100 %, so that even one failure in a million is visible.
-func percent(part, whole int) string {
-	if whole == 0 {
+func percent(part, complete int) string {
+	if complete == 0 {
 		return "–"
 	}
-	if part == whole {
+	if part == complete {
 		return "100 %"
 	}
-	return fmt.Sprintf("%.2f %%", math.Floor(float64(part)/float64(whole)*10_000)/100)
+	return fmt.Sprintf("%.2f %%", math.Floor(float64(part)/float64(complete)*10_000)/100)
 }

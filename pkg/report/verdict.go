@@ -60,7 +60,7 @@ func notesOf(judged *Report) []string {
 	if len(judged.LongerBudgets) > 0 {
 		notes = append(notes, sentence("This run used longer budgets than the defaults (--budgets): "+strings.Join(judged.LongerBudgets, ", ")))
 	}
-	return slices.Concat(notes, inapplicable(judged), excused(judged), sentences(judged.Remarks))
+	return slices.Concat(notes, inapplicable(judged), exempt(judged), sentences(judged.Remarks))
 }
 
 // judged returns the part of the report that the verdict is based on. If checks were selected, only those count.
@@ -109,7 +109,7 @@ func failures(r *Report) (blocking, notes []string) {
 		}
 	}
 	worse, lived := r.Baseline.regressions(accepted)
-	return slices.Concat(blocking, worse, r.slowdownTexts(true)), slices.Concat(notes, lived, r.Baseline.remarks())
+	return slices.Concat(blocking, worse, r.slowdownTexts(true)), slices.Concat(notes, lived, r.Baseline.notes())
 }
 
 // failed describes the failures that prevent certification, and separately the failed checks that do not.
@@ -195,19 +195,19 @@ func missingProof(r *Report) []string {
 
 // inapplicable lists the checks that do not apply to the target, except those that LeftOut explains.
 func inapplicable(r *Report) []string {
-	var unasked gaps
+	var notRequested gaps
 	for _, c := range inOrder(r.Checks) {
 		explained := slices.ContainsFunc(r.LeftOut, func(l LeftOut) bool { return slices.Contains(l.Checks, c.ID) })
 		// A check that was left out for lack of access explains that in its warning.
 		if !c.applicable() && !blocks(r, c) && !explained && len(c.Excused) == 0 && !slices.Contains(c.Warnings, c.Reason) {
-			unasked.group("not applicable to this Vault: "+reasonOf(c), c.ID)
+			notRequested.group("not applicable to this Vault: "+reasonOf(c), c.ID)
 		}
 	}
-	return unasked.sentences("is", "are")
+	return notRequested.sentences("is", "are")
 }
 
-// excused lists the checks that the documented role of a read-only run cannot evaluate completely.
-func excused(r *Report) []string {
+// exempt lists the checks that the documented role of a read-only run cannot evaluate completely.
+func exempt(r *Report) []string {
 	var partial gaps
 	for _, c := range inOrder(r.Checks) {
 		for _, access := range c.Excused {

@@ -13,7 +13,7 @@ import (
 	"regexp"
 
 	"github.com/vaultproof/vaultproof/pkg/bounded"
-	"github.com/vaultproof/vaultproof/pkg/internal/wholefile"
+	"github.com/vaultproof/vaultproof/pkg/internal/atomicfile"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
@@ -55,7 +55,7 @@ func writeFile(path string, render func(*bytes.Buffer) error) error {
 	if err := render(&b); err != nil {
 		return err
 	}
-	return wholefile.Write(path, func(w io.Writer) error { _, err := w.Write(Redact(b.Bytes())); return err })
+	return atomicfile.Write(path, func(w io.Writer) error { _, err := w.Write(Redact(b.Bytes())); return err })
 }
 
 // Load reads the report.json of the run in dir.

@@ -219,7 +219,7 @@ func TestJUnitIsGreenOnlyForAPassingRun(t *testing.T) {
 	for name, c := range map[string]struct {
 		report           Report
 		failures, errors int
-		says             string
+		message          string
 	}{
 		"certified":           {Report{Checks: []Check{good, check("ACT-10", Should, Skipped), inapplicableCheck(Skipped)}}, 0, 0, ""},
 		"an accepted finding": {Report{Ended: lastDay, Checks: []Check{good, check("ACT-02", Must, Failed)}, Accepted: accepted}, 0, 0, ""},
@@ -239,8 +239,8 @@ func TestJUnitIsGreenOnlyForAPassingRun(t *testing.T) {
 		if err := xml.Unmarshal(text, &got); err != nil {
 			t.Fatalf("%s: not XML: %v", name, err)
 		}
-		if got.Failures != c.failures || got.Errors != c.errors || !strings.Contains(string(text), c.says) {
-			t.Errorf("%s, %s: %d failures and %d errors, want %d and %d with %q:\n%s", name, r.Verdict, got.Failures, got.Errors, c.failures, c.errors, c.says, text)
+		if got.Failures != c.failures || got.Errors != c.errors || !strings.Contains(string(text), c.message) {
+			t.Errorf("%s, %s: %d failures and %d errors, want %d and %d with %q:\n%s", name, r.Verdict, got.Failures, got.Errors, c.failures, c.errors, c.message, text)
 		}
 	}
 }

@@ -24,8 +24,8 @@ const (
 	day = 24 * time.Hour
 	// Only the next deployment renews the leaf, so it is valid for 13 months, the maximum that clients accept.
 	// The root outlives several leaves.
-	rootLife = 5 * 365 * day
-	leafLife = 397 * day
+	rootLifetime = 5 * 365 * day
+	leafLifetime = 397 * day
 	// reuseFor is the minimum remaining validity for a certificate to be reused.
 	reuseFor = 90 * day
 )
@@ -124,7 +124,7 @@ func (p plan) certificates(server, authority issuer.Keypair) (certificates, erro
 		return certificates{}, err
 	}
 	signer := root
-	if last, err := issuer.LoadCA(authority); err == nil && !root.Trusted(server.CA) && last.Trusted(server.CA) && last.NotAfter().After(p.now.Add(leafLife)) {
+	if last, err := issuer.LoadCA(authority); err == nil && !root.Trusted(server.CA) && last.Trusted(server.CA) && last.NotAfter().After(p.now.Add(leafLifetime)) {
 		signer = last
 	}
 	names := serverNames(p.namespace, p.host)
@@ -134,7 +134,7 @@ func (p plan) certificates(server, authority issuer.Keypair) (certificates, erro
 		if len(server.Cert) > 0 {
 			slog.Info("replacing the server certificate", "secret", p.namespace+"/"+tlsSecret, "because", due)
 		}
-		if c.server, err = signer.Server(activeService+"."+p.namespace+".svc", names, leafLife); err != nil {
+		if c.server, err = signer.Server(activeService+"."+p.namespace+".svc", names, leafLifetime); err != nil {
 			return certificates{}, err
 		}
 		c.server.CA = issuer.Bundle(p.now, signer.PEM(), server.CA)
@@ -166,7 +166,7 @@ func (p plan) logExpiry(server issuer.Keypair) error {
 func (p plan) root(authority issuer.Keypair) (*issuer.CA, error) {
 	if len(authority.Cert) > 0 {
 		ca, err := issuer.LoadCA(authority)
-		if err == nil && ca.NotAfter().After(p.now.Add(2*leafLife)) {
+		if err == nil && ca.NotAfter().After(p.now.Add(2*leafLifetime)) {
 			return ca, nil
 		}
 		if err == nil {
@@ -174,5 +174,5 @@ func (p plan) root(authority issuer.Keypair) (*issuer.CA, error) {
 		}
 		slog.Info("replacing the root CA", "secret", p.namespace+"/"+authoritySecret, "because", err)
 	}
-	return issuer.NewCA(builtinRoot(p.namespace), rootLife)
+	return issuer.NewCA(builtinRoot(p.namespace), rootLifetime)
 }

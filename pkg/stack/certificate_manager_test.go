@@ -65,7 +65,7 @@ func TestCertManagerWritesTheSameSecrets(t *testing.T) {
 }
 
 func TestVerifyIssued(t *testing.T) {
-	first := deployed(t, leafLife, rootLife)
+	first := deployed(t, leafLifetime, rootLifetime)
 	secret := stored(tlsSecret, first.server)
 	if verifyIssued(secret, testOptions()) == nil {
 		t.Error("a certificate from the built-in issuer was accepted as cert-manager's")
@@ -84,9 +84,9 @@ func TestVerifyIssued(t *testing.T) {
 // Otherwise preflight would reject a second deployment because of the Secrets that the first one requested.
 func TestCertManagerSecretsAreNotForeign(t *testing.T) {
 	for name, c := range map[string]struct {
-		knows       []*metav1.APIResourceList
-		certificate string // that the live Secret was written for
-		left        bool
+		apiResources []*metav1.APIResourceList
+		certificate  string // that the live Secret was written for
+		left         bool
 	}{
 		"written by cert-manager":         {certManager, "vault-server", true},
 		"written for another Certificate": {certManager, "web", false},
@@ -95,7 +95,7 @@ func TestCertManagerSecretsAreNotForeign(t *testing.T) {
 	} {
 		secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: tlsSecret, Annotations: map[string]string{certManagerName: c.certificate}}}
 		cluster := client("", secret)
-		cluster.Resources = c.knows
+		cluster.Resources = c.apiResources
 		objects, err := withoutIssued(t.Context(), cluster, rendered(t))
 		if err != nil || (objects.Find("Secret", tlsSecret) == nil) != c.left || objects.Find("Secret", authoritySecret) == nil || objects.Find("StatefulSet", statefulSetName) == nil {
 			t.Errorf("%s: the Secret is left out: %t (%v), want %t, and nothing else", name, objects.Find("Secret", tlsSecret) == nil, err, c.left)

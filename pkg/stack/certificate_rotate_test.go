@@ -36,7 +36,7 @@ func installed(t *testing.T, secrets ...runtime.Object) (*target.Target, *fake.C
 }
 
 func TestRenewCertificate(t *testing.T) {
-	first := deployed(t, leafLife, rootLife)
+	first := deployed(t, leafLifetime, rootLifetime)
 	vault, client := installed(t, stored(tlsSecret, first.server), stored(authoritySecret, first.authority))
 	leaf, err := RenewCertificate(t.Context(), vault)
 	if err != nil {
@@ -50,19 +50,19 @@ func TestRenewCertificate(t *testing.T) {
 	if now, err := issuer.Leaf(next.Cert); err != nil || !now.Equal(leaf) || bytes.Equal(next.Cert, first.server.Cert) || bytes.Equal(next.Key, first.server.Key) {
 		t.Errorf("the Secret does not hold the new certificate and its key (%v)", err)
 	}
-	if !bytes.Equal(next.CA, first.server.CA) || !verifies(next, first.trust, time.Now().Add(leafLife-time.Hour)) {
+	if !bytes.Equal(next.CA, first.server.CA) || !verifies(next, first.trust, time.Now().Add(leafLifetime-time.Hour)) {
 		t.Error("a client that trusted the old certificate rejects the new one")
 	}
 }
 
 func TestRenewCertificateErrors(t *testing.T) {
-	first, stranger := deployed(t, leafLife, rootLife), deployed(t, leafLife, rootLife)
+	first, unrelated := deployed(t, leafLifetime, rootLifetime), deployed(t, leafLifetime, rootLifetime)
 	for name, c := range map[string]struct {
 		secrets []runtime.Object
 		want    string
 	}{
 		"no root":         {[]runtime.Object{stored(tlsSecret, first.server)}, authoritySecret},
-		"another root":    {[]runtime.Object{stored(tlsSecret, first.server), stored(authoritySecret, stranger.authority)}, "clients do not trust the root CA"},
+		"another root":    {[]runtime.Object{stored(tlsSecret, first.server), stored(authoritySecret, unrelated.authority)}, "clients do not trust the root CA"},
 		"no certificate":  {nil, "container vault mounts no Secret"},
 		"an empty Secret": {[]runtime.Object{stored(tlsSecret, issuer.Keypair{})}, "container vault mounts no Secret"},
 		"not a CA":        {[]runtime.Object{stored(tlsSecret, first.server), stored(authoritySecret, first.server)}, "not a CA certificate"},

@@ -12,7 +12,7 @@ import (
 
 // secretSignedBy returns a Secret in the namespace keys.
 func secretSignedBy(g Gomega, name, root string) *corev1.Secret {
-	ca, err := issuer.NewCA(root, rootLife)
+	ca, err := issuer.NewCA(root, rootLifetime)
 	g.Expect(err).NotTo(HaveOccurred())
 	return tlsObject(metav1.ObjectMeta{Namespace: "keys", Name: name}, issuer.Keypair{Cert: ca.PEM()})
 }

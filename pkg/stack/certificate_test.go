@@ -63,7 +63,7 @@ func verifies(server issuer.Keypair, trust []byte, at time.Time) bool {
 }
 
 func TestValidCertificatesAreKept(t *testing.T) {
-	p, first := now(), deployed(t, leafLife, rootLife)
+	p, first := now(), deployed(t, leafLifetime, rootLifetime)
 	if c := redeploy(t, p, first.server, first.authority); !bytes.Equal(c.server.Cert, first.server.Cert) || !bytes.Equal(c.authority.Cert, first.authority.Cert) || !bytes.Equal(c.trust, first.trust) {
 		t.Error("a valid certificate was replaced")
 	}
@@ -72,7 +72,7 @@ func TestValidCertificatesAreKept(t *testing.T) {
 // Only a deployment renews the certificate, and there may be just one per year.
 func TestACertificateIsRenewedInTime(t *testing.T) {
 	for left, kept := range map[time.Duration]bool{89 * day: false, 91 * day: true} {
-		first := deployed(t, left, rootLife)
+		first := deployed(t, left, rootLifetime)
 		if c := redeploy(t, now(), first.server, first.authority); bytes.Equal(c.server.Cert, first.server.Cert) != kept {
 			t.Errorf("a certificate with %s left is kept: %t", left, !kept)
 		}
@@ -81,13 +81,13 @@ func TestACertificateIsRenewedInTime(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if life := time.Until(leaf.NotAfter).Round(day); life != 397*day {
-		t.Errorf("a new certificate is valid for %s", life)
+	if lifetime := time.Until(leaf.NotAfter).Round(day); lifetime != 397*day {
+		t.Errorf("a new certificate is valid for %s", lifetime)
 	}
 }
 
 func TestRenewalUsesTheTrustedRoot(t *testing.T) {
-	p, first := now(), deployed(t, reuseFor-time.Hour, rootLife)
+	p, first := now(), deployed(t, reuseFor-time.Hour, rootLifetime)
 	c := redeploy(t, p, first.server, first.authority)
 	if bytes.Equal(c.server.Cert, first.server.Cert) {
 		t.Fatal("a certificate that is due was kept")
@@ -98,7 +98,7 @@ func TestRenewalUsesTheTrustedRoot(t *testing.T) {
 }
 
 func TestANewRootIsAnnouncedFirst(t *testing.T) {
-	p, first := now(), deployed(t, reuseFor-time.Hour, rootLife)
+	p, first := now(), deployed(t, reuseFor-time.Hour, rootLifetime)
 	announced := redeploy(t, p, first.server, issuer.Keypair{}) // the key of the root is lost
 	if !verifies(announced.server, first.trust, p.now) {
 		t.Fatal("a client without the new root is locked out immediately")
@@ -148,7 +148,7 @@ func TestCertificateExpiryIsLogged(t *testing.T) {
 		"good":                            {100 * day, false, "deploy again in the 90 days before"},
 		"due, and the root's key is lost": {30 * day, true, "level=WARN"},
 	} {
-		first := deployed(t, one.left, rootLife)
+		first := deployed(t, one.left, rootLifetime)
 		secrets := []runtime.Object{stored(tlsSecret, first.server)}
 		if !one.without {
 			secrets = append(secrets, stored(authoritySecret, first.authority))
@@ -165,12 +165,12 @@ func TestCertificateExpiryIsLogged(t *testing.T) {
 }
 
 func TestInvalidCertificateIsReplacedImmediately(t *testing.T) {
-	p, first := now(), deployed(t, -time.Minute, rootLife)
+	p, first := now(), deployed(t, -time.Minute, rootLifetime)
 	if c := redeploy(t, p, first.server, issuer.Keypair{}); bytes.HasPrefix(c.server.Cert, first.server.Cert) {
 		t.Error("an expired certificate was kept in order to announce the new root")
 	}
 	for _, p := range []plan{{namespace: "other", host: DefaultHost, now: time.Now()}, {namespace: "vault", host: "vault.example.org", now: time.Now()}} {
-		first = deployed(t, leafLife, rootLife)
+		first = deployed(t, leafLifetime, rootLifetime)
 		if c := redeploy(t, p, first.server, first.authority); bytes.Equal(c.server.Cert, first.server.Cert) {
 			t.Errorf("a certificate for other names than those of %+v was kept", p)
 		}
@@ -181,7 +181,7 @@ func TestInvalidCertificateIsReplacedImmediately(t *testing.T) {
 }
 
 func TestCertificatesAreReadFromTheCluster(t *testing.T) {
-	first := deployed(t, leafLife, rootLife)
+	first := deployed(t, leafLifetime, rootLifetime)
 	secret := func(name string, pair issuer.Keypair) *corev1.Secret {
 		return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: "vault"},
 			Data: map[string][]byte{"tls.crt": pair.Cert, "tls.key": pair.Key, "ca.crt": pair.CA}}
@@ -204,7 +204,7 @@ func TestCertificatesAreReadFromTheCluster(t *testing.T) {
 }
 
 func TestExpiringRootIsReplaced(t *testing.T) {
-	first := deployed(t, leafLife, 2*leafLife-time.Hour)
+	first := deployed(t, leafLifetime, 2*leafLifetime-time.Hour)
 	c := redeploy(t, now(), first.server, first.authority)
 	if bytes.Equal(c.authority.Cert, first.authority.Cert) {
 		t.Error("a root that is valid for less than two leaf lifetimes was kept")

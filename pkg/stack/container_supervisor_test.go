@@ -33,10 +33,10 @@ const (
 // loop iterations through a fake sleep instead of timing them.
 func TestContainerSupervisesVault(t *testing.T) {
 	const (
-		rounds = "12"
-		asked  = "touch hung"
-		closes = "cp closed tcp"
-		alone  = "cp alone tcp"
+		rounds      = "12"
+		markHung    = "touch hung"
+		closes      = "cp closed tcp"
+		dropSidecar = "cp alone tcp"
 	)
 	command := vaultCommand(t, typed(t, rendered(t), "StatefulSet", statefulSetName, &appsv1.StatefulSet{}).Spec.Template.Spec)
 	config := typed(t, rendered(t), "ConfigMap", configMap, &corev1.ConfigMap{}).Data["vault.hcl"]
@@ -47,17 +47,17 @@ func TestContainerSupervisesVault(t *testing.T) {
 		wantHosts        string // empty if the file should not change
 		wantSignal       syscall.Signal
 	}{
-		"the sidecar requests a restart":         {inRound2: asked, wantOutput: "Vault hangs as it seals itself, and is ended", inRound: "2", wantSignal: syscall.SIGQUIT},
+		"the sidecar requests a restart":         {inRound2: markHung, wantOutput: "Vault hangs as it seals itself, and is ended", inRound: "2", wantSignal: syscall.SIGQUIT},
 		"Vault has closed its port":              {inRound2: closes, wantOutput: "Vault hangs as it stops, and is ended", inRound: "7", wantSignal: syscall.SIGQUIT},
 		"Vault serves":                           {inRound: rounds},
-		"the request was for an earlier process": {before: asked, inRound: rounds},
+		"the request was for an earlier process": {before: markHung, inRound: rounds},
 		"Vault has not listened yet":             {before: closes, inRound: rounds},
 		"the sockets cannot be read":             {inRound2: "rm tcp", inRound: rounds},
 		"an active Vault has its sidecar":        {inRound2: "touch active", inRound: rounds},
-		"a standby has no sidecar":               {inRound2: alone, inRound: rounds},
-		"an active Vault has no sidecar": {inRound2: "touch active; " + alone, inRound: "4", wantSignal: syscall.SIGTERM,
+		"a standby has no sidecar":               {inRound2: dropSidecar, inRound: rounds},
+		"an active Vault has no sidecar": {inRound2: "touch active; " + dropSidecar, inRound: "4", wantSignal: syscall.SIGTERM,
 			wantOutput: "the sidecar is not running, so Vault stops and another pod takes over"},
-		"stopping Vault could lose the quorum": {inRound2: "touch active vault-2.sealed; " + alone, inRound: rounds},
+		"stopping Vault could lose the quorum": {inRound2: "touch active vault-2.sealed; " + dropSidecar, inRound: rounds},
 		"the sidecar is killed or frozen": {inRound2: "rm sidecar", inRound: rounds, wantHosts: kubeletHosts,
 			wantOutput: "the sidecar is not running, so Vault resolves its peers through DNS"},
 	} {

@@ -49,7 +49,7 @@ func Changes(ctx context.Context, config *rest.Config, opts Options) (kube.Chang
 	if err != nil {
 		return nil, err
 	}
-	tls, asked, err := expectedCertificates(ctx, d.client, d.opts)
+	tls, requested, err := expectedCertificates(ctx, d.client, d.opts)
 	if err != nil {
 		return nil, err
 	}
@@ -57,7 +57,7 @@ func Changes(ctx context.Context, config *rest.Config, opts Options) (kube.Chang
 	if err != nil {
 		return nil, err
 	}
-	return d.applier.Plan(ctx, append(asked, objects...))
+	return d.applier.Plan(ctx, append(requested, objects...))
 }
 
 // deployment holds the state of a Deploy or Changes call.

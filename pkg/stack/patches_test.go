@@ -224,7 +224,7 @@ func TestAnIssuerPatchRequiresCertManager(t *testing.T) {
 
 // Otherwise the deployment would publish the CA of the previous issuer.
 func TestDeployWaitsForTheCertificateOfANewIssuer(t *testing.T) {
-	secret := stored(tlsSecret, deployed(t, leafLife, rootLife).server)
+	secret := stored(tlsSecret, deployed(t, leafLifetime, rootLifetime).server)
 	issuers := []string{"vault-ca", "corporate"}
 	cluster := client("")
 	ctx, cancel := context.WithCancel(t.Context())

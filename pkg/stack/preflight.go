@@ -107,7 +107,7 @@ func preflightProblems(ctx context.Context, client kubernetes.Interface, opts Op
 		return []error{lack}, nil
 	}
 	var all []error
-	for _, look := range []func() ([]error, error){
+	for _, check := range []func() ([]error, error){
 		func() ([]error, error) { return kube.Forbidden(ctx, client, append(needed(opts), objects...)) },
 		func() ([]error, error) { return checkNamespace(ctx, client, opts) },
 		func() ([]error, error) { return checkUpgrade(ctx, client, opts.Namespace) },
@@ -117,7 +117,7 @@ func preflightProblems(ctx context.Context, client kubernetes.Interface, opts Op
 		func() ([]error, error) { return checkVolumeSizes(ctx, client, opts, set) },
 		func() ([]error, error) { return checkIssuerPatches(client, opts) },
 	} {
-		found, err := look()
+		found, err := check()
 		if err != nil {
 			return all, err
 		}

@@ -40,13 +40,13 @@ func checkNodes(ctx context.Context, client kubernetes.Interface, opts Options, 
 
 // nodeProblems returns the reasons why the selected nodes cannot run Vault.
 func nodeProblems(nodes []corev1.Node, pod corev1.PodSpec, selector string, wanted int) []error {
-	remedy := "provide three untainted nodes, or select other nodes with a node selector and tolerations"
+	remediation := "provide three untainted nodes, or select other nodes with a node selector and tolerations"
 	if selector != "" {
-		remedy = fmt.Sprintf("label three nodes, ideally one per zone (kubectl label node NAME %s %s=ZONE), and taint them to exclude other pods (kubectl taint node NAME %s:NoSchedule)",
+		remediation = fmt.Sprintf("label three nodes, ideally one per zone (kubectl label node NAME %s %s=ZONE), and taint them to exclude other pods (kubectl taint node NAME %s:NoSchedule)",
 			strings.ReplaceAll(selector, ",", " "), zoneLabel, strings.Split(selector, ",")[0])
 	}
 	if len(nodes) == 0 && selector != "" {
-		return []error{fmt.Errorf("no node has the label %s, so Vault cannot be scheduled: %s", selector, remedy)}
+		return []error{fmt.Errorf("no node has the label %s, so Vault cannot be scheduled: %s", selector, remediation)}
 	}
 	usable, zones := 0, map[string]bool{}
 	var problems []string
@@ -63,7 +63,7 @@ func nodeProblems(nodes []corev1.Node, pod corev1.PodSpec, selector string, want
 		if selector != "" {
 			of = " (label " + selector + ")"
 		}
-		return []error{fmt.Errorf("%d of the %d nodes that Vault needs are usable%s: %s", usable, Pods, of, strings.Join(append(problems, remedy), "; "))}
+		return []error{fmt.Errorf("%d of the %d nodes that Vault needs are usable%s: %s", usable, Pods, of, strings.Join(append(problems, remediation), "; "))}
 	}
 	if len(zones) < wanted {
 		names := slices.DeleteFunc(slices.Sorted(maps.Keys(zones)), func(zone string) bool { return zone == "" })

@@ -121,35 +121,35 @@ func TestNamespaceFollowsTheOptions(t *testing.T) {
 // unrestricted returns an error if a pod violates Pod Security "restricted" or has a writable root filesystem.
 func unrestricted(pod corev1.PodSpec) error {
 	var problems []error
-	complain := func(format string, args ...any) { problems = append(problems, fmt.Errorf(format, args...)) }
+	addProblem := func(format string, args ...any) { problems = append(problems, fmt.Errorf(format, args...)) }
 	if s := pod.SecurityContext; s == nil || s.RunAsNonRoot == nil || !*s.RunAsNonRoot || s.RunAsUser == nil || *s.RunAsUser == 0 ||
 		s.SeccompProfile == nil || s.SeccompProfile.Type != corev1.SeccompProfileTypeRuntimeDefault {
-		complain("the pod's security context is %+v", s)
+		addProblem("the pod's security context is %+v", s)
 	}
 	if pod.HostNetwork || pod.HostPID || pod.HostIPC || pod.ShareProcessNamespace != nil && *pod.ShareProcessNamespace {
-		complain("the pod shares a namespace")
+		addProblem("the pod shares a namespace")
 	}
 	if pod.AutomountServiceAccountToken == nil || *pod.AutomountServiceAccountToken {
-		complain("a token is mounted without being asked for")
+		addProblem("a token is mounted without being asked for")
 	}
 	for _, c := range append(slices.Clone(pod.InitContainers), pod.Containers...) {
 		s := c.SecurityContext
 		if s == nil || s.AllowPrivilegeEscalation == nil || *s.AllowPrivilegeEscalation || s.Privileged != nil ||
 			s.ReadOnlyRootFilesystem == nil || !*s.ReadOnlyRootFilesystem || s.RunAsNonRoot == nil || !*s.RunAsNonRoot ||
 			s.Capabilities == nil || !slices.Equal(s.Capabilities.Drop, []corev1.Capability{"ALL"}) || len(s.Capabilities.Add) > 0 {
-			complain("the security context of container %s is %+v", c.Name, s)
+			addProblem("the security context of container %s is %+v", c.Name, s)
 		}
 		policy := corev1.PullIfNotPresent
 		if strings.HasPrefix(c.Image, sidecarImage+":") {
 			policy = corev1.PullNever // no public registry has this image
 		}
 		if c.ImagePullPolicy != policy || c.Resources.Requests.Cpu().IsZero() || c.Resources.Requests.Memory().IsZero() || !c.Resources.Limits.Cpu().IsZero() {
-			complain("container %s: pull policy %s, resources %+v", c.Name, c.ImagePullPolicy, c.Resources)
+			addProblem("container %s: pull policy %s, resources %+v", c.Name, c.ImagePullPolicy, c.Resources)
 		}
 	}
 	for _, v := range pod.Volumes {
 		if v.HostPath != nil {
-			complain("volume %s is of the host", v.Name)
+			addProblem("volume %s is of the host", v.Name)
 		}
 	}
 	return errors.Join(problems...)

@@ -38,7 +38,7 @@ type Door struct {
 	// Host is the public name, which Vault's certificate must include. Address is the base URL.
 	Host, Address string
 
-	way       *Way
+	dialer    *Way
 	transport *http.Transport
 	client    *api.Client
 }
@@ -46,26 +46,26 @@ type Door struct {
 // OpenDoor finds a target's ingress. It returns ErrNoDoor if there is none.
 func OpenDoor(ctx context.Context, t *target.Target) (*Door, error) {
 	services := append([]string{t.ActiveService, t.HeadlessService}, t.ClientServices...)
-	ways, err := ingress.Find(ctx, t.Config, t.Client, ingress.Vault{Namespace: t.Namespace, Services: services})
+	discovered, err := ingress.Find(ctx, t.Config, t.Client, ingress.Vault{Namespace: t.Namespace, Services: services})
 	if err != nil {
 		return nil, fmt.Errorf("finding Vault's ingress: %w", err)
 	}
-	ways.Doors = ingress.Dialable(ctx, ways.Doors)
+	discovered.Doors = ingress.Dialable(ctx, discovered.Doors)
 	for _, configured := range t.Ingress {
-		ways.Doors = append(ways.Doors, ingress.Told(configured.Host, configured.Address))
+		discovered.Doors = append(discovered.Doors, ingress.Told(configured.Host, configured.Address))
 	}
 	config, err := t.TLS()
 	if err != nil {
 		return nil, err
 	}
-	return newDoor(ways.Doors, config)
+	return newIngressClient(discovered.Doors, config)
 }
 
-// newDoor uses the first ingress that passes TLS through and has an endpoint. config contains the roots that verify
+// newIngressClient uses the first ingress that passes TLS through and has an endpoint. config contains the roots that verify
 // Vault's certificate.
-func newDoor(doors []ingress.Door, config *tls.Config) (*Door, error) {
+func newIngressClient(routes []ingress.Door, config *tls.Config) (*Door, error) {
 	missing := ErrNoDoor
-	for _, found := range doors {
+	for _, found := range routes {
 		switch {
 		case !found.Passthrough || found.Name() == "":
 		case len(found.Entries) > 0:
@@ -80,7 +80,7 @@ func newDoor(doors []ingress.Door, config *tls.Config) (*Door, error) {
 // Through returns a Door for a known ingress. config contains the roots that verify Vault's certificate.
 func Through(found ingress.Door, config *tls.Config) (*Door, error) {
 	host := found.Name()
-	d := &Door{Object: found.Object, Host: host, Address: "https://" + net.JoinHostPort(host, strconv.Itoa(httpsPort)), way: wayThrough(found)}
+	d := &Door{Object: found.Object, Host: host, Address: "https://" + net.JoinHostPort(host, strconv.Itoa(httpsPort)), dialer: dialerFor(found)}
 	return d, d.prepare(config)
 }
 
@@ -88,7 +88,7 @@ func (d *Door) prepare(config *tls.Config) (err error) {
 	config = config.Clone()
 	config.ServerName = d.Host
 	d.transport = &http.Transport{
-		DialContext:         func(ctx context.Context, _, _ string) (net.Conn, error) { return d.way.Dial(ctx) },
+		DialContext:         func(ctx context.Context, _, _ string) (net.Conn, error) { return d.dialer.Dial(ctx) },
 		TLSClientConfig:     config,
 		TLSHandshakeTimeout: clientTimeout,
 		MaxIdleConns:        idleConnections, MaxIdleConnsPerHost: idleConnections,
@@ -105,7 +105,7 @@ func (d *Door) prepare(config *tls.Config) (err error) {
 // Multiplexed returns a copy with its own connections, which use HTTP/2 if Vault supports it. A request that times
 // out then does not close its connection.
 func (d *Door) Multiplexed() (*Door, error) {
-	m := &Door{Object: d.Object, Host: d.Host, Address: d.Address, way: d.way}
+	m := &Door{Object: d.Object, Host: d.Host, Address: d.Address, dialer: d.dialer}
 	if err := m.prepare(d.transport.TLSClientConfig); err != nil {
 		return nil, err
 	}
@@ -114,7 +114,7 @@ func (d *Door) Multiplexed() (*Door, error) {
 }
 
 // Dial opens a connection through the ingress, without a TLS handshake.
-func (d *Door) Dial(ctx context.Context) (net.Conn, error) { return d.way.Dial(ctx) }
+func (d *Door) Dial(ctx context.Context) (net.Conn, error) { return d.dialer.Dial(ctx) }
 
 // Client returns a new Vault client that connects through the ingress with the given token, which may be empty. It
 // does not retry and ignores the environment.
@@ -143,8 +143,8 @@ type Way struct {
 // NewWay returns a Way for the given dial functions, in order of preference.
 func NewWay(dials ...func(context.Context) (net.Conn, error)) *Way { return &Way{dials: dials} }
 
-// wayThrough returns a Way that dials any of the pods or addresses that serve an ingress.
-func wayThrough(d ingress.Door) *Way {
+// dialerFor returns a Way that dials any of the pods or addresses that serve an ingress.
+func dialerFor(d ingress.Door) *Way {
 	w := NewWay()
 	for _, entry := range d.Entries {
 		w.dials = append(w.dials, entry.DialTLS)

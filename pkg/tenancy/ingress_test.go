@@ -14,11 +14,11 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/ingress"
 )
 
-func TestNewDoorRequiresTLSPassthrough(t *testing.T) {
+func TestNewIngressClientRequiresTLSPassthrough(t *testing.T) {
 	open := ingress.Entry{Name: "pod a", DialTLS: func(context.Context) (net.Conn, error) { return nil, errors.New("dialled") }}
 	for name, test := range map[string]struct {
-		door ingress.Door
-		want string // address
+		route ingress.Door
+		want  string // address
 	}{
 		"open":           {ingress.Door{Host: "vault.example.com", Passthrough: true, Entries: []ingress.Entry{open}}, "https://vault.example.com:443"},
 		"wildcard":       {ingress.Door{Host: "*.example.com", Passthrough: true, Entries: []ingress.Entry{open}}, "https://vault.example.com:443"},
@@ -26,7 +26,7 @@ func TestNewDoorRequiresTLSPassthrough(t *testing.T) {
 		"no endpoints":   {ingress.Door{Host: "vault.example.com", Passthrough: true}, ""},
 		"no name":        {ingress.Door{Passthrough: true, Entries: []ingress.Entry{open}}, ""},
 	} {
-		got, err := newDoor([]ingress.Door{test.door}, &tls.Config{MinVersion: tls.VersionTLS12})
+		got, err := newIngressClient([]ingress.Door{test.route}, &tls.Config{MinVersion: tls.VersionTLS12})
 		switch {
 		case test.want == "" && !errors.Is(err, ErrNoDoor):
 			t.Errorf("%s: got %v, want ErrNoDoor", name, err)
@@ -34,7 +34,7 @@ func TestNewDoorRequiresTLSPassthrough(t *testing.T) {
 			t.Errorf("%s: got %v (%v), want %q", name, got, err, test.want)
 		}
 	}
-	if _, err := newDoor(nil, &tls.Config{MinVersion: tls.VersionTLS12}); !errors.Is(err, ErrNoDoor) {
+	if _, err := newIngressClient(nil, &tls.Config{MinVersion: tls.VersionTLS12}); !errors.Is(err, ErrNoDoor) {
 		t.Errorf("without an ingress: got %v, want ErrNoDoor", err)
 	}
 }
@@ -46,7 +46,7 @@ func TestTheEntryThatWorkedIsTriedFirst(t *testing.T) {
 	defer far.Close()
 	dialed := ""
 	broken := true
-	way := NewWay(
+	dialer := NewWay(
 		func(context.Context) (net.Conn, error) { dialed += "a"; return nil, errors.New("a is gone") },
 		func(context.Context) (net.Conn, error) {
 			dialed += "b"
@@ -56,12 +56,12 @@ func TestTheEntryThatWorkedIsTriedFirst(t *testing.T) {
 			return near, nil
 		},
 	)
-	if _, err := way.Dial(t.Context()); err == nil || !strings.Contains(err.Error(), "a is gone") || !strings.Contains(err.Error(), "b is gone") {
+	if _, err := dialer.Dial(t.Context()); err == nil || !strings.Contains(err.Error(), "a is gone") || !strings.Contains(err.Error(), "b is gone") {
 		t.Errorf("with all endpoints down: %v", err)
 	}
 	broken = false
 	for range 2 {
-		if conn, err := way.Dial(t.Context()); err != nil || conn != near {
+		if conn, err := dialer.Dial(t.Context()); err != nil || conn != near {
 			t.Errorf("dialing: %v", err)
 		}
 	}
@@ -85,18 +85,18 @@ func TestACanceledRequestKeepsAMultiplexedConnection(t *testing.T) {
 		return new(net.Dialer).DialContext(ctx, "tcp", server.Listener.Addr().String())
 	}}
 	roots := server.Client().Transport.(*http.Transport).TLSClientConfig.RootCAs
-	door, err := Through(ingress.Door{Host: "example.com", Entries: []ingress.Entry{entry}}, &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12})
+	ingressClient, err := Through(ingress.Door{Host: "example.com", Entries: []ingress.Entry{entry}}, &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12})
 	if err == nil {
-		door, err = door.Multiplexed()
+		ingressClient, err = ingressClient.Multiplexed()
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer door.Close()
+	defer ingressClient.Close()
 	for range 3 {
 		ctx, cancel := context.WithCancel(t.Context())
 		cancels <- cancel
-		if _, err := door.client.Logical().ReadWithContext(ctx, "hangs"); !errors.Is(err, context.Canceled) {
+		if _, err := ingressClient.client.Logical().ReadWithContext(ctx, "hangs"); !errors.Is(err, context.Canceled) {
 			t.Fatalf("got %v, want a canceled request", err)
 		}
 	}

@@ -11,8 +11,8 @@ import (
 
 // Login logs in through the ingress with a role of a Kubernetes auth method. Its errors never contain the JWT. Use
 // Status to get the HTTP status from an error.
-func Login(ctx context.Context, door *Door, mount, role, jwt string) (*api.SecretAuth, error) {
-	client, err := door.Client("")
+func Login(ctx context.Context, ingressClient *Door, mount, role, jwt string) (*api.SecretAuth, error) {
+	client, err := ingressClient.Client("")
 	if err != nil {
 		return nil, err
 	}

@@ -12,7 +12,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/vaultproof/vaultproof/pkg/internal/wholefile"
+	"github.com/vaultproof/vaultproof/pkg/internal/atomicfile"
 )
 
 // pathInUse is Vault's error message for a path that already has a mount.
@@ -58,7 +58,7 @@ func (w *Workspace) recordMounts(ctx context.Context, c command) error {
 	if err != nil {
 		return err
 	}
-	err = wholefile.Write(w.path(pendingFile), func(file io.Writer) error {
+	err = atomicfile.Write(w.path(pendingFile), func(file io.Writer) error {
 		return json.NewEncoder(file).Encode(slices.Sorted(maps.Keys(there)))
 	})
 	if err != nil {

@@ -18,7 +18,7 @@ import (
 	"github.com/hashicorp/terraform-exec/tfexec"
 	"github.com/hashicorp/vault/api"
 
-	"github.com/vaultproof/vaultproof/pkg/internal/wholefile"
+	"github.com/vaultproof/vaultproof/pkg/internal/atomicfile"
 	"github.com/vaultproof/vaultproof/pkg/portforward"
 )
 
@@ -108,7 +108,7 @@ func (w *Workspace) writeFiles() error {
 		// Write atomically. Another process may be applying this workspace, and reading an empty file would make it
 		// delete the resources that the file describes.
 		write := func(file io.Writer) error { _, err := file.Write(text); return err }
-		if err := wholefile.Write(name, write); err != nil {
+		if err := atomicfile.Write(name, write); err != nil {
 			return err
 		}
 	}

@@ -52,7 +52,7 @@ const (
 	// Endpoints are the ready endpoints of a Service. Subject is the Service,
 	// Value the names of the pods, joined by commas. Detail names the EndpointSlices that do not follow its selector.
 	Endpoints Kind = "endpoints"
-	// Fault is a step in the life of a fault. Subject is the fault's id
+	// Fault is a step in the lifecycle of a fault. Subject is the fault's id
 	// (RES-01#1), Value injecting, injected, witnessed, no-witness or
 	// recovered, Detail its kind and target.
 	Fault Kind = "fault"

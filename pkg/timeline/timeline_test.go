@@ -91,15 +91,15 @@ func TestSameInstantKeepsOrder(t *testing.T) {
 }
 
 func TestLastLineCutShort(t *testing.T) {
-	whole := `{"at":"2026-11-23T09:00:00Z","kind":"seal","subject":"vault-0","value":"sealed"}` + "\n"
-	got, err := Read(strings.NewReader(whole + whole[:40]))
+	complete := `{"at":"2026-11-23T09:00:00Z","kind":"seal","subject":"vault-0","value":"sealed"}` + "\n"
+	got, err := Read(strings.NewReader(complete + complete[:40]))
 	if err != nil || len(got) != 1 {
 		t.Errorf("read %v (%v), want only the complete line", got, err)
 	}
-	if _, err := Read(strings.NewReader(whole + whole[:40] + "\n" + whole)); err == nil || !strings.Contains(err.Error(), "line 2") {
+	if _, err := Read(strings.NewReader(complete + complete[:40] + "\n" + complete)); err == nil || !strings.Contains(err.Error(), "line 2") {
 		t.Errorf("a broken line in the middle gave %v, want an error that names line 2", err)
 	}
-	if got, err := Read(strings.NewReader(strings.TrimSuffix(whole, "\n"))); err != nil || len(got) != 1 {
+	if got, err := Read(strings.NewReader(strings.TrimSuffix(complete, "\n"))); err != nil || len(got) != 1 {
 		t.Errorf("a last line without newline: %v (%v)", got, err)
 	}
 }

@@ -26,7 +26,7 @@ import (
 
 const (
 	// Calm is the length of the period before a fault that serves as its baseline.
-	Calm = inject.Calm
+	Calm = inject.StablePeriod
 	// HealthyTimeout is how long Vault may take to become healthy again. It matches the timeout for a standby
 	// restart in the rehearsal, because moving a cloud disk to another node takes minutes. Clients must be
 	// served much sooner, which the budgets enforce.

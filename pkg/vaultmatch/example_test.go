@@ -46,10 +46,10 @@ func state(name string, active, sealed bool) target.PodState {
 }
 
 func ExampleHaveOneActive() {
-	look := func(context.Context) ([]target.PodState, error) { // vault.State
+	observe := func(context.Context) ([]target.PodState, error) { // vault.State
 		return []target.PodState{state("vault-0", true, false), state("vault-1", false, false)}, nil
 	}
-	if printing.Eventually(context.Background(), look).Should(vaultmatch.HaveOneActive()) {
+	if printing.Eventually(context.Background(), observe).Should(vaultmatch.HaveOneActive()) {
 		fmt.Println("one pod is active")
 	}
 	// Output: one pod is active

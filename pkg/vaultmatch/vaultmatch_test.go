@@ -42,9 +42,9 @@ func isSilent(s *target.PodState) {
 }
 
 func TestMatchers(t *testing.T) {
-	calm := []target.PodState{pod("vault-0", isActive), pod("vault-1", nil), pod("vault-2", nil)}
+	healthy := []target.PodState{pod("vault-0", isActive), pod("vault-1", nil), pod("vault-2", nil)}
 	torn := []target.PodState{pod("vault-0", isActive), pod("vault-1", isActive), pod("vault-2", nil)}
-	hurt := []target.PodState{pod("vault-0", isSilent), pod("vault-1", nil), pod("vault-2", isSealed)}
+	degraded := []target.PodState{pod("vault-0", isSilent), pod("vault-1", nil), pod("vault-2", isSealed)}
 	blank := []target.PodState{pod("vault-0", func(s *target.PodState) { s.Initialized, s.Sealed = false, true })}
 	servers := []target.RaftServer{{ID: "vault-0", Voter: true}, {ID: "vault-1", Voter: true}, {ID: "vault-2"}}
 	vault := &target.Target{Replicas: 3}
@@ -57,23 +57,23 @@ func TestMatchers(t *testing.T) {
 		matches     bool
 		wantMessage string // the message of the opposite assertion
 	}{
-		{HaveOneActive(), calm, true, "vault-0 is active, Ready since 2026-05-01T12:00:00Z, and no other pod is, want the opposite"},
+		{HaveOneActive(), healthy, true, "vault-0 is active, Ready since 2026-05-01T12:00:00Z, and no other pod is, want the opposite"},
 		{HaveOneActive(), torn, false, "2 of 3 Vault pods report that they are active, want one: vault-0 is active, Ready since 2026-05-01T12:00:00Z; vault-1 is active, "},
-		{HaveOneActive(), hurt, false, "0 of 3 Vault pods report that they are active, want one: vault-0 does not respond (connection refused), being deleted; vault-1 is a standby, Ready since 2026-05-01T12:00:00Z; vault-2 is sealed, not Ready since 2026-05-01T12:00:00Z"},
+		{HaveOneActive(), degraded, false, "0 of 3 Vault pods report that they are active, want one: vault-0 does not respond (connection refused), being deleted; vault-1 is a standby, Ready since 2026-05-01T12:00:00Z; vault-2 is sealed, not Ready since 2026-05-01T12:00:00Z"},
 		{HaveOneActive(), []target.PodState{}, false, "no Vault pods found"},
-		{HaveSuccessorOf("vault-2"), calm, true, "another pod has taken over from vault-2: vault-0 is active"},
+		{HaveSuccessorOf("vault-2"), healthy, true, "another pod has taken over from vault-2: vault-0 is active"},
 		{HaveSuccessorOf("vault-0"), torn, true, "taken over from vault-0: vault-1 is active"},
-		{HaveSuccessorOf("vault-0"), calm, false, "no pod has taken over from vault-0, want another pod to be active: vault-0 is active"},
-		{BeUnsealed(), calm, true, "all 3 Vault pods are unsealed"},
-		{BeUnsealed(), hurt, false, "vault-0 does not respond (connection refused), being deleted; vault-2 is sealed, not Ready since 2026-05-01T12:00:00Z; want all 3 Vault pods unsealed"},
+		{HaveSuccessorOf("vault-0"), healthy, false, "no pod has taken over from vault-0, want another pod to be active: vault-0 is active"},
+		{BeUnsealed(), healthy, true, "all 3 Vault pods are unsealed"},
+		{BeUnsealed(), degraded, false, "vault-0 does not respond (connection refused), being deleted; vault-2 is sealed, not Ready since 2026-05-01T12:00:00Z; want all 3 Vault pods unsealed"},
 		{BeUnsealed(), blank, false, "vault-0 is not initialized"},
-		{BeSealed(), []target.PodState{hurt[2]}, true, "all 1 Vault pods are sealed"},
-		{BeSealed(), hurt, false, "vault-0 does not respond (connection refused), being deleted; vault-1 is a standby"},
+		{BeSealed(), []target.PodState{degraded[2]}, true, "all 1 Vault pods are sealed"},
+		{BeSealed(), degraded, false, "vault-0 does not respond (connection refused), being deleted; vault-1 is a standby"},
 		{BeSealed(), blank, false, "vault-0 is not initialized"},
 		{BeSealed(), []target.PodState(nil), false, "no Vault pods found"},
-		{BeHealthy(vault), calm, true, "all 3 Vault pods are Ready and unsealed"},
-		{BeHealthy(vault), calm[:2], false, "2 of 3 Vault pods exist, want all 3 Vault pods Ready"},
-		{BeHealthy(vault), append(calm[:2:2], hurt[2]), false, "pod vault-2 is sealed, want all 3 Vault pods Ready and unsealed and one of them active: vault-0 is active"},
+		{BeHealthy(vault), healthy, true, "all 3 Vault pods are Ready and unsealed"},
+		{BeHealthy(vault), healthy[:2], false, "2 of 3 Vault pods exist, want all 3 Vault pods Ready"},
+		{BeHealthy(vault), append(healthy[:2:2], degraded[2]), false, "pod vault-2 is sealed, want all 3 Vault pods Ready and unsealed and one of them active: vault-0 is active"},
 		{HaveVoters(2), servers, true, "raft has 2 voters: vault-0, vault-1"},
 		{HaveVoters(3), servers, false, "2 of 3 raft servers are voters, want 3; voters: vault-0, vault-1; non-voters: vault-2"},
 		{RouteOnlyTo("vault-0"), []target.Endpoint{endpoint("10.0.0.1", "vault-0"), endpoint("fd00::1", "vault-0")}, true, "Service vault-active routes only to vault-0"},

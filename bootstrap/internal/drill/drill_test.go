@@ -28,7 +28,7 @@ var must = testutil.Must
 
 // scene is a real Vault with its keys in a real key store, and a snapshot of it in a directory.
 type scene struct {
-	*realvault.Ground
+	*realvault.Environment
 	*realvault.Custody
 	store   objectstore.Store
 	cluster string
@@ -39,20 +39,20 @@ type scene struct {
 
 func newScene(t *testing.T, fill func(*api.Client)) *scene {
 	t.Helper()
-	ground := realvault.New(t)
-	s := &scene{Ground: ground, Custody: ground.Custody()}
-	source := ground.Server("source")
+	env := realvault.New(t)
+	s := &scene{Environment: env, Custody: env.Custody()}
+	source := env.Server("source")
 	source.Configure("")
 	source.Start()
 	defer source.Kill()
 	own, err := vault.New(source.URL(), s.Path("ca.crt"), "localhost")
 	must(t, err)
 	real := &trial{Client: own}
-	hand, err := own.Init(t.Context(), 5, 3)
+	manualKeys, err := own.Init(t.Context(), 5, 3)
 	must(t, err)
-	must(t, s.Ring.Keep(t.Context(), hand))
-	s.root = bytes.Clone(hand.Root)
-	for _, share := range hand.Shares[:3] {
+	must(t, s.Ring.Keep(t.Context(), manualKeys))
+	s.root = bytes.Clone(manualKeys.Root)
+	for _, share := range manualKeys.Shares[:3] {
 		_, err := own.Submit(t.Context(), share)
 		must(t, err)
 	}
@@ -110,7 +110,7 @@ func database(t *testing.T) (address string, connections *atomic.Int32) {
 func TestRestoredVaultReachesNoDatabase(t *testing.T) {
 	t.Parallel()
 	address, connections := database(t)
-	ask := func(c *api.Client) error {
+	query := func(c *api.Client) error {
 		_, err := c.Logical().Read("database/creds/app")
 		return err
 	}
@@ -127,25 +127,25 @@ func TestRestoredVaultReachesNoDatabase(t *testing.T) {
 		must(t, err)
 		_, err = c.Logical().Write("database/roles/app", map[string]any{"db_name": "live", "creation_statements": "SELECT 1"})
 		must(t, err)
-		if err := ask(c); err == nil || connections.Load() == 0 {
+		if err := query(c); err == nil || connections.Load() == 0 {
 			t.Fatalf("the real Vault did not connect to the database (error %v), so the test can prove nothing", err)
 		}
 	})
 	must(t, os.RemoveAll(audit))
 	must(t, os.WriteFile(audit, nil, 0o600))
 	connections.Store(0)
-	d, asked := s.drill(), false
+	d, requested := s.drill(), false
 	d.restored = func(v *vault.Client) {
-		asked = true
+		requested = true
 		c, err := v.As(s.root)
 		must(t, err)
-		if err := ask(c); err == nil || !strings.Contains(err.Error(), "operation not permitted") {
+		if err := query(c); err == nil || !strings.Contains(err.Error(), "operation not permitted") {
 			t.Errorf("the restored Vault tried to connect: error %v, want that it is not permitted", err)
 		}
 	}
 	must(t, d.run(t.Context()))
-	if n := connections.Load(); n != 0 || !asked {
-		t.Errorf("%d connections came out of the restored Vault, connection requested: %t", n, asked)
+	if n := connections.Load(); n != 0 || !requested {
+		t.Errorf("%d connections came out of the restored Vault, connection requested: %t", n, requested)
 	}
 	got := s.outcome(t)
 	if got.Snapshot != s.taken.Name || got.Restored != s.taken.Name || got.Error != "" || got.Seconds <= 0 || time.Since(got.At) > time.Hour {

@@ -26,8 +26,8 @@ func forEachRelease(t *testing.T, test func(t *testing.T, released string)) {
 // releasedScene loads the released secrets into a key store, and copies the released snapshots.
 func releasedScene(t *testing.T, released string) *scene {
 	t.Helper()
-	ground := realvault.New(t)
-	s := &scene{Ground: ground, Custody: ground.Custody()}
+	env := realvault.New(t)
+	s := &scene{Environment: env, Custody: env.Custody()}
 	text, err := os.ReadFile(filepath.Join(released, "secrets.json"))
 	must(t, err)
 	var secrets map[string][][]byte

@@ -165,12 +165,12 @@ func (t *trial) awaitAnswer(ctx context.Context) error {
 // initialise initializes Vault with temporary keys and loads the snapshot. Vault then seals itself, because it lacks
 // the snapshot's keys.
 func (t *trial) initialise(ctx context.Context, shares, threshold int, path string) error {
-	hand, err := t.Init(ctx, shares, threshold)
+	manualKeys, err := t.Init(ctx, shares, threshold)
 	if err != nil {
 		return untried("preparing an empty Vault", err)
 	}
-	defer hand.Wipe()
-	for _, share := range hand.Shares[:threshold] {
+	defer manualKeys.Wipe()
+	for _, share := range manualKeys.Shares[:threshold] {
 		if _, err := t.Submit(ctx, share); err != nil {
 			return untried("preparing an empty Vault", err)
 		}
@@ -183,7 +183,7 @@ func (t *trial) initialise(ctx context.Context, shares, threshold int, path stri
 		return untried("opening the downloaded snapshot", err)
 	}
 	defer file.Close()
-	if err := t.LoadSnapshot(ctx, hand.Root, file); err != nil {
+	if err := t.LoadSnapshot(ctx, manualKeys.Root, file); err != nil {
 		return fmt.Errorf("loading the snapshot into an empty Vault: %w", err)
 	}
 	err = t.await(ctx, func(ctx context.Context) (bool, error) {
@@ -201,14 +201,14 @@ const maxKeySets = 10
 
 // open unseals Vault with the keys in the key store, and waits until it is active.
 func (d *drill) open(ctx context.Context, t *trial, threshold int) error {
-	opener := &seal.Opener{Vault: t.Client, Shares: d.ring, N: d.ring.Shares}
-	defer opener.Wipe()
+	unsealer := &seal.Opener{Vault: t.Client, Shares: d.ring, N: d.ring.Shares}
+	defer unsealer.Wipe()
 	st, err := t.SealStatus(ctx)
 	if err != nil {
 		return fmt.Errorf("reading the seal status of the restored Vault: %w", err)
 	}
 	for range maxKeySets {
-		if _, err = opener.Open(ctx, threshold, st, time.Now()); !errors.Is(err, seal.ErrWrong) {
+		if _, err = unsealer.Open(ctx, threshold, st, time.Now()); !errors.Is(err, seal.ErrWrong) {
 			break // after ErrWrong try the next set; the sidecar tolerates a wrong key too
 		}
 	}

@@ -148,7 +148,7 @@ func TestStart(t *testing.T) {
 					break
 				}
 				if at, is := strings.CutPrefix(string(line), "at "); is {
-					ask(t, at)
+					expectEcho(t, at)
 					continue
 				}
 				what, outcome, _ := strings.Cut(string(line), ": ")
@@ -180,8 +180,8 @@ func TestStart(t *testing.T) {
 	}
 }
 
-// ask sends a message to address and expects an echo.
-func ask(t *testing.T, address string) {
+// expectEcho sends a message to address and expects an echo.
+func expectEcho(t *testing.T, address string) {
 	t.Helper()
 	c, err := net.Dial("tcp", address)
 	if err != nil {

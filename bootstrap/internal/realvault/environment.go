@@ -13,8 +13,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/custody"
 )
 
-// Ground is one test's directory and its Vaults.
-type Ground struct {
+// Environment is one test's directory and its Vaults.
+type Environment struct {
 	*vaulttest.Host
 	T *testing.T
 }
@@ -23,13 +23,13 @@ type Ground struct {
 type Vault = vaulttest.Server
 
 // New requires a Vault: without one the test is skipped, or fails in CI.
-func New(t *testing.T) *Ground {
+func New(t *testing.T) *Environment {
 	t.Helper()
-	return &Ground{Host: vaulttest.NewHost(t), T: t}
+	return &Environment{Host: vaulttest.NewHost(t), T: t}
 }
 
 // Vaults creates n Vaults, vault-0 and so on, that are configured to join each other.
-func (g *Ground) Vaults(n int) (all []*Vault) {
+func (g *Environment) Vaults(n int) (all []*Vault) {
 	g.T.Helper()
 	for i := range n {
 		all = append(all, g.Server(fmt.Sprintf("vault-%d", i)))
@@ -49,7 +49,7 @@ type Custody struct {
 }
 
 // Custody starts a key store server.
-func (g *Ground) Custody() *Custody {
+func (g *Environment) Custody() *Custody {
 	g.T.Helper()
 	h := secretmanagertest.Start(g.T)
 	h.GrantSidecar()

@@ -131,9 +131,9 @@ func absolute(t testing.TB, path string) string {
 }
 
 // missing ends the test.
-func missing(t testing.TB, program, remedy string) {
+func missing(t testing.TB, program, remediation string) {
 	t.Helper()
-	message := fmt.Sprintf("%s is missing: %s", program, remedy)
+	message := fmt.Sprintf("%s is missing: %s", program, remediation)
 	if ci, _ := strconv.ParseBool(os.Getenv("CI")); ci {
 		t.Fatal(message + " (with CI=true, a missing program fails the test)")
 	}

@@ -58,9 +58,9 @@ func checkURL(name, address string) error {
 	return nil
 }
 
-// Tell delivers the outcome to all destinations. A failure is logged and does not affect the verdict. earlier
+// Notify delivers the outcome to all destinations. A failure is logged and does not affect the verdict. earlier
 // are the previous runs, oldest first.
-func (p Places) Tell(ctx context.Context, r *report.Report, earlier []*report.Report, page string) {
+func (p Places) Notify(ctx context.Context, r *report.Report, earlier []*report.Report, page string) {
 	logFailure := func(who string, err error) {
 		if err != nil {
 			slog.Warn("cannot deliver the result of the run; the verdict is not affected", "to", who, "why", err.Error())

@@ -114,7 +114,7 @@ func logged(t *testing.T, do func()) string {
 
 func TestWebhook(t *testing.T) {
 	address, requests, bodies := received(t)
-	if output := logged(t, func() { Places{Webhook: address + "/secret"}.Tell(t.Context(), aReport(), nil, "/a/report.html") }); output != "" || len(*requests) != 1 {
+	if output := logged(t, func() { Places{Webhook: address + "/secret"}.Notify(t.Context(), aReport(), nil, "/a/report.html") }); output != "" || len(*requests) != 1 {
 		t.Fatalf("%d requests, and the log is %q", len(*requests), output)
 	}
 	if r := (*requests)[0]; r.Method != http.MethodPost || r.URL.Path != "/secret" || r.Header.Get("Content-Type") != "application/json" {
@@ -139,7 +139,7 @@ func TestPushgateway(t *testing.T) {
 	address, requests, bodies := received(t)
 	r := aReport()
 	r.Target.Cluster = "prod"
-	if output := logged(t, func() { Places{Pushgateway: address}.Tell(t.Context(), r, nil, "") }); output != "" || len(*requests) != 1 {
+	if output := logged(t, func() { Places{Pushgateway: address}.Notify(t.Context(), r, nil, "") }); output != "" || len(*requests) != 1 {
 		t.Fatalf("%d requests, and the log is %q", len(*requests), output)
 	}
 	at := (*requests)[0]

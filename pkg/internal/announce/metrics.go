@@ -10,7 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/push"
 	"github.com/prometheus/common/expfmt"
 
-	"github.com/vaultproof/vaultproof/pkg/internal/wholefile"
+	"github.com/vaultproof/vaultproof/pkg/internal/atomicfile"
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
@@ -118,7 +118,7 @@ func writeMetrics(path string, r *report.Report) error {
 	if err != nil {
 		return fmt.Errorf("gathering the metrics: %w", err)
 	}
-	return wholefile.Write(path, func(w io.Writer) error {
+	return atomicfile.Write(path, func(w io.Writer) error {
 		for _, family := range families {
 			if _, err := expfmt.MetricFamilyToText(w, family); err != nil {
 				return err

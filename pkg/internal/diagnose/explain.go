@@ -50,7 +50,7 @@ func describe(f *report.Fault, entries []entry, t Trial) {
 		f.ElectionMS, f.LoadingMS = report.MS(max(0, d.Loads[0].FromMS)), report.MS(d.Loads[i].ToMS-d.Loads[i].FromMS)
 	}
 	stage, sentence := f.LongestStage()
-	weigh(entries, stage)
+	rankEntries(entries, stage)
 	entries = fold(entries)
 	slices.SortStableFunc(entries, func(a, b entry) int { return cmp.Compare(b.weight, a.weight) })
 	entries, d.Omitted = entries[:min(len(entries), maxLines)], max(0, len(entries)-maxLines)
@@ -95,7 +95,7 @@ var (
 	registrationDenied = regexp.MustCompile(`service_registration.*statuscode: 403`)
 )
 
-func weigh(entries []entry, longest report.Stage) {
+func rankEntries(entries []entry, longest report.Stage) {
 	takeover := longest == report.StageElection || longest == report.StageLoading
 	for i := range entries {
 		switch e := &entries[i]; {
@@ -119,13 +119,13 @@ func weigh(entries []entry, longest report.Stage) {
 	}
 	for _, exit := range entries {
 		if exit.kind == crashed {
-			weighLastErrors(entries, exit)
+			markLastErrors(entries, exit)
 		}
 	}
 }
 
-// weighLastErrors marks the errors that a container logged as it crashed.
-func weighLastErrors(entries []entry, exit entry) {
+// markLastErrors marks the errors that a container logged as it crashed.
+func markLastErrors(entries []entry, exit entry) {
 	for i, e := range entries {
 		last := e.Source == exit.Source && e.At.Sub(exit.At).Abs() <= time.Second
 		if last && e.kind == problem && !strings.HasPrefix(e.Text, "[WARN") {

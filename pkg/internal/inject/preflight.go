@@ -18,13 +18,13 @@ const (
 	// Baseline is the minimum time that the load runs before and after a fault, to show that the fault caused what
 	// happened in between. It matches what pkg/judge requires. Between two faults, one period serves both.
 	Baseline = 3 * time.Second
-	// Calm is the maximum length of that period before a fault.
-	Calm = 5 * time.Second
+	// StablePeriod is the maximum length of that period before a fault.
+	StablePeriod = 5 * time.Second
 	// maxUnstableAttempts is how often Vault may be unstable just before a fault until the trial is abandoned.
 	maxUnstableAttempts = 3
-	// calmRatio is the fraction of operations that must succeed before a fault. probe.CheckTraffic later requires
+	// stableRatio is the fraction of operations that must succeed before a fault. probe.CheckTraffic later requires
 	// the same.
-	calmRatio = 0.99
+	stableRatio = 0.99
 )
 
 // NotReadyError means that the preflight could not verify that a fault is safe and measurable.
@@ -64,7 +64,7 @@ func (t *Trial) preflight(ctx context.Context, o *Outcome) error {
 		if t.OwnBaseline {
 			earliest = now
 		}
-		o.Span.Start = timeline.Later(calmSince(t.Log.Since(now), now), earliest)
+		o.Span.Start = timeline.Later(stableSince(t.Log.Since(now), now), earliest)
 		// The gates take seconds, so they run during the baseline.
 		if err := gates(); err != nil {
 			return err
@@ -118,11 +118,11 @@ func CheckData(ctx context.Context, v datasafe.Vault, traits target.Traits, f fa
 	return NotReadyError{err}
 }
 
-// calmSince returns the time of the last fault or state change in the timeline, but at most Calm before now, because
+// stableSince returns the time of the last fault or state change in the timeline, but at most StablePeriod before now, because
 // older traffic is not a useful baseline. The load that shows recovery from one fault also serves as the baseline of
 // the next, even if that belongs to another check.
-func calmSince(events []timeline.Event, now time.Time) time.Time {
-	since := now.Add(-Calm)
+func stableSince(events []timeline.Event, now time.Time) time.Time {
+	since := now.Add(-StablePeriod)
 	for _, e := range events {
 		switch e.Kind {
 		case timeline.Fault, timeline.Leader, timeline.Seal, timeline.Label, timeline.Endpoints:
@@ -147,8 +147,8 @@ func checkStable(events []timeline.Event, span probe.Span, active string) error 
 	if leader != "" && leader != active && roles[active] != "active" {
 		return fmt.Errorf("pod %s became active instead of %s", leader, active)
 	}
-	if seen := probe.Measure(events, span.Start, span.Fault); seen.Total > 0 && seen.Ratio < calmRatio {
-		return fmt.Errorf("only %.1f %% of the operations succeeded in %s, want at least %.0f %%", 100*seen.Ratio, span.Fault.Sub(span.Start).Round(10*time.Millisecond), 100*calmRatio)
+	if seen := probe.Measure(events, span.Start, span.Fault); seen.Total > 0 && seen.Ratio < stableRatio {
+		return fmt.Errorf("only %.1f %% of the operations succeeded in %s, want at least %.0f %%", 100*seen.Ratio, span.Fault.Sub(span.Start).Round(10*time.Millisecond), 100*stableRatio)
 	}
 	return nil
 }

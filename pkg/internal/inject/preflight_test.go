@@ -9,8 +9,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
-// The calm period starts at the last state change. Load is not a state change.
-func TestCalmSince(t *testing.T) {
+// The stable period starts at the last state change. Load is not a state change.
+func TestStableSince(t *testing.T) {
 	now := time.Date(2026, 5, 1, 12, 0, 0, 0, time.UTC)
 	before := func(kind timeline.Kind, d time.Duration) timeline.Event {
 		return timeline.Event{Kind: kind, At: now.Add(-d)}
@@ -19,11 +19,11 @@ func TestCalmSince(t *testing.T) {
 		events []timeline.Event
 		want   time.Duration // before now
 	}{
-		"nothing is known":    {nil, Calm},
-		"calm for long":       {[]timeline.Event{before(timeline.Leader, time.Hour), before(timeline.Operation, time.Second)}, Calm},
+		"nothing is known":    {nil, StablePeriod},
+		"calm for long":       {[]timeline.Event{before(timeline.Leader, time.Hour), before(timeline.Operation, time.Second)}, StablePeriod},
 		"a pod has come back": {[]timeline.Event{before(timeline.Fault, 4*time.Second), before(timeline.Seal, 2*time.Second), before(timeline.Index, time.Second)}, 2 * time.Second},
 	} {
-		if got := now.Sub(calmSince(c.events, now)); got != c.want {
+		if got := now.Sub(stableSince(c.events, now)); got != c.want {
 			t.Errorf("%s: calm for %s, want %s", name, got, c.want)
 		}
 	}

@@ -63,9 +63,9 @@ type Access struct {
 	mounts []string      // in addition to kv
 }
 
-// TokenLife returns the token TTL for a load that lasts up to run. It adds a margin, because every operation fails
+// TokenTTL returns the token TTL for a load that lasts up to run. It adds a margin, because every operation fails
 // without the token. The token is not renewed, and is revoked at the end so that it does not outlive the run.
-func TokenLife(run time.Duration) time.Duration { return run + time.Hour }
+func TokenTTL(run time.Duration) time.Duration { return run + time.Hour }
 
 // Load uses the provisioner token to create a kv mount, a policy and a token for a load that lasts up to run. It also
 // mounts the other secrets engines if permitted, and replaces the leftovers of a crashed run.
@@ -100,7 +100,7 @@ func (p *Access) Expired(by time.Time) error {
 		return nil
 	}
 	return fmt.Errorf("the test load's token expired at %s because Vault limits token lifetimes: raise max_lease_ttl, in Vault's configuration or on auth/token, to %s, or shorten the run",
-		p.ends.UTC().Format(time.TimeOnly), TokenLife(p.run))
+		p.ends.UTC().Format(time.TimeOnly), TokenTTL(p.run))
 }
 
 // prepare creates the mounts, the policy and the token. c must use the provisioner token.
@@ -108,16 +108,16 @@ func (p *Access) prepare(ctx context.Context, c *api.Client) error {
 	if err := mountEmpty(ctx, c, Name, &api.MountInput{Type: "kv", Options: map[string]string{"version": "2"}}); err != nil {
 		return err
 	}
-	asked := time.Now()
-	auth, err := target.MakeToken(ctx, c, Name, probePolicy, TokenLife(p.run).String())
+	requestedAt := time.Now()
+	auth, err := target.MakeToken(ctx, c, Name, probePolicy, TokenTTL(p.run).String())
 	if err != nil {
 		return err
 	}
 	p.Token = auth.ClientToken
-	life := time.Duration(auth.LeaseDuration) * time.Second
-	p.ends = asked.Add(life)
-	if life < p.run {
-		p.LeftOut = append(p.LeftOut, fmt.Sprintf("all operations later than %s from now: Vault's max_lease_ttl does not allow a longer token lifetime", life))
+	ttl := time.Duration(auth.LeaseDuration) * time.Second
+	p.ends = requestedAt.Add(ttl)
+	if ttl < p.run {
+		p.LeftOut = append(p.LeftOut, fmt.Sprintf("all operations later than %s from now: Vault's max_lease_ttl does not allow a longer token lifetime", ttl))
 	}
 	load, err := c.Clone()
 	if err != nil {
@@ -149,7 +149,7 @@ type engine struct {
 }
 
 // engines returns the optional engines.
-func engines(life string) []engine {
+func engines(ttl string) []engine {
 	return []engine{
 		{
 			kind: "transit", path: transitMount, input: api.MountInput{Type: "transit"},
@@ -159,7 +159,7 @@ func engines(life string) []engine {
 		{
 			// One-time passwords generate leases without connecting to any host.
 			kind: "leases", path: sshMount,
-			input: api.MountInput{Type: "ssh", Config: api.MountConfigInput{DefaultLeaseTTL: "1h", MaxLeaseTTL: life}},
+			input: api.MountInput{Type: "ssh", Config: api.MountConfigInput{DefaultLeaseTTL: "1h", MaxLeaseTTL: ttl}},
 			first: sshMount + "/roles/" + probe.LeaseRole,
 			data:  map[string]any{"key_type": "otp", "default_user": "nobody", "cidr_list": probe.LeaseHost + "/32"},
 			ready: func(e *probe.Engines) { e.SSH = sshMount },
@@ -169,7 +169,7 @@ func engines(life string) []engine {
 
 // addEngines mounts the optional engines. If the target does not allow one, the load omits its operations.
 func (p *Access) addEngines(ctx context.Context, provisioner, load *api.Client) {
-	for _, e := range engines(TokenLife(p.run).String()) {
+	for _, e := range engines(TokenTTL(p.run).String()) {
 		err := mountEmpty(ctx, provisioner, e.path, &e.input)
 		if err == nil {
 			p.mounts = append(p.mounts, e.path)

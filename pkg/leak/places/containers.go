@@ -103,9 +103,9 @@ func VolumeFiles(ctx context.Context, t *target.Target, pod string, visit Visit)
 // containers searches the Vault container of every pod, and the planted container. Sidecars rarely have a shell; the
 // memory of the bootstrap sidecar is searched in the lab.
 func containers(opts Options, planted *control) Source {
-	look := opts.execFunc
-	if look == nil {
-		look = byExec(opts.Target)
+	execute := opts.execFunc
+	if execute == nil {
+		execute = byExec(opts.Target)
 	}
 	return Source{Name: containersPlace, Each: func(ctx context.Context, visit Visit) error {
 		all, err := vaultContainers(ctx, opts.Target)
@@ -119,8 +119,8 @@ func containers(opts Options, planted *control) Source {
 		for _, c := range all {
 			files := func(out io.Reader) error { return eachFile(out, filesOf(c), visit) }
 			errs = append(errs,
-				look.stream(ctx, c, processesScript, func(out io.Reader) error { return visit("the processes of "+c.String(), out) }),
-				look.stream(ctx, c, filesScript, files), look.stream(ctx, c, volumesScript, files))
+				execute.stream(ctx, c, processesScript, func(out io.Reader) error { return visit("the processes of "+c.String(), out) }),
+				execute.stream(ctx, c, filesScript, files), execute.stream(ctx, c, volumesScript, files))
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}

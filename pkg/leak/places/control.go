@@ -26,9 +26,9 @@ const (
 	// restartTimeout bounds the wait for the planted container's second start. Kubernetes itself waits 10 s before it.
 	restartTimeout = 90 * time.Second
 	removeTimeout  = 30 * time.Second
-	// controlLife is the maximum duration of a search. After it, Kubernetes terminates the pod of a killed search.
-	controlLife = time.Hour
-	controlUser = 65534 // the conventional unprivileged UID
+	// controlDeadline is the maximum duration of a search. After it, Kubernetes terminates the pod of a killed search.
+	controlDeadline = time.Hour
+	controlUser     = 65534 // the conventional unprivileged UID
 
 	controlContainer = "control"
 	controlFile      = "/dev/shm/control" // writable by every user of a container
@@ -126,13 +126,13 @@ func (c *control) pod(ctx context.Context) (*corev1.Pod, error) {
 		return nil, fmt.Errorf("%s has no container %s whose image could run the positive control", c.target.Workload(), c.target.Container)
 	}
 	template := vault.Spec
-	no, yes, user, grace, life := false, true, int64(controlUser), int64(0), int64(controlLife/time.Second)
+	no, yes, user, grace, deadline := false, true, int64(controlUser), int64(0), int64(controlDeadline/time.Second)
 	meta := c.meta()
-	meta.Annotations = kube.NeededFor(controlLife)
+	meta.Annotations = kube.NeededFor(controlDeadline)
 	return &corev1.Pod{
 		ObjectMeta: meta,
 		Spec: corev1.PodSpec{
-			RestartPolicy: corev1.RestartPolicyAlways, AutomountServiceAccountToken: &no, ActiveDeadlineSeconds: &life,
+			RestartPolicy: corev1.RestartPolicyAlways, AutomountServiceAccountToken: &no, ActiveDeadlineSeconds: &deadline,
 			ImagePullSecrets: template.ImagePullSecrets, Tolerations: template.Tolerations, TerminationGracePeriodSeconds: &grace,
 			SecurityContext: &corev1.PodSecurityContext{
 				RunAsNonRoot: &yes, RunAsUser: &user, RunAsGroup: &user, FSGroup: &user,

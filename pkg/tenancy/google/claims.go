@@ -43,13 +43,13 @@ func signJWT(key jose.SigningKey, id string, claims jwt.Claims) (string, error) 
 }
 
 // claims returns login claims for a role that expire after the given duration.
-func claims(of *account, role string, lasting time.Duration) jwt.Claims {
-	return jwt.Claims{Subject: of.email, Audience: jwt.Audience{"vault/" + role}, Expiry: jwt.NewNumericDate(time.Now().Add(lasting))}
+func claims(of *account, role string, duration time.Duration) jwt.Claims {
+	return jwt.Claims{Subject: of.email, Audience: jwt.Audience{"vault/" + role}, Expiry: jwt.NewNumericDate(time.Now().Add(duration))}
 }
 
 // testAccounts holds the accounts of the trial.
 type testAccounts struct {
-	admin, left, stranger *account
+	admin, left, unauthorized *account
 }
 
 // loginCase is one login attempt.
@@ -74,17 +74,17 @@ func (p testAccounts) loginCases() []loginCase {
 	sign := func(by *account, c func() jwt.Claims) func() (string, error) {
 		return func() (string, error) { return by.signed(c()) }
 	}
-	of := func(a *account, role string, lasting time.Duration) func() jwt.Claims {
-		return func() jwt.Claims { return claims(a, role, lasting) }
+	of := func(a *account, role string, duration time.Duration) func() jwt.Claims {
+		return func() jwt.Claims { return claims(a, role, duration) }
 	}
 	const skew = 10 * time.Minute
 	return []loginCase{
 		{"an admin", admit, sign(p.admin, of(p.admin, roleName, time.Minute))},
-		{"an account that is not listed", refuse, sign(p.stranger, of(p.stranger, roleName, time.Minute))},
+		{"an account that is not listed", refuse, sign(p.unauthorized, of(p.unauthorized, roleName, time.Minute))},
 		{"a listed account that was deleted", refuse, sign(p.left, of(p.left, roleName, time.Minute))},
-		{"another account that claims to be an admin", refuse, sign(p.stranger, of(p.admin, roleName, time.Minute))},
+		{"another account that claims to be an admin", refuse, sign(p.unauthorized, of(p.admin, roleName, time.Minute))},
 		{"another account that uses an admin's key ID", refuse, func() (string, error) {
-			return signJWT(jose.SigningKey{Algorithm: jose.RS256, Key: p.stranger.key}, p.admin.keyID, claims(p.admin, roleName, time.Minute))
+			return signJWT(jose.SigningKey{Algorithm: jose.RS256, Key: p.unauthorized.key}, p.admin.keyID, claims(p.admin, roleName, time.Minute))
 		}},
 		{"a JWT that uses an admin's certificate as an HMAC secret", refuse, func() (string, error) {
 			return signJWT(jose.SigningKey{Algorithm: jose.HS256, Key: p.admin.cert}, p.admin.keyID, claims(p.admin, roleName, time.Minute))

@@ -29,8 +29,8 @@ const (
 	project = "vaultproof-lab"
 	// keyBits is the length of Google's own keys.
 	keyBits = 2048
-	// life exceeds the duration of any use of the fake API.
-	life = 24 * time.Hour
+	// lifetime exceeds the duration of any use of the fake API.
+	lifetime = 24 * time.Hour
 )
 
 // account is a service account with one key.
@@ -58,7 +58,7 @@ func newAccount(name string, id int64) (*account, error) {
 	}
 	template := &x509.Certificate{
 		SerialNumber: big.NewInt(id), Subject: pkix.Name{CommonName: name},
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(life),
+		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(lifetime),
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
 	if err != nil {
@@ -72,11 +72,11 @@ func newAccount(name string, id int64) (*account, error) {
 
 // serve starts the fake API with the given accounts.
 func serve(accounts ...*account) (*fakeAPI, error) {
-	ca, err := issuer.NewCA("stand-in for Google", life)
+	ca, err := issuer.NewCA("stand-in for Google", lifetime)
 	if err != nil {
 		return nil, err
 	}
-	pair, err := ca.Server("localhost", []string{"localhost", "127.0.0.1"}, life)
+	pair, err := ca.Server("localhost", []string{"localhost", "127.0.0.1"}, lifetime)
 	if err != nil {
 		return nil, err
 	}
@@ -129,7 +129,7 @@ func (s *fakeAPI) routes() http.Handler {
 		})
 	})
 	mux.HandleFunc("POST /token", func(w http.ResponseWriter, _ *http.Request) {
-		writeJSON(w, map[string]any{"access_token": "of-the-stand-in", "token_type": "Bearer", "expires_in": int(life.Seconds())})
+		writeJSON(w, map[string]any{"access_token": "of-the-stand-in", "token_type": "Bearer", "expires_in": int(lifetime.Seconds())})
 	})
 	return mux
 }

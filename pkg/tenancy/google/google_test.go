@@ -86,7 +86,7 @@ func TestAdmins(t *testing.T) {
 	if err := trial.Judge(); err != nil {
 		t.Error(err)
 	}
-	if len(trial.Logins) != len(testAccounts{admin: &account{}, left: &account{}, stranger: &account{}}.loginCases()) {
+	if len(trial.Logins) != len(testAccounts{admin: &account{}, left: &account{}, unauthorized: &account{}}.loginCases()) {
 		t.Errorf("%d logins were tried", len(trial.Logins))
 	}
 }

@@ -58,17 +58,17 @@ func Admins(ctx context.Context, binary, dir string) (trial Trial, err error) {
 	for id, each := range []struct {
 		name string
 		to   **account
-	}{{"vault-admin", &p.admin}, {"former-admin", &p.left}, {"somebody", &p.stranger}} {
+	}{{"vault-admin", &p.admin}, {"former-admin", &p.left}, {"somebody", &p.unauthorized}} {
 		if *each.to, err = newAccount(each.name, int64(100+id)); err != nil {
 			return trial, err
 		}
 	}
-	google, err := serve(p.admin, p.left, p.stranger)
+	google, err := serve(p.admin, p.left, p.unauthorized)
 	if err != nil {
 		return trial, err
 	}
 	defer func() { err = errors.Join(err, google.close(context.WithoutCancel(ctx))) }()
-	vault, err := start(ctx, binary, dir, google, p.stranger)
+	vault, err := start(ctx, binary, dir, google, p.unauthorized)
 	if err != nil {
 		return trial, err
 	}
@@ -99,8 +99,8 @@ func start(ctx context.Context, binary, dir string, google *fakeAPI, as *account
 	if err != nil {
 		return nil, err
 	}
-	root, asked := filepath.Join(dir, "google-ca.crt"), filepath.Join(dir, "google.json")
-	for path, content := range map[string][]byte{root: google.root, asked: credentials} {
+	root, requestLog := filepath.Join(dir, "google-ca.crt"), filepath.Join(dir, "google.json")
+	for path, content := range map[string][]byte{root: google.root, requestLog: credentials} {
 		if err := os.WriteFile(path, content, 0o600); err != nil {
 			return nil, fmt.Errorf("writing the fake Google API's settings for Vault: %w", err)
 		}
@@ -111,7 +111,7 @@ func start(ctx context.Context, binary, dir string, google *fakeAPI, as *account
 	}
 	const token = "of-a-vault-that-forgets"
 	cmd := exec.Command(binary, "server", "-dev", "-dev-no-store-token", "-dev-listen-address="+address, "-log-level=error")
-	cmd.Env = []string{"HOME=" + dir, "VAULT_DEV_ROOT_TOKEN_ID=" + token, "SSL_CERT_FILE=" + root, "GOOGLE_APPLICATION_CREDENTIALS=" + asked, "NO_PROXY=127.0.0.1"}
+	cmd.Env = []string{"HOME=" + dir, "VAULT_DEV_ROOT_TOKEN_ID=" + token, "SSL_CERT_FILE=" + root, "GOOGLE_APPLICATION_CREDENTIALS=" + requestLog, "NO_PROXY=127.0.0.1"}
 	process, err := child.Start(cmd, os.DevNull)
 	if err != nil {
 		return nil, err

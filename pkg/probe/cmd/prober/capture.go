@@ -65,7 +65,7 @@ func capture(ctx context.Context, out io.Writer, args []string) error {
 		return err
 	}
 	defer unix.Close(socket)
-	return watchPackets(ctx, socket, newSeeker(pod, name, texts), out)
+	return watchPackets(ctx, socket, newPayloadScanner(pod, name, texts), out)
 }
 
 // openCapture opens a socket that gets a copy of each packet of an interface, or of all.
@@ -95,7 +95,7 @@ func openCapture(name string) (int, error) {
 }
 
 // watchPackets reads until ctx is done.
-func watchPackets(ctx context.Context, socket int, seek *seeker, out io.Writer) error {
+func watchPackets(ctx context.Context, socket int, seek *payloadScanner, out io.Writer) error {
 	buffer := make([]byte, maxPacket)
 	printed := int64(-1)
 	for ctx.Err() == nil {

@@ -18,8 +18,8 @@ const (
 // flow is one direction of a connection.
 type flow struct{ from, to netip.AddrPort }
 
-// seeker searches the TCP payload of one pod for strings.
-type seeker struct {
+// payloadScanner searches the TCP payload of one pod for strings.
+type payloadScanner struct {
 	pod     netip.Addr
 	texts   map[string][]byte
 	longest int
@@ -28,8 +28,8 @@ type seeker struct {
 	printed time.Time
 }
 
-func newSeeker(pod netip.Addr, name string, texts map[string][]byte) *seeker {
-	s := &seeker{pod: pod, texts: texts, tails: map[flow][]byte{}, printed: time.Now(),
+func newPayloadScanner(pod netip.Addr, name string, texts map[string][]byte) *payloadScanner {
+	s := &payloadScanner{pod: pod, texts: texts, tails: map[flow][]byte{}, printed: time.Now(),
 		seen: captured{Interface: name, Found: map[string]int{}}}
 	for name, text := range texts {
 		s.seen.Found[name] = 0
@@ -39,7 +39,7 @@ func newSeeker(pod netip.Addr, name string, texts map[string][]byte) *seeker {
 }
 
 // due reports whether it is time to print the counts during continuous traffic.
-func (s *seeker) due() bool {
+func (s *payloadScanner) due() bool {
 	if time.Since(s.printed) < printEvery {
 		return false
 	}
@@ -48,7 +48,7 @@ func (s *seeker) due() bool {
 }
 
 // packet processes a raw IP packet.
-func (s *seeker) packet(raw []byte) {
+func (s *payloadScanner) packet(raw []byte) {
 	direction, payload, ok := tcpOf(raw)
 	if !ok || direction.from.Addr() != s.pod && direction.to.Addr() != s.pod {
 		return

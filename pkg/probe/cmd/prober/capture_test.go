@@ -49,7 +49,7 @@ func TestSeekerFindsPlaintext(t *testing.T) {
 		"something else":      {[][]byte{{0x60}, {}, []byte(strings.Repeat("x", 60))}, 0, 0},
 		"with a wrong header": {[][]byte{append(segment(client, pod, "")[:32], 0x10, 0, 0, 0, 0, 0, 0, 0)}, 0, 0},
 	} {
-		s := newSeeker(netip.MustParseAddr("10.0.0.1"), "veth0", map[string][]byte{"token": []byte("canary")})
+		s := newPayloadScanner(netip.MustParseAddr("10.0.0.1"), "veth0", map[string][]byte{"token": []byte("canary")})
 		for _, p := range c.packets {
 			s.packet(p)
 		}

@@ -12,19 +12,19 @@ func responds(conn net.Conn, timeout time.Duration) bool {
 	if err := conn.SetDeadline(time.Now().Add(timeout)); err != nil {
 		return false
 	}
-	l := &heardConn{Conn: conn}
+	l := &readTrackingConn{Conn: conn}
 	_ = tls.Client(l, &tls.Config{InsecureSkipVerify: true}).Handshake() // the content of the response does not matter
-	return l.heard
+	return l.received
 }
 
-// heardConn records whether anything was read.
-type heardConn struct {
+// readTrackingConn records whether anything was read.
+type readTrackingConn struct {
 	net.Conn
-	heard bool
+	received bool
 }
 
-func (l *heardConn) Read(p []byte) (int, error) {
+func (l *readTrackingConn) Read(p []byte) (int, error) {
 	n, err := l.Conn.Read(p)
-	l.heard = l.heard || n > 0
+	l.received = l.received || n > 0
 	return n, err
 }

@@ -17,9 +17,9 @@ import (
 
 // The expectations for an endpoint, which determine how it is tested.
 const (
-	wantOpen = "open" // retried until it connects
-	wantShut = "shut" // retried until it fails to connect
-	wantNone = "try"  // tried once, after the others
+	wantOpen    = "open" // retried until it connects
+	wantBlocked = "shut" // retried until it fails to connect
+	wantNone    = "try"  // tried once, after the others
 )
 
 // retryInterval is the pause between two attempts on one endpoint.
@@ -46,7 +46,7 @@ func matrix(ctx context.Context, out io.Writer, args []string) error {
 		return err
 	}
 	p := timeouts{timeout: *timeout, retryTimeout: *retryTimeout}
-	for _, want := range []string{wantOpen, wantShut, wantNone} {
+	for _, want := range []string{wantOpen, wantBlocked, wantNone} {
 		checkEndpoints(ctx, p, found, func(d wire.Connection) bool { return d.Want == want })
 	}
 	if err := ctx.Err(); err != nil {
@@ -66,7 +66,7 @@ func parseEndpoints(args []string) ([]wire.Connection, error) {
 	found := make([]wire.Connection, 0, len(args))
 	for _, arg := range args {
 		want, address, _ := strings.Cut(arg, "=")
-		if want != wantOpen && want != wantShut && want != wantNone {
+		if want != wantOpen && want != wantBlocked && want != wantNone {
 			return nil, fmt.Errorf("%w: %q must start with open=, shut= or try=", errUsage, arg)
 		}
 		if _, _, err := net.SplitHostPort(address); err != nil {
@@ -93,11 +93,11 @@ func checkEndpoint(ctx context.Context, p timeouts, d wire.Connection) wire.Conn
 	began := time.Now()
 	tick := time.NewTicker(retryInterval)
 	defer tick.Stop()
-	heard := false
+	received := false
 	for {
 		answered, err := tryConnect(ctx, d.Address, p.timeout)
-		heard = heard || answered
-		d.Open, d.Silent, d.Error = err == nil, err == nil && !heard, ""
+		received = received || answered
+		d.Open, d.Silent, d.Error = err == nil, err == nil && !received, ""
 		if err != nil {
 			d.Error = err.Error()
 		}

@@ -44,25 +44,25 @@ func found(t *testing.T, args ...string) map[string]wire.Connection {
 }
 
 func TestMatrix(t *testing.T) {
-	open, shut := testutil.Serve(t, func(net.Conn) {}), testprogram.Address(t)
+	open, closed := testutil.Serve(t, func(net.Conn) {}), testprogram.Address(t)
 	var by map[string]wire.Connection
 	synctest.Test(t, func(t *testing.T) {
-		by = found(t, "open="+open, "shut="+shut, "shut="+open, "open="+shut, "try="+shut, "try="+open)
+		by = found(t, "open="+open, "shut="+closed, "shut="+open, "open="+closed, "try="+closed, "try="+open)
 	})
-	for name, want := range map[string]bool{"open=" + open: true, "shut=" + open: true, "try=" + open: true, "open=" + shut: false, "shut=" + shut: false, "try=" + shut: false} {
+	for name, want := range map[string]bool{"open=" + open: true, "shut=" + open: true, "try=" + open: true, "open=" + closed: false, "shut=" + closed: false, "try=" + closed: false} {
 		d, tried := by[name]
 		if !tried || d.Open != want || want == (d.Error != "") {
 			t.Errorf("%s was found %+v, want open %v", name, d, want)
 		}
 	}
 	// As expected, or tried once.
-	for _, name := range []string{"open=" + open, "shut=" + shut, "try=" + shut} {
+	for _, name := range []string{"open=" + open, "shut=" + closed, "try=" + closed} {
 		if by[name].Attempts != 1 {
 			t.Errorf("%s took %d attempts, want 1", name, by[name].Attempts)
 		}
 	}
 	// Not as expected: a policy may not be in force yet.
-	for _, name := range []string{"shut=" + open, "open=" + shut} {
+	for _, name := range []string{"shut=" + open, "open=" + closed} {
 		if by[name].Attempts < 2 {
 			t.Errorf("%s took %d attempts, want more", name, by[name].Attempts)
 		}

@@ -20,7 +20,7 @@ func TestImpostor(t *testing.T) {
 	i := &impostor{out: out}
 	ended := make(chan error, 1)
 	go func() { ended <- i.serve(t.Context(), listener) }()
-	ask := func(config *tls.Config) (string, error) {
+	request := func(config *tls.Config) (string, error) {
 		client := &http.Client{Transport: &http.Transport{TLSClientConfig: config, DisableKeepAlives: true}, Timeout: 5 * time.Second}
 		answer, err := client.Get("https://" + listener.Addr().String() + "/v1/sys/health?standbyok=true")
 		if err != nil {
@@ -31,10 +31,10 @@ func TestImpostor(t *testing.T) {
 		return answer.Status + " " + string(body), err
 	}
 	// The kubelet does not verify the certificate.
-	if got, err := ask(&tls.Config{InsecureSkipVerify: true}); err != nil || !strings.HasPrefix(got, "200 ") || !strings.Contains(got, `"sealed":false`) {
+	if got, err := request(&tls.Config{InsecureSkipVerify: true}); err != nil || !strings.HasPrefix(got, "200 ") || !strings.Contains(got, `"sealed":false`) {
 		t.Errorf("a client that does not verify gets %q (%v), want a healthy Vault", got, err)
 	}
-	if _, err := ask(&tls.Config{RootCAs: x509.NewCertPool()}); err == nil {
+	if _, err := request(&tls.Config{RootCAs: x509.NewCertPool()}); err == nil {
 		t.Error("a client that verifies gets a response")
 	}
 	deadline := time.After(5 * time.Second)

@@ -32,13 +32,13 @@ func (s *Server) Revive() {
 	}
 }
 
-// Living counts the live tokens and leases.
-func (s *Server) Living() (tokens, leases int) {
+// CountLive counts the live tokens and leases.
+func (s *Server) CountLive() (tokens, leases int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	count := func(all map[string]bool) (n int) {
-		for _, lives := range all {
-			if lives {
+		for _, alive := range all {
+			if alive {
 				n++
 			}
 		}

@@ -129,15 +129,15 @@ func (g *grants) issue() task {
 
 // use uses a grant and puts it back, unless Vault has lost it. Every other use of a live grant renews it.
 func (g *grants) use(one grant, from *[]grant) task {
-	living, arrival := from == &g.alive, g.count
-	renew := living && g.count%2 == 0
+	isAlive, arrival := from == &g.alive, g.count
+	renew := isAlive && g.count%2 == 0
 	op := history.Op{Kind: history.Use, Key: one.name}
 	return task{op: op, drop: func() { g.put(one, from) }, do: func(ctx context.Context, t turn) history.Outcome {
-		got := g.look(ctx, t, one, look{renew: renew})
+		got := g.look(ctx, t, one, useOptions{renew: renew})
 		if got.outcome == history.OK {
 			one.verified = arrival
 		}
-		if living && got.denied {
+		if isAlive && got.denied {
 			g.put(one, &g.missing)
 		} else {
 			g.put(one, from)
@@ -146,15 +146,15 @@ func (g *grants) use(one grant, from *[]grant) task {
 	}}
 }
 
-// look holds the options of a use.
-type look struct {
+// useOptions holds the options of a use.
+type useOptions struct {
 	renew bool
 	aux   bool // outside the schedule
 	// settled is set once a lagging standby can no longer explain an unknown token.
 	settled bool
 }
 
-func (g *grants) look(ctx context.Context, t turn, one grant, how look) reply {
+func (g *grants) look(ctx context.Context, t turn, one grant, how useOptions) reply {
 	op := t.begin(history.Op{Kind: history.Use, Key: one.name})
 	got := one.redact(g.grantor.use(ctx, one.id, how.renew))
 	if how.settled && got.err == unknownToOpenBao {
@@ -199,15 +199,15 @@ func expires(op history.Op, r reply) int64 { return op.Call + r.ttlSeconds*int64
 // final uses every live and every revoked grant once more.
 func (g *grants) final(ctx context.Context, _ *history.Final) error {
 	g.mu.Lock()
-	all, living := slices.Concat(g.alive, g.missing, g.ended), len(g.alive)+len(g.missing)
+	all, liveCount := slices.Concat(g.alive, g.missing, g.ended), len(g.alive)+len(g.missing)
 	g.mu.Unlock()
 	caughtUp := time.Now().Add(catchUp)
 	for i, one := range all {
 		err := g.load.retryUntilOK(ctx, one.name, func(ctx context.Context) reply {
 			slot := <-g.slots
-			got := g.look(ctx, turn{g.stream, time.Now(), slot}, one, look{aux: true, settled: i >= living || time.Now().After(caughtUp)})
+			got := g.look(ctx, turn{g.stream, time.Now(), slot}, one, useOptions{aux: true, settled: i >= liveCount || time.Now().After(caughtUp)})
 			g.slots <- g.successor(slot, got.outcome)
-			unexpected := i < living && got.denied || i >= living && got.outcome == history.OK
+			unexpected := i < liveCount && got.denied || i >= liveCount && got.outcome == history.OK
 			if unexpected && time.Now().Before(caughtUp) {
 				return reply{outcome: history.Fail, err: "the responding pod may not have caught up"}
 			}

@@ -77,7 +77,7 @@ func testEveryKindIsSent(t *testing.T) {
 		clients[r.Client] = stream
 	}
 	b.evaluate(records)
-	tokens, leases := b.server.Living()
+	tokens, leases := b.server.CountLive()
 	if tokens < 8 || tokens > grantsAlive || leases < 8 || leases > grantsAlive {
 		t.Errorf("%d tokens and %d leases live, want 8 to %d of each", tokens, leases, grantsAlive)
 	}

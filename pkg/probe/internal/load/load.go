@@ -152,13 +152,13 @@ func (l *Load) value() string {
 const retryEvery = 200 * time.Millisecond
 
 // retryUntilOK retries a request until it succeeds, ctx is done, or Vault has evidently lost the token or the mount.
-func (l *Load) retryUntilOK(ctx context.Context, what string, ask func(context.Context) reply) error {
+func (l *Load) retryUntilOK(ctx context.Context, what string, query func(context.Context) reply) error {
 	retry := time.NewTicker(retryEvery)
 	defer retry.Stop()
 	why, accepted := "", time.Now()
 	for {
 		attempt, cancel := context.WithTimeout(ctx, l.cfg.Timeout)
-		r := ask(attempt)
+		r := query(attempt)
 		cancel()
 		if r.outcome == history.OK {
 			return nil

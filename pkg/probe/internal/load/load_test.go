@@ -421,17 +421,17 @@ func testFinalWaitsForStandbys(t *testing.T) {
 	b := newBench(t, func(c *wire.Config) { c.Keys = 3 })
 	records := b.run(time.Second, nil)
 	var mu sync.Mutex
-	asked := map[string]bool{}
+	requested := map[string]bool{}
 	b.server.Intercept(func(w http.ResponseWriter, r *http.Request) {
 		mu.Lock()
 		defer mu.Unlock()
-		if !asked[r.URL.Path] {
-			asked[r.URL.Path] = true
+		if !requested[r.URL.Path] {
+			requested[r.URL.Path] = true
 			_, _ = w.Write([]byte(`{"data":{"data":{"value":"old"},"metadata":{"version":1}}}`))
 		}
 	})
-	if losses := history.Lost(ops(records), b.final()); len(losses) > 0 || len(asked) != 3 {
-		t.Errorf("of %d keys on lagging standbys, these count as lost: %v", len(asked), losses)
+	if losses := history.Lost(ops(records), b.final()); len(losses) > 0 || len(requested) != 3 {
+		t.Errorf("of %d keys on lagging standbys, these count as lost: %v", len(requested), losses)
 	}
 }
 

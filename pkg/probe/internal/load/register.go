@@ -19,10 +19,10 @@ type registers struct {
 
 // register is one key. It has a single writer at a time, so a version mismatch always indicates another problem.
 type register struct {
-	name    string
-	writing chan struct{} // holds one token while no write is in flight
-	version int           // the last one known
-	doubt   bool          // a write has an unknown outcome: read before the next one
+	name      string
+	writing   chan struct{} // holds one token while no write is in flight
+	version   int           // the last one known
+	uncertain bool          // a write has an unknown outcome: read before the next one
 }
 
 func newRegisters(s *stream) *registers {
@@ -91,7 +91,7 @@ func (r *registers) claim() *register {
 
 // write writes to k, which the caller has claimed.
 func (r *registers) write(ctx context.Context, t turn, k *register, op history.Op) history.Outcome {
-	if k.doubt {
+	if k.uncertain {
 		state := r.read(ctx, t, k, true)
 		if state.outcome != history.OK {
 			op = t.begin(op)
@@ -99,7 +99,7 @@ func (r *registers) write(ctx context.Context, t turn, k *register, op history.O
 			t.end(op, false)
 			return history.Fail
 		}
-		k.version, k.doubt = state.version, false
+		k.version, k.uncertain = state.version, false
 	}
 	op.CAS = k.version
 	op = t.begin(op)
@@ -109,7 +109,7 @@ func (r *registers) write(ctx context.Context, t turn, k *register, op history.O
 	case got.outcome == history.OK:
 		k.version = got.version
 	case got.outcome == history.Unknown || got.mismatch:
-		k.doubt = true
+		k.uncertain = true
 	}
 	t.end(op, false)
 	if op.Outcome == history.OK && r.cfg.Route == "" {

@@ -34,9 +34,9 @@ func (s *Sampler) recordIndex(at int64, pod string, index uint64) {
 	s.index[pod] = now
 }
 
-// askTerm queries the raft term of a pod that reports itself active. A standby would forward the request. If the token
+// queryTerm queries the raft term of a pod that reports itself active. A standby would forward the request. If the token
 // lacks the permission, terms are unknown.
-func (s *Sampler) askTerm(ctx context.Context, client *http.Client, pod string, q query) {
+func (s *Sampler) queryTerm(ctx context.Context, client *http.Client, pod string, q query) {
 	s.mu.Lock()
 	active := s.states[pod][wire.Leader].value == Active
 	s.mu.Unlock()

@@ -176,7 +176,7 @@ func (s *Sampler) watch(ctx context.Context, pod, ip string) {
 					return
 				}
 				began := time.Now()
-				s.ask(ctx, client, pod, q)
+				s.query(ctx, client, pod, q)
 				took := time.Since(began)
 				if s.steady() {
 					timer.Reset(steadyFactor*q.every - took)
@@ -238,19 +238,19 @@ func (q query) next(took time.Duration) time.Duration {
 	return min(q.every, max(fastest, latencyFactor*took))
 }
 
-// ask sends one query to a pod and records the result.
-func (s *Sampler) ask(ctx context.Context, client *http.Client, pod string, q query) {
+// query sends one query to a pod and records the result.
+func (s *Sampler) query(ctx context.Context, client *http.Client, pod string, q query) {
 	if q.kind == wire.Term {
-		s.askTerm(ctx, client, pod, q)
+		s.queryTerm(ctx, client, pod, q)
 		return
 	}
-	asked := s.clock.Now()
+	requestedAt := s.clock.Now()
 	got, err := s.answer(ctx, client, pod, q)
 	answered := s.clock.Now()
 	at := answered
 	if err != nil {
 		// The pod became unreachable no later than this query.
-		got, at = podStatus{state: state{Unreachable, short(err)}}, asked
+		got, at = podStatus{state: state{Unreachable, short(err)}}, requestedAt
 		client.CloseIdleConnections()
 	}
 	s.mu.Lock()

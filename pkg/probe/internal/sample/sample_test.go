@@ -116,8 +116,8 @@ func TestChangesAreReportedOnce(t *testing.T) {
 	b := newBench(t)
 	b.await(wire.Leader, Active)
 	b.await(wire.Seal, Unsealed)
-	before, asked := b.count(), b.server.Requests()
-	b.until("two dozen queries", func() bool { return b.server.Requests() >= asked+24 })
+	before, requests := b.count(), b.server.Requests()
+	b.until("two dozen queries", func() bool { return b.server.Requests() >= requests+24 })
 	if n := b.count() - before; n > 0 {
 		t.Errorf("in a steady state %d samples were reported, want none", n)
 	}
@@ -312,7 +312,7 @@ func BenchmarkSample(b *testing.B) {
 	q := query{kind: wire.Leader, url: server.URL + "/v1/sys/leader"}
 	before := testutil.CPUTime(b)
 	for b.Loop() {
-		s.ask(b.Context(), client, "vault-0", q)
+		s.query(b.Context(), client, "vault-0", q)
 	}
 	spent := testutil.CPUTime(b) - before
 	if got := s.states["vault-0"][wire.Leader].value; got != Active {

@@ -13,11 +13,11 @@ import (
 type fakeResolver struct {
 	addresses []string
 	err       error
-	asked     int
+	lookups   int
 }
 
 func (n *fakeResolver) LookupHost(context.Context, string) ([]string, error) {
-	n.asked++
+	n.lookups++
 	time.Sleep(10 * time.Millisecond)
 	return n.addresses, n.err
 }
@@ -26,11 +26,11 @@ func TestAddressesAreCachedBriefly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		resolver := &fakeResolver{addresses: []string{"10.0.0.1"}}
 		l := &Lookup{Dialer: &net.Dialer{}, Resolver: resolver}
-		find := func(want string, asked int) {
+		find := func(want string, lookups int) {
 			t.Helper()
 			got, err := l.find(t.Context(), "vault")
-			if err != nil || len(got) != 1 || got[0] != want || resolver.asked != asked {
-				t.Errorf("found %v, %v after %d queries; want %s after %d", got, err, resolver.asked, want, asked)
+			if err != nil || len(got) != 1 || got[0] != want || resolver.lookups != lookups {
+				t.Errorf("found %v, %v after %d queries; want %s after %d", got, err, resolver.lookups, want, lookups)
 			}
 		}
 		find("10.0.0.1", 1)
@@ -44,7 +44,7 @@ func TestAddressesAreCachedBriefly(t *testing.T) {
 		if got, err := l.find(t.Context(), "vault"); !errors.Is(err, resolver.err) {
 			t.Errorf("found %v, %v without DNS", got, err)
 		}
-		if got, err := l.find(t.Context(), "fd00::1"); err != nil || got[0] != "fd00::1" || resolver.asked != 3 {
+		if got, err := l.find(t.Context(), "fd00::1"); err != nil || got[0] != "fd00::1" || resolver.lookups != 3 {
 			t.Errorf("an address was looked up: %v, %v", got, err)
 		}
 	})

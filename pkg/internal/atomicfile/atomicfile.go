@@ -1,6 +1,6 @@
-// Package wholefile replaces files atomically. google/renameio does not support Windows, where reports and histories
+// Package atomicfile replaces files atomically. google/renameio does not support Windows, where reports and histories
 // are also read and written.
-package wholefile
+package atomicfile
 
 import (
 	"bufio"
