@@ -155,7 +155,8 @@ func (b *breakGlass) make(ctx context.Context) error {
 func (b *breakGlass) keep(ctx context.Context, root []byte) (version string, err error) {
 	err = b.ring.Put(ctx, b.ring.Root(), root)
 	if err == nil {
-		if version, err = b.root.Alive(ctx); err == nil && version == "" {
+		version, err = b.root.Alive(ctx)
+		if err == nil && version == "" {
 			err = errors.New("the token read back from the key store is not valid")
 		}
 	}

@@ -150,7 +150,8 @@ func (p *Provisioner) supersede(ctx context.Context, k kind, current string) err
 	var errs []error
 	for i, older := len(versions)-1, true; i >= 0 && older; i-- { // the oldest first
 		v := versions[i]
-		if older = v.Name != current; !older || v.State != custody.Enabled {
+		older = v.Name != current
+		if !older || v.State != custody.Enabled {
 			continue
 		}
 		if err := disable(ctx, p.Custody, id, v.Name); err != nil {

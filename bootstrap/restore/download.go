@@ -162,7 +162,8 @@ const maxKeySets = 1000
 // choose finds keys that match the snapshot, and falls back to the first ones.
 func (s *staged) choose() (chooseErr error) {
 	s.shares, chooseErr = Opening(s.info, s.kept, s.threshold)
-	if s.fits = s.shares != nil; !s.fits {
+	s.fits = s.shares != nil
+	if !s.fits {
 		s.shares = s.kept[:s.threshold]
 	}
 	return chooseErr
@@ -190,7 +191,8 @@ func Opening(info snapshot.Info, shares [][]byte, threshold int) ([][]byte, erro
 			return chosen, nil
 		}
 		chooseErr = cmp.Or(chooseErr, err)
-		if tried++; tried == maxKeySets {
+		tried++
+		if tried == maxKeySets {
 			break
 		}
 	}

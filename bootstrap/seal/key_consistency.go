@@ -66,7 +66,8 @@ func agreeing(shares map[int][]byte, t int) []int {
 		if len(group) > t {
 			return group
 		}
-		if tried++; tried == maxSets {
+		tried++
+		if tried == maxSets {
 			return nil
 		}
 	}

@@ -142,7 +142,8 @@ func (s *Sidecar) hold(ctx context.Context, now time.Time) {
 	default:
 		s.holder.refresh(ctx, now, holdEvery)
 	}
-	if f.Held, f.Hold = s.holder.get(); f.Held && sealed {
+	f.Held, f.Hold = s.holder.get()
+	if f.Held && sealed {
 		s.unsealer.Wipe() // discard prefetched keys
 	}
 }

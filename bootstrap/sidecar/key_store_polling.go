@@ -81,7 +81,8 @@ func (s *Sidecar) explain(ctx context.Context, few *seal.TooFewError) {
 	}
 	s.few, s.nextInspection = few, s.now().Add(inspectInterval)
 	err := s.inspectClaim(ctx)
-	if s.explained = err == nil; err != nil {
+	s.explained = err == nil
+	if err != nil {
 		s.facts.Claimant = ""
 	}
 }

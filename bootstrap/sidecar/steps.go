@@ -160,7 +160,8 @@ func (s *Sidecar) look(ctx context.Context) error {
 
 func (s *Sidecar) init(ctx context.Context) error {
 	// Recheck the peers: one with data may have started while the key store calls were running.
-	if s.facts.PeerData = s.peerData(ctx); machine.Decide(s.facts).Step != machine.Init {
+	s.facts.PeerData = s.peerData(ctx)
+	if machine.Decide(s.facts).Step != machine.Init {
 		return nil
 	}
 	k, err := s.o.Vault.Init(ctx, s.o.Shares, s.o.Threshold)

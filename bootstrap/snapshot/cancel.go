@@ -58,7 +58,8 @@ func (t *Taker) recordCancel() {
 	t.again = time.Now().Add(wait)
 	t.report.Next = t.again
 	t.Log.Info("snapshot canceled: Vault is stopping, is no longer active or is not responding; the pod that is active next will retry", "in", wait.String())
-	if t.yielded++; t.yielded > 1 {
+	t.yielded++
+	if t.yielded > 1 {
 		t.report.Error = fmt.Sprintf("the last %d snapshots were canceled because Vault stopped, lost leadership or did not respond while writing them: check whether Vault has enough CPU, and whether its disk or the snapshot store is slow", t.yielded)
 		t.sendReport()
 	}

@@ -57,7 +57,8 @@ func entry(message []byte) (key, value []byte) {
 		}
 		message = message[n:]
 		if kind != protowire.BytesType {
-			if n = protowire.ConsumeFieldValue(number, kind, message); n < 0 {
+			n = protowire.ConsumeFieldValue(number, kind, message)
+			if n < 0 {
 				return nil, nil
 			}
 			message = message[n:]

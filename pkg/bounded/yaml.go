@@ -62,7 +62,8 @@ func (f Format[T]) Parse(path string, content []byte) (value T, warnings []strin
 		return value, nil, err
 	}
 	if broken == nil {
-		if value, warnings, broken = f.decode(file, documents); broken == nil || len(documents) < 2 {
+		value, warnings, broken = f.decode(file, documents)
+		if broken == nil || len(documents) < 2 {
 			return value, warnings, broken
 		}
 	}

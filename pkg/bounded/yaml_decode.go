@@ -45,7 +45,8 @@ func resolved(n *yaml.Node) *yaml.Node { return cmp.Or(n.Alias, n) }
 
 // count enforces mostValues.
 func (d *decoder) count(n *yaml.Node) error {
-	if d.values += 1 + len(n.Value)/64; d.values > mostValues {
+	d.values += 1 + len(n.Value)/64
+	if d.values > mostValues {
 		return d.errorAt(n.Line, "aliases expand to more than %d values: write the values out", mostValues)
 	}
 	return nil
@@ -110,7 +111,8 @@ func (d *decoder) entries(n *yaml.Node, field string, depth int) ([]entry, error
 		}
 	}
 	for _, other := range merged {
-		if other = resolved(other); other.Kind != yaml.MappingNode || depth == deepestMerge {
+		other = resolved(other)
+		if other.Kind != yaml.MappingNode || depth == deepestMerge {
 			return all, d.errorAt(n.Line, "the merge key (<<) in %s must refer to another mapping", describe(field))
 		}
 		inherited, err := d.entries(other, field, depth+1)

@@ -85,7 +85,8 @@ func (f *finder) hosts(ing *networkingv1.Ingress) (hosts []string, paths map[str
 	}
 	paths = map[string][]string{}
 	add := func(host, path string) {
-		if paths[host] = append(paths[host], path); len(paths[host]) == 1 {
+		paths[host] = append(paths[host], path)
+		if len(paths[host]) == 1 {
 			hosts = append(hosts, host)
 		}
 	}
@@ -93,7 +94,8 @@ func (f *finder) hosts(ing *networkingv1.Ingress) (hosts []string, paths map[str
 		fallback := backs(ing.Spec.DefaultBackend) // it gets the requests that no path matches
 		if rule.HTTP != nil {
 			for _, p := range rule.HTTP.Paths {
-				if fallback = fallback && len(p.Path) > len("/"); backs(&p.Backend) {
+				fallback = fallback && len(p.Path) > len("/")
+				if backs(&p.Backend) {
 					add(rule.Host, p.Path)
 				}
 			}

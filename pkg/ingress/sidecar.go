@@ -48,7 +48,8 @@ func (v *Vault) omitPorts(services []corev1.Service, pod podspec.Pod, api int) {
 			direct = true
 		}
 		for _, p := range others {
-			if ports = append(ports, s.Name+":"+strconv.Itoa(int(p.Port))); p.Name != "" {
+			ports = append(ports, s.Name+":"+strconv.Itoa(int(p.Port)))
+			if p.Name != "" {
 				ports = append(ports, s.Name+":"+p.Name)
 			}
 		}

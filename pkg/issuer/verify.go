@@ -64,7 +64,8 @@ func certificates(bundle []byte) []*x509.Certificate {
 	var all []*x509.Certificate
 	for {
 		var block *pem.Block
-		if block, bundle = pem.Decode(bundle); block == nil {
+		block, bundle = pem.Decode(bundle)
+		if block == nil {
 			return all
 		}
 		if cert, err := x509.ParseCertificate(block.Bytes); err == nil && block.Type == "CERTIFICATE" {

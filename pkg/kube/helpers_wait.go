@@ -49,11 +49,13 @@ func (h Helpers) WaitPod(ctx context.Context, name string, timeout time.Duration
 		pullFailure, final := pulls.Trouble(pod)
 		if !copied && pullFailing(pod) {
 			err := h.copyPullSecrets(ctx, pod)
-			if copied = err == nil; !copied {
+			copied = err == nil
+			if !copied {
 				pullFailure += "; " + err.Error()
 			}
 		}
-		if state = cmp.Or(pullFailure, DescribePod(pod)); final || PodEnded(pod) {
+		state = cmp.Or(pullFailure, DescribePod(pod))
+		if final || PodEnded(pod) {
 			return false, errors.New(state)
 		}
 		return false, nil
@@ -101,7 +103,8 @@ func (h Helpers) WaitJob(ctx context.Context, name string, timeout time.Duration
 			return ok, err
 		}
 		failure, before := h.creationFailure(ctx, name, list.Items), refused
-		if searched, refused = time.Now(), refusal.MatchString(failure); refused && before {
+		searched, refused = time.Now(), refusal.MatchString(failure)
+		if refused && before {
 			return false, errors.New(notCreated + ": " + failure)
 		}
 		return false, nil

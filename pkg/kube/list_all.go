@@ -78,7 +78,8 @@ func eachOf(ctx context.Context, client kubernetes.Interface, of schema.GroupVer
 				return err
 			}
 		}
-		if from = list.Metadata.Continue; from == "" {
+		from = list.Metadata.Continue
+		if from == "" {
 			return nil
 		}
 	}

@@ -113,7 +113,8 @@ func (p Patch) edits() (edits []edit, err error) {
 func parseEdit(document []byte, target Target) (e edit, err error) {
 	e.target = target
 	if document[0] == '{' {
-		if e.merge, err = kyaml.Parse(string(document)); err != nil || target != (Target{}) {
+		e.merge, err = kyaml.Parse(string(document))
+		if err != nil || target != (Target{}) {
 			return e, err
 		}
 		e.target = Target{Kind: e.merge.GetKind(), Name: regexp.QuoteMeta(e.merge.GetName()), Namespace: e.merge.GetNamespace()}
@@ -122,7 +123,8 @@ func parseEdit(document []byte, target Target) (e edit, err error) {
 		}
 		return e, nil
 	}
-	if e.operations, err = jsonpatch.DecodePatch(document); err != nil || len(e.operations) == 0 {
+	e.operations, err = jsonpatch.DecodePatch(document)
+	if err != nil || len(e.operations) == 0 {
 		return e, errors.New("the patch must be a partial object (strategic merge) or a list of operations (JSON 6902)")
 	}
 	for i, operation := range e.operations {

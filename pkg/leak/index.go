@@ -81,7 +81,8 @@ func newIndex(needles [][]form) *index {
 	x.slots = make([]slot, 1<<bits.Len(uint(len(all)+len(all)/4))) // at least one slot in five is free
 	for _, p := range all {
 		s := x.slot(p.gram)
-		if s.gram = p.gram; s.count == 0 {
+		s.gram = p.gram
+		if s.count == 0 {
 			h := p.gram * mix >> x.shift
 			x.bits[h>>12] |= 1<<(h&63) | 1<<(h>>6&63)
 		}

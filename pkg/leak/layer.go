@@ -176,8 +176,11 @@ func (l *layer) fill() bool {
 		l.buffer = l.buffer[:len(l.buffer)+n]
 		if n > 0 {
 			idle = 0
-		} else if idle++; idle > maxIdle && l.err == nil {
-			l.err = io.ErrNoProgress
+		} else {
+			idle++
+			if idle > maxIdle && l.err == nil {
+				l.err = io.ErrNoProgress
+			}
 		}
 	}
 	l.sample()

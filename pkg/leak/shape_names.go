@@ -55,7 +55,8 @@ func namedShapes(owner, name string, value []byte) []Shape {
 // listedKeyLength returns the size of the keys in a value that contains nothing else, or 0.
 func listedKeyLength(value []byte) (size int) {
 	for word := range bytes.FieldsFuncSeq(value, func(r rune) bool { return strings.ContainsRune(" \t\r\n,;\"'[]-", r) }) {
-		if size = keyLength(word); size == 0 {
+		size = keyLength(word)
+		if size == 0 {
 			break
 		}
 	}

@@ -38,7 +38,8 @@ func word(text []byte) (only, after []byte) {
 	}
 	end := start
 	for end < len(text) && text[end] > ' ' {
-		if end++; end-start >= minRun {
+		end++
+		if end-start >= minRun {
 			return nil, nil
 		}
 	}

@@ -38,7 +38,8 @@ func (s *Set) Duplicates(namespace string) []Duplicate {
 		if earlier, found := seen[id]; found && id.name != "" && !reflect.DeepEqual(earlier.Object, o.Object) {
 			all = append(all, Duplicate{o, o.Line, fmt.Sprintf("%s is defined twice, so the one at %s is ignored: remove or rename one of them", o, earlier.Position())})
 		}
-		if seen[id] = o; o.source == nil {
+		seen[id] = o
+		if o.source == nil {
 			continue
 		}
 		for _, key := range o.source.repeated {

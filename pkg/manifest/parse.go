@@ -79,8 +79,10 @@ func (p *parser) parse(name string, data []byte) ([]Object, error) {
 			continue
 		}
 		values = nil
-		if isManifest = isManifest || looksLikeObject(document); !isManifest && unrelated == nil {
-			if unrelated = p.notManifest(document); errors.Is(unrelated, errValues) {
+		isManifest = isManifest || looksLikeObject(document)
+		if !isManifest && unrelated == nil {
+			unrelated = p.notManifest(document)
+			if errors.Is(unrelated, errValues) {
 				values = document
 			}
 		}
@@ -107,7 +109,8 @@ func documents(text string) iter.Seq2[*yaml.Node, error] {
 	return func(yield func(*yaml.Node, error) bool) {
 		if roots, ok := jsonDocuments(text); ok {
 			for i, root := range roots {
-				if roots[i] = nil; !yield(root, nil) {
+				roots[i] = nil
+				if !yield(root, nil) {
 					return
 				}
 			}
@@ -169,7 +172,8 @@ func resolved(n *yaml.Node) *yaml.Node { return cmp.Or(n.Alias, n) }
 
 // child returns the value of a field of a mapping; nil if there is none.
 func child(n *yaml.Node, name string) *yaml.Node {
-	if n = resolved(n); n.Kind == yaml.MappingNode {
+	n = resolved(n)
+	if n.Kind == yaml.MappingNode {
 		for i := len(n.Content) - 2; i >= 0; i -= 2 { // the last of two equal keys takes effect
 			if resolved(n.Content[i]).Value == name {
 				return n.Content[i+1]

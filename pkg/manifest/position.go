@@ -124,7 +124,8 @@ func (o Object) FieldAt(line int) (path []string, inText int) {
 		if c.list {
 			name = strconv.Itoa(i)
 		}
-		if path = append(path, name); !c.list && c.children[i].line == line {
+		path = append(path, name)
+		if !c.list && c.children[i].line == line {
 			break
 		}
 		c = c.children[i].content

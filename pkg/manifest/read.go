@@ -121,7 +121,8 @@ func (r *reader) stream(name string, in io.Reader) error {
 	if err != nil {
 		return fmt.Errorf("cannot read %s: %w", name, err)
 	}
-	if r.left -= int64(len(data)); r.left < 0 {
+	r.left -= int64(len(data))
+	if r.left < 0 {
 		return tooLarge(name)
 	}
 	objects, err := r.parse(name, data)

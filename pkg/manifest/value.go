@@ -26,7 +26,8 @@ func (p *parser) value(n *yaml.Node, depth int, aliased bool) (any, error) {
 		n, aliased = n.Alias, true
 	}
 	if aliased {
-		if p.aliased += 1 + len(n.Value)/64; p.aliased > maxAliased {
+		p.aliased += 1 + len(n.Value)/64
+		if p.aliased > maxAliased {
 			return nil, p.errorAt(n.Line, "aliases expand to more than %d values: write the values out", maxAliased)
 		}
 	}
@@ -106,7 +107,8 @@ func (p *parser) scalar(n *yaml.Node) (any, error) {
 		if err = n.Decode(&number); math.IsInf(number, 0) || math.IsNaN(number) {
 			return nil, p.errorAt(n.Line, "the number is not finite: put the value in quotes")
 		}
-		if value = number; number == math.Trunc(number) && math.Abs(number) < 1<<53 {
+		value = number
+		if number == math.Trunc(number) && math.Abs(number) < 1<<53 {
 			value = int64(number)
 		}
 	case "!!binary":

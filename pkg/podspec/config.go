@@ -189,7 +189,8 @@ func (p *Pod) Config() Config {
 			p.addCandidates(&c, p.StartContainers()...)
 		}
 	}
-	if c.Scripted = p.scriptedFiles(c.Paths); len(c.Scripted) > 0 {
+	c.Scripted = p.scriptedFiles(c.Paths)
+	if len(c.Scripted) > 0 {
 		c.Generated, c.Incomplete = true, fmt.Errorf("the command of container %s writes %s at startup", c.Scripted[0].Writer, c.Scripted[0].Path)
 		p.addCandidates(&c, p.StartContainers()...)
 	}

@@ -121,7 +121,8 @@ func (f *Fleet) Final(ctx context.Context) (history.Final, error) {
 	var reading sync.WaitGroup
 	for i, p := range f.members {
 		reading.Go(func() {
-			if finals[i], errs[i] = p.Final(ctx); errs[i] != nil {
+			finals[i], errs[i] = p.Final(ctx)
+			if errs[i] != nil {
 				errs[i] = fmt.Errorf("prober %s: %w", p.pod, errs[i])
 			}
 		})

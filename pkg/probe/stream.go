@@ -160,7 +160,8 @@ func (d *delivery) advance(ctx context.Context, pod *corev1.Pod) (bool, error) {
 		d.failure = nil
 		return err == nil, err
 	}
-	if d.failure = err; d.firstFailure.IsZero() {
+	d.failure = err
+	if d.firstFailure.IsZero() {
 		d.firstFailure = time.Now()
 	}
 	if time.Since(d.firstFailure) > uploadRetries {

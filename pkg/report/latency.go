@@ -12,7 +12,8 @@ type scale struct {
 var latencyScale = scale{Least: 0.1, Ratio: 1.055}
 
 func (s scale) of(ms float64) byte {
-	if ms = finite(ms); ms <= s.Least {
+	ms = finite(ms)
+	if ms <= s.Least {
 		return 1
 	}
 	return byte(min(255, 1+math.Round(math.Log(ms/s.Least)/math.Log(s.Ratio))))
@@ -85,7 +86,8 @@ func (s *step) end() {
 func (s *step) quantile(q float64) byte {
 	rank, below := int(math.Ceil(q*float64(s.all))), 0
 	for value, times := range s.seen {
-		if below += times; below >= rank {
+		below += times
+		if below >= rank {
 			return byte(value)
 		}
 	}

@@ -21,7 +21,8 @@ func Read(command []string) (file *syntax.File, strict bool) {
 	var text string
 	if len(command) > 0 && slices.Contains(shells, path.Base(command[0])) {
 		var given bool
-		if text, strict, given = parseShellArgs(command[1:]); !given {
+		text, strict, given = parseShellArgs(command[1:])
+		if !given {
 			return nil, false
 		}
 	} else {

@@ -80,7 +80,8 @@ func (c *Cluster) discover(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("reading ConfigMap kube-system/kube-root-ca.crt: %w", err)
 	}
-	if c.CA = []byte(ca.Data["ca.crt"]); len(c.CA) == 0 {
+	c.CA = []byte(ca.Data["ca.crt"])
+	if len(c.CA) == 0 {
 		return errors.New("ConfigMap kube-system/kube-root-ca.crt has no ca.crt, which Vault needs to verify the API server")
 	}
 	made, err := c.request(ctx, metav1.NamespaceDefault, "default", authenticationv1.TokenRequestSpec{ExpirationSeconds: seconds(ShortestToken)})

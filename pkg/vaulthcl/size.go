@@ -34,7 +34,8 @@ func CheckSize(text string) error {
 	}
 	depth := 0
 	for step, more := next(); more; step, more = next() {
-		if depth += step; depth > deepest {
+		depth += step
+		if depth > deepest {
 			return fmt.Errorf("more than %d blocks or lists are nested: check for missing closing brackets", deepest)
 		}
 	}

@@ -98,7 +98,8 @@ func withoutURL(err error, address string) error {
 	if errors.As(err, &request) {
 		return request.Err
 	}
-	if address = strings.TrimSuffix(address, "/"); err != nil && strings.Contains(err.Error(), address) {
+	address = strings.TrimSuffix(address, "/")
+	if err != nil && strings.Contains(err.Error(), address) {
 		return errors.New(strings.ReplaceAll(err.Error(), address, "<URL>"))
 	}
 	return err

@@ -146,7 +146,8 @@ var (
 
 // addressReason returns why an address must not be dialed; empty if it may.
 func (g *Guard) addressReason(ctx context.Context, ip netip.Addr) string {
-	if ip = ip.WithZone(""); nat64.Contains(ip) {
+	ip = ip.WithZone("")
+	if nat64.Contains(ip) {
 		ip = netip.AddrFrom4([4]byte(ip.AsSlice()[12:]))
 	}
 	switch {

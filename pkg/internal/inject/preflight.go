@@ -140,7 +140,8 @@ func checkStable(events []timeline.Event, span probe.Span, active string) error 
 		if e.Kind != timeline.Leader {
 			continue
 		}
-		if roles[e.Subject] = e.Value; e.Value == "active" {
+		roles[e.Subject] = e.Value
+		if e.Value == "active" {
 			leader = e.Subject
 		}
 	}

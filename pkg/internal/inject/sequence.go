@@ -92,11 +92,13 @@ func (s *Sequence) Hold(ctx context.Context, during ...func(context.Context) err
 		s.Ending = time.Now()
 		errs.Undo = s.Undo(ctx)
 	}()
-	if errs.Witness = s.AwaitWitness(ctx); errs.Witness != nil {
+	errs.Witness = s.AwaitWitness(ctx)
+	if errs.Witness != nil {
 		return errs
 	}
 	for _, f := range during {
-		if errs.During = f(ctx); errs.During != nil {
+		errs.During = f(ctx)
+		if errs.During != nil {
 			break
 		}
 	}

@@ -36,7 +36,8 @@ func List[L runtime.Object](ctx context.Context, list func(context.Context, meta
 		if err != nil {
 			return page, err
 		}
-		if options.Continue = position.GetContinue(); options.Continue == "" {
+		options.Continue = position.GetContinue()
+		if options.Continue == "" {
 			return page, meta.SetList(page, all)
 		}
 	}
