@@ -6,12 +6,12 @@ import (
 	"reflect"
 )
 
-// settings returns Settings, or the deprecated field if only that is set.
+// settings prefers the deprecated field, because older callers edit only that in the result of FindOptions.
 func (o Options) settings() File {
-	if reflect.ValueOf(o.Settings).IsZero() {
-		return o.Told
+	if reflect.ValueOf(o.Told).IsZero() {
+		return o.Settings
 	}
-	return o.Settings
+	return o.Told
 }
 
 // CheckFiles reads the target file, the files that it refers to and the token, without contacting a cluster.

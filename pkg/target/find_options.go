@@ -5,6 +5,5 @@ package target
 func (t *Target) FindOptions() (Options, error) {
 	file, err := t.File()
 	file.Probes = nil // their URLs may contain credentials
-	// Journals of faults store the settings under the former name.
-	return Options{Told: file, CustodyEndpoint: t.options.CustodyEndpoint, TokenFromEnv: t.options.TokenFromEnv}, err
+	return Options{Settings: file, Told: file, CustodyEndpoint: t.options.CustodyEndpoint, TokenFromEnv: t.options.TokenFromEnv}, err
 }

@@ -81,8 +81,8 @@ type Options struct {
 	// File is the path of a target file, with the settings that cannot be discovered.
 	File string
 	// Settings provides those settings directly. It is ignored if File is set.
-	Settings File `json:",omitzero"`
-	// Deprecated: use Settings. Told is ignored if that is set.
+	Settings File
+	// Deprecated: use Settings, which is ignored if Told is set.
 	Told File
 	// TokenFile is the path of a file with an admin token. It replaces tokenFile of the target file.
 	TokenFile string
