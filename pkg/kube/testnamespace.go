@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -19,14 +20,11 @@ const testOwnerAnnotation = "vaultproof.dev/test-owner"
 // ClaimNamespace creates a namespace that a Go test will delete with all its contents, or returns the one that an earlier
 // test of this user left. For any other existing namespace, it returns ErrForeign.
 func ClaimNamespace(ctx context.Context, client kubernetes.Interface, name string) (*corev1.Namespace, error) {
-	machine, hostErr := os.Hostname()
-	cache, cacheErr := os.UserCacheDir()
-	if err := errors.Join(hostErr, cacheErr); err != nil {
-		return nil, fmt.Errorf("identifying this test's owner: %w", err)
+	owner, err := TestOwner()
+	if err != nil {
+		return nil, err
 	}
-	// Only tests that share the locks in a cache directory wait for each other.
-	user := fmt.Sprintf("%d@%s", os.Getuid(), machine)
-	owner := fmt.Sprintf("%s/%.4x", user, sha256.Sum256([]byte(cache)))
+	user, _, _ := strings.Cut(owner, "/")
 	if err := ensureNamespace(ctx, client, name, map[string]string{testOwnerAnnotation: owner}); err != nil {
 		return nil, err
 	}
@@ -39,4 +37,14 @@ func ClaimNamespace(ctx context.Context, client kubernetes.Interface, name strin
 		return found, nil
 	}
 	return nil, ErrForeign
+}
+
+// TestOwner identifies the Go tests that wait for each other, because they share the locks in a cache directory.
+func TestOwner() (string, error) {
+	machine, hostErr := os.Hostname()
+	cache, cacheErr := os.UserCacheDir()
+	if err := errors.Join(hostErr, cacheErr); err != nil {
+		return "", fmt.Errorf("identifying this test's owner: %w", err)
+	}
+	return fmt.Sprintf("%d@%s/%.4x", os.Getuid(), machine, sha256.Sum256([]byte(cache))), nil
 }
