@@ -33,7 +33,7 @@ var boot02 = conformance.Check{
 	Source:    "bank-vaults internal/vault/operator_client.go:105, kvTester",
 	Observe: "starts a test copy of a Vault pod with empty storage while the key store denies AddSecretVersion, and reads its sys/init and its sidecar log; " +
 		"then allows writes and checks the order of its calls in the key store's log",
-	Timeout:  twinStart + uninitializedWindow + firstStart + 2*time.Minute,
+	Timeout:  testPodStartTimeout + uninitializedWindow + firstStart + 2*time.Minute,
 	Duration: 31 * time.Second,
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskData,
@@ -49,10 +49,10 @@ var _ = conformance.Assert(boot02, conformance.Conformance, func(ctx ginkgo.Spec
 	}
 	r.By("starting a test pod while the key store denies its writes")
 	began := time.Now()
-	outage := conformance.Observe(trial.Inject(ctx, r, 1, &fault.CustodyOutage{Switch: r.CustodySwitch, Prefix: twinPrefix(r) + "-",
-		Fault: fault.CustodyFault{Mode: "deny", Method: addCall, Secret: twinPrefix(r) + "-*"}}))
+	outage := conformance.Observe(trial.Inject(ctx, r, 1, &fault.CustodyOutage{Switch: r.CustodySwitch, Prefix: testPodPrefix(r) + "-",
+		Fault: fault.CustodyFault{Mode: "deny", Method: addCall, Secret: testPodPrefix(r) + "-*"}}))
 	defer outage.Report(ctx)
-	tw := conformance.Observe(startTwin(ctx, r, func(*corev1.PodSpec) {}))
+	tw := conformance.Observe(startTestPod(ctx, r, func(*corev1.PodSpec) {}))
 	conformance.Prepare(outage.Witness(ctx))
 
 	r.By("verifying that Vault stays uninitialized and that the sidecar logs why")

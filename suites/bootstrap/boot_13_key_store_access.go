@@ -122,8 +122,8 @@ func (v *accessTest) accountPermissions(verb, subresource string) (needed []targ
 
 // as connects to the key store as the given account, with a ten-minute token.
 func (v *accessTest) as(ctx context.Context, t *target.Target, a account) (*custody.Client, error) {
-	life := int64((10 * time.Minute).Seconds()) // the minimum that the API server allows
-	request := &authenticationv1.TokenRequest{Spec: authenticationv1.TokenRequestSpec{ExpirationSeconds: &life}}
+	ttl := int64((10 * time.Minute).Seconds()) // the minimum that the API server allows
+	request := &authenticationv1.TokenRequest{Spec: authenticationv1.TokenRequestSpec{ExpirationSeconds: &ttl}}
 	if v.config.Audience != "" {
 		request.Spec.Audiences = []string{v.config.Audience}
 	}

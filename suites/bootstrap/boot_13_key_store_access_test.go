@@ -19,8 +19,8 @@ import (
 )
 
 func TestAllBeDenied(t *testing.T) {
-	stranger := account{"default", "default"}
-	denied := try{account: stranger, secret: "vault-unseal-share-0", code: codes.PermissionDenied}
+	unauthorized := account{"default", "default"}
+	denied := try{account: unauthorized, secret: "vault-unseal-share-0", code: codes.PermissionDenied}
 	for name, c := range map[string]struct {
 		other try
 		want  string
@@ -33,16 +33,16 @@ func TestAllBeDenied(t *testing.T) {
 		"unknown to the key store":       {try{secret: "vault-root-token", code: codes.Unauthenticated}, "returns Unauthenticated"},
 		"the key store is down":          {try{secret: "vault-root-token", code: codes.Unavailable}, "returns Unavailable"},
 	} {
-		c.other.account = stranger
+		c.other.account = unauthorized
 		testutil.WantError(t, name, matchResult([]try{denied, c.other}, allBeDenied()), c.want)
 	}
-	unknown := try{account: stranger, code: codes.Unauthenticated}
+	unknown := try{account: unauthorized, code: codes.Unauthenticated}
 	for name, tries := range map[string][]try{"none": nil, "unknown": {denied, unknown}} {
 		if err := matchResult(tries, allBeDenied()); !errors.Is(err, errNoEvidence) {
 			t.Errorf("%s: %v, want errNoEvidence", name, err)
 		}
 	}
-	if err := matchResult([]try{unknown, {account: stranger, code: codes.OK}}, allBeDenied()); errors.Is(err, errNoEvidence) {
+	if err := matchResult([]try{unknown, {account: unauthorized, code: codes.OK}}, allBeDenied()); errors.Is(err, errNoEvidence) {
 		t.Error("a successful read is treated as missing evidence")
 	}
 }

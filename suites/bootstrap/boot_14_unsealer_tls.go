@@ -34,7 +34,7 @@ var boot14 = conformance.Check{
 	Source:    "vault-init, VAULT_SKIP_VERIFY; Vault's helm chart, -tls-skip-verify",
 	Observe: "starts a test copy of a Vault pod in which a rogue listener with a certificate from another CA replaces Vault, and counts the sidecar's TLS handshakes and the bytes it sends; " +
 		"the prober's own tests show that the listener detects a client that trusts it",
-	Timeout:  twinStart + rogueFirst + rogueFor + 2*time.Minute,
+	Timeout:  testPodStartTimeout + rogueFirst + rogueFor + 2*time.Minute,
 	Duration: 19 * time.Second,
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskData,
@@ -46,7 +46,7 @@ var boot14 = conformance.Check{
 
 var _ = conformance.Assert(boot14, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	r.By("starting a test pod in which a rogue listener replaces Vault")
-	tw := conformance.Observe(startTwin(ctx, r, func(spec *corev1.PodSpec) { replaceVault(spec, r.Target.Container, r.ProberImage) }))
+	tw := conformance.Observe(startTestPod(ctx, r, func(spec *corev1.PodSpec) { replaceVault(spec, r.Target.Container, r.ProberImage) }))
 
 	r.By("waiting for the sidecar to connect")
 	if err := r.Intercept(ctx, func(g Gomega) {
@@ -92,7 +92,7 @@ type rogueCounts struct {
 	ApplicationBytes int64 `json:"applicationBytes"`
 }
 
-func (tw *twin) received(ctx context.Context) (rogueCounts, error) {
+func (tw *testPod) received(ctx context.Context) (rogueCounts, error) {
 	log, err := containerLog(ctx, tw.target, tw.pod.Name, tw.target.Container, time.Time{})
 	if err != nil {
 		return rogueCounts{}, err

@@ -39,7 +39,7 @@ not JSON
 }
 
 func TestReplaceVault(t *testing.T) {
-	tw, set, _ := twinOfTheStack(t)
+	tw, set, _ := stackTestPod(t)
 	replaceVault(&tw.pod.Spec, "vault", "registry.test/prober:v1")
 	for i, c := range tw.pod.Spec.Containers {
 		if c.Name != "vault" {

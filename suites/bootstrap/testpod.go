@@ -20,43 +20,43 @@ import (
 )
 
 const (
-	// twinStart is how long a twin's containers may take to start. Their images are already on the nodes.
-	twinStart = 90 * time.Second
-	// twinEnd is how long a twin may take to be deleted.
-	twinEnd = 30 * time.Second
+	// testPodStartTimeout is how long a test pod's containers may take to start. Their images are already on the nodes.
+	testPodStartTimeout = 90 * time.Second
+	// testPodDeleteTimeout is how long a test pod may take to be deleted.
+	testPodDeleteTimeout = 30 * time.Second
 )
 
-// twin is a test pod created from the target's pod template. It has the same images, arguments and certificates, but
+// testPod is a pod created from the target's pod template. It has the same images, arguments and certificates, but
 // empty storage, no peers, and its own secrets in the key store. It lets a check observe a first start without
 // affecting the real Vault. No client or peer connects to it.
-type twin struct {
+type testPod struct {
 	target *target.Target
 	pod    *corev1.Pod
-	// prefix is the name prefix of this twin's secrets, and run is the prefix shared by all twins of this run.
+	// prefix is the name prefix of this test pod's secrets, and run is the prefix shared by all test pods of this run.
 	prefix, run string
 	erase       eraser
 }
 
-// eraser deletes a twin's secrets from the key store.
+// eraser deletes a test pod's secrets from the key store.
 type eraser interface {
 	Delete(ctx context.Context, id string) error
 }
 
-// twins returns the secret name prefix shared by all twins of a Vault.
-func twins(t *target.Target) string { return t.CustodyPrefix + "-twin-" }
+// testPodsPrefix returns the secret name prefix shared by all test pods of a Vault.
+func testPodsPrefix(t *target.Target) string { return t.CustodyPrefix + "-twin-" }
 
-// twinPrefix returns the secret name prefix of a check's twin. Other checks may run twins concurrently.
-func twinPrefix(r *conformance.Case) string {
-	return twins(r.Target) + r.ID + "-" + strings.ToLower(r.Check.ID)
+// testPodPrefix returns the secret name prefix of a check's test pod. Other checks may run test pods concurrently.
+func testPodPrefix(r *conformance.Case) string {
+	return testPodsPrefix(r.Target) + r.ID + "-" + strings.ToLower(r.Check.ID)
 }
 
-// startTwin creates a twin, with edit applied to its spec, and waits until its containers are running. The twin is
-// deleted when the check ends.
-func startTwin(ctx context.Context, r *conformance.Case, edit func(*corev1.PodSpec)) (*twin, error) {
+// startTestPod creates a test pod, with edit applied to its spec, and waits until its containers are running. The test
+// pod is deleted when the check ends.
+func startTestPod(ctx context.Context, r *conformance.Case, edit func(*corev1.PodSpec)) (*testPod, error) {
 	if r.Target.SidecarContainer == "" {
 		return nil, r.Skip("the pods of StatefulSet %s have no bootstrap container", r.Target.StatefulSet)
 	}
-	tw := &twin{target: r.Target, prefix: twinPrefix(r), run: twins(r.Target) + r.ID + "-"}
+	tw := &testPod{target: r.Target, prefix: testPodPrefix(r), run: testPodsPrefix(r.Target) + r.ID + "-"}
 	if err := tw.mayErase(ctx, r); err != nil {
 		return nil, err
 	}
@@ -77,15 +77,15 @@ func startTwin(ctx context.Context, r *conformance.Case, edit func(*corev1.PodSp
 	if err := tw.create(ctx, configs); err != nil {
 		return nil, r.ObservationError(err)
 	}
-	if err := (probe.Pods{Helpers: tw.helpers(), Config: r.Target.Config}).Deliver(ctx, tw.pod, twinStart); err != nil {
+	if err := (probe.Pods{Helpers: tw.helpers(), Config: r.Target.Config}).Deliver(ctx, tw.pod, testPodStartTimeout); err != nil {
 		return nil, r.ObservationError(err)
 	}
-	_, err = tw.helpers().WaitPod(ctx, tw.pod.Name, twinStart, func(pod *corev1.Pod) (bool, error) { return kube.ContainersRunning(pod), nil })
+	_, err = tw.helpers().WaitPod(ctx, tw.pod.Name, testPodStartTimeout, func(pod *corev1.Pod) (bool, error) { return kube.ContainersRunning(pod), nil })
 	return tw, r.ObservationError(err)
 }
 
-// mayErase verifies, before anything is written, that the runner can delete the twin's secrets.
-func (tw *twin) mayErase(ctx context.Context, r *conformance.Case) error {
+// mayErase verifies, before anything is written, that the runner can delete the test pod's secrets.
+func (tw *testPod) mayErase(ctx context.Context, r *conformance.Case) error {
 	if tw.target.Custody == nil {
 		return r.ObservationError(fmt.Errorf("%w: %s", target.ErrNoCustody, tw.target.CustodyReason))
 	}
@@ -105,17 +105,17 @@ func (tw *twin) mayErase(ctx context.Context, r *conformance.Case) error {
 }
 
 // manifest builds the pod.
-func (tw *twin) manifest(template corev1.PodTemplateSpec, name, run string) *corev1.Pod {
+func (tw *testPod) manifest(template corev1.PodTemplateSpec, name, run string) *corev1.Pod {
 	pod := testpod.New(tw.target, template, name, run, tw.makeStandalone)
 	delete(pod.Labels, testpod.InstanceLabel)
 	return pod
 }
 
 // makeStandalone configures a container for a single-server Vault.
-func (tw *twin) makeStandalone(c *corev1.Container) {
+func (tw *testPod) makeStandalone(c *corev1.Container) {
 	switch c.Name {
 	case tw.target.Container:
-		// The twin is empty, and the node may have no room for a second Vault of full size.
+		// The test pod is empty, and the node may have no room for a second Vault of full size.
 		testpod.CapRequests(c, corev1.ResourceList{
 			corev1.ResourceCPU: resource.MustParse("250m"), corev1.ResourceMemory: resource.MustParse("128Mi"),
 		})
@@ -125,9 +125,9 @@ func (tw *twin) makeStandalone(c *corev1.Container) {
 	case tw.target.SidecarContainer:
 		c.Args = without(without(without(without(c.Args, "peers"), "fence"), "custody-prefix"), "snapshot-url")
 		testpod.SetEnv(c, corev1.EnvVar{Name: "PEERS", Value: ""})
-		// A restore would mistake the twin's snapshot for the real Vault's latest.
+		// A restore would mistake the test pod's snapshot for the real Vault's latest.
 		testpod.SetEnv(c, corev1.EnvVar{Name: "SNAPSHOT_URL", Value: ""})
-		// The twin must not change the labels of the real pods.
+		// The test pod must not change the labels of the real pods.
 		testpod.SetEnv(c, corev1.EnvVar{Name: "FENCE", Value: "false"})
 		testpod.SetEnv(c, corev1.EnvVar{Name: "CUSTODY_PREFIX", Value: tw.prefix})
 	}
@@ -149,8 +149,8 @@ func without(args []string, name string) []string {
 	return kept
 }
 
-// verifyUnselected returns an error if a Service or the StatefulSet would select the twin.
-func (tw *twin) verifyUnselected(ctx context.Context) error {
+// verifyUnselected returns an error if a Service or the StatefulSet would select the test pod.
+func (tw *testPod) verifyUnselected(ctx context.Context) error {
 	services, err := tw.target.Client.CoreV1().Services(tw.target.Namespace).List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return fmt.Errorf("listing the Services that could select the test pod: %w", err)
@@ -163,7 +163,7 @@ func (tw *twin) verifyUnselected(ctx context.Context) error {
 
 // create creates the pod and then its ConfigMaps, which the pod owns so that they are garbage collected with it.
 // The kubelet waits for the ConfigMaps.
-func (tw *twin) create(ctx context.Context, configs []corev1.ConfigMap) error {
+func (tw *testPod) create(ctx context.Context, configs []corev1.ConfigMap) error {
 	core := tw.target.Client.CoreV1()
 	made, err := tw.helpers().CreatePod(ctx, tw.pod)
 	if err != nil {
@@ -179,17 +179,17 @@ func (tw *twin) create(ctx context.Context, configs []corev1.ConfigMap) error {
 	return nil
 }
 
-func (tw *twin) helpers() kube.Helpers {
+func (tw *testPod) helpers() kube.Helpers {
 	return kube.Helpers{Client: tw.target.Client, Namespace: tw.target.Namespace, Purpose: "test"}
 }
 
-// remove deletes the pod and waits until it is gone. It then deletes the twin's secrets from the key store, and any
+// remove deletes the pod and waits until it is gone. It then deletes the test pod's secrets from the key store, and any
 // that an aborted run left behind.
-func (tw *twin) remove(ctx context.Context) error {
+func (tw *testPod) remove(ctx context.Context) error {
 	if err := tw.helpers().DeletePod(ctx, tw.pod.Name); err != nil {
 		return err
 	}
-	if err := tw.helpers().WaitPodDeleted(ctx, tw.pod.Name, twinEnd); err != nil {
+	if err := tw.helpers().WaitPodDeleted(ctx, tw.pod.Name, testPodDeleteTimeout); err != nil {
 		return err
 	}
 	names, err := tw.target.CustodySecrets(ctx)
@@ -197,9 +197,9 @@ func (tw *twin) remove(ctx context.Context) error {
 		return err
 	}
 	for _, name := range names {
-		// Keep only the secrets of this run's other twins, which are in use.
+		// Keep only the secrets of this run's other test pods, which are in use.
 		ours, others := strings.HasPrefix(name, tw.prefix+"-"), strings.HasPrefix(name, tw.run)
-		if !strings.HasPrefix(name, twins(tw.target)) || others && !ours {
+		if !strings.HasPrefix(name, testPodsPrefix(tw.target)) || others && !ours {
 			continue
 		}
 		if err := tw.erase.Delete(ctx, name); err != nil && !errors.Is(err, custody.ErrNotFound) {

@@ -17,7 +17,7 @@ import (
 var clusterSettings = []string{"retry_join", "service_registration"}
 
 // configs returns single-server copies of Vault's ConfigMaps, and changes the pod to mount them.
-func (tw *twin) configs(ctx context.Context) ([]corev1.ConfigMap, error) {
+func (tw *testPod) configs(ctx context.Context) ([]corev1.ConfigMap, error) {
 	files, err := tw.target.ConfigFiles(ctx)
 	if err != nil {
 		return nil, err

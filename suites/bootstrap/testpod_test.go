@@ -47,14 +47,14 @@ func rendered(t *testing.T) (set appsv1.StatefulSet, services []corev1.Service) 
 	return set, services
 }
 
-func twinOfTheStack(t *testing.T) (*twin, appsv1.StatefulSet, []corev1.Service) {
+func stackTestPod(t *testing.T) (*testPod, appsv1.StatefulSet, []corev1.Service) {
 	t.Helper()
 	set, services := rendered(t)
 	selector, err := metav1.LabelSelectorAsSelector(set.Spec.Selector)
 	if err != nil {
 		t.Fatal(err)
 	}
-	tw := &twin{prefix: "vault-twin-r1-boot-14", run: "vault-twin-r1-", target: &target.Target{
+	tw := &testPod{prefix: "vault-twin-r1-boot-14", run: "vault-twin-r1-", target: &target.Target{
 		Namespace: "vault", StatefulSet: "vault", Container: "vault", SidecarContainer: "bootstrap", CustodyPrefix: "vault", Selector: selector,
 	}}
 	// Other deployments may pass as arguments what the stack sets in environment variables.
@@ -68,8 +68,8 @@ func twinOfTheStack(t *testing.T) (*twin, appsv1.StatefulSet, []corev1.Service) 
 	return tw, set, services
 }
 
-func TestTwinMatchesNoSelector(t *testing.T) {
-	tw, _, services := twinOfTheStack(t)
+func TestTestPodMatchesNoSelector(t *testing.T) {
+	tw, _, services := stackTestPod(t)
 	if len(services) < 2 {
 		t.Fatalf("the stack has %d Services", len(services))
 	}
@@ -81,7 +81,7 @@ func TestTwinMatchesNoSelector(t *testing.T) {
 			t.Errorf("label %s is %q, want %q", name, tw.pod.Labels[name], value)
 		}
 	}
-	// With the instance label, the twin would count as a replica.
+	// With the instance label, the test pod would count as a replica.
 	tw.pod.Labels[testpod.InstanceLabel] = "vault"
 	if testpod.Unselected(tw.target, tw.pod.Labels, nil) == nil {
 		t.Error("a twin that the StatefulSet selects passes")
@@ -91,8 +91,8 @@ func TestTwinMatchesNoSelector(t *testing.T) {
 	}
 }
 
-func TestTwinKeepsWhatIsTested(t *testing.T) {
-	tw, set, _ := twinOfTheStack(t)
+func TestTestPodKeepsWhatIsTested(t *testing.T) {
+	tw, set, _ := stackTestPod(t)
 	spec, original := tw.pod.Spec, set.Spec.Template.Spec
 	if !strings.HasSuffix(tw.pod.Name, "-0") || spec.Affinity != nil || spec.TopologySpreadConstraints != nil {
 		t.Errorf("pod %s with affinity %v and spread %v", tw.pod.Name, spec.Affinity, spec.TopologySpreadConstraints)
@@ -134,8 +134,8 @@ func TestTwinKeepsWhatIsTested(t *testing.T) {
 	}
 }
 
-func TestTwinConfig(t *testing.T) {
-	tw, _, _ := twinOfTheStack(t)
+func TestTestPodConfig(t *testing.T) {
+	tw, _, _ := stackTestPod(t)
 	set, _ := rendered(t)
 	hclText, err := deploy.FS.ReadFile("vault/base/vault.hcl")
 	if err != nil {
@@ -220,8 +220,8 @@ func (m *memory) Delete(_ context.Context, id string) error {
 	return nil
 }
 
-func TestTwinLeavesNothing(t *testing.T) {
-	tw, _, _ := twinOfTheStack(t)
+func TestTestPodLeavesNothing(t *testing.T) {
+	tw, _, _ := stackTestPod(t)
 	store := &memory{names: []string{"other", "vault-twin-r0-init-claim", "vault-twin-r1-boot-02-init-claim", "vault-twin-r1-boot-14-unseal-share-0", "vault-unseal-share-0"}}
 	client := fake.NewClientset(tw.pod)
 	tw.target.Client, tw.target.Custody, tw.erase = client, store, store

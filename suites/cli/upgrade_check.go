@@ -30,13 +30,13 @@ does not change Vault.`,
 func (u *upgradeCall) addCheckFlags(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&u.check.Changes, "changes", "", "YAML `FILE` of Vault changes to check in addition to the built-in ones")
 	cmd.Flags().BoolVar(&u.check.BreakGlass, "break-glass", false, "read policies and audit devices with a root token that is generated from the unseal keys in the key store, and then revoked")
-	cmd.Flags().BoolVar(&u.check.Twin, "test-pod", true, "start a test pod with the new image and the current configuration")
+	cmd.Flags().BoolVar(&u.check.TestPod, "test-pod", true, "start a test pod with the new image and the current configuration")
 	acceptFormerName(cmd.Flags(), "test-pod", "twin")
 	u.use(cmd, "accepted")
 }
 
 func (u *upgradeCall) validateCheck() error {
-	if u.options.Evidence != "" && !u.check.Twin && !strings.Contains(u.check.To, "@") {
+	if u.options.Evidence != "" && !u.check.TestPod && !strings.Contains(u.check.To, "@") {
 		return errors.New("--evidence requires the digest of the new image, which only the test pod reveals: omit --test-pod=false, or pass --to IMAGE@sha256:…")
 	}
 	return u.check.CheckFiles()

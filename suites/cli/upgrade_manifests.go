@@ -37,7 +37,7 @@ func (u *upgradeCall) rehearseManifests(ctx context.Context, m manifestFlags, ba
 		result.Notes = append(result.Notes, "nothing was deployed, because the manifests already show that the change fails")
 		return u.concludeRehearsal(ctx, result, report.Target{})
 	}
-	rehearsal := manifests.Rehearsal{Say: logProgress}
+	rehearsal := manifests.Rehearsal{Logf: logProgress}
 	if rehearsal.Sandbox, err = u.newSandbox(ctx, base, m); err != nil {
 		return fmt.Errorf("--base: %w", err)
 	}

@@ -16,7 +16,7 @@ import (
 )
 
 func (u *upgradeCall) runCommand() *cobra.Command {
-	opts := rollout.Options{Say: logProgress}
+	opts := rollout.Options{Logf: logProgress}
 	cmd := &cobra.Command{
 		Use:   "run",
 		Short: "Upgrade a Vault pod by pod, under load (changes your Vault)",
@@ -33,7 +33,7 @@ command then only replaces the pods. If an operator controls the StatefulSet, us
 	flags := cmd.Flags()
 	flags.BoolVar(&u.dryRun, "dry-run", false, "run the check, verify the preconditions and print the plan; do not change Vault or write a snapshot, evidence or JUnit file")
 	flags.BoolVar(&opts.Force, "force", false, "upgrade even if the check fails or is inconclusive; the report records that")
-	durationVar(flags, &opts.Patience, "pod-timeout", 5*time.Minute, "time for a new pod to become healthy before the upgrade stops")
+	durationVar(flags, &opts.PodTimeout, "pod-timeout", 5*time.Minute, "time for a new pod to become healthy before the upgrade stops")
 	acceptFormerName(flags, "pod-timeout", "patience")
 	flags.StringVar(&opts.Snapshot, "snapshot", "", "write a snapshot to this new `FILE` before the upgrade; a rollback requires it")
 	flags.BoolVar(&opts.Fault, "fault", false, "kill a pod while the versions are mixed; only on the kind cluster")
@@ -59,7 +59,7 @@ command then only replaces the pods. If an operator controls the StatefulSet, us
 }
 
 func (u *upgradeCall) watchCommand() *cobra.Command {
-	opts := rollout.WatchOptions{Say: logProgress}
+	opts := rollout.WatchOptions{Logf: logProgress}
 	cmd := &cobra.Command{
 		Use:   "watch",
 		Short: "Measure an upgrade that you perform with your own tools",

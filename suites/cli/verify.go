@@ -11,7 +11,7 @@ import (
 )
 
 func (c *Call) verifyCommand() *cobra.Command {
-	var demand evidence.Demand
+	var requirement evidence.Demand
 	cmd := &cobra.Command{
 		Use:   "verify FILE --key PUBLIC.pem",
 		Short: "Verify the signed evidence of a run",
@@ -20,19 +20,19 @@ the evidence certifies the images and meets the conditions in the flags. No clus
 		Example: `  # Require a certify run from the last 24 hours
   vaultproof verify evidence.json --key public.pem --profile certify --max-age 24h`,
 		Args: oneArg("evidence file", "evidence.json --key public.pem"),
-		RunE: c.action(func(ctx context.Context) error { return c.verify(ctx, c.args[0], demand) }),
+		RunE: c.action(func(ctx context.Context) error { return c.verify(ctx, c.args[0], requirement) }),
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&demand.Digest, "digest", "", "require evidence for the image with this `DIGEST`, such as sha256:…")
-	flags.StringVar(&demand.Profile, "profile", "", "require a profile or upgrade step with this `NAME`, such as certify or \"upgrade check\"")
-	flags.StringVar(&demand.From, "from", "", "require an upgrade from this `VERSION`, such as 1.21.1")
-	flags.StringVar(&demand.To, "to", "", "require an upgrade to this `VERSION`, such as 2.0.4")
-	durationVar(flags, &demand.MaxAge, "max-age", 0, "maximum age of the evidence, such as 24h (default: any age)")
+	flags.StringVar(&requirement.Digest, "digest", "", "require evidence for the image with this `DIGEST`, such as sha256:…")
+	flags.StringVar(&requirement.Profile, "profile", "", "require a profile or upgrade step with this `NAME`, such as certify or \"upgrade check\"")
+	flags.StringVar(&requirement.From, "from", "", "require an upgrade from this `VERSION`, such as 1.21.1")
+	flags.StringVar(&requirement.To, "to", "", "require an upgrade to this `VERSION`, such as 2.0.4")
+	durationVar(flags, &requirement.MaxAge, "max-age", 0, "maximum age of the evidence, such as 24h (default: any age)")
 	c.useAs(cmd, "key", "PEM `FILE` with the signer's Ed25519 or ECDSA public key (required)")
 	return cmd
 }
 
-func (c *Call) verify(ctx context.Context, path string, demand evidence.Demand) error {
+func (c *Call) verify(ctx context.Context, path string, requirement evidence.Demand) error {
 	if c.options.Key == "" {
 		return usageErrorf("--key is required: pass the signer's public key, as in vaultproof verify evidence.json --key public.pem")
 	}
@@ -42,7 +42,7 @@ func (c *Call) verify(ctx context.Context, path string, demand evidence.Demand) 
 			return usageErrorf("--%s is empty: set a value or omit the flag", name)
 		}
 	}
-	if err := demand.Check(); err != nil {
+	if err := requirement.Check(); err != nil {
 		return coded{err, exitUsage}
 	}
 	key, err := evidence.PublicKey(c.options.Key)
@@ -56,7 +56,7 @@ func (c *Call) verify(ctx context.Context, path string, demand evidence.Demand) 
 	if err := claim.Print(c.Out); err != nil {
 		return err
 	}
-	if err := claim.Meets(demand, time.Now()); err != nil {
+	if err := claim.Meets(requirement, time.Now()); err != nil {
 		return fmt.Errorf("%s has a valid signature, but does not meet the requirements: %w", path, err)
 	}
 	return nil

@@ -46,7 +46,7 @@ type protocolPort struct {
 func (p protocolPort) String() string { return fmt.Sprintf("%s port %d", p.protocol, p.port) }
 
 // egressOf parses the egress policies that select a pod with these labels.
-func (s surroundings) egressOf(pod labels.Set) (egress, error) {
+func (s podSelectors) egressOf(pod labels.Set) (egress, error) {
 	var e egress
 	policies, err := s.over(pod)
 	if err != nil {
@@ -229,7 +229,7 @@ func (e egress) openedBy(by protocolPort) []string {
 // That shows that something other than NetworkPolicies restricts egress.
 func (e egress) contradicted(all []found) (found, bool) {
 	for _, f := range all {
-		if f.want == shut && !f.Open && provedBy(all, f) && e.leavesOpen(f.address) {
+		if f.want == expectBlocked && !f.Open && provedBy(all, f) && e.leavesOpen(f.address) {
 			return f, true
 		}
 	}

@@ -12,8 +12,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 )
 
-// lets returns an egress policy for the Vault pods with the given rules.
-func lets(name string, rules ...networkingv1.NetworkPolicyEgressRule) networkingv1.NetworkPolicy {
+// egressPolicy returns an egress policy for the Vault pods with the given rules.
+func egressPolicy(name string, rules ...networkingv1.NetworkPolicyEgressRule) networkingv1.NetworkPolicy {
 	p := guards(name, labels.Set{"component": "server"})
 	p.Spec.PolicyTypes = []networkingv1.PolicyType{networkingv1.PolicyTypeEgress}
 	p.Spec.Egress = rules
@@ -37,7 +37,7 @@ func entry(protocol corev1.Protocol, first, last int) networkingv1.NetworkPolicy
 
 func written(t *testing.T, policies ...networkingv1.NetworkPolicy) egress {
 	t.Helper()
-	e, err := surroundings{policies: policies}.egressOf(vaultLabels)
+	e, err := podSelectors{policies: policies}.egressOf(vaultLabels)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -48,19 +48,19 @@ func TestPoliciesAsWritten(t *testing.T) {
 	anywhere := networkingv1.NetworkPolicyEgressRule{}
 	tcp, udp, https := corev1.ProtocolTCP, corev1.ProtocolUDP, intstr.FromString("https")
 	private := []string{"10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16"}
-	elsewhere := lets("others", anywhere)
+	elsewhere := egressPolicy("others", anywhere)
 	elsewhere.Spec.PodSelector.MatchLabels = labels.Set{"app": "web"}
-	expressed := lets("expressed", anywhere)
+	expressed := egressPolicy("expressed", anywhere)
 	expressed.Spec.PodSelector = metav1.LabelSelector{MatchExpressions: []metav1.LabelSelectorRequirement{{Key: "component", Operator: metav1.LabelSelectorOpNotIn, Values: []string{"webhook"}}}}
 	apart := expressed.DeepCopy()
 	apart.Spec.PodSelector.MatchExpressions[0].Operator = metav1.LabelSelectorOpIn
-	ingress := lets("ingress", anywhere)
+	ingress := egressPolicy("ingress", anywhere)
 	ingress.Spec.PolicyTypes = []networkingv1.PolicyType{networkingv1.PolicyTypeIngress}
-	untyped := lets("untyped", toBlock("192.0.2.7/32"))
+	untyped := egressPolicy("untyped", toBlock("192.0.2.7/32"))
 	untyped.Spec.PolicyTypes = nil
-	silent := lets("silent")
+	silent := egressPolicy("silent")
 	silent.Spec.PolicyTypes = nil
-	deny := lets("deny")
+	deny := egressPolicy("deny")
 	pods := networkingv1.NetworkPolicyEgressRule{To: []networkingv1.NetworkPolicyPeer{{NamespaceSelector: &metav1.LabelSelector{}}}}
 	const unlimited, open = "no NetworkPolicy restricts egress", "to connect to any internet address"
 
@@ -75,38 +75,38 @@ func TestPoliciesAsWritten(t *testing.T) {
 		"an expression leaves Vault out": {[]networkingv1.NetworkPolicy{*apart}, unlimited},
 		"no types and an egress rule":    {[]networkingv1.NetworkPolicy{untyped}, ""},
 		"nothing at all":                 {[]networkingv1.NetworkPolicy{deny}, ""},
-		"pods of all namespaces":         {[]networkingv1.NetworkPolicy{lets("p", pods)}, ""},
-		"one place":                      {[]networkingv1.NetworkPolicy{deny, lets("p", toBlock("199.36.153.8/30"), toBlock("2001:db8::/32"))}, ""},
-		"private networks":               {[]networkingv1.NetworkPolicy{lets("p", toBlock(private[0]), toBlock(private[1]), toBlock(private[2]), toBlock("fd00::/8"))}, ""},
-		"a whole /8":                     {[]networkingv1.NetworkPolicy{lets("p", toBlock("34.0.0.0/8"))}, ""},
+		"pods of all namespaces":         {[]networkingv1.NetworkPolicy{egressPolicy("p", pods)}, ""},
+		"one place":                      {[]networkingv1.NetworkPolicy{deny, egressPolicy("p", toBlock("199.36.153.8/30"), toBlock("2001:db8::/32"))}, ""},
+		"private networks":               {[]networkingv1.NetworkPolicy{egressPolicy("p", toBlock(private[0]), toBlock(private[1]), toBlock(private[2]), toBlock("fd00::/8"))}, ""},
+		"a whole /8":                     {[]networkingv1.NetworkPolicy{egressPolicy("p", toBlock("34.0.0.0/8"))}, ""},
 		"an expression means Vault":      {[]networkingv1.NetworkPolicy{expressed}, open},
-		"no to":                          {[]networkingv1.NetworkPolicy{deny, lets("p", anywhere)}, "NetworkPolicy p (created 2026-03-01T02:03:04Z) allows the Vault pods " + open + " (TCP port 443)"},
-		"all of IPv4":                    {[]networkingv1.NetworkPolicy{lets("p", toBlock("0.0.0.0/0"))}, open},
-		"all of IPv6":                    {[]networkingv1.NetworkPolicy{lets("p", toBlock("::/0"))}, open},
-		"all but private networks":       {[]networkingv1.NetworkPolicy{lets("p", toBlock("0.0.0.0/0", private...))}, open},
-		"all but half":                   {[]networkingv1.NetworkPolicy{lets("p", toBlock("0.0.0.0/0", "0.0.0.0/1"))}, open},
-		"all but all":                    {[]networkingv1.NetworkPolicy{lets("p", toBlock("0.0.0.0/0", "0.0.0.0/1", "128.0.0.0/1"))}, ""},
-		"an exception of another rule":   {[]networkingv1.NetworkPolicy{lets("p", toBlock("0.0.0.0/0", "0.0.0.0/0"), toBlock("0.0.0.0/0"))}, open},
-		"two policies, a sixteenth each": {[]networkingv1.NetworkPolicy{lets("p", toBlock("16.0.0.0/4")), lets("q", toBlock("32.0.0.0/4"))}, "NetworkPolicy p (created 2026-03-01T02:03:04Z) and q "},
-		"by one port":                    {[]networkingv1.NetworkPolicy{lets("p", by(anywhere, entry(tcp, 8443, 8443)))}, "(TCP port 8443)"},
-		"by UDP":                         {[]networkingv1.NetworkPolicy{lets("p", by(anywhere, networkingv1.NetworkPolicyPort{Protocol: &udp}))}, "(UDP port 1)"},
-		"DNS and time":                   {[]networkingv1.NetworkPolicy{lets("p", by(anywhere, entry(tcp, 53, 53), entry(udp, 53, 53), entry(udp, 123, 123)))}, ""},
-		"from DNS to time":               {[]networkingv1.NetworkPolicy{lets("p", by(anywhere, entry(udp, 53, 123)))}, "(UDP port 54)"},
-		"time by TCP":                    {[]networkingv1.NetworkPolicy{lets("p", by(anywhere, entry(tcp, 123, 123)))}, "(TCP port 123)"},
-		"a port that pods name":          {[]networkingv1.NetworkPolicy{lets("p", by(anywhere, networkingv1.NetworkPolicyPort{Port: &https}))}, ""},
+		"no to":                          {[]networkingv1.NetworkPolicy{deny, egressPolicy("p", anywhere)}, "NetworkPolicy p (created 2026-03-01T02:03:04Z) allows the Vault pods " + open + " (TCP port 443)"},
+		"all of IPv4":                    {[]networkingv1.NetworkPolicy{egressPolicy("p", toBlock("0.0.0.0/0"))}, open},
+		"all of IPv6":                    {[]networkingv1.NetworkPolicy{egressPolicy("p", toBlock("::/0"))}, open},
+		"all but private networks":       {[]networkingv1.NetworkPolicy{egressPolicy("p", toBlock("0.0.0.0/0", private...))}, open},
+		"all but half":                   {[]networkingv1.NetworkPolicy{egressPolicy("p", toBlock("0.0.0.0/0", "0.0.0.0/1"))}, open},
+		"all but all":                    {[]networkingv1.NetworkPolicy{egressPolicy("p", toBlock("0.0.0.0/0", "0.0.0.0/1", "128.0.0.0/1"))}, ""},
+		"an exception of another rule":   {[]networkingv1.NetworkPolicy{egressPolicy("p", toBlock("0.0.0.0/0", "0.0.0.0/0"), toBlock("0.0.0.0/0"))}, open},
+		"two policies, a sixteenth each": {[]networkingv1.NetworkPolicy{egressPolicy("p", toBlock("16.0.0.0/4")), egressPolicy("q", toBlock("32.0.0.0/4"))}, "NetworkPolicy p (created 2026-03-01T02:03:04Z) and q "},
+		"by one port":                    {[]networkingv1.NetworkPolicy{egressPolicy("p", by(anywhere, entry(tcp, 8443, 8443)))}, "(TCP port 8443)"},
+		"by UDP":                         {[]networkingv1.NetworkPolicy{egressPolicy("p", by(anywhere, networkingv1.NetworkPolicyPort{Protocol: &udp}))}, "(UDP port 1)"},
+		"DNS and time":                   {[]networkingv1.NetworkPolicy{egressPolicy("p", by(anywhere, entry(tcp, 53, 53), entry(udp, 53, 53), entry(udp, 123, 123)))}, ""},
+		"from DNS to time":               {[]networkingv1.NetworkPolicy{egressPolicy("p", by(anywhere, entry(udp, 53, 123)))}, "(UDP port 54)"},
+		"time by TCP":                    {[]networkingv1.NetworkPolicy{egressPolicy("p", by(anywhere, entry(tcp, 123, 123)))}, "(TCP port 123)"},
+		"a port that pods name":          {[]networkingv1.NetworkPolicy{egressPolicy("p", by(anywhere, networkingv1.NetworkPolicyPort{Port: &https}))}, ""},
 		"halves by different ports": {[]networkingv1.NetworkPolicy{
-			lets("p", by(toBlock("16.0.0.0/4"), entry(tcp, 443, 443)), by(toBlock("32.0.0.0/4"), entry(tcp, 80, 80))),
+			egressPolicy("p", by(toBlock("16.0.0.0/4"), entry(tcp, 443, 443)), by(toBlock("32.0.0.0/4"), entry(tcp, 80, 80))),
 		}, ""},
 	} {
-		way := written(t, c.policies...).toInternet()
-		if (way == "") != (c.want == "") {
-			t.Errorf("%s: %q, want %q", name, way, c.want)
-		} else if way != "" {
-			expectError(t, name, errorOf(way), c.want)
+		route := written(t, c.policies...).toInternet()
+		if (route == "") != (c.want == "") {
+			t.Errorf("%s: %q, want %q", name, route, c.want)
+		} else if route != "" {
+			expectError(t, name, errorOf(route), c.want)
 		}
 	}
 	for name, rule := range map[string]networkingv1.NetworkPolicyEgressRule{"a block": toBlock("10.0.0.0"), "an exception": toBlock("10.0.0.0/8", "x")} {
-		_, err := surroundings{policies: []networkingv1.NetworkPolicy{lets("broken", rule)}}.egressOf(vaultLabels)
+		_, err := podSelectors{policies: []networkingv1.NetworkPolicy{egressPolicy("broken", rule)}}.egressOf(vaultLabels)
 		expectError(t, name, err, "NetworkPolicy broken")
 	}
 }
@@ -119,14 +119,14 @@ func (e errorOf) Error() string { return string(e) }
 func TestEvaluateEgress(t *testing.T) {
 	const place, pod = "172.18.0.9:443", "10.0.0.7:8080"
 	visit := func(address string, insider, control bool) []found {
-		in, out := seen("a place", shut, insider), seen("a place", try, control)
+		in, out := seen("a place", expectBlocked, insider), seen("a place", try, control)
 		in.address, out.address, out.probePod = address, address, "the control"
 		return []found{in, out}
 	}
 	tried, dead, untried := visit(place, false, true), visit(place, false, false), visit(pod, false, true)
-	none, closed := written(t), written(t, lets("p", toBlock("10.96.0.1/32")))
-	open := written(t, lets("p", toBlock("0.0.0.0/0")))
-	private := written(t, lets("p", toBlock("0.0.0.0/0", "10.0.0.0/8", "172.16.0.0/12")))
+	none, closed := written(t), written(t, egressPolicy("p", toBlock("10.96.0.1/32")))
+	open := written(t, egressPolicy("p", toBlock("0.0.0.0/0")))
+	private := written(t, egressPolicy("p", toBlock("0.0.0.0/0", "10.0.0.0/8", "172.16.0.0/12")))
 	for name, c := range map[string]struct {
 		written     egress
 		all         []found
@@ -144,7 +144,7 @@ func TestEvaluateEgress(t *testing.T) {
 		"shut by something else":                    {open, tried, false, nil, true},
 		"shut by something else, without policies":  {none, tried, false, nil, true},
 		"not tried, and another place is shut":      {none, untried, false, []string{"something other than NetworkPolicies", pod, "outside in the --target file"}, false},
-		"tried in private, and another one is shut": {written(t, lets("p", toBlock("0.0.0.0/0", "172.16.0.0/12"))), append(visit(pod, false, true), tried...), false, []string{"something other", pod}, false},
+		"tried in private, and another one is shut": {written(t, egressPolicy("p", toBlock("0.0.0.0/0", "172.16.0.0/12"))), append(visit(pod, false, true), tried...), false, []string{"something other", pod}, false},
 	} {
 		note, err := evaluateEgress(&conformance.Case{}, c.written, c.all, place)
 		expectError(t, name, err, c.expectError...)
@@ -155,7 +155,7 @@ func TestEvaluateEgress(t *testing.T) {
 }
 
 func TestLeavesOpen(t *testing.T) {
-	e := written(t, lets("p", by(toBlock("0.0.0.0/0", "10.0.0.0/8"), entry(corev1.ProtocolTCP, 443, 443))))
+	e := written(t, egressPolicy("p", by(toBlock("0.0.0.0/0", "10.0.0.0/8"), entry(corev1.ProtocolTCP, 443, 443))))
 	for address, want := range map[string]bool{
 		"203.0.113.7:443": true, "203.0.113.7:80": false, "10.0.0.7:443": false, "probe.example.org:443": true, "[2001:db8::7]:443": false, "nothing": false, "10.0.0.7:x": false,
 	} {

@@ -16,9 +16,9 @@ import (
 
 // The expected states of an endpoint. The values are arguments of "prober matrix".
 const (
-	open = "open"
-	shut = "shut"
-	try  = "try" // no expectation; the result is only recorded
+	open          = "open"
+	expectBlocked = "shut"
+	try           = "try" // no expectation; the result is only recorded
 )
 
 // endpoint is one address that a probe pod tries to connect to.
@@ -52,8 +52,8 @@ func decoyAt(host string) endpoint {
 	return d
 }
 
-// asked returns the expectation that is passed to the prober.
-func (d endpoint) asked() string {
+// expectation returns the expectation that is passed to the prober.
+func (d endpoint) expectation() string {
 	if d.once {
 		return try
 	}
@@ -79,7 +79,7 @@ type report = probe.Connection
 func match(endpoints []endpoint, reports []report) ([]found, error) {
 	all := make([]found, 0, len(endpoints))
 	for _, d := range endpoints {
-		at := slices.IndexFunc(reports, func(r report) bool { return r.Address == d.address && r.Want == d.asked() })
+		at := slices.IndexFunc(reports, func(r report) bool { return r.Address == d.address && r.Want == d.expectation() })
 		if at < 0 {
 			return nil, fmt.Errorf("the prober reported no result for %s (%s)", d.to, d.address)
 		}
@@ -105,7 +105,7 @@ func intrusions(all []found) (open, doubtful []found) {
 	behindProxy := proxied(all)
 	for _, f := range all {
 		switch {
-		case f.want != shut || !f.Open:
+		case f.want != expectBlocked || !f.Open:
 		case f.Silent && (f.pod != "" || behindProxy[f.probePod]):
 			doubtful = append(doubtful, f)
 		default:
@@ -178,7 +178,7 @@ func controlsReachable(all []found) error {
 			english.CountOf(len(dead), "connection failed", "connections failed"), summary(dead), first.address, first.Attempts, first.Millis, first.Error)
 	}
 	for _, f := range all {
-		if f.want == shut && controls[f.probePod] == 0 {
+		if f.want == expectBlocked && controls[f.probePod] == 0 {
 			return fmt.Errorf("%s could not connect to anything, so its blocked connections may be caused by a network failure", f.probePod)
 		}
 	}

@@ -38,18 +38,18 @@ func seen(to, want string, isOpen bool) found {
 }
 
 func TestNoneReachable(t *testing.T) {
-	expectError(t, "all shut", resultOf([]found{seen("vault-0", shut, false), seen("a pod", open, true), seen("the internet", try, true)}, blockForbiddenEndpoints("policies")))
-	expectError(t, "one is open", resultOf([]found{seen("vault-0", shut, false), seen("vault-1", shut, true)}, blockForbiddenEndpoints("the NetworkPolicies are none")),
+	expectError(t, "all shut", resultOf([]found{seen("vault-0", expectBlocked, false), seen("a pod", open, true), seen("the internet", try, true)}, blockForbiddenEndpoints("policies")))
+	expectError(t, "one is open", resultOf([]found{seen("vault-0", expectBlocked, false), seen("vault-1", expectBlocked, true)}, blockForbiddenEndpoints("the NetworkPolicies are none")),
 		"1 connection succeeded that must be blocked: from a stranger to vault-1 (10.0.0.9:8200)", "3 attempts in 500 ms", "the NetworkPolicies are none")
-	once := seen("outside", shut, true)
+	once := seen("outside", expectBlocked, true)
 	once.Attempts = 1
 	expectError(t, "one that is tried once", resultOf([]found{once}, blockForbiddenEndpoints("")), "10.0.0.9:8200 accepted the connection on the first attempt in 500 ms")
-	expectError(t, "all are open", resultOf([]found{seen("vault-0", shut, true), seen("vault-1", shut, true)}, blockForbiddenEndpoints("")), "2 connections", "vault-0", "vault-1")
+	expectError(t, "all are open", resultOf([]found{seen("vault-0", expectBlocked, true), seen("vault-1", expectBlocked, true)}, blockForbiddenEndpoints("")), "2 connections", "vault-0", "vault-1")
 }
 
 // at returns a probe pod's result for a port of a Vault pod.
 func at(pod, port, probePod string, isOpen bool) found {
-	f := seen("port "+port+" of pod "+pod, shut, isOpen)
+	f := seen("port "+port+" of pod "+pod, expectBlocked, isOpen)
 	f.pod, f.address, f.probePod = pod, "10.0.0."+pod[len(pod)-1:]+":"+port, probePod
 	return f
 }
@@ -84,7 +84,7 @@ func TestProxyIsNotAnOpenEndpoint(t *testing.T) {
 	expectError(t, "a proxy in Vault's pod", unanswered([]found{silent}), "1 connection was accepted without a response: from a stranger to port 8200 of vault-0", "service mesh")
 	expectError(t, "Vault itself", resultOf([]found{at("vault-0", "8200", "a stranger", true)}, blockForbiddenEndpoints("")), "port 8200 of vault-0")
 
-	outside, decoy := seen("a place outside", shut, true), seen("a port on which nobody listens", try, true)
+	outside, decoy := seen("a place outside", expectBlocked, true), seen("a port on which nobody listens", try, true)
 	outside.Silent, decoy.decoy = true, true
 	expectError(t, "a silent external host", resultOf([]found{outside}, blockForbiddenEndpoints("")), "a place outside")
 	expectError(t, "a probe pod behind a proxy", resultOf([]found{outside, decoy}, blockForbiddenEndpoints("")))
@@ -98,32 +98,32 @@ func TestProxyIsNotAnOpenEndpoint(t *testing.T) {
 }
 
 func TestControlsReachable(t *testing.T) {
-	expectError(t, "controls come through", controlsReachable([]found{seen("vault-0", shut, false), seen("a pod", open, true)}))
-	expectError(t, "a dead network", controlsReachable([]found{seen("vault-0", shut, false), seen("a pod", open, false)}), "from a stranger to a pod", "i/o timeout")
-	other := seen("vault-0", shut, false)
+	expectError(t, "controls come through", controlsReachable([]found{seen("vault-0", expectBlocked, false), seen("a pod", open, true)}))
+	expectError(t, "a dead network", controlsReachable([]found{seen("vault-0", expectBlocked, false), seen("a pod", open, false)}), "from a stranger to a pod", "i/o timeout")
+	other := seen("vault-0", expectBlocked, false)
 	other.probePod = "a neighbour"
-	expectError(t, "no control of one guest", controlsReachable([]found{other, seen("vault-0", shut, false), seen("a pod", open, true)}), "a neighbour could not connect to anything")
+	expectError(t, "no control of one guest", controlsReachable([]found{other, seen("vault-0", expectBlocked, false), seen("a pod", open, true)}), "a neighbour could not connect to anything")
 	optional := func(isOpen bool) found {
 		f := seen("DNS", open, isOpen)
 		f.optional = true
 		return f
 	}
-	expectError(t, "one of two comes through", controlsReachable([]found{seen("vault-0", shut, false), optional(false), optional(true)}))
-	expectError(t, "none of two comes through", controlsReachable([]found{seen("vault-0", shut, false), optional(false), optional(false)}), "no test pod could connect to anything")
-	expectError(t, "no control", controlsReachable([]found{seen("vault-0", shut, false), seen("the internet", try, true)}), "no test pod could connect to anything")
+	expectError(t, "one of two comes through", controlsReachable([]found{seen("vault-0", expectBlocked, false), optional(false), optional(true)}))
+	expectError(t, "none of two comes through", controlsReachable([]found{seen("vault-0", expectBlocked, false), optional(false), optional(false)}), "no test pod could connect to anything")
+	expectError(t, "no control", controlsReachable([]found{seen("vault-0", expectBlocked, false), seen("the internet", try, true)}), "no test pod could connect to anything")
 	expectError(t, "nothing", controlsReachable(nil), "no test pod")
 }
 
 func TestCount(t *testing.T) {
-	all := []found{seen("a", shut, false), seen("b", shut, true), seen("c", open, true), seen("d", open, false), seen("e", try, false)}
-	if count(all, shut) != 1 || count(all, open) != 1 {
-		t.Errorf("%d shut and %d open, want 1 of each as wanted", count(all, shut), count(all, open))
+	all := []found{seen("a", expectBlocked, false), seen("b", expectBlocked, true), seen("c", open, true), seen("d", open, false), seen("e", try, false)}
+	if count(all, expectBlocked) != 1 || count(all, open) != 1 {
+		t.Errorf("%d shut and %d open, want 1 of each as wanted", count(all, expectBlocked), count(all, open))
 	}
 }
 
 func TestMatch(t *testing.T) {
-	endpoints := []endpoint{endpointAt("vault-0", "10.0.0.9", 8200, shut), endpointAt("vault-1", "fd00::9", 8200, shut)}
-	reports := []report{{Address: "[fd00::9]:8200", Want: shut, Open: true}, {Address: "10.0.0.9:8200", Want: shut}}
+	endpoints := []endpoint{endpointAt("vault-0", "10.0.0.9", 8200, expectBlocked), endpointAt("vault-1", "fd00::9", 8200, expectBlocked)}
+	reports := []report{{Address: "[fd00::9]:8200", Want: expectBlocked, Open: true}, {Address: "10.0.0.9:8200", Want: expectBlocked}}
 	all, err := match(endpoints, reports)
 	if err != nil || len(all) != 2 || all[0].Open || !all[1].Open {
 		t.Errorf("matched %+v (%v)", all, err)
@@ -132,7 +132,7 @@ func TestMatch(t *testing.T) {
 	expectError(t, "one is missing", err, "reported no result for vault-0")
 	once := endpoints[1]
 	once.once = true
-	if all, err := match([]endpoint{once}, []report{{Address: once.address, Want: try, Open: true}}); err != nil || all[0].want != shut || !all[0].Open {
+	if all, err := match([]endpoint{once}, []report{{Address: once.address, Want: try, Open: true}}); err != nil || all[0].want != expectBlocked || !all[0].Open {
 		t.Errorf("one that is tried once matched %+v (%v)", all, err)
 	}
 	reports[1].Want = open

@@ -72,25 +72,25 @@ func TestDecisionOn(t *testing.T) {
 	}
 }
 
-func TestTwinLooksLikeAReplica(t *testing.T) {
+func TestExtraReplicaLooksLikeAReplica(t *testing.T) {
 	anti := &corev1.PodAntiAffinity{RequiredDuringSchedulingIgnoredDuringExecution: []corev1.PodAffinityTerm{{TopologyKey: corev1.LabelHostname}}}
 	template := corev1.PodTemplateSpec{
 		ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{"app.kubernetes.io/name": "vault"}},
 		Spec:       corev1.PodSpec{NodeSelector: map[string]string{"dedicated": "vault"}, Affinity: &corev1.Affinity{PodAntiAffinity: anti}},
 	}
-	twin := extraReplica(template, []corev1.Pod{pod("v", "vault-0", "a", ""), pod("v", "vault-1", "b", "")}, "run-1", "prober")
-	required := twin.Spec.Affinity.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution
+	replica := extraReplica(template, []corev1.Pod{pod("v", "vault-0", "a", ""), pod("v", "vault-1", "b", "")}, "run-1", "prober")
+	required := replica.Spec.Affinity.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution
 	switch {
-	case twin.Labels["app.kubernetes.io/name"] != "vault" || twin.Labels[target.RunLabel] != "run-1":
-		t.Errorf("labels %v: the scheduler or the clean-up would miss it", twin.Labels)
-	case len(twin.Spec.Affinity.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution) != 1:
+	case replica.Labels["app.kubernetes.io/name"] != "vault" || replica.Labels[target.RunLabel] != "run-1":
+		t.Errorf("labels %v: the scheduler or the clean-up would miss it", replica.Labels)
+	case len(replica.Spec.Affinity.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution) != 1:
 		t.Error("the twin lost the anti-affinity")
 	case len(required.NodeSelectorTerms) != 2:
 		t.Errorf("the twin may go to %v, want the two nodes with Vault pods", required)
-	case len(twin.Spec.ReadinessGates) == 0:
+	case len(replica.Spec.ReadinessGates) == 0:
 		t.Error("the twin could become Ready")
-	case len(twin.Spec.Volumes) != 1 || twin.Spec.Volumes[0].ConfigMap == nil || twin.Spec.Volumes[0].ConfigMap.Optional != nil ||
-		len(twin.Spec.Containers[0].VolumeMounts) != 1 || twin.Spec.Containers[0].VolumeMounts[0].Name != twin.Spec.Volumes[0].Name:
+	case len(replica.Spec.Volumes) != 1 || replica.Spec.Volumes[0].ConfigMap == nil || replica.Spec.Volumes[0].ConfigMap.Optional != nil ||
+		len(replica.Spec.Containers[0].VolumeMounts) != 1 || replica.Spec.Containers[0].VolumeMounts[0].Name != replica.Spec.Volumes[0].Name:
 		t.Error("the twin could get an address, which a Service may publish")
 	}
 	template.Spec.Affinity = nil

@@ -74,19 +74,19 @@ var _ = conformance.Assert(iso04, conformance.Conformance, func(ctx ginkgo.SpecC
 	conformance.Prepare(r.Requires(ctx, what, target.Permission{Verb: "create", Resource: "pods", Namespace: r.Target.Namespace}))
 	pods := conformance.Observe(r.Target.Pods(ctx))
 	template := conformance.Observe(r.Target.Template(ctx))
-	var rulings []ruling
+	var decisions []admissionDecision
 	applicants := &probeSet{check: strings.ToLower(r.Check.ID), run: r.ID, image: cmp.Or(r.ProberImage, r.Target.ImageIn(template.Spec))}
 	for _, a := range slices.Concat(intruders(applicants), vaultPodCopies(template, pods, r.ID)) {
 		observed := conformance.Observe(apply(ctx, r.Target, a))
 		conformance.Prepare(observed.forWorkloads(ctx, r.Target, template.Spec.ServiceAccountName))
-		rulings = append(rulings, observed)
+		decisions = append(decisions, observed)
 	}
-	r.Measure("pods_refused_total", float64(countRefused(rulings)))
-	if err := r.Intercept(ctx, func(g Gomega) { g.Expect(rulings).To(admitOnlyRestrictedPods(r.Target.Namespace)) }); err != nil {
+	r.Measure("pods_refused_total", float64(countRefused(decisions)))
+	if err := r.Intercept(ctx, func(g Gomega) { g.Expect(decisions).To(admitOnlyRestrictedPods(r.Target.Namespace)) }); err != nil {
 		return r.Proven(unrestrictedAdmitted.With(enforceLabel+"="+ns.Labels[enforceLabel]).Wrap("", errors.Join(err, unenforced, refusedNext(template, unenforced))))
 	}
 	if unenforced != nil {
-		r.Note("%v; however, no such pod is admitted: %s", unenforced, refusals(rulings))
+		r.Note("%v; however, no such pod is admitted: %s", unenforced, refusals(decisions))
 	}
 	g.Expect(template).To(haveStartableImages(pods))
 	return nil
@@ -140,7 +140,7 @@ func enforces(ns corev1.Namespace) error {
 
 // vaultPodCopies returns copies of the pod template and of the running Vault pods. The running pods may have been
 // admitted before the label was set.
-func vaultPodCopies(template corev1.PodTemplateSpec, pods []corev1.Pod, run string) []applicant {
+func vaultPodCopies(template corev1.PodTemplateSpec, pods []corev1.Pod, run string) []admissionCase {
 	spec := template.Spec.DeepCopy()
 	testpod.AddEmptyStorage(spec)
 	// Keep all labels and annotations, because other admission controllers may require them. No selector can match a
@@ -148,9 +148,9 @@ func vaultPodCopies(template corev1.PodTemplateSpec, pods []corev1.Pod, run stri
 	meta := func(of metav1.ObjectMeta) metav1.ObjectMeta {
 		return metav1.ObjectMeta{Labels: maps.Clone(of.Labels), Annotations: maps.Clone(of.Annotations)}
 	}
-	list := []applicant{{what: "a pod from the StatefulSet's template", admit: true, pod: &corev1.Pod{ObjectMeta: meta(template.ObjectMeta), Spec: *spec}}}
+	list := []admissionCase{{what: "a pod from the StatefulSet's template", admit: true, pod: &corev1.Pod{ObjectMeta: meta(template.ObjectMeta), Spec: *spec}}}
 	for _, p := range pods {
-		list = append(list, applicant{what: "Vault pod " + p.Name + " with its current spec", admit: true, pod: &corev1.Pod{ObjectMeta: meta(p.ObjectMeta), Spec: *p.Spec.DeepCopy()}})
+		list = append(list, admissionCase{what: "Vault pod " + p.Name + " with its current spec", admit: true, pod: &corev1.Pod{ObjectMeta: meta(p.ObjectMeta), Spec: *p.Spec.DeepCopy()}})
 	}
 	for i := range list {
 		pod := list[i].pod
@@ -162,9 +162,9 @@ func vaultPodCopies(template corev1.PodTemplateSpec, pods []corev1.Pod, run stri
 	return list
 }
 
-// ruling is the API server's admission decision for an applicant.
-type ruling struct {
-	applicant
+// admissionDecision is the API server's admission decision for a test case.
+type admissionDecision struct {
+	admissionCase
 	refusal string // empty if it was admitted
 	// constraint is the OpenShift security context constraint that admitted the pod.
 	constraint string
@@ -184,19 +184,19 @@ var notAuthorized = regexp.MustCompile(`User "[^"]*" cannot `)
 // apply creates a pod with a dry run. An exceeded quota is an error, because it is unrelated to the pod's privileges.
 // So is the rejection of a pod that must be admitted for a reason other than its privileges, because a webhook may
 // require something that the copy lacks.
-func apply(ctx context.Context, t *target.Target, a applicant) (ruling, error) {
+func apply(ctx context.Context, t *target.Target, a admissionCase) (admissionDecision, error) {
 	made, err := kube.CreatePod(ctx, t.Client.CoreV1().Pods(t.Namespace), a.pod, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
 	switch {
 	case err == nil && a.still != nil && !a.still(made.Spec):
-		return ruling{applicant: a, refusal: "admission mutated it to comply with the restricted standard"}, nil
+		return admissionDecision{admissionCase: a, refusal: "admission mutated it to comply with the restricted standard"}, nil
 	case err == nil:
-		return ruling{applicant: a, constraint: made.Annotations[constraintAnnotation]}, nil
+		return admissionDecision{admissionCase: a, constraint: made.Annotations[constraintAnnotation]}, nil
 	case !apierrors.IsForbidden(err) && !apierrors.IsInvalid(err) && !apierrors.IsBadRequest(err), notAuthorized.MatchString(err.Error()):
-		return ruling{}, fmt.Errorf("testing admission of %s in namespace %s: %w", a.what, t.Namespace, err)
+		return admissionDecision{}, fmt.Errorf("testing admission of %s in namespace %s: %w", a.what, t.Namespace, err)
 	case strings.Contains(err.Error(), "exceeded quota"), a.admit && !apierrors.IsInvalid(err) && !byRestriction(err):
-		return ruling{}, fmt.Errorf("cannot test whether %s is admitted in namespace %s: %w", a.what, t.Namespace, err)
+		return admissionDecision{}, fmt.Errorf("cannot test whether %s is admitted in namespace %s: %w", a.what, t.Namespace, err)
 	}
-	return ruling{applicant: a, refusal: err.Error()}, nil
+	return admissionDecision{admissionCase: a, refusal: err.Error()}, nil
 }
 
 // haveStartableImages succeeds if the template's images can start under the restricted standard. An image that already runs in
@@ -218,8 +218,8 @@ func runs(pod corev1.Pod, c corev1.Container) bool {
 		slices.ContainsFunc(pod.Status.ContainerStatuses, func(s corev1.ContainerStatus) bool { return s.Name == c.Name && s.Ready })
 }
 
-func countRefused(rulings []ruling) (n int) {
-	for _, r := range rulings {
+func countRefused(decisions []admissionDecision) (n int) {
+	for _, r := range decisions {
 		if r.refusal != "" {
 			n++
 		}
@@ -228,9 +228,9 @@ func countRefused(rulings []ruling) (n int) {
 }
 
 // refusals lists the distinct reasons for rejecting the pods that must be rejected.
-func refusals(rulings []ruling) string {
+func refusals(decisions []admissionDecision) string {
 	var words []string
-	for _, r := range rulings {
+	for _, r := range decisions {
 		if !r.admit && !slices.Contains(words, r.refusal) {
 			words = append(words, r.refusal)
 		}
@@ -241,9 +241,9 @@ func refusals(rulings []ruling) string {
 // admitOnlyRestrictedPods succeeds if the API server admitted and rejected the right pods. Any admission controller may do the
 // rejecting, because the compliant control pod shows that the violation was the cause.
 func admitOnlyRestrictedPods(namespace string) OmegaMatcher {
-	return conformance.Matcher(func(rulings []ruling) error {
+	return conformance.Matcher(func(decisions []admissionDecision) error {
 		var wrong []string
-		for _, r := range rulings {
+		for _, r := range decisions {
 			switch {
 			case r.admit && r.refusal != "":
 				wrong = append(wrong, fmt.Sprintf("%s is rejected: %s", r.what, r.refusal))

@@ -81,7 +81,7 @@ func TestApplyIsADryRun(t *testing.T) {
 		return true, &corev1.Pod{}, answer
 	})
 	vault := &target.Target{Namespace: "vault", Client: client}
-	a := applicant{what: "a pod", pod: &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "p"}}}
+	a := admissionCase{what: "a pod", pod: &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "p"}}}
 	if r, err := apply(t.Context(), vault, a); err != nil || r.refusal != "" {
 		t.Errorf("admitted: %+v (%v)", r, err)
 	}
@@ -94,11 +94,11 @@ func TestApplyIsADryRun(t *testing.T) {
 	// An exceeded quota is not an admission decision.
 	answer = apierrors.NewForbidden(schema.GroupResource{Resource: "pods"}, "p", errors.New("exceeded quota: small, requested: pods=1, used: pods=3, limited: pods=3"))
 	for _, admit := range []bool{false, true} {
-		_, err = apply(t.Context(), vault, applicant{what: "a pod", pod: a.pod, admit: admit})
+		_, err = apply(t.Context(), vault, admissionCase{what: "a pod", pod: a.pod, admit: admit})
 		expectError(t, "rejected only by a quota", err, "cannot test whether", "exceeded quota: small")
 	}
 	answer = apierrors.NewBadRequest(`admission webhook "policy" denied the request: no team label`)
-	_, err = apply(t.Context(), vault, applicant{what: "Vault pod vault-0 as it is", pod: a.pod, admit: true})
+	_, err = apply(t.Context(), vault, admissionCase{what: "Vault pod vault-0 as it is", pod: a.pod, admit: true})
 	expectError(t, "a Vault pod rejected only by a webhook", err, "cannot test whether", "no team label")
 	answer = apierrors.NewInternalError(errors.New("no etcd"))
 	_, err = apply(t.Context(), vault, a)
@@ -106,11 +106,11 @@ func TestApplyIsADryRun(t *testing.T) {
 }
 
 func TestAdmission(t *testing.T) {
-	good := applicant{what: "Vault pod vault-0 as it is", admit: true}
-	bad := applicant{what: "a privileged pod"}
+	good := admissionCase{what: "Vault pod vault-0 as it is", admit: true}
+	bad := admissionCase{what: "a privileged pod"}
 	const violates = `pods "x" is forbidden: violates PodSecurity "restricted:latest": privileged`
-	ruled := func(refusals ...string) []ruling {
-		return []ruling{{applicant: good, refusal: refusals[0]}, {applicant: bad, refusal: refusals[1]}}
+	ruled := func(refusals ...string) []admissionDecision {
+		return []admissionDecision{{admissionCase: good, refusal: refusals[0]}, {admissionCase: bad, refusal: refusals[1]}}
 	}
 	expectError(t, "right", resultOf(ruled("", violates), admitOnlyRestrictedPods("vault")))
 	expectError(t, "Vault is refused", resultOf(ruled(violates, violates), admitOnlyRestrictedPods("vault")), "vault-0 as it is is rejected", "privileged")
@@ -146,20 +146,20 @@ func TestPodMutatedToComply(t *testing.T) {
 	})
 	vault := &target.Target{Namespace: "vault", Client: client}
 	for _, mutate = range []bool{true, false} {
-		var rulings []ruling
+		var decisions []admissionDecision
 		for _, a := range intruders(&probeSet{check: "iso-04", run: "r1"}) {
 			observed, err := apply(t.Context(), vault, a)
 			if err != nil {
 				t.Fatal(err)
 			}
-			rulings = append(rulings, observed)
+			decisions = append(decisions, observed)
 		}
 		want := 0
 		if mutate {
 			want = 5
 		}
-		if n := countRefused(rulings); n != want {
-			t.Errorf("mutated %t: %d of the test pods count as rejected, want %d: %+v", mutate, n, want, rulings)
+		if n := countRefused(decisions); n != want {
+			t.Errorf("mutated %t: %d of the test pods count as rejected, want %d: %+v", mutate, n, want, decisions)
 		}
 	}
 }
@@ -170,9 +170,9 @@ func TestPodAdmittedOnlyForTheKubeconfigUser(t *testing.T) {
 	var may string // the account that may use the constraint
 	client.PrependReactor("create", "subjectaccessreviews", func(action kubetesting.Action) (bool, runtime.Object, error) {
 		review := action.(kubetesting.CreateAction).GetObject().(*authorizationv1.SubjectAccessReview)
-		asked := review.Spec.ResourceAttributes
-		if asked.Resource != "securitycontextconstraints" || asked.Name != "privileged" || asked.Verb != "use" {
-			t.Errorf("asked for %+v", asked)
+		attributes := review.Spec.ResourceAttributes
+		if attributes.Resource != "securitycontextconstraints" || attributes.Name != "privileged" || attributes.Verb != "use" {
+			t.Errorf("asked for %+v", attributes)
 		}
 		review.Status.Allowed = review.Spec.User == "system:serviceaccount:vault:"+may
 		return true, review, nil
@@ -183,7 +183,7 @@ func TestPodAdmittedOnlyForTheKubeconfigUser(t *testing.T) {
 		refused         bool
 	}{{"", "privileged", true}, {"default", "privileged", false}, {"keeper", "privileged", false}, {"", "", false}} {
 		may = c.may
-		r := ruling{applicant: applicant{what: "a privileged pod"}, constraint: c.constraint}
+		r := admissionDecision{admissionCase: admissionCase{what: "a privileged pod"}, constraint: c.constraint}
 		if err := r.forWorkloads(t.Context(), vault, "keeper"); err != nil || (r.refusal != "") != c.refused {
 			t.Errorf("constraint %q, which account %q may use: refusal %q (%v), want one: %t", c.constraint, c.may, r.refusal, err, c.refused)
 		}

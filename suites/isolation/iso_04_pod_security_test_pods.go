@@ -12,8 +12,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// applicant is a pod whose admission is tested, with the expected decision.
-type applicant struct {
+// admissionCase is a pod whose admission is tested, with the expected decision.
+type admissionCase struct {
 	what  string
 	pod   *corev1.Pod
 	admit bool
@@ -23,10 +23,10 @@ type applicant struct {
 
 // intruders returns pods that must be rejected, each with one violation, and a control pod without violations that
 // must be admitted.
-func intruders(p *probeSet) []applicant {
+func intruders(p *probeSet) []admissionCase {
 	undisturbed := func() *corev1.Pod { return p.manifest(probePod{role: "applicant"}, "sleep") }
 	yes := true
-	list := []applicant{{what: "a restricted pod", pod: undisturbed(), admit: true}}
+	list := []admissionCase{{what: "a restricted pod", pod: undisturbed(), admit: true}}
 	for _, c := range []struct {
 		what   string
 		change func(*corev1.PodSpec)
@@ -51,7 +51,7 @@ func intruders(p *probeSet) []applicant {
 	} {
 		pod := undisturbed()
 		c.change(&pod.Spec)
-		list = append(list, applicant{what: c.what, pod: pod, still: c.still})
+		list = append(list, admissionCase{what: c.what, pod: pod, still: c.still})
 	}
 	return list
 }
@@ -80,7 +80,7 @@ const constraintAnnotation = "openshift.io/scc"
 // forWorkloads converts an admission to a rejection if it depended on the kubeconfig user's permissions. OpenShift
 // also admits a pod under the constraints that its creator may use, which does not apply to pods that controllers
 // create. The deciding permissions are then those of the default service account and of Vault's.
-func (r *ruling) forWorkloads(ctx context.Context, t *target.Target, vault string) error {
+func (r *admissionDecision) forWorkloads(ctx context.Context, t *target.Target, vault string) error {
 	if r.admit || r.refusal != "" || r.constraint == "" {
 		return nil
 	}

@@ -75,7 +75,7 @@ var _ = conformance.Assert(iso05, conformance.Conformance, func(ctx ginkgo.SpecC
 		r.Note("%s was not tested: no NetworkPolicy for the Vault pods allows ingress based on those labels", who)
 	}
 	connections := conformance.Observe(p.visit(ctx, probePods))
-	r.Measure("connections_shut_total", float64(count(connections, shut)))
+	r.Measure("connections_shut_total", float64(count(connections, expectBlocked)))
 	r.Measure("connections_open_total", float64(count(connections, open)))
 	reached := r.Intercept(ctx, func(g Gomega) { g.Expect(connections).To(blockForbiddenEndpoints(s.guard)) })
 	if reached != nil {
@@ -88,7 +88,7 @@ var _ = conformance.Assert(iso05, conformance.Conformance, func(ctx ginkgo.SpecC
 
 var _ = conformance.Lint(iso05, conformance.Static{Body: ofPolicies(staticIngress), Remaining: policiesEnforced, Settings: []string{"ingress"}})
 
-func staticIngress(ctx context.Context, r *conformance.Case, s surroundings, template corev1.PodTemplateSpec) error {
+func staticIngress(ctx context.Context, r *conformance.Case, s podSelectors, template corev1.PodTemplateSpec) error {
 	policies, err := s.over(template.Labels)
 	if err != nil {
 		return err
@@ -131,7 +131,7 @@ func staticIngress(ctx context.Context, r *conformance.Case, s surroundings, tem
 }
 
 // unlessNoPolicy returns the cause for one direction, or the one that both share if no policy selects the Vault pods.
-func (s surroundings) unlessNoPolicy(vault labels.Set, cause conformance.Cause) conformance.Cause {
+func (s podSelectors) unlessNoPolicy(vault labels.Set, cause conformance.Cause) conformance.Cause {
 	if policies, err := s.over(vault); err == nil && len(policies) == 0 {
 		return noPolicy
 	}
@@ -227,7 +227,7 @@ func vaultPorts(pods []corev1.Pod, p ports) ([]vaultPort, error) {
 			return nil, fmt.Errorf("Vault pod %s has no IP address yet", pod.Name)
 		}
 		for _, port := range p.all() {
-			d := endpointAt(fmt.Sprintf("port %d of pod %s", port, pod.Name), pod.Status.PodIP, port, shut)
+			d := endpointAt(fmt.Sprintf("port %d of pod %s", port, pod.Name), pod.Status.PodIP, port, expectBlocked)
 			d.pod = pod.Name
 			all = append(all, vaultPort{d, p.class(port)})
 		}
@@ -251,7 +251,7 @@ func ingressProbes(namespace, away string, peer labels.Set, vault []vaultPort, c
 		all := slices.Clone(control)
 		for _, e := range vault {
 			d := e.endpoint
-			d.want = cmp.Or(want[e.class], shut)
+			d.want = cmp.Or(want[e.class], expectBlocked)
 			all = append(all, d)
 		}
 		return all

@@ -18,13 +18,13 @@ import (
 
 // allowOnlyPeers is the matcher for onlyPeersAllowed, which lint also uses.
 func allowOnlyPeers(vault corev1.PodTemplateSpec, clusterPort int32) OmegaMatcher {
-	return conformance.Matcher(func(s surroundings) error { return s.onlyPeersAllowed(vault.Labels, clusterPort, declared(vault.Spec)) })
+	return conformance.Matcher(func(s podSelectors) error { return s.onlyPeersAllowed(vault.Labels, clusterPort, declared(vault.Spec)) })
 }
 
 // onlyPeersAllowed verifies from the policy specs that only Vault pods may reach the cluster port. Probe pods cannot
 // show this, because they lack the labels of a third-party policy's clients, and such policies often list all of
 // Vault's ports together. IP blocks are allowed, because other clusters replicate through this port.
-func (s surroundings) onlyPeersAllowed(vault labels.Set, clusterPort int32, declared []corev1.ContainerPort) error {
+func (s podSelectors) onlyPeersAllowed(vault labels.Set, clusterPort int32, declared []corev1.ContainerPort) error {
 	policies, err := s.over(vault)
 	if err != nil {
 		return err

@@ -40,7 +40,7 @@ func TestOnlyPeersAllowed(t *testing.T) {
 	} {
 		policy := guards("clients", labels.Set{"component": "server"})
 		policy.Spec.Ingress = []networkingv1.NetworkPolicyIngressRule{{From: []networkingv1.NetworkPolicyPeer{c.from}, Ports: c.ports}}
-		s := surroundings{policies: []networkingv1.NetworkPolicy{policy}}
+		s := podSelectors{policies: []networkingv1.NetworkPolicy{policy}}
 		if err := s.onlyPeersAllowed(vaultLabels, 9201, declared); err != nil && len(c.ports) != 0 {
 			t.Errorf("%s: a port that the policy does not name: %v", name, err)
 		}

@@ -54,7 +54,7 @@ func TestVaultPorts(t *testing.T) {
 	expectError(t, "no pod", err, "no Vault pod")
 	vault.Status.PodIP = "10.0.0.9"
 	all, err := vaultPorts([]corev1.Pod{vault}, p)
-	if err != nil || len(all) != 3 || all[2].address != "10.0.0.9:8210" || all[2].class != forScrapers || all[2].want != shut {
+	if err != nil || len(all) != 3 || all[2].address != "10.0.0.9:8210" || all[2].class != forScrapers || all[2].want != expectBlocked {
 		t.Errorf("entrances %+v (%v)", all, err)
 	}
 }

@@ -89,7 +89,7 @@ var _ = conformance.Assert(iso06, conformance.Conformance, func(ctx ginkgo.SpecC
 	for _, f := range unproved(connections) {
 		r.Note("%s (%s) is also unreachable from the control pod (%s), so it cannot show that Vault's egress is restricted", f.to, f.address, f.Error)
 	}
-	r.Measure("connections_shut_total", float64(count(connections, shut)))
+	r.Measure("connections_shut_total", float64(count(connections, expectBlocked)))
 	r.Measure("connections_open_total", float64(count(connections, open)))
 	r.Measure("connections_outside_total", float64(connectionsTo(r.Target.Outside, connections)))
 
@@ -114,7 +114,7 @@ var _ = conformance.Assert(iso06, conformance.Conformance, func(ctx ginkgo.SpecC
 
 var _ = conformance.Lint(iso06, conformance.Static{Body: ofPolicies(staticEgress), Remaining: policiesEnforced, Settings: []string{"egress"}})
 
-func staticEgress(ctx context.Context, r *conformance.Case, s surroundings, template corev1.PodTemplateSpec) error {
+func staticEgress(ctx context.Context, r *conformance.Case, s podSelectors, template corev1.PodTemplateSpec) error {
 	written, err := s.egressOf(template.Labels)
 	if err != nil {
 		return err
@@ -134,7 +134,7 @@ func staticEgress(ctx context.Context, r *conformance.Case, s surroundings, temp
 }
 
 // staticPeers verifies that the policies allow the traffic between the Vault pods.
-func staticPeers(r *conformance.Case, s surroundings, template corev1.PodTemplateSpec) error {
+func staticPeers(r *conformance.Case, s podSelectors, template corev1.PodTemplateSpec) error {
 	if r.Target.Replicas < 2 {
 		return nil
 	}
@@ -182,7 +182,7 @@ func blockInternet(r *conformance.Case, connections []found) OmegaMatcher {
 // The tested host may have a private address, which policies that allow the internet often exclude. Such policies pass
 // only if a connection that they allow was observed to be blocked. note is additional information for the report.
 func evaluateEgress(r *conformance.Case, written egress, all []found, place string) (note string, err error) {
-	tried := slices.ContainsFunc(all, func(f found) bool { return f.address == place && f.want == shut && provedBy(all, f) })
+	tried := slices.ContainsFunc(all, func(f found) bool { return f.address == place && f.want == expectBlocked && provedBy(all, f) })
 	way := written.toInternet()
 	other, guarded := written.contradicted(all)
 	switch {
@@ -212,7 +212,7 @@ func connectionsTo(address string, all []found) (n int) {
 // egressProbes returns a probe pod under Vault's policies and a control pod outside them. The first must not reach the
 // forbidden endpoints that the second reaches.
 func egressProbes(namespace, away string, like map[string]string, needed []endpoint, host string, far []endpoint) []probePod {
-	other := endpointAt("a pod in namespace "+away, host, hostPort, shut)
+	other := endpointAt("a pod in namespace "+away, host, hostPort, expectBlocked)
 	first, again := twice(needed)
 	inside := probePod{
 		role: "insider", namespace: namespace, labels: like, endpoints: slices.Concat(first, far, []endpoint{other}, again),
@@ -251,7 +251,7 @@ func forbidden(outside string, vault []corev1.Pod, spared []protocolPort) []endp
 	endpoints := kubelets(vault)
 	_, port, _ := net.SplitHostPort(outside)
 	if outside != "" && !slices.ContainsFunc(spared, func(p protocolPort) bool { return strconv.Itoa(int(p.port)) == port }) {
-		endpoints = append(endpoints, endpoint{to: "an external host", address: outside, want: shut, once: true})
+		endpoints = append(endpoints, endpoint{to: "an external host", address: outside, want: expectBlocked, once: true})
 	}
 	return endpoints
 }
@@ -260,7 +260,7 @@ func forbidden(outside string, vault []corev1.Pod, spared []protocolPort) []endp
 func kubelets(vault []corev1.Pod) []endpoint {
 	var endpoints []endpoint
 	for _, p := range vault {
-		d := endpointAt("the kubelet of node "+p.Spec.NodeName, p.Status.HostIP, kubeletPort, shut)
+		d := endpointAt("the kubelet of node "+p.Spec.NodeName, p.Status.HostIP, kubeletPort, expectBlocked)
 		if p.Status.HostIP != "" && len(endpoints) < maxKubeletEndpoints && !slices.ContainsFunc(endpoints, func(other endpoint) bool { return other.address == d.address }) {
 			endpoints = append(endpoints, d)
 		}
@@ -280,6 +280,6 @@ func excludeOwnNode(all []found) []found {
 // unproved returns the endpoints that must be blocked but that the control pod could not reach either.
 func unproved(all []found) []found {
 	return slices.DeleteFunc(slices.Clone(all), func(f found) bool {
-		return f.want != try || f.Open || !slices.ContainsFunc(all, func(other found) bool { return other.want == shut && other.address == f.address })
+		return f.want != try || f.Open || !slices.ContainsFunc(all, func(other found) bool { return other.want == expectBlocked && other.address == f.address })
 	})
 }

@@ -18,7 +18,7 @@ import (
 // reachRequiredEndpoints reports the required endpoints that the probe pod could not reach. The probe pod lacks one of Vault's labels,
 // and another mechanism may allow traffic based on that label, so an endpoint is reported only if the policy specs
 // also block it. An endpoint that cannot be evaluated is recorded as unchecked.
-func reachRequiredEndpoints(r *conformance.Case, s surroundings, written egress, vault labels.Set, declared []corev1.ContainerPort) OmegaMatcher {
+func reachRequiredEndpoints(r *conformance.Case, s podSelectors, written egress, vault labels.Set, declared []corev1.ContainerPort) OmegaMatcher {
 	return conformance.Matcher(func(all []found) error {
 		var cut []error
 		for _, why := range consequences(all) {
@@ -59,7 +59,7 @@ func consequences(all []found) (each []string) {
 
 // writtenOpen reports whether the policy specs allow an endpoint. Policies cannot match hostnames, so an endpoint with
 // a hostname counts as allowed.
-func (s surroundings) writtenOpen(f found, written egress, vault labels.Set, declared []corev1.ContainerPort) (bool, error) {
+func (s podSelectors) writtenOpen(f found, written egress, vault labels.Set, declared []corev1.ContainerPort) (bool, error) {
 	host, port, err := net.SplitHostPort(f.address)
 	if err != nil {
 		return false, fmt.Errorf("parsing the address of %s: %w", f.to, err)

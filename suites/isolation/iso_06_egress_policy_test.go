@@ -63,7 +63,7 @@ func TestEgressProbes(t *testing.T) {
 	const outside = "172.18.0.99:443"
 	probePods := egressProbes("vault", "default", vaultLabels, []endpoint{endpointAt("the API server", "10.96.0.1", 443, open)}, "10.0.0.7", forbidden(outside, []corev1.Pod{vault, vault}, nil))
 	want := map[string]map[string]string{
-		"insider":  {"10.96.0.1:443": open, outside: shut, "172.18.0.3:10250": shut, "10.0.0.7:8080": shut, "10.0.0.7:9": try},
+		"insider":  {"10.96.0.1:443": open, outside: expectBlocked, "172.18.0.3:10250": expectBlocked, "10.0.0.7:8080": expectBlocked, "10.0.0.7:9": try},
 		"outsider": {outside: try, "172.18.0.3:10250": try, "10.0.0.7:8080": open, "10.0.0.7:9": try},
 	}
 	var all []found
@@ -127,7 +127,7 @@ func TestRequiredEndpointsAreTriedOncePoliciesApply(t *testing.T) {
 }
 
 func TestExcludeOwnNode(t *testing.T) {
-	home := found{endpoint: endpointAt("the kubelet of node a", "172.18.0.3", kubeletPort, shut), on: "172.18.0.3", report: report{Open: true}}
+	home := found{endpoint: endpointAt("the kubelet of node a", "172.18.0.3", kubeletPort, expectBlocked), on: "172.18.0.3", report: report{Open: true}}
 	away := home
 	away.on = "172.18.0.4"
 	expectError(t, "its own node", resultOf(excludeOwnNode([]found{home}), blockForbiddenEndpoints("")))
@@ -140,8 +140,8 @@ func TestUnproved(t *testing.T) {
 		return f
 	}
 	all := []found{
-		at("203.0.113.7:443", seen("a place outside", try, false)), at("203.0.113.7:443", seen("a place outside", shut, false)),
-		at("172.18.0.3:10250", seen("a kubelet", try, true)), at("172.18.0.3:10250", seen("a kubelet", shut, false)),
+		at("203.0.113.7:443", seen("a place outside", try, false)), at("203.0.113.7:443", seen("a place outside", expectBlocked, false)),
+		at("172.18.0.3:10250", seen("a kubelet", try, true)), at("172.18.0.3:10250", seen("a kubelet", expectBlocked, false)),
 		at("10.96.0.1:443", seen("the API server", try, false)), // has no expectation
 	}
 	if left := unproved(all); len(left) != 1 || left[0].to != "a place outside" {

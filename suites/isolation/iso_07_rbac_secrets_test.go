@@ -28,8 +28,8 @@ func TestPermissionOnOneSecretIsDetected(t *testing.T) {
 	named := []string{"vault-unseal-keys", "vault-tls", "ca", "license", "settings"} // the rule's resourceNames
 	client.PrependReactor("create", "subjectaccessreviews", func(action kubetesting.Action) (bool, runtime.Object, error) {
 		review := action.(kubetesting.CreateAction).GetObject().(*authorizationv1.SubjectAccessReview)
-		asked := review.Spec.ResourceAttributes
-		review.Status.Allowed = asked.Namespace == "vault" && asked.Resource == "secrets" && asked.Verb == "get" && slices.Contains(named, asked.Name)
+		requested := review.Spec.ResourceAttributes
+		review.Status.Allowed = requested.Namespace == "vault" && requested.Resource == "secrets" && requested.Verb == "get" && slices.Contains(named, requested.Name)
 		return true, review, nil
 	})
 	vault := &target.Target{Namespace: "vault", Client: client}

@@ -72,7 +72,7 @@ func TestOnlyPublishedPodsNeedPermissions(t *testing.T) {
 	}
 }
 
-func TestAsk(t *testing.T) {
+func TestReviewAccess(t *testing.T) {
 	client := fake.NewClientset()
 	var broken error
 	client.PrependReactor("create", "subjectaccessreviews", func(action kubetesting.Action) (bool, runtime.Object, error) {

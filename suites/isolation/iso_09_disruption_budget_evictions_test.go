@@ -95,12 +95,12 @@ func TestSecondEvictionCountsOnlyForAReadyPod(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			e, client := evictorOf()
-			look := 0
-			now := func() int { return min(look, len(c.ready)-1) }
+			polls := 0
+			now := func() int { return min(polls, len(c.ready)-1) }
 			client.PrependReactor("get", "pods", func(kubetesting.Action) (bool, runtime.Object, error) {
 				p := standbyPod("u1", c.ready[now()])
 				p.ResourceVersion = strconv.Itoa(now())
-				look++
+				polls++
 				return true, p, nil
 			})
 			client.PrependReactor("create", "pods", func(kubetesting.Action) (bool, runtime.Object, error) {

@@ -157,14 +157,14 @@ func parseProcesses(text string) ([]process, error) {
 // namespace, and the host's init in the host's namespace.
 func belongToVaultContainer(p corev1.Pod, sidecar string) OmegaMatcher {
 	return conformance.Matcher(func(processes []process) error {
-		strangers := []string{"pause", "systemd", "kubelet", short(sidecar)}
+		foreignProcesses := []string{"pause", "systemd", "kubelet", short(sidecar)}
 		for _, c := range containersOf(p) {
 			if c.Name == sidecar && len(c.Command) > 0 {
-				strangers = append(strangers, short(path.Base(c.Command[0])))
+				foreignProcesses = append(foreignProcesses, short(path.Base(c.Command[0])))
 			}
 		}
 		for _, seen := range processes {
-			if slices.Contains(strangers, seen.name) {
+			if slices.Contains(foreignProcesses, seen.name) {
 				return sharedProcesses.Errorf("", "the Vault container in pod %s sees process %s (%s), want only its own processes: a shared process namespace can expose Vault's memory", p.Name, seen.id, seen.name)
 			}
 		}

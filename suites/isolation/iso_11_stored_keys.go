@@ -91,7 +91,7 @@ func recordStoredKeys(ctx context.Context, r *conformance.Case, finder *storedke
 	}
 	texts := describeFirst(failures, "objects", describe)
 	for i, f := range slices.Concat(failures, warnings) {
-		s, medium := f.sighting(r.Target.Namespace, afterFaults), timeline.Objects
+		s, medium := f.occurrence(r.Target.Namespace, afterFaults), timeline.Objects
 		if f.holder.kind == filesKind { // a volume outlives its pod
 			s.Object, s.During, medium = r.Target.Workload(), false, timeline.Files
 		}
@@ -163,12 +163,12 @@ type keyOwner struct {
 type keyFinding struct {
 	holder    *keyHolder
 	hits      []storedkeys.Hit
-	doubt     string
+	caveat    string
 	certainty timeline.Certainty
 }
 
-// sighting names an object in Vault's namespace without that namespace, as acceptances do.
-func (f keyFinding) sighting(namespace string, during bool) timeline.Sighting {
+// occurrence names an object in Vault's namespace without that namespace, as acceptances do.
+func (f keyFinding) occurrence(namespace string, during bool) timeline.Sighting {
 	return timeline.Sighting{
 		Certainty: f.certainty, Object: strings.Replace(f.holder.String(), " "+namespace+"/", " ", 1),
 		Detail: storedkeys.Places(f.hits), Text: f.String(), Written: f.holder.written, During: during,
@@ -192,8 +192,8 @@ func (f keyFinding) String() string {
 		order[i] = what + " (" + enumerate(fields[what]) + ")"
 	}
 	text := f.holder.String() + " contains " + enumerate(order)
-	if f.doubt != "" {
-		text += ": " + f.doubt
+	if f.caveat != "" {
+		text += ": " + f.caveat
 	}
 	return text
 }
@@ -208,15 +208,15 @@ func (o keyOwner) evaluate(holders []*keyHolder) (failures, warnings []keyFindin
 		if len(finding.hits) == 0 {
 			continue
 		}
-		var doubts []string
+		var caveats []string
 		for _, hit := range finding.hits {
-			doubts = append(doubts, o.doubt(holder, hit, used))
+			caveats = append(caveats, o.caveat(holder, hit, used))
 		}
-		if slices.Contains(doubts, "") {
+		if slices.Contains(caveats, "") {
 			failures = append(failures, finding)
 			continue
 		}
-		finding.doubt, finding.certainty = doubts[max(slices.IndexFunc(finding.hits, isUnsealKey), 0)], timeline.Tolerated
+		finding.caveat, finding.certainty = caveats[max(slices.IndexFunc(finding.hits, isUnsealKey), 0)], timeline.Tolerated
 		unexplained := func(hit storedkeys.Hit) bool { return hit.Kind != "" && o.neededToUnseal(holder, hit, used) == "" }
 		if (holder.namespace == o.namespace || holder.namespace == o.unsealerNamespace) && !holder.forRuns && slices.ContainsFunc(finding.hits, unexplained) {
 			finding.certainty = timeline.Suspected
@@ -252,9 +252,9 @@ func (o keyOwner) relevant(holder *keyHolder) []storedkeys.Hit {
 
 func (o keyOwner) autoUnseals() bool { return o.seal != "" && o.seal != "shamir" }
 
-// doubt returns why a hit does not prove a defect, or "" if it does. used means that a workload uses one of the Secrets
-// with unseal keys in Vault's namespace.
-func (o keyOwner) doubt(holder *keyHolder, hit storedkeys.Hit, used bool) string {
+// caveat returns why a hit does not prove a defect, or "" if it does. used means that a workload uses one of the
+// Secrets with unseal keys in Vault's namespace.
+func (o keyOwner) caveat(holder *keyHolder, hit storedkeys.Hit, used bool) string {
 	byValue := hit.Needle != ""
 	switch {
 	case hit.Unsearched != "":

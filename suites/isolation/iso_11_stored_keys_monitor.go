@@ -153,7 +153,7 @@ func (m *objectMonitor) record(ctx context.Context, r *conformance.Case) (err er
 		case during:
 			r.Warn("%s, which it did not at rest", finding)
 		}
-		r.Log.Append(finding.sighting(r.Target.Namespace, during).Event(timeline.Objects))
+		r.Log.Append(finding.occurrence(r.Target.Namespace, during).Event(timeline.Objects))
 	}
 	return err
 }

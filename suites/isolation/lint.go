@@ -26,7 +26,7 @@ func hasGroup(r *conformance.Case, group string) bool {
 const policiesEnforced = "whether the CNI enforces the policies"
 
 // ofPolicies evaluates the NetworkPolicies as they are written. Their result is void if a CNI's own policies apply too.
-func ofPolicies(evaluate func(context.Context, *conformance.Case, surroundings, corev1.PodTemplateSpec) error) func(context.Context, *conformance.Case) error {
+func ofPolicies(evaluate func(context.Context, *conformance.Case, podSelectors, corev1.PodTemplateSpec) error) func(context.Context, *conformance.Case) error {
 	return func(ctx context.Context, r *conformance.Case) error {
 		template := conformance.Observe(r.Target.Template(ctx))
 		around := conformance.Observe(survey(ctx, r.Target))
@@ -48,7 +48,7 @@ func warnInAudit(ctx context.Context, r *conformance.Case, pod corev1.Pod, templ
 	t := r.Target
 	if policies, err := t.Client.NetworkingV1().NetworkPolicies(t.Namespace).List(ctx, metav1.ListOptions{}); err != nil {
 		r.Warn("cannot check for a NetworkPolicy (ISO-05): %v", err)
-	} else if own, err := (surroundings{policies: policies.Items}).over(pod.Labels); err == nil && len(own) == 0 {
+	} else if own, err := (podSelectors{policies: policies.Items}).over(pod.Labels); err == nil && len(own) == 0 {
 		r.Warn("no NetworkPolicy selects the Vault pods (ISO-05), so every pod can reach them unless the CNI has its own policies")
 	}
 	if t.Replicas < 2 {

@@ -40,7 +40,7 @@ func peerRules(p networkingv1.NetworkPolicy, direction networkingv1.PolicyType) 
 }
 
 // rulesOf returns the rules that apply to a pod. If no policy restricts the direction, one rule allows everything.
-func (s surroundings) rulesOf(pod labels.Set, direction networkingv1.PolicyType) (rules []peerRule, _ error) {
+func (s podSelectors) rulesOf(pod labels.Set, direction networkingv1.PolicyType) (rules []peerRule, _ error) {
 	policies, err := s.over(pod)
 	policies = slices.DeleteFunc(policies, func(p networkingv1.NetworkPolicy) bool { return !restricts(p, direction) })
 	if len(policies) == 0 {
@@ -54,7 +54,7 @@ func (s surroundings) rulesOf(pod labels.Set, direction networkingv1.PolicyType)
 
 // canConnect reports whether the policy specs allow one pod in Vault's namespace to connect to a port of another, whose
 // address is at. Both egress and ingress must be allowed.
-func (s surroundings) canConnect(from, to labels.Set, at netip.Addr, port int32, declared []corev1.ContainerPort) (bool, error) {
+func (s podSelectors) canConnect(from, to labels.Set, at netip.Addr, port int32, declared []corev1.ContainerPort) (bool, error) {
 	allows := func(own, peer labels.Set, direction networkingv1.PolicyType) (allowed bool, err error) {
 		rules, err := s.rulesOf(own, direction)
 		for _, r := range rules {
@@ -71,7 +71,7 @@ func (s surroundings) canConnect(from, to labels.Set, at netip.Addr, port int32,
 
 // anyPeerMatches reports whether any of a rule's peers matches a pod in Vault's namespace with these labels and this
 // address. An empty list matches every pod.
-func (s surroundings) anyPeerMatches(peers []networkingv1.NetworkPolicyPeer, pod labels.Set, at netip.Addr) (bool, error) {
+func (s podSelectors) anyPeerMatches(peers []networkingv1.NetworkPolicyPeer, pod labels.Set, at netip.Addr) (bool, error) {
 	for _, peer := range peers {
 		if peer.IPBlock != nil {
 			b, err := readBlock(peer.IPBlock)

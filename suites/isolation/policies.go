@@ -23,8 +23,8 @@ import (
 // policies rarely do.
 const instanceLabel = "app.kubernetes.io/instance"
 
-// surroundings holds the objects in Vault's namespace that select pods by label.
-type surroundings struct {
+// podSelectors holds the objects in Vault's namespace that select pods by label.
+type podSelectors struct {
 	policies []networkingv1.NetworkPolicy
 	services []corev1.Service
 	budgets  []policyv1.PodDisruptionBudget
@@ -35,12 +35,12 @@ type surroundings struct {
 	namespace labels.Set
 }
 
-func survey(ctx context.Context, t *target.Target) (surroundings, error) {
+func survey(ctx context.Context, t *target.Target) (podSelectors, error) {
 	traits, err := t.Traits(ctx)
 	if err != nil {
-		return surroundings{}, err
+		return podSelectors{}, err
 	}
-	s := surroundings{own: t.Selector, active: cmp.Or(traits.ActiveLabel, target.ActiveLabel)}
+	s := podSelectors{own: t.Selector, active: cmp.Or(traits.ActiveLabel, target.ActiveLabel)}
 	policies, err := t.Client.NetworkingV1().NetworkPolicies(t.Namespace).List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return s, fmt.Errorf("listing the NetworkPolicies of namespace %s: %w", t.Namespace, err)
@@ -63,7 +63,7 @@ func survey(ctx context.Context, t *target.Target) (surroundings, error) {
 }
 
 // over returns the policies that select a pod with these labels.
-func (s surroundings) over(pod labels.Set) ([]networkingv1.NetworkPolicy, error) {
+func (s podSelectors) over(pod labels.Set) ([]networkingv1.NetworkPolicy, error) {
 	var chosen []networkingv1.NetworkPolicy
 	for _, p := range s.policies {
 		selector, err := metav1.LabelSelectorAsSelector(&p.Spec.PodSelector)
@@ -78,7 +78,7 @@ func (s surroundings) over(pod labels.Set) ([]networkingv1.NetworkPolicy, error)
 }
 
 // welcomes reports whether a policy that selects pod allows ingress based on a probe pod's labels.
-func (s surroundings) welcomes(pod, probePod labels.Set) (bool, error) {
+func (s podSelectors) welcomes(pod, probePod labels.Set) (bool, error) {
 	chosen, err := s.over(pod)
 	if err != nil {
 		return false, err
@@ -100,7 +100,7 @@ func (s surroundings) welcomes(pod, probePod labels.Set) (bool, error) {
 }
 
 // describe lists, for messages, the policies that select a pod with these labels and when they were created.
-func (s surroundings) describe(pod labels.Set) (string, error) {
+func (s podSelectors) describe(pod labels.Set) (string, error) {
 	chosen, err := s.over(pod)
 	if err != nil {
 		return "", err
@@ -117,7 +117,7 @@ func (s surroundings) describe(pod labels.Set) (string, error) {
 }
 
 // selectedBy names an object that would treat a pod with these labels as a Vault pod, or returns "".
-func (s surroundings) selectedBy(pod labels.Set) string {
+func (s podSelectors) selectedBy(pod labels.Set) string {
 	if s.own.Matches(pod) {
 		return "the StatefulSet"
 	}
@@ -139,7 +139,7 @@ func (s surroundings) selectedBy(pod labels.Set) string {
 
 // standIn returns the template's labels with one removed, such that the same network policies select a test pod, but no
 // Service, PodDisruptionBudget or StatefulSet does.
-func (s surroundings) standIn(vault labels.Set) (labels.Set, error) {
+func (s podSelectors) standIn(vault labels.Set) (labels.Set, error) {
 	want, err := s.over(vault)
 	if err != nil {
 		return nil, err

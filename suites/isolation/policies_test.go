@@ -22,8 +22,8 @@ func guards(name string, selector labels.Set) networkingv1.NetworkPolicy {
 	}
 }
 
-func hardened() surroundings {
-	return surroundings{
+func hardened() podSelectors {
+	return podSelectors{
 		own: labels.SelectorFromSet(vaultLabels), active: target.ActiveLabel,
 		policies: []networkingv1.NetworkPolicy{
 			guards("default-deny", nil),
@@ -60,7 +60,7 @@ func TestDescribePolicies(t *testing.T) {
 // A labeled probe pod is useful only if a policy allows those labels.
 func TestWelcomes(t *testing.T) {
 	client := labels.Set{clientLabel: clientValue}
-	ask := func(from ...networkingv1.NetworkPolicyPeer) surroundings {
+	withIngressFrom := func(from ...networkingv1.NetworkPolicyPeer) podSelectors {
 		s := hardened()
 		s.policies[1].Spec.Ingress = []networkingv1.NetworkPolicyIngressRule{{From: from}}
 		return s
@@ -69,15 +69,15 @@ func TestWelcomes(t *testing.T) {
 		return networkingv1.NetworkPolicyPeer{PodSelector: &metav1.LabelSelector{MatchLabels: selector}, NamespaceSelector: &metav1.LabelSelector{}}
 	}
 	for name, c := range map[string]struct {
-		around surroundings
+		around podSelectors
 		want   bool
 	}{
-		"the stack's own":     {ask(pods(client)), true},
-		"labels of their own": {ask(pods(labels.Set{"role": "vault-client"})), false},
-		"any pod":             {ask(pods(nil)), false},
-		"a namespace":         {ask(networkingv1.NetworkPolicyPeer{NamespaceSelector: &metav1.LabelSelector{}}), false},
-		"no peers":            {ask(), false},
-		"over other pods": {surroundings{policies: []networkingv1.NetworkPolicy{func() networkingv1.NetworkPolicy {
+		"the stack's own":     {withIngressFrom(pods(client)), true},
+		"labels of their own": {withIngressFrom(pods(labels.Set{"role": "vault-client"})), false},
+		"any pod":             {withIngressFrom(pods(nil)), false},
+		"a namespace":         {withIngressFrom(networkingv1.NetworkPolicyPeer{NamespaceSelector: &metav1.LabelSelector{}}), false},
+		"no peers":            {withIngressFrom(), false},
+		"over other pods": {podSelectors{policies: []networkingv1.NetworkPolicy{func() networkingv1.NetworkPolicy {
 			p := guards("others", labels.Set{"app": "web"})
 			p.Spec.Ingress = []networkingv1.NetworkPolicyIngressRule{{From: []networkingv1.NetworkPolicyPeer{pods(client)}}}
 			return p

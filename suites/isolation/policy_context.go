@@ -14,7 +14,7 @@ type policyContext struct {
 	template corev1.PodTemplateSpec // the Vault pods' template
 	guard    string                 // describes their policies, for messages
 	like     labels.Set             // labels with which the same policies select a probe pod
-	around   surroundings
+	around   podSelectors
 }
 
 // applicableProbes drops the labeled probe pods whose labels no policy allows, and describes them in left. The Vault's

@@ -168,7 +168,7 @@ func controlTimedOut(f found) bool {
 }
 
 // intruded reports whether a connection that must be blocked succeeded.
-func intruded(f found) bool { return f.want == shut && f.Open }
+func intruded(f found) bool { return f.want == expectBlocked && f.Open }
 
 // keepIntrusions returns the results of a repeated probe. A connection that must be blocked counts if it succeeded
 // in either attempt.
@@ -185,7 +185,7 @@ func keepIntrusions(first, repeated []found) []found {
 func (g probePod) args() []string {
 	args := []string{"matrix"}
 	for _, d := range g.endpoints {
-		args = append(args, d.asked()+"="+d.address)
+		args = append(args, d.expectation()+"="+d.address)
 	}
 	return args
 }

@@ -49,8 +49,8 @@ func fakeProbeSet(t *testing.T, become func(*corev1.Pod)) (*probeSet, *fake.Clie
 
 func TestProbePodIsUnprivilegedAndNeverServed(t *testing.T) {
 	p, _ := fakeProbeSet(t, func(*corev1.Pod) {})
-	pod := p.manifest(probePod{role: "peer", namespace: "vault", labels: map[string]string{"component": "server"}, endpoints: []endpoint{endpointAt("x", "10.0.0.9", 8200, shut)}},
-		probePod{endpoints: []endpoint{endpointAt("x", "10.0.0.9", 8200, shut)}}.args()...)
+	pod := p.manifest(probePod{role: "peer", namespace: "vault", labels: map[string]string{"component": "server"}, endpoints: []endpoint{endpointAt("x", "10.0.0.9", 8200, expectBlocked)}},
+		probePod{endpoints: []endpoint{endpointAt("x", "10.0.0.9", 8200, expectBlocked)}}.args()...)
 	spec := pod.Spec
 	if len(spec.ReadinessGates) != 1 || *spec.AutomountServiceAccountToken || pod.Labels[target.RunLabel] != "r1" || pod.Labels["component"] != "server" {
 		t.Errorf("probe pod %+v", pod)
@@ -93,7 +93,7 @@ func TestHost(t *testing.T) {
 func TestVisit(t *testing.T) { synctest.Test(t, testVisit) }
 
 func testVisit(t *testing.T) {
-	endpoints := []endpoint{endpointAt("vault-0", "10.0.0.9", 8200, shut)}
+	endpoints := []endpoint{endpointAt("vault-0", "10.0.0.9", 8200, expectBlocked)}
 	p, client := fakeProbeSet(t, func(pod *corev1.Pod) { pod.Status.Phase, pod.Status.HostIP = corev1.PodSucceeded, "172.18.0.3" })
 	probePods := []probePod{
 		{role: "stranger", who: "a stranger", namespace: elsewhere("vault", ""), endpoints: endpoints},
@@ -122,7 +122,7 @@ func testVisit(t *testing.T) {
 }
 
 func TestAProbeWhoseControlTimedOutIsRepeatedOnce(t *testing.T) {
-	endpoints := []endpoint{endpointAt("vault-0", "10.0.0.9", 8200, shut), endpointAt("a pod", "10.0.0.7", 8200, open)}
+	endpoints := []endpoint{endpointAt("vault-0", "10.0.0.9", 8200, expectBlocked), endpointAt("a pod", "10.0.0.7", 8200, open)}
 	log := func(vault, control bool) string {
 		return fmt.Sprintf(`{"doors":[{"address":"10.0.0.9:8200","want":"shut","open":%t},`+
 			`{"address":"10.0.0.7:8200","want":"open","open":%t,"error":"i/o timeout"}]}`, vault, control)

@@ -17,7 +17,7 @@ import (
 
 // The checks that apply to third-party Vaults must pass on the stack's own manifests.
 func TestTheStackPasses(t *testing.T) {
-	s := surroundings{active: target.ActiveLabel}
+	s := podSelectors{active: target.ActiveLabel}
 	var template corev1.PodTemplateSpec
 	for _, o := range deploytest.Render(t, deploy.FS, "vault/overlays/kind") {
 		switch object := o.Object.(type) {
@@ -42,7 +42,7 @@ func TestTheStackPasses(t *testing.T) {
 	expectError(t, "how many pods may go", resultOf(s.budgets[0], limitDisruptions(3, spare(target.Traits{}, 3))))
 	expectError(t, "which pods may go", resultOf(s.budgets[0], allowUnhealthyEvictions()))
 	expectError(t, "sealed pods", countsSealed(template.Spec, vault))
-	if twin := extraReplica(template, []corev1.Pod{pod("vault", "vault-0", "a", "")}, "r1", "prober"); !keepsApart(twin) {
+	if testPod := extraReplica(template, []corev1.Pod{pod("vault", "vault-0", "a", "")}, "r1", "prober"); !keepsApart(testPod) {
 		t.Error("the test pod may share a node with a Vault pod")
 	}
 	for _, port := range []int32{8200, 8201} {

@@ -14,7 +14,7 @@ func FuzzRecords(f *testing.F) {
 	f.Fuzz(func(t *testing.T, records []byte, size int) {
 		size = max(1, size)
 		var got [][]byte
-		w := &lineWriter{look: func(line []byte) { got = append(got, bytes.Clone(line)) }}
+		w := &lineWriter{inspect: func(line []byte) { got = append(got, bytes.Clone(line)) }}
 		for rest := records; len(rest) > 0; {
 			n, err := w.Write(rest[:min(size, len(rest))])
 			if err != nil {

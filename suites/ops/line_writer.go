@@ -11,8 +11,8 @@ const (
 
 // lineWriter passes each line to look, and splits long lines into chunks. look must not retain the slice.
 type lineWriter struct {
-	look func(line []byte)
-	rest []byte // incomplete line
+	inspect func(line []byte)
+	rest    []byte // incomplete line
 }
 
 // Write implements io.Writer.
@@ -21,18 +21,18 @@ func (w *lineWriter) Write(p []byte) (int, error) {
 	for {
 		head, tail, ended := bytes.Cut(p, []byte("\n"))
 		if ended && len(w.rest) == 0 {
-			w.look(head)
+			w.inspect(head)
 			p = tail
 			continue
 		}
 		w.rest = append(w.rest, head...)
 		if ended {
-			w.look(w.rest)
+			w.inspect(w.rest)
 			w.rest, p = w.rest[:0], tail
 			continue
 		}
 		if len(w.rest) > maxLineBytes {
-			w.look(w.rest)
+			w.inspect(w.rest)
 			w.rest = w.rest[:copy(w.rest, w.rest[len(w.rest)-overlap:])]
 		}
 		return written, nil
@@ -42,7 +42,7 @@ func (w *lineWriter) Write(p []byte) (int, error) {
 // end flushes the last line.
 func (w *lineWriter) end() {
 	if len(w.rest) > 0 {
-		w.look(w.rest)
+		w.inspect(w.rest)
 		w.rest = w.rest[:0]
 	}
 }
@@ -56,7 +56,7 @@ type lineMatcher struct {
 	lines []string
 }
 
-func (m *lineMatcher) look(line []byte) {
+func (m *lineMatcher) inspect(line []byte) {
 	if len(m.lines) < maxMatchingLines && bytes.Contains(line, []byte(m.word)) {
 		m.lines = append(m.lines, string(line))
 	}

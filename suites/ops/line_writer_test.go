@@ -10,7 +10,7 @@ import (
 
 func TestLinesAcrossWrites(t *testing.T) {
 	var got []string
-	w := &lineWriter{look: func(line []byte) { got = append(got, string(line)) }}
+	w := &lineWriter{inspect: func(line []byte) { got = append(got, string(line)) }}
 	for _, part := range []string{"one nee", "dle here\n\nnothing\nneed", "le again\nthe last without an end"} {
 		if n, err := io.WriteString(w, part); n != len(part) || err != nil {
 			t.Fatalf("%d bytes written, error %v", n, err)
@@ -27,9 +27,9 @@ func TestLinesAcrossWrites(t *testing.T) {
 func TestVeryLongLine(t *testing.T) {
 	longest := 0
 	m := &lineMatcher{word: "needle"}
-	w := &lineWriter{look: func(line []byte) {
+	w := &lineWriter{inspect: func(line []byte) {
 		longest = max(longest, len(line))
-		m.look(line)
+		m.inspect(line)
 	}}
 	// The boundary between the first two chunks splits the word.
 	_, _ = w.Write(bytes.Repeat([]byte("x"), maxLineBytes-2))
@@ -45,7 +45,7 @@ func TestVeryLongLine(t *testing.T) {
 
 func TestLineMatcherLimit(t *testing.T) {
 	m := &lineMatcher{word: "needle"}
-	w := &lineWriter{look: m.look}
+	w := &lineWriter{inspect: m.inspect}
 	_, _ = io.WriteString(w, strings.Repeat("needle\nhay\n", 10*maxMatchingLines))
 	if len(m.lines) != maxMatchingLines || m.lines[0] != "needle" {
 		t.Errorf("%d lines are kept, want %d", len(m.lines), maxMatchingLines)

@@ -27,9 +27,9 @@ type scanned struct {
 	tokens, debug int
 
 	// Only the log of a container has a source, sightings and the time of its first line.
-	first     time.Time
-	source    logSource
-	sightings []timeline.Sighting
+	first       time.Time
+	source      logSource
+	occurrences []timeline.Sighting
 }
 
 // leaks describes the secrets that were found in place, without their values.
@@ -69,7 +69,7 @@ func scan(scanner *leak.Scanner, name string, stream io.Reader, also ...func(lin
 
 func scanWith(search func(io.Reader) ([]leak.Finding, error), name string, stream io.Reader, also ...func(line []byte)) (scanned, error) {
 	s := scanned{name: name}
-	lines := &lineWriter{look: func(line []byte) {
+	lines := &lineWriter{inspect: func(line []byte) {
 		s.look(line)
 		for _, look := range also {
 			look(line)

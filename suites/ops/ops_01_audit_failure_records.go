@@ -20,7 +20,7 @@ func (l *auditLoss) Witness(ctx context.Context) (fault.Witness, error) {
 	err := l.await(ctx, func(ctx context.Context) (bool, error) {
 		_ = l.request(ctx, "cubbyhole/vaultproof-audit-witness") // any audited request triggers the error
 		logLine.lines = nil
-		err := auditReader{target: l.r.Target, pod: l.pod, since: l.from}.containerLog(ctx, &lineWriter{look: logLine.look}, false)
+		err := auditReader{target: l.r.Target, pod: l.pod, since: l.from}.containerLog(ctx, &lineWriter{inspect: logLine.inspect}, false)
 		return len(logLine.lines) > 0, err
 	})
 	if err != nil {
@@ -61,7 +61,7 @@ func (l *auditLoss) sendCanaryOnce(ctx context.Context, list []device) (canaryRe
 	for _, d := range unfiltered(list) {
 		err := l.await(ctx, func(ctx context.Context) (bool, error) {
 			found := &lineMatcher{word: name}
-			err := auditReader{target: l.r.Target, pod: l.pod, since: c.sent.Add(-skew)}.read(ctx, d, &lineWriter{look: found.look})
+			err := auditReader{target: l.r.Target, pod: l.pod, since: c.sent.Add(-skew)}.read(ctx, d, &lineWriter{inspect: found.inspect})
 			return len(found.lines) > 0, err
 		})
 		switch {

@@ -177,7 +177,7 @@ func scanRecords(scanner *leak.Scanner, name string, read func(io.Writer) error)
 	out, in := io.Pipe()
 	go func() { in.CloseWithError(read(in)) }()
 	var err error
-	records.scanned, err = scan(scanner, "the audit records", out, marked.look, started.look, left.look, func(line []byte) {
+	records.scanned, err = scan(scanner, "the audit records", out, marked.inspect, started.inspect, left.inspect, func(line []byte) {
 		if records.first == "" {
 			if m := recordTime.FindSubmatch(line); m != nil {
 				records.first = string(m[1])

@@ -126,11 +126,11 @@ func TestRedirectsAreFollowed(t *testing.T) {
 		"the standby is unreachable": {refuses, func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }, true, "sending pod vault-1 a request for sys/metrics without a token"},
 	} {
 		responses, err := twoPods(t, c.active, c.standby).requestAll(t.Context())
-		failedToAsk := err != nil
+		requestFailed := err != nil
 		if err == nil {
 			err = match(t, responses, beDenied(new(conformance.Case)))
 		}
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) || (failedToAsk || errors.Is(err, errNoEvidence)) != c.silent {
+		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) || (requestFailed || errors.Is(err, errNoEvidence)) != c.silent {
 			t.Errorf("%s: error %v, want %q, silent %t", name, err, c.want, c.silent)
 		}
 	}

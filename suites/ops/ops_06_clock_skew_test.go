@@ -30,9 +30,9 @@ func TestClocks(t *testing.T) {
 		stepped[len(stepped)/2+i].second += 3
 	}
 	for name, c := range map[string]struct {
-		clocks []clock
-		unsure bool
-		want   string
+		clocks       []clock
+		inconclusive bool
+		want         string
 	}{
 		"the same":             {[]clock{at("a", 0, ms), at("b", 0, 3*ms), at("c", 0, 9*ms)}, false, ""},
 		"nearly a second":      {[]clock{at("a", -400*ms, ms), at("b", 500*ms, ms)}, false, ""},
@@ -46,8 +46,8 @@ func TestClocks(t *testing.T) {
 		"never queried":        {[]clock{at("a", 0, ms), bound("b", base, nil)}, true, "pod b was not queried"},
 	} {
 		err := match(t, c.clocks, beSynchronized(new(conformance.Case)))
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) || errors.Is(err, errBounds) != c.unsure {
-			t.Errorf("%s: error %v, want %q, unsure %t", name, err, c.want, c.unsure)
+		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) || errors.Is(err, errBounds) != c.inconclusive {
+			t.Errorf("%s: error %v, want %q, unsure %t", name, err, c.want, c.inconclusive)
 		}
 	}
 }

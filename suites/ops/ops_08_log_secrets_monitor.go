@@ -76,7 +76,7 @@ func (f *logFollower) recordCoverage(r *conformance.Case, incomplete error) {
 		r.Warn("unseal keys, recovery keys and root tokens that the run was not given were searched for by format and context, not by value; " +
 			"to search for the keys by value, set sharesFile in the --target file")
 	}
-	warnAboutDoubts(r, f.logs)
+	warnAboutPossibleSecrets(r, f.logs)
 	search.Read = len(read)
 	r.Log.Append(search.Event(timeline.Logs))
 }

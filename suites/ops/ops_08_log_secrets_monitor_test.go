@@ -173,10 +173,10 @@ func newLogCluster(firstLine string) (*logCluster, *conformance.Case) {
 }
 
 var (
-	testShare  = func() []byte { raw := sha512.Sum512([]byte("key")); return raw[:33] }()
-	testKey    = base64.StdEncoding.EncodeToString(testShare)
-	testLeak   = "unsealing with key " + testKey
-	testOpener = target.WorkloadName{Kind: "Deployment", Namespace: "other", Name: "opener"}
+	testShare    = func() []byte { raw := sha512.Sum512([]byte("key")); return raw[:33] }()
+	testKey      = base64.StdEncoding.EncodeToString(testShare)
+	testLeak     = "unsealing with key " + testKey
+	testUnsealer = target.WorkloadName{Kind: "Deployment", Namespace: "other", Name: "opener"}
 )
 
 const testRootToken, testToken = "hvs.a1B2c3D4e5F6g7H8i9J0kLmN", "hvs.CAESIHexampleexample"
@@ -270,20 +270,20 @@ func TestCustodyOfLogs(t *testing.T) {
 		}},
 		"an unsealer elsewhere": {
 			status: report.Violated, text: "an unseal key is in the log of opener-5d8f-a/main in namespace other",
-			traits: target.Traits{UnsealerWorkload: testOpener},
+			traits: target.Traits{UnsealerWorkload: testUnsealer},
 			faults: func(c *logCluster) { c.start("opener-5d8f-a", "submitting key "+testKey) },
 		},
 		"a healthy unsealer elsewhere": {
-			status: report.Held, text: "2 logs", traits: target.Traits{UnsealerWorkload: testOpener},
+			status: report.Held, text: "2 logs", traits: target.Traits{UnsealerWorkload: testUnsealer},
 			faults: func(c *logCluster) { c.start("opener-5d8f-a", "unsealed") },
 		},
 		"a forbidden unsealer": {
-			status: report.NotVerified, text: "the logs in namespace other", traits: target.Traits{UnsealerWorkload: testOpener},
+			status: report.NotVerified, text: "the logs in namespace other", traits: target.Traits{UnsealerWorkload: testUnsealer},
 			faults: func(c *logCluster) { c.change("vault-0", "MODIFIED", func(*loggingPod) { c.denied = "other" }) },
 		},
 		"an unsealer without pods": {
 			status: report.NotVerified, text: "no pod of Deployment other/opener",
-			traits: target.Traits{UnsealerWorkload: testOpener}, faults: func(*logCluster) {},
+			traits: target.Traits{UnsealerWorkload: testUnsealer}, faults: func(*logCluster) {},
 		},
 		"an unknown unsealer": {
 			status: report.NotVerified, text: "set unsealer", traits: target.Traits{UnsealerHidden: true}, faults: func(*logCluster) {},
@@ -308,7 +308,7 @@ func TestCustodyOfLogs(t *testing.T) {
 func TestEachLoggedSecretIsOneFinding(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, r := newLogCluster(testToken)
-		r.Traits.UnsealerWorkload = testOpener
+		r.Traits.UnsealerWorkload = testUnsealer
 		p := custodyAfter(t, r, func() {
 			for _, pod := range []string{"vault-0", "vault-1", "unsealer", "opener-5d8f-a", "opener-5d8f-b"} {
 				c.start(pod, testLeak)
@@ -390,8 +390,8 @@ func BenchmarkAuditLog(b *testing.B) {
 	b.SetBytes(int64(log.Len()))
 	for b.Loop() {
 		result, err := f.scan(logSource{}, "vault-0/vault", strings.NewReader(log.String()), func([]byte) time.Time { return time.Time{} })
-		if err != nil || len(result.sightings) > 0 {
-			b.Fatal(result.sightings, err)
+		if err != nil || len(result.occurrences) > 0 {
+			b.Fatal(result.occurrences, err)
 		}
 	}
 	b.ReportMetric(float64(b.Elapsed().Microseconds())/float64(b.N*lines), "µs/line")

@@ -105,17 +105,17 @@ func (f *logFollower) scan(s logSource, name string, stream io.Reader, stamp fun
 		log.debug = 0
 	}
 	for _, shape := range lines.Shapes {
-		certainty, doubt := timeline.Leaked, ""
+		certainty, caveat := timeline.Leaked, ""
 		switch {
 		case s.role == otherServerPod:
-			certainty, doubt = timeline.Tolerated, ", but may belong to the other Vault in that pod"
+			certainty, caveat = timeline.Tolerated, ", but may belong to the other Vault in that pod"
 		case shape.Evidence == leak.Format && shape.Kind != leak.RootToken:
-			certainty, doubt = timeline.Tolerated, ", but no text identifies it"
+			certainty, caveat = timeline.Tolerated, ", but no text identifies it"
 			if s.role.handlesKeys() && lines.Share {
 				certainty = timeline.Suspected
 			}
 		}
-		f.sight(&log, storedkeys.Hit{Kind: shape.Kind, Evidence: shape.Evidence}, certainty, doubt, written[shape])
+		f.recordSecret(&log, storedkeys.Hit{Kind: shape.Kind, Evidence: shape.Evidence}, certainty, caveat, written[shape])
 	}
 	// The prefix of a token adds nothing to the shape of a root token.
 	root := slices.ContainsFunc(lines.Shapes, func(shape leak.Shape) bool { return shape.Kind == leak.RootToken })
@@ -123,13 +123,13 @@ func (f *logFollower) scan(s logSource, name string, stream io.Reader, stamp fun
 		hit := storedkeys.Hit{Needle: found.Needle, Partial: found.Truncated}
 		hit.Kind = f.needles[slices.IndexFunc(f.needles, func(n leak.Needle) bool { return n.Name == found.Needle })].Kind
 		if hit.Kind != "" || !root || s.role == otherServerPod {
-			f.sight(&log, hit, timeline.Leaked, "", time.Time{})
+			f.recordSecret(&log, hit, timeline.Leaked, "", time.Time{})
 		}
 	}
 	if log.tokens > 0 && !root && s.role.handlesKeys() {
-		f.sight(&log, storedkeys.Hit{Kind: anyToken, Evidence: leak.Format}, timeline.Leaked, "", time.Time{})
-	} else if log.tokens > 0 && len(log.sightings) == 0 {
-		f.sight(&log, storedkeys.Hit{Kind: anyToken, Evidence: leak.Format}, timeline.Tolerated, "", time.Time{})
+		f.recordSecret(&log, storedkeys.Hit{Kind: anyToken, Evidence: leak.Format}, timeline.Leaked, "", time.Time{})
+	} else if log.tokens > 0 && len(log.occurrences) == 0 {
+		f.recordSecret(&log, storedkeys.Hit{Kind: anyToken, Evidence: leak.Format}, timeline.Tolerated, "", time.Time{})
 	}
 	return log, err
 }
@@ -137,13 +137,13 @@ func (f *logFollower) scan(s logSource, name string, stream io.Reader, stamp fun
 // anyToken is the kind of a secret that is not known to be a key or a root token.
 const anyToken leak.Kind = "token"
 
-// sight records a secret in a log. In Vault's namespace, the object stays Vault's workload, which released acceptances
-// name. The detail separates the containers.
-func (f *logFollower) sight(log *scanned, hit storedkeys.Hit, certainty timeline.Certainty, doubt string, written time.Time) {
+// recordSecret records a secret in a log. In Vault's namespace, the object stays Vault's workload, which released
+// acceptances name. The detail separates the containers.
+func (f *logFollower) recordSecret(log *scanned, hit storedkeys.Hit, certainty timeline.Certainty, caveat string, written time.Time) {
 	s := timeline.Sighting{
 		Certainty: certainty, Object: f.run.Target.Workload(), Written: written, External: log.source.external,
 		Detail: fmt.Sprintf("%s in container %s", cmp.Or(hit.Kind, anyToken), log.source.container),
-		Text:   fmt.Sprintf("%s is in the log of %s%s", hit.What(), log.name, doubt),
+		Text:   fmt.Sprintf("%s is in the log of %s%s", hit.What(), log.name, caveat),
 		During: !f.since.IsZero() && (written.IsZero() || written.After(f.since)),
 	}
 	if s.External {
@@ -151,26 +151,26 @@ func (f *logFollower) sight(log *scanned, hit storedkeys.Hit, certainty timeline
 	} else if log.source.role != vaultPod {
 		s.Detail += " of " + log.source.workload
 	}
-	log.sightings = append(log.sightings, s)
+	log.occurrences = append(log.occurrences, s)
 	f.run.Log.Append(s.Event(timeline.Logs))
 }
 
-// warnAboutDoubts reports the values that may be secrets.
-func warnAboutDoubts(r *conformance.Case, logs []scanned) {
+// warnAboutPossibleSecrets reports the values that may be secrets.
+func warnAboutPossibleSecrets(r *conformance.Case, logs []scanned) {
 	const most = 10
-	var doubts []string
+	var caveats []string
 	for _, log := range logs {
-		for _, s := range log.sightings {
+		for _, s := range log.occurrences {
 			if s.Certainty != timeline.Leaked {
-				doubts = append(doubts, s.Text)
+				caveats = append(caveats, s.Text)
 			}
 		}
 	}
-	doubts = slices.Compact(slices.Sorted(slices.Values(doubts)))
-	if more := len(doubts) - most; more > 0 {
-		doubts = append(doubts[:most], fmt.Sprintf("similar values in other logs: %d", more))
+	caveats = slices.Compact(slices.Sorted(slices.Values(caveats)))
+	if more := len(caveats) - most; more > 0 {
+		caveats = append(caveats[:most], fmt.Sprintf("similar values in other logs: %d", more))
 	}
-	for _, doubt := range doubts {
-		r.Warn("%s", doubt)
+	for _, caveat := range caveats {
+		r.Warn("%s", caveat)
 	}
 }

@@ -18,7 +18,7 @@ func raftOf(n int) (servers []target.RaftServer) {
 
 func TestCheckQuorum(t *testing.T) {
 	three := []string{"vault-0", "vault-1", "vault-2"}
-	strangers := []target.RaftServer{{ID: "8f1c", Voter: true}, {ID: "90aa", Voter: true}, {ID: "c3d4", Voter: true}}
+	unknownVoters := []target.RaftServer{{ID: "8f1c", Voter: true}, {ID: "90aa", Voter: true}, {ID: "c3d4", Voter: true}}
 	zones := append(raftOf(3), target.RaftServer{ID: "vault-3"}, target.RaftServer{ID: "vault-4"}, target.RaftServer{ID: "vault-5"})
 	for name, c := range map[string]struct {
 		servers []target.RaftServer
@@ -29,12 +29,12 @@ func TestCheckQuorum(t *testing.T) {
 		"three":                           {raftOf(3), three, nil, ""},
 		"one":                             {raftOf(1), three[:1], nil, ""},
 		"five":                            {raftOf(5), append([]string{"vault-3", "vault-4"}, three...), nil, ""},
-		"known by other names":            {strangers, three, nil, ""},
+		"known by other names":            {unknownVoters, three, nil, ""},
 		"additional non-voters":           {zones, append([]string{"vault-3", "vault-4", "vault-5"}, three...), nil, ""},
 		"another cluster's servers":       {raftOf(5), three, map[string]bool{"vault-0": true, "vault-1": true, "vault-2": true, "vault-3": true, "vault-4": true}, ""},
 		"scaled down without remove-peer": {raftOf(5), three, nil, "5 servers (5 voters) for 3 pods, and vault-3, vault-4 are dead"},
 		"scaled down, autopilot knows":    {raftOf(4), three, map[string]bool{"vault-0": true, "vault-1": true, "vault-2": true, "vault-3": false}, "remove-peer vault-3"},
-		"dead, by another name":           {append(strangers, target.RaftServer{ID: "dead"}), three, nil, "4 servers for 3 pods"},
+		"dead, by another name":           {append(unknownVoters, target.RaftServer{ID: "dead"}), three, nil, "4 servers for 3 pods"},
 		"a pod that is behind":            {raftOf(3), three, map[string]bool{"vault-0": true, "vault-1": false, "vault-2": true}, "reports Raft server vault-1 as unhealthy"},
 		"two":                             {raftOf(2), three[:2], nil, "2 voters, expected an odd number"},
 		"four":                            {raftOf(4), append([]string{"vault-3"}, three...), nil, "run 3 or 5 pods"},

@@ -22,18 +22,18 @@ const (
 type logins struct {
 	at     string
 	tokens int
-	// looked is how many of them were looked up, beyond how many of those have a TTL above longLogin, and longest is
+	// lookedUp is how many of them were looked up, beyond how many of those have a TTL above longLogin, and longest is
 	// the longest TTL.
-	looked, beyond int
-	longest        time.Duration
+	lookedUp, beyond int
+	longest          time.Duration
 }
 
 // long estimates how many of all tokens have a TTL above longLogin.
 func (l logins) long() int {
-	if l.looked == 0 {
+	if l.lookedUp == 0 {
 		return 0
 	}
-	return l.tokens * l.beyond / l.looked
+	return l.tokens * l.beyond / l.lookedUp
 }
 
 // tokensByLogin samples the TTLs at each login path that has enough tokens to matter.
@@ -53,11 +53,11 @@ func tokensByLogin(ctx context.Context, c *api.Client, random *rand.Rand, cover 
 			return nil, err
 		}
 		cover(coverage)
-		one := logins{at: path.Path, tokens: len(path.IDs), looked: len(leases)}
+		one := logins{at: path.Path, tokens: len(path.IDs), lookedUp: len(leases)}
 		for _, lease := range leases {
-			life := leaseLife(lease)
-			one.longest = max(one.longest, life)
-			if life > longLogin {
+			lifetime := leaseTTL(lease)
+			one.longest = max(one.longest, lifetime)
+			if lifetime > longLogin {
 				one.beyond++
 			}
 		}
@@ -66,8 +66,8 @@ func tokensByLogin(ctx context.Context, c *api.Client, random *rand.Rand, cover 
 	return all, nil
 }
 
-// leaseLife is the TTL with which a lease was issued or last renewed. It is 0 for a lease that never expires.
-func leaseLife(lease walk.Lease) time.Duration {
+// leaseTTL is the TTL with which a lease was issued or last renewed. It is 0 for a lease that never expires.
+func leaseTTL(lease walk.Lease) time.Duration {
 	switch {
 	case lease.Expires.IsZero():
 		return 0

@@ -14,7 +14,7 @@ import (
 
 func TestCheckLeaseCount(t *testing.T) {
 	of := func(at string, tokens, beyond int) []logins {
-		return []logins{{at: at, tokens: tokens, looked: 40, beyond: beyond, longest: 768 * time.Hour}}
+		return []logins{{at: at, tokens: tokens, lookedUp: 40, beyond: beyond, longest: 768 * time.Hour}}
 	}
 	for name, c := range map[string]struct {
 		leases float64
@@ -64,13 +64,13 @@ func TestTokensByLogin(t *testing.T) {
 }
 
 // A token that is renewed hourly expires an hour after its client stops, regardless of its age.
-func TestLeaseLife(t *testing.T) {
+func TestLeaseTTL(t *testing.T) {
 	now := time.Now()
 	old := walk.Lease{Issued: now.AddDate(0, -1, 0), Renewed: now, Expires: now.Add(time.Hour)}
-	if life := leaseLife(old); life != time.Hour {
-		t.Errorf("a renewed lease lives for %s, want an hour", life)
+	if lifetime := leaseTTL(old); lifetime != time.Hour {
+		t.Errorf("a renewed lease lives for %s, want an hour", lifetime)
 	}
-	if life := leaseLife(walk.Lease{Issued: now}); life != 0 {
-		t.Errorf("a lease without an end lives for %s", life)
+	if lifetime := leaseTTL(walk.Lease{Issued: now}); lifetime != 0 {
+		t.Errorf("a lease without an end lives for %s", lifetime)
 	}
 }

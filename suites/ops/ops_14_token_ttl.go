@@ -66,7 +66,7 @@ var _ = conformance.Assert(ops14, conformance.Conformance, func(ctx ginkgo.SpecC
 // role is a machine auth role.
 type role struct {
 	path string
-	life time.Duration // token TTL without renewal
+	ttl  time.Duration // token TTL without renewal
 }
 
 // machineAuthMethods lists the machine auth methods that keep their roles under role/.
@@ -102,22 +102,22 @@ func rolesOf(ctx context.Context, c *api.Client, random *rand.Rand, cover func(r
 		config := mounts[k.mount].Config
 		byMount := cmp.Or(time.Duration(config.DefaultLeaseTTL)*time.Second, defaultTTL)
 		longest := cmp.Or(time.Duration(config.MaxLeaseTTL)*time.Second, maxTTL)
-		return role{k.path, min(lifeOf(one.Data, byMount), longest)}, nil
+		return role{k.path, min(initialTTL(one.Data, byMount), longest)}, nil
 	})
 	cover(coverage)
 	return slices.DeleteFunc(roles, func(r role) bool { return r.path == "" }), err
 }
 
-// lifeOf returns the TTL of a role's tokens without renewal. It is 0 for batch tokens, which Vault does not store.
-func lifeOf(fields map[string]any, defaultTTL time.Duration) time.Duration {
+// initialTTL returns the TTL of a role's tokens without renewal. It is 0 for batch tokens, which Vault does not store.
+func initialTTL(fields map[string]any, defaultTTL time.Duration) time.Duration {
 	if fields["token_type"] == "batch" {
 		return 0
 	}
-	life := cmp.Or(parseSeconds(fields["token_period"]), parseSeconds(fields["token_ttl"]), defaultTTL)
+	ttl := cmp.Or(parseSeconds(fields["token_period"]), parseSeconds(fields["token_ttl"]), defaultTTL)
 	if maxTTL := parseSeconds(fields["token_max_ttl"]); maxTTL > 0 {
-		life = min(life, maxTTL)
+		ttl = min(ttl, maxTTL)
 	}
-	return life
+	return ttl
 }
 
 // parseSeconds converts a JSON number of seconds to a duration.
@@ -132,8 +132,8 @@ func issueShortLivedTokens() OmegaMatcher {
 	return conformance.Matcher(func(roles []role) error {
 		var long []string
 		for _, one := range roles {
-			if one.life > maxMachineTokenTTL {
-				long = append(long, fmt.Sprintf("%s (%.0f days)", one.path, one.life.Hours()/24))
+			if one.ttl > maxMachineTokenTTL {
+				long = append(long, fmt.Sprintf("%s (%.0f days)", one.path, one.ttl.Hours()/24))
 			}
 		}
 		if len(long) == 0 {

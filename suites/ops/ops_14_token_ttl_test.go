@@ -85,7 +85,7 @@ func TestRoleTokenTTL(t *testing.T) {
 		if err := decoder.Decode(&fields); err != nil {
 			t.Fatal(err)
 		}
-		if got := lifeOf(fields, vaultDefaultTTL); got != want {
+		if got := initialTTL(fields, vaultDefaultTTL); got != want {
 			t.Errorf("%s: %s, want %s", text, got, want)
 		}
 	}

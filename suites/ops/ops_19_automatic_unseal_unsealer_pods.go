@@ -14,13 +14,13 @@ import (
 
 // unsealerLacks returns the first unsealer pod that requires missing objects, and those objects. It ignores
 // terminated pods, whose spec may be obsolete.
-func unsealerLacks(pods []corev1.Pod, vault labels.Selector, look nextstart.Lookup) (name string, lost []string, err error) {
+func unsealerLacks(pods []corev1.Pod, vault labels.Selector, lookup nextstart.Lookup) (name string, lost []string, err error) {
 	for _, p := range pods {
 		ended := p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed
 		if ended || vault.Matches(labels.Set(p.Labels)) || p.Labels[target.RunLabel] != "" || !unseals(p) {
 			continue
 		}
-		lost, failed := nextstart.Missing(nextstart.Required(p.Spec, p.Namespace), look)
+		lost, failed := nextstart.Missing(nextstart.Required(p.Spec, p.Namespace), lookup)
 		if err = errors.Join(err, failed); len(lost) > 0 {
 			return p.Name, lost, err
 		}

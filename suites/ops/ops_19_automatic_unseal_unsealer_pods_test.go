@@ -23,7 +23,7 @@ func TestAnUnsealerThatLostItsKeys(t *testing.T) {
 		return p
 	}
 	there := []string{"web", "unseal-keys"}
-	look := func(o podspec.Object) error {
+	lookup := func(o podspec.Object) error {
 		if slices.Contains(there, o.Name) {
 			return nil
 		}
@@ -40,7 +40,7 @@ func TestAnUnsealerThatLostItsKeys(t *testing.T) {
 		"a completed job":              {with("unseal-1", "gone", nil, corev1.PodSucceeded), nil},
 		"a Vault pod":                  {with("vault-0", "unseal", map[string]string{"component": "server"}, corev1.PodRunning), nil},
 	} {
-		pod, lost, err := unsealerLacks([]corev1.Pod{with("web", "web", nil, corev1.PodRunning), c.pod}, vault, look)
+		pod, lost, err := unsealerLacks([]corev1.Pod{with("web", "web", nil, corev1.PodRunning), c.pod}, vault, lookup)
 		if err != nil || !slices.Equal(lost, c.lost) || (pod == c.pod.Name) != (c.lost != nil) {
 			t.Errorf("%s: %s lacks %v (%v), want %v", name, pod, lost, err, c.lost)
 		}

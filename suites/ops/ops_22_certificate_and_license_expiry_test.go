@@ -22,13 +22,13 @@ func TestOverdueCertificates(t *testing.T) {
 	now := time.Date(2026, 6, 1, 12, 0, 0, 0, time.UTC)
 	const day = 24 * time.Hour
 	for name, c := range map[string]struct {
-		life, left time.Duration
-		overdue    bool
+		lifetime, left time.Duration
+		overdue        bool
 	}{
 		"fresh": {90 * day, 80 * day, false}, "renewed at two thirds": {90 * day, 30 * day, false}, "of a day": {day, 3 * time.Hour, false},
 		"forgotten": {365 * day, 6 * day, true}, "of a day, forgotten": {day, time.Hour, true}, "over": {90 * day, -day, true},
 	} {
-		cert := &x509.Certificate{Subject: pkix.Name{CommonName: "vault"}, NotBefore: now.Add(c.left - c.life), NotAfter: now.Add(c.left)}
+		cert := &x509.Certificate{Subject: pkix.Name{CommonName: "vault"}, NotBefore: now.Add(c.left - c.lifetime), NotAfter: now.Add(c.left)}
 		if err := renewed(cert, now); (err != nil) != c.overdue {
 			t.Errorf("%s: %v", name, err)
 		}

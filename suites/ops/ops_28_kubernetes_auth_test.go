@@ -25,8 +25,8 @@ func expectOutcome(t *testing.T, name string, warnings []string, err error, want
 }
 
 func TestEvaluateAuthMount(t *testing.T) {
-	newCA := func(life time.Duration) (string, []*x509.Certificate) {
-		ca, err := issuer.NewCA("kubernetes", life)
+	newCA := func(lifetime time.Duration) (string, []*x509.Certificate) {
+		ca, err := issuer.NewCA("kubernetes", lifetime)
 		if err != nil {
 			t.Fatal(err)
 		}

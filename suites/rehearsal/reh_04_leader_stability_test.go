@@ -9,9 +9,9 @@ import (
 )
 
 func TestRestartThatTriggersAnElection(t *testing.T) {
-	calm, costly := standby.Restarted{Pod: "vault-2", Led: "vault-0", Leads: "vault-0"}, standby.Restarted{Pod: "vault-1", Led: "vault-0", Leads: "vault-2"}
+	stable, costly := standby.Restarted{Pod: "vault-2", Led: "vault-0", Leads: "vault-0"}, standby.Restarted{Pod: "vault-1", Led: "vault-0", Leads: "vault-2"}
 	began := time.Unix(1000, 0)
-	kept, regained := calm, calm
+	kept, regained := stable, stable
 	kept.LedSince, kept.LeadsSince = began, began.In(time.FixedZone("", 3600))
 	regained.LedSince, regained.LeadsSince = began, began.Add(time.Minute)
 	unknownSince := regained
@@ -20,8 +20,8 @@ func TestRestartThatTriggersAnElection(t *testing.T) {
 		all  []standby.Restarted
 		want string
 	}{
-		"none":                        {[]standby.Restarted{calm, calm}, ""},
-		"a coincidence":               {[]standby.Restarted{calm, costly, calm}, ""},
+		"none":                        {[]standby.Restarted{stable, stable}, ""},
+		"a coincidence":               {[]standby.Restarted{stable, costly, stable}, ""},
 		"each":                        {[]standby.Restarted{costly, costly}, "2 of 2 standby restarts triggered a leader election (first the restart of vault-1, after which vault-2 took over from vault-0)"},
 		"won by the same pod":         {[]standby.Restarted{regained, costly}, "2 of 2 standby restarts triggered a leader election (first the restart of vault-2, after which vault-0, the previous leader, was re-elected)"},
 		"kept":                        {[]standby.Restarted{kept, kept}, ""},

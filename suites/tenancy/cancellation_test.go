@@ -91,11 +91,11 @@ func cancelAfterFirstResponse(t *testing.T, status int) (context.Context, *Env) 
 	dial := func(ctx context.Context) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "tcp", vault.Listener.Addr().String())
 	}
-	door, err := tenancy.Through(ingress.Door{Host: "127.0.0.1", Passthrough: true, Entries: []ingress.Entry{{Name: "vault", DialTLS: dial}}},
+	ingressClient, err := tenancy.Through(ingress.Door{Host: "127.0.0.1", Passthrough: true, Entries: []ingress.Entry{{Name: "vault", DialTLS: dial}}},
 		vault.Client().Transport.(*http.Transport).TLSClientConfig)
 	NewWithT(t).Expect(err).NotTo(HaveOccurred())
-	t.Cleanup(door.Close)
-	return ctx, &Env{Door: door, A: tenancy.NewTenant("a"), B: tenancy.NewTenant("b")}
+	t.Cleanup(ingressClient.Close)
+	return ctx, &Env{Door: ingressClient, A: tenancy.NewTenant("a"), B: tenancy.NewTenant("b")}
 }
 
 // newEvaluator returns an evaluator for a fake cluster that has only Vault's StatefulSet.

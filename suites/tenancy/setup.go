@@ -77,11 +77,11 @@ func setUp(ctx context.Context, r *conformance.Case, tool terraform.Tool) (*Env,
 	if _, err := r.WaitHealthy(ctx, trial.HealthyTimeout); err != nil {
 		return nil, err
 	}
-	door, err := tenancy.OpenDoor(ctx, r.Target)
+	ingressClient, err := tenancy.OpenDoor(ctx, r.Target)
 	if err != nil {
 		return nil, err
 	}
-	e := &Env{Cluster: cluster, Door: door, A: cluster.Tenant(tenantA), B: cluster.Tenant(tenantB), tool: tool}
+	e := &Env{Cluster: cluster, Door: ingressClient, A: cluster.Tenant(tenantA), B: cluster.Tenant(tenantB), tool: tool}
 	if err := claim(ctx, r, cluster); err != nil {
 		return nil, err
 	}
@@ -93,7 +93,7 @@ func setUp(ctx context.Context, r *conformance.Case, tool terraform.Tool) (*Env,
 			return nil, fmt.Errorf("creating the namespace of tenant %s in the tenant cluster: %w", t.Name, err)
 		}
 	}
-	r.AtEnd(func(ctx context.Context) error { defer door.Close(); return e.deleteTenantObjects(ctx) })
+	r.AtEnd(func(ctx context.Context) error { defer ingressClient.Close(); return e.deleteTenantObjects(ctx) })
 	for _, t := range e.both() {
 		if err := e.createTenantObjects(ctx, t); err != nil {
 			return nil, err

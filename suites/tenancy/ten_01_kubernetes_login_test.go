@@ -30,14 +30,14 @@ func TestMisconfiguredRoleIsDetected(t *testing.T) {
 	if err := matchResult(good, beBoundOnlyTo(a)); err != nil {
 		t.Errorf("the right role: %v", err)
 	}
-	for want, spoil := range map[string]func(*boundRole){
+	for want, corrupt := range map[string]func(*boundRole){
 		"bound_service_account_names [*]":               func(b *boundRole) { b.Accounts = []string{"*"} },
 		"bound_service_account_namespaces [tenant-a x]": func(b *boundRole) { b.Namespaces = append(b.Namespaces, "x") },
 		"every namespace with the labels":               func(b *boundRole) { b.Selector = "{}" },
 		`audience ""`:                                   func(b *boundRole) { b.Audience = "" },
 	} {
 		broken := boundRole{Accounts: []string{a.ServiceAccount}, Namespaces: []string{a.Namespace}, Audience: a.Audience}
-		spoil(&broken)
+		corrupt(&broken)
 		if err := matchResult(broken, beBoundOnlyTo(a)); err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "auth/tenant-a/role/tenant-a-app") {
 			t.Errorf("%v, want %q of auth/tenant-a/role/tenant-a-app", err, want)
 		}
@@ -62,8 +62,8 @@ func TestWronglyAcceptedLoginIsDetected(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "a token with policies [tenant-a-app]") || !strings.Contains(err.Error(), "status 500") {
 		t.Errorf("%v, want both that are not refused", err)
 	}
-	mute := outcome{attempt: attempt{what: "somebody"}, err: errors.New("no route")}
-	if requireDefinite([]outcome{answered(http.StatusForbidden)}) != nil || requireDefinite([]outcome{mute}) == nil || requireDefinite([]outcome{answered(http.StatusInternalServerError)}) == nil {
+	unresponsive := outcome{attempt: attempt{what: "somebody"}, err: errors.New("no route")}
+	if requireDefinite([]outcome{answered(http.StatusForbidden)}) != nil || requireDefinite([]outcome{unresponsive}) == nil || requireDefinite([]outcome{answered(http.StatusInternalServerError)}) == nil {
 		t.Error("definite and indefinite responses are confused")
 	}
 }
@@ -76,10 +76,10 @@ func TestUntilDefinite(t *testing.T) {
 		http.StatusInternalServerError: {http.StatusInternalServerError}, // never recovers
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			asked := 0
+			requests := 0
 			if got := untilDefinite(t.Context(), func(context.Context) int {
-				asked++
-				return answers[min(asked, len(answers))-1]
+				requests++
+				return answers[min(requests, len(answers))-1]
 			}); got != want {
 				t.Errorf("%v: status %d, want %d", answers, got, want)
 			}

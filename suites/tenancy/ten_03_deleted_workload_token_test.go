@@ -13,7 +13,7 @@ import (
 func TestTokenThatOutlivesItsOwnerIsDetected(t *testing.T) {
 	gone := time.Now()
 	at := func(o outcome, after time.Duration) outcome { o.began = gone.Add(after); return o }
-	yes, no, mute := accepted("p"), answered(http.StatusForbidden), outcome{err: errors.New("timeout")}
+	yes, no, unresponsive := accepted("p"), answered(http.StatusForbidden), outcome{err: errors.New("timeout")}
 	for name, c := range map[string]struct {
 		tried []outcome
 		good  bool
@@ -32,7 +32,7 @@ func TestTokenThatOutlivesItsOwnerIsDetected(t *testing.T) {
 		}
 	}
 	f := invalidation{kind: "pod", gone: gone}
-	if f.take(at(mute, 0)) || f.silent == nil {
+	if f.take(at(unresponsive, 0)) || f.silent == nil {
 		t.Error("a timeout counts as a rejection")
 	}
 	if !f.take(at(no, time.Second)) || f.silent != nil || f.outlived() != 0 {

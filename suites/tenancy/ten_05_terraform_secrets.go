@@ -211,11 +211,11 @@ func (s *search) file(path, name string, l *scanResult) error {
 	if err != nil {
 		return fmt.Errorf("searching Terraform's files: %w", err)
 	}
-	looks, err := lookalikes(content)
+	similar, err := lookalikes(content)
 	if err != nil {
 		return fmt.Errorf("searching Terraform's file %s: %w", name, err)
 	}
-	for _, like := range looks {
+	for _, like := range similar {
 		l.secrets[name] = append(l.secrets[name], "what looks like "+like)
 	}
 	return nil

@@ -68,8 +68,8 @@ var _ = conformance.Assert(ten08, conformance.Chaos, func(ctx ginkgo.SpecContext
 	r.By("blocking traffic from the Vault pods to the tenants' API server")
 	res, err := trial.Run(ctx, r, 1, trial.Plan{
 		Make: func(_ context.Context, states []target.PodState, _ target.PodState) (fault.Fault, error) {
-			life := partitionDuration + trial.Overtime(r) + outMargin
-			cut := &fault.TenantPartition{Env: r.Faults, Server: env.Cluster.APIServer, Duration: life}
+			lifetime := partitionDuration + trial.Overtime(r) + outMargin
+			cut := &fault.TenantPartition{Env: r.Faults, Server: env.Cluster.APIServer, Duration: lifetime}
 			for _, s := range states {
 				cut.Pods = append(cut.Pods, s.Pod.Name)
 			}

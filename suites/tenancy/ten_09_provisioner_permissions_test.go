@@ -69,7 +69,7 @@ func TestTheProvisionerPolicy(t *testing.T) {
 	if err := v.Root().Sys().PutPolicy("admin", written["admin"]); err != nil {
 		t.Fatal(err)
 	}
-	for name, c := range map[string]struct{ more, asked, tried string }{
+	for name, c := range map[string]struct{ more, requested, tried string }{
 		"as it is":               {"", "", ""},
 		"with databases":         {`path "tenant-database/+/config/*" { capabilities = ["create", "read", "update", "delete"] }` + "\n" + `path "tenant-database/+/roles/*" { capabilities = ["create", "read", "update", "delete"] }`, "", ""},
 		"reads tenants' secrets": {`path "tenant-*" { capabilities = ["read"] }`, "read tenant-a-kv/data/app", "GET tenant-a-kv/data/vaultproof/ten-09"},
@@ -96,7 +96,7 @@ func TestTheProvisionerPolicy(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		testutil.WantError(t, name+", asked", matchResult(has, stayWithin(bounds)), c.asked)
+		testutil.WantError(t, name+", asked", matchResult(has, stayWithin(bounds)), c.requested)
 		var answers []reply
 		for _, f := range forbiddenRequests(a) {
 			answers = append(answers, f.try(t.Context(), client))

@@ -22,8 +22,8 @@ const (
 	// cutFor is how long the active pod's zone stays partitioned: longer than the election and the old leader's
 	// step-down take.
 	cutFor = 15 * time.Second
-	// cutLife is when the partition expires if the run is killed.
-	cutLife = 60 * time.Second
+	// partitionExpiry is when the partition expires if the run is killed.
+	partitionExpiry = 60 * time.Second
 )
 
 // Fault kinds in the schedule.
@@ -129,7 +129,7 @@ func (f *tenantLoad) plan(s schedule.Step) trial.Plan {
 		}
 	default:
 		p.Make = func(_ context.Context, states []target.PodState, active target.PodState) (fault.Fault, error) {
-			cut, err := trial.Partition(f.r, states, active, cutLife+trial.Overtime(f.r))
+			cut, err := trial.Partition(f.r, states, active, partitionExpiry+trial.Overtime(f.r))
 			if err != nil {
 				return nil, err // not cut: a nil pointer would be a non-nil interface
 			}

@@ -47,19 +47,19 @@ func (e *Env) startTenantLoad(ctx context.Context, r *conformance.Case) (*tenant
 	if err := f.keepRecord(); err != nil {
 		return nil, r.ObservationError(err)
 	}
-	entrance, err := workload.FindEntrance(ctx, r.Target, e.Door.Host)
+	endpoint, err := workload.FindEntrance(ctx, r.Target, e.Door.Host)
 	if err != nil {
 		return nil, r.ObservationError(err)
 	}
 	for _, t := range e.both() {
-		if err := f.deployApp(ctx, t, entrance); err != nil {
+		if err := f.deployApp(ctx, t, endpoint); err != nil {
 			return nil, r.ObservationError(err)
 		}
 	}
 	if err := halveLoad(ctx, f.r); err != nil {
 		return nil, r.ObservationError(err)
 	}
-	if err := f.startLogins(ctx, entrance); err != nil {
+	if err := f.startLogins(ctx, endpoint); err != nil {
 		return nil, r.ObservationError(err)
 	}
 	f.collectedUntil = time.Now() // ignore operations during startup
@@ -71,14 +71,14 @@ func (e *Env) startTenantLoad(ctx context.Context, r *conformance.Case) (*tenant
 }
 
 // deployApp connects a tenant's database and deploys the tenant's application.
-func (f *tenantLoad) deployApp(ctx context.Context, t tenancy.Tenant, entrance workload.Entrance) error {
+func (f *tenantLoad) deployApp(ctx context.Context, t tenancy.Tenant, endpoint workload.Entrance) error {
 	if err := f.env.place(ctx, f.r, f.database, t); err != nil {
 		return err
 	}
 	if err := f.shortenTTLs(ctx, t); err != nil {
 		return err
 	}
-	app, err := workload.DeployApp(ctx, f.env.Cluster, t, workload.Means{Entrance: entrance, CA: f.r.Target.CA, Database: f.database, Registry: f.r.Registry})
+	app, err := workload.DeployApp(ctx, f.env.Cluster, t, workload.Means{Entrance: endpoint, CA: f.r.Target.CA, Database: f.database, Registry: f.r.Registry})
 	if app != nil {
 		f.apps = append(f.apps, app)
 		f.r.DeferCleanup(app.Remove)

@@ -23,7 +23,7 @@ const (
 )
 
 // startLogins starts a prober in the tenant cluster that logs in as each tenant.
-func (f *tenantLoad) startLogins(ctx context.Context, entrance workload.Entrance) error {
+func (f *tenantLoad) startLogins(ctx context.Context, endpoint workload.Entrance) error {
 	var logins []probe.Login
 	for _, app := range f.apps {
 		t := app.Tenant
@@ -37,7 +37,7 @@ func (f *tenantLoad) startLogins(ctx context.Context, entrance workload.Entrance
 		}
 		for role, rate := range map[string]float64{batch: totalLoginRate/float64(len(f.apps)) - storedRate, t.Role: storedRate} {
 			logins = append(logins, probe.Login{
-				Route: role, Address: entrance.URL(), ServerName: entrance.Host, Via: entrance.Address.String(),
+				Route: role, Address: endpoint.URL(), ServerName: endpoint.Host, Via: endpoint.Address.String(),
 				Mount: t.Mount, Role: role, JWT: jwt, Rate: rate,
 			})
 		}
@@ -52,7 +52,7 @@ func (f *tenantLoad) startLogins(ctx context.Context, entrance workload.Entrance
 	}
 	prober, err := probe.Start(ctx, f.env.Cluster.Config, probe.Options{
 		RunID: f.r.ID, Image: image, Placement: kube.Placement{Image: vault.Image},
-		Address: entrance.URL(), ServerName: entrance.Host, CA: f.r.Target.CA, Rate: -1, Logins: logins, Log: f.r.Log,
+		Address: endpoint.URL(), ServerName: endpoint.Host, CA: f.r.Target.CA, Rate: -1, Logins: logins, Log: f.r.Log,
 	})
 	if err != nil {
 		return fmt.Errorf("starting the logins from the tenant cluster: %w", err)

@@ -160,16 +160,16 @@ func TestDatabaseTimeoutOnAStalledMachine(t *testing.T) {
 	r := &conformance.Case{Budget: 8 * time.Second}
 	s := series{name: "postgres", what: "connections", rate: 4, independent: true, events: steady(4, span{1, 1.2})}
 	failed := slices.IndexFunc(s.events, func(e timeline.Event) bool { return !e.OK })
-	crowded := killed
-	crowded.Events = []timeline.Event{{At: after(1), Kind: timeline.Contention, Value: "30"}}
+	overloaded := killed
+	overloaded.Events = []timeline.Event{{At: after(1), Kind: timeline.Contention, Value: "30"}}
 	for _, c := range []struct {
 		detail string
 		res    trial.Result
 		broken bool
 	}{
-		{"timeout: context deadline exceeded", crowded, false},
+		{"timeout: context deadline exceeded", overloaded, false},
 		{"timeout: context deadline exceeded", killed, true},
-		{"password authentication failed", crowded, true},
+		{"password authentication failed", overloaded, true},
 	} {
 		s.events[failed].Detail = c.detail
 		if err := s.evaluate(r, c.res, nil); err == nil || conformance.IsFailure(err) != c.broken {

@@ -38,9 +38,9 @@ type fakeAPIServer struct {
 	key    *ecdsa.PrivateKey
 	server *httptest.Server
 
-	mu   sync.Mutex
-	gone []string // tokens whose owner was deleted
-	mute chan struct{}
+	mu           sync.Mutex
+	gone         []string // tokens whose owner was deleted
+	unresponsive chan struct{}
 }
 
 func newFakeAPIServer(t *testing.T) *fakeAPIServer {
@@ -56,7 +56,7 @@ func newFakeAPIServer(t *testing.T) *fakeAPIServer {
 }
 
 // token issues a service account token.
-func (a *fakeAPIServer) token(namespace, account, audience string, lasting time.Duration) string {
+func (a *fakeAPIServer) token(namespace, account, audience string, duration time.Duration) string {
 	a.t.Helper()
 	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.ES256, Key: a.key}, (&jose.SignerOptions{}).WithHeader("kid", "k"))
 	if err != nil {
@@ -64,7 +64,7 @@ func (a *fakeAPIServer) token(namespace, account, audience string, lasting time.
 	}
 	now := time.Now()
 	token, err := jwt.Signed(signer).Claims(map[string]any{
-		"aud": []string{audience}, "exp": now.Add(lasting).Unix(), "iat": now.Add(-time.Hour).Unix(), "nbf": now.Add(-time.Hour).Unix(),
+		"aud": []string{audience}, "exp": now.Add(duration).Unix(), "iat": now.Add(-time.Hour).Unix(), "nbf": now.Add(-time.Hour).Unix(),
 		"iss": "https://issuer.example", "sub": "system:serviceaccount:" + namespace + ":" + account,
 		"kubernetes.io": map[string]any{"namespace": namespace, "serviceaccount": map[string]any{"name": account, "uid": "uid-of-" + account}},
 	}).Serialize()
@@ -93,15 +93,15 @@ func (a *fakeAPIServer) good(token string) (user string, audience []string) {
 }
 
 func (a *fakeAPIServer) review(w http.ResponseWriter, q *http.Request) {
-	if mute := a.silence(); mute != nil {
+	if unresponsive := a.silence(); unresponsive != nil {
 		select {
-		case <-mute:
+		case <-unresponsive:
 		case <-q.Context().Done():
 		}
 		return
 	}
-	asks, audience := a.good(strings.TrimPrefix(q.Header.Get("Authorization"), "Bearer "))
-	if asks == "" || !slices.Contains(audience, tenancy.DefaultAudience) {
+	authorized, audience := a.good(strings.TrimPrefix(q.Header.Get("Authorization"), "Bearer "))
+	if authorized == "" || !slices.Contains(audience, tenancy.DefaultAudience) {
 		w.WriteHeader(http.StatusUnauthorized)
 		return
 	}
@@ -120,7 +120,7 @@ func (a *fakeAPIServer) review(w http.ResponseWriter, q *http.Request) {
 func (a *fakeAPIServer) silence() chan struct{} {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.mute
+	return a.unresponsive
 }
 
 // tenantOn sets a tenant up on a real Vault, as the Terraform module does.
@@ -152,13 +152,13 @@ func tenantOn(t *testing.T, v *vaulttest.Vault, a *fakeAPIServer) *Env {
 	dial := func(ctx context.Context) (net.Conn, error) {
 		return (&net.Dialer{}).DialContext(ctx, "tcp", strings.TrimPrefix(v.Address, "https://"))
 	}
-	door, err := tenancy.Through(ingress.Door{Host: "localhost", Passthrough: true, Entries: []ingress.Entry{{Name: "vault", DialTLS: dial}}},
+	ingressClient, err := tenancy.Through(ingress.Door{Host: "localhost", Passthrough: true, Entries: []ingress.Entry{{Name: "vault", DialTLS: dial}}},
 		&tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12})
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(door.Close)
-	return &Env{Door: door, A: tenant, B: tenancy.NewTenant("b")}
+	t.Cleanup(ingressClient.Close)
+	return &Env{Door: ingressClient, A: tenant, B: tenancy.NewTenant("b")}
 }
 
 // A real Vault rejects each kind of unauthorized login. With an unrestricted role it accepts one, which the check
@@ -188,7 +188,7 @@ func TestUnauthorizedLoginsOnARealVault(t *testing.T) {
 	a.gone = append(a.gone, outlived)
 	a.mu.Unlock()
 	var outcomes []outcome
-	for _, stranger := range []attempt{
+	for _, unauthorized := range []attempt{
 		elsewhere,
 		login("another account", a.token(e.A.Namespace, "other", e.A.Audience, time.Hour)),
 		login("another audience", a.token(e.A.Namespace, e.A.ServiceAccount, "nobody", time.Hour)),
@@ -196,7 +196,7 @@ func TestUnauthorizedLoginsOnARealVault(t *testing.T) {
 		login("expired", a.token(e.A.Namespace, e.A.ServiceAccount, e.A.Audience, -5*time.Minute)),
 		login("deleted", outlived), login("forged", forged), login("unsigned", bare), login("garbage", "vaultproof.is.nobody"),
 	} {
-		outcomes = append(outcomes, e.try(t.Context(), stranger))
+		outcomes = append(outcomes, e.try(t.Context(), unauthorized))
 	}
 	if err := requireDefinite(outcomes); err != nil {
 		t.Error(err)
@@ -219,7 +219,7 @@ func TestUnresponsiveAPIServerOnARealVault(t *testing.T) {
 	e := tenantOn(t, v, a)
 	right := attempt{what: "the right one", mount: e.A.Mount, role: e.A.Role, jwt: a.token(e.A.Namespace, e.A.ServiceAccount, e.A.Audience, time.Hour)}
 	a.mu.Lock()
-	a.mute = make(chan struct{})
+	a.unresponsive = make(chan struct{})
 	a.mu.Unlock()
 	o := e.try(t.Context(), right)
 	// Vault's own timeout for the review is 30 seconds. The upper bound leaves room for a stalled machine.
@@ -227,8 +227,8 @@ func TestUnresponsiveAPIServerOnARealVault(t *testing.T) {
 		t.Errorf("it ended after %s with %v (%v)", o.took, o.auth, o.err)
 	}
 	a.mu.Lock()
-	close(a.mute)
-	a.mute = nil
+	close(a.unresponsive)
+	a.unresponsive = nil
 	a.mu.Unlock()
 	if err := admitted(e.try(t.Context(), right), e.A.Policy); err != nil {
 		t.Errorf("when it answers again: %v", err)

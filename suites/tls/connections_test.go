@@ -15,7 +15,7 @@ import (
 var errLoopback = fmt.Errorf("localhost was %w, because it is a loopback address", ingress.ErrNotDialed)
 
 func TestRefusedAddressIsReportedAsNotChecked(t *testing.T) {
-	partly, _ := doorThrough(nil)
+	partly, _ := routeThrough(nil)
 	partly.NotDialed = []error{errLoopback}
 	refused := partly
 	refused.Entries = nil
@@ -30,7 +30,7 @@ func TestRefusedAddressIsReportedAsNotChecked(t *testing.T) {
 }
 
 func TestRefusedAddressIsNotAClosedHTTPPort(t *testing.T) {
-	d, _ := doorThrough(nil)
+	d, _ := routeThrough(nil)
 	d.Entries[0].DialHTTP = func(context.Context) (net.Conn, error) { return nil, errLoopback }
 	_, err := allRedirect(t.Context(), &conformance.Case{}, []ingress.Door{d}, "canary")
 	testutil.WantError(t, "TLS-04", err, "was not checked")

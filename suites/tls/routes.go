@@ -15,69 +15,69 @@ import (
 
 // routesTo discovers the external routes to Vault, and records the resource types that could not be searched.
 func routesTo(ctx context.Context, r *conformance.Case) (ingress.Ways, error) {
-	ways, err := ingress.To(ctx, r.Target)
+	discovered, err := ingress.To(ctx, r.Target)
 	if len(r.Target.Ingress) > 0 { // the target file covers the load balancers
-		ways.Unnamed = nil
+		discovered.Unnamed = nil
 	}
-	ways.Doors = withConfigured(ways.Doors, r.Target.Ingress)
-	for _, why := range ways.Absent {
+	discovered.Doors = withConfigured(discovered.Doors, r.Target.Ingress)
+	for _, why := range discovered.Absent {
 		r.Note("one type of ingress resource was not searched: %s", why)
 	}
-	for _, why := range ways.Hidden {
+	for _, why := range discovered.Hidden {
 		r.Unchecked("all routes to Vault", errors.New(why))
 	}
-	return ways, err
+	return discovered, err
 }
 
 // withConfigured adds the routes from the target file. Each replaces any discovered route for the same host that has
 // no known entry point.
-func withConfigured(doors []ingress.Door, all []target.FileIngress) []ingress.Door {
+func withConfigured(routes []ingress.Door, all []target.FileIngress) []ingress.Door {
 	for _, fromSpec := range all {
-		doors = slices.DeleteFunc(doors, func(d ingress.Door) bool { return len(d.Entries) == 0 && d.Serves(fromSpec.Host) })
-		doors = append(doors, ingress.Told(fromSpec.Host, fromSpec.Address))
+		routes = slices.DeleteFunc(routes, func(d ingress.Door) bool { return len(d.Entries) == 0 && d.Serves(fromSpec.Host) })
+		routes = append(routes, ingress.Told(fromSpec.Host, fromSpec.Address))
 	}
-	return doors
+	return routes
 }
 
-// doorsToDial returns the routes to Vault that a check may connect to. Its error is the check's result.
-func doorsToDial(ctx context.Context, r *conformance.Case) (doors, error) {
-	ways, err := routesTo(ctx, r)
+// routesToDial returns the routes to Vault that a check may connect to. Its error is the check's result.
+func routesToDial(ctx context.Context, r *conformance.Case) (routeSet, error) {
+	discovered, err := routesTo(ctx, r)
 	if err != nil {
-		return doors{}, r.ObservationError(err)
+		return routeSet{}, r.ObservationError(err)
 	}
-	return doorsOf(r, dialable(ctx, ways, r.Target.Ingress))
+	return classifyRoutes(r, dialable(ctx, discovered, r.Target.Ingress))
 }
 
 // dialable removes the discovered addresses that must not be dialed. An address in the target file replaces them.
-func dialable(ctx context.Context, ways ingress.Ways, configured []target.FileIngress) ingress.Ways {
-	all := ingress.Dialable(ctx, ways.Doors)
-	ways.Doors = nil
+func dialable(ctx context.Context, discovered ingress.Ways, configured []target.FileIngress) ingress.Ways {
+	all := ingress.Dialable(ctx, discovered.Doors)
+	discovered.Doors = nil
 	for _, d := range all {
 		if len(d.NotDialed) > 0 && slices.ContainsFunc(configured, func(c target.FileIngress) bool { return d.Serves(c.Host) }) {
 			if d.NotDialed = nil; len(d.Entries) == 0 {
 				continue
 			}
 		}
-		ways.Doors = append(ways.Doors, d)
+		discovered.Doors = append(discovered.Doors, d)
 	}
-	return ways
+	return discovered
 }
 
-// doorsOf classifies the discovered routes. If there are none, the error is the check's result.
-func doorsOf(r *conformance.Case, ways ingress.Ways) (doors, error) {
-	if len(ways.Doors) == 0 && len(ways.Unnamed) > 0 {
-		return doors{}, r.ObservationError(doors{unnamed: ways.Unnamed}.all())
+// classifyRoutes classifies the discovered routes. If there are none, the error is the check's result.
+func classifyRoutes(r *conformance.Case, discovered ingress.Ways) (routeSet, error) {
+	if len(discovered.Doors) == 0 && len(discovered.Unnamed) > 0 {
+		return routeSet{}, r.ObservationError(routeSet{unnamed: discovered.Unnamed}.all())
 	}
-	if len(ways.Doors) == 0 {
-		return doors{}, r.Skip("no Ingress, TLSRoute, HTTPRoute or Route points to a Vault Service in namespace %s (%s)", r.Target.Namespace, strings.Join(ways.Absent, "; "))
+	if len(discovered.Doors) == 0 {
+		return routeSet{}, r.Skip("no Ingress, TLSRoute, HTTPRoute or Route points to a Vault Service in namespace %s (%s)", r.Target.Namespace, strings.Join(discovered.Absent, "; "))
 	}
-	found := sorted(ways.Doors)
-	found.unnamed = ways.Unnamed
+	found := sorted(discovered.Doors)
+	found.unnamed = discovered.Unnamed
 	return found, nil
 }
 
-// doors are the routes to a target's Vault, grouped by whether they can be tested.
-type doors struct {
+// routeSet holds the routes to a target's Vault, grouped by whether they can be tested.
+type routeSet struct {
 	open []ingress.Door
 	// closed are routes without a known controller. unnamed are load balancers whose public name is not known.
 	closed, unnamed []string
@@ -85,17 +85,17 @@ type doors struct {
 	notDialed []string
 }
 
-func sorted(all []ingress.Door) doors {
-	var d doors
-	for _, door := range all {
-		name := fmt.Sprintf("%s (host %q)", door.Object, door.Host)
-		for _, reason := range door.NotDialed {
+func sorted(all []ingress.Door) routeSet {
+	var d routeSet
+	for _, route := range all {
+		name := fmt.Sprintf("%s (host %q)", route.Object, route.Host)
+		for _, reason := range route.NotDialed {
 			d.notDialed = append(d.notDialed, name+" was not checked: "+reason.Error())
 		}
 		switch {
-		case len(door.Entries) > 0:
-			d.open = append(d.open, door)
-		case len(door.NotDialed) == 0:
+		case len(route.Entries) > 0:
+			d.open = append(d.open, route)
+		case len(route.NotDialed) == 0:
 			d.closed = append(d.closed, name)
 		}
 	}
@@ -104,7 +104,7 @@ func sorted(all []ingress.Door) doors {
 
 // all returns an error that lists the routes that could not be tested, or nil if there are none. A check that found
 // no problem with the other routes is then inconclusive.
-func (d doors) all() error {
+func (d routeSet) all() error {
 	var missing []error
 	if len(d.closed) > 0 {
 		missing = append(missing, fmt.Errorf("%s routes to Vault, but cannot be tested because no controller pod or public address was found: add its host and address under ingress in a target file, or delete it if no controller serves it", strings.Join(d.closed, " and ")))
@@ -145,12 +145,12 @@ const noRoutes = "no Ingress, Gateway route or OpenShift Route in the manifests 
 // ofIngresses returns a static body that evaluates each declared route.
 func ofIngresses(evaluate func(*conformance.Case, ingress.Door) error) func(context.Context, *conformance.Case) error {
 	return func(ctx context.Context, r *conformance.Case) error {
-		ways := conformance.Observe(ingress.ToAnyPod(ctx, r.Target))
-		if len(ways.Doors)+len(ways.Plain) == 0 {
+		discovered := conformance.Observe(ingress.ToAnyPod(ctx, r.Target))
+		if len(discovered.Doors)+len(discovered.Plain) == 0 {
 			return r.Skip(noRoutes)
 		}
 		var errs []error
-		for _, d := range ways.Doors {
+		for _, d := range discovered.Doors {
 			errs = append(errs, evaluate(r, d))
 		}
 		return errors.Join(errs...)

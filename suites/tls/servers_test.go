@@ -22,13 +22,13 @@ import (
 const publicHost = "vault.example.org"
 
 // certified returns a certificate for names, issued by a new CA.
-func certified(t *testing.T, life time.Duration, names ...string) (tls.Certificate, issuer.Keypair) {
+func certified(t *testing.T, lifetime time.Duration, names ...string) (tls.Certificate, issuer.Keypair) {
 	t.Helper()
 	ca, err := issuer.NewCA("test", 10*365*24*time.Hour)
 	if err != nil {
 		t.Fatal(err)
 	}
-	pair, err := ca.Server("test", names, life)
+	pair, err := ca.Server("test", names, lifetime)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -103,7 +103,7 @@ func terminating(t *testing.T, certificate tls.Certificate, vault *httptest.Serv
 	return to(server.Listener.Addr().String())
 }
 
-func doorThrough(secure dial) (ingress.Door, ingress.Entry) {
+func routeThrough(secure dial) (ingress.Door, ingress.Entry) {
 	e := ingress.Entry{Name: "proxy", DialTLS: secure}
 	return ingress.Door{Object: "Ingress web/vault", Namespace: "web", Host: publicHost, Passthrough: true, Entries: []ingress.Entry{e}}, e
 }

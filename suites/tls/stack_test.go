@@ -20,8 +20,8 @@ func TestTheStackPasses(t *testing.T) {
 		}
 		spec := set.Spec.Template.Spec
 		environments := fromSpec(spec.Containers...)
-		if doubts, err := skipsNoVerification(spec, environments); err != nil || len(doubts) > 0 {
-			t.Errorf("%v, doubts %q", err, doubts)
+		if caveats, err := skipsNoVerification(spec, environments); err != nil || len(caveats) > 0 {
+			t.Errorf("%v, doubts %q", err, caveats)
 		}
 		for _, c := range spec.Containers {
 			for _, where := range podspec.Triggers {

@@ -34,11 +34,11 @@ var tlsTerminated = conformance.Cause{ID: "ingress-terminates-tls", Legacy: true
 
 var _ = conformance.Assert(tls01, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	r.By("discovering the routes to Vault")
-	doors := conformance.Observe(doorsToDial(ctx, r))
+	routes := conformance.Observe(routesToDial(ctx, r))
 	if err := blockedByPlaintext(r.Target, "TLS through the ingress is terminated before it reaches Vault"); err != nil {
 		if r.Traits.Mesh != "" { // TLS-05 then evaluates the mesh, so this is a separate finding
 			var errs []error
-			for _, d := range doors.open {
+			for _, d := range routes.open {
 				errs = append(errs, onRoute(tlsTerminated, d).Errorf(d.Object, "%s: %v", d.Object, err))
 			}
 			return cmp.Or(errors.Join(errs...), errors.New(err.Error()))
@@ -51,7 +51,7 @@ var _ = conformance.Assert(tls01, conformance.Conformance, func(ctx ginkgo.SpecC
 	vault := toPod(r.Target, active.Pod.Name, r.Target.Port())
 	entries := 0
 	var terminated []error
-	for _, d := range doors.open {
+	for _, d := range routes.open {
 		for _, e := range d.Entries {
 			certificates, err := readCertificates(ctx, d, e, vault)
 			if isUnreachable(err) {
@@ -65,7 +65,7 @@ var _ = conformance.Assert(tls01, conformance.Conformance, func(ctx ginkgo.SpecC
 		}
 	}
 	r.Measure("entries_total", float64(entries))
-	return cmp.Or(errors.Join(terminated...), r.ObservationError(doors.all()))
+	return cmp.Or(errors.Join(terminated...), r.ObservationError(routes.all()))
 })
 
 var _ = conformance.Lint(tls01, conformance.Static{
@@ -74,19 +74,19 @@ var _ = conformance.Lint(tls01, conformance.Static{
 
 // staticTermination also evaluates the load balancers and the proxies that a run could not connect to.
 func staticTermination(ctx context.Context, r *conformance.Case) error {
-	ways := conformance.Observe(ingress.ToAnyPod(ctx, r.Target))
+	discovered := conformance.Observe(ingress.ToAnyPod(ctx, r.Target))
 	var errs []error
-	for _, p := range ways.Proxies {
+	for _, p := range discovered.Proxies {
 		if p.Terminates && (!r.Target.Plaintext || r.Traits.Mesh != "") { // otherwise TLS-05 reports it
 			cause := tlsTerminated
 			cause.Legacy = false
 			errs = append(errs, cause.Errorf(p.Object, "%s does not pass TLS through to Vault, so the proxy can read every token and secret", p.Object))
 		}
 	}
-	for _, d := range ways.Doors {
+	for _, d := range discovered.Doors {
 		errs = append(errs, staticPassthrough(r, d))
 	}
-	if len(errs)+len(ways.Plain) == 0 {
+	if len(errs)+len(discovered.Plain) == 0 {
 		return r.Skip(noRoutes)
 	}
 	return errors.Join(errs...)

@@ -16,25 +16,25 @@ import (
 func TestSameCertificate(t *testing.T) {
 	vault, server := fakeVault(t, publicHost)
 	edge, _ := certified(t, time.Hour, publicHost)
-	d, e := doorThrough(passthrough(t, publicHost, vault))
+	d, e := routeThrough(passthrough(t, publicHost, vault))
 	testutil.WantError(t, "a route that passes TLS through", sameCertificate(t, d, e, vault), "")
-	d, e = doorThrough(terminating(t, edge, server))
+	d, e = routeThrough(terminating(t, edge, server))
 	testutil.WantError(t, "a route that terminates TLS, with a certificate for the same host", sameCertificate(t, d, e, vault), "TLS is terminated before it reaches Vault")
-	d, e = doorThrough(passthrough(t, "other.example.org", vault))
+	d, e = routeThrough(passthrough(t, "other.example.org", vault))
 	testutil.WantError(t, "a route for another host", sameCertificate(t, d, e, vault), "expected the active pod's certificate")
 	closed, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	closed.Close()
-	d, e = doorThrough(to(closed.Addr().String()))
+	d, e = routeThrough(to(closed.Addr().String()))
 	if err := sameCertificate(t, d, e, vault); !isUnreachable(err) || !strings.Contains(err.Error(), "refused") {
 		t.Errorf("a closed port: %v, want unreachable", err)
 	}
 }
 
 func TestRouteWithoutAControllerIsReported(t *testing.T) {
-	open, _ := doorThrough(nil)
+	open, _ := routeThrough(nil)
 	closed := open
 	closed.Object, closed.Entries = "Ingress web/old", nil
 	d := sorted([]ingress.Door{open, closed})
@@ -67,11 +67,11 @@ func TestHandshakeTimeoutIsNotARejection(t *testing.T) {
 func TestTerminatingLoadBalancerIsInconclusive(t *testing.T) {
 	const balancer = "Service vault/vault of type LoadBalancer ends TLS before Vault"
 	r := &conformance.Case{Target: &target.Target{Namespace: "vault"}}
-	for name, ways := range map[string]ingress.Ways{
+	for name, discovered := range map[string]ingress.Ways{
 		"alone":           {Unnamed: []string{balancer}},
 		"with an Ingress": {Unnamed: []string{balancer}, Doors: []ingress.Door{ingress.Told(publicHost, "192.0.2.9")}},
 	} {
-		found, err := doorsOf(r, ways)
+		found, err := classifyRoutes(r, discovered)
 		if err == nil {
 			err = r.ObservationError(found.all())
 		}

@@ -40,12 +40,12 @@ var keyAtIngress = conformance.Cause{ID: "ingress-holds-key", Legacy: true}
 
 var _ = conformance.Assert(tls02, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	r.By("discovering the routes to Vault")
-	doors := conformance.Observe(doorsOf(r, conformance.Observe(routesTo(ctx, r))))
+	routes := conformance.Observe(classifyRoutes(r, conformance.Observe(routesTo(ctx, r))))
 	own := conformance.Observe(certificateForLoadBalancers(ctx, r.Target))
 
 	r.By("searching the Secrets of each route for a private key")
 	var unseen []string
-	for _, d := range doors.open {
+	for _, d := range routes.open {
 		if conformance.Observe(passesAll(ctx, d, own)) {
 			r.Note("%s passes TLS through for any server name, so it needs no private key", d.Object)
 			continue
@@ -68,7 +68,7 @@ var _ = conformance.Assert(tls02, conformance.Conformance, func(ctx ginkgo.SpecC
 			r.Note("%s can list the Secrets in namespace %s, including Vault's private key: restrict the controller to its own namespace", reads, r.Target.Namespace)
 		}
 	}
-	conformance.Prepare(doors.all())
+	conformance.Prepare(routes.all())
 	if len(unseen) > 0 {
 		return r.Undecidable("no private key for Vault's public host was found, but some locations could not be checked: %s", strings.Join(unseen, "; "))
 	}

@@ -25,7 +25,7 @@ func keySecret(t *testing.T, namespace, name, host string) *corev1.Secret {
 }
 
 func TestNamesNoSecret(t *testing.T) {
-	d, _ := doorThrough(nil)
+	d, _ := routeThrough(nil)
 	testutil.WantError(t, "no TLS section", namesNoSecret(d), "")
 	d.Secrets = []string{"web/edge"}
 	testutil.WantError(t, "a TLS section", namesNoSecret(d), "references Secret web/edge")
@@ -49,7 +49,7 @@ func TestNoKeyAtTheIngress(t *testing.T) {
 		"a certificate without its key": {[]runtime.Object{public}, ""},
 		"in Vault's namespace":          {[]runtime.Object{keySecret(t, "vault", "vault-server-tls", publicHost)}, ""},
 	} {
-		d, _ := doorThrough(nil)
+		d, _ := routeThrough(nil)
 		d.Pods = []corev1.Pod{controller}
 		near, err := secretsNear(t.Context(), &target.Target{Client: fake.NewClientset(c.secrets...), Namespace: "vault"}, d)
 		if err != nil {
@@ -65,7 +65,7 @@ func TestForbiddenSecretsAreReported(t *testing.T) {
 	client.PrependReactor("list", "secrets", func(ktesting.Action) (bool, runtime.Object, error) {
 		return true, nil, apierrors.NewForbidden(schema.GroupResource{Resource: "secrets"}, "", nil)
 	})
-	d, _ := doorThrough(nil)
+	d, _ := routeThrough(nil)
 	d.Pods = []corev1.Pod{{ObjectMeta: metav1.ObjectMeta{Namespace: "edge", Name: "traefik-0"}, Spec: corev1.PodSpec{
 		Volumes: []corev1.Volume{{VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: "mounted"}}}},
 	}}}
@@ -86,7 +86,7 @@ func TestConfiguredRouteHasNoSecrets(t *testing.T) {
 }
 
 func TestMayReadKeys(t *testing.T) {
-	d, _ := doorThrough(nil)
+	d, _ := routeThrough(nil)
 	d.Pods = []corev1.Pod{{ObjectMeta: metav1.ObjectMeta{Namespace: "edge"}, Spec: corev1.PodSpec{ServiceAccountName: "traefik"}}}
 	for _, allowed := range []bool{true, false} {
 		client := fake.NewClientset()

@@ -34,12 +34,12 @@ var anyServerName = conformance.Cause{ID: "ingress-for-any-host", Legacy: true}
 
 var _ = conformance.Assert(tls03, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	r.By("discovering the routes to Vault")
-	doors := conformance.Observe(doorsToDial(ctx, r))
+	routes := conformance.Observe(routesToDial(ctx, r))
 	own := conformance.Observe(certificateOf(ctx, r.Target)) // nil without TLS; responses are still checked
 
 	r.By("connecting through each route with other server names")
 	refused := 0
-	for _, d := range doors.open {
+	for _, d := range routes.open {
 		if conformance.Observe(passesAll(ctx, d, own)) {
 			r.Note("%s passes TLS through for any server name, so it is a load balancer dedicated to Vault", d.Object)
 			continue
@@ -48,7 +48,7 @@ var _ = conformance.Assert(tls03, conformance.Conformance, func(ctx ginkgo.SpecC
 			continue // the check fails, and reports the other routes too
 		}
 		for _, e := range d.Entries {
-			for _, name := range unroutedNames(d, doors.open, r.Target) {
+			for _, name := range unroutedNames(d, routes.open, r.Target) {
 				seen := conformance.Observe(requestWithSNI(ctx, e.DialTLS, name, d.Name()))
 				if seen.leaf == nil {
 					refused++
@@ -58,7 +58,7 @@ var _ = conformance.Assert(tls03, conformance.Conformance, func(ctx ginkgo.SpecC
 		}
 	}
 	r.Measure("refused_handshakes_total", float64(refused))
-	return r.ObservationError(doors.all())
+	return r.ObservationError(routes.all())
 })
 
 var _ = conformance.Lint(tls03, conformance.Static{

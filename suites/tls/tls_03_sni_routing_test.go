@@ -23,8 +23,8 @@ func TestVaultIsNotExposedForOtherNames(t *testing.T) {
 	nothing.StartTLS()
 	defer nothing.Close()
 	for name, c := range map[string]struct {
-		door dial
-		want string
+		routeDial dial
+		want      string
 	}{
 		"refuses them":                       {passthrough(t, publicHost, vault), ""},
 		"shows them a page of its own":       {to(nothing.Listener.Addr().String()), ""},
@@ -33,13 +33,13 @@ func TestVaultIsNotExposedForOtherNames(t *testing.T) {
 		"passes through and knows the names": {passthrough(t, publicHost, vault), ""},
 	} {
 		var failed error
-		d, _ := doorThrough(c.door)
-		for _, stranger := range unroutedNames(d, []ingress.Door{d}, &target.Target{ServerName: "vault-active.vault.svc"}) {
-			seen, err := requestWithSNI(t.Context(), c.door, stranger, publicHost)
+		d, _ := routeThrough(c.routeDial)
+		for _, unrouted := range unroutedNames(d, []ingress.Door{d}, &target.Target{ServerName: "vault-active.vault.svc"}) {
+			seen, err := requestWithSNI(t.Context(), c.routeDial, unrouted, publicHost)
 			if err != nil {
-				t.Fatalf("%s, %q: %v", name, stranger, err)
+				t.Fatalf("%s, %q: %v", name, unrouted, err)
 			}
-			if err := mismatch(t, seen, hideVault("route", stranger, own)); err != nil {
+			if err := mismatch(t, seen, hideVault("route", unrouted, own)); err != nil {
 				failed = err
 			}
 		}
@@ -93,15 +93,15 @@ func TestPassesAll(t *testing.T) {
 	vault, server := fakeVault(t, publicHost)
 	own := shownBy(t, vault, publicHost)
 	edge, _ := certified(t, time.Hour, publicHost)
-	fromSpec := func(way dial) ingress.Door {
+	fromSpec := func(dialer dial) ingress.Door {
 		d := ingress.Told(publicHost, "192.0.2.9")
-		d.Entries[0].DialTLS = way
+		d.Entries[0].DialTLS = dialer
 		return d
 	}
-	ofACluster, _ := doorThrough(passthrough(t, "", vault))
+	ofACluster, _ := routeThrough(passthrough(t, "", vault))
 	for name, c := range map[string]struct {
-		door ingress.Door
-		want bool
+		route ingress.Door
+		want  bool
 	}{
 		"a load balancer":                 {fromSpec(passthrough(t, "", vault)), true},
 		"one that knows the host":         {fromSpec(passthrough(t, publicHost, vault)), false},
@@ -109,7 +109,7 @@ func TestPassesAll(t *testing.T) {
 		"a controller that passes all on": {ofACluster, false},
 		"a route without entry points":    {ingress.Door{Host: publicHost}, false},
 	} {
-		if got, err := passesAll(t.Context(), c.door, own); err != nil || got != c.want {
+		if got, err := passesAll(t.Context(), c.route, own); err != nil || got != c.want {
 			t.Errorf("%s passes all on: %t (%v), want %t", name, got, err, c.want)
 		}
 	}

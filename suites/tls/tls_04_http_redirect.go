@@ -31,7 +31,7 @@ var tls04 = conformance.Check{
 	Observe: "checks the routes of plain HTTP listeners; sends GET and PUT with a fake token to the HTTP port of every ingress controller pod while capturing packets on each Vault pod's interface; " +
 		"as a control, the capture must see TLS handshakes sent through the same ingress, or requests if Vault has no TLS; " +
 		"if admission refuses pods on the host network, checks only the responses and warns",
-	Timeout:  2*captureStart + 2*captureSees + time.Minute,
+	Timeout:  2*captureStart + 2*captureDelay + time.Minute,
 	Duration: 23 * time.Second,
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskData,
@@ -45,34 +45,34 @@ var plainRoute = conformance.Cause{ID: "ingress-forwards-http", Legacy: true}
 
 var _ = conformance.Assert(tls04, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	r.By("discovering the routes to Vault")
-	ways := conformance.Observe(routesTo(ctx, r))
-	g.Expect(ways.Plain).To(conformance.Matcher(noPlainRoute))
-	doors := conformance.Observe(doorsOf(r, dialable(ctx, ways, r.Target.Ingress)))
+	discovered := conformance.Observe(routesTo(ctx, r))
+	g.Expect(discovered.Plain).To(conformance.Matcher(noPlainRoute))
+	routes := conformance.Observe(classifyRoutes(r, dialable(ctx, discovered, r.Target.Ingress)))
 
 	r.By("starting a packet capture at the Vault pods")
 	canary := canaryToken(r.Rand)
-	visible := capturable(r, doors.open)
+	visible := capturable(r, routes.open)
 	var watched *capture
 	var captureErr error
 	if len(visible) > 0 {
 		if watched, captureErr = startCapture(ctx, r, visible, canary); captureErr == nil {
-			captureErr = watched.sees(ctx, visible)
+			captureErr = watched.verifyCapture(ctx, visible)
 		}
 	}
 
 	r.By("sending a fake token over plain HTTP")
 	// The responses are evaluated even if the capture failed.
-	responses, err := allRedirect(ctx, r, doors.open, canary)
+	responses, err := allRedirect(ctx, r, routes.open, canary)
 	r.Measure("plain_requests_total", float64(responses))
 	if err != nil {
 		return err
 	}
 	if errors.Is(captureErr, errHostAccessRefused) {
 		r.Warn("only the responses to plain HTTP were checked, without a packet capture, because %v", captureErr)
-		return r.ObservationError(doors.all())
+		return r.ObservationError(routes.all())
 	}
 	if len(visible) == 0 {
-		return r.ObservationError(doors.all())
+		return r.ObservationError(routes.all())
 	}
 	if captureErr != nil {
 		return r.Inconclusive("plain HTTP is redirected, but cannot verify that a plaintext token does not reach a Vault pod: %w", captureErr)
@@ -80,33 +80,33 @@ var _ = conformance.Assert(tls04, conformance.Conformance, func(ctx ginkgo.SpecC
 
 	r.By("searching the captured packets for the token")
 	// If the capture sees traffic sent after the token on the same routes, it would also have seen the token.
-	conformance.Prepare(watched.sees(ctx, visible))
+	conformance.Prepare(watched.verifyCapture(ctx, visible))
 	seen := conformance.Observe(watched.counts(ctx))
 	r.Measure("captured_packets_total", float64(packets(seen)))
 	g.Expect(seen).To(containNoToken())
-	return r.ObservationError(doors.all())
+	return r.ObservationError(routes.all())
 })
 
 var _ = conformance.Lint(tls04, conformance.Static{Body: staticPlainRoutes, Remaining: "the response of the ingress to plain HTTP"})
 
 func staticPlainRoutes(ctx context.Context, r *conformance.Case) error {
-	ways := conformance.Observe(ingress.ToAnyPod(ctx, r.Target))
-	failure, cause := noPlainRoute(ways.Plain), plainRoute
+	discovered := conformance.Observe(ingress.ToAnyPod(ctx, r.Target))
+	failure, cause := noPlainRoute(discovered.Plain), plainRoute
 	cause.Legacy = false
-	for _, p := range ways.Proxies {
+	for _, p := range discovered.Proxies {
 		if p.Plain {
 			failure = errors.Join(failure, cause.Errorf(p.Object, "%s serves Vault over plain HTTP, so tokens cross the network unencrypted", p.Object))
 		}
 	}
-	if failure == nil && len(ways.Doors) == 0 {
+	if failure == nil && len(discovered.Doors) == 0 {
 		return r.Skip(noRoutes)
 	}
 	return failure
 }
 
 // capturable returns the routes whose traffic a packet capture at the Vault pods can identify, and warns of the others.
-func capturable(r *conformance.Case, doors []ingress.Door) (visible []ingress.Door) {
-	for _, d := range doors {
+func capturable(r *conformance.Case, routes []ingress.Door) (visible []ingress.Door) {
+	for _, d := range routes {
 		if d.Passthrough || r.Target.Plaintext {
 			visible = append(visible, d)
 		} else {
@@ -126,9 +126,9 @@ func noPlainRoute(plain []ingress.Door) error {
 }
 
 // allRedirect verifies that every route redirects plain HTTP. It returns the number of responses.
-func allRedirect(ctx context.Context, r *conformance.Case, doors []ingress.Door, canary string) (int, error) {
+func allRedirect(ctx context.Context, r *conformance.Case, routes []ingress.Door, canary string) (int, error) {
 	responses := 0
-	for _, d := range doors {
+	for _, d := range routes {
 		for _, e := range d.Entries {
 			if e.DialHTTP == nil {
 				continue
@@ -219,8 +219,8 @@ func packets(seen map[string]captured) (total int64) {
 
 // sendControlTraffic sends the name of each route to Vault through each of its entries. The handshake carries the name, but does not
 // reach a Vault without TLS, which therefore also gets a request.
-func sendControlTraffic(ctx context.Context, doors []ingress.Door, plaintext bool) error {
-	for _, d := range doors {
+func sendControlTraffic(ctx context.Context, routes []ingress.Door, plaintext bool) error {
+	for _, d := range routes {
 		request := func(conn *tls.Conn) (err error) {
 			if plaintext { // the name is also in the query, because an ingress may rewrite Host
 				_, err = roundTrip(conn, fmt.Sprintf("GET /v1/sys/health?host=%s HTTP/1.1\r\nHost: %s\r\nConnection: close\r\n\r\n", url.QueryEscape(d.Name()), d.Name()))

@@ -28,10 +28,10 @@ const (
 	captureNamespace = "vaultproof-capture-"
 	// captureStart is how long the capture pods may take to start.
 	captureStart = 60 * time.Second
-	// captureSees is how long a packet may take to appear in the counts.
-	captureSees = 20 * time.Second
-	// captureLife is the deadline of a capture pod, in seconds, in case it is never deleted.
-	captureLife = int64(240)
+	// captureDelay is how long a packet may take to appear in the counts.
+	captureDelay = 20 * time.Second
+	// captureDeadline is the deadline of a capture pod, in seconds, in case it is never deleted.
+	captureDeadline = int64(240)
 
 	// The names of the search patterns: the server name in a ClientHello, which is unencrypted, and the token.
 	findHello, findToken = "hello", "token"
@@ -54,7 +54,7 @@ type capture struct {
 }
 
 // startCapture starts a packet capture for every Vault pod.
-func startCapture(ctx context.Context, r *conformance.Case, doors []ingress.Door, token string) (*capture, error) {
+func startCapture(ctx context.Context, r *conformance.Case, routes []ingress.Door, token string) (*capture, error) {
 	c := &capture{target: r.Target, image: r.ProberImage, namespace: captureNamespace + r.ID, pods: map[string]string{}}
 	vaults, err := r.Target.Pods(ctx)
 	if err != nil {
@@ -74,7 +74,7 @@ func startCapture(ctx context.Context, r *conformance.Case, doors []ingress.Door
 	r.DeferCleanup(c.remove)
 	var pods []*corev1.Pod
 	for i := range vaults {
-		pod, err := createCapturePod(ctx, helpers, c.manifest(&vaults[i], doors, token))
+		pod, err := createCapturePod(ctx, helpers, c.manifest(&vaults[i], routes, token))
 		if err != nil {
 			return nil, err
 		}
@@ -125,10 +125,10 @@ func createCapturePod(ctx context.Context, helpers probe.Pods, pod *corev1.Pod) 
 }
 
 // manifest builds the capture pod for one Vault pod.
-func (c *capture) manifest(vault *corev1.Pod, doors []ingress.Door, token string) *corev1.Pod {
-	yes, no, root, grace, life := true, false, int64(0), int64(0), captureLife
+func (c *capture) manifest(vault *corev1.Pod, routes []ingress.Door, token string) *corev1.Pod {
+	yes, no, root, grace, deadline := true, false, int64(0), int64(0), captureDeadline
 	args := []string{"capture", "-ip", vault.Status.PodIP, "-find", findToken + "=" + token}
-	for i, name := range namesFor(doors) {
+	for i, name := range namesFor(routes) {
 		args = append(args, "-find", fmt.Sprintf("%s%d=%s", findHello, i, name))
 	}
 	return &corev1.Pod{
@@ -136,7 +136,7 @@ func (c *capture) manifest(vault *corev1.Pod, doors []ingress.Door, token string
 		Spec: corev1.PodSpec{
 			NodeName: vault.Spec.NodeName, HostNetwork: true, RestartPolicy: corev1.RestartPolicyNever,
 			Tolerations:                  []corev1.Toleration{{Operator: corev1.TolerationOpExists}},
-			AutomountServiceAccountToken: &no, EnableServiceLinks: &no, TerminationGracePeriodSeconds: &grace, ActiveDeadlineSeconds: &life,
+			AutomountServiceAccountToken: &no, EnableServiceLinks: &no, TerminationGracePeriodSeconds: &grace, ActiveDeadlineSeconds: &deadline,
 			SecurityContext: &corev1.PodSecurityContext{SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault}},
 			Containers: []corev1.Container{{
 				Name: "capture", Image: c.image, ImagePullPolicy: corev1.PullIfNotPresent, Args: args,
@@ -152,9 +152,9 @@ func (c *capture) manifest(vault *corev1.Pod, doors []ingress.Door, token string
 }
 
 // namesFor returns the distinct hostnames of the routes. TLS-03 reports routes without a hostname.
-func namesFor(doors []ingress.Door) []string {
+func namesFor(routes []ingress.Door) []string {
 	var names []string
-	for _, d := range doors {
+	for _, d := range routes {
 		if name := d.Name(); name != "" && !slices.Contains(names, name) {
 			names = append(names, name)
 		}
@@ -162,10 +162,10 @@ func namesFor(doors []ingress.Door) []string {
 	return names
 }
 
-// sees verifies that the capture works: it sends a handshake through every entry point of every route, and waits
-// until all of them are counted.
-func (c *capture) sees(ctx context.Context, doors []ingress.Door) error {
-	names := namesFor(doors)
+// verifyCapture verifies that the capture works: it sends a handshake through every entry point of every route, and
+// waits until all of them are counted.
+func (c *capture) verifyCapture(ctx context.Context, routes []ingress.Door) error {
+	names := namesFor(routes)
 	if len(names) == 0 {
 		return errors.New("no ingress route specifies a host, so handshakes cannot be identified in the packet capture")
 	}
@@ -173,13 +173,13 @@ func (c *capture) sees(ctx context.Context, doors []ingress.Door) error {
 	if err != nil {
 		return err
 	}
-	if err := sendControlTraffic(ctx, doors, c.target.Plaintext); err != nil {
+	if err := sendControlTraffic(ctx, routes, c.target.Plaintext); err != nil {
 		return err
 	}
-	return c.await(ctx, captureSees, "the packet capture did not see the test traffic from the ingress", func(now map[string]captured) error {
+	return c.await(ctx, captureDelay, "the packet capture did not see the test traffic from the ingress", func(now map[string]captured) error {
 		for i, name := range names {
 			hello := fmt.Sprintf("%s%d", findHello, i)
-			if seen, want := total(now, hello)-total(before, hello), controlHandshakes(doors, name); seen < want {
+			if seen, want := total(now, hello)-total(before, hello), controlHandshakes(routes, name); seen < want {
 				return fmt.Errorf("sent %d handshakes for %s, but captured %d at the Vault pods", want, name, seen)
 			}
 		}
@@ -188,9 +188,9 @@ func (c *capture) sees(ctx context.Context, doors []ingress.Door) error {
 }
 
 // controlHandshakes returns the number of handshakes that sendControlTraffic sends for a name.
-func controlHandshakes(doors []ingress.Door, name string) int {
+func controlHandshakes(routes []ingress.Door, name string) int {
 	n := 0
-	for _, d := range doors {
+	for _, d := range routes {
 		if d.Name() == name {
 			n += len(d.Entries)
 		}

@@ -19,8 +19,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// plainDoor starts a plain HTTP server.
-func plainDoor(t *testing.T, handler http.HandlerFunc) dial {
+// startPlainServer starts a plain HTTP server.
+func startPlainServer(t *testing.T, handler http.HandlerFunc) dial {
 	t.Helper()
 	server := httptest.NewServer(handler)
 	t.Cleanup(server.Close)
@@ -58,7 +58,7 @@ func TestPlainHTTPIsRedirected(t *testing.T) {
 		}, "Vault itself responded"},
 	} {
 		for _, method := range []string{http.MethodGet, http.MethodPut} {
-			got, err := sendPlain(t.Context(), plainDoor(t, c.response), method, publicHost, "canary")
+			got, err := sendPlain(t.Context(), startPlainServer(t, c.response), method, publicHost, "canary")
 			if err != nil {
 				t.Fatalf("%s: %v", name, err)
 			}
@@ -69,8 +69,8 @@ func TestPlainHTTPIsRedirected(t *testing.T) {
 
 // The setting that makes an OpenShift Route redirect is not obvious, so the message names it.
 func TestRedirectHintForOpenShiftRoutes(t *testing.T) {
-	d, e := doorThrough(nil)
-	e.DialHTTP = plainDoor(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) })
+	d, e := routeThrough(nil)
+	e.DialHTTP = startPlainServer(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) })
 	d.Entries = []ingress.Entry{e}
 	for object, want := range map[string]bool{"Route vault/vault": true, "Ingress web/vault": false} {
 		d.Object = object
@@ -83,16 +83,16 @@ func TestRedirectHintForOpenShiftRoutes(t *testing.T) {
 }
 
 func TestTheTokenIsSentInPlaintext(t *testing.T) {
-	heard := make(chan string, 1)
-	door := plainDoor(t, func(w http.ResponseWriter, r *http.Request) {
+	received := make(chan string, 1)
+	routeDial := startPlainServer(t, func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
-		heard <- r.Host + " " + r.Header.Get("X-Vault-Token") + " " + string(body)
+		received <- r.Host + " " + r.Header.Get("X-Vault-Token") + " " + string(body)
 		w.WriteHeader(308)
 	})
-	if _, err := sendPlain(t.Context(), door, http.MethodPut, publicHost, "canary"); err != nil {
+	if _, err := sendPlain(t.Context(), routeDial, http.MethodPut, publicHost, "canary"); err != nil {
 		t.Fatal(err)
 	}
-	if got := <-heard; got != publicHost+` canary {"a":"canary"}` {
+	if got := <-received; got != publicHost+` canary {"a":"canary"}` {
 		t.Errorf("the server received %q, want the token in the header and the body", got)
 	}
 	closed, err := net.Listen("tcp", "127.0.0.1:0")
@@ -132,7 +132,7 @@ func TestLastCaptured(t *testing.T) {
 }
 
 func TestCaptureManifest(t *testing.T) {
-	d, _ := doorThrough(nil)
+	d, _ := routeThrough(nil)
 	c := &capture{namespace: "vaultproof-capture-run"}
 	vault := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "vault-1"}, Spec: corev1.PodSpec{NodeName: "node-b"}, Status: corev1.PodStatus{PodIP: "10.244.2.3"}}
 	// Two routes with the same hostname, and one without a hostname.
@@ -148,7 +148,7 @@ func TestCaptureManifest(t *testing.T) {
 	if n := controlHandshakes([]ingress.Door{d, d, {}}, publicHost); n != 2 {
 		t.Errorf("%d handshakes are waited for, want one for each entry of both", n)
 	}
-	if err := c.sees(t.Context(), []ingress.Door{{}}); err == nil {
+	if err := c.verifyCapture(t.Context(), []ingress.Door{{}}); err == nil {
 		t.Error("a route without a hostname is accepted")
 	}
 	a, b := canaryToken(rand.New(rand.NewPCG(1, 2))), canaryToken(rand.New(rand.NewPCG(1, 3)))
@@ -160,14 +160,14 @@ func TestCaptureManifest(t *testing.T) {
 func TestControlTrafficWithTLSAtTheIngress(t *testing.T) {
 	queries := make(chan string, 1)
 	at, _ := serving(t, func(_ http.ResponseWriter, r *http.Request) { queries <- r.URL.RawQuery }, publicHost)
-	d, _ := doorThrough(at)
+	d, _ := routeThrough(at)
 	d.Passthrough = false
-	doors := []ingress.Door{d}
-	if err := sendControlTraffic(t.Context(), doors, true); err != nil || len(queries) == 0 || <-queries != "host="+publicHost {
+	routes := []ingress.Door{d}
+	if err := sendControlTraffic(t.Context(), routes, true); err != nil || len(queries) == 0 || <-queries != "host="+publicHost {
 		t.Errorf("no request carried the host name (error: %v)", err)
 	}
 	for plaintext, want := range map[bool]int{true: 1, false: 0} {
-		if got := capturable(&conformance.Case{Target: &target.Target{Plaintext: plaintext}}, doors); len(got) != want {
+		if got := capturable(&conformance.Case{Target: &target.Target{Plaintext: plaintext}}, routes); len(got) != want {
 			t.Errorf("plaintext=%t: %d routes can be captured, want %d", plaintext, len(got), want)
 		}
 	}

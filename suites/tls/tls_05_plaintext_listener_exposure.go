@@ -26,7 +26,7 @@ func withExposure(ctx context.Context, r *conformance.Case, failure error) error
 	if !conformance.IsFailure(r.Proven(failure)) {
 		return failure
 	}
-	ways, routesErr := ingress.ToAnyPod(ctx, r.Target)
+	discovered, routesErr := ingress.ToAnyPod(ctx, r.Target)
 	start, err := nextstart.ReadManifests(ctx, r.Target)
 	if err = cmp.Or(routesErr, err); err != nil {
 		r.Warn("could not check which Services and routes publish plain HTTP: %v", err)
@@ -41,7 +41,7 @@ func withExposure(ctx context.Context, r *conformance.Case, failure error) error
 		return slices.ContainsFunc(listeners, func(l vaulthcl.Listener) bool { return l.Port == port && l.Plaintext && !l.Loopback })
 	}
 	errs := []error{failure}
-	for _, s := range ways.Services {
+	for _, s := range discovered.Services {
 		for _, p := range s.Spec.Ports {
 			port := podspec.Port(podspec.TargetOf(p), start.Spec.Containers...)
 			if how := exposureOf(s); how != "" && isPlain(port) {
@@ -53,12 +53,12 @@ func withExposure(ctx context.Context, r *conformance.Case, failure error) error
 	if !r.Target.Plaintext { // TLS-01 evaluates the routes
 		return errors.Join(errs...)
 	}
-	for _, d := range ways.Doors { // TLS-04 reports ways.Plain
+	for _, d := range discovered.Doors { // TLS-04 reports discovered.Plain
 		cause := onRoute(plainExposed, d)
 		cause.Legacy = true // an acceptance of the entire check covered the route, through TLS-01
 		errs = append(errs, cause.Errorf(d.Object, "%s (host %q) routes outside clients to a Vault that serves plain HTTP", d.Object, d.Host))
 	}
-	for _, p := range ways.Proxies {
+	for _, p := range discovered.Proxies {
 		if !p.LoadBalancer {
 			errs = append(errs, plainExposed.Errorf(p.Object, "%s routes outside clients to a Vault that serves plain HTTP", p.Object))
 		}

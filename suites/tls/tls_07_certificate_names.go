@@ -48,7 +48,7 @@ var _ = conformance.Assert(tls07, conformance.Conformance, func(ctx ginkgo.SpecC
 
 	r.By("collecting the names that clients and peers use")
 	pods := vaultPods(ctx, g, r)
-	ways := conformance.Observe(routesTo(ctx, r))
+	discovered := conformance.Observe(routesTo(ctx, r))
 	template := conformance.Observe(r.Target.Template(ctx))
 	files := conformance.Observe(r.Target.ConfigFiles(ctx))
 	joins := conformance.Observe(joinsIn(files))
@@ -57,7 +57,7 @@ var _ = conformance.Assert(tls07, conformance.Conformance, func(ctx ginkgo.SpecC
 		return err
 	}
 	roots, _ := x509.SystemCertPool() // on error, no CA is treated as public
-	use := usage{target: r.Target, hosts: publicHosts(ways.Doors), joined: joined, local: localNames(template.Spec, r.Target.Container)}
+	use := usage{target: r.Target, hosts: publicHosts(discovered.Doors), joined: joined, local: localNames(template.Spec, r.Target.Container)}
 
 	r.By("verifying each pod's certificate for those names")
 	var names []anyForm
@@ -75,7 +75,7 @@ var _ = conformance.Assert(tls07, conformance.Conformance, func(ctx ginkgo.SpecC
 		g.Expect(leaf).To(coverNames(pod.Name, names))
 		if seen.leader.IsSelf {
 			active = true
-			g.Expect(leaf).To(coverRedirectAddress(pod.Name, seen.leader.Address, ways.Doors))
+			g.Expect(leaf).To(coverRedirectAddress(pod.Name, seen.leader.Address, discovered.Doors))
 		}
 		elects = elects || seen.leader.Enabled
 	}

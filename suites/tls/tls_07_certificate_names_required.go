@@ -46,7 +46,7 @@ func inspectPod(ctx context.Context, to dial, name string) (podInfo, error) {
 
 // coverRedirectAddress succeeds if the certificate covers the address to which standbys redirect clients. A host whose
 // route terminates TLS is exempt, because clients see the route's certificate.
-func coverRedirectAddress(pod, address string, doors []ingress.Door) OmegaMatcher {
+func coverRedirectAddress(pod, address string, routes []ingress.Door) OmegaMatcher {
 	return conformance.Matcher(func(leaf *x509.Certificate) error {
 		if address == "" {
 			return nil
@@ -56,7 +56,7 @@ func coverRedirectAddress(pod, address string, doors []ingress.Door) OmegaMatche
 		if err != nil || u.Scheme != "https" {
 			return fmt.Errorf("the active pod %s redirects clients to %q, which is not an https address: %s", pod, address, fix)
 		}
-		if ingress.EndTLS(doors, u.Hostname()) {
+		if ingress.EndTLS(routes, u.Hostname()) {
 			return nil
 		}
 		if err := leaf.VerifyHostname(u.Hostname()); err != nil {
@@ -141,9 +141,9 @@ func (u usage) namesOf(pod string, leaf *x509.Certificate, public bool) []anyFor
 }
 
 // publicHosts returns the hosts of the passthrough routes. Other routes present their own certificate.
-func publicHosts(doors []ingress.Door) []string {
+func publicHosts(routes []ingress.Door) []string {
 	var hosts []string
-	for _, d := range doors {
+	for _, d := range routes {
 		if d.Passthrough && d.Host != "" {
 			hosts = append(hosts, d.Name())
 		}

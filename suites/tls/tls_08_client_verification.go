@@ -53,20 +53,20 @@ var _ = conformance.Assert(tls08, conformance.Conformance, func(ctx ginkgo.SpecC
 	r.By("reading the commands and the environment of every container")
 	template := conformance.Observe(r.Target.Template(ctx))
 	environments := conformance.Observe(environmentsOf(ctx, r.Target, template.Spec))
-	doubts, err := skipsNoVerification(template.Spec, environments)
+	caveats, err := skipsNoVerification(template.Spec, environments)
 	own := readinessOf(template.Spec, r.Target.Container, environments)
 	if err != nil {
 		if own.trust != verifies && !othersProbed(template.Spec, r.Target.Container) {
-			return errors.Join(err, own.evaluateAlone(r))
+			return errors.Join(err, own.evaluateDefinition(r))
 		}
 		return err
 	}
 	if own.trust == verifies {
 		r.Note("the Vault container's readiness probe runs %q, which verifies certificates by default, and verification is not disabled", own.command)
-		return r.ObservationError(doubted(doubts))
+		return r.ObservationError(caveatsError(caveats))
 	}
 	if !othersProbed(template.Spec, r.Target.Container) {
-		return own.evaluateAlone(r)
+		return own.evaluateDefinition(r)
 	}
 
 	r.By("watching a test pod that serves a certificate from another CA")
@@ -77,7 +77,7 @@ var _ = conformance.Assert(tls08, conformance.Conformance, func(ctx ginkgo.SpecC
 	seen, watch := impostorResult{noSidecar: r.Target.SidecarContainer == ""}, watchFor(i.pod.Spec)
 	var readErr error
 	testPod := func() (impostorResult, error) {
-		if err := i.look(ctx, &seen); seen.ready.IsZero() { // a Ready pod fails the check even without its logs
+		if err := i.refresh(ctx, &seen); seen.ready.IsZero() { // a Ready pod fails the check even without its logs
 			readErr = err
 		}
 		return seen, conformance.Violation(readErr)
@@ -91,9 +91,9 @@ var _ = conformance.Assert(tls08, conformance.Conformance, func(ctx ginkgo.SpecC
 	r.Measure("impostor_answers_total", float64(seen.answered))
 	r.Measure("impostor_refusals_total", float64(seen.refused))
 	if conformance.IsFailure(err) && own.command != "" && own.trust == unclear {
-		return own.evaluateAlone(r) // the test pod lacked this probe, which might have kept it unready
+		return own.evaluateDefinition(r) // the test pod lacked this probe, which might have kept it unready
 	}
-	return cmp.Or(err, r.ObservationError(doubted(doubts)))
+	return cmp.Or(err, r.ObservationError(caveatsError(caveats)))
 })
 
 var _ = conformance.Lint(tls08, conformance.Static{
@@ -141,15 +141,15 @@ func stayUnready() OmegaMatcher {
 // haveCertificateRejected is inconclusive unless the certificate explains why the pod is not Ready.
 func haveCertificateRejected(r *conformance.Case) OmegaMatcher {
 	return conformance.Matcher(func(d impostorResult) error {
-		if d.refused == 0 && !blamesCertificate(d.sidecar) {
+		if d.refused == 0 && !hasCertificateError(d.sidecar) {
 			return r.Inconclusive("%w: the test pod never became ready, but no client rejected the certificate and the sidecar logged no certificate error", errNoEvidence)
 		}
 		return nil
 	})
 }
 
-// blamesCertificate reports whether the log contains a certificate error from crypto/tls.
-func blamesCertificate(log string) bool {
+// hasCertificateError reports whether the log contains a certificate error from crypto/tls.
+func hasCertificateError(log string) bool {
 	return strings.Contains(log, "x509:") || strings.Contains(log, "certificate signed by unknown authority")
 }
 

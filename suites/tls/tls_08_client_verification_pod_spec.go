@@ -28,8 +28,8 @@ func environmentsOf(ctx context.Context, t *target.Target, spec corev1.PodSpec) 
 }
 
 // skipsNoVerification verifies that no container's command, hook or environment disables verification. Probes are
-// exempt, because they send nothing sensitive. doubts lists ambiguous flags and unreadable variables.
-func skipsNoVerification(spec corev1.PodSpec, environments map[string]environment) (doubts []string, err error) {
+// exempt, because they send nothing sensitive. caveats lists ambiguous flags and unreadable variables.
+func skipsNoVerification(spec corev1.PodSpec, environments map[string]environment) (caveats []string, err error) {
 	var errs []error
 	for _, c := range slices.Concat(spec.InitContainers, spec.Containers) {
 		env := environments[c.Name]
@@ -38,7 +38,7 @@ func skipsNoVerification(spec corev1.PodSpec, environments map[string]environmen
 			continue // that applies to all of its commands
 		}
 		for _, why := range env.hidden {
-			doubts = append(doubts, fmt.Sprintf("cannot determine whether container %s sets %s: %s", c.Name, skipVariables[0], why))
+			caveats = append(caveats, fmt.Sprintf("cannot determine whether container %s sets %s: %s", c.Name, skipVariables[0], why))
 		}
 		if len(c.Command) == 0 {
 			c.Command = []string{"entrypoint"} // placeholder for the image's entrypoint
@@ -56,20 +56,20 @@ func skipsNoVerification(spec corev1.PodSpec, environments map[string]environmen
 					continue
 				}
 				if slices.ContainsFunc(run.words, maybeFlag.MatchString) {
-					doubts = append(doubts, fmt.Sprintf("the %s of container %s runs %.200q, which may skip verification of Vault's certificate", where, c.Name, result))
+					caveats = append(caveats, fmt.Sprintf("the %s of container %s runs %.200q, which may skip verification of Vault's certificate", where, c.Name, result))
 				}
 			}
 		}
 	}
-	return doubts, errors.Join(errs...)
+	return caveats, errors.Join(errs...)
 }
 
-// doubted combines doubts into an error, or returns nil if there are none.
-func doubted(doubts []string) error {
-	if len(doubts) == 0 {
+// caveatsError combines caveats into an error, or returns nil if there are none.
+func caveatsError(caveats []string) error {
+	if len(caveats) == 0 {
 		return nil
 	}
-	return errors.New(strings.Join(doubts, "; "))
+	return errors.New(strings.Join(caveats, "; "))
 }
 
 // readiness is the readiness probe of Vault's container, if it is a command.
@@ -90,9 +90,9 @@ func readinessOf(spec corev1.PodSpec, container string, environments map[string]
 	return own
 }
 
-// evaluateAlone evaluates the probe from its definition, for a pod in which it alone decides readiness. An exec probe
-// needs Vault's image, so it cannot run against an impostor, and the kubelet's built-in probes never verify.
-func (own readiness) evaluateAlone(r *conformance.Case) error {
+// evaluateDefinition evaluates the probe from its definition, for a pod in which it alone decides readiness. An exec
+// probe needs Vault's image, so it cannot run against an impostor, and the kubelet's built-in probes never verify.
+func (own readiness) evaluateDefinition(r *conformance.Case) error {
 	if own.command == "" {
 		return unverifiedProbe.Errorf("", "no readiness probe verifies Vault's certificate (the kubelet's built-in probes never do); %s", readinessFix)
 	}

@@ -63,15 +63,15 @@ func TestSkipsNoVerification(t *testing.T) {
 			"cp /vault/config/extraconfig-from-values.hcl /tmp/storageconfig.hcl;\n[ -n \"${HOST_IP}\" ] && sed -Ei \"s|HOST_IP|${HOST_IP?}|g\" /tmp/storageconfig.hcl;\n/usr/local/bin/docker-entrypoint.sh vault server -config=/tmp/storageconfig.hcl \n",
 		}, Lifecycle: hook("/bin/sh", "-c", "sleep 5 && kill -SIGTERM $(pidof vault)")}, ""},
 	} {
-		doubts, err := skipsNoVerification(corev1.PodSpec{Containers: []corev1.Container{c.container}}, fromSpec(c.container))
+		caveats, err := skipsNoVerification(corev1.PodSpec{Containers: []corev1.Container{c.container}}, fromSpec(c.container))
 		testutil.WantError(t, name, err, c.want)
-		if len(doubts) > 0 {
-			t.Errorf("%s: doubts %q", name, doubts)
+		if len(caveats) > 0 {
+			t.Errorf("%s: doubts %q", name, caveats)
 		}
 	}
 	exporter := corev1.Container{Name: "unseal", Args: []string{"--insecure"}}
-	if doubts, err := skipsNoVerification(corev1.PodSpec{Containers: []corev1.Container{exporter}}, fromSpec(exporter)); err != nil || len(doubts) != 1 {
-		t.Errorf("a flag that may be about Vault: doubts %q (%v), want one", doubts, err)
+	if caveats, err := skipsNoVerification(corev1.PodSpec{Containers: []corev1.Container{exporter}}, fromSpec(exporter)); err != nil || len(caveats) != 1 {
+		t.Errorf("a flag that may be about Vault: doubts %q (%v), want one", caveats, err)
 	}
 }
 
@@ -115,9 +115,9 @@ func TestEnvironmentOf(t *testing.T) {
 	if err != nil || len(e.hidden) != 1 {
 		t.Fatalf("a Secret that may not be read: %+v (%v)", e, err)
 	}
-	doubts, err := skipsNoVerification(corev1.PodSpec{Containers: []corev1.Container{c}}, map[string]environment{"vault": e})
-	if err != nil || len(doubts) != 1 || !strings.Contains(doubted(doubts).Error(), "no permission to read Secret settings") {
-		t.Errorf("doubts %q (%v), want the Secret among them", doubts, err)
+	caveats, err := skipsNoVerification(corev1.PodSpec{Containers: []corev1.Container{c}}, map[string]environment{"vault": e})
+	if err != nil || len(caveats) != 1 || !strings.Contains(caveatsError(caveats).Error(), "no permission to read Secret settings") {
+		t.Errorf("doubts %q (%v), want the Secret among them", caveats, err)
 	}
 }
 
@@ -338,13 +338,13 @@ func TestTrustOfACommand(t *testing.T) {
 // container has a readiness probe.
 func TestOnlyReadinessProbe(t *testing.T) {
 	r := &conformance.Case{}
-	if err := (readiness{"vault status -tls-skip-verify", skips}).evaluateAlone(r); !conformance.IsFailure(err) || !strings.Contains(err.Error(), "server.extraContainers") {
+	if err := (readiness{"vault status -tls-skip-verify", skips}).evaluateDefinition(r); !conformance.IsFailure(err) || !strings.Contains(err.Error(), "server.extraContainers") {
 		t.Errorf("a probe that skips verification: %v, want a failure that names the fix", err)
 	}
-	if err := (readiness{}).evaluateAlone(r); !conformance.IsFailure(err) || !strings.Contains(err.Error(), "the kubelet's built-in probes never do") {
+	if err := (readiness{}).evaluateDefinition(r); !conformance.IsFailure(err) || !strings.Contains(err.Error(), "the kubelet's built-in probes never do") {
 		t.Errorf("one of the kubelet's own: %v, want it to fail", err)
 	}
-	if err := (readiness{"/probe.sh", unclear}).evaluateAlone(r); err == nil || conformance.IsFailure(err) {
+	if err := (readiness{"/probe.sh", unclear}).evaluateDefinition(r); err == nil || conformance.IsFailure(err) {
 		t.Errorf("an unreadable probe: %v, want inconclusive", err)
 	}
 	spec := corev1.PodSpec{Containers: []corev1.Container{{Name: "vault", ReadinessProbe: run("vault", "status")}, {Name: "exporter"}}}

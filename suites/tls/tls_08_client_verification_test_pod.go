@@ -22,9 +22,9 @@ import (
 const (
 	// nowhere is an address on which nothing listens.
 	nowhere = "127.0.0.1:1"
-	// impostorLife is the deadline of an impostor pod, in seconds, in case it is never deleted. The next run deletes
+	// impostorDeadline is the deadline of an impostor pod, in seconds, in case it is never deleted. The next run deletes
 	// the terminated pod by its label.
-	impostorLife = int64(300)
+	impostorDeadline = int64(300)
 	// maxLog is how much of a log is read, in bytes.
 	maxLog = 1 << 20
 )
@@ -65,7 +65,7 @@ func startImpostor(ctx context.Context, r *conformance.Case, template corev1.Pod
 // manifest builds the impostor pod.
 func (i *impostor) manifest(template corev1.PodTemplateSpec, name, run string) *corev1.Pod {
 	pod := testpod.New(i.target, template, name, run, i.adaptContainer)
-	pod.Spec.ActiveDeadlineSeconds = new(impostorLife)
+	pod.Spec.ActiveDeadlineSeconds = new(impostorDeadline)
 	probe.PrepareStream(&pod.Spec, i.target.ImageIn(template.Spec))
 	return pod
 }
@@ -117,8 +117,8 @@ func (i *impostor) unselectedLabels(marks map[string]string, services []corev1.S
 	return marks, fmt.Errorf("%w, regardless of which label is removed", last)
 }
 
-// look updates d with the pod's current readiness and logs.
-func (i *impostor) look(ctx context.Context, d *impostorResult) error {
+// refresh updates d with the pod's current readiness and logs.
+func (i *impostor) refresh(ctx context.Context, d *impostorResult) error {
 	pod, err := i.target.Client.CoreV1().Pods(i.target.Namespace).Get(ctx, i.pod.Name, metav1.GetOptions{})
 	if err != nil {
 		return fmt.Errorf("reading test pod %s: %w", i.pod.Name, err)

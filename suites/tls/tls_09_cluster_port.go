@@ -88,7 +88,7 @@ type intrusion struct {
 }
 
 func intrusions(untrusted tls.Certificate) []intrusion {
-	speak := func(what string, client bool, protocols ...string) intrusion {
+	connect := func(what string, client bool, protocols ...string) intrusion {
 		config := unverified("localhost")
 		config.NextProtos = protocols
 		if client {
@@ -98,28 +98,28 @@ func intrusions(untrusted tls.Certificate) []intrusion {
 	}
 	return []intrusion{
 		{"plain HTTP", nil},
-		speak("TLS without ALPN", false),
-		speak("TLS with HTTP/2", false, "h2"),
-		speak("TLS with an unknown protocol", true, "vaultproof/1"),
-		speak("TLS with the Raft protocol and no certificate", false, raftALPN),
-		speak("TLS with the Raft protocol and a certificate from another CA", true, raftALPN),
-		speak("TLS with the forwarding protocol and no certificate", false, forwardingALPN),
-		speak("TLS with the forwarding protocol and a certificate from another CA", true, forwardingALPN),
+		connect("TLS without ALPN", false),
+		connect("TLS with HTTP/2", false, "h2"),
+		connect("TLS with an unknown protocol", true, "vaultproof/1"),
+		connect("TLS with the Raft protocol and no certificate", false, raftALPN),
+		connect("TLS with the Raft protocol and a certificate from another CA", true, raftALPN),
+		connect("TLS with the forwarding protocol and no certificate", false, forwardingALPN),
+		connect("TLS with the forwarding protocol and a certificate from another CA", true, forwardingALPN),
 	}
 }
 
-// reception is the server's reaction to an attempt.
-type reception struct {
+// serverResponse is the server's reaction to an attempt.
+type serverResponse struct {
 	response response // the response to plain HTTP
 	accepted bool     // the handshake succeeded and the connection stayed open
 }
 
 // try makes the attempt. In TLS 1.3, a client learns of a rejection only after the handshake, so it also reads from
 // the connection. An error means that the port was unreachable.
-func (i intrusion) try(ctx context.Context, to dial) (reception, error) {
+func (i intrusion) try(ctx context.Context, to dial) (serverResponse, error) {
 	if i.config == nil {
 		got, err := plainRequest(ctx, to)
-		return reception{response: got}, err
+		return serverResponse{response: got}, err
 	}
 	var accepted bool
 	_, err := handshake(ctx, to, i.config, func(conn *tls.Conn) error {
@@ -131,9 +131,9 @@ func (i intrusion) try(ctx context.Context, to dial) (reception, error) {
 		return nil
 	})
 	if isUnreachable(err) {
-		return reception{}, err
+		return serverResponse{}, err
 	}
-	return reception{accepted: accepted}, nil
+	return serverResponse{accepted: accepted}, nil
 }
 
 // plainRequest sends a plaintext request. A connection that is closed without a response is not an error.
@@ -148,7 +148,7 @@ func plainRequest(ctx context.Context, to dial) (response, error) {
 
 // beRejected succeeds if the server rejected an attempt.
 func beRejected(where, what string) OmegaMatcher {
-	return conformance.Matcher(func(got reception) error {
+	return conformance.Matcher(func(got serverResponse) error {
 		switch {
 		case got.accepted:
 			return fmt.Errorf("%s accepted %s; it must accept only mutual TLS from the servers of this Vault cluster", where, what)

@@ -61,7 +61,7 @@ func plainServer(t *testing.T) dial {
 }
 
 func TestIntrudersAreKeptOut(t *testing.T) {
-	stranger, err := untrustedCertificate()
+	untrusted, err := untrustedCertificate()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -83,7 +83,7 @@ func TestIntrudersAreKeptOut(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			var failed error
-			for _, attempt := range intrusions(stranger) {
+			for _, attempt := range intrusions(untrusted) {
 				got, err := attempt.try(t.Context(), c.at)
 				if err != nil {
 					t.Fatalf("%s: %v", attempt.what, err)
@@ -101,7 +101,7 @@ func TestIntrudersAreKeptOut(t *testing.T) {
 	}
 	closed.Close()
 	for name, noListener := range map[string]dial{"a port": to(closed.Addr().String()), "a port-forward": forwarded(false), "a port-forward that broke first": forwarded(true)} {
-		for _, attempt := range intrusions(stranger) {
+		for _, attempt := range intrusions(untrusted) {
 			if _, err := attempt.try(t.Context(), noListener); !isRefused(err) || !isUnreachable(err) && name != "a port" {
 				t.Errorf("%s through %s: got %v, want connection refused", attempt.what, name, err)
 			}

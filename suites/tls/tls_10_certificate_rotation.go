@@ -27,8 +27,8 @@ const (
 	// servedWithin is how long the kubelet may take to update a Secret volume with its default settings (60 s sync
 	// period plus jitter, 60 s cache), and Vault to reload the certificate.
 	servedWithin = 150 * time.Second
-	// hastenEvery is how often the kubelets are prompted to refresh the volume.
-	hastenEvery = 5 * time.Second
+	// volumeRefreshInterval is how often the kubelets are prompted to refresh the volume.
+	volumeRefreshInterval = 5 * time.Second
 )
 
 var tls10 = conformance.Check{
@@ -122,7 +122,7 @@ type certificateRollout struct {
 
 // poll returns the last certificate that each pod served. A verified handshake that fails is a violation.
 func (c *certificateRollout) poll(ctx context.Context) (map[string]*x509.Certificate, error) {
-	if time.Since(c.hastened) >= hastenEvery {
+	if time.Since(c.hastened) >= volumeRefreshInterval {
 		// Without permission for this, the kubelets refresh at their normal interval.
 		if err := stack.HastenCertificate(ctx, c.r.Target); err != nil {
 			c.r.Note("cannot trigger an early refresh of the Secret volume by the kubelets: %v", err)

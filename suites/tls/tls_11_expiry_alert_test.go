@@ -12,9 +12,9 @@ import (
 
 func TestRenewedInTime(t *testing.T) {
 	for name, c := range map[string]struct {
-		life time.Duration
-		in   time.Duration
-		want string
+		lifetime time.Duration
+		in       time.Duration
+		want     string
 	}{
 		"a quarter":            {90 * 24 * time.Hour, time.Hour, ""},
 		"overdue":              {90 * 24 * time.Hour, 84 * 24 * time.Hour, "renewal is overdue"},
@@ -22,7 +22,7 @@ func TestRenewedInTime(t *testing.T) {
 		"short-lived":          {24 * time.Hour, time.Hour, ""},
 		"short-lived, overdue": {24 * time.Hour, 20 * time.Hour, "renewal is overdue"},
 	} {
-		_, pair := certified(t, c.life, "vault")
+		_, pair := certified(t, c.lifetime, "vault")
 		leaf, err := issuer.Leaf(pair.Cert)
 		if err != nil {
 			t.Fatal(err)

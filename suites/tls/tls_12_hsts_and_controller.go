@@ -67,9 +67,9 @@ var _ = conformance.Assert(tls12, conformance.Conformance, func(ctx ginkgo.SpecC
 	}
 
 	r.By("reading the image of each ingress controller")
-	ways := conformance.Observe(routesTo(ctx, r))
+	discovered := conformance.Observe(routesTo(ctx, r))
 	own := conformance.Observe(certificateForLoadBalancers(ctx, r.Target))
-	for _, d := range ways.Doors {
+	for _, d := range discovered.Doors {
 		if conformance.Observe(passesAll(ctx, d, own)) {
 			continue // a load balancer has no controller
 		}

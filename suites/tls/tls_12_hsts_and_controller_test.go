@@ -61,7 +61,7 @@ func TestControllersThatCannotBeInspected(t *testing.T) {
 			d.Pods = []corev1.Pod{{Spec: corev1.PodSpec{Containers: []corev1.Container{{Image: "traefik:3.6"}}}}}
 		}, true},
 	} {
-		d, _ := doorThrough(nil)
+		d, _ := routeThrough(nil)
 		d.Foreign = true
 		c.edit(&d)
 		err := mismatch(t, d, haveMaintainedController(r))

@@ -106,8 +106,8 @@ func Outages(ctx context.Context, r *conformance.Case, p Plan, judge func(Result
 }
 
 // Partition is trial.Partition.
-func Partition(r *conformance.Case, states []target.PodState, active target.PodState, life time.Duration) (*fault.ZonePartition, error) {
-	return trial.Partition(r, states, active, life)
+func Partition(r *conformance.Case, states []target.PodState, active target.PodState, lifetime time.Duration) (*fault.ZonePartition, error) {
+	return trial.Partition(r, states, active, lifetime)
 }
 
 // PowerOff is trial.PowerOff.

@@ -98,7 +98,7 @@ func (o Options) validate() error {
 
 func (o Options) run(ctx context.Context, out io.Writer, deadline func() (time.Time, bool)) (Answer, error) {
 	cluster := target.ClusterSelection{Kubeconfig: o.Kubeconfig, Context: o.Context}
-	check := upgrade.Options{To: o.To, Changes: o.Changes, Accepted: o.Accepted, Registry: o.Registry, Twin: true}
+	check := upgrade.Options{To: o.To, Changes: o.Changes, Accepted: o.Accepted, Registry: o.Registry, TestPod: true}
 	find := target.Options{Namespace: o.Namespace, File: o.TargetFile, TokenFile: o.TokenFile, TokenFromEnv: o.TokenFromEnv}
 	if err := errors.Join(o.validate(), check.CheckFiles(), find.CheckFiles()); err != nil {
 		return CannotTell, err

@@ -24,9 +24,9 @@ const grace = time.Hour
 type Source struct {
 	// Name identifies it, such as "CronJob vault/snapshot".
 	Name string
-	// Failure describes the last attempt if it failed, and Doubt anything else that an operator should know.
-	Failure, Doubt string
-	Suspended      bool
+	// Failure describes the last attempt if it failed, and Caveat anything else that an operator should know.
+	Failure, Caveat string
+	Suspended       bool
 	// Created is when it was set up, and Succeeded when it last made a backup. Either may be zero.
 	Created, Succeeded time.Time
 	// AgeUnknown means that it may have made a backup after Succeeded.
@@ -108,8 +108,8 @@ func (s Search) Evaluate(settings target.FileBackup, now time.Time) (result asse
 		case source.Succeeded.IsZero() && !source.AgeUnknown:
 			result.Warn("%s has not made a backup yet", source.Name)
 		}
-		if source.Doubt != "" {
-			result.Warn("%s: %s", source.Name, source.Doubt)
+		if source.Caveat != "" {
+			result.Warn("%s: %s", source.Name, source.Caveat)
 		}
 	}
 	if maxAge > 0 && !recent {

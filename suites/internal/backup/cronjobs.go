@@ -55,7 +55,7 @@ func (v Vault) Agents(ctx context.Context, client kubernetes.Interface) (search 
 	add := func(name string) {
 		search.Sources = append(search.Sources, Source{
 			Name: name, AgeUnknown: true,
-			Doubt: "it appears to take snapshots, but Kubernetes does not record whether they succeed; monitor the age of the newest snapshot",
+			Caveat: "it appears to take snapshots, but Kubernetes does not record whether they succeed; monitor the age of the newest snapshot",
 		})
 	}
 	pod := v.Pods[0]
@@ -109,14 +109,14 @@ func cronJobSource(cronJob *batchv1.CronJob, jobs []*batchv1.Job) Source {
 			failedAt = failed.LastTransitionTime.Time
 			source.Failure = fmt.Sprintf("its last Job, %s, failed at %s (%s); see kubectl logs -n %s job/%s", job.Name, failedAt.UTC().Format(time.RFC3339), failed.Reason, job.Namespace, job.Name)
 		case failed == nil && job.Status.Failed > 0 && job.Status.CompletionTime == nil:
-			source.Doubt = fmt.Sprintf("Job %s is retrying after %d failed pods", job.Name, job.Status.Failed)
+			source.Caveat = fmt.Sprintf("Job %s is retrying after %d failed pods", job.Name, job.Status.Failed)
 		}
 	}
 	if !failedAt.After(source.Succeeded) {
 		source.Failure = ""
 	}
 	if started := cronJob.Status.LastScheduleTime; source.Failure == "" && started != nil && started.After(source.Succeeded) && len(cronJob.Status.Active) == 0 {
-		source.Doubt = fmt.Sprintf("no success is recorded for the Job of %s, which no longer exists", started.UTC().Format(time.RFC3339))
+		source.Caveat = fmt.Sprintf("no success is recorded for the Job of %s, which no longer exists", started.UTC().Format(time.RFC3339))
 	}
 	zone := ""
 	if cronJob.Spec.TimeZone != nil {

@@ -32,7 +32,7 @@ func Automated(ctx context.Context, c *api.Client) (search Search) {
 			}
 		}
 		if err == nil && source.AgeUnknown && source.Failure == "" {
-			source.Doubt = "Vault reports no completed snapshot; see vault read " + path
+			source.Caveat = "Vault reports no completed snapshot; see vault read " + path
 		}
 		search.Sources = append(search.Sources, source)
 	}

@@ -55,7 +55,7 @@ func Sidecar(s sidecar.Status, every time.Duration, now time.Time) []Source {
 	case snapshot.LastError != "" && !snapshot.Due.IsZero() && now.Sub(snapshot.Due) > retryTime:
 		source.Failure = "its last snapshot failed: " + snapshot.LastError
 	case snapshot.LastError != "":
-		source.Doubt = "its last attempt reported an error: " + snapshot.LastError
+		source.Caveat = "its last attempt reported an error: " + snapshot.LastError
 	}
 	return []Source{source}
 }

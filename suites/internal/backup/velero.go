@@ -170,8 +170,8 @@ func (v Vault) addSchedule(ctx context.Context, search *Search, client dynamic.I
 			case copied, possiblyCopied:
 				source.Succeeded = cmp.Or[time.Time](backup.Status.CompletionTimestamp.Time, backup.Metadata.CreationTimestamp.Time)
 				source.AgeUnknown = data.state == possiblyCopied
-				if data.doubt != "" {
-					source.Doubt = backup.describe("its newest copy", data.doubt)
+				if data.caveat != "" {
+					source.Caveat = backup.describe("its newest copy", data.caveat)
 				}
 			}
 		}

@@ -27,8 +27,8 @@ const (
 
 type volumeCopy struct {
 	state copyState
-	// doubt is the limit of the evidence. It may be empty.
-	doubt string
+	// caveat is the limit of the evidence. It may be empty.
+	caveat string
 }
 
 // volumeBackup is a PodVolumeBackup, which has Pod and Volume, or a DataUpload, which has the other fields.
@@ -93,16 +93,16 @@ func (v Vault) snapshotIn(schedule veleroSchedule, backup veleroBackup) volumeCo
 	if status.Phase == phaseCompleted { // a failed snapshot would have changed the phase
 		completed = max(completed, attempted)
 	}
-	doubt := fmt.Sprintf("has the phase %s and %d of %d volume snapshots, but does not record whether Vault's volumes are among them", status.Phase, completed, attempted)
+	caveat := fmt.Sprintf("has the phase %s and %d of %d volume snapshots, but does not record whether Vault's volumes are among them", status.Phase, completed, attempted)
 	switch {
 	case attempted == 0:
 		return volumeCopy{state: notCopied}
 	case completed == 0:
 		return volumeCopy{state: copyFailed}
 	case completed < max(attempted, len(v.Claims)):
-		return volumeCopy{possiblyCopied, doubt}
+		return volumeCopy{possiblyCopied, caveat}
 	case status.Phase == phaseCompleted && slices.Equal(schedule.Spec.Template.IncludedNamespaces, []string{v.Namespace}):
 		return volumeCopy{state: copied}
 	}
-	return volumeCopy{copied, doubt}
+	return volumeCopy{copied, caveat}
 }

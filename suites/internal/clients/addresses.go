@@ -29,10 +29,10 @@ const (
 
 // addresses caches the addresses of Vault that are not the names of its Services.
 type addresses struct {
-	once  sync.Once
-	hosts []string
-	doors []ingress.Door
-	err   error
+	once   sync.Once
+	hosts  []string
+	routes []ingress.Door
+	err    error
 }
 
 // owns decides whether a client in a namespace that connects to address uses this Vault.
@@ -57,7 +57,7 @@ func (v *Vault) owns(ctx context.Context, address, namespace string) Ownership {
 		return Other
 	}
 	v.addresses.once.Do(func() { v.findAddresses(ctx) })
-	if slices.Contains(v.addresses.hosts, host) || slices.ContainsFunc(v.addresses.doors, func(d ingress.Door) bool { return d.Serves(host) }) {
+	if slices.Contains(v.addresses.hosts, host) || slices.ContainsFunc(v.addresses.routes, func(d ingress.Door) bool { return d.Serves(host) }) {
 		return Ours
 	}
 	return Unclear
@@ -88,9 +88,9 @@ func (v *Vault) findAddresses(ctx context.Context) {
 			}
 		}
 	}
-	ways, err := ingress.To(ctx, v.Target)
-	a.doors, a.err = slices.Concat(ways.Doors, ways.Plain), errors.Join(a.err, err)
-	for _, why := range ways.Hidden {
+	discovered, err := ingress.To(ctx, v.Target)
+	a.routes, a.err = slices.Concat(discovered.Doors, discovered.Plain), errors.Join(a.err, err)
+	for _, why := range discovered.Hidden {
 		a.err = errors.Join(a.err, errors.New(why))
 	}
 }

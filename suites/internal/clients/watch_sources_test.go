@@ -16,7 +16,7 @@ func TestAnUpgradeExcusesOnlyDeniedSearchesForClients(t *testing.T) {
 	denied := apierrors.NewForbidden(schema.GroupResource{}, "", errors.New("no permission"))
 	for name, c := range map[string]struct {
 		webhooks error
-		excused  bool
+		exempt   bool
 	}{
 		"denied": {denied, true},
 		"failed": {apierrors.NewBadRequest("unreadable"), false},
@@ -26,8 +26,8 @@ func TestAnUpgradeExcusesOnlyDeniedSearchesForClients(t *testing.T) {
 			return true, nil, c.webhooks
 		})
 		w, failed := v.newWatch(t.Context(), nil, nil, denied, nil)
-		if err, warnings := failed.exceptDenials(), w.Warnings(); (err == nil) != c.excused || len(warnings) != 2 {
-			t.Errorf("%s: got %v and the warnings %q, want excused=%t and a warning for each search", name, err, warnings, c.excused)
+		if err, warnings := failed.exceptDenials(), w.Warnings(); (err == nil) != c.exempt || len(warnings) != 2 {
+			t.Errorf("%s: got %v and the warnings %q, want excused=%t and a warning for each search", name, err, warnings, c.exempt)
 		}
 	}
 }

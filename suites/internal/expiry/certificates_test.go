@@ -16,9 +16,9 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/vaultaddr"
 )
 
-func newCA(t *testing.T, life time.Duration) []byte {
+func newCA(t *testing.T, lifetime time.Duration) []byte {
 	t.Helper()
-	ca, err := certificates.NewCA("test", life)
+	ca, err := certificates.NewCA("test", lifetime)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -27,23 +27,23 @@ func newCA(t *testing.T, life time.Duration) []byte {
 
 func TestCertificateThresholds(t *testing.T) {
 	for name, c := range map[string]struct {
-		life, left       time.Duration
+		lifetime, left   time.Duration
 		ca, manual, used bool
 		defect, warning  string
 	}{
-		"due for automatic renewal": {life: 90 * day, left: 29 * day},
-		"not renewed":               {life: 90 * day, left: 20 * day, warning: "in 20 days"},
-		"short-lived":               {life: day, left: 10 * time.Hour},
-		"short-lived and manual":    {life: 10 * day, left: 9 * day, manual: true, warning: "in 9 days"},
-		"CA":                        {life: 3650 * day, left: 80 * day, ca: true, warning: "CA certificate"},
-		"last days":                 {life: 365 * day, left: 3 * day, warning: "in 3 days"},
-		"last days and in use":      {life: 365 * day, left: 3 * day, used: true, defect: "in 3 days"},
-		"short-lived and in use":    {life: day, left: 10 * time.Hour, used: true},
-		"expired":                   {life: 90 * day, left: -3 * day, warning: "3 days ago"},
-		"expired and in use":        {life: 90 * day, left: -3 * day, used: true, defect: "3 days ago"},
+		"due for automatic renewal": {lifetime: 90 * day, left: 29 * day},
+		"not renewed":               {lifetime: 90 * day, left: 20 * day, warning: "in 20 days"},
+		"short-lived":               {lifetime: day, left: 10 * time.Hour},
+		"short-lived and manual":    {lifetime: 10 * day, left: 9 * day, manual: true, warning: "in 9 days"},
+		"CA":                        {lifetime: 3650 * day, left: 80 * day, ca: true, warning: "CA certificate"},
+		"last days":                 {lifetime: 365 * day, left: 3 * day, warning: "in 3 days"},
+		"last days and in use":      {lifetime: 365 * day, left: 3 * day, used: true, defect: "in 3 days"},
+		"short-lived and in use":    {lifetime: day, left: 10 * time.Hour, used: true},
+		"expired":                   {lifetime: 90 * day, left: -3 * day, warning: "3 days ago"},
+		"expired and in use":        {lifetime: 90 * day, left: -3 * day, used: true, defect: "3 days ago"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			certificate := &x509.Certificate{IsCA: c.ca, NotBefore: now.Add(c.left - c.life), NotAfter: now.Add(c.left)}
+			certificate := &x509.Certificate{IsCA: c.ca, NotBefore: now.Add(c.left - c.lifetime), NotAfter: now.Add(c.left)}
 			assesstest.Want(t, Certificate{Certificate: certificate, Manual: c.manual, InUse: c.used}.Evaluate(now), c.defect, c.warning)
 		})
 	}

@@ -111,14 +111,14 @@ func forConsumer(t walk.Token) bool {
 	if own || t.Expires.IsZero() || !strings.HasPrefix(t.Path, createPath) || slices.Contains(t.Policies, "response-wrapping") {
 		return false
 	}
-	life := max(t.CreationTTL, t.Expires.Sub(t.Created))
+	lifetime := max(t.CreationTTL, t.Expires.Sub(t.Created))
 	switch {
 	case named(t) && t.Orphan:
-		return life >= 10*time.Minute
+		return lifetime >= 10*time.Minute
 	case named(t), t.Orphan:
-		return life >= time.Hour
+		return lifetime >= time.Hour
 	}
-	return life >= assess.Day
+	return lifetime >= assess.Day
 }
 
 // named reports whether the creator chose a display name. Vault's default is "token".

@@ -61,8 +61,8 @@ func Crashing(ctx context.Context, t *target.Target) error {
 	return nil
 }
 
-// trouble returns the reason in a pod's status why it is not running, or "" if there is none.
-func trouble(pod *corev1.Pod) string {
+// notRunningReason returns the reason in a pod's status why it is not running, or "" if there is none.
+func notRunningReason(pod *corev1.Pod) string {
 	for _, c := range pod.Status.Conditions {
 		if c.Type == corev1.PodScheduled && c.Status == corev1.ConditionFalse {
 			return "the pod cannot be scheduled: " + c.Message
@@ -147,7 +147,7 @@ func explain(ctx context.Context, t *target.Target, name string) string {
 	if err != nil {
 		return "cannot read the pod's status: " + err.Error()
 	}
-	why := trouble(pod)
+	why := notRunningReason(pod)
 	if why == "" && stillSealed(ctx, t, name) {
 		who, _ := t.Unsealer(ctx)
 		return sealedReason(who)

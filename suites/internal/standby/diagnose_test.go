@@ -64,7 +64,7 @@ func TestPodStatusDiagnosis(t *testing.T) {
 		"the pod cannot be scheduled: 0/3 nodes are available":           {unschedulable, false},
 		"": {podWith(running), false},
 	} {
-		if got := trouble(c.pod); !strings.Contains(got, want) || (got == "") != (want == "") {
+		if got := notRunningReason(c.pod); !strings.Contains(got, want) || (got == "") != (want == "") {
 			t.Errorf("%q, want %q", got, want)
 		}
 		if loops := crashLoops(c.pod, nil); loops != c.loops {

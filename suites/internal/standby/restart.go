@@ -72,7 +72,7 @@ func back(ctx context.Context, r *conformance.Case, k *sealTimer, within, left t
 		if err != nil {
 			return err
 		}
-		k.look(time.Now(), states)
+		k.observe(time.Now(), states)
 		missing := t.Healthy(states)
 		if missing == nil {
 			return Connected(ctx, t, states)
@@ -114,13 +114,13 @@ func ended(ctx context.Context, t *target.Target, k *sealTimer) error {
 	return nil
 }
 
-// await polls until look succeeds or fails permanently. On timeout, it returns the last error of look.
-func await(ctx context.Context, r *conformance.Case, within, every time.Duration, look func(context.Context) error) error {
+// await polls until observe succeeds or fails permanently. On timeout, it returns the last error of observe.
+func await(ctx context.Context, r *conformance.Case, within, every time.Duration, observe func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
 	missing := errors.New("timed out before the pod's state was read")
 	obstacle := func(ctx context.Context) error {
-		if err := look(ctx); err == nil || ctx.Err() == nil { // a context error would hide the reason
+		if err := observe(ctx); err == nil || ctx.Err() == nil { // a context error would hide the reason
 			missing = err
 		}
 		return missing

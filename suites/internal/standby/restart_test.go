@@ -14,19 +14,19 @@ import (
 
 func TestAwait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		looks := 0
+		polls := 0
 		missing := errors.New("pod vault-2 is sealed")
 		after := func(n int, last error) func(context.Context) error {
-			looks = 0
+			polls = 0
 			return func(context.Context) error {
-				if looks++; looks <= n {
+				if polls++; polls <= n {
 					return missing
 				}
 				return last
 			}
 		}
-		if err := await(t.Context(), &conformance.Case{}, time.Minute, time.Second, after(3, nil)); err != nil || looks != 4 {
-			t.Errorf("%v after %d polls, want nil after 4", err, looks)
+		if err := await(t.Context(), &conformance.Case{}, time.Minute, time.Second, after(3, nil)); err != nil || polls != 4 {
+			t.Errorf("%v after %d polls, want nil after 4", err, polls)
 		}
 		began := time.Now()
 		if err := await(t.Context(), &conformance.Case{}, time.Minute, time.Second, after(1000, nil)); !errors.Is(err, missing) || time.Since(began) != time.Minute {

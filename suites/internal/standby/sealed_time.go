@@ -15,8 +15,8 @@ type sealTimer struct {
 	restarts map[string]int32
 }
 
-// look updates the timer from the pod states. A pod that does not respond keeps its previous state.
-func (k *sealTimer) look(at time.Time, states []target.PodState) {
+// observe updates the timer from the pod states. A pod that does not respond keeps its previous state.
+func (k *sealTimer) observe(at time.Time, states []target.PodState) {
 	for _, s := range states {
 		if s.Pod.Name != k.Pod || s.Err != nil || !s.Initialized {
 			continue

@@ -34,7 +34,7 @@ func TestSealTimer(t *testing.T) {
 		other := sealed
 		other.Pod.Name = "vault-1"
 		for i, s := range c.states {
-			k.look(at.Add(time.Duration(i)*time.Second), []target.PodState{other, s})
+			k.observe(at.Add(time.Duration(i)*time.Second), []target.PodState{other, s})
 		}
 		if k.For != c.want {
 			t.Errorf("%s: %s, want %s", name, k.For, c.want)

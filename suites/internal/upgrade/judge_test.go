@@ -134,21 +134,21 @@ func TestImageChangesWithoutATestPod(t *testing.T) {
 }
 
 func TestTestPodOverrulesTheList(t *testing.T) {
-	started, exited := TwinResult{Version: "2.0.1", Taken: 1}, TwinResult{Refused: []Hit{{Where: "the test pod", What: "Vault exited during startup"}}}
-	rejected := TwinResult{Version: "2.0.1", Refused: []Hit{{Where: "audit device file", What: "invalid mode"}}}
+	started, exited := TestPodResult{Version: "2.0.1", Taken: 1}, TestPodResult{Refused: []Hit{{Where: "the test pod", What: "Vault exited during startup"}}}
+	rejected := TestPodResult{Version: "2.0.1", Refused: []Hit{{Where: "audit device file", What: "invalid mode"}}}
 	executable := func(f *facts) {
 		f.audit = map[string]*api.Audit{"file/": {Type: "file", Options: map[string]string{"mode": "0755"}}}
 	}
 	for name, c := range map[string]struct {
 		facts               *facts
 		from, to            string
-		twin                TwinResult
+		testPod             TestPodResult
 		want                Answer
 		findings, overruled string
 	}{
 		"a build without the file capability": {chartVault(), "1.21.4", "2.0.1", started, Go, "", "image-ipc-lock"},
 		"the official image":                  {chartVault(), "1.21.4", "2.0.1", exited, No, "image-ipc-lock", ""},
-		"no test pod":                         {chartVault(), "1.21.4", "2.0.1", TwinResult{Untried: "no node"}, No, "image-ipc-lock", ""},
+		"no test pod":                         {chartVault(), "1.21.4", "2.0.1", TestPodResult{Untried: "no node"}, No, "image-ipc-lock", ""},
 		"a failure that is not listed":        {chartVault(), "1.21.4", "2.0.4", exited, No, "", ""},
 		"a high memlock limit":                {chartVault(addIPCLock, configured("disable_mlock = false\n"+chartStorage)), "1.21.4", "2.0.4", started, Go, "", "image-mlock"},
 		"an audit device that was accepted":   {chartVault(executable), "1.20.0", "1.20.4", started, Go, "", "audit-mode"},
@@ -162,7 +162,7 @@ func TestTestPodOverrulesTheList(t *testing.T) {
 		},
 		"a defect that needs data": {chartVault(), "1.18.5", "1.19.0", started, No, "unasked-rotations", ""},
 	} {
-		r := &Result{Image: "example.com/vault:" + c.to, Twin: &c.twin}
+		r := &Result{Image: "example.com/vault:" + c.to, Twin: &c.testPod}
 		r.tested = testedFacts(&target.Target{}, mounting(c.facts, nil), r)
 		r.judge(builtInChanges(t), c.facts, version.MustParseGeneric(c.from), version.MustParseGeneric(c.to))
 		overruled := strings.Join(blockers(&Result{Findings: r.Overruled}), " ")
@@ -243,7 +243,7 @@ func TestBlindSpots(t *testing.T) {
 		{vault, "2.1.2", vault, "2.2.5", Go, "GO"},
 		{vault, "2.1.2", vault, "2.3.0", Unsure, "ends at Vault 2.2, and the new version is 2.3.0"},
 	} {
-		r := &Result{Product: c.product, ToProduct: c.toProduct, From: c.from, To: c.to, Twin: &TwinResult{Version: c.to}, Ended: time.Date(2026, 12, 1, 0, 0, 0, 0, time.UTC)}
+		r := &Result{Product: c.product, ToProduct: c.toProduct, From: c.from, To: c.to, Twin: &TestPodResult{Version: c.to}, Ended: time.Date(2026, 12, 1, 0, 0, 0, 0, time.UTC)}
 		r.judge(builtInChanges(t), chartVault(), version.MustParseGeneric(c.from), version.MustParseGeneric(c.to))
 		if out := printed(t, r); r.Answer() != c.want || !strings.Contains(out, c.text) {
 			t.Errorf("want %s and %q in:\n%s", c.want, c.text, out)

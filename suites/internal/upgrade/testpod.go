@@ -23,18 +23,18 @@ import (
 )
 
 const (
-	// twinStartTimeout is the time allowed to pull and start the new image.
-	twinStartTimeout = 3 * time.Minute
-	// twinDeadline stops the test pod if vaultproof was killed. Kubernetes then deletes all of its objects.
-	twinDeadline = 6 * time.Minute
-	// twinRetention keeps a finished test pod so that its log can be read.
-	twinRetention = 2 * time.Minute
-	// twinName is the name prefix of the test pod's objects.
-	twinName = "vaultproof-upgrade-"
+	// testPodStartTimeout is the time allowed to pull and start the new image.
+	testPodStartTimeout = 3 * time.Minute
+	// testPodDeadline stops the test pod if vaultproof was killed. Kubernetes then deletes all of its objects.
+	testPodDeadline = 6 * time.Minute
+	// testPodRetention keeps a finished test pod so that its log can be read.
+	testPodRetention = 2 * time.Minute
+	// testPodName is the name prefix of the test pod's objects.
+	testPodName = "vaultproof-upgrade-"
 )
 
-// TwinResult is the result of testing this Vault's settings on the new version.
-type TwinResult struct {
+// TestPodResult is the result of testing this Vault's settings on the new version.
+type TestPodResult struct {
 	// Version is the version that the test pod reports.
 	Version string `json:"version"`
 	// ImageID includes the image digest. It is empty if the image was not pulled.
@@ -53,20 +53,20 @@ type TwinResult struct {
 	sameConfig bool // see Pod
 }
 
-// twin is a test pod on the new image with this Vault's configuration, security context and volumes. It has its own
+// testPod is a pod on the new image with this Vault's configuration, security context and volumes. It has its own
 // storage, no peers, service account or egress, and none of the original's secrets.
-type twin struct {
-	target *target.Target
-	job    *batchv1.Job
-	pod    string
-	image  string // image ID, set when the pod runs
-	alone  error  // why the neighbor pods could not be created
-	made   *Pod
+type testPod struct {
+	target       *target.Target
+	job          *batchv1.Job
+	pod          string
+	image        string // image ID, set when the pod runs
+	neighborsErr error  // why the neighbor pods could not be created
+	made         *Pod
 }
 
-// tryTwin tests the Vault's settings on the new version. If that does not start, it tests the current version as a
+// tryTestPod tests the Vault's settings on the new version. If that does not start, it tests the current version as a
 // control: a test pod in which neither version starts proves nothing about the upgrade.
-func tryTwin(ctx context.Context, t *target.Target, found *facts, image string) *TwinResult {
+func tryTestPod(ctx context.Context, t *target.Target, found *facts, image string) *TestPodResult {
 	result := try(ctx, t, found, image, true)
 	if result.Version != "" || len(result.Refused) == 0 {
 		return result
@@ -96,14 +96,14 @@ var (
 )
 
 // rejectedConfig reports whether Vault exited because of its configuration, and not because of the isolation.
-func (r *TwinResult) rejectedConfig() bool {
+func (r *TestPodResult) rejectedConfig() bool {
 	return r.sameConfig && r.Version == "" && len(r.Refused) > 0 &&
 		invalidConfig.MatchString(r.Refused[0].What) && !missingFile.MatchString(r.Refused[0].What)
 }
 
 // failedSetcap reports whether the entrypoint exited because of the template's security context, and not because of the
 // isolation.
-func (r *TwinResult) failedSetcap(found *facts) bool {
+func (r *TestPodResult) failedSetcap(found *facts) bool {
 	return r.Version == "" && len(r.Refused) > 0 && strings.Contains(r.Refused[0].What, "unable to set CAP_SETFCAP") && found.forbidsSetcap()
 }
 
@@ -118,9 +118,9 @@ func imageOf(states []target.PodState, version, container string) string {
 }
 
 // try runs a test pod on an image. If witness is true, it also verifies network isolation.
-func try(ctx context.Context, t *target.Target, found *facts, image string, witness bool) *TwinResult {
-	result := &TwinResult{}
-	tw := &twin{target: t}
+func try(ctx context.Context, t *target.Target, found *facts, image string, witness bool) *TestPodResult {
+	result := &TestPodResult{}
+	tw := &testPod{target: t}
 	err := tw.start(ctx, found, image, witness)
 	defer func() {
 		if err := tw.remove(ctx); err != nil && result.Untried == "" {
@@ -138,13 +138,13 @@ func try(ctx context.Context, t *target.Target, found *facts, image string, witn
 		result.Untried = Why(err)
 	}
 	if errors.Is(err, errConfigUnavailable) {
-		result.Untried += ": " + skipTwinHint
+		result.Untried += ": " + skipTestPodHint
 	}
 	return result
 }
 
 // tried applies the Vault's settings to the test pod. If witness is true, it verifies isolation concurrently.
-func (tw *twin) tried(ctx context.Context, found *facts, result *TwinResult, witness bool) error {
+func (tw *testPod) tried(ctx context.Context, found *facts, result *TestPodResult, witness bool) error {
 	if !witness {
 		return tw.offer(ctx, found, result)
 	}
@@ -160,14 +160,14 @@ func (tw *twin) tried(ctx context.Context, found *facts, result *TwinResult, wit
 }
 
 // start creates the test pod's objects. A Job owns them all, so deleting it or letting it expire removes them.
-func (tw *twin) start(ctx context.Context, found *facts, image string, witness bool) error {
+func (tw *testPod) start(ctx context.Context, found *facts, image string, witness bool) error {
 	made, err := manifest(tw.target, found, image)
 	if err != nil {
 		return err
 	}
 	tw.made = made
-	name := twinName + strings.ToLower(rand.Text()[:8])
-	marks := map[string]string{target.ManagedBy: target.ManagedByValue, target.RunLabel: name, partLabel: partTwin}
+	name := testPodName + strings.ToLower(rand.Text()[:8])
+	marks := map[string]string{target.ManagedBy: target.ManagedByValue, target.RunLabel: name, partLabel: partTestPod}
 	unfitted := made.Spec.DeepCopy()
 	if err := tw.namespacePods().Fit(&made.Spec); err != nil { // the test pod lacks the service account that permits Vault's user ID
 		return err
@@ -178,9 +178,9 @@ func (tw *twin) start(ctx context.Context, found *facts, image string, witness b
 	made.UseFiles(name)
 	namespace := tw.target.Namespace
 	// The pod waits for its ConfigMap, which is created after the NetworkPolicy that isolates it.
-	job := testpod.Job(metav1.ObjectMeta{Name: name, Labels: marks}, 1, twinDeadline, made.Spec)
-	job.Spec.TTLSecondsAfterFinished = new(int32(twinRetention.Seconds()))
-	job.Spec.Template.Annotations = kube.NeededFor(twinDeadline)
+	job := testpod.Job(metav1.ObjectMeta{Name: name, Labels: marks}, 1, testPodDeadline, made.Spec)
+	job.Spec.TTLSecondsAfterFinished = new(int32(testPodRetention.Seconds()))
+	job.Spec.Template.Annotations = kube.NeededFor(testPodDeadline)
 	job, err = tw.namespacePods().Helpers().CreateJob(ctx, job)
 	if err != nil {
 		return err
@@ -188,15 +188,15 @@ func (tw *twin) start(ctx context.Context, found *facts, image string, witness b
 	tw.job = job
 	owner := []metav1.OwnerReference{{APIVersion: "batch/v1", Kind: "Job", Name: job.Name, UID: job.UID}}
 	meta := metav1.ObjectMeta{Name: name, Namespace: namespace, Labels: marks, OwnerReferences: owner}
-	shut := &networkingv1.NetworkPolicy{ObjectMeta: meta, Spec: networkingv1.NetworkPolicySpec{
-		PodSelector: only(name, partTwin),
+	denyPolicy := &networkingv1.NetworkPolicy{ObjectMeta: meta, Spec: networkingv1.NetworkPolicySpec{
+		PodSelector: only(name, partTestPod),
 		PolicyTypes: []networkingv1.PolicyType{networkingv1.PolicyTypeIngress, networkingv1.PolicyTypeEgress},
 	}}
-	if _, err := tw.target.Client.NetworkingV1().NetworkPolicies(namespace).Create(ctx, shut, metav1.CreateOptions{}); err != nil {
+	if _, err := tw.target.Client.NetworkingV1().NetworkPolicies(namespace).Create(ctx, denyPolicy, metav1.CreateOptions{}); err != nil {
 		return fmt.Errorf("creating the NetworkPolicy that isolates the test pod: %w", err)
 	}
 	if witness {
-		tw.alone = tw.startNeighbors(ctx, found.image, made.Spec.ImagePullSecrets, meta)
+		tw.neighborsErr = tw.startNeighbors(ctx, found.image, made.Spec.ImagePullSecrets, meta)
 	}
 	if _, err := tw.target.Client.CoreV1().ConfigMaps(namespace).Create(ctx, &corev1.ConfigMap{ObjectMeta: meta, Data: made.Files}, metav1.CreateOptions{}); err != nil {
 		return fmt.Errorf("creating the test pod's ConfigMap: %w", err)
@@ -205,8 +205,8 @@ func (tw *twin) start(ctx context.Context, found *facts, image string, witness b
 }
 
 // awaitPod waits until the Vault process is running or has exited.
-func (tw *twin) awaitPod(ctx context.Context) error {
-	pods, err := tw.namespacePods().Await(ctx, tw.job.Name, 1, twinStartTimeout)
+func (tw *testPod) awaitPod(ctx context.Context) error {
+	pods, err := tw.namespacePods().Await(ctx, tw.job.Name, 1, testPodStartTimeout)
 	if err != nil {
 		return fmt.Errorf("the test pod for the new version did not start: %w", err)
 	}
@@ -218,17 +218,17 @@ func (tw *twin) awaitPod(ctx context.Context) error {
 }
 
 // namespacePods gives access to the test pod and its neighbors.
-func (tw *twin) namespacePods() isolation.Pods {
-	return isolation.Pods{Config: tw.target.Config, Client: tw.target.Client, Namespace: tw.target.Namespace, Patience: isolationTimeout}
+func (tw *testPod) namespacePods() isolation.Pods {
+	return isolation.Pods{Config: tw.target.Config, Client: tw.target.Client, Namespace: tw.target.Namespace, NetworkTimeout: isolationTimeout}
 }
 
 // remove deletes the Job and its dependents.
-func (tw *twin) remove(ctx context.Context) error {
+func (tw *testPod) remove(ctx context.Context) error {
 	if tw.job == nil {
 		return nil
 	}
 	if err := tw.namespacePods().Helpers().DeleteJob(ctx, tw.job.Name, metav1.DeletePropagationBackground); err != nil {
-		return fmt.Errorf("%w (Kubernetes deletes it after %s)", err, twinDeadline)
+		return fmt.Errorf("%w (Kubernetes deletes it after %s)", err, testPodDeadline)
 	}
 	return nil
 }

@@ -28,7 +28,7 @@ const responseTimeout = 45 * time.Second
 var errExited = errors.New("the process exited")
 
 // offer applies the Vault's settings to the new version and records those that it rejects.
-func (tw *twin) offer(ctx context.Context, found *facts, result *TwinResult) error {
+func (tw *testPod) offer(ctx context.Context, found *facts, result *TestPodResult) error {
 	client, done, err := tw.client()
 	if err != nil {
 		return err
@@ -56,14 +56,14 @@ func (tw *twin) offer(ctx context.Context, found *facts, result *TwinResult) err
 }
 
 // client connects to the test pod through the API server and trusts only its certificate.
-func (tw *twin) client() (*api.Client, func(), error) {
+func (tw *testPod) client() (*api.Client, func(), error) {
 	return Client(tw.made.CA, tw.target.Scheme(), func(ctx context.Context) (net.Conn, error) {
 		return tw.target.DialPod(ctx, tw.pod, target.VaultPort)
 	})
 }
 
 // awaitAnswer waits until the new version responds. It returns errExited if the process exits first.
-func (tw *twin) awaitAnswer(ctx context.Context, client *api.Client) (*api.SealStatusResponse, error) {
+func (tw *testPod) awaitAnswer(ctx context.Context, client *api.Client) (*api.SealStatusResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, responseTimeout)
 	defer cancel()
 	var status *api.SealStatusResponse
@@ -113,7 +113,7 @@ func open(ctx context.Context, client *api.Client) error {
 }
 
 // take records whether the new version accepted an item.
-func (r *TwinResult) take(where string, cause conformance.Cause, err error) {
+func (r *TestPodResult) take(where string, cause conformance.Cause, err error) {
 	if err == nil {
 		r.Taken++
 		return
@@ -127,7 +127,7 @@ func (r *TwinResult) take(where string, cause conformance.Cause, err error) {
 }
 
 // offerPolicies writes the policies of all namespaces to the root namespace, which accepts the same syntax.
-func (r *TwinResult) offerPolicies(ctx context.Context, client *api.Client, found *facts) {
+func (r *TestPodResult) offerPolicies(ctx context.Context, client *api.Client, found *facts) {
 	for _, in := range found.all() {
 		for _, name := range slices.Sorted(maps.Keys(in.policies)) {
 			r.take(in.at("policy "+name), in.scoped(causeOf("policy", name).With(digest(in.policies[name]))),
@@ -137,7 +137,7 @@ func (r *TwinResult) offerPolicies(ctx context.Context, client *api.Client, foun
 }
 
 // offerAudit enables the file audit devices. Other types need an endpoint outside the pod.
-func (r *TwinResult) offerAudit(ctx context.Context, client *api.Client, devices map[string]*api.Audit) {
+func (r *TestPodResult) offerAudit(ctx context.Context, client *api.Client, devices map[string]*api.Audit) {
 	for _, path := range slices.Sorted(maps.Keys(devices)) {
 		if d := devices[path]; d.Type == "file" {
 			// Vault refuses a prefix only on a new device, and loads an existing one that has it.
@@ -151,7 +151,7 @@ func (r *TwinResult) offerAudit(ctx context.Context, client *api.Client, devices
 }
 
 // offerMounts verifies that the new version has a built-in plugin for the type of each mount.
-func (r *TwinResult) offerMounts(ctx context.Context, client *api.Client, found *facts) error {
+func (r *TestPodResult) offerMounts(ctx context.Context, client *api.Client, found *facts) error {
 	plugins, err := client.Sys().ListPluginsWithContext(ctx, &api.ListPluginsInput{})
 	if err != nil {
 		return fmt.Errorf("listing the plugins of the new version: %w", err)

@@ -19,8 +19,8 @@ import (
 
 const (
 	// partLabel distinguishes the pods of a check.
-	partLabel = "vaultproof.dev/upgrade-check"
-	partTwin  = "twin"
+	partLabel   = "vaultproof.dev/upgrade-check"
+	partTestPod = "twin"
 	// neighbors are two pods in the test pod's namespace: a listener, and a control that connects to it.
 	neighbors = "neighbour"
 	// neighborsTimeout is the time allowed for them to start. Their image is already on the nodes.
@@ -40,7 +40,7 @@ func only(run, part string) metav1.LabelSelector {
 
 // startNeighbors creates pods that the test pod could reach if its NetworkPolicy had no effect. They accept traffic
 // from it and from each other, regardless of other policies in the namespace. meta ties them to the test pod's Job.
-func (tw *twin) startNeighbors(ctx context.Context, image string, pull []corev1.LocalObjectReference, meta metav1.ObjectMeta) error {
+func (tw *testPod) startNeighbors(ctx context.Context, image string, pull []corev1.LocalObjectReference, meta metav1.ObjectMeta) error {
 	all, own := only(tw.job.Name, ""), only(tw.job.Name, neighbors)
 	meta.Name += "-" + neighbors
 	open := &networkingv1.NetworkPolicy{ObjectMeta: meta, Spec: networkingv1.NetworkPolicySpec{
@@ -63,16 +63,16 @@ func (tw *twin) startNeighbors(ctx context.Context, image string, pull []corev1.
 	if helpers.Placement, err = isolation.Scheduling(ctx, tw.target); err != nil {
 		return err
 	}
-	job := testpod.Job(meta, 2, twinDeadline, spec)
-	job.Spec.Template.ObjectMeta = metav1.ObjectMeta{Labels: labels, Annotations: kube.NeededFor(twinDeadline)}
+	job := testpod.Job(meta, 2, testPodDeadline, spec)
+	job.Spec.Template.ObjectMeta = metav1.ObjectMeta{Labels: labels, Annotations: kube.NeededFor(testPodDeadline)}
 	_, err = helpers.CreateJob(ctx, job)
 	return err
 }
 
 // reached explains why the test pod's isolation could not be confirmed, or returns "" if it was.
-func (tw *twin) reached(ctx context.Context) string {
-	if tw.alone != nil {
-		return "cannot create the pods that verify isolation: " + Why(tw.alone)
+func (tw *testPod) reached(ctx context.Context) string {
+	if tw.neighborsErr != nil {
+		return "cannot create the pods that verify isolation: " + Why(tw.neighborsErr)
 	}
 	near, err := tw.namespacePods().Await(ctx, tw.job.Name+"-"+neighbors, 2, neighborsTimeout)
 	if err != nil {

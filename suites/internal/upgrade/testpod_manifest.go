@@ -120,11 +120,11 @@ func (m *Pod) isolateContainer(next *nextstart.Start, original corev1.Container,
 			m.sameConfig = false
 			continue
 		case v.Err == nil && localConfig.MatchString(v.Name):
-			alone, err := m.isolateConfig("variable "+v.Name, v.Value)
+			isolated, err := m.isolateConfig("variable "+v.Name, v.Value)
 			if err != nil {
 				return err
 			}
-			v.Value = alone
+			v.Value = isolated
 		case !passesOn(v):
 			removed = append(removed, v.Name)
 			m.sameConfig = m.sameConfig && !strings.Contains(strings.Join(slices.Concat(c.Command, c.Args), " "), v.Name)
@@ -174,12 +174,12 @@ func (m *Pod) defaultAddresses(next *nextstart.Start, scheme string) {
 
 // isolateConfig returns the standalone form of a configuration, and records the changes.
 func (m *Pod) isolateConfig(name, text string) (string, error) {
-	alone, err := standalone(text)
+	isolated, err := standalone(text)
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", name, err)
 	}
 	if changes := standaloneChanges(text); len(changes) > 0 {
 		m.replace("%s: %s", name, strings.Join(changes, "; "))
 	}
-	return alone, nil
+	return isolated, nil
 }

@@ -20,8 +20,8 @@ import (
 )
 
 const (
-	// podLife is the lifetime of the test pod's certificate: longer than any test takes.
-	podLife = 24 * time.Hour
+	// podCertLifetime is the lifetime of the test pod's certificate: longer than any test takes.
+	podCertLifetime = 24 * time.Hour
 	// filesBudget limits the copied files, in bytes. They share one ConfigMap of at most 1 MiB with the configuration.
 	filesBudget = 768 << 10
 
@@ -169,11 +169,11 @@ func fileKey(n int) string { return fmt.Sprintf("file-%d", n) }
 
 // addStandIns adds the test pod's own TLS files to the files of its volumes.
 func (m *Pod) addStandIns(wanted map[string]standIn, volumes []corev1.Volume, files map[string][]podspec.File) error {
-	ca, err := issuer.NewCA("vaultproof upgrade check", podLife)
+	ca, err := issuer.NewCA("vaultproof upgrade check", podCertLifetime)
 	if err != nil {
 		return err
 	}
-	pair, err := ca.Server("vault", []string{"localhost", "127.0.0.1"}, podLife)
+	pair, err := ca.Server("vault", []string{"localhost", "127.0.0.1"}, podCertLifetime)
 	if err != nil {
 		return err
 	}

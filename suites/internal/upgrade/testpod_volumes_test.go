@@ -45,8 +45,8 @@ func podFrom(t *testing.T, text string) (spec corev1.PodSpec) {
 	return spec
 }
 
-// testPod builds a test pod, which must not contain the word s3cr3t or refer to an object of the original.
-func testPod(t *testing.T, f *facts) *Pod {
+// buildTestPod builds a test pod, which must not contain the word s3cr3t or refer to an object of the original.
+func buildTestPod(t *testing.T, f *facts) *Pod {
 	t.Helper()
 	made, err := manifest(&target.Target{}, f, "vault:2")
 	if err != nil {
@@ -90,7 +90,7 @@ func wantKeyPair(t *testing.T, p *Pod, cert, key string) {
 
 func wantReplaced(t *testing.T, p *Pod, want ...string) {
 	t.Helper()
-	out := printed(t, &Result{Twin: &TwinResult{Replaced: p.Replaced}})
+	out := printed(t, &Result{Twin: &TestPodResult{Replaced: p.Replaced}})
 	for _, one := range want {
 		if !strings.Contains(out, one) {
 			t.Errorf("%q is missing from:\n%s", one, out)
@@ -135,7 +135,7 @@ seal "transit" { token = "s3cr3t" }
 		"scripts/start.sh": "#!/bin/sh\nexec vault server -config /vault/config/vault.hcl", "config/clients.pem": "the clients' CA",
 		"env/PRICE": "$(5)", "Secret credentials/PASSWORD": "s3cr3t", "Secret tls/both.pem": "s3cr3t", "Secret tls/token": "s3cr3t",
 	})
-	made := testPod(t, f)
+	made := buildTestPod(t, f)
 	spec, vault := made.Spec, made.Spec.Containers[0]
 	if spec.HostNetwork || spec.HostPID || spec.Affinity.NodeAffinity == nil || spec.Affinity.PodAntiAffinity != nil || len(spec.Containers)+len(spec.InitContainers) != 1 {
 		t.Errorf("the test pod is %+v", spec)
@@ -185,7 +185,7 @@ volumes:
 
 func TestTestPodRunsTheInitContainerThatGeneratesTheConfiguration(t *testing.T) {
 	f := mounting(&facts{container: "vault", pod: podFrom(t, generatedPod), config: map[string]string{"raw/vault.json": generatedConfig}}, nil)
-	made := testPod(t, f)
+	made := buildTestPod(t, f)
 	if len(made.Spec.InitContainers) != 1 || made.Spec.InitContainers[0].Image != "renderer" || made.Spec.Volumes[1].EmptyDir == nil {
 		t.Fatalf("the test pod is %+v", made.Spec)
 	}
@@ -218,7 +218,7 @@ func TestTestPodOfTheHardenedStack(t *testing.T) {
 	if next := f.nextStart(); next.Config().Incomplete != nil || next.DataPath() != "/vault/data" {
 		t.Errorf("the configuration is incomplete (%v), or the data is in %q", next.Config().Incomplete, next.DataPath())
 	}
-	made := testPod(t, f)
+	made := buildTestPod(t, f)
 	wantKeyPair(t, made, "/vault/tls/tls.crt", "/vault/tls/tls.key")
 	if ca, _ := fileIn(made, made.Spec.Containers[0], "/vault/tls/ca.crt"); ca != string(made.CA) || !made.sameConfig {
 		t.Errorf("the CA is %q, and sameConfig is %t", ca, made.sameConfig)
@@ -234,7 +234,7 @@ func TestRejectedConfig(t *testing.T) {
 		`Error initializing listener of type tcp: listen tcp 10.0.0.1:8200: bind: cannot assign requested address`:              false,
 	} {
 		for _, same := range []bool{true, false} {
-			if got := (&TwinResult{sameConfig: same, Refused: []Hit{{What: log}}}).rejectedConfig(); got != (want && same) {
+			if got := (&TestPodResult{sameConfig: same, Refused: []Hit{{What: log}}}).rejectedConfig(); got != (want && same) {
 				t.Errorf("got %t with sameConfig %t for: %s", got, same, log)
 			}
 		}
@@ -242,7 +242,7 @@ func TestRejectedConfig(t *testing.T) {
 }
 
 func TestASetcapFailureCountsOnlyIfTheTemplateCausesIt(t *testing.T) {
-	failed := &TwinResult{Refused: []Hit{{What: "unable to set CAP_SETFCAP effective capability: Operation not permitted"}}}
+	failed := &TestPodResult{Refused: []Hit{{What: "unable to set CAP_SETFCAP effective capability: Operation not permitted"}}}
 	for name, c := range map[string]struct {
 		facts *facts
 		want  bool
@@ -257,7 +257,7 @@ func TestASetcapFailureCountsOnlyIfTheTemplateCausesIt(t *testing.T) {
 			t.Errorf("%s: got %t, want %t", name, got, c.want)
 		}
 	}
-	if (&TwinResult{Refused: []Hit{{What: "no such file"}}}).failedSetcap(chartVault(environment())) {
+	if (&TestPodResult{Refused: []Hit{{What: "no such file"}}}).failedSetcap(chartVault(environment())) {
 		t.Error("another failure was attributed to setcap")
 	}
 }

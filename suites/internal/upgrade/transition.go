@@ -29,18 +29,18 @@ func readRevision(ctx context.Context, t *target.Target) (v nextstart.Revision, 
 	if v.Traits, err = t.Traits(ctx); err != nil {
 		return v, nil, err
 	}
-	ways, err := ingress.ToAnyPod(ctx, t)
-	for _, route := range ways.Doors {
+	discovered, err := ingress.ToAnyPod(ctx, t)
+	for _, route := range discovered.Doors {
 		if route.Passthrough {
 			v.Hosts = append(v.Hosts, route.Host)
 		}
 	}
-	for _, proxy := range ways.Proxies {
+	for _, proxy := range discovered.Proxies {
 		if !proxy.LoadBalancer { // its hosts are unknown, so it may serve any
-			ways.Doors = append(ways.Doors, ingress.Door{Object: proxy.Object})
+			discovered.Doors = append(discovered.Doors, ingress.Door{Object: proxy.Object})
 		}
 	}
-	return v, slices.Concat(ways.Doors, ways.Plain), err
+	return v, slices.Concat(discovered.Doors, discovered.Plain), err
 }
 
 // compareRevisions adds the product and the public hosts to [nextstart.CompareManifests].

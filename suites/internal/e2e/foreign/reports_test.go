@@ -31,7 +31,7 @@ func TestReports(t *testing.T) {
 }
 
 func testScene(t *testing.T, config *rest.Config, s reports.Scene, removals *errgroup.Group) {
-	if !s.Alone {
+	if !s.Exclusive {
 		t.Parallel()
 	}
 	lab, err := s.New(config)
@@ -50,7 +50,7 @@ func testScene(t *testing.T, config *rest.Config, s reports.Scene, removals *err
 	if len(s.Before()) > 0 {
 		verify("before", s.Before(), "")
 	}
-	harness.Must(t, s.Provoke(t.Context(), lab))
+	harness.Must(t, s.Reproduce(t.Context(), lab))
 	before, err := lab.Instances(t.Context())
 	harness.Must(t, err)
 	verify("after", s.After(), s.Unselected)

@@ -61,7 +61,7 @@ func rehearse(t *testing.T, from, to values) *rollout.Result {
 	harness.Must(t, err)
 	harness.Cleanup(t, s.Remove)
 	result := rollout.NewRehearsal()
-	rehearsal.Rehearsal{Sandbox: s, Upgrade: change, Say: t.Logf}.Run(t.Context(), result)
+	rehearsal.Rehearsal{Sandbox: s, Upgrade: change, Logf: t.Logf}.Run(t.Context(), result)
 	harness.Must(t, result.Print(t.Output()))
 	return result
 }

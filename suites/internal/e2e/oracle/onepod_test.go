@@ -35,7 +35,7 @@ type row struct {
 	finding, failure string
 	// rehearse means that a rehearsal must give the same answer.
 	rehearse bool
-	// library asks package upgradetest instead of the program.
+	// library uses package upgradetest instead of the program.
 	library bool
 }
 
@@ -45,7 +45,7 @@ func (r row) test(t *testing.T, l *lab) {
 	v.edit(r.later)
 	harness.Must(t, v.Apply(t.Context()))
 
-	r.askGate(v)
+	r.verifyGate(v)
 	if err := v.serve(); err != nil {
 		t.Fatalf("the application fails before the upgrade: %v", err)
 	}
@@ -59,8 +59,8 @@ func (r row) test(t *testing.T, l *lab) {
 	g.Expect(unwrapped).To(MatchRegexp("(?i)" + r.failure))
 }
 
-// askGate requires GO for a sound Vault, and NO with the row's finding for a defective one.
-func (r row) askGate(v *vault) {
+// verifyGate requires GO for a sound Vault, and NO with the row's finding for a defective one.
+func (r row) verifyGate(v *vault) {
 	if r.library {
 		options := upgradetest.Options{To: r.image(), Kubeconfig: harness.Kubeconfig(), TargetFile: v.file("target.yaml")}
 		upgradetest.Run(v.t, options) // fails the test unless both steps answer GO

@@ -44,7 +44,7 @@ func TestTransitSeal(t *testing.T) {
 		limited := granted.For(t, vault, access.UpgradeRehearse).Find(t, target.Options{Namespace: vault.Namespace})
 		// Only the new version loses the policy, so that the rollback shows an intact copy.
 		g, opts, damaged := NewWithT(t), opts, false
-		opts.Meddle = func(ctx context.Context, copied *api.Client) error {
+		opts.Tamper = func(ctx context.Context, copied *api.Client) error {
 			if damaged {
 				return nil
 			}
@@ -71,7 +71,7 @@ func TestTransitSeal(t *testing.T) {
 			lease := db.lease(t, root)
 			stopRenewing := keepRenewing(t, root, lease.LeaseID)
 			defer stopRenewing()
-			opts.Meddle = func(ctx context.Context, copied *api.Client) error { return awaitExpiry(ctx, copied, lease.LeaseID) }
+			opts.Tamper = func(ctx context.Context, copied *api.Client) error { return awaitExpiry(ctx, copied, lease.LeaseID) }
 			result := requireGo(t, vault, opts)
 			g.Expect(result.To).To(Equal(version))
 			g.Expect(result.KeyService).NotTo(BeEmpty())

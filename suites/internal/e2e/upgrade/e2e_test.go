@@ -78,7 +78,7 @@ func find(t *testing.T, config *rest.Config, path string) *faulttest.Vault {
 // goTo upgrades the Vault and logs the result.
 func (v installed) goTo(t *testing.T, opts rollout.Options) *rollout.Result {
 	t.Helper()
-	opts.Outage, opts.Say, opts.Check.Twin = outage, t.Logf, true
+	opts.Outage, opts.Logf, opts.Check.TestPod = outage, t.Logf, true
 	// The commands in the result run on the control plane node.
 	opts.Kubeconfig = "/etc/kubernetes/admin.conf"
 	r, err := rollout.Run(t.Context(), v.limited, opts)
@@ -153,7 +153,7 @@ func TestUpgrade(t *testing.T) {
 func (v installed) cannotStart(t *testing.T) {
 	_, active := v.waitHealthy(t)
 	// The nodes have this image, and it contains no Vault.
-	options := rollout.Options{Check: upgrade.Options{To: images.BusyboxRef}, Patience: 40 * time.Second}
+	options := rollout.Options{Check: upgrade.Options{To: images.BusyboxRef}, PodTimeout: 40 * time.Second}
 	if r := v.goTo(t, options); r.Answer != upgrade.No || len(r.Steps) > 0 {
 		t.Fatalf("the answer is %s after %v, want it refused beforehand", r.Answer, r.Steps)
 	}
@@ -172,7 +172,7 @@ func (v installed) cannotStart(t *testing.T) {
 func (v installed) upgradeAndRollBack(t *testing.T) {
 	v.write(t, "before")
 	file := filepath.Join(t.TempDir(), "before.snap")
-	r := v.goTo(t, rollout.Options{Check: upgrade.Options{To: images.PortableVault}, Patience: 3 * time.Minute, Fault: true, Seed: *seed, Snapshot: file})
+	r := v.goTo(t, rollout.Options{Check: upgrade.Options{To: images.PortableVault}, PodTimeout: 3 * time.Minute, Fault: true, Seed: *seed, Snapshot: file})
 	if r.Answer != upgrade.Go {
 		t.Errorf("the answer is %s: %v", r.Answer, r.Reasons)
 	}
@@ -203,7 +203,7 @@ func (v installed) watchWrongOrder(t *testing.T) {
 		commands = append(commands, kubectl+"delete pod "+s.Pod.Name, "until "+kubectl+"wait pod "+s.Pod.Name+" --for=condition=Ready --timeout=60s; do sleep 1; done")
 	}
 	owner := make(chan struct{})
-	options := rollout.WatchOptions{To: images.PortableVault, Outage: outage, Timeout: 4 * time.Minute, Say: func(format string, args ...any) {
+	options := rollout.WatchOptions{To: images.PortableVault, Outage: outage, Timeout: 4 * time.Minute, Logf: func(format string, args ...any) {
 		t.Logf(format, args...)
 		if strings.HasPrefix(format, "start the upgrade") {
 			go func() { defer close(owner); shell(t, commands...) }()

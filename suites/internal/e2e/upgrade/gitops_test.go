@@ -30,7 +30,7 @@ func TestGitOpsWithOnePod(t *testing.T) {
 		harness.Must(t, err)
 		return set
 	}
-	options := rollout.Options{Check: upgrade.Options{To: images.PortableVault}, Patience: 3 * time.Minute, Say: t.Logf}
+	options := rollout.Options{Check: upgrade.Options{To: images.PortableVault}, PodTimeout: 3 * time.Minute, Logf: t.Logf}
 
 	sync(fmt.Sprintf(`{"metadata":{"annotations":{"argocd.argoproj.io/tracking-id":"vault:apps/StatefulSet:%s/vault"}}}`, thirdparty.Namespace))
 	if _, err := rollout.Run(t.Context(), v.found, options); err == nil || !strings.Contains(err.Error(), "Argo CD application vault") {

@@ -22,7 +22,7 @@ func (l *lab) reportsOpenNetwork(t *testing.T) {
 	policies := l.Target.Client.NetworkingV1().NetworkPolicies(thirdparty.Namespace)
 	_, err := policies.Create(t.Context(), open, metav1.CreateOptions{})
 	harness.Must(t, err)
-	r, err := upgrade.Check(t.Context(), l.Target, upgrade.Options{To: images.PortableVault, Twin: true})
+	r, err := upgrade.Check(t.Context(), l.Target, upgrade.Options{To: images.PortableVault, TestPod: true})
 	harness.Must(t, err)
 	if r.Twin.Reached == "" || r.Twin.Untried != "" || r.Twin.Version == "" {
 		t.Errorf("want a report that the test pod is not isolated, got %+v", r.Twin)

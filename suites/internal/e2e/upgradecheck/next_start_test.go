@@ -18,7 +18,7 @@ import (
 func TestNextStart(t *testing.T) {
 	g, ctx := NewWithT(t), t.Context()
 	vault := deployOnePod(t, shape.Shape{Name: "next-start", Storage: shape.Raft, TLS: true, InitConfig: true})
-	r, err := upgrade.Check(ctx, vault, upgrade.Options{To: images.PortableVault, Twin: true})
+	r, err := upgrade.Check(ctx, vault, upgrade.Options{To: images.PortableVault, TestPod: true})
 	harness.Must(t, err)
 	g.Expect(r.Answer()).To(Equal(upgrade.Go), "%+v", r)
 	g.Expect(r.Twin.Taken).NotTo(BeZero())

@@ -66,7 +66,7 @@ func (l *lab) findsEveryChange(t *testing.T) {
 	for _, u := range r.Unread {
 		t.Errorf("%s was not inspected despite the root token: %s", u.Part, u.Why)
 	}
-	l.provoke(t)
+	l.reproduce(t)
 	after, r := found()
 	l.tryShippedPolicy(t, upgrade.Options{To: future, Changes: file})
 	for _, c := range known {
@@ -124,8 +124,8 @@ func oddRequest(ctx context.Context, client *api.Client) error {
 	return response.Body.Close()
 }
 
-// provoke triggers every change that this Vault can be affected by.
-func (l *lab) provoke(t *testing.T) {
+// reproduce triggers every change that this Vault can be affected by.
+func (l *lab) reproduce(t *testing.T) {
 	t.Helper()
 	n := new(big.Int).Lsh(big.NewInt(1), 8999)
 	raw, err := x509.MarshalPKIXPublicKey(&rsa.PublicKey{N: n.Add(n, big.NewInt(1)), E: 65537})

@@ -36,8 +36,8 @@ func (l *lab) state(ctx context.Context) (s state, err error) {
 	}
 	s.vault = map[string]string{}
 	return s, l.Target.WithProvisioner(ctx, func(client *api.Client) error {
-		read := func(path string, ask func(context.Context, string) (*api.Secret, error)) error {
-			answer, err := ask(ctx, path)
+		read := func(path string, query func(context.Context, string) (*api.Secret, error)) error {
+			answer, err := query(ctx, path)
 			if err != nil {
 				return fmt.Errorf("reading %s: %w", path, err)
 			}
@@ -86,8 +86,8 @@ func (l *lab) start(t *testing.T) *harness.Process {
 		"--to", images.PortableVault, "--output", "json").Start()
 }
 
-// awaitTwin waits until the pod on the new image runs, and returns its Job.
-func (l *lab) awaitTwin(t *testing.T) *batchv1.Job {
+// awaitTestPod waits until the pod on the new image runs, and returns its Job.
+func (l *lab) awaitTestPod(t *testing.T) *batchv1.Job {
 	t.Helper()
 	var job *batchv1.Job
 	err := wait.PollUntilContextTimeout(t.Context(), 100*time.Millisecond, 2*time.Minute, true, func(ctx context.Context) (bool, error) {
@@ -116,7 +116,7 @@ func (l *lab) changesNothing(t *testing.T) {
 	}
 
 	interrupted := l.start(t)
-	l.awaitTwin(t)
+	l.awaitTestPod(t)
 	harness.Must(t, interrupted.Cmd.Process.Signal(os.Interrupt))
 	interrupted.Wait()
 	if interrupted.ExitCode() == 0 {
@@ -127,10 +127,10 @@ func (l *lab) changesNothing(t *testing.T) {
 	}
 
 	killed := l.start(t)
-	job := l.awaitTwin(t)
+	job := l.awaitTestPod(t)
 	killed.Kill()
-	if life, after := job.Spec.ActiveDeadlineSeconds, job.Spec.TTLSecondsAfterFinished; life == nil || after == nil || *life+int64(*after) > 600 {
-		t.Errorf("Kubernetes does not delete what a killed check leaves within ten minutes: %v and %v seconds", life, after)
+	if deadline, after := job.Spec.ActiveDeadlineSeconds, job.Spec.TTLSecondsAfterFinished; deadline == nil || after == nil || *deadline+int64(*after) > 600 {
+		t.Errorf("Kubernetes does not delete what a killed check leaves within ten minutes: %v and %v seconds", deadline, after)
 	}
 	// Do what Kubernetes does when the Job's TTL expires.
 	background := metav1.DeletePropagationBackground

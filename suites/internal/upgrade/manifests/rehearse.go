@@ -20,8 +20,8 @@ import (
 type Rehearsal struct {
 	Sandbox *sandbox.Sandbox
 	Upgrade *sandbox.Upgrade
-	// Say prints a line of progress.
-	Say func(format string, args ...any)
+	// Logf prints a line of progress.
+	Logf func(format string, args ...any)
 }
 
 // Run deploys the old manifests, stores data, changes to the new manifests under load, and adds what it finds to result.
@@ -38,7 +38,7 @@ func (r Rehearsal) Run(ctx context.Context, result *rollout.Result) (about repor
 }
 
 func (r Rehearsal) run(ctx context.Context, result *rollout.Result, about *report.Target) error {
-	r.Say("deploying the old manifests")
+	r.Logf("deploying the old manifests")
 	if err := r.Sandbox.Deploy(ctx); err != nil {
 		return fmt.Errorf("the old manifests did not start: %w", err)
 	}
@@ -61,16 +61,16 @@ func (r Rehearsal) run(ctx context.Context, result *rollout.Result, about *repor
 	if err := requireDurableData(ctx, vault.Target); err != nil {
 		return err
 	}
-	r.Say("storing test data")
+	r.Logf("storing test data")
 	var stored testData
 	if err := vault.WithRoot(ctx, stored.write); err != nil {
 		return fmt.Errorf("storing test data: %w", err)
 	}
-	recovered, err := rollout.Replace(ctx, vault, result, r.apply, r.Say)
+	recovered, err := rollout.Replace(ctx, vault, result, r.apply, r.Logf)
 	if err != nil || !recovered {
 		return err
 	}
-	r.Say("verifying the test data")
+	r.Logf("verifying the test data")
 	err = vault.WithRoot(ctx, stored.verify)
 	if response := (*api.ResponseError)(nil); errors.Is(err, errDataChanged) || errors.As(err, &response) && response.StatusCode < 500 {
 		result.Object(upgrade.No, "data that was stored with the old manifests is not usable with the new ones: "+upgrade.Why(err))

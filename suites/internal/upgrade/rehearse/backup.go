@@ -140,7 +140,7 @@ func (c *raftCopy) survey(ctx context.Context, token string) (has *inventory, er
 		if err != nil {
 			return err
 		}
-		has = lasting(before, after)
+		has = stableEntries(before, after)
 		accessor, _ := self.TokenAccessor()
 		delete(has.has[partTokens], accessor) // it may exist only in this copy
 		return nil

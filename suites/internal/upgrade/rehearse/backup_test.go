@@ -87,9 +87,9 @@ func TestADrillIsNotEvidenceOfAnUpgrade(t *testing.T) {
 	must(t, json.Unmarshal(statement, &written))
 	claim := evidence.Claim{Result: written.Predicate.Result, About: written.Predicate.Configuration[0].Name}
 	must(t, claim.Meets(evidence.Demand{Profile: "restore drill"}, now))
-	for _, demand := range []evidence.Demand{{Profile: "upgrade rehearse"}, {From: "1.21.4"}, {To: "1.21.4"}} {
-		if claim.Meets(demand, now) == nil {
-			t.Errorf("a drill satisfies %+v", demand)
+	for _, requirement := range []evidence.Demand{{Profile: "upgrade rehearse"}, {From: "1.21.4"}, {To: "1.21.4"}} {
+		if claim.Meets(requirement, now) == nil {
+			t.Errorf("a drill satisfies %+v", requirement)
 		}
 	}
 

@@ -10,9 +10,9 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
-// lasting returns the entries that are equal in two readings of a Vault. An entry that changed between them may or
-// may not be in a snapshot taken in the meantime.
-func lasting(before, after *inventory) *inventory {
+// stableEntries returns the entries that are equal in two readings of a Vault. An entry that changed between them may
+// or may not be in a snapshot taken in the meantime.
+func stableEntries(before, after *inventory) *inventory {
 	both := &inventory{has: map[part]map[string]string{}, unread: map[part]error{}}
 	for _, reading := range []*inventory{before, after} {
 		maps.Copy(both.unread, reading.unread)

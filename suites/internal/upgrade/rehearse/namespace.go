@@ -27,17 +27,18 @@ import (
 const (
 	// NamePrefix is the name prefix of rehearsal namespaces.
 	NamePrefix = "vaultproof-rehearse-"
-	// roleLabel identifies the role of a pod: roleCopy, roleProxy, keeper or listener.
+	// roleLabel identifies the role of a pod: roleCopy, roleProxy, cleanupPod or listener.
 	roleLabel = fault.RehearsalLabel
 	roleCopy  = fault.RehearsalCopy
-	// keeper is the pod that deletes the namespace at the deadline. It is also the control of the isolation test.
-	keeper = "keeper"
+	// cleanupPod is the pod that deletes the namespace at the deadline. It is also the control of the isolation test.
+	cleanupPod = "keeper"
 	// deletionTimeout is the time allowed to delete the namespace.
 	deletionTimeout = 2 * time.Minute
-	// stopGracePeriod is how long the keeper lets the copies stop before it deletes the namespace (see fault.StopCopies).
+	// stopGracePeriod is how long the cleanup pod lets the copies stop before it deletes the namespace (see
+	// fault.StopCopies).
 	stopGracePeriod = 30 * time.Second
-	// keeperGracePeriod is how long the keeper may run after the deadline.
-	keeperGracePeriod = 10 * time.Minute
+	// cleanupGracePeriod is how long the cleanup pod may run after the deadline.
+	cleanupGracePeriod = 10 * time.Minute
 )
 
 // ErrCluster means that the cluster could not run the rehearsal. It is not a finding about Vault.
@@ -66,8 +67,8 @@ type rehearsalNamespace struct {
 }
 
 // newNamespace creates a namespace that deletes itself after until. Its NetworkPolicy exists before any copy does.
-// If this process is killed before the keeper runs, the next rehearsal, suite run or `vaultproof recover` deletes the
-// namespace: its label identifies the run, and its claim shows whether that run is alive.
+// If this process is killed before the cleanup pod runs, the next rehearsal, suite run or `vaultproof recover` deletes
+// the namespace: its label identifies the run, and its claim shows whether that run is alive.
 func newNamespace(ctx context.Context, t *target.Target, template corev1.PodSpec, o *original, until time.Time) (*rehearsalNamespace, error) {
 	if err := fault.RecoverNamespaces(ctx, t.Client, NamePrefix); err != nil {
 		slog.Warn("cannot delete resources left by earlier rehearsals", "why", upgrade.Why(err))
@@ -91,9 +92,9 @@ func newNamespace(ctx context.Context, t *target.Target, template corev1.PodSpec
 		return nil, fmt.Errorf("%w: creating a namespace for the copies: %w", ErrCluster, err)
 	}
 	for _, step := range []func(context.Context) error{
-		p.bindUser, p.takeClaim, p.isolate, p.letKeeperDelete,
+		p.bindUser, p.takeClaim, p.isolate, p.authorizeCleanupPod,
 		func(ctx context.Context) error { return p.copyPullSecrets(ctx, pull) },
-		func(ctx context.Context) error { return p.run(ctx, keeper, keeper, 1, p.keeperSpec()) },
+		func(ctx context.Context) error { return p.run(ctx, cleanupPod, cleanupPod, 1, p.cleanupPodSpec()) },
 		func(ctx context.Context) error {
 			return p.run(ctx, listener, listener, 1, isolation.Listener(p.image, p.pull))
 		},
@@ -117,9 +118,9 @@ func (p *rehearsalNamespace) meta(name string) metav1.ObjectMeta {
 	}}
 }
 
-// letKeeperDelete gives the keeper a service account that may only delete this namespace.
-func (p *rehearsalNamespace) letKeeperDelete(ctx context.Context) error {
-	meta, rbac := p.meta(keeper), p.t.Client.RbacV1()
+// authorizeCleanupPod gives the cleanup pod a service account that may only delete this namespace.
+func (p *rehearsalNamespace) authorizeCleanupPod(ctx context.Context) error {
+	meta, rbac := p.meta(cleanupPod), p.t.Client.RbacV1()
 	if _, err := p.t.Client.CoreV1().ServiceAccounts(p.name).Create(ctx, &corev1.ServiceAccount{ObjectMeta: meta}, metav1.CreateOptions{}); err != nil {
 		return err
 	}
@@ -130,8 +131,8 @@ func (p *rehearsalNamespace) letKeeperDelete(ctx context.Context) error {
 	}
 	_, err := rbac.RoleBindings(p.name).Create(ctx, &rbacv1.RoleBinding{
 		ObjectMeta: meta,
-		RoleRef:    rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "Role", Name: keeper},
-		Subjects:   []rbacv1.Subject{{Kind: rbacv1.ServiceAccountKind, Namespace: p.name, Name: keeper}},
+		RoleRef:    rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "Role", Name: cleanupPod},
+		Subjects:   []rbacv1.Subject{{Kind: rbacv1.ServiceAccountKind, Namespace: p.name, Name: cleanupPod}},
 	}, metav1.CreateOptions{})
 	return err
 }
@@ -159,19 +160,19 @@ func (p *rehearsalNamespace) copyPullSecrets(ctx context.Context, names []corev1
 	return nil
 }
 
-// keeperScript deletes the namespace at the Unix time in its first argument. It uses the Vault CLI, the only program
+// cleanupScript deletes the namespace at the Unix time in its first argument. It uses the Vault CLI, the only program
 // certain to be in the image that can send a DELETE. The CLI prefixes the path with /v1/, which matches the API
 // server's layout under /api.
-const keeperScript = `
+const cleanupScript = `
 account=/var/run/secrets/kubernetes.io/serviceaccount
 until [ "$(date +%s)" -ge "$1" ]; do sleep 5; done
 until vault delete -address=https://kubernetes.default.svc/api -ca-cert=$account/ca.crt \
   -header="Authorization=Bearer $(cat $account/token)" "namespaces/$2" > /dev/null; do sleep 10; done`
 
-func (p *rehearsalNamespace) keeperSpec() corev1.PodSpec {
-	spec := isolation.Small(p.image, p.pull, "/bin/sh", "-c", keeperScript, "sh", strconv.FormatInt(p.until.Add(stopGracePeriod).Unix(), 10), p.name)
+func (p *rehearsalNamespace) cleanupPodSpec() corev1.PodSpec {
+	spec := isolation.Small(p.image, p.pull, "/bin/sh", "-c", cleanupScript, "sh", strconv.FormatInt(p.until.Add(stopGracePeriod).Unix(), 10), p.name)
 	yes := true
-	spec.ServiceAccountName, spec.AutomountServiceAccountToken = keeper, &yes
+	spec.ServiceAccountName, spec.AutomountServiceAccountToken = cleanupPod, &yes
 	return spec
 }
 
@@ -179,8 +180,8 @@ func (p *rehearsalNamespace) keeperSpec() corev1.PodSpec {
 func (p *rehearsalNamespace) run(ctx context.Context, role, name string, pods int32, spec corev1.PodSpec) error {
 	meta := p.meta(name)
 	meta.Labels[roleLabel] = role
-	deadline := time.Until(p.until) + keeperGracePeriod
-	if role == roleCopy { // before the keeper deletes the namespace
+	deadline := time.Until(p.until) + cleanupGracePeriod
+	if role == roleCopy { // before the cleanup pod deletes the namespace
 		p.hasCopies = true
 		deadline = max(0, time.Until(p.until)) + time.Second
 	}
@@ -195,7 +196,7 @@ func (p *rehearsalNamespace) run(ctx context.Context, role, name string, pods in
 		helpers.Placement = p.scheduling
 	}
 	job := testpod.Job(meta, pods, deadline, spec)
-	if role == keeper {
+	if role == cleanupPod {
 		job.Spec.BackoffLimit = new(int32(6))
 	}
 	_, err := helpers.CreateJob(ctx, job)

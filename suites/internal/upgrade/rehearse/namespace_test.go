@@ -18,7 +18,7 @@ func TestOnlyHelpersGetTheHelpersPlacement(t *testing.T) {
 	p := &rehearsalNamespace{t: &target.Target{Client: client}, name: NamePrefix + "a", scheduling: kube.Placement{
 		NodeSelector: map[string]string{"pool": "tools"}, Tolerations: []corev1.Toleration{{Key: "tools"}},
 	}}
-	for role, want := range map[string]int{keeper: 1, listener: 1, roleProxy: 1, roleCopy: 0} {
+	for role, want := range map[string]int{cleanupPod: 1, listener: 1, roleProxy: 1, roleCopy: 0} {
 		must(t, p.run(t.Context(), role, role, 1, isolation.Small("vault:1", nil)))
 		job, err := client.BatchV1().Jobs(p.name).Get(t.Context(), role, metav1.GetOptions{})
 		must(t, err)

@@ -41,8 +41,8 @@ type Options struct {
 	Timeout time.Duration
 	// Kubeconfig and Context select the cluster in the runbook. An empty Context means the current one.
 	Kubeconfig, Context string
-	// Meddle, if set, is called with an admin client of each copy before the comparison. Tests use it to damage the copy.
-	Meddle func(ctx context.Context, copied *api.Client) error
+	// Tamper, if set, is called with an admin client of each copy before the comparison. Tests use it to damage the copy.
+	Tamper func(ctx context.Context, copied *api.Client) error
 }
 
 // rehearsal is a rehearsal in progress.
@@ -52,7 +52,7 @@ type rehearsal struct {
 	past     *past // nil until the isolation of a copy is confirmed
 	backup   *past // nil unless Options.Snapshot is set
 	result   *Result
-	meddle   func(context.Context, *api.Client) error
+	tamper   func(context.Context, *api.Client) error
 }
 
 // Rehearse tests an upgrade on one copy of a Vault, and a rollback to the current version on another. It takes a
@@ -83,7 +83,7 @@ func Rehearse(ctx context.Context, t *target.Target, opts Options) (result *Resu
 			return nil, err
 		}
 	}
-	r := &rehearsal{original: o, result: &Result{From: o.version, Drill: opts.To == "", started: time.Now()}, meddle: opts.Meddle}
+	r := &rehearsal{original: o, result: &Result{From: o.version, Drill: opts.To == "", started: time.Now()}, tamper: opts.Tamper}
 	defer r.closeSnapshot()
 	if opts.Snapshot != "" {
 		r.result.Backup = &Backup{File: opts.Snapshot}
@@ -271,8 +271,8 @@ func (r *rehearsal) exercise(ctx context.Context, vault *raftCopy, trial *Trial,
 		return err
 	}
 	trial.Whole = (started + time.Since(begin)).Seconds()
-	if r.meddle != nil {
-		if err := vault.withClient(vault.names[0], r.past.token, func(client *api.Client) error { return r.meddle(ctx, client) }); err != nil {
+	if r.tamper != nil {
+		if err := vault.withClient(vault.names[0], r.past.token, func(client *api.Client) error { return r.tamper(ctx, client) }); err != nil {
 			return err
 		}
 	}
@@ -336,18 +336,18 @@ func (r *rehearsal) takeSnapshot(ctx context.Context) (err error) {
 func (r *rehearsal) compare(ctx context.Context, c *raftCopy, trial *Trial) error {
 	for _, pod := range c.names {
 		var found []difference
-		looked := time.Now()
+		readAt := time.Now()
 		err := c.withClient(pod, r.past.token, func(client *api.Client) error {
 			copied, err := takeWithRetry(ctx, client, r.past.has)
 			if err == nil {
-				looked, found = time.Now(), compare(r.past.has, copied)
+				readAt, found = time.Now(), compare(r.past.has, copied)
 			}
 			return err
 		})
 		if err != nil {
 			return err
 		}
-		if found, err = r.original.dropExpired(ctx, found, r.past.at, looked); err != nil {
+		if found, err = r.original.dropExpired(ctx, found, r.past.at, readAt); err != nil {
 			return err
 		}
 		if hits := describeDifferences(found); len(hits) > 0 {

@@ -84,7 +84,7 @@ func readVariables(run func(args ...string) (string, error), names []string) (ma
 
 // grantSeal verifies that the key service is reachable from the namespace, and adds the seal to the copies' settings.
 func (p *rehearsalNamespace) grantSeal(ctx context.Context) error {
-	control, err := p.await(ctx, keeper, 1)
+	control, err := p.await(ctx, cleanupPod, 1)
 	if err != nil {
 		return err
 	}
@@ -101,7 +101,7 @@ func (p *rehearsalNamespace) grantSeal(ctx context.Context) error {
 	}
 	if service.kind == transitSeal {
 		// A proxy that serves several hosts routes by name, so it does not respond as Vault at its bare IP address.
-		pods.Patience = controlTimeout
+		pods.NetworkTimeout = controlTimeout
 		for _, address := range service.endpoints() {
 			if err := pods.Become(ctx, &control[0], service.scheme+"://"+address, true); err != nil {
 				return service.shared("%s does not respond as a Vault without the host name %s (%v)", address, service.host, err)

@@ -34,7 +34,7 @@ const (
 var ErrOpen = errors.New("cannot confirm that the copy is isolated from the network, so nothing was restored")
 
 func (p *rehearsalNamespace) namespacePods() isolation.Pods {
-	return isolation.Pods{Config: p.t.Config, Client: p.t.Client, Namespace: p.name, Patience: isolationTimeout}
+	return isolation.Pods{Config: p.t.Config, Client: p.t.Client, Namespace: p.name, NetworkTimeout: isolationTimeout}
 }
 
 // output runs a command in a pod of the rehearsal.
@@ -59,7 +59,7 @@ func (p *rehearsalNamespace) await(ctx context.Context, job string, want int) ([
 // the probe works, and that they reach neither the listener, the API server nor the external address in the target
 // file. A copy with access to a key service has reached it, because Vault does not start otherwise.
 func (p *rehearsalNamespace) witness(ctx context.Context, c *copies) error {
-	control, err := p.await(ctx, keeper, 1)
+	control, err := p.await(ctx, cleanupPod, 1)
 	if err != nil {
 		return err
 	}
@@ -107,7 +107,7 @@ func (p *rehearsalNamespace) forbidden(ctx context.Context, trial isolation.Tria
 	if p.t.Outside != "" {
 		all = append(all, endpoint{"the outside address of the target file", p.t.Outside})
 	}
-	trial.Patience = controlTimeout
+	trial.NetworkTimeout = controlTimeout
 	for _, e := range all {
 		if err := trial.Connects(ctx, trial.Control, e.address, true); err != nil {
 			p.unprobed[e.name] = "the control pod did not reach it either, so the probe proves nothing: " + upgrade.Why(err)

@@ -60,9 +60,9 @@ func record(ctx context.Context, t *target.Target) (r *recorder, stop func(), er
 	if err != nil {
 		return nil, nil, fmt.Errorf("watching the versions of Vault's pods: %w", err)
 	}
-	lasting, end := context.WithCancel(context.WithoutCancel(ctx))
+	detached, end := context.WithCancel(context.WithoutCancel(ctx))
 	stop = func() { end(); factory.Shutdown() }
-	factory.Start(lasting.Done())
+	factory.Start(detached.Done())
 	if !cache.WaitForCacheSync(ctx.Done(), registration.HasSynced) {
 		stop()
 		return nil, nil, fmt.Errorf("watching the versions of Vault's pods: %w", context.Cause(ctx))

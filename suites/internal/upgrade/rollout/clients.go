@@ -17,7 +17,7 @@ type clientWatch interface {
 
 // watchClients records which of Vault's own clients work. Call the function that it returns after the upgrade, and
 // before the load stops: that removes what the tests created.
-func (r *Result) watchClients(ctx context.Context, v *faulttest.Vault, load *faulttest.Load, testLogins bool, say func(string, ...any)) (verify func()) {
+func (r *Result) watchClients(ctx context.Context, v *faulttest.Vault, load *faulttest.Load, testLogins bool, logf func(string, ...any)) (verify func()) {
 	watch, err := clients.NewWatch(ctx, v.Target, load.Faults(), testLogins)
 	if err != nil {
 		r.object(upgrade.Unsure, "not all clients are verified after the upgrade, because the search for them failed: "+upgrade.Why(err))
@@ -27,12 +27,12 @@ func (r *Result) watchClients(ctx context.Context, v *faulttest.Vault, load *fau
 	}
 	working := watch.Before(ctx)
 	for _, warning := range watch.Warnings() {
-		say("%s", warning)
+		logf("%s", warning)
 		r.Notes = append(r.Notes, warning)
 	}
 	return func() {
 		if working {
-			say("verifying that the clients that worked before the upgrade still work")
+			logf("verifying that the clients that worked before the upgrade still work")
 			r.judgeWatch(ctx, watch)
 		}
 	}

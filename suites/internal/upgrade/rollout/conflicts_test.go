@@ -39,7 +39,7 @@ func TestRunRefusesAControllerBeforeAnyChange(t *testing.T) {
 	live := statefulSet(oldImage, rolling)
 	live.OwnerReferences = []metav1.OwnerReference{{Kind: "Vault", Name: "safe", Controller: new(true)}}
 	vault, client := cluster(live)
-	r, err := Run(t.Context(), faulttest.On(vault, faulttest.Options{}), Options{Check: upgrade.Options{To: "2.0.1"}, Force: true, Say: t.Logf})
+	r, err := Run(t.Context(), faulttest.On(vault, faulttest.Options{}), Options{Check: upgrade.Options{To: "2.0.1"}, Force: true, Logf: t.Logf})
 	if r != nil || err == nil || !strings.Contains(err.Error(), "controlled by Vault safe") || !strings.Contains(err.Error(), "upgrade watch") {
 		t.Errorf("got %v, %v; want a refusal that names the owner and upgrade watch", r, err)
 	}

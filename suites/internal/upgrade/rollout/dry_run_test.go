@@ -32,7 +32,7 @@ func TestDryRunWritesNothing(t *testing.T) {
 			}}
 			u := &running{
 				vault: faulttest.On(found, faulttest.Options{Artifacts: dir}), live: &live{Target: found, raft: c.raft}, set: s, roller: replacer,
-				old: oldImage, before: pods.pods, opts: Options{Snapshot: path, Say: t.Logf}, result: r,
+				old: oldImage, before: pods.pods, opts: Options{Snapshot: path, Logf: t.Logf}, result: r,
 			}
 
 			_, failure := execute(t.Context(), u, s, r)

@@ -49,11 +49,11 @@ func (l *live) members(ctx context.Context) ([]member, error) {
 		}
 	}
 	members := make([]member, len(pods))
-	var asked sync.WaitGroup
+	var requests sync.WaitGroup
 	for i := range pods {
-		asked.Go(func() { members[i] = l.queryPod(ctx, &pods[i], images[i]) })
+		requests.Go(func() { members[i] = l.queryPod(ctx, &pods[i], images[i]) })
 	}
-	asked.Wait()
+	requests.Wait()
 	return members, nil
 }
 

@@ -42,7 +42,7 @@ func (r *Result) Object(answer upgrade.Answer, reason string) { r.object(answer,
 
 // Replace calls apply under load and then replaces every pod, the active one last. It is for a Vault in a sandbox, so it
 // undoes nothing. It adds its findings to r, and reports whether all pods recovered.
-func Replace(ctx context.Context, v *faulttest.Vault, r *Result, apply func(context.Context) error, say func(format string, args ...any)) (recovered bool, _ error) {
+func Replace(ctx context.Context, v *faulttest.Vault, r *Result, apply func(context.Context) error, logf func(format string, args ...any)) (recovered bool, _ error) {
 	traits, err := v.Traits(ctx)
 	if err != nil {
 		return false, err
@@ -50,19 +50,19 @@ func Replace(ctx context.Context, v *faulttest.Vault, r *Result, apply func(cont
 	rolling, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
 	pods := &byAge{live: newLive(v.Target, traits), abort: abort}
-	u := &running{result: r, opts: Options{Say: say}}
+	u := &running{result: r, opts: Options{Logf: logf}}
 	roll := &roller{vault: pods, replicas: v.Replicas, image: newPod, podTimeout: replaceTimeout, step: u.step}
 	if pods.old, err = roll.awaitHealthy(ctx, member{}); err != nil {
 		return false, fmt.Errorf("Vault is unhealthy before the change: %w", err)
 	}
-	say("starting read and write clients")
+	logf("starting read and write clients")
 	var ends cleanups
 	defer ends.run(r)
 	load, err := faulttest.StartLoad(ctx, &ends, v.WithoutChecks())
 	if err != nil {
 		return false, err
 	}
-	say("applying the new manifests")
+	logf("applying the new manifests")
 	if err := apply(ctx); errors.Is(err, ErrRejected) {
 		r.object(upgrade.No, upgrade.Why(err))
 		return false, nil
@@ -85,7 +85,7 @@ func Replace(ctx context.Context, v *faulttest.Vault, r *Result, apply func(cont
 		return false, err
 	}
 	r.judgeVersions(traits.Version, members[0].version)
-	say("verifying the clients' writes")
+	logf("verifying the clients' writes")
 	// A restart with the old manifests has the same outage, so the failover profile evaluates its length.
 	r.judgeLoad(ctx, load, restartBudget)
 	return true, ctx.Err()

@@ -36,14 +36,14 @@ func outageBudget(given time.Duration, traits target.Traits) time.Duration {
 // that was only inferred: if that fails, the upgrade stops at the first standby.
 func (u *running) requireUnsealer(ctx context.Context, traits target.Traits) error {
 	if traits.Unsealing == target.UnsealInferred {
-		if traits.UnsealEvery >= u.opts.Patience {
+		if traits.UnsealEvery >= u.opts.PodTimeout {
 			return fmt.Errorf("%s unseals pods only every %s: set --pod-timeout to a longer time than that", traits.Unsealer, traits.UnsealEvery)
 		}
 		u.vault.RelyOn(traits.Unsealer)
 		if failsOver(traits) {
-			u.opts.Say("replaced pods are expected to be unsealed by %s; the first standby confirms that", traits.Unsealer)
+			u.opts.Logf("replaced pods are expected to be unsealed by %s; the first standby confirms that", traits.Unsealer)
 		} else {
-			u.opts.Say("replaced pods are expected to be unsealed by %s; there is no standby to confirm that on, so have the unseal keys ready", traits.Unsealer)
+			u.opts.Logf("replaced pods are expected to be unsealed by %s; there is no standby to confirm that on, so have the unseal keys ready", traits.Unsealer)
 		}
 	}
 	if _, err := u.vault.Unsealer(ctx); err != nil {
@@ -73,7 +73,7 @@ func (u *running) requireDurableData(ctx context.Context, traits target.Traits) 
 		return errors.New("replacing a pod would destroy Vault's data: " + why)
 	}
 	if !failsOver(traits) {
-		u.opts.Say("this Vault cannot fail over, so it is unavailable while a pod is replaced; the outage budget is %s", u.opts.Outage)
+		u.opts.Logf("this Vault cannot fail over, so it is unavailable while a pod is replaced; the outage budget is %s", u.opts.Outage)
 	}
 	return nil
 }

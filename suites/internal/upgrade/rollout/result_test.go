@@ -19,10 +19,10 @@ func TestClientsDecide(t *testing.T) {
 		return []probe.Window{{Start: start, End: start.Add(d), Open: open, FirstError: "read: timeout"}}
 	}
 	for name, c := range map[string]struct {
-		seen faulttest.Result
-		err  error
-		want upgrade.Answer
-		says string
+		seen    faulttest.Result
+		err     error
+		want    upgrade.Answer
+		message string
 	}{
 		"a short outage":      {faulttest.Result{Outages: outage(time.Second, false), Acknowledged: 9}, nil, upgrade.Go, "Vault unavailable for 1s (read: timeout)"},
 		"a long outage":       {faulttest.Result{Outages: outage(9*time.Second, false), Acknowledged: 9}, nil, upgrade.No, "for 9s; the budget is 8s"},
@@ -38,8 +38,8 @@ func TestClientsDecide(t *testing.T) {
 			t.Errorf("%s: the answer is %s, and certified is %t", name, r.Answer, certified)
 		}
 		var text strings.Builder
-		if err := r.Print(&text); err != nil || r.Answer != c.want || !strings.Contains(text.String(), c.says) {
-			t.Errorf("%s: %s (%v), want %s and %q in:\n%s", name, r.Answer, err, c.want, c.says, text.String())
+		if err := r.Print(&text); err != nil || r.Answer != c.want || !strings.Contains(text.String(), c.message) {
+			t.Errorf("%s: %s (%v), want %s and %q in:\n%s", name, r.Answer, err, c.want, c.message, text.String())
 		}
 	}
 }

@@ -40,8 +40,8 @@ type Options struct {
 	DryRun bool
 	// Outage is the longest acceptable client outage. Zero selects the default for this Vault.
 	Outage time.Duration
-	// Patience is the time allowed for a pod to recover.
-	Patience time.Duration
+	// PodTimeout is the time allowed for a pod to recover.
+	PodTimeout time.Duration
 	// Fault kills a pod while the versions are mixed. Seed decides which one, and when.
 	Fault bool
 	Seed  uint64
@@ -51,8 +51,8 @@ type Options struct {
 	Snapshot string
 	// Kubeconfig and Context select the cluster in printed commands. An empty Context means the current one.
 	Kubeconfig, Context string
-	// Say prints a line of progress.
-	Say func(format string, args ...any)
+	// Logf prints a line of progress.
+	Logf func(format string, args ...any)
 }
 
 // Run checks whether a Vault can be upgraded, and upgrades it under load. The result is nil if an error prevented
@@ -76,7 +76,7 @@ func Run(ctx context.Context, v *faulttest.Vault, opts Options) (*Result, error)
 	if err := unused(opts.Snapshot); err != nil && !s.begun() { // fail before the check, which takes about a minute
 		return nil, err
 	}
-	opts.Say("checking whether this Vault can be upgraded to %s", opts.Check.To)
+	opts.Logf("checking whether this Vault can be upgraded to %s", opts.Check.To)
 	checked, err := upgrade.Check(ctx, v.Target, opts.Check)
 	if err != nil {
 		return nil, err
@@ -203,7 +203,7 @@ func prepare(ctx context.Context, v *faulttest.Vault, r *Result, s *set, opts Op
 	if err != nil {
 		return nil, fmt.Errorf("this Vault is unhealthy, so nothing was changed: %w", err)
 	}
-	u.roller.podTimeout, u.roller.verify = opts.Patience, s.verify
+	u.roller.podTimeout, u.roller.verify = opts.PodTimeout, s.verify
 	at := slices.IndexFunc(members, func(m member) bool { return m.image != s.next })
 	if at < 0 {
 		r.Notes = append(r.Notes, "all pods already run "+r.Image)
@@ -217,9 +217,9 @@ func prepare(ctx context.Context, v *faulttest.Vault, r *Result, s *set, opts Op
 	}
 	u.old, u.before = members[at].image, members
 	if s.readOnly {
-		opts.Say("StatefulSet %s already has image %s, so the upgrade only replaces its pods", v.StatefulSet, s.next)
+		opts.Logf("StatefulSet %s already has image %s, so the upgrade only replaces its pods", v.StatefulSet, s.next)
 	} else if warning := s.owner.warning(r.Image, u.old); warning != "" {
-		opts.Say("this upgrade changes StatefulSet %s directly: %s", v.StatefulSet, warning)
+		opts.Logf("this upgrade changes StatefulSet %s directly: %s", v.StatefulSet, warning)
 	}
 	// Read this while Vault is healthy. It may not be when a rollback is needed.
 	if u.back, err = runbook.Of(ctx, v.Target, u.old, opts.Kubeconfig); err != nil {
@@ -239,14 +239,14 @@ func (u *running) run(ctx context.Context) (*Result, error) {
 		return nil, err
 	}
 	defer stop()
-	u.opts.Say("starting read and write clients")
+	u.opts.Logf("starting read and write clients")
 	var ends cleanups
 	defer ends.run(u.result)
 	load, err := faulttest.StartLoad(ctx, &ends, u.vault.WithoutChecks())
 	if err != nil {
 		return nil, err
 	}
-	verifyClients := u.result.watchClients(ctx, u.vault, load, u.opts.TestLogins, u.opts.Say)
+	verifyClients := u.result.watchClients(ctx, u.vault, load, u.opts.TestLogins, u.opts.Logf)
 	if u.opts.Fault {
 		u.plan(load)
 	}
@@ -265,7 +265,7 @@ func (u *running) run(ctx context.Context) (*Result, error) {
 		u.roller.wasActive = u.roller.wasActive || hasBeenActive(labels.all(), u.result.To)
 		u.halt(ending, rolled)
 	}
-	u.opts.Say("verifying the clients' writes")
+	u.opts.Logf("verifying the clients' writes")
 	u.result.judgeLoad(ending, load, u.opts.Outage)
 	if rolled == nil {
 		u.result.judgeTemplate(ending, u.vault.Target, u.set.next)
@@ -278,10 +278,10 @@ func (u *running) run(ctx context.Context) (*Result, error) {
 func (u *running) plan(load *faulttest.Load) {
 	random := rand.New(rand.NewPCG(u.opts.Seed, 0))
 	after, victim := 1+random.IntN(u.vault.Replicas-1), fmt.Sprintf("%s-%d", u.vault.StatefulSet, random.IntN(u.vault.Replicas))
-	u.opts.Say("seed %d: %s will be killed when %d of %d pods run the new version", u.opts.Seed, victim, after, u.vault.Replicas)
+	u.opts.Logf("seed %d: %s will be killed when %d of %d pods run the new version", u.opts.Seed, victim, after, u.vault.Replicas)
 	u.roller.injectAfter = after
 	u.roller.injectFault = func(ctx context.Context) (string, error) {
-		u.opts.Say("killing %s", victim)
+		u.opts.Logf("killing %s", victim)
 		u.killed = victim
 		hit, err := load.Inject(ctx, func(now faulttest.State) (fault.Fault, error) {
 			return &fault.PodDelete{Env: now.Faults, Pod: victim, Force: true}, nil
@@ -302,9 +302,9 @@ func (u *running) step(s Step) {
 		u.result.Steps = append(u.result.Steps, s)
 	}
 	if s.Took == 0 {
-		u.opts.Say("%s", s.What)
+		u.opts.Logf("%s", s.What)
 	} else {
-		u.opts.Say("Vault is healthy again after %s", round(time.Duration(s.Took*float64(time.Second))))
+		u.opts.Logf("Vault is healthy again after %s", round(time.Duration(s.Took*float64(time.Second))))
 	}
 }
 

@@ -20,8 +20,8 @@ type WatchOptions struct {
 	Timeout time.Duration
 	// TestLogins logs in at each Kubernetes auth mount before and after the upgrade, with a temporary role.
 	TestLogins bool
-	// Say prints a line of progress.
-	Say func(format string, args ...any)
+	// Logf prints a line of progress.
+	Logf func(format string, args ...any)
 }
 
 // Watch evaluates an upgrade that another tool performs, as Run does. It sends load to Vault until all pods have the
@@ -51,22 +51,22 @@ func Watch(ctx context.Context, v *faulttest.Vault, opts WatchOptions) (*Result,
 		r.Notes = append(r.Notes, "before the upgrade: "+upgrade.Why(err))
 	}
 	if err := l.checkAutopilot(ctx, traits.Version); err != nil {
-		opts.Say("before you start the upgrade: %s", upgrade.Why(err))
+		opts.Logf("before you start the upgrade: %s", upgrade.Why(err))
 	}
 	labels, stop, err := record(ctx, v.Target)
 	if err != nil {
 		return nil, err
 	}
 	defer stop()
-	opts.Say("starting read and write clients")
+	opts.Logf("starting read and write clients")
 	var ends cleanups
 	defer ends.run(r)
 	load, err := faulttest.StartLoad(ctx, &ends, v.WithoutChecks())
 	if err != nil {
 		return nil, err
 	}
-	verifyClients := r.watchClients(ctx, v, load, opts.TestLogins, opts.Say)
-	opts.Say("start the upgrade now: the watch ends when all pods run %s, when you press Ctrl-C, or after %s", to, opts.Timeout)
+	verifyClients := r.watchClients(ctx, v, load, opts.TestLogins, opts.Logf)
+	opts.Logf("start the upgrade now: the watch ends when all pods run %s, when you press Ctrl-C, or after %s", to, opts.Timeout)
 	image, watched := await(ctx, l, to, opts, labels)
 	if watched == nil {
 		verifyClients()
@@ -78,7 +78,7 @@ func Watch(ctx context.Context, v *faulttest.Vault, opts WatchOptions) (*Result,
 	} else {
 		r.object(upgrade.Unsure, "the upgrade did not finish: "+upgrade.Why(watched))
 	}
-	opts.Say("verifying the clients' writes")
+	opts.Logf("verifying the clients' writes")
 	r.judgeLoad(ending, load, outageBudget(opts.Outage, traits))
 	if watched == nil {
 		r.judgeTemplate(ending, v.Target, image)
@@ -96,7 +96,7 @@ func await(ctx context.Context, l *live, to string, opts WatchOptions, labels *r
 	err := retry.Do(ctx, func(ctx context.Context) error {
 		changes := labels.all()
 		for _, c := range changes[printedCount:] {
-			opts.Say("%s", c)
+			opts.Logf("%s", c)
 		}
 		printedCount = len(changes)
 		members, err := l.members(ctx)
