@@ -92,7 +92,8 @@ func suspectedRoots(ctx context.Context, c *api.Client, random *rand.Rand, own w
 	leases := 0
 	var created []string // auth methods cannot issue root tokens
 	for _, path := range paths {
-		if leases += len(path.IDs); strings.HasPrefix(path.Path, "auth/token/") {
+		leases += len(path.IDs)
+		if strings.HasPrefix(path.Path, "auth/token/") {
 			created = append(created, path.IDs...)
 		}
 	}

@@ -109,7 +109,8 @@ func (c *breakGlassResult) observeRevocation(ctx context.Context, r *conformance
 	if err != nil && !errors.Is(err, errTokenRefused) {
 		return err
 	}
-	if c.alive = err == nil; c.alive {
+	c.alive = err == nil
+	if c.alive {
 		left := slices.Clone(token)
 		r.DeferCleanup(func(ctx context.Context) error { return revoke(ctx, r.Target, left) })
 	}

@@ -148,7 +148,8 @@ func postBogus(ctx context.Context, client *api.Client, reached func()) []post {
 		status, err := client.Sys().UnsealWithContext(ctx, base64.StdEncoding.EncodeToString(share[:]))
 		pause := bogusEvery
 		if p, answered := answerTo(status, err); answered {
-			if posts = append(posts, p); p.sealed {
+			posts = append(posts, p)
+			if p.sealed {
 				reached()
 			}
 		} else {

@@ -90,7 +90,8 @@ func (tw *testPod) mayErase(ctx context.Context, r *conformance.Case) error {
 		return r.ObservationError(fmt.Errorf("%w: %s", target.ErrNoCustody, tw.target.CustodyReason))
 	}
 	var can bool
-	if tw.erase, can = tw.target.Custody.(eraser); !can {
+	tw.erase, can = tw.target.Custody.(eraser)
+	if !can {
 		return r.Skip("this key store cannot delete secrets, so a test pod would leave its secrets behind")
 	}
 	switch err := tw.erase.Delete(ctx, tw.prefix+"-none"); {

@@ -68,7 +68,8 @@ func readFlag(cmd *cobra.Command, word string, rest []string) (arg argument, _ [
 	// A flag may precede the command that defines it.
 	var f *pflag.Flag
 	for _, candidate := range allCommands(cmd) {
-		if f = lookupFlag(candidate, arg.name); f != nil {
+		f = lookupFlag(candidate, arg.name)
+		if f != nil {
 			break
 		}
 	}

@@ -84,7 +84,8 @@ type explanation struct {
 func explain(id string) (explanation, error) {
 	var ids []string
 	for _, c := range conformance.Checks() {
-		if ids = append(ids, c.ID); !strings.EqualFold(c.ID, id) {
+		ids = append(ids, c.ID)
+		if !strings.EqualFold(c.ID, id) {
 			continue
 		}
 		profiles, err := profilesOf(c.ID)
@@ -116,7 +117,8 @@ func profilesOf(id string) ([]string, error) {
 func (e explanation) print(w io.Writer) error {
 	var text strings.Builder
 	section := func(title string, paragraphs ...string) {
-		if paragraphs = slices.DeleteFunc(paragraphs, func(p string) bool { return p == "" }); len(paragraphs) > 0 {
+		paragraphs = slices.DeleteFunc(paragraphs, func(p string) bool { return p == "" })
+		if len(paragraphs) > 0 {
 			fmt.Fprintf(&text, "\n%s:\n  %s\n", title, strings.ReplaceAll(strings.TrimSpace(strings.Join(paragraphs, "\n")), "\n", "\n  "))
 		}
 	}

@@ -78,7 +78,8 @@ func (u *upgradeCall) readOptions() (err error) {
 	}
 	u.check.Registry, u.check.Accepted = u.Registry, u.options.Accepted
 	u.json = u.json || u.output == formatJSON
-	if u.signer, err = evidence.Signer(u.options.Evidence, u.options.Key); err == nil && u.options.Evidence != "" && !u.dryRun {
+	u.signer, err = evidence.Signer(u.options.Evidence, u.options.Key)
+	if err == nil && u.options.Evidence != "" && !u.dryRun {
 		err = evidence.Prepare(u.options.Evidence)
 	}
 	if err != nil {

@@ -100,7 +100,8 @@ func containerViolation(template corev1.PodTemplateSpec, c corev1.Container) vio
 		v.needs, v.causes = append(v.needs, need), append(v.causes, causes...)
 	}
 	var added []corev1.Capability
-	if c = *c.DeepCopy(); c.SecurityContext != nil && c.SecurityContext.Capabilities != nil {
+	c = *c.DeepCopy()
+	if c.SecurityContext != nil && c.SecurityContext.Capabilities != nil {
 		added, c.SecurityContext.Capabilities.Add = c.SecurityContext.Capabilities.Add, nil
 	}
 	common := cause

@@ -156,8 +156,10 @@ func staticPeers(r *conformance.Case, s podSelectors, template corev1.PodTemplat
 	if err == nil && !meet {
 		return blockedClusterPort.Errorf("", "the NetworkPolicies block the Vault pods from reaching port %d of each other, without which standbys can neither follow the active pod nor forward requests to it", port)
 	}
-	if port = int32(r.Target.Port()); err == nil && r.Traits.Storage == "raft" {
-		if meet, err = s.canConnect(template.Labels, template.Labels, netip.Addr{}, port, declared(template.Spec)); err == nil && !meet {
+	port = int32(r.Target.Port())
+	if err == nil && r.Traits.Storage == "raft" {
+		meet, err = s.canConnect(template.Labels, template.Labels, netip.Addr{}, port, declared(template.Spec))
+		if err == nil && !meet {
 			return blockedJoin.Errorf("", "the NetworkPolicies block the Vault pods from reaching port %d of each other, without which a new pod cannot join the Raft cluster", port)
 		}
 	}

@@ -100,7 +100,8 @@ func staticMlock(ctx context.Context, r *conformance.Case) error {
 	}
 	vault := corev1.Container{Name: r.Target.Container}
 	for _, v := range start.Variables(start.Vault()) {
-		if vault.Env = append(vault.Env, v.EnvVar); v.Name == "" {
+		vault.Env = append(vault.Env, v.EnvVar)
+		if v.Name == "" {
 			hidden = v.Err
 		}
 	}

@@ -201,7 +201,8 @@ func (s accessSettings) evaluate(prefix string) (result assess.Result) {
 		var unknown []string
 		for _, name := range role.policies {
 			known, ok := s.policies[name]
-			if rules = append(rules, known...); !ok {
+			rules = append(rules, known...)
+			if !ok {
 				unknown = append(unknown, name)
 			}
 		}

@@ -71,7 +71,8 @@ func parseRole(at authPath, data map[string]any) (openRole, error) {
 		return openRole{}, fmt.Errorf("decoding the role: %w", err)
 	}
 	role := openRole{path: at.path}
-	if role.accepts, role.anyone = authMethods[at.method].accepts(settings); role.accepts == "" {
+	role.accepts, role.anyone = authMethods[at.method].accepts(settings)
+	if role.accepts == "" {
 		return role, nil
 	}
 	for _, cidrs := range [][]string{settings.SecretCIDRs, settings.TokenCIDRs} {

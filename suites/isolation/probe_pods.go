@@ -142,7 +142,8 @@ func (p *probeSet) visit(ctx context.Context, probePods []probePod) ([]found, er
 		p.deleteAfterCheck(first)
 		p.deleteAfterCheck(second)
 		group.Go(func() (err error) {
-			if each[i], err = p.one(ctx, g, first); err != nil || !slices.ContainsFunc(each[i], controlTimedOut) {
+			each[i], err = p.one(ctx, g, first)
+			if err != nil || !slices.ContainsFunc(each[i], controlTimedOut) {
 				return err
 			}
 			// On an overloaded cluster, the network plugin can learn about a new pod only after that pod gave up.

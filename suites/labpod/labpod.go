@@ -79,7 +79,8 @@ func follow(ctx context.Context, r *conformance.Case, namespace, pod string) {
 	defer log.Close()
 	for lines := bufio.NewReader(log); ; {
 		line, err := lines.ReadString('\n')
-		if line = strings.TrimSpace(line); line != "" && !strings.HasPrefix(line, lab.Marker) {
+		line = strings.TrimSpace(line)
+		if line != "" && !strings.HasPrefix(line, lab.Marker) {
 			r.Note("%s", line)
 		}
 		if err != nil {

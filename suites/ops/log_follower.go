@@ -158,7 +158,8 @@ func (f *logFollower) update(pod *corev1.Pod, deleted bool) (added []containerRu
 			add(c.Name, c.ContainerID, containerExited)
 		}
 	}
-	if f.states[pod.UID] = states; deleted {
+	f.states[pod.UID] = states
+	if deleted {
 		delete(f.states, pod.UID)
 	}
 	return added

@@ -46,7 +46,8 @@ type canaryRequest struct {
 // sendCanary sends a request and looks for it in every readable, unfiltered device.
 func (l *auditLoss) sendCanary(ctx context.Context, list []device) (c canaryRequest, err error) {
 	for range rotationAttempts {
-		if c, err = l.sendCanaryOnce(ctx, list); !errors.Is(err, errLogRotated) {
+		c, err = l.sendCanaryOnce(ctx, list)
+		if !errors.Is(err, errLogRotated) {
 			break
 		}
 	}
@@ -55,7 +56,8 @@ func (l *auditLoss) sendCanary(ctx context.Context, list []device) (c canaryRequ
 
 func (l *auditLoss) sendCanaryOnce(ctx context.Context, list []device) (canaryRequest, error) {
 	name, c := canaryName(), canaryRequest{sent: time.Now(), devices: len(list)}
-	if c.err = l.request(ctx, "cubbyhole/"+name); c.err != nil {
+	c.err = l.request(ctx, "cubbyhole/"+name)
+	if c.err != nil {
 		return c, nil
 	}
 	for _, d := range unfiltered(list) {

@@ -219,7 +219,8 @@ func namesOf(fired []alert.Firing) []string {
 		names = append(names, f.Alert)
 	}
 	slices.Sort(names)
-	if names = slices.Compact(names); len(names) == 0 {
+	names = slices.Compact(names)
+	if len(names) == 0 {
 		return []string{"none"}
 	}
 	return names

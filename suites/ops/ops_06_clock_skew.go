@@ -113,7 +113,8 @@ func readTime(ctx context.Context, client *api.Client) (clockSample, error) {
 	if err != nil {
 		return l, fmt.Errorf("sys/health: %w", err)
 	}
-	if l.second = health.ServerTimeUTC; l.second == 0 {
+	l.second = health.ServerTimeUTC
+	if l.second == 0 {
 		return l, errors.New("sys/health has no server_time_utc")
 	}
 	return l, nil

@@ -103,7 +103,8 @@ func haveCompleteBundle(pods []corev1.Pod, container string, raft bool, faults [
 		if err != nil {
 			return err
 		}
-		if lacking = append(lacking, steps...); len(lacking) > 0 {
+		lacking = append(lacking, steps...)
+		if len(lacking) > 0 {
 			return fmt.Errorf("the run directory is missing data needed to investigate a failure: %s", strings.Join(lacking, "; "))
 		}
 		return nil

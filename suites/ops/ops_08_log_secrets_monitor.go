@@ -45,7 +45,8 @@ func (f *logFollower) recordCoverage(r *conformance.Case, incomplete error) {
 			lost = append(lost, u.source.String())
 		}
 	}
-	if lost = slices.Compact(slices.Sorted(slices.Values(lost))); len(lost) > 0 {
+	lost = slices.Compact(slices.Sorted(slices.Values(lost)))
+	if len(lost) > 0 {
 		search.Omitted = []string{fmt.Sprintf("the end of some logs (%d), such as %s", len(lost), strings.Join(lost[:min(len(lost), 5)], ", "))}
 	}
 	read, vault, unsealer := map[string]bool{}, false, false

@@ -40,7 +40,8 @@ func probeAddresses(ctx context.Context, r *conformance.Case, vault corev1.Conta
 		}
 		cause, port := probeMissesVault.Of(to.port.String()), podspec.Port(to.port, vault)
 		if port == 0 {
-			if p.effect = "no pod becomes Ready"; p.field == "livenessProbe" { // the kubelet discards the result of a probe that it cannot run
+			p.effect = "no pod becomes Ready"
+			if p.field == "livenessProbe" { // the kubelet discards the result of a probe that it cannot run
 				p.effect, cause.Risk = "the kubelet never runs it", conformance.RiskSafeguard
 			}
 			failures = append(failures, cause.With(p.field+".port").Errorf("", "the %s uses the port %q, which container %s does not declare, so %s", p.field, to.port.StrVal, vault.Name, p.effect))

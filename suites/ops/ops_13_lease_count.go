@@ -51,7 +51,8 @@ var _ = conformance.Assert(ops13, conformance.Conformance, func(ctx ginkgo.SpecC
 	var leases float64
 	var logins []logins
 	err := walk.Read(ctx, r, func(c *api.Client) (err error) {
-		if leases, err = countLeases(ctx, r, c); err != nil || leases <= maxLongTokens || leases > maxLeases {
+		leases, err = countLeases(ctx, r, c)
+		if err != nil || leases <= maxLongTokens || leases > maxLeases {
 			return err
 		}
 		logins, err = tokensByLogin(ctx, c, r.Rand, r.Cover)

@@ -214,7 +214,8 @@ func parseUsage(text string) (resourceUsage, error) {
 				}
 			}
 		case strings.HasPrefix(line, "Max open files") && len(fields) >= 4:
-			if seen.files = -1; fields[3] != "unlimited" {
+			seen.files = -1
+			if fields[3] != "unlimited" {
 				n, err := strconv.ParseInt(fields[3], 10, 64)
 				if err != nil {
 					return seen, fmt.Errorf("cannot parse the open file limit %q", fields[3])

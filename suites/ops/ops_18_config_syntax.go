@@ -53,7 +53,8 @@ var _ = conformance.Assert(ops18, conformance.Conformance, func(ctx ginkgo.SpecC
 	var syntax error
 	defects := inspectNextRestart(ctx, r, func(next nextRestart) nextstart.Report {
 		strict := next.RejectsDuplicates(product, release)
-		if syntax = checkSyntax(r, next.Start, files, strict); syntax != nil {
+		syntax = checkSyntax(r, next.Start, files, strict)
+		if syntax != nil {
 			return nextstart.Report{}
 		}
 		return next.CheckConfig(ctx, next.cluster, next.live, strict)

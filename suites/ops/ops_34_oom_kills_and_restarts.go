@@ -84,7 +84,8 @@ var _ = conformance.Lint(ops34, conformance.Static{
 func containerExits(pod *corev1.Pod, status corev1.ContainerStatus, now time.Time) (result assess.Result) {
 	exit, completed := status.LastTerminationState.Terminated, false
 	if current := status.State.Terminated; current != nil {
-		if completed = current.ExitCode == 0; !completed {
+		completed = current.ExitCode == 0
+		if !completed {
 			exit = current
 		}
 	}

@@ -72,7 +72,8 @@ func checkStop(ctx context.Context, r *conformance.Case) (failure, hidden error)
 	}
 	if !hook.Signals && len(vault.Command) > 0 { // the entrypoint of the official images forwards signals
 		var why string
-		if why, hidden = shutdown.SignalBlocker(slices.Concat(vault.Command, vault.Args), start.FileAt); why != "" {
+		why, hidden = shutdown.SignalBlocker(slices.Concat(vault.Command, vault.Args), start.FileAt)
+		if why != "" {
 			failures = append(failures, signalNotForwarded.Errorf("", "SIGTERM does not reach Vault, because the shell in the command of container %s %s, and no preStop hook signals Vault: each deletion ends in SIGKILL; start Vault with exec", vault.Name, why))
 		}
 	}

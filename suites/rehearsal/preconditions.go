@@ -48,7 +48,8 @@ func waitHealthy(ctx context.Context, r *conformance.Case) ([]target.PodState, e
 		if err == nil {
 			return states, nil
 		}
-		if crashing = standby.Crashing(ctx, r.Target); crashing == nil {
+		crashing = standby.Crashing(ctx, r.Target)
+		if crashing == nil {
 			return nil, r.Inconclusive("cannot restart a pod because Vault is not healthy: %w", err)
 		}
 	}

@@ -104,7 +104,8 @@ func round(first string, pods int, move func(from string) (to string, err error)
 		if err != nil {
 			return led, err
 		}
-		if active = next; !slices.Contains(led, active) {
+		active = next
+		if !slices.Contains(led, active) {
 			led = append(led, active)
 		}
 	}
@@ -135,7 +136,8 @@ func move(ctx context.Context, r *conformance.Case, from string) (to string, err
 	timeout := trial.FailoverTimeout(r, takeOver)
 	waiting, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	if to = trial.AwaitSuccessor(waiting, r.Target, from); to == "" {
+	to = trial.AwaitSuccessor(waiting, r.Target, from)
+	if to == "" {
 		states, err := r.Target.State(ctx)
 		if err != nil {
 			return from, r.ObservationError(err)

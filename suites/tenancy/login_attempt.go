@@ -81,7 +81,8 @@ func (e *Env) try(ctx context.Context, a attempt) outcome {
 // loginWithRetry repeats try until Vault accepts or rejects the login.
 func (e *Env) loginWithRetry(ctx context.Context, a attempt) (o outcome) {
 	untilDefinite(ctx, func(ctx context.Context) int {
-		if o = e.try(ctx, a); o.auth != nil {
+		o = e.try(ctx, a)
+		if o.auth != nil {
 			return http.StatusOK
 		}
 		return o.status()

@@ -146,7 +146,8 @@ func (f *tenantLoad) plan(s schedule.Step) trial.Plan {
 func (f *tenantLoad) evaluate(ctx context.Context, s schedule.Step, res trial.Result) error {
 	var again error // an inconclusive reelection
 	if s.Kind != drainNode || s.Target == res.Active {
-		if again = trial.TookOver(res); conformance.IsFailure(again) {
+		again = trial.TookOver(res)
+		if conformance.IsFailure(again) {
 			return again
 		}
 	}

@@ -54,7 +54,8 @@ func dialable(ctx context.Context, discovered ingress.Ways, configured []target.
 	discovered.Doors = nil
 	for _, d := range all {
 		if len(d.NotDialed) > 0 && slices.ContainsFunc(configured, func(c target.FileIngress) bool { return d.Serves(c.Host) }) {
-			if d.NotDialed = nil; len(d.Entries) == 0 {
+			d.NotDialed = nil
+			if len(d.Entries) == 0 {
 				continue
 			}
 		}

@@ -55,7 +55,8 @@ var _ = conformance.Assert(tls04, conformance.Conformance, func(ctx ginkgo.SpecC
 	var watched *capture
 	var captureErr error
 	if len(visible) > 0 {
-		if watched, captureErr = startCapture(ctx, r, visible, canary); captureErr == nil {
+		watched, captureErr = startCapture(ctx, r, visible, canary)
+		if captureErr == nil {
 			captureErr = watched.verifyCapture(ctx, visible)
 		}
 	}

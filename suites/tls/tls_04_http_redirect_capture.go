@@ -118,7 +118,8 @@ func createCapturePod(ctx context.Context, helpers probe.Pods, pod *corev1.Pod) 
 		return nil, err
 	}
 	// The first refusal may have been transient, such as for the service account of the new namespace.
-	if created, err = helpers.CreatePod(ctx, pod); kube.Refused(err) {
+	created, err = helpers.CreatePod(ctx, pod)
+	if kube.Refused(err) {
 		return nil, fmt.Errorf("%w (%w)", errHostAccessRefused, err)
 	}
 	return created, err

@@ -35,7 +35,8 @@ var clients = []string{"bao", "curl", "vault", "wget"}
 // client returns the program that the call runs after any wrappers, its arguments, and the words before it.
 func (c call) client() (name string, args, before []string) {
 	for i, word := range c.words {
-		if name = path.Base(word); slices.Contains(clients, name) {
+		name = path.Base(word)
+		if slices.Contains(clients, name) {
 			return name, c.words[i+1:], c.words[:i]
 		}
 		if !slices.Contains(wrappers, path.Base(c.words[0])) {

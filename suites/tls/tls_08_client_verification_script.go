@@ -22,7 +22,8 @@ type script struct {
 // readScript parses a command. It returns nil if that is not possible, for example if the script is in a file.
 func readScript(command []string, env environment) *script {
 	s := &script{env: env}
-	if s.file, s.strict = shell.Read(command); s.file == nil {
+	s.file, s.strict = shell.Read(command)
+	if s.file == nil {
 		return nil
 	}
 	set := s.assigned()
@@ -80,7 +81,8 @@ func (s *script) call(n *syntax.CallExpr) call {
 		fields, err := expand.Fields(s.config(), word)
 		if err != nil {
 			// Keep the literal prefix, which still identifies an address.
-			if fields = []string{beginningOf(word.Parts)}; fields[0] == "" || fields[0][0] == '-' {
+			fields = []string{beginningOf(word.Parts)}
+			if fields[0] == "" || fields[0][0] == '-' {
 				c.open = true
 				continue
 			}

@@ -96,7 +96,8 @@ func readMount(ctx context.Context, c *api.Client, path string) (Mount, error) {
 	m.NoLocalCredentials, _ = config.Data["disable_local_ca_jwt"].(bool)
 	m.PEMKeys = walk.Strings(config.Data["pem_keys"])
 	if config.Data["disable_iss_validation"] == false {
-		if m.Issuer, _ = config.Data["issuer"].(string); m.Issuer == "" {
+		m.Issuer, _ = config.Data["issuer"].(string)
+		if m.Issuer == "" {
 			m.Issuer = LegacyIssuer
 		}
 	}

@@ -120,7 +120,8 @@ func (o operatorObject) secret() Secret {
 	if o.Kind == "VaultStaticSecret" {
 		// The operator sets this time after every read, not only after a transition.
 		s.Refreshed = o.Status.Conditions.find("Ready").LastTransitionTime.Time
-		if s.Interval, _ = time.ParseDuration(o.Spec.RefreshAfter); s.Interval <= 0 && o.Spec.HMAC {
+		s.Interval, _ = time.ParseDuration(o.Spec.RefreshAfter)
+		if s.Interval <= 0 && o.Spec.HMAC {
 			s.Interval = driftInterval
 		}
 	}

@@ -180,7 +180,8 @@ func (w *Watch) await(ctx context.Context, open map[*group]map[string]Status) (c
 		started := time.Now()
 		for _, g := range w.groups {
 			if last, isOpen := open[g]; isOpen {
-				if open[g] = g.retest(ctx, last); len(open[g]) == 0 {
+				open[g] = g.retest(ctx, last)
+				if len(open[g]) == 0 {
 					delete(open, g)
 				}
 			}

@@ -57,13 +57,15 @@ func (v *Vault) newWatch(ctx context.Context, faults *fault.Env, mounts []Mount,
 		})})
 	}
 	consumers, err := v.Consumers(ctx)
-	if failed = append(failed, err); err != nil {
+	failed = append(failed, err)
+	if err != nil {
 		w.warn("synced secrets are not verified after disruptions: %s", oneLine(err.Error()))
 	} else if slices.ContainsFunc(consumers.Stores, func(s Store) bool { return s.Ownership == Ours }) {
 		w.groups = append(w.groups, &group{what: "the synced secrets", logsIn: true, source: &syncSource{vault: v, faults: faults, warn: w.warn}})
 	}
 	injectors, err := v.Injectors(ctx)
-	if failed = append(failed, err); err != nil {
+	failed = append(failed, err)
+	if err != nil {
 		w.warn("the agent injector is not verified after disruptions: %s", oneLine(err.Error()))
 	} else if slices.ContainsFunc(injectors, func(i Injector) bool { return i.Ownership == Ours }) {
 		w.groups = append(w.groups, &group{what: "the agent injector", source: &injectorSource{vault: v}})
@@ -135,7 +137,8 @@ type injectorSource struct {
 }
 
 func (s *injectorSource) begin(disrupted bool) {
-	if s.disrupted = disrupted; !disrupted {
+	s.disrupted = disrupted
+	if !disrupted {
 		s.known = map[string]bool{}
 	}
 }

@@ -38,7 +38,8 @@ type syncEvidence struct {
 }
 
 func (s *syncSource) begin(disrupted bool) {
-	if s.disrupted = disrupted; !disrupted {
+	s.disrupted = disrupted
+	if !disrupted {
 		s.evidence, s.generations, s.copies = map[string]*syncEvidence{}, map[string]int64{}, 0
 	}
 	for _, e := range s.evidence {

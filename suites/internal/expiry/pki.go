@@ -114,7 +114,8 @@ func (i issuer) firstToExpire() *x509.Certificate {
 		if parent == nil || slices.Equal(child.RawIssuer, child.RawSubject) {
 			break
 		}
-		if child = parent; parent.NotAfter.Before(first.NotAfter) {
+		child = parent
+		if parent.NotAfter.Before(first.NotAfter) {
 			first = parent
 		}
 	}

@@ -67,7 +67,8 @@ func (r Reader) storedIn(ctx context.Context, path string, mount *api.MountOutpu
 		result.Warn("PKI mount %s did not list its certificates within %s, so it may store very many: %s", path, listTimeout, advice)
 		return result, 0, nil
 	}
-	if count = len(serials); err != nil || count < fewCertificates || tidied && count < manyCertificates {
+	count = len(serials)
+	if err != nil || count < fewCertificates || tidied && count < manyCertificates {
 		return result, count, err
 	}
 	perDay, err := r.issuedPerDay(ctx, path, serials)

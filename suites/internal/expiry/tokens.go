@@ -41,7 +41,8 @@ func Tokens(tokens []walk.Token, status sidecar.Status, maxTTL time.Duration, no
 	count, newest := map[kind]int{}, map[kind]time.Time{}
 	for _, t := range tokens {
 		k := kindOf(t)
-		if count[k]++; t.Expires.After(newest[k]) {
+		count[k]++
+		if t.Expires.After(newest[k]) {
 			newest[k] = t.Expires
 		}
 	}
@@ -139,7 +140,8 @@ func lastValid(t walk.Token, maxTTL time.Duration) (end time.Time, why string) {
 		return time.Time{}, ""
 	}
 	// Vault reports the creation time in seconds.
-	if end = t.Created.Add(limit); end.Sub(t.Expires) < time.Minute {
+	end = t.Created.Add(limit)
+	if end.Sub(t.Expires) < time.Minute {
 		end = t.Expires
 	}
 	return end, "cannot be renewed beyond its max TTL of " + assess.Span(limit)

@@ -56,7 +56,8 @@ func readBuilt(ctx context.Context, stdin io.Reader, read func(io.Reader, ...str
 	for _, dir := range slices.DeleteFunc(slices.Clone(paths), isFile) {
 		set, err := limited(ctx, func() (*manifest.Set, error) { return kustomization.Build(dir) })
 		if err != nil {
-			if set, _ = manifest.Read(nil, dir); set == nil { // one that only lists resources is read as a directory
+			set, _ = manifest.Read(nil, dir)
+			if set == nil { // one that only lists resources is read as a directory
 				return nil, err
 			}
 			set.Skipped = append(set.Skipped, err.Error())

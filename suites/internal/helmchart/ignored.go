@@ -81,7 +81,8 @@ func (u *usage) visit(path []string, value, byDefault any, undeclared bool, off 
 		hint = "check which key the chart reads in this mode"
 	}
 	if hint != "" && !u.layerAt(path).shared {
-		if u.suspects++; u.suspects == maxSuspects+1 {
+		u.suspects++
+		if u.suspects == maxSuspects+1 {
 			u.warn(path, "and the keys after it were not tested for an effect: remove the values that the chart does not need")
 		} else if u.suspects <= maxSuspects && u.ignores(path) {
 			u.warn(path, fmt.Sprintf("is unused, because chart %s ignores it: %s", u.chart.Name(), hint))
@@ -128,9 +129,12 @@ func (u *usage) ignores(paths ...[]string) bool {
 		values, _ := u.merged() // a copy; it has succeeded before
 		for _, path := range paths {
 			parent, ok := valueAt(values, path[:len(path)-1]).(map[string]any)
-			if key := path[len(path)-1]; !ok {
+			if !ok {
 				return false
-			} else if parent[key] = mapLeaves(nil, parent[key], func(_ []string, v any) any { return altered(v) }); remove {
+			}
+			key := path[len(path)-1]
+			parent[key] = mapLeaves(nil, parent[key], func(_ []string, v any) any { return altered(v) })
+			if remove {
 				delete(parent, key)
 			}
 		}

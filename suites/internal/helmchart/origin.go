@@ -162,12 +162,14 @@ func lineInSource(rendered string, line int, source string) (found, common int) 
 		wanted = strings.TrimSpace(all[line-1])
 	}
 	for i, text := range all {
-		if lines[strings.TrimSpace(text)] = true; i < line-1 && strings.TrimSpace(text) == wanted {
+		lines[strings.TrimSpace(text)] = true
+		if i < line-1 && strings.TrimSpace(text) == wanted {
 			earlier++
 		}
 	}
 	for i, text := range strings.Split(source, "\n") {
-		if text = strings.TrimSpace(text); lines[text] && len(text) > 1 {
+		text = strings.TrimSpace(text)
+		if lines[text] && len(text) > 1 {
 			common++
 		}
 		// A line with a template action is recognized by the text before it.
@@ -185,7 +187,8 @@ func lineInSource(rendered string, line int, source string) (found, common int) 
 // affects reports whether a rendered field depends on a setting.
 func (o *origins) affects(s *setting, f field) bool {
 	if s.changed == nil {
-		if o.renders++; o.renders > maxConfirmations {
+		o.renders++
+		if o.renders > maxConfirmations {
 			return false
 		}
 		s.changed = o.renderChanged(s)

@@ -75,7 +75,8 @@ func (in *inputs) resolve(l layer, path []string, text string, flux bool) any {
 			if notPlaceholder.MatchString(name) || comment.MatchString(line) {
 				continue
 			}
-			if in.variable[dotted(path)] = true; (!flux || resolved == nil || resolved[0] > 0) && len(in.set.Warnings) < maxWarnings {
+			in.variable[dotted(path)] = true
+			if (!flux || resolved == nil || resolved[0] > 0) && len(in.set.Warnings) < maxWarnings {
 				in.set.Warnings = append(in.set.Warnings, manifest.Warning{File: l.file, Line: l.line(i+1, path), Placeholder: true, Message: fmt.Sprintf(
 					"%s has the placeholder %.60s, so its real value was not checked: substitute it first", dotted(path), bounded.Redact(name))})
 			}

@@ -94,8 +94,10 @@ func argoReleasesOf(o field) (all []*release) {
 	for _, s := range sources {
 		r := &release{object: o, source: s, name: cmp.Or(s.at("helm", "releaseName").text(), o.GetName()), namespace: o.at("spec", "destination", "namespace").text()}
 		r.skipSchema = s.at("helm", "skipSchemaValidation").value == true
-		if r.chart = s.at("chart").text(); r.chart != "" {
-			if r.version, r.repository = s.at("targetRevision").text(), s.at("repoURL").text(); !strings.Contains(r.repository, "://") {
+		r.chart = s.at("chart").text()
+		if r.chart != "" {
+			r.version, r.repository = s.at("targetRevision").text(), s.at("repoURL").text()
+			if !strings.Contains(r.repository, "://") {
 				r.repository = "oci://" + r.repository
 			}
 		}

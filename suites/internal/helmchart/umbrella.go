@@ -45,7 +45,8 @@ func (in *inputs) unwrap() error {
 		if l.set != nil {
 			inner.set = func(into map[string]any) error { return l.set(map[string]any{keys[0]: into}) }
 		}
-		if layers = append(layers, inner); l.values[globalKey] != nil {
+		layers = append(layers, inner)
+		if l.values[globalKey] != nil {
 			globals = append(globals, layer{values: map[string]any{globalKey: l.values[globalKey]}, file: l.file, line: l.line, shared: true})
 		}
 	}

@@ -72,7 +72,8 @@ func (in *inputs) collect(r *release) (err error) {
 			in.set.Skipped = append(in.set.Skipped, o.File+" has values that the release does not name: to use it, pass it as well")
 		}
 	}
-	if in.start = (position{r.object.File, r.object.Line}); r.object.value == nil {
+	in.start = (position{r.object.File, r.object.Line})
+	if r.object.value == nil {
 		in.start = position{in.layers[0].file, 1}
 	}
 	if r.chart == "" { // otherwise Helm passes the values to this chart as they are
@@ -149,9 +150,11 @@ func (in *inputs) entryOf(reference field) (field, bool) {
 		}
 		entry := rootOf(o).at("stringData", key)
 		if entry.value == nil {
-			if entry = rootOf(o).at("data", key); entry.value != nil && o.GetKind() == "Secret" {
+			entry = rootOf(o).at("data", key)
+			if entry.value != nil && o.GetKind() == "Secret" {
 				decoded, err := base64.StdEncoding.DecodeString(entry.text())
-				if entry.value = string(decoded); err != nil {
+				entry.value = string(decoded)
+				if err != nil {
 					continue
 				}
 			}
@@ -339,7 +342,8 @@ func mapLeaves(path []string, value any, convert func(path []string, leaf any) a
 		for _, key := range keysOf(original) {
 			fields[key] = mapLeaves(append(slices.Clip(path), key), original[key], convert)
 		}
-		if value = fields; len(fields) > 0 {
+		value = fields
+		if len(fields) > 0 {
 			return fields
 		}
 	case []any:

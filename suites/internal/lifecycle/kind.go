@@ -108,7 +108,8 @@ func (k *Kind) startTenants(ctx context.Context, opts *conformance.Options) erro
 		return err
 	}
 	opts.Tenants.Sleeper = k.Env.Tenants()
-	if opts.Tenants.Kubeconfig, err = k.Env.Tenants().Kubeconfig(); err != nil || opts.Tenants.Terraform != "" {
+	opts.Tenants.Kubeconfig, err = k.Env.Tenants().Kubeconfig()
+	if err != nil || opts.Tenants.Terraform != "" {
 		return err
 	}
 	found, err := k.Env.TerraformWith(ctx, k.Engine, opts.Tenants.Mirror)

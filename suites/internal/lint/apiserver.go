@@ -78,7 +78,8 @@ func (s *store) read(request *http.Request) ([]byte, error) {
 		return nil, target.ErrNotRunning
 	}
 	version, namespace := schema.GroupVersion{Group: path[1], Version: path[2]}, ""
-	if path = path[3:]; len(path) > 2 && path[0] == "namespaces" {
+	path = path[3:]
+	if len(path) > 2 && path[0] == "namespaces" {
 		namespace, path = path[1], path[2:]
 	}
 	resource := version.WithResource(path[0]).GroupResource()

@@ -39,7 +39,8 @@ func fixConfig(text, name string, replicas int, open map[string]bool, redact boo
 			}
 		}
 		for _, join := range b.Blocks.Named("retry_join").Where(func(vaulthcl.Block) bool { return open["TLS-05"] }) {
-			if join.Attributes["leader_ca_cert_file"] = tls + "ca.crt"; join.Has("auto_join") {
+			join.Attributes["leader_ca_cert_file"] = tls + "ca.crt"
+			if join.Has("auto_join") {
 				join.Attributes["auto_join_scheme"] = "https"
 			} else {
 				join.Attributes["leader_api_addr"] = strings.Replace(join.Attributes["leader_api_addr"], "http:", "https:", 1)

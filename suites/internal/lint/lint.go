@@ -56,7 +56,8 @@ func find(ctx context.Context, set *manifest.Set, file target.File) (s subject, 
 		return s, err
 	}
 	file.Namespace, file.Container = cmp.Or(s.vault.GetNamespace(), file.Namespace, metav1.NamespaceDefault), cmp.Or(file.Container, s.vault.Container)
-	if file.StatefulSet, file.Deployment = s.vault.GetName(), ""; s.vault.GetKind() == "Deployment" {
+	file.StatefulSet, file.Deployment = s.vault.GetName(), ""
+	if s.vault.GetKind() == "Deployment" {
 		file.StatefulSet, file.Deployment = "", s.vault.GetName()
 	}
 	if s.store, err = newStore(set, s.vault, file.Namespace); err != nil {
@@ -248,7 +249,8 @@ func (b *builder) addCheck(c report.Check, remaining string, settings []string) 
 	case c.Status == report.Passed:
 		check.Status = Passed
 	}
-	if b.Checks = append(b.Checks, check); c.Status == report.Failed || check.Status == Passed {
+	b.Checks = append(b.Checks, check)
+	if c.Status == report.Failed || check.Status == Passed {
 		c.Reason = check.Reason
 		b.judged.Checks = append(b.judged.Checks, c)
 	}

@@ -137,7 +137,8 @@ func (r *Result) sarifRule(f Finding) sarifRule {
 		assertion = r.Checks[i].Assertion
 	}
 	rule := sarifRule{ID: f.Check, Short: sarifText{f.Problem}, Full: sarifText{sarifEscapes.Replace(capitalized(assertion))}}
-	if rule.Help.Text = sarifEscapes.Replace(strings.TrimSpace(f.Fix + "\n\n" + f.Example)); f.Problem == "" {
+	rule.Help.Text = sarifEscapes.Replace(strings.TrimSpace(f.Fix + "\n\n" + f.Example))
+	if f.Problem == "" {
 		rule.Short = rule.Full
 	}
 	return rule

@@ -35,7 +35,8 @@ func (r *Result) WriteText(w io.Writer) error {
 		}
 		// The path is not counted, so that a long one does not separate the position from the severity.
 		wrapped(plain(f.Location.String())+": ", fmt.Sprintf("%s %s: %s", paint.Verdict(color, string(f.Severity)), f.Check, f.headline()))
-		if inList = brief; brief {
+		inList = brief
+		if brief {
 			continue
 		}
 		lines := f.details(r.Verbose || f.Acceptance != "")

@@ -191,14 +191,15 @@ func (s *Start) certificateOf(ctx context.Context, pod *running, name string) (o
 			modified, text, _ := strings.Cut(out, "\n")
 			seconds, _ := strconv.ParseInt(modified, 10, 64)
 			f.Data, file, err = []byte(text), onDisk{where: "file " + name, changed: time.Unix(seconds, 0)}, nil
-		} else if failed = execFailed(pod, failed); errors.As(failed, new(podspec.RequestError)) && !errors.As(err, new(podspec.RequestError)) {
+		} else if failed := execFailed(pod, failed); errors.As(failed, new(podspec.RequestError)) && !errors.As(err, new(podspec.RequestError)) {
 			err = failed
 		}
 	}
 	if err != nil {
 		return file, err
 	}
-	if file.leaf = firstCertificate(f.Data); file.leaf == nil {
+	file.leaf = firstCertificate(f.Data)
+	if file.leaf == nil {
 		return file, fmt.Errorf("%s is not a valid PEM certificate", file.where)
 	}
 	return file, nil

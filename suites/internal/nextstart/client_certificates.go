@@ -56,7 +56,8 @@ func (c ClientCertificate) StartedBefore(pods []corev1.Pod, container string) (n
 	for _, pod := range pods {
 		started := (&running{pod: pod, vault: corev1.Container{Name: container}}).started()
 		if !started.IsZero() && (started.Before(c.NotBefore) || started.Before(c.Changed)) {
-			if all = append(all, pod.Name); first.IsZero() || started.Before(first) {
+			all = append(all, pod.Name)
+			if first.IsZero() || started.Before(first) {
 				first = started
 			}
 		}

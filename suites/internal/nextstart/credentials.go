@@ -171,7 +171,8 @@ func (s *Start) plaintextConnection(b vaulthcl.Block) (address, how string) {
 	case "awskms":
 		address, how = cmp.Or(variable("AWS_KMS_ENDPOINT"), b.Attributes["endpoint"]), "has an endpoint with http://"
 	case "s3", "dynamodb", "couchdb":
-		if address, how = b.Attributes["endpoint"], "has an endpoint with http://"; b.Enabled("disable_ssl") && !strings.HasPrefix(address, "https://") {
+		address, how = b.Attributes["endpoint"], "has an endpoint with http://"
+		if b.Enabled("disable_ssl") && !strings.HasPrefix(address, "https://") {
 			return address, "sets disable_ssl"
 		}
 	case "mysql":

@@ -70,7 +70,8 @@ func flatten(all stanzas) vaulthcl.Attributes {
 			continue
 		}
 		prefix := one.String()
-		if seen[prefix]++; one.Name == "listener" && seen[prefix] > 1 {
+		seen[prefix]++
+		if one.Name == "listener" && seen[prefix] > 1 {
 			prefix += fmt.Sprintf(" #%d", seen[prefix])
 		}
 		for name, value := range one.Attributes {

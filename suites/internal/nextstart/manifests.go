@@ -132,7 +132,8 @@ func (s *Start) ConfigTexts() map[string]string {
 	config, texts := s.Config(), map[string]string{}
 	for _, f := range slices.Concat(config.Files, config.Scripted) {
 		name := f.ID()
-		if texts[name] = string(f.Data); config.Generated {
+		texts[name] = string(f.Data)
+		if config.Generated {
 			texts[name] = filledAtStartup.ReplaceAllString(texts[name], "")
 		}
 	}

@@ -88,7 +88,8 @@ func (s *Start) observePod(ctx context.Context, t *target.Target, state target.P
 		r.readEnvironment(ctx, s.Variables(s.Vault()))
 	}
 	if !t.Plaintext {
-		if r.chain, r.chainErr = servedChain(ctx, t, state.Pod.Name); r.chainErr != nil {
+		r.chain, r.chainErr = servedChain(ctx, t, state.Pod.Name)
+		if r.chainErr != nil {
 			r.chainErr = podFailed(&r, r.chainErr)
 		}
 	}

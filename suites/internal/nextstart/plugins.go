@@ -53,7 +53,8 @@ func (s *Start) ReadCatalog(ctx context.Context, live *Running, read Reader) Cat
 		c.plugins, err = readPlugins(ctx, client)
 		return err
 	})
-	if c.err = err; err != nil && !errors.Is(err, errTooManyPlugins) {
+	c.err = err
+	if err != nil && !errors.Is(err, errTooManyPlugins) {
 		c.err = podspec.RequestError{Text: bounded.Sentence(err), Cause: err}
 	}
 	return c

@@ -62,7 +62,8 @@ func (f *flow) list(statements []*syntax.Stmt, in bool) (out bool) {
 }
 
 func (f *flow) statement(s *syntax.Stmt, in bool) bool {
-	if f.budget--; f.budget < 0 {
+	f.budget--
+	if f.budget < 0 {
 		return false
 	}
 	for _, r := range s.Redirs {
@@ -92,7 +93,8 @@ func (f *flow) command(command syntax.Command, in bool) (out bool) {
 			f.functions[c.Name.Value] = c.Body
 		}
 	case *syntax.BinaryCmd:
-		if out = f.statement(c.X, in); c.Op == syntax.Pipe || c.Op == syntax.PipeAll {
+		out = f.statement(c.X, in)
+		if c.Op == syntax.Pipe || c.Op == syntax.PipeAll {
 			return f.statement(c.Y, out)
 		}
 		return f.statement(c.Y, in) || out

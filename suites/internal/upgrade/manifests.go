@@ -57,7 +57,8 @@ type ManifestResult struct {
 // Fail adds a defect to the check [ImmutableID] or [NextStartID].
 func (m *ManifestResult) Fail(id string, d assess.Defect) {
 	c := &m.Checks[slices.IndexFunc(m.Checks, func(c report.Check) bool { return c.ID == id })]
-	if m.Defects[id] = append(m.Defects[id], d); c.Status != report.Failed {
+	m.Defects[id] = append(m.Defects[id], d)
+	if c.Status != report.Failed {
 		c.Status, c.Reason = report.Failed, d.Where+": "+d.What
 	}
 }

@@ -69,7 +69,8 @@ func (tw *testPod) awaitAnswer(ctx context.Context, client *api.Client) (*api.Se
 	var status *api.SealStatusResponse
 	last := errors.New("no request was sent")
 	err := wait.PollUntilContextCancel(ctx, 500*time.Millisecond, true, func(ctx context.Context) (bool, error) {
-		if status, last = client.Sys().SealStatusWithContext(ctx); last == nil {
+		status, last = client.Sys().SealStatusWithContext(ctx)
+		if last == nil {
 			return true, nil
 		}
 		pod, err := tw.target.Client.CoreV1().Pods(tw.target.Namespace).Get(ctx, tw.pod, metav1.GetOptions{})

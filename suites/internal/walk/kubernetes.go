@@ -50,7 +50,8 @@ func List[T, L runtime.Object](ctx context.Context, what string, list func(conte
 		if err != nil {
 			return coverage, fmt.Errorf("listing %s: %w", what, err)
 		}
-		if options.Continue = position.GetContinue(); options.Continue == "" {
+		options.Continue = position.GetContinue()
+		if options.Continue == "" {
 			return coverage, nil
 		}
 		if coverage.Checked >= MaxObjects {

@@ -82,7 +82,8 @@ func readerToken(ctx context.Context, r *conformance.Case) (token string, err er
 			}
 			return nil // the token expires, and the next run reuses the policy and the role
 		})
-		if token, err = createReader(ctx, c); forbidden(err) {
+		token, err = createReader(ctx, c)
+		if forbidden(err) {
 			token = c.Token()
 			return nil
 		}

@@ -129,7 +129,8 @@ func (v *Vault) publishLoadBalancer(ctx context.Context) error {
 
 func (v *Vault) initialize(ctx context.Context) error {
 	return v.Initialize(ctx, func(rootToken string, keys []string) error {
-		if v.Token = rootToken; !v.autoUnseals() {
+		v.Token = rootToken
+		if !v.autoUnseals() {
 			v.Keys = keys
 		}
 		return nil

@@ -92,7 +92,8 @@ func (c *raftCopy) logIn(ctx context.Context, o *original) (token string, err er
 		failure := errors.New("no token or keys were provided")
 		if len(o.unseal) > 0 {
 			root, err := ceremony.Root(ctx, client, o.keys, o.token)
-			if failure = err; err == nil {
+			failure = err
+			if err == nil {
 				token = string(root)
 				return nil
 			}

@@ -202,7 +202,8 @@ func lost(had, now []corev1.Pod) string {
 	for _, pod := range had {
 		how := "the pod no longer exists"
 		if at := slices.IndexFunc(now, func(p corev1.Pod) bool { return p.Name == pod.Name }); at >= 0 {
-			if how = isolation.Taken(&now[at]); how == "" && isolation.Ended(&now[at]) {
+			how = isolation.Taken(&now[at])
+			if how == "" && isolation.Ended(&now[at]) {
 				return ""
 			}
 		}

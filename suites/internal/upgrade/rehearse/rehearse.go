@@ -162,7 +162,8 @@ func (r *rehearsal) tryLive(ctx context.Context, present, next string) (err erro
 
 // tryBackup restores the backup on the current version. That is the drill, and the reference for the new version.
 func (r *rehearsal) tryBackup(ctx context.Context, present, next string) (err error) {
-	if r.result.Back, err = r.try(ctx, "back", present, true); err != nil || r.result.Drill {
+	r.result.Back, err = r.try(ctx, "back", present, true)
+	if err != nil || r.result.Drill {
 		return err
 	}
 	if r.backup.has == nil || r.result.Back.Untried != "" {

@@ -212,7 +212,8 @@ func (c *raftCopy) load(ctx context.Context, o *original, p *past) error {
 			if err != nil {
 				return err
 			}
-			if sealed = status.Sealed; !sealed && (o.seal == nil || status.ClusterID == "" || status.ClusterID == emptyID) {
+			sealed = status.Sealed
+			if !sealed && (o.seal == nil || status.ClusterID == "" || status.ClusterID == emptyID) {
 				return errors.New("Vault has not replaced its data yet")
 			}
 			return nil

@@ -85,7 +85,8 @@ func (s *seal) prepareAzure(from sealSource) error {
 		if err != nil {
 			return fmt.Errorf("reading %s of the seal: %w", key, err)
 		}
-		if s.settings[key] = value; value == "" {
+		s.settings[key] = value
+		if value == "" {
 			delete(s.settings, key)
 		}
 	}

@@ -25,7 +25,8 @@ func (s *set) negotiate(opts *Options) (overridden string, err error) {
 		image, opts.Check.To = s.image, s.image
 	}
 	deployed, onDelete := image == s.image, s.strategy.Type == appsv1.OnDeleteStatefulSetStrategyType
-	if s.readOnly = deployed && !s.held && (onDelete || !s.outdated); s.readOnly {
+	s.readOnly = deployed && !s.held && (onDelete || !s.outdated)
+	if s.readOnly {
 		s.next = s.image
 	}
 

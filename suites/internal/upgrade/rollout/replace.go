@@ -116,10 +116,12 @@ func (b *byAge) isNew(uid string) bool {
 func (b *byAge) members(ctx context.Context) ([]member, error) {
 	members, err := b.live.members(ctx)
 	for i, m := range members {
-		if members[i].image = ""; !b.isNew(m.uid) {
+		members[i].image = ""
+		if !b.isNew(m.uid) {
 			continue
 		}
-		if members[i].image = newPod; m.problem != "" && m.restarts >= crashLimit {
+		members[i].image = newPod
+		if m.problem != "" && m.restarts >= crashLimit {
 			b.abort(errCrashes)
 		}
 	}
