@@ -147,14 +147,15 @@ spec:
               fi
               # A core dump would hold the keys.
               ulimit -c 0 || exit 1
-              # Without a limit, Go lets the heap grow to twice its contents.
+              # A new leader loads its mounts and leases, and serves every waiting request at once.
+              # If Raft's heartbeats wait 500 ms behind that work, it loses its lease. Its heap grows
+              # tenfold meanwhile, so it collects garbage less often. With more threads, the kernel
+              # runs the heartbeats sooner.
+              export GOGC="${GOGC:-400}" GOMAXPROCS="${GOMAXPROCS:-32}"
+              # Garbage may fill this much, which is below the threshold of the memory alert.
               if [ -n "$MEMORY_LIMIT" ] && [ -z "$GOMEMLIMIT" ]; then
-                export GOMEMLIMIT=$((MEMORY_LIMIT / 100 * 95))
+                export GOMEMLIMIT=$((MEMORY_LIMIT / 100 * 75))
               fi
-              # A new leader restores its leases and serves every waiting request at once. With one
-              # thread per CPU, Raft's heartbeats queue behind those goroutines, and it loses its
-              # lease of 500 ms. With more threads, the kernel runs the heartbeats sooner.
-              export GOMAXPROCS="${GOMAXPROCS:-32}"
               # This shell becomes Vault, and a background loop supervises it. Only SIGHUP makes
               # Vault reload its certificate and reopen its audit file, and only a process in this
               # container can send it. Vault ignores an early SIGHUP, which is harmless.
