@@ -274,7 +274,7 @@ groups:
           summary: "The data volume of pod {{ $labels.namespace }}/{{ $labels.pod }} has only {{ humanizePercentage $value }} free space."
           action: "Expand the PVC, or find out what is filling it."
 
-      # Go keeps Vault below 95% of the limit for as long as its data fits.
+      # Go keeps Vault below 75% of the limit for as long as its data fits.
       - alert: VaultMemoryFilling
         expr: vaultproof_memory_used_bytes / vaultproof_memory_limit_bytes > 0.85
         for: 5m
