@@ -177,7 +177,7 @@ func (v *Vault) podProblem(ctx context.Context, pod *corev1.Pod) (string, time.D
 	for _, c := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
 		// During a fault, a container may crash until Vault has resumed.
 		if c.RestartCount >= 3 && !c.Ready && v.usage.observer.Load() == nil {
-			return "container " + c.Name + " keeps crashing:\n" + lastLog(ctx, v.Target.Client, pod, c.Name), time.Minute
+			return "container " + c.Name + " keeps crashing:\n" + lastLog(ctx, v.Target.Client, pod, c), time.Minute
 		}
 	}
 	return kube.DescribePod(pod), readyTimeout

@@ -59,7 +59,7 @@ func (v *Vault) RunAll(t T, s Scenario, apps Apps) map[string]Result {
 	var promises []report.Promise
 	for _, name := range slices.Sorted(maps.Keys(results)) {
 		r, log := results[name], t.Logf
-		if r.missed {
+		if r.missed != "" {
 			log = t.Errorf
 		}
 		log("%s", strings.TrimPrefix(name+": "+r.String(), ": "))

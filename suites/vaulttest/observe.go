@@ -95,12 +95,12 @@ func (o *observer) finish(ctx context.Context) error {
 	})
 }
 
-// lost names what a tenant held before the fault, but not at the end.
+// lost names what a tenant maintained before the fault, but lacks at the end. What serves one request may end.
 func (o *observer) lost(namespace string) string {
 	switch before, after := o.before[namespace], o.after[namespace]; {
-	case len(before.tokens) > 0 && len(after.tokens) == 0:
+	case len(after.tokens) == 0 && slices.ContainsFunc(before.tokens, func(l lease) bool { return l.renewed }):
 		return "token"
-	case len(before.leases) > 0 && len(after.leases) == 0:
+	case len(after.leases) == 0 && slices.ContainsFunc(before.leases, func(l lease) bool { return l.age > expiryMargin }):
 		return "database lease"
 	}
 	return ""
@@ -122,7 +122,7 @@ func (o *observer) addPods(r *Result, s subject, partitioned bool) {
 			own[workloadOf(&pod)] = true
 			isClient := pod.Spec.ServiceAccountName == account || account == "" && !slices.ContainsFunc(h.first, blocked)
 			if partitioned && isClient && pod.Status.Phase == corev1.PodRunning && !blocked(pod) && !r.App.CutShort {
-				r.miss("pod " + pod.Name + " needs the label " + clientLabel + ": vault, and must not use the host's network")
+				r.missed = "pod " + pod.Name + " needs the label " + clientLabel + ": vault, and must not use the host's network"
 			}
 		}
 		for workload, restarts := range h.restarts {
@@ -144,6 +144,7 @@ func (o *observer) addTenants(r *Result, s subject, needsLogin bool) {
 		return
 	}
 	var longest time.Duration
+	reached := r.affected() || len(r.Restarts) > 0
 	for _, t := range s.tenants {
 		before, after := o.before[t.Namespace], o.after[t.Namespace]
 		for _, path := range slices.Sorted(maps.Keys(before.secrets)) {
@@ -157,13 +158,13 @@ func (o *observer) addTenants(r *Result, s subject, needsLogin bool) {
 		for _, l := range slices.Concat(before.tokens, after.tokens, after.leases) {
 			longest = max(longest, l.ttl)
 		}
+		reached = reached || len(after.tokens) > 0 || len(r.lost) > 0
 		r.usesDatabase = r.usesDatabase || len(before.leases) > 0
 	}
 	if longest > max(longestTTL, r.Observed) {
 		r.Untested = append(r.Untested, fmt.Sprintf("renewal was not tested, because a token or lease lasts %s: "+
 			"shorten its TTL before the application starts, and request no longer increment", longest.Round(time.Second)))
-	}
-	if needsLogin && longest == 0 && len(r.Errors) == 0 {
-		r.miss("it held no token of the tenant, and none of its calls failed")
+	} else if needsLogin && !reached {
+		r.missed = "it maintained no token of the tenant, and none of its calls failed"
 	}
 }

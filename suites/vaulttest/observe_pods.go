@@ -16,6 +16,7 @@ import (
 )
 
 // Restart is the first restart of a container during a measurement, with the last lines that it logged before.
+// Container is empty if the pod was deleted.
 type Restart struct {
 	Pod, Container, Log string
 	At                  time.Time
@@ -39,12 +40,16 @@ func newPodHistory() *podHistory {
 	}
 }
 
-// workloadOf returns deployment/NAME, or else the pod's name, which a StatefulSet preserves.
+// workloadOf returns the kind and name of a pod's workload, such as deployment/shop, or else the pod's name.
 func workloadOf(pod *corev1.Pod) string {
-	if owner := metav1.GetControllerOf(pod); owner != nil && owner.Kind == "ReplicaSet" {
-		return "deployment/" + strings.TrimSuffix(owner.Name, "-"+pod.Labels["pod-template-hash"])
+	owner := metav1.GetControllerOf(pod)
+	if owner == nil {
+		return pod.Name
 	}
-	return pod.Name
+	if name, ok := strings.CutSuffix(owner.Name, "-"+pod.Labels["pod-template-hash"]); ok {
+		return "deployment/" + name
+	}
+	return strings.ToLower(owner.Kind) + "/" + owner.Name
 }
 
 func (h *podHistory) update(ctx context.Context, client kubernetes.Interface, namespace string) {
@@ -69,13 +74,30 @@ func (h *podHistory) update(ctx context.Context, client kubernetes.Interface, na
 		for _, c := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
 			known := slices.ContainsFunc(h.restarts[workload], func(r Restart) bool { return r.Container == c.Name })
 			if key := string(pod.UID) + c.Name; before {
-				h.counts[key] = c.RestartCount
-			} else if c.RestartCount > h.counts[key] && !known {
-				restart := Restart{pod.Name, c.Name, lastLog(ctx, client, &pod, c.Name), h.updated}
-				h.restarts[workload] = append(h.restarts[workload], restart)
+				h.counts[key] = exits(c)
+			} else if exits(c) > h.counts[key] && !known && pod.DeletionTimestamp == nil {
+				h.restarts[workload] = append(h.restarts[workload], Restart{pod.Name, c.Name, lastLog(ctx, client, &pod, c), h.updated})
 			}
 		}
 	}
+	for _, pod := range h.first {
+		exists := slices.ContainsFunc(list.Items, func(p corev1.Pod) bool { return p.UID == pod.UID })
+		if workload := workloadOf(&pod); !exists && isServing(&pod) && len(h.restarts[workload]) == 0 {
+			h.restarts[workload] = []Restart{{Pod: pod.Name, At: h.updated}}
+		}
+	}
+}
+
+// isServing reports whether a pod is ready and, unlike that of a Job, meant to stay so.
+func isServing(pod *corev1.Pod) bool { return target.PodReady(pod) && pod.Labels["job-name"] == "" }
+
+// exits also counts a crash after which the kubelet has not restarted the container yet.
+func exits(c corev1.ContainerStatus) int32 {
+	backingOff := c.State.Waiting != nil && c.LastTerminationState.Terminated != nil
+	if backingOff || c.State.Terminated != nil && c.State.Terminated.ExitCode != 0 {
+		return c.RestartCount + 1
+	}
+	return c.RestartCount
 }
 
 func (h *podHistory) recordReadiness(pods []corev1.Pod, before bool) {
@@ -88,7 +110,7 @@ func (h *podHistory) recordReadiness(pods []corev1.Pod, before bool) {
 		} else if h.ready[pod.Name] {
 			h.ready[pod.Name] = false
 		}
-		if before && target.PodReady(&pod) && pod.Labels["job-name"] == "" { // a Job is meant to end
+		if before && isServing(&pod) {
 			h.unready[workloadOf(&pod)] = nil
 		}
 	}
@@ -111,8 +133,8 @@ func (h *podHistory) leftService(pod string) bool {
 }
 
 // lastLog returns the last lines of a container's previous run, or why they are missing.
-func lastLog(ctx context.Context, client kubernetes.Interface, pod *corev1.Pod, container string) string {
-	options := &corev1.PodLogOptions{Container: container, Previous: true, TailLines: new(int64(15))}
+func lastLog(ctx context.Context, client kubernetes.Interface, pod *corev1.Pod, c corev1.ContainerStatus) string {
+	options := &corev1.PodLogOptions{Container: c.Name, Previous: c.State.Terminated == nil, TailLines: new(int64(15))}
 	log, err := kube.ReadLog(ctx, client, pod.Namespace, pod.Name, options, 8<<10)
 	if err != nil {
 		return err.Error()

@@ -55,17 +55,29 @@ func TestPodsAreObserved(t *testing.T) {
 	restarted := see("True", "True", 3)
 	g.Expect(problems(restarted)).To(ConsistOf(Restarted))
 	g.Expect(restarted.Unready).To(ConsistOf(HaveField("Open", false)))
-	g.Expect(restarted.String()).To(ContainSubstring("container app of pod a restarted after logging:\n    fake logs"))
+	g.Expect(restarted.String()).To(ContainSubstring("container app of pod a exited after logging:\n    fake logs"))
 
 	var other, unlabeled Result
 	o.addPods(&other, subject{tenants: shop.tenants, workload: "deployment/other"}, true)
 	g.Expect(other).To(BeZero())
 	o.addPods(&unlabeled, shop, true)
-	g.Expect(unlabeled.missed).To(BeTrue())
+	g.Expect(unlabeled.missed).To(ContainSubstring("needs the label"))
+}
+
+func TestReplacementAndPendingRestartAreRestarts(t *testing.T) {
+	replaced, crashed := shopPod("a", "True", 0), shopPod("a", "False", 0)
+	replaced.UID = "new"
+	crashed.Status.ContainerStatuses[0].State.Terminated = &corev1.ContainerStateTerminated{ExitCode: 2}
+	for _, pod := range []*corev1.Pod{replaced, crashed} {
+		h := newPodHistory()
+		h.update(t.Context(), fake.NewClientset(shopPod("a", "True", 0)), "shop")
+		h.update(t.Context(), fake.NewClientset(pod), "shop")
+		NewWithT(t).Expect(h.restarts["deployment/web"]).To(HaveLen(1))
+	}
 }
 
 func TestTenantsAreObserved(t *testing.T) {
-	short, long := []lease{{ttl: 10 * time.Second}}, []lease{{ttl: time.Hour}}
+	short, long := []lease{{ttl: 10 * time.Second, age: time.Minute, renewed: true}}, []lease{{ttl: time.Hour}}
 	loggedIn := inventory{tokens: short}
 	key := func(version int) inventory { return inventory{tokens: short, secrets: map[string]int{"key": version}} }
 	for name, c := range map[string]struct {
@@ -79,7 +91,8 @@ func TestTenantsAreObserved(t *testing.T) {
 		"token expired":   {observing(loggedIn, inventory{}), []Problem{LeaseLost}},
 		"lease expired":   {observing(inventory{tokens: short, leases: short}, loggedIn), []Problem{LeaseLost}},
 		"long token":      {observing(inventory{tokens: long}, inventory{tokens: long}), []Problem{NotTested}},
-		"never logged in": {observing(inventory{}, inventory{}), []Problem{NotTested}},
+		"never logged in": {observing(inventory{}, inventory{}), []Problem{NotReached}},
+		"logged in once":  {observing(inventory{tokens: []lease{{ttl: time.Second}}}, inventory{}), []Problem{NotReached}},
 		"denied":          {&observer{err: errors.New("permission denied")}, []Problem{NotTested}},
 	} {
 		r := Result{Calls: 1}

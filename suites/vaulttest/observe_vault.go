@@ -24,8 +24,10 @@ type inventory struct {
 
 // lease is a token or a database lease. issued is on the local clock.
 type lease struct {
-	issued time.Time
-	ttl    time.Duration
+	issued  time.Time
+	ttl     time.Duration
+	age     time.Duration
+	renewed bool // other than right after the login, as an init container does
 }
 
 // withPolicy calls do with a temporary token. As for the prober, the provisioner creates it, so no root token is needed.
@@ -89,7 +91,10 @@ func readLeases(ctx context.Context, c *api.Client, prefix string, after time.Ti
 		}
 		if times.Seconds > 0 && times.Issued.After(after) {
 			age := times.Expires.Sub(times.Issued) - time.Duration(times.Seconds)*time.Second
-			leases = append(leases, lease{time.Now().Add(-age), times.Expires.Sub(latest(times.Issued, times.Renewed))})
+			leases = append(leases, lease{
+				issued: time.Now().Add(-age), age: age, ttl: times.Expires.Sub(latest(times.Issued, times.Renewed)),
+				renewed: times.Renewed.Sub(times.Issued) > time.Second,
+			})
 		}
 	}
 	return leases, err

@@ -53,7 +53,7 @@ type Result struct {
 	Untested []string
 
 	lost         []string // the tokens and leases that were not replaced
-	missed       bool     // the fault cannot have reached the application
+	missed       string   // why the fault cannot have reached the application
 	usesDatabase bool
 	lastError    string
 	total        bool     // Vault could not serve the application until the fault ended
@@ -105,9 +105,9 @@ func onlySlow(calls []timeline.Event, outage Outage) bool {
 	return len(failed) == 0 || len(failed) == 1 && failed[0].End().Sub(failed[0].At) >= callTimeout
 }
 
-func (r *Result) miss(why string) {
-	r.missed = true
-	r.Untested = append(r.Untested, "the fault cannot have reached the application: "+why)
+// affected reports whether a call failed, or was slow during the fault.
+func (r Result) affected() bool {
+	return len(r.Errors) > 0 || len(r.Outages) > 0 && r.App.Start.Before(r.At.Add(r.Held))
 }
 
 // stuck reports whether the application was still out at the end, or did not recover while Vault was serving.
@@ -142,7 +142,11 @@ func (r Result) String() string {
 		text += fmt.Sprintf("\n  %s to %s: %s", since(w.Start), since(w.End), w.FirstError)
 	}
 	for _, c := range r.Restarts {
-		text += fmt.Sprintf("\n  %s: container %s of pod %s restarted after logging:\n    %s",
+		if c.Container == "" {
+			text += fmt.Sprintf("\n  %s: pod %s was deleted", since(c.At), c.Pod)
+			continue
+		}
+		text += fmt.Sprintf("\n  %s: container %s of pod %s exited after logging:\n    %s",
 			since(c.At), c.Container, c.Pod, strings.ReplaceAll(c.Log, "\n", "\n    "))
 	}
 	if r.Lag >= time.Second {
@@ -150,6 +154,9 @@ func (r Result) String() string {
 	}
 	for _, path := range r.ChangedSecrets {
 		text += "\n  secret " + path + " was overwritten or deleted"
+	}
+	if r.missed != "" {
+		text += "\n  the fault cannot have reached the application: " + r.missed
 	}
 	return strings.Join(slices.Concat([]string{text}, r.lost, r.Untested), "\n  ")
 }

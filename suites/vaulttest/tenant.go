@@ -42,11 +42,12 @@ type Tenant struct {
 }
 
 type tenantState struct {
-	test     string
-	names    tenancy.Tenant
-	cluster  *tenancy.Cluster
-	tokenTTL time.Duration
-	created  time.Time // when Vault issued the token of Tenant.Client; later tokens are the application's
+	test      string
+	names     tenancy.Tenant
+	cluster   *tenancy.Cluster
+	tokenTTL  time.Duration
+	hasMaxTTL bool
+	created   time.Time // when Vault issued the token of Tenant.Client; later tokens are the application's
 }
 
 // tenantName is the rule of the Terraform module. The name is used in paths before Terraform validates it.
@@ -99,6 +100,7 @@ func (v *Vault) TenantWith(t T, name string, opts TenantOptions) (created Tenant
 			KV: names.KV, Transit: names.Transit,
 			state: &tenantState{test: nameOf(t), names: names, cluster: cluster, tokenTTL: opts.TokenTTL},
 		}
+		created.state.hasMaxTTL = variables["token_max_ttl"] != nil
 		if opts.PostgreSQL || variables["database"] != nil {
 			created.DatabaseCreds = names.Database + "/creds/" + names.Role
 		}
@@ -292,7 +294,7 @@ func (v *Vault) configure(ctx context.Context, t Tenant, opts TenantOptions) err
 	if err != nil || opts.TokenTTL == 0 {
 		return err
 	}
-	return v.setTTLs(ctx, t, opts.TokenTTL, 0)
+	return v.write(ctx, roles+t.Role, map[string]any{"token_ttl": opts.TokenTTL.String()})
 }
 
 // Login logs your own client in as the application. It implements api.AuthMethod: call client.Auth().Login(ctx, tenant).
@@ -305,14 +307,24 @@ func (t Tenant) Login(ctx context.Context, client *api.Client) (*api.Secret, err
 	return &api.Secret{Auth: auth}, err
 }
 
-// setTTLs bypasses the module, which refuses less than a minute. A lease TTL of 0 is ignored.
-func (v *Vault) setTTLs(ctx context.Context, t Tenant, token, lease time.Duration) error {
+// shortenTTLs prepares a tenant for Verify.
+func (v *Vault) shortenTTLs(ctx context.Context, t Tenant) error {
+	ttl := cmp.Or(t.state.tokenTTL, shortTokenTTL).String()
+	role := map[string]any{"token_ttl": ttl}
+	if !t.state.hasMaxTTL { // a period overrides the increment that a client requests, but also the maximum TTL
+		role["token_period"] = ttl
+	}
+	err := v.write(ctx, "auth/"+t.AuthMount+"/role/"+t.Role, role)
+	if err != nil || t.DatabaseCreds == "" {
+		return err
+	}
+	return v.write(ctx, t.state.names.Database+"/roles/"+t.Role, map[string]any{"default_ttl": shortLeaseTTL.String()})
+}
+
+// write bypasses the module, which refuses a TTL of less than a minute.
+func (v *Vault) write(ctx context.Context, path string, data map[string]any) error {
 	return v.Target.WithProvisioner(ctx, func(c *api.Client) error {
-		write := c.Logical().WriteWithContext
-		_, err := write(ctx, "auth/"+t.AuthMount+"/role/"+t.Role, map[string]any{"token_ttl": token.String()})
-		if err == nil && lease > 0 && t.DatabaseCreds != "" {
-			_, err = write(ctx, t.state.names.Database+"/roles/"+t.Role, map[string]any{"default_ttl": lease.String()})
-		}
+		_, err := c.Logical().WriteWithContext(ctx, path, data)
 		return err
 	})
 }

@@ -34,9 +34,10 @@ type App struct {
 	// Allow lists intended behavior, such as [Restarted]. It is reported, but does not fail the test.
 	Allow []Problem
 
-	subject subject
-	calls   Apps
-	stopped bool // it did not recover, so later faults would reveal nothing
+	subject    subject
+	calls      Apps
+	needsVault bool // its calls failed until a fault ended
+	stopped    bool // it did not recover, so later faults would reveal nothing
 }
 
 // Verify tests whether applications survive Vault's faults, in about four minutes. It shortens their tenants' tokens
@@ -62,11 +63,12 @@ func (v *Vault) verify(t T, described []App, fail func(T, Finding)) {
 	for _, s := range steps(apps) {
 		cells := map[string]string{}
 		running := slices.DeleteFunc(slices.Clone(apps), func(a *App) bool { return a.stopped })
-		if s.needsSidecar && v.Target.SidecarContainer == "" {
-			t.Logf("%s is not run, because it requires the hardened stack", s.name)
-		} else if len(running) > 0 {
+		if len(running) > 0 {
 			subtest(t, s.name, func(t T) {
-				results := v.measure(t, s.measurement(running))
+				for _, a := range running {
+					cells[a.Name] = "FAIL " + string(NotTested) // if the fault stops the subtest
+				}
+				results := v.runStep(t, s, running)
 				for _, a := range running {
 					cells[a.Name] = a.report(t, s, results, fail)
 				}
@@ -109,6 +111,8 @@ func withDefaults(described []App) (apps []*App, err error) {
 			return nil, fmt.Errorf("App %q: set Tenant to a result of Vault.Tenant", a.Name)
 		case len(a.Paths) == 0 && a.Call == nil, len(a.Paths) > 0 && (a.Pod == "" || a.Port <= 0):
 			return nil, fmt.Errorf("App %q: set Pod, Port and Paths, or Call", a.Name)
+		case strings.Contains(strings.TrimPrefix(a.Pod, "deployment/"), "/"):
+			return nil, fmt.Errorf("App %q: set Pod to deployment/NAME, or to a pod's name such as web-0", a.Name)
 		case a.ResumeWithin < 0, a.ResumeWithin > maxRecoveryTimeout, slices.Contains(a.Allow, NotResumed):
 			return nil, fmt.Errorf("App %q: to allow a slow recovery, set ResumeWithin to at most %s", a.Name, maxRecoveryTimeout)
 		case slices.ContainsFunc(apps, func(other *App) bool { return other.Name == a.Name }):
@@ -134,7 +138,7 @@ func (v *Vault) deployApps(t T, described []App) (apps []*App) {
 		}
 		var sets []manifestSet
 		for _, a := range apps {
-			if err := v.setTTLs(ctx, a.Tenant, cmp.Or(a.Tenant.state.tokenTTL, shortTokenTTL), shortLeaseTTL); err != nil {
+			if err := v.shortenTTLs(ctx, a.Tenant); err != nil {
 				return err
 			}
 			sets = append(sets, manifestSet{a.Tenant.Namespace, a.Manifest})
@@ -160,6 +164,7 @@ type step struct {
 	fault        Fault
 	hold, grace  time.Duration // grace is added to App.ResumeWithin
 	needsSidecar bool
+	revokes      bool
 	cause        string // of NotResumed
 }
 
@@ -172,18 +177,23 @@ func steps(apps []*App) []step {
 		{name: "KillActive", fault: KillActive,
 			cause: "the client stops renewing a token or lease after one error, or keeps the former leader's address"},
 		{name: "SealAll", fault: SealAll, hold: shortTokenTTL, needsSidecar: true,
-			cause: "the client stops renewing after an error, keeps an expired token or lease, or backs off for too long"},
+			cause: "the client stops renewing after an error, keeps an expired token or lease, backs off for too long, " +
+				"or leaks a resource with each error"},
 		// TCP retransmits after about 26 s and 52 s, so a client that waits for its old connection misses the limit.
 		{name: "Unreachable", fault: Unreachable, hold: 30 * time.Second,
 			cause: "the client keeps a silent connection (set timeouts and HTTP/2 pings), or an expired token or lease"},
 		// A client may notice the revocation only when its token would have expired.
-		{name: "RevokeTokens", fault: revokeTokens(tenants...), grace: 3 * time.Second,
-			cause: "the client does not log in again after a 403 response, or keeps the leases of its former token"},
+		{name: "RevokeTokens", fault: revokeTokens(tenants...), revokes: true, grace: 3 * time.Second,
+			cause: "the client does not log in again after a 403 response, or still uses its former token or its leases"},
 	}
 }
 
-func (s step) measurement(apps []*App) *measurement {
-	m := &measurement{calls: Apps{}, subjects: map[string]subject{}, interval: 4 * callInterval, needsLogin: true}
+// runStep returns no results if this Vault does not support the fault.
+func (v *Vault) runStep(t T, s step, apps []*App) map[string]Result {
+	if s.needsSidecar && v.Target.SidecarContainer == "" {
+		return nil
+	}
+	m := &measurement{calls: Apps{}, subjects: map[string]subject{}, needsLogin: true}
 	var limit time.Duration
 	for _, a := range apps {
 		limit = max(limit, a.ResumeWithin+s.grace)
@@ -192,6 +202,7 @@ func (s step) measurement(apps []*App) *measurement {
 		}
 	}
 	m.Scenario = Scenario{Fault: s.fault, Hold: s.hold, Observe: limit + expiryMargin}
-	m.timeout = limit + 5*time.Second // waiting longer would not change the result
-	return m
+	m.timeout = limit + 5*time.Second                            // waiting longer would not change the result
+	m.interval = callInterval * time.Duration(min(len(apps), 4)) // many applications would overload a small cluster
+	return v.measure(t, m)
 }

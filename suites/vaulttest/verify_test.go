@@ -9,7 +9,7 @@ import (
 )
 
 func problems(r Result) (found []Problem) {
-	for _, f := range (&App{ResumeWithin: defaultResumeLimit}).evaluate(step{}, r) {
+	for _, f := range (&App{ResumeWithin: defaultResumeLimit}).evaluate(step{}, "", r) {
 		found = append(found, f.Problem)
 	}
 	return found
@@ -65,4 +65,15 @@ func TestInvalidAppsAreRefused(t *testing.T) {
 		_, err := withDefaults(apps)
 		NewWithT(t).Expect(err).To(MatchError(ContainSubstring(want)))
 	}
+}
+
+func TestUnsupportedFaultIsNotAPass(t *testing.T) {
+	app := &App{calls: Apps{"a": succeed}}
+	NewWithT(t).Expect(app.report(t, step{needsSidecar: true}, nil, func(T, Finding) {})).To(Equal("FAIL not tested"))
+}
+
+func TestLoginPerRequestNeedsNoTokenToRevoke(t *testing.T) {
+	g, app, r := NewWithT(t), &App{needsVault: true}, Result{Calls: 1, missed: "no token"}
+	g.Expect(app.evaluate(step{revokes: true}, "", r)).To(BeEmpty())
+	g.Expect(app.evaluate(step{}, "", r)).To(ConsistOf(HaveField("Problem", NotReached)))
 }

@@ -42,6 +42,7 @@ var clients = []client{
 	{"slow", variants, "kv", "", ""},
 	{"agent", variants, "agent", "", ""},
 	{"agent-database", variants, "database", "", ""},
+	{"per-request", variants, "per-request", "", ""},
 	{"renewal", checkout, "kv", vaulttest.NotResumed, "stops renewing.*permission denied"},
 	{"login", checkout, "kv", vaulttest.NotResumed, "expired token.*permission denied"},
 	{"cache", checkout, "kv", vaulttest.CacheExpired, "the cached price has expired"},
@@ -49,7 +50,9 @@ var clients = []client{
 	{"readiness", variants, "kv", vaulttest.Unready, "deployment/readiness had no ready pod"},
 	{"panic", variants, "kv", vaulttest.Restarted, "panic: cannot renew the token"},
 	{"retries", variants, "kv", vaulttest.NotResumed, "stops renewing.*permission denied"},
-	{"unlabeled", variants, "kv", vaulttest.NotTested, "Unreachable.*needs the label"},
+	{"unlabeled", variants, "kv", vaulttest.NotReached, "Unreachable.*needs the label"},
+	{"leak", variants, "kv", vaulttest.NotResumed, "last error: context deadline exceeded"},
+	{"clone", variants, "kv", vaulttest.NotResumed, "^clone /encrypt, .*permission denied"},
 	{"hidden", variants, "hidden", vaulttest.LeaseLost, "no longer had a valid token"},
 	{"overwrite", variants, "overwrite", vaulttest.SecretChanged, "price was overwritten"},
 	{"lease", variants, "database", vaulttest.NotResumed, "stops renewing.*password authentication failed"},
@@ -131,6 +134,9 @@ func (c client) app(g Gomega, vault *vaulttest.Vault, tenant vaulttest.Tenant) v
 			"Name": c.name, "Agent": strings.HasPrefix(c.name, "agent"), "Vault": vault, "Tenant": tenant,
 		})).To(Succeed())
 		app.Manifest, app.Paths = text.String(), []string{"/"}
+	}
+	if c.name == "clone" {
+		app.Paths = []string{"/config", "/encrypt"}
 	}
 	return app
 }

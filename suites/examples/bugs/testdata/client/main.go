@@ -10,11 +10,13 @@ import (
 	"log"
 	"net/http"
 	"os"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/vault/api"
 	"github.com/jackc/pgx/v5"
+	"golang.org/x/sync/semaphore"
 )
 
 // client is correct until an entry of variants replaces one of its functions.
@@ -22,9 +24,9 @@ type client struct {
 	vault       *api.Client
 	credentials atomic.Pointer[api.Secret]
 
-	start, serve, ready func() error
-	afterLogin          func() error
-	afterRenewal        func(error)
+	start, serve, ready, encrypt func() error
+	afterLogin                   func() error
+	afterRenewal                 func(error)
 }
 
 var variants = map[string]func(*client){
@@ -89,6 +91,49 @@ var variants = map[string]func(*client){
 			return c.fetchCredentials()
 		}
 	},
+	// It does not release its concurrency slots after an error.
+	"leak": func(c *client) {
+		slots := semaphore.NewWeighted(200)
+		c.serve = func() error {
+			_ = slots.Acquire(context.Background(), 4)
+			if err := c.read(); err != nil {
+				return err
+			}
+			slots.Release(4)
+			return nil
+		}
+	},
+	// It encrypts with a clone, which keeps the first token.
+	"clone": func(c *client) {
+		clone := sync.OnceValue(func() *api.Client {
+			clone := newVaultClient()
+			clone.SetToken(c.vault.Token())
+			return clone
+		})
+		c.encrypt = func() error {
+			_, err := clone().Logical().Write(os.Getenv("VAULT_AUTH_MOUNT")+"-transit/encrypt/app", map[string]any{"plaintext": "NDI="})
+			return err
+		}
+	},
+	// It is correct: for each request, it connects, logs in, reads and revokes its token.
+	"per-request": func(c *client) {
+		request := func() error {
+			once := &client{vault: newVaultClient(), afterLogin: succeed}
+			defer once.vault.CloneConfig().HttpClient.CloseIdleConnections()
+			if err := once.logIn(); err != nil {
+				return err
+			}
+			return cmp.Or(once.read(), once.vault.Auth().Token().RevokeSelf(""))
+		}
+		c.start = succeed
+		c.serve = func() error {
+			time.Sleep(300 * time.Millisecond) // limits the CPU time for logins
+			if err := request(); !denied(err) {
+				return err
+			}
+			return request()
+		}
+	},
 	// These two read the file that Vault Agent renders.
 	"agent": func(c *client) {
 		c.start = succeed
@@ -106,7 +151,7 @@ var variants = map[string]func(*client){
 	},
 }
 
-func main() {
+func newVaultClient() *api.Client {
 	config := api.DefaultConfig()
 	config.Timeout, config.MaxRetries = 2*time.Second, 0
 	pings := &http.HTTP2Config{SendPingTimeout: 2 * time.Second, PingTimeout: 2 * time.Second}
@@ -115,14 +160,18 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	c := &client{vault: vault, ready: succeed, afterLogin: succeed, afterRenewal: func(error) {}}
+	return vault
+}
+
+func main() {
+	c := &client{vault: newVaultClient(), ready: succeed, afterLogin: succeed, afterRenewal: func(error) {}}
 	c.start, c.serve = c.logInAndRenew, c.read
 	variants[os.Getenv("CLIENT")](c)
 	for err := c.start(); err != nil; err = c.start() {
 		log.Print(err)
 		time.Sleep(time.Second)
 	}
-	for path, handle := range map[string]func() error{"/": c.serve, "/ready": c.ready} {
+	for path, handle := range map[string]func() error{"/": c.serve, "/ready": c.ready, "/encrypt": c.encrypt} {
 		http.HandleFunc(path, func(w http.ResponseWriter, _ *http.Request) {
 			if err := handle(); err != nil {
 				http.Error(w, err.Error(), http.StatusBadGateway)
@@ -133,6 +182,11 @@ func main() {
 }
 
 func succeed() error { return nil }
+
+func denied(err error) bool {
+	response, ok := errors.AsType[*api.ResponseError](err)
+	return ok && response.StatusCode == http.StatusForbidden
+}
 
 func stopAfterError(err error) {
 	if err != nil {
@@ -146,9 +200,9 @@ func (c *client) logInAndRenew() error {
 	}
 	go func() {
 		for range time.Tick(time.Second) {
-			_, err := c.vault.Auth().Token().RenewSelf(0)
+			_, err := c.vault.Auth().Token().RenewSelf(3600) // must not make the token outlast the observation
 			c.afterRenewal(err)
-			if response, ok := errors.AsType[*api.ResponseError](err); ok && response.StatusCode == http.StatusForbidden {
+			if denied(err) {
 				_ = c.logIn() // the next renewal retries
 			}
 		}
