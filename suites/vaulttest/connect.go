@@ -1,6 +1,7 @@
 package vaulttest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/vault/api"
@@ -32,16 +34,10 @@ func (v *Vault) Address(t T) string {
 }
 
 // Forward returns a loopback HOST:PORT that is forwarded to a port of your pod, until t ends. pod is a name or
-// deployment/NAME. When the pod is replaced, new connections go to its replacement. During a fault, a pod that is
-// no longer ready receives no requests, as behind a Service.
+// deployment/NAME. When the pod is replaced, new connections go to its replacement.
 func (v *Vault) Forward(t T, namespace, pod string, port int) string {
 	t.Helper()
 	current := follow(v.scope.ctx, v.Target.Client, namespace, pod)
-	if namespace != v.Target.Namespace { // Vault's restarts are not the application's
-		open := &forward{nameOf(t), namespace}
-		v.usage.forwards.Store(open, nil)
-		t.Cleanup(func() { v.usage.forwards.Delete(open) })
-	}
 	var logged sync.Once // the caller sees only a closed connection
 	return v.listen(t, func(ctx context.Context) (conn net.Conn, err error) {
 		name, err := current(ctx)
@@ -51,23 +47,19 @@ func (v *Vault) Forward(t T, namespace, pod string, port int) string {
 		if err != nil && ctx.Err() == nil {
 			logged.Do(func() { t.Logf("forwarding to %s: %v", pod, err) })
 		}
-		return blockable{conn, "the pod is not ready", func() bool {
-			o := v.usage.observer.Load()
-			return o != nil && o.pods[namespace] != nil && o.pods[namespace].leftService(name)
-		}}, err
+		return conn, err
 	})
 }
 
 // follow returns a function that finds a pod or its replacement. Only a Deployment gives that another name.
 func follow(ctx context.Context, client kubernetes.Interface, namespace, name string) func(context.Context) (string, error) {
 	pods := client.CoreV1().Pods(namespace)
-	workload := name
-	if pod, err := pods.Get(ctx, name, metav1.GetOptions{}); err == nil {
-		workload = workloadOf(pod)
+	deployment, named := strings.CutPrefix(name, "deployment/")
+	if pod, err := pods.Get(ctx, name, metav1.GetOptions{}); err == nil && metav1.GetControllerOf(pod) != nil {
+		deployment, named = strings.CutSuffix(metav1.GetControllerOf(pod).Name, "-"+pod.Labels["pod-template-hash"])
 	}
-	deployment, isDeployment := strings.CutPrefix(workload, "deployment/")
 	return func(ctx context.Context) (string, error) {
-		if pod, err := pods.Get(ctx, name, metav1.GetOptions{}); !isDeployment || err == nil && pod.DeletionTimestamp == nil {
+		if pod, err := pods.Get(ctx, name, metav1.GetOptions{}); !named || err == nil && pod.DeletionTimestamp == nil {
 			return name, nil
 		}
 		owner, err := client.AppsV1().Deployments(namespace).Get(ctx, deployment, metav1.GetOptions{})
@@ -75,15 +67,12 @@ func follow(ctx context.Context, client kubernetes.Interface, namespace, name st
 			return "", err
 		}
 		list, err := pods.List(ctx, metav1.ListOptions{LabelSelector: metav1.FormatLabelSelector(owner.Spec.Selector)})
-		if err != nil {
-			return "", err
-		}
-		for _, pod := range list.Items {
-			if target.PodReady(&pod) {
-				return pod.Name, nil
+		for i := 0; err == nil && i < len(list.Items); i++ {
+			if target.PodReady(&list.Items[i]) {
+				return list.Items[i].Name, nil
 			}
 		}
-		return "", fmt.Errorf("Deployment %s has no ready pod", deployment)
+		return "", cmp.Or(err, fmt.Errorf("Deployment %s has no ready pod", deployment))
 	}
 }
 
@@ -131,19 +120,18 @@ func (v *Vault) dial(ctx context.Context) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return blockable{conn, "Vault is unreachable", v.usage.unreachable.Load}, nil
+	return blockable{conn, &v.usage.unreachable}, nil
 }
 
-// blockable closes a port-forward, which neither a partition nor a readiness probe affects.
+// blockable applies [Unreachable] to a port-forward, whose packets no partition drops.
 type blockable struct {
 	net.Conn
-	reason  string
-	blocked func() bool
+	blocked *atomic.Bool
 }
 
 func (c blockable) Write(p []byte) (int, error) {
-	if c.blocked() {
-		return 0, errors.Join(errors.New(c.reason), c.Close())
+	if c.blocked.Load() {
+		return 0, errors.Join(errors.New("Vault is unreachable"), c.Close())
 	}
 	return c.Conn.Write(p)
 }
@@ -157,8 +145,7 @@ func (v *Vault) Client(t T) (client *api.Client) {
 		if err != nil {
 			return err
 		}
-		client, err = v.newClient(t)
-		if err == nil {
+		if client, err = v.newClient(t); err == nil {
 			client.SetToken(string(secret))
 		}
 		return err
