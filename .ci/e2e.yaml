@@ -241,7 +241,15 @@
   needs: docker
   module: suites/examples
   package: ./$EXAMPLE
+  skip: TestBugs|TestTenantIsDeletedAfterItsDatabase
   args: -p 1 -short "$@" # compiling the next example would take CPU time from the running one
+
+- name: bugs
+  purpose: vaulttest's Verify fails each buggy client for the right reason. ARGS=-clients=panic selects clients.
+  timeout: 30
+  needs: docker
+  module: suites/examples
+  package: ./bugs
 
 - name: install
   purpose: The README's commands work from a Git URL, and so do the tests of another module.

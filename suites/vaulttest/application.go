@@ -29,8 +29,8 @@ type application struct {
 }
 
 // callUntil calls the function until stop is closed or ctx ends.
-func (a *application) callUntil(ctx context.Context, stop <-chan struct{}) {
-	for ; ctx.Err() == nil && !closed(stop); time.Sleep(callInterval) {
+func (a *application) callUntil(ctx context.Context, stop <-chan struct{}, interval time.Duration) {
+	for ; ctx.Err() == nil && !closed(stop); time.Sleep(interval) {
 		a.mu.Lock()
 		e := timeline.Event{Kind: timeline.Operation, Subject: "call", At: time.Now()}
 		limited, cancel := context.WithTimeout(ctx, callTimeout+a.baseline)
@@ -38,11 +38,14 @@ func (a *application) callUntil(ctx context.Context, stop <-chan struct{}) {
 		a.mu.Unlock()
 		err := a.call(limited)
 		cancel()
-		if e.OK, e.LatencyMS = err == nil, time.Since(e.At).Seconds()*1000; err != nil {
+		e.OK = err == nil
+		e.LatencyMS = time.Since(e.At).Seconds() * 1000
+		if err != nil {
 			e.Detail = strings.Join(strings.Fields(err.Error()), " ")
 		}
 		a.mu.Lock()
-		a.calls, a.pending = append(a.calls, e), time.Time{}
+		a.calls = append(a.calls, e)
+		a.pending = time.Time{}
 		a.mu.Unlock()
 	}
 }
@@ -61,7 +64,8 @@ func (a *application) calibrate() (problem string) {
 	if len(good) < 3 || good[len(good)-1].End().Sub(good[0].At) < probe.ServedFor {
 		return problem
 	}
-	a.calls, a.baseline = good, probe.Measure(good, time.Time{}, time.Now()).P50
+	a.calls = good
+	a.baseline = probe.Measure(good, time.Time{}, time.Now()).P50
 	return ""
 }
 

@@ -1,7 +1,6 @@
 package vaulttest
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,7 +10,6 @@ import (
 	"net/http"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/vault/api"
@@ -34,10 +32,16 @@ func (v *Vault) Address(t T) string {
 }
 
 // Forward returns a loopback HOST:PORT that is forwarded to a port of your pod, until t ends. pod is a name or
-// deployment/NAME. When the pod is replaced, new connections go to its replacement.
+// deployment/NAME. When the pod is replaced, new connections go to its replacement. During a fault, a pod that is
+// no longer ready receives no requests, as behind a Service.
 func (v *Vault) Forward(t T, namespace, pod string, port int) string {
 	t.Helper()
 	current := follow(v.scope.ctx, v.Target.Client, namespace, pod)
+	if namespace != v.Target.Namespace { // Vault's restarts are not the application's
+		open := &forward{nameOf(t), namespace}
+		v.usage.forwards.Store(open, nil)
+		t.Cleanup(func() { v.usage.forwards.Delete(open) })
+	}
 	var logged sync.Once // the caller sees only a closed connection
 	return v.listen(t, func(ctx context.Context) (conn net.Conn, err error) {
 		name, err := current(ctx)
@@ -47,19 +51,23 @@ func (v *Vault) Forward(t T, namespace, pod string, port int) string {
 		if err != nil && ctx.Err() == nil {
 			logged.Do(func() { t.Logf("forwarding to %s: %v", pod, err) })
 		}
-		return conn, err
+		return blockable{conn, "the pod is not ready", func() bool {
+			o := v.usage.observer.Load()
+			return o != nil && o.pods[namespace] != nil && o.pods[namespace].leftService(name)
+		}}, err
 	})
 }
 
 // follow returns a function that finds a pod or its replacement. Only a Deployment gives that another name.
 func follow(ctx context.Context, client kubernetes.Interface, namespace, name string) func(context.Context) (string, error) {
 	pods := client.CoreV1().Pods(namespace)
-	deployment, named := strings.CutPrefix(name, "deployment/")
-	if pod, err := pods.Get(ctx, name, metav1.GetOptions{}); err == nil && metav1.GetControllerOf(pod) != nil {
-		deployment, named = strings.CutSuffix(metav1.GetControllerOf(pod).Name, "-"+pod.Labels["pod-template-hash"])
+	workload := name
+	if pod, err := pods.Get(ctx, name, metav1.GetOptions{}); err == nil {
+		workload = workloadOf(pod)
 	}
+	deployment, isDeployment := strings.CutPrefix(workload, "deployment/")
 	return func(ctx context.Context) (string, error) {
-		if pod, err := pods.Get(ctx, name, metav1.GetOptions{}); !named || err == nil && pod.DeletionTimestamp == nil {
+		if pod, err := pods.Get(ctx, name, metav1.GetOptions{}); !isDeployment || err == nil && pod.DeletionTimestamp == nil {
 			return name, nil
 		}
 		owner, err := client.AppsV1().Deployments(namespace).Get(ctx, deployment, metav1.GetOptions{})
@@ -67,12 +75,15 @@ func follow(ctx context.Context, client kubernetes.Interface, namespace, name st
 			return "", err
 		}
 		list, err := pods.List(ctx, metav1.ListOptions{LabelSelector: metav1.FormatLabelSelector(owner.Spec.Selector)})
-		for i := 0; err == nil && i < len(list.Items); i++ {
-			if target.PodReady(&list.Items[i]) {
-				return list.Items[i].Name, nil
+		if err != nil {
+			return "", err
+		}
+		for _, pod := range list.Items {
+			if target.PodReady(&pod) {
+				return pod.Name, nil
 			}
 		}
-		return "", cmp.Or(err, fmt.Errorf("Deployment %s has no ready pod", deployment))
+		return "", fmt.Errorf("Deployment %s has no ready pod", deployment)
 	}
 }
 
@@ -120,18 +131,19 @@ func (v *Vault) dial(ctx context.Context) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return blockable{conn, &v.usage.unreachable}, nil
+	return blockable{conn, "Vault is unreachable", v.usage.unreachable.Load}, nil
 }
 
-// blockable applies [Unreachable] to a port-forward, whose packets no partition drops.
+// blockable closes a port-forward, which neither a partition nor a readiness probe affects.
 type blockable struct {
 	net.Conn
-	blocked *atomic.Bool
+	reason  string
+	blocked func() bool
 }
 
 func (c blockable) Write(p []byte) (int, error) {
-	if c.blocked.Load() {
-		return 0, errors.Join(errors.New("Vault is unreachable"), c.Close())
+	if c.blocked() {
+		return 0, errors.Join(errors.New(c.reason), c.Close())
 	}
 	return c.Conn.Write(p)
 }
@@ -145,7 +157,8 @@ func (v *Vault) Client(t T) (client *api.Client) {
 		if err != nil {
 			return err
 		}
-		if client, err = v.newClient(t); err == nil {
+		client, err = v.newClient(t)
+		if err == nil {
 			client.SetToken(string(secret))
 		}
 		return err

@@ -8,11 +8,20 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
+	"time"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/tools/clientcmd"
+	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/vaultproof/vaultproof/fixtures/cluster"
 	"github.com/vaultproof/vaultproof/fixtures/images"
@@ -43,41 +52,138 @@ func (v *Vault) LoadImage(t T, image string) {
 func (v *Vault) Apply(t T, namespace, manifests string) {
 	t.Helper()
 	v.change(t, "applying manifests", func(ctx context.Context) error {
-		if v.usage.unreachable.Load() {
-			return errors.New("Unreachable does not block a new pod: use SealAll")
-		}
-		objects, decodeErr := kube.Decode([]byte(manifests))
-		client, err := kube.New(v.Target.Config)
-		if err := errors.Join(decodeErr, err); err != nil {
-			return err
-		}
-		objects.Manage()
-		for _, object := range objects {
-			object.SetNamespace(cmp.Or(object.GetNamespace(), namespace)) // ignored for cluster-scoped kinds
-			if _, err := client.Get(ctx, object); !apierrors.IsNotFound(err) && !meta.IsNoMatchError(err) {
-				return fmt.Errorf("%s: %w", kube.String(object), cmp.Or(err, errors.New("it already exists: rename or delete it")))
-			}
-		}
-		v.atEndOf(t, func(ctx context.Context) error { return client.Delete(ctx, objects) })
-		ctx, cancel := context.WithTimeout(ctx, readyTimeout)
-		defer cancel()
-		err = client.Apply(ctx, objects)
-		for _, pod := range objects {
-			if pod.GetKind() == "Pod" && err == nil {
-				pods := kube.Helpers{Client: v.Target.Client, Namespace: pod.GetNamespace(), Purpose: "application"}
-				_, err = pods.WaitPod(ctx, pod.GetName(), readyTimeout, func(p *corev1.Pod) (bool, error) {
-					return target.PodReady(p) || p.Status.Phase == corev1.PodSucceeded, nil
-				})
-			}
-		}
-		if err != nil {
-			return err
-		}
-		return client.WaitReady(ctx, objects)
+		return v.apply(ctx, t, manifestSet{namespace, manifests})
 	})
 }
 
-// Kubeconfig returns the path of a kubeconfig for Helm or kubectl, whose current context is Vault's cluster, until t ends.
+type manifestSet struct{ namespace, yaml string }
+
+// The annotation appliedBy has the test's owner and processID, so that the next test recognizes what a killed one left.
+const appliedBy = "vaultproof.dev/applied-by"
+
+var processID = rand.Text()
+
+func (v *Vault) apply(ctx context.Context, t T, sets ...manifestSet) error {
+	if v.usage.unreachable.Load() {
+		return errors.New("Unreachable does not block a new pod: use SealAll")
+	}
+	owner, ownerErr := kube.TestOwner()
+	client, err := kube.New(v.Target.Config)
+	if err := errors.Join(ownerErr, err); err != nil {
+		return err
+	}
+	var objects, leftovers kube.Objects
+	for _, set := range sets {
+		decoded, err := kube.Decode([]byte(set.yaml))
+		if err != nil {
+			return err
+		}
+		for _, object := range decoded {
+			object.SetNamespace(cmp.Or(object.GetNamespace(), set.namespace)) // ignored for cluster-scoped kinds
+			object.SetAnnotations(labels.Merge(object.GetAnnotations(), labels.Set{appliedBy: owner + " " + processID}))
+			live, err := client.Get(ctx, object)
+			if err == nil && isLeftover(live, owner) {
+				leftovers = append(leftovers, live)
+			} else if !apierrors.IsNotFound(err) && !meta.IsNoMatchError(err) {
+				return fmt.Errorf("%s: %w", kube.String(object), cmp.Or(err, errors.New("it already exists: rename or delete it")))
+			}
+		}
+		objects = append(objects, decoded...)
+	}
+	if err := client.Delete(ctx, leftovers); err != nil {
+		return err
+	}
+	objects.Manage()
+	v.atEndOf(t, func(ctx context.Context) error { return client.Delete(ctx, objects) })
+	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
+	defer cancel()
+	if err := client.Apply(ctx, objects); err != nil {
+		return err
+	}
+	return v.waitReady(ctx, client, objects)
+}
+
+func isLeftover(live metav1.Object, owner string) bool {
+	process, sameOwner := strings.CutPrefix(live.GetAnnotations()[appliedBy], owner+" ")
+	return sameOwner && process != processID
+}
+
+// waitReady waits for the pods of the objects. It ends early if one cannot start, and its error includes the cause,
+// because the cleanup deletes the evidence.
+func (v *Vault) waitReady(ctx context.Context, client *kube.Client, objects kube.Objects) error {
+	for _, object := range objects {
+		if !slices.Contains([]string{"Pod", "Deployment", "StatefulSet", "DaemonSet"}, object.GetKind()) {
+			continue
+		}
+		began := time.Now()
+		var problem string
+		var timeout time.Duration
+		err := poll(ctx, began.Add(readyTimeout-5*time.Second), func() bool {
+			live, err := client.Get(ctx, object)
+			if err != nil {
+				problem = cmp.Or(problem, err.Error())
+				return false
+			}
+			problem, timeout = v.startupProblem(ctx, live)
+			return problem == "" || time.Since(began) >= timeout
+		})
+		if problem != "" || err != nil {
+			return errors.Join(fmt.Errorf("%s is not ready: %s", kube.String(object), problem), err)
+		}
+	}
+	return nil
+}
+
+// startupProblem returns why a pod or workload is not ready, if it is not, and how long to wait for that to change.
+func (v *Vault) startupProblem(ctx context.Context, live *unstructured.Unstructured) (string, time.Duration) {
+	done, problem := kube.Rollout(live)
+	if done {
+		return "", 0
+	}
+	var workload appsv1.Deployment // the other kinds have the same selector and conditions, or none
+	_ = runtime.DefaultUnstructuredConverter.FromUnstructured(live.Object, &workload)
+	for _, condition := range workload.Status.Conditions {
+		if condition.Type == appsv1.DeploymentReplicaFailure {
+			return condition.Message, 15 * time.Second
+		}
+	}
+	selection := metav1.ListOptions{FieldSelector: "metadata.name=" + live.GetName()}
+	if workload.Spec.Selector != nil {
+		selection = metav1.ListOptions{LabelSelector: metav1.FormatLabelSelector(workload.Spec.Selector)}
+	}
+	pods, err := v.Target.Client.CoreV1().Pods(live.GetNamespace()).List(ctx, selection)
+	if err != nil {
+		return err.Error(), readyTimeout
+	}
+	for _, pod := range pods.Items {
+		if target.PodReady(&pod) || pod.Status.Phase == corev1.PodSucceeded {
+			if live.GetKind() == "Pod" {
+				return "", 0
+			}
+		} else if pod.DeletionTimestamp == nil {
+			return v.podProblem(ctx, &pod)
+		}
+	}
+	return problem, readyTimeout
+}
+
+func (v *Vault) podProblem(ctx context.Context, pod *corev1.Pod) (string, time.Duration) {
+	pullFailure, final := new(kube.Pulls).Trouble(pod)
+	if final || kube.PodEnded(pod) {
+		return cmp.Or(pullFailure, kube.DescribePod(pod)), 0
+	} else if pullFailure != "" {
+		return pullFailure, time.Minute
+	}
+	for _, c := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
+		// During a fault, a container may crash until Vault has resumed.
+		if c.RestartCount >= 3 && !c.Ready && v.usage.observer.Load() == nil {
+			return "container " + c.Name + " keeps crashing:\n" + lastLog(ctx, v.Target.Client, pod, c), time.Minute
+		}
+	}
+	return kube.DescribePod(pod), readyTimeout
+}
+
+// Kubeconfig returns the path of a kubeconfig for Helm or kubectl, with only Vault's cluster, until t ends.
 func (v *Vault) Kubeconfig(t T) (path string) {
 	t.Helper()
 	v.must(t, "writing a kubeconfig", func(context.Context) error {
@@ -86,6 +192,9 @@ func (v *Vault) Kubeconfig(t T) (path string) {
 			return err
 		}
 		config.CurrentContext = cmp.Or(v.run.Context, config.CurrentContext)
+		if err := clientcmdapi.MinifyConfig(&config); err != nil {
+			return err
+		}
 		path = filepath.Join(os.TempDir(), "kubeconfig-"+rand.Text())
 		v.atEndOf(t, func(context.Context) error { return os.RemoveAll(path) })
 		return clientcmd.WriteToFile(config, path)

@@ -6,7 +6,13 @@ import (
 	"testing"
 
 	. "github.com/onsi/gomega"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes/fake"
 	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
 func TestKubeconfigSelectsVaultsCluster(t *testing.T) {
@@ -16,6 +22,7 @@ func TestKubeconfigSelectsVaultsCluster(t *testing.T) {
 	g.Expect(os.WriteFile(v.run.Kubeconfig, []byte(text), 0o600)).To(Succeed())
 	path := v.Kubeconfig(test)
 	g.Expect(clientcmd.LoadFromFile(path)).To(HaveField("CurrentContext", "staging"))
+	g.Expect(os.ReadFile(path)).NotTo(ContainSubstring("production"))
 	test.end()
 	g.Expect(path).NotTo(BeAnExistingFile())
 }
@@ -24,4 +31,23 @@ func TestApplyRefusesAPodThatUnreachableWouldNotBlock(t *testing.T) {
 	v, test := handle(t), &fakeT{}
 	v.usage.unreachable.Store(true)
 	NewWithT(t).Expect(test.run(func() { v.Apply(test, "a", "") })).To(ContainSubstring("use SealAll"))
+}
+
+func TestApplyDoesNotWaitForAMissingImage(t *testing.T) {
+	g, v, pod := NewWithT(t), handle(t), shopPod("a", "False", 0)
+	pod.Status.ContainerStatuses[0].State.Waiting = &corev1.ContainerStateWaiting{Reason: "ErrImageNeverPull"}
+	v.Target = &target.Target{Client: fake.NewClientset(pod)}
+	objects, err := kube.Decode([]byte(`{apiVersion: apps/v1, kind: Deployment, metadata: {name: web, namespace: shop},
+  spec: {selector: {matchLabels: {pod-template-hash: "1"}}}}`))
+	g.Expect(err).NotTo(HaveOccurred())
+	problem, timeout := v.startupProblem(t.Context(), objects[0])
+	g.Expect(problem).To(ContainSubstring("ErrImageNeverPull"))
+	g.Expect(timeout).To(BeZero())
+}
+
+func TestOnlyAnEarlierTestsObjectIsALeftover(t *testing.T) {
+	for annotation, want := range map[string]bool{"me killed": true, "me " + processID: false, "other killed": false, "": false} {
+		object := &metav1.ObjectMeta{Annotations: map[string]string{appliedBy: annotation}}
+		NewWithT(t).Expect(isLeftover(object, "me")).To(Equal(want), annotation)
+	}
 }

@@ -1,20 +1,27 @@
 // Package vaulttest deploys a hardened Vault for a Go test, certifies it, and tests your application while that Vault
-// fails over. It is the package to start with:
+// fails. Run such a test with `go test -v -timeout 30m`.
 //
-//	func TestVault(t *testing.T) {
-//		vault := vaulttest.Start(t, vaulttest.Options{})
-//		vault.Tenant(t, "shop")
-//		vault.Certify(t, "quick")
-//	}
+// # Test Vault
 //
-// Run it with `go test -v -timeout 30m`. [Options] moves the test from a local kind cluster to your own, or to your
-// manifests. In Ginkgo, pass GinkgoT() in BeforeSuite. With e2e-framework, use [Setup] and [Finish].
+//	vault := vaulttest.Start(t, vaulttest.Options{})
+//	vault.Certify(t, "quick")
 //
-// [Vault.Inject] calls your function throughout a fault, and reports its outage next to Vault's:
+// [Options] moves the test from a local kind cluster to your own, or to your manifests. [Main] shares one Vault between
+// the tests of a package. In Ginkgo, pass GinkgoT() in BeforeSuite. With e2e-framework, use [Setup] and [Finish].
+//
+// # Test an application
+//
+// [Vault.Tenant] creates a namespace, a role and secrets engines. [Vault.Verify] deploys your application there, takes
+// it through four faults, and fails the test for each [Problem]:
+//
+//	vault.Verify(t, vaulttest.App{
+//		Tenant: vault.Tenant(t, "shop"), Manifest: manifest, Pod: "deployment/shop", Port: 8080, Paths: []string{"/pay"},
+//	})
+//
+// # Measure one fault
+//
+// [Vault.Inject] calls your function throughout a [Fault], and returns a [Result]. [Vault.Run] also sets the duration.
 //
 //	result := vault.Inject(t, vaulttest.KillActive, app.ReadSecret)
 //	g.Expect(result).To(vaulttest.RecoverWithin(10 * time.Second))
-//
-// [Vault.Run] holds a fault for a stated time. [Vault.LoadImage], [Vault.Apply] and [Vault.Forward] run your own image
-// in a tenant's namespace, and [Main] shares one Vault between the tests of a package.
 package vaulttest

@@ -56,6 +56,25 @@ func ExampleVault_Tenant() {
 	}
 }
 
+// Take your image, with dynamic PostgreSQL credentials, through four faults. This one is meant to restart.
+func ExampleVault_Verify() {
+	_ = func(t *testing.T) {
+		manifest, err := os.ReadFile("testdata/orders.yaml")
+		if err != nil {
+			t.Fatal(err)
+		}
+		vault := vaulttest.Start(t, vaulttest.Options{})
+		vault.LoadImage(t, "orders:test")
+		tenant := vault.TenantWith(t, "orders", vaulttest.TenantOptions{PostgreSQL: true})
+
+		vault.Verify(t, vaulttest.App{
+			Tenant: tenant, Manifest: string(manifest),
+			Pod: "deployment/orders", Port: 8080, Paths: []string{"/orders"},
+			Allow: []vaulttest.Problem{vaulttest.Restarted},
+		})
+	}
+}
+
 // Kill the active Vault while your code sends requests.
 func ExampleVault_Inject() {
 	_ = func(t *testing.T) {

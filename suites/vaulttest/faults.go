@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -26,7 +27,9 @@ type Fault = faulttest.Choose
 const maxRecoveryTimeout, partitionLifetime = 4 * time.Minute, 5 * time.Minute
 
 // allClients selects the pods with Vault.PodLabels, which include the prober.
-const allClients = "vaultproof.dev/client in (vault)"
+const allClients = clientLabel + " in (vault)"
+
+const clientLabel, tokenRevocation = "vaultproof.dev/client", "token-revocation"
 
 // KillActive sends SIGKILL to the active Vault process.
 func KillActive(now faulttest.State) (fault.Fault, error) { return faulttest.KillActive(now) }
@@ -57,12 +60,14 @@ func RestartAll(now faulttest.State) (fault.Fault, error) {
 // RollingRestart replaces the pods one at a time, the active one last, and waits until Vault is healthy after each.
 func RollingRestart(now faulttest.State) (fault.Fault, error) {
 	pods := activeLast(now)
-	restart := func(ctx context.Context) (string, error) {
+	f := &rollingRestart{fault.Func{Name: "rolling-restart", Of: strings.Join(pods, ", "), Restarts: pods}, func() {}}
+	f.Do = func(ctx context.Context) (string, error) {
 		ctx, cancel := context.WithTimeout(ctx, time.Duration(len(pods))*trial.HealthyTimeout)
 		defer cancel()
 		for _, pod := range pods {
 			deleted, err := (&fault.PodDelete{Env: now.Faults, Pod: pod}).Inject(ctx)
 			if err == nil {
+				f.podDeleted()
 				_, err = fault.AwaitWitness(ctx, deleted)
 			}
 			if err == nil {
@@ -74,7 +79,13 @@ func RollingRestart(now faulttest.State) (fault.Fault, error) {
 		}
 		return "every pod was replaced", nil
 	}
-	return &fault.Func{Name: "rolling-restart", Of: strings.Join(pods, ", "), Restarts: pods, Do: restart}, nil
+	return f, nil
+}
+
+// rollingRestart reports its progress, because it is over when Inject returns.
+type rollingRestart struct {
+	fault.Func
+	podDeleted func()
 }
 
 // SealAll keeps every pod sealed. It restarts Vault with a hold, because the last pod has no quorum to accept sys/seal.
@@ -116,21 +127,33 @@ func Unreachable(now faulttest.State) (fault.Fault, error) {
 
 // RevokeTokens is the fault that revokes all of the tenant's tokens, including that of its Client. It requires an admin
 // token or the unseal keys.
-func (t Tenant) RevokeTokens(now faulttest.State) (fault.Fault, error) {
-	revoke := func(ctx context.Context) (evidence string, err error) {
-		err = now.Vault.WithRoot(ctx, func(ctx context.Context, root *api.Client) error {
-			err := root.Sys().RevokePrefixWithContext(ctx, "auth/"+t.AuthMount)
-			if err == nil {
-				evidence, err = witness(ctx, "Vault denies the token of Tenant.Client", func(ctx context.Context) bool {
-					_, err := t.Client.Auth().Token().LookupSelfWithContext(ctx)
-					return target.HasStatus(err, http.StatusForbidden)
-				})
-			}
-			return err
-		})
-		return evidence, err
+func (t Tenant) RevokeTokens(now faulttest.State) (fault.Fault, error) { return revokeTokens(t)(now) }
+
+func revokeTokens(tenants ...Tenant) Fault {
+	const evidence = "Vault denies the token of Tenant.Client"
+	clients := map[string]*api.Client{}
+	for _, t := range tenants {
+		clients[t.AuthMount] = t.Client
 	}
-	return &fault.Func{Name: "token-revocation", Of: t.AuthMount, Do: revoke}, nil
+	revoke := func(ctx context.Context, root *api.Client) error {
+		for mount, client := range clients {
+			if err := root.Sys().RevokePrefixWithContext(ctx, "auth/"+mount); err != nil {
+				return err
+			}
+			_, err := witness(ctx, evidence, func(ctx context.Context) bool {
+				_, err := client.Auth().Token().LookupSelfWithContext(ctx)
+				return target.HasStatus(err, http.StatusForbidden)
+			})
+			if err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	return func(now faulttest.State) (fault.Fault, error) {
+		do := func(ctx context.Context) (string, error) { return evidence, now.Vault.WithRoot(ctx, revoke) }
+		return &fault.Func{Name: tokenRevocation, Of: strings.Join(slices.Sorted(maps.Keys(clients)), ", "), Do: do}, nil
+	}
 }
 
 func witness(ctx context.Context, evidence string, seen func(context.Context) bool) (string, error) {

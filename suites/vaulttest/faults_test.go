@@ -36,6 +36,6 @@ func TestUnreachableClosesPortForwards(t *testing.T) {
 	var blocked atomic.Bool
 	blocked.Store(true)
 	near, _ := net.Pipe()
-	_, err := blockable{near, &blocked}.Write([]byte("GET"))
+	_, err := blockable{near, "Vault is unreachable", blocked.Load}.Write([]byte("GET"))
 	NewWithT(t).Expect(err).To(MatchError("Vault is unreachable"))
 }

@@ -23,7 +23,8 @@ type Scenario struct {
 	// Hold is how long the fault lasts at least. It lasts longer only while Vault serves and the application does not.
 	Hold time.Duration
 	// Observe is how long the application is observed at least after Vault has resumed. The default is the longest
-	// TenantOptions.TokenTTL of the test's tenants, plus 3 s.
+	// TenantOptions.TokenTTL of the test's tenants, plus 3 s. The observation also outlasts their tokens and database
+	// leases of up to 90 s.
 	Observe time.Duration
 	// During is called once the fault is in effect, for example to start a pod. Its context ends with the fault. It may
 	// continue after that, as [Vault.Apply] does for a pod that waits for Vault.
@@ -52,43 +53,70 @@ func (v *Vault) Run(t T, s Scenario, app func(context.Context) error) Result {
 }
 
 // RunAll is [Vault.Run] for several applications, which see the same fault.
-func (v *Vault) RunAll(t T, s Scenario, apps Apps) (results map[string]Result) {
+func (v *Vault) RunAll(t T, s Scenario, apps Apps) map[string]Result {
 	t.Helper()
+	results := v.measure(t, &measurement{Scenario: s, calls: apps, interval: callInterval})
 	var promises []report.Promise
+	for _, name := range slices.Sorted(maps.Keys(results)) {
+		r, log := results[name], t.Logf
+		if r.missed != "" {
+			log = t.Errorf
+		}
+		log("%s", strings.TrimPrefix(name+": "+r.String(), ": "))
+		promises = r.Promises
+	}
+	for _, p := range promises {
+		t.Logf("%s %s", p.Name, p)
+	}
+	return results
+}
+
+// measure completes a measurement with the defaults of t, and runs it next to the prober.
+func (v *Vault) measure(t T, m *measurement) (results map[string]Result) {
+	t.Helper()
+	m.warmUp = cmp.Or(v.opts.RecoveryTimeout, time.Minute)
+	m.timeout = cmp.Or(m.timeout, m.warmUp)
+	m.unreachable = &v.usage.unreachable
 	v.disrupt(t, "injecting a fault", func(ctx context.Context) (err error) {
-		s.Observe = cmp.Or(s.Observe, v.usage.renewalTime(t))
+		m.Observe = cmp.Or(m.Observe, v.usage.renewalTime(t))
+		if m.subjects == nil {
+			m.subjects = map[string]subject{}
+			for name := range m.calls {
+				m.subjects[name] = v.usage.subjectOf(t)
+			}
+		}
 		if v.kind != nil {
 			if err := v.kind.Prepare(ctx, new(conformance.Options), lifecycle.Needs{Unused: images.Lab}); err != nil {
 				return err
 			}
 		}
-		m := &measurement{Scenario: s, timeout: cmp.Or(v.opts.RecoveryTimeout, time.Minute), unreachable: &v.usage.unreachable}
 		var prober *faulttest.Load
 		defer func() { // also if app panics or stops the test
-			if prober != nil {
-				seen, stopErr := prober.Stop(ctx)
-				promises = seen.Promises
-				err = errors.Join(err, stopErr)
-				if len(seen.Lost) > 0 {
-					t.Errorf("Vault lost acknowledged writes: %s", seen)
-				}
+			if prober == nil {
+				return
+			}
+			v.usage.observer.Store(nil)
+			m.observer.stopPods()
+			seen, stopErr := prober.Stop(ctx)
+			err = errors.Join(err, stopErr)
+			if len(seen.Lost) > 0 {
+				t.Errorf("Vault lost acknowledged writes: %s", seen)
+			}
+			for name, r := range results {
+				r.Promises = seen.Promises
+				results[name] = r
 			}
 		}()
-		results, err = m.run(ctx, apps, func(ctx context.Context) (_ faultLoad, err error) {
+		results, err = m.run(ctx, func(ctx context.Context) (_ faultLoad, err error) {
 			prober, err = v.startProber(ctx, t)
+			if err == nil {
+				m.observer = v.startObserver(ctx, m.subjects)
+				v.usage.observer.Store(m.observer)
+			}
 			return prober, err
 		})
 		return err
 	})
-	for _, name := range slices.Sorted(maps.Keys(results)) {
-		result := results[name]
-		result.Promises = promises
-		results[name] = result
-		t.Logf("%s", strings.TrimPrefix(name+": "+result.String(), ": "))
-	}
-	for _, p := range promises {
-		t.Logf("%s %s", p.Name, p)
-	}
 	return results
 }
 

@@ -25,18 +25,25 @@ type simulated struct {
 	down        time.Duration
 	at, undone  atomic.Pointer[time.Time]
 	unreachable atomic.Bool
+	held        inventory
 }
 
 func (s *simulated) Inject(ctx context.Context, choose Fault, during ...func(context.Context) error) (faulttest.Injection, error) {
-	if chosen, err := choose(faulttest.State{}); chosen == nil {
+	chosen, err := choose(faulttest.State{})
+	if chosen == nil {
 		return faulttest.Injection{}, cmp.Or(err, errors.New("no fault"))
 	}
 	time.Sleep(faulttest.Lead + time.Millisecond)
 	i := faulttest.Injection{Kind: "partition", Target: "zone-a", At: time.Now()}
 	s.at.Store(new(i.At))
-	err := during[0](ctx)
+	if rolling, ok := chosen.(*rollingRestart); ok {
+		rolling.podDeleted()
+		time.Sleep(time.Minute)
+	}
+	err = during[0](ctx)
 	s.undone.Store(new(time.Now()))
-	if i.Recovered = time.Now(); s.down > 0 {
+	i.Recovered = time.Now()
+	if s.down > 0 {
 		i.Outage = probe.Window{Start: i.At, End: i.At.Add(min(s.down, time.Since(i.At)))}
 		i.Outages = []probe.Window{i.Outage}
 	}
@@ -69,8 +76,11 @@ func (s *simulated) runAll(ctx context.Context, scenario Scenario, apps Apps) (m
 	if scenario.Fault == nil {
 		scenario.Fault = choosing(&fault.PodDelete{})
 	}
-	m := &measurement{Scenario: scenario, timeout: 30 * time.Second, unreachable: &s.unreachable}
-	return m.run(ctx, apps, func(context.Context) (faultLoad, error) { return s, nil })
+	m := &measurement{
+		Scenario: scenario, calls: apps, interval: callInterval, timeout: 30 * time.Second, unreachable: &s.unreachable,
+		observer: observing(s.held, s.held),
+	}
+	return m.run(ctx, func(context.Context) (faultLoad, error) { return s, nil })
 }
 
 func (s *simulated) run(t *testing.T, scenario Scenario, app func(context.Context) error) Result {
@@ -239,7 +249,8 @@ func TestApplicationMustWorkBeforeTheFault(t *testing.T) {
 		inBubble(t, func(t *testing.T, g Gomega) {
 			s, calls := &simulated{}, 0
 			_, err := s.runAll(t.Context(), Scenario{}, Apps{"shop": func(ctx context.Context) error {
-				if calls++; calls%failEvery == 0 {
+				calls++
+				if calls%failEvery == 0 {
 					return refuse(ctx)
 				}
 				return nil
@@ -265,6 +276,16 @@ func TestDuringActsInTheFaultAndMayOutlastIt(t *testing.T) {
 		g.Expect(finished).To(Equal(30 * time.Second))
 		g.Expect(blocked).To(BeTrue())
 		g.Expect(s.unreachable.Load()).To(BeFalse())
+	})
+}
+
+func TestDuringStartsWithARollingRestart(t *testing.T) {
+	inBubble(t, func(t *testing.T, g Gomega) {
+		s := &simulated{}
+		var starts []time.Duration
+		during := func(context.Context) { starts = append(starts, s.elapsed()) }
+		s.run(t, Scenario{Fault: choosing(&rollingRestart{}), During: during}, succeed)
+		g.Expect(starts).To(ConsistOf(BeZero()))
 	})
 }
 

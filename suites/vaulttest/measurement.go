@@ -27,34 +27,44 @@ type faultLoad interface {
 	Served(since time.Time) bool
 }
 
+type startLoad func(context.Context) (faultLoad, error)
+
 // measurement takes applications through a scenario.
 type measurement struct {
 	Scenario
-	timeout     time.Duration
-	unreachable *atomic.Bool
+	calls           Apps
+	subjects        map[string]subject // by the name of a call
+	interval        time.Duration      // between calls
+	timeout, warmUp time.Duration      // for the recovery, and at least for the first successful calls
+	needsLogin      bool               // an application without a token is not tested
+	observer        *observer          // set before the fault
+	unreachable     *atomic.Bool
 
-	guard                 guard
-	apps                  map[string]*application
-	blocksAll, blocksSome bool            // the fault is Unreachable, or blocks clients that need not include the prober
-	expiry                time.Time       // the earliest time at which it ends by itself, or zero
-	acted                 <-chan struct{} // closed when During has ended; nil unless it has started
-	ended                 time.Time       // when the fault was undone or expired
-	vaultServed           bool            // at that time
+	guard                   guard
+	apps                    map[string]*application
+	blocksAll, blocksSome   bool            // the fault is Unreachable, or blocks clients that need not include the prober
+	expiry                  time.Time       // the earliest time at which it ends by itself, or zero
+	acted                   <-chan struct{} // closed when During has ended; nil unless it has started
+	startDuring, stopDuring func()
+	ended                   time.Time // when the fault was undone or expired
+	vaultServed             bool      // at that time
 }
 
-func (m *measurement) run(parent context.Context, apps Apps, start func(context.Context) (faultLoad, error)) (map[string]Result, error) {
-	if m.Fault == nil || len(apps) == 0 || m.Hold < 0 || m.Observe < 0 {
+func (m *measurement) run(parent context.Context, start startLoad) (map[string]Result, error) {
+	if m.Fault == nil || len(m.calls) == 0 || m.Hold < 0 || m.Observe < 0 {
 		return nil, errors.New("pass a fault and an application, and no negative Hold or Observe")
 	}
 	ctx, abort := context.WithCancel(parent)
-	m.guard.abort, m.apps = abort, map[string]*application{}
+	m.guard.abort = abort
+	m.apps = map[string]*application{}
 	defer m.guard.finish()
 	defer abort()
 	stop := make(chan struct{})
 	var callers []<-chan struct{}
-	for name, call := range apps {
+	for name, call := range m.calls {
 		a := &application{call: call}
-		m.apps[name], callers = a, append(callers, m.guard.start(func() { a.callUntil(ctx, stop) }))
+		m.apps[name] = a
+		callers = append(callers, m.guard.start(func() { a.callUntil(ctx, stop, m.interval) }))
 	}
 	defer func() { // so that the user's functions do not outlive the test, unless they are blocked
 		close(stop)
@@ -70,32 +80,52 @@ func (m *measurement) run(parent context.Context, apps Apps, start func(context.
 	for name, a := range m.apps {
 		results[name] = m.result(a, injection)
 	}
+	if err := m.observer.finish(ctx); err != nil {
+		return nil, err
+	}
+	for name, r := range results {
+		m.observer.addPods(&r, m.subjects[name], m.blocksAll)
+		m.observer.addTenants(&r, m.subjects[name], m.needsLogin || injection.Kind == tokenRevocation)
+		results[name] = r
+	}
 	return results, nil
 }
 
 // inject runs the scenario in ctx, which also ends if one of the user's functions stops the test.
-func (m *measurement) inject(parent, ctx context.Context, start func(context.Context) (faultLoad, error)) (i faulttest.Injection, err error) {
+func (m *measurement) inject(parent, ctx context.Context, start startLoad) (i faulttest.Injection, err error) {
 	for name, a := range m.apps {
 		var problem string
-		err := poll(ctx, time.Now().Add(max(m.timeout, 2*probe.ServedFor)), func() bool { problem = a.calibrate(); return problem == "" })
+		timeout := max(m.timeout, m.warmUp, 2*probe.ServedFor)
+		err := poll(ctx, time.Now().Add(timeout), func() bool {
+			problem = a.calibrate()
+			return problem == ""
+		})
 		if err != nil || problem != "" {
-			return i, cmp.Or(err, fmt.Errorf("%s failed for %s without any fault: %s", cmp.Or(name, "the application"), m.timeout, problem))
+			return i, cmp.Or(err, fmt.Errorf("%s failed for %s without any fault: %s", cmp.Or(name, "the application"), timeout, problem))
 		}
 	}
 	prober, err := start(ctx)
 	if err != nil {
 		return i, err
 	}
+	during, stopDuring := context.WithCancel(ctx)
+	m.stopDuring = stopDuring
+	m.startDuring = func() {
+		if m.During != nil && m.acted == nil {
+			m.acted = m.guard.start(func() { m.During(during) })
+		}
+	}
 	i, err = prober.Inject(ctx, func(now faulttest.State) (fault.Fault, error) { return m.choose(ctx, now) },
 		func(ctx context.Context) error { return m.hold(ctx, prober) })
+	stopDuring() // in case the fault failed
 	if m.acted != nil && !await(parent, m.acted, readyTimeout+m.timeout) {
 		err = cmp.Or(err, errors.New("Scenario.During did not return"))
 	}
 	if err != nil {
 		return i, err
 	}
-	resumed := slices.MaxFunc([]time.Time{m.ended, i.Outage.End}, time.Time.Compare)
-	if err := timeline.Sleep(ctx, time.Until(resumed.Add(m.Observe))); err != nil {
+	resumed := latest(m.ended, i.Outage.End)
+	if err := timeline.Sleep(ctx, time.Until(m.observer.end(resumed, m.Observe))); err != nil {
 		return i, err
 	}
 	// An outage that has only just begun also gets time to end.
@@ -108,20 +138,25 @@ func (m *measurement) inject(parent, ctx context.Context, start func(context.Con
 func (m *measurement) choose(ctx context.Context, now faulttest.State) (fault.Fault, error) {
 	var chosen fault.Fault
 	var err error
-	if !await(ctx, m.guard.start(func() { chosen, err = m.Fault(now) }), m.timeout) {
+	done := m.guard.start(func() { chosen, err = m.Fault(now) })
+	if !await(ctx, done, m.timeout) {
 		return nil, errors.New("the function did not return")
 	}
 	if err != nil || chosen == nil {
 		return nil, err
 	}
-	if partition, ok := chosen.(*fault.ClientPartition); ok {
-		m.blocksAll, m.blocksSome = partition.Clients == allClients, partition.Clients != allClients
+	switch f := chosen.(type) {
+	case *fault.ClientPartition:
+		m.blocksAll = f.Clients == allClients
+		m.blocksSome = !m.blocksAll
+	case *rollingRestart:
+		f.podDeleted = m.startDuring
 	}
-	if life := lifetime(chosen); life > 0 {
-		if m.Hold > life {
-			return nil, fmt.Errorf("Scenario.Hold is %s, but %s ends by itself after %s", m.Hold, chosen.Kind(), life)
+	if duration := lifetime(chosen); duration > 0 {
+		if m.Hold > duration {
+			return nil, fmt.Errorf("Scenario.Hold is %s, but %s ends by itself after %s", m.Hold, chosen.Kind(), duration)
 		}
-		m.expiry = time.Now().Add(faulttest.Lead + life)
+		m.expiry = time.Now().Add(faulttest.Lead + duration)
 	}
 	return chosen, nil
 }
@@ -129,8 +164,8 @@ func (m *measurement) choose(ctx context.Context, now faulttest.State) (fault.Fa
 // lifetime returns the field Duration, with which the faults of package fault end by themselves, or 0.
 func lifetime(f fault.Fault) time.Duration {
 	if fields := reflect.Indirect(reflect.ValueOf(f)); fields.Kind() == reflect.Struct && fields.FieldByName("Duration").IsValid() {
-		life, _ := reflect.TypeAssert[time.Duration](fields.FieldByName("Duration"))
-		return life
+		duration, _ := reflect.TypeAssert[time.Duration](fields.FieldByName("Duration"))
+		return duration
 	}
 	return 0
 }
@@ -139,11 +174,8 @@ func lifetime(f fault.Fault) time.Duration {
 func (m *measurement) hold(ctx context.Context, prober faultLoad) error {
 	m.unreachable.Store(m.blocksAll)
 	defer m.unreachable.Store(false)
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	if m.During != nil {
-		m.acted = m.guard.start(func() { m.During(ctx) })
-	}
+	m.startDuring()
+	defer m.stopDuring()
 	since, expired := time.Now(), false
 	return poll(ctx, since.Add(max(m.Hold, m.timeout)), func() bool {
 		if m.expiry.IsZero() || time.Now().Before(m.expiry) {
@@ -161,7 +193,8 @@ func (m *measurement) hold(ctx context.Context, prober faultLoad) error {
 			a.servedByUndo = a.served(since)
 			finished = finished && a.servedByUndo
 		}
-		return time.Since(since) >= m.Hold && (finished || m.Hold > 0 && (!m.vaultServed || m.blocksSome))
+		cannotRecover := !m.vaultServed || m.blocksSome
+		return time.Since(since) >= m.Hold && (finished || m.Hold > 0 && cannotRecover)
 	})
 }
 
@@ -173,3 +206,5 @@ func poll(ctx context.Context, limit time.Time, done func() bool) error {
 	}
 	return nil
 }
+
+func latest(times ...time.Time) time.Time { return slices.MaxFunc(times, time.Time.Compare) }

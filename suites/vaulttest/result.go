@@ -1,9 +1,11 @@
 package vaulttest
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/onsi/gomega/gcustom"
@@ -17,31 +19,45 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/trial"
 )
 
+// Outage is a period without service, from Start to End. Open means that it outlasted the observation.
+type Outage = probe.Window
+
 // Result is the effect of one fault.
 type Result struct {
 	// Fault describes it, such as "process-kill of vault-0".
 	Fault string
 	// App is the sum of your application's outages. Vault is that of the prober, a client in a pod that reconnects at
 	// once. Length returns the time, and LowerBound whether the client failed to recover during the fault.
-	App, Vault probe.Window
+	App, Vault Outage
 	// Calls counts the calls of your function since the injection, and Errors the failed ones by their message.
 	Calls  int
 	Errors map[string]int
 	// At is the time of the injection, and Outages lists the parts of App.
 	At      time.Time
-	Outages []probe.Window
+	Outages []Outage
 	// Held is how long the fault lasted, and Observed how long the application was called afterward.
 	Held, Observed time.Duration
 	// Lag is the longest time for which the application was out while Vault was serving. For an outage that began after
-	// Vault was healthy again, it counts from then.
+	// Vault was healthy again, it counts from then, unless calls were only slow.
 	Lag time.Duration
 	// Baseline and Latency are the median latencies of the successful calls before and during the fault.
 	Baseline, Latency time.Duration
 	// Promises has Vault's results for routing, re-unseal, custody and writes; see [KeepPromises].
 	Promises []report.Promise
+	// Restarts and Unready, the times without a ready pod, cover the namespaces of the test's tenants and port-forwards.
+	Restarts []Restart
+	Unready  []Outage
+	// ChangedSecrets lists the tenants' KV secrets that were overwritten or deleted.
+	ChangedSecrets []string
+	// Untested explains what the result does not show, such as the renewal of a long-lived token.
+	Untested []string
 
-	total        bool           // Vault could not serve the application until the fault ended
-	vaultOutages []probe.Window // the parts of Vault
+	lost         []string // the tokens and leases that were not replaced
+	missed       string   // why the fault cannot have reached the application
+	usesDatabase bool
+	lastError    string
+	total        bool     // Vault could not serve the application until the fault ended
+	vaultOutages []Outage // the parts of Vault
 }
 
 func (m *measurement) result(a *application, i faulttest.Injection) Result {
@@ -53,23 +69,45 @@ func (m *measurement) result(a *application, i faulttest.Injection) Result {
 	}
 	calls := a.events(true)
 	// A call that was pending at the injection counts.
-	r.Outages = slices.DeleteFunc(probe.Outages(calls, time.Time{}, now), func(w probe.Window) bool { return w.End.Before(i.At) })
+	r.Outages = slices.DeleteFunc(probe.Outages(calls, time.Time{}, now), func(w Outage) bool { return w.End.Before(i.At) })
 	calls = slices.DeleteFunc(calls, func(e timeline.Event) bool { return e.End().Before(i.At) })
-	r.App, r.Calls, r.Errors = probe.Total(r.Outages), len(calls), probe.Measure(calls, time.Time{}, now).Errors
+	r.App = probe.Total(r.Outages)
+	for _, call := range calls {
+		r.lastError = cmp.Or(call.Detail, r.lastError, "none")
+	}
+	r.Calls = len(calls)
+	r.Errors = probe.Measure(calls, time.Time{}, now).Errors
 	r.App.CutShort, r.Vault.CutShort = !a.servedByUndo, !m.vaultServed
 	if m.blocksSome {
-		i.Outages = append([]probe.Window{{Start: i.At, End: m.ended}}, i.Outages...)
+		i.Outages = append([]Outage{{Start: i.At, End: m.ended}}, i.Outages...)
 	}
 	for _, outage := range r.Outages {
 		from := slices.MinFunc([]time.Time{outage.Start, i.Recovered}, time.Time.Compare)
+		if onlySlow(calls, outage) {
+			from = outage.Start
+		}
 		for _, down := range i.Outages {
 			if down.End.After(from) && down.Start.Before(outage.End) {
-				r.Lag, from = max(r.Lag, down.Start.Sub(from)), down.End
+				r.Lag = max(r.Lag, down.Start.Sub(from))
+				from = down.End
 			}
 		}
 		r.Lag = max(r.Lag, outage.End.Sub(from))
 	}
 	return r
+}
+
+// onlySlow reports whether an outage has no error, except one timeout. A busy machine causes those at any time.
+func onlySlow(calls []timeline.Event, outage Outage) bool {
+	failed := slices.DeleteFunc(slices.Clone(calls), func(e timeline.Event) bool {
+		return e.OK || e.At.Before(outage.Start) || e.At.After(outage.End)
+	})
+	return len(failed) == 0 || len(failed) == 1 && failed[0].End().Sub(failed[0].At) >= callTimeout
+}
+
+// affected reports whether a call failed, or was slow during the fault.
+func (r Result) affected() bool {
+	return len(r.Errors) > 0 || len(r.Outages) > 0 && r.App.Start.Before(r.At.Add(r.Held))
 }
 
 // stuck reports whether the application was still out at the end, or did not recover while Vault was serving.
@@ -81,7 +119,8 @@ func (r Result) String() string {
 		length(r.App, r.stuck()), length(r.Vault, r.Vault.Open))
 	failed, usual := 0, ""
 	for _, message := range slices.Sorted(maps.Keys(r.Errors)) {
-		if failed += r.Errors[message]; r.Errors[message] > r.Errors[usual] {
+		failed += r.Errors[message]
+		if r.Errors[message] > r.Errors[usual] {
 			usual = message
 		}
 	}
@@ -99,10 +138,30 @@ func (r Result) String() string {
 			text += fmt.Sprintf("\n  %s to %s: the application was out; %s", since(w.Start), since(w.End), w.FirstError)
 		}
 	}
-	return text
+	for _, w := range r.Unready {
+		text += fmt.Sprintf("\n  %s to %s: %s", since(w.Start), since(w.End), w.FirstError)
+	}
+	for _, c := range r.Restarts {
+		if c.Container == "" {
+			text += fmt.Sprintf("\n  %s: pod %s was deleted", since(c.At), c.Pod)
+			continue
+		}
+		text += fmt.Sprintf("\n  %s: container %s of pod %s exited after logging:\n    %s",
+			since(c.At), c.Container, c.Pod, strings.ReplaceAll(c.Log, "\n", "\n    "))
+	}
+	if r.Lag >= time.Second {
+		text += fmt.Sprintf("\n  it was out %s after Vault had resumed; the last error: %s", trial.Round(r.Lag), r.lastError)
+	}
+	for _, path := range r.ChangedSecrets {
+		text += "\n  secret " + path + " was overwritten or deleted"
+	}
+	if r.missed != "" {
+		text += "\n  the fault cannot have reached the application: " + r.missed
+	}
+	return strings.Join(slices.Concat([]string{text}, r.lost, r.Untested), "\n  ")
 }
 
-func length(w probe.Window, unfinished bool) string {
+func length(w Outage, unfinished bool) string {
 	if unfinished {
 		return fmt.Sprintf("at least %s, without recovering", trial.Round(w.Length()))
 	}

@@ -50,7 +50,11 @@ func newScope(parent context.Context) *scope {
 	inGinkgo := ginkgo.CurrentSpecReport().LeafNodeType != 0
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
 	var err error
-	s.close = func() error { cancel(errors.New("the test has ended")); <-closed; return err }
+	s.close = func() error {
+		cancel(errors.New("the test has ended"))
+		<-closed
+		return err
+	}
 	go func() {
 		defer close(closed)
 		var received os.Signal
@@ -66,7 +70,8 @@ func newScope(parent context.Context) *scope {
 		}
 		err = s.cleanUp()
 		stopTimer()
-		if signal.Stop(signals); len(signals) > 0 { // it arrived during the cleanup
+		signal.Stop(signals)
+		if len(signals) > 0 { // it arrived during the cleanup
 			received = <-signals
 		}
 		if number, ok := received.(syscall.Signal); ok && !inGinkgo {

@@ -14,11 +14,13 @@ import (
 //	func TestMain(m *testing.M) { os.Exit(vaulttest.Main(m, vaulttest.Options{})) }
 func Main(m interface{ Run() int }, opts Options) (code int) {
 	var v *Vault
-	defer openSession("", opts, sync.OnceValues(func() (_ *Vault, err error) {
+	closeSession := openSession("", opts, sync.OnceValues(func() (_ *Vault, err error) {
 		v, err = start(context.Background(), opts)
 		return v, err
-	}))()
-	if code = m.Run(); v == nil {
+	}))
+	defer closeSession()
+	code = m.Run()
+	if v == nil {
 		return code
 	}
 	if err := v.scope.close(); err != nil {
@@ -57,7 +59,11 @@ func openSession(test string, opts Options, vault func() (*Vault, error)) (remov
 // findSession returns the session that contains t on the cluster of opts, or that of the whole suite if opts is nil.
 func findSession(t T, opts *Options) *session {
 	for key := range sessions.Range {
-		if s := key.(*session); opts == nil && s.test == "" || opts != nil && within(t, s.test) && opts.server() == s.opts.server() {
+		s := key.(*session)
+		if opts == nil && s.test == "" {
+			return s
+		}
+		if opts != nil && within(t, s.test) && opts.server() == s.opts.server() {
 			return s
 		}
 	}

@@ -106,7 +106,8 @@ func start(ctx context.Context, opts Options) (*Vault, error) {
 
 func (v *Vault) setUp(ctx context.Context) (err error) {
 	o := v.opts
-	if v.run.Artifacts, err = filepath.Abs(cmp.Or(o.Artifacts, v.run.Artifacts)); err != nil {
+	v.run.Artifacts, err = filepath.Abs(cmp.Or(o.Artifacts, v.run.Artifacts))
+	if err != nil {
 		return err
 	}
 	out := console.New(os.Stderr, filepath.Join(v.run.Artifacts, environment.LogFile), slog.Default().Enabled(ctx, slog.LevelDebug))
@@ -151,7 +152,8 @@ func (v *Vault) awaitVoters(ctx context.Context) error {
 
 func (v *Vault) onKind(ctx context.Context, out *console.Console) (err error) {
 	v.kind = &lifecycle.Kind{Env: v.env, Cluster: cluster.DefaultName, Engine: images.HashiCorp, Console: out}
-	if v.kind.Sandbox, err = v.opts.newSandbox(ctx); err != nil {
+	v.kind.Sandbox, err = v.opts.newSandbox(ctx)
+	if err != nil {
 		return err
 	}
 	if v.opts.Patches != "" {
@@ -202,7 +204,8 @@ func (o Options) newSandbox(ctx context.Context) (*sandbox.Sandbox, error) {
 
 func (v *Vault) onUserCluster(ctx context.Context) error {
 	o := v.opts
-	v.run.Kubeconfig, v.run.Context, v.run.Yes = o.Kubeconfig, o.Context, true // Certify always names its profile
+	v.run.Kubeconfig, v.run.Context = o.Kubeconfig, o.Context
+	v.run.Yes = true // Certify always names its profile
 	if o.Stack == "" {
 		v.run.Namespace, v.run.TargetFile, v.run.Registry = o.Namespace, o.TargetFile, o.Registry
 		_, err := v.reserve(ctx, timeToReuse)
@@ -258,8 +261,10 @@ func (v *Vault) discover(ctx context.Context) error {
 	}
 	v.Target = v.faults.Target
 	pod, err := v.Target.Template(ctx)
-	v.ServiceAddress, v.PodLabels = v.Target.ServiceAddress(), map[string]string{"vaultproof.dev/client": "vault"}
-	v.CA, v.ServerName, v.Image = v.Target.CA, v.Target.ServerName, v.Target.ImageIn(pod.Spec)
+	v.ServiceAddress = v.Target.ServiceAddress()
+	v.PodLabels = map[string]string{clientLabel: "vault"}
+	v.CA, v.ServerName = v.Target.CA, v.Target.ServerName
+	v.Image = v.Target.ImageIn(pod.Spec)
 	return err
 }
 

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -34,6 +35,19 @@ type Tenant struct {
 	KV, Transit string
 	// Client is logged in as that service account for an hour, and follows a failover like [Vault.Client].
 	Client *api.Client
+	// DatabaseCreds is the path from which it reads database credentials, if it has a database.
+	DatabaseCreds string
+
+	state *tenantState
+}
+
+type tenantState struct {
+	test      string
+	names     tenancy.Tenant
+	cluster   *tenancy.Cluster
+	tokenTTL  time.Duration
+	hasMaxTTL bool
+	created   time.Time // when Vault issued the token of Tenant.Client; later tokens are the application's
 }
 
 // tenantName is the rule of the Terraform module. The name is used in paths before Terraform validates it.
@@ -48,6 +62,11 @@ type TenantOptions struct {
 	Policy string
 	// Variables are other inputs of the Terraform module, such as token_max_ttl, service_account or database.
 	Variables map[string]any
+	// PostgreSQL runs a database in the tenant's namespace, for which Vault issues credentials. The ConfigMap then also
+	// has VAULT_DATABASE_CREDS, PGHOST and PGDATABASE.
+	PostgreSQL bool
+	// DatabasePassword is the password of Vault's account in your own database, which Variables["database"] describes.
+	DatabasePassword string
 }
 
 // Tenant applies the Terraform module deploy/terraform/tenant, and creates the tenant's namespace and service account.
@@ -67,45 +86,68 @@ func (v *Vault) TenantWith(t T, name string, opts TenantOptions) (created Tenant
 		if !tenantName.MatchString(name) {
 			return errors.New("use 1 to 30 lowercase letters, digits and dashes, with no dash at either end")
 		}
-		home, err := tenancy.Connect(ctx, v.Target.Config)
+		cluster, err := tenancy.Connect(ctx, v.Target.Config)
 		if err != nil {
 			return err
 		}
-		names := home.Tenant(name)
-		variables, err := opts.apply(&names, home.Variables(names))
+		names := cluster.Tenant(name)
+		variables, err := opts.apply(&names, cluster.Variables(names))
 		if err != nil {
-			return err
-		}
-		if err := v.usage.addTenant(ctx, t, name, names.Namespace, opts.TokenTTL); err != nil {
-			return err
-		}
-		if err := v.createAccount(ctx, t, names); err != nil {
-			return err
-		}
-		if err := v.applyModule(ctx, t, name, variables); err != nil {
 			return err
 		}
 		created = Tenant{
 			Namespace: names.Namespace, ServiceAccount: names.ServiceAccount, AuthMount: names.Mount, Role: names.Role,
 			KV: names.KV, Transit: names.Transit,
+			state: &tenantState{test: nameOf(t), names: names, cluster: cluster, tokenTTL: opts.TokenTTL},
 		}
-		if created.Client, err = v.logIn(ctx, t, home, names); err != nil || opts.TokenTTL == 0 {
+		created.state.hasMaxTTL = variables["token_max_ttl"] != nil
+		if opts.PostgreSQL || variables["database"] != nil {
+			created.DatabaseCreds = names.Database + "/creds/" + names.Role
+		}
+		if err := v.usage.addTenant(ctx, t, name, created); err != nil {
 			return err
 		}
-		// After the login, because nothing renews that token. The module would also refuse less than a minute.
-		return v.Target.WithProvisioner(ctx, func(c *api.Client) error {
-			ttl := map[string]any{"token_ttl": opts.TokenTTL.String()}
-			_, err := c.Logical().WriteWithContext(ctx, "auth/"+names.Mount+"/role/"+names.Role, ttl)
+		if err := v.createAccount(ctx, t, names, v.environment(created, opts)); err != nil {
 			return err
-		})
+		}
+		if opts.PostgreSQL {
+			opts.DatabasePassword = rand.Text()
+			variables["database"], err = v.startPostgreSQL(ctx, t, names.Namespace, opts.DatabasePassword)
+			if err != nil {
+				return err
+			}
+		}
+		if err := v.applyModule(ctx, t, created, variables); err != nil {
+			return err
+		}
+		created.Client, err = v.newClient(t)
+		if err != nil {
+			return err
+		}
+		return v.configure(ctx, created, opts)
 	})
 	return created
+}
+
+// environment returns the data of the ConfigMap vaulttest.
+func (v *Vault) environment(t Tenant, opts TenantOptions) map[string]string {
+	data := map[string]string{
+		api.EnvVaultAddress: v.ServiceAddress, api.EnvVaultCACertBytes: string(v.CA), api.EnvVaultTLSServerName: v.ServerName,
+		"VAULT_AUTH_MOUNT": t.AuthMount, "VAULT_ROLE": t.Role, "VAULT_KV": t.KV, "VAULT_DATABASE_CREDS": t.DatabaseCreds,
+	}
+	if opts.PostgreSQL {
+		data["PGHOST"], data["PGDATABASE"] = postgresService, "app"
+	}
+	return data
 }
 
 // apply validates the options, changes the names that they override, and returns the module's variables.
 func (o TenantOptions) apply(names *tenancy.Tenant, variables map[string]any) (map[string]any, error) {
 	if o.TokenTTL != 0 && o.TokenTTL < time.Second {
 		return nil, fmt.Errorf("TokenTTL is %s: set at least 1s", o.TokenTTL)
+	}
+	if own := o.Variables["database"] != nil; own && o.PostgreSQL || !own && o.DatabasePassword != "" {
+		return nil, errors.New(`set either PostgreSQL, or Variables["database"] and its DatabasePassword`)
 	}
 	files, err := modules.Module(modules.Tenant)
 	if err != nil {
@@ -132,7 +174,7 @@ func (o TenantOptions) apply(names *tenancy.Tenant, variables map[string]any) (m
 }
 
 // createAccount creates a service account that may review its own token, as the module requires.
-func (v *Vault) createAccount(ctx context.Context, t T, names tenancy.Tenant) error {
+func (v *Vault) createAccount(ctx context.Context, t T, names tenancy.Tenant, environment map[string]string) error {
 	client := v.Target.Client
 	namespace, err := kube.ClaimNamespace(ctx, client, names.Namespace)
 	if errors.Is(err, kube.ErrForeign) || names.Namespace == v.Target.Namespace {
@@ -149,15 +191,13 @@ func (v *Vault) createAccount(ctx context.Context, t T, names tenancy.Tenant) er
 		if err := remove(ctx); err != nil {
 			return err
 		}
-		return v.createAccount(ctx, t, names)
+		return v.createAccount(ctx, t, names, environment)
 	}
-	if v.atEndOf(t, remove); err != nil {
+	v.atEndOf(t, remove)
+	if err != nil {
 		return err
 	}
-	settings := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "vaulttest"}, Data: map[string]string{
-		api.EnvVaultAddress: v.ServiceAddress, api.EnvVaultCACertBytes: string(v.CA), api.EnvVaultTLSServerName: v.ServerName,
-		"VAULT_AUTH_MOUNT": names.Mount, "VAULT_ROLE": names.Role, "VAULT_KV": names.KV,
-	}}
+	settings := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "vaulttest"}, Data: environment}
 	if _, err := client.CoreV1().ConfigMaps(namespace.Name).Create(ctx, settings, metav1.CreateOptions{}); err != nil {
 		return err
 	}
@@ -172,7 +212,8 @@ func (v *Vault) createAccount(ctx context.Context, t T, names tenancy.Tenant) er
 	return err
 }
 
-func (v *Vault) applyModule(ctx context.Context, t T, name string, variables map[string]any) error {
+func (v *Vault) applyModule(ctx context.Context, t T, tenant Tenant, variables map[string]any) error {
+	name := tenant.state.names.Name
 	engine, err := v.env.Terraform(ctx, images.HashiCorp)
 	if err != nil {
 		return err
@@ -200,8 +241,15 @@ func (v *Vault) applyModule(ctx context.Context, t T, name string, variables map
 		recovery, cancel := context.WithTimeout(ctx, 30*time.Second)
 		defer cancel()
 		_, _ = v.Target.WaitHealthy(recovery)
+		var revokeErr error
+		if tenant.DatabaseCreds != "" { // if the database is already deleted, its leases would block the unmount
+			policy := fmt.Sprintf(`path "sys/leases/revoke-force/%s" { capabilities = ["update", "sudo"] }`, tenant.DatabaseCreds)
+			revokeErr = v.withPolicy(ctx, policy, func(c *api.Client) error {
+				return c.Sys().RevokeForceWithContext(ctx, tenant.DatabaseCreds)
+			})
+		}
 		if err := workspace.Destroy(ctx); err != nil {
-			return fmt.Errorf("deleting tenant %s: %w", name, err)
+			return fmt.Errorf("deleting tenant %s: %w", name, errors.Join(err, revokeErr))
 		}
 		return os.RemoveAll(dir)
 	})
@@ -218,19 +266,65 @@ func (v *Vault) stateDir(ctx context.Context, name string) (string, error) {
 	return filepath.Join(base, "vaultproof", "tenants", string(namespace.UID)+"-"+name), err
 }
 
-func (v *Vault) logIn(ctx context.Context, t T, home *tenancy.Cluster, names tenancy.Tenant) (*api.Client, error) {
-	jwt, err := home.Token(ctx, names.Namespace, names.ServiceAccount, names.Audience, tenancy.ShortestToken)
+// configure sets what the module cannot, and logs Tenant.Client in.
+func (v *Vault) configure(ctx context.Context, t Tenant, opts TenantOptions) error {
+	// A renewal applies the role's current TTL, so that client needs a copy of the role.
+	copied := t
+	copied.Role += "-vaulttest"
+	roles := "auth/" + t.AuthMount + "/role/"
+	err := v.Target.WithProvisioner(ctx, func(c *api.Client) error {
+		role, err := decode[map[string]any](c.Logical().ReadWithContext(ctx, roles+t.Role))
+		if err == nil {
+			_, err = c.Logical().WriteWithContext(ctx, roles+copied.Role, role)
+		}
+		if err == nil && opts.DatabasePassword != "" { // not verified, because the test may deploy the database later
+			password := map[string]any{"password": opts.DatabasePassword, "verify_connection": false}
+			_, err = c.Logical().WriteWithContext(ctx, t.state.names.Database+"/config/"+t.AuthMount, password)
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if _, err := t.Client.Auth().Login(ctx, copied); err != nil {
+		return err
+	}
+	token, err := decode[leaseTimes](t.Client.Auth().Token().LookupSelfWithContext(ctx))
+	t.state.created = token.Issued
+	if err != nil || opts.TokenTTL == 0 {
+		return err
+	}
+	return v.write(ctx, roles+t.Role, map[string]any{"token_ttl": opts.TokenTTL.String()})
+}
+
+// Login logs your own client in as the application. It implements api.AuthMethod: call client.Auth().Login(ctx, tenant).
+func (t Tenant) Login(ctx context.Context, client *api.Client) (*api.Secret, error) {
+	jwt, err := t.state.cluster.Token(ctx, t.Namespace, t.ServiceAccount, t.state.names.Audience, tenancy.ShortestToken)
 	if err != nil {
 		return nil, err
 	}
-	client, err := v.newClient(t)
-	if err != nil {
-		return nil, err
+	auth, err := tenancy.LoginWith(ctx, client, t.AuthMount, t.Role, jwt)
+	return &api.Secret{Auth: auth}, err
+}
+
+// shortenTTLs prepares a tenant for Verify.
+func (v *Vault) shortenTTLs(ctx context.Context, t Tenant) error {
+	ttl := cmp.Or(t.state.tokenTTL, shortTokenTTL).String()
+	role := map[string]any{"token_ttl": ttl}
+	if !t.state.hasMaxTTL { // a period overrides the increment that a client requests, but also the maximum TTL
+		role["token_period"] = ttl
 	}
-	auth, err := tenancy.LoginWith(ctx, client, names.Mount, names.Role, jwt)
-	if err != nil {
-		return nil, err
+	err := v.write(ctx, "auth/"+t.AuthMount+"/role/"+t.Role, role)
+	if err != nil || t.DatabaseCreds == "" {
+		return err
 	}
-	client.SetToken(auth.ClientToken)
-	return client, nil
+	return v.write(ctx, t.state.names.Database+"/roles/"+t.Role, map[string]any{"default_ttl": shortLeaseTTL.String()})
+}
+
+// write bypasses the module, which refuses a TTL of less than a minute.
+func (v *Vault) write(ctx context.Context, path string, data map[string]any) error {
+	return v.Target.WithProvisioner(ctx, func(c *api.Client) error {
+		_, err := c.Logical().WriteWithContext(ctx, path, data)
+		return err
+	})
 }

@@ -29,7 +29,8 @@ func TestTenantInUseIsRefused(t *testing.T) {
 	g, v, client := NewWithT(t), handle(t), fake.NewClientset()
 	v.Target = &target.Target{Config: &rest.Config{Host: discovery.URL}, Client: client}
 	first, second := &fakeT{name: "TestShop"}, &fakeT{name: "TestShop/a"}
-	g.Expect(v.usage.addTenant(t.Context(), first, "shop", "tenant-shop", time.Minute)).To(Succeed())
+	tenant := Tenant{Namespace: "tenant-shop", state: &tenantState{test: first.name, tokenTTL: time.Minute}}
+	g.Expect(v.usage.addTenant(t.Context(), first, "shop", tenant)).To(Succeed())
 
 	g.Expect(second.run(func() { v.Tenant(second, "shop") })).To(ContainSubstring("is still in use"))
 	sameNamespace := TenantOptions{Variables: map[string]any{"namespace": "tenant-shop"}}
@@ -40,7 +41,7 @@ func TestTenantInUseIsRefused(t *testing.T) {
 	g.Expect(v.usage.renewalTime(second)).To(Equal(63 * time.Second))
 	g.Expect(v.usage.renewalTime(&fakeT{name: "TestOther"})).To(BeZero())
 	first.end()
-	g.Expect(v.usage.addTenant(t.Context(), second, "shop", "tenant-shop", 0)).To(Succeed())
+	g.Expect(v.usage.addTenant(t.Context(), second, "shop", tenant)).To(Succeed())
 }
 
 func TestTenantOptions(t *testing.T) {
@@ -51,6 +52,7 @@ func TestTenantOptions(t *testing.T) {
 	}))
 	g.Expect(names.ServiceAccount).To(Equal("web"))
 	for want, opts := range map[string]TenantOptions{
+		"set either":      {DatabasePassword: "secret"},
 		"at least 1s":     {TokenTTL: 60},
 		`variable "ttl"`:  {Variables: map[string]any{"ttl": 60}},
 		`variable "name"`: {Variables: map[string]any{"name": "other"}},

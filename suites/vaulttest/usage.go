@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -13,18 +14,17 @@ import (
 
 // usage coordinates the tests that share a Vault.
 type usage struct {
-	turn        chan struct{}          // full while a test injects a fault or changes the cluster
-	holder      atomic.Pointer[string] // the name of that test
-	unreachable atomic.Bool            // Unreachable is in effect
-	tenants     map[string]liveTenant  // guarded by turn
+	turn        chan struct{}            // full while a test injects a fault or changes the cluster
+	holder      atomic.Pointer[string]   // the name of that test
+	unreachable atomic.Bool              // Unreachable is in effect
+	observer    atomic.Pointer[observer] // of the running measurement
+	tenants     map[string]Tenant        // by name; guarded by turn
+	forwards    sync.Map                 // the set of the open *forward
 }
 
-type liveTenant struct {
-	test, namespace string
-	tokenTTL        time.Duration
-}
+type forward struct{ test, namespace string }
 
-func newUsage() *usage { return &usage{turn: make(chan struct{}, 1), tenants: map[string]liveTenant{}} }
+func newUsage() *usage { return &usage{turn: make(chan struct{}, 1), tenants: map[string]Tenant{}} }
 
 // nameOf returns "", which contains every test, in Ginkgo: one process runs only one spec at a time.
 func nameOf(t T) string {
@@ -79,23 +79,38 @@ func (v *Vault) atEndOf(t T, cleanup func(context.Context) error) {
 }
 
 // addTenant reserves a name and a namespace until t ends.
-func (u *usage) addTenant(ctx context.Context, t T, name, namespace string, tokenTTL time.Duration) error {
+func (u *usage) addTenant(ctx context.Context, t T, name string, tenant Tenant) error {
 	for other, live := range u.tenants {
-		if other == name || live.namespace == namespace {
-			return fmt.Errorf("tenant %q in namespace %s is still in use: choose another name and namespace", other, live.namespace)
+		if other == name || live.Namespace == tenant.Namespace {
+			return fmt.Errorf("tenant %q in namespace %s is still in use: choose another name and namespace", other, live.Namespace)
 		}
 	}
-	u.tenants[name] = liveTenant{nameOf(t), namespace, tokenTTL}
+	u.tenants[name] = tenant
 	t.Cleanup(func() { _ = u.inTurn(ctx, t, func(context.Context) error { delete(u.tenants, name); return nil }) })
 	return nil
 }
 
 // renewalTime returns how long it takes until every token of the tenants of t has been renewed or has expired.
 func (u *usage) renewalTime(t T) (longest time.Duration) {
-	for _, live := range u.tenants {
-		if live.tokenTTL > 0 && within(t, live.test) {
-			longest = max(longest, live.tokenTTL+3*time.Second)
+	for _, tenant := range u.subjectOf(t).tenants {
+		if ttl := tenant.state.tokenTTL; ttl > 0 {
+			longest = max(longest, ttl+expiryMargin)
 		}
 	}
 	return longest
+}
+
+// subjectOf returns the tenants and the forwarded namespaces of t and its parents.
+func (u *usage) subjectOf(t T) (s subject) {
+	for _, tenant := range u.tenants {
+		if within(t, tenant.state.test) {
+			s.tenants = append(s.tenants, tenant)
+		}
+	}
+	for key := range u.forwards.Range {
+		if f := key.(*forward); within(t, f.test) {
+			s.namespaces = append(s.namespaces, f.namespace)
+		}
+	}
+	return s
 }

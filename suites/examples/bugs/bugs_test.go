@@ -1,0 +1,142 @@
+// Package bugs_test takes buggy and correct clients through one pass of Vault.Verify's faults.
+package bugs_test
+
+import (
+	"flag"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"text/template"
+
+	. "github.com/onsi/gomega"
+
+	"github.com/vaultproof/vaultproof/suites/vaulttest"
+)
+
+var (
+	selection = flag.String("clients", ".*", "a regular expression for the names of the clients, such as 'panic|agent'")
+	keep      = flag.Bool("keep", false, "keep the kind cluster")
+)
+
+// The directories of the programs.
+const checkout, orders, variants = "../checkout", "../orders", "testdata/client"
+
+type client struct {
+	name, program string
+	// A client needs a tenant of its own only if its result depends on the tenant's tokens or secrets. The tenant named
+	// database has PostgreSQL.
+	tenant string
+	// problem is empty for a correct client. message is a regular expression for the finding.
+	problem vaulttest.Problem
+	message string
+}
+
+// To add a client, add a row here and an entry to variants in testdata/client/main.go.
+var clients = []client{
+	{"correct", checkout, "kv", "", ""},
+	{"orders", orders, "database", "", ""},
+	{"slow", variants, "kv", "", ""},
+	{"agent", variants, "agent", "", ""},
+	{"agent-database", variants, "database", "", ""},
+	{"per-request", variants, "per-request", "", ""},
+	{"renewal", checkout, "kv", vaulttest.NotResumed, "stops renewing.*permission denied"},
+	{"login", checkout, "kv", vaulttest.NotResumed, "expired token.*permission denied"},
+	{"cache", checkout, "kv", vaulttest.CacheExpired, "the cached price has expired"},
+	{"connection", checkout, "kv", vaulttest.NotResumed, "Unreachable.*silent connection.*deadline exceeded"},
+	{"readiness", variants, "kv", vaulttest.Unready, "deployment/readiness had no ready pod"},
+	{"panic", variants, "kv", vaulttest.Restarted, "panic: cannot renew the token"},
+	{"retries", variants, "kv", vaulttest.NotResumed, "stops renewing.*permission denied"},
+	{"unlabeled", variants, "kv", vaulttest.NotReached, "Unreachable.*needs the label"},
+	{"leak", variants, "kv", vaulttest.NotResumed, "last error: context deadline exceeded"},
+	{"clone", variants, "kv", vaulttest.NotResumed, "^clone /encrypt, .*permission denied"},
+	{"hidden", variants, "hidden", vaulttest.LeaseLost, "no longer had a valid token"},
+	{"overwrite", variants, "overwrite", vaulttest.SecretChanged, "price was overwritten"},
+	{"lease", variants, "database", vaulttest.NotResumed, "stops renewing.*password authentication failed"},
+	{"revoked", variants, "database", vaulttest.NotResumed, "keeps.*lease.*password authentication failed"},
+}
+
+func TestMain(m *testing.M) {
+	flag.Parse()
+	os.Exit(vaulttest.Main(m, vaulttest.Options{Keep: *keep}))
+}
+
+func TestBugs(t *testing.T) {
+	g := NewWithT(t)
+	pattern, err := regexp.Compile("^(" + *selection + ")$")
+	g.Expect(err).NotTo(HaveOccurred())
+	selected := slices.DeleteFunc(slices.Clone(clients), func(c client) bool { return !pattern.MatchString(c.name) })
+	g.Expect(selected).NotTo(BeEmpty(), "-clients matches no client")
+
+	vault := vaulttest.Shared(t)
+	built, tenants := map[string]bool{}, map[string]vaulttest.Tenant{}
+	var apps []vaulttest.App
+	for _, c := range selected {
+		if !built[c.program] {
+			build := exec.Command("sh", "build.sh")
+			build.Dir, build.Stderr = c.program, os.Stderr
+			g.Expect(build.Run()).To(Succeed())
+			vault.LoadImage(t, filepath.Base(c.program)+":test")
+			built[c.program] = true
+		}
+		if _, exists := tenants[c.tenant]; !exists {
+			tenant := vault.TenantWith(t, c.tenant, vaulttest.TenantOptions{PostgreSQL: c.tenant == "database"})
+			g.Expect(tenant.Client.KVv2(tenant.KV).Put(t.Context(), "price", map[string]any{"eur": 42})).NotTo(BeNil())
+			tenants[c.tenant] = tenant
+		}
+		apps = append(apps, c.app(g, vault, tenants[c.tenant]))
+	}
+
+	findings := vault.Findings(t, apps...)
+	for _, c := range selected {
+		t.Run(c.name, func(t *testing.T) { c.expect(t, findings) })
+	}
+}
+
+func (c client) expect(t *testing.T, findings []vaulttest.Finding) {
+	found := false
+	for _, f := range findings {
+		switch {
+		case f.App != c.name:
+		case c.name == "cache" && f.Problem == vaulttest.Unready: // its readiness probe reads the cache
+		case f.Problem != c.problem:
+			t.Errorf("unexpected finding: %s", f)
+		case !found:
+			t.Log(f)
+			found = regexp.MustCompile("(?s)" + c.message).MatchString(f.String())
+		}
+	}
+	if c.problem != "" && !found {
+		t.Errorf("no finding %q matches %q", c.problem, c.message)
+	}
+}
+
+func (c client) app(g Gomega, vault *vaulttest.Vault, tenant vaulttest.Tenant) vaulttest.App {
+	app := vaulttest.App{Tenant: tenant, Pod: "deployment/" + c.name, Port: 8080}
+	read := func(path string) string {
+		text, err := os.ReadFile(path)
+		g.Expect(err).NotTo(HaveOccurred())
+		return string(text)
+	}
+	switch c.program {
+	case checkout:
+		variant := strings.NewReplacer("checkout}", c.name+"}", "${CHECKOUT_BUG}", strings.TrimPrefix(c.name, "correct"))
+		app.Manifest, app.Paths = variant.Replace(read("../checkout/checkout.yaml")), []string{"/pay", "/price"}
+	case orders:
+		app.Manifest, app.Paths = read("../orders/orders.yaml"), []string{"/orders"}
+	default:
+		var text strings.Builder
+		manifest := template.Must(template.New("").Delims("[[", "]]").Parse(read("testdata/client.yaml")))
+		g.Expect(manifest.Execute(&text, map[string]any{
+			"Name": c.name, "Agent": strings.HasPrefix(c.name, "agent"), "Vault": vault, "Tenant": tenant,
+		})).To(Succeed())
+		app.Manifest, app.Paths = text.String(), []string{"/"}
+	}
+	if c.name == "clone" {
+		app.Paths = []string{"/config", "/encrypt"}
+	}
+	return app
+}

@@ -1,0 +1,79 @@
+package vaulttest
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	. "github.com/onsi/gomega"
+)
+
+func problems(r Result) (found []Problem) {
+	for _, f := range (&App{ResumeWithin: defaultResumeLimit}).evaluate(step{}, "", r) {
+		found = append(found, f.Problem)
+	}
+	return found
+}
+
+func TestCallsAreEvaluated(t *testing.T) {
+	const late = 54 * time.Second
+	slow := func(context.Context) error { time.Sleep(1100 * time.Millisecond); return nil }
+	hang := func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }
+	for name, c := range map[string]struct {
+		from, to, lag time.Duration
+		fail          func(context.Context) error
+		want          []Problem
+	}{
+		"needs Vault":      {0, forever, time.Second, refuse, nil},
+		"cached":           {0, 0, 0, refuse, nil},
+		"one slow call":    {late, late + time.Second, forever, slow, nil},
+		"one timeout":      {late, late + time.Second, forever, hang, nil},
+		"stays slow":       {late, forever, forever, slow, []Problem{NotResumed}},
+		"fails again":      {late, late + time.Second, forever, refuse, []Problem{NotResumed}},
+		"resumes too late": {0, forever, 12 * time.Second, refuse, []Problem{NotResumed}},
+		"short cache":      {20 * time.Second, forever, time.Second, refuse, []Problem{CacheExpired}},
+	} {
+		inBubble(t, func(t *testing.T, g Gomega) {
+			s := &simulated{down: forever}
+			result := s.run(t, Scenario{Hold: 30 * time.Second, Observe: 30 * time.Second}, s.failing(c.from, c.to, c.lag, c.fail))
+			g.Expect(problems(result)).To(Equal(c.want), "%s: %s", name, result)
+		})
+	}
+}
+
+func TestAllowedProblemsAreShownButDoNotFail(t *testing.T) {
+	g, failures := NewWithT(t), 0
+	fail := func(T, Finding) { failures++ }
+	restarted := Result{Calls: 1, Restarts: []Restart{{}}}
+	results := map[string]Result{"a": restarted, "b": restarted}
+	app := &App{calls: Apps{"a": succeed, "b": succeed}}
+	g.Expect(app.report(t, step{}, results, fail)).To(Equal("FAIL restarted"))
+	app.Allow = []Problem{Restarted}
+	g.Expect(app.report(t, step{}, results, fail)).To(Equal("ok 0.0s restarted"))
+	g.Expect(failures).To(Equal(1))
+}
+
+func TestInvalidAppsAreRefused(t *testing.T) {
+	tenant := Tenant{state: &tenantState{}}
+	for want, apps := range map[string][]App{
+		"at least one":     nil,
+		"set Tenant":       {{Call: succeed}},
+		"set Pod, Port":    {{Tenant: tenant, Paths: []string{"/"}}},
+		"set ResumeWithin": {{Tenant: tenant, Call: succeed, Allow: []Problem{NotResumed}}},
+		"appears twice":    {{Tenant: tenant, Call: succeed}, {Tenant: tenant, Call: succeed}},
+	} {
+		_, err := withDefaults(apps)
+		NewWithT(t).Expect(err).To(MatchError(ContainSubstring(want)))
+	}
+}
+
+func TestUnsupportedFaultIsNotAPass(t *testing.T) {
+	app := &App{calls: Apps{"a": succeed}}
+	NewWithT(t).Expect(app.report(t, step{needsSidecar: true}, nil, func(T, Finding) {})).To(Equal("FAIL not tested"))
+}
+
+func TestLoginPerRequestNeedsNoTokenToRevoke(t *testing.T) {
+	g, app, r := NewWithT(t), &App{needsVault: true}, Result{Calls: 1, missed: "no token"}
+	g.Expect(app.evaluate(step{revokes: true}, "", r)).To(BeEmpty())
+	g.Expect(app.evaluate(step{}, "", r)).To(ConsistOf(HaveField("Problem", NotReached)))
+}
