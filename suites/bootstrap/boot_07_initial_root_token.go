@@ -15,6 +15,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/custody"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
 
 var boot07 = conformance.Check{
@@ -112,7 +113,7 @@ func (v *rootVersion) try(ctx context.Context, reader versionReader, name string
 	if err != nil {
 		return fmt.Errorf("looking up the token in version %s of %s: %w", v.version, name, err)
 	}
-	v.alive, v.policies = true, texts(fields["policies"])
+	v.alive, v.policies = true, walk.Strings(fields["policies"])
 	return nil
 }
 
@@ -167,16 +168,4 @@ func provisionerFields(ctx context.Context, t *target.Target, client *api.Client
 		return nil, fmt.Errorf("the token in secret %s-%s: %w", t.CustodyPrefix, target.ProvisionerTokenSecret, err)
 	}
 	return fields, nil
-}
-
-// texts converts a list in a Vault response to strings.
-func texts(v any) []string {
-	list, _ := v.([]any)
-	var out []string
-	for _, one := range list {
-		if s, ok := one.(string); ok {
-			out = append(out, s)
-		}
-	}
-	return out
 }

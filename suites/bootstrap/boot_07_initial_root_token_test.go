@@ -11,6 +11,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/custody"
+	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
 
 func TestBeRevoked(t *testing.T) {
@@ -51,7 +52,7 @@ func stubVault(t *testing.T, status int, body string) *api.Client {
 
 func TestLookupSelfDistinguishesRejectionFromErrors(t *testing.T) {
 	fields, err := lookupSelf(t.Context(), stubVault(t, 200, `{"data":{"policies":["root"],"ttl":0}}`), []byte("token\n"))
-	if err != nil || len(texts(fields["policies"])) != 1 || fields["ttl"] != json.Number("0") {
+	if err != nil || len(walk.Strings(fields["policies"])) != 1 || fields["ttl"] != json.Number("0") {
 		t.Errorf("a live token: %v, error %v", fields, err)
 	}
 	if _, err := lookupSelf(t.Context(), stubVault(t, 403, `{"errors":["permission denied"]}`), []byte("token")); !errors.Is(err, errTokenRefused) {

@@ -19,6 +19,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
 	"github.com/vaultproof/vaultproof/suites/internal/static"
+	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
 
 var boot09 = conformance.Check{
@@ -209,7 +210,7 @@ func unauthenticated(ctx context.Context, t *target.Target) (map[string][]string
 	if err != nil {
 		return nil, err
 	}
-	open["sys/config/state/sanitized"] = texts(state["enable_unauthenticated_access"])
+	open["sys/config/state/sanitized"] = walk.Strings(state["enable_unauthenticated_access"])
 	return open, nil
 }
 

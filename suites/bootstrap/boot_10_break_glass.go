@@ -15,6 +15,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/custody"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
 
 var boot10 = conformance.Check{
@@ -84,7 +85,7 @@ func (c *breakGlassResult) use(ctx context.Context, root *api.Client) error {
 	if err != nil {
 		return fmt.Errorf("looking up the generated root token: %w", err)
 	}
-	c.policies = texts(self.Data["policies"])
+	c.policies = walk.Strings(self.Data["policies"])
 	status, err := root.Sys().GenerateRootStatusWithContext(ctx)
 	if err != nil {
 		return fmt.Errorf("reading sys/generate-root/attempt: %w", err)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
 
 // provisionerName names both the token's only policy and the token role that creates it.
@@ -94,7 +95,7 @@ func provisionerToken(ctx context.Context, t *target.Target, client *api.Client)
 
 // parseToken parses a response from auth/token/lookup-self.
 func parseToken(data map[string]any) (tokenFields, error) {
-	token := tokenFields{policies: append(texts(data["policies"]), texts(data["identity_policies"])...)}
+	token := tokenFields{policies: append(walk.Strings(data["policies"]), walk.Strings(data["identity_policies"])...)}
 	token.kind, _ = data["type"].(string)
 	token.orphan, _ = data["orphan"].(bool)
 	token.renewable, _ = data["renewable"].(bool)

@@ -15,6 +15,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/custody"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
 
 // rotationTimeout is how long two versions of the token may be readable: the
@@ -119,7 +120,7 @@ type tokenRole struct {
 
 // parseRole parses a response from auth/token/roles/<name>.
 func parseRole(data map[string]any) (tokenRole, error) {
-	role := tokenRole{policies: texts(data["allowed_policies"]), globs: texts(data["allowed_policies_glob"])}
+	role := tokenRole{policies: walk.Strings(data["allowed_policies"]), globs: walk.Strings(data["allowed_policies_glob"])}
 	role.orphan, _ = data["orphan"].(bool)
 	role.renewable, _ = data["renewable"].(bool)
 	role.noDefault, _ = data["token_no_default_policy"].(bool)

@@ -47,6 +47,7 @@ type tenantState struct {
 	cluster   *tenancy.Cluster
 	tokenTTL  time.Duration
 	hasMaxTTL bool
+	entity    string    // that Vault created for the service account
 	created   time.Time // when Vault issued the token of Tenant.Client; later tokens are the application's
 }
 
@@ -251,9 +252,24 @@ func (v *Vault) applyModule(ctx context.Context, t T, tenant Tenant, variables m
 		if err := workspace.Destroy(ctx); err != nil {
 			return fmt.Errorf("deleting tenant %s: %w", name, errors.Join(err, revokeErr))
 		}
+		if err := v.deleteEntity(ctx, tenant.state.entity); err != nil { // it grants nothing without its auth method
+			t.Logf("cannot delete identity entity %s of tenant %s: %v", tenant.state.entity, name, err)
+		}
 		return os.RemoveAll(dir)
 	})
 	return workspace.Apply(ctx)
+}
+
+// deleteEntity deletes an identity entity, which Vault keeps when its auth method is disabled.
+func (v *Vault) deleteEntity(ctx context.Context, id string) error {
+	if id == "" {
+		return nil
+	}
+	path := "identity/entity/id/" + id
+	return v.withPolicy(ctx, fmt.Sprintf(`path %q { capabilities = ["delete"] }`, path), func(c *api.Client) error {
+		_, err := c.Logical().DeleteWithContext(ctx, path)
+		return err
+	})
 }
 
 // stateDir is the same for each test of this Vault, so that the next one finds the state of a killed test.
@@ -286,9 +302,11 @@ func (v *Vault) configure(ctx context.Context, t Tenant, opts TenantOptions) err
 	if err != nil {
 		return err
 	}
-	if _, err := t.Client.Auth().Login(ctx, copied); err != nil {
+	login, err := t.Client.Auth().Login(ctx, copied)
+	if err != nil {
 		return err
 	}
+	t.state.entity = login.Auth.EntityID
 	token, err := decode[leaseTimes](t.Client.Auth().Token().LookupSelfWithContext(ctx))
 	t.state.created = token.Issued
 	if err != nil || opts.TokenTTL == 0 {

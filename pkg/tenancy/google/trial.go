@@ -58,7 +58,7 @@ func Admins(ctx context.Context, binary, dir string) (trial Trial, err error) {
 	for id, each := range []struct {
 		name string
 		to   **account
-	}{{"vault-admin", &p.admin}, {"former-admin", &p.left}, {"somebody", &p.unauthorized}} {
+	}{{"vault-admin", &p.admin}, {"former-admin", &p.left}, {"outsider", &p.unauthorized}} {
 		if *each.to, err = newAccount(each.name, int64(100+id)); err != nil {
 			return trial, err
 		}

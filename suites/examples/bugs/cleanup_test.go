@@ -1,9 +1,14 @@
 package bugs_test
 
 import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
 	"testing"
 	"time"
 
+	"github.com/hashicorp/vault/api"
 	. "github.com/onsi/gomega"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -12,6 +17,7 @@ import (
 
 func TestTenantIsDeletedAfterItsDatabase(t *testing.T) {
 	vault := vaulttest.Shared(t)
+	before := contents(t, vault)
 	t.Run("tenant", func(t *testing.T) {
 		g := NewWithT(t)
 		tenant := vault.TenantWith(t, "cleanup", vaulttest.TenantOptions{PostgreSQL: true, TokenTTL: 10 * time.Second})
@@ -28,5 +34,30 @@ func TestTenantIsDeletedAfterItsDatabase(t *testing.T) {
 		g.Expect(core.Services(tenant.Namespace).Delete(t.Context(), "vaulttest-postgres", metav1.DeleteOptions{})).To(Succeed())
 		g.Eventually(readCredentials, time.Minute, time.Second).ShouldNot(Succeed())
 	})
-	NewWithT(t).Expect(vault.Client(t).Sys().ListMounts()).NotTo(HaveKey(ContainSubstring("cleanup")))
+	NewWithT(t).Expect(contents(t, vault)).To(ConsistOf(before))
+}
+
+// contents lists Vault's mounts, auth methods, policies, token roles and identity entities.
+func contents(t *testing.T, vault *vaulttest.Vault) (names []string) {
+	g := NewWithT(t)
+	g.Expect(vault.Target.WithRoot(t.Context(), func(_ context.Context, root *api.Client) error {
+		for _, path := range []string{"sys/mounts", "sys/auth"} {
+			table, err := root.Logical().Read(path)
+			if err != nil {
+				return err
+			}
+			names = slices.AppendSeq(names, maps.Keys(table.Data))
+		}
+		for _, path := range []string{"sys/policies/acl", "auth/token/roles", "identity/entity/id"} {
+			list, err := root.Logical().List(path)
+			if err != nil {
+				return err
+			}
+			if list != nil {
+				names = append(names, fmt.Sprint(path, list.Data["keys"]))
+			}
+		}
+		return nil
+	})).To(Succeed())
+	return names
 }

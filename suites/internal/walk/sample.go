@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/vaultclient"
 )
 
 // The sizes above which a check samples a collection in Vault.
@@ -29,10 +30,7 @@ func Keys(ctx context.Context, c *api.Client, path string) ([]string, error) {
 	if err != nil {
 		return nil, fmt.Errorf("listing %s: %w", path, err)
 	}
-	if list == nil {
-		return nil, nil
-	}
-	return Strings(list.Data["keys"]), nil
+	return vaultclient.Keys(list), nil
 }
 
 // Sample calls read for every key, or for a random sample of limit keys if there are more, and returns the results in

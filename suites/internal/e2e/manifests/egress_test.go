@@ -107,6 +107,24 @@ func TestEgressWithAnAllowAllPolicy(t *testing.T) {
 	l.inSandbox(t, values{KeyService: l.address.String(), Database: l.address.String()}, nil)
 }
 
+// Docker assigns new addresses when it restarts. Rules without the nodes' addresses have the same effect.
+func TestStaleEgressRulesAreUpdated(t *testing.T) {
+	l := listen(t)
+	l.inSandbox(t, values{}, func(vault *faulttest.Vault) {
+		onNode := func(script string) error {
+			return exec.Command("docker", "exec", harness.Cluster()+"-worker", "timeout", "5", "bash", "-c", script).Run()
+		}
+		connect := ": </dev/tcp/" + harness.Cluster() + "-control-plane/6443"
+		harness.Must(t, onNode("grep -vE '/(32|128) accept' /etc/vaultproof-egress.nft | nft -f /dev/stdin"))
+		if onNode(connect) == nil {
+			t.Fatal("the node still reaches the API server, so the test proves nothing")
+		}
+		run(t, "cluster")
+		harness.Must(t, onNode(connect))
+		l.requireUnreachable(t, vault)
+	})
+}
+
 func TestEgressWithHostNetworkAndANodeRestart(t *testing.T) {
 	l := listen(t)
 	l.inSandbox(t, values{HostNetwork: true}, func(vault *faulttest.Vault) {
