@@ -190,6 +190,11 @@ func (l *Load) Served(since time.Time) bool {
 	return probe.Served(l.log.Since(since), since, time.Now().Add(-inject.SamplingDelay), l.clients.Rate())
 }
 
+// Outages returns the clients' outages since a time.
+func (l *Load) Outages(since time.Time) []probe.Window {
+	return probe.Outages(l.log.Since(since), since, time.Now())
+}
+
 // Settle waits until clients are served, for at most 30 seconds. Call it before Stop if Vault has only just
 // become healthy. An outage that continues is not an error: Stop reports it as open.
 func (l *Load) Settle(ctx context.Context) error {

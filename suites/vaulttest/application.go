@@ -20,7 +20,9 @@ const callTimeout, callInterval = 2 * time.Second, 50 * time.Millisecond
 // application records the calls of the user's function.
 type application struct {
 	call         func(context.Context) error
-	servedByUndo bool // it was served at the end of the fault
+	errorsOnly   bool
+	finished     atomic.Bool // later calls are not recorded
+	servedByUndo bool        // it was served at the end of the fault
 
 	mu       sync.Mutex
 	calls    []timeline.Event
@@ -44,7 +46,9 @@ func (a *application) callUntil(ctx context.Context, stop <-chan struct{}, inter
 			e.Detail = strings.Join(strings.Fields(err.Error()), " ")
 		}
 		a.mu.Lock()
-		a.calls = append(a.calls, e)
+		if !a.finished.Load() {
+			a.calls = append(a.calls, e)
+		}
 		a.pending = time.Time{}
 		a.mu.Unlock()
 	}
@@ -75,11 +79,16 @@ func (a *application) events(relative bool) []timeline.Event {
 	defer a.mu.Unlock()
 	calls := slices.Clone(a.calls)
 	for i, call := range calls {
-		if relative && call.OK {
+		switch {
+		case !relative || !call.OK:
+		case a.errorsOnly:
+			calls[i].LatencyMS = 0
+		default:
 			calls[i].LatencyMS = max(0, call.LatencyMS-a.baseline.Seconds()*1000)
 		}
 	}
-	if !a.pending.IsZero() && time.Since(a.pending) >= probe.Patience+a.baseline {
+	overdue := !a.pending.IsZero() && time.Since(a.pending) >= probe.Patience+a.baseline
+	if overdue && !a.finished.Load() {
 		calls = append(calls, timeline.Event{Kind: timeline.Operation, Subject: "call", At: a.pending, Detail: "has not returned"})
 	}
 	return calls

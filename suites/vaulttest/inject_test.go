@@ -26,6 +26,8 @@ type simulated struct {
 	at, undone  atomic.Pointer[time.Time]
 	unreachable atomic.Bool
 	held        inventory
+	errorsOnly  bool
+	again       time.Duration // after which Vault is down again, for failoverTime
 }
 
 func (s *simulated) Inject(ctx context.Context, choose Fault, during ...func(context.Context) error) (faulttest.Injection, error) {
@@ -53,6 +55,14 @@ func (s *simulated) Inject(ctx context.Context, choose Fault, during ...func(con
 
 func (s *simulated) Served(since time.Time) bool { return time.Since(since) > s.down+probe.ServedFor }
 
+func (s *simulated) Outages(time.Time) []Outage {
+	if s.again == 0 {
+		return nil
+	}
+	start := s.at.Load().Add(s.again)
+	return []Outage{{Start: start, End: start.Add(failoverTime)}}
+}
+
 // elapsed is negative before the fault.
 func (s *simulated) elapsed() time.Duration {
 	if at := s.at.Load(); at != nil {
@@ -78,7 +88,7 @@ func (s *simulated) runAll(ctx context.Context, scenario Scenario, apps Apps) (m
 	}
 	m := &measurement{
 		Scenario: scenario, calls: apps, interval: callInterval, timeout: 30 * time.Second, unreachable: &s.unreachable,
-		observer: observing(s.held, s.held),
+		observer: observing(s.held, s.held), errorsOnly: s.errorsOnly,
 	}
 	return m.run(ctx, func(context.Context) (faultLoad, error) { return s, nil })
 }
@@ -169,6 +179,29 @@ func TestObservationRevealsALateFailure(t *testing.T) {
 			g.Expect(result).NotTo(ResumeWithin(10 * time.Second))
 			g.Expect(RecoverWithVault(5 * time.Second).Match(result)).To(Equal(until != forever))
 			g.Expect(result.String()).To(ContainSubstring("\n  40s to "))
+		})
+	}
+}
+
+func TestLateOutageOfVaultIsNotBlamedOnTheApplication(t *testing.T) {
+	const late = 30 * time.Second
+	for until, resumes := range map[time.Duration]bool{late + failoverTime: true, late + 20*time.Second: false} {
+		inBubble(t, func(t *testing.T, g Gomega) {
+			s := &simulated{down: failoverTime, again: late}
+			result := s.run(t, Scenario{Observe: time.Minute}, s.failing(late, until, forever, refuse))
+			g.Expect(ResumeWithin(10*time.Second).Match(result)).To(Equal(resumes), "%s", result)
+			g.Expect(result.String()).To(ContainSubstring("30s to 33s: Vault was out"))
+		})
+	}
+}
+
+func TestLateSlowCallCountsOnlyWithItsOwnLength(t *testing.T) {
+	slow := func(context.Context) error { time.Sleep(1100 * time.Millisecond); return nil }
+	for until, resumes := range map[time.Duration]bool{25 * time.Second: true, forever: false} {
+		inBubble(t, func(t *testing.T, g Gomega) {
+			s := &simulated{down: failoverTime}
+			result := s.run(t, Scenario{Observe: 30 * time.Second}, s.failing(24*time.Second, until, forever, slow))
+			g.Expect(ResumeWithin(10*time.Second).Match(result)).To(Equal(resumes), "%s", result)
 		})
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"reflect"
 	"slices"
 	"sync/atomic"
@@ -25,6 +24,7 @@ const pollInterval = 250 * time.Millisecond
 type faultLoad interface {
 	Inject(context.Context, faulttest.Choose, ...func(context.Context) error) (faulttest.Injection, error)
 	Served(since time.Time) bool
+	Outages(since time.Time) []Outage
 }
 
 type startLoad func(context.Context) (faultLoad, error)
@@ -37,6 +37,7 @@ type measurement struct {
 	interval        time.Duration      // between calls
 	timeout, warmUp time.Duration      // for the recovery, and at least for the first successful calls
 	needsLogin      bool               // an application without a token is not tested
+	errorsOnly      bool               // a slow call that succeeds is no outage
 	observer        *observer          // set before the fault
 	unreachable     *atomic.Bool
 
@@ -62,7 +63,7 @@ func (m *measurement) run(parent context.Context, start startLoad) (map[string]R
 	stop := make(chan struct{})
 	var callers []<-chan struct{}
 	for name, call := range m.calls {
-		a := &application{call: call}
+		a := &application{call: call, errorsOnly: m.errorsOnly}
 		m.apps[name] = a
 		callers = append(callers, m.guard.start(func() { a.callUntil(ctx, stop, m.interval) }))
 	}
@@ -129,10 +130,20 @@ func (m *measurement) inject(parent, ctx context.Context, start startLoad) (i fa
 		return i, err
 	}
 	// An outage that has only just begun also gets time to end.
-	limit := time.Now().Add(max(time.Until(resumed.Add(m.timeout)), 2*probe.ServedFor))
-	return i, poll(ctx, limit, func() bool {
-		return !slices.ContainsFunc(slices.Collect(maps.Values(m.apps)), func(a *application) bool { return !a.served(resumed) })
+	limit := time.Now().Add(max(time.Until(resumed.Add(m.timeout)), 2*(callTimeout+probe.ServedFor)))
+	err = poll(ctx, limit, func() bool {
+		finished := true
+		for _, a := range m.apps {
+			if a.served(resumed) {
+				a.finished.Store(true) // so that its result does not depend on how long the others take
+			}
+			finished = finished && a.finished.Load()
+		}
+		return finished
 	})
+	// The application is not to blame if Vault failed again during the observation.
+	i.Outages = slices.Concat(i.Outages, prober.Outages(latest(resumed, i.Recovered)))
+	return i, err
 }
 
 func (m *measurement) choose(ctx context.Context, now faulttest.State) (fault.Fault, error) {

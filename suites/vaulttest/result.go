@@ -38,7 +38,7 @@ type Result struct {
 	// Held is how long the fault lasted, and Observed how long the application was called afterward.
 	Held, Observed time.Duration
 	// Lag is the longest time for which the application was out while Vault was serving. For an outage that began after
-	// Vault was healthy again, it counts from then, unless calls were only slow.
+	// Vault was healthy again, it counts from then, unless calls were only slow or Vault was out too.
 	Lag time.Duration
 	// Baseline and Latency are the median latencies of the successful calls before and during the fault.
 	Baseline, Latency time.Duration
@@ -83,7 +83,8 @@ func (m *measurement) result(a *application, i faulttest.Injection) Result {
 	}
 	for _, outage := range r.Outages {
 		from := slices.MinFunc([]time.Time{outage.Start, i.Recovered}, time.Time.Compare)
-		if onlySlow(calls, outage) {
+		overlaps := func(down Outage) bool { return down.Start.Before(outage.End) && down.End.After(outage.Start) }
+		if m.onlySlow(calls, outage) || slices.ContainsFunc(i.Outages, overlaps) {
 			from = outage.Start
 		}
 		for _, down := range i.Outages {
@@ -97,12 +98,14 @@ func (m *measurement) result(a *application, i faulttest.Injection) Result {
 	return r
 }
 
-// onlySlow reports whether an outage has no error, except one timeout. A busy machine causes those at any time.
-func onlySlow(calls []timeline.Event, outage Outage) bool {
+// onlySlow reports whether an outage has no errors other than timeouts, which a busy machine causes at any time. Where
+// latency counts, it accepts only one.
+func (m *measurement) onlySlow(calls []timeline.Event, outage Outage) bool {
 	failed := slices.DeleteFunc(slices.Clone(calls), func(e timeline.Event) bool {
 		return e.OK || e.At.Before(outage.Start) || e.At.After(outage.End)
 	})
-	return len(failed) == 0 || len(failed) == 1 && failed[0].End().Sub(failed[0].At) >= callTimeout
+	refused := slices.ContainsFunc(failed, func(e timeline.Event) bool { return e.End().Sub(e.At) < callTimeout })
+	return !refused && (m.errorsOnly || len(failed) <= 1)
 }
 
 // affected reports whether a call failed, or was slow during the fault.

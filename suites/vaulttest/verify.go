@@ -193,7 +193,7 @@ func (v *Vault) runStep(t T, s step, apps []*App) map[string]Result {
 	if s.needsSidecar && v.Target.SidecarContainer == "" {
 		return nil
 	}
-	m := &measurement{calls: Apps{}, subjects: map[string]subject{}, needsLogin: true}
+	m := &measurement{calls: Apps{}, subjects: map[string]subject{}, needsLogin: true, errorsOnly: true}
 	var limit time.Duration
 	for _, a := range apps {
 		limit = max(limit, a.ResumeWithin+s.grace)

@@ -24,17 +24,19 @@ func TestCallsAreEvaluated(t *testing.T) {
 		fail          func(context.Context) error
 		want          []Problem
 	}{
-		"needs Vault":      {0, forever, time.Second, refuse, nil},
-		"cached":           {0, 0, 0, refuse, nil},
-		"one slow call":    {late, late + time.Second, forever, slow, nil},
-		"one timeout":      {late, late + time.Second, forever, hang, nil},
-		"stays slow":       {late, forever, forever, slow, []Problem{NotResumed}},
-		"fails again":      {late, late + time.Second, forever, refuse, []Problem{NotResumed}},
-		"resumes too late": {0, forever, 12 * time.Second, refuse, []Problem{NotResumed}},
-		"short cache":      {20 * time.Second, forever, time.Second, refuse, []Problem{CacheExpired}},
+		"needs Vault":         {0, forever, time.Second, refuse, nil},
+		"cached":              {0, 0, 0, refuse, nil},
+		"one slow call":       {late, late + time.Second, forever, slow, nil},
+		"one timeout":         {late, late + time.Second, forever, hang, nil},
+		"stays slow":          {late, forever, forever, slow, nil},
+		"timeouts at the end": {late + 5*time.Second, late + 9*time.Second, forever, hang, nil},
+		"keeps timing out":    {late, forever, forever, hang, []Problem{NotResumed}},
+		"fails again":         {late, late + time.Second, forever, refuse, []Problem{NotResumed}},
+		"resumes too late":    {0, forever, 12 * time.Second, refuse, []Problem{NotResumed}},
+		"short cache":         {20 * time.Second, forever, time.Second, refuse, []Problem{CacheExpired}},
 	} {
 		inBubble(t, func(t *testing.T, g Gomega) {
-			s := &simulated{down: forever}
+			s := &simulated{down: forever, errorsOnly: true}
 			result := s.run(t, Scenario{Hold: 30 * time.Second, Observe: 30 * time.Second}, s.failing(c.from, c.to, c.lag, c.fail))
 			g.Expect(problems(result)).To(Equal(c.want), "%s: %s", name, result)
 		})

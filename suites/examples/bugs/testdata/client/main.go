@@ -93,13 +93,13 @@ var variants = map[string]func(*client){
 	},
 	// It does not release its concurrency slots after an error.
 	"leak": func(c *client) {
-		slots := semaphore.NewWeighted(200)
+		slots := semaphore.NewWeighted(16)
 		c.serve = func() error {
-			_ = slots.Acquire(context.Background(), 4)
+			_ = slots.Acquire(context.Background(), 1)
 			if err := c.read(); err != nil {
 				return err
 			}
-			slots.Release(4)
+			slots.Release(1)
 			return nil
 		}
 	},
