@@ -6,5 +6,4 @@ metadata:
 # Vault, so they must not preempt it.
 value: 1000000000
 preemptionPolicy: PreemptLowerPriority
-globalDefault: false
 description: Vault servers; their clients depend on them.
