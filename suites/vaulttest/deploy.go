@@ -164,6 +164,12 @@ func (v *Vault) startupProblem(ctx context.Context, live *unstructured.Unstructu
 			return v.podProblem(ctx, &pod)
 		}
 	}
+	// A StatefulSet or DaemonSet reports a rejected pod only as an event. Without access to events, the wait continues.
+	rejections := metav1.ListOptions{FieldSelector: "reason=FailedCreate,involvedObject.uid=" + string(live.GetUID())}
+	events, err := v.Target.Client.CoreV1().Events(live.GetNamespace()).List(ctx, rejections)
+	if err == nil && len(pods.Items) == 0 && len(events.Items) > 0 {
+		return events.Items[0].Message, 15 * time.Second
+	}
 	return problem, readyTimeout
 }
 
@@ -175,8 +181,11 @@ func (v *Vault) podProblem(ctx context.Context, pod *corev1.Pod) (string, time.D
 		return pullFailure, time.Minute
 	}
 	for _, c := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
-		// During a fault, a container may crash until Vault has resumed.
-		if c.RestartCount >= 3 && !c.Ready && v.usage.observer.Load() == nil {
+		switch waiting := c.State.Waiting; {
+		case v.usage.observer.Load() != nil: // during a fault, a container may crash or lack a synced Secret
+		case waiting != nil && waiting.Reason == "CreateContainerConfigError":
+			return "container " + c.Name + " cannot start: " + waiting.Message, time.Minute
+		case c.RestartCount >= 3 && !c.Ready:
 			return "container " + c.Name + " keeps crashing:\n" + lastLog(ctx, v.Target.Client, pod, c), time.Minute
 		}
 	}

@@ -45,6 +45,26 @@ func TestApplyDoesNotWaitForAMissingImage(t *testing.T) {
 	g.Expect(timeout).To(BeZero())
 }
 
+func TestApplyReportsWhyAStatefulSetCannotStart(t *testing.T) {
+	g, pod := NewWithT(t), shopPod("a", "False", 0)
+	pod.Status.ContainerStatuses[0].State.Waiting = &corev1.ContainerStateWaiting{
+		Reason: "CreateContainerConfigError", Message: "configmap not found",
+	}
+	event := &corev1.Event{ObjectMeta: pod.ObjectMeta, Reason: "FailedCreate", Message: "violates PodSecurity"}
+	objects, err := kube.Decode([]byte(`{apiVersion: apps/v1, kind: StatefulSet, metadata: {name: web, namespace: shop},
+  spec: {selector: {matchLabels: {pod-template-hash: "1"}}}}`))
+	g.Expect(err).NotTo(HaveOccurred())
+	for cause, client := range map[string]*fake.Clientset{
+		"configmap not found": fake.NewClientset(pod), "violates PodSecurity": fake.NewClientset(event),
+	} {
+		v := handle(t)
+		v.Target = &target.Target{Client: client}
+		problem, timeout := v.startupProblem(t.Context(), objects[0])
+		g.Expect(problem).To(ContainSubstring(cause))
+		g.Expect(timeout).To(BeNumerically("<", readyTimeout))
+	}
+}
+
 func TestOnlyAnEarlierTestsObjectIsALeftover(t *testing.T) {
 	for annotation, want := range map[string]bool{"me killed": true, "me " + processID: false, "other killed": false, "": false} {
 		object := &metav1.ObjectMeta{Annotations: map[string]string{appliedBy: annotation}}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/vault/api"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
@@ -29,7 +30,11 @@ const maxRecoveryTimeout, partitionLifetime = 4 * time.Minute, 5 * time.Minute
 // allClients selects the pods with Vault.PodLabels, which include the prober.
 const allClients = clientLabel + " in (vault)"
 
-const clientLabel, tokenRevocation = "vaultproof.dev/client", "token-revocation"
+const (
+	clientLabel     = "vaultproof.dev/client"
+	tokenRevocation = "token-revocation"
+	leaseRevocation = "lease-revocation"
+)
 
 // KillActive sends SIGKILL to the active Vault process.
 func KillActive(now faulttest.State) (fault.Fault, error) { return faulttest.KillActive(now) }
@@ -153,6 +158,38 @@ func revokeTokens(tenants ...Tenant) Fault {
 	return func(now faulttest.State) (fault.Fault, error) {
 		do := func(ctx context.Context) (string, error) { return evidence, now.Vault.WithRoot(ctx, revoke) }
 		return &fault.Func{Name: tokenRevocation, Of: strings.Join(slices.Sorted(maps.Keys(clients)), ", "), Do: do}, nil
+	}
+}
+
+// revokeLeases revokes the tenants' database leases. Their tokens stay valid, so no new login replaces the leases.
+func revokeLeases(tenants []Tenant) Fault {
+	const evidence = "Vault no longer lists the leases"
+	paths := sets.New[string]()
+	for _, t := range tenants {
+		paths.Insert(t.DatabaseCreds)
+	}
+	revoke := func(ctx context.Context, root *api.Client) error {
+		for path := range paths {
+			before, err := listAll(ctx, root, leaseIndex, path+"/")
+			if err != nil {
+				return err
+			}
+			if err := root.Sys().RevokePrefixWithContext(ctx, path); err != nil {
+				return err
+			}
+			_, err = witness(ctx, evidence, func(ctx context.Context) bool {
+				after, err := listAll(ctx, root, leaseIndex, path+"/")
+				return err == nil && !sets.New(after...).HasAny(before...)
+			})
+			if err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	return func(now faulttest.State) (fault.Fault, error) {
+		do := func(ctx context.Context) (string, error) { return evidence, now.Vault.WithRoot(ctx, revoke) }
+		return &fault.Func{Name: leaseRevocation, Of: strings.Join(sets.List(paths), ", "), Do: do}, nil
 	}
 }
 

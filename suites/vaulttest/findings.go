@@ -16,7 +16,7 @@ type Problem string
 const (
 	NotResumed    Problem = "not resumed"    // it missed App.ResumeWithin, or failed again later
 	Restarted     Problem = "restarted"      // a container exited, or a pod was replaced
-	Unready       Problem = "unready"        // a workload had no ready pod, without a restart
+	Unready       Problem = "unready"        // a workload had no ready pod, or a pod stayed unready
 	CacheExpired  Problem = "cache expired"  // it served without Vault at first, but not until the fault ended
 	SecretChanged Problem = "secret changed" // a KV secret was overwritten or deleted
 	LeaseLost     Problem = "lease lost"     // its token or database lease ended and was not replaced
@@ -58,6 +58,7 @@ func (a *App) evaluate(s step, request string, r Result) (findings []Finding) {
 	check(NotResumed, r.Calls == 0 || r.App.Open || r.Lag > a.ResumeWithin+s.grace, s.cause)
 	check(Restarted, restarted, "the process exits after an error from Vault, or its liveness probe depends on Vault")
 	check(Unready, !restarted && len(r.Unready) > 0, "the readiness probe depends on Vault, so all replicas leave the Service")
+	check(Unready, !restarted && len(r.stillUnready) > 0, "one replica lost its token or lease, and did not replace it")
 	check(CacheExpired, !restarted && r.cacheExpired(), "the cache discards a value that it cannot refresh")
 	check(SecretChanged, len(r.ChangedSecrets) > 0, "the client treats a failed read as a missing secret, and generates a new one")
 	check(LeaseLost, len(r.lost) > 0, "the client stops renewing after an error, or does not replace what has ended")

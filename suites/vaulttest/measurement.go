@@ -87,6 +87,9 @@ func (m *measurement) run(parent context.Context, start startLoad) (map[string]R
 	for name, r := range results {
 		m.observer.addPods(&r, m.subjects[name], m.blocksAll)
 		m.observer.addTenants(&r, m.subjects[name], m.needsLogin || injection.Kind == tokenRevocation)
+		if injection.Kind == leaseRevocation && !r.usesDatabase && !r.affected() {
+			r.missed = "it held no database lease"
+		}
 		results[name] = r
 	}
 	return results, nil

@@ -4,11 +4,15 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"net/http"
 	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
+
+	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
 // The observation outlasts a token or lease by expiryMargin, unless its TTL exceeds both longestTTL and Scenario.Observe.
@@ -19,6 +23,7 @@ type subject struct {
 	tenants    []Tenant
 	namespaces []string // in addition to those of the tenants
 	workload   string   // if set, other pods are ignored
+	direct     bool     // each pod with the tenant's service account is a client, even if another pod could be its proxy
 }
 
 // accounts returns the service account that logs in to Vault, if it is known, for each namespace.
@@ -55,7 +60,12 @@ func (v *Vault) startObserver(ctx context.Context, subjects map[string]subject) 
 	}
 	o.inspect = func() (found map[string]inventory) {
 		if len(tenants) > 0 && o.err == nil {
-			found, o.err = v.inspect(ctx, tenants)
+			denied := func(err error) bool { return target.HasStatus(err, http.StatusForbidden) }
+			retry := kube.Retry{Interval: time.Second, Timeout: time.Minute, Permanent: denied} // outlasts another election
+			o.err = retry.Do(ctx, func(ctx context.Context) (err error) {
+				found, err = v.inspect(ctx, tenants)
+				return err
+			})
 		}
 		return found
 	}
@@ -120,7 +130,11 @@ func (o *observer) addPods(r *Result, s subject, partitioned bool) {
 				continue
 			}
 			own[workloadOf(&pod)] = true
-			isClient := pod.Spec.ServiceAccountName == account || account == "" && !slices.ContainsFunc(h.first, blocked)
+			if isServing(&pod) && h.leftService(pod.Name) && len(h.unready[workloadOf(&pod)]) == 0 {
+				r.stillUnready = append(r.stillUnready, "pod "+pod.Name+" was still not ready at the end")
+			}
+			mayLogIn := account == "" || pod.Spec.ServiceAccountName == account
+			isClient := mayLogIn && (s.direct || !slices.ContainsFunc(h.first, blocked))
 			if partitioned && isClient && pod.Status.Phase == corev1.PodRunning && !blocked(pod) && !r.App.CutShort {
 				r.missed = "pod " + pod.Name + " needs the label " + clientLabel + ": vault, and must not use the host's network"
 			}

@@ -49,8 +49,9 @@ func TestPodsAreObserved(t *testing.T) {
 		return r
 	}
 	g.Expect(problems(see("True", "True", 2))).To(BeEmpty(), "earlier restarts")
-	g.Expect(problems(see("False", "True", 2))).To(BeEmpty(), "one replica still serves")
+	g.Expect(problems(see("False", "True", 2))).To(ConsistOf(Unready), "one replica has not recovered")
 	g.Expect(o.pods["shop"].leftService("a")).To(BeTrue())
+	g.Expect(problems(see("True", "True", 2))).To(BeEmpty(), "the other one served meanwhile")
 	g.Expect(problems(see("False", "False", 2))).To(ConsistOf(Unready))
 	restarted := see("True", "True", 3)
 	g.Expect(problems(restarted)).To(ConsistOf(Restarted))
@@ -62,6 +63,17 @@ func TestPodsAreObserved(t *testing.T) {
 	g.Expect(other).To(BeZero())
 	o.addPods(&unlabeled, shop, true)
 	g.Expect(unlabeled.missed).To(ContainSubstring("needs the label"))
+}
+
+func TestPartitionMayReachAPodThroughItsProxy(t *testing.T) {
+	o, proxy := observing(inventory{}, inventory{}), shopPod("proxy", "True", 0)
+	proxy.Labels[clientLabel] = "vault"
+	o.pods["shop"].update(t.Context(), fake.NewClientset(shopPod("a", "True", 0), proxy), "shop")
+	for _, direct := range []bool{false, true} {
+		var r Result
+		o.addPods(&r, subject{tenants: shop.tenants, direct: direct}, true)
+		NewWithT(t).Expect(r.missed != "").To(Equal(direct))
+	}
 }
 
 func TestReplacementAndPendingRestartAreRestarts(t *testing.T) {

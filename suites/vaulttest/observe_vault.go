@@ -3,11 +3,13 @@ package vaulttest
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -32,7 +34,7 @@ type lease struct {
 
 // withPolicy calls do with a temporary token. As for the prober, the provisioner creates it, so no root token is needed.
 func (v *Vault) withPolicy(ctx context.Context, policy string, do func(*api.Client) error) error {
-	name := "vaultproof-vaulttest-" + strings.ToLower(rand.Text())
+	name := fmt.Sprintf("vaultproof-vaulttest-%.8x", sha256.Sum256([]byte(policy))) // a repetition deletes leftovers
 	return v.Target.WithProvisioner(ctx, func(c *api.Client) (err error) {
 		for path, data := range map[string]map[string]any{
 			"sys/policies/acl/" + name: {"policy": policy},
@@ -59,7 +61,8 @@ func (v *Vault) withPolicy(ctx context.Context, policy string, do func(*api.Clie
 // inspect returns the inventories by namespace. It reads only metadata.
 func (v *Vault) inspect(ctx context.Context, tenants map[string]Tenant) (map[string]inventory, error) {
 	policy := `path "sys/leases/lookup" { capabilities = ["update"] }`
-	for _, t := range tenants {
+	for _, namespace := range slices.Sorted(maps.Keys(tenants)) {
+		t := tenants[namespace]
 		for _, path := range []string{t.KV + "/metadata", leaseIndex + "auth/" + t.AuthMount, leaseIndex + t.state.names.Database} {
 			policy += fmt.Sprintf("\n"+`path "%s/*" { capabilities = ["read", "list", "sudo"] }`, path)
 		}
@@ -67,8 +70,8 @@ func (v *Vault) inspect(ctx context.Context, tenants map[string]Tenant) (map[str
 	found := map[string]inventory{}
 	return found, v.withPolicy(ctx, policy, func(c *api.Client) error {
 		for namespace, t := range tenants {
-			tokens, tokenErr := readLeases(ctx, c, "auth/"+t.AuthMount+"/", t.state.created)
-			leases, leaseErr := readLeases(ctx, c, t.state.names.Database+"/", t.state.created)
+			tokens, tokenErr := readLeases(ctx, c, "auth/"+t.AuthMount+"/", t.state.since)
+			leases, leaseErr := readLeases(ctx, c, t.state.names.Database+"/", t.state.since)
 			secrets, secretErr := readVersions(ctx, c, t.KV)
 			if err := cmp.Or(tokenErr, leaseErr, secretErr); err != nil {
 				return err

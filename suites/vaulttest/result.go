@@ -53,6 +53,7 @@ type Result struct {
 	Untested []string
 
 	lost         []string // the tokens and leases that were not replaced
+	stillUnready []string // replicas of workloads that kept a ready pod
 	missed       string   // why the fault cannot have reached the application
 	usesDatabase bool
 	lastError    string
@@ -81,11 +82,15 @@ func (m *measurement) result(a *application, i faulttest.Injection) Result {
 	if m.blocksSome {
 		i.Outages = append([]Outage{{Start: i.At, End: m.ended}}, i.Outages...)
 	}
+	var slow time.Duration
 	for _, outage := range r.Outages {
 		from := slices.MinFunc([]time.Time{outage.Start, i.Recovered}, time.Time.Compare)
 		overlaps := func(down Outage) bool { return down.Start.Before(outage.End) && down.End.After(outage.Start) }
-		if m.onlySlow(calls, outage) || slices.ContainsFunc(i.Outages, overlaps) {
+		if slices.ContainsFunc(i.Outages, overlaps) {
 			from = outage.Start
+		} else if m.onlySlow(calls, outage) {
+			from = outage.Start
+			slow += outage.Length()
 		}
 		for _, down := range i.Outages {
 			if down.End.After(from) && down.Start.Before(outage.End) {
@@ -94,6 +99,9 @@ func (m *measurement) result(a *application, i faulttest.Injection) Result {
 			}
 		}
 		r.Lag = max(r.Lag, outage.End.Sub(from))
+	}
+	if m.errorsOnly { // recurring timeouts add up
+		r.Lag = max(r.Lag, slow)
 	}
 	return r
 }
@@ -161,7 +169,7 @@ func (r Result) String() string {
 	if r.missed != "" {
 		text += "\n  the fault cannot have reached the application: " + r.missed
 	}
-	return strings.Join(slices.Concat([]string{text}, r.lost, r.Untested), "\n  ")
+	return strings.Join(slices.Concat([]string{text}, r.stillUnready, r.lost, r.Untested), "\n  ")
 }
 
 func length(w Outage, unfinished bool) string {

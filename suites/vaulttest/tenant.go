@@ -47,9 +47,12 @@ type tenantState struct {
 	cluster   *tenancy.Cluster
 	tokenTTL  time.Duration
 	hasMaxTTL bool
-	entity    string    // that Vault created for the service account
-	created   time.Time // when Vault issued the token of Tenant.Client; later tokens are the application's
+	entity    string        // that Vault created for the service account
+	since     time.Time     // on Vault's clock; later tokens and leases are the application's
+	skew      time.Duration // of Vault's clock
 }
+
+func (s *tenantState) ignoreEarlierLeases() { s.since = time.Now().Add(s.skew) }
 
 // tenantName is the rule of the Terraform module. The name is used in paths before Terraform validates it.
 var tenantName = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,28}[a-z0-9])?$`)
@@ -308,7 +311,8 @@ func (v *Vault) configure(ctx context.Context, t Tenant, opts TenantOptions) err
 	}
 	t.state.entity = login.Auth.EntityID
 	token, err := decode[leaseTimes](t.Client.Auth().Token().LookupSelfWithContext(ctx))
-	t.state.created = token.Issued
+	t.state.since = token.Issued
+	t.state.skew = time.Until(token.Issued)
 	if err != nil || opts.TokenTTL == 0 {
 		return err
 	}

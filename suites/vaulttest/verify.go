@@ -42,7 +42,8 @@ type App struct {
 
 // Verify tests whether applications survive Vault's faults, in about four minutes. It shortens their tenants' tokens
 // and database leases, deploys them, and injects [KillActive], [SealAll], [Unreachable] and [Tenant.RevokeTokens], each
-// as a subtest. It prints a table, and fails the test for each [Problem] that the application does not allow.
+// as a subtest. For a tenant with a database, the last one revokes the leases instead. Verify prints a table, and fails
+// the test for each [Problem] that the application does not allow.
 func (v *Vault) Verify(t T, apps ...App) {
 	t.Helper()
 	v.verify(t, apps, func(t T, f Finding) { t.Errorf("%s", f) })
@@ -62,7 +63,9 @@ func (v *Vault) verify(t T, described []App, fail func(T, Finding)) {
 	header := "application"
 	for _, s := range steps(apps) {
 		cells := map[string]string{}
-		running := slices.DeleteFunc(slices.Clone(apps), func(a *App) bool { return a.stopped })
+		running := slices.DeleteFunc(slices.Clone(apps), func(a *App) bool {
+			return a.stopped || s.revokes && !slices.Contains(s.tenants, a.Tenant)
+		})
 		if len(running) > 0 {
 			subtest(t, s.name, func(t T) {
 				for _, a := range running {
@@ -118,7 +121,7 @@ func withDefaults(described []App) (apps []*App, err error) {
 		case slices.ContainsFunc(apps, func(other *App) bool { return other.Name == a.Name }):
 			return nil, fmt.Errorf("App %q appears twice: set different names", a.Name)
 		}
-		a.subject.tenants = []Tenant{a.Tenant}
+		a.subject = subject{tenants: []Tenant{a.Tenant}, direct: true}
 		for _, other := range apps {
 			if other.Tenant == a.Tenant {
 				a.subject.workload, other.subject.workload = a.Pod, other.Pod
@@ -137,9 +140,13 @@ func (v *Vault) deployApps(t T, described []App) (apps []*App) {
 			return err
 		}
 		var sets []manifestSet
+		allNew := !slices.ContainsFunc(apps, func(a *App) bool { return a.Manifest == "" })
 		for _, a := range apps {
 			if err := v.shortenTTLs(ctx, a.Tenant); err != nil {
 				return err
+			}
+			if allNew { // the test itself obtained the earlier tokens
+				a.Tenant.state.ignoreEarlierLeases()
 			}
 			sets = append(sets, manifestSet{a.Tenant.Namespace, a.Manifest})
 		}
@@ -165,15 +172,20 @@ type step struct {
 	hold, grace  time.Duration // grace is added to App.ResumeWithin
 	needsSidecar bool
 	revokes      bool
-	cause        string // of NotResumed
+	tenants      []Tenant // whose tokens or leases it revokes
+	cause        string   // of NotResumed
 }
 
 func steps(apps []*App) []step {
-	var tenants []Tenant
+	var plain, withDatabase []Tenant
 	for _, a := range apps {
-		tenants = append(tenants, a.Tenant)
+		if a.Tenant.DatabaseCreds == "" {
+			plain = append(plain, a.Tenant)
+		} else {
+			withDatabase = append(withDatabase, a.Tenant)
+		}
 	}
-	return []step{
+	all := []step{
 		{name: "KillActive", fault: KillActive,
 			cause: "the client stops renewing a token or lease after one error, or keeps the former leader's address"},
 		{name: "SealAll", fault: SealAll, hold: shortTokenTTL, needsSidecar: true,
@@ -182,10 +194,13 @@ func steps(apps []*App) []step {
 		// TCP retransmits after about 26 s and 52 s, so a client that waits for its old connection misses the limit.
 		{name: "Unreachable", fault: Unreachable, hold: 30 * time.Second,
 			cause: "the client keeps a silent connection (set timeouts and HTTP/2 pings), or an expired token or lease"},
-		// A client may notice the revocation only when its token would have expired.
-		{name: "RevokeTokens", fault: revokeTokens(tenants...), revokes: true, grace: 3 * time.Second,
-			cause: "the client does not log in again after a 403 response, or still uses its former token or its leases"},
+		// A client may notice the revocation only when its token or lease would have expired.
+		{name: "RevokeTokens", fault: revokeTokens(plain...), revokes: true, tenants: plain, grace: 3 * time.Second,
+			cause: "the client does not log in again after a 403 response, or still uses its former token"},
+		{name: "RevokeLeases", fault: revokeLeases(withDatabase), revokes: true, tenants: withDatabase, grace: 8 * time.Second,
+			cause: "the client stops renewing its lease after an error, or requests new credentials only when it logs in"},
 	}
+	return slices.DeleteFunc(all, func(s step) bool { return s.revokes && len(s.tenants) == 0 })
 }
 
 // runStep returns no results if this Vault does not support the fault.

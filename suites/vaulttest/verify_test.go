@@ -19,6 +19,12 @@ func TestCallsAreEvaluated(t *testing.T) {
 	const late = 54 * time.Second
 	slow := func(context.Context) error { time.Sleep(1100 * time.Millisecond); return nil }
 	hang := func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }
+	recurring := func(ctx context.Context) error {
+		if time.Now().Second()%10 < 5 {
+			return hang(ctx)
+		}
+		return nil
+	}
 	for name, c := range map[string]struct {
 		from, to, lag time.Duration
 		fail          func(context.Context) error
@@ -31,6 +37,7 @@ func TestCallsAreEvaluated(t *testing.T) {
 		"stays slow":          {late, forever, forever, slow, nil},
 		"timeouts at the end": {late + 5*time.Second, late + 9*time.Second, forever, hang, nil},
 		"keeps timing out":    {late, forever, forever, hang, []Problem{NotResumed}},
+		"recurring timeouts":  {32 * time.Second, forever, forever, recurring, []Problem{NotResumed}},
 		"fails again":         {late, late + time.Second, forever, refuse, []Problem{NotResumed}},
 		"resumes too late":    {0, forever, 12 * time.Second, refuse, []Problem{NotResumed}},
 		"short cache":         {20 * time.Second, forever, time.Second, refuse, []Problem{CacheExpired}},

@@ -56,6 +56,7 @@ var clients = []client{
 	{"hidden", variants, "hidden", vaulttest.LeaseLost, "no longer had a valid token"},
 	{"overwrite", variants, "overwrite", vaulttest.SecretChanged, "price was overwritten"},
 	{"lease", variants, "database", vaulttest.NotResumed, "stops renewing.*password authentication failed"},
+	{"lease-retries", variants, "database", vaulttest.NotResumed, "stops renewing.*password authentication failed"},
 	{"revoked", variants, "database", vaulttest.NotResumed, "keeps.*lease.*password authentication failed"},
 }
 

@@ -80,6 +80,22 @@ var variants = map[string]func(*client){
 			}
 		}
 	},
+	// The default retries hide that in a short failover, and each login restarts the renewal.
+	"lease-retries": func(c *client) {
+		c.vault.SetMaxRetries(2)
+		c.vault.SetClientTimeout(time.Minute)
+		c.serve = c.query
+		var failed error
+		c.afterLogin = func() error {
+			failed = nil
+			return c.fetchCredentials()
+		}
+		c.afterRenewal = func(error) {
+			if failed == nil {
+				failed = c.renewLease()
+			}
+		}
+	},
 	// It logs in again, but keeps the lease that was revoked with its former token.
 	"revoked": func(c *client) {
 		c.serve = c.query
