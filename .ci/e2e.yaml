@@ -188,6 +188,7 @@
 
 - name: gitops
   purpose: cert-manager issues, takes over and renews; the printed manifests alone pass smoke.
+  measured: 8.2 min # on a busy machine
   timeout: 30
   needs: cluster
   package: ./suites/internal/e2e/gitops
@@ -230,6 +231,7 @@
 
 - name: library
   purpose: A library test verifies all four promises, and is refused a restart from which Vault would not recover.
+  measured: 1.3 min
   timeout: 30
   needs: docker
   package: ./suites/internal/e2e/library
