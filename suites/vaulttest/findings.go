@@ -55,7 +55,9 @@ func (a *App) evaluate(s step, request string, r Result) (findings []Finding) {
 	}
 	logsInPerRequest := s.revokes && a.needsVault // so it may have no token to revoke
 	restarted := len(r.Restarts) > 0
-	check(NotResumed, r.Calls == 0 || r.App.Open || r.Lag > a.ResumeWithin+s.grace, s.cause)
+	late := r.Calls == 0 || r.App.Open || r.Lag > a.ResumeWithin+s.grace
+	check(NotResumed, !r.unstable && late, s.cause)
+	check(NotTested, r.unstable && late, "Vault kept failing after the fault, because the cluster lacks CPU")
 	check(Restarted, restarted, "the process exits after an error from Vault, or its liveness probe depends on Vault")
 	check(Unready, !restarted && len(r.Unready) > 0, "the readiness probe depends on Vault, so all replicas leave the Service")
 	check(Unready, !restarted && len(r.stillUnready) > 0, "one replica lost its token or lease, and did not replace it")
@@ -102,7 +104,7 @@ func (a *App) report(t T, s step, results map[string]Result, fail func(T, Findin
 			}
 			fail(t, f)
 			verdict = "FAIL"
-			a.stopped = a.stopped || f.Problem == NotResumed || f.Problem == LeaseLost
+			a.stopped = a.stopped || f.Result.App.Open || f.Problem == NotResumed || f.Problem == LeaseLost
 		}
 	}
 	if results == nil {

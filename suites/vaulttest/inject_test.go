@@ -27,7 +27,7 @@ type simulated struct {
 	unreachable atomic.Bool
 	held        inventory
 	errorsOnly  bool
-	again       time.Duration // after which Vault is down again, for failoverTime
+	again       time.Duration // after which Vault is down again, for as long
 }
 
 func (s *simulated) Inject(ctx context.Context, choose Fault, during ...func(context.Context) error) (faulttest.Injection, error) {
@@ -60,7 +60,7 @@ func (s *simulated) Outages(time.Time) []Outage {
 		return nil
 	}
 	start := s.at.Load().Add(s.again)
-	return []Outage{{Start: start, End: start.Add(failoverTime)}}
+	return []Outage{{Start: start, End: start.Add(s.down)}}
 }
 
 // elapsed is negative before the fault.

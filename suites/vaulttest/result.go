@@ -56,6 +56,7 @@ type Result struct {
 	stillUnready []string // replicas of workloads that kept a ready pod
 	missed       string   // why the fault cannot have reached the application
 	usesDatabase bool
+	unstable     bool // Vault was out for a quarter of the time after its recovery
 	lastError    string
 	total        bool     // Vault could not serve the application until the fault ended
 	vaultOutages []Outage // the parts of Vault
@@ -79,6 +80,8 @@ func (m *measurement) result(a *application, i faulttest.Injection) Result {
 	r.Calls = len(calls)
 	r.Errors = probe.Measure(calls, time.Time{}, now).Errors
 	r.App.CutShort, r.Vault.CutShort = !a.servedByUndo, !m.vaultServed
+	again := slices.DeleteFunc(slices.Clone(i.Outages), func(w Outage) bool { return w.Start.Before(i.Recovered) })
+	r.unstable = probe.Total(again).Length() > now.Sub(i.Recovered)/4
 	if m.blocksSome {
 		i.Outages = append([]Outage{{Start: i.At, End: m.ended}}, i.Outages...)
 	}

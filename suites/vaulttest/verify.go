@@ -217,7 +217,7 @@ func (v *Vault) runStep(t T, s step, apps []*App) map[string]Result {
 		}
 	}
 	m.Scenario = Scenario{Fault: s.fault, Hold: s.hold, Observe: limit + expiryMargin}
-	m.timeout = limit + 5*time.Second                            // waiting longer would not change the result
-	m.interval = callInterval * time.Duration(min(len(apps), 4)) // many applications would overload a small cluster
+	m.timeout = limit + 5*time.Second                             // waiting longer would not change the result
+	m.interval = callInterval * time.Duration(min(len(apps), 16)) // many applications would overload a small cluster
 	return v.measure(t, m)
 }

@@ -50,6 +50,16 @@ func TestCallsAreEvaluated(t *testing.T) {
 	}
 }
 
+func TestUnstableVaultIsNotTheApplicationsProblem(t *testing.T) {
+	for down, want := range map[time.Duration]Problem{time.Second: NotResumed, 20 * time.Second: NotTested} {
+		inBubble(t, func(t *testing.T, g Gomega) {
+			s := &simulated{down: down, again: 35 * time.Second, errorsOnly: true}
+			result := s.run(t, Scenario{Observe: 30 * time.Second}, s.failing(0, forever, forever, refuse))
+			g.Expect(problems(result)).To(ConsistOf(want))
+		})
+	}
+}
+
 func TestAllowedProblemsAreShownButDoNotFail(t *testing.T) {
 	g, failures := NewWithT(t), 0
 	fail := func(T, Finding) { failures++ }

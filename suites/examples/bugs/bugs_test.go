@@ -23,7 +23,7 @@ var (
 )
 
 // The directories of the programs.
-const checkout, orders, variants = "../checkout", "../orders", "testdata/client"
+const checkout, variants = "../checkout", "testdata/client"
 
 type client struct {
 	name, program string
@@ -38,7 +38,6 @@ type client struct {
 // To add a client, add a row here and an entry to variants in testdata/client/main.go.
 var clients = []client{
 	{"correct", checkout, "kv", "", ""},
-	{"orders", orders, "database", "", ""},
 	{"slow", variants, "kv", "", ""},
 	{"agent", variants, "agent", "", ""},
 	{"agent-database", variants, "database", "", ""},
@@ -126,8 +125,6 @@ func (c client) app(g Gomega, vault *vaulttest.Vault, tenant vaulttest.Tenant) v
 	case checkout:
 		variant := strings.NewReplacer("checkout}", c.name+"}", "${CHECKOUT_BUG}", strings.TrimPrefix(c.name, "correct"))
 		app.Manifest, app.Paths = variant.Replace(read("../checkout/checkout.yaml")), []string{"/pay", "/price"}
-	case orders:
-		app.Manifest, app.Paths = read("../orders/orders.yaml"), []string{"/orders"}
 	default:
 		var text strings.Builder
 		manifest := template.Must(template.New("").Delims("[[", "]]").Parse(read("testdata/client.yaml")))

@@ -64,7 +64,7 @@ var variants = map[string]func(*client){
 	"slow": func(c *client) {
 		var calls atomic.Int64
 		c.serve = func() error {
-			if calls.Add(1)%50 == 0 {
+			if calls.Add(1)%10 == 0 {
 				time.Sleep(1100 * time.Millisecond)
 			}
 			return c.read()
@@ -215,7 +215,7 @@ func (c *client) logInAndRenew() error {
 		return err
 	}
 	go func() {
-		for range time.Tick(time.Second) {
+		for range time.Tick(2 * time.Second) {
 			_, err := c.vault.Auth().Token().RenewSelf(3600) // must not make the token outlast the observation
 			c.afterRenewal(err)
 			if denied(err) {
