@@ -26,6 +26,9 @@ const (
 	callTimeout = 15 * time.Second
 	// retryEvery is the retry interval while the prober is unreachable.
 	retryEvery = 200 * time.Millisecond
+	// idleTimeout is shorter than the 5 s after which the prober closes an unused connection. A port-forward passes
+	// that on late, and net/http does not repeat a POST request.
+	idleTimeout = 2 * time.Second
 )
 
 // errRejected means that the prober did not accept the content of a request.
@@ -50,7 +53,7 @@ func forward(config *rest.Config, client kubernetes.Interface, namespace, pod st
 }
 
 func newLink(dial func(ctx context.Context, network, address string) (net.Conn, error), closeTunnel func()) *link {
-	transport := &http.Transport{DialContext: dial, MaxIdleConnsPerHost: 4, IdleConnTimeout: time.Minute}
+	transport := &http.Transport{DialContext: dial, MaxIdleConnsPerHost: 4, IdleConnTimeout: idleTimeout}
 	return &link{http: &http.Client{Transport: transport}, close: func() {
 		transport.CloseIdleConnections()
 		closeTunnel()
