@@ -68,11 +68,13 @@ func (v *Vault) verify(t T, described []App, fail func(T, Finding)) {
 		})
 		if len(running) > 0 {
 			subtest(t, s.name, func(t T) {
-				for _, a := range running {
-					cells[a.Name] = "FAIL " + string(NotTested) // if the fault stops the subtest
+				for _, a := range running { // in case an error stops the subtest
+					cells[a.Name] = "FAIL " + string(NotTested)
+					a.stopped = true
 				}
 				results := v.runStep(t, s, running)
 				for _, a := range running {
+					a.stopped = false
 					cells[a.Name] = a.report(t, s, results, fail)
 				}
 			})
