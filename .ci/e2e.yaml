@@ -248,6 +248,7 @@
 
 - name: bugs
   purpose: vaulttest's Verify fails each buggy client for the right reason. ARGS=-clients=panic selects clients.
+  measured: 8.3 min
   timeout: 30
   needs: docker
   module: suites/examples

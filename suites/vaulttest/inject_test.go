@@ -16,6 +16,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
 const failoverTime, forever = 3 * time.Second, time.Hour
@@ -151,6 +152,14 @@ func TestResultListsEachOutageOfVault(t *testing.T) {
 	injection := faulttest.Injection{At: at, Outages: outages, Outage: probe.Total(outages)}
 	result := (&measurement{ended: at.Add(time.Minute)}).result(&application{}, injection)
 	NewWithT(t).Expect(result.String()).To(ContainSubstring("\n  1s to 2s: Vault was out\n  9s to 10s: Vault was out"))
+}
+
+func TestLastErrorIsThatOfACompletedCall(t *testing.T) {
+	at := time.Now().Add(-time.Minute)
+	timedOut := timeline.Event{Kind: timeline.Operation, At: at, LatencyMS: 2000, Detail: "context deadline exceeded"}
+	app := &application{calls: []timeline.Event{timedOut}, pending: timedOut.End()}
+	result := (&measurement{ended: at}).result(app, faulttest.Injection{At: at, Recovered: at})
+	NewWithT(t).Expect(result.String()).To(ContainSubstring("last error: context deadline exceeded"))
 }
 
 func TestHoldOutlastsACache(t *testing.T) {

@@ -75,7 +75,9 @@ func (m *measurement) result(a *application, i faulttest.Injection) Result {
 	calls = slices.DeleteFunc(calls, func(e timeline.Event) bool { return e.End().Before(i.At) })
 	r.App = probe.Total(r.Outages)
 	for _, call := range calls {
-		r.lastError = cmp.Or(call.Detail, r.lastError, "none")
+		if call.LatencyMS > 0 || r.lastError == "" { // a pending call has no error yet
+			r.lastError = cmp.Or(call.Detail, r.lastError)
+		}
 	}
 	r.Calls = len(calls)
 	r.Errors = probe.Measure(calls, time.Time{}, now).Errors
@@ -164,7 +166,8 @@ func (r Result) String() string {
 			since(c.At), c.Container, c.Pod, strings.ReplaceAll(c.Log, "\n", "\n    "))
 	}
 	if r.Lag >= time.Second {
-		text += fmt.Sprintf("\n  it was out %s after Vault had resumed; the last error: %s", trial.Round(r.Lag), r.lastError)
+		text += fmt.Sprintf("\n  it was out %s after Vault had resumed; the last error: %s",
+			trial.Round(r.Lag), cmp.Or(r.lastError, "none"))
 	}
 	for _, path := range r.ChangedSecrets {
 		text += "\n  secret " + path + " was overwritten or deleted"
