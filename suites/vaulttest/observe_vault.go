@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/vault/api"
 
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/vaultclient"
 )
 
 // inventory is what Vault holds for a tenant.
@@ -131,8 +132,8 @@ func listAll(ctx context.Context, c *api.Client, root, path string) (paths []str
 	if path != "" && !strings.HasSuffix(path, "/") {
 		return []string{path}, nil
 	}
-	directory, err := decode[struct{ Keys []string }](c.Logical().ListWithContext(ctx, root+path))
-	for _, key := range directory.Keys {
+	keys, err := vaultclient.List(ctx, c, root+path)
+	for _, key := range keys {
 		below, err := listAll(ctx, c, root, path+key)
 		if err != nil {
 			return nil, err
