@@ -36,15 +36,16 @@ mates() {
 
 // detachScript runs a script after a delay, detached in the daemon's container, so that it survives the caller. Its
 // arguments are the delay in seconds, the script and the script's own arguments. It prints the ID of its process
-// group, which is used to cancel it.
-const detachScript = `setsid sh -c 'sleep "$0"; exec sh -c "$@"' "$@" </dev/null >/dev/null 2>&1 &
-echo "$!"`
+// group, which is used to cancel it. The ID comes from the detached shell itself: until that shell runs, the process
+// has no group and at times no command line, so cancelScript would miss it.
+const detachScript = `
+echo "$(setsid sh -c 'echo "$$"; exec >/dev/null; sleep "$0"; exec sh -c "$@"' "$@" </dev/null 2>/dev/null &)"`
 
 // missingToolsScript prints the arguments that are not installed programs.
 const missingToolsScript = `for tool; do command -v "$tool" >/dev/null || echo "$tool"; done`
 
-// cancelScript kills the process that detachScript started, after checking that its ID has not been reused. Right after
-// its start, the process has no group of its own yet.
+// cancelScript kills the process that detachScript started, after checking that its ID has not been reused. The
+// second kill is for shells that reject the syntax for a group.
 const cancelScript = `
 grep -qF 'sleep "$0"; exec sh' "/proc/$1/cmdline" 2>/dev/null || exit 0
 kill -- "-$1" 2>/dev/null || kill "$1" 2>/dev/null || true`

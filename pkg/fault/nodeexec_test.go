@@ -109,18 +109,33 @@ func TestNodeActionOnADeletedPodNeedsNoUndo(t *testing.T) {
 	}
 }
 
-func TestDelayedScriptRunsUnlessCanceled(t *testing.T) {
-	dir := t.TempDir()
-	write := `echo done > "$1/$2"`
-	group := shell(t, detachScript, "1", write, "sh", dir, "first")
-	never := shell(t, detachScript, "1", write, "sh", dir, "second")
-	shell(t, cancelScript, never)
-	eventually(t, "what is to be done later", func() bool { _, err := os.Stat(dir + "/first"); return err == nil })
-	if _, err := os.Stat(dir + "/second"); err == nil {
-		t.Error("the canceled script ran")
+// exited also accepts a zombie, because the init process of a container may never reap it.
+func exited(pid string) bool {
+	raw, err := os.ReadFile("/proc/" + pid + "/stat")
+	return err != nil || strings.Contains(string(raw), ") Z ")
+}
+
+func TestDelayedScriptRuns(t *testing.T) {
+	file := t.TempDir() + "/ran"
+	group := shell(t, detachScript, "1", `: > "$1"`, "sh", file)
+	eventually(t, "the end of the timer", func() bool { return exited(group) })
+	if _, err := os.Stat(file); err != nil {
+		t.Errorf("the script did not run: %v", err)
 	}
-	eventually(t, "the end of the timer", func() bool { _, err := os.Stat("/proc/" + group); return err != nil })
 	shell(t, cancelScript, group) // canceling a finished timer is not an error
+}
+
+// A timer that is still starting is missed only now and then, so the test cancels many.
+func TestDelayedScriptIsCanceledRightAfterItsStart(t *testing.T) {
+	file := t.TempDir() + "/ran"
+	for range 100 {
+		group := shell(t, detachScript, "120", `: > "$1"`, "sh", file)
+		shell(t, cancelScript, group)
+		eventually(t, "the end of the canceled timer", func() bool { return exited(group) })
+	}
+	if _, err := os.Stat(file); err == nil {
+		t.Error("a canceled script ran")
+	}
 }
 
 // Processes are found by their cgroup, and those of other containers are excluded.
