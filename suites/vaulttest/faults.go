@@ -155,10 +155,7 @@ func revokeTokens(tenants ...Tenant) Fault {
 		}
 		return nil
 	}
-	return func(now faulttest.State) (fault.Fault, error) {
-		do := func(ctx context.Context) (string, error) { return evidence, now.Vault.WithRoot(ctx, revoke) }
-		return &fault.Func{Name: tokenRevocation, Of: strings.Join(slices.Sorted(maps.Keys(clients)), ", "), Do: do}, nil
-	}
+	return revocation(tokenRevocation, evidence, slices.Sorted(maps.Keys(clients)), revoke)
 }
 
 // revokeLeases revokes the tenants' database leases. Their tokens stay valid, so no new login replaces the leases.
@@ -187,9 +184,14 @@ func revokeLeases(tenants []Tenant) Fault {
 		}
 		return nil
 	}
+	return revocation(leaseRevocation, evidence, sets.List(paths), revoke)
+}
+
+// revocation is the fault that calls revoke with a root token.
+func revocation(kind, evidence string, paths []string, revoke func(context.Context, *api.Client) error) Fault {
 	return func(now faulttest.State) (fault.Fault, error) {
 		do := func(ctx context.Context) (string, error) { return evidence, now.Vault.WithRoot(ctx, revoke) }
-		return &fault.Func{Name: leaseRevocation, Of: strings.Join(sets.List(paths), ", "), Do: do}, nil
+		return &fault.Func{Name: kind, Of: strings.Join(paths, ", "), Do: do}, nil
 	}
 }
 

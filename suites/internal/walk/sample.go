@@ -26,11 +26,11 @@ const concurrency = 8
 
 // Keys lists a path in Vault. A path without entries has no keys and is not an error.
 func Keys(ctx context.Context, c *api.Client, path string) ([]string, error) {
-	list, err := c.Logical().ListWithContext(ctx, path)
+	keys, err := vaultclient.List(ctx, c, path)
 	if err != nil {
 		return nil, fmt.Errorf("listing %s: %w", path, err)
 	}
-	return vaultclient.Keys(list), nil
+	return keys, nil
 }
 
 // Sample calls read for every key, or for a random sample of limit keys if there are more, and returns the results in
