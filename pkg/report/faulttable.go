@@ -52,8 +52,19 @@ func (t Trials) row() string {
 	prober, client := t.outages()
 	longest := "–"
 	if len(client) > 0 {
-		longest = client.quantile(1).text()
+		longest = client.quantile(1).cell()
 	}
-	return fmt.Sprintf(faultColumns, fmt.Sprintf("%s ×%d", t.Kind, len(t.Faults)), prober.quantile(.5).text(),
-		prober.quantile(1).text(), cmp.Or(prober.failed(), "–"), longest, cmp.Or(client.failed(), "–"), limits)
+	return fmt.Sprintf(faultColumns, fmt.Sprintf("%s ×%d", t.Kind, len(t.Faults)), prober.quantile(.5).cell(),
+		prober.quantile(1).cell(), cmp.Or(prober.failed(), "–"), longest, cmp.Or(client.failed(), "–"), limits)
+}
+
+// cell is text for a column of the table, in which minutes and seconds do not fit.
+func (o ClientOutage) cell() string {
+	switch {
+	case o.OutageMS < 59_950:
+		return o.text()
+	case o.LowerBound:
+		return fmt.Sprintf("≥ %.0f s", o.OutageMS/1000)
+	}
+	return fmt.Sprintf("%.0f s", o.OutageMS/1000)
 }
