@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
@@ -102,7 +103,9 @@ func TestDefaultOptionsWarning(t *testing.T) {
 	}
 }
 
-func TestDeadlineWarning(t *testing.T) {
+func TestDeadlineWarning(t *testing.T) { synctest.Test(t, testDeadlineWarning) }
+
+func testDeadlineWarning(t *testing.T) {
 	if got := deadlineWarning(time.Time{}, false); got != "" {
 		t.Errorf("with -timeout 0 got %q", got)
 	}

@@ -86,7 +86,9 @@ func moves(v *standIn, _ int) {
 }
 
 // attempt runs a handover from v, whose token read is counted.
-func attempt(t *testing.T, v *standIn, stopping bool, token func(context.Context) ([]byte, error)) (message string, reads int, err error) {
+func attempt(t *testing.T, v *standIn, stopping bool, token func(context.Context) ([]byte, error)) (
+	message string, reads int, took time.Duration, err error,
+) {
 	t.Helper()
 	srv := httptest.NewTLSServer(v)
 	t.Cleanup(srv.Close)
@@ -98,13 +100,22 @@ func attempt(t *testing.T, v *standIn, stopping bool, token func(context.Context
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), Budget)
-	defer cancel()
-	message, err = (&Handover{Vault: c, Secret: "vault-handover-token",
-		Token:    func(ctx context.Context) ([]byte, error) { reads++; return token(ctx) },
-		Stopping: func(context.Context) bool { return stopping },
-	}).Run(ctx)
-	return message, reads, err
+	// The fake clock stands still during a request, so a busy machine causes no timeout.
+	synctest.Test(t, func(t *testing.T) {
+		fresh, freshErr := c.Fresh() // an idle connection would stop that clock
+		if freshErr != nil {
+			t.Fatal(freshErr)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), Budget)
+		defer cancel()
+		begin := time.Now()
+		message, err = (&Handover{Vault: fresh, Secret: "vault-handover-token",
+			Token:    func(ctx context.Context) ([]byte, error) { reads++; return token(ctx) },
+			Stopping: func(context.Context) bool { return stopping },
+		}).Run(ctx)
+		took = time.Since(begin)
+	})
+	return message, reads, took, err
 }
 
 func good(context.Context) ([]byte, error) { return []byte("the-token"), nil }
@@ -120,7 +131,7 @@ func TestNothingToHandOver(t *testing.T) {
 		"only the sidecar": {&standIn{active: true, leader: own}, false, "only the sidecar is stopping"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			message, reads, err := attempt(t, tt.vault, tt.stopping, good)
+			message, reads, _, err := attempt(t, tt.vault, tt.stopping, good)
 			if err != nil || !strings.Contains(message, tt.want) {
 				t.Errorf("message %q, error %v", message, err)
 			}
@@ -168,29 +179,28 @@ func TestHandsOver(t *testing.T) {
 }
 
 func TestFails(t *testing.T) {
-	// busy is slack for a loaded machine. An unnecessary wait would take at least moveTimeout.
-	const busy = 3 * time.Second
+	// slack covers the polling intervals. An unnecessary wait would take at least moveTimeout.
+	const slack = time.Second
 	for name, tt := range map[string]struct {
 		vault  *standIn
 		token  func(context.Context) ([]byte, error)
 		want   []string
 		within time.Duration
 	}{
-		"denied": {&standIn{active: true, leader: own, denies: true}, good, []string{"vault-handover-token", "handover policy"}, busy},
+		"denied": {&standIn{active: true, leader: own, denies: true}, good, []string{"vault-handover-token", "handover policy"}, slack},
 		"custody fails": {&standIn{active: true, leader: own}, func(context.Context) ([]byte, error) { return nil, errors.New("no permission") },
-			[]string{"no permission"}, busy},
+			[]string{"no permission"}, slack},
 		"custody stalls": {&standIn{active: true, leader: own}, func(ctx context.Context) ([]byte, error) { <-ctx.Done(); return nil, ctx.Err() },
-			[]string{"cannot read the handover token"}, tokenTimeout + busy},
-		"stays active": {&standIn{active: true, leader: own, onStep: func(*standIn, int) {}}, good, []string{"no other pod"}, againAfter + moveTimeout + busy},
+			[]string{"cannot read the handover token"}, tokenTimeout + slack},
+		"stays active": {&standIn{active: true, leader: own, onStep: func(*standIn, int) {}}, good, []string{"no other pod"}, againAfter + moveTimeout + slack},
 		"no other": {&standIn{active: true, leader: own, onStep: func(v *standIn, _ int) { v.set(false, "") }}, good,
-			[]string{"no new leader was elected"}, stuckAfter + busy},
+			[]string{"no new leader was elected"}, stuckAfter + slack},
 		"sealed on the way": {&standIn{active: true, leader: own, onStep: func(v *standIn, _ int) { v.sealed = true }}, good,
-			[]string{"Vault is sealed"}, moveTimeout + busy},
+			[]string{"Vault is sealed"}, moveTimeout + slack},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			begin := time.Now()
-			_, _, err := attempt(t, tt.vault, true, tt.token)
+			_, _, took, err := attempt(t, tt.vault, true, tt.token)
 			for _, want := range tt.want {
 				if err == nil || !strings.Contains(err.Error(), want) {
 					t.Errorf("error %v; want one that contains %q", err, want)
@@ -199,7 +209,7 @@ func TestFails(t *testing.T) {
 			if err != nil && strings.Contains(err.Error(), "the-token") {
 				t.Error("the error holds the token")
 			}
-			if took := time.Since(begin); took > tt.within {
+			if took > tt.within {
 				t.Errorf("it took %s, want at most %s", took, tt.within)
 			}
 			if errors.Is(err, ErrStuck) != (name == "no other") {

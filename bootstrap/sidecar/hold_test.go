@@ -5,8 +5,10 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/machine"
 )
 
@@ -58,24 +60,6 @@ func TestHold(t *testing.T) {
 			return row("sealed-held")(s, turn)
 		})
 	})
-	t.Run("set just before a seal, and the API server is slow", func(t *testing.T) {
-		b := sealedBench(t)
-		b.vault.sealed = false
-		slow := make(chan struct{})
-		sealed := false
-		b.until("held", func(s *Sidecar, turn machine.Turn) bool {
-			if row("open-standby")(s, turn) && !sealed {
-				sealed = true
-				b.pod.set(func(p *fakePod) { p.hold, p.hangs = held("maintenance"), slow })
-				b.vault.seals()
-				time.AfterFunc(3*holdWait, func() { close(slow) })
-			}
-			if sealed && turn.Decision.Step == machine.Unseal {
-				t.Error("it was unsealed before the API server had responded")
-			}
-			return row("sealed-held")(s, turn)
-		})
-	})
 	t.Run("the API server fails, and nothing is known", func(t *testing.T) {
 		b := sealedBench(t)
 		b.pod.err = errors.New("down")
@@ -85,11 +69,7 @@ func TestHold(t *testing.T) {
 		b := sealedBench(t)
 		b.pod.hangs = make(chan struct{})
 		defer close(b.pod.hangs)
-		begin := time.Now()
 		b.until("open", row("open-standby"))
-		if took := time.Since(begin); took > 2*holdWait+2*time.Second {
-			t.Errorf("it took %s", took)
-		}
 	})
 	t.Run("the API server fails after a hold was seen", func(t *testing.T) {
 		b := sealedBench(t)
@@ -141,4 +121,34 @@ func TestHold(t *testing.T) {
 		b.options.Self = nil
 		b.until("open", row("open-standby"))
 	})
+}
+
+func TestHoldWaitsForASlowAPIServer(t *testing.T) {
+	for name, c := range map[string]struct {
+		wasUnsealed, held bool
+		delay, wait       time.Duration
+	}{
+		"a new Vault, and a short delay": {held: true, delay: holdWait / 2, wait: holdWait / 2},
+		"a new Vault, and no response":   {delay: time.Hour, wait: holdWait},
+		"an operator sealed Vault":       {wasUnsealed: true, held: true, delay: 3 * holdWait, wait: 3 * holdWait},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			slow := make(chan struct{})
+			time.AfterFunc(c.delay, func() { close(slow) })
+			defer func() { <-slow }()
+			s := New(Options{Ring: &keys.Ring{}, Self: &fakePod{hold: held("maintenance"), hangs: slow}})
+			s.open = c.wasUnsealed
+			s.facts.Answers, s.facts.Initialised, s.facts.Sealed = true, true, true
+			begin := time.Now()
+			for range 2 { // only the first call may wait
+				s.hold(t.Context(), time.Now())
+				if took := time.Since(begin); took != c.wait {
+					t.Errorf("%s: waited %s, want %s", name, took, c.wait)
+				}
+				if s.facts.Held != c.held {
+					t.Errorf("%s: held is %t, want %t", name, s.facts.Held, c.held)
+				}
+			}
+		})
+	}
 }

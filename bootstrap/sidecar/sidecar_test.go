@@ -129,6 +129,9 @@ func (b *bench) until(what string, fits func(*Sidecar, machine.Turn) bool) {
 	defer cancel()
 	s := New(b.options)
 	defer s.Close()
+	if s.holder != nil && b.pod.hold != nil {
+		<-s.holder.refresh(ctx, time.Now(), 0) // on a busy machine, the first poll can take longer than holdWait
+	}
 	var last machine.Turn
 	reached := false
 	machine.Run(ctx, s, 0, func(t machine.Turn) {

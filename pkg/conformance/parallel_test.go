@@ -53,12 +53,15 @@ func (s *session) mustEnd(t *testing.T, id string, want report.Status, reason st
 func TestChecksThatOnlyReadOverlap(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var running, most atomic.Int32
+		var mu sync.Mutex
 		var checks []registered
 		for i := range 3 * maxParallel {
 			checks = append(checks, checkOf(fmt.Sprintf("ACT-%02d", i), ReadOnly, func(_ ginkgo.SpecContext, r *Case) error {
 				n := running.Add(1)
 				defer running.Add(-1)
+				mu.Lock()
 				most.Store(max(n, most.Load()))
+				mu.Unlock()
 				time.Sleep(time.Minute)
 				r.Measure("number_total", float64(i))
 				return nil

@@ -49,18 +49,18 @@ func (a *apiServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	streams := make(chan httpstream.Stream, 16)
+	a.mu.Lock() // the client can open streams before UpgradeResponse returns
 	conn := spdy.NewResponseUpgrader().UpgradeResponse(w, r, func(s httpstream.Stream, _ <-chan struct{}) error {
 		streams <- s
 		return nil
 	})
+	a.conn = conn
+	a.mu.Unlock()
 	if conn == nil {
 		return
 	}
 	defer conn.Close()
 	a.opened.Add(1)
-	a.mu.Lock()
-	a.conn = conn
-	a.mu.Unlock()
 	faults := map[string]httpstream.Stream{}
 	for {
 		select {

@@ -125,7 +125,9 @@ func processes(t *testing.T) string {
 // script runs breakScript locally with a fake /proc.
 func script(t *testing.T, file string, seconds int, in io.Reader, output io.Writer) error {
 	t.Helper()
-	text := strings.ReplaceAll(breakScript, "/proc/", processes(t)+"/")
+	// The timeout starts after the first input line, so it cannot expire while the test inspects the broken file.
+	const gate = `read() { builtin read -r _; builtin read "$@"; }`
+	text := gate + strings.ReplaceAll(breakScript, "/proc/", processes(t)+"/")
 	run := exec.CommandContext(t.Context(), "bash", "-c", text, "sh", file, strconv.Itoa(seconds))
 	var stderr bytes.Buffer
 	run.Stdin, run.Stdout, run.Stderr = in, output, &stderr
@@ -168,6 +170,9 @@ func TestBreakScript(t *testing.T) {
 			t.Fatalf("a broken file is %v, error %v", info, err)
 		}
 		reopened("when it was broken")
+		if _, err := io.WriteString(end, "\n"); err != nil {
+			t.Fatal(err)
+		}
 		return b, func() { in.Close() }
 	}
 

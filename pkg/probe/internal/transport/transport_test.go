@@ -29,7 +29,7 @@ func to(t *testing.T, server *httptest.Server) *countingTransport {
 	t.Helper()
 	t.Cleanup(server.Close)
 	w := &countingTransport{url: server.URL}
-	w.HandshakeTimeout = time.Second
+	w.HandshakeTimeout = time.Minute
 	w.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
 		w.dials.Add(1)
 		return (&net.Dialer{}).DialContext(ctx, network, address)

@@ -32,11 +32,11 @@ func TestProbingServersThatAreNotVault(t *testing.T) {
 	closing.Config.ConnState = func(conn net.Conn, _ http.ConnState) { _ = conn.Close() }
 	closing.Start()
 	defer closing.Close()
-	stopped := httptest.NewServer(nil)
-	stopped.Close()
 
-	for server, want := range map[*httptest.Server]bool{apiServer: true, closing: true, stopped: false} {
-		probe := osexec.CommandContext(t.Context(), "sh", "-c", attempt, "sh", "https://"+server.Listener.Addr().String())
+	for address, want := range map[string]bool{
+		apiServer.Listener.Addr().String(): true, closing.Listener.Addr().String(): true, testprogram.Address(t): false,
+	} {
+		probe := osexec.CommandContext(t.Context(), "sh", "-c", attempt, "sh", "https://"+address)
 		probe.Env = []string{"PATH=" + path, "HOME=" + path, "VAULT_TOKEN=seal", "VAULT_CACERT=/missing"}
 		output, err := probe.CombinedOutput()
 		var exit *osexec.ExitError
