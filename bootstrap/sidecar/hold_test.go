@@ -137,8 +137,11 @@ func TestHoldWaitsForASlowAPIServer(t *testing.T) {
 			time.AfterFunc(c.delay, func() { close(slow) })
 			defer func() { <-slow }()
 			s := New(Options{Ring: &keys.Ring{}, Self: &fakePod{hold: held("maintenance"), hangs: slow}})
-			s.open = c.wasUnsealed
-			s.facts.Answers, s.facts.Initialised, s.facts.Sealed = true, true, true
+			s.facts.Answers, s.facts.Initialised = true, true
+			if c.wasUnsealed {
+				s.hold(t.Context(), time.Now())
+			}
+			s.facts.Sealed = true
 			begin := time.Now()
 			for range 2 { // only the first call may wait
 				s.hold(t.Context(), time.Now())
