@@ -55,9 +55,10 @@ func (a *App) evaluate(s step, request string, r Result) (findings []Finding) {
 	}
 	logsInPerRequest := s.revokes && a.needsVault // so it may have no token to revoke
 	restarted := len(r.Restarts) > 0
-	late := r.Calls == 0 || r.App.Open || r.Lag > a.ResumeWithin+s.grace
+	late := r.Calls == 0 || r.Lag > a.ResumeWithin+s.grace
+	undecided := r.App.Open && !late // Vault never served for as long as the application may take
 	check(NotResumed, !r.unstable && late, s.cause)
-	check(NotTested, r.unstable && late, "Vault kept failing after the fault, because the cluster lacks CPU")
+	check(NotTested, undecided || r.unstable && late, "Vault kept failing after the fault, because the cluster lacks CPU")
 	check(Restarted, restarted, "the process exits after an error from Vault, or its liveness probe depends on Vault")
 	check(Unready, !restarted && len(r.Unready) > 0, "the readiness probe depends on Vault, so all replicas leave the Service")
 	check(Unready, !restarted && len(r.stillUnready) > 0, "one replica lost its token or lease, and did not replace it")

@@ -29,6 +29,7 @@ type simulated struct {
 	held        inventory
 	errorsOnly  bool
 	again       time.Duration // after which Vault is down again, for as long
+	every       time.Duration // if set, that outage repeats
 }
 
 func (s *simulated) Inject(ctx context.Context, choose Fault, during ...func(context.Context) error) (faulttest.Injection, error) {
@@ -56,12 +57,12 @@ func (s *simulated) Inject(ctx context.Context, choose Fault, during ...func(con
 
 func (s *simulated) Served(since time.Time) bool { return time.Since(since) > s.down+probe.ServedFor }
 
-func (s *simulated) Outages(time.Time) []Outage {
-	if s.again == 0 {
-		return nil
+func (s *simulated) Outages(time.Time) (outages []Outage) {
+	for at := cmp.Or(s.again, forever); at < s.elapsed(); at += cmp.Or(s.every, forever) {
+		start := s.at.Load().Add(at)
+		outages = append(outages, Outage{Start: start, End: start.Add(min(s.down, time.Since(start)))})
 	}
-	start := s.at.Load().Add(s.again)
-	return []Outage{{Start: start, End: start.Add(s.down)}}
+	return outages
 }
 
 // elapsed is negative before the fault.

@@ -81,7 +81,7 @@ func (m *measurement) run(parent context.Context, start startLoad) (map[string]R
 	for name, a := range m.apps {
 		results[name] = m.result(a, injection)
 	}
-	if err := m.observer.finish(ctx); err != nil {
+	if err := m.observer.finish(ctx, injection.Outages, m.timeout); err != nil {
 		return nil, err
 	}
 	for name, r := range results {
@@ -129,12 +129,22 @@ func (m *measurement) inject(parent, ctx context.Context, start startLoad) (i fa
 		return i, err
 	}
 	resumed := latest(m.ended, i.Outage.End)
-	if err := timeline.Sleep(ctx, time.Until(m.observer.end(resumed, m.Observe))); err != nil {
-		return i, err
+	// The application is not to blame if Vault fails again during the observation.
+	laterOutages := func() []Outage { return prober.Outages(latest(resumed, i.Recovered)) }
+	err = m.observe(ctx, resumed, laterOutages)
+	i.Outages = slices.Concat(i.Outages, laterOutages())
+	return i, err
+}
+
+// observe waits for the end of the observation, and then for all applications to be served. Each of Vault's later
+// outages restarts that timeout, up to three times its length in total.
+func (m *measurement) observe(ctx context.Context, resumed time.Time, laterOutages func() []Outage) error {
+	end := m.observer.end(resumed, m.Observe)
+	if err := timeline.Sleep(ctx, time.Until(end)); err != nil {
+		return err
 	}
-	// An outage that has only just begun also gets time to end.
-	limit := time.Now().Add(max(time.Until(resumed.Add(m.timeout)), 2*(callTimeout+probe.ServedFor)))
-	err = poll(ctx, limit, func() bool {
+	limit := latest(end.Add(m.timeout), time.Now().Add(2*(callTimeout+probe.ServedFor)))
+	return poll(ctx, limit.Add(2*m.timeout), func() bool {
 		finished := true
 		for _, a := range m.apps {
 			if a.served(resumed) {
@@ -142,11 +152,16 @@ func (m *measurement) inject(parent, ctx context.Context, start startLoad) (i fa
 			}
 			finished = finished && a.finished.Load()
 		}
-		return finished
+		return finished || !time.Now().Before(extend(limit, laterOutages(), m.timeout))
 	})
-	// The application is not to blame if Vault failed again during the observation.
-	i.Outages = slices.Concat(i.Outages, prober.Outages(latest(resumed, i.Recovered)))
-	return i, err
+}
+
+// extend returns a limit that is at least timeout after each outage.
+func extend(limit time.Time, outages []Outage, timeout time.Duration) time.Time {
+	for _, outage := range outages {
+		limit = latest(limit, outage.End.Add(timeout))
+	}
+	return limit
 }
 
 func (m *measurement) choose(ctx context.Context, now faulttest.State) (fault.Fault, error) {

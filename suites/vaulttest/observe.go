@@ -94,10 +94,11 @@ func (o *observer) end(resumed time.Time, atLeast time.Duration) time.Time {
 	return end
 }
 
-// finish takes the last inventory. It retries briefly, because a client may replace a token only once it has expired.
-func (o *observer) finish(ctx context.Context) error {
+// finish takes the last inventory. It retries briefly, because a client may replace a token only once it has expired,
+// and until timeout after Vault's last outage, during which no client could log in.
+func (o *observer) finish(ctx context.Context, outages []Outage, timeout time.Duration) error {
 	defer o.stopPods()
-	return poll(ctx, time.Now().Add(expiryMargin), func() bool {
+	return poll(ctx, extend(time.Now().Add(expiryMargin), outages, timeout), func() bool {
 		o.after = o.inspect()
 		return o.err != nil || !slices.ContainsFunc(slices.Collect(maps.Keys(o.before)), func(namespace string) bool {
 			return o.lost(namespace) != ""

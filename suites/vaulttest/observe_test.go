@@ -140,3 +140,22 @@ func TestLeaseTTLCountsFromItsRenewal(t *testing.T) {
 	g.Expect(leases[0].ttl).To(Equal(10 * time.Second))
 	g.Expect(readLeases(t.Context(), client, "auth/shop/", time.Now())).To(BeEmpty(), "the token of Tenant.Client")
 }
+
+func TestClientGetsTimeToLogInAfterARecentOutage(t *testing.T) {
+	loggedIn := inventory{tokens: []lease{{renewed: true}}}
+	for sinceOutage, lost := range map[time.Duration]string{time.Second: "", time.Minute: "token"} {
+		inBubble(t, func(t *testing.T, g Gomega) {
+			o := observing(loggedIn, inventory{})
+			login := time.Now().Add(8 * time.Second)
+			o.inspect = func() map[string]inventory {
+				if time.Now().Before(login) {
+					return nil
+				}
+				return o.before
+			}
+			outages := []Outage{{End: time.Now().Add(-sinceOutage)}}
+			g.Expect(o.finish(t.Context(), outages, defaultResumeLimit)).To(Succeed())
+			g.Expect(o.lost("shop")).To(Equal(lost))
+		})
+	}
+}

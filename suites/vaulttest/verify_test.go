@@ -60,6 +60,27 @@ func TestUnstableVaultIsNotTheApplicationsProblem(t *testing.T) {
 	}
 }
 
+func TestApplicationGetsItsFullLimitAtTheEndOfTheObservation(t *testing.T) {
+	const start = 35 * time.Second // just before the observation ends
+	hang := func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }
+	for name, c := range map[string]struct {
+		again, every, outage time.Duration
+		want                 []Problem
+	}{
+		"resumes 9 s after a second outage":     {start, 0, 11 * time.Second, nil},
+		"does not resume after a second outage": {start, 0, forever, []Problem{NotResumed}},
+		"resumes between recurring outages":     {start, 9 * time.Second, 40 * time.Second, nil},
+		"Vault never serves for 10 s":           {start, 9 * time.Second, forever, []Problem{NotTested}},
+	} {
+		inBubble(t, func(t *testing.T, g Gomega) {
+			s := &simulated{down: failoverTime, again: c.again, every: c.every, errorsOnly: true}
+			result := s.run(t, Scenario{Observe: 32 * time.Second}, s.failing(start, start+c.outage, forever, hang))
+			g.Expect(result.Outages).NotTo(BeEmpty(), name)
+			g.Expect(problems(result)).To(Equal(c.want), "%s: %s", name, result)
+		})
+	}
+}
+
 func TestAllowedProblemsAreShownButDoNotFail(t *testing.T) {
 	g, failures := NewWithT(t), 0
 	fail := func(T, Finding) { failures++ }
