@@ -101,16 +101,25 @@ func (s series) evaluate(r *conformance.Case, res trial.Result, moments []moment
 		return nil
 	}
 	suffered := make([]probe.Window, len(moments))
+	var errs []error
 	for _, w := range probe.Outages(s.prompt(), began(res), res.End) {
 		n := momentOf(moments, w.Start)
+		// An overloaded machine causes timeouts at any time, so they do not show that the disruption lasted until then.
+		if w.Start.After(moments[n].deadline()) && s.onlyTimeouts(w) {
+			timedOut := fmt.Errorf("%d operations timed out at %s, after %s", w.Failed, trial.Clock(w.Start), res.ID)
+			err := trial.InconclusiveIfBusy(r, res.Events, w.Start, w.End, timedOut)
+			if !conformance.IsFailure(err) {
+				errs = append(errs, err)
+				continue
+			}
+		}
 		suffered[n] = joined(suffered[n], w)
 	}
-	var errs []error
 	for n, m := range moments {
 		one := res
 		one.Outage = suffered[n]
 		// An outage that starts this late means that the disruption was not over, so measure from the moment itself.
-		if one.Outage.Start.After(m.until.Add(m.budget)) {
+		if one.Outage.Start.After(m.deadline()) {
 			one.Outage.Start = m.at
 		}
 		if err := trial.HeldToBudget(r, []trial.Result{one}, m.budget); err != nil {
@@ -118,6 +127,13 @@ func (s series) evaluate(r *conformance.Case, res trial.Result, moments []moment
 		}
 	}
 	return trial.JoinErrors(errs)
+}
+
+// onlyTimeouts reports whether an outage ended, and none of its operations failed before the client's timeout.
+func (s series) onlyTimeouts(w probe.Window) bool {
+	return !w.Open && !slices.ContainsFunc(timeline.Between(s.events, w.Start, w.End), func(e timeline.Event) bool {
+		return !e.OK && e.End().Sub(e.At) < clientTimeout
+	})
 }
 
 // prompt returns the operations except those that succeeded late. These are not failures, because a busy machine

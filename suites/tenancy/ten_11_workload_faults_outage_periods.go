@@ -19,6 +19,9 @@ type moment struct {
 	budget    time.Duration
 }
 
+// deadline returns the time by which the effect must have ended.
+func (m moment) deadline() time.Time { return m.until.Add(m.budget) }
+
 // moments returns a step's moments in order.
 func (f *tenantLoad) moments(s schedule.Step, res trial.Result) ([]moment, error) {
 	all := []moment{{"the injection", res.At, res.Hit, f.r.Budget}}

@@ -134,6 +134,39 @@ func TestSlowResponsesAfterAShutdown(t *testing.T) {
 	}
 }
 
+func TestLateTimeoutsOnAnOverloadedMachineAreInconclusive(t *testing.T) {
+	r := &conformance.Case{Budget: 8 * time.Second}
+	moments := []moment{{"the shutdown", noon, noon, shutdownBudget}}
+	overloaded := killed
+	overloaded.Events = []timeline.Event{{At: after(10), Kind: timeline.Contention, Value: "30"}}
+	blip := span{10, 10.03}
+	for name, c := range map[string]struct {
+		failing []span
+		latency time.Duration
+		res     trial.Result
+		fails   bool
+	}{
+		"timeouts":            {[]span{blip}, clientTimeout, overloaded, false},
+		"on an idle machine":  {[]span{blip}, clientTimeout, killed, true},
+		"error responses":     {[]span{blip}, time.Millisecond, overloaded, true},
+		"after a long outage": {[]span{{0, 6}, blip}, clientTimeout, overloaded, true},
+		"without a recovery":  {[]span{{10, 30}}, clientTimeout, overloaded, true},
+	} {
+		s := series{rate: 50, events: steady(50, c.failing...)}
+		for i, e := range s.events {
+			if !e.OK {
+				s.events[i].LatencyMS = milliseconds(c.latency)
+			}
+		}
+		err := s.evaluate(r, c.res, moments)
+		if err == nil {
+			t.Errorf("%s: passed", name)
+		} else if conformance.IsFailure(err) != c.fails {
+			t.Errorf("%s: %v, want a failure: %t", name, err, c.fails)
+		}
+	}
+}
+
 func TestConnectionsToPostgresNeverFail(t *testing.T) {
 	r := &conformance.Case{Budget: 8 * time.Second}
 	s := series{name: "postgres", what: "connections", rate: 4, independent: true, events: steady(4)}
