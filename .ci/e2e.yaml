@@ -111,7 +111,7 @@
   package: ./suites/internal/e2e/nightly
 
 - name: tenant-faults
-  purpose: Tenants log in and keep their leases during faults (TEN-11). On two cores, nothing else may run.
+  purpose: Tenants log in and keep their leases during faults (TEN-11). Two cores of 2.0 GHz are too slow.
   measured: 3.8 min
   timeout: 30
   needs: stack

@@ -41,6 +41,7 @@ var ten11 = conformance.Check{
 	Source:    "hashicorp/vault#21473; HashiCorp Vault, database secrets engine: leases and revocation",
 	Observe:   "sends logins from the tenant cluster through the ingress, mostly for batch tokens; runs an application with a Vault Agent for each of two tenants, which records each operation's scheduled time and result; records when Vault on a drained node reports that it stopped; compares the PostgreSQL accounts with Vault's leases",
 	Timeout:   2 * time.Hour, // covers many rounds; each fault has its own timeout
+	Duration:  4 * time.Minute,
 	Breaks:    "injects several faults while tenants log in",
 	// The budget of its worst fault, a zone partition (RES-05), measured through the ingress.
 	Budget: conformance.Budget{P95: 8 * time.Second, Election: 6 * time.Second},
@@ -151,7 +152,7 @@ func (f *tenantLoad) evaluate(ctx context.Context, s schedule.Step, res trial.Re
 			return again
 		}
 	}
-	all, err := f.seen(ctx, res)
+	all, err := f.collect(ctx, &res)
 	if err != nil {
 		return f.r.ObservationError(err)
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/vaultproof/vaultproof/fixtures/tenant/journal"
@@ -31,8 +32,37 @@ func (f *tenantLoad) keepRecord() error {
 	return nil
 }
 
-// seen collects the tenants' operations during a trial.
-func (f *tenantLoad) seen(ctx context.Context, res trial.Result) ([]series, error) {
+// collect returns the tenants' operations during a trial, and extends the trial until they have recovered.
+func (f *tenantLoad) collect(ctx context.Context, res *trial.Result) ([]series, error) {
+	since := f.collectedUntil
+	timeout := max(time.Minute, f.r.Budget)
+	all, err := extendUntilServed(res, timeout, func() ([]series, error) { return f.operations(ctx, *res, since) })
+	if err != nil {
+		return nil, err
+	}
+	f.keep(all...)
+	return all, f.note(ctx)
+}
+
+// extendUntilServed moves the end of a trial, by about timeout at most, while a tenant is not served. The trial waited
+// only for the prober, which can recover sooner. read returns the operations up to the current end.
+func extendUntilServed(res *trial.Result, timeout time.Duration, read func() ([]series, error)) ([]series, error) {
+	limit := res.End.Add(timeout)
+	stillOut := func(s series) bool { return !s.independent && probe.Outage(s.prompt(), began(*res), res.End).Open }
+	for {
+		all, err := read()
+		if err != nil || !slices.ContainsFunc(all, stillOut) || !res.End.Before(limit) {
+			return all, err
+		}
+		res.End = res.End.Add(clientTimeout)
+	}
+}
+
+// operations waits until the operations of a trial have returned, and reads them.
+func (f *tenantLoad) operations(ctx context.Context, res trial.Result, since time.Time) ([]series, error) {
+	if err := trial.FlowUntil(ctx, f.r, res.End.Add(clientTimeout)); err != nil {
+		return nil, err
+	}
 	if err := f.logins.Err(); err != nil {
 		return nil, err
 	}
@@ -40,17 +70,12 @@ func (f *tenantLoad) seen(ctx context.Context, res trial.Result) ([]series, erro
 		name: "login", what: "the tenants' logins through the ingress", rate: totalLoginRate,
 		events: probe.Events(f.logins.Between(began(res), res.End), probe.LoginKind),
 	}
-	all, err := f.collectAppOperations(ctx)
-	if err != nil {
-		return nil, err
-	}
-	f.keep(logins)
-	return append(all, logins), f.note(ctx)
+	all, err := f.collectAppOperations(ctx, since)
+	return append(all, logins), err
 }
 
-// collectAppOperations returns the operations that the applications logged since the last call.
-func (f *tenantLoad) collectAppOperations(ctx context.Context) ([]series, error) {
-	since := f.collectedUntil
+// collectAppOperations returns the operations that the applications logged since a time, and updates collectedUntil.
+func (f *tenantLoad) collectAppOperations(ctx context.Context, since time.Time) ([]series, error) {
 	f.collectedUntil = time.Now()
 	var all []series
 	for _, app := range f.apps {
@@ -78,7 +103,6 @@ func (f *tenantLoad) collectAppOperations(ctx context.Context) ([]series, error)
 			})
 		}
 	}
-	f.keep(all...)
 	return all, nil
 }
 

@@ -36,6 +36,8 @@ type accountHistory struct {
 	current  string               // the account that the application last connected with
 	changes  int                  // how often current changed
 	renewals int
+	// changedAt is when current was first used. Earlier entries can be read again, and must not count twice.
+	changedAt time.Time
 }
 
 func (l ledger) of(t tenancy.Tenant) *accountHistory {
@@ -49,13 +51,14 @@ func (l ledger) of(t tenancy.Tenant) *accountHistory {
 func (l ledger) used(t tenancy.Tenant, entries []journal.Entry) {
 	b := l.of(t)
 	for _, e := range entries {
-		if e.Kind != journal.Postgres || !e.OK || e.Account == b.current {
+		if e.Kind != journal.Postgres || !e.OK || e.Account == b.current || e.End().Before(b.changedAt) {
 			continue
 		}
 		if b.current != "" {
 			b.changes++
 		}
 		b.current = e.Account
+		b.changedAt = e.End()
 	}
 }
 
@@ -107,10 +110,11 @@ func (f *tenantLoad) revokeLeases(ctx context.Context, root *api.Client) error {
 
 // checkIndependentOperations evaluates the operations that do not use Vault, from the last trial until now.
 func (f *tenantLoad) checkIndependentOperations(ctx context.Context) error {
-	all, err := f.collectAppOperations(ctx)
+	all, err := f.collectAppOperations(ctx, f.collectedUntil)
 	if err != nil {
 		return f.r.ObservationError(err)
 	}
+	f.keep(all...)
 	for _, one := range all {
 		if !one.independent {
 			continue

@@ -167,6 +167,21 @@ func TestLateTimeoutsOnAnOverloadedMachineAreInconclusive(t *testing.T) {
 	}
 }
 
+func TestTenantsGetTheirBudgetAfterTheProberHasRecovered(t *testing.T) {
+	r := &conformance.Case{Budget: 8 * time.Second}
+	moments := []moment{{"the injection", noon, noon, r.Budget}}
+	for outage, want := range map[float64]string{3: "", 7: "", 9: "lasted 9", 30: "still failing"} {
+		res := killed
+		res.End = after(6)
+		s := series{rate: 50, events: steady(50, span{0, outage})}
+		_, err := extendUntilServed(&res, 2*r.Budget, func() ([]series, error) { return []series{s}, nil })
+		if err != nil {
+			t.Fatal(err)
+		}
+		testutil.WantError(t, fmt.Sprint(outage), s.evaluate(r, res, moments), want)
+	}
+}
+
 func TestConnectionsToPostgresNeverFail(t *testing.T) {
 	r := &conformance.Case{Budget: 8 * time.Second}
 	s := series{name: "postgres", what: "connections", rate: 4, independent: true, events: steady(4)}
@@ -379,5 +394,18 @@ func TestEachLeaseHasItsAccount(t *testing.T) {
 		if err := s.emptied(); err == nil {
 			t.Errorf("%+v is nothing left", s)
 		}
+	}
+}
+
+func TestRereadEntriesCountOnce(t *testing.T) {
+	entries := []journal.Entry{
+		{Kind: journal.Postgres, OK: true, Account: "first", Due: noon},
+		{Kind: journal.Postgres, OK: true, Account: "second", Due: after(1)},
+	}
+	accounts := ledger{}
+	accounts.used(tenancy.Tenant{}, entries)
+	accounts.used(tenancy.Tenant{}, entries)
+	if changes := accounts.of(tenancy.Tenant{}).changes; changes != 1 {
+		t.Errorf("%d changes of the account, want 1", changes)
 	}
 }
