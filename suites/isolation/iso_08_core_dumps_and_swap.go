@@ -29,6 +29,8 @@ const memoryScript = `
 for dir in /proc/[0-9]*; do
   read -r name < "$dir/comm" || continue
   if [ "$name" = vault ] || [ "$name" = bao ]; then
+    # A probe's "vault status" has the same name.
+    case "$(tr '\0' ' ' < "$dir/cmdline")" in *" server "*) ;; *) continue ;; esac
     for file in limits status; do echo "== $file"; cat "$dir/$file"; done
     echo "== meminfo"; cat /proc/meminfo
     echo "== swap.max"; cat /sys/fs/cgroup/memory.swap.max || true
@@ -36,7 +38,7 @@ for dir in /proc/[0-9]*; do
     exit 0
   fi
 done 2>/dev/null
-echo "no process is named vault or bao" >&2
+echo "no process runs vault server or bao server" >&2
 exit 3`
 
 var iso08 = conformance.Check{

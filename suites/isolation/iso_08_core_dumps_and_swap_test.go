@@ -83,9 +83,14 @@ func TestParseMemory(t *testing.T) {
 	expectError(t, "nothing", err, "is missing")
 }
 
-// The script must work in any POSIX shell, and finds the process by its name.
+// The script must work in any POSIX shell. That shell stands in for Vault, with the arguments of a server or a probe.
 func TestMemoryScript(t *testing.T) {
-	out, err := exec.CommandContext(t.Context(), "/bin/sh", "-c", strings.ReplaceAll(memoryScript, `"$name" = vault`, `"$dir" = /proc/$$`)).Output()
+	runAs := func(command string) ([]byte, error) {
+		shell := exec.CommandContext(t.Context(), "/bin/sh", "-s", command)
+		shell.Stdin = strings.NewReader(strings.ReplaceAll(memoryScript, `"$name" = vault`, `"$dir" = /proc/$$`))
+		return shell.CombinedOutput()
+	}
+	out, err := runAs("server")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -93,8 +98,8 @@ func TestMemoryScript(t *testing.T) {
 	if err != nil || m.coreSoft == "" {
 		t.Errorf("read %+v (%v) of\n%s", m, err, out)
 	}
-	out, err = exec.CommandContext(t.Context(), "/bin/sh", "-c", strings.ReplaceAll(memoryScript, `= vault`, `= "no such name"`)).CombinedOutput()
-	if err == nil || !strings.Contains(string(out), "no process is named vault") {
+	out, err = runAs("status")
+	if err == nil || !strings.Contains(string(out), "no process runs vault server") {
 		t.Errorf("without a Vault it prints %q (%v)", out, err)
 	}
 }

@@ -35,6 +35,8 @@ const usageScript = `
 for dir in /proc/[0-9]*; do
   read -r name < "$dir/comm" || continue
   if [ "$name" = vault ] || [ "$name" = bao ]; then
+    # A probe's "vault status" has the same name.
+    case "$(tr '\0' ' ' < "$dir/cmdline")" in *" server "*) ;; *) continue ;; esac
     grep "^Max open files" "$dir/limits"
     echo "open $(ls "$dir/fd" | wc -l)"
     grep "^RssAnon:" "$dir/status"

@@ -5,6 +5,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"strings"
 	"testing"
 	"time"
 
@@ -71,5 +72,23 @@ func TestUsageScriptReadsAnAuditFile(t *testing.T) {
 	seen, err := parseUsage("Max open files 65536 65536 files\n" + string(out))
 	if err != nil || len(seen.disks) != 1 || len(seen.logs) != 1 || seen.logs[0].path != file || seen.logs[0].since.Day() != 22 {
 		t.Errorf("got %+v (%v) from:\n%s", seen, err, out)
+	}
+}
+
+// The shell stands in for Vault, with the arguments of a server or a probe.
+func TestUsageScriptMeasuresOnlyTheServer(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("the script runs in a Linux container")
+	}
+	for command, measured := range map[string]bool{"server": true, "status": false} {
+		shell := exec.CommandContext(t.Context(), "sh", "-s", "/", "--", command)
+		shell.Stdin = strings.NewReader(strings.ReplaceAll(usageScript, `"$name" = vault`, `"$dir" = /proc/$$`))
+		out, err := shell.Output()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if strings.Contains(string(out), "Max open files") != measured {
+			t.Errorf("vault %s: want a measurement: %t, got:\n%s", command, measured, out)
+		}
 	}
 }
