@@ -20,6 +20,7 @@ import (
 	ctrl "sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/owned"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -33,6 +34,9 @@ type Recovered struct {
 	// Stripped lists those objects whose finalizers had to be removed and whose affected pods were replaced
 	// (ErrStripped).
 	Stripped []string
+	// Kept lists the objects that were left unchanged, because nothing proves that they are as a run left them. Their
+	// journal entries are closed, so only an operator can undo them.
+	Kept []*owned.Kept
 	// Alive is true if another run was in progress on this cluster.
 	Alive bool
 }
@@ -112,6 +116,7 @@ type recovery struct {
 	cluster string // its ClusterID
 	means   Means
 	runs    *runs // objects of live runs are kept; nil keeps none
+	entry   Entry // the journal entry that is being undone; zero during a sweep
 	done    Recovered
 	errs    []error
 	last    []func() // need the pods that faults took down
@@ -128,10 +133,24 @@ func (r *recovery) finish() {
 	}
 }
 
+// fail records an error. An object that was kept is reported, and is not a failure.
 func (r *recovery) fail(err error) {
+	err = r.reportKept(err)
 	if err != nil {
 		r.errs = append(r.errs, err)
 	}
+}
+
+// reportKept logs and records each object that was kept once, and returns the other errors.
+func (r *recovery) reportKept(err error) error {
+	kept, failed := owned.Split(err)
+	for _, k := range kept {
+		if !slices.ContainsFunc(r.done.Kept, func(known *owned.Kept) bool { return known.Object == k.Object }) {
+			r.done.Kept = append(r.done.Kept, k)
+			slog.Warn(k.Error())
+		}
+	}
+	return failed
 }
 
 func (r *recovery) removed(ref Ref) {
@@ -214,7 +233,10 @@ func (r *recovery) undoEntries(ctx context.Context, path string, entries []Entry
 	defer journal.Close()
 	journal.SetCluster(r.cluster)
 	for _, e := range entries {
-		switch err := r.undo(ctx, e.Ref); {
+		r.entry = e
+		err := r.reportKept(r.undo(ctx, e.Ref))
+		r.entry = Entry{}
+		switch {
 		case errors.Is(err, errPostponed):
 			slog.Warn("cannot clean up after a run: fix the cause, and run `vaultproof recover` with the same --artifacts",
 				"run", e.Run, "reason", err.Error())
