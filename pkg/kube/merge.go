@@ -21,8 +21,8 @@ func successor(live, wanted *unstructured.Unstructured) *unstructured.Unstructur
 	next.SetUID(live.GetUID())
 	next.SetFinalizers(live.GetFinalizers())
 	next.SetOwnerReferences(live.GetOwnerReferences())
-	next.SetLabels(mergeEntries(live.GetLabels(), wanted.GetLabels(), owned(live, "f:labels")))
-	next.SetAnnotations(mergeEntries(live.GetAnnotations(), wanted.GetAnnotations(), owned(live, "f:annotations")))
+	next.SetLabels(mergeEntries(live.GetLabels(), wanted.GetLabels(), managedKeys(live, "f:labels")))
+	next.SetAnnotations(mergeEntries(live.GetAnnotations(), wanted.GetAnnotations(), managedKeys(live, "f:annotations")))
 	keep := func(fields ...string) {
 		if value, found, err := unstructured.NestedFieldCopy(live.Object, fields...); found && err == nil {
 			_ = unstructured.SetNestedField(next.Object, value, fields...)
@@ -66,8 +66,8 @@ func mergeEntries(live, wanted map[string]string, ours map[string]bool) map[stri
 	return all
 }
 
-// owned returns the label or annotation keys that vaultproof wrote, according to the managed fields.
-func owned(live *unstructured.Unstructured, group string) map[string]bool {
+// managedKeys returns the label or annotation keys that vaultproof wrote, according to the managed fields.
+func managedKeys(live *unstructured.Unstructured, group string) map[string]bool {
 	ours := map[string]bool{}
 	for _, entry := range live.GetManagedFields() {
 		if entry.Manager != FieldManager || entry.FieldsV1 == nil {
@@ -100,8 +100,8 @@ func attached(live, wanted *unstructured.Unstructured) map[string]any {
 		}
 		return all
 	}
-	labels := others(live.GetLabels(), wanted.GetLabels(), owned(live, "f:labels"))
-	annotations := others(live.GetAnnotations(), wanted.GetAnnotations(), owned(live, "f:annotations"))
+	labels := others(live.GetLabels(), wanted.GetLabels(), managedKeys(live, "f:labels"))
+	annotations := others(live.GetAnnotations(), wanted.GetAnnotations(), managedKeys(live, "f:annotations"))
 	if len(labels)+len(annotations) == 0 {
 		return nil
 	}
