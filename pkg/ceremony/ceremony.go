@@ -19,6 +19,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/vault/api"
+
+	"github.com/vaultproof/vaultproof/pkg/vaultclient"
 )
 
 const (
@@ -207,11 +209,10 @@ func (c *caller) check(ctx context.Context, root []byte) error {
 
 // Revoke revokes the client's root token and verifies the revocation. An already invalid token is not an error.
 func Revoke(ctx context.Context, client *api.Client) error {
-	tokens := client.Auth().Token()
-	if err := tokens.RevokeSelfWithContext(ctx, ""); err != nil && !hasStatus(err, http.StatusForbidden) {
+	if err := vaultclient.RevokeToken(ctx, client, client.Token()); err != nil {
 		return fmt.Errorf("revoking the root token: %w", err)
 	}
-	switch _, err := tokens.LookupSelfWithContext(ctx); {
+	switch _, err := client.Auth().Token().LookupSelfWithContext(ctx); {
 	case err == nil:
 		return errors.New("the root token is still valid after Vault revoked it")
 	case !hasStatus(err, http.StatusForbidden):

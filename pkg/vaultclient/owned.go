@@ -6,10 +6,10 @@ package vaultclient
 
 import (
 	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"net/http"
 	"slices"
 
@@ -27,12 +27,18 @@ type Entry struct {
 	// Values are the fields to write. They must have the form in which Vault returns them: seconds instead of "1h", and
 	// a list instead of a string with commas.
 	Values map[string]any
+	// Unset are the fields that vaultproof does not write, and that an operator could set.
+	Unset []string
 	// Recognize, if set, accepts stored values that differ from Values, such as those of an earlier release.
 	Recognize func(stored map[string]any) bool
-	// Unique means that no other client uses the name, because it contains a random value or a digest. Such an entry can
-	// be created and deleted with a token that may not read it.
+	// Unique means that no other client uses the name, because it is random or from [UniqueName], or because a journal
+	// records its creation. Such an entry can be created and deleted with a token that may not read it.
 	Unique bool
 }
+
+// UniqueName appends a digest, so that no other client has the name. Unlike a random name, the next run can find it with
+// a token that may not list or read the objects.
+func UniqueName(name string) string { return fmt.Sprintf("%s-%.8x", name, sha256.Sum256([]byte(name))) }
 
 // Policy returns the entry of an ACL policy.
 func Policy(name, text string) Entry {
@@ -71,23 +77,33 @@ func (e Entry) Verify(ctx context.Context, c *api.Client) (exists bool, err erro
 		return false, nil
 	case e.Recognize != nil && e.Recognize(stored.Data):
 		return true, nil
-	case len(e.Values) > 0 && HasValues(stored.Data, e.Values):
+	case len(e.Values) > 0 && hasValues(stored.Data, e.Values) && isUnset(stored.Data, e.Unset...):
 		return true, nil
 	}
 	return true, keptPath(e.Path, "it does not have the values that vaultproof writes")
 }
 
-// HasValues reports whether the data of a response contains all the values. An empty list equals a missing one.
-func HasValues(stored, values map[string]any) bool {
-	encode := func(value any) string {
-		text, _ := json.Marshal(value) // both are decoded from JSON or sent as JSON
-		if string(text) == "[]" || string(text) == "{}" {
-			return "null"
+// hasValues reports whether the data of a response contains all the values.
+func hasValues(stored, values map[string]any) bool {
+	for field, value := range values {
+		if canonical(stored[field]) != canonical(value) {
+			return false
 		}
-		return string(text)
 	}
-	differs := func(field string) bool { return encode(stored[field]) != encode(values[field]) }
-	return !slices.ContainsFunc(slices.Collect(maps.Keys(values)), differs)
+	return true
+}
+
+func isUnset(stored map[string]any, fields ...string) bool {
+	return !slices.ContainsFunc(fields, func(field string) bool { return canonical(stored[field]) != "" })
+}
+
+// canonical returns a value as JSON, or "" for a zero value, which some Vault versions omit.
+func canonical(value any) string {
+	text, _ := json.Marshal(value) // the value is from JSON, or is sent as JSON
+	if slices.Contains([]string{"null", "[]", "{}", `""`, "0", "false"}, string(text)) {
+		return ""
+	}
+	return string(text)
 }
 
 // RevokeToken revokes a token that Vault issued to vaultproof, with its children and leases. Holding it is the proof of

@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/hashicorp/vault/api"
+
+	"github.com/vaultproof/vaultproof/pkg/owned"
 )
 
 // Entity is an identity entity that Vault created for a login of vaultproof. It outlives the role and the auth method.
@@ -46,15 +48,18 @@ func (e Entity) DeleteAsRead(ctx context.Context, c *api.Client, stored map[stri
 		}
 	}
 	name, _ := stored["name"].(string)
-	unchanged := strings.HasPrefix(name, "entity_") && HasValues(own, map[string]any{"custom_metadata": nil}) &&
-		HasValues(stored, map[string]any{"policies": nil, "metadata": nil, "direct_group_ids": nil, "disabled": false})
+	unchanged := strings.HasPrefix(name, "entity_") && isUnset(own, "custom_metadata") &&
+		isUnset(stored, "policies", "metadata", "direct_group_ids", "disabled")
 	switch {
 	case own == nil && len(aliases) > 0:
-		return keptPath(path, "its aliases are not from vaultproof's login")
+		return e.Kept("its aliases are not from vaultproof's login")
 	case len(aliases) > 1:
 		return deletePath(ctx, c, fmt.Sprint("identity/entity-alias/id/", own["id"]))
 	case !unchanged:
-		return keptPath(path, "its name, policies, metadata, groups or status were set by another client")
+		return e.Kept("its name, policies, metadata, groups or status were set by another client")
 	}
 	return deletePath(ctx, c, path)
 }
+
+// Kept returns the error for an entity that is not deleted, with the command that deletes it.
+func (e Entity) Kept(reason string) *owned.Kept { return keptPath("identity/entity/id/"+e.ID, reason) }

@@ -23,6 +23,10 @@ type Mount struct {
 	// Type and Description must also match if they are set. Without an accessor, as after a killed run, they are the
 	// proof, so the description must be one that only vaultproof writes.
 	Type, Description string
+
+	// unlisted means that this process created the mount with a token that may not list mounts. Vault's acceptance of
+	// that request is then the only proof.
+	unlisted bool
 }
 
 // ReadMount returns the mount that is at the path now, whichever client created it. Its Accessor is empty if there is
@@ -59,6 +63,10 @@ func CreateMount(ctx context.Context, c *api.Client, at string, input *api.Mount
 		return m, fmt.Errorf("mounting %s at %s/: %w", input.Type, at, err)
 	}
 	created, err := ReadMount(ctx, c, at)
+	if forbidden(err) {
+		m.unlisted = true
+		return m, nil
+	}
 	m.Accessor = created.Accessor
 	return m, err
 }
@@ -66,15 +74,13 @@ func CreateMount(ctx context.Context, c *api.Client, at string, input *api.Mount
 // Verify only reads. It reports whether the path is in use, and returns an error unless it is free or has this mount.
 func (m Mount) Verify(ctx context.Context, c *api.Client) (exists bool, err error) {
 	now, err := ReadMount(ctx, c, m.Path)
+	if forbidden(err) && m.unlisted {
+		return true, nil
+	}
 	if err != nil || now.Accessor == "" {
 		return false, err
 	}
-	kept := &owned.Kept{
-		Object: "the secrets engine " + now.Path + "/", Command: "vault secrets disable " + shell.Quote(now.Path),
-	}
-	if name, isAuth := strings.CutPrefix(now.Path, "auth/"); isAuth {
-		kept.Object, kept.Command = "the auth method "+now.Path+"/", "vault auth disable "+shell.Quote(name)
-	}
+	kept := now.Kept("")
 	switch {
 	case m.Accessor == "" && (m.Type == "" || m.Description == ""):
 		kept.Reason = "there is no record that vaultproof created it"
@@ -87,6 +93,16 @@ func (m Mount) Verify(ctx context.Context, c *api.Client) (exists bool, err erro
 		return true, nil
 	}
 	return true, kept
+}
+
+// Kept returns the error for a mount that is not removed, with the command that removes it.
+func (m Mount) Kept(reason string) *owned.Kept {
+	object, command := "the secrets engine ", "vault secrets disable "
+	name, isAuth := strings.CutPrefix(m.Path, "auth/")
+	if isAuth {
+		object, command = "the auth method ", "vault auth disable "
+	}
+	return &owned.Kept{Object: object + m.Path + "/", Reason: reason, Command: command + shell.Quote(name)}
 }
 
 // Remove disables the mount, which deletes its data and revokes its leases and tokens.

@@ -22,6 +22,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/bounded"
 	"github.com/vaultproof/vaultproof/pkg/portforward"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/vaultclient"
 )
 
 // ErrLoginProbe is the detail of a login probe in a read-only run.
@@ -89,7 +90,7 @@ func (v *Vault) testLogin(ctx context.Context, anonymous *api.Client, name strin
 	defer func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
 		defer cancel()
-		_ = client.Auth().Token().RevokeSelfWithContext(ctx, "") // a token that may not revoke itself expires
+		_ = vaultclient.RevokeToken(ctx, client, login.Auth.ClientToken) // a token that may not revoke itself expires
 	}()
 	if p.Read == "" {
 		return Status{Client: name, State: Working}

@@ -203,6 +203,7 @@ func (c *raftCopy) load(ctx context.Context, o *original, p *past) error {
 		client.SetToken(made.RootToken)
 		c.received = true
 		client.SetClientTimeout(0) // a large snapshot is slow; ctx limits it
+		//lint:ignore ownership the client has the root token of the empty copy that was initialized above
 		if err := client.Sys().RaftSnapshotRestoreWithContext(ctx, p.snapshot.reader(), true); err != nil {
 			return c.failed(ctx, first, err, refusal{"the snapshot", "Vault rejected it: " + upgrade.Why(err)})
 		}
