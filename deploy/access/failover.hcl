@@ -2,8 +2,8 @@
 # so does `--unseal` on Vault 2.0 or later with one pod.
 
 # Record metrics with a token of their own.
-path "sys/policies/acl/vaultproof-metrics*" { capabilities = ["create", "update", "delete"] }
-path "auth/token/roles/vaultproof-metrics*" { capabilities = ["create", "update", "delete"] }
+path "sys/policies/acl/vaultproof-metrics*" { capabilities = ["create", "read", "update", "delete"] }
+path "auth/token/roles/vaultproof-metrics*" { capabilities = ["create", "read", "update", "delete"] }
 path "auth/token/create/vaultproof-metrics*" { capabilities = ["update"] }
 
 # Find the Kubernetes auth mounts that Vault's clients use.

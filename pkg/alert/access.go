@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/vault/api"
 
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/vaultclient"
 )
 
 // accessName is the name prefix of the recorder's policy and token role in Vault. The stack's provisioner policy allows
@@ -25,7 +26,7 @@ path "auth/token/revoke-self" { capabilities = ["update"] }
 // access is the recorder's token. It is never printed.
 type access struct{ token string }
 
-// grant creates the token with the provisioner token. It takes over whatever a crashed run left behind.
+// grant creates the token with the provisioner token. It replaces whatever a crashed run left behind.
 func grant(ctx context.Context, t *target.Target) (*access, error) {
 	granted := &access{}
 	err := t.WithProvisioner(ctx, func(c *api.Client) error { return granted.make(ctx, c) })
@@ -50,18 +51,9 @@ func (a *access) withdraw(ctx context.Context, t *target.Target) error {
 }
 
 func (a *access) remove(ctx context.Context, c *api.Client) error {
-	var errs []error
-	note := func(what string, err error) {
-		if err != nil {
-			errs = append(errs, fmt.Errorf("%s: %w", what, err))
-		}
+	err := vaultclient.RevokeToken(ctx, c, a.token)
+	if err != nil {
+		err = fmt.Errorf("revoking the metrics recorder's token: %w", err)
 	}
-	recorder, err := c.Clone()
-	note("creating a client with the metrics recorder's token", err)
-	if err == nil {
-		recorder.SetToken(a.token)
-		note("revoking the metrics recorder's token", recorder.Auth().Token().RevokeSelfWithContext(ctx, ""))
-	}
-	note("removing its token role and policy", target.RemoveRole(ctx, c, accessName))
-	return errors.Join(errs...)
+	return errors.Join(err, target.RemoveRole(ctx, c, accessName))
 }

@@ -5,8 +5,16 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/http"
+	"strings"
+	"time"
 
+	"github.com/hashicorp/go-secure-stdlib/parseutil"
 	"github.com/hashicorp/vault/api"
+
+	"github.com/vaultproof/vaultproof/pkg/owned"
+	"github.com/vaultproof/vaultproof/pkg/shell"
+	"github.com/vaultproof/vaultproof/pkg/vaultclient"
 )
 
 // clusterTag is the length of the cluster ID prefix that distinguishes a cluster from its replication peers.
@@ -27,58 +35,133 @@ func OwnName(ctx context.Context, c *api.Client, name string) (string, error) {
 }
 
 // MakeToken creates a token with the given policy and a maximum TTL of ttl. The names of the policy and of the token
-// role start with name. Objects that a killed run left behind are reused.
+// role start with name. It replaces what a killed run left behind, and overwrites nothing else.
 func MakeToken(ctx context.Context, c *api.Client, name, policy, ttl string) (*api.SecretAuth, error) {
-	own, err := OwnName(ctx, c, name)
+	lifetime, err := parseutil.ParseDurationSecond(ttl)
+	if err != nil {
+		return nil, fmt.Errorf("parsing the TTL of token %s: %w", name, err)
+	}
+	usual, alternative, err := tokenRoles(ctx, c, name)
 	if err != nil {
 		return nil, err
 	}
-	deleteLegacyRole(ctx, c, name)
-	if err := c.Sys().PutPolicyWithContext(ctx, own, policy); err != nil {
-		return nil, fmt.Errorf("writing policy %s: %w", own, err)
+	// The first release used the plain name. A failure to remove its leftovers does not stop the run.
+	if err := owned.Warn(tokenRole{name: name}.remove(ctx, c, policy)); err != nil {
+		slog.Debug("cannot delete the policy and token role that an earlier release may have left in Vault",
+			"name", name, "why", err.Error())
 	}
-	if _, err := c.Logical().WriteWithContext(ctx, "auth/token/roles/"+own, map[string]any{
-		"allowed_policies": []string{own}, "orphan": true, "renewable": false, "token_explicit_max_ttl": ttl, "token_type": "service",
-		// The default policy has templates, so Vault parses it on every request, which is a tenth of its work under load.
-		"token_no_default_policy": true,
-	}); err != nil {
-		return nil, fmt.Errorf("writing token role %s: %w", own, err)
+	role := usual
+	err = usual.remove(ctx, c, policy)
+	if owned.IsKept(err) || HasStatus(err, http.StatusForbidden) {
+		role, err = alternative, alternative.remove(ctx, c, policy)
 	}
-	secret, err := c.Logical().WriteWithContext(ctx, "auth/token/create/"+own, map[string]any{
-		"policies": []string{own}, "ttl": ttl, "no_default_policy": true,
+	if err != nil {
+		return nil, err
+	}
+	auth, err := role.createToken(ctx, c, policy, int64(lifetime.Seconds()))
+	if err != nil {
+		undo, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
+		defer cancel()
+		_ = role.remove(undo, c, policy) // the next run removes what is left
+	}
+	return auth, err
+}
+
+// RemoveRole deletes the token role and the policy that [MakeToken] created. If an operator has changed either of them,
+// it keeps both and logs a warning. The caller must revoke the token.
+func RemoveRole(ctx context.Context, c *api.Client, name string) error {
+	usual, alternative, err := tokenRoles(ctx, c, name)
+	if err != nil {
+		return err
+	}
+	err = usual.remove(ctx, c, "")
+	if errors.Is(err, errUnreadable) {
+		err = nil // MakeToken did not use this name
+	}
+	return owned.Warn(errors.Join(err, alternative.remove(ctx, c, "")))
+}
+
+// errUnreadable means that the client's token may not read a policy or a token role.
+var errUnreadable = errors.New("cannot prove ownership")
+
+// tokenRole is a token role and the policy with the same name.
+type tokenRole struct {
+	name   string
+	unique bool // see [vaultclient.Entry]
+}
+
+// tokenRoles returns the usual role for a name, and the role to use if that one is foreign or cannot be read.
+func tokenRoles(ctx context.Context, c *api.Client, name string) (usual, alternative tokenRole, err error) {
+	own, err := OwnName(ctx, c, name)
+	return tokenRole{name: own}, tokenRole{name: vaultclient.UniqueName(own), unique: true}, err
+}
+
+func (r tokenRole) createToken(ctx context.Context, c *api.Client, rules string, ttl int64) (*api.SecretAuth, error) {
+	for _, entry := range []vaultclient.Entry{r.policy(signPolicy(r.name, rules, ttl)), r.role(ttl)} {
+		if err := entry.Create(ctx, c); err != nil {
+			return nil, err
+		}
+	}
+	secret, err := c.Logical().WriteWithContext(ctx, "auth/token/create/"+r.name, map[string]any{
+		"policies": []string{r.name}, "ttl": fmt.Sprintf("%ds", ttl), "no_default_policy": true,
 	})
 	if err != nil {
-		return nil, fmt.Errorf("creating a token with role %s: %w", own, err)
+		return nil, fmt.Errorf("creating a token with role %s: %w", r.name, err)
 	}
 	if secret == nil || secret.Auth == nil || secret.Auth.ClientToken == "" {
-		return nil, fmt.Errorf("creating a token with role %s: Vault's response contains no token", own)
+		return nil, fmt.Errorf("creating a token with role %s: Vault's response contains no token", r.name)
 	}
 	return secret.Auth, nil
 }
 
-// RemoveRole deletes the token role and the policy that [MakeToken] created. The caller must revoke the token.
-func RemoveRole(ctx context.Context, c *api.Client, name string) error {
-	own, err := OwnName(ctx, c, name)
+// remove deletes the role and the policy if both are as vaultproof wrote them. rules may be the text of a policy without
+// a signature, as an earlier release wrote it.
+func (r tokenRole) remove(ctx context.Context, c *api.Client, rules string) error {
+	var ttl int64
+	policy := r.policy(rules)
+	policy.Recognize = func(stored map[string]any) (ok bool) {
+		text, _ := stored["policy"].(string)
+		ttl, ok = verifyPolicy(r.name, text)
+		return ok
+	}
+	_, err := policy.Verify(ctx, c)
+	role := r.role(ttl)
+	if err == nil {
+		_, err = role.Verify(ctx, c)
+	}
+	if kept, ok := errors.AsType[*owned.Kept](err); ok {
+		kept.Command = "vault delete " + shell.Quote(role.Path) + " && vault delete " + shell.Quote(policy.Path)
+	}
+	if HasStatus(err, http.StatusForbidden) {
+		return fmt.Errorf("%w: %w", errUnreadable, err)
+	}
 	if err != nil {
 		return err
 	}
-	_, roleErr := c.Logical().DeleteWithContext(ctx, "auth/token/roles/"+own)
-	if roleErr != nil {
-		roleErr = fmt.Errorf("deleting token role %s: %w", own, roleErr)
+	if err := role.Delete(ctx, c); err != nil {
+		return err // the policy stays, because it records the role's TTL
 	}
-	policyErr := c.Sys().DeletePolicyWithContext(ctx, own)
-	if policyErr != nil {
-		policyErr = fmt.Errorf("deleting policy %s: %w", own, policyErr)
-	}
-	return errors.Join(roleErr, policyErr)
+	return policy.Delete(ctx, c)
 }
 
-// deleteLegacyRole deletes the policy and token role that a killed run of an earlier release may have left under the
-// plain name. It is best effort, so a missing permission does not stop the run.
-func deleteLegacyRole(ctx context.Context, c *api.Client, name string) {
-	_, roleErr := c.Logical().DeleteWithContext(ctx, "auth/token/roles/"+name)
-	if err := errors.Join(roleErr, c.Sys().DeletePolicyWithContext(ctx, name)); err != nil {
-		slog.Debug("cannot delete the policy and token role that an earlier release may have left in Vault",
-			"name", name, "why", err.Error())
+func (r tokenRole) policy(text string) vaultclient.Entry {
+	entry := vaultclient.Policy(r.name, text)
+	entry.Unique = r.unique
+	return entry
+}
+
+// role returns the token role's entry. A ttl of 0 matches any TTL.
+func (r tokenRole) role(ttl int64) vaultclient.Entry {
+	values := map[string]any{
+		"allowed_policies": []string{strings.ToLower(r.name)}, "orphan": true, "renewable": false, "token_type": "service",
+		// The default policy has templates, so Vault parses it on every request, which is a tenth of its work under load.
+		"token_no_default_policy": true,
 	}
+	if ttl != 0 {
+		values["token_explicit_max_ttl"] = ttl
+	}
+	return vaultclient.Entry{Path: "auth/token/roles/" + r.name, Values: values, Unique: r.unique, Unset: []string{
+		"allowed_policies_glob", "disallowed_policies", "disallowed_policies_glob", "allowed_entity_aliases",
+		"path_suffix", "token_bound_cidrs", "token_num_uses", "token_period",
+	}}
 }

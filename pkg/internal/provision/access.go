@@ -11,13 +11,18 @@ import (
 	"github.com/hashicorp/vault/api"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/owned"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/vaultclient"
 )
 
 // Name is the path of the load's kv mount and the name prefix of its policy and token role. The stack's provisioner
 // policy allows only this name.
 const Name = "vaultproof-probe"
+
+// mountDescription proves that a killed run, of any release, left a mount.
+const mountDescription = "load of vaultproof, safe to delete"
 
 // The load's secrets engines in addition to kv.
 const (
@@ -60,7 +65,7 @@ type Access struct {
 	target *target.Target
 	run    time.Duration // the maximum duration of the load
 	ends   time.Time     // when the token expires
-	mounts []string      // in addition to kv
+	mounts []vaultclient.Mount
 }
 
 // TokenTTL returns the token TTL for a load that lasts up to run. It adds a margin, because every operation fails
@@ -105,7 +110,7 @@ func (p *Access) Expired(by time.Time) error {
 
 // prepare creates the mounts, the policy and the token. c must use the provisioner token.
 func (p *Access) prepare(ctx context.Context, c *api.Client) error {
-	if err := mountEmpty(ctx, c, Name, &api.MountInput{Type: "kv", Options: map[string]string{"version": "2"}}); err != nil {
+	if err := p.mountEmpty(ctx, c, Name, &api.MountInput{Type: "kv", Options: map[string]string{"version": "2"}}); err != nil {
 		return err
 	}
 	requestedAt := time.Now()
@@ -170,9 +175,8 @@ func engines(ttl string) []engine {
 // addEngines mounts the optional engines. If the target does not allow one, the load omits its operations.
 func (p *Access) addEngines(ctx context.Context, provisioner, load *api.Client) {
 	for _, e := range engines(TokenTTL(p.run).String()) {
-		err := mountEmpty(ctx, provisioner, e.path, &e.input)
+		err := p.mountEmpty(ctx, provisioner, e.path, &e.input)
 		if err == nil {
-			p.mounts = append(p.mounts, e.path)
 			err = firstWrite(ctx, load, e.first, e.data)
 		}
 		if err != nil {
@@ -186,31 +190,37 @@ func (p *Access) addEngines(ctx context.Context, provisioner, load *api.Client) 
 // mountEmpty mounts an empty engine. It deletes the leftovers of a crashed run, because the load assumes that it wrote
 // every key and would find unknown versions. The mount is local, so performance replication does not forward its
 // writes to another cluster, and a run on that cluster has its own mount.
-func mountEmpty(ctx context.Context, c *api.Client, path string, input *api.MountInput) error {
-	input.Description, input.Local = "load of vaultproof, safe to delete", true
-	err := c.Sys().MountWithContext(ctx, path, input)
+func (p *Access) mountEmpty(ctx context.Context, c *api.Client, path string, input *api.MountInput) error {
+	input.Description, input.Local = mountDescription, true
+	mount, err := vaultclient.CreateMount(ctx, c, path, input)
 	if hasStatus(err, http.StatusBadRequest) { // the path is in use
-		if err := sweep(ctx, c, path); err != nil {
+		if err := sweep(ctx, c, mount); err != nil {
 			return err
 		}
-		err = c.Sys().MountWithContext(ctx, path, input)
+		mount, err = vaultclient.CreateMount(ctx, c, path, input)
 	}
-	if err != nil {
-		return fmt.Errorf("mounting %s at %s/: %w", input.Type, path, err)
+	// After any other error, Vault may have mounted the engine.
+	if !hasStatus(err, http.StatusBadRequest) && !forbidden(err) {
+		p.mounts = append(p.mounts, mount)
 	}
-	return nil
+	return err
 }
 
 // sweep unmounts the leftovers of a crashed run, retrying until sweepTimeout. A 403 is not retried.
-func sweep(ctx context.Context, c *api.Client, path string) error {
+func sweep(ctx context.Context, c *api.Client, leftover vaultclient.Mount) error {
 	defer c.SetClientTimeout(c.ClientTimeout())
 	c.SetClientTimeout(unmountTimeout)
 	ctx, cancel := context.WithTimeout(ctx, sweepTimeout)
 	defer cancel()
-	retry := kube.Retry{Interval: time.Second, Permanent: forbidden}
-	err := retry.Do(ctx, func(ctx context.Context) error { return c.Sys().UnmountWithContext(ctx, path) })
-	if err != nil {
-		return fmt.Errorf("unmounting %s/, left over from an earlier run: %w; repeat \"vault secrets disable %s\" until it succeeds", path, errors.Join(ctx.Err(), err), path)
+	retry := kube.Retry{Interval: time.Second, Permanent: func(err error) bool { return forbidden(err) || owned.IsKept(err) }}
+	err := retry.Do(ctx, func(ctx context.Context) error { return leftover.Remove(ctx, c) })
+	switch path := leftover.Path; {
+	case owned.IsKept(err):
+		return fmt.Errorf("the test load needs the path %s/: move what is mounted there with `vault secrets move`, or disable it: %w",
+			path, err)
+	case err != nil:
+		return fmt.Errorf("the path %s/ is in use: %w; if an earlier run left it, repeat \"vault secrets disable %s\" until it succeeds",
+			path, errors.Join(ctx.Err(), err), path)
 	}
 	return nil
 }
@@ -246,7 +256,8 @@ const (
 )
 
 // Remove deletes everything that Load created, starting with the token, its children and their leases. It retries
-// for three minutes, because a failover may be in progress. It is idempotent.
+// for three minutes, because a failover may be in progress. It is idempotent. It keeps what an operator has replaced or
+// changed, and logs a warning.
 func (p *Access) Remove(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, removeTimeout)
 	defer cancel()
@@ -263,24 +274,17 @@ func (p *Access) Remove(ctx context.Context) error {
 func (p *Access) removeOnce(ctx context.Context, c *api.Client) error {
 	c.SetClientTimeout(unmountTimeout)
 	var errs []error
-	note := func(what string, err error) {
-		if err != nil {
-			errs = append(errs, fmt.Errorf("%s: %w", what, err))
+	if err := vaultclient.RevokeToken(ctx, c, p.Token); err != nil {
+		errs = append(errs, fmt.Errorf("revoking the test load's token: %w", err))
+	}
+	errs = append(errs, target.RemoveRole(ctx, c, Name))
+	var left []vaultclient.Mount
+	for _, mount := range p.mounts {
+		if err := owned.Warn(mount.Remove(ctx, c)); err != nil {
+			errs, left = append(errs, err), append(left, mount)
 		}
 	}
-	load, err := c.Clone()
-	note("creating a client with the test load's token", err)
-	if err == nil {
-		load.SetToken(p.Token)
-		// A 403 means that the token no longer exists.
-		if err := load.Auth().Token().RevokeSelfWithContext(ctx, ""); !hasStatus(err, http.StatusForbidden) {
-			note("revoking the test load's token", err)
-		}
-	}
-	note("removing its token role and policy", target.RemoveRole(ctx, c, Name))
-	for _, path := range append([]string{Name}, p.mounts...) {
-		note("unmounting "+path+"/", c.Sys().UnmountWithContext(ctx, path))
-	}
+	p.mounts = left
 	return errors.Join(errs...)
 }
 

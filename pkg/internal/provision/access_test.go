@@ -103,7 +103,7 @@ func TestLoadHasLeastPrivilege(t *testing.T) {
 type replicated struct {
 	cluster string
 	shared  []string // modified or deleted paths that other clusters share
-	former  []string // deleted paths of an earlier release
+	stored  map[string][]byte
 }
 
 func (v *replicated) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -113,14 +113,19 @@ func (v *replicated) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.WriteString(w, `{"initialized":true,"cluster_id":"`+v.cluster+`"}`)
 	case strings.HasPrefix(path, "auth/token/create/"):
 		_, _ = io.WriteString(w, `{"auth":{"client_token":"t","lease_duration":86400}}`)
+	case path == "sys/mounts":
+		_, _ = io.WriteString(w, `{"data":{}}`)
 	case strings.HasPrefix(path, "sys/mounts/"):
 		var mount api.MountInput
 		if err := json.NewDecoder(r.Body).Decode(&mount); r.Method == http.MethodPost && (err != nil || !mount.Local) {
 			v.shared = append(v.shared, path)
 		}
-	case r.Method == http.MethodDelete && strings.HasSuffix(path, "/"+Name):
-		v.former = append(v.former, path)
+	case r.Method == http.MethodGet && v.stored[path] == nil:
+		w.WriteHeader(http.StatusNotFound)
+	case r.Method == http.MethodGet:
+		_, _ = io.WriteString(w, `{"data":`+string(v.stored[path])+`}`)
 	case strings.HasPrefix(path, "sys/policies/"), strings.HasPrefix(path, "auth/token/roles/"):
+		v.stored[path], _ = io.ReadAll(r.Body)
 		v.shared = append(v.shared, path)
 	}
 }
@@ -129,7 +134,7 @@ func (v *replicated) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func TestRunsInReplicatedClustersDoNotConflict(t *testing.T) {
 	touched := map[string]string{}
 	for _, cluster := range []string{"0a1b2c3d-1111", "4e5f6a7b-1111"} {
-		v := &replicated{cluster: cluster}
+		v := &replicated{cluster: cluster, stored: map[string][]byte{}}
 		server := httptest.NewServer(v)
 		defer server.Close()
 		config := api.DefaultConfig()
@@ -144,9 +149,6 @@ func TestRunsInReplicatedClustersDoNotConflict(t *testing.T) {
 		}
 		if len(v.shared) != 4 {
 			t.Errorf("%s: the clusters share %v, want one policy and one role, made and deleted", cluster, v.shared)
-		}
-		if want := []string{"auth/token/roles/" + Name, "sys/policies/acl/" + Name}; !slices.Equal(v.former, want) {
-			t.Errorf("%s: deleted %v from an earlier release, want %v", cluster, v.former, want)
 		}
 		for _, path := range v.shared {
 			if other := touched[path]; other != "" && other != cluster {
@@ -166,6 +168,10 @@ type leftoverMount struct {
 }
 
 func (v *leftoverMount) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if r.Method == http.MethodGet {
+		_, _ = io.WriteString(w, `{"data":{"`+Name+`/":{"type":"kv","accessor":"kv_1","description":"`+mountDescription+`"}}}`)
+		return
+	}
 	v.done = append(v.done, r.Method)
 	switch {
 	case v.denied && r.Method == http.MethodDelete:
@@ -194,7 +200,7 @@ func TestTheMountOfAnEarlierRunIsReplaced(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return mountEmpty(t.Context(), c, Name, &api.MountInput{Type: "kv"})
+		return new(Access).mountEmpty(t.Context(), c, Name, &api.MountInput{Type: "kv"})
 	}
 	v := &leftoverMount{attempts: 1}
 	if err := mount(v); err != nil || !slices.Equal(v.done, []string{"POST", "DELETE", "DELETE", "POST"}) {
@@ -293,8 +299,9 @@ func TestTheShippedPolicyIsSufficient(t *testing.T) {
 	if err := target.Grants(t.Context(), c, "sys/mounts/"+Name, "update", "delete"); err != nil {
 		t.Error(err)
 	}
-	p := &Access{run: time.Hour}
+	var p *Access
 	for range 2 { // the second run replaces what the first left
+		p = &Access{run: time.Hour}
 		if err := p.prepare(t.Context(), c); err != nil || len(p.LeftOut) > 0 {
 			t.Fatalf("error %v, left out %q", err, p.LeftOut)
 		}

@@ -3,7 +3,6 @@ package walk
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 
 	"github.com/hashicorp/vault/api"
@@ -12,6 +11,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/custody"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/vaultclient"
 )
 
 const (
@@ -80,7 +80,7 @@ func readerToken(ctx context.Context, r *conformance.Case) (token string, err er
 			if err := asProvisioner(ctx, r.Target, func(c *api.Client) error { return removeReader(ctx, c, token) }); err != nil {
 				slog.Warn("cannot remove the read-only policy and token role from Vault", "names", readerName, "reason", err.Error())
 			}
-			return nil // the token expires, and the next run reuses the policy and the role
+			return nil // the token expires, and the next run removes the policy and the role
 		})
 		token, err = createReader(ctx, c)
 		if forbidden(err) {
@@ -120,10 +120,5 @@ func removeReader(ctx context.Context, c *api.Client, token string) error {
 	if token == "" || token == c.Token() {
 		return nil
 	}
-	reader, err := c.Clone()
-	if err != nil {
-		return fmt.Errorf("creating a client to revoke the read-only token: %w", err)
-	}
-	reader.SetToken(token)
-	return errors.Join(reader.Auth().Token().RevokeSelfWithContext(ctx, ""), target.RemoveRole(ctx, c, readerName))
+	return errors.Join(vaultclient.RevokeToken(ctx, c, token), target.RemoveRole(ctx, c, readerName))
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/vault/api"
 
 	"github.com/vaultproof/vaultproof/bootstrap/policies"
+	"github.com/vaultproof/vaultproof/deploy/audit"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/ceremony/vaulttest"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -24,7 +25,7 @@ func TestReaderWithARealVault(t *testing.T) {
 	testutil.Must(t, err)
 
 	provisioner := v.Client(made.Auth.ClientToken)
-	testutil.Must(t, root.Sys().PutPolicy(readerName, readerRules)) // left by a run of an earlier release
+	testutil.Must(t, root.Sys().PutPolicy(readerName, audit.Policy+readerRules+nestedRules())) // left by a run of an earlier release
 	token, err := createReader(t.Context(), provisioner)
 	testutil.Must(t, err)
 	if policy, err := root.Sys().GetPolicy(readerName); err != nil || policy != "" {

@@ -1,0 +1,12 @@
+path "auth/token/lookup-self" { capabilities = ["read"] }
+path "sys/capabilities-self" { capabilities = ["update"] }
+path "sys/config/state/sanitized" { capabilities = ["read"] }
+path "sys/storage/raft/configuration" { capabilities = ["read"] }
+path "sys/storage/raft/autopilot/state" { capabilities = ["read"] }
+path "sys/audit" { capabilities = ["read", "sudo"] }
+path "sys/auth" { capabilities = ["read"] }
+path "sys/mounts" { capabilities = ["read"] }
+path "sys/mounts/vaultproof-probe*" { capabilities = ["create", "update", "delete"] }
+path "sys/policies/acl/vaultproof-probe*" { capabilities = ["create", "update", "delete"] }
+path "auth/token/roles/vaultproof-probe*" { capabilities = ["create", "update", "delete"] }
+path "auth/token/create/vaultproof-probe*" { capabilities = ["update"] }
