@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
+	"net/http"
 	"strings"
 	"time"
 
@@ -14,7 +14,10 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/owned"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/vaultclient"
 )
 
 const (
@@ -36,6 +39,8 @@ type loginRoleDetail struct {
 	Target          target.File `json:"target"`
 	CustodyEndpoint string      `json:"custodyEndpoint,omitempty"`
 	TokenFromEnv    bool        `json:"tokenFromEnv,omitempty"`
+	// ForeignEntities are the IDs of entities that had the ServiceAccount's alias before the run.
+	ForeignEntities []string `json:"foreignEntities,omitempty"`
 }
 
 // CreateLoginRole creates the ServiceAccount [LoginAccount], and a role for it without any policy at each of the
@@ -50,12 +55,24 @@ func (e *Env) CreateLoginRole(ctx context.Context, t *target.Target, admin *api.
 	if err := mayRemoveLoginRole(ctx, admin, role, mounts); err != nil {
 		return "", err
 	}
+	leftover, err := loginRoleMounts(ctx, admin, role, e.Namespace, mounts)
+	unique := owned.IsKept(err) || target.HasStatus(err, http.StatusForbidden)
+	if unique {
+		role = vaultclient.UniqueName(role)
+	} else if err != nil {
+		return "", err
+	}
+	foreign, err := loginEntityIDs(ctx, admin, e.Namespace, mounts, leftover)
+	if err != nil {
+		return "", err
+	}
 	again, err := t.FindOptions()
 	if err != nil {
 		return "", err
 	}
 	detail, err := json.Marshal(loginRoleDetail{
 		Mounts: mounts, Target: again.Settings, CustodyEndpoint: again.CustodyEndpoint, TokenFromEnv: again.TokenFromEnv,
+		ForeignEntities: foreign,
 	})
 	if err != nil {
 		return "", fmt.Errorf("encoding the journal entry of role %s: %w", role, err)
@@ -67,19 +84,12 @@ func (e *Env) CreateLoginRole(ctx context.Context, t *target.Target, admin *api.
 		return "", err
 	}
 	for _, mount := range mounts {
-		if _, err := admin.Logical().WriteWithContext(ctx, rolePath(mount, role), map[string]any{
-			"bound_service_account_names": LoginAccount, "bound_service_account_namespaces": e.Namespace, "audience": LoginAccount,
-			// A batch token needs no storage and no lease. An alias by name can be found after the ServiceAccount is gone.
-			"token_type": "batch", "token_ttl": "10s", "token_max_ttl": "10s", "alias_name_source": "serviceaccount_name",
-			"token_policies": []string{}, "token_no_default_policy": true,
-		}); err != nil {
-			return "", fmt.Errorf("writing %s: %w", rolePath(mount, role), err)
+		if err := loginRole(mount, role, e.Namespace, unique).Create(ctx, admin); err != nil {
+			return "", err
 		}
 	}
 	return role, nil
 }
-
-func rolePath(mount, role string) string { return "auth/" + mount + "role/" + role }
 
 func mayRemoveLoginRole(ctx context.Context, admin *api.Client, role string, mounts []string) error {
 	if err := target.Grants(ctx, admin, "identity/lookup/entity", "update"); err != nil {
@@ -96,6 +106,9 @@ func mayRemoveLoginRole(ctx context.Context, admin *api.Client, role string, mou
 	return nil
 }
 
+// loginAccountMarks accepts the ID of any run, because runs reuse the ServiceAccount.
+var loginAccountMarks = kube.Marks{Labels: map[string]string{managedBy: managedByValue, runLabel: ""}}
+
 // createLoginAccount reuses the ServiceAccount of a killed run whose journal was lost.
 func (e *Env) createLoginAccount(ctx context.Context) error {
 	accounts := e.Client.CoreV1().ServiceAccounts(e.Namespace)
@@ -108,9 +121,8 @@ func (e *Env) createLoginAccount(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("creating ServiceAccount %s/%s: %w", e.Namespace, LoginAccount, err)
 	}
-	if account.Labels[managedBy] != managedByValue {
-		return fmt.Errorf("ServiceAccount %s/%s exists and does not have the label %s=%s: rename it",
-			e.Namespace, LoginAccount, managedBy, managedByValue)
+	if err := loginAccountMarks.Prove(account); err != nil {
+		return fmt.Errorf("test logins need the ServiceAccount name %s: %w", LoginAccount, err)
 	}
 	return nil
 }
@@ -128,22 +140,18 @@ func removeLoginRole(ctx context.Context, r *recovery, ref Ref) (bool, error) {
 		return false, nil // the Vault was removed
 	}
 	err = errors.Join(err, r.withAdmin(ctx, ref.Namespace, detail, func(ctx context.Context, admin *api.Client) error {
-		return deleteLoginRole(ctx, admin, ref.Name, ref.Namespace+"/"+LoginAccount, detail.Mounts)
+		return deleteLoginRole(ctx, admin, ref.Name, ref.Namespace, detail)
 	}))
-	if err != nil {
+	if _, failed := owned.Split(err); failed != nil {
 		return false, fmt.Errorf("%w: role %s, which grants nothing, may still exist at auth/%s: %w",
-			errPostponed, ref.Name, strings.Join(detail.Mounts, ", auth/"), err)
+			errPostponed, ref.Name, strings.Join(detail.Mounts, ", auth/"), failed)
 	}
-	return true, nil
+	return err == nil, err
 }
 
 func (r *recovery) deleteLoginAccount(ctx context.Context, namespace string) error {
-	accounts := r.client.CoreV1().ServiceAccounts(namespace)
-	account, err := accounts.Get(ctx, LoginAccount, metav1.GetOptions{})
-	if err == nil && account.Labels[managedBy] == managedByValue {
-		err = accounts.Delete(ctx, LoginAccount, metav1.DeleteOptions{})
-	}
-	if err != nil && !apierrors.IsNotFound(err) {
+	_, err := kube.DeleteMarked(ctx, r.client.CoreV1().ServiceAccounts(namespace), LoginAccount, loginAccountMarks)
+	if err != nil {
 		return fmt.Errorf("deleting ServiceAccount %s/%s: %w", namespace, LoginAccount, err)
 	}
 	return nil
@@ -168,44 +176,4 @@ func (r *recovery) withAdmin(
 		return err
 	}
 	return t.WithRoot(ctx, do)
-}
-
-// deleteLoginRole deletes the role and the identity of its ServiceAccount at each mount that still exists.
-func deleteLoginRole(ctx context.Context, admin *api.Client, role, alias string, mounts []string) error {
-	enabled, err := admin.Sys().ListAuthWithContext(ctx)
-	if err != nil {
-		return fmt.Errorf("reading sys/auth: %w", err)
-	}
-	var errs []error
-	for _, mount := range slices.DeleteFunc(slices.Clone(mounts), func(mount string) bool { return enabled[mount] == nil }) {
-		if _, err := admin.Logical().DeleteWithContext(ctx, rolePath(mount, role)); err != nil {
-			errs = append(errs, fmt.Errorf("deleting %s: %w", rolePath(mount, role), err))
-		}
-		errs = append(errs, deleteIdentity(ctx, admin, alias, enabled[mount].Accessor))
-	}
-	return errors.Join(errs...)
-}
-
-// deleteIdentity deletes the entity of an alias, or only the alias if an administrator has merged it into another entity.
-func deleteIdentity(ctx context.Context, admin *api.Client, alias, accessor string) error {
-	entity, err := admin.Logical().WriteWithContext(ctx, "identity/lookup/entity", map[string]any{
-		"alias_name": alias, "alias_mount_accessor": accessor,
-	})
-	if err != nil {
-		return fmt.Errorf("looking up the entity of alias %s: %w", alias, err)
-	}
-	if entity == nil {
-		return nil // no login succeeded
-	}
-	path := fmt.Sprint("identity/entity/id/", entity.Data["id"])
-	aliases, _ := entity.Data["aliases"].([]any)
-	for _, one := range aliases {
-		if fields, _ := one.(map[string]any); len(aliases) > 1 && fields["name"] == alias && fields["mount_accessor"] == accessor {
-			path = fmt.Sprint("identity/entity-alias/id/", fields["id"])
-		}
-	}
-	if _, err := admin.Logical().DeleteWithContext(ctx, path); err != nil {
-		return fmt.Errorf("deleting %s: %w", path, err)
-	}
-	return nil
 }

@@ -14,13 +14,16 @@ import (
 	"time"
 
 	"github.com/hashicorp/vault/api"
+	. "github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/fake"
 	"k8s.io/client-go/rest"
 	ctrlfake "sigs.k8s.io/controller-runtime/pkg/client/fake"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/ceremony/vaulttest"
+	"github.com/vaultproof/vaultproof/pkg/owned"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -31,22 +34,9 @@ func TestLoginRoleWithARealVault(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	reviewer := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		_, _ = io.WriteString(w, `{"status": {"authenticated": true, "audiences": ["vaultproof-login"], "user": {"username": "system:serviceaccount:vault:vaultproof-login", "uid": "1"}}}`)
-	}))
-	defer reviewer.Close()
-	v := vaulttest.Start(t)
-	root, mounts := v.Root(), []string{"kubernetes/", "k8s/prod/"}
-	for _, mount := range mounts {
-		must(root.Sys().EnableAuthWithOptions(mount, &api.EnableAuthOptions{Type: "kubernetes"}))
-		_, err := root.Logical().Write("auth/"+mount+"config", map[string]any{"kubernetes_host": reviewer.URL, "disable_local_ca_jwt": true})
-		must(err)
-	}
-	path := filepath.Join(t.TempDir(), JournalFile)
-	journal, err := OpenJournal(path, "r1")
-	must(err)
-	defer journal.Close()
-	env := &Env{Client: fake.NewClientset(), Namespace: "vault", RunID: "r1", Journal: journal}
+	mounts := []string{"kubernetes/", "k8s/prod/"}
+	v, env, path := loginVault(t, mounts)
+	root := v.Root()
 
 	weak, err := root.Auth().Token().Create(&api.TokenCreateRequest{Policies: []string{"default"}})
 	must(err)
@@ -58,11 +48,8 @@ func TestLoginRoleWithARealVault(t *testing.T) {
 	if open, err := OpenIn(path); err != nil || len(open) != 1 || open[0].Ref.Name != role {
 		t.Errorf("the journal has %+v (%v), want only role %s", open, err, role)
 	}
-	encode := base64.RawURLEncoding.EncodeToString
-	jwt := encode([]byte(`{"alg":"RS256"}`)) + "." + encode(fmt.Appendf(nil,
-		`{"aud":["vaultproof-login"],"nbf":1,"iat":1,"exp":%d,"kubernetes.io":{"namespace":"vault","serviceaccount":{"name":"vaultproof-login","uid":"1"}}}`, time.Now().Add(time.Hour).Unix())) + ".c2ln"
 	for _, mount := range mounts {
-		login, err := v.Client("").Logical().Write("auth/"+mount+"login", map[string]any{"role": role, "jwt": jwt})
+		login, err := v.Client("").Logical().Write("auth/"+mount+"login", map[string]any{"role": role, "jwt": loginJWT()})
 		must(err)
 		if auth := login.Auth; len(auth.Policies) > 0 || auth.Accessor != "" || auth.EntityID == "" {
 			t.Errorf("got the policies %v, accessor %q and entity %q, want a batch token without a policy", auth.Policies, auth.Accessor, auth.EntityID)
@@ -72,7 +59,7 @@ func TestLoginRoleWithARealVault(t *testing.T) {
 	must(err)
 
 	for range 2 { // a second recovery finds nothing left
-		must(deleteLoginRole(t.Context(), root, role, "vault/"+LoginAccount, append(mounts, "disabled/")))
+		must(deleteLoginRole(t.Context(), root, role, "vault", loginRoleDetail{Mounts: append(mounts, "disabled/")}))
 	}
 	for _, path := range []string{"auth/kubernetes/role", "auth/k8s/prod/role", "identity/entity-alias/id"} {
 		if left, err := root.Logical().List(path); err != nil || left != nil && left.Data["keys"] != nil {
@@ -110,7 +97,109 @@ func TestAForeignLoginAccountIsNotUsedOrDeleted(t *testing.T) {
 		t.Errorf("got %v, want an error about the label", err)
 	}
 	err := (&recovery{client: client}).deleteLoginAccount(t.Context(), "vault")
-	if _, gone := client.CoreV1().ServiceAccounts("vault").Get(t.Context(), LoginAccount, metav1.GetOptions{}); err != nil || gone != nil {
+	if _, gone := client.CoreV1().ServiceAccounts("vault").Get(t.Context(), LoginAccount, metav1.GetOptions{}); !owned.IsKept(err) || gone != nil {
 		t.Errorf("got %v and %v, want the ServiceAccount to be kept", err, gone)
 	}
+}
+
+// loginVault starts a Vault whose Kubernetes auth mounts accept loginJWT, and returns the path of the Env's journal.
+func loginVault(t *testing.T, mounts []string) (*vaulttest.Vault, *Env, string) {
+	reviewer := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = io.WriteString(w, `{"status": {"authenticated": true, "audiences": ["vaultproof-login"], "user": {"username": "system:serviceaccount:vault:vaultproof-login", "uid": "1"}}}`)
+	}))
+	t.Cleanup(reviewer.Close)
+	v := vaulttest.Start(t)
+	root := v.Root()
+	for _, mount := range mounts {
+		testutil.Must(t, root.Sys().EnableAuthWithOptions(mount, &api.EnableAuthOptions{Type: "kubernetes"}))
+		_, err := root.Logical().Write("auth/"+mount+"config", map[string]any{"kubernetes_host": reviewer.URL, "disable_local_ca_jwt": true})
+		testutil.Must(t, err)
+	}
+	path := filepath.Join(t.TempDir(), JournalFile)
+	journal, err := OpenJournal(path, "r1")
+	testutil.Must(t, err)
+	t.Cleanup(func() { journal.Close() })
+	env := &Env{Client: fake.NewClientset(), Namespace: "vault", RunID: "r1", Journal: journal}
+	return v, env, path
+}
+
+func loginJWT() string {
+	encode := base64.RawURLEncoding.EncodeToString
+	return encode([]byte(`{"alg":"RS256"}`)) + "." + encode(fmt.Appendf(nil,
+		`{"aud":["vaultproof-login"],"nbf":1,"iat":1,"exp":%d,"kubernetes.io":{"namespace":"vault","serviceaccount":{"name":"vaultproof-login","uid":"1"}}}`, time.Now().Add(time.Hour).Unix())) + ".c2ln"
+}
+
+func TestLoginRoleCleanupKeepsWhatIsNotFromTheRun(t *testing.T) {
+	t.Parallel()
+	mounts := []string{"edited/", "granted/", "foreign/", "taken/", "unread/"}
+	v, env, journal := loginVault(t, mounts)
+	root := v.Root()
+	usual, err := target.OwnName(t.Context(), root, LoginAccount)
+	testutil.Must(t, err)
+	write := func(path string, data map[string]any) *api.Secret {
+		response, err := root.Logical().Write(path, data)
+		testutil.Must(t, err)
+		return response
+	}
+	exists := func(path string) bool {
+		response, err := root.Logical().Read(path)
+		testutil.Must(t, err)
+		return response != nil
+	}
+	login := func(mount, role string) (entity string) {
+		return "identity/entity/id/" + write("auth/"+mount+"login", map[string]any{"role": role, "jwt": loginJWT()}).Auth.EntityID
+	}
+	// run creates the role and logs in. undo removes what the run's journal entry describes.
+	run := func(admin *api.Client, mount string) (role, entity string, undo func() error) {
+		name, err := env.CreateLoginRole(t.Context(), &target.Target{}, admin, []string{mount})
+		testutil.Must(t, err)
+		open, err := OpenIn(journal)
+		testutil.Must(t, err)
+		ref := open[len(open)-1].Ref
+		testutil.Must(t, env.Journal.Done(ref))
+		var detail loginRoleDetail
+		testutil.Must(t, json.Unmarshal([]byte(ref.Detail), &detail))
+		return rolePath(mount, name), login(mount, name), func() error { return deleteLoginRole(t.Context(), admin, name, "vault", detail) }
+	}
+	operatorRole := map[string]any{
+		"bound_service_account_names": "*", "bound_service_account_namespaces": "vault", "audience": LoginAccount,
+		"alias_name_source": "serviceaccount_name",
+	}
+	g := NewWithT(t)
+
+	role, entity, undo := run(root, "edited/")
+	write(role, map[string]any{"token_policies": "shop"})
+	g.Expect(undo()).To(MatchError(ContainSubstring("vault delete " + role)))
+	g.Expect(exists(role)).To(BeTrue(), "the edited role")
+	g.Expect(exists(entity)).To(BeTrue(), "the entity of the edited role")
+
+	role, entity, undo = run(root, "granted/")
+	write(entity, map[string]any{"policies": "shop"})
+	g.Expect(undo()).To(MatchError(ContainSubstring("vault delete " + entity)))
+	g.Expect(exists(role)).To(BeFalse(), "the role of the edited entity")
+	g.Expect(exists(entity)).To(BeTrue(), "the edited entity")
+
+	write(rolePath("foreign/", "shop"), operatorRole)
+	login("foreign/", "shop")
+	role, entity, undo = run(root, "foreign/")
+	g.Expect(undo()).To(Succeed())
+	g.Expect(exists(role)).To(BeFalse(), "the role of the older entity")
+	g.Expect(exists(entity)).To(BeTrue(), "the entity that is older than the run")
+
+	write(rolePath("taken/", usual), operatorRole)
+	role, _, undo = run(root, "taken/")
+	g.Expect(undo()).To(Succeed())
+	g.Expect(exists(role)).To(BeFalse(), "the role with the alternative name")
+	g.Expect(root.Logical().Read(rolePath("taken/", usual))).To(
+		HaveField("Data", HaveKeyWithValue("bound_service_account_names", ConsistOf("*"))))
+
+	testutil.Must(t, root.Sys().PutPolicy("documented", `path "sys/auth" { capabilities = ["read"] }
+path "auth/+/role/vaultproof-login-*" { capabilities = ["create", "update", "delete"] }
+path "identity/lookup/entity" { capabilities = ["update"] }
+path "identity/entity/id/*" { capabilities = ["delete"] }`))
+	token := write("auth/token/create", map[string]any{"policies": []string{"documented"}}).Auth.ClientToken
+	role, entity, undo = run(v.Client(token), "unread/")
+	g.Expect(undo()).To(Succeed())
+	g.Expect(exists(role)).To(BeFalse(), "the role of a token that may not read it")
+	g.Expect(exists(entity)).To(BeFalse(), "the entity of a token that may not read the role")
 }
