@@ -12,6 +12,8 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/owned"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -40,7 +42,7 @@ func (e *Env) testObjects(r *conformance.Case) *testObjects {
 func (g *testObjects) namespace(ctx context.Context) (string, error) {
 	name := "vaultproof-" + g.check + "-" + g.run
 	g.deleteAfterCheck("Namespace "+name, func(ctx context.Context) error {
-		return g.client.CoreV1().Namespaces().Delete(ctx, name, metav1.DeleteOptions{})
+		return kube.DeleteMarkedNamespace(ctx, g.client, name, kube.Marks{Labels: runLabels(g.run)})
 	})
 	space := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: runLabels(g.run)}}
 	if _, err := g.client.CoreV1().Namespaces().Create(ctx, space, metav1.CreateOptions{}); err != nil {
@@ -58,19 +60,20 @@ func (g *testObjects) account(ctx context.Context, namespace, name string) error
 	}
 	binding := bindingOf(namespace, name, g.run)
 	g.deleteAfterCheck("ClusterRoleBinding "+binding.Name, func(ctx context.Context) error {
-		return g.client.RbacV1().ClusterRoleBindings().Delete(ctx, binding.Name, metav1.DeleteOptions{})
+		return deleteMarked(ctx, g.client.RbacV1().ClusterRoleBindings(), binding.Name, binding.Labels)
 	})
 	return bind(ctx, g.client, binding)
 }
 
 func (g *testObjects) deleteAccount(ctx context.Context, namespace, name string) error {
-	return g.client.CoreV1().ServiceAccounts(namespace).Delete(ctx, name, metav1.DeleteOptions{})
+	_, err := kube.DeleteMarked(ctx, g.client.CoreV1().ServiceAccounts(namespace), name, kube.Marks{Labels: runLabels(g.run)})
+	return err
 }
 
 // deleteAfterCheck registers the deletion of an object at the end of the check.
 func (g *testObjects) deleteAfterCheck(what string, remove func(context.Context) error) {
 	g.cleanup(func(ctx context.Context) error {
-		if err := remove(ctx); err != nil && !apierrors.IsNotFound(err) {
+		if err := owned.Warn(remove(ctx)); err != nil {
 			return fmt.Errorf("deleting %s in the tenant cluster: %w", what, err)
 		}
 		return nil
@@ -86,10 +89,17 @@ func bindingOf(namespace, account, run string) *rbacv1.ClusterRoleBinding {
 	}
 }
 
-// bind creates a binding. An existing one with that name comes from an earlier run and is equivalent.
+// bind creates a binding. It reuses an existing one only if a run created it.
 func bind(ctx context.Context, client kubernetes.Interface, binding *rbacv1.ClusterRoleBinding) error {
 	_, err := client.RbacV1().ClusterRoleBindings().Create(ctx, binding, metav1.CreateOptions{})
-	if err != nil && !apierrors.IsAlreadyExists(err) {
+	if apierrors.IsAlreadyExists(err) {
+		var existing *rbacv1.ClusterRoleBinding
+		existing, err = client.RbacV1().ClusterRoleBindings().Get(ctx, binding.Name, metav1.GetOptions{})
+		if err == nil {
+			err = kube.ManagedMarks().Prove(existing)
+		}
+	}
+	if err != nil {
 		return fmt.Errorf("binding service account %s/%s to %s in the tenant cluster: %w", binding.Subjects[0].Namespace, binding.Subjects[0].Name, delegator, err)
 	}
 	return nil

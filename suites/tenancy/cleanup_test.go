@@ -1,27 +1,20 @@
 package tenancy
 
 import (
+	"context"
 	"errors"
-	"slices"
 	"testing"
 
+	. "github.com/onsi/gomega"
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/fake"
+	clienttesting "k8s.io/client-go/testing"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/tenancy"
 )
-
-// Mounts of other tenants are kept, even if their names are similar.
-func TestOnlyOurTenantsAreSweptFromVault(t *testing.T) {
-	a, b := tenancy.NewTenant(tenantA), tenancy.NewTenant(tenantB)
-	mount, path := a.Mount, b.KV
-	auths, engines := tenantMounts([]tenancy.Tenant{a, b}, []string{"token", mount, "tenant-a", "tenant-vaultproof-ab"}, []string{"secret", path, "tenant-a-kv", "sys"})
-	if !slices.Equal(auths, []string{mount}) || !slices.Equal(engines, []string{path}) {
-		t.Errorf("auth methods %v and engines %v, want only %s and %s", auths, engines, mount, path)
-	}
-}
 
 func TestOnlyLeftoversOfRunsAreSweptFromTheCluster(t *testing.T) {
 	account := func(name string, labels map[string]string) *corev1.ServiceAccount {
@@ -69,4 +62,37 @@ func TestTenantObjectsAreCreatedAndDeleted(t *testing.T) {
 	if err := e.createTenantObjects(t.Context(), e.A); !errors.Is(err, kube.ErrForeign) {
 		t.Errorf("a foreign namespace is taken over: %v", err)
 	}
+}
+
+func TestForeignObjectsInTheTenantClusterAreNotUsedOrDeleted(t *testing.T) {
+	g := NewWithT(t)
+	a := tenancy.NewTenant(tenantA)
+	binding := bindingOf(a.Namespace, a.ServiceAccount, "")
+	binding.Labels = nil
+	client := fake.NewClientset(binding,
+		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: a.Namespace, Labels: own}},
+		&appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: a.Namespace, Name: "left", Labels: own}},
+		&appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: a.Namespace, Name: "shop"}},
+		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "vaultproof-ten-01-r1"}},
+		&corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "app"}})
+	e := &Env{Cluster: &tenancy.Cluster{Client: client}, A: a, B: tenancy.NewTenant(tenantB)}
+	g.Expect(e.createTenantObjects(t.Context(), a)).To(MatchError(ContainSubstring("does not have the label")))
+	g.Expect(e.deleteTenantObjects(t.Context())).To(Succeed())
+
+	var cleanups []func(context.Context) error
+	objects := &testObjects{client: client, check: "ten-01", run: "r1"}
+	objects.cleanup = func(f func(context.Context) error) { cleanups = append(cleanups, f) }
+	g.Expect(objects.namespace(t.Context())).Error().To(HaveOccurred())
+	g.Expect(objects.account(t.Context(), "shop", "app")).NotTo(Succeed())
+	for _, cleanup := range cleanups {
+		g.Expect(cleanup(t.Context())).To(Succeed())
+	}
+
+	var deleted []string
+	for _, action := range client.Actions() {
+		if deletion, ok := action.(clienttesting.DeleteActionImpl); ok {
+			deleted = append(deleted, deletion.Name)
+		}
+	}
+	g.Expect(deleted).To(ConsistOf("left"))
 }

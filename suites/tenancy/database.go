@@ -10,6 +10,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/tenancy"
+	"github.com/vaultproof/vaultproof/pkg/vaultclient"
 )
 
 // openDatabase finds the tenants' PostgreSQL server. Its error is the check's result.
@@ -39,7 +40,7 @@ func (e *Env) openDatabase(ctx context.Context, r *conformance.Case) (*workload.
 func (e *Env) place(ctx context.Context, r *conformance.Case, database *workload.Database, t tenancy.Tenant) error {
 	r.DeferCleanup(func(ctx context.Context) error { return database.Leave(ctx, t) })
 	r.DeferCleanup(func(ctx context.Context) error {
-		return r.Target.WithRoot(ctx, func(ctx context.Context, root *api.Client) error { return workload.EndLeases(ctx, root, t) })
+		return r.Target.WithRoot(ctx, func(ctx context.Context, root *api.Client) error { return e.revokeLeases(ctx, root, t) })
 	})
 	if err := e.testObjects(r).account(ctx, t.Namespace, workload.PlaceOf(t).Owner); err != nil {
 		return err
@@ -49,4 +50,22 @@ func (e *Env) place(ctx context.Context, r *conformance.Case, database *workload
 		return err
 	}
 	return database.Connect(ctx, e.Door, t)
+}
+
+// recordDatabases records the accessors of the database engines that Terraform has just created.
+func (e *Env) recordDatabases(ctx context.Context, c *api.Client) error {
+	e.databases = map[string]vaultclient.Mount{}
+	for _, t := range e.both() {
+		mount, err := vaultclient.ReadMount(ctx, c, t.Database)
+		if err != nil {
+			return err
+		}
+		e.databases[t.Database] = mount
+	}
+	return nil
+}
+
+// revokeLeases revokes the leases of a tenant's accounts, and waits until the accounts are dropped.
+func (e *Env) revokeLeases(ctx context.Context, root *api.Client, t tenancy.Tenant) error {
+	return e.databases[t.Database].RevokeLeases(ctx, root, "creds")
 }

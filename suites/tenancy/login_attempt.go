@@ -14,6 +14,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/tenancy"
+	"github.com/vaultproof/vaultproof/pkg/vaultclient"
 )
 
 const (
@@ -140,13 +141,8 @@ func (e *Env) revokeToken(ctx context.Context, auth *api.SecretAuth) error {
 	if err != nil {
 		return err
 	}
-	err = retry(ctx, func() error {
-		_, err := client.Logical().WriteWithContext(ctx, "auth/token/revoke-self", nil)
-		return err
-	})
-	if tenancy.Status(err) == http.StatusForbidden {
-		return nil // not allowed by its policies; it is revoked with its mount
-	}
+	// A token that may not revoke itself is revoked with its mount.
+	err = retry(ctx, func() error { return vaultclient.RevokeToken(ctx, client, auth.ClientToken) })
 	if err != nil {
 		return fmt.Errorf("revoking a token created by this check: %w", err)
 	}

@@ -14,7 +14,19 @@ import (
 
 // pathsOf returns the paths on which a Vault policy grants capabilities, in order. It omits denied paths.
 func pathsOf(policy string) ([]string, error) {
+	rules, err := rulesOf(policy)
 	var paths []string
+	for _, r := range rules {
+		if !slices.Contains(r.Capabilities, "deny") && r.Policy != "deny" {
+			paths = append(paths, r.reach(strings.TrimPrefix(r.path, "/"))...)
+		}
+	}
+	return paths, err
+}
+
+// rulesOf returns the rules of a Vault policy, in order.
+func rulesOf(policy string) ([]rule, error) {
+	var rules []rule
 	err := vaulthcl.Read(policy, func(root *ast.ObjectList) error {
 		for _, item := range root.Filter("path").Items {
 			if len(item.Keys) == 0 {
@@ -25,20 +37,20 @@ func pathsOf(policy string) ([]string, error) {
 			if err := hcl.DecodeObject(&decoded, item.Val); err != nil {
 				return fmt.Errorf("decoding the rule for path %s: %w", path, err)
 			}
-			if !slices.Contains(decoded.Capabilities, "deny") && decoded.Policy != "deny" {
-				paths = append(paths, decoded.reach(strings.TrimPrefix(path, "/"))...)
-			}
+			decoded.path = path
+			rules = append(rules, decoded)
 		}
 		return nil
 	})
 	if err != nil {
 		return nil, fmt.Errorf("parsing a policy: %w", err)
 	}
-	return paths, nil
+	return rules, nil
 }
 
 // rule is a policy's rule for one path.
 type rule struct {
+	path         string
 	Capabilities []string         `hcl:"capabilities"`
 	Policy       string           `hcl:"policy"`
 	Parameters   map[string][]any `hcl:"allowed_parameters"`

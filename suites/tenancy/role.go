@@ -12,7 +12,9 @@ import (
 	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/owned"
 	"github.com/vaultproof/vaultproof/pkg/tenancy"
+	"github.com/vaultproof/vaultproof/pkg/vaultclient"
 )
 
 // boundRole holds the bindings of a Kubernetes auth role.
@@ -105,16 +107,11 @@ func roleLike(ctx context.Context, r *conformance.Case, tenant tenancy.Tenant, c
 	data = maps.Clone(data)
 	maps.Copy(data, changes)
 	name := "vaultproof-" + strings.ToLower(r.Check.ID)
-	path := rolePath(tenant, name)
+	role := vaultclient.Entry{Path: rolePath(tenant, name), Values: data}
 	r.DeferCleanup(func(ctx context.Context) error {
-		return asProvisioner(ctx, r, func(c *api.Client) error {
-			if _, err := c.Logical().DeleteWithContext(ctx, path); err != nil {
-				return fmt.Errorf("deleting %s: %w", path, err)
-			}
-			return nil
-		})
+		return asProvisioner(ctx, r, func(c *api.Client) error { return owned.Warn(role.Delete(ctx, c)) })
 	})
-	return name, write(ctx, r, path, data)
+	return name, asProvisioner(ctx, r, func(c *api.Client) error { return role.Create(ctx, c) })
 }
 
 // write writes a path with the provisioner token.

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/hashicorp/vault/api"
+
 	modules "github.com/vaultproof/vaultproof/deploy/terraform"
 	"github.com/vaultproof/vaultproof/fixtures/tenant/workload"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
@@ -14,9 +16,10 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/tenancy"
 	"github.com/vaultproof/vaultproof/pkg/terraform"
 	"github.com/vaultproof/vaultproof/pkg/trial"
+	"github.com/vaultproof/vaultproof/pkg/vaultclient"
 )
 
-// The tenants of a run. The prefix marks them as ours, so the next run removes any leftovers with these names.
+// The tenants of a run.
 const (
 	tenantA = ours + "a"
 	tenantB = ours + "b"
@@ -34,8 +37,11 @@ type Env struct {
 	// Terraform returns the workspace that provisioned a tenant. Its state is kept until the run ends.
 	Terraform func(tenancy.Tenant) *terraform.Workspace
 
-	tool  terraform.Tool
-	short token
+	tool      terraform.Tool
+	short     token
+	leftovers leftovers
+	// databases are the tenants' database engines as this run created them, by path.
+	databases map[string]vaultclient.Mount
 }
 
 // token is a token of tenant A's service account with the shortest possible lifetime, issued during setup.
@@ -85,7 +91,7 @@ func setUp(ctx context.Context, r *conformance.Case, tool terraform.Tool) (*Env,
 	if err := claim(ctx, r, cluster); err != nil {
 		return nil, err
 	}
-	if err := sweepVault(ctx, r.Target, e.both()); err != nil {
+	if err := e.removeLeftovers(ctx, r); err != nil {
 		return nil, err
 	}
 	for _, t := range e.both() { // before registering the cleanup, which must not delete a foreign namespace
@@ -116,7 +122,7 @@ func setUp(ctx context.Context, r *conformance.Case, tool terraform.Tool) (*Env,
 			return nil, fmt.Errorf("tenant %s: %w", t.Name, err)
 		}
 	}
-	return e, nil
+	return e, asProvisioner(ctx, r, func(c *api.Client) error { return e.recordDatabases(ctx, c) })
 }
 
 // plan retries a Terraform plan that fails, as it does while Vault has no active pod.

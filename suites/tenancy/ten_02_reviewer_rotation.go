@@ -17,6 +17,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/issuer"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/tenancy"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 	"github.com/vaultproof/vaultproof/pkg/trial"
@@ -230,7 +231,8 @@ func (t *rotation) setReviewer(ctx context.Context, name string) error {
 
 // revoke invalidates a token by deleting the Secret that it is bound to.
 func (t *rotation) revoke(ctx context.Context, name string) error {
-	if err := t.env.Cluster.Client.CoreV1().Secrets(t.space).Delete(ctx, name, metav1.DeleteOptions{}); err != nil {
+	secrets := t.env.Cluster.Client.CoreV1().Secrets(t.space)
+	if _, err := kube.DeleteMarked(ctx, secrets, name, kube.Marks{Labels: runLabels(t.r.ID)}); err != nil {
 		return fmt.Errorf("deleting Secret %s/%s, which a reviewer token is bound to: %w", t.space, name, err)
 	}
 	return nil

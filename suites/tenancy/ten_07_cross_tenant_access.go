@@ -96,6 +96,7 @@ func (q request) do(ctx context.Context, client *api.Client) int {
 	case "LIST":
 		secret, err = client.Logical().ListWithContext(ctx, q.path)
 	case http.MethodDelete:
+		//lint:ignore ownership Vault must deny the request, and the path is in a test tenant of this run
 		_, err = client.Logical().DeleteWithContext(ctx, q.path)
 	default:
 		_, err = client.Logical().WriteWithContext(ctx, q.path, q.data)

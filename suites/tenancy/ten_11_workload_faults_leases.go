@@ -101,7 +101,7 @@ func (f *tenantLoad) revokeLeases(ctx context.Context, root *api.Client) error {
 		if err := app.Remove(ctx); err != nil {
 			return err
 		}
-		if err := workload.EndLeases(ctx, root, app.Tenant); err != nil {
+		if err := f.env.revokeLeases(ctx, root, app.Tenant); err != nil {
 			return err
 		}
 	}

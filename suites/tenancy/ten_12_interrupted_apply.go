@@ -14,7 +14,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/pkg/tenancy"
 	"github.com/vaultproof/vaultproof/pkg/terraform"
 	"github.com/vaultproof/vaultproof/pkg/trial"
 )
@@ -78,7 +77,7 @@ var _ = conformance.Assert(ten12, conformance.Chaos, func(ctx ginkgo.SpecContext
 // newcomerWorkspace prepares the workspace of a tenant that does not exist yet. It is destroyed when the run ends.
 func (e *Env) newcomerWorkspace(ctx context.Context, r *conformance.Case) (*terraform.Workspace, error) {
 	t := e.Cluster.Tenant(newcomer)
-	if err := sweepVault(ctx, r.Target, []tenancy.Tenant{t}); err != nil {
+	if err := e.sweepVault(ctx, r, t); err != nil {
 		return nil, err
 	}
 	w, err := e.workspace(ctx, r, t)

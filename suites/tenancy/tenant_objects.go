@@ -11,6 +11,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/owned"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/tenancy"
 )
@@ -27,8 +28,14 @@ func (e *Env) createTenantObjects(ctx context.Context, t tenancy.Tenant) error {
 	}
 	// An application left by an interrupted run would log in again and get database accounts.
 	deployments := client.AppsV1().Deployments(t.Namespace)
-	if err := deployments.DeleteCollection(ctx, metav1.DeleteOptions{}, metav1.ListOptions{}); err != nil {
-		return fmt.Errorf("deleting the Deployments of tenant %s left by an earlier run: %w", t.Name, err)
+	left, err := deployments.List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return fmt.Errorf("listing the Deployments of tenant %s: %w", t.Name, err)
+	}
+	for _, deployment := range left.Items {
+		if err := deleteMarked(ctx, deployments, deployment.Name, own); err != nil {
+			return fmt.Errorf("deleting Deployment %s/%s, left by an earlier run: %w", t.Namespace, deployment.Name, err)
+		}
 	}
 	account := &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: t.Namespace, Name: t.ServiceAccount, Labels: own}}
 	if _, err := client.CoreV1().ServiceAccounts(t.Namespace).Create(ctx, account, metav1.CreateOptions{}); err != nil && !apierrors.IsAlreadyExists(err) {
@@ -45,7 +52,7 @@ func (e *Env) deleteTenantObjects(ctx context.Context) error {
 	var errs []error
 	for _, t := range e.both() {
 		name := bindingOf(t.Namespace, t.ServiceAccount, "").Name
-		if err := client.RbacV1().ClusterRoleBindings().Delete(ctx, name, metav1.DeleteOptions{}); err != nil && !apierrors.IsNotFound(err) {
+		if err := deleteMarked(ctx, client.RbacV1().ClusterRoleBindings(), name, own); err != nil {
 			errs = append(errs, fmt.Errorf("deleting ClusterRoleBinding %s in the tenant cluster: %w", name, err))
 		}
 		errs = append(errs, removeNamespace(ctx, client, t.Namespace))
@@ -55,7 +62,7 @@ func (e *Env) deleteTenantObjects(ctx context.Context) error {
 
 // removeNamespace deletes a namespace, and does not wait until it is gone.
 func removeNamespace(ctx context.Context, client kubernetes.Interface, name string) error {
-	if err := client.CoreV1().Namespaces().Delete(ctx, name, metav1.DeleteOptions{}); err != nil && !apierrors.IsNotFound(err) {
+	if err := owned.Warn(kube.DeleteMarkedNamespace(ctx, client, name, kube.ManagedMarks())); err != nil {
 		return fmt.Errorf("deleting namespace %s in the tenant cluster: %w", name, err)
 	}
 	return nil
