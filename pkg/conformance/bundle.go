@@ -29,9 +29,7 @@ const maxLog = 8 << 20
 // bundle collects diagnostics, including Ginkgo's output. It continues after errors, because the bundle matters most
 // when the cluster is broken.
 func (s *session) bundle(ctx context.Context, ginkgo []byte) error {
-	s.mu.Lock()
-	scanner, err := leak.New(s.secrets...)
-	s.mu.Unlock()
+	scanner, err := s.secrets.scanner()
 	if err != nil {
 		return err
 	}
@@ -74,10 +72,9 @@ func (b *bundler) note(part string, err error) {
 	b.write(part+".missing.txt", []byte(err.Error()+"\n"))
 }
 
-// write redacts data and writes it, unless it still contains a secret. Pattern-based redaction runs first, because a
-// partly redacted secret would no longer match its pattern.
+// write redacts data and writes it, unless it still contains a secret.
 func (b *bundler) write(name string, data []byte) {
-	clean := b.scanner.Redact(withoutPrinted(data))
+	clean := (&leak.Redactor{Known: b.scanner}).Redact(data)
 	if found := b.scanner.ScanBytes(clean); len(found) > 0 {
 		b.errs = append(b.errs, fmt.Errorf("%s was not saved because it still contains %s after redaction", name, found[0]))
 		return

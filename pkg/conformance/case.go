@@ -168,14 +168,14 @@ func (r *Case) BaseBudgetOf(id string) time.Duration { return r.session.baseBudg
 
 // Note adds a message to the timeline.
 func (r *Case) Note(format string, args ...any) {
-	r.Log.Append(timeline.Event{Kind: timeline.Note, Subject: r.Check.ID, Value: fmt.Sprintf(format, args...)})
+	r.Log.Append(timeline.Event{Kind: timeline.Note, Subject: r.Check.ID, Value: r.session.redact(fmt.Sprintf(format, args...))})
 }
 
 // Remark adds a note to the report. It does not affect the verdict.
 func (r *Case) Remark(format string, args ...any) {
 	r.session.mu.Lock()
 	defer r.session.mu.Unlock()
-	r.session.remarks = append(r.session.remarks, r.Check.ID+": "+fmt.Sprintf(format, args...))
+	r.session.remarks = append(r.session.remarks, r.Check.ID+": "+r.session.redact(fmt.Sprintf(format, args...)))
 }
 
 // DeferCleanup runs f when the check ends, whatever its result, with a timeout of one minute. An error from f is

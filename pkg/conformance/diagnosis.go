@@ -85,14 +85,13 @@ func (s *session) explainRun(r *report.Report) {
 }
 
 func (s *session) evidenceRedactor() diagnose.Redactor {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	scanner, err := leak.New(s.secrets...)
+	scanner, err := s.secrets.scanner()
+	redactor := leak.Redactor{Known: scanner}
 	return func(text string) (string, bool) {
 		if err != nil {
 			return "", false
 		}
-		clean := scanner.Redact(withoutPrinted([]byte(text)))
+		clean := redactor.Redact([]byte(text))
 		return string(clean), len(scanner.ScanBytes(clean)) == 0
 	}
 }

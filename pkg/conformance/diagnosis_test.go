@@ -99,3 +99,46 @@ func TestEvidenceHasNoKeyInAnyEncoding(t *testing.T) {
 		}
 	}
 }
+
+// An unsealer that runs with `set -x` prints its credentials.
+func TestReportHasNoCredentialOfAShellTrace(t *testing.T) {
+	g := gomega.NewWithT(t)
+	const secretID, password = "841771dc-11c9-bbc7-bcac-6a3945a69cd9", "hunter2"
+	s, f := sessionWithTrial(t)
+	lines := []string{
+		"+ vault write auth/approle/login secret_id=" + secretID,
+		"+ vault login -method=userpass password=" + password,
+		"+ export DB_PASSWORD='" + password + "'",
+		"+ psql postgres://vault:" + password + "@db/vault",
+		"+ test -n " + secretID,
+	}
+	for _, line := range lines {
+		s.collector.AddLine("vault-0", "unsealer", f.InjectedAt, []byte(line))
+	}
+	f.Diagnosis = &report.Diagnosis{End: f.InjectedAt}
+	check := s.newCase(Check{ID: "REH-01"}, nil)
+	check.Warn("the log contains: %s", lines[0])
+	check.Remark("the log contains: %s", lines[1])
+	check.Note("the log contains: %s", lines[2])
+	s.record(check.result(fmt.Errorf("the log ends with %q", lines[3]), time.Second))
+	r := s.report(time.Now())
+	r.Faults = []report.Fault{f}
+	s.explainRun(r)
+	g.Expect(r.Faults[0].Diagnosis.Lines).To(gomega.HaveLen(len(lines)))
+	report.Judge(r, nil)
+
+	var console bytes.Buffer
+	testutil.Must(t, report.Write(s.dir, r, s.log.Events()))
+	testutil.Must(t, report.Summary(&console, r))
+	outputs := map[string]string{"the console": console.String(), "the timeline": fmt.Sprint(s.log.Events())}
+	for _, name := range []string{report.JSONFile, report.HTMLFile, report.JUnitFile} {
+		content, err := os.ReadFile(filepath.Join(s.dir, name))
+		testutil.Must(t, err)
+		outputs[name] = string(content)
+	}
+	for name, output := range outputs {
+		g.Expect(output).NotTo(gomega.ContainSubstring(secretID), name)
+		g.Expect(output).NotTo(gomega.ContainSubstring(password), name)
+	}
+	g.Expect(outputs[report.JSONFile]).To(gomega.ContainSubstring("+ psql postgres://vault:(redacted)@db/vault"))
+}

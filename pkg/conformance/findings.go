@@ -27,7 +27,7 @@ func (r *Case) findingsOf(err error) (findings []report.Finding) {
 			i = len(findings)
 			findings = append(findings, f)
 		}
-		if message := withoutKeys(r.forProduct(part.message)); !slices.Contains(findings[i].Observed, message) {
+		if message := r.session.redact(r.forProduct(part.message)); !slices.Contains(findings[i].Observed, message) {
 			findings[i].Observed = append(findings[i].Observed, message)
 		}
 	}

@@ -9,8 +9,6 @@ import (
 
 	"github.com/onsi/ginkgo/v2"
 
-	"github.com/vaultproof/vaultproof/pkg/bounded"
-	"github.com/vaultproof/vaultproof/pkg/leak"
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
@@ -91,7 +89,7 @@ func (s *session) reportToGinkgo(id string) {
 	if result.Status == report.Passed {
 		return
 	}
-	switch reason := s.redactor()(result.Reason); {
+	switch reason := s.printable(result.Reason); {
 	case result.Status != report.Failed, result.BlockedBy != "" && s.accepts(report.Check{ID: result.BlockedBy}):
 		ginkgo.Skip(result.Outcome() + ": " + reason)
 	case s.accepts(result):
@@ -100,24 +98,5 @@ func (s *session) reportToGinkgo(id string) {
 		ginkgo.Skip("warning: " + reason)
 	default:
 		ginkgo.Fail(reason + "\nsource: " + result.Source)
-	}
-}
-
-// redactor returns a function that removes secrets from a text and escapes its control characters. s may be nil.
-func (s *session) redactor() func(string) string {
-	scanner := sync.OnceValues(func() (*leak.Scanner, error) {
-		if s == nil {
-			return leak.New()
-		}
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		return leak.New(s.secrets...)
-	})
-	return func(text string) string {
-		known, err := scanner()
-		if err != nil {
-			return "(redacted)"
-		}
-		return bounded.Printable(string(known.Redact(withoutPrinted([]byte(text)))))
 	}
 }

@@ -76,9 +76,9 @@ func (s *session) startMonitors(ctx context.Context, next registered) {
 	s.monitors.once.Do(func() {
 		background, cancel := context.WithCancel(s.parallel.ctx)
 		defer context.AfterFunc(ctx, cancel)()
-		s.mu.Lock()
-		secrets := slices.Clone(s.secrets)
-		s.mu.Unlock()
+		s.secrets.mu.Lock()
+		secrets := slices.Clone(s.secrets.needles)
+		s.secrets.mu.Unlock()
 		for _, c := range catalogue {
 			if start := monitorFuncs[c.check.ID].start; start != nil && s.monitored(c.check) {
 				result := start(background, s.newCase(c.check, nil), secrets)

@@ -77,7 +77,7 @@ func (o *observer) Gates(ctx context.Context) error {
 			slog.Warn("injecting a fault without the evidence of a restart gate", "check", result.ID, "reason", result.Reason)
 		default:
 			refusals = append(refusals, fmt.Errorf("%w: Vault might not recover (restart gate %s %s): %s",
-				fault.ErrUnavailable, result.ID, result.Status, o.redactor()(result.Reason)))
+				fault.ErrUnavailable, result.ID, result.Status, o.printable(result.Reason)))
 		}
 	}
 	return errors.Join(refusals...)

@@ -1,41 +1,50 @@
 package conformance
 
 import (
-	"regexp"
+	"sync"
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/vaultproof/vaultproof/pkg/bounded"
 	"github.com/vaultproof/vaultproof/pkg/leak"
-	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
-// printed matches secrets that the run does not know, by their prefix: the output of `vault operator init` and of dev
-// mode as text, JSON or YAML, and environment variables in scripts. Each pattern starts with a literal, which makes
-// searching long logs fast.
-var printed = []*regexp.Regexp{
-	regexp.MustCompile(`(Unseal Key(?: \d+)?: +)[^\s"'\\]+`),
-	regexp.MustCompile(`(Recovery Key(?: \d+)?: +)[^\s"'\\]+`),
-	regexp.MustCompile(`(Root Token: +)[^\s"'\\]+`),
-	regexp.MustCompile(`(root_token\\?"?: *\\?"?)[^\s"'\\]+`),
-	regexp.MustCompile(`(dev-root-token-id[= ]+)[^\s"'\\]+`),
-	regexp.MustCompile(`(keys(?:_b64|_hex|_base64)?\\?": *\[)[^\]]+`),
-	regexp.MustCompile(`(keys(?:_b64|_hex|_base64)?:)(?:\s+(?:\S+T\S+ )?- \S+)+`), // each log line has a timestamp
-	regexp.MustCompile(`(PASSWORD[A-Z0-9_]*=)[^\s"'\\]+`),
-	regexp.MustCompile(`(SECRET[A-Z0-9_]*=)[^\s"'\\]+`),
-	regexp.MustCompile(`(TOKEN[A-Z0-9_]*=)[^\s"'\\]+`),
+// knownSecrets are redacted from every file and message of a run. The zero value is ready for concurrent use.
+type knownSecrets struct {
+	mu       sync.Mutex
+	needles  []leak.Needle
+	compiled *leak.Scanner // nil after a change
 }
 
-// withoutPrinted redacts Vault tokens, values that look like keys, and the secrets that printed matches.
-func withoutPrinted(text []byte) []byte {
-	text = leak.RedactKeys(report.Redact(text))
-	for _, secret := range printed {
-		text = secret.ReplaceAll(text, []byte("$1(redacted)"))
+func (s *session) keepSecret(needles ...leak.Needle) {
+	s.secrets.mu.Lock()
+	defer s.secrets.mu.Unlock()
+	s.secrets.needles, s.secrets.compiled = append(s.secrets.needles, needles...), nil
+}
+
+func (k *knownSecrets) scanner() (_ *leak.Scanner, err error) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.compiled == nil {
+		k.compiled, err = leak.New(k.needles...)
 	}
-	return text
+	return k.compiled, err
 }
 
-// withoutKeys redacts the message of a check, which may quote a log, an Event or a termination message.
-func withoutKeys(message string) string { return string(leak.RedactKeys([]byte(message))) }
+// redact removes secrets from a message, which may quote a log, an Event or a response. s may be nil.
+func (s *session) redact(message string) string {
+	if s == nil || message == "" {
+		return leak.RedactText(message)
+	}
+	known, err := s.secrets.scanner()
+	if err != nil {
+		return leak.Redacted
+	}
+	return string((&leak.Redactor{Known: known}).Redact([]byte(message)))
+}
+
+// printable redacts a message and escapes its control characters. s may be nil.
+func (s *session) printable(message string) string { return bounded.Printable(s.redact(message)) }
 
 // withoutValues returns a copy of the pod with its environment values redacted, because they may contain credentials.
 func withoutValues(pod *corev1.Pod) *corev1.Pod {
@@ -45,7 +54,7 @@ func withoutValues(pod *corev1.Pod) *corev1.Pod {
 	empty := func(variables []corev1.EnvVar) {
 		for i := range variables {
 			if variables[i].Value != "" {
-				variables[i].Value = "(redacted)"
+				variables[i].Value = leak.Redacted
 			}
 		}
 	}

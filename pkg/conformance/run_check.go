@@ -201,7 +201,7 @@ func (r *Case) result(err error, took time.Duration) report.Check {
 	result := report.Check{
 		ID: r.Check.ID, Area: r.Check.Area, Level: string(r.Check.Level), Assertion: r.Check.Assertion, Source: r.Check.Source,
 		Title: r.Check.Title, MeasuredOnly: status == report.Passed && r.Check.MeasuredWithout != 0 && r.MeasuresOnly(),
-		Status: status, Reason: withoutKeys(r.forProduct(reason)), Seconds: took.Seconds(),
+		Status: status, Reason: r.session.redact(r.forProduct(reason)), Seconds: took.Seconds(),
 		Measurements: maps.Clone(r.measurements), Repeated: slices.Clone(r.discarded),
 		Warnings: slices.Clone(r.warnings), Coverage: slices.Clone(r.coverage), Expiries: slices.Clone(r.expiries),
 		Inapplicable: status == report.Skipped && errors.As(deciding, new(notApplicableError)),

@@ -22,7 +22,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/internal/diagnose"
 	"github.com/vaultproof/vaultproof/pkg/judge"
-	"github.com/vaultproof/vaultproof/pkg/leak"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -96,6 +95,7 @@ type session struct {
 	shared    fixtureCache
 	monitors  monitorSet
 	collector diagnose.Collector
+	secrets   knownSecrets
 
 	mu              sync.Mutex
 	results         map[string]report.Check
@@ -107,7 +107,6 @@ type session struct {
 	neededChaosMesh []string         // checks that turned out to need Chaos Mesh
 	infraFailures   []string
 	interrupted     string
-	secrets         []leak.Needle // redacted from every file of the run
 }
 
 // newSession validates the options and creates the run's directory, so that any later failure can be recorded.
@@ -239,12 +238,6 @@ func (s *session) stopMetrics(ctx context.Context) error {
 	return s.metrics.Stop(ctx)
 }
 
-func (s *session) keepSecret(needles ...leak.Needle) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.secrets = append(s.secrets, needles...)
-}
-
 // record keeps the final result of a check and prints it.
 func (s *session) record(c report.Check) {
 	s.store(c)
@@ -269,6 +262,7 @@ func (s *session) result(id string) (report.Check, bool) {
 }
 
 func (s *session) addFault(f report.Fault) {
+	f.Witness = s.redact(f.Witness)
 	s.explainTrial(&f)
 	s.progress.fault(f)
 	s.mu.Lock()
@@ -288,7 +282,7 @@ func (s *session) amendFaults(edit func(*report.Fault)) {
 func (s *session) gap(sentence string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.gaps = append(s.gaps, sentence)
+	s.gaps = append(s.gaps, s.redact(sentence))
 }
 
 // remark adds a note to the report about how the run was evaluated.
@@ -302,6 +296,7 @@ func (s *session) remark(sentence string) {
 
 // recordInfraFailure records a failure of the cluster or the tooling, which takes precedence over all check results.
 func (s *session) recordInfraFailure(what string) {
+	what = s.redact(what)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !slices.Contains(s.infraFailures, what) {

@@ -145,7 +145,7 @@ func (u *suite) runSpec(node ginkgo.SpecContext, c registered) {
 		s.selected = u.requested
 		u.mispredicted = true
 	}
-	printable := s.redactor()
+	printable := s.printable
 	defer s.steps[id].follow(func(step string) {
 		if node.Err() == nil { // otherwise Ginkgo may have left the spec
 			ginkgo.By(printable(step))
@@ -187,7 +187,7 @@ func (u *suite) requireVerdict() {
 	u.finish()
 	switch {
 	case u.err != nil:
-		ginkgo.Fail(u.session.redactor()(u.err.Error()))
+		ginkgo.Fail(u.session.printable(u.err.Error()))
 	case u.session != nil && report.ExitCode(u.verdict) != 0:
 		ginkgo.Fail(fmt.Sprintf("verdict: %s; see %s", u.verdict, filepath.Join(u.session.dir, report.HTMLFile)))
 	}

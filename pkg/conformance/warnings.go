@@ -14,7 +14,7 @@ func (r *Case) Warn(format string, args ...any) { r.WarnAbout("", format, args..
 
 // WarnAbout is like Warn for one object, such as "Secret vault/keys". See [StaticResult.WarningObjects].
 func (r *Case) WarnAbout(object, format string, args ...any) {
-	warning := withoutKeys(fmt.Sprintf(format, args...))
+	warning := r.session.redact(fmt.Sprintf(format, args...))
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !slices.Contains(r.warnings, warning) {

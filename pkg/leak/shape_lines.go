@@ -78,7 +78,7 @@ func RedactKeys(text []byte) []byte {
 	for line := range bytes.Lines(text) {
 		done := 0
 		lines.findKeys(line, func(start, end int, _ Shape) {
-			clean, done = append(append(clean, line[done:start]...), "(redacted)"...), end
+			clean, done = append(append(clean, line[done:start]...), Redacted...), end
 		})
 		clean = append(clean, line[done:]...)
 	}

@@ -10,10 +10,10 @@ import (
 	"math"
 	"os"
 	"path/filepath"
-	"regexp"
 
 	"github.com/vaultproof/vaultproof/pkg/bounded"
 	"github.com/vaultproof/vaultproof/pkg/internal/atomicfile"
+	"github.com/vaultproof/vaultproof/pkg/leak"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
@@ -148,12 +148,6 @@ func writeJSON(b *bytes.Buffer, r *Report) error {
 	return enc.Encode(r)
 }
 
-// vaultToken matches Vault tokens in the formats before and since 1.10. A token may follow an escape sequence that ends
-// in a letter or digit, such as \n in JSON or a terminal color code that ends in m.
-var vaultToken = regexp.MustCompile(`hv[sbr]\.[A-Za-z0-9_-]{16,}\b|(\\[bfnrt]|\\u[0-9a-fA-F]{4}|\[[0-9;]*m|\b)[sbr]\.[A-Za-z0-9]{24}\b`)
-
 // Redact removes Vault tokens from any output about a run. A check's reason may quote a response from Vault, and no token
 // may reach a report.
-func Redact(data []byte) []byte {
-	return vaultToken.ReplaceAll(data, []byte("$1(token redacted)"))
-}
+func Redact(data []byte) []byte { return leak.RedactTokens(data) }

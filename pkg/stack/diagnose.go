@@ -10,6 +10,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
+
+	"github.com/vaultproof/vaultproof/pkg/leak"
 )
 
 // sidecarName is the container whose log explains why Vault is not ready.
@@ -45,7 +47,7 @@ func diagnose(ctx context.Context, client kubernetes.Interface, namespace string
 			fmt.Fprintf(&out, "\n  StatefulSet %s: event %s: %s", statefulSetName, event.Reason, event.Message)
 		}
 	}
-	return out.String()
+	return leak.RedactText(out.String())
 }
 
 // podFacts describes a pod's abnormal conditions and container states.

@@ -12,6 +12,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/leak"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -139,5 +140,5 @@ func lastLog(ctx context.Context, client kubernetes.Interface, pod *corev1.Pod, 
 	if err != nil {
 		return err.Error()
 	}
-	return strings.TrimSpace(log)
+	return strings.TrimSpace(leak.RedactText(log))
 }

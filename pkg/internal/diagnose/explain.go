@@ -51,6 +51,7 @@ func describe(f *report.Fault, entries []entry, t Trial) {
 	}
 	stage, sentence := f.LongestStage()
 	rankEntries(entries, stage)
+	t.Redact.learn(entries)
 	entries = fold(entries)
 	slices.SortStableFunc(entries, func(a, b entry) int { return cmp.Compare(b.weight, a.weight) })
 	entries, d.Omitted = entries[:min(len(entries), maxLines)], max(0, len(entries)-maxLines)

@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/leak"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
@@ -132,7 +133,7 @@ func hasAll(text string, words []string) bool {
 
 // quote redacts a log line and truncates it.
 func quote(line string) string {
-	line = vaulthcl.RedactLog(line)
+	line = leak.RedactText(vaulthcl.RedactLog(line))
 	if runes := []rune(line); len(runes) > maxQuoteLength {
 		return string(runes[:maxQuoteLength]) + "…"
 	}
