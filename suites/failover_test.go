@@ -55,7 +55,8 @@ func TestReleasedProfilesInjectNoNewFault(t *testing.T) {
 			continue
 		}
 		compared[fields[0]] = true
-		if _, got := planOf(t, conformance.Options{Profile: fields[1]}, fields[0]); !slices.Equal(got, fields[2:]) {
+		options := conformance.Options{Profile: fields[1], ReplaceVolume: true, RenewCertificate: true}
+		if _, got := planOf(t, options, fields[0]); !slices.Equal(got, fields[2:]) {
 			t.Fatalf("shape %s, profile %s disrupts with %v, and the release did with %v: set FailoverOnly on a new check",
 				fields[0], fields[1], got, fields[2:])
 		}
@@ -126,6 +127,37 @@ func TestSmokeRefusesEveryFault(t *testing.T) {
 		}
 		if (c.Restarts != "" || c.Concurrency == conformance.ReadOnly) && err != nil {
 			t.Errorf("-profile smoke -run-checks %s: %v", c.ID, err)
+		}
+	}
+}
+
+// A stack from `vaultproof deploy` is the user's production Vault.
+func TestPlanListsOnlyTheLastingEffectsThatHappen(t *testing.T) {
+	const volume, certificate, salt, gap = "data volume", "private key", "new salt", "audit file lacks"
+	for name, c := range map[string]struct {
+		options conformance.Options
+		want    []string
+	}{
+		"the user's cluster":  {conformance.Options{Profile: "vault", Yes: true}, []string{gap}},
+		"--replace-volume":    {conformance.Options{Profile: "vault", ReplaceVolume: true}, []string{volume, gap}},
+		"--renew-certificate": {conformance.Options{Profile: "vault", RenewCertificate: true}, []string{certificate, gap}},
+		"the kind cluster":    {conformance.Options{Profile: "vault", KindCluster: "vaultproof"}, []string{volume, certificate, salt, gap}},
+		"other checks":        {conformance.Options{Profile: "failover", ReplaceVolume: true}, nil},
+	} {
+		plan, disrupting := planOf(t, c.options, "the-hardened-stack")
+		for _, effect := range []string{volume, certificate, salt, gap} {
+			if listed := strings.Contains(strings.Join(plan.Lasting, "\n"), effect); listed != slices.Contains(c.want, effect) {
+				t.Errorf("%s: the plan lists %q: %t", name, effect, listed)
+			}
+		}
+		for id, effect := range map[string]string{"REH-02": volume, "TLS-10": certificate} {
+			if slices.Contains(disrupting, id) != slices.Contains(c.want, effect) {
+				t.Errorf("%s: the disruptions %v disagree with the lasting effects about %s", name, disrupting, id)
+			}
+		}
+		omits := strings.Contains(strings.Join(plan.Notes, "\n"), "OPS-01 omits")
+		if omits != (slices.Contains(c.want, gap) && !slices.Contains(c.want, salt)) {
+			t.Errorf("%s: the plan reports that OPS-01 omits a step: %t", name, omits)
 		}
 	}
 }

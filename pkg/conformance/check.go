@@ -93,7 +93,9 @@ type Check struct {
 	// Restarts and Breaks describe, for the plan of a run, how the check disrupts Vault, such as "deletes the active
 	// pod". Restarts is for what only affects a standby, Breaks for a fault.
 	Restarts, Breaks string
-	// ReplacesVolume marks a check that deletes a pod's data volume.
+	// Lasting declares the effects that remain after the check, other than restarted pods.
+	Lasting Lasting
+	// ReplacesVolume marks a check that deletes a pod's data volume. ReplacedVolume in Lasting implies it.
 	ReplacesVolume bool
 	// Gate makes restarts and faults depend on this check.
 	Gate Gate
@@ -158,6 +160,7 @@ func register(check Check, kind string, body Body) bool {
 	check.Manner = cmp.Or(check.Manner, check.Concurrency)
 	check.InjectsFaults = check.InjectsFaults || check.Strikes
 	check.Strikes = check.InjectsFaults
+	check.ReplacesVolume = check.ReplacesVolume || check.Lasting&ReplacedVolume != 0
 	if err := check.validate(kind); err != nil {
 		panic(err)
 	}

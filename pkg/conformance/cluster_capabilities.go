@@ -3,6 +3,7 @@ package conformance
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"maps"
 	"slices"
 	"strings"
@@ -48,15 +49,34 @@ func (m missingCapabilities) reason(uses Capabilities) string {
 // needsKind is the reason for KindCluster.
 const needsKind = "this fault is only injected on a kind cluster that vaultproof created (--kind-cluster)"
 
-// detectCapabilities detects whether this is the kind cluster and, for the profile failover, which capabilities it lacks.
-func (s *session) detectCapabilities(ctx context.Context) error {
-	if s.opts.Power != nil {
-		nodes, err := s.target.Nodes(ctx)
-		if err != nil {
-			return err
-		}
-		// A flag that names the kind cluster must not lift the guards of another one.
-		s.onKind = !slices.ContainsFunc(nodes, func(n corev1.Node) bool { return !strings.HasPrefix(n.Spec.ProviderID, "kind://") })
+// isKindCluster reports whether the target runs on the kind cluster that vaultproof created. A flag that names that
+// cluster must not lift the guards of another one, even if that is a kind cluster too.
+func (s *session) isKindCluster(ctx context.Context) (bool, error) {
+	if s.opts.Power == nil {
+		return false, nil
+	}
+	nodes, err := s.target.Nodes(ctx)
+	notKind := func(n corev1.Node) bool { return !strings.HasPrefix(n.Spec.ProviderID, "kind://") }
+	if err != nil || len(nodes) == 0 || slices.ContainsFunc(nodes, notKind) {
+		return false, err
+	}
+	if _, err := s.opts.Power.State(ctx, nodes[0].Name); err != nil {
+		slog.Warn("this is not the kind cluster that vaultproof created, so the run treats it as yours", "reason", err.Error())
+		return false, nil
+	}
+	return true, nil
+}
+
+// detectCapabilities detects whether this is the kind cluster and a test Vault and, for the profile failover, which
+// capabilities the cluster lacks.
+func (s *session) detectCapabilities(ctx context.Context) (err error) {
+	s.onKind, err = s.isKindCluster(ctx)
+	if err != nil {
+		return err
+	}
+	s.testVault, err = s.createdForTesting(ctx)
+	if err != nil {
+		return err
 	}
 	if !s.failover {
 		return nil

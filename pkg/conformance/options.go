@@ -9,6 +9,8 @@ import (
 	"os"
 	"time"
 
+	"k8s.io/apimachinery/pkg/types"
+
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/internal/announce"
 	"github.com/vaultproof/vaultproof/pkg/kube"
@@ -89,8 +91,14 @@ type Options struct {
 	// write them. Empty means that only the results of earlier runs are used.
 	Proofs string
 	// ReplaceVolume lets REH-02 delete the PVC of one standby, which then replicates its data from
-	// the other pods. It is implied for a stack that vaultproof deployed.
+	// the other pods. It is implied for a Vault that vaultproof created for testing, unless the volume is retained.
 	ReplaceVolume bool
+	// RenewCertificate lets TLS-10 replace Vault's certificate and private key. It is implied for a Vault that vaultproof
+	// created for testing.
+	RenewCertificate bool
+	// TestNamespace is the UID of the namespace that package vaulttest created for its own stack. It proves that the
+	// Vault in that namespace was created for testing, which permits irreversible steps.
+	TestNamespace types.UID
 	// MetricsFile is a file for node-exporter's textfile collector, and Pushgateway and Webhook are URLs.
 	// Each one that is set receives the result when the report is written.
 	MetricsFile, Pushgateway, Webhook string
@@ -165,7 +173,8 @@ func (o *Options) flags() []runFlag {
 		stringFlag(&o.Profiles, "profiles", "YAML `FILE` of custom profiles, such as mine: [ACT-*, \"!ACT-05\"]"),
 		listFlag(&o.RunChecks, "run-checks", "run only the checks whose IDs match these comma-separated `GLOBS`, such as ACT-*,RES-01"),
 		boolFlag(&o.List, "list", "list the checks and their effect on Vault, then exit; --profile and --run-checks filter the list"),
-		boolFlag(&o.DryRun, "dry-run", "print the context, the Vault, each disruption and the expected duration, and change nothing"),
+		boolFlag(&o.DryRun, "dry-run",
+			"print the context, the Vault, each disruption, each lasting effect and the expected duration, and change nothing"),
 		boolFlag(&o.Yes, "yes", "do not prompt before disrupting your cluster; the prompt appears only on a terminal").unshared(),
 
 		countFlag(&o.Seed, "seed", "seed for the order, targets and timing of faults (default: from the clock)"),
@@ -175,7 +184,9 @@ func (o *Options) flags() []runFlag {
 		durationFlag(&o.Walk, time.Minute, longestWalk, "walk",
 			"duration of the random walk through all faults (RES-13), at one fault per minute"),
 		boolFlag(&o.ReplaceVolume, "replace-volume", "let REH-02 delete the PVC of one standby, which must then replicate its "+
-			"data from the other pods; always on for the stack that vaultproof deployed, unless its volumes are retained"),
+			"data from the other pods; always on for a Vault that vaultproof created for testing, unless its volumes are retained"),
+		boolFlag(&o.RenewCertificate, "renew-certificate",
+			"let TLS-10 replace Vault's certificate and private key; always on for a Vault that vaultproof created for testing").unshared(),
 		boolFlag(&o.Unseal, "unseal",
 			"unseal restarted pods with the keys in sharesFile of the target file, for a Vault that is unsealed manually").unshared(),
 		boolFlag(&o.TestLogins, "test-logins", "log in at each Kubernetes auth mount before and after every disruption, "+

@@ -26,6 +26,8 @@ type Plan struct {
 	Disruptions []Disruption
 	// LeftOut lists the disruptive checks of the profile that the run would skip.
 	LeftOut []report.LeftOut
+	// Lasting lists the effects that would remain after the run.
+	Lasting []string
 	// Notes are additional facts to review before confirming the run.
 	Notes []string
 	// Checks is the number of checks that would run, and Duration is the estimated run time.
@@ -40,9 +42,9 @@ type Disruption struct {
 }
 
 // Plan returns what a run would do to a Vault with these traits, without contacting a cluster. It assumes that Chaos Mesh
-// is installed, and that the cluster is vaultproof's own if KindCluster is set.
+// is installed, and that the cluster and the Vault are vaultproof's own if KindCluster is set.
 func (o Options) Plan(traits target.Traits) (Plan, error) {
-	s := &session{opts: o, traits: traits, onKind: o.KindCluster != ""}
+	s := &session{opts: o, traits: traits, onKind: o.KindCluster != "", testVault: o.KindCluster != "" || o.TestNamespace != ""}
 	if err := s.readOptions(); err != nil {
 		return Plan{}, err
 	}
@@ -93,7 +95,7 @@ func (s *session) plan() Plan {
 	for _, id := range s.applicableIDs(Checks()) {
 		c := lookup(id)
 		what := c.disruption(t)
-		why := s.withheld(c)
+		why := cmp.Or(s.withheld(c), s.lacksConsent(c.check))
 		if s.lacksUnsealer(c) {
 			_, why = s.whyNoUnsealer()
 		}
@@ -118,6 +120,7 @@ func (s *session) plan() Plan {
 	} else if s.opts.TestLogins && s.mayLogIn() {
 		p.Notes = []string{loginNote}
 	}
+	s.addLasting(&p, forecast.left)
 	return p
 }
 
@@ -173,6 +176,12 @@ func (p Plan) Print(w io.Writer) error {
 	}
 	for _, d := range p.Disruptions {
 		bounded.Fprintf(out, "%s\t%d\t%s\n", d.Check, d.Trials, d.What)
+	}
+	if len(p.Lasting) > 0 {
+		fmt.Fprintln(out, "\nLasting effects:")
+	}
+	for _, effect := range p.Lasting {
+		bounded.Fprintf(out, "  - %s\n", effect)
 	}
 	if len(p.LeftOut)+len(p.Notes) > 0 {
 		fmt.Fprintln(out)

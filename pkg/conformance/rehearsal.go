@@ -57,8 +57,8 @@ func (s *session) unsealerUnproven() bool {
 	return s.traits.Unsealing == target.UnsealInferred || s.unsealsItself()
 }
 
-// MayReplaceVolume reports whether the user allowed the run to delete a standby's data volume, even on a Vault that
-// vaultproof did not install.
+// MayReplaceVolume reports whether the user explicitly allowed the run to delete a standby's data volume. See also
+// [Case.Permits].
 func (r *Case) MayReplaceVolume() bool { return r.session.opts.ReplaceVolume }
 
 // Runs reports whether the check with this ID is selected for the run and applies to this Vault.

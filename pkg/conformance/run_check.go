@@ -175,6 +175,9 @@ func (s *session) prepareCheck(ctx context.Context, c registered, r *Case) error
 	if err := s.disruptionBlocked(c); err != nil {
 		return err
 	}
+	if why := s.lacksConsent(c.check); why != "" {
+		return skipped{why}
+	}
 	s.startMonitors(ctx, c)
 	if c.check.Last { // it evaluates the entire run, including the bundle
 		s.bundleOnce.Do(func() { s.bundleErr = s.bundle(ctx, nil) })

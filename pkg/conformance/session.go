@@ -63,6 +63,7 @@ type session struct {
 	failover    bool // the profile is, or includes, failoverProfile
 	singleTrial bool // the profile is, or includes, quickProfile, and the options set no number of trials
 	onKind      bool // the cluster is vaultproof's own
+	testVault   bool // see createdForTesting
 
 	defaultProber string // the prober image if the user specified none
 

@@ -205,7 +205,7 @@ func (r *recovery) journal(ctx context.Context, path string) (elsewhere bool, er
 	var faults, roles, unseal []Entry
 	for _, e := range entries {
 		switch e.Ref.Kind {
-		case KindLoginRole:
+		case KindLoginRole, KindAuditDevice:
 			roles = append(roles, e)
 		case KindUnseal:
 			unseal = append(unseal, e)

@@ -94,13 +94,7 @@ func unfiltered(list []device) []device {
 	return slices.DeleteFunc(slices.Clone(list), device.partial)
 }
 
-// enable re-enables the device with its original options.
-func (d device) enable(ctx context.Context, root *api.Client) error {
-	err := root.Sys().EnableAuditWithOptionsWithContext(ctx, d.path, &api.EnableAuditOptions{
-		Type: d.kind, Description: d.audit.Description, Options: d.options, Local: d.audit.Local,
-	})
-	if err != nil {
-		return fmt.Errorf("re-enabling audit device %s: %w", d, err)
-	}
-	return nil
+// settings returns what enables the device again.
+func (d device) settings() api.EnableAuditOptions {
+	return api.EnableAuditOptions{Type: d.kind, Description: d.audit.Description, Options: d.options, Local: d.audit.Local}
 }

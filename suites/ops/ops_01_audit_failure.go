@@ -23,14 +23,16 @@ import (
 
 var ops01 = conformance.Check{
 	ID: "OPS-01", Area: area, Level: conformance.Must,
-	Title:     "one failed audit device fails no request",
-	NotIn:     conformance.ProfileAny,
-	Assertion: "two audit devices are enabled; if one fails no request fails, if all fail Vault refuses requests, and both cases raise an alert",
-	Source:    "audit/index.mdx; vault#11949 (sys/health still reports healthy); vault#18943, vault#3725 (full audit device)",
+	Title: "one failed audit device fails no request",
+	NotIn: conformance.ProfileAny,
+	Assertion: "two audit devices are enabled; if one fails, no request fails and an alert fires; " +
+		"in a Vault that vaultproof created for testing, Vault also refuses requests and another alert fires if all fail",
+	Source: "audit/index.mdx; vault#11949 (sys/health still reports healthy); vault#18943, vault#3725 (full audit device)",
 	Observe: "reads sys/audit with the supplied admin token, or with a root token that is revoked afterward; sends a uniquely named request and looks for it in every device; then, under load, replaces the active pod's audit file with a directory and sends SIGHUP; " +
-		"then briefly disables the other devices, and evaluates the alert rules on the metrics from that period",
+		"only in a Vault that vaultproof created for testing, then briefly disables the other devices; evaluates the alert rules on the metrics from that period",
 	Timeout:  trial.HealthyTimeout + 3*time.Minute,
-	Breaks:   "makes an audit device of the active pod fail",
+	Breaks:   "makes an audit file of the active pod unwritable, and sends SIGHUP to Vault",
+	Lasting:  conformance.AuditGap | conformance.NewAuditSalt,
 	Duration: 41 * time.Second,
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskOutage,
@@ -80,9 +82,6 @@ var _ = conformance.Assert(ops01, conformance.Chaos, func(ctx ginkgo.SpecContext
 			i := slices.IndexFunc(l.all, func(d device) bool { return d.file() != "" && !d.partial() })
 			g.Expect(i).NotTo(Equal(-1), r.Skip("cannot inject an audit device failure: no device writes to a file in the Vault container"))
 			l.lost, l.others = l.all[i], slices.Delete(slices.Clone(l.all), i, i+1)
-			for _, d := range l.others { // these are disabled later, so the token must be able to re-enable them
-				conformance.Prepare(target.Grants(ctx, root, "sys/audit/"+d.path, "update", "delete", "sudo"))
-			}
 			injection = conformance.Observe(trial.Inject(ctx, r, 1, l))
 			conformance.Prepare(injection.Witness(ctx))
 			since := time.Now()
@@ -91,12 +90,9 @@ var _ = conformance.Assert(ops01, conformance.Chaos, func(ctx ginkgo.SpecContext
 			conformance.Prepare(r.Traffic.Sync(ctx))
 			g.Expect(r.Traffic.Ops()).To(l.haveSucceededSince(since))
 
-			r.By("disabling the other audit devices")
-			l.blocked = time.Now()
-			for _, d := range l.others {
-				_ = root.Sys().DisableAuditWithContext(ctx, d.path) // the last one returns an error, because its response cannot be logged
+			if conformance.Observe(l.disableOthers(ctx)) {
+				g.Expect(l.request(ctx, "cubbyhole/"+canaryName())).To(beRefusedBy(l.pod))
 			}
-			g.Expect(l.request(ctx, "cubbyhole/"+canaryName())).To(beRefusedBy(l.pod))
 		})
 		err = provenIfReachable(ctx, r, err) // the run may be canceled during the undo
 		if injection == nil {
@@ -127,10 +123,14 @@ var _ = conformance.Assert(ops01, conformance.Chaos, func(ctx ginkgo.SpecContext
 		func(g Gomega) {
 			g.Expect(fired).To(includeAlert("VaultAuditDeviceFailing", l.pod, l.from, scrapeError))
 		},
-		func(g Gomega) { g.Expect(fired).To(includeAlert("VaultAuditBlocked", l.pod, l.blocked, scrapeError)) })
+		func(g Gomega) {
+			if !l.blocked.IsZero() {
+				g.Expect(fired).To(includeAlert("VaultAuditBlocked", l.pod, l.blocked, scrapeError))
+			}
+		})
 })
 
-// auditLoss is the fault that makes the active pod's audit devices fail: first one, then all.
+// auditLoss is the fault that makes the active pod's audit devices fail: first one and then, in a test Vault, all.
 type auditLoss struct {
 	r    *conformance.Case
 	pod  string
@@ -140,6 +140,7 @@ type auditLoss struct {
 	lost   device   // the device whose file is unwritable
 	others []device // the remaining devices
 	file   *brokenFile
+	enable []func(context.Context) error // for each disabled device
 
 	from, blocked time.Time // when one device failed, and when all failed
 }
@@ -158,25 +159,44 @@ func (l *auditLoss) Inject(ctx context.Context) (_ fault.Injected, err error) {
 	return l, err
 }
 
-// Recover restores the file and re-enables the disabled devices. It is idempotent.
+// disableOthers disables the devices that still work, if Vault was created for testing.
+func (l *auditLoss) disableOthers(ctx context.Context) (disabled bool, err error) {
+	if !l.r.Permits(conformance.NewAuditSalt) {
+		l.r.Warn("the failure of all audit devices was not tested, because vaultproof did not create this Vault for testing: " +
+			"that step disables audit devices, which replaces their salt")
+		return false, nil
+	}
+	l.r.By("disabling the other audit devices")
+	for _, d := range l.others { // the token must be able to enable them again
+		if err := target.Grants(ctx, l.root, "sys/audit/"+d.path, "update", "delete", "sudo"); err != nil {
+			return false, err
+		}
+	}
+	l.blocked = time.Now()
+	for _, d := range l.others {
+		enable, err := l.r.Faults.DisableAuditDevice(ctx, l.r.Target, l.root, d.path, d.settings())
+		l.enable = append(l.enable, enable)
+		if err != nil {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
+// Recover restores the file and enables the devices that the check disabled. It is idempotent.
 func (l *auditLoss) Recover(ctx context.Context) error {
 	if err := l.file.heal(ctx); err != nil {
 		return err
 	}
 	return l.await(ctx, func(ctx context.Context) (bool, error) {
-		have, err := devices(ctx, l.root)
-		if err != nil {
-			return false, err
-		}
-		for _, d := range l.all {
-			if slices.ContainsFunc(have, func(h device) bool { return h.path == d.path }) {
-				continue
-			}
-			if err := d.enable(ctx, l.root); err != nil {
+		for len(l.enable) > 0 {
+			if err := l.enable[0](ctx); err != nil {
 				return false, err
 			}
+			l.enable = l.enable[1:]
 		}
-		return true, nil
+		_, err := devices(ctx, l.root) // Vault serves requests again
+		return err == nil, err
 	})
 }
 

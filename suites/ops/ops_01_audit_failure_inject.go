@@ -15,7 +15,8 @@ import (
 // breakScript replaces an audit file with a directory and sends SIGHUP. Vault then fails to reopen the file, which is
 // equivalent to an unwritable file. Vault is PID 1 if a shell exec'd it, but a child process in the official chart,
 // whose probe runs other processes named vault. The script restores the file, with its records, when it reads a line
-// or EOF or after $2 seconds, so the fault does not outlive a killed run.
+// or EOF or after $2 seconds, so the fault does not outlive a killed run. It never overwrites a file that log rotation
+// has created in the meantime.
 const breakScript = `
 reopen() {
   for process in /proc/[0-9]*; do
@@ -27,12 +28,23 @@ reopen() {
   echo "no Vault server process found in this container" >&2
   return 1
 }
-heal() { rmdir "$1"; mv "$1.vaultproof" "$1" && reopen; }
-if [ -e "$1.vaultproof" ]; then echo "$1.vaultproof is left over from an earlier run" >&2; exit 3; fi
+heal() {
+  [ ! -d "$1" ] || rmdir "$1"
+  if [ -e "$1" ]; then echo "$1 was recreated, so its earlier records stay in $1.vaultproof" >&2; reopen; return 1; fi
+  mv "$1.vaultproof" "$1" && reopen
+}
+if [ -e "$1.vaultproof" ]; then
+  echo "$1.vaultproof is left over from an earlier run: if $1 is a directory, replace it with that file and send SIGHUP to Vault" >&2
+  exit 3
+fi
+if [ ! -f "$1" ] || [ -L "$1" ]; then echo "$1 is not a regular file" >&2; exit 3; fi
+trap '' PIPE HUP
 mv "$1" "$1.vaultproof" || exit 4
+trap 'heal "$1"; exit 7' INT TERM
 mkdir "$1" && reopen || { heal "$1"; exit 5; }
 echo broken
 read -r -t "$2" _
+trap '' INT TERM
 heal "$1" || exit 6
 echo healed`
 

@@ -87,9 +87,9 @@ func (l *auditLoss) rotatedAfter(ctx context.Context, at time.Time) bool {
 	return err == nil && begins.After(at)
 }
 
-// request writes to path, which appears unhashed in the audit log.
+// request reads path, which appears unhashed in the audit log. A write would remain in the cubbyhole of the user's token.
 func (l *auditLoss) request(ctx context.Context, path string) error {
-	_, err := l.root.Logical().WriteWithContext(ctx, path, map[string]any{"at": time.Now().UTC().Format(time.RFC3339)})
+	_, err := l.root.Logical().ReadWithContext(ctx, path)
 	return err
 }
 

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/vault/api"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/alert"
@@ -215,4 +216,36 @@ func TestAwaitGivesUp(t *testing.T) {
 	if err := b.await(ctx, "broken"); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("a silent script: %v", err)
 	}
+}
+
+// In the meantime, log rotation can replace the directory with a new file.
+func TestBreakScriptKeepsARotatedFile(t *testing.T) {
+	g := NewWithT(t)
+	hangups := make(chan os.Signal, 9)
+	signal.Notify(hangups, syscall.SIGHUP)
+	defer signal.Stop(hangups)
+	file := filepath.Join(t.TempDir(), "audit.log")
+	g.Expect(os.WriteFile(file, []byte("old"), 0o600)).To(Succeed())
+	in, end := io.Pipe()
+	b := &brokenFile{end: end}
+	b.follow(func(output io.Writer) error { return script(t, file, 600, in, output) })
+	g.Expect(b.await(t.Context(), "broken")).To(Succeed())
+	<-hangups
+	g.Expect(os.Remove(file)).To(Succeed())
+	g.Expect(os.WriteFile(file, []byte("new"), 0o600)).To(Succeed())
+
+	g.Expect(b.heal(t.Context())).To(MatchError(ContainSubstring("its earlier records stay in " + file + ".vaultproof")))
+	<-hangups
+	g.Expect(os.ReadFile(file)).To(BeEquivalentTo("new"))
+	g.Expect(os.ReadFile(file + ".vaultproof")).To(BeEquivalentTo("old"))
+}
+
+// A device can write to a link such as /dev/stdout.
+func TestBreakScriptMovesOnlyARegularFile(t *testing.T) {
+	g, dir := NewWithT(t), t.TempDir()
+	link := filepath.Join(dir, "stdout")
+	g.Expect(os.WriteFile(filepath.Join(dir, "log"), nil, 0o600)).To(Succeed())
+	g.Expect(os.Symlink("log", link)).To(Succeed())
+	g.Expect(script(t, link, 1, strings.NewReader(""), io.Discard)).To(MatchError(ContainSubstring("not a regular file")))
+	g.Expect(os.Readlink(link)).To(Equal("log"))
 }

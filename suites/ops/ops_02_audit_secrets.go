@@ -23,7 +23,7 @@ var ops02 = conformance.Check{
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "audit devices have log_raw disabled, and the audit log contains no plaintext token, JWT or unseal key",
 	Source:    "audit/index.mdx (log_raw, request headers, audit_non_hmac_request_keys); Vault's own scan of logs for secrets",
-	Observe: "reads sys/audit, sys/mounts, sys/auth and sys/config/auditing/request-headers with the supplied admin token, or with a root token that is revoked afterward, and writes a canary secret with that token; " +
+	Observe: "reads sys/audit, sys/mounts, sys/auth and sys/config/auditing/request-headers with the supplied admin token, or with a root token that is revoked afterward, and writes a canary secret to that token's cubbyhole, which it deletes afterward; " +
 		"scans the records of every device on every pod (including rotated files, up to 512 MB per device and pod) for the canary, the token and every secret in the key store, in all encodings and with a positive control; the canary request must be logged with its HMAC. " +
 		"The kubelet serves only the newest log file of the current and the previous container; a note in the timeline lists older records that were not scanned",
 	Timeout: 10 * time.Minute, // three pods may have 320 MiB of audit files each
@@ -49,7 +49,9 @@ var _ = conformance.Assert(ops02, conformance.Conformance, func(ctx ginkgo.SpecC
 
 			r.By("writing a canary secret and scanning the audit records")
 			c := auditScanner{r: r, root: root, needles: needles}
-			canary := conformance.Observe(c.plant(ctx))
+			canary, err := c.plant(ctx)
+			defer c.remove(ctx, canary)
+			conformance.Prepare(err)
 			found := conformance.Observe(c.search(ctx, list, canary))
 			if errors.Is(checkRecords(found.records, canary), errGap) {
 				found = conformance.Observe(c.search(ctx, list, canary)) // container logs are written with a short delay

@@ -89,7 +89,7 @@ func TestReenableDevice(t *testing.T) {
 	root := vaulttest.Start(t).Root()
 	file := filepath.Join(t.TempDir(), "audit.log")
 	before := device{path: "file-audit", kind: "file", options: map[string]string{"file_path": file, "hmac_accessor": "false"}, audit: &api.Audit{Description: "kept by the bootstrap sidecar"}}
-	if err := before.enable(t.Context(), root); err != nil {
+	if err := root.Sys().EnableAuditWithOptions(before.path, new(before.settings())); err != nil {
 		t.Fatal(err)
 	}
 	list, err := devices(t.Context(), root)
@@ -99,7 +99,7 @@ func TestReenableDevice(t *testing.T) {
 	if err := root.Sys().DisableAudit(list[0].path); err != nil {
 		t.Fatal(err)
 	}
-	if err := list[0].enable(t.Context(), root); err != nil {
+	if err := root.Sys().EnableAuditWithOptions(list[0].path, new(list[0].settings())); err != nil {
 		t.Fatal(err)
 	}
 	again, err := devices(t.Context(), root)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/leak"
+	"github.com/vaultproof/vaultproof/pkg/vaultclient"
 )
 
 // mark is the canary request that the check looks for in the audit log.
@@ -53,6 +54,16 @@ func (c auditScanner) write(ctx context.Context, m mark) error {
 		return fmt.Errorf("writing a canary to %s: %w", path, err)
 	}
 	return nil
+}
+
+// remove deletes the canary, because the cubbyhole of the user's token outlives the run.
+func (c auditScanner) remove(ctx context.Context, m mark) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), restoreTimeout)
+	defer cancel()
+	canary := vaultclient.Entry{Path: "cubbyhole/" + m.name, Values: map[string]any{"value": string(m.secret)}, Unique: true}
+	if err := canary.Delete(ctx, c.root); err != nil {
+		c.r.Note("the canary may remain until the token expires: %v", err)
+	}
 }
 
 // recordsOf is the scan result for one device on one pod.

@@ -21,6 +21,7 @@ var ops31 = conformance.Check{
 	Assertion: "the probes in the target file succeed",
 	Source:    "LitmusChaos and Chaos Mesh: probes that the user declares run before and after a fault",
 	Observe:   "logs in and reads as the ServiceAccount of each login probe, and then revokes that token; sends the GET request of each HTTP probe. A probe must fail twice",
+	Lasting:   conformance.ProbeEntities,
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskOutage,
 		Problem: "A declared client does not work",

@@ -15,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/trial"
 	"github.com/vaultproof/vaultproof/suites/internal/standby"
@@ -25,15 +26,15 @@ const copiedWithin = 15 * time.Minute
 
 var reh02 = conformance.Check{
 	ID: "REH-02", Area: area, Level: conformance.Must, Rehearsal: true, Needs: conformance.NeedRaft | conformance.NeedStandby,
-	Title:          "a standby with an empty volume rejoins",
-	NotIn:          conformance.ProfileAny,
-	ReplacesVolume: true,
-	Assertion:      "a standby with an empty volume rejoins automatically, replicates the data from the other servers and keeps its voter status",
-	Source:         "hashicorp/vault#28626: this is how corrupt storage is replaced; devantler-tech/platform#1985: new followers never joined",
-	Observe:        "deletes one standby with its grace period, together with its data PVC; checks the new PVC, sys/health on every pod, and the Raft configuration before and after. Runs only on a stack that vaultproof deployed and whose volumes are not retained, or with --replace-volume",
-	Timeout:        copiedWithin + 5*time.Minute,
-	Breaks:         "deletes one standby and its data volume",
-	Duration:       26 * time.Second,
+	Title:     "a standby with an empty volume rejoins",
+	NotIn:     conformance.ProfileAny,
+	Lasting:   conformance.ReplacedVolume,
+	Assertion: "a standby with an empty volume rejoins automatically, replicates the data from the other servers and keeps its voter status",
+	Source:    "hashicorp/vault#28626: this is how corrupt storage is replaced; devantler-tech/platform#1985: new followers never joined",
+	Observe:   "deletes one standby with its grace period, together with its data PVC; checks the new PVC, sys/health on every pod, and the Raft configuration before and after. Runs only on a Vault that vaultproof created for testing and whose volumes are not retained, or with --replace-volume",
+	Timeout:   copiedWithin + 5*time.Minute,
+	Breaks:    "deletes one standby and its data volume",
+	Duration:  26 * time.Second,
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskOutage,
 		Problem: "A standby with an empty volume does not rejoin the cluster",
@@ -71,7 +72,7 @@ func replaceable(ctx context.Context, r *conformance.Case, pod corev1.Pod) (clai
 	if claim, err = dataClaim(ctx, r.Target, pod); err != nil {
 		return nil, "", err
 	}
-	if why := whyKeepClaim(claim, r.MayReplaceVolume()); why != "" {
+	if why := whyKeepClaim(claim, r.Permits(conformance.ReplacedVolume)); why != "" {
 		return claim, why, nil
 	}
 	volume, err := volumeOf(ctx, r.Target, claim)
@@ -147,8 +148,8 @@ func whyKeepClaim(claim *corev1.PersistentVolumeClaim, allowed bool) string {
 	switch {
 	case maker == "" || maker == "kubernetes.io/no-provisioner":
 		return "it would not be recreated (PersistentVolumeClaim " + claim.Name + " has no provisioner)"
-	case !allowed && claim.Labels[target.ManagedBy] != target.ManagedByValue:
-		return "this Vault was not deployed by vaultproof, and --replace-volume is not set"
+	case !allowed:
+		return "vaultproof did not create this Vault for testing, and --replace-volume is not set"
 	default:
 		return ""
 	}
@@ -190,8 +191,8 @@ func replaceVolume(ctx context.Context, r *conformance.Case, pod corev1.Pod, cla
 	// Kubernetes keeps the claim until the pod is gone, and the StatefulSet creates a new one for the replacement.
 	// Delete the pod first, so that a run that is killed in between has only restarted it.
 	err = standby.Replace(ctx, r, pod.Name, func() error {
-		err := claims.Delete(ctx, claim.Name, metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &claim.UID}})
-		if err != nil {
+		// The consent is for this very claim, even if an operator manages it.
+		if err := kube.DeleteOwned(ctx, claims, claim, kube.EvenIfChanged); err != nil {
 			return fmt.Errorf("deleting PersistentVolumeClaim %s/%s: %w", claim.Namespace, claim.Name, err)
 		}
 		if left := left(volume, claim); left != "" {

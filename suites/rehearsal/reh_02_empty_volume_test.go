@@ -24,8 +24,8 @@ func TestWhichClaimsMayBeDeleted(t *testing.T) {
 		allowed             bool
 		want                string // "" if the claim may be deleted
 	}{
-		"ours":                    {made, ours, false, ""},
-		"foreign":                 {made, nil, false, "not deployed by vaultproof"},
+		"from vaultproof deploy":  {made, ours, false, "--replace-volume is not set"},
+		"foreign":                 {made, nil, false, "--replace-volume is not set"},
 		"foreign, allowed":        {made, nil, true, ""},
 		"made by hand":            {nil, ours, true, "no provisioner"},
 		"made by hand, by a name": {map[string]string{provisioner: "kubernetes.io/no-provisioner"}, ours, true, "no provisioner"},

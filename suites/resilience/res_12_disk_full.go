@@ -45,6 +45,7 @@ var res12 = conformance.Check{
 	Timeout:  20 * time.Minute,
 	Needs:    conformance.NeedStandby,
 	Breaks:   "makes disk writes of the active Vault fail",
+	Lasting:  conformance.AuditGap,
 	Uses:     conformance.ChaosMesh,
 	Duration: 42 * time.Second,
 	// The active pod steps down when its disk is full, and another pod takes over as after a kill.

@@ -37,6 +37,7 @@ var res13 = conformance.Check{
 		"load through the active Service; after each fault, all pods unsealed and Ready with one active",
 	Timeout: 24 * time.Hour, // covers a walk of any length; each fault has its own timeout
 	Breaks:  "injects a random fault every minute, for the duration of --walk",
+	Lasting: conformance.AuditGap,
 	Uses:    conformance.PrivilegedPods,
 	// The worst fault of a walk is the loss of all pods at once; see RES-08. For a fault that is held, the
 	// outage is measured from when the undo starts.

@@ -25,7 +25,7 @@ const (
 )
 
 var ten01 = conformance.Check{
-	ID: "TEN-01", Area: area, Level: conformance.Must,
+	ID: "TEN-01", Area: area, Level: conformance.Must, Lasting: conformance.TenantEntities,
 	Title: "only the bound service account logs in as a tenant",
 	// The setup of the tenants, the shortest token lifetime in Kubernetes (10 min), and Vault's leeway (1 min).
 	Estimate: conformance.Estimate{TokenExpiry: 11*time.Minute + 20*time.Second},

@@ -42,7 +42,7 @@ const (
 // token, which the kubelet replaces, and the CA that Vault trusts. The check also tests a shared reviewer token,
 // because other Vaults may use one: it replaces that token and then revokes the old one.
 var ten02 = conformance.Check{
-	ID: "TEN-02", Area: area, Level: conformance.Must,
+	ID: "TEN-02", Area: area, Level: conformance.Must, Lasting: conformance.TenantEntities,
 	Title:     "rotating the TokenReview credentials fails no login",
 	Assertion: "rotating the credentials used for TokenReview (the client's own token, the API server's CA, a reviewer token) fails no login at up to 20 logins per second",
 	Source:    "hashicorp/vault#12855, #14072; bank-vaults#1647",

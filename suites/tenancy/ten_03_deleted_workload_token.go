@@ -29,7 +29,7 @@ const (
 )
 
 var ten03 = conformance.Check{
-	ID: "TEN-03", Area: area, Level: conformance.Must, Concurrency: conformance.OwnPods,
+	ID: "TEN-03", Area: area, Level: conformance.Must, Concurrency: conformance.OwnPods, Lasting: conformance.TenantEntities,
 	Title:     "a deleted workload can no longer log in",
 	Assertion: "within 10 s after a pod or service account is deleted in the tenant cluster, its token can no longer log in, regardless of its expiry",
 	Source:    "HashiCorp Vault, auth/kubernetes: TokenReview (a role verified by public keys alone does not notice); Kubernetes, bound service account tokens",

@@ -17,7 +17,7 @@ import (
 )
 
 var ten07 = conformance.Check{
-	ID: "TEN-07", Area: area, Level: conformance.Must, Concurrency: conformance.OwnPods,
+	ID: "TEN-07", Area: area, Level: conformance.Must, Concurrency: conformance.OwnPods, Lasting: conformance.TenantEntities,
 	Title:     "a tenant cannot access another tenant's secrets",
 	Assertion: "a tenant's token is rejected at another tenant's auth mount and on all of that tenant's paths, and the tenants' policies have no path in common",
 	Source:    "HashiCorp Vault, policies: glob and segment wildcards (\"tenant-a*\" also matches tenant-ab)",

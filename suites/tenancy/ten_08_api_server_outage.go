@@ -39,7 +39,7 @@ const (
 // A stopped API server refuses connections, which Vault reports immediately. This check tests the worse case of
 // dropped packets. Vault's connection timeout is 30 s and cannot be lowered, so the client's deadline ends the login.
 var ten08 = conformance.Check{
-	ID: "TEN-08", Area: area, Level: conformance.Must,
+	ID: "TEN-08", Area: area, Level: conformance.Must, Lasting: conformance.TenantEntities,
 	Title:     "logins fail closed without the tenants' API server",
 	Assertion: "while the tenants' API server is unreachable, its logins fail closed and end after 5 s, existing tenant tokens keep working, and other clients are unaffected",
 	Source:    "HashiCorp Vault, auth/kubernetes: every login is reviewed; design: a separate mount for each tenant",

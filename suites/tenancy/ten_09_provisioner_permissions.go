@@ -21,7 +21,7 @@ import (
 )
 
 var ten09 = conformance.Check{
-	ID: "TEN-09", Area: area, Level: conformance.Must, Concurrency: conformance.OwnPods,
+	ID: "TEN-09", Area: area, Level: conformance.Must, Concurrency: conformance.OwnPods, Lasting: conformance.TenantEntities,
 	Title:     "the provisioner token can only configure tenants",
 	Assertion: "the provisioner token cannot access storage, the seal, keys, snapshots or audit devices, manages only tenants' policies, mounts and auth methods, cannot create tokens with other policies, and cannot read or write tenants' secrets, keys or credentials",
 	Source:    "HashiCorp Vault, policies and production hardening (least privilege); sys/raw, sys/seal",

@@ -34,7 +34,7 @@ const (
 )
 
 var ten11 = conformance.Check{
-	ID: "TEN-11", Area: area, Level: conformance.Must,
+	ID: "TEN-11", Area: area, Level: conformance.Must, Lasting: conformance.TenantEntities,
 	Title:     "tenant workloads recover from faults and keep leases",
 	NotIn:     conformance.ProfileCertify, // on two cores, it would measure the machine
 	Assertion: "while the active pod is killed, each node is drained and a zone is partitioned, tenant logins (50 per second), reads and encryptions fail only during the fault's outage and within its budget, PostgreSQL connections never fail, and no lease is lost or orphaned",

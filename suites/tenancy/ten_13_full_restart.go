@@ -18,7 +18,7 @@ const afterRestart = "after all Vault pods were killed"
 
 // RES-08 checks the length of the outage when all pods are lost. This check verifies the tenants' data afterward.
 var ten13 = conformance.Check{
-	ID: "TEN-13", Area: area, Level: conformance.Must,
+	ID: "TEN-13", Area: area, Level: conformance.Must, Lasting: conformance.TenantEntities,
 	Title:     "tenant data survives the loss of all pods",
 	Assertion: "after all Vault pods are killed, a tenant's token, secrets, key, lease and PostgreSQL accounts are unchanged, and the Terraform plan is empty",
 	Source:    "hashicorp/vault#17470; HashiCorp Vault, leases: they are restored when Vault is unsealed",

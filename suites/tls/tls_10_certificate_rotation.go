@@ -13,13 +13,11 @@ import (
 	"github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/history"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/stack"
-	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/trial"
 )
 
@@ -37,10 +35,12 @@ var tls10 = conformance.Check{
 	NotIn:     conformance.ProfileAny,
 	Assertion: "every pod serves a renewed certificate without a restart or a failed request",
 	Source:    "hashicorp/vault#10442, hashicorp/vault#5387, hashicorp/vault#12923",
-	Observe:   "renews the certificate in the Secret with the CA that clients trust; checks the serial number that each pod serves in verified handshakes, container restarts, and every request of an open-loop load of 100 requests per second",
-	Timeout:   servedWithin + 2*trial.Calm + trial.HealthyTimeout,
-	Breaks:    "renews Vault's certificate",
-	Duration:  15 * time.Second,
+	Observe: "renews the certificate in the Secret with the CA that clients trust; checks the serial number that each pod serves in verified handshakes, container restarts, and every request of an open-loop load of 100 requests per second. " +
+		"Runs only on a Vault that vaultproof created for testing, or with --renew-certificate",
+	Timeout:  servedWithin + 2*trial.Calm + trial.HealthyTimeout,
+	Breaks:   "renews Vault's certificate",
+	Lasting:  conformance.RenewedCertificate,
+	Duration: 15 * time.Second,
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskOutage,
 		Problem: "Certificate renewal causes failed requests or requires a restart",
@@ -51,9 +51,6 @@ var tls10 = conformance.Check{
 
 // No rollback is needed, because the new certificate has the same root and lifetime.
 var _ = conformance.Assert(tls10, conformance.Chaos, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
-	g.Expect(installedByUs(ctx, r.Target)).To(BeTrue(),
-		r.Skip("StatefulSet %s/%s was not installed by vaultproof (no label %s=%s), and vaultproof renews only certificates that it manages", r.Target.Namespace, r.Target.StatefulSet, target.ManagedBy, target.ManagedByValue))
-
 	r.By("running the load against a healthy Vault")
 	if _, err := r.WaitHealthy(ctx, trial.HealthyTimeout); err != nil {
 		return r.Inconclusive("Vault was not healthy before the renewal: %w", err)
@@ -100,15 +97,6 @@ var _ = conformance.Assert(tls10, conformance.Chaos, func(ctx ginkgo.SpecContext
 	}
 	return r.ObservationError(trial.InconclusiveIfBusy(r, r.Log.Since(span.Start), span.Fault, span.End, enough(ops, span, r.Traffic.Rate())))
 })
-
-// installedByUs reports whether vaultproof deployed this Vault.
-func installedByUs(ctx context.Context, t *target.Target) (bool, error) {
-	set, err := t.Client.AppsV1().StatefulSets(t.Namespace).Get(ctx, t.StatefulSet, metav1.GetOptions{})
-	if err != nil {
-		return false, fmt.Errorf("reading StatefulSet %s/%s: %w", t.Namespace, t.StatefulSet, err)
-	}
-	return set.Labels[target.ManagedBy] == target.ManagedByValue, nil
-}
 
 // certificateRollout tracks which certificate each pod serves after a renewal.
 type certificateRollout struct {

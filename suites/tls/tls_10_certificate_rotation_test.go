@@ -6,17 +6,14 @@ import (
 	"testing"
 	"time"
 
-	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/client-go/kubernetes/fake"
 
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/history"
 	"github.com/vaultproof/vaultproof/pkg/issuer"
 	"github.com/vaultproof/vaultproof/pkg/probe"
-	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
 func somePod(name, uid string, restarts int32) corev1.Pod {
@@ -57,22 +54,6 @@ func TestServedEverywhere(t *testing.T) {
 		t.Error("a certificate that one pod does not serve is served everywhere")
 	}
 	testutil.WantError(t, "one serves the old one", mismatch(t, mixed, serveEverywhere(time.Now(), next, pods)), "vault-1 serves serial "+old.SerialNumber.String())
-}
-
-func TestInstalledByUs(t *testing.T) {
-	for _, want := range []bool{true, false} {
-		set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: "vault"}}
-		if want {
-			set.Labels = map[string]string{target.ManagedBy: target.ManagedByValue}
-		}
-		vault := &target.Target{Client: fake.NewClientset(set), Namespace: "vault", StatefulSet: "vault"}
-		if own, err := installedByUs(t.Context(), vault); err != nil || own != want {
-			t.Errorf("installed by us: %t (%v), want %t", own, err, want)
-		}
-	}
-	if _, err := installedByUs(t.Context(), &target.Target{Client: fake.NewClientset(), Namespace: "vault", StatefulSet: "gone"}); err == nil {
-		t.Error("a missing StatefulSet is not an error")
-	}
 }
 
 func TestWhatCountsAsLoad(t *testing.T) {

@@ -222,6 +222,7 @@ func (v *Vault) onUserCluster(ctx context.Context) error {
 		v.scope.later(func(ctx context.Context) error { return v.env.Remove(ctx, s.Remove) })
 	}
 	v.run.Namespace, v.run.Registry = s.Remove.Namespace, s.Registry
+	v.run.TestNamespace = s.UID
 	if err := v.env.Recover(ctx); err != nil { // a node that a killed test cordoned would block the deployment
 		return err
 	}
