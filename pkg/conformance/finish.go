@@ -108,6 +108,7 @@ func (s *session) undoFaults(ctx context.Context) {
 	if err != nil {
 		s.recordInfraFailure("reverting the faults that were still active at the end of the run: " + err.Error())
 	}
+	s.remarkKept(done.Kept)
 	if len(done.Stripped) > 0 {
 		s.recordInfraFailure("pods were recreated because Chaos Mesh did not revert these faults: " + strings.Join(done.Stripped, ", "))
 	}

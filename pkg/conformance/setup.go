@@ -68,6 +68,7 @@ func (s *session) setUp(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("reverting the faults of an earlier run: %w", err)
 	}
+	s.remarkKept(recovered.Kept)
 	s.faults, err = fault.NewEnv(config, s.target.Namespace, s.target.Container, s.runID, s.journal)
 	if err != nil {
 		return err

@@ -11,7 +11,7 @@ import (
 
 	"github.com/hashicorp/vault/api"
 
-	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/owned"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -53,9 +53,9 @@ func (s *session) arrangeUnsealing(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("--unseal: %w", err)
 	}
-	ref := fault.Ref{Kind: fault.KindUnseal, Namespace: s.target.Namespace, Name: file}
-	if err := s.journal.Begin(ref); err != nil {
-		return err
+	restarts, err := s.faults.NewUnsealer(ctx, s.target, keys, file)
+	if err != nil {
+		return fmt.Errorf("--unseal: %w", err)
 	}
 	s.target.RelyOn("this run (--unseal)")
 	s.conditions = append(s.conditions, "This run unsealed restarted pods itself, with the keys in sharesFile (--unseal). "+
@@ -68,9 +68,10 @@ func (s *session) arrangeUnsealing(ctx context.Context) error {
 		unsealer.Wait()
 		ctx, cancel := context.WithTimeout(ctx, lastUnseal)
 		defer cancel()
-		err := keys.Finish(ctx)
+		kept, err := owned.Split(keys.Finish(ctx))
+		s.remarkKept(kept)
 		if err == nil || errors.Is(err, target.ErrKeysRejected) { // `recover` could do no better
-			err = errors.Join(err, s.journal.Done(ref))
+			err = errors.Join(err, restarts.Done())
 		}
 		if err != nil {
 			slog.Error("pods may still be sealed: run `vaultproof recover`, or unseal them manually", "reason", err.Error())
@@ -78,4 +79,11 @@ func (s *session) arrangeUnsealing(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// remarkKept adds the objects that the run left to an operator to the report.
+func (s *session) remarkKept(kept []*owned.Kept) {
+	for _, k := range kept {
+		s.remark(k.Error())
+	}
 }

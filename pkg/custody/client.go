@@ -295,7 +295,9 @@ func (c *Client) listed(ctx context.Context, id string) ([]Version, error) {
 			} else if err != nil {
 				return err
 			}
-			out = append(out, Version{Name: path.Base(v.GetName()), State: stateOf(v.GetState()), Created: v.GetCreateTime().AsTime()})
+			out = append(out, Version{
+				Name: path.Base(v.GetName()), State: stateOf(v.GetState()), Created: v.GetCreateTime().AsTime(), Etag: v.GetEtag(),
+			})
 		}
 	})
 	if err != nil {

@@ -117,4 +117,6 @@ type Version struct {
 	Name    string // number of the version, e.g. "3"
 	State   State
 	Created time.Time
+	// Etag changes with every change of the state. It is empty if the store does not report it.
+	Etag string
 }

@@ -48,6 +48,9 @@ func (f *AllPodsDelete) Inject(ctx context.Context) (Injected, error) {
 		}
 		d.crashes = append(d.crashes, &podCrash{env: f.Env, pod: pod})
 	}
+	if err := f.Env.recordDeletion(ctx, 0, f.Pods...); err != nil {
+		return nil, err
+	}
 	start := time.Now()
 	var group sync.WaitGroup
 	for _, c := range d.crashes {

@@ -2,16 +2,17 @@ package fault
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"log/slog"
 	"slices"
 	"strings"
 
 	rbacv1 "k8s.io/api/rbac/v1"
-	"k8s.io/apimachinery/pkg/api/equality"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/owned"
 )
 
 // sweepAnnotations uses the runs' annotations to undo their changes to objects that they do not own, because a journal may
@@ -22,11 +23,17 @@ func (r *recovery) sweepAnnotations(ctx context.Context) {
 	r.fail(r.sweepRoles(ctx))
 }
 
+// asVaultproof makes the API server record that vaultproof wrote a field, which kube.Restore requires.
+var asVaultproof = metav1.PatchOptions{FieldManager: kube.FieldManager}
+
 // annotationFilter reports whether an annotation with this value may be removed.
 type annotationFilter func(ctx context.Context, mark string) bool
 
 // ofRun reports whether a run, rather than an operator, set the annotation.
 func ofRun(_ context.Context, mark string) bool { return strings.HasPrefix(mark, runAnnotation("")) }
+
+// ofThisRun reports whether this run set the annotation.
+func (e *Env) ofThisRun(_ context.Context, mark string) bool { return mark == runAnnotation(e.RunID) }
 
 // ofDeadRun reports whether a dead run set the annotation. An open journal entry is not enough: it may have been undone
 // from another machine, and a live run may have made the same change since.
@@ -70,10 +77,12 @@ func (r *recovery) sweepRoles(ctx context.Context) error {
 			continue
 		}
 		ref := Ref{Kind: KindRole, Namespace: role.Namespace, Name: role.Name}
-		if !lacksPatch(&role) {
-			slog.Warn("a run's annotation marks this Role as restricted, but restoring it would change "+
-				"more than the permission to patch pods: fix its rules manually, then remove the annotation",
-				"object", ref.String(), "annotation", rulesAnnotation)
+		if roleState(&role) == kube.Written && !lacksPatch(&role) {
+			r.fail(&owned.Kept{
+				Object: ref.String(), Command: kubectl(role.Namespace, "edit", "role", role.Name),
+				Reason: "no journal confirms the rules in its annotation " + rulesAnnotation +
+					", which grant more than the permission to patch pods",
+			})
 			continue
 		}
 		r.fail(r.undo(ctx, ref))
@@ -85,10 +94,7 @@ func (r *recovery) sweepRoles(ctx context.Context) error {
 // permission to patch pods. Without a journal the annotation is the only evidence, and a user who may annotate a Role
 // must not be able to gain other permissions through it.
 func lacksPatch(role *rbacv1.Role) bool {
-	var before []rbacv1.PolicyRule
-	if err := json.Unmarshal([]byte(role.Annotations[rulesAnnotation]), &before); err != nil {
-		return false
-	}
+	before := rulesBefore(role)
 	for _, rule := range before {
 		_, changed := withoutPatch([]rbacv1.PolicyRule{rule})
 		onlyPods := slices.Equal(rule.APIGroups, []string{""}) && slices.Equal(rule.Resources, []string{"pods"})
@@ -96,8 +102,7 @@ func lacksPatch(role *rbacv1.Role) bool {
 			return false
 		}
 	}
-	left, changed := withoutPatch(before)
-	return changed && equality.Semantic.DeepEqual(left, role.Rules)
+	return roleState(role) == kube.Written
 }
 
 // listError wraps the error of a list request, and only logs a missing permission. A user who may not list a resource

@@ -47,6 +47,9 @@ func (e *Env) create(ctx context.Context, object ctrl.Object) (*chaosObject, err
 		return nil, fmt.Errorf("determining the Chaos Mesh kind of %T: %w", object, err)
 	}
 	ref := Ref{Kind: gvk.Kind, Namespace: object.GetNamespace(), Name: object.GetName()}
+	if err := e.recordChaos(ctx, object); err != nil {
+		return nil, err
+	}
 	if err := e.Journal.Begin(ref); err != nil {
 		return nil, err
 	}

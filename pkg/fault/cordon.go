@@ -2,7 +2,6 @@ package fault
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 
@@ -12,6 +11,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/util/retry"
+
+	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
 // KindCordon is the journal kind of a node that was cordoned.
@@ -37,7 +38,10 @@ func (e *Env) cordon(ctx context.Context, ref Ref) error {
 		if node.Spec.Unschedulable {
 			return fmt.Errorf("%w: another user or controller has just cordoned it", ErrUnavailable)
 		}
-		return setCordon(ctx, e.Client, node, runAnnotation(e.RunID))
+		patch := fmt.Appendf(nil, `{"metadata":{"resourceVersion":%q,"annotations":{%q:%q}},"spec":{"unschedulable":true}}`,
+			node.ResourceVersion, cordonAnnotation, runAnnotation(e.RunID))
+		_, err = e.Client.CoreV1().Nodes().Patch(ctx, node.Name, types.MergePatchType, patch, asVaultproof)
+		return err
 	})
 	if apierrors.IsForbidden(err) {
 		err = fmt.Errorf("%w: %w", ErrUnavailable, err)
@@ -51,51 +55,29 @@ func (e *Env) cordon(ctx context.Context, ref Ref) error {
 
 // release uncordons the node and records that in the journal.
 func (e *Env) release(ctx context.Context, ref Ref) error {
-	if _, err := uncordon(ctx, e.Client, ref, ofRun); err != nil {
-		return err
-	}
-	return e.Journal.Done(ref)
+	_, err := uncordon(ctx, e.Client, ref, e.ofThisRun)
+	return e.Journal.finish(ref, err)
 }
 
-// uncordon makes a node schedulable if ours accepts its annotation, and reports whether it did. A node that an operator
-// cordoned has no annotation and is not changed.
+// uncordon makes a node schedulable if ours accepts its annotation and no operator has cordoned it since, and reports
+// whether it did.
 func uncordon(ctx context.Context, client kubernetes.Interface, ref Ref, ours annotationFilter) (undone bool, err error) {
-	err = retry.RetryOnConflict(retry.DefaultBackoff, func() error {
-		node, err := client.CoreV1().Nodes().Get(ctx, ref.Name, metav1.GetOptions{})
-		if apierrors.IsNotFound(err) {
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-		if !ours(ctx, node.Annotations[cordonAnnotation]) {
-			return nil
-		}
-		err = setCordon(ctx, client, node, "")
-		undone = err == nil
-		return err
+	undone, err = kube.Restore(ctx, client.CoreV1().Nodes(), ref.Name, kube.FieldChange[*corev1.Node]{
+		Field: []string{"spec", "unschedulable"}, Marks: []string{cordonAnnotation},
+		State: func(node *corev1.Node) kube.FieldState {
+			switch {
+			case !ours(ctx, node.Annotations[cordonAnnotation]):
+				return kube.NotOurs
+			case !node.Spec.Unschedulable:
+				return kube.Reverted
+			}
+			return kube.Written
+		},
+		Undo:    func(node *corev1.Node) { node.Spec.Unschedulable = false },
+		Command: func(*corev1.Node) string { return manualCommand("kubectl", "uncordon", ref.Name) },
 	})
 	if err != nil {
 		return false, fmt.Errorf("uncordoning node %s, which stays unschedulable until then: %w", ref.Name, err)
 	}
 	return undone, nil
-}
-
-// setCordon cordons the node, or uncordons it if mark is empty. It fails if the node has changed since it was read.
-func setCordon(ctx context.Context, client kubernetes.Interface, node *corev1.Node, mark string) error {
-	var annotation any // null removes it
-	if mark != "" {
-		annotation = mark
-	}
-	patch, err := json.Marshal(map[string]any{
-		"metadata": map[string]any{
-			"resourceVersion": node.ResourceVersion, "annotations": map[string]any{cordonAnnotation: annotation},
-		},
-		"spec": map[string]any{"unschedulable": mark != ""},
-	})
-	if err != nil {
-		return fmt.Errorf("encoding the cordon of node %s: %w", node.Name, err)
-	}
-	_, err = client.CoreV1().Nodes().Patch(ctx, node.Name, types.MergePatchType, patch, metav1.PatchOptions{})
-	return err
 }

@@ -4,16 +4,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/custody"
+	"github.com/vaultproof/vaultproof/pkg/owned"
 )
 
 // KindSecretVersion is the journal kind of a secret version that was disabled and must be enabled again.
-// The namespace in its Ref is the secret's ID.
+// The namespace in its Ref is the secret's ID, and the detail is the etag of the disabled version, if it is known.
 const KindSecretVersion = "SecretVersion"
 
 var _ = registerUndo(KindSecretVersion, func(ctx context.Context, r *recovery, ref Ref) (bool, error) {
@@ -86,11 +88,29 @@ func (l *versionsDisabled) disable(ctx context.Context) error {
 				return fmt.Errorf("disabling version %s of %s: %w", v.Name, id, err)
 			}
 		}
+		if err := l.recordEtags(ctx, id); err != nil {
+			return err
+		}
 	}
 	if len(l.disabled) == 0 {
 		return fmt.Errorf("%w: none of %s has an enabled version to disable", ErrUnavailable, l.fault.Target())
 	}
 	return nil
+}
+
+// recordEtags adds the etags of a secret's disabled versions to the journal.
+func (l *versionsDisabled) recordEtags(ctx context.Context, id string) error {
+	versions, err := l.fault.Custody.Versions(ctx, id)
+	if err != nil {
+		return fmt.Errorf("listing the versions of %s after disabling them: %w", id, err)
+	}
+	for _, v := range versions {
+		i := slices.IndexFunc(l.disabled, func(ref Ref) bool { return ref.Namespace == id && ref.Name == v.Name })
+		if i >= 0 && v.State == custody.Disabled { // the list can lag behind
+			err = errors.Join(err, l.fault.Journal.amend(&l.disabled[i], v.Etag))
+		}
+	}
+	return err
 }
 
 // Witness lists the versions again and checks that none is enabled.
@@ -114,16 +134,14 @@ func (l *versionsDisabled) Recover(ctx context.Context) error {
 	var errs []error
 	for _, ref := range l.disabled {
 		_, err := EnableVersion(ctx, l.fault.Custody, ref)
-		if err == nil {
-			err = l.fault.Journal.Done(ref)
-		}
-		errs = append(errs, err)
+		errs = append(errs, l.fault.Journal.finish(ref, err))
 	}
 	return errors.Join(errs...)
 }
 
 // EnableVersion undoes a journal entry of KindSecretVersion and reports whether it changed anything. A
-// version that is already enabled or no longer exists is left unchanged.
+// version that is already enabled or no longer exists is left unchanged. So is one that an operator has disabled again,
+// with an error.
 func EnableVersion(ctx context.Context, store Versions, ref Ref) (enabled bool, err error) {
 	versions, err := store.Versions(ctx, ref.Namespace)
 	if errors.Is(err, custody.ErrNotFound) {
@@ -135,6 +153,12 @@ func EnableVersion(ctx context.Context, store Versions, ref Ref) (enabled bool, 
 	for _, v := range versions {
 		if v.Name != ref.Name || v.State != custody.Disabled {
 			continue
+		}
+		if ref.Detail != "" && v.Etag != "" && v.Etag != ref.Detail {
+			return false, &owned.Kept{
+				Object: ref.String(), Reason: "it was enabled and disabled again after the run disabled it",
+				Command: manualCommand("gcloud", "secrets", "versions", "enable", ref.Name, "--secret", ref.Namespace),
+			}
 		}
 		if err := store.Enable(ctx, ref.Namespace, ref.Name); err != nil {
 			return enabled, fmt.Errorf("re-enabling version %s of secret %s, which Vault may need to unseal: %w",

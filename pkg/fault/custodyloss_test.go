@@ -28,7 +28,7 @@ func (f *fakeVersions) Versions(_ context.Context, id string) ([]custody.Version
 func (f *fakeVersions) set(id, version string, s custody.State) {
 	for i, v := range f.state[id] {
 		if v.Name == version {
-			f.state[id][i].State = s
+			f.state[id][i].State, f.state[id][i].Etag = s, v.Etag+"+"
 		}
 	}
 }

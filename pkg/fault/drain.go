@@ -75,6 +75,12 @@ func (f *NodeDrain) Inject(ctx context.Context) (Injected, error) {
 		fault: f, pods: pods, output: output, stop: stop, evictionsDone: make(chan struct{}),
 		ref: Ref{Kind: KindCordon, Name: f.Node},
 	}
+	for _, pod := range pods {
+		if err := f.Env.recordDeletion(ctx, evictTimeout, pod.Name); err != nil {
+			stop()
+			return nil, err
+		}
+	}
 	if err := f.Env.cordon(ctx, d.ref); err != nil {
 		stop()
 		return nil, err

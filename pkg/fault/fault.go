@@ -154,6 +154,8 @@ type Env struct {
 	// WithoutChaosMesh makes faults behave as if Chaos Mesh were not installed.
 	WithoutChaosMesh bool
 
+	// unsealer is set if the run unseals the pods that it restarts.
+	unsealer *Unsealer
 	// commands runs commands in containers. Nil means exec through the API server.
 	commands func(context.Context, kube.Command) (string, error)
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/bounded"
+	"github.com/vaultproof/vaultproof/pkg/owned"
 )
 
 // JournalFile is the name of the journal in a run's directory.
@@ -25,6 +26,12 @@ type Ref struct {
 	Name      string `json:"name"`
 	// Detail holds additional input for the undo of some kinds. It never contains a secret.
 	Detail string `json:"detail,omitempty"`
+}
+
+// detailOf encodes the detail of an entry.
+func detailOf[T nodeChange | unsealDetail](detail T) string {
+	encoded, _ := json.Marshal(detail) // these types have only strings and times
+	return string(encoded)
 }
 
 // String returns the kind followed by namespace/name.
@@ -102,6 +109,30 @@ func (j *Journal) Begin(ref Ref) error { return j.write(Entry{At: time.Now(), Re
 
 // Done records that ref was undone.
 func (j *Journal) Done(ref Ref) error { return j.write(Entry{At: time.Now(), Ref: ref, Done: true}) }
+
+// finish records that ref needs no further undo, unless its undo failed with err, and returns err. An object that was
+// kept is never undone later.
+func (j *Journal) finish(ref Ref, err error) error {
+	_, failed := owned.Split(err)
+	if failed != nil {
+		return err
+	}
+	return errors.Join(err, j.Done(ref))
+}
+
+// amend replaces the Detail of an open entry, to add proof that exists only after the change.
+func (j *Journal) amend(ref *Ref, detail string) error {
+	old, amended := *ref, *ref
+	amended.Detail = detail
+	if amended == old {
+		return nil
+	}
+	if err := j.Begin(amended); err != nil {
+		return err
+	}
+	*ref = amended
+	return j.Done(old)
+}
 
 // Close closes the file.
 func (j *Journal) Close() error { return j.file.Close() }

@@ -33,6 +33,9 @@ func (f *ProcessKill) killInside(ctx context.Context, before corev1.ContainerSta
 	if err != nil {
 		return nil, fmt.Errorf("%w; %w", why, err)
 	}
+	if err := f.Env.recordKill(ctx, 0, f.Pod); err != nil {
+		return nil, err
+	}
 	f.Env.signal(ctx, f.Pod, "KILL", processes)
 	return &killedInside{fault: f, before: before}, nil
 }

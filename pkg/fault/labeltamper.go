@@ -2,7 +2,6 @@ package fault
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -17,10 +16,12 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/cache"
 	watchtools "k8s.io/client-go/tools/watch"
-	"k8s.io/client-go/util/retry"
+
+	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/owned"
 )
 
-// KindLabel is the journal kind of a changed pod label. Its name is POD/LABEL.
+// KindLabel is the journal kind of a changed pod label. Its name is POD/LABEL, and its detail the pod's UID.
 const KindLabel = "Label"
 
 var _ = registerUndo(KindLabel, func(ctx context.Context, r *recovery, ref Ref) (bool, error) {
@@ -69,6 +70,9 @@ func (f *LabelTamper) Inject(ctx context.Context) (Injected, error) {
 		return nil, fmt.Errorf("watching pod %s/%s: %w", env.Namespace, f.Pod, err)
 	}
 	t := &tampered{fault: f, seen: seen, ref: Ref{Kind: KindLabel, Namespace: env.Namespace, Name: f.Pod + "/" + f.Label}}
+	if i := slices.IndexFunc(list.Items, func(pod corev1.Pod) bool { return pod.Name == f.Pod }); i >= 0 {
+		t.ref.Detail = string(list.Items[i].UID)
+	}
 	if err := env.Journal.Begin(t.ref); err != nil {
 		seen.Stop()
 		return nil, err
@@ -87,13 +91,12 @@ type tampered struct {
 
 func (t *tampered) set(ctx context.Context) error {
 	env := t.fault.Env
-	return retry.RetryOnConflict(retry.DefaultBackoff, func() error {
-		pod, err := env.Client.CoreV1().Pods(env.Namespace).Get(ctx, t.fault.Pod, metav1.GetOptions{})
-		if err != nil {
-			return fmt.Errorf("reading pod %s/%s before changing its label: %w", env.Namespace, t.fault.Pod, err)
-		}
-		return setLabel(ctx, env.Client, pod, t.fault.Label, "true")
-	})
+	patch := fmt.Appendf(nil, `{"metadata":{"uid":%q,"labels":{%q:"true"}}}`, t.ref.Detail, t.fault.Label)
+	_, err := env.Client.CoreV1().Pods(env.Namespace).Patch(ctx, t.fault.Pod, types.MergePatchType, patch, asVaultproof)
+	if err != nil {
+		return fmt.Errorf("setting %s=true on pod %s/%s: %w", t.fault.Label, env.Namespace, t.fault.Pod, err)
+	}
+	return nil
 }
 
 // Witness waits until the API server reports the pod with the label.
@@ -129,14 +132,12 @@ func (t *tampered) Witness(ctx context.Context) (Witness, error) {
 func (t *tampered) Recover(ctx context.Context) error {
 	t.seen.Stop()
 	env := t.fault.Env
-	if _, err := untamper(ctx, env.Client, t.ref); err != nil {
-		return err
-	}
-	return env.Journal.Done(t.ref)
+	_, err := untamper(ctx, env.Client, t.ref)
+	return env.Journal.finish(t.ref, owned.Warn(err))
 }
 
 // untamper sets the label in ref to false if another pod also has it, and reports whether it did. If no other pod has
-// it, the label may now be correct.
+// it, or another client has set it since, the label may now be correct.
 func untamper(ctx context.Context, client kubernetes.Interface, ref Ref) (bool, error) {
 	name, label, ok := strings.Cut(ref.Name, "/")
 	if !ok {
@@ -146,29 +147,25 @@ func untamper(ctx context.Context, client kubernetes.Interface, ref Ref) (bool, 
 	if err != nil {
 		return false, fmt.Errorf("listing the pods with %s=true: %w", label, err)
 	}
-	for i := range list.Items {
-		if list.Items[i].Name == name && len(list.Items) > 1 {
-			err := setLabel(ctx, client, &list.Items[i], label, "false")
-			if apierrors.IsConflict(err) || apierrors.IsNotFound(err) {
-				return false, nil // changed concurrently
+	if !slices.ContainsFunc(list.Items, func(pod corev1.Pod) bool { return pod.Name != name }) {
+		return false, nil
+	}
+	undone, err := kube.Restore(ctx, client.CoreV1().Pods(ref.Namespace), name, kube.FieldChange[*corev1.Pod]{
+		Field: []string{"metadata", "labels", label},
+		State: func(pod *corev1.Pod) kube.FieldState {
+			replaced := ref.Detail != "" && ref.Detail != string(pod.UID)
+			if replaced || pod.Labels[label] != "true" {
+				return kube.NotOurs
 			}
-			return err == nil, err
-		}
-	}
-	return false, nil
-}
-
-// setLabel sets one label. It fails if the pod has changed since it was read.
-func setLabel(ctx context.Context, client kubernetes.Interface, pod *corev1.Pod, label, value string) error {
-	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{
-		"resourceVersion": pod.ResourceVersion, "uid": pod.UID, "labels": map[string]string{label: value},
-	}})
+			return kube.Written
+		},
+		Undo: func(pod *corev1.Pod) { pod.Labels[label] = "false" },
+		Command: func(*corev1.Pod) string {
+			return kubectl(ref.Namespace, "label", "pod", name, label+"=false", "--overwrite")
+		},
+	})
 	if err != nil {
-		return fmt.Errorf("encoding the label patch: %w", err)
+		return false, fmt.Errorf("setting %s=false on pod %s/%s: %w", label, ref.Namespace, name, err)
 	}
-	_, err = client.CoreV1().Pods(pod.Namespace).Patch(ctx, pod.Name, types.MergePatchType, patch, metav1.PatchOptions{})
-	if err != nil {
-		return fmt.Errorf("setting %s=%s on pod %s/%s: %w", label, value, pod.Namespace, pod.Name, err)
-	}
-	return nil
+	return undone, nil
 }

@@ -138,13 +138,14 @@ func TestLabelTamperWithoutAChangeHasNoWitness(t *testing.T) {
 func TestLabelIsUndoneAfterALostResponse(t *testing.T) {
 	client := labelledPods("true", "false")
 	lost, first := errors.New("the connection was reset"), true
-	client.PrependReactor("patch", "pods", func(k8stesting.Action) (bool, runtime.Object, error) {
+	client.PrependReactor("patch", "pods", func(action k8stesting.Action) (bool, runtime.Object, error) {
 		if !first {
 			return false, nil, nil
 		}
 		first = false
 		pod := &corev1.Pod{ObjectMeta: labelled("vault-1", map[string]string{active: "true"})}
-		return true, nil, errors.Join(client.Tracker().Update(corev1.SchemeGroupVersion.WithResource("pods"), pod, "vault"), lost)
+		applied := metav1.UpdateOptions{FieldManager: action.(k8stesting.PatchActionImpl).PatchOptions.FieldManager}
+		return true, nil, errors.Join(client.Tracker().Update(corev1.SchemeGroupVersion.WithResource("pods"), pod, "vault", applied), lost)
 	})
 	_, err := (&LabelTamper{Env: &Env{Client: client, Namespace: "vault"}, Pod: "vault-1", Label: active}).Inject(t.Context())
 	if !errors.Is(err, lost) || labelOf(t, client, "vault-1") != "false" {

@@ -59,6 +59,8 @@ type nodeContainer struct {
 	pod  *corev1.Pod
 	id   string // container ID without the runtime prefix
 	node string
+	// daemon is the ID of the daemon's container.
+	daemon string
 }
 
 // findContainer finds Vault's container in a pod. It returns ErrUnavailable if the container is not running or its node has no
@@ -86,7 +88,11 @@ func (e *Env) findContainerOf(ctx context.Context, pod *corev1.Pod) (nodeContain
 		return nodeContainer{}, fmt.Errorf("%w: the Chaos Mesh daemon on node %s cannot see the node's processes; install it with hostPID",
 			ErrUnavailable, pod.Spec.NodeName)
 	}
-	return nodeContainer{env: e, pod: pod, id: id, node: pod.Spec.NodeName}, nil
+	found := nodeContainer{env: e, pod: pod, id: id, node: pod.Spec.NodeName}
+	for _, c := range daemon.Status.ContainerStatuses {
+		found.daemon += c.ContainerID
+	}
+	return found, nil
 }
 
 // onNode runs a shell script, with its arguments, in the daemon of a node.

@@ -4,18 +4,22 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"strings"
 	"time"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/owned"
 )
 
-// KindNode is the journal kind of a node that was powered off.
+// KindNode is the journal kind of a node that was powered off. Its detail is the latest time at which its kubelet can
+// have renewed its Lease before that, by the node's clock.
 const KindNode = "Node"
 
 var _ = registerUndo(KindNode, powerOnNode)
@@ -70,6 +74,13 @@ func (f *PowerOff) Inject(ctx context.Context) (Injected, error) {
 	off.at = time.Now()
 	if err := f.Power.Off(ctx, f.Node); err != nil {
 		return nil, errors.Join(fmt.Errorf("powering off node %s: %w", f.Node, err), off.rollBack(context.WithoutCancel(ctx)))
+	}
+	lease, err = f.Env.lease(ctx, f.Node)
+	if err == nil { // otherwise, recovery relies on the time of the entry
+		err = f.Env.Journal.amend(&off.ref, renewedAt(lease).Add(off.every+leaseMargin).Format(time.RFC3339Nano))
+	}
+	if err != nil {
+		slog.Warn("cannot record when a node was powered off", "node", f.Node, "reason", err.Error())
 	}
 	return off, nil
 }
@@ -231,12 +242,35 @@ func renewedAt(lease *coordinationv1.Lease) time.Time {
 	return lease.Spec.RenewTime.Time
 }
 
-// powerOnNode powers on a node that an earlier run powered off. A running node also counts as undone, because it may have
-// been only disconnected, or may still be booting.
+// powerOnNode powers on a node that an earlier run powered off, unless it has run since. A running node also counts as
+// undone, because it may have been only disconnected, or may still be booting.
 func powerOnNode(ctx context.Context, r *recovery, ref Ref) (bool, error) {
-	if r.means.Power == nil {
-		return false, fmt.Errorf("%s was powered off, and no power control is available: start its machine manually", ref)
+	off, err := time.Parse(time.RFC3339Nano, ref.Detail)
+	if err != nil { // the run was killed during the power-off, or is of an earlier release
+		off = r.entry.At.Add(time.Minute)
 	}
-	err := r.means.Power.On(ctx, ref.Name)
+	lease, err := (&Env{Client: r.client}).lease(ctx, ref.Name)
+	if err != nil && !apierrors.IsNotFound(err) {
+		return false, err
+	}
+	hasRun := err == nil && renewedAt(lease).After(off)
+	switch {
+	case r.means.Power == nil && hasRun:
+		return false, nil
+	case r.means.Power == nil:
+		return false, fmt.Errorf("%s was powered off, and no power control is available: start its machine manually", ref)
+	case hasRun:
+		running, err := r.means.Power.State(ctx, ref.Name)
+		if err != nil {
+			return false, err
+		}
+		if !running {
+			return false, &owned.Kept{
+				Object: ref.String(), Reason: "it was powered on after the run's fault, and then powered off again",
+				Command: manualCommand("docker", "start", ref.Name), // only kind's nodes have a power control
+			}
+		}
+	}
+	err = r.means.Power.On(ctx, ref.Name)
 	return err == nil, err
 }

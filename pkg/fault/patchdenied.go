@@ -10,11 +10,13 @@ import (
 	authorizationv1 "k8s.io/api/authorization/v1"
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
-	"k8s.io/client-go/util/retry"
 	"k8s.io/component-helpers/auth/rbac/validation"
+
+	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
 // KindRole is the journal kind of a Role whose rules were restricted.
@@ -170,7 +172,8 @@ func (d *denied) restrict(ctx context.Context, role *rbacv1.Role) error {
 	metav1.SetMetaDataAnnotation(&role.ObjectMeta, rulesAnnotation, string(before))
 	metav1.SetMetaDataAnnotation(&role.ObjectMeta, runLabel, env.RunID)
 	role.Rules, _ = withoutPatch(role.Rules)
-	if _, err := env.Client.RbacV1().Roles(role.Namespace).Update(ctx, role, metav1.UpdateOptions{}); err != nil {
+	_, err = env.Client.RbacV1().Roles(role.Namespace).Update(ctx, role, metav1.UpdateOptions{FieldManager: kube.FieldManager})
+	if err != nil {
 		return fmt.Errorf("removing the patch verb from %s: %w", ref, err)
 	}
 	return nil
@@ -188,49 +191,71 @@ func (d *denied) Witness(ctx context.Context) (Witness, error) {
 	})
 }
 
-// Recover restores the original rules.
+// Recover restores the original rules, unless an operator has edited them.
 func (d *denied) Recover(ctx context.Context) error {
 	env := d.fault.Env
 	var errs []error
 	for _, ref := range d.restricted {
 		_, err := restoreRole(ctx, env.Client, ref, func(_ context.Context, run string) bool { return run == env.RunID })
-		if err == nil {
-			err = env.Journal.Done(ref)
-		}
-		errs = append(errs, err)
+		errs = append(errs, env.Journal.finish(ref, err))
 	}
 	return errors.Join(errs...)
 }
 
-// restoreRole restores a Role's rules from its annotation, if ours accepts the run that restricted it. It reports
-// whether there was anything to restore.
+// restoreRole restores a Role's rules from its annotation, if ours accepts the run that restricted it and no operator
+// has edited them since. It reports whether it did.
 func restoreRole(ctx context.Context, client kubernetes.Interface, ref Ref, ours annotationFilter) (restored bool, err error) {
-	roles := client.RbacV1().Roles(ref.Namespace)
-	err = retry.RetryOnConflict(retry.DefaultBackoff, func() error {
-		role, err := roles.Get(ctx, ref.Name, metav1.GetOptions{})
-		if apierrors.IsNotFound(err) {
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-		before, changed := role.Annotations[rulesAnnotation]
-		if !changed || !ours(ctx, role.Annotations[runLabel]) {
-			return nil
-		}
-		var rules []rbacv1.PolicyRule
-		if err := json.Unmarshal([]byte(before), &rules); err != nil {
-			return fmt.Errorf("its annotation %s does not contain valid rules: %w", rulesAnnotation, err)
-		}
-		role.Rules = rules
-		delete(role.Annotations, rulesAnnotation)
-		delete(role.Annotations, runLabel)
-		_, err = roles.Update(ctx, role, metav1.UpdateOptions{})
-		restored = err == nil
-		return err
+	restored, err = kube.Restore(ctx, client.RbacV1().Roles(ref.Namespace), ref.Name, kube.FieldChange[*rbacv1.Role]{
+		Field: []string{"rules"}, Marks: []string{rulesAnnotation, runLabel}, ByUpdate: true,
+		State: func(role *rbacv1.Role) kube.FieldState {
+			_, marked := role.Annotations[rulesAnnotation]
+			if !marked || !ours(ctx, role.Annotations[runLabel]) {
+				return kube.NotOurs
+			}
+			return roleState(role)
+		},
+		Undo:    func(role *rbacv1.Role) { role.Rules = rulesBefore(role) },
+		Command: grantPatchCommand,
 	})
 	if err != nil {
 		return false, fmt.Errorf("restoring the rules of %s: %w", ref, err)
 	}
 	return restored, nil
+}
+
+// rulesBefore returns the rules in a Role's annotation, or none if it is invalid.
+func rulesBefore(role *rbacv1.Role) (rules []rbacv1.PolicyRule) {
+	if json.Unmarshal([]byte(role.Annotations[rulesAnnotation]), &rules) != nil {
+		return nil
+	}
+	return rules
+}
+
+// roleState compares the rules of an annotated Role with those that the run wrote.
+func roleState(role *rbacv1.Role) kube.FieldState {
+	before := rulesBefore(role)
+	written, restricted := withoutPatch(before)
+	switch {
+	case restricted && equality.Semantic.DeepEqual(role.Rules, written):
+		return kube.Written
+	case restricted && equality.Semantic.DeepEqual(role.Rules, before):
+		return kube.Reverted
+	}
+	return kube.Edited
+}
+
+// grantPatchCommand returns the command that adds the permission to patch pods to a Role, and keeps its other rules.
+func grantPatchCommand(role *rbacv1.Role) string {
+	grant := rbacv1.PolicyRule{APIGroups: []string{""}, Resources: []string{"pods"}, Verbs: []string{"patch"}}
+	for _, rule := range rulesBefore(role) {
+		if _, granted := withoutPatch([]rbacv1.PolicyRule{rule}); granted {
+			grant.ResourceNames = append(grant.ResourceNames, rule.ResourceNames...)
+		}
+	}
+	rule, _ := json.Marshal(grant) // it contains only strings
+	patch := fmt.Sprintf(`[{"op":"add","path":"/rules/-","value":%s}]`, rule)
+	if len(role.Rules) == 0 {
+		patch = fmt.Sprintf(`[{"op":"add","path":"/rules","value":[%s]}]`, rule)
+	}
+	return kubectl(role.Namespace, "patch", "role", role.Name, "--type=json", "--patch", patch)
 }

@@ -45,6 +45,9 @@ func (f *PodDelete) Inject(ctx context.Context) (Injected, error) {
 		return nil, fmt.Errorf("reading pod %s/%s before deleting it: %w", f.Env.Namespace, f.Pod, err)
 	}
 	d := &podDeleted{fault: f, uid: pod.UID, grace: gracePeriod(pod)}
+	if err := f.Env.recordDeletion(ctx, 0, f.Pod); err != nil {
+		return nil, err
+	}
 	if f.Env.wouldShareStorage(pod, d.grace) {
 		if err := f.Env.stopThenDelete(ctx, pod); err != nil {
 			return nil, err

@@ -43,6 +43,9 @@ func (f *ProcessEnd) Inject(ctx context.Context) (Injected, error) {
 		}
 		return killed, nil
 	}
+	if err := f.Env.recordKill(ctx, 0, f.Pod); err != nil {
+		return nil, err
+	}
 	f.Env.signal(ctx, f.Pod, "TERM", processes)
 	return &processEnded{fault: f, before: before}, nil
 }

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/vaultproof/vaultproof/pkg/owned"
 )
 
 // KindStoppedProcess is the journal kind of a container whose processes were stopped. Its name is
@@ -34,6 +36,9 @@ for pid in $(processes "$1"); do
   grep -q '^State:.*(stopped)' "/proc/$pid/status" 2>/dev/null && kill -CONT "$pid" && echo "process $pid"
 done
 true`
+
+	// listStoppedScript prints the same, and sends no signal.
+	listStoppedScript = "kill() { :; }" + continueScript
 )
 
 // ProcessStop sends SIGSTOP to Vault in a pod. Of all faults, this one looks the most like a healthy
@@ -70,6 +75,20 @@ func (f *ProcessStop) Inject(ctx context.Context) (Injected, error) {
 		return nil, fmt.Errorf("stopping the processes of pod %s: %w", f.Pod, err)
 	}
 	return &processStopped{nodeAction: action, inside: strings.Fields(output)}, nil
+}
+
+// keepStopped reports the processes that are stopped although the node's timer has resumed those that the run stopped.
+// An operator may have stopped them to inspect them.
+func (a *nodeAction) keepStopped(ctx context.Context) error {
+	output, err := a.run(ctx, listStoppedScript)
+	stopped := strings.Fields(strings.ReplaceAll(output, "process", ""))
+	if err != nil || len(stopped) == 0 {
+		return err
+	}
+	return &owned.Kept{
+		Object: a.ref.String(), Reason: "its processes on node " + a.node + " were stopped again after the run's fault had expired",
+		Command: manualCommand(append([]string{"ssh", a.node, "sudo", "kill", "-CONT"}, stopped...)...),
+	}
 }
 
 type processStopped struct {

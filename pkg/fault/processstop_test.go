@@ -39,6 +39,9 @@ func TestStopAndContinueAProcess(t *testing.T) {
 		t.Errorf("stopped %q, want %s", got, pid)
 	}
 	eventually(t, "the stop", func() bool { _, stopped := allStopped(stat(t, pid)); return stopped })
+	if got := shell(t, processesGiven+listStoppedScript, pid); got != "process "+pid {
+		t.Errorf("listed %q", got)
+	}
 	if got := shell(t, processesGiven+continueScript, pid); got != "process "+pid {
 		t.Errorf("continued %q, want process %s", got, pid)
 	}

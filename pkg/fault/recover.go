@@ -15,6 +15,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 	ctrl "sigs.k8s.io/controller-runtime/pkg/client"
@@ -122,6 +123,8 @@ type recovery struct {
 	last    []func() // need the pods that faults took down
 	inVault []func() // need an unsealed Vault
 
+	pods map[types.UID]bool // see notePods
+
 	dataElsewhere bool // as in Env
 	own           bool // recovering this run's own journal
 }
@@ -216,6 +219,9 @@ func (r *recovery) journal(ctx context.Context, path string) (elsewhere bool, er
 	r.inVault = append(r.inVault, func() { r.fail(r.undoEntries(ctx, path, roles)) })
 	// A live run closes its own entry when it stops unsealing.
 	if len(unseal) > 0 && !r.own {
+		if err := r.notePods(ctx, unseal[0].Ref.Namespace); err != nil {
+			return elsewhere, errors.Join(err, r.undoEntries(ctx, path, faults))
+		}
 		r.last = append(r.last, func() { r.fail(r.undoEntries(ctx, path, unseal)) })
 	}
 	return elsewhere, r.undoEntries(ctx, path, faults)

@@ -71,7 +71,8 @@ func (e *Env) replaceAffected(ctx context.Context, object ctrl.Object) (pods []s
 		} else if err != nil {
 			return pods, fmt.Errorf("pod %s cannot be read: %w", key, err)
 		}
-		if !e.inEffect(ctx, object, &pod) && !(across && predatesFault(object, &pod)) {
+		// A newer pod with the same name is not the one that the fault affected, even if it has another fault's rules.
+		if !predatesFault(object, &pod) || !across && !e.inEffect(ctx, object, &pod) {
 			continue
 		}
 		known, err := e.siblings(ctx, &pod)
@@ -140,6 +141,9 @@ func (e *Env) replacePod(ctx context.Context, pod *corev1.Pod) error {
 	}
 	if !e.DataElsewhere && !slices.ContainsFunc(pod.Spec.Volumes, func(v corev1.Volume) bool { return v.PersistentVolumeClaim != nil }) {
 		return fmt.Errorf("not replacing pod %s: it has no PVC, so its data could be lost", key)
+	}
+	if err := e.recordDeletion(ctx, 0, pod.Name); err != nil {
+		return err
 	}
 	if e.wouldShareStorage(pod, gracePeriod(pod)) {
 		return e.stopThenDelete(ctx, pod)

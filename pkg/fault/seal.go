@@ -10,23 +10,11 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/client-go/kubernetes"
 
 	"github.com/vaultproof/vaultproof/pkg/bounded"
+	"github.com/vaultproof/vaultproof/pkg/owned"
 )
-
-// HoldAnnotation on a Vault pod stops its sidecar from unsealing it. The value is the reason.
-const HoldAnnotation = "vaultproof.dev/hold"
-
-// KindHold is the journal kind of a hold annotation that must be removed from a pod.
-const KindHold = "Hold"
-
-var _ = registerUndo(KindHold, func(ctx context.Context, r *recovery, ref Ref) (bool, error) {
-	return releaseHold(ctx, r.client, ref, r.ofDeadRun)
-})
 
 // Messages about sealing in the log of Vault's container.
 const (
@@ -67,8 +55,8 @@ func (f *HeldSeal) Inject(ctx context.Context) (Injected, error) {
 	if err != nil {
 		return nil, fmt.Errorf("reading pod %s/%s before sealing it: %w", f.Env.Namespace, f.Pod, err)
 	}
-	if held, ok := pod.Annotations[HoldAnnotation]; ok {
-		return nil, fmt.Errorf("%w: pod %s already has a hold (%s: %s)", ErrUnavailable, f.Pod, HoldAnnotation, held)
+	if err := checkNoHold(pod); err != nil {
+		return nil, err
 	}
 	last, err := f.Env.lastLogged(ctx, f.Pod)
 	if err != nil {
@@ -78,7 +66,7 @@ func (f *HeldSeal) Inject(ctx context.Context) (Injected, error) {
 	if err := f.Env.Journal.Begin(s.ref); err != nil {
 		return nil, err
 	}
-	err = annotate(ctx, f.Env.Client, s.ref, runAnnotation(f.Env.RunID))
+	err = f.Env.hold(ctx, f.Pod)
 	if err == nil {
 		err = s.seal(ctx)
 	}
@@ -168,43 +156,7 @@ func lineWith(log io.Reader, want string) string {
 
 // Recover removes the hold, after which the sidecar unseals Vault.
 func (s *sealed) Recover(ctx context.Context) error {
-	if err := ReleaseHold(ctx, s.fault.Env.Client, s.ref); err != nil {
-		return err
-	}
-	return s.fault.Env.Journal.Done(s.ref)
-}
-
-// ReleaseHold undoes a journal entry of KindHold. It does not remove a hold that an operator set.
-func ReleaseHold(ctx context.Context, client kubernetes.Interface, ref Ref) error {
-	_, err := releaseHold(ctx, client, ref, ofRun)
-	return err
-}
-
-// releaseHold removes a hold that ours accepts, and reports whether there was one.
-func releaseHold(ctx context.Context, client kubernetes.Interface, ref Ref, ours annotationFilter) (undone bool, err error) {
-	pod, err := client.CoreV1().Pods(ref.Namespace).Get(ctx, ref.Name, metav1.GetOptions{})
-	if apierrors.IsNotFound(err) {
-		return false, nil
-	}
-	if err != nil {
-		return false, fmt.Errorf("reading pod %s/%s to remove its hold: %w", ref.Namespace, ref.Name, err)
-	}
-	if !ours(ctx, pod.Annotations[HoldAnnotation]) {
-		return false, nil
-	}
-	err = annotate(ctx, client, ref, nil)
-	return err == nil, err
-}
-
-// annotate sets the hold; nil removes it.
-func annotate(ctx context.Context, client kubernetes.Interface, ref Ref, value any) error {
-	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{"annotations": map[string]any{HoldAnnotation: value}}})
-	if err != nil {
-		return fmt.Errorf("encoding the hold of pod %s: %w", ref.Name, err)
-	}
-	_, err = client.CoreV1().Pods(ref.Namespace).Patch(ctx, ref.Name, types.MergePatchType, patch, metav1.PatchOptions{})
-	if err != nil {
-		return fmt.Errorf("changing the annotation %s of pod %s/%s: %w", HoldAnnotation, ref.Namespace, ref.Name, err)
-	}
-	return nil
+	env := s.fault.Env
+	_, err := releaseHold(ctx, env.Client, s.ref, env.ofThisRun)
+	return env.Journal.finish(s.ref, owned.Warn(err))
 }

@@ -51,11 +51,16 @@ case $1 in
 *) echo "$3 $4" > "$1" ;;
 esac`
 
-	// unthrottleScript removes all write limits and prints the devices.
+	// unthrottleScript removes the limit of $3 writes from device $2, and prints the device. It keeps any other limit,
+	// which an operator has set. The journals of earlier releases name no limit, and then it removes all.
 	unthrottleScript = groupOf + `
+disk=$2 writes=$3
 set -- $(group "$1")
 [ $# = 2 ] || exit 0
 echo "$(cat "$1")" | while read -r device limits; do
+  if [ -n "$disk" ]; then
+    case "$device ${limits##*wiops=}" in "$disk $writes") ;; *) continue ;; esac
+  fi
   case $1:$limits in
   *:) continue ;;
   */io.max:*wiops=max*) continue ;;
@@ -112,10 +117,11 @@ func (f *SlowDisk) Inject(ctx context.Context) (Injected, error) {
 	if limits != "" {
 		return nil, fmt.Errorf("%w: the writes of pod %s are already limited: %s", ErrUnavailable, f.Pod, limits)
 	}
-	action, _, err := where.startAction(ctx, nodeAction{ref: Ref{Kind: KindThrottledDisk}, release: unthrottleScript}, f.Duration,
-		func(ctx context.Context) (string, error) {
-			return where.run(ctx, throttleScript, device, strconv.Itoa(f.Writes))
-		})
+	throttle := nodeAction{ref: Ref{Kind: KindThrottledDisk}, release: unthrottleScript}
+	throttle.Args = []string{device, strconv.Itoa(f.Writes)}
+	action, _, err := where.startAction(ctx, throttle, f.Duration, func(ctx context.Context) (string, error) {
+		return where.run(ctx, throttleScript, throttle.Args...)
+	})
 	if err != nil {
 		return nil, fmt.Errorf("throttling the disk of pod %s: %w", f.Pod, err)
 	}

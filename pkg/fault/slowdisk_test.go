@@ -98,7 +98,12 @@ func TestLimitsOfACgroup(t *testing.T) {
 		if got := run(countScript, "8:0"); got != c.count {
 			t.Errorf("%s: counted %q, want %q", version, got, c.count)
 		}
-		if got := run(unthrottleScript); got != "device 8:0" || now() != c.freed {
+		for _, ours := range [][]string{{"8:0", "10"}, {"8:16", "7"}} {
+			if got := run(unthrottleScript, ours...); got != "" || now() != c.limited {
+				t.Errorf("%s: freed %q, which an operator had limited", version, got)
+			}
+		}
+		if got := run(unthrottleScript, "8:0", "7"); got != "device 8:0" || now() != c.freed {
 			t.Errorf("%s: freed %q, limits are %q, want %q", version, got, now(), c.freed)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/owned"
 	"github.com/vaultproof/vaultproof/pkg/vaultclient"
 )
 
@@ -25,7 +26,14 @@ var ErrKeysRejected = errors.New("the unseal keys in sharesFile do not unseal it
 // KeyHolder unseals restarted pods with the keys in sharesFile, as an operator would. It unseals each container once,
 // so it never undoes a `vault operator seal`. It is not safe for concurrent use.
 type KeyHolder struct {
+	// Allow, if set, is called before a sealed container gets the keys. After an *owned.Kept, that container never gets
+	// them. After any other error, the KeyHolder tries again.
+	Allow func(context.Context, *corev1.Pod) error
+	// Unsealed, if set, is called once for each container that needs no more keys.
+	Unsealed func(*corev1.Pod)
+
 	target *Target
+	count  int
 	// done has the containers that need no key any more: nil if unsealed or joining, otherwise why they stay sealed.
 	done map[string]error
 }
@@ -68,11 +76,18 @@ func (k *KeyHolder) Run(ctx context.Context) {
 	wait.UntilWithContext(ctx, func(ctx context.Context) { _ = k.round(ctx) }, unsealEvery) // the next round tries again
 }
 
-// Finish unseals pods until all replicas run and none waits for keys. It fails at once with ErrKeysRejected.
+// Finish unseals pods until all replicas run and none waits for keys. It fails at once with ErrKeysRejected. Its error
+// includes each *owned.Kept from Allow.
 func (k *KeyHolder) Finish(ctx context.Context) error {
-	rejected := func(err error) bool { return errors.Is(err, ErrKeysRejected) }
-	return kube.Retry{Interval: unsealEvery, Permanent: rejected}.Do(ctx, k.round)
+	final := func(err error) bool {
+		_, failed := owned.Split(err)
+		return failed == nil || errors.Is(failed, ErrKeysRejected)
+	}
+	return kube.Retry{Interval: unsealEvery, Permanent: final}.Do(ctx, k.round)
 }
+
+// Count returns how many containers the KeyHolder has unsealed.
+func (k *KeyHolder) Count() int { return k.count }
 
 // round visits every pod once. Its error describes the remaining work.
 func (k *KeyHolder) round(ctx context.Context) error {
@@ -95,9 +110,12 @@ func (k *KeyHolder) round(ctx context.Context) error {
 		case id == "" || pod.DeletionTimestamp != nil:
 			err = errors.New("it is not running")
 		case !done:
-			err = k.unseal(ctx, pod.Name)
-			if err == nil || errors.Is(err, ErrKeysRejected) {
+			err = k.unseal(ctx, pod)
+			if err == nil || errors.Is(err, ErrKeysRejected) || owned.IsKept(err) {
 				k.done[id] = err
+			}
+			if err == nil && k.Unsealed != nil {
+				k.Unsealed(pod)
 			}
 		}
 		if err != nil {
@@ -118,45 +136,51 @@ func (k *KeyHolder) container(pod *corev1.Pod) string {
 }
 
 // unseal returns nil once the pod needs no more keys.
-func (k *KeyHolder) unseal(ctx context.Context, pod string) error {
+func (k *KeyHolder) unseal(ctx context.Context, pod *corev1.Pod) error {
 	ctx, cancel := context.WithTimeout(ctx, clientTimeout)
 	defer cancel()
-	client, done, err := k.target.Pod(ctx, pod)
+	client, done, err := k.target.Pod(ctx, pod.Name)
 	if err != nil {
 		return err
 	}
 	defer done()
-	unsealed, err := submitKeys(ctx, client, k.target.fileKeys)
+	status, err := client.Sys().SealStatusWithContext(ctx)
 	switch {
-	case unsealed:
-		slog.Info("unsealed a restarted pod with the keys in sharesFile", "pod", pod)
+	case err != nil:
+		return fmt.Errorf("reading sys/seal-status: %w", err)
+	case !status.Initialized:
+		return errors.New("it is not initialized")
+	case !status.Sealed:
+		return nil
+	}
+	if k.Allow != nil {
+		if err := k.Allow(ctx, pod); err != nil {
+			return err
+		}
+	}
+	err = submitKeys(ctx, client, k.target.fileKeys)
+	switch {
+	case err == nil:
+		k.count++
+		slog.Info("unsealed a restarted pod with the keys in sharesFile", "pod", pod.Name)
 	case errors.Is(err, ErrKeysRejected):
-		slog.Error("a restarted pod stays sealed: unseal it manually", "pod", pod, "reason", err.Error())
+		slog.Error("a restarted pod stays sealed: unseal it manually", "pod", pod.Name, "reason", err.Error())
 	}
 	return err
 }
 
-// submitKeys submits keys until Vault has accepted them, and reports whether it needed any.
-func submitKeys(ctx context.Context, client *api.Client, keys [][]byte) (needed bool, err error) {
-	status, err := client.Sys().SealStatusWithContext(ctx)
-	switch {
-	case err != nil:
-		return false, fmt.Errorf("reading sys/seal-status: %w", err)
-	case !status.Initialized:
-		return false, errors.New("it is not initialized")
-	case !status.Sealed:
-		return false, nil
-	}
-	status, err = vaultclient.Unseal(ctx, client.Sys(), keys)
+// submitKeys submits keys until Vault has accepted them.
+func submitKeys(ctx context.Context, client *api.Client, keys [][]byte) error {
+	status, err := vaultclient.Unseal(ctx, client.Sys(), keys)
 	switch {
 	case HasStatus(err, http.StatusBadRequest):
-		return false, fmt.Errorf("%w (HTTP 400 from sys/unseal)", ErrKeysRejected)
+		return fmt.Errorf("%w (HTTP 400 from sys/unseal)", ErrKeysRejected)
 	case err != nil:
-		return false, fmt.Errorf("submitting an unseal key: %w", err)
+		return fmt.Errorf("submitting an unseal key: %w", err)
 	case status == nil:
-		return false, fmt.Errorf("%w (no keys)", ErrKeysRejected)
+		return fmt.Errorf("%w (no keys)", ErrKeysRejected)
 	case !status.Sealed || status.Progress == 0: // unsealed, or joining a Raft cluster
-		return true, nil
+		return nil
 	}
-	return false, fmt.Errorf("%w (%d of %d distinct keys)", ErrKeysRejected, status.Progress, status.T)
+	return fmt.Errorf("%w (%d of %d distinct keys)", ErrKeysRejected, status.Progress, status.T)
 }

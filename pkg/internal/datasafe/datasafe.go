@@ -27,10 +27,8 @@ func Check(ctx context.Context, v Vault, traits func(context.Context) (target.Tr
 	if err != nil {
 		return err
 	}
-	declared, undeclared := declarations(f)
-	spared := len(slices.DeleteFunc(slices.Clone(pods), func(p corev1.Pod) bool {
-		return len(undeclared) > 0 || slices.ContainsFunc(declared, func(d fault.Terminator) bool { return d.Terminates(p) })
-	}))
+	_, undeclared := declarations(f)
+	spared := len(slices.DeleteFunc(slices.Clone(pods), MayTerminate(f)))
 	if spared == len(pods) {
 		return nil
 	}
@@ -56,6 +54,15 @@ func Check(ctx context.Context, v Vault, traits func(context.Context) (target.Tr
 			fault.ErrUnavailable, f.Kind(), f.Target(), undeclared[0], why)
 	}
 	return fmt.Errorf("%w: %s of %s leaves only %d of %d pods running, which could destroy all of Vault's data: %s", fault.ErrUnavailable, f.Kind(), f.Target(), spared, len(pods), why)
+}
+
+// MayTerminate returns a function that reports whether f can terminate a pod. A fault without a declaration can
+// terminate any.
+func MayTerminate(f fault.Fault) func(corev1.Pod) bool {
+	declared, undeclared := declarations(f)
+	return func(p corev1.Pod) bool {
+		return len(undeclared) > 0 || slices.ContainsFunc(declared, func(d fault.Terminator) bool { return d.Terminates(p) })
+	}
 }
 
 // declarations returns the declarations of f and of the faults that it wraps, and the faults that lack one. A wrapper's

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/internal/datasafe"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
@@ -13,6 +14,8 @@ import (
 // Sequence takes one fault through its steps. Call Start first.
 type Sequence struct {
 	Fault fault.Fault
+	// Env, if set, records which pods the fault may delete, for a run that unseals them.
+	Env *fault.Env
 	// Log receives the promises that the fault suspends and, if it has an ID, each state that it reaches.
 	Log *timeline.Log
 	ID  string
@@ -39,8 +42,11 @@ func (s *Sequence) Start(ctx context.Context) (err error) {
 	}
 	s.resume = Suspend(s.Log, s.Fault.Kind(), obstacles)
 	s.reach("injecting")
+	err = s.Env.RecordDeletion(ctx, datasafe.MayTerminate(s.Fault))
 	s.At = time.Now()
-	s.injected, err = s.Fault.Inject(ctx)
+	if err == nil {
+		s.injected, err = s.Fault.Inject(ctx)
+	}
 	if err != nil {
 		s.resume()
 		return err
