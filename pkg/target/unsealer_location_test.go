@@ -28,13 +28,13 @@ func TestLocatingTheUnsealer(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := helmRaft()
-			s.objects = append(s.objects, deploymentOf("tools", "opener", 1, shell(c.script)))
+			s.objects = append(s.objects, deploymentOf("tools", "opener", 1, shellContainer(c.script)))
 			s.edit = func(set *appsv1.StatefulSet) {
-				set.Spec.Template.Spec.Containers[0].Command = shell(c.entrypoint).Command
+				set.Spec.Template.Spec.Containers[0].Command = shellContainer(c.entrypoint).Command
 			}
 			if c.sidecar {
 				s.edit = func(set *appsv1.StatefulSet) {
-					set.Spec.Template.Spec.Containers = append(set.Spec.Template.Spec.Containers, shell(call))
+					set.Spec.Template.Spec.Containers = append(set.Spec.Template.Spec.Containers, shellContainer(call))
 				}
 			}
 			traits, err := s.find(t, File{Unsealer: c.declared}).Traits(t.Context())

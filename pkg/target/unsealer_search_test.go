@@ -18,7 +18,7 @@ import (
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 )
 
-func shell(script string) corev1.Container {
+func shellContainer(script string) corev1.Container {
 	return corev1.Container{Name: "script", Image: "hashicorp/vault:1.21.4", Command: []string{"sh", "-c", script}}
 }
 
@@ -55,31 +55,31 @@ func TestFindingTheUnsealer(t *testing.T) {
 		every    time.Duration
 	}{
 		"nothing":                    {},
-		"a sidecar":                  {edit: sidecar(shell("while true; do " + call + "; done")), want: "container script"},
-		"a sidecar with curl":        {edit: sidecar(shell(`echo "$BODY" | curl -d @- $ADDR/v1/sys/unseal`)), want: "container script"},
+		"a sidecar":                  {edit: sidecar(shellContainer("while true; do " + call + "; done")), want: "container script"},
+		"a sidecar with curl":        {edit: sidecar(shellContainer(`echo "$BODY" | curl -d @- $ADDR/v1/sys/unseal`)), want: "container script"},
 		"a known image":              {edit: sidecar(corev1.Container{Name: "helper", Image: "sethvargo/vault-init:0.2.0"}), want: "container helper"},
 		"a postStart hook":           {edit: hook("sh", "-c", "sleep 5; "+call), want: "the postStart hook of container vault"},
 		"a hook with a script":       {edit: hook("/vault/config/start.sh"), script: call, want: "the postStart hook of container vault"},
 		"a script that is not run":   {edit: hook("true"), script: call},
-		"a CronJob":                  {object: cronJob("secrets", "*/5 * * * *", false, shell(call)), want: "CronJob secrets/job", every: 5 * time.Minute},
-		"a suspended CronJob":        {object: cronJob("secrets", "* * * * *", true, shell(call))},
-		"a Deployment":               {object: deploymentOf("secrets", "opener", 1, shell(call)), want: "Deployment secrets/opener"},
-		"one that is scaled to 0":    {object: deploymentOf("secrets", "opener", 0, shell(call))},
-		"one in another namespace":   {object: deploymentOf("tools", "opener", 1, shell("VAULT_ADDR=http://vault.secrets.svc:8200 "+call)), want: "Deployment tools/opener"},
-		"that of another Vault":      {object: deploymentOf("tools", "opener", 1, shell("VAULT_ADDR=http://vault.other.svc:8200 "+call))},
+		"a CronJob":                  {object: cronJob("secrets", "*/5 * * * *", false, shellContainer(call)), want: "CronJob secrets/job", every: 5 * time.Minute},
+		"a suspended CronJob":        {object: cronJob("secrets", "* * * * *", true, shellContainer(call))},
+		"a Deployment":               {object: deploymentOf("secrets", "opener", 1, shellContainer(call)), want: "Deployment secrets/opener"},
+		"one that is scaled to 0":    {object: deploymentOf("secrets", "opener", 0, shellContainer(call))},
+		"one in another namespace":   {object: deploymentOf("tools", "opener", 1, shellContainer("VAULT_ADDR=http://vault.secrets.svc:8200 "+call)), want: "Deployment tools/opener"},
+		"that of another Vault":      {object: deploymentOf("tools", "opener", 1, shellContainer("VAULT_ADDR=http://vault.other.svc:8200 "+call))},
 		"an operator":                {object: deploymentOf("tools", "op", 1, corev1.Container{Name: "manager", Image: "example.test/vault-autounseal-operator:1"}), want: "Deployment tools/op"},
-		"instructions for a person":  {edit: sidecar(shell("# " + call + "\necho run vault operator unseal\nsleep 1d"))},
+		"instructions for a person":  {edit: sidecar(shellContainer("# " + call + "\necho run vault operator unseal\nsleep 1d"))},
 		"a backup of the keys":       {object: cronJob("secrets", "@daily", false, corev1.Container{Name: "unseal-keys-backup", Command: []string{"cp", "/unseal-keys", "/backup"}})},
-		"an init container":          {edit: func(spec *corev1.PodSpec) { spec.InitContainers = []corev1.Container{shell(call)} }},
+		"an init container":          {edit: func(spec *corev1.PodSpec) { spec.InitContainers = []corev1.Container{shellContainer(call)} }},
 		"a name that only sleeps":    {edit: sidecar(corev1.Container{Name: "unseal-reminder", Command: []string{"sleep", "infinity"}})},
 		"a name that notifies":       {edit: sidecar(corev1.Container{Name: "unseal-reminder", Args: []string{"sh", "-c", "vault status || curl -d 'run vault operator unseal' $HOOK"}})},
 		"a name and its own program": {edit: sidecar(corev1.Container{Name: "unsealer", Command: []string{"/app"}}), want: "container unsealer"},
-		"an unused function":         {edit: sidecar(shell("unseal() { " + call + "; }; echo unseal; sleep 1d"))},
-		"a function":                 {edit: sidecar(shell("unseal() { " + call + "; }; main() { unseal; }; main")), want: "container script"},
-		"a message in a loop":        {edit: sidecar(shell("while sleep 9; do echo run vault operator unseal; done"))},
-		"kubectl exec":               {edit: sidecar(shell("kubectl exec v-0 -- sh -c '" + call + "'")), want: "container script"},
+		"an unused function":         {edit: sidecar(shellContainer("unseal() { " + call + "; }; echo unseal; sleep 1d"))},
+		"a function":                 {edit: sidecar(shellContainer("unseal() { " + call + "; }; main() { unseal; }; main")), want: "container script"},
+		"a message in a loop":        {edit: sidecar(shellContainer("while sleep 9; do echo run vault operator unseal; done"))},
+		"kubectl exec":               {edit: sidecar(shellContainer("kubectl exec v-0 -- sh -c '" + call + "'")), want: "container script"},
 		"unsealer: none":             {explicit: "none"},
-		"unsealer: Manual":           {explicit: "Manual", edit: sidecar(shell(call))},
+		"unsealer: Manual":           {explicit: "Manual", edit: sidecar(shellContainer(call))},
 		"unsealer: by hand":          {explicit: "by hand."},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -77,14 +77,14 @@ func (e Entry) Verify(ctx context.Context, c *api.Client) (exists bool, err erro
 		return false, nil
 	case e.Recognize != nil && e.Recognize(stored.Data):
 		return true, nil
-	case len(e.Values) > 0 && hasValues(stored.Data, e.Values) && isUnset(stored.Data, e.Unset...):
+	case len(e.Values) > 0 && HasValues(stored.Data, e.Values) && isUnset(stored.Data, e.Unset...):
 		return true, nil
 	}
 	return true, keptPath(e.Path, "it does not have the values that vaultproof writes")
 }
 
-// hasValues reports whether the data of a response contains all the values.
-func hasValues(stored, values map[string]any) bool {
+// HasValues reports whether the data of a response contains all the values.
+func HasValues(stored, values map[string]any) bool {
 	for field, value := range values {
 		if canonical(stored[field]) != canonical(value) {
 			return false
