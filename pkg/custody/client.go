@@ -57,7 +57,7 @@ func (c *Client) Create(ctx context.Context, id string) error {
 			Parent:   c.parent(),
 			SecretId: id,
 			Secret: &secretmanagerpb.Secret{
-				Labels:      map[string]string{"managed-by": "vaultproof"},
+				Labels:      map[string]string{managedByLabel: managedBy},
 				Replication: replication(c.region),
 			},
 		})
@@ -354,7 +354,7 @@ func (c *Client) Destroy(ctx context.Context, id, version string) error {
 }
 
 // Delete removes a secret and all its versions. It returns ErrNotFound if the secret does not
-// exist.
+// exist. vaultproof itself uses [Client.DeleteOwned].
 func (c *Client) Delete(ctx context.Context, id string) error {
 	return attempt(ctx, "delete", c.secret(id), nil, func(ctx context.Context) error {
 		return c.api.DeleteSecret(ctx, &secretmanagerpb.DeleteSecretRequest{Name: c.secret(id)})
