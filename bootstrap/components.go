@@ -77,7 +77,12 @@ func (c *config) connect(ctx context.Context, board *status.Board, used func(), 
 		return parts{}, err
 	}
 	ring := &keys.Ring{Store: store, Prefix: c.Prefix, Shares: c.shares, Used: used}
-	taker, err := c.snapshots.taker(own, ring, board, log)
+	client, kubeErr := kube.New(kube.FromEnv(c.kubeTokenFile, os.LookupEnv))
+	holder := ""
+	if kubeErr == nil {
+		holder = keys.FirstHolder(c.pod, client.Namespace(), client.Cluster())
+	}
+	taker, err := c.snapshots.taker(own, ring, holder, board, log)
 	if err != nil {
 		_ = store.Close()
 		return parts{}, err
@@ -90,11 +95,10 @@ func (c *config) connect(ctx context.Context, board *status.Board, used func(), 
 		Pod: c.pod, Ordinal: n, Shares: c.shares, Threshold: c.threshold,
 		Vault: own, Peers: peers, Ring: ring, Markers: markers, Log: log, CustodyFailed: board.CustodyFailed, TokensLast: board.TokensLast,
 		Provisioner: &provision.Provisioner{Vault: own, Ring: ring, Custody: store, Policies: hcl, Period: c.period, HandoverPeriod: c.handoverPeriod, MaxAge: c.maxAge,
-			AuditFiles: connect.List(c.auditFiles), KeepRoot: c.keepRoot, Snapshots: c.snapshots.on(), Pod: c.pod, Log: log},
+			AuditFiles: connect.List(c.auditFiles), KeepRoot: c.keepRoot, Snapshots: c.snapshots.on(), Pod: c.pod, Holder: holder, Log: log},
 	}}
-	client, err := kube.New(kube.FromEnv(c.kubeTokenFile, os.LookupEnv))
 	switch {
-	case err == nil:
+	case kubeErr == nil:
 		p.sidecar.Self, p.sidecar.HoldFile = &ownPod{client: client, name: c.pod}, filepath.Join(os.TempDir(), "hold")
 		p.sidecar.Namespace, p.sidecar.Provisioner.Namespace = client.Namespace(), client.Namespace()
 		p.sidecar.Holder = keys.Holder(c.pod, client.Namespace(), client.Cluster())
@@ -102,10 +106,9 @@ func (c *config) connect(ctx context.Context, board *status.Board, used func(), 
 		err = c.labels(&p, client, fence.Options{Pod: c.pod, Pods: podNames(c.pod, peers), Kube: client, Self: own,
 			Peers: fence.Askers(peers), Board: board, Log: log})
 	case c.registrar != "":
-		err = fmt.Errorf("cannot forward Vault's service registration labels to the API server (leave --registrar-listen empty to disable forwarding): %w", err)
+		err = fmt.Errorf("cannot forward Vault's service registration labels to the API server (leave --registrar-listen empty to disable forwarding): %w", kubeErr)
 	default:
-		logNoKubernetes(ctx, log, c.pod, err)
-		err = nil
+		logNoKubernetes(ctx, log, c.pod, kubeErr)
 	}
 	if err != nil {
 		p.close()

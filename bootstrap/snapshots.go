@@ -59,7 +59,7 @@ func (s *snapshots) open() (objectstore.Store, error) {
 }
 
 // taker returns the snapshot Taker, or nil if snapshots are disabled.
-func (s *snapshots) taker(own *vault.Client, ring *keys.Ring, board *status.Board, log *slog.Logger) (*snapshot.Taker, error) {
+func (s *snapshots) taker(own *vault.Client, ring *keys.Ring, holder string, board *status.Board, log *slog.Logger) (*snapshot.Taker, error) {
 	if !s.on() {
 		return nil, nil
 	}
@@ -68,7 +68,8 @@ func (s *snapshots) taker(own *vault.Client, ring *keys.Ring, board *status.Boar
 		return nil, err
 	}
 	return snapshot.New(snapshot.Options{
-		Source: snapshot.Of(own), Tokens: snapshot.CustodyToken{Ring: ring, Secret: ring.Snapshot()}, Store: store,
+		Source: snapshot.InSeries(snapshot.Of(own), *ring, keys.DeploymentOf(holder)),
+		Tokens: snapshot.CustodyToken{Ring: ring, Secret: ring.Snapshot()}, Store: store,
 		Every: s.every, Keep: s.keep, DrillEvery: s.drill, Log: log,
 		Report: func(r snapshot.Report) {
 			board.SetSnapshot(status.Snapshot{Name: r.Last.Name, At: r.Last.At, SizeBytes: r.Last.Size, LastError: r.Error, Next: r.Next.UTC(), Due: r.Due.UTC()})

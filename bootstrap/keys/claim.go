@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"strconv"
 	"strings"
 	"time"
 
@@ -29,6 +28,9 @@ type Claim struct {
 	Holder string    `json:"holder"` // see Holder; older versions wrote only the pod name
 	Phase  Phase     `json:"phase"`
 	At     time.Time `json:"at"`
+	// Restored and Retired mark later signatures, with which a deployment starts or stops using the keys. See History.
+	Restored bool `json:"restored,omitempty"`
+	Retired  bool `json:"retired,omitempty"`
 }
 
 // Holder returns a pod's identity as POD.NAMESPACE@CLUSTER. Every deployment has a vault-0, and two deployments may
@@ -66,29 +68,9 @@ func (r *Ring) Prove(ctx context.Context) error {
 
 // ReadClaim reads the claim. The zero Claim means that there is none, or that the claimant died after creating the
 // secret but before signing it completely.
-//
-// Two deployments that share a key store may both have signed. The first signature wins, along with its holder's
-// later ones. Reading by version number gives every reader the same result immediately.
 func (r *Ring) ReadClaim(ctx context.Context) (Claim, error) {
-	var claim Claim
-	for number := 1; ; number++ {
-		s, err := r.readVersion(ctx, r.ClaimID(), strconv.Itoa(number))
-		switch {
-		case errors.Is(err, custody.ErrNotFound):
-			return claim, nil
-		case errors.Is(err, custody.ErrCorrupt), errors.Is(err, custody.ErrState):
-			continue
-		case err != nil:
-			return Claim{}, err
-		}
-		c, ok := parseClaim(s.Payload)
-		if !ok {
-			return Claim{}, &Failure{ID: r.ClaimID(), Err: fmt.Errorf("version %d is not an initialization claim that this sidecar can parse: %w", number, custody.ErrCorrupt)}
-		}
-		if !claim.Found() || c.follows(claim) {
-			claim = c
-		}
-	}
+	history, err := r.ReadHistory(ctx)
+	return history.Initial().Claim, err
 }
 
 // FindClaim is ReadClaim for a key store that denies reads of nonexistent secrets, as Google's does with name-based

@@ -50,6 +50,18 @@ func (r *Ring) Inventory(ctx context.Context) (Inventory, error) {
 	return inv, nil
 }
 
+// HasTokens reports whether a secret for the sidecar's tokens has a readable version. Without a claim, that version is
+// not the sidecar's, and rotation would disable it.
+func (r *Ring) HasTokens(ctx context.Context) (bool, error) {
+	for _, id := range r.tokens() {
+		err := r.Readable(ctx, id)
+		if err == nil || errors.Is(err, custody.ErrUnavailable) {
+			return err == nil, err
+		}
+	}
+	return false, nil
+}
+
 // vaultKeys names the secrets for the output of sys/init: each unseal key, then the root token.
 func (r *Ring) vaultKeys() []string {
 	var ids []string
@@ -78,6 +90,7 @@ func (r *Ring) Disable(ctx context.Context, id, version string) error {
 	ctx, cancel := context.WithTimeout(ctx, CallTimeout)
 	defer cancel()
 	failpoint.Hit("before-disable-" + id)
+	//lint:ignore ownership the caller holds the incomplete claim, which it took when the key store had no keys
 	if err := r.Store.Disable(ctx, id, version); err != nil {
 		return &Failure{ID: id, Err: err}
 	}

@@ -103,6 +103,7 @@ type Facts struct {
 	ClaimAt   time.Time // of the last change of the claim
 	KeyShares int       // unseal keys that the key store has ever held
 	RootKey   bool      // the key store has ever held the root token
+	Tokens    bool      // there is no claim, but a secret for the sidecar's tokens has a value
 	LiveKeys  int       // enabled keys, including the root token
 
 	// Read from the markers in Vault's data volume (package storage).
@@ -160,5 +161,5 @@ func (f Facts) begun() bool {
 // used reports whether the key store belongs to a Vault that may hold data: all its keys were stored, or enough to
 // unseal it while the storage is not known to be fresh.
 func (f Facts) used() bool {
-	return f.ClaimDone || (f.KeyShares >= f.Threshold && !f.begun()) || (f.Claimant == "" && (f.KeyShares > 0 || f.RootKey))
+	return f.ClaimDone || (f.KeyShares >= f.Threshold && !f.begun()) || (f.Claimant == "" && (f.KeyShares > 0 || f.RootKey || f.Tokens))
 }

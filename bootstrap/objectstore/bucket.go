@@ -101,6 +101,7 @@ func (b *bucket) Put(ctx context.Context, name string, r io.Reader) error {
 	if err != nil && stored != nil {
 		tidy, cancel := context.WithTimeout(context.WithoutCancel(ctx), tidyTimeout)
 		defer cancel()
+		//lint:ignore ownership this call has just uploaded the object
 		err = errors.Join(err, b.Delete(tidy, name))
 	}
 	return b.failed("writing", name, err)

@@ -154,6 +154,10 @@ func (p *Provisioner) supersede(ctx context.Context, k kind, current string) err
 		if !older || v.State != custody.Enabled {
 			continue
 		}
+		// Another deployment may depend on this token. Within a period, it notices the newer version and issues its own.
+		if p.shared && i > 0 && time.Since(versions[i-1].Created) < p.Period {
+			continue
+		}
 		if err := disable(ctx, p.Custody, id, v.Name); err != nil {
 			errs = append(errs, fmt.Errorf("disabling version %s, which version %s supersedes: %w", v.Name, current, err))
 			continue

@@ -58,7 +58,11 @@ type Provisioner struct {
 	Snapshots  bool // keep a token that takes snapshots, too
 	// Pod and Namespace identify this pod in suggested commands. Either may be empty.
 	Pod, Namespace string
-	Log            *slog.Logger
+	// Holder identifies this deployment in the claim (see keys.FirstHolder). It is empty without Kubernetes.
+	Holder string
+	Log    *slog.Logger
+
+	shared bool // another deployment uses the same secrets
 }
 
 // recheckInterval is the delay before the next pass after warnings, because an administrator may have generated a
@@ -120,6 +124,9 @@ func (p *Provisioner) Ensure(ctx context.Context) (Result, error) {
 func (p *Provisioner) Renew(ctx context.Context) (Result, error) { return p.Ensure(ctx) }
 
 func (p *Provisioner) ensure(ctx context.Context, have tokens) (Result, error) {
+	if err := p.join(ctx); err != nil {
+		return Result{}, err
+	}
 	root, err := p.root().find(ctx)
 	if err != nil {
 		return Result{}, err
@@ -159,8 +166,24 @@ func (p *Provisioner) ensure(ctx context.Context, have tokens) (Result, error) {
 	return r, nil
 }
 
+// join records in the claim that this Vault uses the keys, so that the removal of another deployment keeps them. The
+// sidecar repeats this in every pass, because a restore may have been interrupted or made by an earlier release.
+func (p *Provisioner) join(ctx context.Context) error {
+	others, err := p.Ring.Join(ctx, p.Holder, time.Now())
+	if errors.Is(err, custody.ErrDenied) || errors.Is(err, custody.ErrCorrupt) { // retrying does not help
+		p.Log.Warn("cannot record in the initialization claim that this Vault uses the keys", "error", err.Error())
+	} else if err != nil {
+		return err
+	}
+	if len(others) > 0 && !p.shared {
+		p.Log.Warn(p.Ring.SharedWith(others[0]))
+	}
+	p.shared = len(others) > 0
+	return nil
+}
+
 func (p *Provisioner) root() *RootToken {
-	return &RootToken{Vault: p.Vault, Custody: p.Custody, Secret: p.Ring.Root(), Log: p.Log}
+	return &RootToken{Vault: p.Vault, Custody: p.Custody, Secret: p.Ring.Root(), Log: p.Log, shared: p.shared}
 }
 
 // establish writes the configuration that requires the root token.

@@ -9,6 +9,7 @@
 //     snapshot's, because Vault caches it until it restarts.
 //  4. Load the snapshot. Vault lacks its keys and seals itself.
 //  5. Record that in the marker, unseal Vault with the keys in the key store, and remove the marker.
+//  6. Record in the initialization claim that this deployment uses the keys, unless it already does.
 //
 // The new Raft configuration contains only ordinal 0. The other pods are empty and join automatically. A pod that tried
 // to join before step 5 would not retry for a minute or more, so it is restarted.
@@ -102,8 +103,9 @@ func Main(ctx context.Context, args []string, env func(string) (string, bool), l
 			return err
 		}
 	}
-	r := &restore{vault: own, peers: peers, gone: gone, peerWait: c.peerWait, restart: c.restarter(env, log), dir: dir, store: store, names: names, discard: c.discard, log: log,
+	r := &restore{vault: own, peers: peers, gone: gone, peerWait: c.peerWait, dir: dir, store: store, names: names, discard: c.discard, log: log,
 		ring: &keys.Ring{Store: keep, Prefix: c.Prefix, Shares: c.shares}, threshold: c.threshold, hit: failpoint.Hit}
+	r.useKubernetes(c, env)
 	return r.run(ctx)
 }
 

@@ -2,19 +2,19 @@ package restore
 
 import (
 	"context"
-	"log/slog"
 
+	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/kube"
 )
 
-// restarter returns a function that restarts another pod, or nil without the Kubernetes API.
-func (c config) restarter(env func(string) (string, bool), log *slog.Logger) func(context.Context, string) error {
+// useKubernetes enables the steps that require the Kubernetes API, if it is available.
+func (r *restore) useKubernetes(c config, env func(string) (string, bool)) {
 	client, err := kube.New(kube.FromEnv(c.kubeToken, env))
 	if err != nil {
-		log.Warn("not using the Kubernetes API: a pod that tries to join too early can take several minutes to join", "reason", err.Error())
-		return nil
+		r.log.Warn("not using the Kubernetes API: a pod that tries to join too early can take several minutes to join", "reason", err.Error())
+		return
 	}
-	return client.Restart
+	r.restart, r.holder = client.Restart, keys.Holder(c.pod, client.Namespace(), client.Cluster())
 }
 
 // joinedEarly returns the pods that tried to join before the data was restored. Such a pod holds a join challenge that

@@ -39,7 +39,8 @@ type restore struct {
 	answered  []string                                    // peers that reported being empty
 	restart   func(ctx context.Context, pod string) error // nil without the Kubernetes API
 	ring      *keys.Ring
-	threshold int // used if the snapshot does not specify one
+	holder    string // of the claim; empty without the Kubernetes API
+	threshold int    // used if the snapshot does not specify one
 	dir       *storage.Dir
 	store     objectstore.Store
 	names     []string // candidate snapshots
@@ -79,8 +80,21 @@ func (r *restore) run(ctx context.Context) error {
 		return err
 	}
 	r.log.Info("snapshot restored: Vault is unsealed and active", "snapshot", r.store.URL(s.name), "raftIndex", s.info.Index, "ms", time.Since(begin).Milliseconds())
+	r.own(ctx)
 	r.rejoin(ctx, early)
 	return r.prove(ctx)
+}
+
+// own records that this deployment uses the keys, so that the removal of the original Vault keeps them.
+func (r *restore) own(ctx context.Context) {
+	others, err := r.ring.Join(ctx, r.holder, time.Now())
+	if err != nil {
+		r.log.Warn("cannot record that this Vault uses the keys; do not remove the original Vault until the sidecar has done so",
+			"error", err.Error())
+	}
+	for _, other := range others {
+		r.log.Warn(r.ring.SharedWith(other))
+	}
 }
 
 // load initializes Vault with temporary keys and loads the snapshot. On success, Vault is sealed.

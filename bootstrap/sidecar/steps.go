@@ -151,8 +151,15 @@ func (s *Sidecar) look(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	tokens := false
+	if !c.Found() {
+		if tokens, err = s.o.Ring.HasTokens(ctx); err != nil {
+			return err
+		}
+	}
 	s.claim(c)
 	f := &s.facts
+	f.Tokens = tokens
 	f.KeyShares, f.RootKey, f.LiveKeys, f.Inspected = inv.Shares, inv.Root, inv.Live, true
 	s.nextInspection = s.now().Add(inspectInterval)
 	return nil

@@ -17,7 +17,7 @@ const (
 	stamp          = "20060102T150405Z"
 )
 
-// Name returns a snapshot's name: vault-<UTC time>-<Raft index>-<cluster ID prefix>.snap. Names sort by time.
+// Name returns a snapshot's name: vault-<UTC time>-<Raft index>-<series>.snap. Names sort by time.
 func Name(at time.Time, index uint64, cluster string) string {
 	return prefix + at.UTC().Format(stamp) + "-" + strconv.FormatUint(index, 10) + "-" + short(cluster) + suffix
 }

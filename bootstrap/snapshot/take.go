@@ -18,7 +18,7 @@ import (
 type Source interface {
 	// Active reports whether it is the active one.
 	Active(ctx context.Context) (bool, error)
-	// Cluster returns its cluster ID.
+	// Cluster returns its cluster ID, or its [Series].
 	Cluster(ctx context.Context) (string, error)
 	// Snapshot opens a stream of its data. The caller closes it.
 	Snapshot(ctx context.Context, token []byte) (io.ReadCloser, error)
@@ -95,7 +95,7 @@ func (t *Taker) Take(ctx context.Context) (Taken, error) {
 	if err != nil {
 		return Taken{}, err
 	}
-	done, err := t.verifyNew(ctx, name, sent)
+	done, err := t.verifyNew(ctx, cluster, name, sent)
 	if err != nil {
 		return Taken{}, fmt.Errorf("cannot read back the new snapshot, so older snapshots are kept: %w", err)
 	}
@@ -175,7 +175,7 @@ func (t *Taker) prune(ctx context.Context, cluster string) (deleted int, err err
 		if old.Name == t.checked.Name && t.checked.Whole || old.Name == drill.Restored {
 			continue
 		}
-		if err := t.Store.Delete(ctx, old.Name); err != nil && !errors.Is(err, objectstore.ErrNotFound) {
+		if err := deleteOwned(ctx, t.Store, cluster, old.Name); err != nil {
 			errs = append(errs, err)
 			continue
 		}

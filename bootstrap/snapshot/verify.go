@@ -47,7 +47,7 @@ func (t *Taker) readBack(ctx context.Context, name string) (Taken, *digest, erro
 
 // verifyNew reads back the new snapshot and compares it with what was sent. A corrupt one is deleted, so that it does
 // not count as the latest. A temporarily unreadable one is kept, and verified before the next snapshot.
-func (t *Taker) verifyNew(ctx context.Context, name string, sent *digest) (Taken, error) {
+func (t *Taker) verifyNew(ctx context.Context, cluster, name string, sent *digest) (Taken, error) {
 	done, found, err := t.readBack(ctx, name)
 	if err == nil && (found.size != sent.size || !bytes.Equal(found.Sum(nil), sent.Sum(nil))) {
 		err = fmt.Errorf("%w: %s has %d bytes with SHA-256 %x, but %d with %x were sent",
@@ -56,7 +56,7 @@ func (t *Taker) verifyNew(ctx context.Context, name string, sent *digest) (Taken
 	switch {
 	case errors.Is(err, ErrBad):
 		t.checked = Checked{Name: name}
-		return Taken{}, errors.Join(err, t.Store.Delete(ctx, name))
+		return Taken{}, errors.Join(err, deleteOwned(ctx, t.Store, cluster, name))
 	case err != nil:
 		return Taken{}, err
 	}

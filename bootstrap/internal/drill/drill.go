@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
@@ -67,9 +68,18 @@ func (d *drill) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if !d.due(last[c.Cluster], c.Found) { // the drill was due for another cluster
+	// A restored Vault and its original have the same keys, and each expects a drill of its own series.
+	i := slices.IndexFunc(newest, func(one snapshot.Found) bool {
+		return snapshot.SameVault(one.Cluster, c.Cluster) && d.due(last[one.Cluster], one)
+	})
+	if i < 0 { // the drill was due for another cluster
 		d.log.Info("no drill is due", "newest", c.Name)
 		return nil
+	}
+	if newest[i].Name != c.Name {
+		if c, err = d.fetch(ctx, newest[i]); err != nil {
+			return err
+		}
 	}
 	return d.try(ctx, c, last[c.Cluster].Restored)
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/vault"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
+	"github.com/vaultproof/vaultproof/pkg/custody"
 )
 
 var must = testutil.Must
@@ -237,6 +238,23 @@ func TestRestoreFailures(t *testing.T) {
 		must(t, d.run(t.Context()))
 		if got := s.outcome(t); got.Snapshot != s.taken.Name || got.Error != "" || !got.At.After(proven.At) {
 			t.Errorf("the outcome is %+v, want this cluster's snapshot restored", got)
+		}
+	})
+	t.Run("the original of a restored Vault, whose snapshot is newer", func(t *testing.T) {
+		reset(t)
+		r, err := s.store.Get(t.Context(), s.taken.Name)
+		must(t, err)
+		defer r.Close()
+		newer := snapshot.Name(time.Now().Add(2*time.Minute), 99, snapshot.Series(s.cluster, "vault@0a1b2c3d", nil))
+		must(t, s.store.Put(t.Context(), newer, r))
+		defer s.store.Delete(t.Context(), newer)
+		must(t, snapshot.Drill{Snapshot: newer, At: time.Now()}.Write(t.Context(), s.store))
+		must(t, s.drill().run(t.Context()))
+		if got := s.outcome(t); !got.At.After(proven.At) {
+			t.Errorf("the outcome is %+v, want a new drill", got)
+		}
+		if _, err := s.Operator().Inspect(t.Context(), s.Ring.ClaimID()); !errors.Is(err, custody.ErrNotFound) {
+			t.Errorf("a drill wrote a claim: %v", err)
 		}
 	})
 	t.Run("only snapshots of other clusters", func(t *testing.T) {

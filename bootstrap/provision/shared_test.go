@@ -1,0 +1,39 @@
+package provision
+
+import (
+	"testing"
+	"time"
+
+	"github.com/vaultproof/vaultproof/bootstrap/keys"
+)
+
+// A restored Vault and its original store their tokens in the same secrets.
+func TestTokensOfAnotherDeploymentAreKept(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.Holder = keys.Holder("vault-0", "vault", "00000001")
+	restored := keys.Holder("vault-0", "vault", "00000002")
+	_, err := r.Ring.Take(t.Context(), r.Holder, time.Now())
+	must(t, err)
+	r.ensure()
+	_, err = r.Ring.Join(t.Context(), restored, time.Now())
+	must(t, err)
+	for _, id := range []string{r.Ring.Root(), r.Ring.Provisioner()} {
+		must(t, r.Ring.Put(t.Context(), id, []byte("hvs.valid-in-the-restored-vault")))
+	}
+	wantStates := func(id, want string) {
+		t.Helper()
+		if got := r.states(id); got != want {
+			t.Errorf("the versions of %s are %q, want %q", id, got, want)
+		}
+	}
+
+	r.ensure()
+	wantStates(r.Ring.Root(), "destroyed enabled")
+	wantStates(r.Ring.Provisioner(), "enabled enabled enabled")
+
+	must(t, r.Ring.Leave(t.Context(), restored, time.Now()))
+	r.ensure()
+	wantStates(r.Ring.Root(), "destroyed destroyed")
+	wantStates(r.Ring.Provisioner(), "disabled disabled enabled")
+}
