@@ -127,6 +127,7 @@ func revoke(ctx context.Context, t *target.Target, token []byte) error {
 	}
 	defer done()
 	client.SetToken(string(token))
+	//lint:ignore ownership this check generated the token
 	if err := client.Auth().Token().RevokeSelfWithContext(ctx, ""); err != nil {
 		return fmt.Errorf("revoking the generated root token: %w", err)
 	}

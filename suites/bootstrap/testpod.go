@@ -2,7 +2,6 @@ package bootstrap
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -32,22 +31,9 @@ const (
 type testPod struct {
 	target *target.Target
 	pod    *corev1.Pod
-	// prefix is the name prefix of this test pod's secrets, and run is the prefix shared by all test pods of this run.
+	// prefix is the name prefix of this test pod's secrets, and run is the ID of its run.
 	prefix, run string
-	erase       eraser
-}
-
-// eraser deletes a test pod's secrets from the key store.
-type eraser interface {
-	Delete(ctx context.Context, id string) error
-}
-
-// testPodsPrefix returns the secret name prefix shared by all test pods of a Vault.
-func testPodsPrefix(t *target.Target) string { return t.CustodyPrefix + "-twin-" }
-
-// testPodPrefix returns the secret name prefix of a check's test pod. Other checks may run test pods concurrently.
-func testPodPrefix(r *conformance.Case) string {
-	return testPodsPrefix(r.Target) + r.ID + "-" + strings.ToLower(r.Check.ID)
+	store       *custody.Client
 }
 
 // startTestPod creates a test pod, with edit applied to its spec, and waits until its containers are running. The test
@@ -56,7 +42,7 @@ func startTestPod(ctx context.Context, r *conformance.Case, edit func(*corev1.Po
 	if r.Target.SidecarContainer == "" {
 		return nil, r.Skip("the pods of StatefulSet %s have no bootstrap container", r.Target.StatefulSet)
 	}
-	tw := &testPod{target: r.Target, prefix: testPodPrefix(r), run: testPodsPrefix(r.Target) + r.ID + "-"}
+	tw := &testPod{target: r.Target, prefix: testPodPrefix(r), run: r.ID}
 	if err := tw.mayErase(ctx, r); err != nil {
 		return nil, err
 	}
@@ -64,7 +50,7 @@ func startTestPod(ctx context.Context, r *conformance.Case, edit func(*corev1.Po
 	if err != nil {
 		return nil, r.ObservationError(err)
 	}
-	tw.pod = tw.manifest(template, "vaultproof-"+strings.ToLower(r.Check.ID)+"-"+r.ID, r.ID)
+	tw.pod = tw.manifest(template, testPodName(r.Check.ID, r.ID), r.ID)
 	edit(&tw.pod.Spec)
 	if err := tw.verifyUnselected(ctx); err != nil {
 		return nil, r.Inconclusive("%w", err)
@@ -82,27 +68,6 @@ func startTestPod(ctx context.Context, r *conformance.Case, edit func(*corev1.Po
 	}
 	_, err = tw.helpers().WaitPod(ctx, tw.pod.Name, testPodStartTimeout, func(pod *corev1.Pod) (bool, error) { return kube.ContainersRunning(pod), nil })
 	return tw, r.ObservationError(err)
-}
-
-// mayErase verifies, before anything is written, that the runner can delete the test pod's secrets.
-func (tw *testPod) mayErase(ctx context.Context, r *conformance.Case) error {
-	if tw.target.Custody == nil {
-		return r.ObservationError(fmt.Errorf("%w: %s", target.ErrNoCustody, tw.target.CustodyReason))
-	}
-	var can bool
-	tw.erase, can = tw.target.Custody.(eraser)
-	if !can {
-		return r.Skip("this key store cannot delete secrets, so a test pod would leave its secrets behind")
-	}
-	switch err := tw.erase.Delete(ctx, tw.prefix+"-none"); {
-	case err == nil, errors.Is(err, custody.ErrNotFound):
-		return nil
-	case errors.Is(err, custody.ErrDenied):
-		return r.Skip("a test pod would leave its secrets in the key store: allow service account %s/%s to delete secrets whose names start with %s-twin- (%v)",
-			target.SystemNamespace, target.RunnerAccount, tw.target.CustodyPrefix, err)
-	default:
-		return r.ObservationError(err)
-	}
 }
 
 // manifest builds the pod.
@@ -193,19 +158,5 @@ func (tw *testPod) remove(ctx context.Context) error {
 	if err := tw.helpers().WaitPodDeleted(ctx, tw.pod.Name, testPodDeleteTimeout); err != nil {
 		return err
 	}
-	names, err := tw.target.CustodySecrets(ctx)
-	if err != nil {
-		return err
-	}
-	for _, name := range names {
-		// Keep only the secrets of this run's other test pods, which are in use.
-		ours, others := strings.HasPrefix(name, tw.prefix+"-"), strings.HasPrefix(name, tw.run)
-		if !strings.HasPrefix(name, testPodsPrefix(tw.target)) || others && !ours {
-			continue
-		}
-		if err := tw.erase.Delete(ctx, name); err != nil && !errors.Is(err, custody.ErrNotFound) {
-			return fmt.Errorf("deleting a secret of the test pod: %w", err)
-		}
-	}
-	return nil
+	return tw.deleteSecrets(ctx)
 }

@@ -1,8 +1,6 @@
 package bootstrap
 
 import (
-	"context"
-	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -16,7 +14,6 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 
 	"github.com/vaultproof/vaultproof/deploy"
-	"github.com/vaultproof/vaultproof/pkg/custody"
 	"github.com/vaultproof/vaultproof/pkg/stack"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/testpod"
@@ -54,7 +51,7 @@ func stackTestPod(t *testing.T) (*testPod, appsv1.StatefulSet, []corev1.Service)
 	if err != nil {
 		t.Fatal(err)
 	}
-	tw := &testPod{prefix: "vault-twin-r1-boot-14", run: "vault-twin-r1-", target: &target.Target{
+	tw := &testPod{prefix: "vault-twin-r1-boot-14", run: "r1", target: &target.Target{
 		Namespace: "vault", StatefulSet: "vault", Container: "vault", SidecarContainer: "bootstrap", CustodyPrefix: "vault", Selector: selector,
 	}}
 	// Other deployments may pass as arguments what the stack sets in environment variables.
@@ -200,43 +197,5 @@ func TestWithout(t *testing.T) {
 		if got := without(c.args, "peers"); !slices.Equal(got, c.want) {
 			t.Errorf("%v becomes %v, want %v", c.args, got, c.want)
 		}
-	}
-}
-
-// memory is a fake key store that supports List and Delete.
-type memory struct {
-	custody.Store
-	names   []string
-	deleted []string
-	refuse  error
-}
-
-func (m *memory) List(context.Context) ([]string, error) { return m.names, nil }
-func (m *memory) Delete(_ context.Context, id string) error {
-	if m.refuse != nil {
-		return m.refuse
-	}
-	m.deleted = append(m.deleted, id)
-	return nil
-}
-
-func TestTestPodLeavesNothing(t *testing.T) {
-	tw, _, _ := stackTestPod(t)
-	store := &memory{names: []string{"other", "vault-twin-r0-init-claim", "vault-twin-r1-boot-02-init-claim", "vault-twin-r1-boot-14-unseal-share-0", "vault-unseal-share-0"}}
-	client := fake.NewClientset(tw.pod)
-	tw.target.Client, tw.target.Custody, tw.erase = client, store, store
-	if err := tw.remove(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	if want := []string{"vault-twin-r0-init-claim", "vault-twin-r1-boot-14-unseal-share-0"}; !slices.Equal(store.deleted, want) {
-		t.Errorf("deleted %v, want %v", store.deleted, want)
-	}
-	pods, err := client.CoreV1().Pods("vault").List(t.Context(), metav1.ListOptions{})
-	if err != nil || len(pods.Items) != 0 {
-		t.Errorf("%d pods are left (%v)", len(pods.Items), err)
-	}
-	store.refuse = errors.New("denied")
-	if err := tw.remove(t.Context()); err == nil {
-		t.Error("a failure to delete secrets is not reported")
 	}
 }
