@@ -15,6 +15,7 @@ import (
 type cluster struct {
 	label string // of the namespace, as a JSON object
 	gone  bool
+	other bool // it contains another client's Secret
 }
 
 func (c *cluster) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -26,7 +27,10 @@ func (c *cluster) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case r.URL.Path == "/apis":
 		answer(`{"kind":"APIGroupList","apiVersion":"v1","groups":[]}`)
 	case r.URL.Path == "/api/v1":
-		answer(`{"kind":"APIResourceList","groupVersion":"v1","resources":[{"name":"namespaces","kind":"Namespace","verbs":["get","delete"]}]}`)
+		answer(`{"kind":"APIResourceList","groupVersion":"v1","resources":[{"name":"namespaces","kind":"Namespace","verbs":["get","delete"]},
+			{"name":"secrets","kind":"Secret","namespaced":true,"verbs":["list","delete"]}]}`)
+	case r.URL.Path == "/api/v1/namespaces/vault/secrets" && c.other:
+		answer(`{"kind":"SecretList","apiVersion":"v1","items":[{"metadata":{"name":"theirs","namespace":"vault"}}]}`)
 	case r.URL.Path != "/api/v1/namespaces/vault" || c.gone:
 		w.WriteHeader(http.StatusNotFound)
 		answer(`{"kind":"Status","apiVersion":"v1","status":"Failure","reason":"NotFound","code":404}`)
@@ -52,5 +56,17 @@ func TestRemoveDeletesOnlyAManagedNamespace(t *testing.T) {
 			t.Errorf("removing a missing namespace: %v", err)
 		}
 		server.Close()
+	}
+}
+
+func TestRemoveKeepsANamespaceWithOtherObjects(t *testing.T) {
+	c := &cluster{label: `{"` + kube.ManagedByLabel + `":"` + kube.ManagedBy + `"}`, other: true}
+	server := httptest.NewServer(c)
+	defer server.Close()
+	if err := Remove(t.Context(), &rest.Config{Host: server.URL}, "vault"); err != nil {
+		t.Fatal(err)
+	}
+	if c.gone {
+		t.Error("the namespace was deleted with another client's Secret")
 	}
 }
