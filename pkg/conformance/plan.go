@@ -75,6 +75,9 @@ func inspect(ctx context.Context, opts Options) (_ Plan, onKind bool, err error)
 	if err := s.checkToken(ctx); err != nil {
 		p.Notes = append(p.Notes, "The run would stop before any disruption, because "+err.Error()+".")
 	}
+	if note := s.pendingChangeNote(ctx, p); note != "" {
+		p.Notes = append(p.Notes, note)
+	}
 	if s.target.ReadsOnly() {
 		p.Notes = append(p.Notes, "The run only reads: it creates nothing in Kubernetes or in Vault.")
 	}

@@ -2,9 +2,11 @@ package conformance
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
@@ -70,7 +72,40 @@ func (s *session) restartBlocked(next registered) error {
 			}
 		}
 	}
+	if err := s.pendingChange(s.runContext()); err != nil {
+		return skipped{"nothing was restarted and no fault was injected, because " + err.Error()}
+	}
 	return nil
+}
+
+// pendingChangeTimeout limits the requests of pendingChange.
+const pendingChangeTimeout = 30 * time.Second
+
+// pendingChange returns why a restart could do more than restart Vault. No accepted finding overrides it. The result is
+// not cached, because the pod template can change during a run.
+func (s *session) pendingChange(ctx context.Context) error {
+	if s.faults == nil || s.target == nil {
+		return nil // the session has no cluster
+	}
+	ctx, cancel := context.WithTimeout(ctx, pendingChangeTimeout)
+	defer cancel()
+	pods, err := s.target.Pods(ctx)
+	if err != nil {
+		return fmt.Errorf("cannot verify that the pods would restart with the same Vault image: %w", err)
+	}
+	return podspec.CheckReplacement(ctx, s.target.Client, s.target.Container, pods...)
+}
+
+// pendingChangeNote tells the user in advance that a pending change blocks the plan's disruptions. It returns "" if
+// none does.
+func (s *session) pendingChangeNote(ctx context.Context, p Plan) string {
+	if len(p.Disruptions) == 0 {
+		return ""
+	}
+	if err := s.pendingChange(ctx); err != nil {
+		return "The run restarts no pod, injects no fault and cannot certify Vault, because " + err.Error() + "."
+	}
+	return ""
 }
 
 func (s *session) blockedBy(gate, next registered) error {

@@ -47,12 +47,16 @@ func (s *session) runParallel(ctx context.Context, c registered) {
 
 // runUnrecorded returns the result of a read-only check without adding it to the report.
 func (s *session) runUnrecorded(c registered) (result report.Check) {
-	ctx := context.Background()
-	if s.parallel != nil {
-		ctx = s.parallel.ctx
-	}
-	s.runDetached(ctx, c, func(r report.Check) { result = r })
+	s.runDetached(s.runContext(), c, func(r report.Check) { result = r })
 	return result
+}
+
+// runContext returns the context for work that belongs to no check.
+func (s *session) runContext() context.Context {
+	if s.parallel != nil {
+		return s.parallel.ctx
+	}
+	return context.Background()
 }
 
 // runDetached runs a check outside of its spec. done receives the result before the cleanup, which may hang.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"log/slog"
 	"slices"
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
@@ -87,6 +88,9 @@ func (s *session) setUp(ctx context.Context) error {
 	s.recordMetrics(ctx)
 	if err := s.inspectTarget(ctx); err != nil {
 		return err
+	}
+	if note := s.pendingChangeNote(ctx, s.plan()); note != "" {
+		slog.Warn(note)
 	}
 	if err := s.checkToken(ctx); err != nil {
 		return err

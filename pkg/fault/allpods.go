@@ -41,12 +41,17 @@ func (f *AllPodsDelete) Inject(ctx context.Context) (Injected, error) {
 		return nil, fmt.Errorf("%w: there is no pod to delete", ErrUnavailable)
 	}
 	d := &allDeleted{env: f.Env}
+	var pods []corev1.Pod
 	for _, name := range f.Pods {
 		pod, err := f.Env.Client.CoreV1().Pods(f.Env.Namespace).Get(ctx, name, metav1.GetOptions{})
 		if err != nil {
 			return nil, fmt.Errorf("reading pod %s/%s before deleting it: %w", f.Env.Namespace, name, err)
 		}
 		d.crashes = append(d.crashes, &podCrash{env: f.Env, pod: pod})
+		pods = append(pods, *pod)
+	}
+	if err := f.Env.CheckReplacement(ctx, pods...); err != nil {
+		return nil, err
 	}
 	if err := f.Env.recordDeletion(ctx, 0, f.Pods...); err != nil {
 		return nil, err

@@ -93,6 +93,9 @@ func (f *DiskFull) Inject(ctx context.Context) (Injected, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := f.Env.checkContainerRestart(ctx, where.pod); err != nil {
+		return nil, err
+	}
 	if err := f.Env.requireTools(ctx, where.node, "prlimit", "setpriv"); err != nil {
 		return nil, err
 	}

@@ -1,7 +1,6 @@
 package fault
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -56,11 +55,10 @@ func (f *NodeDrain) Inject(ctx context.Context) (Injected, error) {
 	output := &lastMessage{}
 	background, stop := context.WithCancel(context.WithoutCancel(ctx))
 	helper := &drain.Helper{
-		Ctx: background, Client: f.Env.Client, GracePeriodSeconds: -1, // use the pod's grace period
+		Ctx: background, Client: f.Env.Client,
 		IgnoreAllDaemonSets: true, DeleteEmptyDirData: true, // a deleted pod always loses its emptyDir data
-		Force:   true, // otherwise a pod without a controller blocks the drain even if it is not evicted
-		Timeout: evictTimeout, EvictErrorRetryDelay: evictEvery,
-		Out: io.Discard, ErrOut: output,
+		Force: true, // otherwise a pod without a controller blocks the drain even if it is not evicted
+		Out:   io.Discard, ErrOut: output,
 		AdditionalFilters: []drain.PodFilter{f.evicts},
 	}
 	if f.Pods != nil {
@@ -87,32 +85,47 @@ func (f *NodeDrain) Inject(ctx context.Context) (Injected, error) {
 	}
 	go func() {
 		defer close(d.evictionsDone)
-		if err := f.evict(background, helper, pods); err != nil {
-			_, _ = output.Write([]byte(err.Error()))
+		var evictions sync.WaitGroup
+		for i := range pods {
+			evictions.Go(func() {
+				if err := f.evict(background, &pods[i], output); err != nil && background.Err() == nil {
+					fmt.Fprint(output, err)
+				}
+			})
 		}
+		evictions.Wait()
 	}()
 	return d, nil
 }
 
-// evict evicts the pods. One that must stop first is stopped and deleted once its PodDisruptionBudget allows an eviction.
-func (f *NodeDrain) evict(ctx context.Context, helper *drain.Helper, pods []corev1.Pod) error {
-	for _, pod := range pods {
-		if !f.mustStopFirst(pod) {
-			continue
-		}
-		var refusal string
-		err := wait.PollUntilContextTimeout(ctx, evictEvery, evictTimeout, true, func(ctx context.Context) (_ bool, err error) {
-			refusal, err = kube.TryEviction(ctx, f.Env.Client, &pod)
-			return refusal == "", err
-		})
-		if err != nil {
-			return fmt.Errorf("evicting pod %s: %s", pod.Name, cmp.Or(refusal, err.Error()))
-		}
-		if err := f.Env.stopThenDelete(ctx, &pod); err != nil {
-			return err
-		}
+// evict evicts a pod once its PodDisruptionBudget allows that. One that must stop first is then stopped and deleted
+// instead. It does not use kubectl's eviction, which could hit the pod's replacement, because it sends no UID.
+func (f *NodeDrain) evict(ctx context.Context, pod *corev1.Pod, output io.Writer) error {
+	evict := kube.Evict
+	if f.mustStopFirst(*pod) {
+		evict = kube.TryEviction
 	}
-	return helper.DeleteOrEvictPods(slices.DeleteFunc(slices.Clone(pods), f.mustStopFirst))
+	var refusal string
+	err := wait.PollUntilContextTimeout(ctx, evictEvery, evictTimeout, true, func(ctx context.Context) (_ bool, err error) {
+		if refusal != "" { // the template may have changed during the wait
+			err = f.Env.CheckReplacement(ctx, *pod)
+		}
+		if err != nil {
+			return false, err
+		}
+		refusal, err = evict(ctx, f.Env.Client, pod)
+		if refusal != "" {
+			fmt.Fprintf(output, "evicting pod %s: %s", pod.Name, refusal)
+		}
+		return refusal == "", kube.IgnoreReplaced(err)
+	})
+	switch {
+	case wait.Interrupted(err) && refusal != "":
+		return nil // output has the reason
+	case err == nil && f.mustStopFirst(*pod):
+		return f.Env.stopThenDelete(ctx, pod)
+	}
+	return err
 }
 
 // mustStopFirst reports whether a pod runs a Vault that would share its storage with its replacement after an eviction.
@@ -164,6 +177,9 @@ func (f *NodeDrain) evictable(ctx context.Context, helper *drain.Helper) ([]core
 		return nil, fmt.Errorf("%w: there is no pod on node %s to evict", ErrUnavailable, f.Node)
 	}
 	if err := f.Env.checkNoObserverPods(pods); err != nil {
+		return nil, err
+	}
+	if err := f.Env.CheckReplacement(ctx, pods...); err != nil {
 		return nil, err
 	}
 	for i := range pods { // a refusal by a PodDisruptionBudget is expected and retried

@@ -153,6 +153,9 @@ type Env struct {
 	NoStorageLock bool
 	// WithoutChaosMesh makes faults behave as if Chaos Mesh were not installed.
 	WithoutChaosMesh bool
+	// Upgrading lets faults restart a pod although that applies a pending change, such as another Vault image. Set it
+	// only in a program whose job is to upgrade Vault. See CheckReplacement.
+	Upgrading bool
 
 	// unsealer is set if the run unseals the pods that it restarts.
 	unsealer *Unsealer

@@ -67,6 +67,9 @@ func (f *PowerOff) Inject(ctx context.Context) (Injected, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrUnavailable, err)
 	}
+	if err := f.Env.checkReplacementOn(ctx, f.Node); err != nil { // Kubernetes evicts the pods of a node that stays off
+		return nil, err
+	}
 	off := &poweredOff{fault: f, ref: Ref{Kind: KindNode, Name: f.Node}, every: renewsEvery(lease)}
 	if err := f.Env.Journal.Begin(off.ref); err != nil {
 		return nil, err

@@ -9,6 +9,8 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
 // PodDelete deletes a pod with its own grace period, as an eviction or a
@@ -39,10 +41,12 @@ func (f *PodDelete) Inject(ctx context.Context) (Injected, error) {
 	if f.Force && f.Env.NoStorageLock {
 		return (&AllPodsDelete{Env: f.Env, Pods: []string{f.Pod}}).Inject(ctx)
 	}
-	pods := f.Env.Client.CoreV1().Pods(f.Env.Namespace)
-	pod, err := pods.Get(ctx, f.Pod, metav1.GetOptions{})
+	pod, err := f.Env.Client.CoreV1().Pods(f.Env.Namespace).Get(ctx, f.Pod, metav1.GetOptions{})
 	if err != nil {
 		return nil, fmt.Errorf("reading pod %s/%s before deleting it: %w", f.Env.Namespace, f.Pod, err)
+	}
+	if err := f.Env.CheckReplacement(ctx, *pod); err != nil {
+		return nil, err
 	}
 	d := &podDeleted{fault: f, uid: pod.UID, grace: gracePeriod(pod)}
 	if err := f.Env.recordDeletion(ctx, 0, f.Pod); err != nil {
@@ -55,11 +59,11 @@ func (f *PodDelete) Inject(ctx context.Context) (Injected, error) {
 		d.suffix = stoppedFirst
 		return d, nil
 	}
-	options := metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &pod.UID}}
+	var options []kube.DeleteOption
 	if f.Force {
-		options.GracePeriodSeconds = new(int64)
+		options = append(options, kube.GracePeriod(0))
 	}
-	if err := pods.Delete(ctx, f.Pod, options); err != nil {
+	if err := kube.RestartPod(ctx, f.Env.Client, pod, options...); err != nil {
 		return nil, fmt.Errorf("deleting pod %s/%s: %w", f.Env.Namespace, f.Pod, err)
 	}
 	return d, nil

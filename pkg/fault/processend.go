@@ -35,6 +35,9 @@ func (f *ProcessEnd) Inject(ctx context.Context) (Injected, error) {
 	if !ok || before.State.Running == nil {
 		return nil, fmt.Errorf("%w: container %s of pod %s is not running", ErrUnavailable, f.Env.Container, f.Pod)
 	}
+	if err := f.Env.checkContainerRestart(ctx, pod); err != nil {
+		return nil, err
+	}
 	processes, why := f.Env.vaultInside(ctx, pod)
 	if why != nil {
 		killed, err := (&ContainerKill{Env: f.Env, Pod: f.Pod, Container: f.Env.Container}).Inject(ctx)

@@ -98,6 +98,11 @@ func (e *Env) killable(ctx context.Context, pod, container string) (corev1.Conta
 	if !ok || before.State.Running == nil {
 		return before, fmt.Errorf("%w: container %s of pod %s is not running", ErrUnavailable, container, pod)
 	}
+	if container == e.Container {
+		if err := e.checkContainerRestart(ctx, p); err != nil {
+			return before, err
+		}
+	}
 	return before, e.daemonOn(ctx, p.Spec.NodeName)
 }
 

@@ -17,6 +17,7 @@ import (
 	ctrl "sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 )
 
 // successorTimeout is how long a replacement pod may take to start or become Ready, because moving a cloud disk to
@@ -133,7 +134,7 @@ func predatesFault(object ctrl.Object, pod *corev1.Pod) bool {
 	return !pod.CreationTimestamp.After(object.GetCreationTimestamp().Time)
 }
 
-// replacePod deletes a pod, provided that a controller recreates it and its data survives.
+// replacePod deletes a pod, provided that a controller recreates it without a pending change, and its data survives.
 func (e *Env) replacePod(ctx context.Context, pod *corev1.Pod) error {
 	key := ctrl.ObjectKeyFromObject(pod)
 	if metav1.GetControllerOf(pod) == nil {
@@ -142,14 +143,18 @@ func (e *Env) replacePod(ctx context.Context, pod *corev1.Pod) error {
 	if !e.DataElsewhere && !slices.ContainsFunc(pod.Spec.Volumes, func(v corev1.Volume) bool { return v.PersistentVolumeClaim != nil }) {
 		return fmt.Errorf("not replacing pod %s: it has no PVC, so its data could be lost", key)
 	}
+	if err := podspec.CheckReplacement(ctx, e.Client, e.Container, *pod); err != nil && !e.Upgrading {
+		return fmt.Errorf("not replacing pod %s: %w", key, err)
+	}
 	if err := e.recordDeletion(ctx, 0, pod.Name); err != nil {
 		return err
 	}
 	if e.wouldShareStorage(pod, gracePeriod(pod)) {
 		return e.stopThenDelete(ctx, pod)
 	}
+	//lint:ignore ownership a fault of the run is still active in the pod with this UID
 	err := e.Chaos.Delete(ctx, pod, ctrl.Preconditions{UID: &pod.UID})
-	if err != nil && !apierrors.IsNotFound(err) && !apierrors.IsConflict(err) { // a conflict means that it was already replaced
+	if kube.IgnoreReplaced(err) != nil {
 		return fmt.Errorf("deleting pod %s: %w", key, err)
 	}
 	return nil

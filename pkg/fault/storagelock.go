@@ -11,6 +11,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/wait"
+
+	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
 // stoppedFirst is appended to the witness of a pod that stopThenDelete removed.
@@ -67,10 +69,8 @@ func (e *Env) expireDeadline(ctx context.Context, pod *corev1.Pod, options metav
 
 // deletePod deletes a pod, unless it is already gone or replaced.
 func (e *Env) deletePod(ctx context.Context, pod *corev1.Pod, grace time.Duration) error {
-	err := e.Client.CoreV1().Pods(pod.Namespace).Delete(ctx, pod.Name, metav1.DeleteOptions{
-		GracePeriodSeconds: new(int64(grace.Seconds())), Preconditions: &metav1.Preconditions{UID: &pod.UID},
-	})
-	if err != nil && !apierrors.IsNotFound(err) && !apierrors.IsConflict(err) {
+	err := kube.RestartPod(ctx, e.Client, pod, kube.GracePeriod(int64(grace.Seconds())))
+	if kube.IgnoreReplaced(err) != nil {
 		return fmt.Errorf("deleting pod %s/%s: %w", pod.Namespace, pod.Name, err)
 	}
 	return nil

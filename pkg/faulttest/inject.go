@@ -78,7 +78,7 @@ func (l *Load) newTrial(choose Choose, during []func(context.Context) error) *in
 	t := &inject.Trial{
 		Sequence: inject.Sequence{ID: fmt.Sprintf("fault #%d", len(l.injections)+1), Log: l.log, UndoTimeout: undoTimeout},
 		Vault:    l.vault, Traits: l.traits, Service: l.service, Load: l.clients, OwnBaseline: true,
-		Gates: l.observer.Gates, Ready: l.awaitHealthy, During: during,
+		Gates: l.gates, Ready: l.awaitHealthy, During: during,
 		Discarded: func(why error) { slog.Warn("choosing the fault again", "reason", why.Error()) },
 	}
 	t.Choose = func(_ context.Context, pods []target.PodState, active target.PodState) (fault.Fault, error) {
@@ -95,6 +95,20 @@ func (l *Load) newTrial(choose Choose, during []func(context.Context) error) *in
 		return err
 	}
 	return t
+}
+
+// gates refuses every fault while a restart would apply a pending change, even if the checks are not linked in.
+func (l *Load) gates(ctx context.Context) error {
+	if l.checksReplacement {
+		pods, err := l.vault.Pods(ctx)
+		if err != nil {
+			return fmt.Errorf("listing Vault's pods before the fault: %w", err)
+		}
+		if err := l.faults.CheckReplacement(ctx, pods...); err != nil {
+			return err
+		}
+	}
+	return l.observer.Gates(ctx)
 }
 
 func (l *Load) awaitHealthy(ctx context.Context) ([]target.PodState, error) {

@@ -58,6 +58,8 @@ type Load struct {
 	log      *timeline.Log
 	clients  clients
 	started  time.Time
+	// checksReplacement is false only for Vault.WithoutChecks.
+	checksReplacement bool
 
 	injecting  sync.Mutex  // held while there is a fault
 	ended      bool        // guarded by injecting

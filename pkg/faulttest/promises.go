@@ -18,8 +18,9 @@ func (l *Load) observe(ctx context.Context, v *Vault) (err error) {
 	if v.withoutChecks {
 		return nil
 	}
+	l.checksReplacement = true
 	if inject.Observe == nil {
-		slog.Warn("no restart gate protects Vault, and only its writes are verified: import vaultproof's package suites")
+		slog.Warn("the restart gates check only Vault's pod template, and only its writes are verified: import vaultproof's package suites")
 		return nil
 	}
 	l.observer, err = inject.Observe(ctx, v.Target, l.faults, l.log)

@@ -62,13 +62,13 @@ func replacePods(ctx context.Context, client kubernetes.Interface, cluster appli
 		pod := r.outdated[0]
 		if len(r.down) == 0 || r.down[0] == pod.Name {
 			slog.Info("replacing a pod", "pod", pod.Name, "active", pod.Labels[labelActive])
-			err = client.CoreV1().Pods(r.namespace).Delete(ctx, pod.Name, *metav1.NewPreconditionDeleteOptions(string(pod.UID)))
+			err = kube.RestartPod(ctx, client, &pod)
 		}
 		if apierrors.IsForbidden(err) && len(r.down) == 0 {
 			slog.Warn("no permission to delete pods, so Kubernetes replaces them, which can change the leader three times")
 			return nil
 		}
-		if err != nil && !apierrors.IsNotFound(err) && !apierrors.IsConflict(err) {
+		if kube.IgnoreReplaced(err) != nil {
 			return fmt.Errorf("replacing pod %s/%s: %w", r.namespace, pod.Name, err)
 		}
 		err = r.await(ctx, timeout, func() bool { return len(r.down) == 0 })

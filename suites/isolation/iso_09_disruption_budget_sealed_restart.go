@@ -14,6 +14,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -32,7 +33,11 @@ func (*sealedRestart) Obstacles() fault.Obstacle { return fault.NoUnseal }
 
 // Inject leaves no hold if it fails.
 func (s *sealedRestart) Inject(ctx context.Context) (_ fault.Injected, err error) {
-	if s.replacement, err = s.restartSealed(ctx, s.pod); err != nil {
+	if err := podspec.CheckReplacement(ctx, s.client, s.container, *s.pod); err != nil {
+		return nil, fmt.Errorf("%w: %w", fault.ErrUnavailable, err)
+	}
+	s.replacement, err = s.restartSealed(ctx, s.pod)
+	if err != nil {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
 		defer cancel()
 		return nil, errors.Join(err, s.Recover(ctx))
@@ -57,7 +62,7 @@ func (e evictor) restartSealed(ctx context.Context, old *corev1.Pod) (*corev1.Po
 		return nil, err
 	}
 	pods := e.client.CoreV1().Pods(e.namespace)
-	err := pods.Delete(ctx, old.Name, metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &old.UID}})
+	err := kube.RestartPod(ctx, e.client, old)
 	if err != nil {
 		return nil, fmt.Errorf("deleting pod %s/%s: %w", e.namespace, old.Name, err)
 	}

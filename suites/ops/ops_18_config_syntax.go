@@ -27,9 +27,9 @@ var ops18 = conformance.Check{
 	Title:     "the configuration will load at the next start",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Gate:      conformance.GateAlways,
-	Assertion: "Vault's current configuration will load at the next start, and keeps the storage, seal, listener and Raft identity that the pods run with",
+	Assertion: "Vault's current configuration will load at the next start, and a restart keeps the image, storage, seal, listener and Raft identity that the pods run with",
 	Source:    "hashicorp/vault#31634: both a chart and its user set disable_mlock, and the next restart failed; devantler-tech/platform#1982: the ConfigMap named another storage than the pods ran on",
-	Observe:   "parses the configuration and the variables of the pod template as Vault does, or the template that an init container writes the configuration from; applies Vault's startup rules for types, required settings, values and mlock; compares them with sys/seal-status, the Raft configuration, and the files and variables that the pods started with",
+	Observe:   "parses the configuration and the variables of the pod template as Vault does, or the template that an init container writes the configuration from; applies Vault's startup rules for types, required settings, values and mlock; compares them with sys/seal-status, the Raft configuration, and the files and variables that the pods started with; compares each pod's image with that of its replacement and of the other pods",
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskOutage,
 		Problem: "The configuration will break the next restart",
@@ -57,7 +57,9 @@ var _ = conformance.Assert(ops18, conformance.Conformance, func(ctx ginkgo.SpecC
 		if syntax != nil {
 			return nextstart.Report{}
 		}
-		return next.CheckConfig(ctx, next.cluster, next.live, strict)
+		found := next.CheckConfig(ctx, next.cluster, next.live, strict)
+		found.Add(next.CheckImage(ctx, r.Target.Client, next.live).Result)
+		return found
 	})
 	if syntax != nil {
 		return r.Proven(syntax)

@@ -143,6 +143,11 @@ var defects = []defect{
 	{check: "OPS-17", name: "an address without a scheme", introduce: func(d *deployment) { d.replace(`"https://$(`, `"$(`) }},
 	{check: "OPS-18", name: "a syntax error", introduce: func(d *deployment) { d.replace(`seal "awskms" {}`, `seal "awskms" {`) }},
 	{check: "OPS-18", name: "the seal changes", introduce: func(d *deployment) { d.replace(`seal "awskms"`, `seal "gcpckms"`) }},
+	{check: "OPS-18", name: "the template has a newer image than the pods", introduce: func(d *deployment) {
+		for i := range d.pods {
+			d.pods[i].edit = func(p *corev1.Pod) { p.Spec.Containers[0].Image = "hashicorp/vault:1.20.4" }
+		}
+	}},
 	{check: "OPS-19", name: "the auto-unseal key is unreachable", introduce: func(d *deployment) {
 		for _, p := range d.pods {
 			p.public["sys/seal-backend-status"] = `{"healthy":false}`

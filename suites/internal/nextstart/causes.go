@@ -39,6 +39,18 @@ var (
 	noClientCert       = conformance.Cause{ID: "join-without-client-certificate", Fix: "Set leader_client_cert_file and leader_client_key_file in each retry_join block."}
 )
 
+// The changes that a restart or a failover would apply, and that cannot be rolled back.
+var (
+	imageChanged = conformance.Cause{
+		ID: "image-changed", Risk: conformance.RiskData, Problem: "The next restart or failover changes Vault's image",
+		Fix: "Take a snapshot and finish the upgrade, for example with vaultproof upgrade run, or revert the image.",
+	}
+	sealMigration = conformance.Cause{
+		ID: "seal-migration", Problem: "The next restart or failover migrates the seal",
+		Fix: "Take a snapshot and finish the seal migration, or revert it.",
+	}
+)
+
 // DataInPod means that the data is in memory, or on a volume that is deleted with its pod.
 var DataInPod = conformance.Cause{ID: "data-in-pod", Legacy: true}
 

@@ -62,6 +62,7 @@ func (s *Start) CheckConfig(ctx context.Context, c Cluster, live *Running, rejec
 	} else {
 		s.checkStorage(ctx, &r, next, *current)
 		s.checkSeal(&r, next, *current)
+		checkSealMigration(&r, next, live)
 		if !s.DevMode() {
 			checkListeners(&r, next, live)
 		}

@@ -48,6 +48,16 @@ func TestCheckConfig(t *testing.T) {
 			d.start()
 			d.live.pods[0].status.Type, d.live.pods[0].status.RecoverySeal = shamir, false
 		}, []string{"warn ConfigMap vault/config was modified at"}},
+		"a standby in seal migration mode": {
+			func(d *deployment) { d.live.pods[2].status.Migration = true }, []string{"fail is in seal migration mode"},
+		},
+		"a migration to a seal of the same type": {func(d *deployment) {
+			d.replace("disable_mlock", "seal \"transit\" { disabled = \"true\" }\ndisable_mlock")
+		}, []string{"fail would start a seal migration"}},
+		"a finished migration to a seal of the same type": {func(d *deployment) {
+			d.replace("disable_mlock", "seal \"transit\" { disabled = \"true\" }\ndisable_mlock")
+			d.start()
+		}, nil},
 		"another storage": {func(d *deployment) { d.replace(`"raft"`, `"file"`) }, []string{`fail configures storage "file", but the pods run on storage "raft"`}},
 		"a renamed key": {func(d *deployment) {
 			data := d.Contents[configObject].Data

@@ -30,6 +30,7 @@ const (
 	Join           assess.Topic = "join"
 	Audit          assess.Topic = "audit devices"
 	Version        assess.Topic = "version"
+	Image          assess.Topic = "image"
 	Voters         assess.Topic = "voters"
 	Credentials    assess.Topic = "credentials"
 )

@@ -49,3 +49,22 @@ func (s *Start) checkSeal(r *Report, next stanzas, current running) {
 		r.failWith("seal-changed", kind+"-to-"+seals[0].Type, Seal, where, "configures seal %q, but the pods run with seal %q, so a restarted pod would not unseal without a seal migration", seals[0].Type, kind)
 	}
 }
+
+// checkSealMigration reports a migration that has started on a pod, and one to another key of the same type of seal,
+// which only the newly disabled seal reveals.
+func checkSealMigration(r *Report, next stanzas, live *Running) {
+	for _, pod := range live.responding() {
+		if pod.status.Migration {
+			r.failFor(sealMigration, Seal, "pod "+pod.pod.Name, "is in seal migration mode, so a failover can migrate the seal")
+			return
+		}
+	}
+	current := live.current()
+	disabled := func(c stanzas) int {
+		return len(c.DeclaredSeals.OfType(current.status.Type)) - len(c.Seals.OfType(current.status.Type))
+	}
+	seal, sameType := next.Seals.OfType(current.status.Type).Last()
+	if sameType && current.hasConfig() && disabled(next) > disabled(current.config) {
+		r.failFor(sealMigration, Seal, seal.File.Name, "disables a seal %q and enables another, so a restarted pod would start a seal migration", seal.Type)
+	}
+}

@@ -7,11 +7,11 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/trial"
 )
@@ -51,8 +51,10 @@ func replaceSealed(ctx context.Context, t *target.Target, pod corev1.Pod) error 
 		if s.Pod.UID != pod.UID || s.Err != nil || !s.Initialized || !s.Sealed {
 			continue
 		}
-		err := t.Client.CoreV1().Pods(t.Namespace).Delete(ctx, pod.Name, metav1.DeleteOptions{Preconditions: metav1.NewUIDPreconditions(string(pod.UID))})
-		if err != nil && !apierrors.IsNotFound(err) && !apierrors.IsConflict(err) {
+		if err := podspec.CheckReplacement(ctx, t.Client, t.Container, s.Pod); err != nil {
+			return fmt.Errorf("pod %s is still sealed and was not replaced, so unseal it manually: %w", pod.Name, err)
+		}
+		if err := kube.RestartPod(ctx, t.Client, &s.Pod); kube.IgnoreReplaced(err) != nil {
 			return fmt.Errorf("deleting pod %s, which is still sealed: %w", pod.Name, err)
 		}
 	}

@@ -10,9 +10,10 @@ import (
 
 	"github.com/hashicorp/vault/api"
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/vaultclient"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
@@ -119,8 +120,8 @@ func waiting(pod *corev1.Pod, container string) string {
 }
 
 func (l *live) replace(ctx context.Context, m member) error {
-	err := l.Client.CoreV1().Pods(l.Namespace).Delete(ctx, m.name, metav1.DeleteOptions{Preconditions: metav1.NewUIDPreconditions(m.uid)})
-	if err != nil && !apierrors.IsNotFound(err) && !apierrors.IsConflict(err) { // the pod may have been replaced already
+	err := kube.RestartPod(ctx, l.Client, &metav1.ObjectMeta{Namespace: l.Namespace, Name: m.name, UID: types.UID(m.uid)})
+	if kube.IgnoreReplaced(err) != nil {
 		return fmt.Errorf("deleting pod %s/%s: %w", l.Namespace, m.name, err)
 	}
 	return nil

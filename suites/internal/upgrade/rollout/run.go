@@ -284,7 +284,9 @@ func (u *running) plan(load *faulttest.Load) {
 		u.opts.Logf("killing %s", victim)
 		u.killed = victim
 		hit, err := load.Inject(ctx, func(now faulttest.State) (fault.Fault, error) {
-			return &fault.PodDelete{Env: now.Faults, Pod: victim, Force: true}, nil
+			env := *now.Faults
+			env.Upgrading = true
+			return &fault.PodDelete{Env: &env, Pod: victim, Force: true}, nil
 		})
 		kind := "a standby"
 		if hit.Active == victim {

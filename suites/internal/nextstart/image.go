@@ -1,0 +1,32 @@
+package nextstart
+
+import (
+	"context"
+	"errors"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/client-go/kubernetes"
+
+	"github.com/vaultproof/vaultproof/pkg/podspec"
+)
+
+// CheckImage verifies that a restart or a failover keeps Vault's image.
+func (s *Start) CheckImage(ctx context.Context, client kubernetes.Interface, live *Running) Report {
+	var r Report
+	var pods []corev1.Pod
+	for _, one := range live.pods {
+		pods = append(pods, one.pod)
+	}
+	err := podspec.CheckReplacement(ctx, client, s.Container, pods...)
+	change, pending := errors.AsType[*podspec.PendingChange](err)
+	switch {
+	case err == nil:
+	case !pending:
+		r.skip(Image, "the image", podspec.RequestError{Text: err.Error(), Cause: err})
+	case change.Kind == podspec.OtherImage:
+		r.failFor(imageChanged, Image, "", "%v", change)
+	case change.Kind == podspec.FloatingTag:
+		r.Warn("%v", change)
+	} // CheckConfig compares the seal and the storage with more evidence
+	return r
+}
