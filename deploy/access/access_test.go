@@ -75,7 +75,7 @@ func TestRolesCoverTheCode(t *testing.T) {
 		"rehearse": {parts: UpgradeRehearse.WithKeyStore(), sources: []string{upgrade + "/rehearse", upgrade + "/isolation", upgrade + "/runbook", "pkg/target", "pkg/fault/lease.go", "pkg/fault/rehearsalcopies.go"}},
 		"run": {
 			parts: UpgradeRun.WithKeyStore(), sources: []string{upgrade, "pkg/target", "pkg/faulttest", "pkg/probe", "pkg/kube"},
-			without: []string{"/rehearse/", "/eviction.go", "/apiserver.go", "/routing_delay.go"}, unused: []apicalls.Call{"create namespaces"},
+			without: []string{"/rehearse/", "/eviction.go", "/apiserver.go", "/routing_delay.go"}, unused: []apicalls.Call{"create namespaces", "delete namespaces"},
 		},
 		"failover": {
 			parts: Failover.WithChaosMesh().WithKeyStore(),

@@ -202,6 +202,8 @@ func f() {
 	if _, err := c.AppsV1().StatefulSets(ns).Get(ctx, "vault", o); err != nil {}
 	c.CoreV1().RESTClient().Post().Resource("pods").SubResource("exec")
 	journal.Get(ctx)
+	kube.DeleteMarked(ctx, c.BatchV1().Jobs(ns), name, marks)
+	kube.DeleteNamespace(ctx, c, ns)
 }
 var _ = madeOf(v1alpha1.KindTimeChaos)`
 	files := token.NewFileSet()
@@ -210,12 +212,15 @@ var _ = madeOf(v1alpha1.KindTimeChaos)`
 		t.Fatal(err)
 	}
 	called := apicalls.In(files, file)
-	want := []call{"create chaos-mesh.org timechaos", "create pods/eviction", "create pods/exec", "delete chaos-mesh.org timechaos",
-		"get apps statefulsets", "get chaos-mesh.org timechaos", "list chaos-mesh.org timechaos *", "list pods *", "patch chaos-mesh.org timechaos"}
+	want := []call{"create chaos-mesh.org timechaos", "create pods/eviction", "create pods/exec", "delete batch jobs",
+		"delete chaos-mesh.org timechaos", "delete namespaces", "get apps statefulsets", "get batch jobs",
+		"get chaos-mesh.org timechaos", "list chaos-mesh.org timechaos *", "list pods *", "patch chaos-mesh.org timechaos"}
 	if got := slices.Sorted(maps.Keys(called)); !slices.Equal(got, want) {
 		t.Fatalf("calls %q, want %q", got, want)
 	}
-	maps.DeleteFunc(called, func(c call, _ string) bool { return strings.Contains(string(c), "timechaos") })
+	maps.DeleteFunc(called, func(c call, _ string) bool {
+		return strings.Contains(string(c), "timechaos") || strings.Contains(string(c), "jobs")
+	})
 	granted := map[call]bool{"list pods": true, "get apps statefulsets": true, "create pods/exec": true, "delete nodes *": true, "create pods/eviction": true}
 	missing, needless := gaps(granted, called, []call{"get pods/log"})
 	if len(missing) != 2 || !strings.HasPrefix(missing[1], "list pods *, for p.go:4") || !strings.HasPrefix(missing[0], "get pods/log") {

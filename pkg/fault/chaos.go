@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"strings"
 	"time"
 
@@ -12,10 +13,12 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/wait"
 	ctrl "sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/owned"
 )
 
 // daemonLabel selects the pods of Chaos Mesh's daemon, in any namespace.
@@ -60,9 +63,24 @@ func (e *Env) create(ctx context.Context, object ctrl.Object) (*chaosObject, err
 			return nil, errors.Join(missingCRD, created.done())
 		}
 		// The object may have been created even though the response was lost.
-		return nil, errors.Join(fmt.Errorf("creating %s: %w", ref, err), created.Recover(context.WithoutCancel(ctx)))
+		return nil, errors.Join(fmt.Errorf("creating %s: %w", ref, err), created.removeIfCreated(context.WithoutCancel(ctx)))
 	}
 	return created, nil
+}
+
+// removeIfCreated undoes a create request that failed. An object of that name may be another client's.
+func (o *chaosObject) removeIfCreated(ctx context.Context) error {
+	err := o.env.refresh(ctx, o.object)
+	if apierrors.IsNotFound(err) {
+		return o.done()
+	}
+	if err == nil {
+		err = runMarks(o.env.RunID).Prove(o.object, kube.EvenIfChanged)
+	}
+	if err != nil {
+		return o.undone(err)
+	}
+	return o.Recover(ctx)
 }
 
 // done records in the journal that the object was deleted.
@@ -76,13 +94,15 @@ func (o *chaosObject) Recover(ctx context.Context) error {
 
 // undone marks the object as done in the journal, unless err means that undoing it failed.
 func (o *chaosObject) undone(err error) error {
+	err = owned.Warn(err) // the name belongs to another client's object
 	if err != nil && !errors.Is(err, ErrStripped) {
 		return err
 	}
 	return errors.Join(err, o.done())
 }
 
-// remove deletes object and waits until it is gone. It removes a stuck object by force.
+// remove deletes an object that this run created or that recovery proved to be a run's, and waits until it is gone.
+// It removes a stuck object by force.
 func (e *Env) remove(ctx context.Context, object ctrl.Object, ref Ref) error {
 	stuck, err := e.deleteAndWait(ctx, object, ref)
 	if stuck {
@@ -93,12 +113,13 @@ func (e *Env) remove(ctx context.Context, object ctrl.Object, ref Ref) error {
 
 // deleteAndWait deletes object and waits until it is gone. The object is stuck if it still exists after stripAfter.
 func (e *Env) deleteAndWait(ctx context.Context, object ctrl.Object, ref Ref) (stuck bool, err error) {
-	if err := e.Chaos.Delete(ctx, object); ctrl.IgnoreNotFound(err) != nil {
+	// A label or an annotation of another client must not prolong the fault.
+	if err := kube.DeleteOwned(ctx, resourceOf(e.Chaos, object), object, kube.EvenIfChanged); err != nil {
 		return false, fmt.Errorf("deleting %s: %w", ref, err)
 	}
 	var last error
 	gone := func(ctx context.Context) (bool, error) {
-		last = e.Chaos.Get(ctx, ctrl.ObjectKeyFromObject(object), object)
+		last = e.refresh(ctx, object)
 		if last == nil {
 			e.replaceStuck(ctx, object)
 		}
@@ -122,6 +143,19 @@ func (e *Env) deleteAndWait(ctx context.Context, object ctrl.Object, ref Ref) (s
 	return true, nil
 }
 
+// refresh reads object again. If its name now belongs to another object, the error is NotFound.
+func (e *Env) refresh(ctx context.Context, object ctrl.Object) error {
+	live, err := resourceOf(e.Chaos, object).Get(ctx, object.GetName(), metav1.GetOptions{})
+	if err != nil {
+		return err
+	}
+	if object.GetUID() != "" && live.GetUID() != object.GetUID() {
+		return apierrors.NewNotFound(schema.GroupResource{}, object.GetName())
+	}
+	reflect.ValueOf(object).Elem().Set(reflect.ValueOf(live).Elem())
+	return nil
+}
+
 // forceRemove replaces the pods that still have a fault which Chaos Mesh did not undo, removes the object's finalizers
 // and returns ErrStripped. If a pod cannot be replaced, it keeps the object, so that Chaos Mesh can undo the fault once
 // it works again.
@@ -131,7 +165,7 @@ func (e *Env) forceRemove(ctx context.Context, object ctrl.Object, ref Ref) erro
 		return fmt.Errorf("%s is still in effect, because Chaos Mesh did not undo it within %s: %w; "+
 			"make sure that Chaos Mesh is running, or delete the pod manually", ref, stripAfter, err)
 	}
-	patch := ctrl.RawPatch("application/merge-patch+json", []byte(`{"metadata":{"finalizers":null}}`))
+	patch := ctrl.RawPatch("application/merge-patch+json", fmt.Appendf(nil, `{"metadata":{"uid":%q,"finalizers":null}}`, object.GetUID()))
 	if err := e.Chaos.Patch(ctx, object, patch); apierrors.IsNotFound(err) {
 		return nil // Chaos Mesh has undone it in the meantime
 	} else if err != nil {
@@ -188,7 +222,7 @@ func (e *Env) daemonPod(ctx context.Context, node string) (*corev1.Pod, error) {
 func (o *chaosObject) diagnostics(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 	defer cancel()
-	if err := o.env.Chaos.Get(ctx, ctrl.ObjectKeyFromObject(o.object), o.object); err != nil {
+	if err := o.env.refresh(ctx, o.object); err != nil {
 		return fmt.Sprintf("; %s cannot be read: %v", o.ref, err)
 	}
 	inner, ok := o.object.(v1alpha1.InnerObject)

@@ -14,6 +14,9 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/owned"
 )
 
 const (
@@ -39,7 +42,7 @@ var errLeaseExpired = errors.New("this run did not renew its Lease in time, poss
 // namespace, renewed until Release.
 type Claim struct {
 	env     *Env
-	uid     types.UID
+	lease   *coordinationv1.Lease
 	end     context.CancelFunc
 	ended   chan struct{}
 	expired bool // read only after ended is closed
@@ -66,7 +69,7 @@ func (e *Env) Claim(ctx context.Context) (*Claim, error) {
 	case err != nil:
 		return nil, fmt.Errorf("claiming the Vault in namespace %s for this run: %w", e.Namespace, err)
 	}
-	c := &Claim{env: e, uid: lease.UID, ended: make(chan struct{})}
+	c := &Claim{env: e, lease: lease, ended: make(chan struct{})}
 	ctx, c.end = context.WithCancel(context.WithoutCancel(ctx))
 	go c.renewLoop(ctx)
 	return c, nil
@@ -127,7 +130,7 @@ func (c *Claim) renewLoop(ctx context.Context) {
 		case <-tick.C:
 		}
 		err := c.renew(ctx)
-		if apierrors.IsNotFound(err) || apierrors.IsInvalid(err) {
+		if claimLost(err) {
 			slog.Warn(errLeaseExpired.Error())
 			c.expired = true
 			return
@@ -160,6 +163,9 @@ func (c *Claim) renew(ctx context.Context) error {
 	return err
 }
 
+// claimLost reports whether a renewal failed because the Lease is gone or belongs to another run.
+func claimLost(err error) bool { return apierrors.IsNotFound(err) || apierrors.IsInvalid(err) }
+
 // Release makes the Vault available to other runs. An error means that the claim had already lapsed.
 func (c *Claim) Release(ctx context.Context) error {
 	if c == nil {
@@ -167,12 +173,12 @@ func (c *Claim) Release(ctx context.Context) error {
 	}
 	c.end()
 	<-c.ended
-	if c.expired {
+	if c.expired || claimLost(c.renew(ctx)) {
 		return errLeaseExpired
 	}
-	own := &metav1.Preconditions{UID: &c.uid}
-	err := c.env.Client.CoordinationV1().Leases(c.env.Namespace).Delete(ctx, claimName, metav1.DeleteOptions{Preconditions: own})
-	if apierrors.IsNotFound(err) || apierrors.IsConflict(err) {
+	// A Lease that remains would keep the next run away.
+	err := kube.DeleteOwned(ctx, c.env.Client.CoordinationV1().Leases(c.env.Namespace), c.lease, kube.EvenIfChanged)
+	if owned.IsKept(err) {
 		return errLeaseExpired
 	}
 	if err != nil {

@@ -12,6 +12,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/kubernetes"
+
+	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/owned"
 )
 
 // expiredLeases maps the UID of each Lease that this process saw expire to its last renewal time. The process does not wait
@@ -169,9 +172,11 @@ func Alive(ctx context.Context, client kubernetes.Interface) (run string, err er
 
 // dropClaim deletes a claim unless it was renewed after it was read.
 func dropClaim(ctx context.Context, client kubernetes.Interface, lease *coordinationv1.Lease) error {
-	seen := &metav1.Preconditions{UID: &lease.UID, ResourceVersion: &lease.ResourceVersion}
-	err := client.CoordinationV1().Leases(lease.Namespace).Delete(ctx, lease.Name, metav1.DeleteOptions{Preconditions: seen})
-	if err != nil && !apierrors.IsNotFound(err) && !apierrors.IsConflict(err) {
+	if err := runMarks("").Prove(lease); err != nil {
+		return err
+	}
+	err := kube.DeleteOwned(ctx, client.CoordinationV1().Leases(lease.Namespace), lease, kube.SameVersion)
+	if err != nil && !owned.IsKept(err) {
 		return fmt.Errorf("deleting Lease %s/%s of a dead run: %w", lease.Namespace, lease.Name, err)
 	}
 	return nil

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -255,7 +256,7 @@ func (r *recovery) undoEntries(ctx context.Context, path string, entries []Entry
 	return nil
 }
 
-// removeChaos deletes the object if it exists and has vaultproof's label. A name in a file is not enough to delete it.
+// removeChaos deletes the object if it has the labels of a dead run. A name in a file is not enough to delete it.
 func removeChaos(ctx context.Context, r *recovery, ref Ref) (removed bool, err error) {
 	object := chaosKinds[ref.Kind].SpawnObject()
 	err = r.chaos.Get(ctx, ctrl.ObjectKey{Namespace: ref.Namespace, Name: ref.Name}, object)
@@ -265,8 +266,12 @@ func removeChaos(ctx context.Context, r *recovery, ref Ref) (removed bool, err e
 	if err != nil {
 		return false, fmt.Errorf("reading %s: %w", ref, err)
 	}
-	if object.GetLabels()[managedBy] != managedByValue {
-		return false, fmt.Errorf("%s does not have the label %s=%s, so it was not deleted", ref, managedBy, managedByValue)
+	if r.keepsObjectsOf(ctx, object.GetLabels()[runLabel]) {
+		return false, nil
+	}
+	// A library user may give the journal and the Env different run IDs.
+	if err := runMarks("").Prove(object); err != nil {
+		return false, err
 	}
 	// The journal does not record whether the storage has a lock.
 	env := &Env{Config: r.config, Client: r.client, Chaos: r.chaos, DataElsewhere: r.dataElsewhere, NoStorageLock: true}
@@ -306,10 +311,29 @@ func (r *recovery) sweepPods(ctx context.Context) error {
 		if kube.Needed(p.Annotations) || r.keepsObjectsOf(ctx, p.Labels[runLabel]) {
 			continue
 		}
-		err := r.client.CoreV1().Pods(p.Namespace).Delete(ctx, p.Name, metav1.DeleteOptions{})
+		err := r.provePod(ctx, &p)
+		if err == nil {
+			err = kube.DeleteOwned(ctx, r.client.CoreV1().Pods(p.Namespace), &p)
+		}
 		r.deleted(Ref{Kind: KindPod, Namespace: p.Namespace, Name: p.Name}, err)
 	}
 	return nil
+}
+
+// provePod returns an [owned.Kept] unless a run created the pod or its Job. The permission to get Jobs is optional.
+func (r *recovery) provePod(ctx context.Context, pod *corev1.Pod) error {
+	marks, owner := runMarks(pod.Labels[runLabel]), metav1.GetControllerOf(pod)
+	if owner == nil || owner.Kind != "Job" {
+		return marks.Prove(pod)
+	}
+	job, err := r.client.BatchV1().Jobs(pod.Namespace).Get(ctx, owner.Name, metav1.GetOptions{})
+	if apierrors.IsForbidden(err) || apierrors.IsNotFound(err) {
+		return nil // DeleteOwned still keeps a pod that an operator has changed
+	}
+	if err != nil {
+		return err
+	}
+	return marks.Prove(job)
 }
 
 // deleted records the result of deleting an object that a run left behind.
@@ -346,14 +370,18 @@ func (r *recovery) sweepNamespaces(ctx context.Context, prefix string) error {
 		if !strings.HasPrefix(n.Name, prefix) || r.keepsObjectsOf(ctx, n.Labels[runLabel]) {
 			continue
 		}
-		var err error
-		if n.Labels[RehearsalLabel] != "" {
-			err = StopCopies(ctx, r.client, n.Name)
-		}
-		if err == nil {
-			err = r.client.CoreV1().Namespaces().Delete(ctx, n.Name, metav1.DeleteOptions{})
-		}
-		r.deleted(Ref{Kind: KindNamespace, Name: n.Name}, err)
+		r.deleted(Ref{Kind: KindNamespace, Name: n.Name}, r.deleteNamespace(ctx, &n))
 	}
 	return nil
+}
+
+// deleteNamespace deletes a namespace that has the labels of a dead run.
+func (r *recovery) deleteNamespace(ctx context.Context, namespace *corev1.Namespace) error {
+	if namespace.Labels[RehearsalLabel] == "" {
+		return kube.DeleteNamespace(ctx, r.client, namespace)
+	}
+	if err := StopCopies(ctx, r.client, namespace.Name); err != nil {
+		return err
+	}
+	return DeleteRehearsal(ctx, r.client, namespace)
 }

@@ -52,7 +52,7 @@ func TestRecoverRemovesOnlyObjectsOfRuns(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, name := range []string{"journalled", "foreign", "gone"} {
+	for _, name := range []string{"journalled", "foreign", "of-no-run", "gone"} {
 		if err := journal.Begin(Ref{Kind: v1alpha1.KindNetworkChaos, Namespace: "vault", Name: name}); err != nil {
 			t.Fatal(err)
 		}
@@ -60,7 +60,8 @@ func TestRecoverRemovesOnlyObjectsOfRuns(t *testing.T) {
 	journal.Close()
 
 	chaos := ctrlfake.NewClientBuilder().WithScheme(chaosScheme(t)).WithObjects(
-		&v1alpha1.NetworkChaos{ObjectMeta: labelled("journalled", ours)},
+		&v1alpha1.NetworkChaos{ObjectMeta: labelled("journalled", ofARun)},
+		&v1alpha1.NetworkChaos{ObjectMeta: labelled("of-no-run", ours)},
 		&v1alpha1.NetworkChaos{ObjectMeta: labelled("foreign", nil)},
 		&v1alpha1.PodChaos{ObjectMeta: labelled("left", ofARun)},
 		&v1alpha1.PodChaos{ObjectMeta: labelled("others", map[string]string{runLabel: "r1"})},
@@ -74,14 +75,14 @@ func TestRecoverRemovesOnlyObjectsOfRuns(t *testing.T) {
 		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "vault", Labels: ours}},
 	)
 	done, err := (&recovery{client: client, chaos: chaos}).all(t.Context(), dir)
-	if err == nil || !strings.Contains(err.Error(), "vault/foreign does not have the label") {
-		t.Errorf("error %v, want one about the object that is not ours", err)
+	if err != nil || len(done.Kept) != 2 {
+		t.Errorf("kept %v (%v), want the two objects that belong to no run", done.Kept, err)
 	}
 	want := []string{"NetworkChaos vault/journalled", "PodChaos vault/left", "Pod vault/twin", "Namespace probes", "Namespace vaultproof-capture-r1"}
 	if !slices.Equal(done.Removed, want) {
 		t.Errorf("removed %v, want %v", done.Removed, want)
 	}
-	for _, name := range []string{"foreign"} {
+	for _, name := range []string{"foreign", "of-no-run"} {
 		if err := chaos.Get(t.Context(), ctrl.ObjectKey{Namespace: "vault", Name: name}, &v1alpha1.NetworkChaos{}); err != nil {
 			t.Errorf("%s is gone: %v", name, err)
 		}
@@ -99,8 +100,8 @@ func TestRecoverRemovesOnlyObjectsOfRuns(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer file.Close()
-	if open, _, err := Open(file); err != nil || len(open) != 1 || open[0].Ref.Name != "foreign" {
-		t.Errorf("open entries %v (%v), want the one that could not be undone", open, err)
+	if open, _, err := Open(file); err != nil || len(open) != 0 {
+		t.Errorf("open entries %v (%v), want none", open, err)
 	}
 }
 

@@ -6,10 +6,14 @@ import (
 	"fmt"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/kubernetes"
+
+	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/owned"
 )
 
 const (
@@ -49,19 +53,9 @@ func StopCopies(ctx context.Context, client kubernetes.Interface, namespace stri
 // deleteCopies requests the deletion of the copies' Jobs. It returns nil only if no Job and no pod is left.
 func deleteCopies(ctx context.Context, client kubernetes.Interface, namespace string) error {
 	copies := metav1.ListOptions{LabelSelector: RehearsalLabel + "=" + RehearsalCopy}
-	jobs, err := client.BatchV1().Jobs(namespace).List(ctx, copies)
+	jobs, err := deleteJobs(ctx, client, namespace, copies.LabelSelector)
 	if err != nil {
 		return err
-	}
-	foreground := metav1.DeletePropagationForeground
-	for _, job := range jobs.Items {
-		if job.DeletionTimestamp != nil {
-			continue
-		}
-		err := client.BatchV1().Jobs(namespace).Delete(ctx, job.Name, metav1.DeleteOptions{PropagationPolicy: &foreground})
-		if err != nil && !apierrors.IsNotFound(err) {
-			return err
-		}
 	}
 	pods, err := client.CoreV1().Pods(namespace).List(ctx, copies)
 	switch {
@@ -69,8 +63,36 @@ func deleteCopies(ctx context.Context, client kubernetes.Interface, namespace st
 		return err
 	case len(pods.Items) > 0:
 		return fmt.Errorf("pod %s still exists", pods.Items[0].Name)
-	case len(jobs.Items) > 0: // it could still create a pod
+	case jobs > 0: // it could still create a pod
 		return errors.New("a Job still exists")
 	}
 	return nil
+}
+
+// DeleteRehearsal deletes the namespace of a rehearsal after [StopCopies]. If the namespace must be kept, it deletes the
+// rehearsal's Jobs instead, because one of them would delete the namespace at its deadline.
+func DeleteRehearsal(ctx context.Context, client kubernetes.Interface, namespace *corev1.Namespace) error {
+	err := kube.DeleteNamespace(ctx, client, namespace)
+	if !owned.IsKept(err) {
+		return err
+	}
+	_, jobsErr := deleteJobs(ctx, client, namespace.Name, RehearsalLabel+","+runLabel+"="+namespace.Labels[runLabel])
+	return errors.Join(err, jobsErr)
+}
+
+// deleteJobs requests the deletion of the selected Jobs of runs, and returns their number. A change by another client
+// protects no Job, because a copy of Vault that outlives its NetworkPolicy harms the original.
+func deleteJobs(ctx context.Context, client kubernetes.Interface, namespace, selector string) (int, error) {
+	jobs := client.BatchV1().Jobs(namespace)
+	list, err := jobs.List(ctx, metav1.ListOptions{LabelSelector: leftovers + "," + selector})
+	if err != nil {
+		return 0, err
+	}
+	for _, job := range list.Items {
+		err := kube.DeleteOwned(ctx, jobs, &job, kube.EvenIfChanged, kube.Propagation(metav1.DeletePropagationForeground))
+		if err != nil {
+			return 0, err
+		}
+	}
+	return len(list.Items), nil
 }

@@ -16,6 +16,7 @@ import (
 	"k8s.io/client-go/dynamic"
 
 	"github.com/vaultproof/vaultproof/pkg/english"
+	"github.com/vaultproof/vaultproof/pkg/owned"
 )
 
 // applyChange executes a planned change. It is safe to interrupt, because the next Apply completes it.
@@ -99,11 +100,7 @@ func (c *Client) clear(ctx context.Context, resource dynamic.ResourceInterface, 
 			return err
 		}
 	}
-	uid := change.live.GetUID()
-	err := resource.Delete(ctx, change.Object.GetName(), metav1.DeleteOptions{
-		Preconditions: &metav1.Preconditions{UID: &uid}, PropagationPolicy: &policy,
-	})
-	if err != nil && !apierrors.IsNotFound(err) {
+	if err := DeleteOwned(ctx, Dynamic(resource), change.live, EvenIfChanged, Propagation(policy)); err != nil {
 		return err
 	}
 	limit, cancel := context.WithTimeout(ctx, goneTimeout)
@@ -122,6 +119,13 @@ func backUpSecret(ctx context.Context, resource dynamic.ResourceInterface, live 
 			"name": live.GetName() + AsideSuffix, "namespace": live.GetNamespace(), "labels": map[string]any{ManagedByLabel: ManagedBy},
 		},
 	}}
+	existing, err := resource.Get(ctx, aside.GetName(), metav1.GetOptions{})
+	if err == nil {
+		err = ManagedMarks().Prove(existing)
+	}
+	if ignoreGone(err) != nil {
+		return fmt.Errorf("creating a backup copy: %w", err)
+	}
 	if _, err := resource.Apply(ctx, aside.GetName(), aside, metav1.ApplyOptions{FieldManager: FieldManager, Force: true}); err != nil {
 		return fmt.Errorf("creating a backup copy: %w", err)
 	}
@@ -129,14 +133,8 @@ func backUpSecret(ctx context.Context, resource dynamic.ResourceInterface, live 
 }
 
 func deleteBackup(ctx context.Context, resource dynamic.ResourceInterface, name string) error {
-	aside, err := resource.Get(ctx, name+AsideSuffix, metav1.GetOptions{})
-	if apierrors.IsNotFound(err) || err == nil && !Managed(aside) {
-		return nil
-	}
-	if err == nil {
-		err = resource.Delete(ctx, aside.GetName(), metav1.DeleteOptions{})
-	}
-	if err != nil && !apierrors.IsNotFound(err) {
+	_, err := DeleteMarked(ctx, Dynamic(resource), name+AsideSuffix, ManagedMarks())
+	if err := owned.Warn(err); err != nil {
 		return fmt.Errorf("deleting the backup copy %s: %w", name+AsideSuffix, err)
 	}
 	return nil
@@ -154,14 +152,15 @@ func (c *Client) adopt(ctx context.Context, set *unstructured.Unstructured) erro
 	if err != nil {
 		return fmt.Errorf("listing orphaned pods: %w", err)
 	}
-	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{"labels": labels}})
-	if err != nil {
-		return err
-	}
 	for _, pod := range left.Items {
 		ordinal, found := strings.CutPrefix(pod.GetName(), set.GetName()+"-")
 		if _, err := strconv.Atoi(ordinal); !found || err != nil || metav1.GetControllerOf(&pod) != nil || subset(labels, pod.GetLabels()) {
 			continue
+		}
+		// The UID makes the patch fail for another pod of that name.
+		patch, err := json.Marshal(map[string]any{"metadata": map[string]any{"uid": pod.GetUID(), "labels": labels}})
+		if err != nil {
+			return err
 		}
 		if _, err := pods.Patch(ctx, pod.GetName(), types.MergePatchType, patch, metav1.PatchOptions{FieldManager: FieldManager}); err != nil && !apierrors.IsNotFound(err) {
 			return fmt.Errorf("labeling orphaned pod %s: %w", pod.GetName(), err)

@@ -6,7 +6,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"log/slog"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -19,6 +18,8 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/restmapper"
 	"k8s.io/client-go/util/retry"
+
+	"github.com/vaultproof/vaultproof/pkg/owned"
 )
 
 // ErrForeign means that an object exists and is not managed by vaultproof.
@@ -166,27 +167,10 @@ func (c *Client) deleteOne(ctx context.Context, object *unstructured.Unstructure
 	if err != nil {
 		return false, err
 	}
-	live, err := resource.Get(ctx, object.GetName(), metav1.GetOptions{})
-	if apierrors.IsNotFound(err) {
-		return true, nil
-	}
-	if err != nil {
-		return false, err
-	}
-	if !Managed(live) {
-		slog.Warn("skipping an object that vaultproof does not manage", "object", String(object))
-		return true, nil
-	}
-	// Match the UID, so that an object recreated with the same name is not deleted.
-	uid, policy := live.GetUID(), metav1.DeletePropagationBackground
-	err = resource.Delete(ctx, object.GetName(), metav1.DeleteOptions{
-		Preconditions:     &metav1.Preconditions{UID: &uid},
-		PropagationPolicy: &policy,
-	})
-	if apierrors.IsNotFound(err) || apierrors.IsConflict(err) {
-		return true, nil
-	}
-	return false, err
+	// The user asked for the removal, and Apply would revert manual changes too.
+	deleted, err := DeleteMarked(ctx, Dynamic(resource), object.GetName(), ManagedMarks(),
+		EvenIfChanged, Propagation(metav1.DeletePropagationBackground))
+	return !deleted, owned.Warn(err)
 }
 
 // Get returns the live object, or a NotFound API error if it does not exist.

@@ -2,6 +2,7 @@ package kube
 
 import (
 	"bytes"
+	"encoding/json"
 	"slices"
 	"strings"
 
@@ -23,8 +24,8 @@ var operatorTools = []string{
 // controlPlane are the field managers of Kubernetes' own controllers, which fill in Secrets of service accounts.
 var controlPlane = []string{"kube-controller-manager", "k3s"}
 
-// contentFields are the fields that no controller writes in another client's object.
-var contentFields = []string{"data", "binaryData", "rules", "subjects"}
+// contentFields are the top-level fields that no controller writes in another client's object.
+var contentFields = []string{"f:data", "f:binaryData", "f:rules", "f:subjects"}
 
 func isOperatorTool(manager string) bool {
 	manager = strings.ToLower(manager)
@@ -37,14 +38,22 @@ func isVaultproof(manager string) bool { return strings.HasPrefix(manager, Field
 
 // changedByOperator describes an operator's write to the object, or returns "" if its field managers show none.
 func changedByOperator(object metav1.Object) string {
+	if manager := operatorOf(object); manager != "" {
+		return "it was created or changed with " + manager
+	}
+	return ""
+}
+
+// operatorOf returns the field manager with which an operator wrote the object, or "".
+func operatorOf(object metav1.Object) string {
 	creator := creatorOf(object)
 	for _, entry := range object.GetManagedFields() {
 		if entry.Subresource == "status" || isVaultproof(entry.Manager) {
 			continue
 		}
 		other := creator != "" && entry.Manager != creator && !slices.Contains(controlPlane, entry.Manager)
-		if isOperatorTool(entry.Manager) || other && manages(entry, contentFields...) {
-			return "it was created or changed with " + entry.Manager
+		if isOperatorTool(entry.Manager) || other && managesContent(entry) {
+			return entry.Manager
 		}
 	}
 	return ""
@@ -53,20 +62,32 @@ func changedByOperator(object metav1.Object) string {
 // creatorOf returns the field manager that wrote vaultproof's label, or "".
 func creatorOf(object metav1.Object) string {
 	for _, entry := range object.GetManagedFields() {
-		if manages(entry, ManagedByLabel) {
+		if bytes.Contains(fieldsOf(entry)["f:metadata"], []byte(`"f:`+ManagedByLabel+`"`)) {
 			return entry.Manager
 		}
 	}
 	return ""
 }
 
-// manages reports whether the entry has a field with one of these names.
-func manages(entry metav1.ManagedFieldsEntry, names ...string) bool {
-	if entry.FieldsV1 == nil {
-		return false
+func managesContent(entry metav1.ManagedFieldsEntry) bool {
+	fields := fieldsOf(entry)
+	return slices.ContainsFunc(contentFields, func(name string) bool { return fields[name] != nil })
+}
+
+// fieldsOf returns the fields that the entry manages, by their top-level field.
+func fieldsOf(entry metav1.ManagedFieldsEntry) (fields map[string]json.RawMessage) {
+	if encoded, err := json.Marshal(entry.FieldsV1); err == nil {
+		_ = json.Unmarshal(encoded, &fields) // the API server has validated it
 	}
-	fields, err := entry.FieldsV1.MarshalJSON()
-	return err == nil && slices.ContainsFunc(names, func(name string) bool {
-		return bytes.Contains(fields, []byte(`"f:`+name+`"`))
-	})
+	return fields
+}
+
+// managersOf returns the names of the clients that wrote the object, as far as Kubernetes knows them.
+func managersOf(object metav1.Object) (names []string) {
+	for _, entry := range object.GetManagedFields() {
+		if entry.Manager != "" && entry.Manager != "unknown" {
+			names = append(names, entry.Manager)
+		}
+	}
+	return names
 }

@@ -2,15 +2,17 @@ package kube
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"time"
 
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
+
+	"github.com/vaultproof/vaultproof/pkg/owned"
 )
 
 const (
@@ -18,6 +20,15 @@ const (
 	createGracePeriod = 5 * time.Second
 	// helperDeleteTimeout is how long the API server may take to accept a deletion.
 	helperDeleteTimeout = 30 * time.Second
+)
+
+// creatorAnnotation identifies the process that created a helper. It is the proof of ownership for a caller that knows
+// only the name: a create request that fails may have created the object, or found that of another client.
+const creatorAnnotation = "vaultproof.dev/creator"
+
+var (
+	processID    = rand.Text()
+	processMarks = Marks{Annotations: map[string]string{creatorAnnotation: processID}}
 )
 
 // Helpers creates, waits for and deletes the temporary pods and Jobs that vaultproof runs in a namespace.
@@ -34,6 +45,7 @@ type Helpers struct {
 func (h Helpers) CreatePod(ctx context.Context, pod *corev1.Pod) (*corev1.Pod, error) {
 	return createHelper(ctx, h.describe("pod", pod.GenerateName+pod.Name), func(ctx context.Context) (*corev1.Pod, error) {
 		pod := pod.DeepCopy()
+		metav1.SetMetaDataAnnotation(&pod.ObjectMeta, creatorAnnotation, processID)
 		h.place(ctx, &pod.Spec)
 		return CreatePod(ctx, h.Client.CoreV1().Pods(h.Namespace), pod, metav1.CreateOptions{})
 	})
@@ -43,6 +55,7 @@ func (h Helpers) CreatePod(ctx context.Context, pod *corev1.Pod) (*corev1.Pod, e
 func (h Helpers) CreateJob(ctx context.Context, job *batchv1.Job) (*batchv1.Job, error) {
 	return createHelper(ctx, h.describe("Job", job.GenerateName+job.Name), func(ctx context.Context) (*batchv1.Job, error) {
 		job := job.DeepCopy()
+		metav1.SetMetaDataAnnotation(&job.ObjectMeta, creatorAnnotation, processID)
 		h.place(ctx, &job.Spec.Template.Spec)
 		return h.Client.BatchV1().Jobs(h.Namespace).Create(ctx, job, metav1.CreateOptions{})
 	})
@@ -71,10 +84,12 @@ func createHelper[T any](ctx context.Context, what string, create func(context.C
 	return created, nil
 }
 
-// DeletePod deletes a pod, even if ctx has ended. The pod does not have to exist.
+// DeletePod deletes a pod that this process created with [Helpers.CreatePod], even if ctx has ended. The pod does not
+// have to exist. It logs a warning for a pod that it must keep (see [DeleteMarked]).
 func (h Helpers) DeletePod(ctx context.Context, name string) error {
 	return deleteHelper(ctx, h.describe("pod", name), func(ctx context.Context) error {
-		return h.Client.CoreV1().Pods(h.Namespace).Delete(ctx, name, metav1.DeleteOptions{})
+		_, err := DeleteMarked(ctx, h.Client.CoreV1().Pods(h.Namespace), name, processMarks)
+		return err
 	})
 }
 
@@ -84,17 +99,28 @@ func (h Helpers) PodCleanup(name string) func(context.Context) error {
 	return func(ctx context.Context) error { return h.DeletePod(ctx, name) }
 }
 
-// DeleteJob deletes a Job and its dependents, even if ctx has ended. The Job does not have to exist.
+// DeleteCreatedJob is like [Helpers.DeletePod] for a Job and its dependents. The Job is the one that
+// [Helpers.CreateJob] returned, or one that has passed [Marks.Prove].
+func (h Helpers) DeleteCreatedJob(ctx context.Context, job *batchv1.Job, propagation metav1.DeletionPropagation) error {
+	return deleteHelper(ctx, h.describe("Job", job.Name), func(ctx context.Context) error {
+		return DeleteOwned(ctx, h.Client.BatchV1().Jobs(h.Namespace), job, Propagation(propagation))
+	})
+}
+
+// DeleteJob is like [Helpers.DeleteCreatedJob] for a caller that knows only the name.
+//
+// Deprecated: Use [Helpers.DeleteCreatedJob], which does not require the permission to get Jobs.
 func (h Helpers) DeleteJob(ctx context.Context, name string, propagation metav1.DeletionPropagation) error {
 	return deleteHelper(ctx, h.describe("Job", name), func(ctx context.Context) error {
-		return h.Client.BatchV1().Jobs(h.Namespace).Delete(ctx, name, metav1.DeleteOptions{PropagationPolicy: &propagation})
+		_, err := DeleteMarked(ctx, h.Client.BatchV1().Jobs(h.Namespace), name, processMarks, Propagation(propagation))
+		return err
 	})
 }
 
 func deleteHelper(ctx context.Context, what string, request func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), helperDeleteTimeout)
 	defer cancel()
-	if err := request(ctx); err != nil && !apierrors.IsNotFound(err) {
+	if err := owned.Warn(request(ctx)); err != nil {
 		return fmt.Errorf("deleting %s: %w", what, err)
 	}
 	return nil

@@ -82,15 +82,27 @@ func TestWaitPodRetriesFailedRequestsUntilTheContextEnds(t *testing.T) {
 
 func TestPodDeletion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h, _ := helperWith(corev1.PodStatus{})
+		h := Helpers{Client: fake.NewClientset(), Namespace: "ns", Purpose: "test"}
+		_, err := h.CreatePod(t.Context(), &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "p"}})
+		testutil.WantError(t, t.Name(), err, "")
 		testutil.WantError(t, t.Name(), h.WaitPodDeleted(t.Context(), "p", time.Second), "still exists")
 		for range 2 {
 			testutil.WantError(t, t.Name(), h.PodCleanup("p")(t.Context()), "")
 		}
 		testutil.WantError(t, t.Name(), h.WaitPodDeleted(t.Context(), "p", time.Second), "")
-		_, err := h.WaitPod(t.Context(), "p", 0, isRunning)
+		_, err = h.WaitPod(t.Context(), "p", 0, isRunning)
 		testutil.WantError(t, t.Name(), err, "the pod was deleted")
 	})
+}
+
+// A cleanup is registered before the create request, which may find another client's pod.
+func TestPodCleanupKeepsAPodThatExistedBefore(t *testing.T) {
+	h, client := helperWith(corev1.PodStatus{})
+	_, err := h.CreatePod(t.Context(), &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "p"}})
+	testutil.WantError(t, t.Name(), err, "already exists")
+	testutil.WantError(t, t.Name(), h.PodCleanup("p")(t.Context()), "")
+	_, err = client.CoreV1().Pods("ns").Get(t.Context(), "p", metav1.GetOptions{})
+	testutil.WantError(t, t.Name(), err, "")
 }
 
 func TestCancellationLeavesNoHelper(t *testing.T) {

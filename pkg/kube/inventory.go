@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -62,7 +61,7 @@ func (c *Client) Inventory(ctx context.Context, namespace string) (Contents, err
 			return all, fmt.Errorf("the API server returned an invalid group version: %w", err)
 		}
 		for _, kind := range list.APIResources {
-			if strings.Contains(kind.Name, "/") || slices.Contains(derivedKinds, kind.Kind) || !slices.Contains(kind.Verbs, "list") || !slices.Contains(kind.Verbs, "delete") {
+			if !storesObjects(kind) {
 				continue
 			}
 			resource := version.WithResource(kind.Name)
@@ -116,7 +115,7 @@ func (c *Client) DeleteSparing(ctx context.Context, objects Objects) error {
 			all = append(all, object)
 			continue
 		}
-		slog.Warn("not deleting the namespace", "namespace", object.GetName(), "because", why)
+		slog.Warn(Kept(object, why).Error())
 		all = append(all, there.Ours...)
 	}
 	return c.Delete(ctx, all)

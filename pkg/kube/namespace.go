@@ -81,7 +81,7 @@ func makeNamespace(ctx context.Context, client kubernetes.Interface, name string
 }
 
 // OwnNamespace is like EnsureNamespace, for a namespace that will later be deleted with all its contents. It returns
-// ErrForeign if vaultproof did not create the namespace.
+// ErrForeign if vaultproof did not create the namespace, and an [owned.Kept] if an operator has changed it.
 func OwnNamespace(ctx context.Context, client kubernetes.Interface, name string) error {
 	if err := EnsureNamespace(ctx, client, name); err != nil {
 		return err
@@ -93,7 +93,7 @@ func OwnNamespace(ctx context.Context, client kubernetes.Interface, name string)
 	if there.Labels[ManagedByLabel] != ManagedBy {
 		return fmt.Errorf("namespace %s: %w", name, ErrForeign)
 	}
-	return nil
+	return ManagedMarks().Prove(there)
 }
 
 // ServicesNode returns a node selector for pods that must not compete with Vault or be affected by faults on its

@@ -91,7 +91,7 @@ func DeleteOwned[T Object](ctx context.Context, resource Resource[T], object T, 
 	d := newDeletion(options)
 	return ignoreGone(retry.RetryOnConflict(retry.DefaultRetry, func() error {
 		live, err := resource.Get(ctx, object.GetName(), metav1.GetOptions{})
-		if apierrors.IsForbidden(err) {
+		if apierrors.IsForbidden(err) || d.evenIfChanged && ignoreGone(err) != nil {
 			return deleteUnread(ctx, resource, object, d)
 		}
 		if err != nil {
@@ -123,6 +123,9 @@ func deleteLive[T Object](ctx context.Context, resource Resource[T], proven, liv
 	if reason := d.obstacle(proven, live); reason != "" {
 		return Kept(live, reason)
 	}
+	if live.GetDeletionTimestamp() != nil && d.request.GracePeriodSeconds == nil {
+		return nil // some versions of Kubernetes reject a second deletion of a namespace
+	}
 	uid, version := live.GetUID(), live.GetResourceVersion()
 	d.request.Preconditions = &metav1.Preconditions{UID: &uid}
 	if version != "" && (d.sameVersion || !d.evenIfChanged) {
@@ -131,7 +134,7 @@ func deleteLive[T Object](ctx context.Context, resource Resource[T], proven, liv
 	return resource.Delete(ctx, live.GetName(), d.request)
 }
 
-// deleteUnread deletes an object that the user may not read. Only the API server can compare it with the proven one.
+// deleteUnread deletes an object that cannot be read. Only the API server can compare it with the proven one.
 func deleteUnread[T Object](ctx context.Context, resource Resource[T], proven T, d deletion) error {
 	d.evenIfChanged = true
 	err := deleteLive(ctx, resource, proven, proven, d)

@@ -21,13 +21,15 @@ import (
 )
 
 // injectionPeriod is how soon after a namespace's creation controllers add the objects that every namespace gets.
-const injectionPeriod = time.Minute
+const injectionPeriod = 10 * time.Second
 
 var (
 	// workloadKinds are never injected into a namespace.
 	workloadKinds = []string{"Pod", "Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "Job", "CronJob", "PersistentVolumeClaim"}
 	// policyKinds hold no data, and controllers add them to existing namespaces at any time.
-	policyKinds = []string{"LimitRange", "ResourceQuota", "NetworkPolicy", "Role", "RoleBinding", "PolicyReport"}
+	policyKinds = []string{
+		"LimitRange", "ResourceQuota", "NetworkPolicy", "Role", "RoleBinding", "PolicyReport", "ClusterServiceVersion",
+	}
 )
 
 // DeleteNamespace is [DeleteOwned] for a temporary namespace. It also keeps a namespace to which an operator has added
@@ -39,8 +41,8 @@ func DeleteNamespace(ctx context.Context, client kubernetes.Interface, namespace
 			return fmt.Errorf("listing the objects in namespace %s: %w", namespace.Name, err)
 		}
 		for _, object := range contents {
-			if addedByOperator(object, namespace) {
-				return Kept(namespace, "it contains "+object.Kind+" "+object.Name+", which vaultproof did not create")
+			if reason := newDeletion(options).obstacleIn(namespace, object, contents); reason != "" {
+				return Kept(namespace, "it contains "+object.Kind+" "+object.Name+", "+reason)
 			}
 		}
 	}
@@ -59,28 +61,43 @@ func DeleteMarkedNamespace(ctx context.Context, client kubernetes.Interface, nam
 	return DeleteNamespace(ctx, client, namespace, options...)
 }
 
-// addedByOperator reports whether an object is neither from the namespace's creator nor from a controller.
-func addedByOperator(object *metav1.PartialObjectMetadata, namespace *corev1.Namespace) bool {
+// obstacleIn returns the reason why an object keeps its namespace from being deleted, or "". That is the case for an
+// object that is neither from the namespace's creator nor from a controller, and for one that an operator has changed.
+func (d deletion) obstacleIn(namespace *corev1.Namespace, object *metav1.PartialObjectMetadata, contents []*metav1.PartialObjectMetadata) string {
 	if len(object.OwnerReferences) > 0 || object.DeletionTimestamp != nil || slices.Contains(defaultObjects[object.Kind], object.Name) {
-		return false
+		return ""
 	}
-	if changedByOperator(object) != "" {
+	managers := managersOf(object)
+	ours := object.Labels[ManagedByLabel] == ManagedBy || slices.ContainsFunc(managers, isVaultproof) ||
+		slices.Contains(managers, creatorOf(namespace))
+	if manager := operatorOf(object); manager != "" && !(ours && d.evenIfChanged) {
+		return "which was created or changed with " + manager
+	}
+	if ours || injected(object, namespace) || claimOfStatefulSet(object, contents) {
+		return ""
+	}
+	return "which vaultproof did not create"
+}
+
+// injected reports whether an object is like those that controllers add to every namespace.
+func injected(object *metav1.PartialObjectMetadata, namespace *corev1.Namespace) bool {
+	if slices.Contains(policyKinds, object.Kind) {
 		return true
 	}
-	if object.Labels[ManagedByLabel] == ManagedBy || slices.Contains(policyKinds, object.Kind) {
-		return false
+	early := object.CreationTimestamp.Sub(namespace.CreationTimestamp.Time) <= injectionPeriod
+	if len(managersOf(object)) == 0 {
+		// Kubernetes records no manager for a ServiceAccount that has only a name. Go tests create those at any time.
+		return object.Kind == "ServiceAccount" && (early || namespace.Annotations[testOwnerAnnotation] != "")
 	}
-	if len(object.ManagedFields) == 0 {
-		// Kubernetes records no manager for an object that has only a name, such as a new ServiceAccount.
-		return object.Kind != "ServiceAccount"
-	}
-	for _, entry := range object.ManagedFields {
-		if isVaultproof(entry.Manager) || entry.Manager == creatorOf(namespace) {
-			return false
-		}
-	}
-	late := object.CreationTimestamp.Sub(namespace.CreationTimestamp.Time) > injectionPeriod
-	return late || slices.Contains(workloadKinds, object.Kind)
+	return early && !slices.Contains(workloadKinds, object.Kind)
+}
+
+// claimOfStatefulSet reports whether an object is the PVC of a StatefulSet in contents. Such a PVC has no owner
+// reference, so the StatefulSet decides for both.
+func claimOfStatefulSet(object *metav1.PartialObjectMetadata, contents []*metav1.PartialObjectMetadata) bool {
+	return object.Kind == "PersistentVolumeClaim" && slices.ContainsFunc(contents, func(set *metav1.PartialObjectMetadata) bool {
+		return set.Kind == "StatefulSet" && strings.HasSuffix(strings.TrimRight(object.Name, "0123456789"), "-"+set.Name+"-")
+	})
 }
 
 // listContents returns the metadata of the objects in a namespace, as far as the user may list them.

@@ -142,6 +142,20 @@ const (
 	claim  = `{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data, namespace: shop}, spec: {storageClassName: %s}}`
 )
 
+func TestBackupDoesNotOverwriteAnOperatorsSecret(t *testing.T) {
+	theirs := one(t, `{apiVersion: v1, kind: Secret, metadata: {name: ca-set-aside, namespace: shop}}`)
+	theirs.SetLabels(nil)
+	client, writes := cluster(theirs)
+	live := one(t, strings.Replace(secret, "%s", "a", 1))
+	resource, err := client.resource(live)
+	testutil.WantError(t, t.Name(), err, "")
+	testutil.WantError(t, t.Name(), backUpSecret(t.Context(), resource, live), "kubectl delete secret ca-set-aside")
+	testutil.WantError(t, t.Name(), deleteBackup(t.Context(), resource, "ca"), "")
+	if len(*writes) > 0 {
+		t.Errorf("wrote %q, want nothing", *writes)
+	}
+}
+
 func TestImmutableObjectsAreRecreated(t *testing.T) {
 	for name, c := range map[string]struct {
 		resource, object string

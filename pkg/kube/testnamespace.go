@@ -18,7 +18,8 @@ import (
 const testOwnerAnnotation = "vaultproof.dev/test-owner"
 
 // ClaimNamespace creates a namespace that a Go test will delete with all its contents, or returns the one that an earlier
-// test of this user left. For any other existing namespace, it returns ErrForeign.
+// test of this user left. For any other existing namespace, it returns ErrForeign. If an operator has changed the
+// namespace since, it returns an [owned.Kept].
 func ClaimNamespace(ctx context.Context, client kubernetes.Interface, name string) (*corev1.Namespace, error) {
 	owner, err := TestOwner()
 	if err != nil {
@@ -34,6 +35,9 @@ func ClaimNamespace(ctx context.Context, client kubernetes.Interface, name strin
 	}
 	switch found.Annotations[testOwnerAnnotation] {
 	case owner, user: // earlier releases recorded only the user
+		if reason := changedByOperator(found); reason != "" {
+			return nil, Kept(found, reason)
+		}
 		return found, nil
 	}
 	return nil, ErrForeign

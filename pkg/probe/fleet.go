@@ -9,6 +9,7 @@ import (
 	"math"
 	"sync"
 
+	batchv1 "k8s.io/api/batch/v1"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
@@ -30,7 +31,7 @@ const maxRetainedRate = 200
 type Fleet struct {
 	client  kubernetes.Interface
 	opts    Options
-	job     string
+	job     *batchv1.Job
 	members []*Prober
 	close   sync.Once
 	err     error // result of Stop

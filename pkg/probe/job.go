@@ -32,7 +32,7 @@ func (f *Fleet) run(ctx context.Context, size int) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	f.job = job.Name
+	f.job = job
 	pods, err := f.awaitPods(ctx, size)
 	if err != nil {
 		return nil, errors.Join(err, f.remove(ctx))
@@ -68,7 +68,7 @@ func (f *Fleet) awaitPods(ctx context.Context, size int) ([]string, error) {
 	deadline := time.Now().Add(podStartTimeout)
 	pods := make([]string, size)
 	missing := size
-	err := helpers(f.client, f.opts.Namespace).WaitJob(ctx, f.job, podStartTimeout, func(_ context.Context, created []corev1.Pod) (bool, error) {
+	err := helpers(f.client, f.opts.Namespace).WaitJob(ctx, f.job.Name, podStartTimeout, func(_ context.Context, created []corev1.Pod) (bool, error) {
 		for _, pod := range created {
 			index, err := strconv.Atoi(pod.Annotations[batchv1.JobCompletionIndexAnnotation])
 			if err == nil && index < size && pods[index] == "" {
@@ -79,7 +79,7 @@ func (f *Fleet) awaitPods(ctx context.Context, size int) ([]string, error) {
 		return missing == 0, nil
 	})
 	if err != nil {
-		return nil, fmt.Errorf("waiting for the probers of Job %s/%s: %d of %d have no pod: %w", f.opts.Namespace, f.job, missing, size, err)
+		return nil, fmt.Errorf("waiting for the probers of Job %s/%s: %d of %d have no pod: %w", f.opts.Namespace, f.job.Name, missing, size, err)
 	}
 	if f.opts.Image == "" {
 		deadline = deadline.Add(uploadTimeout)
@@ -95,5 +95,5 @@ func (f *Fleet) awaitPods(ctx context.Context, size int) ([]string, error) {
 
 // remove deletes the Job with its pods.
 func (f *Fleet) remove(ctx context.Context) error {
-	return helpers(f.client, f.opts.Namespace).DeleteJob(ctx, f.job, metav1.DeletePropagationBackground)
+	return helpers(f.client, f.opts.Namespace).DeleteCreatedJob(ctx, f.job, metav1.DeletePropagationBackground)
 }

@@ -39,7 +39,11 @@ func local(t *testing.T, opts Options, port int) (*Prober, *fake.Clientset) {
 	}
 	// With the default timeout, a slow machine reports a healthy pod as unreachable and misses its state.
 	cfg.SamplePort, cfg.SampleTimeout = port, time.Minute
-	client := fake.NewClientset(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "prober-x", Namespace: opts.Namespace}})
+	client := fake.NewClientset()
+	_, err = helpers(client, opts.Namespace).CreatePod(t.Context(), &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "prober-x"}})
+	if err != nil {
+		t.Fatal(err)
+	}
 	dial := reach(server.Listener.Addr().String())
 	p := &Prober{opts: opts, client: client, pod: "prober-x", link: newLink(dial, func() {}), pods: make(chan map[string]string, 1)}
 	p.link.http.Transport = &breakable{RoundTripper: p.link.http.Transport}

@@ -12,13 +12,13 @@ import (
 
 	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/ingress"
 	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/owned"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
@@ -67,11 +67,11 @@ func startCapture(ctx context.Context, r *conformance.Case, routes []ingress.Doo
 	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: c.namespace, Labels: map[string]string{
 		target.ManagedBy: target.ManagedByValue, target.RunLabel: r.ID, "pod-security.kubernetes.io/enforce": "privileged",
 	}}}
-	core := r.Target.Client.CoreV1()
-	if _, err := core.Namespaces().Create(ctx, namespace, metav1.CreateOptions{}); err != nil {
+	namespace, err = r.Target.Client.CoreV1().Namespaces().Create(ctx, namespace, metav1.CreateOptions{})
+	if err != nil {
 		return nil, fmt.Errorf("creating namespace %s for the packet capture: %w", c.namespace, err)
 	}
-	r.DeferCleanup(c.remove)
+	r.DeferCleanup(func(ctx context.Context) error { return c.remove(ctx, namespace, helpers.Helpers) })
 	var pods []*corev1.Pod
 	for i := range vaults {
 		pod, err := createCapturePod(ctx, helpers, c.manifest(&vaults[i], routes, token))
@@ -255,10 +255,15 @@ func lastCaptured(log string) (captured, error) {
 	return *last, nil
 }
 
-// remove deletes the namespace, including the capture pods.
-func (c *capture) remove(ctx context.Context) error {
-	err := c.target.Client.CoreV1().Namespaces().Delete(ctx, c.namespace, metav1.DeleteOptions{})
-	if err != nil && !apierrors.IsNotFound(err) {
+// remove deletes the namespace, including the capture pods. If the namespace must be kept, it deletes only the pods.
+func (c *capture) remove(ctx context.Context, namespace *corev1.Namespace, helpers kube.Helpers) error {
+	err := kube.DeleteNamespace(ctx, c.target.Client, namespace)
+	if owned.IsKept(err) {
+		for _, pod := range c.pods {
+			err = errors.Join(err, helpers.DeletePod(ctx, pod))
+		}
+	}
+	if err := owned.Warn(err); err != nil {
 		return fmt.Errorf("deleting namespace %s: %w", c.namespace, err)
 	}
 	return nil

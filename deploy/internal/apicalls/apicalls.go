@@ -5,9 +5,11 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"go/types"
 	"io/fs"
 	"maps"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -24,6 +26,10 @@ var verbs = map[string]string{
 	"Get": "get", "List": "list", "Watch": "watch", "Create": "create", "Update": "update", "Patch": "patch", "Delete": "delete",
 	"DeleteCollection": "deletecollection", "GetLogs": "get/log", "ProxyGet": "get/proxy", "CreateToken": "create/token", "Evict": "create/eviction", "EvictV1": "create/eviction",
 }
+
+// deletions maps the functions of package kube that delete through the client in their second argument to the verbs that
+// they require.
+var deletions = map[string][]string{"DeleteOwned": {"delete"}, "DeleteMarked": {"get", "delete"}}
 
 // Call is a request in RBAC terms, such as "get apps statefulsets". A trailing * means across namespaces.
 type Call string
@@ -87,6 +93,7 @@ func (r *reader) visit(n ast.Node) bool {
 			}
 		}
 	case *ast.CallExpr:
+		r.visitDeletion(n)
 		method, is := n.Fun.(*ast.SelectorExpr)
 		if !is {
 			return true
@@ -104,6 +111,18 @@ func (r *reader) visit(n ast.Node) bool {
 		}
 	}
 	return true
+}
+
+func (r *reader) visitDeletion(call *ast.CallExpr) {
+	function := strings.TrimPrefix(types.ExprString(call.Fun), "kube.")
+	if function == "DeleteNamespace" || function == "DeleteMarkedNamespace" {
+		r.note("delete", handle{resource: "namespaces"}, call)
+	}
+	for _, verb := range deletions[function] {
+		if h, ok := r.handleOf(call.Args[1]); ok {
+			r.note(verb, h, call)
+		}
+	}
 }
 
 func (r *reader) note(verb string, h handle, n ast.Node) {
@@ -175,12 +194,16 @@ func chaos(files *token.FileSet, found map[Call]string) func(ast.Node) bool {
 	}
 }
 
+// optional are the functions whose calls require no permission. They ignore a denied request, except for DeleteJob,
+// which is deprecated and unused.
+var optional = []string{"listCommonKinds", "provePod", "DeleteJob"}
+
 // In returns the API calls of one file.
 func In(files *token.FileSet, file *ast.File) map[Call]string {
 	found := map[Call]string{}
 	ast.Inspect(file, chaos(files, found))
 	for _, d := range file.Decls {
-		if function, is := d.(*ast.FuncDecl); is && function.Body != nil {
+		if function, is := d.(*ast.FuncDecl); is && function.Body != nil && !slices.Contains(optional, function.Name.Name) {
 			r := &reader{known: map[string]handle{}, found: found, files: files}
 			ast.Inspect(function.Body, r.visit)
 		}

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 
@@ -43,6 +42,8 @@ type control struct {
 	name   string // name of every planted object
 	// onDisks means that it must also be found on a node's disk.
 	onDisks bool
+	// cleanups delete the planted objects other than the pod.
+	cleanups []func(context.Context) error
 }
 
 func newControl(opts Options) (*control, error) {
@@ -86,23 +87,38 @@ func (c *control) plant(ctx context.Context) error {
 	owned := c.meta()
 	owned.OwnerReferences = []metav1.OwnerReference{{APIVersion: "v1", Kind: "Pod", Name: pod.Name, UID: pod.UID}}
 	secret := &corev1.Secret{ObjectMeta: owned, Data: map[string][]byte{"all": c.text}}
-	if _, err := core.Secrets(namespace).Create(ctx, secret, metav1.CreateOptions{}); err != nil {
+	if err := create(ctx, c, core.Secrets(namespace), secret); err != nil {
 		return fmt.Errorf("planting the positive control in a Secret: %w", err)
 	}
 	config := &corev1.ConfigMap{ObjectMeta: owned, Data: map[string]string{"raw": value}, BinaryData: map[string][]byte{"all": c.text}}
-	if _, err := core.ConfigMaps(namespace).Create(ctx, config, metav1.CreateOptions{}); err != nil {
+	if err := create(ctx, c, core.ConfigMaps(namespace), config); err != nil {
 		return fmt.Errorf("planting the positive control in a ConfigMap: %w", err)
 	}
 	event := &corev1.Event{ // Kubernetes removes events after an hour
 		ObjectMeta: c.meta(), Type: corev1.EventTypeNormal, Reason: "LeakControl", Message: value,
 		InvolvedObject: corev1.ObjectReference{Kind: "Secret", Namespace: namespace, Name: c.name},
 	}
-	if _, err := core.Events(namespace).Create(ctx, event, metav1.CreateOptions{}); err != nil {
+	if err := create(ctx, c, core.Events(namespace), event); err != nil {
 		return fmt.Errorf("planting the positive control in an event: %w", err)
 	}
 	_, err = c.helpers().WaitPod(ctx, c.name, restartTimeout, func(pod *corev1.Pod) (bool, error) {
 		return slices.ContainsFunc(pod.Status.ContainerStatuses, func(s corev1.ContainerStatus) bool { return s.RestartCount > 0 && s.State.Running != nil }), nil
 	})
+	return err
+}
+
+// creator is a typed client.
+type creator[T kube.Object] interface {
+	kube.Resource[T]
+	Create(context.Context, T, metav1.CreateOptions) (T, error)
+}
+
+// create creates an object, and registers its deletion.
+func create[T kube.Object](ctx context.Context, c *control, resource creator[T], object T) error {
+	created, err := resource.Create(ctx, object, metav1.CreateOptions{})
+	if err == nil {
+		c.cleanups = append(c.cleanups, func(ctx context.Context) error { return kube.DeleteOwned(ctx, resource, created) })
+	}
 	return err
 }
 
@@ -162,15 +178,10 @@ func (c *control) helpers() kube.Helpers {
 func (c *control) remove(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, removeTimeout)
 	defer cancel()
-	core, namespace := c.client.CoreV1(), c.target.Namespace
-	for kind, err := range map[string]error{
-		"Secret":    core.Secrets(namespace).Delete(ctx, c.name, metav1.DeleteOptions{}),
-		"ConfigMap": core.ConfigMaps(namespace).Delete(ctx, c.name, metav1.DeleteOptions{}),
-		"Event":     core.Events(namespace).Delete(ctx, c.name, metav1.DeleteOptions{}),
-		"Pod":       c.helpers().DeletePod(ctx, c.name),
-	} {
-		if err != nil && !apierrors.IsNotFound(err) {
-			slog.Warn("cannot delete an object created for the positive control", "kind", kind, "name", c.name, "namespace", namespace, "error", err.Error())
+	for _, cleanup := range append(c.cleanups, c.helpers().PodCleanup(c.name)) {
+		if err := cleanup(ctx); err != nil {
+			slog.Warn("cannot delete an object created for the positive control",
+				"name", c.name, "namespace", c.target.Namespace, "error", err.Error())
 		}
 	}
 }

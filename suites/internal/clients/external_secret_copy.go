@@ -14,6 +14,8 @@ import (
 	"k8s.io/client-go/dynamic"
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/owned"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -61,7 +63,7 @@ func (c *secretCopy) test(ctx context.Context, v *Vault, faults *fault.Env) (Sta
 		return Pending, nil
 	}
 	c.created = false
-	return state, c.delete(ctx, v)
+	return state, c.delete(ctx, v, faults.RunID)
 }
 
 func (c *secretCopy) create(ctx context.Context, v *Vault, faults *fault.Env) error {
@@ -74,8 +76,8 @@ func (c *secretCopy) create(ctx context.Context, v *Vault, faults *fault.Env) er
 	}
 	_, err := c.client(v).Create(ctx, c.object(faults.RunID), metav1.CreateOptions{})
 	switch {
-	case apierrors.IsAlreadyExists(err): // its status is from an earlier test
-		return c.delete(ctx, v)
+	case apierrors.IsAlreadyExists(err): // its status is from an earlier test, possibly of a killed run
+		return c.delete(ctx, v, "")
 	case apierrors.IsForbidden(err), apierrors.IsInvalid(err), apierrors.IsBadRequest(err):
 		return fmt.Errorf("%w: %w", errCannotCopy, err)
 	}
@@ -106,17 +108,12 @@ func (c *secretCopy) object(run string) *unstructured.Unstructured {
 	return object
 }
 
-// delete deletes the copy, unless an object without vaultproof's label has its name.
-func (c *secretCopy) delete(ctx context.Context, v *Vault) error {
-	object, err := c.client(v).Get(ctx, c.name(), metav1.GetOptions{})
-	if err == nil && object.GetLabels()[target.ManagedBy] != target.ManagedByValue {
-		return fmt.Errorf("%w: %s/%s already exists", errCannotCopy, object.GetNamespace(), c.name())
-	}
-	if err == nil {
-		err = c.client(v).Delete(ctx, c.name(), metav1.DeleteOptions{})
-	}
-	if apierrors.IsNotFound(err) {
-		return nil
+// delete deletes the copy that a run created. If run is empty, it may be that of any run.
+func (c *secretCopy) delete(ctx context.Context, v *Vault, run string) error {
+	marks := kube.Marks{Labels: map[string]string{target.ManagedBy: target.ManagedByValue, target.RunLabel: run}}
+	_, err := kube.DeleteMarked(ctx, kube.Dynamic(c.client(v)), c.name(), marks)
+	if owned.IsKept(err) {
+		return fmt.Errorf("%w: its name is in use: %w", errCannotCopy, err)
 	}
 	return err
 }

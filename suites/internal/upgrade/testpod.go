@@ -227,7 +227,7 @@ func (tw *testPod) remove(ctx context.Context) error {
 	if tw.job == nil {
 		return nil
 	}
-	if err := tw.namespacePods().Helpers().DeleteJob(ctx, tw.job.Name, metav1.DeletePropagationBackground); err != nil {
+	if err := tw.namespacePods().Helpers().DeleteCreatedJob(ctx, tw.job, metav1.DeletePropagationBackground); err != nil {
 		return fmt.Errorf("%w (Kubernetes deletes it after %s)", err, testPodDeadline)
 	}
 	return nil

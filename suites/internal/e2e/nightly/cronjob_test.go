@@ -114,7 +114,7 @@ func (c cronJob) run(t *testing.T, name string) (code int, log string) {
 	g.Expect(err).NotTo(HaveOccurred())
 	t.Cleanup(func() { // an unfinished run must revert its fault while it still has its roles
 		ctx := context.WithoutCancel(t.Context())
-		g.Expect(c.helpers.DeleteJob(ctx, job.Name, metav1.DeletePropagationBackground)).To(Succeed())
+		g.Expect(c.helpers.DeleteCreatedJob(ctx, job, metav1.DeletePropagationBackground)).To(Succeed())
 		g.Eventually(func() ([]string, error) { return podNames(ctx, c.helpers.Client, "job-name="+job.Name) }, "3m", "250ms").Should(BeEmpty())
 	})
 

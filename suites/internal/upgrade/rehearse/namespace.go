@@ -1,6 +1,7 @@
 package rehearse
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -10,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -17,6 +19,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/owned"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 	"github.com/vaultproof/vaultproof/suites/internal/testpod"
@@ -52,6 +55,9 @@ type rehearsalNamespace struct {
 	until time.Time
 	pull  []corev1.LocalObjectReference // pull secrets for that image
 	claim *fault.Claim
+	// created and jobs, by name, are the objects that this rehearsal created.
+	created *corev1.Namespace
+	jobs    map[string]*batchv1.Job
 	// scheduling places the pods other than copies, which keep the placement of Vault.
 	scheduling kube.Placement
 	// hasCopies means that the Job of a copy may have been created.
@@ -83,7 +89,7 @@ func newNamespace(ctx context.Context, t *target.Target, template corev1.PodSpec
 	if p.scheduling, err = isolation.Scheduling(ctx, t); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrCluster, err)
 	}
-	_, err = t.Client.CoreV1().Namespaces().Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{
+	p.created, err = t.Client.CoreV1().Namespaces().Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{
 		Name:        p.name,
 		Labels:      map[string]string{target.ManagedBy: target.ManagedByValue, target.RunLabel: p.name, roleLabel: "namespace", "pod-security.kubernetes.io/enforce": level},
 		Annotations: map[string]string{"vaultproof.dev/until": until.UTC().Format(time.RFC3339)},
@@ -199,13 +205,23 @@ func (p *rehearsalNamespace) run(ctx context.Context, role, name string, pods in
 	if role == cleanupPod {
 		job.Spec.BackoffLimit = new(int32(6))
 	}
-	_, err := helpers.CreateJob(ctx, job)
-	return err
+	job, err := helpers.CreateJob(ctx, job)
+	if err != nil {
+		return err
+	}
+	if p.jobs == nil {
+		p.jobs = map[string]*batchv1.Job{}
+	}
+	p.jobs[name] = job
+	return nil
 }
 
 // deleteJob requests the deletion of a Job, which then exists until its pods are gone.
 func (p *rehearsalNamespace) deleteJob(ctx context.Context, name string) error {
-	if err := p.namespacePods().Helpers().DeleteJob(ctx, name, metav1.DeletePropagationForeground); err != nil {
+	if p.jobs[name] == nil {
+		return nil // StopCopies finds a Job whose create request failed
+	}
+	if err := p.namespacePods().Helpers().DeleteCreatedJob(ctx, p.jobs[name], metav1.DeletePropagationForeground); err != nil {
 		return fmt.Errorf("%w: %w", ErrCluster, err)
 	}
 	return nil
@@ -224,19 +240,25 @@ func (p *rehearsalNamespace) remove(ctx context.Context) error {
 	if running != nil {
 		return running
 	}
-	namespaces, now := p.t.Client.CoreV1().Namespaces(), int64(0)
-	err := kube.Retry{Interval: time.Second}.Do(ctx, func(ctx context.Context) error {
-		err := namespaces.Delete(ctx, p.name, metav1.DeleteOptions{GracePeriodSeconds: &now})
-		switch {
-		case apierrors.IsNotFound(err):
-			return nil
-		case err == nil || apierrors.IsConflict(err):
-			return errors.New("it is still terminating")
-		}
-		return err
+	err := kube.Retry{Interval: time.Second, Permanent: owned.IsKept}.Do(ctx, func(ctx context.Context) error {
+		return fault.DeleteRehearsal(ctx, p.t.Client, p.created)
 	})
+	if owned.IsKept(err) {
+		return owned.Warn(err)
+	}
+	if err == nil {
+		err = kube.Retry{Interval: time.Second}.Do(ctx, p.checkDeleted)
+	}
 	if err != nil {
 		return fmt.Errorf("rehearsal namespace %s still exists after %s (it deletes itself at %s): %w", p.name, deletionTimeout, p.until.Add(stopGracePeriod).Format(time.TimeOnly), err)
 	}
 	return nil
+}
+
+func (p *rehearsalNamespace) checkDeleted(ctx context.Context) error {
+	_, err := p.t.Client.CoreV1().Namespaces().Get(ctx, p.name, metav1.GetOptions{})
+	if apierrors.IsNotFound(err) {
+		return nil
+	}
+	return cmp.Or(err, errors.New("it is still terminating"))
 }
