@@ -14,13 +14,13 @@ import (
 	ctrlfake "sigs.k8s.io/controller-runtime/pkg/client/fake"
 )
 
-var byKubectl = []metav1.ManagedFieldsEntry{{Manager: "kubectl-create"}}
+var kubectlManager = []metav1.ManagedFieldsEntry{{Manager: "kubectl-create"}}
 
 func TestRecoverKeepsWhatAnOperatorCopiedOrAdded(t *testing.T) {
 	g := NewWithT(t)
 	copied := func(name string) metav1.ObjectMeta {
 		meta := labelled(name, ofARun)
-		meta.ManagedFields = byKubectl
+		meta.ManagedFields = kubectlManager
 		return meta
 	}
 	podOf := func(kind, owner string) *corev1.Pod {
@@ -34,7 +34,7 @@ func TestRecoverKeepsWhatAnOperatorCopiedOrAdded(t *testing.T) {
 		&batchv1.Job{ObjectMeta: copied("theirs")}, podOf("Job", "theirs"),
 		&batchv1.Job{ObjectMeta: labelled("probers", ofARun)}, podOf("Job", "probers"),
 		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "capture", Labels: ofARun}},
-		&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "capture", Name: "notes", ManagedFields: byKubectl}},
+		&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "capture", Name: "notes", ManagedFields: kubectlManager}},
 	)
 	chaos := ctrlfake.NewClientBuilder().WithScheme(chaosScheme(t)).Build()
 	done, err := (&recovery{client: client, chaos: chaos}).all(t.Context(), t.TempDir())
