@@ -82,8 +82,8 @@ func fieldsOf(entry metav1.ManagedFieldsEntry) (fields map[string]json.RawMessag
 	return fields
 }
 
-// managersOf returns the names of the clients that wrote the object, as far as Kubernetes knows them.
-func managersOf(object metav1.Object) (names []string) {
+// writersOf returns the names of the clients that wrote the object, as far as Kubernetes knows them.
+func writersOf(object metav1.Object) (names []string) {
 	for _, entry := range object.GetManagedFields() {
 		if entry.Manager != "" && entry.Manager != "unknown" {
 			names = append(names, entry.Manager)

@@ -67,7 +67,7 @@ func (d deletion) obstacleIn(namespace *corev1.Namespace, object *metav1.Partial
 	if len(object.OwnerReferences) > 0 || object.DeletionTimestamp != nil || slices.Contains(defaultObjects[object.Kind], object.Name) {
 		return ""
 	}
-	managers := managersOf(object)
+	managers := writersOf(object)
 	ours := object.Labels[ManagedByLabel] == ManagedBy || slices.ContainsFunc(managers, isVaultproof) ||
 		slices.Contains(managers, creatorOf(namespace))
 	if manager := operatorOf(object); manager != "" && !(ours && d.evenIfChanged) {
@@ -85,7 +85,7 @@ func injected(object *metav1.PartialObjectMetadata, namespace *corev1.Namespace)
 		return true
 	}
 	early := object.CreationTimestamp.Sub(namespace.CreationTimestamp.Time) <= injectionPeriod
-	if len(managersOf(object)) == 0 {
+	if len(writersOf(object)) == 0 {
 		// Kubernetes records no manager for a ServiceAccount that has only a name. Go tests create those at any time.
 		return object.Kind == "ServiceAccount" && (early || namespace.Annotations[testOwnerAnnotation] != "")
 	}
