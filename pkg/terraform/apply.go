@@ -20,9 +20,13 @@ const pathInUse = "path is already in use"
 
 // Apply applies the module to Vault. If an earlier Apply of this workspace was interrupted, it first imports the
 // mounts that were created but not recorded in the state. A mount that existed before then, or whose type or
-// description differs from the module's, is not imported and makes every Apply fail.
+// description differs from the module's, is not imported and makes every Apply fail. So does a mount of the state
+// that another client has recreated.
 func (w *Workspace) Apply(ctx context.Context) error {
 	return w.run(ctx, "terraform apply", func(c command) error {
+		if err := w.verifyApply(ctx, c.vault); err != nil {
+			return err
+		}
 		if err := w.importInterrupted(ctx, c); err != nil {
 			return err
 		}
@@ -39,12 +43,17 @@ func (w *Workspace) Apply(ctx context.Context) error {
 	})
 }
 
-// Destroy deletes the resources that the module created.
+// Destroy deletes the resources that the module created. If another client has recreated or changed a mount or a
+// policy, it deletes nothing, and returns an [owned.Kept] for each.
 func (w *Workspace) Destroy(ctx context.Context) error {
 	return w.run(ctx, "terraform destroy", func(c command) error {
+		if err := w.verifyDestroy(ctx, c.vault); err != nil {
+			return err
+		}
 		if err := w.importInterrupted(ctx, c); err != nil {
 			return err
 		}
+		//lint:ignore ownership verifyDestroy has compared the state with Vault
 		if err := c.Destroy(ctx); err != nil {
 			return err
 		}

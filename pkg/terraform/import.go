@@ -6,9 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"slices"
 	"strings"
+
+	"github.com/vaultproof/vaultproof/pkg/vaultclient"
 )
 
 // prefixes maps each resource type that Vault refuses to create twice to its path prefix. If Vault creates such a
@@ -16,8 +19,11 @@ import (
 // use". All other writes are idempotent.
 var prefixes = map[string]string{"vault_mount": "", "vault_auth_backend": loginPrefix}
 
+const policyResource = "vault_policy"
+
 // importInterrupted imports the mounts that an interrupted apply created: those that the plan would create, that did
 // not exist before that apply, and that match the module. Any other mount at a planned path makes the apply fail.
+// It also imports the policies of that apply, which a destroy would otherwise leave.
 func (w *Workspace) importInterrupted(ctx context.Context, c command) error {
 	text, err := os.ReadFile(w.path(pendingFile))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -30,24 +36,57 @@ func (w *Workspace) importInterrupted(ctx context.Context, c command) error {
 	if err != nil {
 		return fmt.Errorf("checking whether an earlier apply was interrupted: %w", err)
 	}
-	changes, err := c.plan(ctx)
-	if err != nil {
-		return fmt.Errorf("finding the resources of an interrupted apply: %w", err)
-	}
 	now, err := c.mounts(ctx)
 	if err != nil {
 		return err
 	}
+	r, err := w.readRecord()
+	if err != nil {
+		return err
+	}
+	if len(r.mounts) == 0 && slices.Equal(before, slices.Sorted(maps.Keys(now))) { // as after a rejected plan
+		return nil
+	}
+	changes, err := c.plan(ctx)
+	if err != nil {
+		return fmt.Errorf("finding the resources of an interrupted apply: %w", err)
+	}
+	changes = slices.DeleteFunc(changes, func(change Change) bool { return !slices.Equal(change.Actions, []string{"create"}) })
+	// The module writes its policies after its mounts, and another state of the same tenant writes the same text.
+	wrotePolicies := len(r.mounts) > 0
 	for _, change := range changes {
 		prefix, exclusive := prefixes[change.kind]
 		path := prefix + strings.Trim(change.path, "/") + "/"
 		there, is := now[path]
-		if !exclusive || !is || there != change.mount || slices.Contains(before, path) || !slices.Equal(change.Actions, []string{"create"}) {
+		if !exclusive || !is {
 			continue
 		}
-		if err := c.Import(ctx, change.Address, change.path); err != nil {
-			return fmt.Errorf("importing %s, which an earlier apply created at %s: %w", change.Address, change.path, err)
+		if there != change.mount || slices.Contains(before, path) {
+			wrotePolicies = false
+			continue
 		}
+		if err := c.adopt(ctx, change); err != nil {
+			return err
+		}
+	}
+	for _, change := range changes {
+		if !wrotePolicies || change.policy == "" {
+			continue
+		}
+		exists, err := vaultclient.Policy(change.path, change.policy).Verify(ctx, c.vault)
+		if exists && err == nil {
+			err = c.adopt(ctx, change)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c command) adopt(ctx context.Context, change Change) error {
+	if err := c.Import(ctx, change.Address, change.path); err != nil {
+		return fmt.Errorf("importing %s, which an earlier apply created at %s: %w", change.Address, change.path, err)
 	}
 	return nil
 }

@@ -143,17 +143,23 @@ func TestInterruptedApplyIsCompleted(t *testing.T) {
 	w := tenant(t, v, provisioner(t, v, ""), false)
 	must(t, w.Apply(t.Context()))
 	keep(t, v)
-	forget := exec.CommandContext(t.Context(), terraformtest.Tool(t).Binary, "state", "rm", "vault_mount.kv", "vault_auth_backend.kubernetes")
-	forget.Dir = filepath.Join(w.Dir(), "module")
-	forget.Env = append(os.Environ(), "TF_CLI_CONFIG_FILE="+filepath.Join(w.Dir(), "settings.tfrc"))
-	out, err := forget.CombinedOutput()
-	if err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
+	forget(t, w, "vault_mount.kv", "vault_auth_backend.kubernetes")
 	markInterrupted(t, w)
 	must(t, w.Apply(t.Context()))
 	kept(t, v)
 	unchanged(t, w, "after the apply that took over")
+}
+
+// forget removes resources from the state.
+func forget(t *testing.T, w *terraform.Workspace, addresses ...string) {
+	t.Helper()
+	command := exec.CommandContext(t.Context(), terraformtest.Tool(t).Binary, append([]string{"state", "rm"}, addresses...)...)
+	command.Dir = filepath.Join(w.Dir(), "module")
+	command.Env = append(os.Environ(), "TF_CLI_CONFIG_FILE="+filepath.Join(w.Dir(), "settings.tfrc"))
+	out, err := command.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
 }
 
 // markInterrupted simulates an interrupted apply that started on a Vault without mounts.
@@ -196,12 +202,18 @@ func TestForeignMountsAreKept(t *testing.T) {
 
 // The tenant was created by an earlier release's module, which is in testdata.
 func TestAStateOfAnEarlierRelease(t *testing.T) {
+	for _, release := range []string{"587d857", "2a22b93b"} {
+		t.Run(release, func(t *testing.T) { updateRelease(t, release) })
+	}
+}
+
+func updateRelease(t *testing.T, release string) {
 	v := vaulttest.Start(t)
 	variables := tenantVariables(t, true)
 	delete(variables["database"].(map[string]any), "ca")
 	config := terraform.Config{
 		Tool: terraformtest.ToolWithProvider(t), Vault: terraformtest.Vault(t, v, provisioner(t, v, withDatabase)), Dir: t.TempDir(),
-		Module: os.DirFS("testdata/587d857"), Variables: variables,
+		Module: os.DirFS("testdata/" + release), Variables: variables,
 	}
 	must(t, terraformtest.Open(t, config).Apply(t.Context()))
 	keep(t, v)
@@ -217,6 +229,7 @@ func TestAStateOfAnEarlierRelease(t *testing.T) {
 	must(t, w.Apply(t.Context()))
 	kept(t, v)
 	unchanged(t, w, "after the first apply of this release")
+	must(t, w.Destroy(t.Context()))
 }
 
 // Changing the mounts' descriptions or the tenant's name must not delete its data.

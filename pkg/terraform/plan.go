@@ -26,7 +26,8 @@ type Change struct {
 	Fields []string
 
 	kind, path string // of the planned resource
-	mount      mount  // set if the planned resource is a mount
+	mount      mount  // set if the planned resource is a mount whose description is known
+	policy     string // the text, if it is a policy; path is then its name
 }
 
 // String describes the change.
@@ -72,6 +73,13 @@ func (c command) plan(ctx context.Context) ([]Change, error) {
 			change.path, _ = after["path"].(string)
 			change.mount.kind, _ = after["type"].(string)
 			change.mount.description, _ = after["description"].(string)
+			if resource.Type == policyResource {
+				change.path, _ = after["name"].(string)
+				change.policy, _ = after["policy"].(string)
+			}
+		}
+		if unknown, _ := resource.Change.AfterUnknown.(map[string]any); unknown["description"] == true {
+			change.mount = mount{} // it would match any mount without a description
 		}
 		changes = append(changes, change)
 	}

@@ -40,11 +40,18 @@ type Config struct {
 	Vault Vault
 	// Module contains the .tf files of a root module and its child modules.
 	Module fs.FS
-	// Variables are the module's input variables. They are stored in a file, so they must not be secret.
+	// Variables are the module's input variables. They are stored in a file, so they must not be secret. If
+	// they are nil, Dir keeps its earlier ones.
 	Variables map[string]any
 	// Dir stores the state, plan and log across runs. If it is empty, Open uses a temporary directory that Close
 	// removes.
 	Dir string
+	// Abandoned means that the state is from a killed process. Destroy then also compares the roles and configurations
+	// inside the mounts, which otherwise count as the caller's.
+	Abandoned bool
+	// CallerWrites, if set, reports whether the caller itself writes a field at a path outside Terraform, or creates the
+	// path if field is empty. Such a change does not stop Destroy.
+	CallerWrites func(path, field string) bool
 }
 
 // Workspace is a module with its state. One command runs at a time.
@@ -97,6 +104,9 @@ func (w *Workspace) writeFiles() error {
 		w.path(settingsFile):             []byte(w.config.Tool.settings()),
 		w.path(authorityFile):            w.config.Vault.CA,
 		w.path(moduleDir, variablesFile): variables,
+	}
+	if w.config.Variables == nil {
+		delete(content, w.path(moduleDir, variablesFile))
 	}
 	if err := w.sources(content); err != nil {
 		return err

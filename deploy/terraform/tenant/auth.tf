@@ -33,6 +33,7 @@ resource "terraform_data" "state" {}
 # One mount per tenant: logins never go to another tenant's cluster, and an API server outage
 # affects only its own tenant.
 resource "vault_auth_backend" "kubernetes" {
+  depends_on  = [terraform_data.policy_is_new]
   type        = "kubernetes"
   path        = local.prefix
   description = "Tenant ${var.name}: logins with service-account tokens of its own cluster (state ${terraform_data.state.id})."

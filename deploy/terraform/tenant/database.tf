@@ -13,6 +13,7 @@
 # A later apply preserves the password, because Vault merges updates into the configuration.
 resource "vault_mount" "database" {
   count       = var.database == null ? 0 : 1
+  depends_on  = [terraform_data.policy_is_new]
   path        = local.postgres
   type        = "database"
   description = "Tenant ${var.name}: accounts in its PostgreSQL (state ${terraform_data.state.id})."

@@ -37,7 +37,7 @@ locals {
 resource "vault_policy" "app" {
   # An apply with a lost state fails on these mounts. It must fail before it writes the policy, or a
   # later destroy would delete the policy of a live tenant.
-  depends_on = [vault_auth_backend.kubernetes, vault_mount.kv, vault_mount.transit]
+  depends_on = [vault_generic_endpoint.config, vault_mount.kv, vault_mount.transit]
   name       = "${local.prefix}-app"
 
   policy = <<-EOT
@@ -69,7 +69,7 @@ resource "vault_policy" "app" {
 # Vault knows it. This policy allows nothing else, including reads.
 resource "vault_policy" "database_owner" {
   count      = var.database == null ? 0 : 1
-  depends_on = [vault_auth_backend.kubernetes, vault_mount.database] # as the workload's
+  depends_on = [vault_auth_backend.kubernetes, vault_generic_endpoint.connection] # as the workload's
   name       = "${local.prefix}-database-owner"
 
   policy = <<-EOT
