@@ -10,6 +10,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
 )
 
@@ -41,6 +42,29 @@ func ClaimNamespace(ctx context.Context, client kubernetes.Interface, name strin
 		return found, nil
 	}
 	return nil, ErrForeign
+}
+
+// ReleaseNamespace removes the mark of [ClaimNamespace], if there is one, so that no test deletes the namespace.
+func ReleaseNamespace(ctx context.Context, client kubernetes.Interface, name string) error {
+	live, err := client.CoreV1().Namespaces().Get(ctx, name, metav1.GetOptions{})
+	if err != nil || live.Annotations[testOwnerAnnotation] == "" {
+		return ignoreGone(err)
+	}
+	patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:null}}}`, testOwnerAnnotation)
+	_, err = client.CoreV1().Namespaces().Patch(ctx, name, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: FieldManager})
+	return err
+}
+
+// VerifyNamespace returns an [owned.Kept] if another client has recreated a namespace that the caller created.
+func VerifyNamespace(ctx context.Context, client kubernetes.Interface, created *corev1.Namespace) error {
+	live, err := client.CoreV1().Namespaces().Get(ctx, created.Name, metav1.GetOptions{})
+	if err != nil {
+		return ignoreGone(err)
+	}
+	if reason := (deletion{evenIfChanged: true}).obstacle(created, live); reason != "" {
+		return Kept(live, reason)
+	}
+	return nil
 }
 
 // TestOwner identifies the Go tests that wait for each other, because they share the locks in a cache directory.

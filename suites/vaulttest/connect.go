@@ -178,8 +178,20 @@ func (v *Vault) newClient(t T) (*api.Client, error) {
 	}
 	t.Cleanup(pool.CloseIdleConnections)
 	return vaultclient.New(&api.Config{
-		Address: v.Target.Address(), HttpClient: &http.Client{Transport: reconnecting{pool}}, Timeout: time.Minute,
+		Address: v.Target.Address(), HttpClient: &http.Client{Transport: recording{reconnecting{pool}, v.usage}},
+		Timeout: time.Minute,
 	}, "")
+}
+
+// recording reports each request to usage.
+type recording struct {
+	reconnecting
+	usage *usage
+}
+
+func (r recording) RoundTrip(request *http.Request) (*http.Response, error) {
+	r.usage.recordWrite(request)
+	return r.reconnecting.RoundTrip(request)
 }
 
 // reconnecting discards its connections after an error, because a deposed leader keeps them open.

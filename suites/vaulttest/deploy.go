@@ -90,17 +90,60 @@ func (v *Vault) apply(ctx context.Context, t T, sets ...manifestSet) error {
 		}
 		objects = append(objects, decoded...)
 	}
-	if err := client.Delete(ctx, leftovers); err != nil {
-		return err
+	if err := v.deleteLeftovers(ctx, client, leftovers); err != nil {
+		return fmt.Errorf("cannot delete the objects of an earlier test: %w", err)
 	}
 	objects.Manage()
-	v.atEndOf(t, func(ctx context.Context) error { return client.Delete(ctx, objects) })
+	v.atEndOf(t, func(ctx context.Context) error {
+		own, err := stillApplied(ctx, client.Get, objects)
+		return errors.Join(err, client.Delete(ctx, own))
+	})
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
 	if err := client.Apply(ctx, objects); err != nil {
 		return err
 	}
 	return v.waitReady(ctx, client, objects)
+}
+
+// deleteLeftovers deletes the objects of a killed test. It deletes none if an operator has changed one.
+func (v *Vault) deleteLeftovers(ctx context.Context, client *kube.Client, leftovers kube.Objects) (err error) {
+	for _, live := range leftovers {
+		err = errors.Join(err, kube.ManagedMarks().Prove(live))
+	}
+	for _, live := range leftovers {
+		if err == nil && live.GetKind() == "Namespace" { // this also examines its contents
+			err = kube.DeleteMarkedNamespace(ctx, v.Target.Client, live.GetName(), appliedMarks(live))
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return client.Delete(ctx, leftovers)
+}
+
+type objectGetter func(context.Context, *unstructured.Unstructured) (*unstructured.Unstructured, error)
+
+// stillApplied returns the objects that are still the ones that this process applied. The test may have changed them.
+func stillApplied(ctx context.Context, get objectGetter, applied kube.Objects) (own kube.Objects, failed error) {
+	for _, object := range applied {
+		live, err := get(ctx, object)
+		if apierrors.IsNotFound(err) || meta.IsNoMatchError(err) {
+			continue
+		}
+		if err == nil {
+			err = appliedMarks(object).Prove(live, kube.EvenIfChanged)
+		}
+		if err == nil {
+			own = append(own, live)
+		}
+		failed = errors.Join(failed, err)
+	}
+	return own, failed
+}
+
+func appliedMarks(object metav1.Object) kube.Marks {
+	return kube.Marks{Annotations: map[string]string{appliedBy: object.GetAnnotations()[appliedBy]}}
 }
 
 func isLeftover(live metav1.Object, owner string) bool {

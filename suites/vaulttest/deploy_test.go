@@ -1,6 +1,7 @@
 package vaulttest
 
 import (
+	"context"
 	"os"
 	"path/filepath"
 	"testing"
@@ -8,6 +9,7 @@ import (
 	. "github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/client-go/kubernetes/fake"
 	"k8s.io/client-go/tools/clientcmd"
 
@@ -70,4 +72,31 @@ func TestOnlyAnEarlierTestsObjectIsALeftover(t *testing.T) {
 		object := &metav1.ObjectMeta{Annotations: map[string]string{appliedBy: annotation}}
 		NewWithT(t).Expect(isLeftover(object, "me")).To(Equal(want), annotation)
 	}
+}
+
+func configMap(name, owner string) *unstructured.Unstructured {
+	object := &unstructured.Unstructured{}
+	object.SetKind("ConfigMap")
+	object.SetName(name)
+	object.SetAnnotations(map[string]string{appliedBy: owner})
+	kube.Objects{object}.Manage()
+	return object
+}
+
+func TestCleanupKeepsAnObjectThatAnotherClientRecreated(t *testing.T) {
+	g := NewWithT(t)
+	live := map[string]*unstructured.Unstructured{"own": configMap("own", "me 1"), "other": configMap("other", "you 2")}
+	get := func(_ context.Context, object *unstructured.Unstructured) (*unstructured.Unstructured, error) {
+		return live[object.GetName()], nil
+	}
+	own, err := stillApplied(t.Context(), get, kube.Objects{configMap("own", "me 1"), configMap("other", "me 1")})
+	g.Expect(own).To(ConsistOf(live["own"]))
+	g.Expect(err).To(MatchError(ContainSubstring("kubectl delete configmap other")))
+}
+
+func TestLeftoverThatAnOperatorEditedIsKept(t *testing.T) {
+	edited := configMap("settings", "me killed")
+	edited.SetManagedFields([]metav1.ManagedFieldsEntry{{Manager: "kubectl-edit"}})
+	err := handle(t).deleteLeftovers(t.Context(), nil, kube.Objects{edited})
+	NewWithT(t).Expect(err).To(MatchError(ContainSubstring("changed with kubectl-edit")))
 }

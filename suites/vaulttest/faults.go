@@ -19,6 +19,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/trial"
+	"github.com/vaultproof/vaultproof/pkg/vaultclient"
 )
 
 // Fault chooses a fault for the current state of Vault. Your own can return any fault of package fault.
@@ -131,67 +132,77 @@ func Unreachable(now faulttest.State) (fault.Fault, error) {
 }
 
 // RevokeTokens is the fault that revokes all of the tenant's tokens, including that of its Client. It requires an admin
-// token or the unseal keys.
+// token or the unseal keys, and a result of [Vault.Tenant].
 func (t Tenant) RevokeTokens(now faulttest.State) (fault.Fault, error) { return revokeTokens(t)(now) }
 
 func revokeTokens(tenants ...Tenant) Fault {
 	const evidence = "Vault denies the token of Tenant.Client"
-	clients := map[string]*api.Client{}
+	byPath := map[string]Tenant{}
 	for _, t := range tenants {
-		clients[t.AuthMount] = t.Client
+		byPath["auth/"+t.AuthMount] = t
 	}
-	revoke := func(ctx context.Context, root *api.Client) error {
-		for mount, client := range clients {
-			if err := root.Sys().RevokePrefixWithContext(ctx, "auth/"+mount); err != nil {
-				return err
-			}
-			_, err := witness(ctx, evidence, func(ctx context.Context) bool {
-				_, err := client.Auth().Token().LookupSelfWithContext(ctx)
-				return target.HasStatus(err, http.StatusForbidden)
-			})
-			if err != nil {
-				return err
-			}
+	return revocation(tokenRevocation, evidence, byPath, func(ctx context.Context, _ *api.Client, t Tenant, revoke func() error) error {
+		if err := revoke(); err != nil {
+			return err
 		}
-		return nil
-	}
-	return revocation(tokenRevocation, evidence, slices.Sorted(maps.Keys(clients)), revoke)
+		_, err := witness(ctx, evidence, func(ctx context.Context) bool {
+			_, err := t.Client.Auth().Token().LookupSelfWithContext(ctx)
+			return target.HasStatus(err, http.StatusForbidden)
+		})
+		return err
+	})
 }
 
 // revokeLeases revokes the tenants' database leases. Their tokens stay valid, so no new login replaces the leases.
 func revokeLeases(tenants []Tenant) Fault {
 	const evidence = "Vault no longer lists the leases"
-	paths := sets.New[string]()
+	byPath := map[string]Tenant{}
 	for _, t := range tenants {
-		paths.Insert(t.DatabaseCreds)
+		byPath[t.DatabaseCreds] = t
 	}
-	revoke := func(ctx context.Context, root *api.Client) error {
-		for path := range paths {
-			before, err := listAll(ctx, root, leaseIndex, path+"/")
-			if err != nil {
-				return err
-			}
-			if err := root.Sys().RevokePrefixWithContext(ctx, path); err != nil {
-				return err
-			}
-			_, err = witness(ctx, evidence, func(ctx context.Context) bool {
-				after, err := listAll(ctx, root, leaseIndex, path+"/")
-				return err == nil && !sets.New(after...).HasAny(before...)
-			})
-			if err != nil {
-				return err
-			}
+	return revocation(leaseRevocation, evidence, byPath, func(ctx context.Context, root *api.Client, t Tenant, revoke func() error) error {
+		before, err := listAll(ctx, root, leaseIndex, t.DatabaseCreds+"/")
+		if err != nil {
+			return err
 		}
-		return nil
-	}
-	return revocation(leaseRevocation, evidence, sets.List(paths), revoke)
+		if err := revoke(); err != nil {
+			return err
+		}
+		_, err = witness(ctx, evidence, func(ctx context.Context) bool {
+			after, err := listAll(ctx, root, leaseIndex, t.DatabaseCreds+"/")
+			return err == nil && !sets.New(after...).HasAny(before...)
+		})
+		return err
+	})
 }
 
-// revocation is the fault that calls revoke with a root token.
-func revocation(kind, evidence string, paths []string, revoke func(context.Context, *api.Client) error) Fault {
+// witnessedRevocation calls revoke for one tenant, and waits for its effect.
+type witnessedRevocation func(ctx context.Context, root *api.Client, t Tenant, revoke func() error) error
+
+// revocation is the fault that revokes the leases under each path with a root token. It refuses a path outside the
+// mounts that the test created.
+func revocation(kind, evidence string, tenants map[string]Tenant, each witnessedRevocation) Fault {
 	return func(now faulttest.State) (fault.Fault, error) {
-		do := func(ctx context.Context) (string, error) { return evidence, now.Vault.WithRoot(ctx, revoke) }
-		return &fault.Func{Name: kind, Of: strings.Join(paths, ", "), Do: do}, nil
+		var names []string
+		mounts := map[string]vaultclient.Mount{}
+		for _, path := range slices.Sorted(maps.Keys(tenants)) {
+			mount, err := tenants[path].state.mount(path)
+			if err != nil {
+				return nil, err
+			}
+			names, mounts[path] = append(names, strings.TrimPrefix(path, "auth/")), mount
+		}
+		revokeAll := func(ctx context.Context, root *api.Client) error {
+			for path, mount := range mounts {
+				revoke := func() error { return mount.RevokeLeases(ctx, root, strings.TrimPrefix(path, mount.Path)) }
+				if err := each(ctx, root, tenants[path], revoke); err != nil {
+					return err
+				}
+			}
+			return nil
+		}
+		do := func(ctx context.Context) (string, error) { return evidence, now.Vault.WithRoot(ctx, revokeAll) }
+		return &fault.Func{Name: kind, Of: strings.Join(names, ", "), Do: do}, nil
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/vaultclient"
 )
 
 func TestRestartingFaultsTakeTheActivePodLast(t *testing.T) {
@@ -38,4 +39,22 @@ func TestUnreachableClosesPortForwards(t *testing.T) {
 	near, _ := net.Pipe()
 	_, err := blockable{near, "Vault is unreachable", blocked.Load}.Write([]byte("GET"))
 	NewWithT(t).Expect(err).To(MatchError("Vault is unreachable"))
+}
+
+func TestRevocationRefusesPathsThatTheTestDidNotCreate(t *testing.T) {
+	g := NewWithT(t)
+	own := &tenantState{mounts: []vaultclient.Mount{{Path: "auth/tenant-shop"}, {Path: "tenant-database/shop"}}}
+	for name, choose := range map[string]Fault{
+		"the zero value":      Tenant{}.RevokeTokens,
+		"a literal":           Tenant{AuthMount: "kubernetes"}.RevokeTokens,
+		"a longer name":       Tenant{AuthMount: "tenant-shop-eu", state: own}.RevokeTokens,
+		"a relative path":     Tenant{AuthMount: "tenant-shop/../kubernetes", state: own}.RevokeTokens,
+		"another's databases": revokeLeases([]Tenant{{DatabaseCreds: "database/creds/app", state: own}}),
+	} {
+		_, err := choose(faulttest.State{})
+		g.Expect(err).To(MatchError(ContainSubstring("unmodified result of Vault.Tenant")), name)
+	}
+	chosen, err := Tenant{AuthMount: "tenant-shop", state: own}.RevokeTokens(faulttest.State{})
+	g.Expect(err).NotTo(HaveOccurred())
+	g.Expect(chosen.Target()).To(Equal("tenant-shop"))
 }

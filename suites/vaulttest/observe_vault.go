@@ -15,6 +15,7 @@ import (
 
 	"github.com/hashicorp/vault/api"
 
+	"github.com/vaultproof/vaultproof/pkg/owned"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/vaultclient"
 )
@@ -33,21 +34,23 @@ type lease struct {
 	renewed bool // other than right after the login, as an init container does
 }
 
+// provisioner calls a function with a client that has the provisioner token.
+type provisioner func(context.Context, func(*api.Client) error) error
+
 // withPolicy calls do with a temporary token. As for the prober, the provisioner creates it, so no root token is needed.
-func (v *Vault) withPolicy(ctx context.Context, policy string, do func(*api.Client) error) error {
+func (withProvisioner provisioner) withPolicy(ctx context.Context, policy string, do func(*api.Client) error) error {
 	name := fmt.Sprintf("vaultproof-vaulttest-%.8x", sha256.Sum256([]byte(policy))) // a repetition deletes leftovers
-	return v.Target.WithProvisioner(ctx, func(c *api.Client) (err error) {
-		for path, data := range map[string]map[string]any{
-			"sys/policies/acl/" + name: {"policy": policy},
-			"auth/token/roles/" + name: {"allowed_policies": name, "orphan": true, "token_explicit_max_ttl": "10m"},
-		} {
-			if _, err := c.Logical().WriteWithContext(ctx, path, data); err != nil {
+	role := vaultclient.Entry{Path: "auth/token/roles/" + name, Values: map[string]any{
+		"allowed_policies": []string{name}, "orphan": true, "token_explicit_max_ttl": 600,
+	}}
+	cleanup := context.WithoutCancel(ctx)
+	return withProvisioner(ctx, func(c *api.Client) (err error) {
+		for _, entry := range []vaultclient.Entry{vaultclient.Policy(name, policy), role} {
+			entry.Unique = true
+			if err := entry.Create(ctx, c); err != nil {
 				return err
 			}
-			defer func() {
-				_, deleteErr := c.Logical().Delete(path)
-				err = errors.Join(err, deleteErr)
-			}()
+			defer func() { err = errors.Join(err, owned.Warn(entry.Delete(cleanup, c))) }()
 		}
 		token, err := c.Auth().Token().CreateWithRoleWithContext(ctx, &api.TokenCreateRequest{Policies: []string{name}}, name)
 		if err != nil {
@@ -55,7 +58,7 @@ func (v *Vault) withPolicy(ctx context.Context, policy string, do func(*api.Clie
 		}
 		defer c.SetToken(c.Token())
 		c.SetToken(token.Auth.ClientToken)
-		return errors.Join(do(c), c.Auth().Token().RevokeSelf(""))
+		return errors.Join(do(c), vaultclient.RevokeToken(cleanup, c, token.Auth.ClientToken))
 	})
 }
 
@@ -69,7 +72,7 @@ func (v *Vault) inspect(ctx context.Context, tenants map[string]Tenant) (map[str
 		}
 	}
 	found := map[string]inventory{}
-	return found, v.withPolicy(ctx, policy, func(c *api.Client) error {
+	return found, provisioner(v.Target.WithProvisioner).withPolicy(ctx, policy, func(c *api.Client) error {
 		for namespace, t := range tenants {
 			tokens, tokenErr := readLeases(ctx, c, "auth/"+t.AuthMount+"/", t.state.since)
 			leases, leaseErr := readLeases(ctx, c, t.state.names.Database+"/", t.state.since)

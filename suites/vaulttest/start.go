@@ -21,6 +21,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/manifest"
+	"github.com/vaultproof/vaultproof/pkg/owned"
 	"github.com/vaultproof/vaultproof/pkg/stack"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
@@ -219,7 +220,7 @@ func (v *Vault) onUserCluster(ctx context.Context) error {
 		return err
 	}
 	if !o.Keep {
-		v.scope.later(func(ctx context.Context) error { return v.env.Remove(ctx, s.Remove) })
+		v.scope.later(func(ctx context.Context) error { return owned.Warn(v.env.RemoveStack(ctx, s)) })
 	}
 	v.run.Namespace, v.run.Registry = s.Remove.Namespace, s.Registry
 	v.run.TestNamespace = s.UID

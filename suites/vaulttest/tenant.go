@@ -8,8 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
-	"path/filepath"
 	"regexp"
 	"time"
 
@@ -20,10 +18,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	modules "github.com/vaultproof/vaultproof/deploy/terraform"
-	"github.com/vaultproof/vaultproof/fixtures/images"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/tenancy"
-	"github.com/vaultproof/vaultproof/pkg/terraform"
+	"github.com/vaultproof/vaultproof/pkg/vaultclient"
 )
 
 // Tenant is a team's part of Vault. Its pods run in Vault's cluster.
@@ -45,6 +42,7 @@ type tenantState struct {
 	test      string
 	names     tenancy.Tenant
 	cluster   *tenancy.Cluster
+	mounts    []vaultclient.Mount // that the module created
 	tokenTTL  time.Duration
 	hasMaxTTL bool
 	entity    string        // that Vault created for the service account
@@ -74,7 +72,8 @@ type TenantOptions struct {
 }
 
 // Tenant applies the Terraform module deploy/terraform/tenant, and creates the tenant's namespace and service account.
-// All of it is deleted when t ends, including your objects in that namespace.
+// All of it is deleted when t ends, including your objects in that namespace. It refuses a name that is in use, and
+// keeps a tenant whose mounts or policies another client has recreated or changed.
 //
 // The namespace has the ConfigMap vaulttest for envFrom, with VAULT_ADDR, VAULT_CACERT_BYTES, VAULT_TLS_SERVER_NAME,
 // VAULT_AUTH_MOUNT, VAULT_ROLE and VAULT_KV.
@@ -111,6 +110,13 @@ func (v *Vault) TenantWith(t T, name string, opts TenantOptions) (created Tenant
 		if err := v.usage.addTenant(ctx, t, name, created); err != nil {
 			return err
 		}
+		module, err := v.tenantModule(ctx, name)
+		if err != nil {
+			return err
+		}
+		if err := module.removeLeftover(ctx); err != nil { // first, so that a tenant that is kept also keeps its namespace
+			return err
+		}
 		if err := v.createAccount(ctx, t, names, v.environment(created, opts)); err != nil {
 			return err
 		}
@@ -121,7 +127,8 @@ func (v *Vault) TenantWith(t T, name string, opts TenantOptions) (created Tenant
 				return err
 			}
 		}
-		if err := v.applyModule(ctx, t, created, variables); err != nil {
+		atEnd := func(cleanup func(context.Context) error) { v.atEndOf(t, cleanup) }
+		if err := module.apply(ctx, created.state, variables, atEnd); err != nil {
 			return err
 		}
 		created.Client, err = v.newClient(t)
@@ -177,28 +184,39 @@ func (o TenantOptions) apply(names *tenancy.Tenant, variables map[string]any) (m
 	return variables, err
 }
 
+// newNamespace creates a tenant's namespace. It replaces that of a killed test, unless another client has added to it.
+func (v *Vault) newNamespace(ctx context.Context, name string) (*corev1.Namespace, error) {
+	client := v.Target.Client
+	before, err := client.CoreV1().Namespaces().Get(ctx, name, metav1.GetOptions{})
+	if err != nil && !apierrors.IsNotFound(err) {
+		return nil, err
+	}
+	existed := err == nil && before.DeletionTimestamp == nil
+	namespace, err := kube.ClaimNamespace(ctx, client, name)
+	if errors.Is(err, kube.ErrForeign) || name == v.Target.Namespace {
+		return nil, fmt.Errorf("namespace %s exists, and no test on this machine created it for a tenant: choose another name", name)
+	}
+	if err != nil || !existed {
+		return namespace, err
+	}
+	if err := kube.DeleteNamespace(ctx, client, namespace); err != nil {
+		return nil, fmt.Errorf("cannot delete the namespace of an earlier test; if it is in use now, choose another name: %w", err)
+	}
+	return kube.ClaimNamespace(ctx, client, name)
+}
+
 // createAccount creates a service account that may review its own token, as the module requires.
 func (v *Vault) createAccount(ctx context.Context, t T, names tenancy.Tenant, environment map[string]string) error {
 	client := v.Target.Client
-	namespace, err := kube.ClaimNamespace(ctx, client, names.Namespace)
-	if errors.Is(err, kube.ErrForeign) || names.Namespace == v.Target.Namespace {
-		return fmt.Errorf("namespace %s exists, and no test on this machine created it for a tenant: choose another name", names.Namespace)
-	} else if err != nil {
+	namespace, err := v.newNamespace(ctx, names.Namespace)
+	if err != nil {
 		return err
 	}
-	remove := func(ctx context.Context) error {
-		return client.CoreV1().Namespaces().Delete(ctx, namespace.Name, *metav1.NewPreconditionDeleteOptions(string(namespace.UID)))
-	}
+	v.atEndOf(t, func(ctx context.Context) error { // the test may have changed it with kubectl or Helm
+		return kube.DeleteOwned(ctx, client.CoreV1().Namespaces(), namespace, kube.EvenIfChanged)
+	})
 	account := &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: names.ServiceAccount}}
-	_, err = client.CoreV1().ServiceAccounts(namespace.Name).Create(ctx, account, metav1.CreateOptions{})
-	if apierrors.IsAlreadyExists(err) { // a killed test left the namespace, perhaps with its application
-		if err := remove(ctx); err != nil {
-			return err
-		}
-		return v.createAccount(ctx, t, names, environment)
-	}
-	v.atEndOf(t, remove)
-	if err != nil {
+	if _, err := client.CoreV1().ServiceAccounts(namespace.Name).Create(ctx, account, metav1.CreateOptions{}); err != nil {
 		return err
 	}
 	settings := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "vaulttest"}, Data: environment}
@@ -216,80 +234,11 @@ func (v *Vault) createAccount(ctx context.Context, t T, names tenancy.Tenant, en
 	return err
 }
 
-func (v *Vault) applyModule(ctx context.Context, t T, tenant Tenant, variables map[string]any) error {
-	name := tenant.state.names.Name
-	engine, err := v.env.Terraform(ctx, images.HashiCorp)
-	if err != nil {
-		return err
-	}
-	files, err := modules.Module(modules.Tenant)
-	if err != nil {
-		return err
-	}
-	dir, err := v.stateDir(ctx, name)
-	if err != nil {
-		return err
-	}
-	workspace, err := terraform.Open(terraform.Config{
-		Tool: terraform.Tool{Binary: engine.Path, Mirror: engine.Mirror},
-		Vault: terraform.Vault{
-			Address: v.Target.Address(), ServerName: v.ServerName, CA: v.CA, Dial: v.dial, Token: v.Target.ProvisionerToken,
-		},
-		Module: files, Variables: variables, Dir: dir,
-	})
-	if err != nil {
-		return err
-	}
-	v.atEndOf(t, func(ctx context.Context) error {
-		// An interrupted fault may have left Vault without a leader. If it stays unhealthy, Destroy reports the error.
-		recovery, cancel := context.WithTimeout(ctx, 30*time.Second)
-		defer cancel()
-		_, _ = v.Target.WaitHealthy(recovery)
-		var revokeErr error
-		if tenant.DatabaseCreds != "" { // if the database is already deleted, its leases would block the unmount
-			policy := fmt.Sprintf(`path "sys/leases/revoke-force/%s" { capabilities = ["update", "sudo"] }`, tenant.DatabaseCreds)
-			revokeErr = v.withPolicy(ctx, policy, func(c *api.Client) error {
-				return c.Sys().RevokeForceWithContext(ctx, tenant.DatabaseCreds)
-			})
-		}
-		if err := workspace.Destroy(ctx); err != nil {
-			return fmt.Errorf("deleting tenant %s: %w", name, errors.Join(err, revokeErr))
-		}
-		if err := v.deleteEntity(ctx, tenant.state.entity); err != nil { // it grants nothing without its auth method
-			t.Logf("cannot delete identity entity %s of tenant %s: %v", tenant.state.entity, name, err)
-		}
-		return os.RemoveAll(dir)
-	})
-	return workspace.Apply(ctx)
-}
-
-// deleteEntity deletes an identity entity, which Vault keeps when its auth method is disabled.
-func (v *Vault) deleteEntity(ctx context.Context, id string) error {
-	if id == "" {
-		return nil
-	}
-	path := "identity/entity/id/" + id
-	return v.withPolicy(ctx, fmt.Sprintf(`path %q { capabilities = ["delete"] }`, path), func(c *api.Client) error {
-		_, err := c.Logical().DeleteWithContext(ctx, path)
-		return err
-	})
-}
-
-// stateDir is the same for each test of this Vault, so that the next one finds the state of a killed test.
-func (v *Vault) stateDir(ctx context.Context, name string) (string, error) {
-	namespace, err := v.Target.Client.CoreV1().Namespaces().Get(ctx, v.Target.Namespace, metav1.GetOptions{})
-	if err != nil {
-		return "", err
-	}
-	base, err := os.UserCacheDir()
-	return filepath.Join(base, "vaultproof", "tenants", string(namespace.UID)+"-"+name), err
-}
-
 // configure sets what the module cannot, and logs Tenant.Client in.
 func (v *Vault) configure(ctx context.Context, t Tenant, opts TenantOptions) error {
 	// A renewal applies the role's current TTL, so that client needs a copy of the role.
 	copied := t
-	copied.Role += "-vaulttest"
+	copied.Role += roleCopySuffix
 	roles := "auth/" + t.AuthMount + "/role/"
 	err := v.Target.WithProvisioner(ctx, func(c *api.Client) error {
 		role, err := decode[map[string]any](c.Logical().ReadWithContext(ctx, roles+t.Role))
@@ -316,7 +265,7 @@ func (v *Vault) configure(ctx context.Context, t Tenant, opts TenantOptions) err
 	if err != nil || opts.TokenTTL == 0 {
 		return err
 	}
-	return v.write(ctx, roles+t.Role, map[string]any{"token_ttl": opts.TokenTTL.String()})
+	return v.write(ctx, t, roles+t.Role, map[string]any{"token_ttl": opts.TokenTTL.String()})
 }
 
 // Login logs your own client in as the application. It implements api.AuthMethod: call client.Auth().Login(ctx, tenant).
@@ -336,16 +285,23 @@ func (v *Vault) shortenTTLs(ctx context.Context, t Tenant) error {
 	if !t.state.hasMaxTTL { // a period overrides the increment that a client requests, but also the maximum TTL
 		role["token_period"] = ttl
 	}
-	err := v.write(ctx, "auth/"+t.AuthMount+"/role/"+t.Role, role)
+	err := v.write(ctx, t, "auth/"+t.AuthMount+"/role/"+t.Role, role)
 	if err != nil || t.DatabaseCreds == "" {
 		return err
 	}
-	return v.write(ctx, t.state.names.Database+"/roles/"+t.Role, map[string]any{"default_ttl": shortLeaseTTL.String()})
+	return v.write(ctx, t, t.state.names.Database+"/roles/"+t.Role, map[string]any{"default_ttl": shortLeaseTTL.String()})
 }
 
 // write bypasses the module, which refuses a TTL of less than a minute.
-func (v *Vault) write(ctx context.Context, path string, data map[string]any) error {
+func (v *Vault) write(ctx context.Context, t Tenant, path string, data map[string]any) error {
+	mount, err := t.state.mount(path)
+	if err != nil {
+		return err
+	}
 	return v.Target.WithProvisioner(ctx, func(c *api.Client) error {
+		if _, err := mount.Verify(ctx, c); err != nil {
+			return err
+		}
 		_, err := c.Logical().WriteWithContext(ctx, path, data)
 		return err
 	})

@@ -5,12 +5,16 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"path"
+	"slices"
 	"testing"
 	"time"
 
 	. "github.com/onsi/gomega"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/fake"
 	"k8s.io/client-go/rest"
+	clienttesting "k8s.io/client-go/testing"
 
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/tenancy"
@@ -60,4 +64,23 @@ func TestTenantOptions(t *testing.T) {
 		_, err := opts.apply(&names, map[string]any{})
 		g.Expect(err).To(MatchError(ContainSubstring(want)))
 	}
+}
+
+func TestNamespaceOfAKilledTest(t *testing.T) {
+	g, v, client, ctx := NewWithT(t), handle(t), fake.NewClientset(), t.Context()
+	v.Target = &target.Target{Client: client}
+	deletions := func() int {
+		return len(slices.DeleteFunc(client.Actions(), func(a clienttesting.Action) bool { return a.GetVerb() != "delete" }))
+	}
+	g.Expect(v.newNamespace(ctx, "tenant-shop")).NotTo(BeNil())
+	g.Expect(deletions()).To(BeZero())
+	g.Expect(v.newNamespace(ctx, "tenant-shop")).NotTo(BeNil())
+	g.Expect(deletions()).To(Equal(1), "an untouched one is replaced")
+
+	added := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: "orders"}}
+	byOperator := metav1.CreateOptions{FieldManager: "kubectl-create"}
+	g.Expect(client.CoreV1().PersistentVolumeClaims("tenant-shop").Create(ctx, added, byOperator)).NotTo(BeNil())
+	_, err := v.newNamespace(ctx, "tenant-shop")
+	g.Expect(err).To(MatchError(ContainSubstring("contains PersistentVolumeClaim orders")))
+	g.Expect(deletions()).To(Equal(1))
 }

@@ -4,12 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+
+	"github.com/vaultproof/vaultproof/pkg/owned"
 )
 
 // usage coordinates the tests that share a Vault.
@@ -20,6 +23,7 @@ type usage struct {
 	observer    atomic.Pointer[observer] // of the running measurement
 	tenants     map[string]Tenant        // by name; guarded by turn
 	forwards    sync.Map                 // the set of the open *forward
+	written     sync.Map                 // the set of the policies' paths that tests wrote with Vault.Client
 }
 
 type forward struct{ test, namespace string }
@@ -72,10 +76,24 @@ func (v *Vault) disrupt(t T, what string, operation func(context.Context) error)
 	v.change(t, what, operation)
 }
 
-// atEndOf runs a cleanup when t ends or the scope closes. Closing the scope reports its error.
+// atEndOf runs a cleanup when t ends or the scope closes. Closing the scope reports its error. An object that
+// the cleanup keeps is only logged.
 func (v *Vault) atEndOf(t T, cleanup func(context.Context) error) {
-	once := v.scope.later(cleanup)
+	once := v.scope.later(func(ctx context.Context) error { return owned.Warn(cleanup(ctx)) })
 	t.Cleanup(func() { _ = v.usage.inTurn(v.scope.ctx, t, func(context.Context) error { return once() }) })
+}
+
+// recordWrite notes a request that writes a policy, so that the cleanup does not attribute the change to an operator.
+func (u *usage) recordWrite(request *http.Request) {
+	path := strings.Replace(strings.TrimPrefix(request.URL.Path, "/v1/"), "sys/policy/", policiesPath, 1)
+	if request.Method != http.MethodGet && strings.HasPrefix(path, policiesPath) {
+		u.written.Store(path, nil)
+	}
+}
+
+func (u *usage) wrote(path string) bool {
+	_, found := u.written.Load(path)
+	return found
 }
 
 // addTenant reserves a name and a namespace until t ends.
