@@ -27,7 +27,7 @@ var _ = registerUndo(KindAuditDevice, recoverAuditDevice)
 
 // auditDeviceDetail is the Ref.Detail of an audit device: its settings, and how to find Vault and its token.
 type auditDeviceDetail struct {
-	loginRoleDetail
+	vaultAccess
 	// Namespace is the UID of Vault's namespace, because a later test Vault can have the same name.
 	Namespace types.UID              `json:"namespaceUID"`
 	Device    api.EnableAuditOptions `json:"device"`
@@ -40,7 +40,7 @@ func (e *Env) DisableAuditDevice(
 	ctx context.Context, t *target.Target, admin *api.Client, path string, device api.EnableAuditOptions,
 ) (enable func(context.Context) error, err error) {
 	enable = func(context.Context) error { return nil }
-	again, err := t.FindOptions()
+	access, err := accessTo(t)
 	if err != nil {
 		return enable, err
 	}
@@ -48,7 +48,6 @@ func (e *Env) DisableAuditDevice(
 	if err != nil {
 		return enable, fmt.Errorf("reading namespace %s: %w", e.Namespace, err)
 	}
-	access := loginRoleDetail{Target: again.Settings, CustodyEndpoint: again.CustodyEndpoint, TokenFromEnv: again.TokenFromEnv}
 	detail, err := json.Marshal(auditDeviceDetail{access, namespace.UID, device})
 	if err != nil {
 		return enable, fmt.Errorf("encoding the journal entry of audit device %s: %w", path, err)
@@ -98,7 +97,7 @@ func recoverAuditDevice(ctx context.Context, r *recovery, ref Ref) (changed bool
 		return false, nil // the Vault was removed
 	}
 	if err == nil {
-		err = r.withAdmin(ctx, ref.Namespace, detail.loginRoleDetail, func(ctx context.Context, admin *api.Client) (err error) {
+		err = r.withAdmin(ctx, ref.Namespace, detail.vaultAccess, func(ctx context.Context, admin *api.Client) (err error) {
 			changed, err = enableAuditDevice(ctx, admin, ref.Name, detail.Device)
 			return err
 		})

@@ -35,10 +35,8 @@ var _ = registerUndo(KindLoginRole, removeLoginRole)
 
 // loginRoleDetail is the Ref.Detail of a login role: where it is, and how to find Vault and its token.
 type loginRoleDetail struct {
-	Mounts          []string    `json:"mounts"`
-	Target          target.File `json:"target"`
-	CustodyEndpoint string      `json:"custodyEndpoint,omitempty"`
-	TokenFromEnv    bool        `json:"tokenFromEnv,omitempty"`
+	Mounts []string `json:"mounts"`
+	vaultAccess
 	// ForeignEntities are the IDs of entities that had the ServiceAccount's alias before the run.
 	ForeignEntities []string `json:"foreignEntities,omitempty"`
 }
@@ -66,14 +64,11 @@ func (e *Env) CreateLoginRole(ctx context.Context, t *target.Target, admin *api.
 	if err != nil {
 		return "", err
 	}
-	again, err := t.FindOptions()
+	access, err := accessTo(t)
 	if err != nil {
 		return "", err
 	}
-	detail, err := json.Marshal(loginRoleDetail{
-		Mounts: mounts, Target: again.Settings, CustodyEndpoint: again.CustodyEndpoint, TokenFromEnv: again.TokenFromEnv,
-		ForeignEntities: foreign,
-	})
+	detail, err := json.Marshal(loginRoleDetail{Mounts: mounts, vaultAccess: access, ForeignEntities: foreign})
 	if err != nil {
 		return "", fmt.Errorf("encoding the journal entry of role %s: %w", role, err)
 	}
@@ -139,7 +134,7 @@ func removeLoginRole(ctx context.Context, r *recovery, ref Ref) (bool, error) {
 	if _, missing := r.client.CoreV1().Namespaces().Get(ctx, ref.Namespace, metav1.GetOptions{}); apierrors.IsNotFound(missing) {
 		return false, nil // the Vault was removed
 	}
-	err = errors.Join(err, r.withAdmin(ctx, ref.Namespace, detail, func(ctx context.Context, admin *api.Client) error {
+	err = errors.Join(err, r.withAdmin(ctx, ref.Namespace, detail.vaultAccess, func(ctx context.Context, admin *api.Client) error {
 		return deleteLoginRole(ctx, admin, ref.Name, ref.Namespace, detail)
 	}))
 	if _, failed := owned.Split(err); failed != nil {
@@ -155,25 +150,4 @@ func (r *recovery) deleteLoginAccount(ctx context.Context, namespace string) err
 		return fmt.Errorf("deleting ServiceAccount %s/%s: %w", namespace, LoginAccount, err)
 	}
 	return nil
-}
-
-// withAdmin uses the token of the current run if that tests the same Vault, and otherwise the token source of the run
-// that created the role.
-func (r *recovery) withAdmin(
-	ctx context.Context, namespace string, detail loginRoleDetail, do func(context.Context, *api.Client) error,
-) error {
-	if t := r.means.Vault; t != nil && t.Namespace == namespace &&
-		t.StatefulSet == detail.Target.StatefulSet && t.Deployment == detail.Target.Deployment {
-		if err := t.WithRoot(ctx, do); err == nil || r.own {
-			return err
-		}
-	}
-	t, err := target.Find(ctx, r.config, target.Options{
-		Namespace: namespace, Settings: detail.Target, CustodyEndpoint: detail.CustodyEndpoint,
-		TokenFromEnv: detail.TokenFromEnv, ReadOnly: true,
-	})
-	if err != nil {
-		return err
-	}
-	return t.WithRoot(ctx, do)
 }

@@ -75,7 +75,8 @@ func TestLoginRoleWithARealVault(t *testing.T) {
 
 // Without access to Vault, recovery makes the role unusable, keeps its journal entry, and stops no run.
 func TestRecoveryOfALoginRoleIsPostponed(t *testing.T) {
-	detail, err := json.Marshal(loginRoleDetail{Mounts: []string{"kubernetes/"}, Target: target.File{TokenFile: filepath.Join(t.TempDir(), "deleted")}})
+	access := vaultAccess{Target: target.File{TokenFile: filepath.Join(t.TempDir(), "deleted")}}
+	detail, err := json.Marshal(loginRoleDetail{Mounts: []string{"kubernetes/"}, vaultAccess: access})
 	if err != nil {
 		t.Fatal(err)
 	}
