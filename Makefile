@@ -287,7 +287,7 @@ machine:
 
 NAME    ?=
 SETUPS  ?=
-RELEASE ?= 1455cd5
+RELEASE ?= 2a22b93b
 FLAVOR  ?= standard
 STEP    ?= cluster
 KEEP    ?= no

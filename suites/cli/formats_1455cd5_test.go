@@ -19,8 +19,14 @@ import (
 const files1455cd5 = "testdata/1455cd5"
 
 func TestReleasedRecordKeepsItsPromises(t *testing.T) {
+	for _, release := range []string{"1455cd5", "2a22b93b"} {
+		t.Run(release, func(t *testing.T) { requirePromises(t, releasedRun(t, release)) })
+	}
+}
+
+func requirePromises(t *testing.T, dir string) {
 	isolate(t)
-	g, dir := NewWithT(t), releasedRun(t, "1455cd5")
+	g := NewWithT(t)
 	stored := requireOutput[report.Report](t, dir, report.JSONFile)
 	out, _, err := execute(t, "rejudge", dir)
 	g.Expect(err).NotTo(HaveOccurred(), out)

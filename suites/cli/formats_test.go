@@ -23,7 +23,9 @@ import (
 
 // releasedRuns are the releases of which testdata has a run, each with the word that its rejudge printed for a
 // guarantee that held. The code of the release wrote the run; judgement.txt is the output of its rejudge.
-var releasedRuns = map[string]string{"587d857": "kept", "994a0ac": "passed", "56bb42a": "passed", "632afa0": "passed", "1455cd5": "passed"}
+var releasedRuns = map[string]string{
+	"587d857": "kept", "994a0ac": "passed", "56bb42a": "passed", "632afa0": "passed", "1455cd5": "passed", "2a22b93b": "passed",
+}
 
 // releasedRun returns a copy of the files of a release.
 func releasedRun(t *testing.T, release string) string {

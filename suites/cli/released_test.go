@@ -115,13 +115,22 @@ var flags1455cd5 = map[string]string{
 	"retrieve":    `all cluster context kubeconfig`,
 }
 
+// flags2a22b93b are the flags that release 2a22b93b added.
+var flags2a22b93b = map[string]string{
+	"certify":       `fill patches require-promises`,
+	"deploy":        `api-server platform`,
+	"up":            `patches`,
+	"upgrade check": `test-pod`,
+	"upgrade run":   `pod-timeout test-pod`,
+}
+
 func TestReleasedCommandsAndFlags(t *testing.T) {
 	commands := map[string]*cobra.Command{}
 	for _, cmd := range allCommands(newCall(io.Discard, io.Discard).commandTree(nil, nil)) {
 		commands[commandName(cmd)] = cmd
 	}
 	released := map[string]string{}
-	for _, added := range []map[string]string{flags994a0ac, flags56bb42a, flags1455cd5} {
+	for _, added := range []map[string]string{flags994a0ac, flags56bb42a, flags1455cd5, flags2a22b93b} {
 		for name, flags := range added {
 			released[name] += " " + flags
 		}

@@ -18,7 +18,7 @@ import (
 // packages of that release stored for a temporary Vault: every version of every secret in the key store, a snapshot
 // with its drill result, and marker files. The keys protect nothing but that snapshot.
 func forEachRelease(t *testing.T, test func(t *testing.T, released string)) {
-	for _, release := range []string{"994a0ac", "632afa0", "1455cd5"} {
+	for _, release := range []string{"994a0ac", "632afa0", "1455cd5", "2a22b93b"} {
 		t.Run(release, func(t *testing.T) { test(t, filepath.Join("testdata", release)) })
 	}
 }

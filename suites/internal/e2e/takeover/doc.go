@@ -1,5 +1,5 @@
 // Package e2e proves that today's `vaultproof up` takes over a stack that an earlier release has deployed. It requires
 // the Git history:
 //
-//	make cluster-down e2e NAME=takeover RELEASE=1455cd5
+//	make cluster-down e2e NAME=takeover RELEASE=2a22b93b
 package e2e
