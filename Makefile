@@ -142,12 +142,27 @@ PAUSED = $$([[ -x $(TOOL) && -n $$(docker ps --quiet --filter label=io.x-k8s.kin
 AGAIN = $(MAKE) --no-print-directory
 # One summary of all runs of `go test`: the skipped tests with their reasons, the failures and the totals.
 SUMMARY = find $(BIN)/results -type f -exec cat {} + >$(BIN)/test-results.json; \
-  $(BIN)/gotestsum --format none --raw-command -- cat $(BIN)/test-results.json
+  $(BIN)/gotestsum --format none $1 --raw-command -- cat $(BIN)/test-results.json
 
-test: go ## Run the linter and all unit tests, without Docker or the race detector
+TEST_MODE ?= unit
+BASE      ?= HEAD
+# What `make test` runs after the linter, for each value of TEST_MODE.
+TESTS_unit := run-unit-tests
+TESTS_race := run-race-tests
+
+test: go ## Run the linter and the unit tests, without Docker (TEST_MODE=race runs those of `make unit` instead)
+	@[[ -n '$(TESTS_$(TEST_MODE))' ]] || { echo 'TEST_MODE must be unit or race, not $(TEST_MODE)' >&2; exit 2; }
+	@$(PAUSED) $(AGAIN) -o go --keep-going lint $(TESTS_$(TEST_MODE))
+
+test-changed: go ## Lint and unit-test only the packages that differ from a commit (BASE=HEAD)
+	@packages=$$(fixtures/setup/changed '$(BASE)' | xargs); \
+	[[ -n $$packages ]] || { echo 'No package differs from $(BASE).'; exit; }; \
+	$(PAUSED) $(AGAIN) -o go --keep-going lint run-unit-tests PACKAGES="$$packages"
+
+integration: go ## Also run the tests that start Vault, Terraform or a browser, sweep many cases, or build the repository
 	@trap '$(SUMMARY)' EXIT; $(PAUSED) $(AGAIN) -o go -j 2 --keep-going run-tests
 
-unit: go ## Run the unit tests, with the race detector where possible
+unit: go ## Run the unit and integration tests, with the race detector where possible
 	@$(PAUSED) $(AGAIN) -o go run-race-tests
 
 # These packages mostly wait for real Vaults. They start first, and more packages run at a time than
@@ -175,6 +190,12 @@ RACE_ENV := CGO_ENABLED=1 GORACE=atexit_sleep_ms=50
 RACE     := -p 4 -race -ldflags='-s -w -linkmode=internal' -gcflags='all=-dwarf=false -l' -gcflags=std=-dwarf=false \
   -gcflags=github.com/vaultproof/vaultproof/...=-dwarf=false
 
+PACKAGES := ./...
+
+run-unit-tests: test-runner
+	trap '$(call SUMMARY,--hide-summary skipped); echo "make integration runs the skipped tests."' EXIT; \
+	$(call gotest,unit) -ldflags='-s -w' -p 4 -short $(PACKAGES)
+
 run-tests: run-early-tests run-other-tests
 
 run-early-tests: test-programs
@@ -183,17 +204,19 @@ run-early-tests: test-programs
 run-other-tests: lint test-programs
 	source $(BIN)/programs.env; $(call gotest,other) -ldflags='-s -w' -p 9 $(call except,$(WAITING) ./...,$(EARLY))
 
-# The second run is cached after `make test`. It includes the packages in which only some tests omit the race detector.
+# The second run includes the packages in which only some tests omit the race detector.
 run-race-tests: test-programs
 	source $(BIN)/programs.env; trap '$(SUMMARY)' EXIT; status=0; \
 	$(RACE_ENV) $(call gotest,race) $(RACE) $(call except,$(EARLY) $(WAITING) ./...,$(UNRACED)) || status=$$?; \
-	$(call gotest,unraced) -ldflags='-s -w' -p 5 ./pkg/probe/... ./pkg/terraform $(UNRACED) || status=$$?; \
+	$(call gotest,unraced) -ldflags='-s -w' -p 5 ./pkg/probe ./pkg/probe/internal/load ./pkg/terraform $(UNRACED) || status=$$?; \
 	exit $$status
 
-test-programs: go
+test-runner: go
 	@# Deleting a file directly in BIN would change that directory's time, and so rerun every test that lists the checkout.
 	@mkdir -p $(BIN)/results; rm -f $(BIN)/results/*; : >$(BIN)/test-results.json
 	$(COMPILE) build -ldflags='-s -w' -o $(BIN)/ gotest.tools/gotestsum
+
+test-programs: test-runner
 	$(COMPILE) run -ldflags='-s -w' ./fixtures/images/cmd/images --mode $(IMAGES) --test-programs $(BIN)/programs >$(BIN)/programs.env
 
 # With the race detector, for which `make unit` has compiled the libraries. `make e2e NAME=deploy` runs the skipped tests.
@@ -211,12 +234,14 @@ lint: go ## Run gofmt, vet and staticcheck
 	$(COMPILE) build $(TOOLEXEC) -ldflags '-s -w' -o $(BIN)/ ./fixtures/cmd/lint ./fixtures/cmd/lint/analyze
 	@# vet would compile the fake clients without TOOLEXEC, which takes longer.
 	$(COMPILE) build $(TOOLEXEC) k8s.io/client-go/kubernetes/fake
-	$(VET) -tags e2e ./...
+	$(VET) -tags e2e $(PACKAGES)
+ifeq ($(PACKAGES),./...)
 	@# In a workspace, this module has no version, so it is not compiled again for the examples.
 	export GOWORK="$(abspath $(BIN))/examples.work"; : >"$$GOWORK"; go work use . suites/examples; $(VET) ./suites/examples/...
 	@# The files that other build tags select.
 	$(VET) -tags failpoints ./bootstrap/failpoint
 	$(VET) -tags race ./pkg/probe/internal/raced
+endif
 
 vulnerabilities: go ## Check the code for calls of functions with known vulnerabilities
 	@fixtures/setup/vulnerabilities
@@ -277,8 +302,8 @@ $(BIN)/modules $(BIN)/modules-tool: go.mod go.sum | machine
 CLUSTER_GOALS := certify up images cluster smoke tenants tenant-up sabotage %-test
 NEEDS = $(strip \
   $(if $(filter $(CLUSTER_GOALS),$(MAKECMDGOALS)),cluster) \
-  $(if $(filter test,$(MAKECMDGOALS)),tests-without-race) \
-  $(if $(filter unit,$(MAKECMDGOALS)),tests))
+  $(if $(filter test test-changed integration,$(MAKECMDGOALS)),tests-without-race) \
+  $(if $(filter unit,$(MAKECMDGOALS))$(filter race,$(TEST_MODE)),tests))
 
 machine:
 	@IMAGES=$(IMAGES) SETUP=$(SETUP) CLUSTER=$(CLUSTER) SETUP_COMMAND="make $(MAKECMDGOALS)" $(PROGRESS) 'Check machine' '' fixtures/setup/setup check go $(NEEDS)

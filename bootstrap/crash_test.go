@@ -36,9 +36,6 @@ func serves(s status.Status) bool { return ready(s) && s.Provisioned }
 // so there is no list to maintain.
 func TestCrash(t *testing.T) {
 	parallel(t)
-	if testing.Short() {
-		t.Skip("starts a Vault for each moment; left out with -short")
-	}
 	testprogram.Vault(t)
 	binary := testprogram.Build(t, ".", "failpoints")
 	faults := []secretmanager.FaultMode{healthy}

@@ -11,9 +11,6 @@ import (
 // A wrong unseal key hangs a joining Vault only once. It joins after the restart that follows three minutes later.
 func TestJoinDespiteAWrongKey(t *testing.T) {
 	parallel(t)
-	if testing.Short() {
-		t.Skip("waits until Vault is given up; left out with -short")
-	}
 	r := newRig(t, 2)
 	first, second := r.pods[0], r.pods[1]
 	first.startVault()

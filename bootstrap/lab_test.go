@@ -12,9 +12,6 @@ import (
 // newLab is a lab with this tree's sidecar.
 func newLab(t *testing.T) *lab.Lab {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("starts real Vaults; left out with -short")
-	}
 	vault := testprogram.Vault(t)
 	l, err := lab.New(lab.Config{Vault: vault, Bootstrap: testprogram.Build(t, ".", "failpoints"), Dir: t.TempDir()})
 	must(t, err)

@@ -14,9 +14,6 @@ const maxProgram = 25_000_000
 // TestProgram builds the sidecar as its image does. An image from scratch has no loader
 // and no libraries, so it has to be linked statically.
 func TestProgram(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds the sidecar; left out with -short")
-	}
 	binary := testprogram.Build(t, ".")
 	info, err := os.Stat(binary)
 	must(t, err)

@@ -24,9 +24,6 @@ const measure = "MEASURE"
 // sidecar.
 func TestReunseal(t *testing.T) {
 	parallel(t)
-	if testing.Short() {
-		t.Skip("restarts Vault again and again; left out with -short")
-	}
 	trials := 5
 	if os.Getenv(measure) != "" {
 		trials = 20
@@ -83,9 +80,6 @@ const maxMemory = 30 << 20
 // TestIdle measures the sidecar's CPU and memory use with a healthy active or standby Vault.
 func TestIdle(t *testing.T) {
 	parallel(t)
-	if testing.Short() {
-		t.Skip("idles for a while; left out with -short")
-	}
 	testprogram.Vault(t)
 	// The same work takes more CPU time next to other tests, so the default limit only detects a loop without a pause.
 	span, maxShare := 20*time.Second, 3.0

@@ -13,9 +13,6 @@ import (
 // cleanly in time, and the next one must reach serving without a wipe.
 func TestStop(t *testing.T) {
 	parallel(t)
-	if testing.Short() {
-		t.Skip("starts a Vault for each moment; left out with -short")
-	}
 	testprogram.Vault(t)
 	binary := testprogram.Build(t, ".", "failpoints")
 	all := record(t, binary, "")

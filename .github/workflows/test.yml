@@ -18,7 +18,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [test, unit, smoke, vulnerabilities]
+        target: [integration, unit, smoke, vulnerabilities]
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:

@@ -241,7 +241,9 @@ func testVaultHangs(t *testing.T) {
 	}
 }
 
-func TestFiles(t *testing.T) {
+func TestFiles(t *testing.T) { synctest.Test(t, testFiles) }
+
+func testFiles(t *testing.T) {
 	f := Files{Done: filepath.Join(t.TempDir(), "done")}
 	exists := func(path string) bool { _, err := os.Stat(path); return err == nil }
 	if err := errors.Join(f.Clear(), f.Begin(), f.Stuck(), f.End()); err != nil || !exists(f.begun()) || !exists(f.stuck()) || !exists(f.Done) {

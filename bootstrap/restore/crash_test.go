@@ -15,9 +15,6 @@ type crashed struct{}
 // immediately, or the sidecar wipes the storage and the restore is repeated.
 func TestCrash(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("restores a Vault for each moment; left out with -short")
-	}
 	r, store, taken := disaster(t, 1)
 	p := r.pods[0]
 	again := map[string]bool{"restore-before-mark": true, "restore-before-init": true, "restore-after-init": true, "restore-before-load": true, "restore-after-upload": true, "restore-loaded": true}

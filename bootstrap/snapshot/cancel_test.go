@@ -128,9 +128,6 @@ func TestRepeatedCancellationsAreReported(t *testing.T) {
 
 // A real Vault steps down and responds again once the snapshot is canceled.
 func TestVaultStepsDownDuringASnapshot(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts a Vault; left out with -short")
-	}
 	g := realvault.New(t)
 	server := g.Vaults(1)[0]
 	server.Start()

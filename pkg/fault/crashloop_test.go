@@ -3,6 +3,7 @@ package fault
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/chaos-mesh/chaos-mesh/api/v1alpha1"
@@ -52,8 +53,11 @@ func daemonAt(node string) *corev1.Pod {
 }
 
 func TestEachSuccessorIsKilledOnceAndAllIsRemoved(t *testing.T) {
-	t.Run("within the duration", func(t *testing.T) { testSuccessorIsKilled(t, time.Minute) })
-	t.Run("the first restart is late", func(t *testing.T) { testSuccessorIsKilled(t, 0) })
+	for name, duration := range map[string]time.Duration{"within the duration": time.Minute, "the first restart is late": 0} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { testSuccessorIsKilled(t, duration) })
+		})
+	}
 }
 
 func testSuccessorIsKilled(t *testing.T, duration time.Duration) {

@@ -63,7 +63,9 @@ func TestProbePodIsUnprivilegedAndNeverServed(t *testing.T) {
 	}
 }
 
-func TestHost(t *testing.T) {
+func TestHost(t *testing.T) { synctest.Test(t, testHost) }
+
+func testHost(t *testing.T) {
 	p, _ := fakeProbeSet(t, func(pod *corev1.Pod) {
 		pod.Status.Phase, pod.Status.PodIP = corev1.PodRunning, "10.0.0.7"
 	})

@@ -11,6 +11,7 @@ import (
 // Build compiles the main package in dir with these build tags and returns the path of the program.
 func Build(t testing.TB, dir string, tags ...string) string {
 	t.Helper()
+	Integration(t)
 	dir = absolute(t, dir)
 	program := filepath.Join(t.TempDir(), filepath.Base(dir))
 	// Unlike `go build`, `go run` caches the linked program. With -exec, it copies the program instead of running it.

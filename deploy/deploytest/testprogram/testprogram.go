@@ -1,5 +1,6 @@
 // Package testprogram finds the external programs that tests run. A missing program fails the test in
-// CI (CI=true) and skips it elsewhere. Not intended for use outside vaultproof.
+// CI (CI=true) and skips it elsewhere. A test that needs more than a system tool is an [Integration] test.
+// Not intended for use outside vaultproof.
 //
 // It is below deploy/ and imports only the standard library, so that the tests of every folder can use it.
 package testprogram
@@ -14,7 +15,7 @@ import (
 	"testing"
 )
 
-// The environment variables that name a program. `make test` sets those that are empty.
+// The environment variables that name a program. `make integration` sets those that are empty.
 // The lookups spell out the names, because the compatibility test searches the sources for them.
 const (
 	VaultEnv     = "VAULT_BINARY"
@@ -22,6 +23,15 @@ const (
 	MirrorEnv    = "TERRAFORM_MIRROR"
 	TraefikEnv   = "TRAEFIK_BINARY"
 )
+
+// Integration skips a test under -short, as `make test` runs them. It is for tests that start a real program, sweep
+// thousands of cases or build the repository.
+func Integration(t testing.TB) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("integration test: run `make integration`")
+	}
+}
 
 // Vault returns the path of Vault.
 func Vault(t testing.TB) string {
@@ -48,9 +58,10 @@ func Traefik(t testing.TB) string {
 // ProviderMirror returns a filesystem mirror with terraform-provider-vault. Tests never query a registry.
 func ProviderMirror(t testing.TB) string {
 	t.Helper()
+	Integration(t)
 	mirror := os.Getenv("TERRAFORM_MIRROR")
 	if mirror == "" {
-		missing(t, "terraform-provider-vault", "run `make test`, or set "+MirrorEnv+" to a filesystem mirror")
+		missing(t, "terraform-provider-vault", "run `make integration`, or set "+MirrorEnv+" to a filesystem mirror")
 	}
 	if info, err := os.Stat(mirror); err != nil || !info.IsDir() {
 		t.Fatalf("%s=%s is not a directory: correct or unset the variable", MirrorEnv, mirror)
@@ -61,6 +72,7 @@ func ProviderMirror(t testing.TB) string {
 // Browser returns the path of Chrome or Chromium.
 func Browser(t testing.TB) string {
 	t.Helper()
+	Integration(t)
 	path := first(t, "google-chrome", "chromium")
 	// A snap has a /tmp of its own, so it cannot open the files of a test.
 	if path == "" || strings.HasPrefix(path, "/snap/") {
@@ -72,6 +84,7 @@ func Browser(t testing.TB) string {
 // PostgreSQL returns the directory with initdb, postgres and psql.
 func PostgreSQL(t testing.TB) string {
 	t.Helper()
+	Integration(t)
 	// Debian keeps the server's programs off the PATH. The pattern is valid.
 	debian, _ := filepath.Glob("/usr/lib/postgresql/*/bin/initdb")
 	initdb, err := filepath.EvalSymlinks(first(t, append(debian, "initdb")...))
@@ -95,6 +108,7 @@ func System(t testing.TB, name string) string {
 // always fails the test, because the user expects it to run.
 func supplied(t testing.TB, variable, value string, names ...string) string {
 	t.Helper()
+	Integration(t)
 	if value != "" {
 		path, err := exec.LookPath(value)
 		if err != nil {
@@ -104,7 +118,7 @@ func supplied(t testing.TB, variable, value string, names ...string) string {
 	}
 	path := first(t, names...)
 	if path == "" {
-		missing(t, names[0], "run `make test`, add it to the PATH, or set "+variable)
+		missing(t, names[0], "run `make integration`, add it to the PATH, or set "+variable)
 	}
 	return path
 }

@@ -1,10 +1,12 @@
 package testprogram
 
 import (
+	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
 	"runtime"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -26,7 +28,38 @@ func (r *recorder) Fatal(args ...any) { r.end("fail: " + fmt.Sprint(args...)) }
 
 func (r *recorder) Fatalf(format string, args ...any) { r.Fatal(fmt.Sprintf(format, args...)) }
 
+// end runs a lookup, and returns its result or how it ended the test.
+func end(t *testing.T, lookup func(testing.TB) string) string {
+	r := &recorder{TB: t}
+	var done sync.WaitGroup
+	done.Go(func() { r.outcome = lookup(r) })
+	done.Wait()
+	return r.outcome
+}
+
+func setShort(t *testing.T, short bool) {
+	before := strconv.FormatBool(testing.Short())
+	t.Cleanup(func() { _ = flag.Set("test.short", before) })
+	err := flag.Set("test.short", strconv.FormatBool(short))
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestUnitTestsStartNoRealProgram(t *testing.T) {
+	setShort(t, true)
+	t.Setenv("CI", "true")
+	build := func(t testing.TB) string { return Build(t, ".") }
+	for i, lookup := range []func(testing.TB) string{Vault, Terraform, Traefik, ProviderMirror, Browser, PostgreSQL, build} {
+		got := end(t, lookup)
+		if !strings.HasPrefix(got, "skip: integration test") {
+			t.Errorf("lookup %d: got %q, want a skip", i, got)
+		}
+	}
+}
+
 func TestLookup(t *testing.T) {
+	setShort(t, false)
 	installed := t.TempDir()
 	for _, name := range []string{"vault", "other-vault", "tofu", "chromium"} {
 		if err := os.WriteFile(filepath.Join(installed, name), nil, 0o755); err != nil {
@@ -43,7 +76,7 @@ func TestLookup(t *testing.T) {
 		"on the PATH":              {Vault, env{"PATH": installed}, installed + "/vault"},
 		"the variable wins":        {Vault, env{"PATH": installed, "VAULT_BINARY": "other-vault"}, installed + "/other-vault"},
 		"invalid variable":         {Vault, env{"PATH": installed, "VAULT_BINARY": "absent"}, "fail: VAULT_BINARY names no executable"},
-		"missing":                  {Vault, nil, "skip: vault is missing: run `make test`"},
+		"missing":                  {Vault, nil, "skip: vault is missing: run `make integration`"},
 		"missing with CI=false":    {Vault, env{"CI": "false"}, "skip: vault is missing"},
 		"missing in CI":            {Vault, env{"CI": "true"}, "fail: vault is missing"},
 		"OpenTofu":                 {Terraform, env{"PATH": installed}, installed + "/tofu"},
@@ -61,12 +94,9 @@ func TestLookup(t *testing.T) {
 			for _, variable := range []string{"PATH", "HOME", "XDG_CACHE_HOME", "CI", VaultEnv, TerraformEnv, MirrorEnv, TraefikEnv} {
 				t.Setenv(variable, c.env[variable])
 			}
-			r := &recorder{TB: t}
-			var done sync.WaitGroup
-			done.Go(func() { r.outcome = c.lookup(r) })
-			done.Wait()
-			if !strings.HasPrefix(r.outcome, c.want) {
-				t.Errorf("got %q, want %q", r.outcome, c.want)
+			got := end(t, c.lookup)
+			if !strings.HasPrefix(got, c.want) {
+				t.Errorf("got %q, want %q", got, c.want)
 			}
 		})
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/go-logr/logr"
 	"k8s.io/klog/v2"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -36,6 +37,7 @@ func TestMain(m *testing.M) {
 
 // TestFailedRequestNeverHidesDefect requires a defect or an exclusion for every registered check.
 func TestFailedRequestNeverHidesDefect(t *testing.T) {
+	testprogram.Integration(t)
 	excluded := map[string]string{}
 	for reason, ids := range exclusions {
 		for id := range strings.FieldsSeq(ids) {

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	certutil "k8s.io/client-go/util/cert"
+
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
 )
 
 func scaledTo(replicas int) []string {
@@ -15,6 +17,7 @@ func scaledTo(replicas int) []string {
 }
 
 func TestTransitions(t *testing.T) {
+	testprogram.Integration(t)
 	and := slices.Concat[[]string]
 	image := func(name string) []string { return []string{"hashicorp/vault:2.0.4", name} }
 	ordinals := func(start string) []string {
