@@ -29,7 +29,7 @@ func RestartVault(ctx context.Context, r *conformance.Case, pod corev1.Pod) erro
 	if err := trial.Apply(ctx, r, &fault.ProcessEnd{Env: r.Faults, Pod: pod.Name}); err != nil {
 		return err
 	}
-	r.DeferCleanup(func(ctx context.Context) error { return replaceSealed(ctx, r.Target, pod) })
+	r.DeferCleanup(func(ctx context.Context) error { return replaceSealed(ctx, r.Target, r.Faults, pod) })
 	k := sealTimer{Pod: pod.Name, restarts: map[string]int32{}}
 	for _, c := range pod.Status.ContainerStatuses {
 		k.restarts[c.Name] = c.RestartCount
@@ -42,7 +42,7 @@ func RestartVault(ctx context.Context, r *conformance.Case, pod corev1.Pod) erro
 
 // replaceSealed deletes the pod if it is still sealed, for example after an interrupted run. Some unsealers handle
 // only new pods.
-func replaceSealed(ctx context.Context, t *target.Target, pod corev1.Pod) error {
+func replaceSealed(ctx context.Context, t *target.Target, faults *fault.Env, pod corev1.Pod) error {
 	states, err := t.State(ctx)
 	if err != nil {
 		return err
@@ -53,6 +53,9 @@ func replaceSealed(ctx context.Context, t *target.Target, pod corev1.Pod) error 
 		}
 		if err := podspec.CheckReplacement(ctx, t.Client, t.Container, s.Pod); err != nil {
 			return fmt.Errorf("pod %s is still sealed and was not replaced, so unseal it manually: %w", pod.Name, err)
+		}
+		if err := faults.RecordDeletion(ctx, func(p corev1.Pod) bool { return p.UID == pod.UID }); err != nil {
+			return err
 		}
 		if err := kube.RestartPod(ctx, t.Client, &s.Pod); kube.IgnoreReplaced(err) != nil {
 			return fmt.Errorf("deleting pod %s, which is still sealed: %w", pod.Name, err)
