@@ -22,7 +22,9 @@ import (
 	"cmp"
 	"fmt"
 	"regexp"
+	"runtime"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
@@ -141,9 +143,13 @@ type registered struct {
 	kind     string
 	body     Body
 	location types.CodeLocation
+	// custom is true for a check that a user's program registered.
+	custom bool
 }
 
 var catalogue []registered
+
+const builtInPackages = "github.com/vaultproof/vaultproof/suites/"
 
 var (
 	idForm      = regexp.MustCompile(`^[A-Z]{3,4}-[0-9]{2}$`)
@@ -167,7 +173,11 @@ func register(check Check, kind string, body Body) bool {
 	if check.Kind() != "" {
 		panic(fmt.Errorf("check %s is registered twice", check.ID))
 	}
-	catalogue = append(catalogue, registered{check, kind, withEvidence(body), types.NewCodeLocation(2)})
+	callers := make([]uintptr, 1)
+	runtime.Callers(3, callers)
+	caller, _ := runtime.CallersFrames(callers).Next()
+	custom := !strings.HasPrefix(caller.Function, builtInPackages)
+	catalogue = append(catalogue, registered{check, kind, withEvidence(body), types.NewCodeLocation(2), custom})
 	return true
 }
 

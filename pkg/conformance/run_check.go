@@ -14,6 +14,7 @@ import (
 
 	"github.com/onsi/ginkgo/v2"
 	"github.com/onsi/ginkgo/v2/types"
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/report"
@@ -195,6 +196,12 @@ func (s *session) prepareCheck(ctx context.Context, c registered, r *Case) error
 			return r.Inconclusive("cannot start the load that measures outages: %w", err)
 		}
 		r.Traffic = traffic
+	}
+	if c.custom && c.mayDisrupt() { // it may delete any pod with its own client, and relies on --unseal
+		err := s.faults.RecordDeletion(ctx, func(corev1.Pod) bool { return true })
+		if err != nil {
+			return r.Inconclusive("%w", err)
+		}
 	}
 	return nil
 }
