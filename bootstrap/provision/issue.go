@@ -117,6 +117,7 @@ func (p *Provisioner) issue(ctx context.Context, maker *api.Client, k kind) (tok
 	raw := []byte(s.Auth.ClientToken)
 	defer clear(raw)
 	version, err := p.Ring.PutVersion(ctx, k.secret(p.Ring), raw)
+	//lint:ignore ownership the accessor is that of the token which this call created
 	if errors.Is(err, custody.ErrDenied) && maker.Auth().Token().RevokeAccessorWithContext(ctx, s.Auth.Accessor) != nil {
 		err = fmt.Errorf("%w (%w)", err, errLeft) // only a root token may revoke it
 	}

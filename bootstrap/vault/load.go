@@ -15,6 +15,7 @@ func (c *Client) LoadSnapshot(ctx context.Context, root []byte, snapshot io.Read
 		return err
 	}
 	client.SetClientTimeout(0) // a big one takes long; ctx bounds it
+	//lint:ignore ownership the caller holds the root token of a Vault that it has just initialized
 	return client.Sys().RaftSnapshotRestoreWithContext(ctx, snapshot, true)
 }
 

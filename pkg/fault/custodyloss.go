@@ -84,6 +84,7 @@ func (l *versionsDisabled) disable(ctx context.Context) error {
 				return err
 			}
 			l.disabled = append(l.disabled, ref)
+			//lint:ignore ownership the user agreed to this fault, whose undo enables the version again
 			if err := l.fault.Custody.Disable(ctx, id, v.Name); err != nil {
 				return fmt.Errorf("disabling version %s of %s: %w", v.Name, id, err)
 			}
