@@ -76,6 +76,12 @@
   package: ./suites/internal/e2e/sabotage
   run: TestNothingIsLeft|TestWithoutChaosMesh|TestWrongSelector|TestSlowedStack
 
+- name: bystander
+  purpose: Commands, library calls and recover change a third party's Vault only as side-effects.md says.
+  timeout: 30
+  needs: stack
+  package: ./suites/internal/e2e/bystander
+
 - name: audit
   purpose: The profile audit creates nothing, and stays within its permissions, time and memory.
   measured: 1.7 min
