@@ -75,7 +75,8 @@ func TestRolesCoverTheCode(t *testing.T) {
 		"rehearse": {parts: UpgradeRehearse.WithKeyStore(), sources: []string{upgrade + "/rehearse", upgrade + "/isolation", upgrade + "/runbook", "pkg/target", "pkg/fault/lease.go", "pkg/fault/rehearsalcopies.go"}},
 		"run": {
 			parts: UpgradeRun.WithKeyStore(), sources: []string{upgrade, "pkg/target", "pkg/faulttest", "pkg/probe", "pkg/kube"},
-			without: []string{"/rehearse/", "/eviction.go", "/apiserver.go", "/routing_delay.go"}, unused: []apicalls.Call{"create namespaces", "delete namespaces"},
+			without: []string{"/rehearse/", "/eviction.go", "/apiserver.go", "/routing_delay.go"},
+			unused:  []apicalls.Call{"create namespaces", "patch namespaces", "delete namespaces"},
 		},
 		"failover": {
 			parts: Failover.WithChaosMesh().WithKeyStore(),
@@ -85,7 +86,7 @@ func TestRolesCoverTheCode(t *testing.T) {
 			},
 			without: []string{"/patchdenied.go", "/loginrole.go", "/rehearsalcopies.go", "/reh_02_", "/nextstart/jobs.go"},
 			unused: []apicalls.Call{
-				"create namespaces", "delete namespaces",
+				"create namespaces", "patch namespaces", "delete namespaces",
 				"create chaos-mesh.org timechaos", "get chaos-mesh.org timechaos", "patch chaos-mesh.org timechaos", "delete chaos-mesh.org timechaos",
 			},
 		},

@@ -31,6 +31,7 @@ type call = apicalls.Call
 var elsewhere = map[call]string{
 	"create namespaces":              "the manifest has the namespace",
 	"delete namespaces":              "a run of this profile makes none",
+	"patch namespaces":               "only the command deploy removes the mark of a test namespace",
 	"create serviceaccounts":         "the manifest has the account",
 	"create secrets":                 "only to copy a pull secret, which the runner's namespace needs for the runner's own image anyway",
 	"delete serviceaccounts":         "only after --test-logins, which the runner does not pass",

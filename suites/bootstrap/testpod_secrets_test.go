@@ -41,8 +41,10 @@ func TestTestPodDeletesOnlyTheSecretsOfTestPods(t *testing.T) {
 	tw, _, _ := stackTestPod(t)
 	tw.prefix, tw.run = "vault-twin-"+run+"-boot-14", run
 	other := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: "vaultproof-boot-14-" + running + "-0"}}
-	client := fake.NewClientset(tw.pod, other)
+	client := fake.NewClientset(other)
 	tw.target.Client, tw.target.Custody, tw.store = client, store, store
+	_, err = tw.helpers().CreatePod(t.Context(), tw.pod)
+	testutil.Must(t, err)
 	h.Fault(secretmanager.Fault{Mode: secretmanager.FaultDeny, Method: "DeleteSecret"})
 	testutil.WantError(t, "without permission", tw.remove(t.Context()), "deleting the secrets of a test pod")
 	h.Heal()

@@ -83,7 +83,7 @@ func TestVaultVersionFlag(t *testing.T) {
 func TestCleanWithAKubeconfigKeepsKind(t *testing.T) {
 	kubeconfig, requests := mockCluster(t)
 	bin, artifacts := t.TempDir(), t.TempDir()
-	called, timeline := filepath.Join(bin, "called"), filepath.Join(artifacts, "run", "timeline.ndjson")
+	called, timeline := filepath.Join(bin, "called"), filepath.Join(artifacts, "20270101t203819-6a79", "timeline.ndjson")
 	if err := os.Mkdir(filepath.Dir(timeline), 0o700); err != nil {
 		t.Fatal(err)
 	}
