@@ -82,6 +82,7 @@ func testSuccessorIsKilled(t *testing.T, duration time.Duration) {
 	if n := kills(); n != 1 {
 		t.Fatalf("%d kills at first, want 1", n)
 	}
+	time.Sleep(time.Second) // the name of each kill contains the time
 	pod.Status.ContainerStatuses = running("containerd://2")
 	if _, err := client.CoreV1().Pods("vault").UpdateStatus(t.Context(), pod, metav1.UpdateOptions{}); err != nil {
 		t.Fatal(err)
