@@ -94,7 +94,9 @@ func TestModuleThatMissesDriftIsDetected(t *testing.T) {
 		"blind":    {strings.Replace(string(auth), reads, blind, 1), "a role for every namespace, written to auth/tenant-b/role/tenant-b-app"},
 	} {
 		module := fstest.MapFS{}
-		for _, file := range []string{"versions.tf", "variables.tf", "policies.tf", "secrets.tf", "database.tf", "outputs.tf"} {
+		for _, file := range []string{
+			"versions.tf", "variables.tf", "policies.tf", "existing_policies.tf", "secrets.tf", "database.tf", "outputs.tf",
+		} {
 			text, err := modules.FS.ReadFile("tenant/" + file)
 			if err != nil {
 				t.Fatal(err)
