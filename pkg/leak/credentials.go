@@ -10,7 +10,7 @@ import (
 
 // This file finds credentials that have no format of their own, by the label or the command in front of them.
 
-// span is the position of a credential in a text. It is empty if there is none.
+// span is the position of a credential in a text. An empty span means that no credential was found.
 type span struct{ start, end int }
 
 // logTime matches the timestamp that the kubelet adds to each line.
