@@ -43,7 +43,7 @@ spec:
 # The namespace that the team provides for a hardened stack.
 apiVersion: v1
 kind: Namespace
-metadata: {name: bystander-stack}
+metadata: {name: bystander-stack, labels: {pod-security.kubernetes.io/enforce: restricted}}
 ---
 apiVersion: v1
 kind: Secret
