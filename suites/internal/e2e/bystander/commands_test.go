@@ -95,7 +95,10 @@ func (s *site) auditDeviceFailure(t *testing.T) {
 	check := expect.Check(t, got, "OPS-01")
 	// On an overloaded machine, the check ends before that step because requests time out.
 	complete := check.Status != report.Failed && check.Status != report.Inconclusive
-	if complete && !strings.Contains(strings.Join(check.Warnings, "\n"), "salt") {
+	if !complete {
+		t.Skipf("OPS-01 ended before the step that it must omit: %s", check.Status)
+	}
+	if !strings.Contains(strings.Join(check.Warnings, "\n"), "salt") {
 		t.Errorf("OPS-01 has the warnings %q, want one about the step that it omitted", check.Warnings)
 	}
 }

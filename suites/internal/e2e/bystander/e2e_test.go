@@ -31,7 +31,7 @@ var scenarios = []scenario{
 	// This one follows the killed runs, whose load it must remove.
 	{name: "failover", run: (*site).failover, permitted: restart},
 	// This one is last, because a failure upgrades Vault.
-	{name: "pending image change", run: (*site).pendingImageChange, short: true},
+	{name: "pending image change", run: (*site).pendingImageChange, permitted: editTemplate, short: true},
 }
 
 func TestBystander(t *testing.T) {

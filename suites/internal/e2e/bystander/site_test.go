@@ -18,6 +18,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/client-go/kubernetes"
@@ -139,7 +140,7 @@ func (s *site) createNeighbors(t *testing.T, databasePassword string) {
 	objects, err := kube.Decode([]byte(values.Replace(neighbors)))
 	harness.Must(t, err)
 	for _, object := range objects.ClusterScoped() {
-		object.SetLabels(map[string]string{ownerLabel: owner})
+		object.SetLabels(labels.Merge(object.GetLabels(), labels.Set{ownerLabel: owner}))
 	}
 	client, err := ctrl.New(s.config, ctrl.Options{})
 	harness.Must(t, err)

@@ -39,6 +39,8 @@ const (
 	restart permitted = 1 << iota
 	// leaveLoad leaves the load's objects in Vault, as a killed run does.
 	leaveLoad
+	// editTemplate adds revisions to Vault's StatefulSet. It is for a scenario whose operator edits the pod template.
+	editTemplate
 )
 
 // ofLoad matches the load's mounts with their contents, and its policies, token roles and tokens. The names of those
@@ -50,17 +52,21 @@ func (p permitted) differences(before, after state) []string {
 	before, after = maps.Clone(before), maps.Clone(after)
 	maps.DeleteFunc(after, func(name string, _ map[string]string) bool {
 		_, existed := before[name]
-		return ofLoad.MatchString(name) && (existed || p&leaveLoad != 0) || p&restart != 0 && isContainer(name)
+		return ofLoad.MatchString(name) && (existed || p&leaveLoad != 0) || p.covers(name)
 	})
 	maps.DeleteFunc(before, func(name string, _ map[string]string) bool {
-		return ofLoad.MatchString(name) || p&restart != 0 && isContainer(name)
+		return ofLoad.MatchString(name) || p.covers(name)
 	})
 	return before.Compare(after)
 }
 
 const containerPrefix = "the container of pod "
 
-func isContainer(name string) bool { return strings.HasPrefix(name, containerPrefix) }
+// covers reports whether any change to an object is permitted.
+func (p permitted) covers(name string) bool {
+	return p&restart != 0 && strings.HasPrefix(name, containerPrefix) ||
+		p&editTemplate != 0 && strings.HasPrefix(name, "controllerrevisions.apps "+vaultNamespace+"/")
+}
 
 func (s *site) record(ctx context.Context) (state, error) {
 	all, err := sabotage.Take(ctx, s.client)
