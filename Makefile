@@ -23,13 +23,19 @@ KUBERNETES    ?=
 
 # The default location of the official Go archive. It is often missing from PATH, for example under sudo.
 export PATH := $(PATH):/usr/local/go/bin
-# Use the same settings as the image builds (fixtures/images/compile.go), so that they share
+# Use the same settings as the image builds (fixtures/images/go_flags.go), so that they share
 # compiled libraries in the build cache.
 export CGO_ENABLED := 0
-export GOFLAGS     := -mod=readonly -trimpath -buildvcs=false -pgo=off -gcflags=all=-dwarf=false
+OPTIMIZED   := -mod=readonly -trimpath -buildvcs=false -pgo=off -gcflags=all=-dwarf=false
+NOT_INLINED := k8s.io sigs.k8s.io github.com/chaos-mesh github.com/containerd github.com/coredns github.com/quic-go \
+  github.com/google/gnostic-models github.com/prometheus/prometheus golang.org/x/tools honnef.co \
+  github.com/vaultproof/vaultproof
+export GOFLAGS := $(OPTIMIZED) $(foreach path,$(NOT_INLINED),'-gcflags=$(path)/...=-dwarf=false -l')
 # The lint target runs vet. Under `go test`, vet would analyze every dependency.
 GOFLAGS += -vet=off
-# Less frequent garbage collection reduces compile time by a tenth.
+# The compiler collects garbage only near a memory limit, which most packages never reach.
+BUILD := GOGC=off GOMEMLIMIT=1500MiB go build
+# For commands that also run what they compile.
 COMPILE := GOGC=400 go
 
 BIN  := bin
@@ -133,7 +139,7 @@ gke gke-down: export OUT := $(abspath $(BIN))/gke
 
 tool: $(BIN)/modules-tool ## Build the program as bin/vaultproof
 	@mkdir -p $(BIN)
-	@$(PROGRESS) 'Build vaultproof' 'packages compiled' env $(COMPILE) build -v -ldflags '-s -w' -o $(TOOL) ./suites/cmd/vaultproof
+	@$(PROGRESS) 'Build vaultproof' 'packages compiled' env $(BUILD) -v -ldflags '-s -w' -o $(TOOL) ./suites/cmd/vaultproof
 
 # Prefix of a command that pauses the kind cluster, if one is running: even when idle, it uses as much
 # CPU time as a compiler. Empty without Docker. The program is not rebuilt for this.
@@ -183,12 +189,11 @@ TOOLEXEC = -toolexec='bash "$(CURDIR)/fixtures/setup/toolexec" "$(abspath $(BIN)
 # $(call gotest,NAME) is `go test` that records its results under that name.
 gotest = GOGC=400 $(BIN)/gotestsum --format pkgname-and-test-fails --format-hide-empty-pkg --hide-summary skipped,failed \
   --jsonfile $(BIN)/results/$1.json -- $(TOOLEXEC) -timeout 20m
-# The race detector requires cgo, and recompiling every dependency. Their speed does not matter in tests, so inlining is
-# disabled for them, which reduces compile time by a quarter. Go's own linker takes half the time of the C compiler's,
-# and by default each test binary would wait a second before it exits.
+# The race detector requires cgo, and recompiling every package. Disabling inlining outside the standard library reduces
+# that time by a quarter. Go's own linker takes half the time of the C compiler's, and by default each test binary would
+# wait a second before it exits.
 RACE_ENV := CGO_ENABLED=1 GORACE=atexit_sleep_ms=50
-RACE     := -p 4 -race -ldflags='-s -w -linkmode=internal' -gcflags='all=-dwarf=false -l' -gcflags=std=-dwarf=false \
-  -gcflags=github.com/vaultproof/vaultproof/...=-dwarf=false
+RACE     := -p 4 -race -ldflags='-s -w -linkmode=internal' -gcflags='all=-dwarf=false -l' -gcflags=std=-dwarf=false
 
 PACKAGES := ./...
 
@@ -214,7 +219,7 @@ run-race-tests: test-programs
 test-runner: go
 	@# Deleting a file directly in BIN would change that directory's time, and so rerun every test that lists the checkout.
 	@mkdir -p $(BIN)/results; rm -f $(BIN)/results/*; : >$(BIN)/test-results.json
-	$(COMPILE) build -ldflags='-s -w' -o $(BIN)/ gotest.tools/gotestsum
+	$(BUILD) -ldflags='-s -w' -o $(BIN)/ gotest.tools/gotestsum
 
 test-programs: test-runner
 	$(COMPILE) run -ldflags='-s -w' ./fixtures/images/cmd/images --mode $(IMAGES) --test-programs $(BIN)/programs >$(BIN)/programs.env
@@ -231,9 +236,9 @@ lint: go ## Run gofmt, vet and staticcheck
 	@unformatted=$$(gofmt -l $(filter-out bin/ dist/ artifacts/,$(wildcard */))); \
 	if [[ -n "$$unformatted" ]]; then echo "gofmt: run gofmt -w on:"; echo "$$unformatted"; exit 1; fi
 	@mkdir -p $(BIN)
-	$(COMPILE) build $(TOOLEXEC) -ldflags '-s -w' -o $(BIN)/ ./fixtures/cmd/lint ./fixtures/cmd/lint/analyze
+	$(BUILD) $(TOOLEXEC) -ldflags '-s -w' -o $(BIN)/ ./fixtures/cmd/lint ./fixtures/cmd/lint/analyze
 	@# vet would compile the fake clients without TOOLEXEC, which takes longer.
-	$(COMPILE) build $(TOOLEXEC) k8s.io/client-go/kubernetes/fake
+	$(BUILD) $(TOOLEXEC) k8s.io/client-go/kubernetes/fake
 	$(VET) -tags e2e $(PACKAGES)
 ifeq ($(PACKAGES),./...)
 	@# In a workspace, this module has no version, so it is not compiled again for the examples.
@@ -256,14 +261,14 @@ VAULT    ?= vault
 lab: go ## Crash the sidecar next to real Vaults, without a cluster (QUESTION=matrix|restore|race|pace|idle|scan|admins, VAULT=binary)
 	@command -v $(VAULT) >/dev/null || { echo "Vault is missing: set VAULT=/path/to/vault; see https://developer.hashicorp.com/vault/install" >&2; exit 1; }
 	@mkdir -p $(BIN)
-	$(COMPILE) build -o $(BIN)/lab ./fixtures/cmd/lab
-	$(COMPILE) build -tags failpoints -o $(BIN)/bootstrap-failpoints ./bootstrap
+	$(BUILD) -o $(BIN)/lab ./fixtures/cmd/lab
+	$(BUILD) -tags failpoints -o $(BIN)/bootstrap-failpoints ./bootstrap
 	$(BIN)/lab --vault "$$(command -v $(VAULT))" --bootstrap $(BIN)/bootstrap-failpoints $(QUESTION)
 
 RELEASE_ARCHS   ?= amd64 arm64
 RELEASE_SYSTEMS ?= linux darwin
 release: go ## Build archives and checksums for Linux and macOS on amd64 and arm64 in dist/
-	GOGC=400 fixtures/cmd/release/archives $(BIN) '$(RELEASE_ARCHS)' '$(RELEASE_SYSTEMS)'
+	GOGC=400 GOFLAGS='$(OPTIMIZED)' fixtures/cmd/release/archives $(BIN) '$(RELEASE_ARCHS)' '$(RELEASE_SYSTEMS)'
 
 help: ## Show this help
 	@awk -F':.*## ' '/^##@ / {printf "%s%s:\n", gap, substr($$0, 5); gap = "\n"} /^[a-z0-9-]+:.*## / {printf "  %-19s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -320,7 +325,7 @@ EXAMPLE ?= ...
 VAULT_CHART ?=
 E2E_TIMEOUT ?=
 # Runs a row of .ci/e2e.yaml, which can use these variables.
-E2E = $(foreach name,VP CLUSTER IMAGES SETUPS RELEASE FLAVOR STEP EXAMPLE E2E_TIMEOUT,$(name)='$($(name))') \
+E2E = $(foreach name,VP CLUSTER IMAGES SEED SETUPS RELEASE FLAVOR STEP EXAMPLE E2E_TIMEOUT,$(name)='$($(name))') \
   $(foreach name,BIN TOOL ARTIFACTS,$(name)='$(abspath $($(name)))') \
   KEEP_CLUSTER=$(if $(filter yes,$(KEEP)),true,false) PAUSED="$(PAUSED)" go run ./fixtures/internal/ci
 
