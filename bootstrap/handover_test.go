@@ -1,8 +1,14 @@
 package main
 
 import (
+	"context"
+	"crypto/tls"
 	"encoding/json"
 	"io"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
@@ -12,6 +18,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/bootstrap/handover"
 	"github.com/vaultproof/vaultproof/bootstrap/status"
+	"github.com/vaultproof/vaultproof/bootstrap/vault"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
 )
@@ -33,6 +40,37 @@ func (p *pod) hook(withVault bool, extra ...string) (log string, err error) {
 }
 
 func (p *pod) done() string { return p.rig.Path(p.Name + ".d/done") }
+
+// heldAddress returns an address of the pod's Vault at which sys/leader does not respond between a step-down and the
+// election of a successor. In a pod, the registrar blocks Vault for that time (see handover.Role), so the election does
+// not count against the hook's short timeout for a cluster without a leader. The rig has no registrar.
+func (p *pod) heldAddress(t *testing.T) string {
+	t.Helper()
+	own, err := url.Parse(p.URL())
+	must(t, err)
+	proxy := httputil.NewSingleHostReverseProxy(own)
+	proxy.Transport = p.rig.http.Transport
+	sys := p.Client("").Sys()
+	mux := http.NewServeMux()
+	mux.Handle("/", proxy)
+	mux.HandleFunc("/v1/sys/leader", func(w http.ResponseWriter, r *http.Request) {
+		// This fails only after the hook has abandoned its request.
+		_ = vault.Await(r.Context(), 20*time.Millisecond, func(ctx context.Context) (bool, error) {
+			leader, err := sys.LeaderWithContext(ctx)
+			if err != nil || !leader.IsSelf && (leader.LeaderAddress == "" || leader.LeaderAddress == p.URL()) {
+				return false, err
+			}
+			return true, json.NewEncoder(w).Encode(leader)
+		})
+	})
+	certificate, err := tls.LoadX509KeyPair(p.rig.Path("tls.crt"), p.rig.Path("tls.key"))
+	must(t, err)
+	server := httptest.NewUnstartedServer(mux)
+	server.TLS = &tls.Config{Certificates: []tls.Certificate{certificate}}
+	server.StartTLS()
+	t.Cleanup(server.Close)
+	return server.URL
+}
 
 // handsOver checks that the active Vault transfers leadership and remains a standby.
 func handsOver(t *testing.T, r *rig) {
@@ -62,8 +100,9 @@ func handsOver(t *testing.T, r *rig) {
 	if r.active() != old {
 		t.Fatal("leadership moved although it should not have")
 	}
+	held := old.heldAddress(t)
 	begin := time.Now()
-	log, err := old.hook(true)
+	log, err := old.hook(true, "-vault-addr", held)
 	took := time.Since(begin) - handover.Settle // in which clients follow
 	if err != nil {
 		t.Fatal(err)
