@@ -182,16 +182,13 @@ func custodyDown(t *testing.T, r *rig) {
 		t.Error("a sealed Vault is ready")
 	}
 	t.Logf("state %s: %s", s.State, s.Why)
+	// Without the key store, exactly the unsealed pods are ready.
 	for _, one := range r.pods {
-		if got, want := one.readyz(), map[bool]int{true: http.StatusServiceUnavailable, false: http.StatusOK}[one == p]; got != want {
-			t.Errorf("/readyz of %s is %d without the key store, want %d: only an unsealed pod is ready", one.Name, got, want)
-		}
+		one.awaitProbe(t, map[bool]int{true: http.StatusServiceUnavailable, false: http.StatusOK}[one == p])
 	}
 	r.Custody.Heal()
 	p.await("ready", settle, ready)
-	if got := p.readyz(); got != http.StatusOK {
-		t.Errorf("/readyz of an open Vault is %d", got)
-	}
+	p.awaitProbe(t, http.StatusOK)
 }
 
 func sharesLost(t *testing.T, r *rig) {

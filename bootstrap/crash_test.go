@@ -112,7 +112,11 @@ func crashCell(t *testing.T, binary string, fault secretmanager.FaultMode, momen
 	p.startSidecar()
 	if fault != healthy {
 		s := p.await("past its start", settle, func(s status.Status) bool { return s.State != "starting" && s.State != "connecting" })
-		if !testutil.Within(3*time.Second, func() bool { s, _ = p.status(); return serves(s) }) && s.Why == "" {
+		served := testutil.Within(3*time.Second, func() bool {
+			s = p.await("responding", settle, func(status.Status) bool { return true })
+			return serves(s)
+		})
+		if !served && s.Why == "" {
 			t.Errorf("state %s under %s without a reason", s.State, fault)
 		}
 		t.Logf("under %s: %s: %s", fault, s.State, s.Why)

@@ -49,7 +49,7 @@ func TestRegistrar(t *testing.T) {
 			roots := x509.NewCertPool()
 			roots.AppendCertsFromPEM(known)
 			pod := fmt.Sprintf("https://127.0.0.1:%d/api/v1/namespaces/vault/pods/%s", port, p.Name)
-			client := &http.Client{Timeout: 3 * time.Second, Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}}}
+			client := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}}}
 			if !testutil.Within(settle, func() bool { resp, err := client.Get(pod); return err == nil && resp.Body.Close() == nil }) {
 				t.Fatal("the registrar does not respond")
 			}

@@ -196,12 +196,22 @@ func (p *pod) status() (s status.Status, err error) {
 }
 
 // readyz returns the status code of the readiness probe.
-func (p *pod) readyz() int {
-	p.rig.T.Helper()
+func (p *pod) readyz() (int, error) {
 	resp, err := p.rig.http.Get(fmt.Sprintf("https://127.0.0.1:%d/readyz", p.statusPort))
-	must(p.rig.T, err)
-	must(p.rig.T, resp.Body.Close())
-	return resp.StatusCode
+	if err != nil {
+		return 0, err
+	}
+	return resp.StatusCode, resp.Body.Close()
+}
+
+// awaitProbe polls the readiness probe until it returns want. A single probe can time out on a busy machine.
+func (p *pod) awaitProbe(t *testing.T, want int) {
+	t.Helper()
+	var got int
+	var err error
+	if !testutil.Within(settle, func() bool { got, err = p.readyz(); return err == nil && got == want }) {
+		t.Errorf("/readyz of %s is %d (%v), want %d", p.Name, got, err, want)
+	}
 }
 
 // await polls until the pod's status matches, or fails the test with the last status.

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus/testutil"
@@ -21,7 +22,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/issuer"
 )
 
-// listener is a fake Vault with a fixed seal status and a replaceable certificate.
+// listener is a fake Vault with a fixed seal status and a replaceable certificate. In a synctest bubble, it
+// stops the clock while it listens, so no request can exceed probeTimeout.
 type listener struct {
 	t      *testing.T
 	url    string
@@ -92,6 +94,10 @@ const (
 
 // Unlike Status.Ready, /readyz ignores the key store and provisioning.
 func TestReadinessDependsOnlyOnLocalVault(t *testing.T) {
+	synctest.Test(t, testReadinessDependsOnlyOnLocalVault)
+}
+
+func testReadinessDependsOnlyOnLocalVault(t *testing.T) {
 	ca, other := authority(t), authority(t)
 	for name, c := range map[string]struct {
 		seal    string
@@ -133,7 +139,9 @@ func (s *standby) Behind(context.Context) error { return s.lacks }
 func (s *standby) Shut()                        { s.shutCalls++ }
 
 // An unsealed Vault that lags is not ready, and a sealed one must catch up again.
-func TestReadyWhenCaughtUp(t *testing.T) {
+func TestReadyWhenCaughtUp(t *testing.T) { synctest.Test(t, testReadyWhenCaughtUp) }
+
+func testReadyWhenCaughtUp(t *testing.T) {
 	ca := authority(t)
 	for name, c := range map[string]struct {
 		seal      string
@@ -163,6 +171,10 @@ func TestReadyWhenCaughtUp(t *testing.T) {
 
 // Readiness must not rely on an existing connection.
 func TestUntrustedCertificateIsNotReady(t *testing.T) {
+	synctest.Test(t, testUntrustedCertificateIsNotReady)
+}
+
+func testUntrustedCertificateIsNotReady(t *testing.T) {
 	ca := authority(t)
 	l := listen(t, open)
 	l.serve(ca)
@@ -189,7 +201,9 @@ func (silent) SealStatus(ctx context.Context) (vault.Seal, error) {
 	return vault.Seal{}, ctx.Err()
 }
 
-func TestReadyDoesNotWaitForLong(t *testing.T) {
+func TestReadyDoesNotWaitForLong(t *testing.T) { synctest.Test(t, testReadyDoesNotWaitForLong) }
+
+func testReadyDoesNotWaitForLong(t *testing.T) {
 	b := NewBoard("vault-0")
 	b.Surround(Surroundings{Vault: silent{}, CatchUp: &standby{}})
 	ctx, cancel := context.WithTimeout(t.Context(), probeTimeout+10*time.Second)
@@ -199,7 +213,9 @@ func TestReadyDoesNotWaitForLong(t *testing.T) {
 	}
 }
 
-func TestSurroundings(t *testing.T) {
+func TestSurroundings(t *testing.T) { synctest.Test(t, testSurroundings) }
+
+func testSurroundings(t *testing.T) {
 	ca := authority(t)
 	l := listen(t, open)
 	l.serve(ca)

@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
-	"fmt"
 	"log/slog"
 	"math/big"
 	"net"
@@ -17,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/issuer"
 )
 
@@ -156,15 +156,11 @@ func serial(t *testing.T, address string, ca []byte) *big.Int {
 	t.Helper()
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(ca)
-	var err error
-	for range 100 {
-		var c *tls.Conn
-		if c, err = tls.Dial("tcp", address, &tls.Config{RootCAs: roots}); err == nil {
-			defer c.Close()
-			return c.ConnectionState().PeerCertificates[0].SerialNumber
-		}
-		<-time.After(20 * time.Millisecond)
-	}
-	t.Fatal(fmt.Errorf("dialling %s: %w", address, err))
-	return nil
+	var conn *tls.Conn
+	testutil.Retry(t, "a connection to "+address, func() (err error) {
+		conn, err = tls.Dial("tcp", address, &tls.Config{RootCAs: roots})
+		return err
+	})
+	defer conn.Close()
+	return conn.ConnectionState().PeerCertificates[0].SerialNumber
 }
