@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -44,7 +45,9 @@ func TestReplacementRunning(t *testing.T) {
 	}
 }
 
-func TestAllPodsDelete(t *testing.T) {
+func TestAllPodsDelete(t *testing.T) { synctest.Test(t, testAllPodsDelete) }
+
+func testAllPodsDelete(t *testing.T) {
 	client := fake.NewClientset(
 		&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "vault-0", Namespace: "vault", UID: "a"}},
 		&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "vault-1", Namespace: "vault", UID: "b"}},
@@ -79,6 +82,10 @@ func TestForcedDeletionsAllowTimeToReattachDisks(t *testing.T) {
 }
 
 func TestAllPodsDeleteFindsTheReplacementOfADeploymentsPod(t *testing.T) {
+	synctest.Test(t, testAllPodsDeleteFindsTheReplacementOfADeploymentsPod)
+}
+
+func testAllPodsDeleteFindsTheReplacementOfADeploymentsPod(t *testing.T) {
 	yes := true
 	pod := func(name string) *corev1.Pod {
 		return &corev1.Pod{

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/chaos-mesh/chaos-mesh/api/v1alpha1"
@@ -67,6 +68,10 @@ func TestADaemonWithoutTheFakeClock(t *testing.T) {
 
 // The witness is the time that Vault itself reports.
 func TestClockSkewIsWitnessedByVaultsReportedTime(t *testing.T) {
+	synctest.Test(t, testClockSkewIsWitnessedByVaultsReportedTime)
+}
+
+func testClockSkewIsWitnessedByVaultsReportedTime(t *testing.T) {
 	built := true
 	env := aCluster(t, func(output string, _ kube.Command) (string, error) {
 		if output == clockScript && !built {

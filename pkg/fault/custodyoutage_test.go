@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -66,7 +67,9 @@ func TestACustodyOutageOfSomeSecretsIsNotWitnessedByOthers(t *testing.T) {
 	}
 }
 
-func TestCustodyOutage(t *testing.T) {
+func TestCustodyOutage(t *testing.T) { synctest.Test(t, testCustodyOutage) }
+
+func testCustodyOutage(t *testing.T) {
 	sw := &fakeSwitch{calls: []CustodyCall{{Method: "AccessSecretVersion", Secret: "s", Principal: "vault/vault", Code: "Unavailable"}}}
 	injected, err := (&CustodyOutage{Switch: sw, Fault: CustodyFault{Mode: "unavailable"}}).Inject(t.Context())
 	if err != nil {

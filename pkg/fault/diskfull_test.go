@@ -4,7 +4,6 @@ import (
 	"os"
 	"strings"
 	"testing"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -46,12 +45,12 @@ func TestFileLimitScriptsOnARealProcess(t *testing.T) {
 	if got := shell(t, processesGiven+emptyScript, pid); got != "" {
 		t.Errorf("made room for %q, which has it", got)
 	}
-	shell(t, detachScript, "0", processesGiven+fillScript, "sh", pid, "no container", "60", fillMarker+pid)
+	filler := shell(t, detachScript, "0", processesGiven+fillScript, "sh", pid, "no container", "60", fillMarker+pid)
 	eventually(t, "the limit", func() bool { return soft() == "0" })
 	if got := shell(t, processesGiven+emptyScript, pid); !strings.Contains(got, "which keeps it full\nprocess "+pid) || soft() != "unlimited" {
 		t.Errorf("made room for %q, which may now write %s bytes", got, soft())
 	}
-	time.Sleep(time.Second) // long enough for a surviving fillScript to set the limit again
+	eventually(t, "the end of fillScript", func() bool { return exited(filler) })
 	if got := shell(t, processesGiven+emptyScript, pid); got != "" {
 		t.Errorf("there is still %q to undo", got)
 	}

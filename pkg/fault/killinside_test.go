@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -70,6 +71,10 @@ func TestAProcessIsKilledWithoutChaosMesh(t *testing.T) {
 }
 
 func TestFailedKillFromInsideHasNoWitness(t *testing.T) {
+	synctest.Test(t, testFailedKillFromInsideHasNoWitness)
+}
+
+func testFailedKillFromInsideHasNoWitness(t *testing.T) {
 	env := inContainer(t, "8\n")
 	env.commands = func(_ context.Context, c kube.Command) (string, error) {
 		if slices.Contains(c.Args, vaultProcesses) {

@@ -13,6 +13,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/kubernetes/fake"
+
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 )
 
 // processesGiven replaces processesOf. It uses one process ID as both the container ID and the pod.
@@ -59,10 +61,8 @@ func stat(t *testing.T, pid string) string {
 
 func eventually(t *testing.T, what string, holds func() bool) {
 	t.Helper()
-	for end := time.Now().Add(10 * time.Second); !holds(); time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("%s: not within 10 s", what)
-		}
+	if !testutil.Within(10*time.Second, holds) {
+		t.Fatalf("%s: not within 10 s", what)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
@@ -51,6 +52,10 @@ func TestLeaseWatchDetectsAMissedRenewal(t *testing.T) {
 }
 
 func TestPowerOffHasNoWitnessWhileTheLeaseIsRenewed(t *testing.T) {
+	synctest.Test(t, testPowerOffHasNoWitnessWhileTheLeaseIsRenewed)
+}
+
+func testPowerOffHasNoWitnessWhileTheLeaseIsRenewed(t *testing.T) {
 	life := int32(1)
 	now := metav1.NowMicro()
 	lease := &coordinationv1.Lease{

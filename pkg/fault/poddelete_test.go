@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -15,6 +16,10 @@ import (
 
 // A force-deleted pod disappears immediately, even if its processes still run. Only the replacement's container is proof.
 func TestAForcedDeletionIsProvedByTheSuccessor(t *testing.T) {
+	synctest.Test(t, testAForcedDeletionIsProvedByTheSuccessor)
+}
+
+func testAForcedDeletionIsProvedByTheSuccessor(t *testing.T) {
 	pod := &corev1.Pod{ObjectMeta: labelled("vault-0", nil)}
 	pod.UID = "old"
 	client := fake.NewClientset(pod)

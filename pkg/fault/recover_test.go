@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/chaos-mesh/chaos-mesh/api/v1alpha1"
@@ -241,7 +242,9 @@ func TestRecoverReportsStrippedAndFailedSeparately(t *testing.T) {
 	}
 }
 
-func TestPodDeleteHasItsWitness(t *testing.T) {
+func TestPodDeleteHasItsWitness(t *testing.T) { synctest.Test(t, testPodDeleteHasItsWitness) }
+
+func testPodDeleteHasItsWitness(t *testing.T) {
 	pod := &corev1.Pod{ObjectMeta: labelled("vault-0", nil)}
 	pod.UID = "old"
 	env := &Env{Client: fake.NewClientset(pod), Namespace: "vault"}

@@ -7,6 +7,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -31,7 +32,9 @@ func heldEnv(t *testing.T, annotations map[string]string) (*Env, func() (string,
 	}, open
 }
 
-func TestHeldSeal(t *testing.T) {
+func TestHeldSeal(t *testing.T) { synctest.Test(t, testHeldSeal) }
+
+func testHeldSeal(t *testing.T) {
 	env, hold, open := heldEnv(t, nil)
 	heldFirst := false
 	injected, err := (&HeldSeal{Env: env, Pod: "vault-0", Seal: func(context.Context) error {
@@ -89,7 +92,9 @@ func nodeLogs(client *fake.Clientset, log func() string) {
 }
 
 // The local clock may be ahead of or behind the node's, and an earlier seal may have happened in the same second.
-func TestSealWitnessUsesTheNodeClock(t *testing.T) {
+func TestSealWitnessUsesTheNodeClock(t *testing.T) { synctest.Test(t, testSealWitnessUsesTheNodeClock) }
+
+func testSealWitnessUsesTheNodeClock(t *testing.T) {
 	for seals, want := range map[bool]error{true: nil, false: ErrNoWitness} {
 		env, _, _ := heldEnv(t, nil)
 		log := "2001-01-01T00:00:01.100000000Z core: vault is sealed\n2001-01-01T00:00:01.200000000Z core: vault is unsealed\n"
@@ -112,7 +117,9 @@ func TestSealWitnessUsesTheNodeClock(t *testing.T) {
 }
 
 // sys/seal never responds. The seal counts only if the container has terminated Vault and a new process has started.
-func TestAVaultThatHangsAsItSeals(t *testing.T) {
+func TestAVaultThatHangsAsItSeals(t *testing.T) { synctest.Test(t, testAVaultThatHangsAsItSeals) }
+
+func testAVaultThatHangsAsItSeals(t *testing.T) {
 	const (
 		began   = "2001-01-01T00:00:02.000000000Z core: marked as sealed\n"
 		ended   = "2001-01-01T00:00:13.000000000Z " + endedMessage + "\n"

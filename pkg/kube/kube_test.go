@@ -224,7 +224,9 @@ func TestDeleteSkipsForeignObjects(t *testing.T) {
 	}
 }
 
-func TestDefinitionsAreWaitedFor(t *testing.T) {
+func TestDefinitionsAreWaitedFor(t *testing.T) { synctest.Test(t, testDefinitionsAreWaitedFor) }
+
+func testDefinitionsAreWaitedFor(t *testing.T) {
 	definition := decode(t, `{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: things.example.org}}`)
 	definition.Manage()
 	client, _ := cluster(definition...)

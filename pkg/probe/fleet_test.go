@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	batchv1 "k8s.io/api/batch/v1"
@@ -127,6 +128,10 @@ func TestAFleetSharesTheLoad(t *testing.T) {
 }
 
 func TestAFleetThatCannotRunLeavesNothing(t *testing.T) {
+	synctest.Test(t, testAFleetThatCannotRunLeavesNothing)
+}
+
+func testAFleetThatCannotRunLeavesNothing(t *testing.T) {
 	client := cluster(corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{
 		Image: "vaultproof/prober:none", State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ErrImageNeverPull"}},
 	}}})

@@ -229,7 +229,9 @@ func waiting(reason string) corev1.PodStatus {
 	}}
 }
 
-func TestPodsThatNeverRun(t *testing.T) {
+func TestPodsThatNeverRun(t *testing.T) { synctest.Test(t, testPodsThatNeverRun) }
+
+func testPodsThatNeverRun(t *testing.T) {
 	for want, status := range map[string]corev1.PodStatus{
 		"load the image":     waiting("ImagePullBackOff"),
 		"exited with code 3": {ContainerStatuses: []corev1.ContainerStatus{{State: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: 3}}}}},

@@ -40,7 +40,9 @@ func evictorOf(objects ...runtime.Object) (evictor, *fake.Clientset) {
 	return evictor{r: &conformance.Case{}, client: client, namespace: "vault", run: "r1"}, client
 }
 
-func TestDryRunDoesNotEvict(t *testing.T) {
+func TestDryRunDoesNotEvict(t *testing.T) { synctest.Test(t, testDryRunDoesNotEvict) }
+
+func testDryRunDoesNotEvict(t *testing.T) {
 	e, client := evictorOf()
 	var answer error
 	requests := 0
@@ -163,6 +165,10 @@ func TestRestartSealed(t *testing.T) {
 }
 
 func TestRestartSealedThatDoesNotWork(t *testing.T) {
+	synctest.Test(t, testRestartSealedThatDoesNotWork)
+}
+
+func testRestartSealedThatDoesNotWork(t *testing.T) {
 	e, client := evictorOf(standbyPod("old", true))
 	successor := standbyPod("new", true)
 	successor.Annotations = map[string]string{fault.HoldAnnotation: "an operator's"}
@@ -205,7 +211,9 @@ func TestAllStarted(t *testing.T) {
 	}
 }
 
-func TestAwaitCounted(t *testing.T) {
+func TestAwaitCounted(t *testing.T) { synctest.Test(t, testAwaitCounted) }
+
+func testAwaitCounted(t *testing.T) {
 	b := budgetOf("vault", vaultLabels, nil)
 	e, _ := evictorOf(&b)
 	expectError(t, "spent", e.awaitCounted(t.Context(), "vault", 1))

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -52,14 +53,16 @@ func TestForgetDiscardsReadItems(t *testing.T) {
 	}
 }
 
-func TestWaiting(t *testing.T) {
+func TestWaiting(t *testing.T) { synctest.Test(t, testWaiting) }
+
+func testWaiting(t *testing.T) {
 	f := New[int64](10)
 	go func() {
 		<-time.After(50 * time.Millisecond)
 		fill(f, 1)
 	}()
 	began := time.Now()
-	if got, _ := f.After(t.Context(), 0, 10, time.Minute); len(got) != 1 || time.Since(began) > 30*time.Second {
+	if got, _ := f.After(t.Context(), 0, 10, time.Minute); len(got) != 1 || time.Since(began) != 50*time.Millisecond {
 		t.Errorf("waited %s for %v, want it as it came", time.Since(began), got)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
