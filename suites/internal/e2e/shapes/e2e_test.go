@@ -52,8 +52,12 @@ func TestShapes(t *testing.T) {
 		if *entire {
 			r.checks = ""
 		}
-		got, status := result{verdict: "-"}, "passed"
-		if !t.Run(r.name, func(t *testing.T) { r.test(t, config, &removals, &got) }) {
+		got, status := result{verdict: "-"}, "not run" // unless -test.run selects the row
+		passed := t.Run(r.name, func(t *testing.T) {
+			status = "passed"
+			r.test(t, config, &removals, &got)
+		})
+		if !passed {
 			status = "FAILED"
 		}
 		_, _ = fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\n", r.name, r.version, status, got.verdict, got.duration.Round(time.Second), got.outages)
