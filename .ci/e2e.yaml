@@ -1,5 +1,9 @@
 # The end-to-end tests. `make e2e` lists them, `make e2e NAME=...` runs one, and .github/workflows/e2e.yml runs each
-# nightly on a runner of its own. A new test needs only a row here. The doc.go of each package describes its flags.
+# nightly on a runner of its own. These run all of a row's cases. A new test needs only a row here. The doc.go of each
+# package describes its flags.
+#
+# `make e2e NAME=all` runs the rows in this order, each with the one case that SEED selects. It deletes the kind cluster
+# first. The rows then share the cluster and the stack, until one fails or spoils them. ARGS="mutants size" selects rows.
 #
 #   measured  duration of one run on 2 cores, without the setup that `needs` names; omit it until it is measured
 #   timeout   minutes, at most 40; E2E_TIMEOUT=2h overrides it for one run
@@ -17,7 +21,19 @@
 #   args      the test's own flags, as shell words. "$@" is ARGS, and is the default. A test that needs a cluster or
 #             the stack also gets the flags of fixtures/harness.
 #
-# prepare and args can use the variables that E2E in the Makefile sets.
+# Only for NAME=all:
+#
+#   cases     up to 12 parts of the test, which take turns; without them, the row runs whole and requires `measured`
+#               estimate  minutes on 2 cores, estimated from `measured` and the test's steps
+#               run       a regular expression for the entire name of the test and of each level of subtests
+#               package   replaces the row's package
+#   cleanup   shell commands that remove what the test leaves running
+#   spoils    the next row needs a new cluster
+#
+# Cases at the same position run together, so order them to spread the long ones. `go test ./fixtures/internal/ci`
+# verifies that the cases cover the tests, and that the estimates of every seed add up to at most two hours.
+#
+# prepare, cleanup and args can use the variables that E2E in the Makefile sets.
 
 - name: chart
   purpose: deploy/chart and the fixes that lint prints work with HashiCorp's chart.
@@ -27,6 +43,100 @@
   variable: VAULT_CHART # a checkout of hashicorp/vault-helm
   package: ./suites/internal/e2e/chart
 
+# The first cluster.
+- name: takeover
+  purpose: The command up keeps the data of the stack of commit RELEASE.
+  measured: 2.9 min # and 2 min for the cluster
+  timeout: 20
+  needs: empty-cluster
+  package: ./suites/internal/e2e/takeover
+  prepare: |
+    release=$BIN/${RELEASE:?}
+    rm -rf "$release"
+    mkdir -p "$release/fixtures/cmd/deploy"
+    git archive "$RELEASE" | tar -x -C "$release"
+    cp fixtures/takeover/testdata/deploy.go "$release/fixtures/cmd/deploy/main.go"
+    GOGC=400 go build -C "$release" -o bin/ ./fixtures/cmd/deploy ./bootstrap
+  args: --released "$release/bin" "$@"
+  spoils: true # the stack keeps the version of Vault that the release deployed
+
+# The second cluster, without the stack at first.
+- name: upgrade
+  purpose: An upgrade under load survives a pod kill, rolls back, and stops at a version that cannot start.
+  measured: 10.5 min # on a busy machine
+  timeout: 30
+  needs: cluster
+  package: ./suites/internal/e2e/upgrade
+  cases:
+    - {estimate: 3, run: TestUpgrade/a_version_that_cannot_start}
+    - {estimate: 2, run: TestGitOpsWithOnePod}
+    - {estimate: 3, run: TestUpgrade/watch}
+    - {estimate: 5, run: TestUpgrade/upgrade_and_rollback}
+
+- name: oracle
+  purpose: After GO, a real upgrade serves its clients. After NO, it fails as predicted.
+  measured: 24.4 min # on a busy machine
+  timeout: 40
+  needs: cluster
+  package: ./suites/internal/e2e/oracle
+  args: -test.parallel 2 "$@"
+  cases:
+    - {estimate: 4.5, run: TestOracle/shape/chart-kms}
+    - {estimate: 4.5, run: TestOracle/shape/chart-script}
+    - {estimate: 3, run: TestOracle/sound/(chart-defaults|audit-prefix)}
+    - {estimate: 2.5, run: TestOracle/defect/(file-capability|dropped-capabilities)}
+    - {estimate: 4.5, run: TestOracle/shape/operator}
+    - {estimate: 2, run: TestOracle/defect/duplicate-.*}
+    - {estimate: 3.5, run: TestOracle/sound/(plain-manifest|ipc-lock)}
+    - {estimate: 2, run: TestOracle/defect/tls-.*}
+    - {estimate: 2.5, run: TestOracle/defect/(setcap|mlock-unset|syntax)}
+    - {estimate: 2.5, run: TestOracle/defect/(denied-list|audit-mode|templated-wildcard)}
+    - {estimate: 2, run: TestOracle/defect/storage-.*}
+    - {estimate: 2, run: TestOracle/defect/(seal-added|missing-secret)}
+
+- name: shapes
+  purpose: The profile failover and lint raise no false alarm on common deployments.
+  measured: 29.4 min # on a busy machine
+  timeout: 40
+  needs: cluster
+  package: ./suites/internal/e2e/shapes
+  cases:
+    - {estimate: 2.5, run: TestShapes/external}
+    - {estimate: 3, run: TestShapes/chart-awskms}
+    - {estimate: 3, run: TestShapes/chart-script-cronjob}
+    - {estimate: 2, run: TestShapes/single-file}
+    - {estimate: 4.5, run: TestShapes/chart-tls}
+    - {estimate: 4, run: TestShapes/chart-manual}
+    - {estimate: 8.5, run: TestShapes/chart-kms}
+    - {estimate: 3.5, run: TestShapes/single-raft}
+
+# It closes the cluster's egress, which the setup of the stack reopens.
+- name: manifests
+  purpose: Rendered manifests reach nothing outside the cluster, and only a breaking change gets NO.
+  measured: 5.7 min
+  timeout: 40
+  needs: cluster
+  package: ./suites/internal/e2e/manifests
+  cases:
+    - {estimate: 1.5, run: TestCertify}
+    - {estimate: 2.5, run: Test.*Egress.*}
+    - {estimate: 2, run: TestRehearse.*}
+
+# The second cluster with the stack.
+- name: audit
+  purpose: The profile audit creates nothing, and stays within its permissions, time and memory.
+  measured: 1.7 min
+  timeout: 20
+  needs: stack
+  package: ./suites/internal/e2e/audit
+
+- name: gateway
+  purpose: The ingress checks pass through a TLSRoute, and fail once the gateway terminates TLS.
+  measured: 1.3 min # on a busy machine
+  timeout: 20
+  needs: stack
+  package: ./suites/internal/e2e/gateway
+
 - name: plain
   purpose: On a chart's defaults, each weakness is reported, and no other.
   measured: 0.9 min # on a busy machine
@@ -34,6 +144,7 @@
   needs: stack
   package: ./suites/internal/e2e/plain
   prepare: $VP plain
+  cleanup: $VP plain-remove
 
 - name: foreign
   purpose: The findings of third-party setups are reported, and each passes once they are accepted.
@@ -43,6 +154,10 @@
   package: ./suites/internal/e2e/foreign
   run: TestForeignVaults
   args: --setups "$SETUPS" "$@"
+  cases:
+    - {estimate: 2, run: TestForeignVaults/standalone}
+    - {estimate: 1, run: TestForeignVaults/balancer}
+    - {estimate: 1.5, run: TestForeignVaults/postgresql}
 
 - name: reports
   purpose: A check finds the cause of each outage that operators reported, before any fault.
@@ -52,13 +167,17 @@
   package: ./suites/internal/e2e/foreign
   run: TestReports
   args: --setups "$SETUPS" "$@"
-
-- name: shapes
-  purpose: The profile failover and lint raise no false alarm on common deployments.
-  measured: 29.4 min # on a busy machine
-  timeout: 40
-  needs: cluster
-  package: ./suites/internal/e2e/shapes
+  cases:
+    - {estimate: 3, run: TestReports/unnoticed}
+    - {estimate: 2.5, run: TestReports/exhausted}
+    - {estimate: 2.5, run: TestReports/clients}
+    - {estimate: 2, run: TestReports/(reinstalled|meshed)}
+    - {estimate: 2.5, run: TestReports/lapsed}
+    - {estimate: 2.5, run: TestReports/damaged}
+    - {estimate: 2.5, run: TestReports/elections}
+    - {estimate: 2.5, run: TestReports/drifted}
+    - {estimate: 2.5, run: TestReports/renewed}
+    - {estimate: 2.5, run: TestReportsWithClients}
 
 - name: mutants
   purpose: Each broken Vault is reported on the promise that it violates, and on no other.
@@ -67,6 +186,19 @@
   needs: stack
   package: ./suites/internal/e2e/sabotage
   run: TestMutants
+  cases:
+    - {estimate: 3.5, run: TestMutants/(frozen-labels|pinned-service|second-active-label)}
+    - {estimate: 2.5, run: TestMutants/(frozen-in-partition|selects-standbys)}
+    - {estimate: 3.5, run: TestMutants/(standby-while-down|slow-entrypoint)}
+    - {estimate: 2.5, run: TestMutants/script-picks-.*}
+    - {estimate: 3, run: TestMutants/.*-at-start}
+    - {estimate: 3.5, run: TestMutants/(returns-empty|leader-waits-for-lease)}
+    - {estimate: 2, run: TestMutants/key-.*-on-restart}
+    - {estimate: 3, run: TestMutants/key-(always-logged|logged-elsewhere|logged-on-stop)}
+    - {estimate: 4, run: TestMutants/unseals-.*}
+    - {estimate: 3, run: TestMutants/older-(volumes|snapshot)}
+    - {estimate: 2.5, run: TestMutants/(volume-older-than-run|older-tokens|unbroken-file)}
+    - {estimate: 3.5, run: TestMutants/unbroken-raft}
 
 - name: sabotage
   purpose: A killed run leaves nothing behind, and a slow Vault or a run without Chaos Mesh is not certified.
@@ -75,39 +207,23 @@
   needs: stack
   package: ./suites/internal/e2e/sabotage
   run: TestNothingIsLeft|TestWithoutChaosMesh|TestWrongSelector|TestSlowedStack
+  cases:
+    - {estimate: 2, run: (TestWithoutChaosMesh|TestWrongSelector)}
+    - {estimate: 3.5, run: TestNothingIsLeft}
+    - {estimate: 4, run: TestSlowedStack}
 
 - name: bystander
   purpose: Commands, library calls and recover change a third party's Vault only as side-effects.md says.
   timeout: 30
   needs: stack
   package: ./suites/internal/e2e/bystander
-
-- name: audit
-  purpose: The profile audit creates nothing, and stays within its permissions, time and memory.
-  measured: 1.7 min
-  timeout: 20
-  needs: stack
-  package: ./suites/internal/e2e/audit
-
-- name: size
-  purpose: A large Vault is filled and tested within its time and memory. The data stays until `make cluster-down`.
-  timeout: 40
-  needs: stack
-  package: ./suites/internal/e2e/size
-
-- name: manifests
-  purpose: Rendered manifests reach nothing outside the cluster, and only a breaking change gets NO.
-  measured: 5.7 min
-  timeout: 40
-  needs: cluster
-  package: ./suites/internal/e2e/manifests
-
-- name: gateway
-  purpose: The ingress checks pass through a TLSRoute, and fail once the gateway terminates TLS.
-  measured: 1.3 min # on a busy machine
-  timeout: 20
-  needs: stack
-  package: ./suites/internal/e2e/gateway
+  cases:
+    - {estimate: 4, run: TestBystander/(read-only_commands|smoke)}
+    - {estimate: 4.5, run: TestBystander/(audit|mount|remove|pending)_.*}
+    - {estimate: 4, run: TestBystander/library_.*}
+    - {estimate: 4, run: TestBystander/killed_drain.*}
+    - {estimate: 4, run: TestBystander/killed_Role_.*}
+    - {estimate: 4.5, run: TestBystander/(killed_restart_then_seal|failover)}
 
 - name: nightly
   purpose: The CronJob reports a broken Vault in its message, its alert and the retrieved page.
@@ -115,6 +231,55 @@
   timeout: 30
   needs: stack
   package: ./suites/internal/e2e/nightly
+
+- name: upgrade-check
+  purpose: The upgrade check reports deliberate problems, and changes nothing even if it is killed.
+  measured: 3.6 min # on a busy machine
+  timeout: 20
+  needs: stack
+  package: ./suites/internal/e2e/upgradecheck
+  cases:
+    - {estimate: 2, run: TestStandaloneVault}
+    - {estimate: 2, run: (TestChartDefaults|TestNextStart)}
+
+- name: rehearse
+  purpose: The upgrade rehearsal detects a lost policy and missing isolation, and its rollback works.
+  measured: 15.3 min # on a busy machine
+  timeout: 40
+  needs: stack
+  package: ./suites/internal/e2e/rehearse
+  cases:
+    - {estimate: 1.5, run: (TestEgressPolicyIsDetected|TestAKilledRehearsalIsRecoveredFrom)}
+    - {estimate: 3.5, run: TestHealthyVaultUpgradesAndRollsBack}
+    - {estimate: 4.5, run: TestTransitSeal}
+    - {estimate: 1.5, run: TestARestoreDrillOfTheStack}
+    - {estimate: 4, run: TestAnUpgradeFromABackupWithAnUnsealScript}
+    - {estimate: 2, run: TestADrillWithAWSKMS}
+
+- name: deploy
+  purpose: A second Vault is deployed and removed, a redeployment corrects drift, and patches apply on kind.
+  measured: 4.1 min # on a busy machine
+  timeout: 20
+  needs: stack
+  package: ./fixtures/environment/e2e
+  run: TestASecondVault|TestEveryDrift|TestPatches # `make smoke` runs the others
+  cases:
+    - {estimate: 2, run: TestASecondVault.*}
+    - {estimate: 2.5, run: (TestEveryDriftIsCorrected|TestPatchesOnKind)}
+
+- name: gitops
+  purpose: cert-manager issues, takes over and renews; the printed manifests alone pass smoke.
+  measured: 8.2 min # on a busy machine
+  timeout: 30
+  needs: cluster
+  package: ./suites/internal/e2e/gitops
+  prepare: | # with the CRDs of a killed run, up would wait for cert-manager
+    kubectl --kubeconfig "$($VP kubeconfig)" delete crd -l vaultproof.test/owner=gitops
+    $VP up
+  cases:
+    - {estimate: 2.5, run: TestCertManagerInstalledBeforeTheStack}
+    - {estimate: 3, run: TestCertManagerTakesOverAndRenewsUnderLoad}
+    - {estimate: 3, run: TestPrintedManifests}
 
 - name: tenant-faults
   purpose: Tenants log in and keep their leases during faults (TEN-11). Two cores of 2.0 GHz are too slow.
@@ -131,110 +296,9 @@
   needs: stack
   package: ./suites/internal/e2e/tenants
   run: TestOpenTofu
+  cleanup: $VP tenant-down # also for tenant-faults, which shares the tenant cluster
 
-- name: upgrade-check
-  purpose: The upgrade check reports deliberate problems, and changes nothing even if it is killed.
-  measured: 3.6 min # on a busy machine
-  timeout: 20
-  needs: stack
-  package: ./suites/internal/e2e/upgradecheck
-
-- name: rehearse
-  purpose: The upgrade rehearsal detects a lost policy and missing isolation, and its rollback works.
-  measured: 15.3 min # on a busy machine
-  timeout: 40
-  needs: stack
-  package: ./suites/internal/e2e/rehearse
-
-- name: upgrade
-  purpose: An upgrade under load survives a pod kill, rolls back, and stops at a version that cannot start.
-  measured: 10.5 min # on a busy machine
-  timeout: 30
-  needs: cluster
-  package: ./suites/internal/e2e/upgrade
-
-- name: oracle
-  purpose: After GO, a real upgrade serves its clients. After NO, it fails as predicted.
-  measured: 24.4 min # on a busy machine
-  timeout: 40
-  needs: cluster
-  package: ./suites/internal/e2e/oracle
-  args: -test.parallel 2 "$@"
-
-- name: restarts
-  purpose: Planned restarts fail no request and lose no write. Recreates the stack, which deletes Vault's data.
-  measured: 8.1 min
-  timeout: 40
-  needs: docker
-  package: ./suites/internal/e2e/restarts
-  args: --cluster "$CLUSTER" --images "$IMAGES" "$@"
-
-- name: takeover
-  purpose: The command up keeps the data of the stack of commit RELEASE.
-  measured: 2.9 min # and 2 min for the cluster
-  timeout: 20
-  needs: empty-cluster
-  package: ./suites/internal/e2e/takeover
-  prepare: |
-    release=$BIN/${RELEASE:?}
-    rm -rf "$release"
-    mkdir -p "$release/fixtures/cmd/deploy"
-    git archive "$RELEASE" | tar -x -C "$release"
-    cp fixtures/takeover/testdata/deploy.go "$release/fixtures/cmd/deploy/main.go"
-    GOGC=400 go build -C "$release" -o bin/ ./fixtures/cmd/deploy ./bootstrap
-  args: --released "$release/bin" "$@"
-
-- name: deploy
-  purpose: A second Vault is deployed and removed, a redeployment corrects drift, and patches apply on kind.
-  measured: 4.1 min # on a busy machine
-  timeout: 20
-  needs: stack
-  package: ./fixtures/environment/e2e
-  run: TestASecondVault|TestEveryDrift|TestPatches # `make smoke` runs the others
-
-- name: gitops
-  purpose: cert-manager issues, takes over and renews; the printed manifests alone pass smoke.
-  measured: 8.2 min # on a busy machine
-  timeout: 30
-  needs: cluster
-  package: ./suites/internal/e2e/gitops
-  prepare: | # with the CRDs of a killed run, up would wait for cert-manager
-    kubectl --kubeconfig "$($VP kubeconfig)" delete crd -l vaultproof.test/owner=gitops
-    $VP up
-
-- name: own-cluster
-  purpose: The documented commands deploy, certify and remove the stack on a bare cluster.
-  measured: 22.6 min
-  timeout: 40
-  needs: images
-  package: ./suites/internal/e2e/owncluster
-  pause: true
-  args: >-
-    --vaultproof "$TOOL" --images "$IMAGES" --dir "$BIN/own-cluster" --keep="$KEEP_CLUSTER" --more "$*"
-    --flavor "$FLAVOR" --step "$STEP"
-
-- name: managed
-  purpose: With taints, restricted Pod Security and a slow kube-proxy, smoke passes and restarts fail no request.
-  measured: 5.2 min
-  timeout: 20
-  needs: images
-  package: ./suites/internal/e2e/owncluster
-  run: TestOwnCluster
-  skip: TestOwnCluster/(library|nightly)|TestOwnCluster/certify/profile
-  pause: true
-  args: --vaultproof "$TOOL" --images "$IMAGES" --dir "$BIN/own-cluster" --flavor managed --step cluster..restarts "$@"
-
-- name: autopilot
-  purpose: The stack deploys and passes smoke on a cluster that also refuses privileged and host-network pods.
-  measured: 3.4 min
-  timeout: 20
-  needs: images
-  package: ./suites/internal/e2e/owncluster
-  run: TestOwnCluster
-  skip: TestOwnCluster/library|TestOwnCluster/certify/(interrupt|profile)
-  pause: true
-  args: --vaultproof "$TOOL" --images "$IMAGES" --dir "$BIN/own-cluster" --flavor autopilot --step cluster..certify "$@"
-
+# These use the running stack, and would otherwise create their own.
 - name: library
   purpose: A library test verifies all four promises, and is refused a restart from which Vault would not recover.
   measured: 1.3 min
@@ -251,6 +315,16 @@
   package: ./$EXAMPLE
   skip: TestBugs|TestTenantIsDeletedAfterItsDatabase
   args: -p 1 -short "$@" # compiling the next example would take CPU time from the running one
+  cases:
+    - {estimate: 3, run: TestVault, package: ./certify}
+    - {estimate: 2.5, run: TestLongOutage, package: ./checkout}
+    - {estimate: 2, run: TestClient, package: ./ginkgo}
+    - {estimate: 4.5, run: TestCheckout, package: ./checkout}
+    - {estimate: 3, run: TestShop, package: ./agent}
+    - {estimate: 3, run: TestClients, package: ./clients}
+    - {estimate: 1.5, run: TestShop, package: ./e2eframework}
+    - {estimate: 2, run: TestFrozenVault, package: ./checkout}
+    - {estimate: 4.5, run: TestOrders, package: ./orders}
 
 - name: bugs
   purpose: vaulttest's Verify fails each buggy client for the right reason. ARGS=-clients=panic selects clients.
@@ -266,7 +340,39 @@
   timeout: 40
   needs: docker
   package: ./suites/internal/e2e/install
+  cases:
+    - {estimate: 4, run: TestREADME}
+    - {estimate: 3, run: TestLibraryOnKind}
 
+# These two are the last on the stack, because they replace or fill its data.
+- name: restarts
+  purpose: Planned restarts fail no request and lose no write. Recreates the stack, which deletes Vault's data.
+  measured: 8.1 min
+  timeout: 40
+  needs: docker
+  package: ./suites/internal/e2e/restarts
+  args: --cluster "$CLUSTER" --images "$IMAGES" "$@"
+  cases:
+    - {estimate: 1.5, run: TestRestarts/deletions}
+    - {estimate: 1.5, run: TestRestarts/drains}
+    - {estimate: 1.5, run: TestRestarts/rollout}
+    - {estimate: 4, run: TestRestarts/(older-release|upgrade)}
+    - {estimate: 1.5, run: TestRestarts/new-volume}
+    - {estimate: 2, run: TestRestarts/sidecar}
+
+- name: size
+  purpose: A large Vault is filled and tested within its time and memory. The data stays until `make cluster-down`.
+  timeout: 40
+  needs: stack
+  package: ./suites/internal/e2e/size
+  spoils: true
+  cases:
+    - {estimate: 8.5, run: TestSize/reference/(fill|audit)}
+    - {estimate: 1.5, run: TestSize/tenth/(fill|audit)}
+    - {estimate: 9.5, run: TestSize/reference/(fill|quick)}
+    - {estimate: 4, run: TestSize/tenth/(fill|quick)}
+
+# These create and delete clusters of their own.
 - name: pull
   purpose: The README's first command works for an ordinary user who pulls images. Requires root and dockerd 26.
   measured: 6.5 min
@@ -275,3 +381,41 @@
   package: ./fixtures/images
   run: TestFirstRun
   pause: true
+
+- name: autopilot
+  purpose: The stack deploys and passes smoke on a cluster that also refuses privileged and host-network pods.
+  measured: 3.4 min
+  timeout: 20
+  needs: images
+  package: ./suites/internal/e2e/owncluster
+  run: TestOwnCluster
+  skip: TestOwnCluster/library|TestOwnCluster/certify/(interrupt|profile)
+  pause: true
+  args: --vaultproof "$TOOL" --images "$IMAGES" --dir "$BIN/own-cluster" --flavor autopilot --step cluster..certify "$@"
+
+- name: managed
+  purpose: With taints, restricted Pod Security and a slow kube-proxy, smoke passes and restarts fail no request.
+  measured: 5.2 min
+  timeout: 20
+  needs: images
+  package: ./suites/internal/e2e/owncluster
+  run: TestOwnCluster
+  skip: TestOwnCluster/(library|nightly)|TestOwnCluster/certify/profile
+  pause: true
+  args: --vaultproof "$TOOL" --images "$IMAGES" --dir "$BIN/own-cluster" --flavor managed --step cluster..restarts "$@"
+
+- name: own-cluster
+  purpose: The documented commands deploy, certify and remove the stack on a bare cluster.
+  measured: 22.6 min
+  timeout: 40
+  needs: images
+  package: ./suites/internal/e2e/owncluster
+  pause: true
+  args: >-
+    --vaultproof "$TOOL" --images "$IMAGES" --dir "$BIN/own-cluster" --keep="$KEEP_CLUSTER" --more "$*"
+    --flavor "$FLAVOR" --step "$STEP"
+  cases:
+    - {estimate: 5, run: TestOwnCluster/(cluster|push|deploy|certify)}
+    - {estimate: 12, run: TestOwnCluster/(cluster|push|deploy|library)}
+    - {estimate: 5, run: TestOwnCluster/(cluster|push|deploy|remove)}
+    - {estimate: 12, run: TestOwnCluster/(cluster|push|deploy|nightly)}
