@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -135,10 +136,6 @@ func TestTokenFileIsReadAtEachCall(t *testing.T) {
 	}
 }
 
-// retryTimeout is the timeout of a retried call whose error must include the server's response. A busy machine can
-// stall for several hundred milliseconds.
-const retryTimeout = 3 * time.Second
-
 // The key store has a certificate from another CA, and the CA file is corrected while the client runs.
 func TestCAFileIsReadForEachConnection(t *testing.T) {
 	cfg := serve(t, &fake{})
@@ -150,13 +147,12 @@ func TestCAFileIsReadForEachConnection(t *testing.T) {
 	cfg.CAPEM, cfg.CAFile = nil, filepath.Join(t.TempDir(), "ca.crt")
 	testutil.WriteFile(t, cfg.CAFile, string(other.PEM()))
 	c := dial(t, cfg)
-	ctx, cancel := context.WithTimeout(t.Context(), retryTimeout)
-	defer cancel()
-	if _, err := c.Read(ctx, "x"); !errors.Is(err, ErrUnavailable) || !strings.Contains(err.Error(), "the configured CA") {
+	err = c.Create(t.Context(), "x") // a read would be retried until its deadline
+	if !errors.Is(err, ErrUnavailable) || !strings.Contains(err.Error(), "the configured CA") {
 		t.Fatalf("a server of another CA: got %v", err)
 	}
 	testutil.WriteFile(t, cfg.CAFile, right)
-	ctx, cancel = context.WithTimeout(t.Context(), 15*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Second)
 	defer cancel()
 	for err = ErrUnavailable; errors.Is(err, ErrUnavailable) && ctx.Err() == nil; {
 		err = c.Create(ctx, "x") // until the reconnect backoff ends
@@ -326,20 +322,30 @@ func TestErrorsIncludeResourceAndRemedy(t *testing.T) {
 	}
 }
 
+// The deadline expires during a retry, and the error still contains the cause of the retries.
 func TestRetriesAreBoundByTheContext(t *testing.T) {
+	ctx, expire := testutil.Expiring()
+	var calls atomic.Int32
 	f := &fake{access: func() (*secretmanagerpb.AccessSecretVersionResponse, error) {
+		if calls.Add(1) > 1 {
+			expire()
+			<-t.Context().Done()
+		}
 		return nil, status.Error(codes.Unavailable, "backend is down")
 	}}
+	returned := make(chan error, 1)
 	c := dial(t, serve(t, f))
-	ctx, cancel := context.WithTimeout(t.Context(), retryTimeout)
-	defer cancel()
-	start := time.Now()
-	_, err := c.Read(ctx, "x")
-	if !errors.Is(err, ErrUnavailable) || !strings.Contains(err.Error(), "backend is down") {
-		t.Errorf("got %v", err)
-	}
-	if took := time.Since(start); took > 3*retryTimeout {
-		t.Errorf("took %s", took)
+	go func() {
+		_, err := c.Read(ctx, "x")
+		returned <- err
+	}()
+	select {
+	case err := <-returned:
+		if !errors.Is(err, ErrUnavailable) || !strings.Contains(err.Error(), "backend is down") {
+			t.Errorf("got %v", err)
+		}
+	case <-time.After(30 * time.Second): // less than the client's own timeout
+		t.Error("the read continues after its deadline")
 	}
 }
 

@@ -15,8 +15,10 @@ import (
 	"google.golang.org/api/option"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/keepalive"
+	"google.golang.org/grpc/status"
 )
 
 // Config specifies the Secret Manager server and the credentials to use.
@@ -165,10 +167,12 @@ func roots(cfg Config) (*x509.CertPool, error) {
 type lastKey struct{}
 
 // recordLast records the error of a call's last attempt. The client's retry loop returns only the context error if
-// the deadline expires during a backoff, and an operator needs to see the cause of the retries.
+// the deadline expires during a backoff, and an operator needs to see the cause of the retries. For the same
+// reason, an attempt that the deadline interrupts does not replace an earlier error.
 func recordLast(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
 	err := invoke(ctx, method, req, reply, cc, opts...)
-	if last, ok := ctx.Value(lastKey{}).(*error); ok {
+	last, ok := ctx.Value(lastKey{}).(*error)
+	if ok && (*last == nil || status.Code(err) != codes.DeadlineExceeded) {
 		*last = err
 	}
 	return err

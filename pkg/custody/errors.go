@@ -79,7 +79,8 @@ func wrap(op, resource string, err, last error, secret []byte) error {
 	if err == nil {
 		return nil
 	}
-	ended := errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)
+	interruptedRetry := status.Code(err) == codes.DeadlineExceeded && status.Code(last) != codes.DeadlineExceeded
+	ended := interruptedRetry || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)
 	cause := err
 	if ended && last != nil {
 		cause = last

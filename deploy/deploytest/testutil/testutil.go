@@ -69,6 +69,29 @@ func Retry(t testing.TB, what string, attempt func() error) {
 	}
 }
 
+// Expiring returns a context that exceeds its deadline when expire is called, so that a test can place a timeout after
+// an event instead of racing it. expire may be called more than once.
+func Expiring() (ctx context.Context, expire func()) {
+	done := make(chan struct{})
+	return expiring{context.Background(), done}, sync.OnceFunc(func() { close(done) })
+}
+
+type expiring struct {
+	context.Context
+	done chan struct{}
+}
+
+func (e expiring) Done() <-chan struct{} { return e.done }
+
+func (e expiring) Err() error {
+	select {
+	case <-e.done:
+		return context.DeadlineExceeded
+	default:
+		return nil
+	}
+}
+
 // WriteFile creates a file and its directory, and returns the path.
 func WriteFile(t testing.TB, path, content string) string {
 	t.Helper()
