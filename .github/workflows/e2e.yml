@@ -1,4 +1,4 @@
-# Runs every end-to-end test in .ci/e2e.yaml, each with its own runner and kind cluster.
+# Runs every end-to-end test in .ci/e2e.yaml with all of its cases, each test with its own runner and kind cluster.
 name: e2e
 
 on:
@@ -19,7 +19,7 @@ jobs:
       - uses: actions/checkout@v7
         with: {persist-credentials: false}
       - uses: actions/setup-go@v7
-        with: {go-version: "1.26.x", cache: false}
+        with: {go-version: "1.26.x", cache: false} # compiling takes less time than restoring a cache
       - id: read
         run: |
           rows=$(go run ./fixtures/internal/ci --matrix)

@@ -15,10 +15,15 @@ concurrency:
 
 jobs:
   test:
+    name: test (${{ matrix.target }})
     strategy:
       fail-fast: false
       matrix:
-        target: [integration, unit, smoke, vulnerabilities]
+        include:
+          - {target: integration, cache: plain, save-cache: true} # also for e2e.yml
+          - {target: unit, cache: race, save-cache: true}
+          - {target: smoke, cache: race, save-cache: false}
+          - {target: vulnerabilities, cache: plain, save-cache: false}
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:
@@ -28,6 +33,8 @@ jobs:
         with:
           arguments: ${{ matrix.target }}
           artifact: ${{ matrix.target }}
+          cache: ${{ matrix.cache }}
+          save-cache: ${{ matrix.save-cache }}
 
   # The README's two commands as a user runs them: without root or a conda client, and with pulled images.
   readme:
@@ -36,8 +43,7 @@ jobs:
     steps:
       - uses: actions/checkout@v7
         with: {persist-credentials: false}
-      - uses: actions/setup-go@v7
-        with: {go-version: "1.26.x", cache: false}
+      - uses: ./.github/actions/go
       - name: Meet the prerequisites, and remove the runner's conda
         run: |
           sudo rm -rf /usr/local/lib/android /usr/share/dotnet /usr/local/.ghcup /usr/share/miniconda /usr/bin/conda

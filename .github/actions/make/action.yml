@@ -8,6 +8,12 @@ inputs:
   artifact:
     description: Name of the uploaded artifact.
     required: true
+  cache:
+    description: Go's build cache to restore, plain or race.
+    default: plain
+  save-cache:
+    description: Whether this job saves that cache. Only the job that compiles the most for it may do so.
+    default: "false"
 
 runs:
   using: composite
@@ -15,10 +21,10 @@ runs:
     - name: Free disk space for images and caches
       shell: bash
       run: sudo rm -rf /usr/local/lib/android /usr/share/dotnet /usr/local/.ghcup
-    - uses: actions/setup-go@v7
+    - id: go
+      uses: ./.github/actions/go
       with:
-        go-version: "1.26.x"
-        cache: false # make runs as root, which has its own caches
+        cache: ${{ inputs.cache }}
     # Released builds from conda-forge save compiling the programs that the tests require.
     - uses: mamba-org/setup-micromamba@v3
       with:
@@ -34,7 +40,15 @@ runs:
         ARGUMENTS: ${{ inputs.arguments }}
       run: |
         read -ra arguments <<<"$ARGUMENTS"
-        sudo env "PATH=$PATH" CI=true make "${arguments[@]}" 2>&1 | tee "$RUNNER_TEMP/make.log"
+        cache=$(go env GOCACHE)
+        sudo env "PATH=$PATH" "GOCACHE=$cache" CI=true make "${arguments[@]}" 2>&1 | tee "$RUNNER_TEMP/make.log"
+        sudo chown -R "$USER" "$cache"
+    # A saved cache cannot be changed, so a job that failed early must not save it. All branches can restore main's.
+    - if: inputs.save-cache == 'true' && github.ref == 'refs/heads/main' && steps.go.outputs.cache-hit != 'true'
+      uses: actions/cache/save@v6
+      with:
+        path: ~/.cache/go-build
+        key: ${{ steps.go.outputs.cache-key }}
     - name: Collect the log and the reports
       if: always()
       shell: bash
