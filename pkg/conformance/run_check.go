@@ -14,7 +14,6 @@ import (
 
 	"github.com/onsi/ginkgo/v2"
 	"github.com/onsi/ginkgo/v2/types"
-	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/report"
@@ -198,7 +197,8 @@ func (s *session) prepareCheck(ctx context.Context, c registered, r *Case) error
 		r.Traffic = traffic
 	}
 	if c.custom && c.mayDisrupt() { // it may delete any pod with its own client, and relies on --unseal
-		err := s.faults.RecordDeletion(ctx, func(corev1.Pod) bool { return true })
+		done, err := s.faults.RecordAnyDeletions(ctx, c.specTimeout())
+		r.DeferCleanup(func(context.Context) error { return done() })
 		if err != nil {
 			return r.Inconclusive("%w", err)
 		}

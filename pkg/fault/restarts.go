@@ -37,12 +37,34 @@ type restart struct {
 	Until time.Time `json:"until"`
 
 	declared bool // Deleted is only assumed, until the fault records what it does
+	repeats  bool // the replacement may be deleted too
 }
 
 // RecordDeletion records that the run may delete the Vault pods that selects accepts, so that an [Unsealer] unseals
 // their replacements. The faults of this package and package trial call it. Without an Unsealer, it does nothing.
 func (e *Env) RecordDeletion(ctx context.Context, selects func(corev1.Pod) bool) error {
 	return e.recordRestarts(ctx, selects, restart{Deleted: true, declared: true}, 0)
+}
+
+// RecordAnyDeletions is like [Env.RecordDeletion] for a caller that may delete any Vault pod, also repeatedly, until
+// it calls done or the timeout expires.
+func (e *Env) RecordAnyDeletions(ctx context.Context, timeout time.Duration) (done func() error, err error) {
+	if e == nil || e.unsealer == nil {
+		return func() error { return nil }, nil
+	}
+	u, deadline := e.unsealer, time.Now().Add(timeout)
+	done = func() error {
+		u.mu.Lock()
+		defer u.mu.Unlock()
+		unused := max(0, time.Until(deadline))
+		for i := range u.restarts {
+			if r := &u.restarts[i]; r.repeats { // it is kept, because the last deletion may still be in progress
+				r.repeats, r.declared, r.Until = false, true, r.Until.Add(-unused)
+			}
+		}
+		return u.save()
+	}
+	return done, e.recordRestarts(ctx, func(corev1.Pod) bool { return true }, restart{Deleted: true, repeats: true}, timeout)
 }
 
 // recordDeletion is RecordDeletion for a fault that deletes or evicts pods within a duration.
@@ -129,6 +151,11 @@ func (u *Unsealer) add(ctx context.Context, pod *corev1.Pod, r restart) {
 // settle drops the records that led to a pod's container. It keeps those of faults that may still stop it or its pod.
 func (u *Unsealer) settle(pod *corev1.Pod, container string) {
 	u.managed[pod.UID] = true
+	for i := range u.restarts {
+		if r := &u.restarts[i]; r.repeats && (r.UID == pod.UID || r.precedes(pod)) {
+			r.follow(pod, container)
+		}
+	}
 	matched := false // each pod of a Deployment replaces only one other
 	u.restarts = slices.DeleteFunc(u.restarts, func(r restart) bool {
 		switch {
@@ -151,6 +178,14 @@ func (u *Unsealer) settle(pod *corev1.Pod, container string) {
 	}
 }
 
+// follow moves the record to a pod's current container.
+func (r *restart) follow(pod *corev1.Pod, container string) {
+	if len(r.Existing) > 0 && r.precedes(pod) {
+		r.Existing = append(r.Existing, pod.UID)
+	}
+	r.Pod, r.UID, r.Created, r.Container = pod.Name, pod.UID, pod.CreationTimestamp.Time, container
+}
+
 // precedes reports whether pod has taken the place of the recorded pod.
 func (r restart) precedes(pod *corev1.Pod) bool {
 	if len(r.Existing) > 0 {
@@ -169,7 +204,7 @@ func (u *Unsealer) caused(ctx context.Context, r restart, pod *corev1.Pod, statu
 		last := status.LastTerminationState.Terminated
 		return downSinceFault || !r.Started && last != nil && last.ContainerID == r.Container && !last.FinishedAt.After(r.Until)
 	}
-	if !r.precedes(pod) || u.replacedAgain(ctx, r, pod) {
+	if !r.precedes(pod) || !r.repeats && u.replacedAgain(ctx, r, pod) {
 		return false
 	}
 	if u.live() {

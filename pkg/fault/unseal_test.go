@@ -57,6 +57,13 @@ func (r *unsealingRun) partition() {
 	testutil.Must(r.t, r.env.recordChaos(r.t.Context(), r.env.partitionObject("all", []string{"vault-0"}, nil, time.Minute)))
 }
 
+// beginCustomCheck returns the function that ends the check.
+func (r *unsealingRun) beginCustomCheck() func() error {
+	done, err := r.env.RecordAnyDeletions(r.t.Context(), time.Hour)
+	testutil.Must(r.t, err)
+	return done
+}
+
 func (r *unsealingRun) unseal() []*owned.Kept {
 	kept, err := owned.Split(r.keys.Finish(r.t.Context()))
 	testutil.Must(r.t, err)
@@ -98,6 +105,12 @@ func TestRecoverUnsealsOnlyWhatAKilledRunLeftSealed(t *testing.T) {
 	}{
 		"the run deleted the pod":      {"info", (*unsealingRun).deletePod, ""},
 		"the run killed the container": {"info", (*unsealingRun).killContainer, ""},
+		"a custom check deleted it twice": {"info", func(r *unsealingRun) {
+			r.beginCustomCheck()
+			r.replacePod(0)
+			r.unseal()
+			r.replacePod(10 * time.Minute)
+		}, ""},
 		"then its liveness probe restarted it": {"info", func(r *unsealingRun) {
 			r.deletePod()
 			r.restartContainer(time.Hour)
@@ -191,6 +204,36 @@ func TestLiveRunUnsealsOnlyWhatItRestarted(t *testing.T) {
 			testutil.Must(r.t, r.env.RecordDeletion(r.t.Context(), func(corev1.Pod) bool { return true }))
 			r.replacePod(0)
 		}, ""},
+		"a custom check deleted the pod twice": {func(r *unsealingRun) {
+			end := r.beginCustomCheck()
+			r.replacePod(0)
+			r.expect(r.unseal(), "")
+			r.replacePod(0)
+			testutil.Must(r.t, end())
+		}, ""},
+		"a custom check deleted the pod after a fault": {func(r *unsealingRun) {
+			r.beginCustomCheck()
+			r.killContainer()
+			r.expect(r.unseal(), "")
+			r.replacePod(0)
+		}, ""},
+		"a custom check deleted the sealed replacement": {func(r *unsealingRun) {
+			r.beginCustomCheck()
+			r.replacePod(0)
+			r.replacePod(0)
+		}, ""},
+		"an operator sealed it, and a custom check deleted it": {func(r *unsealingRun) {
+			r.operatorSeals()
+			r.beginCustomCheck()
+			r.replacePod(0)
+		}, noRestart},
+		"an operator replaced the pod of a finished custom check": {func(r *unsealingRun) {
+			end := r.beginCustomCheck()
+			r.replacePod(0)
+			testutil.Must(r.t, end())
+			r.expect(r.unseal(), "")
+			r.replacePod(0)
+		}, noRestart},
 		"an operator deleted the pod": {func(r *unsealingRun) { r.replacePod(0) }, noRestart},
 		"an operator deleted it during a declared kill": {func(r *unsealingRun) {
 			testutil.Must(r.t, r.env.RecordDeletion(r.t.Context(), func(corev1.Pod) bool { return true }))
@@ -244,5 +287,18 @@ func TestEachPodOfADeploymentReplacesOneDeletedPod(t *testing.T) {
 	u.settle(second, "3")
 	if len(u.restarts) != 0 {
 		t.Errorf("after both replacements, the records are %v", u.restarts)
+	}
+}
+
+func TestACustomCheckMayReplaceThePodOfADeploymentRepeatedly(t *testing.T) {
+	u := &Unsealer{managed: map[types.UID]bool{}, restarts: []restart{
+		{UID: "a", Deleted: true, Existing: []types.UID{"a"}, repeats: true},
+	}}
+	for _, uid := range []types.UID{"b", "c"} {
+		replacement := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{UID: uid, Name: "vault-" + string(uid)}}
+		if len(u.restarts) != 1 || !u.restarts[0].precedes(replacement) {
+			t.Fatalf("before replacement %s, the records are %v", uid, u.restarts)
+		}
+		u.settle(replacement, string(uid))
 	}
 }

@@ -1,0 +1,76 @@
+package conformance
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/http"
+	"testing"
+
+	"github.com/onsi/ginkgo/v2"
+	"github.com/onsi/gomega"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/kubernetes/fake"
+	"k8s.io/client-go/rest"
+
+	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/owned"
+	"github.com/vaultproof/vaultproof/pkg/target"
+)
+
+// unreachablePods is the transport of a cluster whose pods accept no connection.
+type unreachablePods struct{ http.RoundTripper }
+
+func (unreachablePods) DialPod(context.Context, string, string, int) (net.Conn, error) {
+	return nil, errors.New("the pod is unreachable")
+}
+
+// The tests of package fault show that a real Vault gets the keys if Allow permits it.
+func TestUnsealCoversThePodsThatACustomCheckDeletes(t *testing.T) {
+	podWith := func(uid types.UID) *corev1.Pod {
+		return &corev1.Pod{
+			ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: "vault-0", UID: uid},
+			Status: corev1.PodStatus{
+				ContainerStatuses: []corev1.ContainerStatus{{Name: "vault", ContainerID: "containerd://" + string(uid)}},
+			},
+		}
+	}
+	for name, c := range map[string]struct {
+		restarts string
+		builtIn  bool
+		want     gomega.OmegaMatcher
+	}{
+		"a custom check":                       {"deletes a standby", false, gomega.Succeed()},
+		"a custom check that restarts nothing": {"", false, gomega.Satisfy(owned.IsKept)},
+		"a built-in check":                     {"deletes a standby", true, gomega.Satisfy(owned.IsKept)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			g := gomega.NewWithT(t)
+			withCatalogue(t)
+			s, client, keys := newTestSession(t), fake.NewClientset(podWith("original")), &target.KeyHolder{}
+			s.faults = &fault.Env{Client: client, Namespace: "vault", Container: "vault", Journal: s.journal}
+			vault := &target.Target{
+				Config: &rest.Config{Transport: unreachablePods{}}, Client: client, Namespace: "vault", Selector: labels.Everything(),
+			}
+			g.Expect(s.faults.NewUnsealer(t.Context(), vault, keys, "target.yaml")).Error().NotTo(gomega.HaveOccurred())
+
+			var decisions []error
+			check := good()
+			check.ID, check.Restarts = "OWN-01", c.restarts
+			It(check, Conformance, func(ctx ginkgo.SpecContext, _ *Case) error {
+				for _, replacement := range []*corev1.Pod{podWith("first"), podWith("second")} {
+					decisions = append(decisions, keys.Allow(ctx, replacement))
+				}
+				return nil
+			})
+			registered := lookup(check.ID)
+			g.Expect(registered.custom).To(gomega.BeTrue())
+			registered.custom = !c.builtIn
+			result := s.runUnrecorded(registered)
+			g.Expect(decisions).To(gomega.HaveExactElements(c.want, c.want), result.Reason)
+		})
+	}
+}
