@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/hashicorp/vault/api"
 	"github.com/onsi/ginkgo/v2"
@@ -79,14 +80,22 @@ type endpoint struct {
 	path, body string
 	// cancel aborts a started attempt. Canceling a rekey requires the attempt's nonce.
 	cancel func(sys *api.Sys, ctx context.Context, nonce string) error
+	// command is the operator's command for such attempts.
+	command string
 }
 
 var endpoints = []endpoint{
 	{"sys/generate-root/attempt", `{}`, func(sys *api.Sys, ctx context.Context, _ string) error {
 		return sys.GenerateRootCancelWithContext(ctx)
-	}},
-	{"sys/rekey/init", `{"secret_shares":1,"secret_threshold":1}`, (*api.Sys).RekeyCancelWithContextWithNonce},
+	}, "vault operator generate-root"},
+	{
+		"sys/rekey/init", `{"secret_shares":1,"secret_threshold":1}`, (*api.Sys).RekeyCancelWithContextWithNonce,
+		"vault operator rekey",
+	},
 }
+
+// attemptTimeout limits the requests that start and cancel one attempt.
+const attemptTimeout = 20 * time.Second
 
 // answer is a pod's response to a request without a token.
 type answer struct {
@@ -94,9 +103,10 @@ type answer struct {
 	status    int
 	errors    []string
 	nonce     string // set if an attempt was started
+	open      bool   // that attempt could not be canceled
 }
 
-// requestWithoutToken calls every endpoint of a pod. Any attempt that the pod accepts is canceled when the check ends.
+// requestWithoutToken calls every endpoint of a pod.
 func requestWithoutToken(ctx context.Context, r *conformance.Case, pod string) ([]answer, error) {
 	client, done, err := r.Target.Pod(ctx, pod)
 	if err != nil {
@@ -105,17 +115,32 @@ func requestWithoutToken(ctx context.Context, r *conformance.Case, pod string) (
 	defer done()
 	var answers []answer
 	for _, d := range endpoints {
-		got, err := put(ctx, client, d)
+		got, err := putAndCancel(ctx, client, d)
 		if err != nil {
 			return nil, fmt.Errorf("querying pod %s: %w", pod, err)
 		}
 		got.pod = pod
 		answers = append(answers, got)
-		if got.accepted() {
-			r.DeferCleanup(func(ctx context.Context) error { return cancelAttempt(ctx, r.Target, d, got) })
+		if got.open {
+			r.DeferCleanup(func(ctx context.Context) error { return cancelAgain(ctx, r.Target, d, got) })
 		}
 	}
 	return answers, nil
+}
+
+// putAndCancel immediately cancels an attempt that its request starts, because that attempt blocks the operators, and
+// nothing cancels it after a killed run.
+func putAndCancel(ctx context.Context, client *api.Client, d endpoint) (answer, error) {
+	if err := ctx.Err(); err != nil {
+		return answer{}, err
+	}
+	ctx, stop := context.WithTimeout(context.WithoutCancel(ctx), attemptTimeout) // an interrupt must not lose the nonce
+	defer stop()
+	got, err := put(ctx, client, d)
+	if err == nil && got.accepted() {
+		got.open = cancelAttempt(ctx, client, d, got.nonce) != nil // cancelAgain reports the error
+	}
+	return got, err
 }
 
 // put sends one request without a token.
@@ -142,14 +167,35 @@ func put(ctx context.Context, client *api.Client, d endpoint) (answer, error) {
 	return answer{path: d.path, status: response.StatusCode, nonce: begun.Nonce}, nil
 }
 
-func cancelAttempt(ctx context.Context, t *target.Target, d endpoint, begun answer) error {
-	client, done, err := t.Pod(ctx, begun.pod)
+// cancelAttempt cancels the attempt with this nonce. It reads the nonce first, because Vault cancels any attempt.
+func cancelAttempt(ctx context.Context, client *api.Client, d endpoint, nonce string) error {
+	response, err := client.Logical().ReadRawWithContext(ctx, d.path)
+	if response != nil {
+		defer response.Body.Close()
+	}
 	if err != nil {
 		return err
 	}
-	defer done()
-	if err := d.cancel(client.Sys(), ctx, begun.nonce); err != nil {
-		return fmt.Errorf("canceling the attempt that pod %s started at %s without a token: %w", begun.pod, d.path, err)
+	var current struct{ Nonce string }
+	if err := response.DecodeJSON(&current); err != nil {
+		return err
+	}
+	if nonce == "" || current.Nonce != nonce {
+		return nil
+	}
+	return d.cancel(client.Sys(), ctx, nonce)
+}
+
+func cancelAgain(ctx context.Context, t *target.Target, d endpoint, begun answer) error {
+	client, done, err := t.Pod(ctx, begun.pod)
+	if err == nil {
+		defer done()
+		err = cancelAttempt(ctx, client, d, begun.nonce)
+	}
+	if err != nil {
+		return fmt.Errorf("cannot cancel the attempt that pod %s started at %s without a token; "+
+			"if `%s -status` shows the nonce %s, run `%[3]s -cancel -nonce=%[4]s`: %w",
+			begun.pod, d.path, d.command, begun.nonce, err)
 	}
 	return nil
 }

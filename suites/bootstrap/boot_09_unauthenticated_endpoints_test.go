@@ -4,7 +4,10 @@ import (
 	"errors"
 	"testing"
 
+	. "github.com/onsi/gomega"
+
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
+	"github.com/vaultproof/vaultproof/pkg/ceremony/vaulttest"
 )
 
 func TestAllBeRejected(t *testing.T) {
@@ -49,6 +52,36 @@ func TestPutParsesTheResponse(t *testing.T) {
 		if got, err := put(t.Context(), stubVault(t, status, body), endpoints[0]); err != nil || got.status != status || got.refused() {
 			t.Errorf("status %d: %+v, error %v", status, got, err)
 		}
+	}
+}
+
+func TestOnlyTheChecksOwnAttemptIsCanceled(t *testing.T) {
+	t.Parallel()
+	server := vaulttest.NewHost(t).Server("vault")
+	testutil.WriteFile(t, server.Config(), server.BaseConfig()+`storage "inmem_ha" {}
+enable_unauthenticated_access = ["generate-root", "rekey"]
+`)
+	server.Start()
+	client := server.Initialize().Client("")
+	for _, d := range endpoints {
+		t.Run(d.path, func(t *testing.T) {
+			g, ctx := NewWithT(t), t.Context()
+			own, err := putAndCancel(ctx, client, d)
+			g.Expect(err).NotTo(HaveOccurred())
+			g.Expect(own.accepted()).To(BeTrue())
+			g.Expect(own.open).To(BeFalse())
+
+			operators, err := put(ctx, client, d)
+			g.Expect(err).NotTo(HaveOccurred())
+			g.Expect(operators.accepted()).To(BeTrue(), "the check's attempt blocks the operator")
+
+			g.Expect(cancelAttempt(ctx, client, d, own.nonce)).To(Succeed())
+			for range 2 { // a rejected request must not cancel the attempt either
+				next, err := putAndCancel(ctx, client, d)
+				g.Expect(err).NotTo(HaveOccurred())
+				g.Expect(next.errors).To(ContainElement(ContainSubstring("already in progress")))
+			}
+		})
 	}
 }
 
