@@ -182,6 +182,8 @@ WAITING := ./suites/internal/upgrade/rehearse ./suites/internal/expiry ./suites/
 UNRACED := ./deploy/nightly ./deploy/terraform ./fixtures/cmd/lint/... ./fixtures/install/... ./fixtures/setup \
   ./fixtures/internal/ci ./fixtures/internal/compat ./fixtures/internal/host ./fixtures/internal/pages \
   ./pkg/report ./suites/cmd/vaultproof ./suites/internal/failedrequests ./suites/internal/lint
+# In these packages, only some tests omit the race detector.
+PARTLY_RACED := ./pkg/probe ./pkg/probe/internal/load ./pkg/terraform
 # $(call except,A,B) lists the packages of A that are not in B.
 except = $$(go list $1 | grep -vxFf <(go list $2))
 
@@ -209,11 +211,14 @@ run-early-tests: test-programs
 run-other-tests: lint test-programs
 	source $(BIN)/programs.env; $(call gotest,other) -ldflags='-s -w' -p 9 $(call except,$(WAITING) ./...,$(EARLY))
 
-# The second run includes the packages in which only some tests omit the race detector.
 run-race-tests: test-programs
 	source $(BIN)/programs.env; trap '$(SUMMARY)' EXIT; status=0; \
 	$(RACE_ENV) $(call gotest,race) $(RACE) $(call except,$(EARLY) $(WAITING) ./...,$(UNRACED)) || status=$$?; \
-	$(call gotest,unraced) -ldflags='-s -w' -p 5 ./pkg/probe ./pkg/probe/internal/load ./pkg/terraform $(UNRACED) || status=$$?; \
+	$(call gotest,unraced) -ldflags='-s -w' -p 5 $(UNRACED) || status=$$?; \
+	for package in $(PARTLY_RACED); do \
+	  $(call gotest,unraced-$${package##*/}) -ldflags='-s -w' $$package \
+	    -skip "$$(fixtures/setup/completed $(BIN)/results/race.json $$package)" || status=$$?; \
+	done; \
 	exit $$status
 
 test-runner: go
@@ -329,7 +334,7 @@ E2E = $(foreach name,VP CLUSTER IMAGES SEED SETUPS RELEASE FLAVOR STEP EXAMPLE E
   $(foreach name,BIN TOOL ARTIFACTS,$(name)='$(abspath $($(name)))') \
   KEEP_CLUSTER=$(if $(filter yes,$(KEEP)),true,false) PAUSED="$(PAUSED)" go run ./fixtures/internal/ci
 
-e2e: go ## Run one end-to-end test of .ci/e2e.yaml (NAME=its name, ARGS=its flags); without NAME, list them
+e2e: go ## Run an end-to-end test of .ci/e2e.yaml (NAME=its name or all, ARGS=its flags); without NAME, list them
 	@$(E2E) '$(NAME)' $(ARGS)
 
 # The targets of earlier releases.
