@@ -214,6 +214,7 @@
 
 - name: bystander
   purpose: Commands, library calls and recover change a third party's Vault only as side-effects.md says.
+  measured: 15.5 min # on a busy machine
   timeout: 30
   needs: stack
   package: ./suites/internal/e2e/bystander
