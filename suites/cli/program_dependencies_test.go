@@ -1,12 +1,14 @@
-package main
+package cli
 
 import (
+	"bytes"
+	"encoding/json"
 	"os"
+	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
-
-	"golang.org/x/tools/go/packages"
 )
 
 // unwanted are large packages that the program does not need. They are in modules that go.mod
@@ -26,29 +28,32 @@ var unwanted = []string{
 const maxSourceMB = 82
 
 func TestProgramDependenciesStayBounded(t *testing.T) {
-	program, err := packages.Load(&packages.Config{
-		Context: t.Context(),
-		Mode:    packages.NeedName | packages.NeedFiles | packages.NeedImports | packages.NeedDeps,
-		Env:     append(os.Environ(), "CGO_ENABLED=0", "GOWORK=off", "GOFLAGS=-mod=readonly -buildvcs=false"),
-	}, ".")
+	list := exec.CommandContext(t.Context(), "go", "list", "-deps", "-json=ImportPath,Imports,Dir,GoFiles", "../cmd/vaultproof")
+	list.Env = append(os.Environ(), "CGO_ENABLED=0", "GOWORK=off", "GOFLAGS=-mod=readonly -buildvcs=false")
+	list.Stderr = t.Output()
+	out, err := list.Output()
 	if err != nil {
 		t.Fatal(err)
 	}
 	var size int64
-	for p := range packages.Postorder(program) {
-		for _, err := range p.Errors {
-			t.Error(err)
+	for decoder := json.NewDecoder(bytes.NewReader(out)); decoder.More(); {
+		var p struct {
+			ImportPath, Dir  string
+			Imports, GoFiles []string
 		}
-		for path := range p.Imports {
+		if err := decoder.Decode(&p); err != nil {
+			t.Fatal(err)
+		}
+		for _, path := range p.Imports {
 			if slices.Contains(unwanted, path) {
-				t.Errorf("%s imports %s, which the program must not depend on", p.PkgPath, path)
+				t.Errorf("%s imports %s, which the program must not depend on", p.ImportPath, path)
 			}
 		}
-		if strings.HasPrefix(p.PkgPath, "github.com/vaultproof/vaultproof/") {
+		if strings.HasPrefix(p.ImportPath, "github.com/vaultproof/vaultproof/") {
 			continue
 		}
 		for _, file := range p.GoFiles {
-			info, err := os.Stat(file)
+			info, err := os.Stat(filepath.Join(p.Dir, file))
 			if err != nil {
 				t.Fatal(err)
 			}
