@@ -1,8 +1,11 @@
 package main
 
 import (
+	"debug/buildinfo"
 	"debug/elf"
 	"os"
+	"runtime/debug"
+	"slices"
 	"testing"
 
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
@@ -15,6 +18,11 @@ const maxProgram = 25_000_000
 // and no libraries, so it has to be linked statically.
 func TestProgram(t *testing.T) {
 	binary := testprogram.Build(t, ".")
+	build, err := buildinfo.ReadFile(binary)
+	must(t, err)
+	if slices.Contains(build.Settings, debug.BuildSetting{Key: "CGO_ENABLED", Value: "1"}) {
+		t.Skip("the image is built without cgo: set CGO_ENABLED=0, as `make integration` does")
+	}
 	info, err := os.Stat(binary)
 	must(t, err)
 	t.Logf("%.1f MB", float64(info.Size())/1e6)
