@@ -29,6 +29,7 @@ import (
 	"k8s.io/client-go/rest"
 	clienttesting "k8s.io/client-go/testing"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
@@ -177,6 +178,7 @@ func wantOneLine(t *testing.T, err error, parts ...string) {
 }
 
 func TestTheRealProberIsCompiledAndStreamed(t *testing.T) {
+	testprogram.Integration(t)
 	if runtime.GOOS != "linux" {
 		t.Skip("the prober is a Linux program")
 	}
