@@ -25,6 +25,9 @@ type defect struct {
 	tls bool
 	// polls means that the check repeats its requests until a deadline. Each fails only the first time, and always.
 	polls bool
+	// waits means that the check sends the same requests for many rounds, and evaluates the last one. Each request
+	// fails in its first two and last two rounds, and always.
+	waits bool
 	// scans means that the check tests the secret scanner, whose pooled decoders must not pass from one synctest bubble
 	// to another.
 	scans bool
@@ -56,7 +59,7 @@ var defects = []defect{
 	}},
 
 	{check: "BOOT-01", name: "two cluster IDs", introduce: func(d *deployment) { d.pods[2].clusterID = "22222222-2222" }},
-	{check: "BOOT-01", name: "a non-voter", sidecar: true, introduce: demote},
+	{check: "BOOT-01", name: "a non-voter", sidecar: true, waits: true, introduce: demote},
 	{check: "BOOT-06", name: "the last pod was initialized", introduce: func(d *deployment) { d.logs["vault-2/vault"] = "security barrier initialized" }},
 	{check: "BOOT-07", name: "the root token is valid", forbiddenIsHealthy: "auth/token/lookup-self", introduce: func(d *deployment) { d.rootValid = true }},
 	{check: "BOOT-08", name: "a root token", forbiddenIsHealthy: "lookup-accessor", introduce: func(d *deployment) { d.replaceData("accessor other", "default", "root") }},

@@ -107,6 +107,9 @@ func (d defect) test(t *testing.T, check conformance.Check, setup []injection) {
 		limit = 1
 	}
 	all := c.injections(limit)
+	if d.waits {
+		all = slices.DeleteFunc(all, c.inMiddleRound)
+	}
 	t.Logf("%d requests", len(all)/len(failures))
 	for _, i := range all {
 		if d.verify(t, i, r.evaluate(d.check, i)); i.repeat == 0 && c.repeated() {

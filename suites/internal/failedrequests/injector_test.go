@@ -74,6 +74,13 @@ func (in *injector) repeated() bool {
 	return in.counts[in.injection.name] > in.injection.repeat+1
 }
 
+// inMiddleRound reports whether at least two requests with the same name were recorded before and after this one.
+func (in *injector) inMiddleRound(i injection) bool {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	return i.repeat >= 2 && i.repeat < in.counts[i.name]-2
+}
+
 // injections returns every failure of every recorded request, for at most limit requests with the same name.
 func (in *injector) injections(limit int) (all []injection) {
 	in.mu.Lock()
