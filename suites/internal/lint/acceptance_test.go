@@ -12,6 +12,7 @@ import (
 
 	"sigs.k8s.io/yaml"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
@@ -104,6 +105,7 @@ func errorIdentities(r *Result) (text string) {
 }
 
 func TestConvertedAcceptancesHideNothingNew(t *testing.T) {
+	testprogram.Integration(t)
 	for _, c := range hiddenProblems {
 		t.Run(c.name, func(t *testing.T) {
 			before := edited(t, c.accepted...)

@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	certutil "k8s.io/client-go/util/cert"
+	"time"
 
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
+	"github.com/vaultproof/vaultproof/pkg/issuer"
 )
 
 func scaledTo(replicas int) []string {
@@ -34,11 +34,15 @@ func TestTransitions(t *testing.T) {
 		return withObjects("{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRoleBinding, metadata: {name: " + name + "}, roleRef: {kind: ClusterRole, name: 'system:auth-delegator'}, subjects: [{kind: ServiceAccount, name: vault, namespace: vault}]}")
 	}
 	secret := func() []string {
-		chain, key, err := certutil.GenerateSelfSignedCertKey("*.vault-internal", nil, nil)
+		ca, err := issuer.NewCA("CA", 365*24*time.Hour)
 		if err != nil {
 			t.Fatal(err)
 		}
-		return withObjects(fmt.Sprintf("{apiVersion: v1, kind: Secret, metadata: {name: vault-tls}, stringData: {tls.crt: %[1]q, ca.crt: %[1]q, tls.key: %[2]q}}", chain, key))
+		pair, err := ca.Server("vault", []string{"*.vault-internal"}, 365*24*time.Hour)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return withObjects(fmt.Sprintf("{apiVersion: v1, kind: Secret, metadata: {name: vault-tls}, stringData: {tls.crt: %q, ca.crt: %q, tls.key: %q}}", pair.Cert, ca.PEM(), pair.Key))
 	}
 	removed := func(kind string) []string {
 		return []string{"kind: " + kind + "\nmetadata: {name: vault-labels}", "kind: " + kind + "\nmetadata: {name: other, namespace: other}"}
