@@ -181,7 +181,7 @@ WAITING := ./suites/internal/upgrade/rehearse ./suites/internal/expiry ./suites/
 # thousands of times, which the race detector makes several times slower.
 UNRACED := ./deploy/nightly ./deploy/terraform ./fixtures/cmd/lint/... ./fixtures/install/... ./fixtures/setup \
   ./fixtures/internal/ci ./fixtures/internal/compat ./fixtures/internal/host ./fixtures/internal/pages \
-  ./pkg/report ./suites/cmd/vaultproof ./suites/internal/failedrequests ./suites/internal/lint
+  ./pkg/report ./suites/internal/failedrequests ./suites/internal/lint
 # In these packages, only some tests omit the race detector.
 PARTLY_RACED := ./pkg/probe ./pkg/probe/internal/load ./pkg/terraform
 # $(call except,A,B) lists the packages of A that are not in B.

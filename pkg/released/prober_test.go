@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 )
 
@@ -32,6 +33,7 @@ func TestProberOfARelease(t *testing.T) {
 
 // The sources are a small module, because a cross-compilation of the real prober takes long without a cache.
 func TestProberIsCompiledForTheNodesFromAReplaceDirective(t *testing.T) {
+	testprogram.Integration(t)
 	dir, temp := t.TempDir(), t.TempDir()
 	testutil.WriteFile(t, filepath.Join(dir, "checkout", "go.mod"), "module "+modulePath+"\n\ngo 1.26.0\n")
 	testutil.WriteFile(t, filepath.Join(dir, "checkout", "pkg/probe/cmd/prober/main.go"), "package main\n\nfunc main() {}\n")
