@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/vaultproof/vaultproof/bootstrap/podtls"
@@ -135,8 +136,12 @@ func TestPrepareNamesTheFlag(t *testing.T) {
 }
 
 // The sidecar exits as soon as it receives Vault's final announcement. Without a response, Vault would retry it until
-// it is killed.
+// it is killed. The fake clock stops while a connection is open, so the response does not race the shutdown timeout.
 func TestFinalAnnouncementGetsAResponse(t *testing.T) {
+	synctest.Test(t, testFinalAnnouncementGetsAResponse)
+}
+
+func testFinalAnnouncementGetsAResponse(t *testing.T) {
 	a := newAccess(t)
 	if err := a.Prepare(); err != nil {
 		t.Fatal(err)
@@ -147,7 +152,7 @@ func TestFinalAnnouncementGetsAResponse(t *testing.T) {
 	handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		end() // received, but not yet answered
 		for refused := false; !refused; {
-			conn, err := net.DialTimeout("tcp", address, time.Second)
+			conn, err := net.Dial("tcp", address)
 			if refused = err != nil; !refused {
 				conn.Close()
 			}
@@ -157,7 +162,7 @@ func TestFinalAnnouncementGetsAResponse(t *testing.T) {
 	address, served := listen(ctx, t, a, handler)
 	vault := &tls.Config{RootCAs: trusted(t, a)}
 	greets(t, address, vault)
-	client := &http.Client{Transport: &http.Transport{TLSClientConfig: vault}, Timeout: 10 * time.Second}
+	client := &http.Client{Transport: &http.Transport{TLSClientConfig: vault}}
 	response, err := client.Get("https://" + address)
 	if err != nil || response.StatusCode != http.StatusAccepted {
 		t.Fatalf("Vault's final announcement got %v (%v), want a response", response, err)

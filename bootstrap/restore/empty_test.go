@@ -12,7 +12,10 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/vaultproof/vaultproof/bootstrap/storage"
@@ -24,20 +27,29 @@ import (
 const own = "vault-0"
 
 // peers creates fake Vaults in the given states: "data" (sealed), "open", "empty", "late data", "silent" (accepts
-// connections but never responds) or "dead".
+// connections but never responds), "stalled" (silent until the late one is queried, then drops connections) or "dead".
+//
+// Call it outside a synctest bubble, and use the clients inside. The fake clock then stops during each request and runs
+// between requests, so a response never races a timeout. A silent Vault would stop that clock forever.
 func peers(t *testing.T, states map[string]string) map[string]*vault.Client {
 	t.Helper()
-	ca, err := issuer.NewCA("test", time.Hour)
-	must(t, err)
-	pair, err := ca.Server("vault", []string{"127.0.0.1"}, time.Hour)
-	must(t, err)
-	cert, err := tls.X509KeyPair(pair.Cert, pair.Key)
-	must(t, err)
+	var cert tls.Certificate
 	caFile := filepath.Join(t.TempDir(), "ca.crt")
-	must(t, os.WriteFile(caFile, ca.PEM(), 0o600))
+	synctest.Test(t, func(t *testing.T) { // the fake clock starts in 2000, so the certificate is valid on both clocks
+		const century = 100 * 365 * 24 * time.Hour
+		ca, err := issuer.NewCA("test", century)
+		must(t, err)
+		pair, err := ca.Server("vault", []string{"127.0.0.1"}, century)
+		must(t, err)
+		cert, err = tls.X509KeyPair(pair.Cert, pair.Key)
+		must(t, err)
+		must(t, os.WriteFile(caFile, ca.PEM(), 0o600))
+	})
+	lateQueried := make(chan struct{})
+	release := sync.OnceFunc(func() { close(lateQueried) })
 	out := map[string]*vault.Client{}
 	for pod, state := range states {
-		began := time.Now()
+		var requests atomic.Int32
 		server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 			if req.URL.Path == "/v1/sys/seal-status" && pod == own {
 				_, _ = fmt.Fprintf(w, `{"initialized":true,"sealed":%t}`, state != "open")
@@ -50,7 +62,11 @@ func peers(t *testing.T, states map[string]string) map[string]*vault.Client {
 			switch {
 			case state == "silent":
 				<-req.Context().Done()
-			case state == "late data" && time.Since(began) < 300*time.Millisecond:
+			case state == "stalled":
+				<-lateQueried
+				panic(http.ErrAbortHandler)
+			case state == "late data" && requests.Add(1) <= 6:
+				release()
 				w.WriteHeader(http.StatusServiceUnavailable)
 			case state == "empty":
 				w.WriteHeader(http.StatusInternalServerError)
@@ -60,6 +76,7 @@ func peers(t *testing.T, states map[string]string) map[string]*vault.Client {
 			}
 		}))
 		server.TLS = &tls.Config{Certificates: []tls.Certificate{cert}}
+		server.Config.SetKeepAlivesEnabled(false) // an idle connection would stop the fake clock
 		server.StartTLS()
 		address := server.URL
 		if state == "dead" {
@@ -81,8 +98,9 @@ func peers(t *testing.T, states map[string]string) map[string]*vault.Client {
 			t.Cleanup(server.CloseClientConnections)
 			t.Cleanup(server.Close)
 		}
-		out[pod], err = vault.NewPeer(address, caFile)
+		client, err := vault.NewPeer(address, caFile)
 		must(t, err)
+		out[pod] = client
 	}
 	return out
 }
@@ -99,7 +117,7 @@ func TestPeers(t *testing.T) {
 		"both are empty":                   {"empty", "empty", "", nil, ""},
 		"one is dead, the other has data":  {"dead", "data", "", ErrHasData, "vault-2"},
 		"one has data, the other is dead":  {"data", "dead", "", ErrHasData, "vault-1"},
-		"one is silent, the other is late": {"silent", "late data", "", ErrHasData, "vault-2"},
+		"one is silent, the other is late": {"stalled", "late data", "", ErrHasData, "vault-2"},
 		"one is dead":                      {"dead", "empty", "", ErrSilent, "-gone-pods vault-1 "},
 		"both are silent":                  {"silent", "dead", "", ErrSilent, "-gone-pods vault-1,vault-2 "},
 		"one of two is known to be gone":   {"dead", "silent", "vault-1", ErrSilent, "-gone-pods vault-1,vault-2 "},
@@ -112,7 +130,12 @@ func TestPeers(t *testing.T) {
 			if tt.gone != "" {
 				r.gone = []string{tt.gone}
 			}
-			err := r.peersEmpty(t.Context())
+			var err error
+			if tt.one == "silent" || tt.two == "silent" {
+				err = r.peersEmpty(t.Context()) // neither pod responds, so nothing races the real clock
+			} else {
+				synctest.Test(t, func(t *testing.T) { err = r.peersEmpty(t.Context()) })
+			}
 			if !errors.Is(err, tt.want) || (err != nil && !strings.Contains(err.Error(), tt.named)) {
 				t.Errorf("error %v; want %v that names %q", err, tt.want, tt.named)
 			}
@@ -144,7 +167,8 @@ func TestLeftoversOfAnEarlierRestore(t *testing.T) {
 			must(t, err)
 			must(t, dir.Begin(storage.Fresh{Purpose: storage.Restore, Loaded: tt.loaded, At: time.Now()}))
 			r := &restore{vault: peers(t, map[string]string{own: tt.vault})[own], dir: dir, discard: tt.discard}
-			if err := r.ownEmpty(t.Context()); err == nil || !strings.Contains(err.Error(), tt.message) {
+			synctest.Test(t, func(t *testing.T) { err = r.ownEmpty(t.Context()) })
+			if err == nil || !strings.Contains(err.Error(), tt.message) {
 				t.Errorf("error %v; want one that contains %q", err, tt.message)
 			}
 			if mark, _, err := dir.Fresh(); err != nil || mark.Loaded != tt.keeps {

@@ -47,17 +47,25 @@ func TestHold(t *testing.T) {
 	t.Run("set just before a seal", func(t *testing.T) {
 		b := sealedBench(t)
 		b.vault.sealed = false
-		sealed := false
-		b.until("held", func(s *Sidecar, turn machine.Turn) bool {
-			if row("open-standby")(s, turn) && !sealed { // the API server was just queried
-				sealed = true
-				b.pod.set(func(p *fakePod) { p.hold = held("maintenance") })
-				b.vault.seals()
-			}
-			if sealed && turn.Decision.Step == machine.Unseal {
-				t.Error("it was unsealed although the hold was there before the seal")
-			}
-			return row("sealed-held")(s, turn)
+		// Without idle connections, the fake clock stops during each request to Vault and runs between requests.
+		var err error
+		b.options.Vault, err = b.options.Vault.Fresh()
+		must(t, err)
+		synctest.Test(t, func(t *testing.T) {
+			b.t = t
+			sealed := false
+			b.until("held", func(s *Sidecar, turn machine.Turn) bool {
+				if row("open-standby")(s, turn) && !sealed {
+					synctest.Wait() // the poll that has just started must not see the hold
+					sealed = true
+					b.pod.set(func(p *fakePod) { p.hold = held("maintenance") })
+					b.vault.seals()
+				}
+				if sealed && turn.Decision.Step == machine.Unseal {
+					t.Fatal("it was unsealed although the hold was there before the seal")
+				}
+				return row("sealed-held")(s, turn)
+			})
 		})
 	})
 	t.Run("the API server fails, and nothing is known", func(t *testing.T) {
