@@ -16,6 +16,9 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 )
 
 const (
@@ -23,8 +26,6 @@ const (
 	fullAudit = 64 << 20
 	// keptAudits is the number of rotated files that it keeps.
 	keptAudits = 4
-	// stopWithin is how long a Vault that is not active may take to stop on a busy machine.
-	stopWithin = 5 * time.Second
 )
 
 // The test runs the container from the manifests with a real Vault and sends numbered requests.
@@ -75,7 +76,7 @@ func TestTheAuditFileIsRotatedWithoutLosingARecord(t *testing.T) {
 // number sends numbered requests one after the other until ctx ends, and returns the
 // number of the first that was not sent.
 func (p *podVault) number(ctx context.Context, token string) int {
-	client := &http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{TLSClientConfig: p.trust()}}
+	client := &http.Client{Transport: &http.Transport{TLSClientConfig: p.trust()}}
 	for n := 0; ; n++ {
 		select {
 		case <-ctx.Done():
@@ -124,7 +125,8 @@ func numbers(t *testing.T, file string) (all []int) {
 	return all
 }
 
-// Vault is PID 1 of its container, and the background file watcher must not delay the shutdown.
+// Vault is PID 1 of its container, and the background file watcher must not delay the shutdown. The test
+// freezes the watcher, so a shutdown that waits for it never ends.
 func TestContainerStopsPromptly(t *testing.T) {
 	p := startPodVault(t, asPID1)
 	if !p.awaitServedAny(time.Minute) {
@@ -133,14 +135,24 @@ func TestContainerStopsPromptly(t *testing.T) {
 	if !p.awaitServed(p.rotate(), reloadWithin) {
 		t.Fatal("Vault does not reload the certificate as PID 1")
 	}
+	command, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", p.process.Pid))
+	testutil.Must(t, err)
+	if !strings.HasPrefix(string(command), testprogram.Vault(t)+"\x00server\x00") {
+		t.Fatalf("PID 1 is %.80q, so Vault does not receive SIGTERM", command)
+	}
+	testutil.Must(t, syscall.Kill(-p.process.Pid, syscall.SIGSTOP))
+	testutil.Must(t, p.process.Signal(syscall.SIGCONT))
 	start := time.Now()
 	if err := p.process.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
 	select {
 	case <-p.process.Done():
-	case <-time.After(stopWithin):
-		t.Fatalf("Vault still runs %s after SIGTERM", stopWithin)
+	case <-time.After(testutil.TimeLeft(t)):
+		t.Fatal("Vault still runs after SIGTERM")
+	}
+	if state := p.process.State(); !state.Success() {
+		t.Errorf("Vault did not shut down cleanly: %s", state)
 	}
 	t.Logf("stopped after %s", time.Since(start).Round(time.Millisecond))
 	if err := syscall.Kill(-p.process.Pid, 0); !errors.Is(err, syscall.ESRCH) {

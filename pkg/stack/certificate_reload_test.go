@@ -12,6 +12,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 )
 
 const (
@@ -115,8 +117,10 @@ func TestEarlySIGHUPDoesNotKillTheContainer(t *testing.T) {
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
 	// The shell needs a moment to set its trap.
-	for deadline := time.Now().Add(5 * time.Second); ignored(p.process.Pid) == 0 && time.Now().Before(deadline); {
-		<-tick.C
+	for deadline := time.Now().Add(testutil.TimeLeft(t)); ignored(p.process.Pid) == 0 && !p.process.Exited(); <-tick.C {
+		if time.Now().After(deadline) {
+			t.Fatal("the container never ignores SIGHUP")
+		}
 	}
 	answered := make(chan bool, 1)
 	go func() { answered <- p.awaitServedAny(time.Minute) }()

@@ -7,7 +7,6 @@ import (
 	"net/http/httptest"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/hashicorp/vault/api"
 
@@ -157,13 +156,11 @@ func TestGrants(t *testing.T) {
 }
 
 func TestWithRootWithoutCustody(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
-	defer cancel()
 	for name, target := range map[string]*Target{
 		"no custody":     {CustodyReason: "there is none"},
 		"custody denies": {CustodyPrefix: "vault", Custody: readOnlyStore{err: custody.ErrDenied}},
 	} {
-		if err := target.WithRoot(ctx, nil); !errors.Is(err, ErrNoPrivilege) {
+		if err := target.WithRoot(t.Context(), nil); !errors.Is(err, ErrNoPrivilege) {
 			t.Errorf("%s: error %v", name, err)
 		}
 	}

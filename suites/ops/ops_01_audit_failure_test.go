@@ -156,7 +156,7 @@ func TestBreakScript(t *testing.T) {
 		t.Helper()
 		select {
 		case <-hangups:
-		case <-time.After(5 * time.Second):
+		case <-time.After(testutil.TimeLeft(t)):
 			t.Errorf("%s: no SIGHUP, so Vault would not reopen its files", when)
 		}
 	}

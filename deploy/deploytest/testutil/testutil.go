@@ -5,6 +5,7 @@ package testutil
 import (
 	"bytes"
 	"context"
+	"math"
 	"net"
 	"os"
 	"path/filepath"
@@ -50,6 +51,16 @@ func Within(limit time.Duration, condition func() bool) bool {
 		return condition(), nil
 	})
 	return err == nil || condition() // the machine may have stalled since the last attempt
+}
+
+// TimeLeft returns how long a wait that only detects a hang may take: until shortly before go test's -timeout, so that
+// the test can still report what it waited for. It must not be called in a synctest bubble.
+func TimeLeft(t *testing.T) time.Duration {
+	deadline, limited := t.Deadline()
+	if !limited {
+		return math.MaxInt64
+	}
+	return time.Until(deadline) / 10 * 9
 }
 
 // Eventually waits for a condition, and ends the test if it does not become true.

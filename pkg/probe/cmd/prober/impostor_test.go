@@ -8,7 +8,8 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"time"
+
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 )
 
 func TestImpostor(t *testing.T) {
@@ -21,7 +22,7 @@ func TestImpostor(t *testing.T) {
 	ended := make(chan error, 1)
 	go func() { ended <- i.serve(t.Context(), listener) }()
 	request := func(config *tls.Config) (string, error) {
-		client := &http.Client{Transport: &http.Transport{TLSClientConfig: config, DisableKeepAlives: true}, Timeout: 5 * time.Second}
+		client := &http.Client{Transport: &http.Transport{TLSClientConfig: config, DisableKeepAlives: true}}
 		answer, err := client.Get("https://" + listener.Addr().String() + "/v1/sys/health?standbyok=true")
 		if err != nil {
 			return "", err
@@ -37,12 +38,7 @@ func TestImpostor(t *testing.T) {
 	if _, err := request(&tls.Config{RootCAs: x509.NewCertPool()}); err == nil {
 		t.Error("a client that verifies gets a response")
 	}
-	deadline := time.After(5 * time.Second)
-	for !out.has(`{"answered":1,"refused":1}`) {
-		select {
-		case <-deadline:
-			t.Fatalf("counted %s", out.String())
-		case <-time.After(10 * time.Millisecond):
-		}
+	if !testutil.Within(testutil.TimeLeft(t), func() bool { return out.has(`{"answered":1,"refused":1}`) }) {
+		t.Fatalf("counted %s", out.String())
 	}
 }

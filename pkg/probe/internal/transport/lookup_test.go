@@ -58,7 +58,7 @@ func TestLookupDials(t *testing.T) {
 	}
 	defer server.Close()
 	_, port, _ := net.SplitHostPort(server.Addr().String())
-	l := &Lookup{Dialer: &net.Dialer{Timeout: 5 * time.Second}, Resolver: &fakeResolver{addresses: []string{"127.0.0.2", "127.0.0.1"}}}
+	l := &Lookup{Dialer: &net.Dialer{}, Resolver: &fakeResolver{addresses: []string{"127.0.0.2", "127.0.0.1"}}}
 	conn, err := l.Dial(t.Context(), "tcp", net.JoinHostPort("vault", port))
 	if err != nil {
 		t.Fatal(err)
