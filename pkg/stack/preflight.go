@@ -112,7 +112,7 @@ func preflightProblems(ctx context.Context, client kubernetes.Interface, opts Op
 		func() ([]error, error) { return checkNamespace(ctx, client, opts) },
 		func() ([]error, error) { return checkUpgrade(ctx, client, opts.Namespace) },
 		func() ([]error, error) { return checkVersion(ctx, client, opts, objects) },
-		func() ([]error, error) { return checkNodes(ctx, client, opts, set.Spec.Template.Spec) },
+		func() ([]error, error) { return checkNodes(ctx, client, opts, set) },
 		func() ([]error, error) { return checkStorage(ctx, client, set) },
 		func() ([]error, error) { return checkVolumeSizes(ctx, client, opts, set) },
 		func() ([]error, error) { return checkIssuerPatches(client, opts) },

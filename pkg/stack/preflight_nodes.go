@@ -20,7 +20,8 @@ import (
 )
 
 // checkNodes requires one schedulable node per pod, in the number of zones that opts specifies.
-func checkNodes(ctx context.Context, client kubernetes.Interface, opts Options, pod corev1.PodSpec) ([]error, error) {
+func checkNodes(ctx context.Context, client kubernetes.Interface, opts Options, set *appsv1.StatefulSet) ([]error, error) {
+	pod := set.Spec.Template.Spec
 	selector := labels.SelectorFromSet(pod.NodeSelector).String()
 	list, err := client.CoreV1().Nodes().List(ctx, metav1.ListOptions{LabelSelector: selector})
 	if apierrors.IsForbidden(err) { // reported by the permission check
@@ -30,6 +31,12 @@ func checkNodes(ctx context.Context, client kubernetes.Interface, opts Options, 
 		return nil, fmt.Errorf("listing the nodes for Vault: %w", err)
 	}
 	all := nodeProblems(list.Items, pod, selector, opts.Zones)
+	if len(all) == 0 {
+		all, err = checkPreemption(ctx, client, list.Items, set, opts.Zones)
+	}
+	if err != nil {
+		return nil, err
+	}
 	if opts.Overlay != overlayGKE {
 		return all, nil
 	}

@@ -22,6 +22,7 @@ var scenarios = []scenario{
 	{name: "library tenant with the name of a real one", run: (*site).tenantWithTakenName, short: true},
 	{name: "library tenant with the name of a policy", run: (*site).tenantWithTakenPolicy},
 	{name: "library tenant next to a real one", run: (*site).tenantWithFreeName},
+	{name: "deploy on full nodes", run: (*site).deployOnFullNodes},
 	{name: "remove next to foreign keys", run: (*site).removeNextToForeignKeys},
 	{name: "killed drain", run: (*site).killedDrain, permitted: restart | leaveLoad},
 	{name: "killed drain then cordon", run: (*site).killedDrainThenCordon, permitted: restart | leaveLoad},

@@ -6,6 +6,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -75,14 +76,39 @@ func (k *keyStore) empty(ctx context.Context) error {
 	return err
 }
 
+// deploy prepares the deployment of a stack with the prefix of the foreign secrets, whose Vault requests this much CPU.
+func (s *site) deploy(t *testing.T, cpu string) *harness.Process {
+	server, dir := s.keyStore.server, t.TempDir()
+	ca, config := filepath.Join(dir, "ca.pem"), filepath.Join(dir, "stack.yaml")
+	harness.Must(t, os.WriteFile(ca, server.CAPEM, 0o600))
+	harness.Must(t, os.WriteFile(config, fmt.Appendf(nil, cpuPatch, cpu), 0o600))
+	return command(t, "deploy", "--config", config, "--namespace", stackNamespace, "--host", "bystander.vaultproof.test",
+		"--custody-project", project, "--custody-prefix", "vault",
+		"--custody-endpoint", server.Address, "--custody-audience", server.Audience, "--custody-ca-file", ca)
+}
+
+const cpuPatch = `patches:
+  - patch: |
+      kind: StatefulSet
+      metadata: {name: vault}
+      spec: {template: {spec: {containers: [{name: vault, resources: {requests: {cpu: %s}}}]}}}
+`
+
+// deployOnFullNodes deploys a stack that fits the nodes only without the third party's Vault.
+func (s *site) deployOnFullNodes(t *testing.T) {
+	active, err := s.target.Active(t.Context())
+	harness.Must(t, err)
+	node, err := s.client.CoreV1().Nodes().Get(t.Context(), active.Pod.Spec.NodeName, metav1.GetOptions{})
+	harness.Must(t, err)
+	const headroom = 400 // millicores; enough for the sidecar, but less than the third party's Vault requests
+	cpu := fmt.Sprintf("%dm", node.Status.Allocatable.Cpu().MilliValue()-headroom)
+	requireOutput(t, s.deploy(t, cpu).Run(), "would evict other pods", "nothing was deployed")
+}
+
 // removeNextToForeignKeys deploys a stack with the prefix of the foreign secrets by mistake, and removes it with its keys.
 func (s *site) removeNextToForeignKeys(t *testing.T) {
 	server, began := s.keyStore.server, time.Now()
-	ca := filepath.Join(t.TempDir(), "ca.pem")
-	harness.Must(t, os.WriteFile(ca, server.CAPEM, 0o600))
-	deploy := command(t, "deploy", "--namespace", stackNamespace, "--host", "bystander.vaultproof.test",
-		"--custody-project", project, "--custody-prefix", "vault",
-		"--custody-endpoint", server.Address, "--custody-audience", server.Audience, "--custody-ca-file", ca).Start()
+	deploy := s.deploy(t, "100m").Start()
 	// The deployment never becomes ready, because the sidecar does not initialize Vault next to those secrets.
 	await(t, "waiting for a sidecar to find the foreign secrets", func(ctx context.Context) error {
 		calls, err := server.Admin().AccessLogSince(ctx, began)
