@@ -242,8 +242,6 @@ lint: go ## Run gofmt, vet and staticcheck
 	if [[ -n "$$unformatted" ]]; then echo "gofmt: run gofmt -w on:"; echo "$$unformatted"; exit 1; fi
 	@mkdir -p $(BIN)
 	$(BUILD) $(TOOLEXEC) -ldflags '-s -w' -o $(BIN)/ ./fixtures/cmd/lint ./fixtures/cmd/lint/analyze
-	@# vet would compile the fake clients without TOOLEXEC, which takes longer.
-	$(BUILD) $(TOOLEXEC) k8s.io/client-go/kubernetes/fake
 	$(VET) -tags e2e $(PACKAGES)
 ifeq ($(PACKAGES),./...)
 	@# In a workspace, this module has no version, so it is not compiled again for the examples.
@@ -301,10 +299,13 @@ go: $(BIN)/modules
 # The program waits only for its own modules, not for those of tests and tools.
 $(BIN)/modules: IMPORTERS := -test ./... tool
 $(BIN)/modules-tool: IMPORTERS := ./suites/cmd/vaultproof
+# These packages need few of the downloads, so they are compiled meanwhile.
+$(BIN)/modules: MEANWHILE := $(if $(filter test integration,$(MAKECMDGOALS)),k8s.io/client-go/kubernetes/fake)
+$(BIN)/modules-tool: MEANWHILE := cloud.google.com/go/secretmanager/apiv1
 
 $(BIN)/modules $(BIN)/modules-tool: go.mod go.sum | machine
 	@mkdir -p $(BIN)
-	@$(PROGRESS) 'Download modules' modules fixtures/setup/download $(IMPORTERS)
+	@MEANWHILE='$(MEANWHILE)' $(PROGRESS) 'Download modules' modules fixtures/setup/download $(IMPORTERS)
 	@touch $@
 
 # What the goals require on this machine in addition to Go. The check runs once, as the first step,
