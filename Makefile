@@ -265,7 +265,7 @@ lab: go ## Crash the sidecar next to real Vaults, without a cluster (QUESTION=ma
 	@command -v $(VAULT) >/dev/null || { echo "Vault is missing: set VAULT=/path/to/vault; see https://developer.hashicorp.com/vault/install" >&2; exit 1; }
 	@mkdir -p $(BIN)
 	$(BUILD) -o $(BIN)/lab ./fixtures/cmd/lab
-	$(BUILD) -tags failpoints -o $(BIN)/bootstrap-failpoints ./bootstrap
+	GOFLAGS='$(OPTIMIZED)' $(BUILD) -tags failpoints -o $(BIN)/bootstrap-failpoints ./bootstrap
 	$(BIN)/lab --vault "$$(command -v $(VAULT))" --bootstrap $(BIN)/bootstrap-failpoints $(QUESTION)
 
 RELEASE_ARCHS   ?= amd64 arm64
