@@ -35,7 +35,7 @@ func TestAProberThatOnlyLogsIn(t *testing.T) {
 		return m.Total-m.OK >= 25
 	})
 	resumed := bracket(p, resume)
-	testutil.Eventually(t, "logins after the stall", func() bool { return recovered(logins(), stalled, 50) })
+	testutil.Eventually(t, "logins after the stall", func() bool { return recovered(logins(), stalled, resumed, 50) })
 	if err := p.Stop(t.Context()); err != nil {
 		t.Fatal(err)
 	}

@@ -106,7 +106,7 @@ func TestProberFromStartToStop(t *testing.T) {
 	})
 	unsealed := bracket(p, func() { vault.Become(true, false, "") })
 	testutil.Eventually(t, "an unsealed pod", func() bool { return count(timeline.Seal, "unsealed") > 1 })
-	testutil.Eventually(t, "the end of the outage", func() bool { return recovered(log.Events(), sealed, 200) })
+	testutil.Eventually(t, "the end of the outage", func() bool { return recovered(log.Events(), sealed, unsealed, 200) })
 
 	p.SetPods(map[string]string{"vault-1": "127.0.0.1"}) // the server identifies itself as vault-0
 	testutil.Eventually(t, "another pod to be sampled", func() bool {
