@@ -13,12 +13,11 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/bounded"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/english"
 	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/suites/internal/gotest"
 	"github.com/vaultproof/vaultproof/suites/internal/switches"
 )
-
-// startFailed is true if a requested run could not start.
-var startFailed bool
 
 // Main runs the tests and returns the exit code of the verdict, so that the compiled test binary can
 // gate a release. ("go test" itself turns every nonzero code into 1.) Call it from TestMain:
@@ -26,7 +25,7 @@ var startFailed bool
 //	func TestMain(m *testing.M) { os.Exit(suites.Main(m)) }
 func Main(m *testing.M) int {
 	code := conformance.Main(m)
-	if startFailed && code != 0 {
+	if gotest.StartFailed && code != 0 {
 		// An invalid flag is not a verdict about Vault.
 		return report.ExitCode(report.Infrastructure)
 	}
@@ -35,7 +34,7 @@ func Main(m *testing.M) int {
 
 // Run runs the registered checks, including those of the importing program, against the Vault that
 // the flags of the test binary select. It fails t unless the verdict is certified, and skips t if
-// no flag of a run is given. A process can call it only once:
+// no flag of a run is given and no Ginkgo filter selects a check. A process can call it only once:
 //
 //	func TestVault(t *testing.T) { suites.Run(t) }
 //
@@ -45,12 +44,19 @@ func Run(t *testing.T) {
 	opts, err := conformance.OptionsFromFlags()
 	config, _ := ginkgo.GinkgoConfiguration()
 	if errors.Is(err, conformance.ErrNotAsked) {
-		if !config.DryRun {
+		opts.RunChecks = []string{"*"} // a dry run prints the entire catalog
+		switch {
+		case config.DryRun:
+			err = nil
+		case filtersSelectChecks(opts):
+			err = errors.New("no cluster is selected, so no check ran. " +
+				"To test the Vault in a cluster, run one of these commands in the module's root directory:" +
+				gotest.Commands(".", "--context NAME", gotest.Filters()))
+		default:
 			t.Skip(err)
 		}
-		opts.RunChecks, err = []string{"*"}, nil // Ginkgo prints the entire catalog
 	}
-	startFailed = true
+	gotest.StartFailed = true
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -65,8 +71,17 @@ func Run(t *testing.T) {
 			slog.Warn(warning)
 		}
 	}
-	startFailed = false
+	gotest.StartFailed = false
 	conformance.Run(t, opts)
+}
+
+// filtersSelectChecks is false for a filter that is meant for the other specs of a user's module.
+func filtersSelectChecks(opts conformance.Options) bool {
+	if len(gotest.Filters()) == 0 {
+		return false
+	}
+	selected, err := opts.SelectedByFilters()
+	return err != nil || len(selected) > 0
 }
 
 // Specs adds all registered checks to your Ginkgo suite. It is [conformance.Specs], and also calls [Connect].
@@ -98,7 +113,21 @@ func defaultProfileWarning(set *flag.FlagSet, opts conformance.Options) string {
 	if chosen {
 		return ""
 	}
+	if len(gotest.Filters()) > 0 {
+		return filteredWarning(opts)
+	}
 	return "--profile is not set, so this run injects every fault, and all clients of this Vault will see outages: to avoid that, press Ctrl-C now and use --profile smoke"
+}
+
+// filteredWarning is defaultProfileWarning for a run that Ginkgo's filters narrow.
+func filteredWarning(opts conformance.Options) string {
+	selected, _ := opts.SelectedByFilters() // the run reports the error
+	faults := conformance.Faults(selected)
+	if len(faults) == 0 {
+		return ""
+	}
+	return "the selected checks inject faults (" + english.ListFirst(faults, 3) + "), " +
+		"and all clients of this Vault will see outages: to avoid that, press Ctrl-C now"
 }
 
 // defaultOptionsWarning is defaultProfileWarning for options from code, where a choice of the default profile looks

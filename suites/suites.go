@@ -10,7 +10,7 @@
 //
 //	go test . -v -timeout 0 -args --kubeconfig FILE --profile smoke
 //
-// It never deploys a Vault. For that, start with package vaulttest.
+// It never deploys a Vault. For that, call vaulttest.RunSuites instead of [Run], and pass --kind.
 //
 // [Specs] adds the checks to your own Ginkgo suite instead.
 //

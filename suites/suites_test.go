@@ -1,7 +1,6 @@
 package suites
 
 import (
-	"errors"
 	"flag"
 	"os"
 	"os/exec"
@@ -10,31 +9,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/onsi/ginkgo/v2"
-
 	"github.com/vaultproof/vaultproof/fixtures/cluster"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 )
-
-// TestMain exits with the code of the verdict. A run against a Vault skips the other tests of this package, which
-// need a checkout and must not affect the exit code.
-func TestMain(m *testing.M) {
-	conformance.RegisterFlags(flag.CommandLine)
-	flag.Parse()
-	_, err := conformance.OptionsFromFlags()
-	config, _ := ginkgo.GinkgoConfiguration()
-	if chosen := flag.Lookup("test.run").Value; (config.DryRun || !errors.Is(err, conformance.ErrNotAsked)) && chosen.String() == "" {
-		if err := chosen.Set("^TestVault$"); err != nil {
-			panic(err)
-		}
-	}
-	os.Exit(Main(m))
-}
-
-// TestVault runs the suites against the Vault that the flags name:
-//
-//	go test ./suites -v -timeout 0 -args -kubeconfig K -profile certify
-func TestVault(t *testing.T) { Run(t) }
 
 // TestCompiledSuiteRunsOnlyTestVault starts the test binary as a release gate does: without a checkout or a shell.
 func TestCompiledSuiteRunsOnlyTestVault(t *testing.T) {

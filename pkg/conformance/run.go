@@ -60,7 +60,7 @@ type limit interface {
 }
 
 func run(ctx context.Context, limit limit, opts Options) (report.Verdict, error) {
-	u := &suite{description: "vaultproof, profile " + opts.Profile, limit: limit, setUp: (*session).setUp}
+	u := &suite{description: suiteDescription(opts.Profile), limit: limit, setUp: (*session).setUp}
 	u.run(ctx, opts)
 	return u.verdict, u.err
 }

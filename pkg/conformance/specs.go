@@ -17,6 +17,12 @@ import (
 // verdictSpec is the text of the last spec, and verdictLabel its label.
 const verdictSpec, verdictLabel = "has a passing verdict", "vaultproof-verdict"
 
+// container is the text and the label of the outermost container.
+const container = "vaultproof"
+
+// suiteDescription returns the description of the suite that [Run] starts.
+func suiteDescription(profile string) string { return "vaultproof, profile " + profile }
+
 // Specs adds the registered checks to the caller's Ginkgo suite. Call it at the top level, or in a container that is
 // not Ordered. It calls options once, before the first check, so options can use the results of BeforeSuite.
 //
@@ -38,7 +44,7 @@ type spec struct {
 func (u *suite) describe() bool {
 	// After an interrupt, Ginkgo abandons a node when its grace period ends.
 	grace := ginkgo.GracePeriod(reserve)
-	return ginkgo.Describe("vaultproof", ginkgo.Label("vaultproof"), ginkgo.Ordered, ginkgo.ContinueOnFailure, ginkgo.Serial, func() {
+	return ginkgo.Describe(container, ginkgo.Label(container), ginkgo.Ordered, ginkgo.ContinueOnFailure, ginkgo.Serial, func() {
 		profiles, err := Profiles()
 		if err != nil {
 			panic(err)
@@ -47,7 +53,7 @@ func (u *suite) describe() bool {
 		ginkgo.BeforeAll(u.start, grace)
 		for _, c := range inRunOrder(ginkgo.GinkgoRandomSeed()) {
 			ginkgo.Describe(c.check.Area, func() {
-				text := c.check.ID + " " + c.check.Assertion
+				text := c.specText()
 				labels := c.labels(profiles)
 				ginkgo.It(text, labels, c.location, grace, func(ctx ginkgo.SpecContext) { u.runSpec(ctx, c) })
 				parents := ginkgo.CurrentTreeConstructionNodeReport()
@@ -63,6 +69,8 @@ func (u *suite) describe() bool {
 		ginkgo.ReportAfterEach(u.afterSpec, ginkgo.NodeTimeout(longestRun), grace)
 	})
 }
+
+func (c registered) specText() string { return c.check.ID + " " + c.check.Assertion }
 
 // labels returns the labels of the check's spec.
 func (c registered) labels(profiles map[string][]string) ginkgo.Labels {
@@ -90,6 +98,22 @@ func inRunOrder(seed int64) (checks []registered) {
 		return cmp.Or(cmp.Compare(a.check.Area, b.check.Area), cmp.Compare(a.check.ID, b.check.ID))
 	})
 	return checks
+}
+
+// SelectedByFilters returns the IDs of [Options.Selected] that Ginkgo's filter flags leave to [Run]. It does not contact a
+// cluster.
+func (o Options) SelectedByFilters() ([]string, error) {
+	selected, selectionErr := o.Selected()
+	included, filterErr := specFilter()
+	profiles, profilesErr := Profiles()
+	if err := cmp.Or(selectionErr, filterErr, profilesErr); err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(slices.Clone(selected), func(id string) bool {
+		c := lookup(id)
+		text := strings.Join([]string{suiteDescription(o.Profile), container, c.check.Area, c.specText()}, " ")
+		return !included(spec{c, text, append(c.labels(profiles), container), []types.CodeLocation{c.location}})
+	}), nil
 }
 
 // specFilter predicts whether Ginkgo will run a spec. Concurrent checks start before Ginkgo reaches their specs.

@@ -104,6 +104,9 @@ func TestSpecsProcess(t *testing.T) {
 	}}
 	if mode == "standalone" {
 		u.run(t.Context(), DefaultOptions())
+		if u.ready {
+			gomega.NewWithT(t).Expect(DefaultOptions().SelectedByFilters()).To(gomega.ConsistOf(u.session.selected))
+		}
 		if u.err != nil || u.verdict != "" && report.ExitCode(u.verdict) != 0 {
 			t.Errorf("verdict %s (%v)", u.verdict, u.err)
 		}

@@ -16,6 +16,9 @@ type Options struct {
 	Namespace string
 	// File is the path of a target file, with settings that cannot be discovered. See target.File.
 	File string
+	// TokenFile and TokenFromEnv provide an admin token instead of the target file. See target.Options.
+	TokenFile    string
+	TokenFromEnv bool
 	// CustodyEndpoint is the host:port at which this process reaches the key store. Empty means the address
 	// that the pods use.
 	CustodyEndpoint string
@@ -52,6 +55,7 @@ func (v *Vault) WithoutChecks() *Vault {
 func Find(ctx context.Context, config *rest.Config, opts Options) (*Vault, error) {
 	found, err := target.Find(ctx, kube.Fast(config), target.Options{
 		Namespace: opts.Namespace, File: opts.File, CustodyEndpoint: opts.CustodyEndpoint,
+		TokenFile: opts.TokenFile, TokenFromEnv: opts.TokenFromEnv,
 	})
 	if err != nil {
 		return nil, err

@@ -33,25 +33,33 @@ func (v *Vault) Report(t T, profile string, adjust ...func(*conformance.Options)
 		change(&opts)
 	}
 	v.disrupt(t, "running profile "+profile, func(ctx context.Context) error {
-		selected, err := opts.Selected()
+		err := v.prepareRun(ctx, &opts, opts)
 		if err != nil {
 			return err
-		}
-		traits, _ := v.Target.Traits(ctx) // only for the estimate; the run reports the error
-		plan, err := opts.Plan(traits)
-		if err != nil {
-			return err
-		}
-		if err := requireTime(ctx, conformance.TimeoutFor(plan.Duration), "the profile"); err != nil {
-			return err
-		}
-		if v.kind != nil {
-			if err := v.kind.Prepare(ctx, &opts, lifecycle.NeedsOf(opts, selected)); err != nil {
-				return err
-			}
 		}
 		r, err = conformance.Evaluate(ctx, opts)
 		return err
 	})
 	return r
+}
+
+// prepareRun verifies that there is time for the checks of selection. On kind, it also creates what they need, and
+// points opts at it.
+func (v *Vault) prepareRun(ctx context.Context, opts *conformance.Options, selection conformance.Options) error {
+	selected, err := selection.Selected()
+	if err != nil {
+		return err
+	}
+	traits, _ := v.Target.Traits(ctx) // only for the estimate; the run reports the error
+	plan, err := selection.Plan(traits)
+	if err != nil {
+		return err
+	}
+	if err := requireTime(ctx, conformance.TimeoutFor(plan.Duration), "the profile"); err != nil {
+		return err
+	}
+	if v.kind == nil {
+		return nil
+	}
+	return v.kind.Prepare(ctx, opts, lifecycle.NeedsOf(*opts, selected))
 }

@@ -9,6 +9,8 @@
 // [Options] moves the test from a local kind cluster to your own, or to your manifests. [Main] shares one Vault between
 // the tests of a package. In Ginkgo, pass GinkgoT() in BeforeSuite. With e2e-framework, use [Setup] and [Finish].
 //
+// [OptionsFromFlags] lets the command line select the cluster, and [RunSuites] runs the checks there as Ginkgo specs.
+//
 // # Test an application
 //
 // [Vault.Tenant] creates a namespace, a role and secrets engines. [Vault.Verify] deploys your application there, takes

@@ -25,6 +25,10 @@ type Options struct {
 	Namespace string
 	// TargetFile has the settings of an existing Vault that cannot be discovered, such as its token; see target.File.
 	TargetFile string
+	// TokenFile is a file with an admin token of an existing Vault. TokenFromEnv reads it from $VAULT_TOKEN, or else from
+	// ~/.vault-token. Either replaces the token of TargetFile.
+	TokenFile    string
+	TokenFromEnv bool
 	// VaultVersion is the version to deploy, such as 1.21.4.
 	VaultVersion string
 	// Registry mirrors the official images.
@@ -63,6 +67,8 @@ func (o Options) validate() error {
 		return errors.New("Options.Fill writes only to a test Vault on kind: omit Context and Kubeconfig")
 	case !existing && o.TargetFile != "":
 		return errors.New("Options.TargetFile describes an existing Vault: set Context or Kubeconfig, and omit Stack")
+	case !existing && (o.TokenFile != "" || o.TokenFromEnv):
+		return errors.New("Options.TokenFile and TokenFromEnv are for an existing Vault: set Context or Kubeconfig, and omit Stack")
 	case existing && o.VaultVersion != "":
 		return errors.New("Options.VaultVersion does not change an existing Vault: omit it, or set Stack")
 	case onKind && o.Manifests == "" && o.Namespace != "" && o.Namespace != stack.DefaultNamespace:

@@ -103,5 +103,6 @@ func (o Options) vault() Options {
 	return Options{
 		Stack: o.Stack, Manifests: o.Manifests, Namespace: o.Namespace, TargetFile: o.TargetFile,
 		VaultVersion: o.VaultVersion, Fill: o.Fill, Patches: o.Patches,
+		TokenFile: o.TokenFile, TokenFromEnv: o.TokenFromEnv,
 	}
 }

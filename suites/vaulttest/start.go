@@ -209,6 +209,7 @@ func (v *Vault) onUserCluster(ctx context.Context) error {
 	v.run.Yes = true // Certify always names its profile
 	if o.Stack == "" {
 		v.run.Namespace, v.run.TargetFile, v.run.Registry = o.Namespace, o.TargetFile, o.Registry
+		v.run.TokenFile, v.run.TokenFromEnv = o.TokenFile, o.TokenFromEnv
 		_, err := v.reserve(ctx, timeToReuse)
 		return err
 	}
@@ -256,6 +257,7 @@ func (v *Vault) discover(ctx context.Context) error {
 	} else {
 		v.faults, err = faulttest.Find(ctx, config, faulttest.Options{
 			Namespace: v.run.Namespace, File: v.run.TargetFile, Artifacts: v.run.Artifacts, Power: v.run.Power, Image: v.proberImage(),
+			TokenFile: v.run.TokenFile, TokenFromEnv: v.run.TokenFromEnv,
 		})
 	}
 	if err != nil {

@@ -30,6 +30,7 @@ func TestStartRefusesBeforeItCreatesAnything(t *testing.T) {
 		"run only on kind":          {Manifests: "vault.yaml", Context: "staging"},
 		"reading Options.Manifests": {Manifests: "absent.yaml"},
 		"describes an existing":     {TargetFile: "target.yaml"},
+		"are for an existing Vault": {TokenFromEnv: true},
 		"does not change":           {Context: "staging", VaultVersion: "1.21.4"},
 		"omit Options.Namespace":    {Namespace: "secrets"},
 		"at most 4m0s":              {RecoveryTimeout: time.Hour},

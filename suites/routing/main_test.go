@@ -1,0 +1,12 @@
+package routing
+
+import (
+	"os"
+	"testing"
+
+	_ "github.com/onsi/ginkgo/v2" // without this import, the ginkgo command does not pass its flags
+
+	"github.com/vaultproof/vaultproof/suites/internal/gotest"
+)
+
+func TestMain(m *testing.M) { os.Exit(gotest.UnitTests(m, area)) }

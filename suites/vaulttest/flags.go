@@ -1,0 +1,157 @@
+package vaulttest
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"os"
+	"testing"
+
+	"github.com/onsi/ginkgo/v2"
+
+	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/suites"
+	"github.com/vaultproof/vaultproof/suites/internal/gotest"
+)
+
+// kindFlag is nil until RegisterFlags is called.
+var kindFlag *bool
+
+// RegisterFlags adds the flag --kind for [OptionsFromFlags] and [RunSuites]. Call it in an init function. The other
+// flags, such as --context, need no registration.
+func RegisterFlags() {
+	kindFlag = flag.Bool("kind", false, "deploy the hardened stack on a local kind cluster, or reuse the running one")
+}
+
+// OptionsFromFlags returns the options that the flags of the test binary select: --kind, or --context or --kubeconfig
+// with --namespace, --target, --token-file and --token-from-env. It also reads --artifacts and --registry.
+//
+// It skips t if there is no flag, so that `go test ./...` needs no cluster. It fails t if there are flags, including
+// those that the ginkgo command passes, but none selects a cluster.
+func OptionsFromFlags(t testing.TB) Options {
+	t.Helper()
+	run, requested, err := readFlags()
+	if err != nil {
+		t.Fatal(err)
+	}
+	opts := optionsOf(run)
+	config, _ := ginkgo.GinkgoConfiguration()
+	switch {
+	case config.DryRun:
+	case run.DryRun || run.List:
+		t.Fatal("this test has no --dry-run or --list: print its specs with --ginkgo.dry-run --ginkgo.v")
+	case !requested:
+		t.Skip(errNoCluster())
+	case !*kindFlag && !opts.selection().IsUserCluster():
+		t.Fatal(errNoCluster())
+	case config.ParallelTotal > 1:
+		t.Fatal("only one process can inject faults into a Vault: omit Ginkgo's -p and --procs")
+	}
+	return opts
+}
+
+// RunSuites is [suites.Run] with the flag --kind, which first deploys the hardened stack as [Start] does. Like
+// [OptionsFromFlags], it skips t only if there is no flag.
+//
+//	func init() { vaulttest.RegisterFlags() }
+//
+//	func TestVault(t *testing.T) { vaulttest.RunSuites(t) }
+//
+//	go test . -v -timeout 0 -args --kind --profile quick
+func RunSuites(t *testing.T) {
+	t.Helper()
+	run, requested, err := readFlags()
+	config, _ := ginkgo.GinkgoConfiguration()
+	if err == nil && !requested {
+		t.Skip(errNoCluster())
+	}
+	gotest.StartFailed = true
+	switch {
+	case err != nil:
+		t.Fatal(err)
+	case config.DryRun || run.List:
+		suites.Run(t)
+	case *kindFlag:
+		runOnKind(t, run)
+	case optionsOf(run).selection().IsUserCluster() || selectsClusterImplicitly():
+		suites.Run(t)
+	default:
+		t.Fatal(errNoCluster())
+	}
+}
+
+// readFlags returns the options of a run, and whether there is any flag that requests a test.
+func readFlags() (run conformance.Options, requested bool, err error) {
+	if kindFlag == nil {
+		return run, false, errors.New("the flag --kind is not registered: call vaulttest.RegisterFlags in an init function")
+	}
+	run, err = conformance.OptionsFromFlags()
+	if errors.Is(err, conformance.ErrNotAsked) {
+		return run, *kindFlag || gotest.HasGinkgoFlags(), nil
+	}
+	selectsOwnVault := cmp.Or(run.Kubeconfig, run.Context, run.TargetFile, run.TokenFile) != "" || run.TokenFromEnv
+	if err == nil && *kindFlag && selectsOwnVault {
+		err = errors.New("--kind deploys its own Vault: omit it, " +
+			"or omit --context, --kubeconfig, --target, --token-file and --token-from-env")
+	}
+	return run, true, err
+}
+
+func optionsOf(run conformance.Options) Options {
+	return Options{
+		Kubeconfig: run.Kubeconfig, Context: run.Context, Namespace: run.Namespace, TargetFile: run.TargetFile,
+		TokenFile: run.TokenFile, TokenFromEnv: run.TokenFromEnv, Registry: run.Registry, Artifacts: run.Artifacts,
+	}
+}
+
+// selectsClusterImplicitly reports whether suites.Run would use $KUBECONFIG or the service account of its pod. That
+// requires one of vaultproof's flags, so that a Ginkgo filter alone never injects a fault there.
+func selectsClusterImplicitly() bool {
+	_, err := conformance.OptionsFromFlags()
+	return err == nil && cmp.Or(os.Getenv("KUBECONFIG"), os.Getenv("KUBERNETES_SERVICE_HOST")) != ""
+}
+
+func errNoCluster() error {
+	return errors.New("no cluster is selected, so nothing was tested.\n" + gotest.OnKind(".", gotest.Filters()))
+}
+
+// runOnKind validates the selection before it creates anything, and sets up only what the selected checks need.
+func runOnKind(t *testing.T, run conformance.Options) {
+	t.Helper()
+	if run.DryRun {
+		t.Fatal("--dry-run needs a running Vault: use `vaultproof certify --dry-run`, or --ginkgo.dry-run --ginkgo.v")
+	}
+	selected, err := run.SelectedByFilters()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(selected) == 0 {
+		t.Fatalf("Ginkgo's filters match no check of profile %s: list the checks with --ginkgo.dry-run --ginkgo.v",
+			run.Profile)
+	}
+	config, _ := ginkgo.GinkgoConfiguration()
+	if config.ParallelProcess > 1 { // the specs are serial, so this process of ginkgo -p only reports back
+		gotest.StartFailed = false
+		conformance.Run(t, run)
+		return
+	}
+	v := Start(t, optionsOf(run))
+	run.Namespace, run.Artifacts = v.run.Namespace, v.run.Artifacts
+	run.ClusterName = cmp.Or(run.ClusterName, v.run.ClusterName)
+	run.KindCluster = cmp.Or(run.KindCluster, v.kind.Cluster)
+	run.Registry = "" // the nodes have the images under their official names
+	filtered := run
+	filtered.RunChecks = selected
+	v.disrupt(t, "starting the suites", func(ctx context.Context) error {
+		if err := v.prepareRun(ctx, &run, filtered); err != nil {
+			return err
+		}
+		if err := suites.Connect(ctx, &run); err != nil {
+			return err
+		}
+		gotest.StartFailed = false
+		conformance.Run(t, run) // within the operation, so that an interrupt deletes the cluster only after the report
+		return nil
+	})
+}
