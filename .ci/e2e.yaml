@@ -201,16 +201,17 @@
     - {estimate: 3.5, run: TestMutants/unbroken-raft}
 
 - name: sabotage
-  purpose: A killed run leaves nothing behind, and a slow Vault or a run without Chaos Mesh is not certified.
-  measured: 9.1 min
+  purpose: A killed run leaves nothing behind. A slow Vault, a run without Chaos Mesh and the story on a mutant fail.
+  measured: 9.1 min # without the story
   timeout: 40
   needs: stack
   package: ./suites/internal/e2e/sabotage
-  run: TestNothingIsLeft|TestWithoutChaosMesh|TestWrongSelector|TestSlowedStack
+  run: TestNothingIsLeft|TestWithoutChaosMesh|TestWrongSelector|TestSlowedStack|TestStoryFails
   cases:
     - {estimate: 2, run: (TestWithoutChaosMesh|TestWrongSelector)}
     - {estimate: 3.5, run: TestNothingIsLeft}
     - {estimate: 4, run: TestSlowedStack}
+    - {estimate: 3, run: TestStoryFailsForAPinnedService}
 
 - name: bystander
   purpose: Commands, library calls and recover change a third party's Vault only as side-effects.md says.
@@ -319,7 +320,6 @@
   cases:
     - {estimate: 3, run: TestVault, package: ./certify}
     - {estimate: 2.5, run: TestLongOutage, package: ./checkout}
-    - {estimate: 2, run: TestClient, package: ./ginkgo}
     - {estimate: 4.5, run: TestCheckout, package: ./checkout}
     - {estimate: 3, run: TestShop, package: ./agent}
     - {estimate: 3, run: TestClients, package: ./clients}
@@ -336,14 +336,18 @@
   package: ./bugs
 
 - name: install
-  purpose: The README's commands work from a Git URL, and so do the tests of another module.
-  measured: 6.5 min
+  purpose: The README's commands work from a Git URL, and so do the suites, the story and the tests of another module.
+  measured: 6.5 min # without the suites and the story
   timeout: 40
   needs: docker
   package: ./suites/internal/e2e/install
   cases:
     - {estimate: 4, run: TestREADME}
     - {estimate: 3, run: TestLibraryOnKind}
+    - {estimate: 4, run: TestSuitesWithGoTest}
+    - {estimate: 3, run: TestSuitesWithGinkgo}
+    - {estimate: 4, run: TestStoryOnKind}
+    - {estimate: 2, run: TestStoryOnANamedCluster}
 
 # These two are the last on the stack, because they replace or fill its data.
 - name: restarts
