@@ -20,6 +20,7 @@ func (s *session) repeatAfterFaults(checks []registered) {
 		second := s.runUnrecorded(c)
 		if second.Status != report.Passed {
 			result.Status, result.Reason = report.Inconclusive, "after the faults: "+cmp.Or(second.Reason, "the check did not finish")
+			result.Verified = ""
 			if second.Status == report.Failed {
 				result.Status, result.Findings = report.Failed, second.Findings
 			}

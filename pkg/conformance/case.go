@@ -73,6 +73,8 @@ type Case struct {
 	discarded    []string // why attempts were discarded
 	warnings     []string
 	warnedAbout  map[string]string // the objects of WarnAbout, by warning
+	verified     string            // see report.Check.Verified
+	omitted      []string
 	unchecked    []error
 	proven       []error
 	excused      []string // see report.Check.Excused

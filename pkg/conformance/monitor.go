@@ -141,6 +141,7 @@ func withMonitorResult(result, monitored report.Check) report.Check {
 		monitored.Warnings = result.Warnings
 		monitored.Measurements = result.Measurements
 		monitored.Coverage = result.Coverage
+		monitored.Omitted = result.Omitted
 		monitored.Seconds = result.Seconds
 		return monitored
 	default:

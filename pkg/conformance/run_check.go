@@ -218,10 +218,14 @@ func (r *Case) result(err error, took time.Duration) report.Check {
 		Status: status, Reason: r.session.redact(r.forProduct(reason)), Seconds: took.Seconds(),
 		Measurements: maps.Clone(r.measurements), Repeated: slices.Clone(r.discarded),
 		Warnings: slices.Clone(r.warnings), Coverage: slices.Clone(r.coverage), Expiries: slices.Clone(r.expiries),
+		Omitted:      slices.Clone(r.omitted),
 		Inapplicable: status == report.Skipped && errors.As(deciding, new(notApplicableError)),
 		Denied:       status == report.Inconclusive && onlyDenied(err),
 		Excused:      slices.Clone(r.excused), BudgetMS: float64(r.Budget.Milliseconds()), Limits: r.Limits(r.Trials),
 	}.WithCause(deciding)
+	if result.Status == report.Passed {
+		result.Verified = r.verified
+	}
 	if result.Status != report.Failed {
 		return result
 	}

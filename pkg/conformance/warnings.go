@@ -37,6 +37,26 @@ func (r *Case) Cover(c report.Coverage) {
 	r.coverage = append(r.coverage, c)
 }
 
+// PassesAs replaces the check's Title if it passes. Use it if only a part of the Title could be observed on this Vault.
+// If no part could, return [Case.NotApplicable] or fail.
+func (r *Case) PassesAs(format string, args ...any) {
+	title := r.session.redact(fmt.Sprintf(format, args...))
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.verified = title
+}
+
+// Omit names an object that the check does not evaluate, such as "auth/prod/, which uses another cluster". The check's
+// result lists it. Unlike a warning, it calls for no action. For a failed request, use [Case.Unchecked].
+func (r *Case) Omit(format string, args ...any) {
+	object := r.session.redact(fmt.Sprintf(format, args...))
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !slices.Contains(r.omitted, object) {
+		r.omitted = append(r.omitted, object)
+	}
+}
+
 // Expires adds rows to the report's table of upcoming expirations. It raises no finding.
 func (r *Case) Expires(rows ...report.Expiry) {
 	r.mu.Lock()

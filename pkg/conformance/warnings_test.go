@@ -2,6 +2,7 @@ package conformance
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/vaultproof/vaultproof/pkg/report"
@@ -26,5 +27,18 @@ func TestWarningsAndCoverageReachTheResult(t *testing.T) {
 	}
 	if len(got.Expiries) != 1 {
 		t.Errorf("got %d expiries, want 1", len(got.Expiries))
+	}
+}
+
+func TestNarrowerTitleAppliesOnlyToAPass(t *testing.T) {
+	r := &Case{Check: Check{ID: "OWN-01", Title: "a and b work"}}
+	r.PassesAs("a works")
+	r.Omit("b, which does not exist")
+	r.Omit("b, which does not exist")
+	if line := report.Line(r.result(nil, 0)); !strings.HasSuffix(line, "  a works; not checked: b, which does not exist") {
+		t.Errorf("got the line %q, want the narrower title and one omission", line)
+	}
+	if got := r.result(r.Inconclusive("a does not respond"), 0); got.Verified != "" {
+		t.Errorf("an inconclusive check has verified %q, want nothing", got.Verified)
 	}
 }

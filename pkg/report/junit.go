@@ -131,6 +131,12 @@ func junitArea(r *Report, group areaGroup) junitSuite {
 		if sampled := c.Sampled(); sampled != "" {
 			properties = append(properties, junitProperty{"coverage", sampled})
 		}
+		if c.Verified != "" {
+			testCase.Output += "verified only that " + c.Verified + "\n"
+		}
+		for _, omitted := range c.Omitted {
+			testCase.Output += "not checked: " + omitted + "\n"
+		}
 		for _, warning := range c.Warnings {
 			testCase.Output += "warning: " + warning + "\n"
 		}

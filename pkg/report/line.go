@@ -24,7 +24,7 @@ func Line(c Check) string {
 	}
 	line := fmt.Sprintf("  %s %-8s %8s", markOf(c), c.ID, took)
 	if c.Status == Passed {
-		if title := first(cmp.Or(c.Title, c.Assertion)); title != "" {
+		if title := first(cmp.Or(c.Verified, c.Title, c.Assertion)); title != "" {
 			if c.MeasuredOnly {
 				title = "only measured whether " + title
 			}
@@ -43,11 +43,14 @@ func Line(c Check) string {
 	return fmt.Sprintf("%s  %s: %s", line, outcome, bounded.Printable(reason))
 }
 
-// qualifications returns what limits a pass: the check's coverage and its first warning.
+// qualifications returns what limits a pass: the check's coverage, its omissions and its first warning.
 func qualifications(c Check) string {
 	var text string
 	if sampled := c.Sampled(); sampled != "" {
 		text += "; " + sampled
+	}
+	if len(c.Omitted) > 0 {
+		text += "; not checked: " + first(strings.Join(c.Omitted, "; "))
 	}
 	if len(c.Warnings) > 0 {
 		text += "; warning: " + first(c.Warnings[0])

@@ -215,6 +215,10 @@ type Check struct {
 	Warnings []string `json:"warnings,omitempty"`
 	// MeasuredOnly means that the check has no budget for this Vault, so a pass does not prove its Assertion.
 	MeasuredOnly bool `json:"measuredOnly,omitempty"`
+	// Verified is set if a pass has verified less than Title and Assertion state, and is shown in their place.
+	Verified string `json:"verified,omitempty"`
+	// Omitted names the objects that the check did not evaluate, although no request failed.
+	Omitted []string `json:"omitted,omitempty"`
 	// BudgetMS is the check's budget for this Vault in milliseconds, or 0 if it has none.
 	BudgetMS float64 `json:"budgetMs,omitempty"`
 	Limits

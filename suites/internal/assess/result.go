@@ -31,6 +31,8 @@ type Result struct {
 	Rows     []report.Expiry
 	Coverage []report.Coverage
 	Gaps     []Gap
+	// Omitted are the items that were not evaluated: see [conformance.Case.Omit].
+	Omitted []string
 }
 
 // Topic is an optional category, so that a check can select what it decides on.
@@ -127,22 +129,30 @@ func (r *Result) Add(others ...Result) {
 		r.Rows = append(r.Rows, other.Rows...)
 		r.Coverage = append(r.Coverage, other.Coverage...)
 		r.Gaps = append(r.Gaps, other.Gaps...)
+		r.Omitted = append(r.Omitted, other.Omitted...)
 	}
 }
 
 // Record is like RecordAll, but replaces the messages beyond maxMessages with a count.
 func (r Result) Record(c *conformance.Case) error { return r.shortened().RecordAll(c) }
 
-// RecordAll passes the warnings, failed requests, rows and coverage to the check, and returns the defects as its error.
+// RecordAll passes the warnings, failed requests, omissions, rows and coverage to the check, and returns the defects as
+// its error.
 func (r Result) RecordAll(c *conformance.Case) error {
 	for _, warning := range r.Warnings {
 		c.Warn("%s", warning)
 	}
 	for _, gap := range r.Gaps {
+		if gap.Err == nil {
+			c.Omit("%s (%s)", gap.What, gap.Why)
+		}
 		c.Unchecked(gap.What, gap.Err)
 	}
 	for _, coverage := range r.Coverage {
 		c.Cover(coverage)
+	}
+	for _, item := range r.Omitted {
+		c.Omit("%s", item)
 	}
 	c.Expires(soonest(r.Rows)...)
 	return c.Proven(join(r.Defects))
