@@ -3,6 +3,7 @@ package ops
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -27,7 +28,9 @@ var ops16 = conformance.Check{
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "Vault has permission to review service account tokens for every Kubernetes auth method that uses this cluster",
 	Source:    "bank-vaults#657: after an upgrade, Vault ran under a different service account and all logins failed",
-	Observe:   "reads the configuration of each mount; if Vault reviews tokens with its own service account, uses a SubjectAccessReview to check that the account can create tokenreviews (system:auth-delegator)",
+	Observe: "reads the configuration and the roles of each mount; if Vault reviews tokens with its own service account, " +
+		"uses SubjectAccessReviews to check that the account can create tokenreviews (system:auth-delegator), " +
+		"and get the namespaces that a role selects by label",
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskOutage,
 		Problem: "Vault lacks permission to review service account tokens",
@@ -44,31 +47,52 @@ var _ = conformance.Assert(ops16, conformance.Conformance, func(ctx ginkgo.SpecC
 	r.Measure("kubernetes_mounts_total", float64(len(mounts.All)))
 	r.Cover(mounts.Coverage)
 	r.Unchecked("which mounts use this cluster", mounts.Cluster.Err)
-	pods := requirePods(ctx, g, r)
-	var own []string
+	if len(mounts.All) == 0 {
+		return r.NotApplicable("no Kubernetes auth mount is configured")
+	}
+	vault := ownReviewer(requirePods(ctx, g, r)[0].Spec, r.Target.Container)
+	var own []clients.Mount
+	var paths, others []string
 	for _, m := range mounts.All {
 		if m.Denied != nil {
 			r.Unchecked("auth/"+m.Path, m.Denied)
-		} else if why := reviewedElsewhere(m, hasOwnToken(pods[0].Spec, r.Target.Container)); why != "" {
-			r.Note("cannot check whether Vault has permission to review tokens for auth/%s: %s", m.Path, why)
+		} else if why := reviewedElsewhere(m, vault.hasToken); why != "" {
+			others = append(others, "auth/"+m.Path+" ("+why+")")
 		} else {
-			own = append(own, "auth/"+m.Path)
+			own, paths = append(own, m), append(paths, "auth/"+m.Path)
 		}
 	}
 	if len(own) == 0 {
-		return nil
+		return r.NotApplicable("no mount is known to review tokens with Vault's service account: %s", clients.List(others, ", "))
 	}
+	if len(others) > 0 {
+		r.Omit("%s", clients.List(others, ", "))
+	}
+
 	r.By("reviewing the permissions of that account")
 	review := target.Permission{Verb: "create", Group: authorizationv1.GroupName, Resource: "subjectaccessreviews"}
 	if err := r.Requires(ctx, "the permissions of Vault's service account", review); err != nil {
 		return err
 	}
-	account := cmp.Or(pods[0].Spec.ServiceAccountName, "default")
-	g.Expect(mayReview(ctx, r.Target, account)).To(BeTrue(), conformance.Because(
-		"all logins at %s fail: Vault reviews tokens with its own service account %s/%s, which lacks permission to create tokenreviews; bind that account to the ClusterRole system:auth-delegator",
-		strings.Join(own, ", "), r.Target.Namespace, account))
-	return nil
+	var failure error
+	if !conformance.Observe(mayReview(ctx, r.Target, vault.account)) {
+		failure = r.Proven(fmt.Errorf("all logins at %s fail: Vault reviews tokens with its own service account %s/%s, "+
+			"which lacks permission to create tokenreviews; bind that account to the ClusterRole system:auth-delegator",
+			strings.Join(paths, ", "), r.Target.Namespace, vault.account))
+	}
+	roles, _ := readAuthRoles(ctx, r, own)
+	return errors.Join(failure, checkNamespaceSelectors(ctx, r, vault, roles).Record(r))
 })
+
+// reviewer is the service account of the Vault pods, with which a mount reviews tokens by default.
+type reviewer struct {
+	account  string
+	hasToken bool
+}
+
+func ownReviewer(spec corev1.PodSpec, container string) reviewer {
+	return reviewer{cmp.Or(spec.ServiceAccountName, "default"), hasOwnToken(spec, container)}
+}
 
 // reviewedElsewhere explains why a mount does not review tokens with Vault's own service account in this cluster.
 // It returns "" if the mount does.
@@ -99,15 +123,22 @@ func hasOwnToken(spec corev1.PodSpec, container string) bool {
 
 // mayReview reports whether a service account in Vault's namespace can create TokenReviews.
 func mayReview(ctx context.Context, t *target.Target, account string) (bool, error) {
+	return accountMay(ctx, t, account,
+		authorizationv1.ResourceAttributes{Verb: "create", Group: authenticationv1.GroupName, Resource: "tokenreviews"})
+}
+
+// accountMay reports whether a service account in Vault's namespace has a permission.
+func accountMay(ctx context.Context, t *target.Target, account string, action authorizationv1.ResourceAttributes) (bool, error) {
 	review, err := t.Client.AuthorizationV1().SubjectAccessReviews().Create(ctx, &authorizationv1.SubjectAccessReview{
 		Spec: authorizationv1.SubjectAccessReviewSpec{
 			User:               "system:serviceaccount:" + t.Namespace + ":" + account,
 			Groups:             kube.ServiceAccountGroups(t.Namespace),
-			ResourceAttributes: &authorizationv1.ResourceAttributes{Verb: "create", Group: authenticationv1.GroupName, Resource: "tokenreviews"},
+			ResourceAttributes: &action,
 		},
 	}, metav1.CreateOptions{})
 	if err != nil {
-		return false, fmt.Errorf("checking whether service account %s/%s can create tokenreviews: %w", t.Namespace, account, err)
+		return false, fmt.Errorf("checking whether service account %s/%s can %s %s: %w",
+			t.Namespace, account, action.Verb, action.Resource, err)
 	}
 	return review.Status.Allowed, nil
 }

@@ -20,11 +20,13 @@ var loginsFail = conformance.Cause{ID: "logins-fail", Legacy: true}
 
 var ops28 = conformance.Check{
 	ID: "OPS-28", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly,
-	Title:     "Kubernetes auth can verify its clients' tokens",
+	Title:     "Kubernetes auth is configured for this cluster",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "every Kubernetes auth mount can verify the tokens of its clients",
 	Source:    "hashicorp/vault#11953: token_reviewer_jwt was bound to a Vault pod, and all logins failed after that pod was replaced",
-	Observe: "compares kubernetes_host, kubernetes_ca_cert, issuer and pem_keys of each mount with this cluster, and warns about a stored token_reviewer_jwt and about roles whose ServiceAccounts do not exist. " +
+	Observe: "compares kubernetes_host, kubernetes_ca_cert, issuer and pem_keys of each mount with this cluster; " +
+		"checks that Vault can read the namespaces that a role selects by label; " +
+		"warns about a stored token_reviewer_jwt and about roles whose ServiceAccounts do not exist. " +
 		"On the kind cluster or with --test-logins, it also logs in with a temporary role that grants nothing",
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskOutage,
@@ -48,11 +50,19 @@ var _ = conformance.Assert(ops28, conformance.Conformance, func(ctx ginkgo.SpecC
 	}
 	r.Cover(mounts.Coverage)
 	r.Unchecked("which mounts use this cluster", mounts.Cluster.Err)
+	applyDefaultIssuer(mounts.All, r.Traits.Version)
 	signer, err := readTokenSigner(ctx, r.Target, mounts.All)
 	r.Unchecked("the issuer and the keys of the mounts", err)
-	unused := checkAuthRoles(ctx, r, mounts.All)
+	roles, unused := readAuthRoles(ctx, r, mounts.All)
+	r.Unchecked("the ServiceAccounts of the Kubernetes auth roles", warnAboutUnusableRoles(ctx, r, roles))
 	var result assess.Result
-	var stored []string
+	pods, err := r.Pods(ctx)
+	if err == nil {
+		result = checkNamespaceSelectors(ctx, r, ownReviewer(pods[0].Spec, r.Target.Container), roles)
+	}
+	r.Unchecked("the namespace selectors of the roles", err)
+	var stored, remote []string
+	matching := 0
 	var candidates []clients.Mount
 	for _, m := range mounts.All {
 		r.Unchecked("auth/"+m.Path, m.Denied)
@@ -67,6 +77,11 @@ var _ = conformance.Assert(ops28, conformance.Conformance, func(ctx ginkgo.SpecC
 			result.Fail(loginsFail.Of("auth/"+m.Path), "no client can log in at auth/%s: %s", m.Path, defect)
 		default:
 			candidates = append(candidates, m)
+			if m.Location >= clients.External {
+				matching++
+			} else {
+				remote = append(remote, "auth/"+m.Path)
+			}
 		}
 		if m.Reviewer && m.Location != clients.Elsewhere {
 			stored = append(stored, "auth/"+m.Path)
@@ -81,6 +96,12 @@ var _ = conformance.Assert(ops28, conformance.Conformance, func(ctx ginkgo.SpecC
 		result.Add(failedLogins(ctx, r, mounts.All, candidates, unused))
 	}
 	g.Expect(result).To(haveNoDefects(r))
+	if len(remote) > 0 {
+		r.Omit("%s, whose kubernetes_host is not an address of this cluster", clients.List(remote, ", "))
+	}
+	if matching == 0 {
+		return r.NotApplicable("no Kubernetes auth mount that is in use has an address of this cluster as its kubernetes_host")
+	}
 	return nil
 })
 

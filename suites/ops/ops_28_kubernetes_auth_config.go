@@ -13,6 +13,7 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/util/version"
 	certutil "k8s.io/client-go/util/cert"
 	"k8s.io/client-go/util/keyutil"
 
@@ -24,6 +25,20 @@ import (
 type tokenSigner struct {
 	issuer string
 	keys   []jose.JSONWebKey
+}
+
+// applyDefaultIssuer sets the issuer that Vault before 1.11 requires by default. Later versions and OpenBao, which
+// starts at 2.0, accept any issuer unless the mount names one.
+func applyDefaultIssuer(mounts []clients.Mount, vaultVersion string) {
+	have, err := version.ParseGeneric(vaultVersion)
+	if err != nil || have.AtLeast(version.MajorMinor(1, 11)) {
+		return
+	}
+	for i, m := range mounts {
+		if m.DefaultIssuer {
+			mounts[i].Issuer = clients.LegacyIssuer
+		}
+	}
 }
 
 // readTokenSigner reads only what the mounts need.

@@ -16,21 +16,23 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
 
-// maxBoundRoles is lower than walk.MaxRoles, because a role without a ServiceAccount is only advice.
+// maxBoundRoles is lower than walk.MaxRoles, because two checks read these roles.
 const maxBoundRoles = 200
 
 // boundRole is a role of a Kubernetes auth mount, with the ServiceAccounts that may use it.
 type boundRole struct {
 	path              string
 	names, namespaces []string
+	// selector admits more namespaces by their labels.
+	selector string
+	mount    clients.Mount
 }
 
-// checkAuthRoles warns about roles that no ServiceAccount can use, and returns the mounts that have no role.
-func checkAuthRoles(ctx context.Context, r *conformance.Case, mounts []clients.Mount) (unused map[string]bool) {
+// readAuthRoles returns a sample of the roles of the mounts for this cluster, and the mounts that have no role.
+func readAuthRoles(ctx context.Context, r *conformance.Case, mounts []clients.Mount) (roles []boundRole, unused map[string]bool) {
 	unused = map[string]bool{}
-	var roles []boundRole
 	err := walk.Read(ctx, r, func(c *api.Client) error {
-		var paths []string
+		var listed []boundRole
 		for _, m := range mounts {
 			names, err := walk.Keys(ctx, c, "auth/"+m.Path+"role")
 			if err != nil {
@@ -41,39 +43,39 @@ func checkAuthRoles(ctx context.Context, r *conformance.Case, mounts []clients.M
 			unused[m.Path] = len(names) == 0
 			for _, name := range names {
 				if m.Location >= clients.External {
-					paths = append(paths, "auth/"+m.Path+"role/"+name)
+					listed = append(listed, boundRole{path: "auth/" + m.Path + "role/" + name, mount: m})
 				}
 			}
 		}
-		sample, coverage, err := walk.Sample(ctx, r.Rand, "Kubernetes auth roles", paths, maxBoundRoles, func(ctx context.Context, path string) (boundRole, error) {
-			return readBoundRole(ctx, c, path)
-		})
+		sample, coverage, err := walk.Sample(ctx, r.Rand, "Kubernetes auth roles", listed, maxBoundRoles,
+			func(ctx context.Context, role boundRole) (boundRole, error) { return readBindings(ctx, c, role) })
 		r.Cover(coverage)
 		roles = sample
 		return err
 	})
-	if err == nil && len(roles) > 0 {
-		err = warnAboutUnusableRoles(ctx, r, roles)
-	}
-	r.Unchecked("the ServiceAccounts of the Kubernetes auth roles", err)
-	return unused
+	r.Unchecked("the Kubernetes auth roles", err)
+	return roles, unused
 }
 
-func readBoundRole(ctx context.Context, c *api.Client, path string) (boundRole, error) {
-	role, err := c.Logical().ReadWithContext(ctx, path)
+// readBindings adds the bindings to a role that was listed. One that has been deleted since gets none.
+func readBindings(ctx context.Context, c *api.Client, role boundRole) (boundRole, error) {
+	stored, err := c.Logical().ReadWithContext(ctx, role.path)
 	if err != nil {
-		return boundRole{}, fmt.Errorf("reading %s: %w", path, err)
+		return boundRole{}, fmt.Errorf("reading %s: %w", role.path, err)
 	}
-	if role == nil {
-		return boundRole{}, nil
+	if stored != nil {
+		role.names = walk.Strings(stored.Data["bound_service_account_names"])
+		role.namespaces = walk.Strings(stored.Data["bound_service_account_namespaces"])
+		role.selector, _ = stored.Data["bound_service_account_namespace_selector"].(string)
 	}
-	if selector, _ := role.Data["bound_service_account_namespace_selector"].(string); selector != "" {
-		return boundRole{}, nil
-	}
-	return boundRole{path, walk.Strings(role.Data["bound_service_account_names"]), walk.Strings(role.Data["bound_service_account_namespaces"])}, nil
+	return role, nil
 }
 
+// warnAboutUnusableRoles warns about the roles that no ServiceAccount can use.
 func warnAboutUnusableRoles(ctx context.Context, r *conformance.Case, roles []boundRole) error {
+	if len(roles) == 0 {
+		return nil
+	}
 	accounts := map[string]bool{}
 	coverage, err := walk.List(ctx, "ServiceAccounts", r.Target.Client.CoreV1().ServiceAccounts("").List, metav1.ListOptions{}, func(a *corev1.ServiceAccount) error {
 		accounts[a.Namespace+"/"+a.Name] = true
@@ -92,7 +94,8 @@ func warnAboutUnusableRoles(ctx context.Context, r *conformance.Case, roles []bo
 	return nil
 }
 
-// unusableRoles returns the roles none of whose ServiceAccounts exist. It ignores roles with a wildcard.
+// unusableRoles returns the roles none of whose ServiceAccounts exist. It ignores roles with a wildcard or a
+// namespace selector.
 func unusableRoles(roles []boundRole, accounts map[string]bool) (unusable []string) {
 	for _, role := range roles {
 		var bound []string
@@ -101,7 +104,8 @@ func unusableRoles(roles []boundRole, accounts map[string]bool) (unusable []stri
 				bound = append(bound, namespace+"/"+name)
 			}
 		}
-		if len(bound) > 0 && !slices.ContainsFunc(bound, func(account string) bool { return accounts[account] || strings.Contains(account, "*") }) {
+		mayExist := func(account string) bool { return accounts[account] || strings.Contains(account, "*") }
+		if role.selector == "" && len(bound) > 0 && !slices.ContainsFunc(bound, mayExist) {
 			unusable = append(unusable, fmt.Sprintf("%s (%s)", role.path, clients.List(bound, ", ")))
 		}
 	}

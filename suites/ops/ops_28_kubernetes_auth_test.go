@@ -79,7 +79,11 @@ func TestEvaluateAuthMount(t *testing.T) {
 
 func TestUnusableRoles(t *testing.T) {
 	got := unusableRoles([]boundRole{
-		{"exists", []string{"gone", "web"}, []string{"shop"}}, {"wildcard", []string{"*"}, []string{"new"}}, {"stale", []string{"web"}, []string{"old"}}, {},
+		{path: "exists", names: []string{"gone", "web"}, namespaces: []string{"shop"}},
+		{path: "wildcard", names: []string{"*"}, namespaces: []string{"new"}},
+		{path: "selector", names: []string{"web"}, namespaces: []string{"old"}, selector: "{}"},
+		{path: "stale", names: []string{"web"}, namespaces: []string{"old"}},
+		{},
 	}, map[string]bool{"shop/web": true})
 	if !slices.Equal(got, []string{"stale (old/web)"}) {
 		t.Errorf("got %q, want only the stale role", got)
@@ -95,5 +99,15 @@ func TestAFailureMustBeConfirmed(t *testing.T) {
 	})
 	if want := []clients.Status{{State: broken}, {State: working}, {State: working}}; err != nil || !slices.Equal(got, want) {
 		t.Errorf("got %+v (%v), want only the client that failed twice to be broken", got, err)
+	}
+}
+
+func TestOnlyOldVersionsRequireTheDefaultIssuer(t *testing.T) {
+	for version, want := range map[string]string{"1.10.11": clients.LegacyIssuer, "1.11.0": "", "2.0.1": ""} {
+		mounts := []clients.Mount{{DefaultIssuer: true}, {}}
+		applyDefaultIssuer(mounts, version)
+		if mounts[0].Issuer != want || mounts[1].Issuer != "" {
+			t.Errorf("%s: got the issuers %q and %q, want %q and none", version, mounts[0].Issuer, mounts[1].Issuer, want)
+		}
 	}
 }

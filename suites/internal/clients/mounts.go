@@ -26,15 +26,17 @@ type Mount struct {
 	Reviewer, ReviewerKnown bool
 	// NoLocalCredentials is disable_local_ca_jwt.
 	NoLocalCredentials bool
-	// Issuer is the issuer that the mount requires; empty if it does not validate the issuer.
+	// Issuer is the issuer that the mount is configured to require; empty if it has none, or disables the validation.
 	Issuer string
+	// DefaultIssuer is true if the validation is enabled without an issuer. Only old versions then require LegacyIssuer.
+	DefaultIssuer bool
 	// PEMKeys verify the signature of tokens.
 	PEMKeys []string
 	// Location is where the API server is that reviews the tokens.
 	Location Location
 }
 
-// LegacyIssuer is the issuer of the tokens in ServiceAccount Secrets, and Vault's default.
+// LegacyIssuer is the issuer of the tokens in ServiceAccount Secrets.
 const LegacyIssuer = "kubernetes/serviceaccount"
 
 // MayStoreReviewer reports whether the mount may review tokens with a stored token of this cluster.
@@ -97,9 +99,7 @@ func readMount(ctx context.Context, c *api.Client, path string) (Mount, error) {
 	m.PEMKeys = walk.Strings(config.Data["pem_keys"])
 	if config.Data["disable_iss_validation"] == false {
 		m.Issuer, _ = config.Data["issuer"].(string)
-		if m.Issuer == "" {
-			m.Issuer = LegacyIssuer
-		}
+		m.DefaultIssuer = m.Issuer == ""
 	}
 	return m, nil
 }

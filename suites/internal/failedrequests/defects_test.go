@@ -48,6 +48,12 @@ func authCA(d *deployment, ca *tls.Certificate) {
 	d.replaceData(authConfig, `{`, fmt.Sprintf(`{"kubernetes_ca_cert":%q,`, certificatePEM(ca)))
 }
 
+// selectNamespacesByLabel binds the auth role to Vault's namespace through a selector.
+func selectNamespacesByLabel(d *deployment) {
+	d.replaceData(authRole, `"bound_service_account_namespaces":["vault"]`,
+		`"bound_service_account_namespace_selector":"matchLabels: {pod-security.kubernetes.io/enforce: restricted}"`)
+}
+
 var defects = []defect{
 	{check: "ACT-01", name: "a standby has the active label", introduce: labelActive},
 	{check: "ACT-02", name: "the active Service routes to a standby", introduce: labelActive},
@@ -143,6 +149,7 @@ var defects = []defect{
 		d.pods[2].output["Max open files"] = strings.Replace(d.pods[2].output["Max open files"], "65536", "1024", 1)
 	}},
 	{check: "OPS-16", name: "Vault cannot review tokens", introduce: func(d *deployment) { d.permissions["create tokenreviews"] = false }},
+	{check: "OPS-16", name: "Vault cannot read the namespaces that a role selects", introduce: selectNamespacesByLabel},
 	{check: "OPS-17", name: "an address without a scheme", introduce: func(d *deployment) { d.replace(`"https://$(`, `"$(`) }},
 	{check: "OPS-18", name: "a syntax error", introduce: func(d *deployment) { d.replace(`seal "awskms" {}`, `seal "awskms" {`) }},
 	{check: "OPS-18", name: "the seal changes", introduce: func(d *deployment) { d.replace(`seal "awskms"`, `seal "gcpckms"`) }},
@@ -177,6 +184,7 @@ var defects = []defect{
 	{check: "OPS-27", name: "a non-voter", introduce: demote},
 	{check: "OPS-27", name: "a standby cannot write the audit log", introduce: func(d *deployment) { d.pods[2].output["/proc/mounts"] = "/vault/data\n" }},
 	{check: "OPS-28", name: "the CA of another cluster", introduce: func(d *deployment) { authCA(d, d.otherCA) }},
+	{check: "OPS-28", name: "Vault cannot read the namespaces that a role selects", introduce: selectNamespacesByLabel},
 	{check: "OPS-29", name: "the injector is down", introduce: func(d *deployment) {
 		d.add(`{apiVersion: admissionregistration.k8s.io/v1, kind: MutatingWebhookConfiguration, metadata: {name: injector},
 			webhooks: [{name: vault.hashicorp.com, clientConfig: {service: {namespace: vault, name: injector}}}]}`)
