@@ -24,6 +24,18 @@ type Cause struct {
 	Formerly string
 }
 
+var otherProblems = map[string][]Cause{}
+
+// Explain registers the causes of a check that have their own Problem, so that `vaultproof explain` lists every title
+// under which the check reports a finding. Call it from a package-level variable: var _ = Explain(…).
+func Explain(check Check, causes ...Cause) bool {
+	otherProblems[check.ID] = append(otherProblems[check.ID], causes...)
+	return true
+}
+
+// OtherProblems returns the causes that were registered with [Explain].
+func (c Check) OtherProblems() []Cause { return slices.Clone(otherProblems[c.ID]) }
+
 // Of returns the cause for one of several instances in an object, such as a listener's address or a variable's name.
 // Each instance is accepted separately. It must not be a secret, or change while the problem stays the same.
 func (c Cause) Of(instance string) Cause {

@@ -34,6 +34,8 @@ vault operator raft remove-peer NODE
 	},
 }
 
+var _ = conformance.Explain(boot01, noHighAvailability)
+
 var _ = conformance.Assert(boot01, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	if err := electOneActive(r.Traits); err != nil {
 		return err

@@ -74,11 +74,27 @@ type explanation struct {
 	Impact     string   `json:"impact,omitempty"`
 	Fix        string   `json:"fix,omitempty"`
 	Example    string   `json:"example,omitempty"`
+	// OtherProblems are the findings that have another title than Problem.
+	OtherProblems []otherProblem `json:"otherProblems,omitempty"`
 	// The budgets are in seconds; 0 means none.
 	Budget       float64 `json:"budgetP95Seconds,omitempty"`
 	MedianBudget float64 `json:"budgetMedianSeconds,omitempty"`
 	Election     float64 `json:"budgetElectionSeconds,omitempty"`
 	Duration     float64 `json:"durationSeconds,omitempty"`
+}
+
+type otherProblem struct {
+	Cause   string `json:"cause"`
+	Problem string `json:"problem"`
+	// Fix is empty if that of the check applies.
+	Fix string `json:"fix,omitempty"`
+}
+
+func otherProblemsOf(c conformance.Check) (all []otherProblem) {
+	for _, cause := range c.OtherProblems() {
+		all = append(all, otherProblem{cause.ID, cause.Problem, cause.Fix})
+	}
+	return all
 }
 
 func explain(id string) (explanation, error) {
@@ -92,7 +108,7 @@ func explain(id string) (explanation, error) {
 		r := c.Remediation
 		return explanation{
 			checkSummary: summarize(c), Disruption: cmp.Or(c.Breaks, c.Restarts), Method: c.Observe, Source: c.Source, Since: c.Since, Profiles: profiles,
-			Problem: r.Problem, Impact: r.Impact, Fix: r.Fix, Example: r.Example,
+			Problem: r.Problem, Impact: r.Impact, Fix: r.Fix, Example: r.Example, OtherProblems: otherProblemsOf(c),
 			Budget: c.Budget.P95.Seconds(), MedianBudget: c.Budget.Median.Seconds(), Election: c.Budget.Election.Seconds(), Duration: c.Duration.Seconds(),
 		}, err
 	}
@@ -128,6 +144,9 @@ func (e explanation) print(w io.Writer) error {
 	section("Why it matters", wrap(e.Impact))
 	section("How to fix", wrap(e.Fix))
 	section("Example", e.Example)
+	for _, other := range e.OtherProblems {
+		section("Also reported as", wrap(other.Problem+" (cause "+other.Cause+")"), wrap(other.fix()))
+	}
 	section("Outage budget", wrap(e.budget()))
 	section("How it is checked", wrap(e.Method))
 	section("Effect on Vault", wrap(strings.TrimSuffix(string(e.Effect)+": "+e.Disruption, ": ")))
@@ -138,6 +157,13 @@ func (e explanation) print(w io.Writer) error {
 	section("Profiles", wrap(strings.Join(e.Profiles, ", ")))
 	_, err := io.WriteString(w, text.String())
 	return err
+}
+
+func (p otherProblem) fix() string {
+	if p.Fix == "" {
+		return ""
+	}
+	return "Fix: " + p.Fix
 }
 
 func (e explanation) budget() string {

@@ -50,3 +50,22 @@ func TestHelpVersionAndCompletion(t *testing.T) {
 		t.Errorf("the help lists developer commands:\n%s", out)
 	}
 }
+
+func TestExplainListsEveryTitleOfACheck(t *testing.T) {
+	out, _, err := execute(t, "explain", "ISO-07")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{
+		"Vault's service account has excessive permissions",
+		"Vault cannot label its pods (cause cannot-label-pods) Fix: Bind a Role",
+		"Vault does not start without its service account token",
+	} {
+		if !strings.Contains(oneLine(out), want) {
+			t.Errorf("%q is missing:\n%s", want, out)
+		}
+	}
+	if e := executeJSON[explanation](t, "explain", "ISO-07", "-o", "json"); len(e.OtherProblems) != 2 {
+		t.Errorf("as JSON, got the other problems %+v, want 2", e.OtherProblems)
+	}
+}

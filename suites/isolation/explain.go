@@ -1,0 +1,21 @@
+package isolation
+
+import (
+	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
+	"github.com/vaultproof/vaultproof/suites/internal/readiness"
+)
+
+// The findings that have another title than their check.
+var (
+	_ = conformance.Explain(iso02, unschedulable)
+	_ = conformance.Explain(iso04, podNotRestricted, forbiddenVolume, forbiddenSysctl, hostAccessed)
+	_ = conformance.Explain(iso05, noPolicy)
+	_ = conformance.Explain(iso06, noPolicy, blockedEgress, blockedClusterPort)
+	_ = conformance.Explain(iso07, cannotLabel, noAccountToken)
+	_ = conformance.Explain(iso08, mlockNotSet)
+	_ = conformance.Explain(iso09, noBudget, severalBudgets, noEviction, unhealthyPodStays, readiness.SealedIsReady)
+	_ = conformance.Explain(iso10, hostAccessed)
+	_ = conformance.Explain(iso11, keysInLog, keysOnVolume)
+	_ = conformance.Explain(iso13, nextstart.CredentialCauses...)
+)

@@ -1,0 +1,18 @@
+package routing
+
+import (
+	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/trial"
+	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
+	"github.com/vaultproof/vaultproof/suites/internal/readiness"
+)
+
+// The findings that have another title than their check.
+var (
+	_ = conformance.Explain(act01, labelNeverSet)
+	_ = conformance.Explain(act02, serviceMissing)
+	_ = conformance.Explain(act03, readiness.SealedIsReady, serviceMissing, peersNotPublished,
+		wrongTargetPort, selectsNoPod, selectsOtherPods, wrongBackendPort)
+	_ = conformance.Explain(act03, nextstart.ClientCauses...)
+	_ = conformance.Explain(act04, trial.RoutingLost)
+)

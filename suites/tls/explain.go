@@ -1,0 +1,12 @@
+package tls
+
+import (
+	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
+)
+
+// The findings that have another title than their check.
+var (
+	_ = conformance.Explain(tls05, plainExposed, nextstart.DevServer)
+	_ = conformance.Explain(tls07, plainJoin)
+)
