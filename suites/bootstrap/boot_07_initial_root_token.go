@@ -44,12 +44,15 @@ var _ = conformance.Assert(boot07, conformance.Conformance, func(ctx ginkgo.Spec
 	r.Measure("root_token_versions_total", float64(len(versions)))
 	g.Expect(versions).To(beRevoked(r.Target.CustodyPrefix + "-" + target.RootTokenSecret))
 
+	if !anyRefused(versions) { // Vault was not shown a token
+		r.PassesAs("the key store has no readable root token")
+		return nil
+	}
+
 	// If Vault rejects every token, a valid root token would appear to be revoked.
-	if anyRefused(versions) {
-		r.By("looking up the provisioner token as a control")
-		if _, err := provisionerFields(ctx, r.Target, client); err != nil {
-			return r.Inconclusive("the root token is rejected, but Vault may be rejecting every token: %w", err)
-		}
+	r.By("looking up the provisioner token as a control")
+	if _, err := provisionerFields(ctx, r.Target, client); err != nil {
+		return r.Inconclusive("the root token is rejected, but Vault may be rejecting every token: %w", err)
 	}
 	return nil
 })

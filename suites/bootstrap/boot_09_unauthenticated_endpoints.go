@@ -48,6 +48,8 @@ var _ = conformance.Assert(boot09, conformance.Conformance, func(ctx ginkgo.Spec
 		r.Unchecked("pod "+s.Pod.Name, s.Err)
 		if s.Unsealed() {
 			responses = append(responses, conformance.Observe(requestWithoutToken(ctx, r, s.Pod.Name))...)
+		} else if s.Err == nil {
+			r.Omit("pod %s, which is sealed", s.Pod.Name)
 		}
 	}
 	r.Measure("requests_total", float64(len(responses)))

@@ -40,7 +40,7 @@ func expectRestrictivePolicies(ctx context.Context, g Gomega, r *conformance.Cas
 	conformance.Prepare(r.Target.MustAllow(ctx, v.accountPermissions("get", "")))
 	known := conformance.Observe(grantees(ctx, r.Target, append(v.otherAccounts(), v.vault)))
 	p := conformance.Observe(v.readPolicies(ctx, known))
-	r.Note("IAM policies of the folders and organization above project %s are not checked", v.config.Project)
+	r.Omit("the IAM policies of the folders and the organization above project %s", v.config.Project)
 
 	r.By("evaluating them for other service accounts")
 	tries := conformance.Observe(p.tries(known, v))

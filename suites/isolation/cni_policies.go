@@ -32,6 +32,7 @@ func unlessOthersOpen(ctx context.Context, r *conformance.Case, cut error) (stil
 	if err != nil || kind == "" {
 		return cut, err
 	}
+	r.Omit("the rules of %s", kind)
 	r.Note("%v; this is not a failure, because %s may allow what the Kubernetes NetworkPolicies do not", cut, kind)
 	return nil, nil
 }

@@ -42,10 +42,13 @@ tolerations:
 
 var _ = conformance.Assert(iso01, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	r.By("finding the node pool of the Vault pods")
-	vault := conformance.Observe(r.Target.Pods(ctx))
+	vault, err := r.Pods(ctx)
+	if err != nil {
+		return err
+	}
 	nodes := conformance.Observe(r.Target.Nodes(ctx))
 	template := conformance.Observe(admittedTemplate(ctx, r.Target, vault))
-	if r.Target.ReadsOnly() && len(vault) > 0 {
+	if r.Target.ReadsOnly() {
 		warnInAudit(ctx, r, vault[0], template)
 	}
 	if own := ownNodes(vault, nodes); own != "" {

@@ -68,13 +68,16 @@ var _ = conformance.Assert(iso06, conformance.Conformance, func(ctx ginkgo.SpecC
 	}
 	r.By("reading the NetworkPolicies and the endpoints that Vault needs")
 	s := conformance.Observe(readPolicyContext(ctx, r.Target))
-	pods := conformance.Observe(r.Target.Pods(ctx))
+	pods, err := r.Pods(ctx)
+	if err != nil {
+		return err
+	}
 	traits := conformance.Observe(r.Target.Traits(ctx))
 	needed := conformance.Observe(requiredEndpoints(ctx, r.Target, pods, traits))
 	rules := conformance.Observe(s.around.egressOf(s.template.Labels))
 	if slices.Contains(cloudSeals, traits.Seal) {
 		rules.spared = []protocolPort{{corev1.ProtocolTCP, httpsPort}}
-		r.Note("unrestricted HTTPS egress is accepted for the %s seal, because its addresses change; a private KMS endpoint would make it unnecessary", traits.Seal)
+		r.Omit("HTTPS egress, which the %s seal needs unless it has a private endpoint", traits.Seal)
 	}
 	for _, e := range needed {
 		g.Expect(e.address).NotTo(Equal(r.Target.Outside),
@@ -88,6 +91,7 @@ var _ = conformance.Assert(iso06, conformance.Conformance, func(ctx ginkgo.SpecC
 	connections := excludeOwnNode(conformance.Observe(p.visit(ctx, probePods)))
 	for _, f := range unproved(connections) {
 		r.Note("%s (%s) is also unreachable from the control pod (%s), so it cannot show that Vault's egress is restricted", f.to, f.address, f.Error)
+		r.Omit("%s, which the control pod cannot reach either", f.to)
 	}
 	r.Measure("connections_shut_total", float64(count(connections, expectBlocked)))
 	r.Measure("connections_open_total", float64(count(connections, open)))

@@ -80,7 +80,7 @@ var _ = conformance.Assert(iso08, conformance.Conformance, func(ctx ginkgo.SpecC
 			return r.Inconclusive("parsing the memory settings of Vault in pod %s: %w", p.Name, err)
 		}
 		if strings.HasPrefix(seen.corePattern, "|") && !seen.discarded() {
-			r.Note("node %s pipes core dumps to a program (%s) that may ignore the size limit: verify that it honors the limit", p.Spec.NodeName, seen.corePattern)
+			r.Omit("whether the node's core dump handler (%s) honors the size limit", seen.corePattern)
 		}
 		failures = append(failures, r.Proven(r.Intercept(ctx, func(g Gomega) { g.Expect(seen).To(stayOffDisk(p.Name, choice)) })))
 	}

@@ -41,14 +41,17 @@ vault token revoke -mode=path auth/kubernetes/login
 var _ = conformance.Assert(iso12, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	r.By("evaluating the roles and policies of every auth mount")
 	var result assess.Result
+	var roles int
 	r.Unchecked("the auth roles", walk.Read(ctx, r, func(c *api.Client) error {
-		var roles int
 		result, roles = searchOpenRoles(ctx, c, r.Rand, walk.HasNamespaces(r.Traits))
 		r.Measure("auth_roles_total", float64(roles))
 		return nil
 	}))
 	reason := result.Record(r)
 	g.Expect(result.Defects).To(BeEmpty(), reason)
+	if roles == 0 {
+		return r.NotApplicable("Vault has no role of the Kubernetes, JWT, OIDC, AppRole or TLS certificate auth methods")
+	}
 	return nil
 })
 
@@ -77,6 +80,9 @@ func searchOpenRoles(ctx context.Context, c *api.Client, random *rand.Rand, hasN
 			coverage.What += suffix
 			result.Cover(coverage)
 		}
+		if len(settings.unknown) > 0 {
+			result.Omitted = append(result.Omitted, "the roles of "+enumerate(settings.unknown)+suffix)
+		}
 		result.Add(settings.evaluate(prefix))
 		roles += settings.roles
 	}
@@ -87,7 +93,9 @@ func searchOpenRoles(ctx context.Context, c *api.Client, random *rand.Rand, hasN
 type accessSettings struct {
 	// rolePaths has the path that lists the roles of each auth method, such as auth/kubernetes/role.
 	rolePaths []string
-	open      []openRole
+	// unknown has the mounts with roles whose bindings are not evaluated.
+	unknown []string
+	open    []openRole
 	// policies lacks those that could not be read. A policy that does not exist has no rules.
 	policies map[string][]aclRule
 
@@ -104,7 +112,7 @@ func readAccessSettings(ctx context.Context, c *api.Client, random *rand.Rand) a
 	if err != nil {
 		return accessSettings{failed: []error{fmt.Errorf("reading sys/auth: %w", err)}}
 	}
-	var s accessSettings
+	s := accessSettings{unknown: walk.MountsOfType(mounts, "alicloud", "aws", "azure", "cf", "gcp", "oci", "saml")}
 	var lists []authPath
 	for _, mount := range slices.Sorted(maps.Keys(mounts)) {
 		if method, ok := authMethods[mounts[mount].Type]; ok {

@@ -13,7 +13,7 @@ import (
 
 var iso13 = conformance.Check{
 	ID: "ISO-13", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly,
-	Title:     "seal and storage credentials are protected",
+	Title:     "no seal or storage credential is exposed",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "the credentials of Vault's seal and storage are only in Secrets, Vault does not disable TLS or its verification for them, and only a proxy can forward a client's certificate",
 	Source:    "Vault documentation, seal and storage stanzas: provide credentials outside the configuration file; tls_skip_verify is discouraged",

@@ -72,6 +72,17 @@ func haveNoRestartDefects(r *conformance.Case) OmegaMatcher {
 	})
 }
 
+// unlessSkipped returns the result of a check without defects that evaluates one topic: not applicable if that had to be
+// skipped, and otherwise a pass. A failed request has already made the check inconclusive, unless an audit excuses it.
+func unlessSkipped(r *conformance.Case, found nextstart.Report, topic assess.Topic) error {
+	for _, gap := range found.Gaps {
+		if gap.Topic == topic {
+			return r.NotApplicable("could not check %s: %s", gap.What, gap.Why)
+		}
+	}
+	return nil
+}
+
 func anyTransient(gaps []assess.Gap) bool {
 	return slices.ContainsFunc(gaps, func(g assess.Gap) bool { return g.Transient })
 }

@@ -68,7 +68,7 @@ func (l *auditLoss) sendCanaryOnce(ctx context.Context, list []device) (canaryRe
 		})
 		switch {
 		case errors.Is(err, errUnreadableDevice):
-			l.r.Note("audit device %s was not checked: %v", d, err)
+			l.r.Omit("audit device %s (%v)", d, err)
 		case errors.Is(err, errTimedOut) && d.stdout() && l.rotatedAfter(ctx, c.sent):
 			return c, fmt.Errorf("looking for a request in the log of pod %s: %w", l.pod, errLogRotated)
 		case errors.Is(err, errTimedOut):

@@ -13,6 +13,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/english"
 	"github.com/vaultproof/vaultproof/pkg/leak"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
@@ -65,6 +66,9 @@ var _ = conformance.Assert(ops02, conformance.Conformance, func(ctx ginkgo.SpecC
 			r.Measure("audit_logs_cut_total", float64(len(found.cut)))
 			for _, cut := range found.cut {
 				r.Note("%s", cut)
+			}
+			if len(found.cut) > 0 {
+				r.Omit("the older records of %s, which the timeline names", english.Count(len(found.cut), "audit log"))
 			}
 			g.Expect(found).To(containOnlyHashedSecrets(r, canary))
 		})

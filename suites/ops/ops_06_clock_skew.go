@@ -46,7 +46,10 @@ const (
 
 var _ = conformance.Assert(ops06, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	r.By("sampling the clock of every pod")
-	pods := conformance.Observe(r.Target.Pods(ctx))
+	pods := requirePods(ctx, g, r)
+	if len(pods) == 1 {
+		return r.Inconclusive("only pod %s exists, so there is no second clock to compare", pods[0].Name)
+	}
 	clocks := make([]clock, len(pods))
 	errs := make([]error, len(pods))
 	base := time.Now()

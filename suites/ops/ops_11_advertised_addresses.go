@@ -59,7 +59,7 @@ var _ = conformance.Assert(ops11, conformance.Conformance, func(ctx ginkgo.SpecC
 		}
 		err := names.checkResolves(p.id, p.address)
 		if errors.Is(err, errExternalHost) {
-			r.Note("Raft server %s: %v", p.id, err)
+			r.Omit("Raft server %s (%v)", p.id, err)
 			continue
 		}
 		if err != nil {
@@ -84,6 +84,8 @@ var _ = conformance.Assert(ops11, conformance.Conformance, func(ctx ginkgo.SpecC
 		err := r.Intercept(ctx, func(g Gomega) { g.Expect(leaf).To(coverAddress(address, routes.Doors)) })
 		if errors.Is(err, errAddress) {
 			r.Note("%v", err)
+			r.PassesAs("each pod advertises a cluster address that works")
+			r.Omit("API addresses that are IP addresses, which the certificate does not cover")
 		} else if err != nil {
 			return r.Proven(err)
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/english"
 	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/suites/internal/clients"
 	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
 
@@ -53,12 +54,19 @@ var _ = conformance.Assert(ops14, conformance.Conformance, func(ctx ginkgo.SpecC
 	}
 	r.By("reading the machine auth roles")
 	var roles []role
+	var unknown []string
 	err = walk.Read(ctx, r, func(c *api.Client) (err error) {
-		roles, err = rolesOf(ctx, c, r.Rand, r.Cover, defaultTTL, maxTTL)
+		roles, unknown, err = rolesOf(ctx, c, r.Rand, r.Cover, defaultTTL, maxTTL)
 		return err
 	})
 	conformance.Prepare(err)
 	r.Measure("roles_total", float64(len(roles)))
+	if len(unknown) > 0 {
+		r.Omit("the roles of %s", clients.List(unknown, ", "))
+	}
+	if len(roles) == 0 {
+		return r.NotApplicable("Vault has no machine role of the auth methods %s", english.List(machineAuthMethods))
+	}
 	g.Expect(roles).To(issueShortLivedTokens())
 	return nil
 })
@@ -72,11 +80,14 @@ type role struct {
 // machineAuthMethods lists the machine auth methods that keep their roles under role/.
 var machineAuthMethods = []string{"kubernetes", "approle", "jwt", "azure"}
 
-// rolesOf reads the roles of the machine auth methods. The TTLs are Vault's global settings.
-func rolesOf(ctx context.Context, c *api.Client, random *rand.Rand, cover func(report.Coverage), defaultTTL, maxTTL time.Duration) ([]role, error) {
+// rolesOf reads the roles of the machine auth methods. The TTLs are Vault's global settings. unknown has the mounts
+// of other methods that have roles.
+func rolesOf(
+	ctx context.Context, c *api.Client, random *rand.Rand, cover func(report.Coverage), defaultTTL, maxTTL time.Duration,
+) (_ []role, unknown []string, _ error) {
 	mounts, err := c.Sys().ListAuthWithContext(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("reading sys/auth: %w", err)
+		return nil, nil, fmt.Errorf("reading sys/auth: %w", err)
 	}
 	paths := slices.DeleteFunc(slices.Sorted(maps.Keys(mounts)), func(mount string) bool { return !slices.Contains(machineAuthMethods, mounts[mount].Type) })
 	type key struct{ mount, path string }
@@ -88,7 +99,7 @@ func rolesOf(ctx context.Context, c *api.Client, random *rand.Rand, cover func(r
 		return keys, err
 	})
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	cover(coverage)
 	roles, coverage, err := walk.Sample(ctx, random, "roles", slices.Concat(lists...), walk.MaxRoles, func(ctx context.Context, k key) (role, error) {
@@ -105,7 +116,8 @@ func rolesOf(ctx context.Context, c *api.Client, random *rand.Rand, cover func(r
 		return role{k.path, min(initialTTL(one.Data, byMount), longest)}, nil
 	})
 	cover(coverage)
-	return slices.DeleteFunc(roles, func(r role) bool { return r.path == "" }), err
+	unknown = walk.MountsOfType(mounts, "alicloud", "aws", "cert", "cf", "gcp", "oci")
+	return slices.DeleteFunc(roles, func(r role) bool { return r.path == "" }), unknown, err
 }
 
 // initialTTL returns the TTL of a role's tokens without renewal. It is 0 for batch tokens, which Vault does not store.

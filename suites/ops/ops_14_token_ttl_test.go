@@ -55,17 +55,17 @@ func TestRolesWhoseTokensLiveForWeeks(t *testing.T) {
 			t.Errorf("read only %s", c)
 		}
 	}
-	roles, err := rolesOf(t.Context(), client, random, cover, vaultDefaultTTL, vaultDefaultTTL)
+	roles, _, err := rolesOf(t.Context(), client, random, cover, vaultDefaultTTL, vaultDefaultTTL)
 	if err != nil || len(roles) != 5 {
 		t.Fatalf("roles %+v (%v), want five", roles, err)
 	}
 	if err := match(t, roles, issueShortLivedTokens()); err == nil || !strings.Contains(err.Error(), "1 of 5") || !strings.Contains(err.Error(), "auth/kubernetes/role/eso (32 days)") {
 		t.Errorf("%v, want the one role without token_ttl", err)
 	}
-	if roles, err = rolesOf(t.Context(), client, random, cover, time.Hour, vaultDefaultTTL); err != nil || match(t, roles, issueShortLivedTokens()) != nil {
+	if roles, _, err = rolesOf(t.Context(), client, random, cover, time.Hour, vaultDefaultTTL); err != nil || match(t, roles, issueShortLivedTokens()) != nil {
 		t.Errorf("with a short default of Vault: %v (%v)", match(t, roles, issueShortLivedTokens()), err)
 	}
-	if roles, err = rolesOf(t.Context(), client, random, cover, vaultDefaultTTL, time.Hour); err != nil || match(t, roles, issueShortLivedTokens()) != nil {
+	if roles, _, err = rolesOf(t.Context(), client, random, cover, vaultDefaultTTL, time.Hour); err != nil || match(t, roles, issueShortLivedTokens()) != nil {
 		t.Errorf("with a short limit of Vault: %v (%v)", match(t, roles, issueShortLivedTokens()), err)
 	}
 }

@@ -99,6 +99,10 @@ var _ = conformance.Assert(ops15, conformance.Conformance, func(ctx ginkgo.SpecC
 			folders = append(folders, folder)
 		}
 	}
+	if len(folders) == 0 {
+		r.PassesAs("Vault has enough file descriptors")
+	}
+
 	r.By("reading the limits and usage in each pod")
 	pods := requirePods(ctx, g, r)
 	var defects []error

@@ -2,11 +2,13 @@ package ops
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"net"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/onsi/ginkgo/v2"
@@ -42,27 +44,52 @@ var invalidAddress = conformance.Cause{ID: "invalid-address", Legacy: true}
 var _ = conformance.Assert(ops17, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	template := conformance.Observe(r.Target.Template(ctx))
 	pods := requirePods(ctx, g, r)
-	g.Expect(pods).To(restartWithValidAddresses(template.Spec, r.Target.Container))
+	invalid := checkAddressVariables(template.Spec, r.Target.Container, pods)
+	g.Expect(invalid).To(Succeed(), invalid)
+
+	known := variables(template.Spec, r.Target.Container, &pods[0])
+	evaluated := false
+	for _, variable := range kube.Container(template.Spec, r.Target.Container).Env {
+		switch {
+		case !slices.Contains(addressVariables, variable.Name):
+		case isFinal(known[variable.Name]):
+			evaluated = true
+		default:
+			r.Omit("%s, whose value is not in the pod template", variable.Name)
+		}
+	}
+	if !evaluated {
+		return r.NotApplicable("the pod template has no value for VAULT_API_ADDR or VAULT_CLUSTER_ADDR")
+	}
 	return nil
 })
 
-var _ = conformance.Lint(ops17, conformance.Static{Remaining: "addresses that contain the IP address of a pod", Settings: addressVariables})
+var _ = conformance.Lint(ops17, conformance.Static{
+	Remaining: "addresses that contain the IP address of a pod", Settings: addressVariables,
+	Body: func(ctx context.Context, r *conformance.Case) error {
+		template := conformance.Observe(r.Target.Template(ctx))
+		pods, err := r.Pods(ctx)
+		if err != nil {
+			return err
+		}
+		return checkAddressVariables(template.Spec, r.Target.Container, pods)
+	},
+})
 
-func restartWithValidAddresses(spec corev1.PodSpec, container string) OmegaMatcher {
-	return conformance.Matcher(func(pods []corev1.Pod) error {
-		var defects []error
-		for i := range pods {
-			known := variables(spec, container, &pods[i])
-			for _, name := range addressVariables {
-				if value, set := known[name]; set {
-					if err := isAddress(value); err != nil {
-						defects = append(defects, invalidAddress.Of(name).With(cmp.Or(podspec.LiteralVariable(kube.Container(spec, container), name), "valueFrom")).Errorf("", "pod %s will next start with %s=%s, %w", pods[i].Name, name, value, err))
-					}
+func checkAddressVariables(spec corev1.PodSpec, container string, pods []corev1.Pod) error {
+	var defects []error
+	for i := range pods {
+		known := variables(spec, container, &pods[i])
+		for _, name := range addressVariables {
+			if value, set := known[name]; set {
+				if err := isAddress(value); err != nil {
+					cause := invalidAddress.Of(name).With(cmp.Or(podspec.LiteralVariable(kube.Container(spec, container), name), "valueFrom"))
+					defects = append(defects, cause.Errorf("", "pod %s will next start with %s=%s, %w", pods[i].Name, name, value, err))
 				}
 			}
 		}
-		return errors.Join(defects...)
-	})
+	}
+	return errors.Join(defects...)
 }
 
 // variables expands a container's environment for one pod as the kubelet does. It omits values that come from a
@@ -79,10 +106,15 @@ func variables(spec corev1.PodSpec, container string, pod *corev1.Pod) map[strin
 	return known
 }
 
+// isFinal reports whether a value is set, and is not filled in by Vault or an entry point.
+func isFinal(value string) bool {
+	return value != "" && !strings.Contains(value, "{{") && !strings.Contains(value, "${")
+}
+
 // isAddress validates an advertised URL. The error is a clause that follows the value in the message.
 func isAddress(value string) error {
-	if value == "" || strings.Contains(value, "{{") || strings.Contains(value, "${") {
-		return nil // not set, or filled in by Vault or an entry point
+	if !isFinal(value) {
+		return nil
 	}
 	if rest := nextstart.VariableReference.FindString(value); rest != "" {
 		return fmt.Errorf("in which %s is not expanded: define that variable before this one", rest)

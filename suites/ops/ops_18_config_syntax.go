@@ -51,7 +51,9 @@ var _ = conformance.Assert(ops18, conformance.Conformance, func(ctx ginkgo.SpecC
 	conformance.Prepare(err)
 	r.By("comparing it with the running pods")
 	var syntax error
+	var config podspec.Config
 	defects := inspectNextRestart(ctx, r, func(next nextRestart) nextstart.Report {
+		config = next.Config()
 		strict := next.RejectsDuplicates(product, release)
 		syntax = checkSyntax(r, next.Start, files, strict)
 		if syntax != nil {
@@ -65,6 +67,9 @@ var _ = conformance.Assert(ops18, conformance.Conformance, func(ctx ginkgo.SpecC
 		return r.Proven(syntax)
 	}
 	g.Expect(defects).To(haveNoRestartDefects(r))
+	if config.Incomplete != nil {
+		r.PassesAs("no readable setting prevents the next start")
+	}
 	return nil
 })
 

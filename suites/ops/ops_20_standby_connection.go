@@ -27,8 +27,19 @@ var ops20 = conformance.Check{
 
 var _ = conformance.Assert(ops20, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	states := conformance.Observe(r.Target.State(ctx))
+	standbys := 0
 	for _, s := range states {
-		r.Unchecked("pod "+s.Pod.Name, s.Err)
+		switch {
+		case s.Err != nil:
+			r.Unchecked("pod "+s.Pod.Name, s.Err)
+		case !s.Unsealed():
+			r.Omit("pod %s, which is sealed", s.Pod.Name)
+		case !s.IsSelf:
+			standbys++
+		}
+	}
+	if standbys == 0 {
+		return r.Inconclusive("no pod is an unsealed standby, so there is no connection to check")
 	}
 	var disconnected *standby.Lost
 	err := standby.Connected(ctx, r.Target, states)

@@ -92,6 +92,9 @@ var _ = conformance.Assert(ops22, conformance.Conformance, func(ctx ginkgo.SpecC
 	result.Unchecked("the certificates of the pods", errors.Join(readErrors...))
 	result.Unchecked("the license", licenseErr)
 	g.Expect(result).To(haveNoDefects(r))
+	if len(result.Rows) == 0 {
+		return r.NotApplicable("Vault presents no certificate and has no license")
+	}
 	return nil
 })
 

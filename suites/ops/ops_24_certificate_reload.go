@@ -32,9 +32,13 @@ var _ = conformance.Assert(ops24, conformance.Conformance, func(ctx ginkgo.SpecC
 	if r.Target.Plaintext {
 		return r.NotApplicable("Vault has TLS disabled, so it serves no certificate")
 	}
-	defects := inspectPartOfNextRestart(ctx, r, func(next nextRestart) nextstart.Report { return next.CheckReload(ctx, next.live, time.Now()) })
+	var found nextstart.Report
+	defects := inspectPartOfNextRestart(ctx, r, func(next nextRestart) nextstart.Report {
+		found = next.CheckReload(ctx, next.live, time.Now())
+		return found
+	})
 	g.Expect(defects).To(haveNoRestartDefects(r))
-	return nil
+	return unlessSkipped(r, found, nextstart.TLS)
 })
 
 var _ = conformance.Lint(ops24, conformance.Static{

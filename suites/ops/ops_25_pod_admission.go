@@ -25,7 +25,11 @@ var ops25 = conformance.Check{
 }
 
 var _ = conformance.Assert(ops25, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
-	defects := inspectPartOfNextRestart(ctx, r, func(next nextRestart) nextstart.Report { return next.CheckAdmission(next.cluster, next.live) })
+	var found nextstart.Report
+	defects := inspectPartOfNextRestart(ctx, r, func(next nextRestart) nextstart.Report {
+		found = next.CheckAdmission(next.cluster, next.live)
+		return found
+	})
 	g.Expect(defects).To(haveNoRestartDefects(r))
-	return nil
+	return unlessSkipped(r, found, nextstart.Admission)
 })

@@ -8,6 +8,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/english"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
 )
 
@@ -18,7 +19,8 @@ var ops26 = conformance.Check{
 	Gate:      conformance.GateVolumeReplacement,
 	Assertion: "a pod that loses its volume can get a new one and join the Raft cluster through retry_join",
 	Source:    "devantler-tech/platform#1985: new followers never joined; hashicorp/vault#28626: an empty volume is how corrupt storage is replaced",
-	Observe:   "follows each retry_join address through the Services to Vault's pods, and verifies its port, scheme, CA and server name against their listener; looks up the StorageClass of the volumeClaimTemplates. A configuration without retry_join is a warning",
+	Observe: "follows each retry_join address through the Services to Vault's pods, and verifies its port, scheme, CA and server name against their listener; looks up the StorageClass of the volumeClaimTemplates. " +
+		"A configuration without retry_join is a warning, and the check is then not applicable",
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskOutage,
 		Problem: "A pod with an empty volume could not join the cluster",
@@ -33,8 +35,18 @@ var ops26 = conformance.Check{
 }
 
 var _ = conformance.Assert(ops26, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
-	defects := inspectNextRestart(ctx, r, func(next nextRestart) nextstart.Report { return next.CheckJoin(next.cluster, next.live, time.Now()) })
+	var found nextstart.Report
+	defects := inspectNextRestart(ctx, r, func(next nextRestart) nextstart.Report {
+		found = next.CheckJoin(next.cluster, next.live, time.Now())
+		return found
+	})
 	g.Expect(defects).To(haveNoRestartDefects(r))
+	switch {
+	case len(found.Confirmed) == 0:
+		return r.NotApplicable("Vault has no retry_join block that can be followed to another pod")
+	case len(found.Confirmed) < r.Target.Replicas:
+		r.PassesAs("retry_join works for %s", english.List(found.Confirmed))
+	}
 	return nil
 })
 

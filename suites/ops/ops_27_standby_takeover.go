@@ -7,6 +7,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/english"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
 )
 
@@ -27,9 +28,17 @@ var ops27 = conformance.Check{
 }
 
 var _ = conformance.Assert(ops27, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	var found nextstart.Report
 	defects := inspectNextRestart(ctx, r, func(next nextRestart) nextstart.Report {
-		return next.CheckTakeover(ctx, next.live, next.plugins(ctx, r), next.read, time.Now())
+		found = next.CheckTakeover(ctx, next.live, next.plugins(ctx, r), next.read, time.Now())
+		return found
 	})
 	g.Expect(defects).To(haveNoRestartDefects(r))
+	switch {
+	case len(found.Confirmed) == 0:
+		return r.NotApplicable("no standby is unsealed and eligible to become active")
+	case len(found.Confirmed) < r.Target.Replicas-1:
+		r.PassesAs("nothing keeps %s from becoming active", english.List(found.Confirmed))
+	}
 	return nil
 })

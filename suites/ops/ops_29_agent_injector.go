@@ -65,6 +65,9 @@ var _ = conformance.Assert(ops29, conformance.Conformance, func(ctx ginkgo.SpecC
 		r.Unchecked("which injectors use this Vault", v.AddressError(ctx))
 	}
 	g.Expect(evaluateInjection(injectors, pods)).To(haveNoDefects(r))
+	if !slices.ContainsFunc(injectors, func(i clients.Injector) bool { return i.Ownership == clients.Ours }) {
+		return r.NotApplicable("no agent injector is known to use this Vault")
+	}
 	return nil
 })
 

@@ -46,8 +46,21 @@ var _ = conformance.Assert(ops30, conformance.Conformance, func(ctx ginkgo.SpecC
 		r.Cover(coverage)
 	}
 	g.Expect(evaluateSync(consumers.Stores, time.Now())).To(haveNoDefects(r))
+	if !slices.ContainsFunc(consumers.Stores, syncsSecret) {
+		return r.NotApplicable("no secret is known to be synced from this Vault")
+	}
 	return nil
 })
+
+// syncsSecret reports whether a store uses this Vault, and has a secret that is in sync.
+func syncsSecret(store clients.Store) bool {
+	for _, secret := range store.Secrets {
+		if store.Ownership == clients.Ours && secret.State == clients.Working {
+			return true
+		}
+	}
+	return false
+}
 
 // evaluateSync fails for what has stopped working. A secret that was never in sync is usually a mistake in its own
 // manifest, and an unused store harms nothing, so those are warnings.

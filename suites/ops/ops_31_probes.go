@@ -41,6 +41,9 @@ var _ = conformance.Assert(ops31, conformance.Conformance, func(ctx ginkgo.SpecC
 		return r.ObservationError(context.Cause(ctx))
 	}
 	g.Expect(result).To(haveNoDefects(r))
+	if len(result.Gaps) == len(statuses) { // only an audit gets here without being inconclusive
+		return r.NotApplicable("this run may not send any of the probes in the target file")
+	}
 	return nil
 })
 

@@ -49,10 +49,11 @@ var _ = conformance.Assert(ops33, conformance.Conformance, func(ctx ginkgo.SpecC
 		expiry.InjectorCertificates(ctx, r.Target.Client, namesWithRoutes(r.Target, routes), now),
 	)
 	r.By("reading the certificates and limits in Vault")
-	var pki assess.Result
+	var pki, key assess.Result
 	err = walk.Read(ctx, r, func(c *api.Client) error {
 		reader := expiry.Reader{Client: c, Rand: r.Rand, Now: now}
-		result.Add(reader.AuthCertificates(ctx), reader.EncryptionKey(ctx))
+		result.Add(reader.AuthCertificates(ctx))
+		key = reader.EncryptionKey(ctx)
 		pki = reader.PKI(ctx)
 		if target.IsEnterprise(r.Traits.Version) {
 			result.Add(reader.LeaseQuotas(ctx))
@@ -68,8 +69,11 @@ var _ = conformance.Assert(ops33, conformance.Conformance, func(ctx ginkgo.SpecC
 			return nil
 		}))
 	}
-	result.Add(pki)
+	result.Add(pki, key)
 	g.Expect(result).To(haveNoDefects(r))
+	if len(result.Rows) == len(key.Rows) { // the encryption key alone can only cause a warning
+		return r.NotApplicable("no certificate or lease count quota that clients depend on was found")
+	}
 	return nil
 })
 

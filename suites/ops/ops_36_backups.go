@@ -81,11 +81,15 @@ var _ = conformance.Assert(ops36, conformance.Conformance, func(ctx ginkgo.SpecC
 		onKind, err := isStackOnKind(ctx, t, pods[0])
 		search.Unchecked("whether Vault runs on kind", err)
 		if onKind {
-			r.Remark("the stack on kind takes no snapshots, because its pods could share them only through a hostPath or another server; elsewhere, use --snapshots")
-			return search.Record(r)
+			g.Expect(search.Result).To(haveNoDefects(r))
+			return r.NotApplicable("the stack on kind takes no snapshots, because its pods could share them only through " +
+				"a hostPath or another server; elsewhere, use --snapshots")
 		}
 	}
 	g.Expect(search.Evaluate(t.Backup(), now)).To(haveNoDefects(r))
+	if len(search.Sources) == 0 {
+		return r.NotApplicable("no backup was found whose results can be read")
+	}
 	return nil
 })
 

@@ -42,7 +42,7 @@ var _ = conformance.Assert(reh01, conformance.Conformance, func(ctx ginkgo.SpecC
 	if len(standbys) > 1 && r.Runs(reh02.ID) {
 		// A restart with an empty volume proves as much, because the old data is never read again.
 		if _, why, err := replaceable(ctx, r, standbys[0].Pod); err == nil && why == "" {
-			r.Note("%s is restarted by %s", standbys[0].Pod.Name, reh02.ID)
+			r.Omit("pod %s, which %s restarts", standbys[0].Pod.Name, reh02.ID)
 			standbys = standbys[1:]
 		}
 	}
@@ -52,7 +52,7 @@ var _ = conformance.Assert(reh01, conformance.Conformance, func(ctx ginkgo.SpecC
 	recovered, err := inTurn(standbys, func(s target.PodState) (bool, error) {
 		restarted, err := standby.RestartCounted(ctx, r, s.Pod)
 		if restarted.Led == s.Pod.Name {
-			r.Note("%s was not restarted because it became active while another standby was restarting", s.Pod.Name)
+			r.Omit("pod %s, which became active while another standby was restarting", s.Pod.Name)
 			return false, nil
 		}
 		slowest = max(slowest, restarted.Took)

@@ -77,7 +77,7 @@ var _ = conformance.Assert(reh03, conformance.Conformance, func(ctx ginkgo.SpecC
 	}
 	g.Expect(led).To(includeSuccessor(len(states) - 1))
 	if len(led) < len(states) {
-		r.Note("only %s held leadership, so the other pods were not tested as the active pod", strings.Join(led, ", "))
+		r.Omit("pods other than %s, because they were not elected", strings.Join(led, ", "))
 	}
 	return nil
 })

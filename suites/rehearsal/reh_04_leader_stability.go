@@ -50,6 +50,9 @@ var _ = conformance.Assert(reh04, conformance.Conformance, func(ctx ginkgo.SpecC
 	r.Measure("restarts_total", float64(len(all)))
 	r.Measure("leaderships_lost_total", float64(len(withElection(all))))
 	g.Expect(all).To(triggerAtMostOneElection())
+	if len(withElection(all)) > 0 {
+		r.PassesAs("only 1 of %d standby restarts was followed by an election", len(all))
+	}
 	return nil
 })
 

@@ -23,8 +23,9 @@ var act01 = conformance.Check{
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick | conformance.ProfileFailover,
 	Assertion: "in steady state, exactly one pod is labeled vault-active=true, and its own sys/leader reports is_self",
 	Source:    "hashicorp/vault#18117",
-	Observe:   "the labels of all Vault pods, compared with sys/leader of each; only sys/leader if no Service selects on the label",
-	Needs:     conformance.NeedStandby,
+	Observe: "the labels of all Vault pods, compared with sys/leader of each. " +
+		"If no Service selects on the label, the check is not applicable as long as exactly one pod is active",
+	Needs: conformance.NeedStandby,
 
 	RepeatAfterFaults: true,
 	Remediation: conformance.Remediation{
@@ -44,7 +45,8 @@ var labelNeverSet = conformance.Cause{ID: "active-label-never-set", Legacy: true
 var _ = conformance.Assert(act01, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	r.By("reading the label and sys/leader of every pod")
 	states := conformance.Observe(r.Target.State(ctx))
-	label := trial.ActiveLabel(trial.TraitsOf(ctx, r)) // "" if no Service selects on a label
+	traits := trial.TraitsOf(ctx, r)
+	label := trial.ActiveLabel(traits) // "" if no Service selects on a label
 
 	r.By("comparing the labeled pods with the active pods")
 	g.Expect(states).To(haveOneLeader(r, label))
@@ -53,9 +55,18 @@ var _ = conformance.Assert(act01, conformance.Conformance, func(ctx ginkgo.SpecC
 	}
 	if r.Target.EmptyService != nil {
 		g.Expect(states).To(fillEmptyService(r.Target))
+		return nil
+	}
+	return requireActiveLabel(r, traits)
+})
+
+// requireActiveLabel makes a check of the active label not applicable if no Service depends on that label.
+func requireActiveLabel(r *conformance.Case, traits target.Traits) error {
+	if trial.ActiveLabel(traits) == "" {
+		return r.NotApplicable("no Service selects the active pod by a label")
 	}
 	return nil
-})
+}
 
 // fillEmptyService reports the Service that discovery found empty, unless a pod has been labeled since. The other checks
 // use a Service that has endpoints, so this is the only finding for that cause.

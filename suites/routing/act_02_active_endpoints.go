@@ -79,6 +79,9 @@ var _ = conformance.Assert(act02, conformance.Conformance, func(ctx ginkgo.SpecC
 		return nil
 	}
 
+	if len(endpoints) != 1 || endpoints[0].Pod.Name != active.Pod.Name {
+		r.PassesAs("every endpoint of the Service serves requests")
+	}
 	// This failure is not final, because requests also fail if the connection to the cluster is lost.
 	r.By("sending a request to every endpoint")
 	return r.Intercept(ctx, func(g Gomega) {

@@ -50,7 +50,7 @@ var _ = conformance.Assert(act03, conformance.Conformance, func(ctx ginkgo.SpecC
 	if err := nextstart.RequestFailure(hidden); err != nil {
 		r.Unchecked("the ports of the Services", err)
 	} else if hidden != nil {
-		r.Note("the ports of the Services were not compared with Vault's listeners: %v", hidden)
+		r.Omit("the ports of the Services, because %v", hidden)
 	}
 	return failure
 })
@@ -70,7 +70,7 @@ func checkServices(ctx context.Context, r *conformance.Case) (failure, hidden er
 	template := conformance.Observe(r.Target.Template(ctx))
 	traits := conformance.Observe(r.Target.Traits(ctx))
 	for _, name := range uiServices(services, r.Target.ClientServices) {
-		r.Note("Service %s is for the web UI, so it may route to sealed pods: operators use it to unseal them", name)
+		r.Omit("Service %s, through which operators unseal pods in the web UI", name)
 	}
 
 	r.By("checking publishNotReadyAddresses and the readiness of a sealed pod")

@@ -15,6 +15,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/history"
+	"github.com/vaultproof/vaultproof/pkg/judge"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -65,6 +66,11 @@ var _ = conformance.Assert(act04, conformance.Chaos, func(ctx ginkgo.SpecContext
 	g.Expect(failovers).NotTo(BeZero(), r.Inconclusive("no failover happened in this run: "+
 		"run this check together with checks that inject faults, such as RES-*"))
 
+	if !endpointsFollowed(events) {
+		r.PassesAs("no outage exceeded its budget")
+		r.Omit("whether Service %s routes only to the active pod", r.Target.ActiveService)
+	}
+
 	r.By("checking which pod served each request")
 	from, to := loadPeriod(events)
 	seen := probe.Route(events, r.Target.ActiveService, from, to)
@@ -89,6 +95,13 @@ var _ = conformance.Assert(act04, conformance.Chaos, func(ctx ginkgo.SpecContext
 	tooLong := trial.JoinErrors([]error{expectAll(ctx, r, faults, meetTheirBudgets(r, traits)), spontaneous})
 	return r.Proven(trial.JoinErrors([]error{routing, tooLong})) // the routing explains the outages
 })
+
+// endpointsFollowed reports whether the endpoints were seen to follow the active pod. The absence of a violation does
+// not show that: a Service of all pods has none either.
+func endpointsFollowed(events []timeline.Event) bool {
+	promise, _ := judge.Routing(events)
+	return promise.Status == report.Held
+}
 
 // withoutStandbyReads drops the reads served by standbys if this Vault supports that. It keeps responses from a pod
 // that was sealed, or unreachable while another pod was active, which are never legitimate.

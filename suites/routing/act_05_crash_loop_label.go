@@ -47,6 +47,10 @@ var act05 = conformance.Check{
 }
 
 var _ = conformance.Assert(act05, conformance.Chaos, func(ctx ginkgo.SpecContext, _ Gomega, r *conformance.Case) error {
+	if err := requireActiveLabel(r, r.Traits); err != nil {
+		return err
+	}
+
 	r.By("crash-looping the active pod")
 	n := 0
 	_, err := trial.Repeat(ctx, r, trial.Plan{

@@ -62,6 +62,9 @@ var act07 = conformance.Check{
 }
 
 var _ = conformance.Assert(act07, conformance.Chaos, func(ctx ginkgo.SpecContext, _ Gomega, r *conformance.Case) error {
+	if err := requireActiveLabel(r, r.Traits); err != nil {
+		return err
+	}
 	if err := trial.InRaft(ctx, r); err != nil {
 		return err
 	}

@@ -44,6 +44,9 @@ var _ = conformance.Assert(act09, conformance.Chaos, func(ctx ginkgo.SpecContext
 	g.Expect(r.Target.SidecarContainer).NotTo(BeEmpty(),
 		r.Skip("the pods of StatefulSet %s have no bootstrap sidecar, and Vault itself has no metric for label errors",
 			r.Target.StatefulSet))
+	if err := requireActiveLabel(r, r.Traits); err != nil {
+		return err
+	}
 	g.Expect(r.Budget).To(BeNumerically(">", 0), conformance.Because("no budget is set for the alert"))
 	states, err := r.WaitHealthy(ctx, trial.HealthyTimeout)
 	if err != nil {

@@ -42,6 +42,9 @@ var act10 = conformance.Check{
 }
 
 var _ = conformance.Assert(act10, conformance.Chaos, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	if err := requireActiveLabel(r, r.Traits); err != nil {
+		return err
+	}
 	g.Expect(r.Budget).To(BeNumerically(">", 0), conformance.Because("no budget is set for the repair"))
 
 	r.By("labeling a standby as active, and watching the label and the load")

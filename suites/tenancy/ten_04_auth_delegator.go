@@ -55,7 +55,8 @@ var _ = conformance.Assert(ten04, conformance.Conformance, func(ctx ginkgo.SpecC
 
 		rules, incomplete, err := env.rules(ctx, tenant)
 		if incomplete != "" {
-			r.Note("the tenant cluster's API server cannot list all permissions of %s (%s), so only the listed rules and the %d individually tested permissions are checked", userOf(tenant), incomplete, len(results))
+			r.Omit("the permissions of %s that the API server cannot list (%s), except for %d that were tested individually",
+				userOf(tenant), incomplete, len(results))
 		}
 		g.Expect(rules, err).To(allowOnlyReviews(tenant))
 	}

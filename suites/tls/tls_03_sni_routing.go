@@ -38,10 +38,11 @@ var _ = conformance.Assert(tls03, conformance.Conformance, func(ctx ginkgo.SpecC
 	own := conformance.Observe(certificateOf(ctx, r.Target)) // nil without TLS; responses are still checked
 
 	r.By("connecting through each route with other server names")
-	refused := 0
+	refused, dedicated := 0, 0
 	for _, d := range routes.open {
 		if conformance.Observe(passesAll(ctx, d, own)) {
-			r.Note("%s passes TLS through for any server name, so it is a load balancer dedicated to Vault", d.Object)
+			r.Omit("%s, a load balancer dedicated to Vault that accepts any server name", d.Object)
+			dedicated++
 			continue
 		}
 		if r.Proven(hasHost(d)) != nil {
@@ -58,7 +59,11 @@ var _ = conformance.Assert(tls03, conformance.Conformance, func(ctx ginkgo.SpecC
 		}
 	}
 	r.Measure("refused_handshakes_total", float64(refused))
-	return r.ObservationError(routes.all())
+	conformance.Prepare(routes.all())
+	if dedicated == len(routes.open) {
+		return r.NotApplicable("Vault shares no ingress with other hosts: its load balancers accept any server name")
+	}
+	return nil
 })
 
 var _ = conformance.Lint(tls03, conformance.Static{

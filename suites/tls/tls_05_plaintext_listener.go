@@ -57,6 +57,7 @@ var _ = conformance.Assert(tls05, conformance.Conformance, func(ctx ginkgo.SpecC
 		for _, pod := range pods {
 			g.Expect(proxiedHealthRequest(ctx, r.Target, pod)).To(beRejectedByMesh(r, traits.Mesh, pod.Name, port))
 		}
+		r.PassesAs("the service mesh rejects plaintext")
 		r.Note("Vault serves plain HTTP inside its pods, and the service mesh %s enforces TLS for incoming connections: tokens are unencrypted only between the mesh proxy and Vault", traits.Mesh)
 		return nil
 	}

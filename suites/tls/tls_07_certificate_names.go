@@ -51,6 +51,9 @@ var _ = conformance.Assert(tls07, conformance.Conformance, func(ctx ginkgo.SpecC
 	discovered := conformance.Observe(routesTo(ctx, r))
 	template := conformance.Observe(r.Target.Template(ctx))
 	files := conformance.Observe(r.Target.ConfigFiles(ctx))
+	if len(files) == 0 {
+		r.Omit("the names in retry_join, because Vault's configuration cannot be read")
+	}
 	joins := conformance.Observe(joinsIn(files))
 	joined, err := peerNames(joins)
 	if err != nil {

@@ -53,7 +53,7 @@ var _ = conformance.Assert(tls09, conformance.Conformance, func(ctx ginkgo.SpecC
 		for _, attempt := range intrusions(untrusted) {
 			got, err := attempt.try(ctx, to)
 			if isRefused(err) && r.Traits.Standalone {
-				r.Note("nothing is listening on %s, which is expected for a Vault without high availability", where)
+				r.Omit("%s, on which nothing listens", where)
 				break
 			}
 			if err != nil {
@@ -64,6 +64,9 @@ var _ = conformance.Assert(tls09, conformance.Conformance, func(ctx ginkgo.SpecC
 		}
 	}
 	r.Measure("attempts_total", float64(tried))
+	if tried == 0 {
+		return r.NotApplicable("Vault has no high availability, so nothing listens on the cluster port")
+	}
 	return nil
 })
 

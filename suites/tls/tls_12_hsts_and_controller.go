@@ -23,6 +23,9 @@ import (
 // hstsAtLeast is the minimum max-age: half a year, the least that browsers' preload lists require.
 const hstsAtLeast = 180 * 24 * time.Hour
 
+// onlyHSTS is what a pass has verified unless every ingress controller is known to be maintained.
+const onlyHSTS = "HSTS is on"
+
 var tls12 = conformance.Check{
 	ID: "TLS-12", Area: area, Level: conformance.Should, Concurrency: conformance.ReadOnly, Needs: conformance.NeedOwnTLS,
 	Title:     "HSTS is on, and the ingress controller is maintained",
@@ -69,11 +72,16 @@ var _ = conformance.Assert(tls12, conformance.Conformance, func(ctx ginkgo.SpecC
 	r.By("reading the image of each ingress controller")
 	discovered := conformance.Observe(routesTo(ctx, r))
 	own := conformance.Observe(certificateForLoadBalancers(ctx, r.Target))
+	controllers := 0
 	for _, d := range discovered.Doors {
 		if conformance.Observe(passesAll(ctx, d, own)) {
 			continue // a load balancer has no controller
 		}
 		g.Expect(d).To(haveMaintainedController(r))
+		controllers++
+	}
+	if controllers == 0 {
+		r.PassesAs(onlyHSTS)
 	}
 	return nil
 })
@@ -101,7 +109,8 @@ func staticHSTS(r *conformance.Case, start *nextstart.Start) error {
 func haveMaintainedController(r *conformance.Case) OmegaMatcher {
 	return conformance.Matcher(func(d ingress.Door) error {
 		if isExternalPassthrough(d) {
-			r.Note("did not check whether the controller of %s is maintained because its pods were not found", d.Object)
+			r.PassesAs(onlyHSTS)
+			r.Omit("the controller of %s, whose pods were not found", d.Object)
 			return nil
 		}
 		if len(d.Pods) == 0 {
@@ -112,8 +121,9 @@ func haveMaintainedController(r *conformance.Case) OmegaMatcher {
 			if err != nil {
 				return unmaintained.Errorf(d.Object, "%s: %w", d.Object, err)
 			}
-			if !known { // only a note, because Vault's operators do not control the image name
-				r.Note("cannot determine whether the ingress controller in pod %s/%s (%s) is maintained: unrecognized image or version", d.Pods[i].Namespace, d.Pods[i].Name, imagesOf(&d.Pods[i]))
+			if !known { // no warning, because Vault's operators do not control the image name
+				r.PassesAs(onlyHSTS)
+				r.Omit("the ingress controller %s, whose release is not known", imagesOf(&d.Pods[i]))
 			}
 		}
 		return nil

@@ -109,6 +109,8 @@ func (s *Start) checkJoins(r *Report, c Cluster, next stanzas, live *Running, wh
 	for _, pod := range s.pods() {
 		if !slices.ContainsFunc(reachable, func(other string) bool { return other != pod.Name }) {
 			stranded = append(stranded, pod.Name)
+		} else {
+			r.Confirmed = append(r.Confirmed, pod.Name)
 		}
 	}
 	problems := strings.Join(broken[:min(len(broken), 3)], "; ")

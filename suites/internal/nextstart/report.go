@@ -41,6 +41,9 @@ type Report struct {
 	assess.Result
 	// Unverified are the Warnings that only state that the available objects cannot confirm a setting.
 	Unverified []string
+	// Confirmed are the pods for which [Start.CheckJoin] found a peer to join, or the unsealed voters that
+	// [Start.CheckTakeover] evaluated.
+	Confirmed []string
 }
 
 // Warn adds a warning, unless the report already has it.

@@ -73,6 +73,8 @@ func (s *Start) checkStandbys(ctx context.Context, r *Report, live *Running, dev
 			} else {
 				r.fail("standby-not-voter", Voters, "pod "+standby.pod.Name, "is not a Raft voter, so it cannot become active; find the reason with `vault operator raft autopilot state`")
 			}
+		} else if !standby.status.Sealed {
+			r.Confirmed = append(r.Confirmed, standby.pod.Name)
 		}
 	}
 }

@@ -33,8 +33,10 @@ func TestPlainVaultByItsLabels(t *testing.T) {
 		},
 		expect.Each(func(id string) expect.Result { return expect.FailsWith(id, "TLS-05") }, "TLS-06 TLS-07 TLS-08 TLS-12"),
 		// The steady state and the next start are correct, so a failure here is a false alarm.
-		expect.Each(expect.Passes, "ACT-01 ACT-02 BOOT-01 ISO-11 OPS-06 OPS-09 OPS-12 OPS-17 OPS-20 OPS-21 OPS-22 OPS-25 OPS-26"),
-		expect.Each(expect.Passes, "OPS-34 OPS-36 OPS-37"),
+		expect.Each(expect.Passes, "ACT-01 ACT-02 BOOT-01 ISO-11 OPS-06 OPS-09 OPS-12 OPS-17 OPS-20 OPS-21 OPS-25 OPS-26"),
+		expect.Each(expect.Passes, "OPS-34 OPS-37"),
+		// It has no certificate and no backup.
+		expect.Each(expect.NotApplicable, "OPS-22 OPS-36"),
 		// The cluster port uses Vault's own mutual TLS, regardless of the listener.
 		expect.Each(expect.Passes, "TLS-09"),
 		// These require a token or the key store. For OPS-23, only the plugin catalog shows that no plugin is in use.
@@ -55,10 +57,11 @@ func TestPlainVaultWithItsKeys(t *testing.T) {
 			expect.Fails("BOOT-08", "root-token"),
 			expect.Fails("OPS-02", expect.Other), // no audit device is enabled
 			expect.Fails("TLS-05", "plaintext-listener"),
-			expect.Quiet("OPS-28"), // it has no Kubernetes auth mount
 		},
-		expect.Each(expect.Passes, "BOOT-01 ISO-11 ISO-12 OPS-05 OPS-08 OPS-10 OPS-13 OPS-14 OPS-15 OPS-16 OPS-19 OPS-23 OPS-27"),
-		expect.Each(expect.Passes, "OPS-32 OPS-33 OPS-35 OPS-38"),
+		expect.Each(expect.Passes, "BOOT-01 ISO-11 OPS-05 OPS-08 OPS-10 OPS-13 OPS-15 OPS-19 OPS-23 OPS-27"),
+		expect.Each(expect.Passes, "OPS-32 OPS-35 OPS-38"),
+		// It has no auth mount and no certificate.
+		expect.Each(expect.NotApplicable, "ISO-12 OPS-14 OPS-16 OPS-28 OPS-33"),
 	)
 }
 
