@@ -52,10 +52,12 @@ func pending(kind ChangeKind, format string, args ...any) error {
 }
 
 // CheckReplacement verifies that deleting or evicting pods only restarts Vault. It returns a [PendingChange] if it does
-// more, and another error if that cannot be determined. It ignores pods without the container. If container is empty,
-// it checks the one named after the product, or else all of them.
+// more, [ErrWaitsForStandby] if a pod might not be recreated, and another error if that cannot be determined. It ignores
+// pods without the container. If container is empty, it checks the one named after the product, or else all of them.
 func CheckReplacement(ctx context.Context, client kubernetes.Interface, container string, pods ...corev1.Pod) error {
-	return checkRestarts(ctx, client, container, pods, restart.checkReplacement)
+	return checkRestarts(ctx, client, container, pods, func(r restart, ctx context.Context) error {
+		return cmp.Or(r.checkReplacement(ctx), r.checkOrder())
+	})
 }
 
 // CheckContainerRestart is like [CheckReplacement] for a restart of Vault's container, which keeps the pod's spec.
@@ -152,6 +154,13 @@ func (r restart) checkReplacement(ctx context.Context) error {
 		return err
 	}
 	return cmp.Or(r.checkVariables(next), r.checkVolumes(next))
+}
+
+func (r restart) checkOrder() error {
+	if r.controller == nil || r.controller.set == nil {
+		return nil
+	}
+	return CheckOrderedStart(r.controller.set, r.container)
 }
 
 // checkSiblings reports pods with different images, because a restart can make any of them the active pod.

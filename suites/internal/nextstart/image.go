@@ -20,7 +20,7 @@ func (s *Start) CheckImage(ctx context.Context, client kubernetes.Interface, liv
 	err := podspec.CheckReplacement(ctx, client, s.Container, pods...)
 	change, pending := errors.AsType[*podspec.PendingChange](err)
 	switch {
-	case err == nil:
+	case err == nil, errors.Is(err, podspec.ErrWaitsForStandby): // OPS-12 reports that
 	case !pending:
 		r.skip(Image, "the image", podspec.RequestError{Text: err.Error(), Cause: err})
 	case change.Kind == podspec.OtherImage:

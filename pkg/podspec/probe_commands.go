@@ -1,4 +1,4 @@
-package readiness
+package podspec
 
 import (
 	"cmp"
@@ -10,12 +10,12 @@ import (
 )
 
 // command simulates one command and returns its exit code and output.
-func (r *dryRun) command(words []string) (exit int, out *string) {
+func (r *probeRun) command(words []string) (exit int, out *string) {
 	args := words[1:]
 	switch name := path.Base(words[0]); name {
 	case "vault", "bao":
 		if slices.Contains(args, "status") {
-			return 2, new(statusOf(args))
+			return r.state.status(args)
 		}
 	case "curl", "wget":
 		return r.fetch(name, args)
@@ -55,18 +55,8 @@ func (r *dryRun) command(words []string) (exit int, out *string) {
 	return r.guess(), nil
 }
 
-// statusOf returns the parts of a sealed Vault's `vault status` output that probes look for.
-func statusOf(args []string) string {
-	for _, a := range args {
-		if strings.Contains(a, "format") && strings.HasSuffix(a, "json") || a == "json" {
-			return "{\n  \"initialized\": true,\n  \"sealed\": true,\n}\n"
-		}
-	}
-	return "Initialized             true\nSealed                  true\n"
-}
-
 // fetch simulates curl or wget. Without --fail, curl exits with 0 on an HTTP error.
-func (r *dryRun) fetch(name string, args []string) (exit int, out *string) {
+func (r *probeRun) fetch(name string, args []string) (exit int, out *string) {
 	strict := name == "wget"
 	for _, a := range args {
 		short := strings.HasPrefix(a, "-") && !strings.HasPrefix(a, "--")
@@ -77,20 +67,20 @@ func (r *dryRun) fetch(name string, args []string) (exit int, out *string) {
 		if !found {
 			continue
 		}
-		why, known := succeedsWhileSealed("/v1/" + requested)
+		succeeds, known := r.state.responds("/v1/" + requested)
 		if !known {
 			break
 		}
 		if slices.ContainsFunc(args, func(a string) bool { return a == "-w" || strings.HasPrefix(a, "--write-out") }) {
-			return code(why != "" || !strict), nil
+			return exitCode(succeeds || !strict), nil
 		}
-		return code(why != "" || !strict), new(`{"initialized":true,"sealed":true,"standby":true}` + "\n")
+		return exitCode(succeeds || !strict), new(r.state.body(requested))
 	}
 	return r.guess(), nil
 }
 
 // test simulates the test builtin for a comparison of two operands.
-func (r *dryRun) test(args []string) int {
+func (r *probeRun) test(args []string) int {
 	if len(args) > 0 && args[len(args)-1] == "]" {
 		args = args[:len(args)-1]
 	}
@@ -101,9 +91,9 @@ func (r *dryRun) test(args []string) int {
 	b, bErr := strconv.Atoi(args[2])
 	switch order := cmp.Compare(a, b); {
 	case args[1] == "=" || args[1] == "==":
-		return code(args[0] == args[2])
+		return exitCode(args[0] == args[2])
 	case args[1] == "!=":
-		return code(args[0] != args[2])
+		return exitCode(args[0] != args[2])
 	case aErr != nil || bErr != nil:
 		return r.guess()
 	default:
@@ -111,12 +101,12 @@ func (r *dryRun) test(args []string) int {
 		if !known {
 			return r.guess()
 		}
-		return code(slices.Contains(takes, order))
+		return exitCode(slices.Contains(takes, order))
 	}
 }
 
 // grep simulates grep on the output of the previous command.
-func (r *dryRun) grep(args []string) (exit int, out *string) {
+func (r *probeRun) grep(args []string) (exit int, out *string) {
 	ignore, invert := "", false
 	for len(args) > 0 && strings.HasPrefix(args[0], "-") {
 		for _, option := range args[0][1:] {
@@ -145,5 +135,5 @@ func (r *dryRun) grep(args []string) (exit int, out *string) {
 			found.WriteString(line)
 		}
 	}
-	return code(found.Len() > 0), new(found.String())
+	return exitCode(found.Len() > 0), new(found.String())
 }

@@ -1,4 +1,4 @@
-package readiness
+package podspec
 
 import (
 	"errors"
@@ -8,45 +8,45 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-func get(path string) *corev1.Probe {
+func httpProbe(path string) *corev1.Probe {
 	return &corev1.Probe{ProbeHandler: corev1.ProbeHandler{HTTPGet: &corev1.HTTPGetAction{Path: path}}}
 }
 
-func run(command ...string) *corev1.Probe {
+func execProbe(command ...string) *corev1.Probe {
 	return &corev1.Probe{ProbeHandler: corev1.ProbeHandler{Exec: &corev1.ExecAction{Command: command}}}
 }
 
-func TestOfSealed(t *testing.T) {
+func TestReadyWhileSealed(t *testing.T) {
 	connect := &corev1.Probe{ProbeHandler: corev1.ProbeHandler{TCPSocket: &corev1.TCPSocketAction{}}}
 	for name, c := range map[string]struct {
 		vault, unsealer, other *corev1.Probe
 		want                   string // substring of the reason; "" if not ready, "?" if unclear
 	}{
-		"sys/health":                          {vault: get("/v1/sys/health?standbyok=true&perfstandbyok=true&haunhealthycode=200")},
-		"sys/health without a query":          {vault: get("/v1/sys/health")},
-		"the official chart":                  {vault: run("/bin/sh", "-ec", "vault status -tls-skip-verify")},
-		"a code that is a failure":            {vault: get("/v1/sys/health?sealedcode=503&uninitcode=501")},
-		"OpenBao's chart":                     {vault: run("/bin/sh", "-ec", "bao status -tls-skip-verify")},
-		"an unknown command":                  {vault: run("/probe.sh"), want: "?"},
-		"an unknown path":                     {vault: get("/healthz"), want: "?"},
-		"an unknown command with a sidecar":   {vault: run("/probe.sh"), unsealer: get("/readyz")},
-		"a command that accepts sealed":       {vault: run("sh", "-c", "vault status || [ $? = 2 ]"), want: "succeeds even when Vault is sealed"},
-		"manual unseal":                       {vault: get("/v1/sys/health?standbyok=true&sealedcode=204&uninitcode=204"), want: "sealedcode=204"},
-		"manual initialization":               {vault: get("/v1/sys/health?uninitcode=200"), want: "uninitcode=200"},
-		"the same by a command":               {vault: run("sh", "-c", "curl -f 'https://127.0.0.1:8200/v1/sys/health?sealedcode=200'"), want: "sealedcode=200"},
+		"sys/health":                          {vault: httpProbe("/v1/sys/health?standbyok=true&perfstandbyok=true&haunhealthycode=200")},
+		"sys/health without a query":          {vault: httpProbe("/v1/sys/health")},
+		"the official chart":                  {vault: execProbe("/bin/sh", "-ec", "vault status -tls-skip-verify")},
+		"a code that is a failure":            {vault: httpProbe("/v1/sys/health?sealedcode=503&uninitcode=501")},
+		"OpenBao's chart":                     {vault: execProbe("/bin/sh", "-ec", "bao status -tls-skip-verify")},
+		"an unknown command":                  {vault: execProbe("/probe.sh"), want: "?"},
+		"an unknown path":                     {vault: httpProbe("/healthz"), want: "?"},
+		"an unknown command with a sidecar":   {vault: execProbe("/probe.sh"), unsealer: httpProbe("/readyz")},
+		"a command that accepts sealed":       {vault: execProbe("sh", "-c", "vault status || [ $? = 2 ]"), want: "succeeds even when Vault is sealed"},
+		"manual unseal":                       {vault: httpProbe("/v1/sys/health?standbyok=true&sealedcode=204&uninitcode=204"), want: "sealedcode=204"},
+		"manual initialization":               {vault: httpProbe("/v1/sys/health?uninitcode=200"), want: "uninitcode=200"},
+		"the same by a command":               {vault: execProbe("sh", "-c", "curl -f 'https://127.0.0.1:8200/v1/sys/health?sealedcode=200'"), want: "sealedcode=200"},
 		"TCP only":                            {vault: connect, want: "only opens a TCP connection"},
-		"a path that always succeeds":         {vault: get("/v1/sys/seal-status"), want: "/v1/sys/seal-status"},
+		"a path that always succeeds":         {vault: httpProbe("/v1/sys/seal-status"), want: "/v1/sys/seal-status"},
 		"no probe":                            {want: "no readiness probe"},
-		"a sidecar's probe":                   {unsealer: get("/readyz")},
-		"a container that queries Vault":      {vault: connect, other: run("vault", "status")},
-		"a container that accepts sealed":     {vault: connect, other: get("/v1/sys/health?sealedcode=200"), want: "only opens a TCP connection"},
-		"a container with an unrelated probe": {vault: connect, other: get("/metrics"), want: "only opens a TCP connection"},
+		"a sidecar's probe":                   {unsealer: httpProbe("/readyz")},
+		"a container that queries Vault":      {vault: connect, other: execProbe("vault", "status")},
+		"a container that accepts sealed":     {vault: connect, other: httpProbe("/v1/sys/health?sealedcode=200"), want: "only opens a TCP connection"},
+		"a container with an unrelated probe": {vault: connect, other: httpProbe("/metrics"), want: "only opens a TCP connection"},
 	} {
 		spec := corev1.PodSpec{Containers: []corev1.Container{
 			{Name: "exporter", ReadinessProbe: c.other}, {Name: "vault", ReadinessProbe: c.vault}, {Name: "bootstrap", ReadinessProbe: c.unsealer},
 		}}
-		got, err := OfSealed(spec, "vault", "bootstrap")
-		if errors.Is(err, ErrUnclear) {
+		got, err := ReadyWhileSealed(spec, "vault", "bootstrap")
+		if errors.Is(err, ErrUnclearProbe) {
 			got = "?"
 		}
 		if (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
@@ -93,7 +93,7 @@ func TestPossibleOutcomes(t *testing.T) {
 		"vault status (":                           unclear,
 	} {
 		got := unclear
-		switch succeeds, fails := possibleOutcomes([]string{"/bin/sh", "-c", script}); {
+		switch succeeds, fails := sealedVault.outcomes([]string{"/bin/sh", "-c", script}); {
 		case !fails:
 			got = ready
 		case !succeeds:
@@ -103,10 +103,10 @@ func TestPossibleOutcomes(t *testing.T) {
 			t.Errorf("%s: got %s while Vault is sealed, want %s", script, got, want)
 		}
 	}
-	if succeeds, _ := possibleOutcomes([]string{"sh", "-ec", "vault status; true"}); succeeds {
+	if succeeds, _ := sealedVault.outcomes([]string{"sh", "-ec", "vault status; true"}); succeeds {
 		t.Error("a strict shell continues after a failure")
 	}
-	if succeeds, _ := possibleOutcomes([]string{"bash", "-eo", "pipefail", "-c", "vault status | grep -q Initialized"}); succeeds {
+	if succeeds, _ := sealedVault.outcomes([]string{"bash", "-eo", "pipefail", "-c", "vault status | grep -q Initialized"}); succeeds {
 		t.Error("a pipe succeeds although its first command fails, and pipefail is set")
 	}
 }
@@ -115,7 +115,7 @@ func FuzzEndings(f *testing.F) {
 	f.Add("vault status || [ $? = 2 ]")
 	f.Add("a | b && { c; (d); } || if e; then exit x; fi")
 	f.Fuzz(func(t *testing.T, script string) {
-		if succeeds, fails := possibleOutcomes([]string{"sh", "-c", script}); !succeeds && !fails {
+		if succeeds, fails := sealedVault.outcomes([]string{"sh", "-c", script}); !succeeds && !fails {
 			t.Errorf("%q neither succeeds nor fails", script)
 		}
 	})

@@ -1,4 +1,4 @@
-package readiness
+package podspec
 
 import (
 	"slices"
@@ -14,14 +14,24 @@ import (
 // maxGuesses limits the commands with an unknown exit code, because the script is simulated once per combination.
 const maxGuesses = 6
 
-// possibleOutcomes reports whether a command may succeed, and whether it may fail, while Vault is sealed.
-func possibleOutcomes(command []string) (succeeds, fails bool) {
+// vaultState is the state of the Vault that a simulated probe queries.
+type vaultState uint8
+
+const (
+	sealedVault vaultState = iota
+	standbyVault
+	activeVault
+)
+
+// outcomes reports whether a command may succeed, and whether it may fail, while Vault is in this state.
+func (state vaultState) outcomes(command []string) (succeeds, fails bool) {
 	file, strict := shell.Read(command)
 	if file == nil {
 		return true, true
 	}
+	pipefail := slices.ContainsFunc(command, func(word string) bool { return strings.Contains(word, "pipefail") })
 	for guesses := range 1 << maxGuesses {
-		r := dryRun{strict: strict, guesses: guesses, pipefail: slices.ContainsFunc(command, func(word string) bool { return strings.Contains(word, "pipefail") })}
+		r := probeRun{state: state, strict: strict, guesses: guesses, pipefail: pipefail}
 		r.list(file.Stmts, false)
 		if r.unsupported || r.guessed > maxGuesses {
 			return true, true
@@ -31,8 +41,9 @@ func possibleOutcomes(command []string) (succeeds, fails bool) {
 	return succeeds, fails
 }
 
-// dryRun simulates a script against a sealed Vault.
-type dryRun struct {
+// probeRun simulates a script against a Vault.
+type probeRun struct {
+	state       vaultState
 	strict      bool    // a failed command exits the script (sh -e)
 	pipefail    bool    // a pipe fails if any of its commands does
 	last        int     // exit code of the last command
@@ -45,7 +56,7 @@ type dryRun struct {
 	variable    bool // an argument contained a variable
 }
 
-func (r *dryRun) guess() int {
+func (r *probeRun) guess() int {
 	r.guessed++
 	bit := r.guesses & 1
 	r.guesses >>= 1
@@ -53,7 +64,7 @@ func (r *dryRun) guess() int {
 }
 
 // list runs statements. tested means that a failure does not exit the script.
-func (r *dryRun) list(all []*syntax.Stmt, tested bool) {
+func (r *probeRun) list(all []*syntax.Stmt, tested bool) {
 	for _, s := range all {
 		if r.exited || r.unsupported {
 			return
@@ -62,7 +73,7 @@ func (r *dryRun) list(all []*syntax.Stmt, tested bool) {
 	}
 }
 
-func (r *dryRun) statement(s *syntax.Stmt, tested bool) {
+func (r *probeRun) statement(s *syntax.Stmt, tested bool) {
 	tested = tested || s.Negated
 	switch c := s.Cmd.(type) {
 	case *syntax.CallExpr:
@@ -106,7 +117,7 @@ func (r *dryRun) statement(s *syntax.Stmt, tested bool) {
 		return
 	}
 	if s.Negated {
-		r.last = code(r.last != 0)
+		r.last = exitCode(r.last != 0)
 	}
 	if s.Background {
 		r.last = 0
@@ -115,7 +126,7 @@ func (r *dryRun) statement(s *syntax.Stmt, tested bool) {
 }
 
 // either runs the matching branch of an if statement.
-func (r *dryRun) either(c *syntax.IfClause, tested bool) {
+func (r *probeRun) either(c *syntax.IfClause, tested bool) {
 	r.list(c.Cond, true)
 	switch {
 	case r.exited || r.unsupported:
@@ -129,15 +140,15 @@ func (r *dryRun) either(c *syntax.IfClause, tested bool) {
 	}
 }
 
-// code returns exit code 0 for true and 1 for false.
-func code(so bool) int {
+// exitCode returns exit code 0 for true and 1 for false.
+func exitCode(so bool) int {
 	if so {
 		return 0
 	}
 	return 1
 }
 
-func (r *dryRun) call(c *syntax.CallExpr) (exit int, out *string) {
+func (r *probeRun) call(c *syntax.CallExpr) (exit int, out *string) {
 	r.variable = false
 	for node := range syntax.Preorder(c) {
 		if p, is := node.(*syntax.ParamExp); is && p.Param.Value != "?" {
