@@ -59,7 +59,9 @@ func (b Budgets) forVault(t target.Traits, selected []string) (_ Budgets, remark
 		return b, ""
 	}
 	extended := maps.Clone(b)
-	remarks := []string{extended.extendForElections(t, affected), extended.extendForHandover(t, affected)}
+	remarks := []string{
+		extended.extendForElections(t, affected), extended.extendForHandover(t, affected), extended.extendForReadiness(t, affected),
+	}
 	if t.Multiplier() != t.PerformanceMultiplier {
 		withDefault := t
 		withDefault.PerformanceMultiplier = t.Multiplier()
@@ -122,7 +124,11 @@ func (b Budgets) extendForHandover(t target.Traits, affected []string) string {
 		if lock.Life == 0 {
 			worst = lostHandover
 		}
-		why = append(why, "the Service follows labels that only Vault updates")
+		follows := "labels that only Vault updates"
+		if t.ReadinessRoute {
+			follows = "the readiness that the kubelet reports"
+		}
+		why = append(why, "the Service follows "+follows)
 	}
 	var changes []string
 	for id, budget := range b {
@@ -149,6 +155,34 @@ func (b Budgets) extendForHandover(t target.Traits, affected []string) string {
 	slices.Sort(changes)
 	return fmt.Sprintf("The median budget for a graceful shutdown is extended, because %s: %s.",
 		strings.Join(why, ", and "), strings.Join(changes, ", "))
+}
+
+// maxReadinessDelay is the default period of a probe. A slower probe is a choice that the budgets do not excuse.
+const maxReadinessDelay = 10 * time.Second
+
+// extendForReadiness adds the time until a new active pod passes a readiness probe that fails on standbys. It returns
+// the remark for the affected checks.
+func (b Budgets) extendForReadiness(t target.Traits, affected []string) string {
+	delay := min(t.ReadinessDelay, maxReadinessDelay)
+	affected = slices.DeleteFunc(slices.Clone(affected), func(id string) bool { return b[id].BeforeRouting })
+	if delay == 0 {
+		return ""
+	}
+	for id, budget := range b {
+		if budget.Election == 0 || budget.BeforeRouting {
+			continue
+		}
+		budget.P95 += delay
+		if budget.Median > 0 {
+			budget.Median += delay
+		}
+		b[id] = budget
+	}
+	if len(affected) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("Only the active pod is Ready, so each failover also waits up to %s for the readiness probe; "+
+		"the budgets of %s include %s for that.", t.ReadinessDelay, strings.Join(affected, ", "), delay)
 }
 
 // jobStart is how long a CronJob may take from its scheduled time until its pod has unsealed Vault.

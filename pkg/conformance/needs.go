@@ -20,7 +20,7 @@ const (
 	NeedRaft Need = 1 << iota
 	// NeedStandby requires high availability and more than one pod.
 	NeedStandby
-	// NeedActiveRoute requires a Service that selects only the active pod.
+	// NeedActiveRoute requires a Service that routes only to the active pod.
 	NeedActiveRoute
 	// NeedFence requires a component that corrects the stale labels of a failed pod.
 	NeedFence
@@ -96,7 +96,7 @@ func (n Need) lacking(t target.Traits) string {
 			return "Vault does not use auto-unseal, so it does not depend on a key service"
 		}
 	case NeedActiveRoute:
-		if t.ActiveRoute || t.Unknown[target.TraitActiveRoute] != "" {
+		if t.ActiveRoute || t.ReadinessRoute || t.Unknown[target.TraitActiveRoute] != "" {
 			return ""
 		}
 		if why := withoutStandby(t); why != "" {
@@ -105,6 +105,9 @@ func (n Need) lacking(t target.Traits) string {
 		return `no Service selects only the active pod, so standbys receive requests and forward them. ` +
 			`To avoid that hop, configure service_registration "kubernetes" and a Service that selects the vault-active label`
 	case NeedFence:
+		if t.ReadinessRoute && !t.Fence {
+			return "the Service follows the readiness probe instead of a label, so it keeps a failed pod until Kubernetes marks it not Ready"
+		}
 		if t.Fence || t.Unknown[target.TraitFence] != "" {
 			return ""
 		}

@@ -169,7 +169,8 @@ func (s *session) fitBudgets() {
 			delete(s.budgets, c.ID)
 		}
 	}
-	if s.traits.UnsealEvery > 0 && s.extended() && !s.unsealsItself() {
+	reliesOnUnsealer := s.extended() || s.traits.Unsealing == target.UnsealDeclared
+	if s.traits.UnsealEvery > 0 && reliesOnUnsealer && !s.unsealsItself() {
 		s.remarks = append(s.remarks, s.budgets.extendForUnsealer(s.traits))
 	}
 	var remark string

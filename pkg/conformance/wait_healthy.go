@@ -83,7 +83,7 @@ func waitForRecovery(ctx context.Context, undone fault.Recovered, vault recoveri
 func recoveryWait(states []target.PodState, nodes []corev1.Node, now time.Time) time.Duration {
 	var last time.Time
 	for _, s := range states {
-		if s.Unsealed() && s.Ready() {
+		if s.Unsealed() && s.ReadyAsDesigned() {
 			continue
 		}
 		last = timeline.Later(last, unreadySince(&s.Pod, now))

@@ -3,6 +3,7 @@ package target
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"slices"
 	"time"
 
@@ -16,6 +17,8 @@ const (
 	// queryUnreadyEvery is the interval for querying Vault while Kubernetes reports a missing or unready pod. Each query
 	// needs a port-forward, which takes CPU time from the pod that is starting.
 	queryUnreadyEvery = 5 * time.Second
+	// silentWait is how long a wait may last before it logs what it waits for, and the least time between two such lines.
+	silentWait = 15 * time.Second
 )
 
 // WaitHealthy waits until [Target.Healthy] reports a healthy Vault, and returns the pod states. If the context ends
@@ -30,10 +33,31 @@ func (t *Target) WaitHealthy(ctx context.Context) ([]PodState, error) {
 	})
 }
 
-// unready reports whether a Vault pod is missing or not Ready, according to the API server.
+// unready reports whether the API server already shows that Vault is not healthy.
 func (t *Target) unready(ctx context.Context) bool {
 	pods, err := t.Pods(ctx)
-	return err == nil && (len(pods) != t.Replicas || slices.ContainsFunc(pods, func(p corev1.Pod) bool { return !PodReady(&p) }))
+	pending := func(p corev1.Pod) bool {
+		return !PodState{Pod: p, OnlyActiveReady: t.OnlyActiveReady(&p)}.ReadyAsDesigned()
+	}
+	return err == nil && (len(pods) != t.Replicas || slices.ContainsFunc(pods, pending))
+}
+
+// HealthWait logs what a long wait for a healthy Vault is waiting for. The zero value is ready to use.
+type HealthWait struct {
+	since  time.Time // of the first observation, or of the last line
+	logged string
+}
+
+// Observe takes the result of one poll, which is nil if Vault is healthy.
+func (w *HealthWait) Observe(problem error) {
+	if w.since.IsZero() {
+		w.since = time.Now()
+	}
+	if problem == nil || problem.Error() == w.logged || time.Since(w.since) < silentWait {
+		return
+	}
+	w.since, w.logged = time.Now(), problem.Error()
+	slog.Info("waiting for Vault to become healthy", "for", w.logged)
 }
 
 func waitHealthy(
@@ -41,6 +65,7 @@ func waitHealthy(
 ) ([]PodState, error) {
 	var states []PodState
 	var queriedAt time.Time
+	var progress HealthWait
 	missing := fmt.Errorf("the pods have not been queried yet")
 	err := wait.PollUntilContextCancel(ctx, awaitEvery, true, func(ctx context.Context) (bool, error) {
 		if time.Since(queriedAt) < queryUnreadyEvery && unready(ctx) {
@@ -54,6 +79,7 @@ func waitHealthy(
 		ending := limited && time.Until(deadline) < awaitEvery && states != nil
 		if err == nil || ctx.Err() == nil && !ending {
 			states, missing = seen, err
+			progress.Observe(err)
 		}
 		return err == nil, nil
 	})

@@ -154,6 +154,16 @@ func (t *Target) custodyData(ctx context.Context, file File) (map[string]string,
 		}
 		return data, nil
 	}
+	if name == "" {
+		discovered, err := t.custodyData(ctx, File{})
+		if err != nil {
+			return nil, err
+		}
+		t.CustodyReason = ""
+		if discovered["project"] == explicit.Project { // another project is another key store
+			maps.Copy(data, discovered)
+		}
+	}
 	for key, value := range map[string]string{
 		"project": explicit.Project, "endpoint": explicit.Endpoint, "audience": explicit.Audience, "prefix": explicit.Prefix,
 	} {

@@ -48,10 +48,12 @@ func (t *Target) avoidEmptyService(ctx context.Context, services []corev1.Servic
 		return nil
 	}
 	preference := func(s corev1.Service) int {
-		switch s.Name {
-		case t.HeadlessService:
+		switch {
+		case slices.Contains(t.explicit.Services.Clients, s.Name):
+			return 3
+		case s.Name == t.HeadlessService:
 			return 0
-		case set.Name:
+		case s.Name == set.Name:
 			return 2
 		}
 		return 1

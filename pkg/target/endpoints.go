@@ -8,7 +8,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
@@ -49,8 +48,9 @@ func (t *Target) Endpoints(ctx context.Context, service string) ([]Endpoint, err
 	return endpoints, nil
 }
 
-// ActiveServices returns the Services that must route only to the active pod: those that select the active label, and
-// those named *-active that lead to this Vault, because clients choose a Service by its name.
+// ActiveServices returns the Services that must route only to the active pod: those that select the active label, the
+// one that routes by readiness, and those named *-active that lead to this Vault, because clients choose a Service by
+// its name.
 func (t *Target) ActiveServices(ctx context.Context) (names []string, err error) {
 	pods, err := t.Pods(ctx)
 	if err != nil {
@@ -63,7 +63,7 @@ func (t *Target) ActiveServices(ctx context.Context) (names []string, err error)
 	for _, service := range list.Items {
 		eligible := 0
 		for _, pod := range pods {
-			if kube.ServiceSelects(&service, labels.Merge(pod.Labels, labels.Set{t.ActiveLabel: "true"})) {
+			if kube.ServiceSelects(&service, t.asActive(pod.Labels)) {
 				eligible++
 			}
 		}
@@ -78,7 +78,7 @@ func (t *Target) ActiveServices(ctx context.Context) (names []string, err error)
 		}
 		// A Service for one pod or one zone is empty while a pod elsewhere is active.
 		byLabel := service.Spec.Selector[t.ActiveLabel] == "true" && eligible == len(pods)
-		discovered := t.activeRoute && service.Name == t.ActiveService
+		discovered := (t.activeRoute || t.routesByReadiness()) && service.Name == t.ActiveService
 		if discovered || (leadsHere && (named || byLabel)) {
 			names = append(names, service.Name)
 		}

@@ -49,8 +49,8 @@ func (t *Target) detectTraits(ctx context.Context) (_ Traits, responded bool, er
 	e.podResponses, e.unresponsive = t.queryAll(ctx, e.pods)
 	all.Go(func() { e.servers, e.serversErr = t.readRaftServers(ctx, e.podResponses) })
 	all.Go(func() { e.running = t.readRunningConfig(ctx, e.podResponses) })
-	// The target file may describe an unsealer without specifying where it runs.
-	unlocated := t.unsealerIn(e.template.Spec) == t.unsealer && t.namedUnsealer().Name == ""
+	// The target file may name an unsealer, but only the cluster shows where and how often it runs.
+	unlocated := t.unsealerIn(e.template.Spec) == t.unsealer
 	if len(e.podResponses) > 0 && !e.podResponses[0].seal.RecoverySeal && unlocated && !t.explicit.manualUnseal() {
 		e.unsealers = t.searchUnsealers(ctx, e.template.Spec)
 	}

@@ -69,9 +69,10 @@ type File struct {
 
 // FileServices names the Services of the Vault.
 type FileServices struct {
-	Active   string   `json:"active"`
-	Headless string   `json:"headless"`
-	Clients  []string `json:"clients"`
+	Active   string `json:"active"`
+	Headless string `json:"headless"`
+	// Clients adds to the Services that discovery finds.
+	Clients []string `json:"clients"`
 }
 
 // FileTLS configures the connections to Vault.
@@ -95,7 +96,8 @@ type FileIngress struct {
 
 // FileCustody locates the key store. Its fields are the keys of ConfigMap vault-custody.
 type FileCustody struct {
-	// ConfigMap ([namespace/]name) provides the fields that are not set here.
+	// ConfigMap ([namespace/]name) provides the fields that are not set here. By default vault-custody does, if it has
+	// the same project.
 	ConfigMap string `json:"configMap"`
 	Project   string `json:"project"`
 	Endpoint  string `json:"endpoint"`

@@ -19,7 +19,8 @@ type FileHelpers struct {
 	// Namespace is an existing namespace. It replaces vaultproof-system for the load, and default for connection tests.
 	Namespace    string            `json:"namespace"`
 	NodeSelector map[string]string `json:"nodeSelector"`
-	// Tolerations and ImagePullSecrets replace those of Vault's pods. The Secrets are in Vault's namespace.
+	// Tolerations and ImagePullSecrets add to those of Vault's pods, which an empty list omits. The Secrets are in
+	// Vault's namespace.
 	Tolerations      []FileToleration `json:"tolerations"`
 	ImagePullSecrets []string         `json:"imagePullSecrets"`
 }
@@ -71,7 +72,7 @@ func (h FileHelpers) check(s *bounded.Source) error {
 // HelperNamespace returns the namespace that the target file sets for helper pods, or "" if it sets none.
 func (t *Target) HelperNamespace() string { return t.explicit.Helpers.Namespace }
 
-// HelperPlacement returns the settings of helper pods: those in the target file, and otherwise those of Vault's pods.
+// HelperPlacement returns the settings of helper pods: those in the target file, and those of Vault's pods.
 func (t *Target) HelperPlacement(ctx context.Context) (kube.Placement, error) {
 	pods, err := t.Pods(ctx)
 	if err != nil {
@@ -95,14 +96,17 @@ func (t *Target) HelperPlacement(ctx context.Context) (kube.Placement, error) {
 	vault := pods[max(0, slices.IndexFunc(pods, func(pod corev1.Pod) bool { return PodReady(&pod) }))]
 	p.Image = t.ImageIn(vault.Spec)
 	p.AssignsUsers = vault.Annotations[sccAnnotation] != ""
-	if file.ImagePullSecrets == nil {
-		for _, ref := range vault.Spec.ImagePullSecrets {
+	for _, ref := range vault.Spec.ImagePullSecrets {
+		if !isEmptyList(file.ImagePullSecrets) && !slices.Contains(p.PullSecrets, ref.Name) {
 			p.PullSecrets = append(p.PullSecrets, ref.Name)
 		}
 	}
-	tolerate(&p, file.Tolerations == nil, vault.Spec.Tolerations, pods, nodes)
+	tolerate(&p, !isEmptyList(file.Tolerations), vault.Spec.Tolerations, pods, nodes)
 	return p, nil
 }
+
+// isEmptyList distinguishes [] in the target file from a field that is not set.
+func isEmptyList[T any](list []T) bool { return list != nil && len(list) == 0 }
 
 // ImageIn returns the image of the Vault container in a pod, or "" if the pod has no such container.
 func (t *Target) ImageIn(spec corev1.PodSpec) string {
@@ -123,9 +127,11 @@ func tolerate(p *kube.Placement, inherit bool, tolerations []corev1.Toleration, 
 	}
 	if inherit && !otherNodeAvailable() {
 		// Vault's tolerations for node conditions often evict a pod sooner than the defaults do.
-		p.Tolerations = slices.DeleteFunc(slices.Clone(tolerations), func(t corev1.Toleration) bool {
-			return strings.HasPrefix(t.Key, "node.kubernetes.io/")
-		})
+		for _, t := range tolerations {
+			if !strings.HasPrefix(t.Key, "node.kubernetes.io/") && !slices.Contains(p.Tolerations, t) {
+				p.Tolerations = append(p.Tolerations, t)
+			}
+		}
 	}
 	if len(p.Tolerations) == 0 || !otherNodeAvailable() {
 		return

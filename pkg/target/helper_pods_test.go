@@ -45,7 +45,15 @@ func TestHelperPlacement(t *testing.T) {
 		"a taint of another team":    {other: node("b", "gpu"), want: kube.Placement{Tolerations: team}},
 		"the target file": {
 			other: node("b", "gpu"), file: FileHelpers{Namespace: "tools", Tolerations: []FileToleration{{Key: "gpu"}}, ImagePullSecrets: []string{"mine"}},
-			want: kube.Placement{Namespace: "tools", Tolerations: []corev1.Toleration{{Key: "gpu"}}, ExcludedNodes: []string{"a"}, PullSecrets: []string{"mine"}},
+			want: kube.Placement{Namespace: "tools", Tolerations: []corev1.Toleration{{Key: "gpu"}}, ExcludedNodes: []string{"a"}, PullSecrets: []string{"mine", "mirror"}},
+		},
+		"its tolerations admit no node": {
+			other: node("b", "team"), file: FileHelpers{Tolerations: []FileToleration{{Key: "gpu"}}},
+			want: kube.Placement{Tolerations: []corev1.Toleration{{Key: "gpu"}, {Key: "team"}}, ExcludedNodes: []string{"a"}},
+		},
+		"empty lists": {
+			other: node("b", "team"), file: FileHelpers{Tolerations: []FileToleration{}, ImagePullSecrets: []string{}},
+			want: kube.Placement{PullSecrets: []string{}},
 		},
 	} {
 		vault := &Target{

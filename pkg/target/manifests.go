@@ -13,6 +13,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 )
 
 // ErrNotRunning is returned for anything that requires a running Vault or a real cluster, if the target was found in
@@ -54,6 +55,8 @@ func FindInManifests(ctx context.Context, config *rest.Config, file File, declar
 		return nil, err
 	}
 	t.findActivePort(services)
+	t.standbys = podspec.ReadinessOfStandby(spec, t.Container)
+	t.findReadinessRoute(services, set)
 	if err := t.findHosts(ctx, file.Ingress); err != nil {
 		return nil, err
 	}

@@ -35,6 +35,8 @@ type PodState struct {
 	IsSelf    bool
 	ClusterID string
 	Version   string
+	// OnlyActiveReady is true if the pod's readiness probe fails on a standby by design.
+	OnlyActiveReady bool
 	// Err is set if the pod did not respond. The fields that Vault reports are then empty.
 	Err error
 }
@@ -112,7 +114,7 @@ func (t *Target) State(ctx context.Context) ([]PodState, error) {
 }
 
 func (t *Target) podState(ctx context.Context, pod corev1.Pod) PodState {
-	state := PodState{Pod: pod}
+	state := PodState{Pod: pod, OnlyActiveReady: t.OnlyActiveReady(&pod)}
 	ctx, cancel := context.WithTimeout(ctx, stateTimeout)
 	defer cancel()
 	client, closeClient, err := t.statusClient(&pod)
@@ -189,26 +191,4 @@ func OnlyActive(states []PodState) (PodState, error) {
 		err = fmt.Errorf("%w, and %s did not respond: %w", err, strings.Join(unresponsive, ", "), noResponse)
 	}
 	return PodState{}, err
-}
-
-// Healthy returns nil if Vault is healthy: all replicas exist and are Ready and unsealed, and exactly one is active.
-// Otherwise the error describes the first problem.
-func (t *Target) Healthy(states []PodState) error {
-	if len(states) != t.Replicas {
-		return fmt.Errorf("%d of %d Vault pods exist", len(states), t.Replicas)
-	}
-	for _, s := range states {
-		switch {
-		case s.Err != nil:
-			return fmt.Errorf("pod %s does not respond: %w", s.Pod.Name, s.Err)
-		case !s.Initialized:
-			return fmt.Errorf("pod %s is not initialized", s.Pod.Name)
-		case s.Sealed:
-			return fmt.Errorf("pod %s is sealed", s.Pod.Name)
-		case !s.Ready():
-			return fmt.Errorf("pod %s is not Ready", s.Pod.Name)
-		}
-	}
-	_, err := OnlyActive(states)
-	return err
 }

@@ -27,7 +27,11 @@ func (t *Target) Port() int { return cmp.Or(t.listens.port, VaultPort) }
 // candidate. Otherwise the ports in the configuration precede those in the container spec.
 func portsOf(explicit int, s settings, spec corev1.PodSpec, container string) []declaredPort {
 	if explicit != 0 {
-		return []declaredPort{{port: explicit, how: "the target file"}}
+		only := declaredPort{port: explicit, how: "the target file"}
+		if at := slices.IndexFunc(s.ports(), func(p declaredPort) bool { return p.port == explicit }); at >= 0 {
+			only.host = s.ports()[at].host
+		}
+		return []declaredPort{only}
 	}
 	all := s.ports()
 	for _, name := range []string{"VAULT_ADDR", "BAO_ADDR"} {

@@ -57,7 +57,9 @@ func (t *Target) findScheme(ctx context.Context, explicit FileTLS, spec corev1.P
 	if explicit.Plaintext != nil {
 		t.Plaintext = *explicit.Plaintext
 		t.recordFound("tls", onOff(!t.Plaintext)+", from the target file")
-		return nil
+		if len(ports) == 1 {
+			return nil
+		}
 	}
 	pods, err := t.Pods(ctx)
 	if err != nil {
@@ -69,10 +71,20 @@ func (t *Target) findScheme(ctx context.Context, explicit FileTLS, spec corev1.P
 			if err != nil {
 				continue // the next pod may respond
 			}
+			if explicit.Plaintext != nil {
+				if plain != t.Plaintext {
+					break // another listener may have that scheme
+				}
+				t.listens = port
+				return nil
+			}
 			t.Plaintext, t.listens = plain, port
 			t.recordFound("tls", fmt.Sprintf("%s, detected on port %d of pod %s", onOff(!plain), port.port, pod.Name))
 			return nil
 		}
+	}
+	if explicit.Plaintext != nil {
+		return nil
 	}
 	t.Plaintext = declaredPlain(spec, t.Container)
 	t.recordFound("tls", onOff(!t.Plaintext)+", from the pods' VAULT_ADDR, because no pod responds")

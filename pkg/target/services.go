@@ -34,8 +34,12 @@ func (t *Target) findServices(ctx context.Context, file File, set *appsv1.Statef
 	if err != nil {
 		return nil, err
 	}
-	t.ActiveLabel = cmp.Or(file.ActiveLabel, activeLabelOf(list.Items, pods))
-	active, headless, clients := classifyServices(list.Items, set.Spec.Template.Labels, set.Spec.ServiceName, t.ActiveLabel)
+	discovered := activeLabelOf(list.Items, pods)
+	t.ActiveLabel = cmp.Or(file.ActiveLabel, discovered)
+	if discovered != t.ActiveLabel {
+		t.otherLabel = discovered
+	}
+	active, headless, clients := classifyServices(list.Items, t.asActive(set.Spec.Template.Labels), set.Spec.ServiceName, t.ActiveLabel)
 	t.ActiveService = cmp.Or(explicit.Active, active)
 	t.HeadlessService = cmp.Or(explicit.Headless, headless)
 	t.ClientServices = clients
@@ -49,9 +53,7 @@ func (t *Target) findServices(ctx context.Context, file File, set *appsv1.Statef
 			t.ClientServices = slices.DeleteFunc(t.ClientServices, func(name string) bool { return name == s.Name })
 		}
 	}
-	if len(explicit.Clients) > 0 {
-		t.ClientServices = slices.Sorted(slices.Values(explicit.Clients))
-	}
+	t.ClientServices = slices.Compact(slices.Sorted(slices.Values(slices.Concat(t.ClientServices, explicit.Clients))))
 	for _, name := range slices.Concat([]string{explicit.Active, explicit.Headless}, explicit.Clients) {
 		if name != "" && !slices.ContainsFunc(list.Items, func(s corev1.Service) bool { return s.Name == name }) {
 			return nil, fmt.Errorf("the target file names Service %s, which does not exist in namespace %s: check its name",
@@ -61,8 +63,8 @@ func (t *Target) findServices(ctx context.Context, file File, set *appsv1.Statef
 	if t.ActiveService == "" {
 		t.recordMissing("service of the active pod", fmt.Sprintf("no Service in namespace %s selects the Vault pods with "+
 			"%s=true (service_registration \"kubernetes\" sets that label)", t.Namespace, cmp.Or(t.ActiveLabel, ActiveLabel)))
-		if len(t.ClientServices) > 0 {
-			t.ActiveService = t.ClientServices[0]
+		if candidates := t.preferredClients(); len(candidates) > 0 {
+			t.ActiveService = candidates[0]
 		}
 	}
 	for _, s := range list.Items {
@@ -72,6 +74,16 @@ func (t *Target) findServices(ctx context.Context, file File, set *appsv1.Statef
 		}
 	}
 	return list.Items, nil
+}
+
+// preferredClients returns the client Services, starting with those in the target file.
+func (t *Target) preferredClients() []string {
+	return slices.Concat(slices.Sorted(slices.Values(t.explicit.Services.Clients)), t.ClientServices)
+}
+
+// asActive returns the labels that a pod has while it is active.
+func (t *Target) asActive(pod labels.Set) labels.Set {
+	return labels.Merge(pod, labels.Set{t.ActiveLabel: "true", t.otherLabel: "true"})
 }
 
 // otherPurpose matches the name of a port that does not serve Vault's clients.

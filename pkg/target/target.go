@@ -30,6 +30,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/custody"
 	"github.com/vaultproof/vaultproof/pkg/internal/dialguard"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 )
 
 // Names and labels shared with the stack and with Vault's own conventions.
@@ -125,6 +126,12 @@ type Target struct {
 	activePort      int  // the Vault API port of ActiveService; 0 means Port
 	activeRoute     bool // ActiveService routes only to the active pod
 	HeadlessService string
+	// standbys is what the readiness probes in the pod template report for a standby. readinessDelay is how long they
+	// may take to notice a new active pod; it is 0 unless ActiveService waits for that.
+	standbys       podspec.StandbyReadiness
+	readinessDelay time.Duration
+	// otherLabel is the active label that discovery found, if the target file sets another one.
+	otherLabel string
 	// EmptyService is set if ActiveService selects all pods because the Service for the active pod has no endpoints.
 	EmptyService *EmptyService
 	// NoRegistration is true if Vault's configuration was read and has no service_registration "kubernetes" stanza.
@@ -277,6 +284,11 @@ func (t *Target) discover(ctx context.Context, file File, opts Options) error {
 		return err
 	}
 	t.findServerName(file.TLS, seen)
+	t.standbys = podspec.ReadinessOfStandby(spec, t.Container)
+	if t.standbys == podspec.StandbyUnclear && t.SidecarContainer == "" {
+		t.observeStandbys(ctx, spec)
+	}
+	t.findReadinessRoute(services, set)
 	t.Outside = cmp.Or(file.Outside, opts.Outside)
 	if t.Outside != "" {
 		t.recordFound("place outside", t.Outside)

@@ -50,8 +50,14 @@ type Traits struct {
 	PerformanceMultiplier int
 	// ActiveLabel is the label that identifies the active pod; empty if the pods have none.
 	ActiveLabel string
-	// ActiveRoute is true if a Service routes only to the active pod.
+	// ActiveRoute is true if a Service selects only the active pod. See also ReadinessRoute.
 	ActiveRoute bool
+	// OnlyActiveReady is true if the readiness probe fails on standbys. ReadinessRoute is true if the Service for
+	// clients selects all pods, and routes only to the active one for that reason.
+	OnlyActiveReady, ReadinessRoute bool
+	// ReadinessDelay is how long the Service may wait for the readiness probe of a new active pod. It is 0 if standbys
+	// are Ready, or the Service ignores readiness.
+	ReadinessDelay time.Duration
 	// Fence is true if a component, such as the vaultproof sidecar, corrects the active label of a failed pod. Vault
 	// itself does not (hashicorp/vault#18117).
 	Fence bool
@@ -157,7 +163,7 @@ func (t Traits) List() []Trait {
 		{Name: TraitReplicas, Value: strconv.Itoa(t.Replicas)},
 		{Name: TraitZones, Value: strconv.Itoa(t.Zones)},
 		{Name: TraitActiveLabel, Value: cmp.Or(t.ActiveLabel, "none")},
-		{Name: TraitActiveRoute, Value: yesNo(t.ActiveRoute)},
+		{Name: TraitActiveRoute, Value: yesNo(t.ActiveRoute || t.ReadinessRoute)},
 		{Name: TraitFence, Value: yesNo(t.Fence)},
 		{Name: TraitEntrance, Value: yesNo(t.Entrance)},
 		{Name: TraitStandbyReads, Value: yesNo(t.StandbyReads)},

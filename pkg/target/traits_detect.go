@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/vaultproof/vaultproof/pkg/bounded"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 )
 
 // traitsOf derives the traits from the evidence.
@@ -149,6 +150,9 @@ func (t *Target) detectSeal(to *Traits, e evidence) {
 	to.Unsealer = t.unsealerIn(e.template.Spec)
 	if to.Unsealer != "" {
 		to.Unsealing = UnsealDeclared
+		if to.Unsealer == t.unsealer {
+			addSearchResult(to, e.unsealers)
+		}
 		return
 	}
 	if len(e.podResponses) == 0 {
@@ -175,6 +179,18 @@ func (t *Target) detectSeal(to *Traits, e evidence) {
 	}
 }
 
+// addSearchResult adds what the cluster shows about an unsealer that the target file describes.
+func addSearchResult(to *Traits, found unsealerSearch) {
+	to.UnsealEvery = found.every
+	switch {
+	case found.name != "":
+		to.setSource(TraitUnsealer, "the target file; found %s", found.name)
+	case found.describedIsInactive:
+		to.Unsealing = UnsealInferred // the first restart of a standby must confirm it
+		to.setSource(TraitUnsealer, "the target file; %s", strings.Join(found.inactive, "; "))
+	}
+}
+
 // detectBootstrap treats a Vault with a key store as managed by vaultproof even if its sidecar is missing: that is a
 // defect, not a different kind of Vault.
 func (t *Target) detectBootstrap(to *Traits) {
@@ -192,9 +208,14 @@ func (t *Target) detectRoutes(to *Traits, e evidence) {
 	to.Port, to.Plaintext = t.Port(), t.Plaintext
 	to.setSource(TraitPort, "%s", cmp.Or(t.listens.how, "Vault's default"))
 	to.ActiveLabel, to.ActiveRoute = t.ActiveLabel, t.activeRoute
-	if t.activeRoute {
+	to.OnlyActiveReady = t.standbys == podspec.StandbyNotReady && t.Replicas > 1
+	to.ReadinessRoute, to.ReadinessDelay = t.routesByReadiness(), t.readinessDelay
+	switch {
+	case t.activeRoute:
 		to.setSource(TraitActiveRoute, "Service %s", t.ActiveService)
-	} else if t.EmptyService != nil {
+	case to.ReadinessRoute:
+		to.setSource(TraitActiveRoute, "Service %s, because only the active pod is Ready", t.ActiveService)
+	case t.EmptyService != nil:
 		to.setSource(TraitActiveRoute, "Service %s has no endpoints, so Service %s is used", t.EmptyService.Name, t.ActiveService)
 	}
 	switch component := t.fenceIn(e.template.Spec); {

@@ -29,9 +29,20 @@ func (t *Target) namedUnsealer() WorkloadName {
 	return WorkloadName{match[1], match[2], match[3]}
 }
 
+// names reports whether the target file identifies a workload as the unsealer: by a reference, or in Vault's namespace
+// by its kind and its name.
+func (t *Target) names(w workload) bool {
+	if named := t.namedUnsealer(); named.Name != "" {
+		sameKind := named.Kind == "" || strings.EqualFold(named.Kind, w.kind)
+		return sameKind && named.Namespace == w.namespace && named.Name == w.name
+	}
+	return w.namespace == t.Namespace && t.mentions(w.kind) && t.mentions(w.name)
+}
+
 // mentions reports whether the target file's description of the unsealer has a name as one of its words.
 func (t *Target) mentions(name string) bool {
-	return slices.Contains(strings.FieldsFunc(t.unsealer, func(r rune) bool { return strings.ContainsRune(" /,()", r) }), name)
+	words := strings.FieldsFunc(t.unsealer, func(r rune) bool { return strings.ContainsRune(" /,()", r) })
+	return slices.Contains(words, name) || slices.Contains(words, strings.ToLower(name))
 }
 
 var partOfPod = regexp.MustCompile(`(?i)side-?car|container|\bhook|post-?start|entry ?point|start(up)? (script|command)`)

@@ -25,6 +25,8 @@ type unsealerSearch struct {
 	every          time.Duration // of a CronJob
 	inactive       []string      // unsealers that do not run
 	unread         []string      // what could not be searched
+	// describedIsInactive means that the target file describes one of the inactive unsealers.
+	describedIsInactive bool
 }
 
 // workload is an object that runs pods.
@@ -39,24 +41,32 @@ type workload struct {
 func (t *Target) searchUnsealers(ctx context.Context, vault corev1.PodSpec) (s unsealerSearch) {
 	s.done = true
 	container, evidence, by := t.unsealsIn(ctx, &s, workload{namespace: t.Namespace, spec: vault})
-	if evidence != "" && t.mayRunInPod() {
+	if evidence != "" && t.mayRunInPod() && t.namedUnsealer().Name == "" {
 		s.name, s.evidence = "container "+container, evidence
 		if by == podspec.PostStart {
 			s.name = "the postStart hook of container " + container
 		}
 		return s
 	}
-	for _, w := range t.workloads(ctx, &s) {
+	workloads := t.workloads(ctx, &s)
+	if named := slices.DeleteFunc(slices.Clone(workloads), func(w workload) bool { return !t.names(w) }); len(named) > 0 {
+		workloads = named
+	}
+	for _, w := range workloads {
 		isVault := w.namespace == t.Namespace && w.kind+" "+w.name == t.Workload()
-		unrelated := w.namespace != t.Namespace && !t.mayServe(w) && !t.mentions(w.name)
+		unrelated := w.namespace != t.Namespace && !t.mayServe(w) && !t.mentions(w.name) && !t.names(w)
 		if isVault || unrelated {
 			continue
 		}
 		name := WorkloadName{w.kind, w.namespace, w.name}
 		_, evidence, _ := t.unsealsIn(ctx, &s, w)
+		if t.names(w) { // its program may be one that vaultproof does not recognize
+			evidence = "the target file"
+		}
 		switch {
 		case evidence == "":
 		case w.inactive != "":
+			s.describedIsInactive = s.describedIsInactive || t.names(w) || t.mentions(w.name) || t.mentions(w.kind)
 			s.inactive = append(s.inactive, name.String()+" would unseal them, but "+w.inactive)
 		default:
 			s.name, s.evidence = name.String(), evidence

@@ -162,7 +162,7 @@ func candidates(all []appsv1.StatefulSet, file File) []appsv1.StatefulSet {
 		}
 	}
 	return filter(func(s *appsv1.StatefulSet) bool {
-		_, _, err := chooseContainers(s, "")
+		_, _, err := chooseContainers(s, file.Container)
 		return err == nil
 	})
 }

@@ -20,6 +20,7 @@ package vaultmatch
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/onsi/gomega/types"
 
@@ -68,15 +69,21 @@ func BeSealed() types.GomegaMatcher {
 }
 
 // BeHealthy succeeds if Vault is healthy: all replicas exist, each is Ready and unsealed, and exactly one is
-// active.
+// active. Standbys need not be Ready if only the active pod passes the readiness probe.
 func BeHealthy(vault *target.Target) types.GomegaMatcher {
+	condition := func(states []target.PodState) string {
+		if slices.ContainsFunc(states, func(s target.PodState) bool { return s.OnlyActiveReady }) {
+			return "unsealed"
+		}
+		return "Ready and unsealed"
+	}
 	return podsMatcher("BeHealthy", func(states []target.PodState) string {
 		if err := vault.Healthy(states); err != nil {
-			return fmt.Sprintf("%v, want all %d Vault pods Ready and unsealed and one of them active: %s", err, vault.Replicas, describePods(states))
+			return fmt.Sprintf("%v, want all %d Vault pods %s and one of them active: %s", err, vault.Replicas, condition(states), describePods(states))
 		}
 		return ""
 	}, func(states []target.PodState) string {
-		return fmt.Sprintf("all %d Vault pods are Ready and unsealed, and one of them is active: %s", len(states), describePods(states))
+		return fmt.Sprintf("all %d Vault pods are %s, and one of them is active: %s", len(states), condition(states), describePods(states))
 	})
 }
 

@@ -200,7 +200,7 @@ func stateText(p target.PodState) string {
 	switch {
 	case p.Err != nil:
 		return podState(p) + ": " + p.Err.Error()
-	case !p.Ready():
+	case !p.ReadyAsDesigned():
 		return podState(p) + ", not ready"
 	}
 	return podState(p)

@@ -67,6 +67,7 @@ func Back(ctx context.Context, r *conformance.Case, pod string, within time.Dura
 // back implements Back, and measures how long the pod stays sealed. It returns ErrLeft once that exceeds left.
 func back(ctx context.Context, r *conformance.Case, k *sealTimer, within, left time.Duration) error {
 	t, began := r.Target, time.Now()
+	var progress target.HealthWait
 	err := await(ctx, r, within, pollInterval, func(ctx context.Context) error {
 		states, err := t.State(ctx)
 		if err != nil {
@@ -74,6 +75,7 @@ func back(ctx context.Context, r *conformance.Case, k *sealTimer, within, left t
 		}
 		k.observe(time.Now(), states)
 		missing := t.Healthy(states)
+		progress.Observe(missing)
 		if missing == nil {
 			return Connected(ctx, t, states)
 		}
