@@ -1,6 +1,7 @@
 package fault
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -18,6 +19,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/podspec"
+	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
 // successorTimeout is how long a replacement pod may take to start or become Ready, because moving a cloud disk to
@@ -78,7 +80,7 @@ func (e *Env) replaceAffected(ctx context.Context, object ctrl.Object) (pods []s
 		}
 		known, err := e.siblings(ctx, &pod)
 		if err == nil {
-			err = checkReplacementsReady(object, &pod, known)
+			err = e.checkReplacementsReady(ctx, object, &pod, known)
 		}
 		if err == nil {
 			err = e.replacePod(ctx, &pod)
@@ -94,11 +96,12 @@ func (e *Env) replaceAffected(ctx context.Context, object ctrl.Object) (pods []s
 	return pods, nil
 }
 
-// checkReplacementsReady refuses to replace a pod while an earlier replacement is not Ready. That one may have been replaced for
-// another object, because a quorum loss has one object per pod.
-func checkReplacementsReady(object ctrl.Object, pod *corev1.Pod, siblings map[types.UID]corev1.Pod) error {
+// checkReplacementsReady refuses to replace a pod while an earlier replacement has not recovered. That one may have been
+// replaced for another object, because a quorum loss has one object per pod.
+func (e *Env) checkReplacementsReady(ctx context.Context, object ctrl.Object, pod *corev1.Pod, siblings map[types.UID]corev1.Pod) error {
+	recovered := e.recoveryTest()
 	for _, p := range siblings {
-		if p.UID != pod.UID && !predatesFault(object, &p) && !kube.HasCondition(&p, corev1.PodReady) {
+		if p.UID != pod.UID && !predatesFault(object, &p) && !recovered(ctx, &p) {
 			return fmt.Errorf("not replacing another pod until %s/%s is Ready: unseal it if it is not unsealed automatically",
 				p.Namespace, p.Name)
 		}
@@ -176,14 +179,44 @@ func (e *Env) siblings(ctx context.Context, pod *corev1.Pod) (map[types.UID]core
 	return pods, nil
 }
 
-// awaitSuccessor waits until a sibling that is not in known is Ready.
+// recoveryTest returns a function that reports whether a replacement pod is Ready, or else is an unsealed standby that
+// the readiness probe may reject by design. It finds Vault itself, because recovery may have only the journal.
+func (e *Env) recoveryTest() func(context.Context, *corev1.Pod) bool {
+	var vault *target.Target
+	return func(ctx context.Context, pod *corev1.Pod) bool {
+		if kube.HasCondition(pod, corev1.PodReady) {
+			return true
+		}
+		standby := podspec.ReadinessOfStandby(pod.Spec, cmp.Or(e.Container, target.ProductVault))
+		if standby == podspec.StandbyReady || !kube.ContainersRunning(pod) {
+			return false
+		}
+		if vault == nil {
+			file := target.File{Namespace: pod.Namespace, Container: e.Container}
+			if owner := metav1.GetControllerOf(pod); owner != nil && owner.Kind == "StatefulSet" {
+				file.StatefulSet = owner.Name
+			}
+			var err error
+			vault, err = target.Find(ctx, e.Config, target.Options{Settings: file, RefuseWrites: true})
+			if err != nil {
+				slog.Debug("cannot query the seal status of a replaced pod", "pod", pod.Name, "reason", err.Error())
+				return false
+			}
+		}
+		states, _ := vault.State(ctx) // without a state, the pod has not recovered
+		return slices.ContainsFunc(states, func(s target.PodState) bool { return s.Pod.UID == pod.UID && s.Unsealed() })
+	}
+}
+
+// awaitSuccessor waits until a sibling that is not in known has recovered.
 func (e *Env) awaitSuccessor(ctx context.Context, pod *corev1.Pod, known map[types.UID]corev1.Pod) error {
 	ctx, cancel := context.WithTimeout(ctx, successorTimeout)
 	defer cancel()
+	recovered := e.recoveryTest()
 	err := wait.PollUntilContextCancel(ctx, pollEvery, true, func(ctx context.Context) (bool, error) {
 		now, _ := e.siblings(ctx, pod) // retry until the deadline
 		for uid, p := range now {
-			if _, old := known[uid]; !old && kube.HasCondition(&p, corev1.PodReady) {
+			if _, old := known[uid]; !old && recovered(ctx, &p) {
 				return true, nil
 			}
 		}

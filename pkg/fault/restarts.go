@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/vaultproof/vaultproof/pkg/owned"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 )
 
 // restartMargin is how long after a fault's duration and its pod's grace period the restart may begin. It covers the
@@ -196,7 +197,7 @@ func (r restart) precedes(pod *corev1.Pod) bool {
 
 // caused reports whether the recorded fault explains why a pod's container has started.
 func (u *Unsealer) caused(ctx context.Context, r restart, pod *corev1.Pod, status corev1.ContainerStatus) bool {
-	downSinceFault := !r.Possible && unreadyBy(pod, r.Until) // also if the container has restarted again since
+	downSinceFault := !r.Possible && u.downBy(pod, r.Until) // also if the container has restarted again since
 	if pod.UID == r.UID {
 		if status.ContainerID == r.Container {
 			return r.Started
@@ -229,8 +230,12 @@ func (u *Unsealer) replacedAgain(ctx context.Context, r restart, pod *corev1.Pod
 	})
 }
 
-// unreadyBy reports whether a pod has not been Ready since a time.
-func unreadyBy(pod *corev1.Pod, since time.Time) bool {
+// downBy reports whether a pod's readiness proves that it has not been unsealed since a time. It proves nothing if the
+// probe may also fail on an unsealed standby.
+func (u *Unsealer) downBy(pod *corev1.Pod, since time.Time) bool {
+	if u.vault.ReadinessOfStandby(pod) != podspec.StandbyReady {
+		return false
+	}
 	return slices.ContainsFunc(pod.Status.Conditions, func(c corev1.PodCondition) bool {
 		return c.Type == corev1.PodReady && c.Status != corev1.ConditionTrue && !c.LastTransitionTime.After(since)
 	})

@@ -133,7 +133,7 @@ func (u *Unsealer) prove(ctx context.Context, pod *corev1.Pod) error {
 		}
 	}
 	// A live run sees each container as it starts.
-	if u.live() || log.neverUnsealed() || neverReady(pod, status) {
+	if u.live() || log.neverUnsealed() || u.neverReady(pod, status) {
 		return nil
 	}
 	if err != nil && !apierrors.IsForbidden(err) {
@@ -156,14 +156,13 @@ func (u *Unsealer) restartedByRun(ctx context.Context, pod *corev1.Pod, status c
 	return slices.ContainsFunc(u.restarts, func(r restart) bool { return u.caused(ctx, r, pod, status) })
 }
 
-// neverReady reports whether a container has failed its readiness probe since it started. A run restarts only Ready
-// pods, so the probe passes while Vault is unsealed.
-func neverReady(pod *corev1.Pod, status corev1.ContainerStatus) bool {
+// neverReady reports whether a container's readiness probe shows that it has been sealed since it started.
+func (u *Unsealer) neverReady(pod *corev1.Pod, status corev1.ContainerStatus) bool {
 	probed := slices.ContainsFunc(pod.Spec.Containers, func(c corev1.Container) bool {
 		return c.Name == status.Name && c.ReadinessProbe != nil
 	})
 	running := status.State.Running
-	return probed && running != nil && !status.Ready && unreadyBy(pod, running.StartedAt.Add(readinessLag))
+	return probed && running != nil && !status.Ready && u.downBy(pod, running.StartedAt.Add(readinessLag))
 }
 
 // isSealed reports whether a pod responds that it is sealed.

@@ -145,11 +145,16 @@ func (u *running) haltBeforeTakeover(ctx context.Context, moved []string, revert
 	r.Next = append(r.Next, "# The new version was never active. To "+purpose+", run:", strings.Join(commands, " &&\n"))
 }
 
-// recreateCommands delete the pods one at a time. Each must be Ready before the next is deleted, to keep the quorum.
+// recreateCommands delete the pods one at a time. Each must be back before the next is deleted, to keep the quorum.
 func (u *running) recreateCommands(pods []string) []string {
 	var commands []string
 	for _, name := range pods {
-		commands = append(commands, u.kubectl("delete pod %s", name),
+		commands = append(commands, u.kubectl("delete pod %s", name))
+		if u.back.OnlyActiveReady {
+			commands = append(commands, u.back.AwaitUnsealed(name, u.kubectl))
+			continue
+		}
+		commands = append(commands,
 			runbook.Await(u.kubectl("wait pod/%s --for=condition=Ready --timeout=60s", name), "600",
 				"Pod "+name+" was not Ready within 10 minutes: unseal it or see its log. When it is Ready, run the remaining commands."))
 	}

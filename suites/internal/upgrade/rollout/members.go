@@ -99,7 +99,8 @@ func (l *live) queryPod(ctx context.Context, pod *corev1.Pod, image string) memb
 	}
 	m.active = leader.IsSelf || !leader.HAEnabled
 	m.applied, m.committed = leader.RaftAppliedIndex, leader.RaftCommittedIndex
-	if !target.PodReady(pod) {
+	state := target.PodState{Pod: *pod, IsSelf: m.active, OnlyActiveReady: l.OnlyActiveReady(pod)}
+	if !state.ReadyAsDesigned() {
 		m.problem = "is not Ready"
 	}
 	return m

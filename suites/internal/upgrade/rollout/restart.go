@@ -27,7 +27,7 @@ func outageBudget(given time.Duration, traits target.Traits) time.Duration {
 	case given > 0:
 		return given
 	case failsOver(traits):
-		return failoverBudget
+		return failoverBudget + traits.ReadinessDelay
 	}
 	return restartBudget + traits.UnsealEvery
 }
@@ -35,10 +35,10 @@ func outageBudget(given time.Duration, traits target.Traits) time.Duration {
 // requireUnsealer returns an error unless something unseals a replaced pod in time. It accepts a script or a sidecar
 // that was only inferred: if that fails, the upgrade stops at the first standby.
 func (u *running) requireUnsealer(ctx context.Context, traits target.Traits) error {
+	if traits.UnsealEvery > 0 && traits.UnsealEvery >= u.opts.PodTimeout {
+		return fmt.Errorf("%s unseals pods only every %s: set --pod-timeout to a longer time than that", traits.Unsealer, traits.UnsealEvery)
+	}
 	if traits.Unsealing == target.UnsealInferred {
-		if traits.UnsealEvery >= u.opts.PodTimeout {
-			return fmt.Errorf("%s unseals pods only every %s: set --pod-timeout to a longer time than that", traits.Unsealer, traits.UnsealEvery)
-		}
 		u.vault.RelyOn(traits.Unsealer)
 		if failsOver(traits) {
 			u.opts.Logf("replaced pods are expected to be unsealed by %s; the first standby confirms that", traits.Unsealer)

@@ -12,6 +12,7 @@ import (
 	"k8s.io/client-go/dynamic"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
@@ -51,6 +52,9 @@ func readSet(ctx context.Context, t *target.Target, owners dynamic.Interface) (*
 	live, err := getSet(ctx, t)
 	if err != nil {
 		return nil, err
+	}
+	if err := podspec.CheckOrderedStart(live, t.Container); err != nil {
+		return nil, fmt.Errorf("nothing was changed: %w", err)
 	}
 	s := &set{
 		t: t, strategy: live.Spec.UpdateStrategy, image: upgrade.ImageIn(live.Spec.Template.Spec, t.Container), snapshot: live.Annotations[snapshotAnnotation],

@@ -26,6 +26,7 @@ func Of(ctx context.Context, t *target.Target, image, kubeconfig string) (v Vaul
 		Kubeconfig: kubeconfig, Namespace: t.Namespace, StatefulSet: t.StatefulSet, Container: t.Container, Image: image, Replicas: t.Replicas,
 		Selector: t.Selector.String(), Active: t.ActiveLabel, Program: ProgramOf(traits), Storage: cmp.Or(traits.Storage, raft), Claims: upgrade.DataClaims(ctx, t, set), Snapshot: snapshot,
 	}
+	v.OnlyActiveReady = traits.OnlyActiveReady
 	for _, c := range set.Spec.Template.Spec.Containers {
 		folder := podspec.LiteralVariable(c, "STORAGE_DIR")
 		switch {
