@@ -68,6 +68,9 @@ var _ = conformance.Assert(iso09, conformance.Conformance, func(ctx ginkgo.SpecC
 	if err != nil {
 		return r.Inconclusive("listing the PodDisruptionBudgets of namespace %s: %w", r.Target.Namespace, err)
 	}
+	if r.Traits.OnlyActiveReady && len(pods) > 0 && len(budgetsOf(pods[0], budgets.Items)) < 2 {
+		return withUnreadyStandbys(budgetsOf(pods[0], budgets.Items), r.Target.Replicas)
+	}
 	g.Expect(pods).To(haveOneBudgetEach(budgets.Items))
 	budget := budgetsOf(pods[len(pods)-1], budgets.Items)[0]
 	traits := conformance.Observe(r.Target.Traits(ctx))

@@ -71,6 +71,8 @@ func beAtLatestRevision(set *appsv1.StatefulSet) OmegaMatcher {
 			how = "updateStrategy is OnDelete, so delete the outdated pods one at a time, the active pod last"
 		case update.RollingUpdate != nil && update.RollingUpdate.Partition != nil && *update.RollingUpdate.Partition > 0:
 			how = fmt.Sprintf("the rolling update's partition is %d, so set it to 0 to continue", *update.RollingUpdate.Partition)
+		case states[0].OnlyActiveReady:
+			how = "the rolling update waits for a standby, which is never Ready, so set updateStrategy to OnDelete and delete the outdated pods one at a time, the active pod last"
 		}
 		return fmt.Errorf("the rollout is incomplete: StatefulSet %s is at revision %s, but %s %s not; %s; otherwise the pods change unexpectedly at their next restart",
 			set.Name, latest, strings.Join(old, ", "), english.Plural(len(old), "is", "are"), how)

@@ -29,7 +29,7 @@ var ops12 = conformance.Check{
 	ID: "OPS-12", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly,
 	Title:     "probes do not kill a sealed or standby Vault",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
-	Assertion: "the probes connect to a listener of Vault, and liveness and startup probes do not kill a Vault that is sealed, uninitialized, a standby or unresponsive for a few seconds",
+	Assertion: "the probes connect to a listener of Vault, liveness and startup probes do not kill a Vault that is sealed, uninitialized, a standby or unresponsive for a few seconds, and no start or rollout waits for a standby that is never Ready",
 	Source:    "Vault API documentation, sys/health: a sealed Vault returns 503, an uninitialized Vault 501, and a standby 429, 473 or 474",
 	Observe:   "reads the probes of the Vault container in the pod template, and compares their ports and schemes with the listeners in Vault's configuration",
 	Remediation: conformance.Remediation{
@@ -92,7 +92,7 @@ func checkProbes(ctx context.Context, r *conformance.Case) (failure, hidden erro
 		}
 		states := errors.Join(tolerates("liveness", c.LivenessProbe), tolerates("startup", c.StartupProbe))
 		failure, hidden = probeAddresses(ctx, r, c)
-		return errors.Join(states, r.Proven(failure), r.Proven(standbysBlockStart(ctx, r, c.ReadinessProbe))), hidden
+		return errors.Join(states, r.Proven(failure), r.Proven(checkUnreadyStandbys(ctx, r, template.Spec))), hidden
 	}
 	return r.Inconclusive("StatefulSet %s no longer has a container named %s", r.Target.StatefulSet, r.Target.Container), nil
 }

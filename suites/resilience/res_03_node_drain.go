@@ -63,7 +63,13 @@ var _ = conformance.Assert(res03, conformance.Chaos, func(ctx ginkgo.SpecContext
 	drains, err := trial.Follow(ctx, r, conformance.Observe(drainOrder(ctx, r, pods)), func(s schedule.Step) trial.Plan {
 		pod := drainedPod{name: s.Target, majority: voters.majority(), readStates: r.Target.State}
 		return trial.Plan{
-			Make: func(_ context.Context, states []target.PodState, _ target.PodState) (fault.Fault, error) {
+			Make: func(ctx context.Context, states []target.PodState, active target.PodState) (fault.Fault, error) {
+				// A budget that lets the only Ready pod go permits every eviction. Any other blocks a drain forever.
+				if r.Traits.OnlyActiveReady {
+					if err := mayBeEvicted(ctx, r, r.Target.Client, &active.Pod, budgetCatchUp); err != nil {
+						return nil, err
+					}
+				}
 				evicted = podsOnSameNode(s.Target, states)
 				return drainOf(r, s.Target, states)
 			},

@@ -16,6 +16,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
+	"github.com/vaultproof/vaultproof/suites/internal/readiness"
 )
 
 // evictionInterval is how often evictions are tried while a drained pod recovers.
@@ -48,14 +49,17 @@ func (d drainedPod) tryEvictions(ctx context.Context, r *conformance.Case) (done
 	if err != nil {
 		return false, r.ObservationError(err)
 	}
+	serves := func(pod *corev1.Pod) bool {
+		return target.PodState{Pod: *pod, OnlyActiveReady: r.Traits.OnlyActiveReady}.ReadyAsDesigned()
+	}
 	serving := 0
 	for i := range pods {
-		if pods[i].Name != d.name && target.PodReady(&pods[i]) {
+		if pods[i].Name != d.name && serves(&pods[i]) {
 			serving++
 		}
 	}
 	for i := range pods {
-		if pods[i].Name == d.name || !target.PodReady(&pods[i]) { // a pod that is not Ready can always be evicted
+		if pods[i].Name == d.name || !serves(&pods[i]) { // an unhealthy pod can always be evicted
 			continue
 		}
 		refusal, err := kube.TryEviction(ctx, r.Target.Client, &pods[i])
@@ -77,6 +81,9 @@ func (d drainedPod) tryEvictions(ctx context.Context, r *conformance.Case) (done
 			return false, r.ObservationError(err)
 		}
 		if done, err := d.admittedInTime(pods[i].Name, serving-more, states); done || err != nil {
+			if r.Traits.OnlyActiveReady {
+				err = readiness.StandbysAreNotReady.Wrap("", err)
+			}
 			return done, err
 		}
 	}
@@ -111,7 +118,7 @@ func (d drainedPod) admittedInTime(admitted string, left int, states []target.Po
 		if s.Pod.Name != d.name {
 			continue
 		}
-		if s.Ready() && (s.Unsealed() || s.Err != nil) { // the seal status of a Ready but unresponsive pod is unknown
+		if s.ReadyAsDesigned() && (s.Unsealed() || s.Err != nil) { // the seal status of a Ready but unresponsive pod is unknown
 			return s.Unsealed(), nil
 		}
 		seen = fmt.Sprintf("has not recovered (Ready %t, unsealed %t)", s.Ready(), s.Unsealed())
@@ -124,6 +131,9 @@ func (d drainedPod) admittedInTime(admitted string, left int, states []target.Po
 // evictable returns how many pods, including this one, the API server would evict now: as many as the
 // PodDisruptionBudget allows, or all serving pods if none exists.
 func evictable(ctx context.Context, r *conformance.Case, pod *corev1.Pod, serving int) (int, error) {
+	if r.Traits.OnlyActiveReady { // evicting a standby does not change what a budget counts
+		return serving, nil
+	}
 	budgets, err := r.Target.Client.PolicyV1().PodDisruptionBudgets(r.Target.Namespace).List(ctx, metav1.ListOptions{})
 	if apierrors.IsForbidden(err) {
 		return 1, nil // this eviction was admitted; others are unknown

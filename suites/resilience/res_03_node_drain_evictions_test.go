@@ -59,6 +59,23 @@ func withBudget(t *testing.T, pods, room int) *conformance.Case {
 // gone returns pod states that do not include vault-0.
 func gone(context.Context) ([]target.PodState, error) { return nil, nil }
 
+func TestUnreadyStandbysCountForTheQuorum(t *testing.T) {
+	r := withBudget(t, 5, 1) // the budget counts only the active pod, so it does not limit the others
+	r.Traits.OnlyActiveReady = true
+	_, err := drainedPod{name: "vault-0", majority: 3, readStates: gone}.checkEvictions(t.Context(), r)
+	testutil.WantError(t, "while the pod is down", err, "leaving 0 pods where quorum requires 3")
+
+	back := func(context.Context) ([]target.PodState, error) {
+		pod := corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "vault-0"}}
+		return []target.PodState{{Pod: pod, Initialized: true, OnlyActiveReady: true}}, nil
+	}
+	done, err := drainedPod{name: "vault-0", majority: 3, readStates: back}.checkEvictions(t.Context(), r)
+	testutil.Must(t, err)
+	if !done {
+		t.Error("an unsealed standby does not count as recovered")
+	}
+}
+
 // Five pods survive the loss of two, which the official chart's PodDisruptionBudget allows. Three do not.
 func TestOnlyEvictionsThatLoseQuorumMustBeRefused(t *testing.T) {
 	for name, c := range map[string]struct {

@@ -16,6 +16,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/trial"
+	"github.com/vaultproof/vaultproof/suites/internal/readiness"
 )
 
 const (
@@ -96,6 +97,9 @@ func mayBeEvicted(ctx context.Context, r *conformance.Case, client kubernetes.In
 	switch {
 	case apierrors.IsForbidden(err):
 		return fmt.Errorf("%w: %w", fault.ErrUnavailable, err)
+	case refusal != "" && ctx.Err() == nil && r.Traits.OnlyActiveReady:
+		return readiness.StandbysAreNotReady.Errorf("", "pod %s cannot be evicted although Vault is healthy (%s), so every drain of node %s hangs: "+
+			"only the active pod is Ready, and the PodDisruptionBudget counts the standbys as unavailable", pod.Name, refusal, pod.Spec.NodeName)
 	case refusal != "" && ctx.Err() == nil:
 		return fmt.Errorf("pod %s cannot be evicted although Vault is healthy (%s), so every drain of node %s hangs: "+
 			"allow one unavailable pod in the PodDisruptionBudget, or remove it", pod.Name, refusal, pod.Spec.NodeName)
