@@ -8,6 +8,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/sets"
 
+	"github.com/vaultproof/vaultproof/pkg/judge"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -100,7 +101,11 @@ func (s *session) watchRouting(ctx context.Context) (*probe.Watcher, error) {
 	}
 	s.note(timeline.Service, t.ActiveService, timeline.AllPods)
 	for _, name := range activeOnly {
-		s.note(timeline.Service, name, timeline.ActiveOnly)
+		e := timeline.Event{Kind: timeline.Service, Subject: name, Value: timeline.ActiveOnly}
+		if s.traits.ReadinessRoute && name == t.ActiveService {
+			e.Detail = judge.ByReadiness
+		}
+		s.log.Append(e)
 	}
 	return watch, nil
 }

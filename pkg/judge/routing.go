@@ -132,6 +132,9 @@ func (r *routing) count(service string, elapsed time.Duration) {
 		r.current = append(r.current, l)
 		if l.length <= l.bound {
 			l.what, l.finding = r.describe(service)
+			if r.readinessExplains(service) {
+				l.what, l.finding = r.describeReadiness(service)
+			}
 		}
 	}
 	l.extend(&r.replay, state, elapsed)

@@ -59,8 +59,8 @@ func Standby(r *conformance.Case, states []target.PodState) (corev1.Pod, error) 
 	return standbys[r.Rand.IntN(len(standbys))], nil
 }
 
-// WaitHealthy waits up to HealthyTimeout until all pods are Ready and unsealed and exactly one is active,
-// and returns their states.
+// WaitHealthy waits up to HealthyTimeout until [target.Target.Healthy] reports a healthy Vault, and returns the pod
+// states.
 func WaitHealthy(ctx context.Context, t *target.Target) ([]target.PodState, error) {
 	ctx, cancel := context.WithTimeout(ctx, HealthyTimeout)
 	defer cancel()

@@ -60,7 +60,7 @@ func unhealthyResult(r *conformance.Case, res Result, states []target.PodState, 
 	}
 	unresponsive := states == nil // the API server did not respond
 	for _, s := range states {
-		if !s.Ready() || s.Err == nil && !s.Unsealed() {
+		if !s.ReadyAsDesigned() || s.Err == nil && !s.Unsealed() {
 			return failure
 		}
 		unresponsive = unresponsive || s.Err != nil

@@ -24,7 +24,7 @@ func TraitsOf(ctx context.Context, r *conformance.Case) target.Traits {
 func HasTraits(t target.Traits) bool { return t.Product != "" }
 
 // LeadsToActive reports whether a Service routes only to the active pod.
-func LeadsToActive(t target.Traits) bool { return !HasTraits(t) || t.ActiveRoute }
+func LeadsToActive(t target.Traits) bool { return !HasTraits(t) || t.ActiveRoute || t.ReadinessRoute }
 
 // ActiveLabel returns the label that the active Service selects on, or "" if none exists.
 func ActiveLabel(t target.Traits) string {
@@ -63,6 +63,9 @@ func Setting(t target.Traits) string {
 // slowRecoveryHint returns a message suffix with the known causes of this Vault's slow recovery.
 func (r Result) slowRecoveryHint() string {
 	text := Setting(r.Vault)
+	if r.Vault.ReadinessRoute && r.routedLate() {
+		return text + "; the Service switched late, because it follows the readiness probe: lower its periodSeconds and failureThreshold"
+	}
 	if HasTraits(r.Vault) && r.Vault.ActiveRoute && !r.Vault.Fence && r.routedLate() {
 		if r.Phases.Routed == nil {
 			return text + "; the Service never switched to only the new active pod: check its selector, " +

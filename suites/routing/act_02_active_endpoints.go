@@ -68,7 +68,7 @@ var _ = conformance.Assert(act02, conformance.Conformance, func(ctx ginkgo.SpecC
 	endpoints := conformance.Observe(r.Target.ActiveEndpoints(ctx))
 	activeOnly := trial.LeadsToActive(trial.TraitsOf(ctx, r))
 	if activeOnly {
-		g.Expect(endpoints).To(routeOnlyTo(active.Pod.Name))
+		g.Expect(endpoints).To(routeOnlyTo(active.Pod.Name, r.Traits.ReadinessRoute))
 	}
 
 	r.By("reading the endpoints of every Service for the active pod")
@@ -97,7 +97,7 @@ func staticActiveService(ctx context.Context, r *conformance.Case) error {
 	if r.Target.ActiveService == "" {
 		return noService(r.Target)
 	}
-	if r.Traits.ActiveRoute {
+	if r.Traits.ActiveRoute || r.Traits.ReadinessRoute {
 		return nil
 	}
 	pods, err := r.Pods(ctx)
@@ -149,14 +149,18 @@ func noStandby(service string, endpoints []target.Endpoint, active string) error
 		service, strings.Join(standbys, ", "), active, hint)
 }
 
-func routeOnlyTo(active string) OmegaMatcher {
+func routeOnlyTo(active string, byReadiness bool) OmegaMatcher {
 	return conformance.Matcher(func(endpoints []target.Endpoint) error {
 		matcher := vaultmatch.RouteOnlyTo(active)
 		ok, err := matcher.Match(endpoints)
 		if ok || err != nil {
 			return err
 		}
-		cause, hint := withStraySlice(wrongEndpoints, endpoints, active)
+		cause := wrongEndpoints
+		if byReadiness {
+			cause.Fix = judge.ReadinessFix
+		}
+		cause, hint := withStraySlice(cause, endpoints, active)
 		return cause.Errorf("", "%s%s", matcher.FailureMessage(endpoints), hint)
 	})
 }

@@ -53,7 +53,7 @@ func TestAServiceNamedActiveRoutesToNoStandby(t *testing.T) {
 
 func TestAStraySliceIsNamedInTheFix(t *testing.T) {
 	endpoints := []target.Endpoint{{Service: "vault-active", Address: "10.0.0.1", StraySlice: "old"}}
-	err := mismatch(t, endpoints, routeOnlyTo("vault-0"))
+	err := mismatch(t, endpoints, routeOnlyTo("vault-0", false))
 	if !strings.Contains(fmt.Sprint(err), "EndpointSlice old lists 10.0.0.1") {
 		t.Errorf("the error is %v", err)
 	}

@@ -1,0 +1,32 @@
+package judge
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
+)
+
+// ByReadiness is the detail of a [timeline.Service] event for a Service that selects all pods, of which only the active
+// one is Ready.
+const ByReadiness = "by-readiness"
+
+// ReadinessFix is the fix for wrong endpoints of such a Service.
+const ReadinessFix = "The Service follows the readiness probe. Make the probe fail on every pod that is not active, " +
+	"and react sooner, for example with periodSeconds 2 and failureThreshold 2."
+
+// readinessExplains reports whether only a readiness probe can have made the endpoints of a Service wrong.
+func (r *replay) readinessExplains(service string) bool {
+	stray := r.latest[timeline.Endpoints][service].Detail
+	return r.latest[timeline.Service][service].Detail == ByReadiness && r.leader() != "" && stray == ""
+}
+
+func (r *replay) describeReadiness(service string) (string, report.Finding) {
+	finding := RoutingLost
+	finding.Advice = new(*finding.Advice)
+	finding.Advice.Mend = ReadinessFix
+	routed := cmp.Or(strings.Join(r.endpoints(service), " and "), "no pod")
+	return fmt.Sprintf("pod %s was active, but Service %s routed by readiness to %s", r.leader(), service, routed), finding
+}
