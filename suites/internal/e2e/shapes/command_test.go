@@ -64,7 +64,8 @@ func (r row) prepare(t *testing.T, config *rest.Config, vault *shape.Vault) comm
 
 	c.faults = slices.Concat(c.user, []string{"--profile", "failover"})
 	if r.checks != "" {
-		c.faults = append(c.faults, "--run-checks", strings.Join(expect.Checks(r.results()), ","))
+		ids := append(expect.Checks(r.results()), strings.Fields(r.unevaluated)...)
+		c.faults = append(c.faults, "--run-checks", strings.Join(ids, ","))
 	}
 	if r.manual() {
 		write("unseal-keys", strings.Join(vault.Keys, "\n"))

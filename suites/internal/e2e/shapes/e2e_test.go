@@ -49,7 +49,7 @@ func TestShapes(t *testing.T) {
 	_, _ = fmt.Fprintln(table, "SHAPE\tVERSION\tTEST\tVERDICT\tDURATION\tOUTAGES")
 	for _, r := range selected {
 		r.full = r.full || *full
-		if *entire {
+		if *entire && r.shape.ActiveProbeFailures == 0 && len(r.startSeconds) == 0 { // their results need their checks
 			r.checks = ""
 		}
 		got, status := result{verdict: "-"}, "not run" // unless -test.run selects the row
@@ -83,6 +83,11 @@ func (r row) test(t *testing.T, config *rest.Config, removals *errgroup.Group, g
 	}
 
 	began := time.Now()
+	if len(r.startSeconds) > 0 {
+		r.verifyScheduledUnsealer(t, run)
+		got.duration = time.Since(began)
+		return
+	}
 	written, exitCode := run.execute(t, "faults", run.faults)
 	*got = result{verdict: string(written.Verdict), outages: outages(written), duration: time.Since(began)}
 	if err := r.verify(written, exitCode); err != nil {

@@ -61,3 +61,21 @@ func TestLintAgreesWithTheRows(t *testing.T) {
 		}
 	}
 }
+
+func TestLintReportsTheCostsOfRoutingByReadiness(t *testing.T) {
+	const budget, rollout = "pdb-counts-only-active-pod", "rollout-waits-for-standby"
+	for _, rolling := range []bool{false, true} {
+		r := row{name: "readiness", version: "1.21.4", shape: routedByReadiness(2)}
+		r.shape.Operator = rolling
+		findings := r.lint(t).Findings
+		has := func(cause string) bool {
+			return slices.ContainsFunc(findings, func(f lint.Finding) bool { return f.Cause == cause })
+		}
+		if !has(budget) {
+			t.Errorf("no finding has the cause %s: %+v", budget, findings)
+		}
+		if has(rollout) != rolling {
+			t.Errorf("with RollingUpdate %t, the cause %s is reported: %t", rolling, rollout, has(rollout))
+		}
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/expect"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/shape"
 )
@@ -20,6 +21,10 @@ type row struct {
 	checks string
 	// findings keep the Vault from being certified.
 	findings []expect.Result
+	// unevaluated checks also run, but may have any result.
+	unevaluated string
+	// routing, if set, is the required status of that promise.
+	routing report.PromiseStatus
 	// lintFailures are the checks that lint fails, without those that another check blocks. If there are any, the test
 	// first compares lint with a run without faults.
 	lintFailures string
@@ -28,6 +33,9 @@ type row struct {
 	full bool
 	// viaIngress sends the load through the Ingress.
 	viaIngress bool
+	// startSeconds, if set, repeats the run at each of these seconds of a minute, with and without a target file that
+	// names the CronJob.
+	startSeconds []int
 }
 
 // manual reports whether the run needs the unseal keys. It must refuse to restart a pod without them, and state them as
@@ -84,6 +92,32 @@ var rows = []row{
 		},
 		checks: "RES-01 RES-10 RES-15", lintFailures: "ISO-03 ISO-04 ISO-05 ISO-09 TLS-05",
 	},
+	{
+		// Only the active pod is Ready. It is deleted, killed and partitioned.
+		name: "readiness", version: "1.21.4", full: true,
+		shape:  routedByReadiness(2),
+		checks: "ACT-02 ACT-03 ACT-04 RES-01 RES-02 RES-05 RES-10", routing: report.Held,
+	},
+	{
+		// The partitioned leader stays in the Service for 90 s. The outage depends on which pod new connections reach.
+		name: "readiness-slow", version: "1.21.4", full: true,
+		shape:  routedByReadiness(45),
+		checks: "ACT-03", unevaluated: "ACT-04 RES-05", routing: report.Violated,
+	},
+	{
+		// A pod starts about 15 s after its run, so the last one just misses a run of the CronJob.
+		name: "cronjob-restarts", version: "1.21.4",
+		shape:  shape.Shape{ReadyOnly: true, Replicas: 3, Storage: shape.Raft, Unsealer: shape.CronJob},
+		checks: "REH-06", startSeconds: []int{22, 36, 50},
+	},
+}
+
+// routedByReadiness returns a Vault without labels, whose one Service for clients selects all pods.
+func routedByReadiness(failureThreshold int) shape.Shape {
+	return shape.Shape{
+		ReadyOnly: true, Replicas: 3, Storage: shape.Raft, Unsealer: shape.Transit,
+		NoRegistration: true, ActiveProbeFailures: failureThreshold,
+	}
 }
 
 // results returns what the run with faults must report.

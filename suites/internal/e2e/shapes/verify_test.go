@@ -15,11 +15,14 @@ import (
 
 // verify compares the result of a run with what the row expects.
 func (r row) verify(got *report.Report, exitCode int) error {
-	problems := []error{expect.VerifyOnly(got, r.results()...)}
+	evaluated := report.Report{Checks: slices.DeleteFunc(slices.Clone(got.Checks), func(c report.Check) bool {
+		return slices.Contains(strings.Fields(r.unevaluated), c.ID)
+	})}
+	problems := []error{expect.VerifyOnly(&evaluated, r.results()...)}
 	problem := func(format string, args ...any) { problems = append(problems, fmt.Errorf(format, args...)) }
 
 	verdict, code := report.Certified, 0
-	if len(r.findings) > 0 {
+	if len(r.findings) > 0 || r.routing == report.Violated {
 		verdict, code = report.NotCertified, 1
 	} else if r.checks != "" {
 		verdict = report.VerdictPassed
@@ -37,6 +40,10 @@ func (r row) verify(got *report.Report, exitCode int) error {
 		problem("the verdict has no condition, although the run unsealed the pods")
 	}
 
+	if routing := promiseOf(got, report.Routing); r.routing != "" && routing.Status != r.routing {
+		problem("routing is %s, want %s", routing, r.routing)
+	}
+
 	hasFaults := r.checks == "" || strings.Contains(r.checks, "RES-")
 	if hasFaults && !slices.ContainsFunc(got.Faults, func(f report.Fault) bool { return measured(f) && f.OutageMS > 0 }) {
 		problem("no witnessed fault has a measured outage")
@@ -47,6 +54,15 @@ func (r row) verify(got *report.Report, exitCode int) error {
 		}
 	}
 	return errors.Join(problems...)
+}
+
+func promiseOf(r *report.Report, name report.PromiseName) report.Promise {
+	for _, p := range r.Promises {
+		if p.Name == name {
+			return p
+		}
+	}
+	return report.Promise{}
 }
 
 func measured(f report.Fault) bool { return f.Witness != "" && f.Unjudged == "" }
@@ -79,6 +95,9 @@ func TestVerifyRejects(t *testing.T) {
 	}
 	if manual.verify(certified(), 2) == nil {
 		t.Error("a wrong exit code was accepted")
+	}
+	if (row{routing: report.Held}).verify(certified(), 0) == nil {
+		t.Error("a report without the routing promise was accepted")
 	}
 	for name, change := range map[string]func(*report.Report){
 		"another verdict": func(r *report.Report) { r.Verdict = report.VerdictPassed },
