@@ -109,6 +109,9 @@
     - {estimate: 4, run: TestShapes/chart-manual}
     - {estimate: 8.5, run: TestShapes/chart-kms}
     - {estimate: 3.5, run: TestShapes/single-raft}
+    - {estimate: 3, run: TestShapes/readiness-slow}
+    - {estimate: 4, run: TestShapes/readiness}
+    - {estimate: 9, run: TestShapes/cronjob-restarts}
 
 # It closes the cluster's egress, which the setup of the stack reopens.
 - name: manifests

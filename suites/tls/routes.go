@@ -16,7 +16,10 @@ import (
 // routesTo discovers the external routes to Vault, and records the resource types that could not be searched.
 func routesTo(ctx context.Context, r *conformance.Case) (ingress.Ways, error) {
 	discovered, err := ingress.To(ctx, r.Target)
-	if len(r.Target.Ingress) > 0 { // the target file covers the load balancers
+	if len(r.Target.Ingress) > 0 {
+		if omitted := uncoveredBalancers(discovered.Unnamed, r.Target.Ingress); omitted != "" {
+			r.Omit("%s", omitted)
+		}
 		discovered.Unnamed = nil
 	}
 	discovered.Doors = withConfigured(discovered.Doors, r.Target.Ingress)
@@ -27,6 +30,16 @@ func routesTo(ctx context.Context, r *conformance.Case) (ingress.Ways, error) {
 		r.Unchecked("all routes to Vault", errors.New(why))
 	}
 	return discovered, err
+}
+
+// uncoveredBalancers describes the load balancers without a known host name that the target file cannot cover, because
+// each of its entries reaches only one. It returns "" if the file has enough entries.
+func uncoveredBalancers(unnamed []string, configured []target.FileIngress) string {
+	if len(unnamed) <= len(configured) {
+		return ""
+	}
+	return fmt.Sprintf("at least %d of these load balancers, because ingress in the target file has too few entries: %s",
+		len(unnamed)-len(configured), strings.Join(unnamed, "; "))
 }
 
 // withConfigured adds the routes from the target file. Each replaces any discovered route for the same host that has

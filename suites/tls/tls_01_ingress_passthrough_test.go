@@ -88,3 +88,14 @@ func sameCertificate(t *testing.T, d ingress.Door, e ingress.Entry, vault dial) 
 	}
 	return mismatch(t, certificates, bePassedThrough(d, e))
 }
+
+func TestTheTargetFileDoesNotHideOtherLoadBalancers(t *testing.T) {
+	configured := []target.FileIngress{{Host: publicHost}}
+	if got := uncoveredBalancers([]string{"Service vault/public"}, configured); got != "" {
+		t.Errorf("one entry does not cover one load balancer: %s", got)
+	}
+	got := uncoveredBalancers([]string{"Service vault/public", "Service vault/internal"}, configured)
+	if !strings.Contains(got, "at least 1") || !strings.Contains(got, "Service vault/internal") {
+		t.Errorf("the second load balancer is not named: %q", got)
+	}
+}
