@@ -13,7 +13,7 @@ import (
 )
 
 // This file limits what an overloaded machine can explain. Within those limits a timing failure is inconclusive, so
-// that the run raises no false alarm. It never passes, and the trial is never repeated.
+// that the run raises no false alarm. It never counts as met, and the trial is never repeated.
 
 const (
 	// leaderLease is how long a Raft leader keeps its role without contact to its followers, and oneElection how long

@@ -93,6 +93,13 @@ var healthyStack = []faultModel{
 // passes runs the trials of each fault through the admission, the trial loop and the budgets. Vault and the machine have
 // separate random sequences, so that a seed gives the same Vault on every machine.
 func passes(t *testing.T, seed uint64, stack []faultModel, machine machineModel) bool {
+	_, passed := runFaults(t, seed, stack, machine)
+	return passed
+}
+
+// runFaults is passes, and also returns the trials by check.
+func runFaults(t *testing.T, seed uint64, stack []faultModel, machine machineModel) (trials map[string][]Result, passed bool) {
+	trials = map[string][]Result{}
 	vault, host := rand.New(rand.NewPCG(seed, 1)), rand.New(rand.NewPCG(seed, 2))
 	for _, f := range stack {
 		r := simulatedCase(f.trials)
@@ -112,10 +119,11 @@ func passes(t *testing.T, seed uint64, stack []faultModel, machine machineModel)
 			return res, nil
 		}).repeat(t.Context(), Plan{Outage: f.budget}, Ended)
 		if err != nil || HeldToBudget(r, results, f.budget) != nil {
-			return false
+			return nil, false
 		}
+		trials[f.check] = results
 	}
-	return true
+	return trials, true
 }
 
 const simulatedRuns = 1000

@@ -187,22 +187,24 @@ func podsWithVerb(pods []string) string {
 }
 
 // meetTheirBudgets checks the outages of each check against its budget: the 95th percentile, or the longest of fewer
-// than twenty. It is inconclusive if only faults with unreliable timing exceed the budget.
+// than twenty. It leaves out an overrun whose timing is unreliable, which the check of that fault reports.
 func meetTheirBudgets(r *conformance.Case, traits target.Traits) OmegaMatcher {
 	return conformance.Matcher(func(faults []report.Fault) error {
-		reliable := slices.Clone(faults)
+		reliable := slices.DeleteFunc(slices.Clone(faults), func(f report.Fault) bool { return f.BudgetMS <= 0 })
+		samples := make([]error, len(reliable))
 		for i, f := range reliable {
-			if f.Unjudged != "" {
-				reliable[i].OutageMS, reliable[i].LowerBound = 0, false
+			if f.Unjudged == "" {
+				continue
+			}
+			reliable[i].OutageMS, reliable[i].LowerBound = 0, false
+			if err := overruns([]report.Fault{f}, traits); err != nil {
+				samples[i] = r.Inconclusive("%w; but the timing is unreliable: %s", err, f.Unjudged)
 			}
 		}
 		if err := overruns(reliable, traits); err != nil {
 			return err
 		}
-		if err := overruns(faults, traits); err != nil {
-			return r.Inconclusive("%w; but the timing is unreliable, for the reason listed with the fault", err)
-		}
-		return nil
+		return trial.JoinSamples(r, samples)
 	})
 }
 

@@ -76,6 +76,7 @@ func TestBudgetsKept(t *testing.T) {
 	}{
 		"not evaluated":                {[]report.Fault{starved}, "but the timing is unreliable"},
 		"another one is not evaluated": {[]report.Fault{starved, fault("RES-01#4", 2600, 2500)}, "Vault was unavailable for 2600 ms after RES-01#4"},
+		"left out":                     {[]report.Fault{starved, fault("RES-01#1", 900, 2500), fault("RES-01#2", 900, 2500)}, ""},
 		"kept":                         {[]report.Fault{fault("RES-01#1", 2500, 2500)}, ""},
 		"no budget":                    {[]report.Fault{fault("ACT-08#1", 60000, 0)}, ""},
 		"over":                         {[]report.Fault{fault("RES-01#1", 100, 2500), fault("RES-01#2", 2600, 2500)}, "Vault was unavailable for 2600 ms after RES-01#2"},

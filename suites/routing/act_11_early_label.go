@@ -1,6 +1,7 @@
 package routing
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"time"
@@ -50,14 +51,28 @@ var _ = conformance.Assert(act11, conformance.Chaos, func(ctx ginkgo.SpecContext
 	worst := time.Duration(0)
 	var errs []error
 	for _, p := range published {
-		if !p.serves.IsZero() {
+		// The prober takes two samples of the contention per second, and whatever delayed Vault began earlier.
+		machine := r.Traffic.Machine(events, p.at.Add(-time.Second), p.waitEnd().Add(time.Second))
+		err := evaluateLabel(ctx, r, p, machine)
+		if !p.serves.IsZero() && !conformance.IsOverloaded(err) {
 			worst = max(worst, p.serves.Sub(p.at))
 		}
-		errs = append(errs, trial.InconclusiveIfBusy(r, events, p.at, p.waitEnd(), expectAll(ctx, r, p, serveWithin(r.Budget))))
+		errs = append(errs, err)
 	}
 	r.Measure("label_before_service_ms", float64(worst.Milliseconds()))
-	return r.Proven(trial.JoinErrors(errs))
+	return r.Proven(trial.JoinSamples(r, errs))
 })
+
+// evaluateLabel returns the result of one failover.
+func evaluateLabel(ctx context.Context, r *conformance.Case, p labelPeriod, machine conformance.Machine) error {
+	return trial.Sample(r, machine, func(budget time.Duration) error {
+		period := p
+		if budget > r.Budget && machine.Overload() != "" {
+			period.failed = nil // a stalled machine can reorder the label, the role and the responses
+		}
+		return expectAll(ctx, r, period, serveWithin(budget))
+	})
+}
 
 // labelPeriod is a period in which a pod was labeled active.
 type labelPeriod struct {

@@ -7,7 +7,9 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
+	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
+	"github.com/vaultproof/vaultproof/pkg/trial"
 )
 
 func op(pod string, ok bool, due float64, latencyMS float64) timeline.Event {
@@ -44,6 +46,30 @@ func TestEarlyLabels(t *testing.T) {
 		}
 		err := errors.Join(errs...)
 		testutil.WantError(t, name, err, c.want)
+	}
+}
+
+func TestOneFailoverOf27DoesNotDecideTheCheckUnlessItWasMeasured(t *testing.T) {
+	late := conformance.Machine{Late: 260 * time.Millisecond}
+	failedOp := []timeline.Event{op("b", false, 10.1, 50)}
+	for name, c := range map[string]struct {
+		period  labelPeriod
+		machine conformance.Machine
+		want    string
+	}{
+		"a late prober":               {labelPeriod{serves: sec(11.12)}, late, ""},
+		"a punctual prober":           {labelPeriod{serves: sec(11.12)}, conformance.Machine{}, "only 1.12s later"},
+		"more than the prober's lag":  {labelPeriod{serves: sec(12)}, late, "only 2s later"},
+		"an error on a stalled host":  {labelPeriod{serves: sec(10.5), failed: failedOp}, late, ""},
+		"an error on an ordinary one": {labelPeriod{serves: sec(10.5), failed: failedOp}, conformance.Machine{Late: 50 * time.Millisecond}, "1 operations failed"},
+	} {
+		r := &conformance.Case{Budget: time.Second}
+		c.period.at = sec(10)
+		err := trial.JoinSamples(r, append(make([]error, 26), evaluateLabel(t.Context(), r, c.period, c.machine)))
+		testutil.WantError(t, name, err, c.want)
+		if err != nil && !conformance.IsFailure(err) {
+			t.Errorf("%s: got the inconclusive result %v, want a failure", name, err)
+		}
 	}
 }
 

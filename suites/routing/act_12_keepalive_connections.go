@@ -1,7 +1,6 @@
 package routing
 
 import (
-	"errors"
 	"fmt"
 	"time"
 
@@ -59,12 +58,17 @@ var _ = conformance.Assert(act12, conformance.Chaos, func(ctx ginkgo.SpecContext
 	r.By("checking how long requests failed after the Service switched")
 	worst := time.Duration(0)
 	var errs []error
+	events := r.Log.Since(time.Now())
 	for _, s := range dead {
-		worst = max(worst, s.length())
-		errs = append(errs, expectAll(ctx, r, s, reconnectWithin(r.Budget)))
+		machine := r.Traffic.Machine(events, s.routed.Add(-time.Second), s.routed.Add(s.length()+time.Second))
+		err := trial.Sample(r, machine, func(budget time.Duration) error { return expectAll(ctx, r, s, reconnectWithin(budget)) })
+		if !conformance.IsOverloaded(err) {
+			worst = max(worst, s.length())
+		}
+		errs = append(errs, err)
 	}
 	r.Measure("stale_connections_ms", float64(worst.Milliseconds()))
-	return r.Proven(errors.Join(errs...))
+	return r.Proven(trial.JoinSamples(r, errs))
 })
 
 // staleConnections describes the effect of a power-off on clients that were connected to the node.
