@@ -44,6 +44,9 @@ type stepLog struct {
 func (r *Case) By(format string, args ...any) {
 	l := r.steps
 	step := fmt.Sprintf(format, args...)
+	if r.session != nil {
+		r.session.progress.beginStep(r.Check.ID, r.session.printable(step))
+	}
 	if l == nil {
 		return
 	}

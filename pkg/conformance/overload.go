@@ -32,7 +32,7 @@ type Machine struct {
 
 // Overload returns the evidence that the machine was overloaded, or "" if it was not. It is the only definition of
 // overload. Before a fault, it delays the injection. Afterward, it can make a timing failure inconclusive, but it
-// must never cause a pass or a retry: retrying only bad results lets a slow Vault pass.
+// must never make a limit count as met or cause a retry: retrying only bad results lets a slow Vault pass.
 func (m Machine) Overload() string {
 	var evidence []string
 	if m.Late > MaxLateness {
@@ -72,10 +72,13 @@ func IsOverloaded(err error) bool {
 	return errors.As(err, new(overloadError)) && !IsFailure(err)
 }
 
-// Repeat records in the timeline and the report why an attempt was discarded. Discard an attempt only for a reason
-// that is independent of its result, such as the state of the machine before the injection.
+// Repeat prints why an attempt was discarded, and records it in the timeline and the report. Discard an attempt only
+// for a reason that is independent of its result, such as the state of the machine before the injection.
 func (r *Case) Repeat(why error) {
 	r.Note("%v", why)
+	if r.session != nil {
+		r.session.progress.discarded(r.session.printable(why.Error()))
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.discarded = append(r.discarded, why.Error())

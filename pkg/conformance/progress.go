@@ -19,6 +19,15 @@ const overrunMargin = 30 * time.Second
 // maxSilence is how long a run prints nothing before it reports what it is doing.
 const maxSilence = 45 * time.Second
 
+// longStep is how long a step of a check must last before the status line names it.
+const longStep = 10 * time.Second
+
+// runningStep is what a check is doing; see [Case.By].
+type runningStep struct {
+	text  string
+	began time.Time
+}
+
 // progress prints a line for each finished check and each fault. It also maintains a status line with the running
 // checks and the remaining time.
 type progress struct {
@@ -29,6 +38,7 @@ type progress struct {
 	mu         sync.Mutex
 	left       []registered // unordered
 	running    map[string]time.Time
+	steps      map[string]runningStep // by check
 	ended      []report.Check
 	summarized bool // the summary before the first fault was printed
 	stopped    bool
@@ -43,6 +53,7 @@ type progress struct {
 func watch(out io.Writer, checks []registered, takes map[string]time.Duration) *progress {
 	p := &progress{
 		out: out, takes: takes, left: slices.Clone(checks),
+		steps:   map[string]runningStep{},
 		running: map[string]time.Time{}, areaBegan: map[string]time.Time{}, performers: map[string]string{},
 	}
 	p.printLine("%s, about %s", english.Count(len(checks), "check"), minutes(p.remaining(time.Now())))
@@ -102,6 +113,37 @@ func (p *progress) fault(f report.Fault) {
 	p.print(report.PainterFor(p.out).Fault(f))
 }
 
+// discarded prints why an attempt was discarded.
+func (p *progress) discarded(why string) {
+	if p == nil {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.printLine("  … %s", why)
+}
+
+// beginStep records what a check is doing.
+func (p *progress) beginStep(id, text string) {
+	if p == nil {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.steps[id].text != text {
+		p.steps[id] = runningStep{text, time.Now()}
+	}
+}
+
+// describeStep returns the step of a check and its duration as the end of a line, or "" if it has lasted less than least.
+func (p *progress) describeStep(id string, now time.Time, least time.Duration) string {
+	step, known := p.steps[id]
+	if !known || now.Sub(step.began) < least {
+		return ""
+	}
+	return fmt.Sprintf("; %s (%s)", step.text, now.Sub(step.began).Round(time.Second))
+}
+
 // begin records that a check has started. Before the first fault, it prints a summary of the results so far.
 func (p *progress) begin(c registered) {
 	if p == nil {
@@ -118,6 +160,7 @@ func (p *progress) begin(c registered) {
 	id := c.check.ID
 	now := time.Now()
 	p.running[id] = now
+	delete(p.steps, id) // the check may have run before, as a restart gate
 	p.noteBegin(c, now)
 	wait := p.untilExpiry(id, now)
 	if wait >= time.Minute {
@@ -134,8 +177,9 @@ func (p *progress) overrun(id string, began time.Time, estimate time.Duration) {
 	if p.stopped || !p.running[id].Equal(began) {
 		return
 	}
-	p.printLine("  … %s is still running after %s, estimated %s; the run needs at least %s more",
-		id, time.Since(began).Round(time.Second), estimate.Round(time.Second), minutes(p.remaining(time.Now())))
+	p.printLine("  … %s is still running after %s, estimated %s; the run needs at least %s more%s",
+		id, time.Since(began).Round(time.Second), estimate.Round(time.Second), minutes(p.remaining(time.Now())),
+		p.describeStep(id, time.Now(), 0))
 }
 
 // end prints the result of a check.
@@ -166,7 +210,8 @@ func (p *progress) stop() {
 	_, _ = io.WriteString(p.out, report.PainterFor(p.out).Status(""))
 }
 
-// state returns the status line: the running checks, the number of finished checks, and the remaining time.
+// state returns the status line: the running checks, the number of finished checks, the remaining time, and a step that
+// takes long.
 func (p *progress) state(now time.Time) string {
 	if len(p.left) == 0 {
 		return "  … cleaning up and writing the report"
@@ -178,6 +223,11 @@ func (p *progress) state(now time.Time) string {
 	}
 	text := fmt.Sprintf("  … %s   %d of %d, about %s left",
 		strings.Join(ids, ", "), len(p.ended), len(p.ended)+len(p.left), minutes(p.remaining(now)))
+	for _, id := range ids {
+		if step := p.describeStep(id, now, longStep); step != "" {
+			return text + step
+		}
+	}
 	for _, c := range p.left {
 		if len(ids) == 1 && c.check.ID == ids[0] && c.check.Title != "" {
 			text += "; checking that " + c.check.Title

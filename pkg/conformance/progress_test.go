@@ -2,6 +2,7 @@ package conformance
 
 import (
 	"bytes"
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
 func TestProgressOutput(t *testing.T) {
@@ -45,6 +47,32 @@ func TestProgressOutput(t *testing.T) {
 `
 		if out.String() != want {
 			t.Errorf("the output is\n%s, want\n%s", out.String(), want)
+		}
+	})
+}
+
+func TestProgressReportsDiscardedTrialsAndLongWaits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var out bytes.Buffer
+		check := chaosCheck("RES-01", "resilience", nil)
+		p := watch(&out, []registered{check}, map[string]time.Duration{"RES-01": time.Minute})
+		r := &Case{Check: check.check, Log: timeline.New(nil), session: &session{progress: p}}
+		p.begin(check)
+		r.Repeat(errors.New("RES-01#1 was discarded before its injection"))
+		r.By("RES-01#1: waiting for the machine's overload to end")
+		if got := p.state(time.Now()); strings.Contains(got, "waiting") {
+			t.Errorf("the status line %q names a step that has just begun", got)
+		}
+		time.Sleep(125 * time.Second)
+		p.stop()
+		for _, want := range []string{
+			"  … RES-01#1 was discarded before its injection\n",
+			" left; RES-01#1: waiting for the machine's overload to end (45s)\n",
+			" more; RES-01#1: waiting for the machine's overload to end (2m0s)\n",
+		} {
+			if !strings.Contains(out.String(), want) {
+				t.Errorf("the output is\n%s\nwant %q in it", &out, want)
+			}
 		}
 	})
 }

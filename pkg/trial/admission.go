@@ -44,6 +44,7 @@ func (a *admission) wait(ctx context.Context) (discarded bool, err error) {
 		return false, nil
 	}
 	a.r.Repeat(fmt.Errorf("%s was discarded before its injection, because the machine was overloaded: %s", a.id, why))
+	a.r.By("%s: waiting for the machine's overload to end", a.id)
 	if a.shed != nil {
 		defer a.shed(ctx)()
 	}

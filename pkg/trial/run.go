@@ -24,7 +24,6 @@ func Run(ctx context.Context, r *conformance.Case, n int, p Plan) (Result, error
 	if err := r.Traffic.Expired(time.Now()); err != nil {
 		return t.res, r.ObservationError(err)
 	}
-	r.By("%s: waiting until Vault is healthy and serves the load", t.res.ID)
 	outcome, err := t.engine.Run(ctx)
 	if err != nil && t.At().IsZero() { // the injection never began
 		return t.res, preflightResult(r, err)
@@ -71,6 +70,7 @@ func newCheckTrial(ctx context.Context, r *conformance.Case, n int, p Plan) *che
 		Vault:    r.Target, Traits: r.Traits, Service: r.Target.ActiveService, Load: r.Traffic,
 		Ready: func(ctx context.Context) ([]target.PodState, error) { return r.WaitHealthy(ctx, HealthyTimeout) },
 		Gates: r.RestartBlocked, Admit: machine.wait, Discarded: r.Repeat,
+		Step:   func(step string) { r.By("%s: %s", id, step) },
 		Choose: t.choose, Injected: t.injected, Recovered: t.recovered,
 	}
 	if p.Hold != nil {
@@ -90,7 +90,6 @@ func (t *checkTrial) choose(ctx context.Context, pods []target.PodState, active 
 	if err := t.r.Traffic.ResetDefaultClient(ctx); err != nil {
 		t.r.Note("cannot start the default client for %s: %v", t.res.ID, err)
 	}
-	t.r.By("%s: injecting %s of %s", t.res.ID, f.Kind(), f.Target())
 	// Seeded jitter keeps the faults from synchronizing with one of Vault's timers.
 	t.engine.Jitter = time.Duration(t.r.Rand.Int64N(int64(time.Second)))
 	return f, nil
@@ -123,12 +122,13 @@ func (t *checkTrial) hold(ctx context.Context) error {
 	if t.plan.Outage > 0 {
 		observe = t.held.after(observe)
 	}
+	defer t.r.By("%s: undoing the fault", t.res.ID)
 	return observe(ctx, t.fault())
 }
 
 func (t *checkTrial) recovered(ctx context.Context) error {
+	t.r.By("%s: waiting for Vault to recover", t.res.ID)
 	if t.recovery == nil { // the second call only verifies that the recovery lasts
-		t.r.By("%s: waiting for Vault to recover", t.res.ID)
 		stop := t.plan.watchReturn(ctx, t.fault())
 		defer func() { t.returnErr = stop() }()
 	}

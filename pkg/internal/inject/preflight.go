@@ -65,6 +65,7 @@ func (t *Trial) preflight(ctx context.Context, o *Outcome) error {
 			earliest = now
 		}
 		o.Span.Start = timeline.Later(stableSince(t.Log.Since(now), now), earliest)
+		t.step("verifying that Vault serves the load and can recover")
 		// The gates take seconds, so they run during the baseline.
 		if err := gates(); err != nil {
 			return err
@@ -93,6 +94,7 @@ func (t *Trial) preflight(ctx context.Context, o *Outcome) error {
 
 // choose sets the fault, unless it could keep Vault down or destroy its data.
 func (t *Trial) choose(ctx context.Context, o *Outcome) error {
+	t.step("waiting until Vault is healthy")
 	pods, err := t.Ready(ctx)
 	if err != nil {
 		return NotReadyError{fmt.Errorf("Vault was not healthy before the fault: %w", err)}
@@ -102,6 +104,7 @@ func (t *Trial) choose(ctx context.Context, o *Outcome) error {
 		return NotReadyError{err}
 	}
 	o.Active = active.Pod.Name
+	t.step("preparing the fault")
 	t.Fault, err = t.Choose(ctx, pods, active)
 	if err != nil {
 		return err

@@ -45,6 +45,8 @@ type Trial struct {
 	Admit func(context.Context) (waited bool, err error)
 	// Discarded receives the reason why the preflight starts again.
 	Discarded func(error)
+	// Step, if set, receives what the trial does or waits for next.
+	Step func(string)
 	// Injected must register Undo as a cleanup.
 	Injected func()
 	// During runs while the fault is in effect. Without it, the fault lasts until Vault has recovered.
@@ -74,10 +76,12 @@ func (t *Trial) Run(ctx context.Context) (o Outcome, err error) {
 	if err := t.preflight(ctx, &o); err != nil {
 		return o, err
 	}
-	if err := t.Start(ctx); err != nil { // inject
+	t.step("injecting " + t.Fault.Kind() + " of " + t.Fault.Target())
+	if err := t.Start(ctx); err != nil {
 		return o, err
 	}
 	t.Injected()
+	t.step("waiting for the fault to take effect")
 	o.Span.Fault = t.At
 	o.Errors = t.Hold(ctx, t.During...) // witness, hold and undo
 	if o.Undo == nil {
@@ -85,6 +89,12 @@ func (t *Trial) Run(ctx context.Context) (o Outcome, err error) {
 		t.record(ctx, &o)
 	}
 	return o, nil
+}
+
+func (t *Trial) step(what string) {
+	if t.Step != nil {
+		t.Step(what)
+	}
 }
 
 // recover waits until Vault is healthy, stays healthy under load, and its Services follow the leader.
@@ -102,12 +112,14 @@ func (t *Trial) recover(ctx context.Context, o *Outcome) {
 	o.LoadErr = cmp.Or(o.LoadErr, t.Load.Flow(ctx, Baseline))
 	if o.Unhealthy == nil && o.LoadErr == nil {
 		o.Unhealthy = t.Recovered(ctx)
+		t.step("waiting for the Services to route to the active pod")
 		AwaitRouting(ctx, t.Log)
 	}
 }
 
 // record waits for the end of an outage that has only just begun, and measures the trial.
 func (t *Trial) record(ctx context.Context, o *Outcome) {
+	t.step("waiting for the last requests of the trial")
 	measure := func() (open bool, err error) {
 		o.Span.End = time.Now()
 		err = CaughtUp(ctx, t.Load, t.Log, t.At, o.Span.End)
