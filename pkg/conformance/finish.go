@@ -58,7 +58,7 @@ func (s *session) finish(ctx context.Context) (report.Verdict, error) {
 		r.Baseline = baseline.Compare(r, s.baseline)
 	}
 	r.Trend = s.trend(r)
-	advise(r.Checks, Checks())
+	advise(r.Checks, s.fitFixes(r, Checks()))
 	linkCauses(r.Checks, r.Chosen)
 	report.Judge(r, stillRequired(s.required, r.Checks))
 	revokeIfUnsaved(r, errors.Join(errs...))

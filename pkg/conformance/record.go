@@ -39,6 +39,7 @@ func (s *session) startRecord(ctx context.Context) {
 		s.note(timeline.Unverifiable, string(report.Routing), err.Error())
 	}
 	s.watchesRouting = watch != nil
+	s.recordSettings(ctx)
 	p := &podPoller{session: s, last: map[stateKey]timeline.Event{}}
 	p.poll(ctx)
 	polling, stop := context.WithCancel(ctx)

@@ -15,6 +15,7 @@ type podPoller struct {
 	*session
 	last   map[stateKey]timeline.Event
 	failed bool
+	exited map[string]bool // by container ID
 }
 
 type stateKey struct {
@@ -59,6 +60,7 @@ func (p *podPoller) poll(ctx context.Context) {
 			p.log.Append(e)
 		}
 	}
+	p.recordExits(ctx, began, pods)
 }
 
 // noteFailure records the time in which the pods cannot be read, because the recorded states are then outdated.

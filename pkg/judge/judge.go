@@ -26,6 +26,8 @@ type Judgement struct {
 	Linear history.Result
 	// StaleOnResume counts the stale reads that are no violation, because of [history.StepDownGrace].
 	StaleOnResume int
+	// Advice replaces the parts of RES-10's remediation that it sets. It may be nil.
+	Advice *report.Advice
 }
 
 // Promise is a guarantee that Vault gives its clients.
@@ -61,6 +63,7 @@ func Judge(ctx context.Context, run Run) Judgement {
 	switch {
 	case len(j.Broken()) > 0:
 		j.Verdict = report.NotCertified
+		j.Advice = j.advise(run.Events)
 	case len(j.Gaps) > 0:
 		j.Verdict = report.VerdictInconclusive
 	default:

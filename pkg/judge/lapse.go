@@ -30,6 +30,11 @@ type lapse struct {
 	// length is the time that the state was wrong, and unknown the time that it was unobserved.
 	length, unknown time.Duration
 	bound           time.Duration
+	// pod is the sealed pod, and exits counts by cause its containers that ended before they were unsealed.
+	pod   string
+	exits map[string]int
+	// evidence explains the lapse. It may be empty.
+	evidence string
 }
 
 // extend adds the time since the last event.
@@ -71,6 +76,9 @@ func (r *replay) result(lapses []*lapse, bound, check string) (p report.Promise,
 		}
 		v := report.Violation{At: l.from, Check: check, Finding: l.finding}
 		v.Observed = []string{l.what + ", " + period(l.length)}
+		if l.evidence != "" {
+			v.Observed[0] += "; " + l.evidence
+		}
 		contention := probe.Contention(r.events, l.from, l.to)
 		if l.explainedBy(contention) {
 			v.Unjudged = fmt.Sprintf("the machine was overloaded (contention %.1f): run again with less load on it", contention)

@@ -40,7 +40,7 @@ func writes(events []timeline.Event, j *Judgement) report.Promise {
 		if broken.ID == lostWrites && len(j.Losses) > 0 {
 			text = describeLosses(j.Losses, injectedFaultsIn(events)) + "; first: " + broken.Broken[0]
 		}
-		finding := report.Finding{Cause: report.OtherCause, Legacy: true, Observed: []string{text}}
+		finding := report.Finding{Cause: report.OtherCause, Legacy: true, Observed: []string{text}, Advice: j.Advice}
 		p.Violations = append(p.Violations, report.Violation{Check: "RES-10", Finding: finding})
 	}
 	unverified := strings.Join(j.Gaps, "; ")

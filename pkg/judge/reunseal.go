@@ -30,7 +30,6 @@ var (
 	}}
 	returnsEmpty = report.Finding{Cause: "returns-without-data", Advice: &report.Advice{
 		Rank: 2, Problem: "A restarted pod has no data, and does not rejoin",
-		Mend: "Keep Vault's data on a PVC that nothing clears at startup. With Raft, also configure retry_join.",
 	}}
 )
 
@@ -53,6 +52,8 @@ type unsealing struct {
 	recoveries map[string]*recovery
 	// isNew has the pods that had no data when they first responded, until they are unsealed.
 	isNew map[string]bool
+	// wasUnsealed has the IDs of the containers in which Vault was unsealed.
+	wasUnsealed map[string]bool
 	// began is the first observation of a container, and resumed the end of the latest fault that prevented unsealing.
 	began, resumed  time.Time
 	starts, unseals int
@@ -63,7 +64,7 @@ type unsealing struct {
 func Reunseal(events []timeline.Event) report.Promise {
 	u := &unsealing{
 		replay:     replay{promise: report.Reunseal, events: events},
-		recoveries: map[string]*recovery{}, isNew: map[string]bool{},
+		recoveries: map[string]*recovery{}, isNew: map[string]bool{}, wasUnsealed: map[string]bool{},
 	}
 	u.each(func(e timeline.Event, elapsed time.Duration) {
 		for pod := range u.recoveries {
@@ -72,6 +73,9 @@ func Reunseal(events []timeline.Event) report.Promise {
 		u.apply(e)
 	})
 	slices.SortFunc(u.lapses, func(a, b *lapse) int { return cmp.Or(a.from.Compare(b.from), cmp.Compare(a.subject, b.subject)) })
+	for _, l := range u.lapses {
+		u.explain(l)
+	}
 	p, unverified := u.result(u.lapses, timeline.BoundSealed, "REH-06")
 	for _, pod := range slices.Sorted(maps.Keys(u.latest[timeline.Process])) {
 		if u.value(timeline.Process, pod) != unreachable && u.value(timeline.Seal, pod) != "unsealed" {
@@ -123,6 +127,9 @@ func isContainer(process timeline.Event) bool {
 func (u *unsealing) count(pod string, elapsed time.Duration) {
 	rec := u.recoveries[pod]
 	state := u.standing(pod)
+	if state == good && elapsed > 0 {
+		u.wasUnsealed[u.value(timeline.Process, pod)] = true
+	}
 	if state == good && elapsed > 0 || u.faults > 0 { // the events of one poll have the same time, in any order
 		*rec = recovery{}
 	}
@@ -130,7 +137,9 @@ func (u *unsealing) count(pod string, elapsed time.Duration) {
 		return
 	}
 	if rec.lapse == nil {
-		rec.lapse = &lapse{subject: "pod " + pod, from: u.now, bound: u.bound(timeline.BoundSealed)}
+		rec.lapse = &lapse{
+			subject: "pod " + pod, from: u.now, bound: u.bound(timeline.BoundSealed), pod: pod, exits: map[string]int{},
+		}
 		u.lapses = append(u.lapses, rec.lapse)
 	}
 	l := rec.lapse
@@ -151,6 +160,11 @@ func (u *unsealing) apply(e timeline.Event) {
 		u.resumed = e.At
 		for _, rec := range u.recoveries {
 			rec.started = e.At
+		}
+	}
+	if e.Kind == timeline.Exit && !u.wasUnsealed[e.Detail] {
+		if rec := u.recoveries[e.Subject]; rec != nil && rec.lapse != nil {
+			rec.lapse.exits[e.Value]++
 		}
 	}
 	if e.Kind != timeline.Process && e.Kind != timeline.Seal {

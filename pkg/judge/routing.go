@@ -7,6 +7,7 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/english"
@@ -47,6 +48,8 @@ type routing struct {
 	recovering map[string]bool
 	// written is the time of the latest acknowledged write, unless the role of a pod has changed since.
 	written time.Time
+	// secondCluster is secondClusterAdvice, which reads the whole record.
+	secondCluster func() *report.Advice
 }
 
 // Routing evaluates that every active Service routes only to the one active pod, except for a bounded time. Responses
@@ -56,6 +59,7 @@ func Routing(events []timeline.Event) (p report.Promise, pending bool) {
 	r := &routing{
 		replay: replay{promise: report.Routing, events: events},
 		open:   map[string]*misrouting{}, recovering: map[string]bool{},
+		secondCluster: sync.OnceValue(func() *report.Advice { return secondClusterAdvice(events) }),
 	}
 	r.each(func(e timeline.Event, elapsed time.Duration) {
 		r.current = r.current[:0]
@@ -82,7 +86,7 @@ func Routing(events []timeline.Event) (p report.Promise, pending bool) {
 	if pending {
 		unverified = cmp.Or(unverified, "the run ended before the Service followed the active pod")
 	} else if followed == 0 {
-		unverified = cmp.Or(unverified, "clients followed no failover")
+		unverified = cmp.Or(unverified, "clients followed no failover") + emptySelectors(events)
 	}
 	return conclude(p, held, unverified), pending
 }
@@ -189,23 +193,13 @@ func (r *replay) follows(service string) bool {
 	return slices.Contains(r.endpoints(service), r.leader()) && len(r.otherEndpoints(service)) == 0
 }
 
-func (r *replay) describe(service string) (string, report.Finding) {
-	pods := func(names []string) string { return cmp.Or(strings.Join(names, " and "), "no pod") }
+func (r *routing) describe(service string) (string, report.Finding) {
 	text := "pod " + r.leader() + " was active, but"
 	if r.leader() == "" {
-		text = "pods " + pods(r.subjects(timeline.Leader, "active")) + " were active at once, and"
+		text = "pods " + podList(r.subjects(timeline.Leader, "active")) + " were active at once, and"
 	}
-	text += fmt.Sprintf(" Service %s routed to %s", service, pods(r.endpoints(service)))
-	labeled := pods(r.subjects(timeline.Label, "true"))
-	finding := RoutingLost
-	if stray := r.latest[timeline.Endpoints][service].Detail; stray != "" {
-		text += " through EndpointSlice " + stray
-		finding.Advice = new(*finding.Advice)
-		finding.Advice.Mend = StraySlice(stray)
-	} else if r.value(timeline.Service, service) == timeline.ActiveOnly && labeled != r.leader() {
-		text += " and the active label was on " + labeled
-	}
-	return text, finding
+	why, finding := r.explain(service)
+	return fmt.Sprintf("%s Service %s routed to %s%s", text, service, podList(r.endpoints(service)), why), finding
 }
 
 func (r *replay) noneLabeledBut(pod string) bool {

@@ -3,12 +3,15 @@ package trial
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
 // watchReturn runs p.Return in the background. The returned function stops it and returns its error.
@@ -82,11 +85,33 @@ func stillSealed(ctx context.Context, r *conformance.Case, states []target.PodSt
 		if sealed := "pod " + s.Pod.Name + " is sealed"; !strings.Contains(unhealthy.Error(), sealed) {
 			named = "; " + sealed
 		}
+		if cause := repeatedExit(r.Log.Since(time.Now()), s.Pod.Name); cause != "" {
+			return named + "; its container keeps restarting (" + cause + ")"
+		}
 		unsealer, err := r.Target.Unsealer(ctx)
 		if err != nil {
 			return named
 		}
 		return named + leftSealed(s.Pod, r.Target.Container, unsealer)
+	}
+	return ""
+}
+
+// repeatedExit returns a known cause for which a pod's container has ended more than once since it was last unsealed,
+// or "". The first exit may be what sealed it.
+func repeatedExit(events []timeline.Event, pod string) string {
+	seen := map[string]bool{}
+	for _, e := range slices.Backward(events) {
+		switch {
+		case e.Subject != pod:
+		case e.Kind == timeline.Seal && e.Value == "unsealed":
+			return ""
+		case e.Kind == timeline.Exit && e.Value != "":
+			if seen[e.Value] {
+				return e.Value
+			}
+			seen[e.Value] = true
+		}
 	}
 	return ""
 }

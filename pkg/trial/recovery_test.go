@@ -112,6 +112,19 @@ func TestWatchReturn(t *testing.T) {
 	}
 }
 
+func TestRestartsByAProbeAreNotBlamedOnTheUnsealer(t *testing.T) {
+	r, states := simulatedCase(1), threePods()
+	r.Target = &target.Target{}
+	r.Target.RelyOn("the sidecar")
+	states[1].Initialized, states[1].Sealed = true, true
+	for _, want := range []string{"; the sidecar did not unseal it", "; its container keeps restarting (liveness probe)"} {
+		r.Log.Append(timeline.Event{Kind: timeline.Exit, Subject: "b", Value: timeline.LivenessProbe})
+		if got := stillSealed(t.Context(), r, states, errors.New("pod b is sealed")); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
 func TestTheSealedPodIsNamedOnce(t *testing.T) {
 	r, states := simulatedCase(1), threePods()
 	r.Target = &target.Target{}

@@ -14,6 +14,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/fault/schedule"
+	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/trial"
 )
@@ -43,6 +44,12 @@ var res03 = conformance.Check{
 		Impact:  "A node upgrade can cause a loss of quorum.",
 		Fix:     "Use a PodDisruptionBudget that blocks the next eviction until the previous pod is unsealed and a voter again.",
 	},
+}
+
+// slowDrain has the cause of the check's other failures, so that their acceptances still cover it.
+var slowDrain = conformance.Cause{
+	ID: report.OtherCause, Legacy: true,
+	Fix: "The drains kept the quorum, but clients waited too long. Read the stages and logs of the trial in report.html.",
 }
 
 var _ = conformance.Assert(res03, conformance.Chaos, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
@@ -96,7 +103,7 @@ var _ = conformance.Assert(res03, conformance.Chaos, func(ctx ginkgo.SpecContext
 	}
 	r.By("comparing the outages with the budget")
 	overrun := r.Intercept(ctx, func(g Gomega) { g.Expect(drains.Results).To(stayWithinBudgetByRole(r)) })
-	return trial.JoinErrors(append(drains.LeftOut, r.Proven(overrun))) // every node has to be drained
+	return trial.JoinErrors(append(drains.LeftOut, r.Proven(slowDrain.Wrap("", overrun)))) // every node has to be drained
 })
 
 // drainOrder returns one step for each trial, and at least one for each pod's node.

@@ -141,7 +141,11 @@ func keepEveryGuarantee(r *conformance.Case) types.GomegaMatcher {
 			violations = append(violations, errors.New(p.Sentence()))
 		}
 		if len(violations) > 0 {
-			return errors.Join(violations...)
+			cause := conformance.Cause{ID: report.OtherCause, Legacy: true}
+			if j.Advice != nil {
+				cause.Problem, cause.Fix = j.Advice.Problem, j.Advice.Fix()
+			}
+			return cause.Wrap("", errors.Join(violations...))
 		}
 		if len(j.Gaps) > 0 {
 			return r.Inconclusive("%s", strings.Join(j.Gaps, "; "))

@@ -1,0 +1,102 @@
+package conformance
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/vaultproof/vaultproof/pkg/internal/diagnose"
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
+)
+
+// This file records the evidence from which fixes are derived. It changes no result, so a request that fails only
+// leaves a fix less specific.
+
+// recordSettings records Vault's settings, and the selectors of the Services for its active pod.
+func (s *session) recordSettings(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
+	defer cancel()
+	t := s.target
+	pods, err := t.Pods(ctx)
+	if err != nil || len(pods) == 0 {
+		return
+	}
+	files, err := t.ConfigFiles(ctx)
+	if err != nil {
+		files = nil // a missing file may override the others
+	}
+	dataPath, _ := t.DataDirectory(ctx)
+	for _, e := range diagnose.Settings(pods[0], t.Container, files, dataPath) {
+		s.log.Append(e)
+	}
+	services, err := t.Client.CoreV1().Services(t.Namespace).List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return
+	}
+	// Discovery ignores an active Service that selects no pod.
+	relevant := append(timeline.Subjects(s.log.Events(), timeline.Service), t.StatefulSet+t.Deployment+"-active")
+	for _, service := range services.Items {
+		e, narrow := diagnose.NarrowSelector(service, pods, t.ActiveLabel)
+		if narrow && slices.Contains(relevant, service.Name) {
+			s.log.Append(e)
+		}
+	}
+}
+
+// recordExits records why Vault containers have ended since the last call. The first call records nothing.
+func (p *podPoller) recordExits(ctx context.Context, at time.Time, pods []corev1.Pod) {
+	first := p.exited == nil
+	if first {
+		p.exited = map[string]bool{}
+	}
+	for _, pod := range pods {
+		exit := lastExit(pod, p.target.Container)
+		if exit == nil || p.exited[exit.ContainerID] || pod.DeletionTimestamp != nil {
+			continue
+		}
+		p.exited[exit.ContainerID] = true
+		if first {
+			continue
+		}
+		cause := diagnose.ExitCause(pod, p.target.Container, exit, p.killEvents(ctx))
+		p.log.Append(timeline.Event{At: at, Kind: timeline.Exit, Subject: pod.Name, Value: cause, Detail: exit.ContainerID})
+	}
+}
+
+func lastExit(pod corev1.Pod, container string) *corev1.ContainerStateTerminated {
+	for _, c := range pod.Status.ContainerStatuses {
+		if c.Name == container {
+			return cmp.Or(c.State.Terminated, c.LastTerminationState.Terminated)
+		}
+	}
+	return nil
+}
+
+// killEvents returns the events with which the kubelet reports that it stops a container. Its timeout is short, because
+// it delays the next poll.
+func (p *podPoller) killEvents(ctx context.Context) []corev1.Event {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	list, err := p.target.Client.CoreV1().Events(p.target.Namespace).List(ctx, metav1.ListOptions{FieldSelector: "reason=Killing"})
+	if err != nil {
+		return nil
+	}
+	return list.Items
+}
+
+// fitFixes returns the checks with the fixes that the evidence of the run supports.
+func (s *session) fitFixes(r *report.Report, checks []Check) []Check {
+	run := diagnose.Run{Traits: s.traits, Events: s.log.Since(r.Ended), Faults: r.Faults, Promises: r.Promises}
+	checks = slices.Clone(checks)
+	for i, c := range checks {
+		if fix := run.Fix(c.ID, c.Remediation.Fix); fix != c.Remediation.Fix {
+			checks[i].Remediation.Fix, checks[i].Remediation.Example = fix, ""
+		}
+	}
+	return checks
+}
