@@ -115,8 +115,7 @@ func (r *routing) explain(service string) (string, report.Finding) {
 	case leader == "":
 		return labels, withFix(RoutingLost, "Read in the logs of the active pods why the former leader did not step down.")
 	case selector.Value != "" && !slices.Contains(selectedPods(selector), leader):
-		return labels, withFix(RoutingLost, "Apart from the active label, select only labels that every Vault pod has: "+
-			describeSelector(selector)+".")
+		return labels, withFix(RoutingLost, SelectorFix(selector))
 	case labels != "" && slices.Contains(labeled, leader):
 		return labels, withFix(RoutingLost, "The active pod has the label, but so has another pod. Read in that pod's log "+
 			"why it did not remove the label, and check that nothing else sets it.")
@@ -143,6 +142,11 @@ func selectedPods(selector timeline.Event) []string {
 
 func describeSelector(e timeline.Event) string {
 	return fmt.Sprintf("the selector of Service %s has %s, which matches %s", e.Subject, e.Value, podList(selectedPods(e)))
+}
+
+// SelectorFix returns the fix for the Service of a [timeline.Selector] event.
+func SelectorFix(e timeline.Event) string {
+	return "Apart from the active label, select only labels that every Vault pod has: " + describeSelector(e) + "."
 }
 
 // emptySelectors describes the Services that select no pod, as the end of a sentence.

@@ -25,6 +25,7 @@ type step func(r Run, usual string) string
 
 // steps has the checks whose usual fix names something that the run can see.
 var steps = map[string][]step{
+	"ACT-02": {selector},
 	"ACT-04": {always("Check the run's timeline for which pod was active and which responded."), activeRoute},
 	"ACT-05": {usualWithoutFence, election},
 	"ACT-06": {usualWithoutFence, election},
@@ -103,6 +104,15 @@ func fence(r Run, _ string) string {
 
 func activeRoute(r Run, _ string) string {
 	return unless(r.Traits.ActiveRoute, "Route clients through a Service that selects only the active pod.")
+}
+
+func selector(r Run, usual string) string {
+	for _, e := range r.Events {
+		if e.Kind == timeline.Selector {
+			return judge.SelectorFix(e)
+		}
+	}
+	return usual
 }
 
 func zones(r Run, _ string) string {

@@ -20,6 +20,7 @@ func TestNoFixAdvisesWhatIsInPlace(t *testing.T) {
 			{Kind: timeline.Setting, Subject: timeline.SettingDataClaim, Value: "data"},
 			{Kind: timeline.Setting, Subject: timeline.SettingProbes, Value: "readiness"},
 			{Kind: timeline.Setting, Subject: timeline.SettingRetryJoin, Value: "vault-0,vault-1"},
+			{Kind: timeline.Selector, Subject: "vault-active", Value: "app=other"},
 			{Kind: timeline.Seal, Subject: "vault-1", Detail: timeline.NotInitialized},
 		},
 	}
