@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/vaultproof/vaultproof/pkg/bounded"
 )
 
 // runFlag is the definition of a flag of a run, bound to a field of Options.
@@ -53,12 +55,12 @@ func listFlag(field *[]string, name, usage string) runFlag {
 	}}
 }
 
-// countFlag is a non-negative decimal integer.
+// countFlag is a non-negative integer.
 func countFlag[T int | int64](field *T, name, usage string) runFlag {
 	return runFlag{name: name, usage: usage, kind: "int", initial: strconv.FormatInt(int64(*field), 10), parse: func(text string) error {
-		n, err := strconv.ParseInt(text, 10, 64)
-		if err != nil || n < 0 {
-			return errors.New("must be a non-negative integer")
+		n, err := bounded.ParseCount(text)
+		if err != nil {
+			return err
 		}
 		*field = T(n)
 		return nil

@@ -6,10 +6,11 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
+	"github.com/vaultproof/vaultproof/pkg/bounded"
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
@@ -33,7 +34,7 @@ type Plan struct{ report.Size }
 // report.json or its directory, whose size the counts then override.
 func Parse(input string) (*Plan, error) {
 	p := &Plan{report.Size{Mounts: map[string]int64{}, Counts: map[report.Quantity]int64{}}}
-	items := strings.Split(input, ",")
+	items := splitItems(input)
 	if _, err := os.Stat(input); err == nil {
 		items = []string{input}
 	}
@@ -50,6 +51,22 @@ func Parse(input string) (*Plan, error) {
 	}
 	p.complete()
 	return p, nil
+}
+
+// digitGroup matches what follows a comma within a number.
+var digitGroup = regexp.MustCompile(`^\d[^=]*$`)
+
+// splitItems splits at the commas that are not within a number, and drops empty items after the first.
+func splitItems(input string) (items []string) {
+	for part := range strings.SplitSeq(input, ",") {
+		switch last := len(items) - 1; {
+		case last >= 0 && strings.Contains(items[last], "=") && digitGroup.MatchString(part):
+			items[last] += "," + part
+		case last < 0 || strings.TrimSpace(part) != "":
+			items = append(items, strings.TrimSpace(part))
+		}
+	}
+	return items
 }
 
 func (p *Plan) readReport(path string) error {
@@ -75,58 +92,102 @@ func (p *Plan) readReport(path string) error {
 }
 
 func (p *Plan) readCounts(items []string) error {
-	given := map[string]int64{}
+	reported, given := maps.Clone(p.Counts), map[string]bool{}
+	var mounts int64
 	for _, item := range items {
-		name, value, _ := strings.Cut(strings.TrimSpace(item), "=")
-		n, err := parseCount(name, value)
-		_, repeated := given[name]
+		name, n, err := parseItem(item)
 		switch {
 		case err != nil:
-			return fmt.Errorf("%q: %w, as in %s", item, err, example)
-		case repeated:
+			return fmt.Errorf("%q: %w", item, err)
+		case given[name]:
 			return fmt.Errorf("%q: specify %s only once", item, name)
-		case slices.Contains(report.Quantities(), report.Quantity(name)):
-			p.Counts[report.Quantity(name)] = n
+		case name == "mounts":
+			mounts = n
 		case slices.Contains(mountTypes, name):
 			p.Mounts[name] = n
-		case name != "mounts":
-			return fmt.Errorf("%q: unknown name: use mounts, one of %v, or a type of mount %v", item, report.Quantities(), mountTypes)
+		default:
+			p.Counts[report.Quantity(name)] = n
 		}
-		given[name] = n
+		given[name] = true
 	}
-	total, hasTotal := given["mounts"]
-	if !hasTotal {
+	p.adjustDependentCounts(reported, given)
+	if !given["mounts"] {
 		return nil
 	}
-	rest := total - p.TotalMounts()
-	if rest < 0 {
-		return fmt.Errorf("mounts=%d is less than the %d mounts whose type is specified: raise or omit it", total, p.TotalMounts())
+	return p.setTotalMounts(mounts, given)
+}
+
+func parseItem(item string) (name string, n int64, err error) {
+	name, value, found := strings.Cut(item, "=")
+	name = strings.ToLower(strings.TrimSpace(name))
+	parse := bounded.ParseCount
+	switch {
+	case !found:
+		return "", 0, errors.New("only the first item can be a report; the others must be counts such as " + example)
+	case report.Quantity(name) == report.Data:
+		parse = bounded.ParseSize
+	case name != "mounts" && !slices.Contains(mountTypes, name) && !slices.Contains(report.Quantities(), report.Quantity(name)):
+		return "", 0, fmt.Errorf("unknown name: use mounts, one of %v, or a type of mount %v", report.Quantities(), mountTypes)
 	}
-	for mountType, percent := range defaultMix {
-		if _, fixed := given[mountType]; !fixed {
-			p.Mounts[mountType] += rest * percent / 100
+	n, err = parse(value)
+	switch {
+	case err != nil:
+		return "", 0, fmt.Errorf("%s %w", name, err)
+	case n > maxCount:
+		return "", 0, fmt.Errorf("%s is more than any machine can hold: reduce it", name)
+	}
+	return name, n, nil
+}
+
+// adjustDependentCounts keeps the other counts of a report from undoing one that was given. Every token has a lease,
+// and every alias has an entity.
+func (p *Plan) adjustDependentCounts(reported map[report.Quantity]int64, given map[string]bool) {
+	follows := func(dependent, q report.Quantity) bool {
+		return given[string(q)] && !given[string(dependent)] && reported[dependent] > 0
+	}
+	if follows(report.Tokens, report.Leases) {
+		p.Counts[report.Tokens] = min(reported[report.Tokens], p.Counts[report.Leases])
+	}
+	if follows(report.Leases, report.Tokens) {
+		p.Counts[report.Leases] = p.Counts[report.Tokens] + max(0, reported[report.Leases]-reported[report.Tokens])
+	}
+	if follows(report.Aliases, report.Entities) && p.Counts[report.Entities] < reported[report.Entities] {
+		p.Counts[report.Aliases] = scaled(reported[report.Aliases], p.Counts[report.Entities], reported[report.Entities])
+	}
+}
+
+// setTotalMounts adds or removes mounts of the types that were not given. A report's types keep their proportions.
+func (p *Plan) setTotalMounts(total int64, given map[string]bool) error {
+	var fixed int64
+	for mountType, n := range p.Mounts {
+		if given[mountType] {
+			fixed += n
 		}
 	}
-	p.Mounts["kv-v2"] += total - p.TotalMounts()
+	if total < fixed {
+		return fmt.Errorf("mounts=%d is less than the %d mounts whose type is specified: raise or omit it", total, fixed)
+	}
+	current := p.TotalMounts()
+	for mountType, n := range p.Mounts {
+		if total < current && !given[mountType] {
+			p.Mounts[mountType] = scaled(n, total-fixed, current-fixed)
+		}
+	}
+	for mountType, percent := range defaultMix {
+		if total > current && !given[mountType] {
+			p.Mounts[mountType] += (total - current) * percent / 100
+		}
+	}
+	rest := "kv-v2"
+	if given[rest] {
+		rest = "kv"
+	}
+	p.Mounts[rest] += total - p.TotalMounts()
 	return nil
 }
 
-func parseCount(name, value string) (int64, error) {
-	if report.Quantity(name) != report.Data {
-		n, err := strconv.ParseInt(value, 10, 64)
-		if err != nil || n < 0 || n > maxCount {
-			return 0, errors.New("expected a name and a count without separators")
-		}
-		return n, nil
-	}
-	for unit, bytes := range map[string]float64{"MB": 1e6, "GB": 1e9, "MiB": 1 << 20, "GiB": 1 << 30} {
-		number, hasUnit := strings.CutSuffix(value, unit)
-		if n, err := strconv.ParseFloat(number, 64); hasUnit && err == nil && n >= 0 && n*bytes <= maxCount {
-			return int64(n * bytes), nil
-		}
-	}
-	return 0, errors.New("expected a size in MB, GB, MiB or GiB")
-}
+// scaled returns n*part/whole, whose product can overflow an integer.
+func scaled(n, part, whole int64) int64 { return int64(float64(n) * float64(part) / float64(whole)) }
 
 // complete replaces what cannot be created with the closest equivalent, and describes the differences.
 func (p *Plan) complete() {

@@ -40,14 +40,45 @@ func TestParseReport(t *testing.T) {
 	}
 }
 
+func TestParseAcceptsUsualSpellings(t *testing.T) {
+	want := mustParse(t, "leases=20000,data=300MB")
+	for _, input := range []string{
+		"leases=20k,data=300M", "leases=20,000,data=300mb", "data=300 MB, Leases = 20,000", "leases=20K,data=0.3G,",
+	} {
+		NewWithT(t).Expect(mustParse(t, input)).To(Equal(want), input)
+	}
+}
+
+func TestGivenCountsOverrideAReport(t *testing.T) {
+	path := reportWith(t, `{"mounts":{"kv-v2":600,"pki":300,"transit":100},`+
+		`"counts":{"tokens":490000,"leases":490500,"entities":1000,"aliases":2000}}`)
+	for counts, want := range map[string]string{
+		"leases=2000":  "tokens 2000, leases 2000",
+		"tokens=2000":  "leases 2500",
+		"entities=100": "entities 100, aliases 200",
+	} {
+		NewWithT(t).Expect(mustParse(t, path+","+counts).String()).To(ContainSubstring(want))
+	}
+	for counts, want := range map[string]map[string]int64{
+		"mounts=100":         {"kv-v2": 60, "pki": 30, "transit": 10},
+		"mounts=100,pki=30,": {"kv-v2": 60, "pki": 30, "transit": 10},
+		"mounts=10,kv-v2=1":  {"kv-v2": 1, "pki": 6, "transit": 2, "kv": 1},
+	} {
+		NewWithT(t).Expect(mustParse(t, path+","+counts).Mounts).To(Equal(want), counts)
+	}
+}
+
 func TestParseRefusesBadInput(t *testing.T) {
 	for input, want := range map[string]string{
 		"absent.json":                         "absent.json",
-		"mounts=1,000":                        "without separators",
-		"mounts=-1":                           "a count",
+		"":                                    "pass the report.json",
+		"mounts=1,00":                         `"mounts=1,00": mounts must be a non-negative integer`,
+		"mounts=100, 200":                     "only the first item can be a report",
+		"leases=1e18":                         "more than any machine",
+		"mounts=-1":                           "non-negative integer",
 		"mount=1":                             "unknown name",
-		"data=300":                            "MB, GB",
-		"data=NaNMB":                          "MB, GB",
+		"data=300":                            "has no unit",
+		"data=NaNMB":                          "must be a size",
 		"leases=1,leases=2":                   "only once",
 		"mounts=1,pki=2":                      "less than the 2 mounts",
 		reportWith(t, "null"):                 "does not state",
