@@ -9,6 +9,7 @@ import (
 	"path"
 	"regexp"
 	"slices"
+	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
@@ -21,6 +22,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/bounded"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/kustomize"
+	"github.com/vaultproof/vaultproof/pkg/manifest"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
@@ -72,6 +74,10 @@ func checkPatched(before, after *unstructured.Unstructured) error {
 	object, _, err := strict.Decode(content, nil, nil)
 	if mismatch, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		return fmt.Errorf("%s must be of type %s, not %s", mismatch.Field, mismatch.Type.Kind(), mismatch.Value)
+	}
+	field, problem := manifest.InvalidQuantity(after.Object, err)
+	if field != nil {
+		return fmt.Errorf("%s %s", strings.Join(field, "."), problem)
 	}
 	if err != nil && !runtime.IsNotRegisteredError(err) { // the API server validates cert-manager's objects
 		return err

@@ -279,7 +279,10 @@ func TestInvalidManifests(t *testing.T) {
 	for want, edits := range map[string][]string{
 		"spec.replicas of StatefulSet vault/vault must be an integer": {"replicas: 3", "replicas: hunter2"},
 		"must be a string: put the value in quotes":                   addEnv("{name: PIN, value: 123456}"),
-		"has an invalid value":                                        {"cpu: 250m", "cpu: hunter2"},
+		"has an invalid value":                                        {"  namespace: vault\n", "  namespace: vault\n  creationTimestamp: hunter2\n"},
+		"cpu of StatefulSet vault/vault is not a Kubernetes quantity": {"cpu: 250m", "cpu: hunter2"},
+		"write it like 512Mi":                                         {"10Gi", "hunter2"},
+		"write it as 512M, or as 512Mi":                               {"512Mi", "512mb"},
 		"is too large":                                                addEnv("{name: A, value: " + strings.Repeat("a", 2<<20) + "}"),
 		"has 0 replicas":                                              {"replicas: 3", "replicas: 0"},
 		"has 2000000000 replicas":                                     {"replicas: 3", "replicas: 2000000000"},

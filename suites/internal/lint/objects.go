@@ -116,9 +116,15 @@ func (s *store) get(group, resource, namespace, name string) *stored {
 
 // invalid describes a value that Kubernetes would reject. It omits the decoder's message, which may quote the value.
 func invalid(o manifest.Object, err error) error {
+	if o.Unstructured != nil {
+		path, problem := manifest.InvalidQuantity(o.Object, err)
+		if path != nil {
+			return fmt.Errorf("%s:%d: %s of %s %s", o.File, o.FieldLine(path...), strings.Join(path, "."), o, problem)
+		}
+	}
 	var mismatch *json.UnmarshalTypeError
 	if !errors.As(err, &mismatch) || mismatch.Field == "" {
-		return fmt.Errorf("%s: %s has an invalid value, such as a quantity or a date: run kubectl apply --dry-run=server to find it", o.Position(), o)
+		return fmt.Errorf("%s: %s has an invalid value, such as a date: run kubectl apply --dry-run=server to find it", o.Position(), o)
 	}
 	want := "a mapping"
 	switch kind := mismatch.Type.Kind().String(); {
