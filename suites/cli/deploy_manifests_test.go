@@ -49,8 +49,12 @@ func TestManifestsRequireWhatAClusterWouldSupply(t *testing.T) {
 		"--platform=eks":        "must be gke or other",
 		"--api-server=":         "set apiServer",
 		"--api-server=10.0.0.2": "not an IP address with a port",
-		"--registry=":           "requires your registry",
-		"--vault-version=2.0.1": "IPC_LOCK",
+
+		"--api-server=127.0.0.1:6443": "a pod reaches only itself",
+		"--api-server=[::1]:6443":     "a pod reaches only itself",
+		"--api-server=0.0.0.0:6443":   "a pod reaches only itself",
+		"--registry=":                 "requires your registry",
+		"--vault-version=2.0.1":       "IPC_LOCK",
 		"--custody-endpoint=keys.invalid:443 --custody-audience=a": "set custody.networks",
 	} {
 		g := NewWithT(t)
