@@ -134,7 +134,8 @@ func staticEgress(ctx context.Context, r *conformance.Case, s podSelectors, temp
 	}
 	rules := egressRules(conformance.Observe(s.rulesOf(template.Labels, networkingv1.PolicyTypeEgress)))
 	start := conformance.Observe(nextstart.ReadManifests(ctx, r.Target))
-	return errors.Join(rules.checkDNS(r.Target.Namespace, template.Spec, r.Traits), rules.checkDestinations(r, start, template.Labels), staticPeers(r, s, template), open)
+	return errors.Join(rules.checkDNS(r.Target.Namespace, template.Spec, r.Traits), rules.checkDestinations(r, start, template.Labels), staticPeers(r, s, template),
+		staticInjectors(ctx, r, s), open)
 }
 
 // staticPeers verifies that the policies allow the traffic between the Vault pods.

@@ -94,8 +94,9 @@ var _ = conformance.Lint(act02, conformance.Static{
 })
 
 func staticActiveService(ctx context.Context, r *conformance.Case) error {
-	if r.Target.ActiveService == "" {
-		return noService(r.Target)
+	unmatched := staticSelectors(ctx, r)
+	if unmatched != nil {
+		return unmatched
 	}
 	if r.Traits.ActiveRoute || r.Traits.ReadinessRoute {
 		return nil

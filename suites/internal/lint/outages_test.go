@@ -85,3 +85,46 @@ func TestSingleInjectorThatFailsOpen(t *testing.T) {
 		t.Errorf("the fix keeps one replica:\n%s", fix)
 	}
 }
+
+func TestNetworkPoliciesOfTheInjector(t *testing.T) {
+	policy := func(name, spec string) []string {
+		return withObjects("{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: " + name + "}, spec: {" + spec + "}}")
+	}
+	allow := func(rules string) []string {
+		return policy("injector", "podSelector: {matchExpressions: [{key: app, operator: DoesNotExist}]}, "+rules)
+	}
+	const webhook, toAPI = "ingress: [{ports: [{port: 8080}]}]", "egress: [{ports: [{port: 443}]}]"
+	denied := slices.Concat(injector(1, ""), policy("deny", "podSelector: {}, policyTypes: [Ingress, Egress]"))
+	runWorkloadCases(t, map[string]workloadCase{
+		"default deny":       {denied, "ISO-06", "NetworkPolicy deny selects the pods of Deployment injector"},
+		"only egress":        {slices.Concat(denied, allow(toAPI)), "ISO-06", "webhook on port 8080"},
+		"only the namespace": {slices.Concat(denied, allow(toAPI+", ingress: [{from: [{podSelector: {}}]}]")), "ISO-06", "webhook"},
+		"only ingress":       {slices.Concat(denied, allow(webhook)), "ISO-06", "egress to the API server"},
+		"both":               {edits: slices.Concat(denied, allow(webhook+", "+toAPI))},
+		"other port": {
+			slices.Concat(injector(1, "{name: AGENT_INJECT_LISTEN, value: ':9090'}"), allow(webhook)), "ISO-06", "port 9090",
+		},
+	})
+}
+
+func TestActiveServiceSelectsAMissingLabel(t *testing.T) {
+	selecting := func(label string) []string {
+		return []string{`{app: vault, vault-active:`, "{" + label + ", vault-active:"}
+	}
+	missing := selecting("app.kubernetes.io/name: vault")
+	other := withObjects("{apiVersion: v1, kind: Service, metadata: {name: vault}, spec: {selector: {app: vault}, ports: [{port: 8200}]}}")
+	for _, edits := range [][]string{missing, slices.Concat(missing, other)} {
+		text := edited(t, edits...)
+		result := run(t, text, Options{})
+		wantFinding(t, text, result, "ACT-02", "app.kubernetes.io/name")
+		f := result.Findings[0]
+		if !strings.Contains(f.Message, "Service vault-active has app.kubernetes.io/name=vault") || strings.Contains(f.Fix, "Add the active label") {
+			t.Errorf("got the fix %q for:%s", f.Fix, describe(result.Findings))
+		}
+	}
+	for _, f := range run(t, edited(t, slices.Concat(selecting(`app: vault, vault-sealed: "false"`), other)...), Options{}).Findings {
+		if f.Check == "ACT-02" {
+			t.Errorf("a label that Vault sets is reported: %s", f.Message)
+		}
+	}
+}
