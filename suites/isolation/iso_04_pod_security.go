@@ -112,15 +112,17 @@ func staticPodSecurity(ctx context.Context, r *conformance.Case) error {
 	if pod := template.Spec.SecurityContext; openShift && (pod == nil || pod.RunAsUser == nil) {
 		return r.Skip("the manifests are for OpenShift, which sets the security context when it admits a pod")
 	}
-	if len(lacks) > 0 {
-		return fmt.Errorf("the Vault pods violate the restricted Pod Security Standard: they need %w (server.statefulSet.securityContext in HashiCorp's chart; for other containers, server.extraContainers or server.extraInitContainers)", conformance.Join("; ", lacks...))
-	}
 	namespace, err := r.Target.Client.CoreV1().Namespaces().Get(ctx, r.Target.Namespace, metav1.GetOptions{})
 	if err != nil {
 		return r.ObservationError(err)
 	}
+	// This does not depend on the pods, so that fixing them does not appear to introduce it.
 	if enforces(*namespace) != nil && namespace.Annotations[static.Implied] == "" {
-		r.Warn("the manifests do not label namespace %s with %s=%s: set the label, unless another admission controller rejects privileged pods", namespace.Name, enforceLabel, restricted)
+		r.Warn("the manifests do not label namespace %s with %s=%s: set the label once the Vault pods comply, "+
+			"unless another admission controller rejects privileged pods", namespace.Name, enforceLabel, restricted)
+	}
+	if len(lacks) > 0 {
+		return fmt.Errorf("the Vault pods violate the restricted Pod Security Standard: they need %w (server.statefulSet.securityContext in HashiCorp's chart; for other containers, server.extraContainers or server.extraInitContainers)", conformance.Join("; ", lacks...))
 	}
 	return nil
 }

@@ -98,3 +98,10 @@ func TestChartFixNamesWhatItLeavesUnfixed(t *testing.T) {
 	NewWithT(t).Expect(Run(t.Context(), set, Options{})).
 		To(HaveField("Notes", ContainElement(ContainSubstring("values leave errors of OPS-18:"))))
 }
+
+func TestPodSecurityFixForANamespaceWithoutTheLabel(t *testing.T) {
+	unlabeled := []string{"enforce: restricted", "enforce: baseline"}
+	set := parse(t, asChart(t, unlabeled, []string{"allowPrivilegeEscalation: false", "allowPrivilegeEscalation: true"}))
+	set.Render = func(manifest.Object) ([]manifest.Object, error) { return parse(t, asChart(t, unlabeled)).Objects, nil }
+	NewWithT(t).Expect(Run(t.Context(), set, Options{})).To(HaveField("FixValues", ContainSubstring("allowPrivilegeEscalation: false")))
+}

@@ -78,6 +78,7 @@ func (b *builder) finish() {
 			findings = append(findings, f)
 		}
 	}
+	findings = mergeRepeated(findings)
 	slices.SortStableFunc(findings, compareFindings)
 	for _, f := range consequences {
 		attach(findings, f)
@@ -116,6 +117,28 @@ func (f Finding) instanceOf(other Finding) bool {
 	otherKind, _, _ := strings.Cut(other.Cause, "/")
 	return f.named() && kind == otherKind && f.Check == other.Check && f.Risk == other.Risk &&
 		f.Severity == other.Severity && f.Acceptance == other.Acceptance && f.introduced() == other.introduced()
+}
+
+// mergeRepeated lists a finding that the base has under an introduced one with the same message. One message can have
+// several causes, of which a change adds only some.
+func mergeRepeated(findings []Finding) []Finding {
+	repeats := func(f Finding) int {
+		return slices.IndexFunc(findings, func(other Finding) bool {
+			return other.introduced() && !f.introduced() && other.Check == f.Check && other.Message == f.Message &&
+				other.Severity == f.Severity && other.Acceptance == f.Acceptance
+		})
+	}
+	for i := len(findings) - 1; i >= 0; i-- {
+		f := findings[i]
+		if into := repeats(f); into >= 0 {
+			instances := f.Related
+			f.Related = nil
+			findings[into].relate(f)
+			findings[into].Related = append(findings[into].Related, instances...)
+			findings = slices.Delete(findings, i, i+1)
+		}
+	}
+	return findings
 }
 
 // explains reports whether f is a finding of the check that blocks another.

@@ -92,6 +92,14 @@ func TestOneCauseIsOneFinding(t *testing.T) {
 	}
 }
 
+func TestFindingWithAnOldAndANewCauseIsListedOnce(t *testing.T) {
+	old := []string{"allowPrivilegeEscalation: false", "allowPrivilegeEscalation: true"}
+	result := run(t, edited(t, append(old, "drop: [ALL]", "drop: []")...), Options{Base: parse(t, edited(t, old...))})
+	if got := outline(result); got != "error ISO-04+ISO-04" || !result.Findings[0].introduced() {
+		t.Errorf("got %s:%s", got, describe(result.Findings))
+	}
+}
+
 func TestFailOn(t *testing.T) {
 	// A missing safeguard in a MUST check, and the risk of an outage in a SHOULD check.
 	text := edited(t, "nodeSelector: {dedicated: vault}", "", "DoNotSchedule", "ScheduleAnyway")
