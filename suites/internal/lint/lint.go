@@ -150,7 +150,7 @@ func evaluate(ctx context.Context, set *manifest.Set, file target.File) (*builde
 		},
 		judged: &report.Report{Ended: time.Now()},
 	}}
-	results, err := conformance.RunStatic(ctx, s.target)
+	results, err := conformance.RunStatic(nextstart.WithManifests(ctx, s.target, s.start), s.target)
 	if err != nil {
 		return nil, err
 	}

@@ -24,6 +24,11 @@ func (AbsentError) Unwrap() error { return podspec.ErrNotInManifests }
 // ReadManifests is like [Read] for a target that was found in manifests. An absent object counts as unreadable instead
 // of missing, because cert-manager, External Secrets or an operator may create it.
 func ReadManifests(ctx context.Context, t *target.Target) (*Start, error) {
+	if known, ok := ctx.Value(manifestsKey{t}).(*Start); ok {
+		own := *known
+		own.Spec, own.Contents = *known.Spec.DeepCopy(), maps.Clone(known.Contents)
+		return &own, nil
+	}
 	s, err := Read(ctx, t)
 	if err != nil {
 		return nil, err
@@ -35,6 +40,14 @@ func ReadManifests(ctx context.Context, t *target.Target) (*Start, error) {
 		s.Contents[o] = orAbsent(ctx, t, o, content)
 	}
 	return s, nil
+}
+
+type manifestsKey struct{ target *target.Target }
+
+// WithManifests returns a context in which [ReadManifests] returns copies of its earlier result for a target. Manifests
+// do not change, and most checks read them.
+func WithManifests(ctx context.Context, t *target.Target, s *Start) context.Context {
+	return context.WithValue(ctx, manifestsKey{t}, s)
 }
 
 func orAbsent(ctx context.Context, t *target.Target, o podspec.Object, content podspec.Content) podspec.Content {
