@@ -146,6 +146,8 @@ type Vault struct {
 type Upgrade struct {
 	From string `json:"from"`
 	To   string `json:"to"`
+	// Uncovered explains why the list of known changes does not cover this upgrade; empty if it does.
+	Uncovered string `json:"uncovered,omitempty"`
 }
 
 // Result is the result of [Run], and the JSON output of the command.

@@ -128,6 +128,9 @@ func (r *Result) summary() string {
 	if slices.ContainsFunc(r.Findings, Finding.unseen) {
 		scope += ". Vault's configuration was not seen in full"
 	}
+	if r.Upgrade != nil && r.Upgrade.Uncovered != "" {
+		scope += ". The upgrade may have breaking changes that were not checked, because " + r.Upgrade.Uncovered
+	}
 	return fmt.Sprintf("%s, %s, %d accepted%s. Checks: %d passed, %d partly checked, %d not checked (-v has the details). To test the rest, run vaultproof certify --manifests.",
 		english.Count(r.Count(Error), "error"), english.Count(r.Count(Warning), "warning"), r.Count(Accepted), scope,
 		len(r.checksWith(Passed)), len(r.checksWith(Partial)), len(r.checksWith(NotChecked)))

@@ -30,20 +30,26 @@ func (r *Result) involvesOpenBao() bool {
 // blindSpot explains why the built-in changes do not cover an upgrade; it is empty if they do. A test pod that works
 // does not close the gap, because it has neither the data nor the clients of this Vault.
 func (r *Result) blindSpot(from, to *version.Version) string {
-	var reason string
+	reason := r.uncovered(from, to)
+	if reason == "" {
+		return ""
+	}
+	return reason + "; review the release notes and test the upgrade on a copy, then list " + unlistedID + " in the --accepted file"
+}
+
+// uncovered names the product or the version that the built-in changes do not cover; it is empty if there is none.
+func (r *Result) uncovered(from, to *version.Version) string {
 	switch {
 	case r.Product == r.ToProduct && to.EqualTo(from):
 		return ""
 	case r.involvesOpenBao():
-		reason = "the list of changes does not cover OpenBao"
+		return "the list of changes does not cover OpenBao"
 	case from.LessThan(oldestListed):
-		reason = fmt.Sprintf("the list of changes starts at Vault %s, and this Vault runs %s", oldestListed, from)
+		return fmt.Sprintf("the list of changes starts at Vault %s, and this Vault runs %s", oldestListed, from)
 	case newestListed.LessThan(version.MajorMinor(to.Major(), to.Minor())):
-		reason = fmt.Sprintf("the list of changes ends at Vault %s, and the new version is %s", newestListed, to)
-	default:
-		return ""
+		return fmt.Sprintf("the list of changes ends at Vault %s, and the new version is %s", newestListed, to)
 	}
-	return reason + "; review the release notes and test the upgrade on a copy, then list " + unlistedID + " in the --accepted file"
+	return ""
 }
 
 // productIn returns the product in an image. current is the product in the running image, whose name may be misleading.

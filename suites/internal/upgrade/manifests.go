@@ -46,6 +46,8 @@ func ManifestIDs(changes []Change) []string {
 type ManifestResult struct {
 	// From and To are empty if the tag of the image is not a version.
 	From, To string
+	// Uncovered explains why the list of changes does not cover this upgrade; empty if it does, or if the image stays.
+	Uncovered string
 	// Checks are failed for each of Findings, and skipped or inconclusive if manifests cannot decide them.
 	Checks   []report.Check
 	Findings []Finding
@@ -90,6 +92,9 @@ func CheckManifests(ctx context.Context, base, next *target.Target, to string, c
 	result := &ManifestResult{From: r.From, To: r.To, Defects: map[string][]assess.Defect{}}
 	if err := result.compareVersions(r, found, changes, to != ""); err != nil {
 		return nil, err
+	}
+	if to == "" && found.image == current.image {
+		result.Uncovered = ""
 	}
 	if base != nil {
 		err = result.compareWorkloads(ctx, base, next)
@@ -146,7 +151,8 @@ func (m *ManifestResult) compareVersions(r *Result, found *facts, changes []Chan
 	case requested && badFrom != nil:
 		return errors.New("--to requires the current version, but the tag of Vault's image is not a version: pin the image to one")
 	case badFrom != nil || badTo != nil:
-		m.Checks = append(m.Checks, unlistedCheck.check(report.Skipped, "the tag of Vault's image is not a version"))
+		m.Uncovered = "the tag of Vault's image is not a version"
+		m.Checks = append(m.Checks, unlistedCheck.check(report.Skipped, m.Uncovered))
 		return nil
 	case r.Product == r.ToProduct && to.LessThan(from) && requested:
 		return older(to, &release{from, r.From})
@@ -156,6 +162,7 @@ func (m *ManifestResult) compareVersions(r *Result, found *facts, changes []Chan
 		return nil
 	}
 	r.judge(changes, found, from, to)
+	m.Uncovered = r.uncovered(from, to)
 	// OPS-18 reports an invalid configuration.
 	m.Findings = slices.DeleteFunc(slices.Clone(r.Findings), func(f Finding) bool { return f.ID == configurationID })
 	m.Checks = slices.DeleteFunc(r.checks(), func(c report.Check) bool { return c.ID == configurationID })
