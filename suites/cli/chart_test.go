@@ -49,3 +49,17 @@ func TestLintReportsValuesThatWereNotUsed(t *testing.T) {
 		}
 	}
 }
+
+func TestLintListsTheVaultsOfARepository(t *testing.T) {
+	const chart = "../internal/helmchart/testdata/vault"
+	const application = "{apiVersion: argoproj.io/v1alpha1, kind: Application, metadata: {name: vault}, spec: {source: {chart: vault}}}"
+	dir := t.TempDir()
+	files := []string{writeFile(t, dir, "a.yaml", application), writeFile(t, dir, "b.yaml", application)}
+	var output strings.Builder
+	err := Run(t.Context(), []string{"lint", "--chart", chart, dir}, &output, &output)
+	for _, file := range files {
+		if ExitCode(err) != 2 || !strings.Contains(err.Error(), "\nvaultproof lint --chart "+chart+" "+file) {
+			t.Errorf("got exit code %d without a command for %s: %v", ExitCode(err), file, err)
+		}
+	}
+}

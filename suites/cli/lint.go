@@ -81,6 +81,9 @@ func (l *lintCall) run(cmd *cobra.Command, paths []string) error {
 		defer debug.SetMemoryLimit(previous)
 	}
 	result, err := watchdog.Run(cmd.Context(), inputTimeout, inputMemory, func() (*lint.Result, error) { return l.evaluate(cmd, paths) })
+	if _, isList := errors.AsType[*helmchart.CandidatesError](err); isList {
+		return coded{err, exitUsage}
+	}
 	if err != nil {
 		return coded{asOneLine(err), exitUsage}
 	}
@@ -114,6 +117,8 @@ func (l *lintCall) evaluate(cmd *cobra.Command, paths []string) (_ *lint.Result,
 	if flag, file := l.options.Namespace, l.opts.Target.Namespace; flag != "" && file != "" && flag != file {
 		return nil, fmt.Errorf("--namespace is %s, but the target file %s specifies %s: remove one of them", flag, l.options.TargetFile, file)
 	}
+	// The search of a repository does not know the target file.
+	l.chart.repositories = l.opts.Target.Namespace+l.opts.Target.StatefulSet+l.opts.Target.Deployment == ""
 	l.opts.Target.Namespace, l.opts.Accepted = cmp.Or(l.options.Namespace, l.opts.Target.Namespace), l.options.Accepted
 	set, err := l.read(l.chart, false, paths...)
 	if err != nil {

@@ -18,14 +18,19 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/kustomization"
 )
 
+var productCharts = []string{"vault", "openbao"}
+
 // Options configures [Read].
 type Options struct {
 	// Chart is the path of a chart directory or archive. If it is empty, nothing is rendered.
 	Chart string
-	// Release and Namespace are used if the input specifies none. Namespace also selects one of several releases.
+	// Release and Namespace are used if the input specifies none. They also select one of several releases.
 	Release, Namespace string
 	// Optional accepts input that is already rendered, although Chart is set.
 	Optional bool
+
+	// root is set by [ReadRepository].
+	root string
 }
 
 // Read is like [manifest.Read], and adds the objects that the chart renders from the values in the input.
@@ -35,7 +40,7 @@ func Read(ctx context.Context, stdin io.Reader, opts Options, paths ...string) (
 		if err != nil {
 			return nil, err
 		}
-		return set, requireNoChart(set, opts.Namespace)
+		return set, requireNoChart(set, opts)
 	}
 	set, err := readBuilt(ctx, stdin, manifest.ReadWithValues, paths)
 	if err != nil {
@@ -75,26 +80,24 @@ func withChart(ctx context.Context, set *manifest.Set, opts Options) (*manifest.
 	if err != nil {
 		return nil, err
 	}
-	r, err := selectRelease(set, opts.Namespace, c.Name())
-	other := slices.IndexFunc(set.Objects, func(o manifest.Object) bool {
-		return (o.GetKind() == "ApplicationSet" || kindOf(o) == "HelmChart.helm.cattle.io") &&
-			strings.Contains(fmt.Sprint(o.Object["spec"]), c.Name())
-	})
-	switch {
+	r, err := selectRelease(set, opts, c.Name())
+	if r != nil && r.deploysOtherDirectory(opts.root, c) {
+		return nil, unselected{r.source.errorf("%s deploys a directory instead of the chart: pass that directory, or its values file", r.object.Object)}
+	}
+	switch other := notEvaluated(set, c.Name()); {
 	case err != nil:
 		return nil, err
-	case r == nil && other >= 0:
-		return nil, rootOf(set.Objects[other]).errorf("%s is not evaluated: pass only its Helm values in a file or, "+
-			"for an ApplicationSet, the output of argocd appset generate -o yaml", set.Objects[other])
+	case r == nil && other != nil:
+		return nil, other
 	case r == nil && len(set.Values)+len(set.Vaults()) == 0 && len(set.ValuesInDirectories) == 1:
 		r, set.Values = &release{}, set.ValuesInDirectories
 	case r == nil && len(set.Values)+len(set.Vaults()) == 0 && len(set.ValuesInDirectories) > 1:
-		return nil, fmt.Errorf("the input has several values files, such as %s and %s, and no release that selects one: pass those for Vault by name, in Helm's order",
-			set.ValuesInDirectories[0].File, set.ValuesInDirectories[1].File)
+		return nil, unselected{fmt.Errorf("the input has several values files, such as %s and %s, and no release that selects one: pass those for Vault by name, in Helm's order",
+			set.ValuesInDirectories[0].File, set.ValuesInDirectories[1].File)}
 	case r == nil && len(set.Values) == 0 && opts.Optional:
 		return set, nil
 	case r == nil && len(set.Values) == 0:
-		return nil, fmt.Errorf("the input has no values file, and no HelmRelease or Application for chart %s: pass one by its file name, or omit --chart", c.Name())
+		return nil, unselected{fmt.Errorf("the input has no values file, and no HelmRelease or Application for chart %s: pass one by its file name, or omit --chart", c.Name())}
 	case r == nil:
 		r = &release{}
 	}
@@ -114,11 +117,11 @@ func withChart(ctx context.Context, set *manifest.Set, opts Options) (*manifest.
 }
 
 // requireNoChart returns the command that gets the chart, if the input only has a release of it.
-func requireNoChart(set *manifest.Set, namespace string) error {
+func requireNoChart(set *manifest.Set, opts Options) error {
 	if len(set.Vaults()) > 0 {
 		return nil
 	}
-	r, err := selectRelease(set, namespace, "vault", "openbao")
+	r, err := selectRelease(set, opts, productCharts...)
 	if r == nil || r.chart == "" {
 		return err
 	}

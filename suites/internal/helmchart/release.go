@@ -21,6 +21,8 @@ const (
 type release struct {
 	object          field
 	name, namespace string
+	// id is the name of the HelmRelease or the Application.
+	id string
 	// chart is empty if the chart is a directory in Git, or is named by another object.
 	chart, version, repository string
 	// source is the entry of an Application that has the chart.
@@ -33,29 +35,50 @@ func (r *release) String() string { return r.object.Object.String() + " at " + r
 
 func kindOf(o manifest.Object) string { return o.GroupVersionKind().GroupKind().String() }
 
-// selectRelease returns the release of a chart; nil if there is none. If no release names the chart, one that names no
-// chart is selected by its own name.
-func selectRelease(set *manifest.Set, namespace string, charts ...string) (*release, error) {
-	var all []*release
+func (r *release) hasName(name string) bool { return name != "" && (r.id == name || r.name == name) }
+
+func where(from []*release, keep func(*release) bool) []*release {
+	return slices.DeleteFunc(slices.Clone(from), func(r *release) bool { return !keep(r) })
+}
+
+// releasesOf returns the releases of a chart. If none names the chart, those that name no chart are selected by their own
+// name, or else those that an ApplicationSet generates.
+func releasesOf(set *manifest.Set, charts ...string) []*release {
+	var all, generated []*release
 	for _, o := range set.Objects {
 		switch kindOf(o) {
 		case fluxRelease:
 			all = append(all, fluxReleaseOf(set, rootOf(o)))
 		case argoApplication:
 			all = append(all, argoReleasesOf(rootOf(o))...)
+		case argoApplicationSet:
+			generated = append(generated, generatedReleasesOf(rootOf(o))...)
 		}
 	}
-	where := func(from []*release, keep func(*release) bool) []*release {
-		return slices.DeleteFunc(slices.Clone(from), func(r *release) bool { return !keep(r) })
-	}
-	found := where(all, func(r *release) bool { return slices.Contains(charts, path.Base(r.chart)) })
+	ofChart := func(r *release) bool { return slices.Contains(charts, path.Base(r.chart)) }
+	found, generated := where(all, ofChart), where(generated, ofChart)
 	if len(found) == 0 {
 		found = where(all, func(r *release) bool {
-			return r.chart == "" && (len(all) == 1 || slices.Contains(charts, r.object.GetName()))
+			return r.chart == "" && (len(all) == 1 && len(generated) == 0 || slices.Contains(charts, r.id))
 		})
 	}
-	if inNamespace := where(found, func(r *release) bool { return r.namespace == namespace }); len(inNamespace) > 0 && namespace != "" {
-		found = inNamespace
+	if len(found) == 0 {
+		return generated
+	}
+	return found
+}
+
+// selectRelease returns the release of a chart; nil if there is none.
+func selectRelease(set *manifest.Set, opts Options, charts ...string) (*release, error) {
+	found := releasesOf(set, charts...)
+	for _, selects := range []func(*release) bool{
+		func(r *release) bool { return opts.Namespace != "" && r.namespace == opts.Namespace },
+		func(r *release) bool { return r.hasName(opts.Release) },
+		func(r *release) bool { return r.id == opts.Release },
+	} {
+		if selected := where(found, selects); len(selected) > 0 {
+			found = selected
+		}
 	}
 	switch len(found) {
 	case 0:
@@ -63,14 +86,40 @@ func selectRelease(set *manifest.Set, namespace string, charts ...string) (*rele
 	case 1:
 		return found[0], nil
 	}
-	return nil, fmt.Errorf("%s and %s both install the chart: select one with --namespace, or pass the files of one environment", found[0], found[1])
+	first, second, fix := found[0], found[1], ""
+	if first.id != second.id {
+		fix = fmt.Sprintf("select one with --release %s or --release %s, or ", shellWord(first.id, "NAME"), shellWord(second.id, "NAME"))
+	} else if first.namespace != second.namespace {
+		fix = "select one with --namespace, or "
+	}
+	return nil, unselected{fmt.Errorf("%s and %s both install the chart: %spass the files of one environment", first, second, fix)}
+}
+
+// notEvaluated returns an error if an object installs the chart in a way that has no release.
+func notEvaluated(set *manifest.Set, chart string) error {
+	for _, o := range set.Objects {
+		if kind := kindOf(o); (kind == argoApplicationSet || kind == "HelmChart.helm.cattle.io") && namesChart(o, chart) {
+			return rootOf(o).errorf("%s is not evaluated: pass only its Helm values in a file or, "+
+				"for an ApplicationSet, the output of argocd appset generate -o yaml", o)
+		}
+	}
+	return nil
+}
+
+// namesChart reports whether a value in an object is the name of a chart, or a path that ends with it.
+func namesChart(o manifest.Object, chart string) (found bool) {
+	mapLeaves(nil, o.Object["spec"], func(_ []string, leaf any) any {
+		found = found || path.Base(fmt.Sprint(leaf)) == chart
+		return leaf
+	})
+	return found
 }
 
 func fluxReleaseOf(set *manifest.Set, o field) *release {
 	spec := o.at("spec")
 	chart, target := spec.at("chart", "spec"), spec.at("targetNamespace").text()
 	r := &release{
-		object: o, name: cmp.Or(spec.at("releaseName").text(), strings.TrimPrefix(target+"-"+o.GetName(), "-")), namespace: cmp.Or(target, o.GetNamespace()),
+		object: o, id: o.GetName(), name: cmp.Or(spec.at("releaseName").text(), strings.TrimPrefix(target+"-"+o.GetName(), "-")), namespace: cmp.Or(target, o.GetNamespace()),
 		skipSchema: spec.at("install", "disableSchemaValidation").value == true || spec.at("upgrade", "disableSchemaValidation").value == true,
 	}
 	if kind := chart.at("sourceRef", "kind").text(); kind == "GitRepository" || kind == "Bucket" {
@@ -92,7 +141,8 @@ func argoReleasesOf(o field) (all []*release) {
 		sources = []field{o.at("spec", "source")}
 	}
 	for _, s := range sources {
-		r := &release{object: o, source: s, name: cmp.Or(s.at("helm", "releaseName").text(), o.GetName()), namespace: o.at("spec", "destination", "namespace").text()}
+		r := &release{object: o, source: s, id: o.at("metadata", "name").text(), namespace: o.at("spec", "destination", "namespace").text()}
+		r.name = cmp.Or(s.at("helm", "releaseName").text(), r.id)
 		r.skipSchema = s.at("helm", "skipSchemaValidation").value == true
 		r.chart = s.at("chart").text()
 		if r.chart != "" {

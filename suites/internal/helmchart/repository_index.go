@@ -1,0 +1,157 @@
+package helmchart
+
+import (
+	"bytes"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"sigs.k8s.io/yaml"
+
+	"github.com/vaultproof/vaultproof/pkg/bounded"
+	"github.com/vaultproof/vaultproof/pkg/manifest"
+	"github.com/vaultproof/vaultproof/suites/internal/kustomization"
+)
+
+// repository is an index of the files in a directory that concern Vault. Its paths start with root.
+type repository struct {
+	root string
+	// charts are the names under which Vault is installed.
+	charts []string
+	// files are all regular YAML and JSON files.
+	files []string
+	// installers are the files with a release of the chart or with a Vault server.
+	installers []string
+	// values are the values files that may be for the chart.
+	values []string
+	// parents has the directories of the kustomizations that list a file or a directory as a resource.
+	parents map[string][]string
+	// auxiliary are the other files that kustomizations name, such as patches.
+	auxiliary map[string]bool
+	// overlays are the directories of the kustomizations that do more than list resources.
+	overlays map[string]bool
+}
+
+// indexRepository ignores the files that it cannot read, because a repository also has templates and other tools' files.
+func indexRepository(root string, charts ...string) *repository {
+	r := &repository{root: root, charts: charts, parents: map[string][]string{}, auxiliary: map[string]bool{}, overlays: map[string]bool{}}
+	_ = fs.WalkDir(os.DirFS(root), ".", func(name string, entry fs.DirEntry, err error) error {
+		path := filepath.Join(root, name)
+		switch {
+		case err != nil:
+		case entry.IsDir() && (name != "." && strings.HasPrefix(entry.Name(), ".") || isChartTemplates(path)):
+			return fs.SkipDir
+		case entry.Type().IsRegular() && slices.Contains([]string{".yaml", ".yml", ".json"}, filepath.Ext(name)):
+			r.add(path)
+		}
+		return nil
+	})
+	r.installers = slices.DeleteFunc(r.installers, func(path string) bool { return r.auxiliary[path] && len(r.parents[path]) == 0 })
+	return r
+}
+
+func isChartTemplates(dir string) bool {
+	return filepath.Base(dir) == "templates" && readFields(filepath.Join(filepath.Dir(dir), "Chart.yaml")).value != nil
+}
+
+// readFields returns the content of a small YAML file. Its value is nil if there is no such file.
+func readFields(path string) (f field) {
+	info, err := os.Lstat(path)
+	if err != nil || !info.Mode().IsRegular() { // opening a named pipe would block
+		return f
+	}
+	data, err := bounded.ReadFile(path, bounded.LargestText)
+	if err != nil || yaml.Unmarshal(data, &f.value) != nil {
+		return field{}
+	}
+	return f
+}
+
+// listsChart reports whether a list, such as the dependencies of a chart, has an item with one of the names.
+func listsChart(list field, charts ...string) bool {
+	return slices.ContainsFunc(list.items(), func(item field) bool { return slices.Contains(charts, item.at("name").text()) })
+}
+
+func (r *repository) mentionsChart(text []byte) bool {
+	return slices.ContainsFunc(r.charts, func(name string) bool { return bytes.Contains(text, []byte(name)) })
+}
+
+func (r *repository) add(path string) {
+	r.files = append(r.files, path)
+	if kustomization.File(filepath.Dir(path)) == path {
+		r.addKustomization(path)
+		return
+	}
+	data, err := bounded.ReadFile(path, manifest.MaxSize)
+	relative, _ := filepath.Rel(r.root, path) // it starts with the root
+	if err != nil || !r.mentionsChart(data) && !r.mentionsChart([]byte(relative)) {
+		return
+	}
+	set, err := manifest.Parse(path, data)
+	if err == nil {
+		if r.installs(set) {
+			r.installers = append(r.installers, path)
+		}
+		return
+	}
+	values, err := manifest.ParseValues(path, data)
+	if err != nil {
+		return
+	}
+	wrapped := slices.ContainsFunc(r.charts, func(name string) bool { return rootOf(values).at(name, "server").value != nil })
+	if wrapped || rootOf(values).at("server").value != nil && r.mentionsChart([]byte(relative)) {
+		r.values = append(r.values, path)
+	}
+}
+
+func (r *repository) installs(set *manifest.Set) bool {
+	named := func(release *release) bool {
+		inGit := release.source.at("path").text() != "" // what it points to is indexed by itself
+		return release.chart != "" || !inGit && slices.Contains(r.charts, release.id)
+	}
+	return len(set.Vaults()) > 0 || slices.ContainsFunc(releasesOf(set, r.charts...), named) ||
+		slices.ContainsFunc(r.charts, func(name string) bool { return notEvaluated(set, name) != nil })
+}
+
+func (r *repository) addKustomization(path string) {
+	dir, fields := filepath.Dir(path), readFields(path)
+	if listsChart(fields.at("helmCharts"), r.charts...) {
+		r.installers, r.parents[path] = append(r.installers, path), []string{dir}
+	}
+	mapLeaves(nil, fields.value, func(at []string, leaf any) any {
+		named := filepath.Join(dir, fmt.Sprint(leaf))
+		if len(at) == 2 && slices.Contains([]string{"resources", "bases", "components"}, at[0]) {
+			r.parents[named] = append(r.parents[named], dir)
+		} else if len(at) > 0 && !slices.Contains([]string{"apiVersion", "kind", "metadata"}, at[0]) {
+			r.auxiliary[named], r.overlays[dir] = true, true
+		}
+		return leaf
+	})
+}
+
+// overlaysOf returns the overlays that include a file, directly or through other kustomizations.
+func (r *repository) overlaysOf(file string) []string {
+	including := []string{file}
+	for i := 0; i < len(including); i++ {
+		for _, parent := range r.parents[including[i]] {
+			if !slices.Contains(including, parent) {
+				including = append(including, parent)
+			}
+		}
+	}
+	return slices.DeleteFunc(including, func(path string) bool { return !r.overlays[path] })
+}
+
+// valuesFilesOf returns the files of the repository that an Application takes from a source with ref.
+func (r *repository) valuesFilesOf(release *release) (files []string) {
+	for _, name := range release.source.at("helm", "valueFiles").items() {
+		path := filepath.Join(r.root, pathPrefix.ReplaceAllString(name.text(), ""))
+		if strings.HasPrefix(name.text(), "$") && slices.Contains(r.files, path) {
+			files = append(files, path)
+		}
+	}
+	return files
+}
