@@ -21,6 +21,7 @@ func TestLintWithAChart(t *testing.T) {
 		{[]string{values, "--chart", chart}, 1, values + ":6: error TLS-05"},
 		{[]string{values, "--chart", chart, "--release", "store", "-n", "prod"}, 1, "StatefulSet prod/store"},
 		{[]string{values, "--chart", chart, "--base", rendered}, 1, "upgrade from 2.0.4 to 1.21.4"},
+		{[]string{rendered, "--only-introduced"}, 2, "--only-introduced requires --base"},
 		{[]string{values}, 2, "pass its chart with --chart"},
 		{[]string{rendered, "--chart", chart}, 2, "or omit --chart"},
 		{[]string{values, "--chart="}, 2, "--chart is empty"},

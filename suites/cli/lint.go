@@ -60,6 +60,7 @@ Exit codes: 0 no error, 1 an error, such as a configuration that was not seen, 2
 	flags := cmd.Flags()
 	flags.VarP(parsed(&l.format, parseLintFormat), "output", "o", "output `FORMAT`: text, json, sarif, markdown or github")
 	flags.StringArrayVar(&l.base, "base", nil, "`FILE` or directory of the manifests that are deployed now; marks the findings that the change introduces, adds the upgrade checks, and can be repeated")
+	flags.BoolVar(&l.opts.OnlyIntroduced, "only-introduced", false, "with --base, fail only for the findings that the change introduces")
 	flags.Var(parsed(&l.opts.FailOn, lint.ParseRisk), "fail-on", "lowest `RISK` that fails the run: data, outage, exposure or safeguard (default: any finding of a MUST check)")
 	flags.StringVar(&l.opts.To, "to", "", "`VERSION` or image to upgrade to; adds the upgrade checks")
 	flags.StringVar(&l.opts.Changes, "changes", "", "YAML `FILE` of Vault changes to check in addition to the built-in ones")
@@ -108,6 +109,8 @@ func (l *lintCall) evaluate(cmd *cobra.Command, paths []string) (_ *lint.Result,
 		return nil, errors.New("standard input cannot be both the manifests and --base: write one of them to a file")
 	case cmd.Flags().Changed("to") && l.opts.To == "", slices.Contains(l.base, ""): // most likely an unset variable
 		return nil, errors.New("--to or --base is empty: set it, or omit the flag")
+	case l.opts.OnlyIntroduced && len(l.base) == 0:
+		return nil, errors.New("--only-introduced requires --base with the manifests that are deployed now")
 	}
 	if l.options.TargetFile != "" {
 		if l.opts.Target, err = target.LoadFile(l.options.TargetFile); err != nil {

@@ -79,6 +79,14 @@ func (b *builder) finish() {
 		}
 	}
 	findings = mergeRepeated(findings)
+	for i, f := range findings {
+		if b.OnlyIntroduced && f.Severity == Error && !f.introduced() {
+			findings[i].Severity = Warning
+			for j := range f.Related {
+				f.Related[j].Severity = Warning
+			}
+		}
+	}
 	slices.SortStableFunc(findings, compareFindings)
 	for _, f := range consequences {
 		attach(findings, f)

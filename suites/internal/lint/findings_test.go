@@ -100,6 +100,21 @@ func TestFindingWithAnOldAndANewCauseIsListedOnce(t *testing.T) {
 	}
 }
 
+func TestOnlyIntroduced(t *testing.T) {
+	old := []string{"allowPrivilegeEscalation: false", "allowPrivilegeEscalation: true", "vault:2.0.4", "vault:2.0.3"}
+	for want, change := range map[string][]string{
+		"warning ISO-04":                  {"vault:2.0.3", "vault:2.0.4"},
+		"error ISO-09, warning ISO-04":    {"maxUnavailable: 1", "maxUnavailable: 2"},
+		"error downgrade, warning ISO-04": {"vault:2.0.3", "vault:2.0.2"},
+		"error ISO-04+ISO-04":             {"drop: [ALL]", "drop: []"},
+	} {
+		result := run(t, edited(t, slices.Concat(old, change)...), Options{Base: parse(t, edited(t, old...)), OnlyIntroduced: true})
+		if got := outline(result); got != want || (result.Verdict == Failed) != strings.HasPrefix(want, "error") {
+			t.Errorf("got %s with %s, want %s", result.Verdict, got, want)
+		}
+	}
+}
+
 func TestFailOn(t *testing.T) {
 	// A missing safeguard in a MUST check, and the risk of an outage in a SHOULD check.
 	text := edited(t, "nodeSelector: {dedicated: vault}", "", "DoNotSchedule", "ScheduleAnyway")

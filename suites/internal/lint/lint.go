@@ -38,6 +38,8 @@ type Options struct {
 	// FailOn is the lowest risk that fails the run, whatever the level of the check. If it is empty, every finding of a
 	// MUST check does.
 	FailOn Risk
+	// OnlyIntroduced turns the errors that Base also has into warnings.
+	OnlyIntroduced bool
 }
 
 // subject is the Vault in a set of manifests.
@@ -111,6 +113,7 @@ func Run(ctx context.Context, set *manifest.Set, opts Options) (*Result, error) 
 		b.markIntroduced(base.Findings)
 	}
 	b.judged.Accepted, b.FailOn, b.observed = accepted, opts.FailOn, b.Findings
+	b.OnlyIntroduced = opts.OnlyIntroduced && base != nil
 	b.finish()
 	b.pointToValues(set)
 	if b.addChartFix(ctx, set, opts.Target) != nil { // the error may quote the input

@@ -159,6 +159,8 @@ type Result struct {
 	Upgrade *Upgrade `json:"upgrade,omitempty"`
 	// FailOn is [Options.FailOn].
 	FailOn Risk `json:"failOn,omitempty"`
+	// OnlyIntroduced is [Options.OnlyIntroduced].
+	OnlyIntroduced bool `json:"onlyIntroduced,omitempty"`
 	// Findings are ordered by risk, after a configuration that was not seen and disclosed secrets. General advice and
 	// accepted findings come last.
 	Findings []Finding `json:"findings"`

@@ -122,6 +122,9 @@ func (r *Result) summary() string {
 	if r.FailOn != "" {
 		scope = fmt.Sprintf(" (--fail-on %s)", r.FailOn)
 	}
+	if r.OnlyIntroduced {
+		scope += " (--only-introduced)"
+	}
 	if slices.ContainsFunc(r.Findings, func(f Finding) bool { return f.Introduced != nil }) {
 		scope += fmt.Sprintf("; %d introduced by this change", len(slices.DeleteFunc(slices.Clone(r.Findings), func(f Finding) bool { return !f.introduced() })))
 	}
