@@ -50,7 +50,10 @@ var (
 )
 
 var _ = conformance.Assert(act02, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
-	g.Expect(r.Target.ActiveService).NotTo(BeEmpty(), noService(r.Target))
+	unmatched := checkSelectors(ctx, r)
+	if unmatched != nil {
+		return unmatched
+	}
 
 	r.By("finding the active pod")
 	states := conformance.Observe(r.Target.State(ctx))
@@ -94,7 +97,7 @@ var _ = conformance.Lint(act02, conformance.Static{
 })
 
 func staticActiveService(ctx context.Context, r *conformance.Case) error {
-	unmatched := staticSelectors(ctx, r)
+	unmatched := checkSelectors(ctx, r)
 	if unmatched != nil {
 		return unmatched
 	}

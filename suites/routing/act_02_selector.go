@@ -18,15 +18,15 @@ import (
 var runtimeLabel = regexp.MustCompile(
 	`^((vault|openbao)-(active|initialized|sealed|perf-standby|version)|(controller-revision|pod-template)-hash|topology\.kubernetes\.io/.*)$`)
 
-// staticSelectors reports a Service that is meant for Vault's clients, but selects a label that no Vault pod has.
-func staticSelectors(ctx context.Context, r *conformance.Case) error {
+// checkSelectors reports a Service that is meant for Vault's clients, but selects a label that no Vault pod has.
+func checkSelectors(ctx context.Context, r *conformance.Case) error {
 	t := r.Target
 	pods, services := conformance.Observe(r.Pods(ctx)), conformance.Observe(listServices(ctx, t))
 	workload := t.StatefulSet + t.Deployment
 	var errs []error
 	for _, s := range services {
 		key := unmatchedLabel(s.Spec.Selector, pods, t.ActiveLabel)
-		if key == "" || s.Spec.ClusterIP == corev1.ClusterIPNone {
+		if key == "" || len(pods) == 0 || s.Spec.ClusterIP == corev1.ClusterIPNone {
 			continue
 		}
 		problem := fmt.Sprintf("the selector of Service %s has %s=%s, but the Vault pods have the labels %s, so it has no endpoints",

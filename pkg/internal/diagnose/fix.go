@@ -103,7 +103,8 @@ func fence(r Run, _ string) string {
 }
 
 func activeRoute(r Run, _ string) string {
-	return unless(r.Traits.ActiveRoute, "Route clients through a Service that selects only the active pod.")
+	return unless(r.Traits.ActiveRoute || r.Traits.ReadinessRoute,
+		"Route clients through a Service that selects only the active pod.")
 }
 
 func selector(r Run, usual string) string {
