@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"net"
 	"net/http"
@@ -84,27 +83,6 @@ func follow(ctx context.Context, client kubernetes.Interface, namespace, name st
 			}
 		}
 		return "", fmt.Errorf("Deployment %s has no ready pod", deployment)
-	}
-}
-
-// Get returns a function for [Vault.Inject] that requests url, and fails unless the status is 2xx.
-func Get(url string) func(context.Context) error {
-	transport := &http.Transport{} // without a proxy
-	return func(ctx context.Context) error {
-		request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
-		if err != nil {
-			return err
-		}
-		response, err := transport.RoundTrip(request)
-		if err != nil {
-			return err
-		}
-		defer response.Body.Close()
-		body, err := io.ReadAll(io.LimitReader(response.Body, 1<<20))
-		if response.StatusCode/100 != 2 {
-			return fmt.Errorf("%s: %.400s", response.Status, body)
-		}
-		return err
 	}
 }
 

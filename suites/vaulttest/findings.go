@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 )
 
@@ -20,53 +19,113 @@ const (
 	CacheExpired  Problem = "cache expired"  // it served without Vault at first, but not until the fault ended
 	SecretChanged Problem = "secret changed" // a KV secret was overwritten or deleted
 	LeaseLost     Problem = "lease lost"     // its token or database lease ended and was not replaced
+	WrongValue    Problem = "wrong value"    // a successful response lacked the secret's value, or had an earlier one
+	Stale         Problem = "stale"          // it followed a rotation before the faults, but not after them
+	NotStarted    Problem = "not started"    // it started while Vault was sealed, and did not serve after Vault resumed
 	NotReached    Problem = "not reached"    // the fault cannot have reached it
 	NotTested     Problem = "not tested"     // the fault or an observation was not possible
 )
 
-// Finding is a problem of one application during one fault.
+// Finding is a problem of one application during one step of Verify.
 type Finding struct {
-	// Request is App, followed by the path if there is one.
+	// Request is App, followed by the path if the problem concerns one. Fault is the name of the step.
 	App, Request, Fault string
 	Problem             Problem
-	// Cause is what usually causes it, and Result shows what happened and when.
+	// Cause is what usually causes it, and Result shows what happened and when. Result is empty for the steps Rotate and
+	// ColdStart.
 	Cause  string
 	Result Result
+	// Fix names the setting or pattern that fixes the usual cause. Detail has the evidence that Result lacks.
+	Fix, Detail string
 }
 
 // String returns the message with which Verify fails.
 func (f Finding) String() string {
-	if f.Result.Fault == "" {
-		return fmt.Sprintf("%s, %s: %s: %s", f.App, f.Fault, f.Problem, f.Cause)
+	text := fmt.Sprintf("%s, %s: %s\nusual cause: %s\nfix: %s", cmp.Or(f.Request, f.App), f.Fault, f.Problem, f.Cause, f.Fix)
+	if f.Result.Fault != "" {
+		text += "\n" + f.Result.String()
 	}
-	return fmt.Sprintf("%s, %s: %s\nusual cause: %s\n%s", f.Request, f.Fault, f.Problem, f.Cause, f.Result)
+	if f.Detail != "" {
+		text += "\n  " + f.Detail
+	}
+	return text
+}
+
+func (a *App) finding(step string, problem Problem, h hint, detail string) Finding {
+	return Finding{App: a.Name, Request: a.Name, Fault: step, Problem: problem, Cause: h.cause, Fix: h.fix, Detail: detail}
+}
+
+// unsupported is the outcome of a step that requires the hardened stack.
+func (a *App) unsupported(step string) outcome {
+	return outcome{findings: []Finding{a.finding(step, NotTested, needsHardenedStack, "")}, instead: "allowed:"}
+}
+
+// evaluateFault combines the results of the application's requests.
+func (a *App) evaluateFault(s step, results map[string]Result) (o outcome) {
+	for _, name := range slices.Sorted(maps.Keys(a.calls)) {
+		r := results[name]
+		r.Restarts = slices.Clone(r.Restarts)
+		for i, restart := range r.Restarts {
+			r.Restarts[i].Log = a.secrets.redact(restart.Log)
+		}
+		o.lag = max(o.lag, r.Lag)
+		a.needsVault = a.needsVault || r.App.CutShort
+		a.usedVault = a.usedVault || r.missed == ""
+		a.heldToken = a.heldToken || r.missed == "" && !r.affected() && len(r.Restarts) == 0
+		if len(r.ChangedSecrets) > 0 {
+			a.stopCheckingValues(r.ChangedSecrets...)
+		}
+		o.findings = append(o.findings, a.evaluate(s, name, r)...)
+		if a.wrong[name] == nil {
+			continue
+		}
+		detail, persists := a.wrong[name].take(r.At)
+		if detail != "" && len(a.served) > 0 {
+			f := a.finding(s.name, WrongValue, cachesError, detail)
+			f.Request, f.Result = name, r
+			o.findings = append(o.findings, f)
+			o.broken = o.broken || persists && !slices.Contains(a.Allow, WrongValue)
+		}
+	}
+	idle := !slices.ContainsFunc(slices.Collect(maps.Keys(a.calls)), func(name string) bool { return !results[name].idle })
+	if idle && a.mayBeIdle() {
+		a.idle, o.instead = true, notAffected
+	}
+	return o
+}
+
+// mayBeIdle reports whether a later step evaluates an application that a fault finds without a token. ColdStart does
+// that for one that reads its secret only at its start. One that has lost its token could hide that behind a cache,
+// unless its values are checked.
+func (a *App) mayBeIdle() bool {
+	return a.follows() || a.restartable && (!a.heldToken || len(a.served) > 0)
 }
 
 // evaluate returns the problems in the result of one of an application's requests.
 func (a *App) evaluate(s step, request string, r Result) (findings []Finding) {
-	check := func(problem Problem, found bool, cause string) {
+	check := func(problem Problem, found bool, h hint) {
 		if found {
-			findings = append(findings, Finding{a.Name, request, s.name, problem, cause, r})
+			f := a.finding(s.name, problem, h, "")
+			f.Request, f.Result = request, r
+			findings = append(findings, f)
 		}
 	}
-	if s.needsSidecar && r.Fault == "" {
-		check(NotTested, true, "only the hardened stack supports this fault; to accept that, allow NotTested")
-		return findings
-	}
 	logsInPerRequest := s.revokes && a.needsVault // so it may have no token to revoke
+	missed := r.missed != "" && !logsInPerRequest
 	restarted := len(r.Restarts) > 0
 	late := r.Calls == 0 || r.Lag > a.ResumeWithin+s.grace
 	undecided := r.App.Open && !late // Vault never served for as long as the application may take
-	check(NotResumed, !r.unstable && late, s.cause)
-	check(NotTested, undecided || r.unstable && late, "Vault kept failing after the fault, because the cluster lacks CPU")
-	check(Restarted, restarted, "the process exits after an error from Vault, or its liveness probe depends on Vault")
-	check(Unready, !restarted && len(r.Unready) > 0, "the readiness probe depends on Vault, so all replicas leave the Service")
-	check(Unready, !restarted && len(r.stillUnready) > 0, "one replica lost its token or lease, and did not replace it")
-	check(CacheExpired, !restarted && r.cacheExpired(), "the cache discards a value that it cannot refresh")
-	check(SecretChanged, len(r.ChangedSecrets) > 0, "the client treats a failed read as a missing secret, and generates a new one")
-	check(LeaseLost, len(r.lost) > 0, "the client stops renewing after an error, or does not replace what has ended")
-	check(NotReached, r.missed != "" && !logsInPerRequest, "the fault does not select its pod, or it rarely calls Vault after its start")
-	check(NotTested, len(r.Untested) > 0, "the setup of the test; see the last line")
+	check(NotResumed, !r.unstable && late, s.hint)
+	check(NotTested, undecided || r.unstable && late, unstableVault)
+	check(Restarted, restarted, exitsOnError)
+	check(Unready, !restarted && len(r.Unready) > 0, readinessNeedsVault)
+	check(Unready, !restarted && len(r.stillUnready) > 0, replicaStaysUnready)
+	check(CacheExpired, !restarted && r.cacheExpired(), discardsCache)
+	check(SecretChanged, len(r.ChangedSecrets) > 0, overwritesSecret)
+	check(LeaseLost, len(r.lost) > 0, losesLease)
+	check(NotReached, missed && !r.idle && !s.revokes, notSelected)
+	check(NotReached, missed && (r.idle && !a.mayBeIdle() || !r.idle && s.revokes), neverUsesVault)
+	check(NotTested, len(r.Untested) > 0, unobserved)
 	return findings
 }
 
@@ -84,32 +143,4 @@ func (r Result) cacheExpired() bool {
 	began := r.Outages[app].Start
 	unreadyFirst := len(r.Unready) > 0 && r.Unready[0].Start.Before(began.Add(pollInterval))
 	return !unreadyFirst && began.Sub(r.vaultOutages[vault].Start) > 5*time.Second
-}
-
-// report reports each problem of the application once, and returns its cell of the table.
-func (a *App) report(t T, s step, results map[string]Result, fail func(T, Finding)) string {
-	var lag time.Duration
-	var verdict string
-	var problems []string
-	for _, name := range slices.Sorted(maps.Keys(a.calls)) {
-		lag = max(lag, results[name].Lag)
-		a.needsVault = a.needsVault || results[name].App.CutShort
-		for _, f := range a.evaluate(s, name, results[name]) {
-			if slices.Contains(problems, string(f.Problem)) {
-				continue
-			}
-			problems = append(problems, string(f.Problem))
-			if slices.Contains(a.Allow, f.Problem) {
-				t.Logf("allowed: %s", f)
-				continue
-			}
-			fail(t, f)
-			verdict = "FAIL"
-			a.stopped = a.stopped || f.Result.App.Open || f.Problem == NotResumed || f.Problem == LeaseLost
-		}
-	}
-	if results == nil {
-		verdict = cmp.Or(verdict, "allowed:")
-	}
-	return strings.TrimSpace(cmp.Or(verdict, fmt.Sprintf("ok %.1fs", lag.Seconds())) + " " + strings.Join(problems, ", "))
 }

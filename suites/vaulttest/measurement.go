@@ -38,6 +38,7 @@ type measurement struct {
 	timeout, warmUp time.Duration      // for the recovery, and at least for the first successful calls
 	needsLogin      bool               // an application without a token is not tested
 	errorsOnly      bool               // a slow call that succeeds is no outage
+	awaitsDuring    bool               // the fault lasts until During has returned, or for timeout
 	observer        *observer          // set before the fault
 	unreachable     *atomic.Bool
 
@@ -221,6 +222,9 @@ func (m *measurement) hold(ctx context.Context, prober faultLoad) error {
 		for _, a := range m.apps {
 			a.servedByUndo = a.served(since)
 			finished = finished && a.servedByUndo
+		}
+		if m.awaitsDuring {
+			return closed(m.acted)
 		}
 		cannotRecover := !m.vaultServed || m.blocksSome
 		return time.Since(since) >= m.Hold && (finished || m.Hold > 0 && cannotRecover)

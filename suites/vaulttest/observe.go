@@ -179,7 +179,7 @@ func (o *observer) addTenants(r *Result, s subject, needsLogin bool) {
 	if longest > max(longestTTL, r.Observed) {
 		r.Untested = append(r.Untested, fmt.Sprintf("renewal was not tested, because a token or lease lasts %s: "+
 			"shorten its TTL before the application starts, and request no longer increment", longest.Round(time.Second)))
-	} else if needsLogin && !reached {
-		r.missed = "it maintained no token of the tenant, and none of its calls failed"
+	} else if needsLogin && !reached && r.missed == "" {
+		r.missed, r.idle = "it maintained no token of the tenant, and none of its calls failed", true
 	}
 }

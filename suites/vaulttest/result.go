@@ -55,6 +55,7 @@ type Result struct {
 	lost         []string // the tokens and leases that were not replaced
 	stillUnready []string // replicas of workloads that kept a ready pod
 	missed       string   // why the fault cannot have reached the application
+	idle         bool     // it missed the fault because it did not use Vault
 	usesDatabase bool
 	unstable     bool // Vault was out for a quarter of the time after its recovery
 	lastError    string
@@ -141,7 +142,7 @@ func (r Result) String() string {
 		}
 	}
 	if failed > 0 {
-		text += fmt.Sprintf("; %d of %d calls failed, most often with: %s", failed, r.Calls, usual)
+		text += fmt.Sprintf("\n  %d of %d calls failed, most often with: %s", failed, r.Calls, usual)
 	}
 	since := func(at time.Time) time.Duration { return at.Sub(r.At).Round(100 * time.Millisecond) }
 	text += fmt.Sprintf("\n  the fault lasted %s, and the observation another %s; median latency %s before the fault, %s during it",

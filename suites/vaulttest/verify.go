@@ -5,15 +5,21 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
+	"net/http"
 	"slices"
 	"strings"
-	"testing"
-	"text/tabwriter"
 	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/vaultproof/vaultproof/pkg/portforward"
 )
 
 // The defaults of Verify. Tokens and leases outlast an election, but not the longer faults.
 const shortTokenTTL, shortLeaseTTL, defaultResumeLimit = 10 * time.Second, 15 * time.Second, 10 * time.Second
+
+const defaultRefreshLimit = 30 * time.Second
 
 // App describes an application for [Vault.Verify].
 type App struct {
@@ -31,19 +37,45 @@ type App struct {
 	Call func(context.Context) error
 	// ResumeWithin is how long it may fail while Vault serves. The default is 10 s.
 	ResumeWithin time.Duration
+	// Encode returns the text with which a response reflects a secret value, such as a signature. It is called with each
+	// value of the tenant's KV secrets. Verify finds a value without it if it is plain, escaped, in base64 or
+	// hexadecimal, or a common digest.
+	Encode func(value string) string
+	// RefreshWithin is how long Verify waits to see whether it follows a rotated secret. The default is 30 s.
+	RefreshWithin time.Duration
 	// Allow lists intended behavior, such as [Restarted]. It is reported, but does not fail the test.
 	Allow []Problem
 
-	subject    subject
-	calls      Apps
-	needsVault bool // its calls failed until a fault ended
-	stopped    bool // it did not recover, so later faults would reveal nothing
+	subject subject
+	calls   Apps
+	wrong   map[string]*wrongResponses // by the name of a call
+
+	workload    string // as workloadOf returns it
+	restartable bool
+	replicas    int           // that served before the faults
+	deployed    time.Time     // zero unless Verify deployed it
+	startup     time.Duration // until its pods were ready
+
+	secrets   *tenantSecrets
+	served    []*servedValue
+	responses []replica // some of its earlier ones
+
+	needsVault bool   // its calls failed until a fault ended
+	usedVault  bool   // a fault has reached it
+	heldToken  bool   // it kept a token through a fault
+	idle       bool   // a fault found it without a token
+	stoppedBy  string // the step from which it did not recover
+	notes      []string
 }
 
-// Verify tests whether applications survive Vault's faults, in about four minutes. It shortens their tenants' tokens
+// Verify tests whether applications survive Vault's faults, in about five minutes. It shortens their tenants' tokens
 // and database leases, deploys them, and injects [KillActive], [SealAll], [Unreachable] and [Tenant.RevokeTokens], each
-// as a subtest. For a tenant with a database, the last one revokes the leases instead. Verify prints a table, and fails
-// the test for each [Problem] that the application does not allow.
+// as a subtest. For a tenant with a database, the last one revokes the leases instead.
+//
+// Where a response contains a value of the tenant's KV secrets, Verify requires that value throughout. It rotates the
+// value before and after the faults, and restores it. Finally, it replaces the pods while Vault is sealed.
+//
+// Verify prints a table, and fails the test for each [Problem] that the application does not allow.
 func (v *Vault) Verify(t T, apps ...App) {
 	t.Helper()
 	v.verify(t, apps, func(t T, f Finding) { t.Errorf("%s", f) })
@@ -59,48 +91,42 @@ func (v *Vault) Findings(t T, apps ...App) (findings []Finding) {
 func (v *Vault) verify(t T, described []App, fail func(T, Finding)) {
 	t.Helper()
 	apps := v.deployApps(t, described)
-	rows := map[string]string{}
-	header := "application"
+	pods := &podSampler{client: v.Target.Client, transports: map[podPort]*http.Transport{}}
+	pods.dial = func(ctx context.Context, pod *corev1.Pod, port int) (net.Conn, error) {
+		return portforward.Dial(ctx, v.Target.Config, v.Target.Client, pod.Namespace, pod.Name, port)
+	}
+	defer pods.closeConnections()
+	v.change(t, "checking the applications before the faults", func(ctx context.Context) error {
+		defer pods.closeConnections() // the faults take minutes
+		return learnValues(ctx, pods.sample, apps, max(v.opts.RecoveryTimeout, time.Minute))
+	})
+	results := &table{apps: apps, fail: fail, cells: map[*App][]string{}}
+	defer func() {
+		t.Logf("results, with the time to resume after Vault, or to follow the rotation:\n%s", results)
+	}()
 	for _, s := range steps(apps) {
-		cells := map[string]string{}
-		running := slices.DeleteFunc(slices.Clone(apps), func(a *App) bool {
-			return a.stopped || s.revokes && !slices.Contains(s.tenants, a.Tenant)
+		results.run(t, s.name, s.appliesTo, "-", func(t T, running []*App) map[*App]outcome {
+			return v.runStep(t, s, running)
 		})
-		if len(running) > 0 {
-			subtest(t, s.name, func(t T) {
-				for _, a := range running { // in case an error stops the subtest
-					cells[a.Name] = "FAIL " + string(NotTested)
-					a.stopped = true
-				}
-				results := v.runStep(t, s, running)
-				for _, a := range running {
-					a.stopped = false
-					cells[a.Name] = a.report(t, s, results, fail)
-				}
-			})
-		}
-		header += "\t" + s.name
-		for _, a := range apps {
-			rows[a.Name] += "\t" + cmp.Or(cells[a.Name], "not run")
-		}
 	}
-	var text strings.Builder
-	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, header)
+	// The rotation comes first, because a restart would repair an application that has stopped refreshing.
+	results.run(t, rotateStep, (*App).follows, notChecked, func(t T, running []*App) (outcomes map[*App]outcome) {
+		v.change(t, "rotating the secrets", func(ctx context.Context) (err error) {
+			outcomes, err = checkRotation(ctx, pods.sample, apps, running)
+			return err
+		})
+		return outcomes
+	})
+	v.change(t, "restoring the secrets", func(ctx context.Context) error { return restoreSecrets(ctx, apps) })
 	for _, a := range apps {
-		fmt.Fprintln(table, a.Name+rows[a.Name])
+		if !a.restartable {
+			a.note(coldStartStep + " was not run, because App.Pod names no pod in the tenant's namespace")
+		}
 	}
-	_ = table.Flush() // a Builder never fails
-	t.Logf("results, with the time to resume after Vault:\n%s", &text)
-}
-
-// subtest runs body directly in Ginkgo, which has no subtests.
-func subtest(t T, name string, body func(T)) {
-	if parent, ok := t.(*testing.T); ok {
-		parent.Run(name, func(t *testing.T) { body(t) })
-	} else {
-		body(t)
-	}
+	restartable := func(a *App) bool { return a.restartable }
+	results.run(t, coldStartStep, restartable, notRun, func(t T, running []*App) map[*App]outcome {
+		return v.runColdStart(t, pods.sample, running)
+	})
 }
 
 // withDefaults validates the applications, and returns complete copies.
@@ -111,6 +137,8 @@ func withDefaults(described []App) (apps []*App, err error) {
 	for _, a := range described {
 		a.Name = cmp.Or(a.Name, strings.TrimPrefix(a.Pod, "deployment/"), a.Tenant.Namespace)
 		a.ResumeWithin = cmp.Or(a.ResumeWithin, defaultResumeLimit)
+		a.RefreshWithin = cmp.Or(a.RefreshWithin, defaultRefreshLimit)
+		a.wrong = map[string]*wrongResponses{}
 		switch {
 		case a.Tenant.state == nil:
 			return nil, fmt.Errorf("App %q: set Tenant to a result of Vault.Tenant", a.Name)
@@ -120,6 +148,10 @@ func withDefaults(described []App) (apps []*App, err error) {
 			return nil, fmt.Errorf("App %q: set Pod to deployment/NAME, or to a pod's name such as web-0", a.Name)
 		case a.ResumeWithin < 0, a.ResumeWithin > maxRecoveryTimeout, slices.Contains(a.Allow, NotResumed):
 			return nil, fmt.Errorf("App %q: to allow a slow recovery, set ResumeWithin to at most %s", a.Name, maxRecoveryTimeout)
+		case a.RefreshWithin < 0:
+			return nil, fmt.Errorf("App %q: set RefreshWithin to the refresh interval of its cache, or omit it", a.Name)
+		case a.Encode != nil && len(a.Paths) == 0:
+			return nil, fmt.Errorf("App %q: Encode describes the responses for Paths: set them too", a.Name)
 		case slices.ContainsFunc(apps, func(other *App) bool { return other.Name == a.Name }):
 			return nil, fmt.Errorf("App %q appears twice: set different names", a.Name)
 		}
@@ -150,76 +182,77 @@ func (v *Vault) deployApps(t T, described []App) (apps []*App) {
 			if allNew { // the test itself obtained the earlier tokens
 				a.Tenant.state.ignoreEarlierLeases()
 			}
+			if a.Manifest != "" {
+				a.deployed = time.Now()
+			}
 			sets = append(sets, manifestSet{a.Tenant.Namespace, a.Manifest})
 		}
 		return v.apply(ctx, t, sets...)
 	})
+	v.change(t, "reading the applications' pods and secrets", func(ctx context.Context) error {
+		secrets := map[*tenantState]*tenantSecrets{}
+		for _, a := range apps {
+			pods, err := listPods(ctx, v.Target.Client, a.Tenant.Namespace)
+			if err == nil && secrets[a.Tenant.state] == nil {
+				secrets[a.Tenant.state], err = v.tenantSecrets(ctx, t, a.Tenant.state)
+			}
+			if err != nil {
+				return err
+			}
+			a.findWorkload(pods)
+			a.secrets = secrets[a.Tenant.state]
+		}
+		return nil
+	})
 	for _, a := range apps {
 		a.calls = Apps{}
 		if a.Call != nil {
-			a.calls[a.Name] = a.Call
+			a.calls[a.Name] = func(ctx context.Context) error { return a.secrets.safeError(a.Call(ctx)) }
 		}
 		for _, path := range a.Paths {
-			address := v.Forward(t, a.Tenant.Namespace, a.Pod, a.Port)
-			a.calls[a.Name+" "+path] = Get("http://" + address + "/" + strings.TrimPrefix(path, "/"))
+			url := urlOf(v.Forward(t, a.Tenant.Namespace, a.Pod, a.Port), path)
+			transport := &http.Transport{} // without a proxy
+			get := func(ctx context.Context) (string, error) { return fetch(ctx, transport, url) }
+			a.calls[a.Name+" "+path] = a.checkedCall(path, get)
 		}
 	}
 	return apps
 }
 
-// step is one fault of Verify.
-type step struct {
-	name         string
-	fault        Fault
-	hold, grace  time.Duration // grace is added to App.ResumeWithin
-	needsSidecar bool
-	revokes      bool
-	tenants      []Tenant // whose tokens or leases it revokes
-	cause        string   // of NotResumed
+// tenantSecrets reads a tenant's secrets. If t ends while they are rotated, it restores them.
+func (v *Vault) tenantSecrets(ctx context.Context, t T, tenant *tenantState) (*tenantSecrets, error) {
+	mount, err := tenant.mount(tenant.names.KV)
+	if err != nil {
+		return nil, err
+	}
+	secrets, err := readSecrets(ctx, kvStore{v.Target.WithProvisioner, mount})
+	v.atEndOf(t, secrets.restore)
+	return secrets, err
 }
 
-func steps(apps []*App) []step {
-	var plain, withDatabase []Tenant
-	for _, a := range apps {
-		if a.Tenant.DatabaseCreds == "" {
-			plain = append(plain, a.Tenant)
-		} else {
-			withDatabase = append(withDatabase, a.Tenant)
+// findWorkload looks for the application among the pods of its namespace.
+func (a *App) findWorkload(pods []corev1.Pod) {
+	a.workload = cmp.Or(a.workload, a.Pod)
+	for _, pod := range pods {
+		if pod.Name == a.Pod {
+			a.workload = workloadOf(&pod)
 		}
 	}
-	all := []step{
-		{name: "KillActive", fault: KillActive,
-			cause: "the client stops renewing a token or lease after one error, or keeps the former leader's address"},
-		{name: "SealAll", fault: SealAll, hold: shortTokenTTL, needsSidecar: true,
-			cause: "the client stops renewing after an error, keeps an expired token or lease, backs off for too long, " +
-				"or leaks a resource with each error"},
-		// TCP retransmits after about 26 s and 52 s, so a client that waits for its old connection misses the limit.
-		{name: "Unreachable", fault: Unreachable, hold: 30 * time.Second,
-			cause: "the client keeps a silent connection (set timeouts and HTTP/2 pings), or an expired token or lease"},
-		// A client may notice the revocation only when its token or lease would have expired.
-		{name: "RevokeTokens", fault: revokeTokens(plain...), revokes: true, tenants: plain, grace: 3 * time.Second,
-			cause: "the client does not log in again after a 403 response, or still uses its former token"},
-		{name: "RevokeLeases", fault: revokeLeases(withDatabase), revokes: true, tenants: withDatabase, grace: 8 * time.Second,
-			cause: "the client stops renewing its lease after an error, or requests new credentials only when it logs in"},
-	}
-	return slices.DeleteFunc(all, func(s step) bool { return s.revokes && len(s.tenants) == 0 })
+	own := a.ownPods(pods)
+	a.startup = startupTime(own)
+	// The field Namespace is no proof that the test created the namespace, because a test can set it.
+	a.restartable = len(own) > 0 && a.Tenant.Namespace == a.Tenant.state.names.Namespace
 }
 
-// runStep returns no results if this Vault does not support the fault.
-func (v *Vault) runStep(t T, s step, apps []*App) map[string]Result {
-	if s.needsSidecar && v.Target.SidecarContainer == "" {
-		return nil
-	}
-	m := &measurement{calls: Apps{}, subjects: map[string]subject{}, needsLogin: true, errorsOnly: true}
-	var limit time.Duration
-	for _, a := range apps {
-		limit = max(limit, a.ResumeWithin+s.grace)
-		for name, call := range a.calls {
-			m.calls[name], m.subjects[name] = call, a.subject
+// checkedCall returns a call that also records a wrong value. That is not an error, which would count as an outage.
+func (a *App) checkedCall(path string, get func(context.Context) (string, error)) func(context.Context) error {
+	wrong := &wrongResponses{}
+	a.wrong[a.Name+" "+path] = wrong
+	return func(ctx context.Context) error {
+		body, err := get(ctx)
+		if err == nil {
+			wrong.add(time.Now(), a.wrongValue(path, body, time.Now()))
 		}
+		return a.secrets.safeError(err)
 	}
-	m.Scenario = Scenario{Fault: s.fault, Hold: s.hold, Observe: limit + expiryMargin}
-	m.timeout = limit + 5*time.Second                             // waiting longer would not change the result
-	m.interval = callInterval * time.Duration(min(len(apps), 16)) // many applications would overload a small cluster
-	return v.measure(t, m)
 }

@@ -2,6 +2,7 @@ package vaulttest
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"time"
 
@@ -86,21 +87,23 @@ func TestAllowedProblemsAreShownButDoNotFail(t *testing.T) {
 	fail := func(T, Finding) { failures++ }
 	restarted := Result{Calls: 1, Restarts: []Restart{{}}}
 	results := map[string]Result{"a": restarted, "b": restarted}
-	app := &App{calls: Apps{"a": succeed, "b": succeed}}
-	g.Expect(app.report(t, step{}, results, fail)).To(Equal("FAIL restarted"))
+	app := &App{calls: Apps{"a": succeed, "b": succeed}, secrets: &tenantSecrets{}}
+	g.Expect(app.report(t, "SealAll", app.evaluateFault(step{}, results), fail)).To(Equal("FAIL restarted"))
 	app.Allow = []Problem{Restarted}
-	g.Expect(app.report(t, step{}, results, fail)).To(Equal("ok 0.0s restarted"))
+	g.Expect(app.report(t, "SealAll", app.evaluateFault(step{}, results), fail)).To(Equal("ok 0.0s restarted"))
 	g.Expect(failures).To(Equal(1))
 }
 
 func TestInvalidAppsAreRefused(t *testing.T) {
 	tenant := Tenant{state: &tenantState{}}
 	for want, apps := range map[string][]App{
-		"at least one":     nil,
-		"set Tenant":       {{Call: succeed}},
-		"set Pod, Port":    {{Tenant: tenant, Paths: []string{"/"}}},
-		"set ResumeWithin": {{Tenant: tenant, Call: succeed, Allow: []Problem{NotResumed}}},
-		"appears twice":    {{Tenant: tenant, Call: succeed}, {Tenant: tenant, Call: succeed}},
+		"at least one":      nil,
+		"set Tenant":        {{Call: succeed}},
+		"set Pod, Port":     {{Tenant: tenant, Paths: []string{"/"}}},
+		"set ResumeWithin":  {{Tenant: tenant, Call: succeed, Allow: []Problem{NotResumed}}},
+		"set RefreshWithin": {{Tenant: tenant, Call: succeed, RefreshWithin: -1}},
+		"set them too":      {{Tenant: tenant, Call: succeed, Encode: strings.ToUpper}},
+		"appears twice":     {{Tenant: tenant, Call: succeed}, {Tenant: tenant, Call: succeed}},
 	} {
 		_, err := withDefaults(apps)
 		NewWithT(t).Expect(err).To(MatchError(ContainSubstring(want)))
@@ -109,11 +112,60 @@ func TestInvalidAppsAreRefused(t *testing.T) {
 
 func TestUnsupportedFaultIsNotAPass(t *testing.T) {
 	app := &App{calls: Apps{"a": succeed}}
-	NewWithT(t).Expect(app.report(t, step{needsSidecar: true}, nil, func(T, Finding) {})).To(Equal("FAIL not tested"))
+	NewWithT(t).Expect(app.report(t, "SealAll", app.unsupported("SealAll"), func(T, Finding) {})).
+		To(Equal("FAIL not tested"))
 }
 
 func TestLoginPerRequestNeedsNoTokenToRevoke(t *testing.T) {
 	g, app, r := NewWithT(t), &App{needsVault: true}, Result{Calls: 1, missed: "no token"}
 	g.Expect(app.evaluate(step{revokes: true}, "", r)).To(BeEmpty())
 	g.Expect(app.evaluate(step{}, "", r)).To(ConsistOf(HaveField("Problem", NotReached)))
+}
+
+func TestIdleApplicationFailsOnlyIfNoLaterStepEvaluatesIt(t *testing.T) {
+	idle := map[string]Result{"a": {Calls: 1, missed: "no token", idle: true}}
+	for name, c := range map[string]struct {
+		app  App
+		want string
+	}{
+		"reads its secret once":      {App{restartable: true}, "not affected"},
+		"cannot be restarted":        {App{}, "FAIL not reached"},
+		"lost a token":               {App{restartable: true, heldToken: true}, "FAIL not reached"},
+		"logs in only for a refresh": {App{heldToken: true, served: []*servedValue{{follows: true}}}, "not affected"},
+	} {
+		c.app.calls = Apps{"a": succeed}
+		cell := c.app.report(t, "SealAll", c.app.evaluateFault(step{}, idle), func(T, Finding) {})
+		NewWithT(t).Expect(cell).To(Equal(c.want), name)
+	}
+}
+
+func TestTableExplainsWhatWasNotRunOrChecked(t *testing.T) {
+	g := NewWithT(t)
+	broken := &App{Name: "broken", secrets: &tenantSecrets{}}
+	broken.noteValues()
+	results := &table{apps: []*App{broken}, fail: func(T, Finding) {}, cells: map[*App][]string{}}
+	for _, name := range []string{"KillActive", "SealAll"} {
+		results.run(t, name, func(*App) bool { return true }, "-", func(T, []*App) map[*App]outcome {
+			return map[*App]outcome{broken: {findings: []Finding{{Problem: NotResumed}}}}
+		})
+	}
+	g.Expect(results.String()).To(Equal(`application  KillActive        SealAll  values
+broken       FAIL not resumed  not run  not checked
+broken: values were not checked, because Call returns no response; add Paths
+broken: the steps after KillActive were not run, because it did not recover in that step
+`))
+}
+
+func TestSilentConnectionNamesTheSetting(t *testing.T) {
+	g, app := NewWithT(t), &App{Name: "shop", ResumeWithin: defaultResumeLimit}
+	findings := app.evaluate(steps(nil)[2], "shop /", Result{Calls: 1, Lag: 27 * time.Second})
+	g.Expect(findings).To(HaveLen(1))
+	g.Expect(findings[0].String()).To(MatchRegexp(`(?s)^shop /, Unreachable: not resumed.*403.*\nfix: .*SendPingTimeout`))
+}
+
+func TestLongErrorKeepsVaultsStatusCode(t *testing.T) {
+	message := "502 Bad Gateway: " + strings.Repeat("context ", 100) + "Error making API request.\n\n" +
+		"URL: GET https://vault-active.vault.svc:8200/v1/kv/data/price\nCode: 403. Errors:\n\n* permission denied"
+	NewWithT(t).Expect(shorten(message)).
+		To(MatchRegexp(`^502 Bad Gateway: .* … .* GET /v1/kv/data/price Code: 403. Errors: \* permission denied$`))
 }

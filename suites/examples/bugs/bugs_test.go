@@ -1,4 +1,4 @@
-// Package bugs_test takes buggy and correct clients through one pass of Vault.Verify's faults.
+// Package bugs_test takes buggy and correct clients through one call of Vault.Verify.
 package bugs_test
 
 import (
@@ -25,6 +25,9 @@ var (
 // The directories of the programs.
 const checkout, variants = "../checkout", "testdata/client"
 
+// key is a secret value that JSON escapes.
+const key = `signing-key<"0123456789">`
+
 type client struct {
 	name, program string
 	// A client needs a tenant of its own only if its result depends on the tenant's tokens or secrets. The tenant named
@@ -35,13 +38,23 @@ type client struct {
 	message string
 }
 
-// To add a client, add a row here and an entry to variants in testdata/client/main.go.
+// To add a client, add a row here and an entry to the variants in testdata/client.
 var clients = []client{
 	{"correct", checkout, "kv", "", ""},
 	{"slow", variants, "kv", "", ""},
 	{"agent", variants, "agent", "", ""},
 	{"agent-database", variants, "database", "", ""},
 	{"per-request", variants, "per-request", "", ""},
+	{"relogin", variants, "kv", "", ""},
+	{"watcher-pings", variants, "kv", "", ""},
+	{"fingerprint", variants, "cached", "", ""},
+	{"read-once", variants, "once", "", ""},
+	{"empty", variants, "cached", vaulttest.WrongValue, "only after a successful read.*without the value of key key"},
+	{"stale", variants, "cached", vaulttest.Stale, "Rotate.*returned an earlier value"},
+	{"starts-empty", variants, "cached", vaulttest.WrongValue, "ColdStart.*fail readinessProbe"},
+	{"gives-up", variants, "once", vaulttest.NotStarted, "ColdStart.*the secret is not loaded"},
+	{"first-token", variants, "kv", vaulttest.NotResumed, "log in again.*permission denied"},
+	{"watcher", variants, "kv", vaulttest.NotResumed, "Unreachable.*SendPingTimeout"},
 	{"renewal", checkout, "kv", vaulttest.NotResumed, "stops renewing.*permission denied"},
 	{"login", checkout, "kv", vaulttest.NotResumed, "expired token.*permission denied"},
 	{"cache", checkout, "kv", vaulttest.CacheExpired, "the cached price has expired"},
@@ -84,13 +97,17 @@ func TestBugs(t *testing.T) {
 		}
 		if _, exists := tenants[c.tenant]; !exists {
 			tenant := vault.TenantWith(t, c.tenant, vaulttest.TenantOptions{PostgreSQL: c.tenant == "database"})
-			g.Expect(tenant.Client.KVv2(tenant.KV).Put(t.Context(), "price", map[string]any{"eur": 42})).NotTo(BeNil())
+			secret := map[string]any{"eur": 42, "key": key}
+			g.Expect(tenant.Client.KVv2(tenant.KV).Put(t.Context(), "price", secret)).NotTo(BeNil())
 			tenants[c.tenant] = tenant
 		}
 		apps = append(apps, c.app(g, vault, tenants[c.tenant]))
 	}
 
 	findings := vault.Findings(t, apps...)
+	for _, f := range findings {
+		g.Expect(f.String()).NotTo(ContainSubstring("signing-key"), "a finding must not contain a secret")
+	}
 	for _, c := range selected {
 		t.Run(c.name, func(t *testing.T) { c.expect(t, findings) })
 	}

@@ -2,6 +2,7 @@ apiVersion: apps/v1
 kind: Deployment
 metadata: {name: [[.Name]]}
 spec:
+  replicas: [[if eq .Name "fingerprint"]]2[[else]]1[[end]]
   selector:
     matchLabels: {app: [[.Name]]}
   template:

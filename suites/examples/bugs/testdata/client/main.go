@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"maps"
 	"net/http"
 	"os"
 	"sync"
@@ -21,12 +22,13 @@ import (
 
 // client is correct until an entry of variants replaces one of its functions.
 type client struct {
-	vault       *api.Client
-	credentials atomic.Pointer[api.Secret]
+	vault              *api.Client
+	login, credentials atomic.Pointer[api.Secret]
 
 	start, serve, ready, encrypt func() error
 	afterLogin                   func() error
 	afterRenewal                 func(error)
+	body                         func() string // of a successful response
 }
 
 var variants = map[string]func(*client){
@@ -157,6 +159,10 @@ var variants = map[string]func(*client){
 			_, err := os.ReadFile("/rendered/secret")
 			return err
 		}
+		c.body = func() string {
+			price, _ := os.ReadFile("/rendered/secret") // serve has just read it
+			return string(price)
+		}
 	},
 	"agent-database": func(c *client) {
 		c.start = succeed
@@ -182,19 +188,28 @@ func newVaultClient() *api.Client {
 func main() {
 	c := &client{vault: newVaultClient(), ready: succeed, afterLogin: succeed, afterRenewal: func(error) {}}
 	c.start, c.serve = c.logInAndRenew, c.read
+	c.body = func() string { return "" }
+	maps.Copy(variants, cachingVariants)
+	maps.Copy(variants, tokenVariants)
 	variants[os.Getenv("CLIENT")](c)
-	for err := c.start(); err != nil; err = c.start() {
-		log.Print(err)
-		time.Sleep(time.Second)
-	}
+	untilDone(c.start)
 	for path, handle := range map[string]func() error{"/": c.serve, "/ready": c.ready, "/encrypt": c.encrypt} {
 		http.HandleFunc(path, func(w http.ResponseWriter, _ *http.Request) {
 			if err := handle(); err != nil {
 				http.Error(w, err.Error(), http.StatusBadGateway)
+				return
 			}
+			fmt.Fprint(w, c.body())
 		})
 	}
 	log.Fatal(http.ListenAndServe(":8080", nil))
+}
+
+func untilDone(attempt func() error) {
+	for err := attempt(); err != nil; err = attempt() {
+		log.Print(err)
+		time.Sleep(time.Second)
+	}
 }
 
 func succeed() error { return nil }
@@ -237,6 +252,7 @@ func (c *client) logIn() error {
 		return err
 	}
 	c.vault.SetToken(login.Auth.ClientToken)
+	c.login.Store(login)
 	return c.afterLogin()
 }
 
