@@ -9,15 +9,18 @@ import (
 	"strings"
 )
 
+// The number of characters that remain of the beginning and the end of a long error message.
+const messageHead, messageTail = 200, 300
+
 // Get returns a function for [Vault.Inject] that requests url, and fails unless the status is 2xx.
 func Get(url string) func(context.Context) error {
 	transport := &http.Transport{} // without a proxy
 	return func(ctx context.Context) error {
 		_, err := fetch(ctx, transport, url)
-		if err != nil {
+		if err != nil && len(err.Error()) > messageHead+messageTail {
 			return shortError{shorten(err.Error()), err}
 		}
-		return nil
+		return err
 	}
 }
 
@@ -54,10 +57,9 @@ var apiErrorPrefix = regexp.MustCompile(`Error making API request\.(?:\s|\\n)+UR
 
 // shorten returns a message on one line. It keeps the end of a long one, which has the innermost error.
 func shorten(message string) string {
-	const head, tail = 200, 300
 	text := []rune(strings.Join(strings.Fields(apiErrorPrefix.ReplaceAllString(message, "$1 ")), " "))
-	if len(text) <= head+tail {
+	if len(text) <= messageHead+messageTail {
 		return string(text)
 	}
-	return string(text[:head]) + " … " + string(text[len(text)-tail:])
+	return string(text[:messageHead]) + " … " + string(text[len(text)-messageTail:])
 }

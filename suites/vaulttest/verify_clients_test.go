@@ -130,6 +130,9 @@ func (d *deployment) sample(context.Context, []*App) []sample {
 	s := sample{at: time.Now()}
 	for _, p := range d.processes {
 		running := []corev1.ContainerStatus{{State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}}}
+		if d.crashes {
+			running[0].RestartCount = 1
+		}
 		s.pods = append(s.pods, corev1.Pod{
 			Spec: corev1.PodSpec{NodeName: "node"}, Status: corev1.PodStatus{ContainerStatuses: running},
 		})
@@ -352,5 +355,26 @@ func TestRotatedValueKeepsItsFormat(t *testing.T) {
 	} {
 		rotated := similarValue(value, func(text string) bool { return !strings.EqualFold(text, value) })
 		NewWithT(t).Expect(rotated).To(MatchRegexp(format))
+	}
+}
+
+func TestColdStartWaitsForTheKubeletsBackoff(t *testing.T) {
+	// The kubelet restarts the container 43 s and 95 s after its start, and Vault resumes just after the first.
+	for restarts, wantFailure := range map[int32]bool{3: false, 0: true} {
+		began := time.Now()
+		c := coldStart{restarted: began, resumed: began.Add(44 * time.Second)}
+		pod := shopPod("web", corev1.ConditionFalse, restarts)
+		pod.Spec.NodeName = "node"
+		pod.Status.ContainerStatuses[0].State.Running = &corev1.ContainerStateRunning{}
+		for second := range 130 {
+			problem := "not ready"
+			if second > 100 {
+				problem = ""
+			}
+			c.samples = append(c.samples, sample{at: began.Add(time.Duration(second) * time.Second), pods: []corev1.Pod{*pod}})
+			c.problems = append(c.problems, problem)
+		}
+		a := &App{ResumeWithin: defaultResumeLimit, secrets: &tenantSecrets{}}
+		NewWithT(t).Expect(len(a.evaluateColdStart(c).findings) > 0).To(Equal(wantFailure), "%d restarts", restarts)
 	}
 }

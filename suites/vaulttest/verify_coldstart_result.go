@@ -29,13 +29,15 @@ type coldStart struct {
 	unstable           bool // Vault kept failing after it had resumed
 }
 
-// hasStarted reports whether a container of any pod has run.
-func (s sample) hasStarted() bool {
+func (s sample) anyContainer(matches func(corev1.ContainerStatus) bool) bool {
 	return slices.ContainsFunc(s.pods, func(pod corev1.Pod) bool {
-		containers := slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses)
-		return slices.ContainsFunc(containers, func(c corev1.ContainerStatus) bool {
-			return c.State.Running != nil || c.State.Terminated != nil || c.LastTerminationState.Terminated != nil
-		})
+		return slices.ContainsFunc(slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses), matches)
+	})
+}
+
+func (s sample) hasStarted() bool {
+	return s.anyContainer(func(c corev1.ContainerStatus) bool {
+		return c.State.Running != nil || c.State.Terminated != nil || c.LastTerminationState.Terminated != nil
 	})
 }
 
@@ -43,22 +45,36 @@ func (s sample) isScheduled() bool {
 	return slices.ContainsFunc(s.pods, func(pod corev1.Pod) bool { return pod.Spec.NodeName != "" })
 }
 
-// startupTime returns how long the slowest ready pod took to become ready.
-func startupTime(pods []corev1.Pod) (longest time.Duration) {
+// startupTime returns how long the pods took to become ready. Those of a StatefulSet may start one at a time.
+func startupTime(pods []corev1.Pod) (total time.Duration) {
 	for _, pod := range pods {
 		for _, c := range pod.Status.Conditions {
-			if c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue {
-				longest = max(longest, c.LastTransitionTime.Sub(pod.CreationTimestamp.Time))
+			if c.Type != corev1.PodReady || c.Status != corev1.ConditionTrue {
+				continue
 			}
+			took := c.LastTransitionTime.Sub(pod.CreationTimestamp.Time)
+			if strings.HasPrefix(workloadOf(&pod), "statefulset/") {
+				took += total
+			}
+			total = max(total, took)
 		}
 	}
-	return min(longest, 2*time.Minute) // an old pod may have become ready again much later
+	return min(total, 2*time.Minute) // an old pod may have become ready again much later
 }
 
-// startLimit is how long after Vault the application may begin to serve. A delay that doubles after each attempt, as
-// the kubelet's does, is about as long as the outage has been.
+// dependsOnKubelet reports whether a container has exited, or none has started, so that the kubelet has to retry.
+func (s sample) dependsOnKubelet() bool {
+	return !s.hasStarted() || s.anyContainer(func(c corev1.ContainerStatus) bool { return exits(c) > 0 })
+}
+
+// startLimit is how long after Vault the application may begin to serve. A delay that doubles after each attempt is
+// about as long as the outage has been.
 func (a *App) startLimit(c coldStart) time.Duration {
-	return (c.resumed.Sub(c.restarted) + backoffMargin + a.startup + a.ResumeWithin).Round(time.Second)
+	limit := c.resumed.Sub(c.restarted) + a.startup + a.ResumeWithin
+	if slices.ContainsFunc(c.samples, func(s sample) bool { return s.at.After(c.resumed) && s.dependsOnKubelet() }) {
+		limit += backoffMargin
+	}
+	return limit.Round(time.Second)
 }
 
 // recovery returns since when the application has served, or else its last problem. Until decided, more samples can

@@ -79,7 +79,8 @@ func TestFaultLastsUntilTheApplicationsHaveStarted(t *testing.T) {
 			calls: Apps{"": succeed}, interval: callInterval, timeout: 2 * time.Minute, awaitsDuring: true,
 			unreachable: &s.unreachable, observer: observing(inventory{}, inventory{}),
 		}
-		m.Scenario = Scenario{Fault: choosing(&fault.PodDelete{}), During: func(context.Context) { time.Sleep(17 * time.Second) }}
+		m.Fault = choosing(&fault.PodDelete{})
+		m.During = func(context.Context) { time.Sleep(17 * time.Second) }
 		results, err := m.run(t.Context(), func(context.Context) (faultLoad, error) { return s, nil })
 		g.Expect(err).NotTo(HaveOccurred())
 		g.Expect(results[""].Held).To(BeNumerically("~", 17*time.Second, time.Second))

@@ -1,33 +1,22 @@
 package vaulttest
 
 import (
-	"context"
 	"encoding/json"
 	"testing"
 
-	"github.com/hashicorp/vault/api"
 	. "github.com/onsi/gomega"
 
-	"github.com/vaultproof/vaultproof/bootstrap/policies"
-	server "github.com/vaultproof/vaultproof/pkg/ceremony/vaulttest"
 	"github.com/vaultproof/vaultproof/pkg/owned"
-	"github.com/vaultproof/vaultproof/pkg/vaultclient"
 )
 
 func TestRotationChangesOnlyWhatVerifyOwns(t *testing.T) {
 	t.Parallel()
-	g, ctx, v := NewWithT(t), t.Context(), server.Start(t)
-	root := v.Root()
-	texts, err := policies.Load("")
+	g, ctx := startShopVault(t), t.Context()
+	tenant, cleanup, err := g.startTest()
 	g.Expect(err).NotTo(HaveOccurred())
-	g.Expect(root.Sys().PutPolicy(policies.Provisioner, texts[policies.Provisioner])).To(Succeed())
-	login, err := root.Auth().Token().CreateOrphan(&api.TokenCreateRequest{Policies: []string{policies.Provisioner}})
+	mount, err := tenant.mount(tenant.names.KV)
 	g.Expect(err).NotTo(HaveOccurred())
-	withProvisioner := func(_ context.Context, do func(*api.Client) error) error {
-		return do(v.Client(login.Auth.ClientToken))
-	}
-	mount, err := vaultclient.CreateMount(ctx, root, "tenant-shop-kv", &api.MountInput{Type: "kv-v2"})
-	g.Expect(err).NotTo(HaveOccurred())
+	root, withProvisioner := g.root, g.module.withProvisioner
 	kv := root.KVv2(mount.Path)
 	put := func(data map[string]any) error {
 		_, err := kv.Put(ctx, "team/db", data)
@@ -72,4 +61,5 @@ func TestRotationChangesOnlyWhatVerifyOwns(t *testing.T) {
 	err = kvStore{withProvisioner, mount}.replace(ctx, &storedSecret{path: "tenant-shop-kv/team/db"}, original)
 	g.Expect(err).To(MatchError(ContainSubstring("its accessor is")))
 	g.Expect(stored()).To(Equal(operators))
+	g.Expect(cleanup()).To(Succeed())
 }

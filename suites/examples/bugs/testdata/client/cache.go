@@ -51,14 +51,14 @@ var cachingVariants = map[string]func(*client){
 			return nil
 		}
 	},
-	// It reads its secret once, and keeps running without it if Vault is out.
+	// It tries to read its secret for 10 s, and then keeps running without it.
 	"gives-up": func(c *client) {
-		k := newCache(c)
+		k, began := newCache(c), time.Now()
 		c.start = func() error {
-			err := k.readOnce()
-			if err != nil {
-				c.serve = func() error { return errors.New("the secret is not loaded") }
+			if time.Since(began) < 10*time.Second {
+				return k.readOnce()
 			}
+			c.serve = func() error { return errors.New("the secret is not loaded") }
 			return nil
 		}
 	},
