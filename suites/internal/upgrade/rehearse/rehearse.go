@@ -41,6 +41,8 @@ type Options struct {
 	Timeout time.Duration
 	// Kubeconfig and Context select the cluster in the runbook. An empty Context means the current one.
 	Kubeconfig, Context string
+	// Test, if set, is the user's own test of the copy on the new version. An error is a finding. See Command.
+	Test func(ctx context.Context, copied Copy) error
 	// Tamper, if set, is called with an admin client of each copy before the comparison. Tests use it to damage the copy.
 	Tamper func(ctx context.Context, copied *api.Client) error
 }

@@ -1,0 +1,59 @@
+package rehearse
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Copy gives the user's test access to the copy on the new version. It is valid until the test returns.
+type Copy struct {
+	// Address is a URL on the loopback interface.
+	Address string
+	// Token is a root token of the copy. Without unseal or recovery keys, it has the policies of the user's token.
+	Token string
+	// CACert is the file with the CA of the copy's certificate. It is empty if Vault does not use TLS.
+	CACert string
+}
+
+// errTestNotRun means that the user's test did not start, which is not a finding about Vault.
+var errTestNotRun = errors.New("the command did not start")
+
+// The exit codes of a shell for a command that is not executable, and for one that does not exist.
+const exitNotExecutable, exitNotFound = 126, 127
+
+// Command returns an Options.Test that runs a shell command and writes its output to out.
+func Command(line string, out io.Writer) func(context.Context, Copy) error {
+	return func(ctx context.Context, copied Copy) error {
+		cmd := exec.CommandContext(ctx, "sh", "-c", line)
+		cmd.Env = copied.environment(os.Environ())
+		cmd.Stdout, cmd.Stderr = out, out
+		cmd.WaitDelay = 5 * time.Second // a background process may keep the output open
+		err := cmd.Run()
+		var exit *exec.ExitError
+		switch {
+		case err == nil, errors.Is(err, exec.ErrWaitDelay):
+			return nil
+		case !errors.As(err, &exit), exit.ExitCode() == exitNotExecutable, exit.ExitCode() == exitNotFound:
+			return fmt.Errorf("%w: %w", errTestNotRun, err)
+		}
+		return err
+	}
+}
+
+// environment replaces all of Vault's variables, because one such as VAULT_AGENT_ADDR would send the test's requests
+// to the user's Vault.
+func (c Copy) environment(inherited []string) []string {
+	env := slices.DeleteFunc(inherited, func(variable string) bool { return strings.HasPrefix(variable, "VAULT_") })
+	env = append(env, "VAULT_ADDR="+c.Address, "VAULT_TOKEN="+c.Token)
+	if c.CACert != "" {
+		env = append(env, "VAULT_CACERT="+c.CACert)
+	}
+	return env
+}
