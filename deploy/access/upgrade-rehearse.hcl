@@ -18,6 +18,12 @@ path "sys/leases/lookup/" { capabilities = ["list", "sudo"] }
 path "sys/leases/lookup/*" { capabilities = ["list", "sudo"] }
 path "+/metadata/*" { capabilities = ["read", "list"] }
 
+# Optional: compare what existing tokens may do on both versions. The rehearsal sends these requests only to copies, and
+# needs these rules only with auto-unseal and without recovery keys. Otherwise, each copy generates its own root token.
+path "sys/capabilities-accessor" { capabilities = ["update"] }
+path "identity/entity/id/*" { capabilities = ["read"] }
+path "identity/group/id/*" { capabilities = ["read"] }
+
 # Measure a leader change in a copy. The rehearsal sends these requests only to copies.
 path "sys/step-down" { capabilities = ["update", "sudo"] }
 path "cubbyhole/vaultproof" { capabilities = ["create", "update"] }

@@ -18,7 +18,7 @@ import (
 // The limits of --timeout: two copies take a few minutes, and their certificates are valid for a day.
 const minRehearsalTimeout, maxRehearsalTimeout = 3 * time.Minute, 12 * time.Hour
 
-const fromSnapshotFlag = "from-snapshot"
+const fromSnapshotFlag, testCommandFlag = "from-snapshot", "test-command"
 
 func (u *upgradeCall) rehearseCommand() *cobra.Command {
 	var opts rehearse.Options
@@ -27,6 +27,7 @@ func (u *upgradeCall) rehearseCommand() *cobra.Command {
 		Use:   "rehearse",
 		Short: "Rehearse the upgrade and the rollback on copies of a Vault",
 		Long: `Take a snapshot, restore it into isolated copies, and test the upgrade and the rollback on them.
+Both versions receive the same sampled requests, and one that works only on the current version is a finding.
 The copies are deleted afterward. Your Vault keeps running unchanged.
 
 With --from-snapshot, restore an existing backup instead. Without --to, that is a restore drill: it reports the
@@ -35,6 +36,9 @@ age of the snapshot and the recovery time, and tests no upgrade.
 With --manifests and --base, rehearse a change of your chart, values or image on a local kind cluster instead:
 deploy the old manifests, store test data, apply the new ones, and replace the pods under load.`,
 		Example: `  vaultproof upgrade rehearse --context staging --target vault.yaml --to 2.0.4
+
+  # Run your own test against the upgraded copy
+  vaultproof upgrade rehearse --context staging --target vault.yaml --to 2.0.4 --test-command ./smoke-test.sh
 
   # Restore drill
   vaultproof upgrade rehearse --context staging --target vault.yaml --from-snapshot nightly.snap
@@ -47,6 +51,7 @@ deploy the old manifests, store test data, apply the new ones, and replace the p
 	cmd.Flags().BoolVar(&opts.AllowSealAccess, "allow-seal-access", false, "with auto-unseal, give the copies the seal's credentials and network access to the key service")
 	cmd.Flags().StringVar(&opts.SealSecret, "seal-secret", "", "`NAME` of a Secret in Vault's namespace with the seal's environment variables for the copies")
 	addresses := cmd.Flags().StringSlice("seal-address", nil, "`IP` addresses of a key service outside the cluster, separated by commas; they must serve nothing else")
+	readTest := u.testCommand(cmd, &opts)
 	manifests.addTo(cmd, "rehearse the change to the rendered manifests in `PATH` (a file, a directory or -) on the kind cluster")
 	base := cmd.Flags().String("base", "", "with --manifests, the `PATH` of the manifests that are deployed now")
 	u.onManifests = func(ctx context.Context) error { return u.rehearseManifests(ctx, manifests, *base, opts.Timeout) }
@@ -64,6 +69,9 @@ deploy the old manifests, store test data, apply the new ones, and replace the p
 		if opts.Timeout < minRehearsalTimeout || opts.Timeout > maxRehearsalTimeout {
 			return fmt.Errorf("invalid --timeout %s: must be from %s to %s", opts.Timeout, minRehearsalTimeout, maxRehearsalTimeout)
 		}
+		if err := readTest(); err != nil {
+			return err
+		}
 		if !cmd.Flags().Changed(fromSnapshotFlag) {
 			return nil
 		}
@@ -80,6 +88,24 @@ deploy the old manifests, store test data, apply the new ones, and replace the p
 	u.use(cmd, "images")
 	u.useAs(cmd, "prober-image", "`IMAGE` of the proxy for a gcpckms or azurekeyvault seal (default: the prober is streamed into Vault's image)")
 	return cmd
+}
+
+// testCommand adds --test-command, and returns a function that validates it and sets opts.Test.
+func (u *upgradeCall) testCommand(cmd *cobra.Command, opts *rehearse.Options) func() error {
+	line := cmd.Flags().String(testCommandFlag, "",
+		"run the shell `COMMAND` with VAULT_ADDR, VAULT_TOKEN and VAULT_CACERT of the upgraded copy; a failure is a finding")
+	return func() error {
+		switch {
+		case !cmd.Flags().Changed(testCommandFlag):
+		case strings.TrimSpace(*line) == "":
+			return errors.New("--test-command is empty: set a command or omit the flag")
+		case u.check.To == "":
+			return errors.New("--test-command runs against the new version: set --to")
+		default:
+			opts.Test = rehearse.Command(*line, u.stderr) // standard output has only the result
+		}
+		return nil
+	}
 }
 
 func (u *upgradeCall) rehearse(ctx context.Context, t *target.Target, opts rehearse.Options) error {

@@ -32,6 +32,8 @@ func TestInvalidUpgradeArguments(t *testing.T) {
 		"a seal secret without consent": {[]string{"rehearse", "--to", "2.0.4", "--seal-secret", "kms"}, 2, "require --allow-seal-access"},
 		"a subnet as the key service":   {[]string{"rehearse", "--to", "2.0.4", "--allow-seal-access", "--seal-address", "10.0.0.0/8"}, 2, "invalid --seal-address"},
 		"an empty snapshot name":        {[]string{"rehearse", "--from-snapshot", ""}, 2, "--from-snapshot is empty"},
+		"an empty test command":         {[]string{"rehearse", "--to", "2.0.4", "--test-command", ""}, 2, "--test-command is empty"},
+		"a drill with a test command":   {[]string{"rehearse", "--from-snapshot", broken, "--test-command", "true"}, 2, "set --to"},
 		"no such snapshot":              {[]string{"rehearse", "--from-snapshot", "/nowhere"}, 2, "invalid --from-snapshot"},
 		"a drill without a cluster":     {[]string{"rehearse", "--from-snapshot", broken}, 2, "requires --context NAME"},
 		"invalid timeout":               {[]string{"rehearse", "-to", "2.0.4", "-timeout", "7d"}, 2, "must be a positive duration"},

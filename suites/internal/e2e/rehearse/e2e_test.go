@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/vault/api"
 	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
@@ -20,6 +21,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/granted"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
+	"github.com/vaultproof/vaultproof/suites/internal/upgrade/behavior"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rehearse"
 )
 
@@ -106,7 +108,21 @@ func TestHealthyVaultUpgradesAndRollsBack(t *testing.T) {
 	vault := find(t)
 	user := granted.For(t, vault, access.UpgradeRehearse.WithKeyStore())
 	limited := user.Find(t, target.Options{Namespace: vault.Namespace, CustodyEndpoint: vault.KeyStoreConfig().Endpoint})
-	result := rehearsed(t, limited, rehearse.Options{Kubeconfig: harness.Kubeconfig()})
+	// The shipped policy does not allow this write, so it shows that the command has the copy's root token.
+	const command = `curl --fail --silent --show-error --noproxy '*' --cacert "$VAULT_CACERT" \
+		--header "X-Vault-Token: $VAULT_TOKEN" --data '{"policy": "# empty"}' "$VAULT_ADDR/v1/sys/policies/acl/only-in-the-copy"`
+	opts := rehearse.Options{Kubeconfig: harness.Kubeconfig(), Test: rehearse.Command(command, t.Output())}
+	result := rehearsed(t, limited, opts)
+	if result.Compared[string(behavior.Capabilities)] == 0 || result.Compared["your test"] == 0 {
+		t.Errorf("compared %v, want requests to both versions and the command", result.Compared)
+	}
+	harness.Must(t, vault.WithRoot(t.Context(), func(ctx context.Context, root *api.Client) error {
+		policies, err := root.Sys().ListPoliciesWithContext(ctx)
+		if slices.Contains(policies, "only-in-the-copy") {
+			t.Error("the command wrote to the original")
+		}
+		return err
+	}))
 	if result.Answer != upgrade.Go || result.Outage <= 0 || result.Back.Open <= 0 {
 		t.Errorf("%+v, want go, with the outage and rollback times", result)
 	}

@@ -43,12 +43,12 @@ func TestTransitSeal(t *testing.T) {
 		}))
 		limited := granted.For(t, vault, access.UpgradeRehearse).Find(t, target.Options{Namespace: vault.Namespace})
 		// Only the new version loses the policy, so that the rollback shows an intact copy.
-		g, opts, damaged := NewWithT(t), opts, false
+		g, opts, copies := NewWithT(t), opts, 0
 		opts.Tamper = func(ctx context.Context, copied *api.Client) error {
-			if damaged {
+			copies++
+			if copies == 1 { // on the current version
 				return nil
 			}
-			damaged = true
 			copied.SetToken(deployed.Token)
 			return copied.Sys().DeletePolicyWithContext(ctx, "app")
 		}
@@ -58,7 +58,8 @@ func TestTransitSeal(t *testing.T) {
 		g.Expect(result.New.Refused).To(ConsistOf(HaveField("Where", ContainSubstring(`"app"`))))
 		g.Expect(result.Back.Refused).To(BeEmpty())
 		g.Expect(result.Back.Untried).To(BeEmpty())
-		g.Expect(result.Unread).NotTo(ContainElement(HaveField("Why", MatchRegexp("permission|forbidden"))))
+		g.Expect(result.Unread).NotTo(ContainElement(HaveField("Why", MatchRegexp("(no|lacks) permission|forbidden"))))
+		g.Expect(result.Unread).To(ContainElement(HaveField("Why", ContainSubstring("recovery keys"))))
 		requireConfined(t, limited)
 	})
 

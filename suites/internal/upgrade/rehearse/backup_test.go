@@ -47,7 +47,7 @@ func TestABackupIsRestoredWithOnlyTheUnsealKeys(t *testing.T) {
 	must(t, os.Chtimes(path, time.Unix(0, 0), time.Unix(0, 0)))
 	p, err := openBackup(path)
 	must(t, err)
-	r := &rehearsal{original: o, past: p, result: &Result{}}
+	r := &rehearsal{original: o, past: p, result: &Result{Drill: true}}
 	defer r.closeSnapshot()
 	if age := time.Since(p.at); age.Abs() > time.Hour {
 		t.Errorf("the snapshot is dated %s, want the time at which it was taken", p.at)

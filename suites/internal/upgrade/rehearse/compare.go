@@ -13,7 +13,7 @@ import (
 // stableEntries returns the entries that are equal in two readings of a Vault. An entry that changed between them may
 // or may not be in a snapshot taken in the meantime.
 func stableEntries(before, after *inventory) *inventory {
-	both := &inventory{has: map[part]map[string]string{}, unread: map[part]error{}}
+	both := &inventory{has: map[part]map[string]string{}, unread: map[part]error{}, denied: before.denied}
 	for _, reading := range []*inventory{before, after} {
 		maps.Copy(both.unread, reading.unread)
 	}
@@ -116,13 +116,13 @@ func describeDifferences(all []difference) []Hit {
 	for _, d := range all {
 		switch {
 		case d.name == "":
-			hits = append(hits, Hit{Where: string(d.part), What: d.what})
+			hits = append(hits, Hit{Where: d.part.label(), What: d.what})
 		case slices.Contains(anonymous, d.part):
 			missing[d.part]++
 		case d.what == "":
-			hits = append(hits, Hit{Where: fmt.Sprintf("%s: %q", d.part, d.name), What: "missing from the copy"})
+			hits = append(hits, Hit{Where: fmt.Sprintf("%s: %q", d.part.label(), d.name), What: "missing from the copy"})
 		default:
-			hits = append(hits, Hit{Where: fmt.Sprintf("%s: %q", d.part, d.name), What: d.what})
+			hits = append(hits, Hit{Where: fmt.Sprintf("%s: %q", d.part.label(), d.name), What: d.what})
 		}
 	}
 	for _, p := range anonymous {

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hashicorp/vault/api"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
@@ -64,6 +63,8 @@ func (p *rehearsalNamespace) newCopies(ctx context.Context, o *original, job, im
 			return nil, err
 		}
 	}
+	// If this fails, the result lists what could not be compared without a root token.
+	_ = addSettings(pod.Files, allowRootGeneration)
 	if err := setTimeouts(pod.Files); err != nil {
 		return nil, err
 	}
@@ -152,11 +153,11 @@ func (c *copies) raft() *raftCopy {
 	return r
 }
 
-// client connects to one pod through the API server.
-func (c *copies) client(pod string) (*api.Client, func(), error) {
-	return upgrade.Client(c.ca, c.t.Scheme(), func(ctx context.Context) (net.Conn, error) {
+// route connects to one pod through the API server.
+func (c *copies) route(pod string) route {
+	return route{scheme: c.t.Scheme(), ca: c.ca, dial: func(ctx context.Context) (net.Conn, error) {
 		return portforward.Dial(ctx, c.t.Config, c.t.Client, c.name, pod, c.t.Port())
-	})
+	}}
 }
 
 func (c *copies) joinRequest() map[string]any {

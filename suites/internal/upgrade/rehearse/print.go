@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/bounded"
+	"github.com/vaultproof/vaultproof/suites/internal/upgrade/behavior"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/runbook"
 )
 
@@ -36,9 +37,10 @@ func (r *Result) Print(w io.Writer) error {
 		}
 	}
 	answer, restore, inventory := strings.ToUpper(string(r.Answer)), "A rollback", "Compared"
-	newHas, backHas := "has the same data as this Vault. Confirmed on", "has the same data as this Vault. Confirmed on"
+	newHas := r.dataClaim("this Vault") + ". Confirmed on"
+	backHas := newHas
 	if r.Backup != nil {
-		newHas, backHas = "has the same data as on the current version. Confirmed on", "formed a healthy cluster of"
+		newHas, backHas = r.dataClaim("the copy on the current version")+". Confirmed on", "formed a healthy cluster of"
 	}
 	if r.Drill {
 		restore, inventory = "Recovery", "Restored"
@@ -74,6 +76,12 @@ func (r *Result) Print(w io.Writer) error {
 	if len(r.Compared) > 0 {
 		line("\n  %s: %s.", inventory, strings.Join(r.counts(), ", "))
 	}
+	if requests := r.requestCounts(); len(requests) > 0 {
+		line("  Sent to both versions: %s.", strings.Join(requests, ", "))
+	}
+	if r.Compared[userTest] > 0 {
+		line("  Your test ran against the new version.")
+	}
 	line("\n  Not checked:")
 	for _, u := range r.Unread {
 		line("           - %s: %s.", u.Part, u.Why)
@@ -101,7 +109,7 @@ func (r *Result) Print(w io.Writer) error {
 
 // notRehearsed lists what a copy can never test.
 var notRehearsed = []string{
-	"clients, their logins and their leases: a copy is isolated from the network in both directions",
+	"your clients and their leases: a copy is isolated from the network in both directions",
 	"cluster-wide network policies (AdminNetworkPolicy, Calico, Cilium), which can allow egress to addresses that were not probed",
 }
 
@@ -109,7 +117,17 @@ func (r *Result) counts() []string {
 	var all []string
 	for _, p := range order {
 		if n, read := r.Compared[string(p)]; read {
-			all = append(all, fmt.Sprintf("%d %s", n, p))
+			all = append(all, fmt.Sprintf("%d %s", n, p.label()))
+		}
+	}
+	return all
+}
+
+func (r *Result) requestCounts() []string {
+	var all []string
+	for _, area := range behavior.Areas {
+		if n := r.Compared[string(area)]; n > 0 {
+			all = append(all, fmt.Sprintf("%d %s", n, area))
 		}
 	}
 	return all

@@ -21,7 +21,6 @@ import (
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/ceremony/vaulttest"
 	"github.com/vaultproof/vaultproof/pkg/child"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
 var (
@@ -94,8 +93,10 @@ func (l launch) start(t *testing.T) *raftCopy {
 	return c
 }
 
-func (p *processes) client(name string) (*api.Client, func(), error) {
-	return upgrade.Client(nil, "http", func(ctx context.Context) (net.Conn, error) { return new(net.Dialer).DialContext(ctx, "tcp", name) })
+func (p *processes) route(name string) route {
+	return route{scheme: "http", dial: func(ctx context.Context) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "tcp", name)
+	}}
 }
 
 func (p *processes) joinRequest() map[string]any {

@@ -17,6 +17,7 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
+	"github.com/vaultproof/vaultproof/suites/internal/upgrade/behavior"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/runbook"
 )
 
@@ -55,13 +56,22 @@ type rehearsal struct {
 	backup   *past // nil unless Options.Snapshot is set
 	result   *Result
 	tamper   func(context.Context, *api.Client) error
+	test     func(context.Context, Copy) error
+	// baseline has the responses of the copy on the current version. If it is nil, notRecorded may have the reason.
+	baseline    *behavior.Baseline
+	notRecorded string
+	// limited means that they were recorded without a root token.
+	limited bool
 }
 
-// Rehearse tests an upgrade on one copy of a Vault, and a rollback to the current version on another. It takes a
+// Rehearse tests a rollback to the current version on one copy of a Vault, and an upgrade on another. It takes a
 // snapshot of the Vault but does not change it. It returns ErrCluster if the cluster fails.
 func Rehearse(ctx context.Context, t *target.Target, opts Options) (result *Result, err error) {
 	if opts.To == "" && opts.Snapshot == "" {
 		return nil, errors.New("a rehearsal requires a version to upgrade to, or a snapshot file for a restore drill")
+	}
+	if opts.To == "" && opts.Test != nil {
+		return nil, errors.New("your own test runs against the new version, so it requires a version to upgrade to")
 	}
 	template, err := t.Template(ctx)
 	if err != nil {
@@ -85,7 +95,11 @@ func Rehearse(ctx context.Context, t *target.Target, opts Options) (result *Resu
 			return nil, err
 		}
 	}
-	r := &rehearsal{original: o, result: &Result{From: o.version, Drill: opts.To == "", started: time.Now()}, tamper: opts.Tamper}
+	if err := VerifyPermissions(ctx, t, opts); err != nil {
+		return nil, err
+	}
+	r := &rehearsal{original: o, tamper: opts.Tamper, test: opts.Test}
+	r.result = &Result{From: o.version, Drill: opts.To == "", started: time.Now()}
 	defer r.closeSnapshot()
 	if opts.Snapshot != "" {
 		r.result.Backup = &Backup{File: opts.Snapshot}
@@ -127,7 +141,7 @@ func Rehearse(ctx context.Context, t *target.Target, opts Options) (result *Resu
 	}
 	tryAll := r.tryLive
 	if r.backup != nil {
-		tryAll, p.additions = r.tryBackup, append(p.additions, allowRootGeneration)
+		tryAll = r.tryBackup
 	}
 	if err := tryAll(ctx, present, image); err != nil {
 		return nil, err
@@ -148,14 +162,19 @@ func Rehearse(ctx context.Context, t *target.Target, opts Options) (result *Resu
 	return r.result.finish(), nil
 }
 
-// tryLive compares both versions with the running Vault.
+// tryLive compares both versions with the running Vault. The current version comes first, because the new one has to
+// decrypt and verify its output.
 func (r *rehearsal) tryLive(ctx context.Context, present, next string) (err error) {
-	if r.result.New, err = r.try(ctx, "new", next, false); err != nil {
+	r.result.Back, err = r.try(ctx, "back", present, true)
+	if err != nil {
 		return err
 	}
-	if r.result.New.Untried != "" {
-		r.result.Back = Trial{Image: present, Untried: "skipped because the first copy was not tested"}
-	} else if r.result.Back, err = r.try(ctx, "back", present, true); err != nil {
+	if why := r.result.Back.Untried; why != "" {
+		r.result.New = Trial{Image: next, Untried: "skipped because the copy on the current version was not tested: " + why}
+		return nil
+	}
+	r.result.New, err = r.try(ctx, "new", next, false)
+	if err != nil {
 		return err
 	}
 	r.result.applyControl()
@@ -284,6 +303,21 @@ func (r *rehearsal) exercise(ctx context.Context, vault *raftCopy, trial *Trial,
 			return err
 		}
 	}
+	if err := r.compareData(ctx, vault, trial); err != nil {
+		return err
+	}
+	// The remaining steps write to the copy, so they come after the comparison of its data.
+	switch {
+	case r.result.Drill:
+		return nil
+	case back:
+		return r.recordBehavior(ctx, vault)
+	}
+	return r.testNewVersion(ctx, vault, trial)
+}
+
+// compareData compares a copy with the original. The first copy of a backup becomes the reference instead.
+func (r *rehearsal) compareData(ctx context.Context, vault *raftCopy, trial *Trial) (err error) {
 	if r.past.has == nil {
 		slog.Info("reading the contents of the snapshot")
 		if r.past.has, err = vault.survey(ctx, r.past.token); err == nil {

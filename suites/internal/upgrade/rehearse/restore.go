@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"time"
 
 	"github.com/hashicorp/vault/api"
@@ -32,8 +33,7 @@ func (r *refusal) Error() string { return r.Where + ": " + r.What }
 
 // servers runs the Vault processes of a copy: in pods, or locally in tests.
 type servers interface {
-	// client connects to one server.
-	client(name string) (*api.Client, func(), error)
+	route(name string) route
 	// joinRequest is the body of the request that joins another server to the first.
 	joinRequest() map[string]any
 	// lastWords returns the errors at the end of a server's log.
@@ -41,6 +41,13 @@ type servers interface {
 	exited(ctx context.Context, name string) bool
 	// reachable returns an error if the platform that runs the servers does not respond.
 	reachable(ctx context.Context) error
+}
+
+// route is how this process reaches one server of a copy.
+type route struct {
+	scheme string
+	ca     []byte
+	dial   func(context.Context) (net.Conn, error)
 }
 
 // raftCopy is a copy as seen through Vault's API.
@@ -51,6 +58,12 @@ type raftCopy struct {
 	received bool
 	// size is the size of the snapshot. Each standby receives and loads that much data when it joins.
 	size int64
+}
+
+// client connects to one server.
+func (c *raftCopy) client(name string) (*api.Client, func(), error) {
+	to := c.route(name)
+	return upgrade.Client(to.ca, to.scheme, to.dial)
 }
 
 // withClient calls do with a client of one pod.

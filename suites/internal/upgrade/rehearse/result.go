@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -30,7 +31,8 @@ type Trial struct {
 	// pods were voters.
 	Open  float64 `json:"openSeconds"`
 	Whole float64 `json:"wholeSeconds"`
-	// Refused lists the copy's failures and its differences from the original.
+	// Refused lists the copy's failures and its differences from the original. For the new version, it also lists the
+	// requests that worked only on the current version, and a failure of the user's test.
 	Refused []Hit `json:"refused"`
 	// Untried explains why the test was not completed. It is empty otherwise.
 	Untried string `json:"untried,omitempty"`
@@ -67,7 +69,7 @@ type Result struct {
 	ProxiedHosts []string `json:"proxiedHosts,omitempty"`
 	// Outage is for how many seconds no write succeeded while another pod became active; zero if it was not measured.
 	Outage float64 `json:"outageSeconds"`
-	// Compared counts the compared entries of each part.
+	// Compared counts the compared entries of each part, and the requests of each area that both copies received.
 	Compared map[string]int `json:"compared"`
 	// Unread are parts that were not compared.
 	Unread []Unread `json:"unread"`
@@ -83,12 +85,18 @@ type Result struct {
 // Report converts the result to a report with a verdict.
 func (r *Result) Report(of report.Target) *report.Report {
 	checks := []report.Check{
-		upgrade.Proof("rehearse-new", "a copy on the new version has the same data as this Vault", r.New.Refused, r.New.Untried),
-		upgrade.Proof("rehearse-back", "a copy on the current version has the same data as this Vault, so a rollback works", r.Back.Refused, r.Back.Untried),
+		upgrade.Proof("rehearse-new", "a copy on the new version "+r.dataClaim("this Vault"), r.New.Refused, r.New.Untried),
+		upgrade.Proof("rehearse-back", "a copy on the current version "+r.dataClaim("this Vault")+", so a rollback works", r.Back.Refused, r.Back.Untried),
 	}
 	if r.Backup != nil {
-		checks[0].Assertion = "a copy on the new version has the same data as a copy on the current version"
+		checks[0].Assertion = "a copy on the new version " + r.dataClaim("a copy on the current version")
 		checks[1].Assertion = "a copy on the current version restores " + r.Backup.describe()
+	}
+	if len(r.requestCounts()) > 0 {
+		checks[0].Assertion += ", and serves the sampled requests that the current version serves"
+	}
+	if r.Compared[userTest] > 0 {
+		checks[0].Assertion += ", and passes your test"
 	}
 	if r.Drill {
 		checks = checks[1:]
@@ -112,6 +120,18 @@ func (r *Result) Report(of report.Target) *report.Report {
 	return judged
 }
 
+// dataClaim states that a copy equals a reference, as far as it was compared.
+func (r *Result) dataClaim(reference string) string {
+	isData := func(u Unread) bool { return u.Part == partDeniedEngines || slices.Contains(order, part(u.Part)) }
+	if slices.ContainsFunc(r.Unread, isData) {
+		return "matches " + reference + " in the parts that were compared"
+	}
+	return "has the same data as " + reference
+}
+
+// partDeniedEngines is the Unread.Part for the kv engines that the token may not read in the original.
+const partDeniedEngines = "some kv secrets"
+
 // drillProfile is the profile in the report and evidence of a drill.
 const drillProfile = "restore drill"
 
@@ -132,6 +152,9 @@ func (r *Result) count(reference *inventory) {
 		} else {
 			r.Compared[string(p)] = len(reference.has[p])
 		}
+	}
+	if len(reference.denied) > 0 {
+		r.Unread = append(r.Unread, Unread{Part: partDeniedEngines, Why: reference.denied.Error(), Blocks: true})
 	}
 }
 

@@ -5,11 +5,17 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/vaultproof/vaultproof/pkg/leak"
+	"github.com/vaultproof/vaultproof/pkg/portforward"
+	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
 // Copy gives the user's test access to the copy on the new version. It is valid until the test returns.
@@ -20,6 +26,48 @@ type Copy struct {
 	Token string
 	// CACert is the file with the CA of the copy's certificate. It is empty if Vault does not use TLS.
 	CACert string
+}
+
+// userTest is the key in Result.Compared that is set if the user's test ran, and the name of its finding.
+const userTest = "your test"
+
+// runUserTest serves one pod of the copy on a loopback port while the user's test runs.
+func (r *rehearsal) runUserTest(ctx context.Context, vault *raftCopy, admin adminAccess, trial *Trial) error {
+	to := vault.route(admin.pod)
+	relay, err := portforward.Listen(ctx, to.dial)
+	if err != nil {
+		return err
+	}
+	defer relay.Stop()
+	copied := Copy{Address: to.scheme + "://" + relay.Address(), Token: admin.token}
+	if to.scheme == "https" {
+		dir, err := os.MkdirTemp("", NamePrefix)
+		if err != nil {
+			return err
+		}
+		defer os.RemoveAll(dir)
+		copied.CACert = filepath.Join(dir, "ca.crt")
+		if err := os.WriteFile(copied.CACert, to.ca, 0o600); err != nil {
+			return err
+		}
+	}
+	slog.Info("running your test against the copy", "address", copied.Address)
+	err = r.test(ctx, copied)
+	switch {
+	case ctx.Err() != nil:
+		return fmt.Errorf("the rehearsal timed out or was interrupted during your test: %w", ctx.Err())
+	case errors.Is(err, errTestNotRun):
+		r.result.Unread = append(r.result.Unread, Unread{Part: userTest, Why: err.Error(), Blocks: true})
+		return nil
+	case err != nil:
+		what := "it failed against the new version: " + leak.RedactText(upgrade.Why(err))
+		if admin.notRoot != nil {
+			what += "; it had no root token, only the policies of your token"
+		}
+		trial.Refused = append(trial.Refused, Hit{Where: userTest, What: what})
+	}
+	r.result.Compared[userTest] = 1
+	return nil
 }
 
 // errTestNotRun means that the user's test did not start, which is not a finding about Vault.

@@ -1,0 +1,270 @@
+// Package behavior finds the requests that two versions of Vault answer differently, without a list of known changes.
+//
+// [Record] selects requests from the contents of a copy on the current version, and stores the responses.
+// [Baseline.Compare] sends the same requests to a copy of the same snapshot on the new version.
+//
+// Both write to Vault, so their clients must belong to disposable copies. They only add objects, and send no request
+// for which Vault needs another system. A result contains paths and names, but no secret, token or accessor.
+package behavior
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/vault/api"
+
+	"github.com/vaultproof/vaultproof/pkg/english"
+)
+
+// Area is a category of requests.
+type Area string
+
+// The areas.
+const (
+	Capabilities Area = "capability requests"
+	Renewals     Area = "token renewals"
+	Logins       Area = "login requests"
+	KV           Area = "kv requests"
+	Transit      Area = "transit requests"
+	PKI          Area = "pki requests"
+	SSH          Area = "ssh requests"
+	TOTP         Area = "totp requests"
+	PathForms    Area = "unusual paths"
+)
+
+// Areas is the order in which areas are reported.
+var Areas = []Area{Capabilities, Renewals, Logins, KV, Transit, PKI, SSH, TOTP, PathForms}
+
+// ownName is the name of the objects that the requests create, and replaces the wildcards in policy paths.
+const ownName = "vaultproof-rehearsal"
+
+// Result is the result of a comparison.
+type Result struct {
+	// Compared counts the requests that worked on at least one version.
+	Compared map[Area]int
+	// Broken lists the requests that worked, and now fail, return other data or grant less.
+	Broken []Difference
+	// Changed lists the other differences. Only the user knows whether a client depends on them.
+	Changed []Difference
+	// Omitted lists what was not compared.
+	Omitted []Omission
+}
+
+// Difference is a request to which the versions respond differently.
+type Difference struct {
+	// Request is the method and the path, and the token or entity if there is one.
+	Request string
+	// Change describes both responses.
+	Change string
+}
+
+// Omission is something that was not compared.
+type Omission struct {
+	What, Why string
+	// Blocks is true if the new version prevented the comparison, which can hide a difference.
+	Blocks bool
+}
+
+// Baseline holds the selected requests and the responses of the current version.
+type Baseline struct {
+	policies []string // of the token that sent the requests
+	probes   []recordedProbe
+	omitted  []Omission
+}
+
+// probe is a sequence of requests that is sent to both versions.
+type probe struct {
+	area Area
+	// subject names the token or the entity, if the requests have one.
+	subject string
+	run     func(*session)
+	// hypothetical means that nothing in Vault indicates that a client sends these requests.
+	hypothetical bool
+	// expired, which may be nil, reports whether the subject has expired since the first run.
+	expired func(*session) bool
+}
+
+type recordedProbe struct {
+	probe
+	observed []*observation
+}
+
+// Record selects requests and sends them to the copy on the current version. It spends about limit on each of tokens,
+// entities, policies, secrets engines and auth methods. What the client's token may not do is omitted.
+func Record(ctx context.Context, client *api.Client, limit time.Duration) (*Baseline, error) {
+	r := &recorder{session: newSession(ctx, client), coverage: map[string]*coverage{}}
+	r.recording = true
+	policies := r.ownPolicies()
+	access := newAccessRecorder(r)
+	// Logins come last, because they create tokens and entities that the other copy does not have.
+	for _, section := range []struct {
+		name   string
+		record func()
+	}{
+		{"tokens", access.tokens}, {"entities", access.entities}, {"policies", access.policies},
+		{"secrets engines", r.engines}, {"auth methods", r.logins}, {"unusual paths", r.pathForms},
+	} {
+		r.started, r.limit, r.interrupted = time.Now(), limit, false
+		section.record()
+		if r.interrupted {
+			r.omit("some requests for "+section.name, fmt.Sprintf("the time limit of %s was reached", limit))
+		}
+	}
+	if r.err != nil {
+		return nil, r.err
+	}
+	return &Baseline{policies: policies, probes: r.probes, omitted: r.omissions()}, nil
+}
+
+// Compare sends the recorded requests to the copy on the new version.
+func (b *Baseline) Compare(ctx context.Context, client *api.Client) (*Result, error) {
+	s := newSession(ctx, client)
+	policies := s.ownPolicies()
+	if s.err == nil && !slices.Equal(policies, b.policies) {
+		return nil, errors.New("the tokens for the two copies have different policies")
+	}
+	c := comparison{result: &Result{Compared: map[Area]int{}, Omitted: slices.Clone(b.omitted)}}
+	for _, p := range b.probes {
+		now := s.run(p.probe)
+		failed := slices.ContainsFunc(now, func(o *observation) bool { return !o.worked() })
+		if failed && p.expired != nil && p.expired(s) {
+			c.omitted.add(groupKey{area: p.area, text: "the token expired during the rehearsal"}, p.subject)
+			continue
+		}
+		c.add(p, now)
+	}
+	if s.err != nil {
+		return nil, s.err
+	}
+	return c.finish(), nil
+}
+
+// comparison collects the differences. It groups all but the broken requests, which are reported individually.
+type comparison struct {
+	result           *Result
+	changed, omitted groups
+}
+
+// add compares the two runs of a probe. If only one run has a request, an earlier request of the probe differs.
+func (c *comparison) add(p recordedProbe, now []*observation) {
+	for _, before := range p.observed {
+		at := slices.IndexFunc(now, func(o *observation) bool { return o.request == before.request })
+		if at < 0 {
+			continue
+		}
+		request := before.request
+		if p.subject != "" {
+			request += " for " + p.subject
+		}
+		c.addRequest(p.probe, request, before, now[at])
+	}
+}
+
+func (c *comparison) addRequest(p probe, request string, before, after *observation) {
+	omit := func(why string, blocks bool) { c.omitted.add(groupKey{p.area, why, blocks}, request) }
+	switch {
+	case !before.worked() && (before.setup || !before.answered() || !after.worked()):
+		omit("the current version "+before.outcome(), false)
+	case !after.worked() && (after.setup || !after.answered()):
+		omit("the new version "+after.outcome(), !p.hypothetical)
+	case before.expiring:
+		omit("the secret is scheduled for deletion", false)
+	case !before.setup:
+		c.result.Compared[p.area]++
+		broken, changed := differences(before, after)
+		if p.hypothetical {
+			broken, changed = nil, append(broken, changed...)
+		}
+		if len(broken) > 0 {
+			c.result.Broken = append(c.result.Broken, Difference{request, english.JoinFirst(broken, "; ", maxListed)})
+		}
+		if len(changed) > 0 {
+			c.changed.add(groupKey{area: p.area, text: english.JoinFirst(changed, "; ", maxListed)}, request)
+		}
+	}
+}
+
+func (c *comparison) finish() *Result {
+	for _, g := range c.changed {
+		c.result.Changed = append(c.result.Changed, Difference{g.String(), g.text})
+	}
+	for _, g := range c.omitted {
+		c.result.Omitted = append(c.result.Omitted, Omission{g.String(), g.text, g.blocks})
+	}
+	return c.result
+}
+
+// maxListed limits the entries of a list in a message.
+const maxListed = 5
+
+// differences describes how two responses differ. At least one of them is a success.
+func differences(before, after *observation) (broken, changed []string) {
+	switch {
+	case !after.worked():
+		return []string{"it worked, and the new version " + after.outcome()}, nil
+	case !before.worked():
+		return nil, []string{"it works, and the current version " + before.outcome()}
+	}
+	if before.digest != after.digest {
+		broken = append(broken, "the new version returns other data")
+	}
+	for _, name := range slices.Sorted(maps.Keys(before.grants)) {
+		had, has := before.grants[name], after.grants[name]
+		change := fmt.Sprintf("%s changed from [%s] to [%s]", name, strings.Join(had, " "), strings.Join(has, " "))
+		switch {
+		case len(without(had, append(slices.Clone(has), "deny"))) > 0:
+			broken = append(broken, change)
+		case len(without(has, had)) > 0:
+			changed = append(changed, change)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(before.details)) {
+		if had, has := before.details[name], after.details[name]; had != has {
+			changed = append(changed, fmt.Sprintf("%s changed from %s to %s", name, had, has))
+		}
+	}
+	if lost := without(before.fields, after.fields); len(lost) > 0 {
+		changed = append(changed, "the response no longer has "+english.ListFirst(lost, maxListed))
+	}
+	return broken, changed
+}
+
+// without returns the entries of all that are not in others.
+func without(all, others []string) []string {
+	return slices.DeleteFunc(slices.Clone(all), func(entry string) bool { return slices.Contains(others, entry) })
+}
+
+type groupKey struct {
+	area   Area
+	text   string
+	blocks bool
+}
+
+// group is a number of requests with the same outcome.
+type group struct {
+	groupKey
+	first  string
+	others int
+}
+
+func (g group) String() string {
+	if g.others == 0 {
+		return g.first
+	}
+	return fmt.Sprintf("%s, and %d more", g.first, g.others)
+}
+
+type groups []group
+
+func (all *groups) add(key groupKey, request string) {
+	if at := slices.IndexFunc(*all, func(g group) bool { return g.groupKey == key }); at >= 0 {
+		(*all)[at].others++
+		return
+	}
+	*all = append(*all, group{groupKey: key, first: request})
+}

@@ -1,0 +1,193 @@
+package behavior
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/vault/api"
+	. "github.com/onsi/gomega"
+
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
+	"github.com/vaultproof/vaultproof/pkg/ceremony/vaulttest"
+)
+
+// The test changes one Vault between the two runs, in place of a new version.
+func TestChangesOfARealVaultAreFound(t *testing.T) {
+	g, root := NewWithT(t), vaulttest.Start(t).Root()
+	write := func(path string, data body) (written *api.Secret) {
+		t.Helper()
+		testutil.Retry(t, path, func() (err error) { // a new kv engine upgrades itself first
+			written, err = root.Logical().Write(path, data)
+			return err
+		})
+		return written
+	}
+	for _, engine := range []string{"kv", "kv-v2", "transit", "pki", "totp", "database"} {
+		write("sys/mounts/"+engine, body{"type": engine})
+	}
+	for _, method := range []string{"approle", "userpass", "ldap"} {
+		write("sys/auth/"+method, body{"type": method})
+	}
+	write("kv/a folder/app", body{"secret-name": "secret-value"})
+	write("kv-v2/data/app", body{"data": body{"secret-name": "secret-value"}})
+	write("kv-v2/metadata/temporary", body{"delete_version_after": "1h"})
+	write("kv-v2/data/temporary", body{"data": body{"a": "b"}})
+	write("transit/keys/app", body{"derived": true})
+	write("transit/keys/rotating", body{"auto_rotate_period": "1h"})
+	write("totp/keys/app", body{"generate": true, "issuer": "test", "account_name": "app"})
+	write("pki/root/generate/internal", body{"common_name": "test", "key_type": "ec", "ttl": "48h"})
+	write("pki/roles/app", body{"allowed_domains": "example.org", "allow_subdomains": true, "key_type": "ec"})
+	write("sys/policies/acl/team", body{"policy": `
+		path "kv/+/{{identity.groups.names.apps.metadata.folder}}/*" { capabilities = ["read"] }`})
+	write("sys/policies/acl/app", body{"policy": `path "kv/app" { capabilities = ["read"] }`})
+	write("auth/approle/role/app", body{"token_policies": "app"})
+	entity := write("identity/entity", body{"name": "ci"}).Data["id"]
+	write("identity/group", body{"name": "apps", "policies": "team", "member_entity_ids": entity, "metadata": body{"folder": "a"}})
+	lasting := write("auth/token/create-orphan", body{"policies": []string{"app"}, "ttl": "10h"}).Auth
+	expiring := write("auth/token/create", body{"policies": []string{"team"}, "ttl": "10h"}).Auth
+
+	baseline, err := Record(t.Context(), root, time.Hour)
+	testutil.Must(t, err)
+	same, err := baseline.Compare(t.Context(), root)
+	testutil.Must(t, err)
+	g.Expect(same.Broken).To(BeEmpty())
+	g.Expect(same.Changed).To(BeEmpty())
+	g.Expect(same.Omitted).NotTo(ContainElement(HaveField("Blocks", true)))
+	g.Expect(fmt.Sprint(same.Omitted)).To(And(ContainSubstring("database/"), ContainSubstring("ldap/")))
+	for _, area := range []Area{Capabilities, Renewals, Logins, KV, Transit, PKI, TOTP} {
+		g.Expect(same.Compared).To(HaveKey(area))
+	}
+
+	// These also happen by themselves, and are not differences.
+	write("auth/token/revoke-accessor", body{"accessor": expiring.Accessor})
+	write("kv-v2/delete/temporary", body{"versions": []int{1}})
+	write("transit/keys/rotating/rotate", nil)
+	// This is a difference, but every request still works.
+	write("sys/policies/acl/app", body{"policy": `path "kv/app" { capabilities = ["read", "update"] }`})
+	// These break requests.
+	write("kv/a folder/app", body{"secret-name": "secret-other"})
+	write("kv-v2/delete/app", body{"versions": []int{1}})
+	write("transit/keys/app/rotate", nil)
+	write("transit/keys/app/config", body{"min_decryption_version": 2})
+	write("pki/roles/app", body{"allowed_domains": "example.com", "key_type": "ec"})
+	write("identity/group/name/apps", body{"metadata": body{"folder": "b"}})
+	write("auth/approle/role/app", body{"secret_id_bound_cidrs": "192.0.2.0/24"})
+	write("auth/token/revoke-accessor", body{"accessor": lasting.Accessor})
+
+	result, err := baseline.Compare(t.Context(), root)
+	testutil.Must(t, err)
+	var requests []string
+	for _, d := range result.Broken {
+		requests = append(requests, d.Request)
+	}
+	g.Expect(requests).To(ConsistOf(
+		"GET /v1/kv/a folder/app",
+		"GET /v1/kv-v2/data/app",
+		"PUT /v1/transit/decrypt/app (key version 1)",
+		"PUT /v1/transit/hmac/app (key version 1)",
+		"PUT /v1/pki/issue/app (common_name vaultproof-rehearsal.example.org)",
+		`PUT /v1/sys/capabilities for entity "ci" with policies default, team`,
+		`PUT /v1/auth/approle/login for role "app"`,
+		"PUT /v1/sys/capabilities-accessor for a token from auth/token/ with policies app, default",
+		"PUT /v1/auth/token/renew-accessor for a token from auth/token/ with policies app, default",
+	))
+	g.Expect(result.Changed).To(ConsistOf(HaveField("Change", "kv/app changed from [read] to [read update]")))
+	for _, secret := range []string{"secret-name", "secret-value", "secret-other", lasting.Accessor, root.Token()} {
+		g.Expect(fmt.Sprint(result)).NotTo(ContainSubstring(secret))
+	}
+}
+
+func TestAFailureIsAFindingOnlyIfVaultRejectsAClientsRequest(t *testing.T) {
+	for name, c := range map[string]struct {
+		before, after                    int
+		setup, hypothetical              bool
+		broken, changed, omitted, blocks bool
+	}{
+		"it works":                   {before: 200, after: 204},
+		"it is rejected":             {before: 200, after: 403, broken: true},
+		"it is an internal error":    {before: 200, after: 500, broken: true},
+		"it starts to work":          {before: 400, after: 200, changed: true},
+		"it never worked":            {before: 403, after: 400, omitted: true},
+		"the old copy was busy":      {before: 429, after: 200, omitted: true},
+		"the new copy is busy":       {before: 200, after: 429, omitted: true, blocks: true},
+		"it times out":               {before: 200, after: 0, omitted: true, blocks: true},
+		"its preparation fails":      {before: 200, after: 400, setup: true, omitted: true, blocks: true},
+		"no known client sends this": {before: 200, after: 400, hypothetical: true, changed: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			compared := comparison{result: &Result{Compared: map[Area]int{}}}
+			compared.addRequest(probe{hypothetical: c.hypothetical}, "GET /v1/a",
+				&observation{status: status{code: c.before}, setup: c.setup}, &observation{status: status{code: c.after}, setup: c.setup})
+			g, result := NewWithT(t), compared.finish()
+			g.Expect(len(result.Broken) > 0).To(Equal(c.broken), "broken")
+			g.Expect(len(result.Changed) > 0).To(Equal(c.changed), "changed")
+			g.Expect(len(result.Omitted) > 0).To(Equal(c.omitted), "omitted")
+			g.Expect(c.omitted && result.Omitted[0].Blocks).To(Equal(c.blocks), "blocks")
+		})
+	}
+}
+
+func serve(t *testing.T, handler http.HandlerFunc) *session {
+	server := httptest.NewServer(handler)
+	t.Cleanup(server.Close)
+	client, err := api.NewClient(&api.Config{Address: server.URL})
+	testutil.Must(t, err)
+	client.SetToken("the-admin-token")
+	return newSession(t.Context(), client)
+}
+
+func TestALeaderElectionIsNotADifference(t *testing.T) {
+	var requests atomic.Int32
+	s := serve(t, func(w http.ResponseWriter, _ *http.Request) {
+		if requests.Add(1) == 1 {
+			w.WriteHeader(http.StatusInternalServerError)
+		}
+	})
+	NewWithT(t).Expect(s.send(get("kv/app")).code).To(Equal(http.StatusOK))
+}
+
+func TestARedirectDoesNotLeaveTheCopy(t *testing.T) {
+	other := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("the redirect was followed") }))
+	defer other.Close()
+	s := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		http.Redirect(w, r, other.URL, http.StatusTemporaryRedirect)
+	})
+	NewWithT(t).Expect(s.sendOnce(get("kv/app")).answered()).To(BeFalse())
+}
+
+func TestAnErrorDoesNotQuoteCredentials(t *testing.T) {
+	s := serve(t, func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, `{"errors": ["the-admin-token cannot use the-accessor"]}`, http.StatusBadRequest)
+	})
+	NewWithT(t).Expect(s.send(lookUp("the-accessor")).message).To(Equal("(redacted) cannot use (redacted)"))
+}
+
+func TestASampleIsRepeatableAndHasTheUnusualNames(t *testing.T) {
+	names := []string{"ops+ci@example.org", "Zoë"}
+	for i := range 5000 {
+		names = append(names, fmt.Sprintf("user%d@example.org", i))
+	}
+	class := func(name string) string { return punctuation(name) }
+	g, chosen := NewWithT(t), sample(names, 5, class)
+	g.Expect(chosen).To(HaveLen(5))
+	g.Expect(chosen).To(ContainElements(names[0], names[1]))
+	g.Expect(sample(distinct(names), 5, class)).To(Equal(chosen))
+}
+
+func TestTheTimeLimitIsListed(t *testing.T) {
+	s := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		if strings.Contains(r.URL.Path, "//") {
+			t.Error("a probe ran after the time limit")
+		}
+	})
+	client, err := api.NewClient(&api.Config{Address: s.address})
+	testutil.Must(t, err)
+	baseline, err := Record(t.Context(), client, -time.Second)
+	testutil.Must(t, err)
+	NewWithT(t).Expect(baseline.omitted).To(ContainElement(HaveField("Why", ContainSubstring("time limit"))))
+}

@@ -1,0 +1,66 @@
+package behavior
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/vaultproof/vaultproof/pkg/english"
+)
+
+// maxMounts limits the secrets engines, and the auth methods, that receive requests.
+const maxMounts = 30
+
+type mount struct {
+	Type, Accessor string
+	Options        map[string]string
+}
+
+// mounts are secrets engines or auth methods by path, such as "kv/".
+type mounts map[string]mount
+
+// of returns the auth method of a path such as auth/userpass/login/app.
+func (all mounts) of(path string) string {
+	for mount := range all {
+		if strings.HasPrefix(path, "auth/"+mount) {
+			return mount
+		}
+	}
+	return ""
+}
+
+// recordMounts records a sample of the mounts whose type has an entry in recorders. It returns the other mounts,
+// except for Vault's built-in ones.
+func (r *recorder) recordMounts(noun string, all mounts, recorders map[string]func(path string)) (others string) {
+	builtIn := []string{"system", "identity", "cubbyhole", "token", "agent_registry"}
+	var supported, unsupported []string
+	for _, path := range slices.Sorted(maps.Keys(all)) {
+		switch kind := all[path].Type; {
+		case recorders[kind] != nil:
+			supported = append(supported, path)
+		case !slices.Contains(builtIn, kind):
+			unsupported = append(unsupported, fmt.Sprintf("%s (%s)", path, kind))
+		}
+	}
+	chosen := sample(supported, maxMounts, func(path string) string { return all[path].Type + all[path].Options["version"] })
+	r.cover(noun, len(chosen), len(supported))
+	for _, path := range chosen {
+		if !r.late() {
+			recorders[all[path].Type](path)
+		}
+	}
+	if len(unsupported) == 0 {
+		return ""
+	}
+	return english.ListFirst(unsupported, 2*maxListed)
+}
+
+// pathForms sends paths that clients build by joining strings. Vault stores nothing that shows whether one does.
+func (r *recorder) pathForms() {
+	r.record(probe{area: PathForms, hypothetical: true, run: func(s *session) {
+		for _, path := range []string{"sys//mounts", "sys/./mounts", "sys/auth/../mounts"} {
+			s.observe(get(path))
+		}
+	}})
+}

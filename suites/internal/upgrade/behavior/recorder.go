@@ -1,0 +1,145 @@
+package behavior
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/vaultproof/vaultproof/pkg/english"
+)
+
+// recorder selects probes from the contents of the copy on the current version, and runs them there.
+type recorder struct {
+	*session
+	probes   []recordedProbe
+	omitted  []Omission
+	failed   groups // of the requests that read the contents
+	coverage map[string]*coverage
+
+	// The current section began at started, and may take limit. interrupted means that it needed more.
+	started     time.Time
+	limit       time.Duration
+	interrupted bool
+}
+
+// coverage counts the objects of one kind.
+type coverage struct{ sampled, found int }
+
+// late reports whether the current section has to end.
+func (r *recorder) late() bool {
+	r.interrupted = time.Since(r.started) > r.limit
+	return r.interrupted || r.err != nil
+}
+
+// halfTime reports whether a search for candidates has to end, to leave time for their probes.
+func (r *recorder) halfTime() bool { return time.Since(r.started) > r.limit/2 || r.err != nil }
+
+func (r *recorder) record(p probe) {
+	if !r.late() {
+		r.probes = append(r.probes, recordedProbe{p, r.run(p)})
+	}
+}
+
+func (r *recorder) omit(what, why string) {
+	r.omitted = append(r.omitted, Omission{What: what, Why: why})
+}
+
+func (r *recorder) cover(noun string, sampled, found int) {
+	if r.coverage[noun] == nil {
+		r.coverage[noun] = &coverage{}
+	}
+	r.coverage[noun].sampled += sampled
+	r.coverage[noun].found += found
+}
+
+func (r *recorder) omissions() []Omission {
+	all := r.omitted
+	for _, g := range r.failed {
+		all = append(all, Omission{What: "the objects behind " + g.String(), Why: g.text})
+	}
+	var samples []string
+	for _, noun := range slices.Sorted(maps.Keys(r.coverage)) {
+		if c := r.coverage[noun]; c.sampled < c.found {
+			samples = append(samples, fmt.Sprintf("%d of %d %s", c.sampled, c.found, noun))
+		}
+	}
+	if len(samples) > 0 {
+		all = append(all, Omission{What: "requests for all objects", Why: "the sample has " + english.List(samples)})
+	}
+	return all
+}
+
+// inspect sends a request that reads the contents of the copy. A failure other than 404 is listed as an omission.
+func (r *recorder) inspect(request request) response {
+	got := r.send(request)
+	if !got.worked() && got.code != http.StatusNotFound {
+		r.failed.add(groupKey{text: "the current version " + got.outcome()}, request.String())
+	}
+	return got
+}
+
+func (r *recorder) list(path string) []string {
+	return dataOf[struct{ Keys []string }](r.inspect(request{method: methodList, path: path})).Keys
+}
+
+// sampleOf returns at most limit of the names, and records the coverage.
+func (r *recorder) sampleOf(noun string, names []string, limit int) []string {
+	chosen := sample(names, limit, func(name string) string { return punctuation(name) })
+	r.cover(noun, len(chosen), len(names))
+	return chosen
+}
+
+// seed makes every rehearsal of the same data select the same sample.
+const seed = "vaultproof"
+
+// sample returns at most limit of the names. It takes them from each class in turn, the smallest class first, because
+// a change of behavior often affects only the few objects that differ from the others.
+func sample(names []string, limit int, classOf func(name string) string) []string {
+	type ranked struct {
+		name, class string
+		hash        [sha256.Size]byte
+		turn        int
+	}
+	all := make([]ranked, len(names))
+	for i, name := range names {
+		all[i] = ranked{name: name, class: classOf(name), hash: sha256.Sum256([]byte(seed + name))}
+	}
+	slices.SortFunc(all, func(a, b ranked) int { return bytes.Compare(a.hash[:], b.hash[:]) })
+	sizes := map[string]int{}
+	for i := range all {
+		all[i].turn = sizes[all[i].class]
+		sizes[all[i].class]++
+	}
+	slices.SortStableFunc(all, func(a, b ranked) int {
+		return cmp.Or(cmp.Compare(a.turn, b.turn), cmp.Compare(sizes[a.class], sizes[b.class]))
+	})
+	var chosen []string
+	for _, r := range all[:min(limit, len(all))] {
+		chosen = append(chosen, r.name)
+	}
+	return chosen
+}
+
+// punctuation classifies texts by the characters other than lowercase letters and digits that occur in them.
+func punctuation(texts ...string) string {
+	var found []rune
+	for _, c := range strings.Join(texts, "") {
+		switch {
+		case c > unicode.MaxASCII:
+			found = append(found, unicode.ReplacementChar)
+		case unicode.IsUpper(c):
+			found = append(found, 'A')
+		case !unicode.IsLower(c) && !unicode.IsDigit(c):
+			found = append(found, c)
+		}
+	}
+	slices.Sort(found)
+	return string(slices.Compact(found))
+}
