@@ -4,21 +4,16 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
-	"regexp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/english"
-	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
 const (
 	// maxCandidates limits the tokens and the entities that are read to select a sample.
 	maxCandidates                       = 300
 	maxTokens, maxEntities, maxPolicies = 50, 100, 50
-	// maxPaths limits the paths on which the capabilities of one token are compared.
-	maxPaths = 200
 	// expiryMargin allows for the duration of a request and the rounding of a TTL.
 	expiryMargin = time.Minute
 )
@@ -101,7 +96,7 @@ func (a *accessRecorder) tokens() {
 		t := found[accessor]
 		mount := a.auth.of(t.Path)
 		subject := fmt.Sprintf("a token from auth/%s with %s", mount, describePolicies(t.Policies))
-		var parameters map[string]string
+		var parameters map[string]parameter
 		if t.EntityID != "" {
 			e := a.entity(t.EntityID)
 			subject += fmt.Sprintf(" and entity %q", a.known[t.EntityID].Name)
@@ -162,69 +157,21 @@ func (a *accessRecorder) policies() {
 	}
 }
 
-func observeCapabilities(s *session, endpoint string, of body, paths []string) {
+func observeCapabilities(s *session, endpoint string, of body, paths []rulePath) {
 	if len(paths) == 0 {
 		return
 	}
-	of["paths"] = paths
+	var sent []string
+	for _, path := range paths {
+		sent = append(sent, path.sent)
+	}
+	of["paths"] = sent
 	got, o := s.observe(put(endpoint, of))
 	capabilities := dataOf[map[string][]string](got)
 	o.grants = map[string][]string{}
 	for _, path := range paths {
-		o.grants[path] = capabilities[path]
+		o.grants[path.reported] = capabilities[path.sent]
 	}
-}
-
-// rules returns the paths of a policy's rules.
-func (a *accessRecorder) rules(policy string) (paths []string) {
-	text := dataOf[struct{ Policy string }](a.cached(get("sys/policies/acl/" + policy))).Policy
-	for _, rule := range vaulthcl.Load(map[string]string{policy: text}).Stanzas.Named("path") {
-		paths = append(paths, strings.TrimPrefix(rule.Label, "/"))
-	}
-	return paths
-}
-
-var templateParameter = regexp.MustCompile(`\{\{\s*(.*?)\s*\}\}`)
-
-// paths returns a request path for each rule of the policies, the templated ones first.
-func (a *accessRecorder) paths(policies []string, parameters map[string]string) []string {
-	var templated, plain []string
-	for _, policy := range distinct(policies) {
-		for _, rule := range a.rules(policy) {
-			path, complete := expand(rule, parameters)
-			switch {
-			case !complete: // Vault ignores the rule
-			case templateParameter.MatchString(rule):
-				templated = append(templated, path)
-			default:
-				plain = append(plain, path)
-			}
-		}
-	}
-	all := append(distinct(templated), without(distinct(plain), templated)...)
-	a.cover("policy paths", min(len(all), maxPaths), len(all))
-	return all[:min(len(all), maxPaths)]
-}
-
-// expand returns a path that a rule matches. It replaces the wildcards first, because a + in a name is not one.
-func expand(rule string, parameters map[string]string) (path string, complete bool) {
-	segments := strings.Split(rule, "/")
-	for i, segment := range segments {
-		if segment == "+" {
-			segments[i] = ownName
-		}
-	}
-	path = strings.Join(segments, "/")
-	if prefix, glob := strings.CutSuffix(path, "*"); glob {
-		path = prefix + ownName
-	}
-	complete = true
-	path = templateParameter.ReplaceAllStringFunc(path, func(match string) string {
-		value := parameters[templateParameter.FindStringSubmatch(match)[1]]
-		complete = complete && value != ""
-		return value
-	})
-	return path, complete && path != ""
 }
 
 func describePolicies(names []string) string {

@@ -180,8 +180,9 @@ func (c *comparison) addRequest(p probe, request string, before, after *observat
 		if p.hypothetical {
 			broken, changed = nil, append(broken, changed...)
 		}
-		if len(broken) > 0 {
-			c.result.Broken = append(c.result.Broken, Difference{request, english.JoinFirst(broken, "; ", maxListed)})
+		failure := Difference{request, english.JoinFirst(broken, "; ", maxListed)}
+		if len(broken) > 0 && !slices.Contains(c.result.Broken, failure) { // two tokens can have the same description
+			c.result.Broken = append(c.result.Broken, failure)
 		}
 		if len(changed) > 0 {
 			c.changed.add(groupKey{area: p.area, text: english.JoinFirst(changed, "; ", maxListed)}, request)

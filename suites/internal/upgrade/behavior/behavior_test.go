@@ -47,7 +47,7 @@ func TestChangesOfARealVaultAreFound(t *testing.T) {
 	write("sys/policies/acl/app", body{"policy": `path "kv/app" { capabilities = ["read"] }`})
 	write("auth/approle/role/app", body{"token_policies": "app"})
 	entity := write("identity/entity", body{"name": "ci"}).Data["id"]
-	write("identity/group", body{"name": "apps", "policies": "team", "member_entity_ids": entity, "metadata": body{"folder": "a"}})
+	write("identity/group", body{"name": "apps", "policies": "team", "member_entity_ids": entity, "metadata": body{"folder": "secret-folder"}})
 	lasting := write("auth/token/create-orphan", body{"policies": []string{"app"}, "ttl": "10h"}).Auth
 	expiring := write("auth/token/create", body{"policies": []string{"team"}, "ttl": "10h"}).Auth
 
@@ -88,6 +88,7 @@ func TestChangesOfARealVaultAreFound(t *testing.T) {
 	g.Expect(requests).To(ConsistOf(
 		"GET /v1/kv/a folder/app",
 		"GET /v1/kv-v2/data/app",
+		"PUT /v1/transit/encrypt/app (key version 1)",
 		"PUT /v1/transit/decrypt/app (key version 1)",
 		"PUT /v1/transit/hmac/app (key version 1)",
 		"PUT /v1/pki/issue/app (common_name vaultproof-rehearsal.example.org)",
@@ -97,7 +98,7 @@ func TestChangesOfARealVaultAreFound(t *testing.T) {
 		"PUT /v1/auth/token/renew-accessor for a token from auth/token/ with policies app, default",
 	))
 	g.Expect(result.Changed).To(ConsistOf(HaveField("Change", "kv/app changed from [read] to [read update]")))
-	for _, secret := range []string{"secret-name", "secret-value", "secret-other", lasting.Accessor, root.Token()} {
+	for _, secret := range []string{"secret-name", "secret-value", "secret-other", "secret-folder", lasting.Accessor, root.Token()} {
 		g.Expect(fmt.Sprint(result)).NotTo(ContainSubstring(secret))
 	}
 }

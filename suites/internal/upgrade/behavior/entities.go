@@ -48,20 +48,23 @@ func (a *accessRecorder) entity(id string) entity {
 }
 
 // identity returns the values of an entity's template parameters, and the policies of the entity and its groups.
-func (a *accessRecorder) identity(e entity) (parameters map[string]string, policies []string) {
-	parameters, policies = map[string]string{}, slices.Clone(e.Policies)
+func (a *accessRecorder) identity(e entity) (parameters map[string]parameter, policies []string) {
+	parameters, policies = map[string]parameter{}, slices.Clone(e.Policies)
 	add := func(prefix string, n named) {
-		parameters[prefix+".id"], parameters[prefix+".name"] = n.ID, n.Name
+		parameters[prefix+".id"], parameters[prefix+".name"] = parameter{value: n.ID}, parameter{value: n.Name}
 		for key, value := range n.Metadata {
-			parameters[prefix+".metadata."+key] = value
+			parameters[prefix+".metadata."+key] = parameter{value: value, private: true}
 		}
 	}
 	add("identity.entity", e.named)
 	for _, alias := range e.Aliases {
 		prefix := "identity.entity.aliases." + alias.MountAccessor
 		add(prefix, alias.named)
+		if alias.MountType == "approle" { // the name is the role ID
+			parameters[prefix+".name"] = parameter{value: alias.Name, private: true}
+		}
 		for key, value := range alias.CustomMetadata {
-			parameters[prefix+".custom_metadata."+key] = value
+			parameters[prefix+".custom_metadata."+key] = parameter{value: value, private: true}
 		}
 	}
 	for _, id := range e.GroupIDs {

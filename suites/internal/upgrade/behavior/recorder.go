@@ -62,7 +62,7 @@ func (r *recorder) cover(noun string, sampled, found int) {
 func (r *recorder) omissions() []Omission {
 	all := r.omitted
 	for _, g := range r.failed {
-		all = append(all, Omission{What: "the objects behind " + g.String(), Why: g.text})
+		all = append(all, Omission{What: "requests for the objects in " + g.String(), Why: g.text})
 	}
 	var samples []string
 	for _, noun := range slices.Sorted(maps.Keys(r.coverage)) {

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hashicorp/vault/api"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
@@ -152,6 +153,8 @@ func (c *copies) raft() *raftCopy {
 	}
 	return r
 }
+
+func (c *copies) client(pod string) (*api.Client, func(), error) { return c.route(pod).client() }
 
 // route connects to one pod through the API server.
 func (c *copies) route(pod string) route {

@@ -93,6 +93,8 @@ func (l launch) start(t *testing.T) *raftCopy {
 	return c
 }
 
+func (p *processes) client(name string) (*api.Client, func(), error) { return p.route(name).client() }
+
 func (p *processes) route(name string) route {
 	return route{scheme: "http", dial: func(ctx context.Context) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "tcp", name)

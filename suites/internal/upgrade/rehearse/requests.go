@@ -145,7 +145,7 @@ func (r *Result) addRequests(compared *behavior.Result, asRoot bool) (broken []H
 	}
 	for i, u := range r.Unread {
 		if u.Part == partDeniedEngines && asRoot {
-			r.Unread[i].Why, r.Unread[i].Blocks = u.Why+" in this Vault, so only the two copies were compared", false
+			r.Unread[i].Why, r.Unread[i].Blocks = u.Why+" in this Vault, so only the requests to the copies sample them", false
 		}
 	}
 	for _, d := range compared.Changed {

@@ -33,6 +33,8 @@ func (r *refusal) Error() string { return r.Where + ": " + r.What }
 
 // servers runs the Vault processes of a copy: in pods, or locally in tests.
 type servers interface {
+	// client connects to one server, and route is how it does.
+	client(name string) (*api.Client, func(), error)
 	route(name string) route
 	// joinRequest is the body of the request that joins another server to the first.
 	joinRequest() map[string]any
@@ -50,6 +52,8 @@ type route struct {
 	dial   func(context.Context) (net.Conn, error)
 }
 
+func (r route) client() (*api.Client, func(), error) { return upgrade.Client(r.ca, r.scheme, r.dial) }
+
 // raftCopy is a copy as seen through Vault's API.
 type raftCopy struct {
 	servers
@@ -58,12 +62,6 @@ type raftCopy struct {
 	received bool
 	// size is the size of the snapshot. Each standby receives and loads that much data when it joins.
 	size int64
-}
-
-// client connects to one server.
-func (c *raftCopy) client(name string) (*api.Client, func(), error) {
-	to := c.route(name)
-	return upgrade.Client(to.ca, to.scheme, to.dial)
 }
 
 // withClient calls do with a client of one pod.

@@ -23,6 +23,7 @@ func restoreAndCompare(t *testing.T, o *original, l launch) *raftCopy {
 	l.count = o.copySize()
 	l.edit = func(config string) string {
 		files := map[string]string{"config": config}
+		must(t, addSettings(files, allowRootGeneration))
 		must(t, setTimeouts(files))
 		return files["config"]
 	}
@@ -39,6 +40,11 @@ func restoreAndCompare(t *testing.T, o *original, l launch) *raftCopy {
 	must(t, r.compare(t.Context(), c, &trial))
 	if len(trial.Refused) > 0 {
 		t.Errorf("the copy of a healthy Vault differs: %v", trial.Refused)
+	}
+	admin, err := r.adminAccess(t.Context(), c)
+	must(t, err)
+	if admin.notRoot != nil {
+		t.Errorf("cannot generate a root token in the copy: %v", admin.notRoot)
 	}
 	return c
 }

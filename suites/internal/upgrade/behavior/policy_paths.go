@@ -1,0 +1,82 @@
+package behavior
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
+)
+
+// maxPaths limits the paths on which the capabilities of one token are compared.
+const maxPaths = 200
+
+var templateParameter = regexp.MustCompile(`\{\{\s*(.*?)\s*\}\}`)
+
+// parameter is the value of a template parameter.
+type parameter struct {
+	value string
+	// private is true for metadata, and for a name that is a credential.
+	private bool
+}
+
+// rulePath is a path that a rule matches. In reported, the private parameters are not expanded.
+type rulePath struct{ sent, reported string }
+
+// rules returns the paths of a policy's rules.
+func (a *accessRecorder) rules(policy string) (paths []string) {
+	text := dataOf[struct{ Policy string }](a.cached(get("sys/policies/acl/" + policy))).Policy
+	for _, rule := range vaulthcl.Load(map[string]string{policy: text}).Stanzas.Named("path") {
+		paths = append(paths, strings.TrimPrefix(rule.Label, "/"))
+	}
+	return paths
+}
+
+// paths returns a path for each rule of the policies, the templated ones first.
+func (a *accessRecorder) paths(policies []string, parameters map[string]parameter) []rulePath {
+	var rules []string
+	for _, policy := range distinct(policies) {
+		rules = append(rules, a.rules(policy)...)
+	}
+	var templated, plain []rulePath
+	for _, rule := range distinct(rules) {
+		path, complete := expand(rule, parameters)
+		switch {
+		case !complete: // Vault ignores the rule
+		case templateParameter.MatchString(rule):
+			templated = append(templated, path)
+		default:
+			plain = append(plain, path)
+		}
+	}
+	all := slices.Concat(templated, plain)
+	a.cover("policy paths", min(len(all), maxPaths), len(all))
+	return all[:min(len(all), maxPaths)]
+}
+
+// expand replaces the wildcards of a rule before its parameters, because a + in a name is not a wildcard.
+func expand(rule string, parameters map[string]parameter) (_ rulePath, complete bool) {
+	segments := strings.Split(rule, "/")
+	for i, segment := range segments {
+		if segment == "+" {
+			segments[i] = ownName
+		}
+	}
+	path := strings.Join(segments, "/")
+	if prefix, glob := strings.CutSuffix(path, "*"); glob {
+		path = prefix + ownName
+	}
+	complete = path != ""
+	fill := func(withPrivate bool) string {
+		return templateParameter.ReplaceAllStringFunc(path, func(match string) string {
+			p := parameters[templateParameter.FindStringSubmatch(match)[1]]
+			complete = complete && p.value != ""
+			if p.private && !withPrivate {
+				return match
+			}
+			return p.value
+		})
+	}
+	expanded := rulePath{sent: fill(true), reported: fill(false)}
+	return expanded, complete
+}
