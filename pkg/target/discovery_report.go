@@ -61,7 +61,7 @@ func (t *Target) Unseen() map[string]string {
 	return reasons
 }
 
-// logDiscovery logs one line that describes the target.
+// logDiscovery names the target. The details are only logged with --verbose, because reports have them too.
 func (t *Target) logDiscovery() {
 	var facts, reasons []any
 	for _, what := range slices.Sorted(maps.Keys(t.Found())) {
@@ -70,5 +70,6 @@ func (t *Target) logDiscovery() {
 	for _, what := range slices.Sorted(maps.Keys(t.Unseen())) {
 		reasons = append(reasons, slog.String(what, t.Unseen()[what]))
 	}
-	slog.Info("found the Vault under test", slog.Group("found", facts...), slog.Group("unseen", reasons...))
+	slog.Info("found the Vault under test", "namespace", t.Namespace, "workload", t.Workload())
+	slog.Debug("discovered its resources", slog.Group("found", facts...), slog.Group("unseen", reasons...))
 }
