@@ -28,6 +28,7 @@ type Parts []string
 var (
 	UpgradeCheck    = Parts{"base", "upgrade-check"}
 	UpgradeRehearse = Parts{"base", "upgrade-rehearse"}
+	UpgradeGate     = Parts{"base", "upgrade-check", "upgrade-rehearse"}
 	UpgradeRun      = Parts{"base", "upgrade-check", "load", "upgrade-run"}
 	Failover        = Parts{"base", "load", "failover"}
 )

@@ -55,7 +55,7 @@ func granted(t *testing.T, p Parts) map[apicalls.Call]bool {
 }
 
 // commands are the documented combinations.
-var commands = map[string]Parts{"check": UpgradeCheck, "rehearse": UpgradeRehearse, "run": UpgradeRun, "failover": Failover}
+var commands = map[string]Parts{"gate": UpgradeGate, "check": UpgradeCheck, "rehearse": UpgradeRehearse, "run": UpgradeRun, "failover": Failover}
 
 // everyone are the calls that Kubernetes allows all users.
 var everyone = []apicalls.Call{"create authorization.k8s.io selfsubjectaccessreviews", "create authentication.k8s.io selfsubjectreviews"}
@@ -74,7 +74,7 @@ func TestRolesCoverTheCode(t *testing.T) {
 		"check":    {parts: UpgradeCheck.WithKeyStore(), sources: []string{upgrade, "pkg/target"}, without: []string{"/rehearse/", "/rollout/"}},
 		"rehearse": {parts: UpgradeRehearse.WithKeyStore(), sources: []string{upgrade + "/rehearse", upgrade + "/isolation", upgrade + "/runbook", "pkg/target", "pkg/fault/lease.go", "pkg/fault/rehearsalcopies.go"}},
 		"run": {
-			parts: UpgradeRun.WithKeyStore(), sources: []string{upgrade, "pkg/target", "pkg/faulttest", "pkg/probe", "pkg/kube"},
+			parts: UpgradeRun.WithKeyStore(), sources: []string{upgrade, "pkg/target", "pkg/faulttest", "pkg/probe", "pkg/kube", "suites/internal/clients"},
 			without: []string{"/rehearse/", "/eviction.go", "/apiserver.go", "/routing_delay.go"},
 			unused:  []apicalls.Call{"create namespaces", "patch namespaces", "delete namespaces"},
 		},
@@ -104,6 +104,18 @@ func TestRolesCoverTheCode(t *testing.T) {
 		}
 		if checked < 15 {
 			t.Errorf("%s: found only %d calls in the sources", name, checked)
+		}
+	}
+}
+
+// The search for clients lists custom resources, which the test above cannot see.
+func TestUpgradeRunFindsTheSameClientsAsFailover(t *testing.T) {
+	allowed := granted(t, UpgradeRun)
+	for call := range granted(t, Failover) {
+		group := strings.Fields(string(call))[1]
+		findsClients := slices.Contains([]string{"admissionregistration.k8s.io", "external-secrets.io", "secrets.hashicorp.com"}, group)
+		if findsClients && !allowed[call] {
+			t.Errorf("the roles do not allow %q", call)
 		}
 	}
 }
@@ -139,7 +151,7 @@ func TestRolesHaveNoWildcardsAndOneSubject(t *testing.T) {
 
 // A pipeline that only gates an upgrade must not be able to restart Vault.
 func TestTheGateCannotChangeVault(t *testing.T) {
-	allowed := granted(t, slices.Concat(UpgradeCheck, UpgradeRehearse))
+	allowed := granted(t, UpgradeGate)
 	for _, call := range []apicalls.Call{"delete pods", "patch pods", "create pods/eviction", "patch apps statefulsets", "update configmaps", "patch nodes"} {
 		if allowed[call] {
 			t.Errorf("the roles allow %q", call)
