@@ -25,6 +25,7 @@ type page struct {
 	Report *Report
 	Title  string
 	Lead   string
+	heading
 	explanation
 	// Top are the findings that the verdict box shows, and More summarizes the others that prevent certification.
 	Top    []finding
@@ -48,8 +49,24 @@ type page struct {
 	Jumps []Trials
 	// Pictures are the files in the page's directory that visualize a linearizability violation.
 	Pictures []string
-	Started  string
-	Duration string
+}
+
+// heading states where and when a run took place.
+type heading struct{ Where, Started, Duration string }
+
+func headingOf(r *Report) heading {
+	return heading{
+		Where:    r.Target.where(),
+		Started:  r.Started.UTC().Format("2 January 2006, 15:04 UTC"),
+		Duration: span(float64(r.Ended.Sub(r.Started).Milliseconds())),
+	}
+}
+
+// upgradePage is the data of the template for an upgrade.
+type upgradePage struct {
+	upgradeView
+	heading
+	Images []fact
 }
 
 type fact struct{ Name, Value string }
@@ -81,6 +98,9 @@ type checkView struct {
 
 // writeHTML renders the page, which is self-contained.
 func writeHTML(b *bytes.Buffer, r *Report, events []timeline.Event) error {
+	if r.Upgrade != nil {
+		return render(b, "upgrade.gohtml", upgradePage{upgradeViewOf(r), headingOf(r), facts(r.Target.Images)})
+	}
 	return render(b, "page.gohtml", pageOf(r, events))
 }
 
@@ -114,8 +134,7 @@ func pageOf(r *Report, events []timeline.Event) page {
 		Expiries: expiryRows(r),
 		Baseline: baselineViewOf(r.Baseline),
 		Pictures: pictures(r.dir),
-		Started:  r.Started.UTC().Format("2 January 2006, 15:04 UTC"),
-		Duration: span(float64(r.Ended.Sub(r.Started).Milliseconds())),
+		heading:  headingOf(r),
 	}
 	if len(r.Faults) > maxJumps {
 		p.Jumps = TrialsOf(r.Faults)

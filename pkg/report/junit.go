@@ -120,6 +120,9 @@ func junitArea(r *Report, group areaGroup) junitSuite {
 			{"runId", r.RunID}, {"profile", r.Profile}, {"seed", strconv.FormatInt(r.Seed, 10)}, {"verdict", string(r.Verdict)},
 		},
 	}
+	if r.Upgrade != nil {
+		s.Properties = append(s.Properties, junitProperty{"answer", r.upgradeTitle()})
+	}
 	total := 0.0
 	for _, c := range group.Checks {
 		testCase := junitCase{Name: c.ID + " " + c.Assertion, Class: c.Area, Time: seconds(c.Seconds)}
@@ -142,15 +145,17 @@ func junitArea(r *Report, group areaGroup) junitSuite {
 		}
 		testCase.Properties = &junitProperties{properties}
 		message := &junitMessage{Message: sentence(reasonOf(c)), Text: c.Reason}
-		switch c.Status {
-		case Passed:
-		case Failed:
-			if a, ok := r.accepted(c); ok {
-				message.Message = sentence(a.String())
-				testCase.Skipped = message
-				s.Skipped++
-				break
-			}
+		acceptance, accepted := r.accepted(c)
+		switch {
+		case c.Status == Passed:
+		case accepted:
+			message.Message = sentence(acceptance.String())
+			testCase.Skipped = message
+			s.Skipped++
+		case r.Upgrade != nil && !blocks(r, c): // a pipeline must not show a failure next to GO
+			testCase.Skipped = message
+			s.Skipped++
+		case c.Status == Failed:
 			if c.blocked() && r.has(c.BlockedBy, Failed) { // the cause is the one failure
 				message.Type, message.Message = Blocked, "blocked by "+c.BlockedBy+": "+message.Message
 				testCase.Skipped = message
@@ -161,7 +166,7 @@ func junitArea(r *Report, group areaGroup) junitSuite {
 			message.Text += "\nsource: " + c.Source
 			testCase.Failure = message
 			s.Failures++
-		case Skipped:
+		case c.Status == Skipped:
 			if denied(r) && blocks(r, c) && (len(r.Chosen) == 0 || slices.Contains(r.Chosen, c.ID)) {
 				message.Type = string(Skipped)
 				testCase.Error = message

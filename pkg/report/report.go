@@ -110,6 +110,8 @@ type Report struct {
 	// Trend is the comparison with the earlier runs in the artifacts directory. It is nil if none of them, nor this run,
 	// measured an outage. Older reports lack it.
 	Trend *Trend `json:"trend,omitempty"`
+	// Upgrade is set only in the reports of upgrade gate, upgrade run and upgrade watch.
+	Upgrade *Upgrade `json:"upgrade,omitempty"`
 
 	dir string // where it was written to or loaded from, for Summary
 }

@@ -33,6 +33,7 @@ func ReadRuns(artifacts string) (runs []*Report, skipped []SkippedRun, err error
 		switch {
 		case err == nil && (r.Started.IsZero() || r.Verdict == ""):
 			skipped = append(skipped, SkippedRun{entry.Name(), JSONFile + " has no start time or no verdict"})
+		case err == nil && r.Upgrade != nil: // not a certification
 		case err == nil:
 			for i, c := range r.Checks {
 				r.Checks[i] = Check{

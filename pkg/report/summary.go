@@ -95,6 +95,9 @@ const screenLines = 40
 // Summary writes the results for a terminal: the verdict with its reasons and the next step, the promises, the
 // categories, the outages, the notes and counts, and the path of the page if r was written or loaded.
 func Summary(w io.Writer, r *Report) error {
+	if r.Upgrade != nil {
+		return upgradeSummary(w, r)
+	}
 	var lines []string
 	write := func(text string) { lines = append(lines, text) }
 	paint, indent := PainterFor(w), 6 // of the continuations of a wrapped line
@@ -197,6 +200,18 @@ func (t Target) vault() string {
 		return t.VaultVersion + t.VaultBuild
 	}
 	return t.VaultVersion + ", " + t.VaultBuild
+}
+
+// where names the cluster and the namespace, as far as they are known.
+func (t Target) where() string {
+	var parts []string
+	if t.Cluster != "" {
+		parts = append(parts, "cluster "+t.Cluster)
+	}
+	if t.Namespace != "" {
+		parts = append(parts, "namespace "+t.Namespace)
+	}
+	return capitalized(strings.Join(parts, ", "))
 }
 
 // span formats a duration in milliseconds for display: 340 ms, 2.31 s, 1 min 12 s.

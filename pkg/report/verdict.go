@@ -26,6 +26,9 @@ func Judge(r *Report, required []string) {
 	}
 	r.Categories = r.CategoryResults()
 	r.Verdict, r.Reasons = r.evaluate()
+	if r.Upgrade != nil {
+		r.Upgrade.Answer = r.Verdict.upgradeAnswer()
+	}
 }
 
 // evaluate derives the verdict and its reasons from the results.

@@ -24,21 +24,25 @@ const (
 	HTMLFile  = "report.html"
 )
 
-// Write creates dir and writes report.json, junit.xml and report.html into it. Each file is written atomically, and
-// is attempted even if another fails. Write does not change the results in r; call Judge first.
+// Write creates dir and writes report.json, junit.xml, report.html and, for an upgrade, report.md into it. Each file is
+// written atomically, and is attempted even if another fails. Write does not change the results in r; call Judge first.
 func Write(dir string, r *Report, events []timeline.Event) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return fmt.Errorf("creating the report directory: %w", err)
 	}
 	r.dir = dir
 	clean := tidy(r)
-	files := []struct {
+	type file struct {
 		name   string
 		render func(*bytes.Buffer) error
-	}{
+	}
+	files := []file{
 		{JSONFile, func(b *bytes.Buffer) error { return writeJSON(b, clean) }},
 		{JUnitFile, func(b *bytes.Buffer) error { return writeJUnit(b, clean) }},
 		{HTMLFile, func(b *bytes.Buffer) error { return writeHTML(b, clean, events) }},
+	}
+	if r.Upgrade != nil {
+		files = append(files, file{MarkdownFile, func(b *bytes.Buffer) error { return writeMarkdown(b, clean) }})
 	}
 	var failed []error
 	for _, f := range files {
@@ -88,8 +92,10 @@ func parse(path string, data []byte) (*Report, error) {
 }
 
 // Link atomically points the symbolic link artifactsDir/latest to the run's directory.
-func Link(artifactsDir, runID string) error {
-	latest := filepath.Join(artifactsDir, "latest")
+func Link(artifactsDir, runID string) error { return link(artifactsDir, "latest", runID) }
+
+func link(artifactsDir, name, runID string) error {
+	latest := filepath.Join(artifactsDir, name)
 	next := fmt.Sprintf("%s.%d", latest, os.Getpid())
 	if err := os.Symlink(runID, next); err != nil {
 		return fmt.Errorf("linking %s to run %s: %w", latest, runID, err)

@@ -1,0 +1,75 @@
+package report
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+)
+
+// The additional files of an upgrade's report, and the link to the directory of the latest one.
+const (
+	MarkdownFile  = "report.md"
+	RollbackFile  = "rollback.sh"
+	LatestUpgrade = "latest-upgrade"
+)
+
+// Upgrade describes the upgrade that a report is about.
+type Upgrade struct {
+	// Answer is the verdict in the words of the upgrade commands: go, no or cannot tell. [Judge] sets it.
+	Answer string `json:"answer"`
+	// From and To are Vault's versions. Each is empty if it is unknown.
+	From  string `json:"from"`
+	To    string `json:"to"`
+	Image string `json:"image,omitempty"`
+	// Performed is true for the report of an upgrade, and false for a prediction.
+	Performed bool `json:"performed,omitempty"`
+	// OutageMS is the longest outage of a performed upgrade, or the expected outage of a leader change. It is nil if it
+	// was not measured. BudgetMS is 0 if no budget applies.
+	OutageMS *float64 `json:"outageMs,omitempty"`
+	BudgetMS float64  `json:"budgetMs,omitempty"`
+	// Writes counts the writes that Vault acknowledged during a performed upgrade, including LostWrites.
+	Writes     int `json:"writes,omitempty"`
+	LostWrites int `json:"lostWrites,omitempty"`
+	// RollbackMS is how long a rehearsed rollback took until Vault served requests; 0 if none succeeded.
+	RollbackMS float64 `json:"rollbackMs,omitempty"`
+	// RollbackScript is the name of the script in the report's directory; empty if there is none.
+	RollbackScript string `json:"rollbackScript,omitempty"`
+	// Next has the shell commands that complete or revert an upgrade that stopped.
+	Next []string `json:"next,omitempty"`
+	// NotChecked lists the limits of the verdict, in addition to the checks without a result.
+	NotChecked []string `json:"notChecked,omitempty"`
+}
+
+// upgradeAnswer returns the verdict in the words of the upgrade commands.
+func (v Verdict) upgradeAnswer() string {
+	switch v {
+	case Certified, VerdictPassed:
+		return "go"
+	case NotCertified:
+		return "no"
+	default:
+		return "cannot tell"
+	}
+}
+
+// WriteUpgrade writes a report that has an [Upgrade] to a directory in artifacts, and links latest-upgrade to that
+// directory. rollback is the text of the rollback script, and may be empty.
+func WriteUpgrade(artifacts string, r *Report, rollback string) error {
+	dir := filepath.Join(artifacts, r.RunID)
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return fmt.Errorf("creating the report directory: %w", err)
+	}
+	var scriptErr error
+	if rollback != "" {
+		scriptErr = writeFile(filepath.Join(dir, RollbackFile), func(b *bytes.Buffer) error {
+			_, err := b.WriteString(rollback)
+			return err
+		})
+		if scriptErr == nil {
+			r.Upgrade.RollbackScript = RollbackFile
+		}
+	}
+	return errors.Join(scriptErr, Write(dir, r, nil), link(artifacts, LatestUpgrade, r.RunID))
+}

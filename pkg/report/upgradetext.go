@@ -1,0 +1,141 @@
+package report
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"path/filepath"
+	"strings"
+
+	"github.com/vaultproof/vaultproof/pkg/bounded"
+	"github.com/vaultproof/vaultproof/pkg/english"
+)
+
+// details returns the lines that follow the observations of a finding.
+func (f upgradeFinding) details() (lines []string) {
+	if f.Acceptance != "" {
+		lines = append(lines, f.Acceptance)
+	}
+	if f.Fix != "" {
+		lines = append(lines, sentence("Fix: "+f.Fix))
+	}
+	if f.Source != "" {
+		lines = append(lines, "Source: "+f.Source)
+	}
+	return lines
+}
+
+// figure returns a tile as one line.
+func (t tile) figure() string {
+	if t.Note == "" {
+		return t.Name + ": " + t.Value
+	}
+	return t.Name + ": " + t.Value + " (" + t.Note + ")"
+}
+
+// upgradeSummary is [Summary] for the report of an upgrade.
+func upgradeSummary(w io.Writer, r *Report) error {
+	var out strings.Builder
+	v, paint := upgradeViewOf(r), PainterFor(w)
+	line := func(indent int, text string) {
+		text = strings.Repeat(" ", indent) + bounded.Printable(string(Redact([]byte(text))))
+		out.WriteString(paint.Wrap(text, indent+2) + "\n")
+	}
+	list := func(title string, items []string) {
+		if len(items) > 0 {
+			out.WriteString("\n  " + title + ":\n")
+		}
+		for _, item := range items {
+			line(4, "- "+item)
+		}
+	}
+	fmt.Fprintf(&out, "\n  %s: %s\n", bounded.Printable(v.Subject), paint.Verdict(r.Verdict, v.Title))
+	if where := r.Target.where(); where != "" {
+		line(2, where)
+	}
+	line(2, v.Lead)
+	for _, reason := range v.Reasons {
+		line(4, "- "+reason)
+	}
+	for _, g := range v.Groups {
+		out.WriteString("\n  " + g.Title + ":\n")
+		for _, f := range g.Findings {
+			line(4, f.ID+": "+f.Problem)
+			for _, observed := range f.Observed {
+				line(6, "- "+observed)
+			}
+			for _, detail := range f.details() {
+				line(6, detail)
+			}
+		}
+	}
+	out.WriteString("\n")
+	for _, t := range v.Tiles {
+		line(2, t.figure())
+	}
+	list("Not checked", v.NotChecked)
+	list("Notes", v.Notes)
+	out.WriteString("\n")
+	if r.dir != "" {
+		line(2, "Report:   "+filepath.Join(r.dir, HTMLFile))
+	}
+	if r.Upgrade.RollbackScript != "" {
+		line(2, "Rollback: "+filepath.Join(r.dir, r.Upgrade.RollbackScript))
+	}
+	_, err := io.WriteString(w, out.String())
+	return err
+}
+
+// markdownEscapes keeps names from Vault and from manifests from becoming markup, a link or a mention.
+var markdownEscapes = strings.NewReplacer(
+	"&", "&amp;", "<", "&lt;", ">", "&gt;", "|", "&#124;", "@", "@<!-- -->", "://", ":<!-- -->//", "www.", "www<!-- -->.",
+	`\`, `\\`, "`", "\\`", "*", `\*`, "_", `\_`, "[", `\[`, "]", `\]`, "~", `\~`, "#", `\#`, "$", `\$`,
+)
+
+// escapeMarkdown returns text as one line. It redacts tokens first, because an escaped token would not be recognized.
+func escapeMarkdown(text string) string {
+	text = strings.Join(strings.Fields(string(Redact([]byte(text)))), " ")
+	return markdownEscapes.Replace(bounded.Printable(text))
+}
+
+// writeMarkdown writes the report of an upgrade for a pull request or a change ticket.
+func writeMarkdown(b *bytes.Buffer, r *Report) error {
+	v := upgradeViewOf(r)
+	list := func(heading string, items []string) {
+		if len(items) > 0 {
+			b.WriteString(heading + "\n")
+		}
+		for _, item := range items {
+			b.WriteString("- " + escapeMarkdown(item) + "\n")
+		}
+	}
+	fmt.Fprintf(b, "## %s: %s\n\n", escapeMarkdown(v.Subject), v.Title)
+	if where := r.Target.where(); where != "" {
+		b.WriteString(escapeMarkdown(where) + "\n\n")
+	}
+	b.WriteString(v.Lead + "\n")
+	list("", v.Reasons)
+	for _, g := range v.Groups {
+		fmt.Fprintf(b, "\n### %s\n", g.Title)
+		for _, f := range g.Findings {
+			list(fmt.Sprintf("\n**%s** (%s)\n", escapeMarkdown(f.Problem), escapeMarkdown(f.ID)), f.Observed)
+			for _, detail := range f.details() {
+				b.WriteString("\n" + escapeMarkdown(detail) + "\n")
+			}
+		}
+	}
+	list("\n### Impact\n", textsOf(v.Tiles, tile.figure))
+	if next := r.Upgrade.Next; len(next) > 0 {
+		b.WriteString("\n### Next steps\n\n")
+		for command := range strings.SplitSeq(strings.Join(next, "\n"), "\n") {
+			b.WriteString("    " + bounded.Printable(command) + "\n") // no text can end an indented code block
+		}
+	}
+	if script := r.Upgrade.RollbackScript; script != "" {
+		fmt.Fprintf(b, "\n### Rollback\n\nThe script `%s` is in the directory of this report. %s\n", script, v.RollbackHelp())
+	}
+	list("\n### Not checked\n", v.NotChecked)
+	list("\n### Notes\n", v.Notes)
+	fmt.Fprintf(b, "\n%s passed in run %s.\n", english.Count(len(v.Passed), "check"), escapeMarkdown(r.RunID))
+	return nil
+}

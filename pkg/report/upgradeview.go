@@ -1,0 +1,208 @@
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/vaultproof/vaultproof/pkg/english"
+)
+
+// upgradeView is what the page, the Markdown file and the terminal show of an upgrade's report.
+type upgradeView struct {
+	Report *Report
+	// Title is the answer, and Subject names the versions.
+	Title, Subject, Lead string
+	// Reasons are those for the verdict that are not findings.
+	Reasons    []string
+	Tiles      []tile
+	Groups     []findingGroup
+	NotChecked []string
+	Passed     []Check
+	Notes      []string
+}
+
+// findingGroup has the findings with the same effect on the verdict.
+type findingGroup struct {
+	Title, Tone string
+	Findings    []upgradeFinding
+}
+
+// upgradeFinding is a failed check, or the part of it that one acceptance covers.
+type upgradeFinding struct {
+	ID, Problem, Fix, Source string
+	Observed                 []string
+	// Acceptance describes the acceptance of the finding, which may have expired.
+	Acceptance string
+}
+
+func upgradeViewOf(r *Report) upgradeView {
+	u := r.Upgrade
+	v := upgradeView{Report: r, Title: r.upgradeTitle(), Subject: u.subject(), Tiles: u.tiles()}
+	breaks, accepted, warnings := r.upgradeFindings()
+	breaksTitle := "What breaks"
+	if u.Performed {
+		breaksTitle = "What failed"
+	}
+	groups := []findingGroup{{breaksTitle, "bad", breaks}, {"Accepted findings", "warn", accepted}, {"Warnings", "", warnings}}
+	v.Groups = without(groups, func(g findingGroup) bool { return len(g.Findings) == 0 })
+	v.Lead = upgradeLead(r, len(breaks), len(accepted))
+
+	if r.Broken != "" {
+		v.Reasons = append(v.Reasons, r.Broken)
+	}
+	if r.Interrupted != "" {
+		v.Reasons = append(v.Reasons, "The run was interrupted: "+r.Interrupted)
+	}
+	var open gaps
+	for _, c := range inOrder(r.Checks) {
+		switch {
+		case c.Status == Failed:
+		case c.Status == Passed:
+			v.Passed = append(v.Passed, c)
+		case blocks(r, c):
+			open.group(reasonOf(c), c.ID)
+		default:
+			v.NotChecked = append(v.NotChecked, sentence(capitalized(c.Assertion))+" "+capitalized(reasonOf(c)))
+		}
+	}
+	for _, reason := range open.reasons {
+		v.Reasons = append(v.Reasons, english.List(open.ids[reason])+": "+reason)
+	}
+	v.Reasons = sentences(slices.Concat(v.Reasons, r.Conditions))
+	v.NotChecked = sentences(append(v.NotChecked, textsOf(u.NotChecked, capitalized)...))
+	v.Notes = sentences(append(textsOf(r.Remarks, capitalized), r.AcceptanceHints()...))
+	return v
+}
+
+// upgradeTitle returns the answer. A GO that depends on accepted findings always mentions them.
+func (r *Report) upgradeTitle() string {
+	title := strings.ToUpper(r.Verdict.upgradeAnswer())
+	_, accepted, _ := r.upgradeFindings()
+	if len(accepted) == 0 || denied(r) {
+		return title
+	}
+	return title + " with " + english.Count(len(accepted), "accepted finding")
+}
+
+// upgradeFindings groups the failed checks by their effect on the verdict. A check can be in two groups, because each
+// of its causes is accepted separately.
+func (r *Report) upgradeFindings() (breaks, accepted, warnings []upgradeFinding) {
+	for _, c := range inOrder(r.Checks) {
+		if c.Status != Failed {
+			continue
+		}
+		for _, cause := range c.ownFindings() {
+			advice := cmp.Or(cause.Advice, c.Advice, &Advice{Problem: "Failed: " + c.Assertion})
+			f := upgradeFinding{ID: c.ID, Problem: capitalized(advice.Problem), Fix: capitalized(advice.Fix()), Source: c.Source}
+			f.Observed = cause.Observed
+			if len(f.Observed) == 0 {
+				f.Observed = []string{reasonOf(c)}
+			}
+			group := &warnings
+			if blocks(r, c) {
+				group = &breaks
+			}
+			a, found := r.AcceptanceOf(c.ID, cause)
+			if found && r.Expired(a) {
+				f.Acceptance = fmt.Sprintf("The acceptance by %s expired after %s.", a.Owner, a.Until)
+			} else if found {
+				f.Acceptance, group = sentence(capitalized(a.String())), &accepted
+			}
+			*group = withFinding(*group, f)
+		}
+	}
+	return breaks, accepted, warnings
+}
+
+// withFinding adds a finding, or only its observations if the same problem is already listed.
+func withFinding(all []upgradeFinding, f upgradeFinding) []upgradeFinding {
+	at := slices.IndexFunc(all, func(other upgradeFinding) bool {
+		return other.ID == f.ID && other.Problem == f.Problem && other.Acceptance == f.Acceptance
+	})
+	if at < 0 {
+		return append(all, f)
+	}
+	all[at].Observed = slices.Concat(all[at].Observed, f.Observed)
+	return all
+}
+
+func upgradeLead(r *Report, breaks, accepted int) string {
+	performed := r.Upgrade.Performed
+	switch {
+	case r.Verdict == NotCertified && performed:
+		return "The upgrade did not meet its requirements."
+	case r.Verdict == NotCertified:
+		return english.Count(breaks, "finding") + english.Plural(breaks, " blocks", " block") + " this change."
+	case r.Verdict == Infrastructure:
+		return "A problem with the cluster or its credentials prevented a verdict."
+	case denied(r):
+		return "No blocking problem was found, but these parts have no result:"
+	case accepted > 0:
+		return "No other blocking problem was found. An accepted finding can still break Vault or its clients."
+	case performed:
+		return "All pods were upgraded within the outage budget, and no acknowledged write was lost."
+	default:
+		return "No blocking problem was found."
+	}
+}
+
+func (u *Upgrade) subject() string {
+	switch {
+	case u.From == "" && u.To == "":
+		return "Change of Vault"
+	case u.From == u.To && u.Image == "":
+		return "Change of Vault " + u.From
+	}
+	subject := "Upgrade of Vault to " + cmp.Or(u.To, "another version")
+	if u.From != "" {
+		subject = "Upgrade of Vault from " + u.From + " to " + cmp.Or(u.To, "another version")
+	}
+	if u.Image != "" {
+		subject += " (" + u.Image + ")"
+	}
+	return subject
+}
+
+func (u *Upgrade) tiles() []tile {
+	outage := tile{Name: "Expected outage", Value: "not measured"}
+	if u.Performed {
+		outage.Name = "Longest outage"
+	}
+	switch {
+	case u.OutageMS == nil:
+	case !u.Performed:
+		outage.Value, outage.Note = span(*u.OutageMS), "per leader change, plus the time that clients need to find the new active pod"
+	case *u.OutageMS == 0:
+		outage.Value, outage.Note = "none", "budget "+span(u.BudgetMS)
+	default:
+		outage.Value, outage.Note = span(*u.OutageMS), "budget "+span(u.BudgetMS)
+	}
+	tiles := []tile{outage}
+	if u.Writes > 0 {
+		tiles = append(tiles, tile{Name: "Lost writes", Value: fmt.Sprint(u.LostWrites), Note: fmt.Sprintf("of %d acknowledged", u.Writes)})
+	}
+	if u.RollbackMS > 0 {
+		tiles = append(tiles, tile{Name: "Rollback time", Value: span(u.RollbackMS), Note: "on a copy, from empty pods until Vault served requests"})
+	}
+	return tiles
+}
+
+// RollbackHelp follows the name of the rollback script.
+func (v upgradeView) RollbackHelp() string {
+	const restore = "restores the snapshot and the old image, and asks before each step. Writes after the snapshot are lost."
+	if v.Report.Upgrade.Performed {
+		return "With the argument restore, it " + restore
+	}
+	return "Before the upgrade, run it with the argument snapshot. With restore, it " + restore
+}
+
+// capitalized starts a sentence with a capital letter, unless its first word is a name such as a path or a setting.
+func capitalized(text string) string {
+	word, _, _ := strings.Cut(text, " ")
+	if word == "" || word[0] < 'a' || word[0] > 'z' || strings.ContainsAny(word, "_/.-") {
+		return text
+	}
+	return strings.ToUpper(text[:1]) + text[1:]
+}
