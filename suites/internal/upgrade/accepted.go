@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
@@ -23,11 +24,16 @@ func Causes(id string, hits []Hit, workload string) (findings []report.Finding) 
 		findings = append(findings, report.Finding{
 			Cause: id + "/" + storable(hit.cause.ID), Detail: storable(hit.cause.Detail),
 			Object: workload, Observed: []string{message}, Legacy: true,
-			// Release 56bb42a stored only this digest. If you reword one of its messages, digest the old text here.
-			Formerly: fmt.Sprintf("%s/%.4x", id, sha256.Sum256([]byte(LineInText.ReplaceAllString(message, "")))),
+			Formerly: id + "/" + cmp.Or(hit.cause.Formerly, formerCause(message)),
 		})
 	}
 	return findings
+}
+
+// formerCause returns the digest that release 56bb42a stored for a message. If you reword one of its messages, set the
+// Formerly of the hit's cause from the old text.
+func formerCause(message string) string {
+	return fmt.Sprintf("%.4x", sha256.Sum256([]byte(LineInText.ReplaceAllString(message, ""))))
 }
 
 // causeOf returns the cause of a hit. Accepted files store it, so use only permanent words and names from the input.
@@ -60,10 +66,13 @@ func storable(name string) string {
 // set is the detail for names in any order.
 func set(names []string) string { return strings.Join(slices.Sorted(slices.Values(names)), ",") }
 
+// uncheckedCause follows the ID of a check in the cause of what it could not see.
+const uncheckedCause = "/unchecked"
+
 // undecided marks a check as not fully decided. It counts as failed if that is accepted, so that the acceptance applies,
 // or if it has hits, whose acceptances do not cover what was not seen.
 func (r *Result) undecided(c report.Check, reason string) report.Check {
-	unseen := report.Finding{Cause: c.ID + "/unchecked", Object: r.workload, Observed: []string{reason}, Legacy: true}
+	unseen := report.Finding{Cause: c.ID + uncheckedCause, Object: r.workload, Observed: []string{reason}, Legacy: true}
 	if c.Status == report.Passed {
 		c.Status, c.Reason = report.Inconclusive, reason
 	}

@@ -40,6 +40,10 @@ func TestTheShippedPolicyReadsEveryPart(t *testing.T) {
 	if f := read(access.UpgradeCheck); len(f.unread) > 0 || len(f.roles[partKubernetesRoles]) != 2 || len(f.keys) == 0 {
 		t.Errorf("unread %v, roles %v, keys %v", f.unread, f.roles, f.keys)
 	}
+	// The parts of the gate repeat some paths, which neither Vault nor the check may take for a duplicate.
+	if f := read(access.UpgradeGate); len(f.unread) > 0 || len(duplicatePolicyAttributes(f)) > 0 {
+		t.Errorf("with the policy of the gate: unread %v, duplicates %v", f.unread, duplicatePolicyAttributes(f))
+	}
 	if f := read(access.Parts{"base"}); f.unread[partPolicies] == "" || f.unread[partKubernetesRoles] == "" {
 		t.Errorf("without the policy of the check, only %v is unread", f.unread)
 	}

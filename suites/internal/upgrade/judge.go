@@ -15,7 +15,7 @@ func (r *Result) judge(changes []Change, found *facts, from, to *version.Version
 	hide := func(c Change, gaps map[gap][]string) {
 		for g, namespaces := range gaps {
 			if unread[g] == nil {
-				unread[g] = &Unread{Why: g.why}
+				unread[g] = &Unread{Why: g.why, denied: slices.Contains(found.denied, g.part)}
 			}
 			u := unread[g]
 			u.Changes, u.Blocks, u.hidden = append(u.Changes, c.ID), u.Blocks || c.Effect.Blocks(), append(u.hidden, c)

@@ -33,9 +33,9 @@ var (
 	sameDataCheck  = Change{ID: NextStartID, Effect: EffectStart, Title: "the new manifests work with the existing data, Raft servers and clients"}
 )
 
-// ManifestIDs returns the IDs that the findings of [CheckManifests] and [Check] can have.
+// ManifestIDs returns the IDs that the findings of [CheckManifests], [Check] and a rehearsal can have.
 func ManifestIDs(changes []Change) []string {
-	ids := append([]string{ImmutableID, downgradeID}, reservedIDs...)
+	ids := slices.Concat(reservedIDs, []string{ImmutableID, downgradeID, RehearseNewID, RehearseBackID})
 	for _, c := range changes {
 		ids = append(ids, c.ID)
 	}

@@ -18,6 +18,7 @@ import (
 type wildcard struct {
 	parameter string // of a policy template, such as identity.entity.name
 	owner     string // the API path of the entity or group
+	name      string // describes the entity, alias or group by its name
 }
 
 // readNames finds the wildcards in entities, their aliases and groups. It requires the policies.
@@ -61,22 +62,23 @@ func (f *facts) readNames(ctx context.Context, client *api.Client) error {
 // noteIdentity records the wildcards of an entity or group under each template parameter that expands to them.
 func (f *facts) noteIdentity(kind, id, path string, data map[string]any) {
 	if kind == "group" {
-		f.noteWildcards("identity.groups.ids."+id, path, data)
-		f.noteWildcards(fmt.Sprint("identity.groups.names.", data["name"]), path, data)
+		f.noteWildcards("identity.groups.ids."+id, kind, path, data)
+		f.noteWildcards(fmt.Sprint("identity.groups.names.", data["name"]), kind, path, data)
 		return
 	}
-	f.noteWildcards("identity.entity", path, data)
+	f.noteWildcards("identity.entity", kind, path, data)
 	aliases, _ := data["aliases"].([]any)
 	for _, one := range aliases {
 		alias, _ := one.(map[string]any)
-		f.noteWildcards(fmt.Sprint("identity.entity.aliases.", alias["mount_accessor"]), path, alias)
+		f.noteWildcards(fmt.Sprint("identity.entity.aliases.", alias["mount_accessor"]), "alias", path, alias)
 	}
 }
 
-func (f *facts) noteWildcards(prefix, owner string, data map[string]any) {
+func (f *facts) noteWildcards(prefix, kind, owner string, data map[string]any) {
+	name, _ := data["name"].(string)
 	note := func(field string, value any) {
 		if text, _ := value.(string); strings.ContainsAny(text, "+*") {
-			f.wildcards = append(f.wildcards, wildcard{prefix + "." + field, owner})
+			f.wildcards = append(f.wildcards, wildcard{prefix + "." + field, owner, fmt.Sprintf("%s %q", kind, name)})
 		}
 	}
 	note("name", data["name"])
@@ -105,15 +107,20 @@ func templates(f *facts) (found []pathTemplate) {
 func noTemplatedPath(f *facts) bool { return len(templates(f)) == 0 }
 
 func templatedWildcards(f *facts) (hits []Hit) {
-	owners := map[string][]string{}
+	owners, names := map[string][]string{}, map[string][]string{}
 	for _, w := range f.wildcards {
 		owners[w.parameter] = append(owners[w.parameter], w.owner)
+		names[w.parameter] = append(names[w.parameter], w.name+" ("+w.owner+")")
 	}
 	for _, t := range templates(f) {
-		if affected := owners[t.parameter]; len(affected) > 0 {
-			cause := causeOf("policy", t.policy+":"+t.path).With(digest(affected))
-			hits = append(hits, Hit{"policy " + t.policy, "path " + t.path + " expands to + or * for " + english.ListFirst(affected, maxListed), cause})
+		affected := owners[t.parameter]
+		if len(affected) == 0 {
+			continue
 		}
+		where, expands := "policy "+t.policy, "path "+t.path+" expands to + or * for "
+		cause := causeOf("policy", t.policy+":"+t.path).With(digest(affected))
+		cause.Formerly = formerCause(where + ": " + expands + english.ListFirst(affected, maxListed))
+		hits = append(hits, Hit{where, expands + english.ListFirst(names[t.parameter], maxListed), cause})
 	}
 	return hits
 }

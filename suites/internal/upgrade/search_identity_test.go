@@ -37,12 +37,14 @@ func TestTemplatedWildcardsOnARealVault(t *testing.T) {
 		t.Fatal(err)
 	}
 	alias := "identity.entity.aliases." + accessor
+	ofAlias := `alias "a+b@example.org" (identity/entity/id/` + entity + ")"
+	ofEntity, ofGroup := `entity "alice" (identity/entity/id/`+entity+")", `group "dev" (identity/group/id/`+group+")"
 	for parameter, owner := range map[string]string{
-		alias + ".name":                                     "identity/entity/id/" + entity,
-		alias + ".custom_metadata.scope":                    "identity/entity/id/" + entity,
-		" identity.entity.metadata.team ":                   "identity/entity/id/" + entity,
-		"identity.groups.names.dev.metadata.region":         "identity/group/id/" + group,
-		"identity.groups.ids." + group + ".metadata.region": "identity/group/id/" + group,
+		alias + ".name":                                     ofAlias,
+		alias + ".custom_metadata.scope":                    ofAlias,
+		" identity.entity.metadata.team ":                   ofEntity,
+		"identity.groups.names.dev.metadata.region":         ofGroup,
+		"identity.groups.ids." + group + ".metadata.region": ofGroup,
 
 		alias + ".id": "", "identity.entity.name": "", "identity.entity.metadata.site": "", "identity.entity.aliases.other.name": "",
 	} {

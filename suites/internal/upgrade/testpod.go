@@ -14,6 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
@@ -51,6 +52,7 @@ type TestPodResult struct {
 	Replaced []string `json:"replaced,omitempty"`
 
 	sameConfig bool // see Pod
+	denied     bool // the kubeconfig user lacks a permission
 }
 
 // testPod is a pod on the new image with this Vault's configuration, security context and volumes. It has its own
@@ -135,7 +137,7 @@ func try(ctx context.Context, t *target.Target, found *facts, image string, witn
 		err = tw.tried(ctx, found, result, witness)
 	}
 	if err != nil {
-		result.Untried = Why(err)
+		result.Untried, result.denied = Why(err), apierrors.IsForbidden(err)
 	}
 	if errors.Is(err, errConfigUnavailable) {
 		result.Untried += ": " + skipTestPodHint

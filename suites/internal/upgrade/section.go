@@ -1,0 +1,84 @@
+package upgrade
+
+import (
+	"slices"
+
+	"github.com/vaultproof/vaultproof/pkg/report"
+)
+
+// Section returns the checks and the acceptances for a report that has other steps too. Unlike in [Result.Report], a
+// failed check has its headline and its fix as advice.
+func (r *Result) Section() ([]report.Check, []report.Acceptance) {
+	checks := r.checks()
+	for i, c := range checks {
+		if c.Status != report.Failed {
+			continue
+		}
+		checks[i].Advice = &report.Advice{Problem: "the new version failed in the test pod"}
+		at := slices.IndexFunc(r.Findings, func(f Finding) bool { return f.ID == c.ID })
+		if at >= 0 {
+			checks[i].Advice = r.Findings[at].advice()
+		}
+		for j, f := range c.Findings {
+			if f.Cause == c.ID+uncheckedCause {
+				c.Findings[j].Advice = &report.Advice{Problem: "not fully checked: " + c.Assertion}
+			}
+		}
+	}
+	return checks, r.accepted
+}
+
+// Limits lists what was not checked, in addition to the checks without a result.
+func (r *Result) Limits() (limits []string) {
+	if r.Twin == nil {
+		limits = append(limits, "whether the new image accepts this Vault's configuration, because the test pod is turned off")
+	}
+	for _, u := range r.Unread {
+		if len(u.hidden) == 0 {
+			limits = append(limits, u.Part+": "+u.Why)
+		}
+	}
+	return limits
+}
+
+func (f Finding) advice() *report.Advice {
+	advice := &report.Advice{Problem: f.Title, Mend: f.Mend}
+	if f.Keep != "" {
+		advice.Mend += ". Or keep the old behavior: " + f.Keep
+	}
+	return advice
+}
+
+// AcceptedFindings describes each finding that would block the upgrade without its acceptance.
+func (r *Result) AcceptedFindings() (all []string) {
+	judged := r.Report()
+	for _, c := range judged.Checks {
+		if c.Status != report.Failed || c.Level == report.Should || !judged.Accepts(c) {
+			continue
+		}
+		a, _ := judged.AcceptanceOf(c.ID, c.Findings[0])
+		all = append(all, c.ID+": "+c.Reason+" ("+a.String()+")")
+	}
+	slices.Sort(all)
+	return all
+}
+
+// PreventsStart reports whether Vault would not start with the new version, for a reason that is not accepted.
+func (r *Result) PreventsStart() bool {
+	if r.Answer() != No {
+		return false
+	}
+	if r.Twin != nil && r.Twin.Version == "" && len(r.Twin.Refused) > 0 {
+		return true
+	}
+	judged := r.Report()
+	return slices.ContainsFunc(r.Findings, func(f Finding) bool {
+		return f.Effect == EffectStart && !judged.Accepts(report.Check{ID: f.ID, Findings: Causes(f.ID, f.Hits, r.workload)})
+	})
+}
+
+// LacksPermissions reports whether the answer is CANNOT TELL, and a denied request is one of the reasons.
+func (r *Result) LacksPermissions() bool {
+	denied := slices.ContainsFunc(r.Unread, func(u Unread) bool { return u.Blocks && u.denied })
+	return r.Answer() == Unsure && (denied || r.Twin != nil && r.Twin.denied)
+}
