@@ -67,7 +67,7 @@ func TestBadArgumentsAreOneClearSentence(t *testing.T) {
 func TestIgnoredFlagsCauseAWarning(t *testing.T) {
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	for args, want := range map[string]string{
-		"upgrade rehearse -to 2.0.4 -changes f":                 "-changes is ignored: upgrade rehearse does not use it (it applies to lint, upgrade check, upgrade run)",
+		"upgrade rehearse -to 2.0.4 -changes f":                 "-changes is ignored: upgrade rehearse does not use it (it applies to lint, upgrade check, upgrade gate, upgrade run)",
 		"upgrade check -to 2.0.4 -changes f":                    "",
 		"-junit f kubeconfig":                                   "-junit is ignored",
 		"-namespace a kubeconfig":                               "-namespace is ignored",

@@ -53,6 +53,7 @@ func TestGuardsRefuseWithContextAlone(t *testing.T) {
 var contextCommands = []string{
 	"certify --profile smoke", "certify --profile failover --dry-run", "describe", "leakscan", "recover", "clean", "remove",
 	"deploy --host vault.example.com --custody-project p --dry-run", "retrieve nightly",
+	"upgrade gate --to 2.0.4",
 	"upgrade check --to 2.0.4", "upgrade rehearse --to 2.0.4", "upgrade run --to 2.0.4", "upgrade watch --to 2.0.4",
 }
 

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,20 +36,25 @@ func (c *Call) upgradeCommand() *cobra.Command {
 	u := &upgradeCall{Call: c}
 	cmd := &cobra.Command{
 		Use:   "upgrade",
-		Short: "Check, rehearse, run or watch an upgrade of Vault",
+		Short: "Gate, check, rehearse, run or watch an upgrade of Vault",
 		Long: `Find out whether a Vault can be upgraded to a version, and upgrade it under load.
 Only 'upgrade run' replaces the pods of your Vault.
 
 Exit codes: 0 go, 1 no go, 2 inconclusive, 3 infrastructure failure.`,
-		Example: "  vaultproof upgrade check --context staging --token-from-env --to 2.0.4",
+		Example: "  vaultproof upgrade gate --context staging --target vault.yaml --to 2.0.4",
 		RunE:    requireSubcommand,
 	}
-	cmd.AddCommand(u.checkCommand(), u.rehearseCommand(), u.runCommand(), u.watchCommand())
+	cmd.AddCommand(u.gateCommand(), u.checkCommand(), u.rehearseCommand(), u.runCommand(), u.watchCommand())
 	return cmd
 }
 
-// step completes a subcommand. validate, which may be nil, checks its flags and files before the cluster is contacted.
+// step completes a subcommand that works on a running Vault.
 func (u *upgradeCall) step(cmd *cobra.Command, validate func() error, do func(context.Context, *target.Target) error) *cobra.Command {
+	return u.subcommand(cmd, validate, func(ctx context.Context) error { return u.onVault(ctx, do) })
+}
+
+// subcommand adds the common flags. validate, which may be nil, checks the flags and files before do is called.
+func (u *upgradeCall) subcommand(cmd *cobra.Command, validate func() error, do func(context.Context) error) *cobra.Command {
 	cmd.Use += " --to VERSION"
 	cmd.Args = noArgs
 	cmd.RunE = u.action(func(ctx context.Context) error {
@@ -64,7 +70,7 @@ func (u *upgradeCall) step(cmd *cobra.Command, validate func() error, do func(co
 	cmd.Flags().StringVar(&u.check.To, "to", "", "`VERSION` or image to upgrade to, such as 2.0.4 (required)")
 	cmd.Flags().StringVar(&u.junit, "junit", "", "write the results as JUnit XML to `FILE`")
 	cmd.Flags().BoolVar(&u.json, "json", false, "same as --output json")
-	for _, group := range [][]string{clusterFlags, vaultFlags, tokenFlags, {"evidence", "key", "registry", "output"}} {
+	for _, group := range [][]string{clusterFlags, vaultFlags, tokenFlags, {"cluster-name", "evidence", "key", "registry", "output"}} {
 		u.use(cmd, group...)
 	}
 	return cmd
@@ -88,21 +94,47 @@ func (u *upgradeCall) readOptions() (err error) {
 	return nil
 }
 
-func (u *upgradeCall) execute(ctx context.Context, validate func() error, do func(context.Context, *target.Target) error) error {
+func (u *upgradeCall) execute(ctx context.Context, validate func() error, do func(context.Context) error) error {
 	if validate != nil {
 		if err := validate(); err != nil {
 			return coded{err, exitUsage}
 		}
 	}
+	return do(ctx)
+}
+
+// requireCluster fails if neither the user's cluster nor the kind cluster is available.
+func (u *upgradeCall) requireCluster() error {
+	if u.onUserCluster() {
+		return nil
+	}
+	if _, err := u.Env.Kubeconfig(); err != nil {
+		return usageErrorf("%s requires --context NAME or --kubeconfig FILE, because the kind cluster %s does not exist", commandName(u.cmd), u.Cluster)
+	}
+	return nil
+}
+
+// findTarget finds the Vault, and names its cluster for the report.
+func (u *upgradeCall) findTarget(ctx context.Context) (*target.Target, error) {
+	t, err := u.findVault(ctx, u.dryRun)
+	if err != nil {
+		return nil, err
+	}
+	if u.onUserCluster() {
+		t.ClusterName = t.Config.Host
+	}
+	t.ClusterName = cmp.Or(u.options.ClusterName, t.ClusterName)
+	return t, nil
+}
+
+func (u *upgradeCall) onVault(ctx context.Context, do func(context.Context, *target.Target) error) error {
 	if u.usesManifests() {
 		return u.onManifests(ctx)
 	}
-	if !u.onUserCluster() {
-		if _, err := u.Env.Kubeconfig(); err != nil {
-			return usageErrorf("%s requires --context NAME or --kubeconfig FILE, because the kind cluster %s does not exist", commandName(u.cmd), u.Cluster)
-		}
+	if err := u.requireCluster(); err != nil {
+		return err
 	}
-	t, err := u.findVault(ctx, u.dryRun)
+	t, err := u.findTarget(ctx)
 	if err != nil {
 		return coded{err, exitInfrastructure}
 	}
@@ -114,14 +146,17 @@ func (u *upgradeCall) execute(ctx context.Context, validate func() error, do fun
 
 // printAnswer prints a result as text, with its answer in color.
 func (u *upgradeCall) printAnswer(answer upgrade.Answer, write func(io.Writer) error) error {
-	verdict := report.VerdictInconclusive
+	return u.printResult(verdictOf(answer), strings.ToUpper(string(answer)), write)
+}
+
+func verdictOf(answer upgrade.Answer) report.Verdict {
 	switch answer {
 	case upgrade.Go:
-		verdict = report.Certified
+		return report.Certified
 	case upgrade.No:
-		verdict = report.NotCertified
+		return report.NotCertified
 	}
-	return u.printResult(verdict, strings.ToUpper(string(answer)), write)
+	return report.VerdictInconclusive
 }
 
 // record writes the result of a step, whatever its verdict, to the files of --junit and --evidence.

@@ -22,17 +22,16 @@ does not change Vault.`,
 		Example: "  vaultproof upgrade check --context staging --token-from-env --to 2.0.4",
 	}
 	u.addCheckFlags(cmd)
-	u.use(cmd, "write-accepted")
+	u.use(cmd, "accepted", "write-accepted")
 	return u.step(cmd, u.validateCheck, u.checkUpgrade)
 }
 
-// addCheckFlags adds the flags of the check, which upgrade run performs too.
+// addCheckFlags adds the flags of the check, which upgrade gate and upgrade run perform too.
 func (u *upgradeCall) addCheckFlags(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&u.check.Changes, "changes", "", "YAML `FILE` of Vault changes to check in addition to the built-in ones")
 	cmd.Flags().BoolVar(&u.check.BreakGlass, "break-glass", false, "read policies and audit devices with a root token that is generated from the unseal keys in the key store, and then revoked")
 	cmd.Flags().BoolVar(&u.check.TestPod, "test-pod", true, "start a test pod with the new image and the current configuration")
 	acceptFormerName(cmd.Flags(), "test-pod", "twin")
-	u.use(cmd, "accepted")
 }
 
 func (u *upgradeCall) validateCheck() error {

@@ -46,16 +46,27 @@ deploy the old manifests, store test data, apply the new ones, and replace the p
   # Rehearse a pull request, without your cluster
   vaultproof upgrade rehearse --manifests new.yaml --base old.yaml`,
 	}
+	validate := u.addRehearsalFlags(cmd, &opts)
+	manifests.addTo(cmd, "rehearse the change to the rendered manifests in `PATH` (a file, a directory or -) on the kind cluster")
+	base := cmd.Flags().String("base", "", "with --manifests, the `PATH` of the manifests that are deployed now")
+	u.onManifests = func(ctx context.Context) error { return u.rehearseManifests(ctx, manifests, *base, opts.Timeout) }
+	u.step(cmd, validate, func(ctx context.Context, t *target.Target) error { return u.rehearse(ctx, t, opts) })
+	cmd.Flags().Lookup("to").Usage = "`VERSION` or image to upgrade to, such as 2.0.4 (required unless --from-snapshot or --manifests is set)"
+	u.use(cmd, "images")
+	return cmd
+}
+
+// addRehearsalFlags adds the flags of the rehearsal, which upgrade gate performs too. It returns a function that
+// validates them and completes opts.
+func (u *upgradeCall) addRehearsalFlags(cmd *cobra.Command, opts *rehearse.Options) (validate func() error) {
 	durationVar(cmd.Flags(), &opts.Timeout, "timeout", 30*time.Minute, "maximum duration; the copies are deleted after it, even if this process is killed")
 	cmd.Flags().StringVar(&opts.Snapshot, fromSnapshotFlag, "", "restore the Raft snapshot in `FILE` instead of taking one")
 	cmd.Flags().BoolVar(&opts.AllowSealAccess, "allow-seal-access", false, "with auto-unseal, give the copies the seal's credentials and network access to the key service")
 	cmd.Flags().StringVar(&opts.SealSecret, "seal-secret", "", "`NAME` of a Secret in Vault's namespace with the seal's environment variables for the copies")
 	addresses := cmd.Flags().StringSlice("seal-address", nil, "`IP` addresses of a key service outside the cluster, separated by commas; they must serve nothing else")
-	readTest := u.testCommand(cmd, &opts)
-	manifests.addTo(cmd, "rehearse the change to the rendered manifests in `PATH` (a file, a directory or -) on the kind cluster")
-	base := cmd.Flags().String("base", "", "with --manifests, the `PATH` of the manifests that are deployed now")
-	u.onManifests = func(ctx context.Context) error { return u.rehearseManifests(ctx, manifests, *base, opts.Timeout) }
-	validate := func() error {
+	readTest := u.testCommand(cmd, opts)
+	u.useAs(cmd, "prober-image", "`IMAGE` of the proxy for a gcpckms or azurekeyvault seal (default: the prober is streamed into Vault's image)")
+	return func() error {
 		if !opts.AllowSealAccess && (opts.SealSecret != "" || len(*addresses) > 0) {
 			return errors.New("--seal-secret and --seal-address require --allow-seal-access")
 		}
@@ -83,11 +94,6 @@ deploy the old manifests, store test data, apply the new ones, and replace the p
 		}
 		return nil
 	}
-	u.step(cmd, validate, func(ctx context.Context, t *target.Target) error { return u.rehearse(ctx, t, opts) })
-	cmd.Flags().Lookup("to").Usage = "`VERSION` or image to upgrade to, such as 2.0.4 (required unless --from-snapshot or --manifests is set)"
-	u.use(cmd, "images")
-	u.useAs(cmd, "prober-image", "`IMAGE` of the proxy for a gcpckms or azurekeyvault seal (default: the prober is streamed into Vault's image)")
-	return cmd
 }
 
 // testCommand adds --test-command, and returns a function that validates it and sets opts.Test.
@@ -99,7 +105,7 @@ func (u *upgradeCall) testCommand(cmd *cobra.Command, opts *rehearse.Options) fu
 		case !cmd.Flags().Changed(testCommandFlag):
 		case strings.TrimSpace(*line) == "":
 			return errors.New("--test-command is empty: set a command or omit the flag")
-		case u.check.To == "":
+		case u.check.To == "" && !u.usesManifests(): // the gate takes the version from the manifests
 			return errors.New("--test-command runs against the new version: set --to")
 		default:
 			opts.Test = rehearse.Command(*line, u.stderr) // standard output has only the result

@@ -29,9 +29,10 @@ command then only replaces the pods. If an operator controls the StatefulSet, us
 		Example: "  vaultproof upgrade run --context staging --token-from-env --to 2.0.4 --snapshot before.snap",
 	}
 	u.addCheckFlags(cmd)
+	u.use(cmd, "accepted")
 	u.addLoadFlags(cmd, &opts.Outage, &opts.TestLogins)
 	flags := cmd.Flags()
-	flags.BoolVar(&u.dryRun, "dry-run", false, "run the check, verify the preconditions and print the plan; do not change Vault or write a snapshot, evidence or JUnit file")
+	flags.BoolVar(&u.dryRun, "dry-run", false, "run the check, verify the preconditions and print the plan; do not change Vault or write any file")
 	flags.BoolVar(&opts.Force, "force", false, "upgrade even if the check fails or is inconclusive; the report records that")
 	durationVar(flags, &opts.PodTimeout, "pod-timeout", 5*time.Minute, "time for a new pod to become healthy before the upgrade stops")
 	acceptFormerName(flags, "pod-timeout", "patience")
@@ -91,11 +92,12 @@ func logProgress(format string, args ...any) { slog.Info(fmt.Sprintf(format, arg
 // finishRollout prints and records the result of an upgrade, and returns its exit code.
 func (u *upgradeCall) finishRollout(ctx context.Context, t *target.Target, r *rollout.Result, failed error) error {
 	if r != nil {
+		recordErr := u.recordRollout(ctx, t, r)
 		if err := u.printRollout(r); err != nil {
 			return err
 		}
-		if err := u.recordStep(ctx, t, r.Report); err != nil && failed == nil {
-			return err
+		if recordErr != nil && failed == nil {
+			return coded{recordErr, exitInconclusive}
 		}
 	}
 	switch {
@@ -118,6 +120,25 @@ func (u *upgradeCall) finishRollout(ctx context.Context, t *target.Target, r *ro
 	}
 }
 
+// recordRollout writes the report to the artifacts, and to the files of --junit and --evidence.
+func (u *upgradeCall) recordRollout(ctx context.Context, t *target.Target, r *rollout.Result) error {
+	if u.dryRun {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute) // also after Ctrl-C
+	defer cancel()
+	// The report and the rollback matter most if the cluster fails, so only the evidence requires the images.
+	about, aboutErr := upgrade.About(ctx, t)
+	judged := r.Report(about)
+	if err := r.WriteReport(u.Artifacts, judged); err != nil { // the output then has the rollback
+		slog.Warn("cannot write the report", "error", err.Error())
+	}
+	if aboutErr != nil && u.options.Evidence != "" {
+		return aboutErr
+	}
+	return u.record(ctx, judged)
+}
+
 func (u *upgradeCall) printRollout(r *rollout.Result) error {
 	if u.json {
 		return printJSON(u.Out, r)
@@ -127,5 +148,5 @@ func (u *upgradeCall) printRollout(r *rollout.Result) error {
 			return err
 		}
 	}
-	return u.printAnswer(r.Answer, r.Print)
+	return u.printResult(verdictOf(r.Answer), r.Headline(), r.Print)
 }

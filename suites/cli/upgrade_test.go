@@ -21,7 +21,7 @@ func TestInvalidUpgradeArguments(t *testing.T) {
 		code int
 		want string
 	}{
-		"no step":                       {nil, 2, "one of: check, rehearse, run, watch"},
+		"no step":                       {nil, 2, "one of: check, gate, rehearse, run, watch"},
 		"an unknown step":               {[]string{"chekc", "-to", "2.0.4"}, 2, "did you mean check?"},
 		"no version":                    {[]string{"check"}, 2, "vaultproof upgrade check --to 2.0.4"},
 		"an unknown flag":               {[]string{"check", "-too", "2.0.4"}, 2, "did you mean --to?"},

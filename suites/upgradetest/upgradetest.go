@@ -1,5 +1,4 @@
-// Package upgradetest runs `vaultproof upgrade check` and `vaultproof upgrade rehearse` from a Go test. It does
-// not upgrade Vault.
+// Package upgradetest runs `vaultproof upgrade gate` from a Go test. It does not upgrade Vault.
 //
 //	func TestVaultUpgrade(t *testing.T) {
 //		upgradetest.Run(t, upgradetest.Options{To: "2.0.4", Context: "staging", TargetFile: "vault.yaml"})
@@ -11,17 +10,24 @@ package upgradetest
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"net/netip"
 	"slices"
 	"testing"
 	"time"
 
+	"github.com/hashicorp/vault/api"
+
 	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/vaultclient"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
+	"github.com/vaultproof/vaultproof/suites/internal/upgrade/gate"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rehearse"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/runbook"
 )
@@ -39,7 +45,7 @@ const (
 	CannotTell = Answer(upgrade.Unsure)
 )
 
-// Options select the Vault and the new version. They correspond to the flags of the two commands.
+// Options select the Vault and the new version. They correspond to the flags of the command.
 type Options struct {
 	// To is the new version, such as 2.0.4, or an image. It is required.
 	To string
@@ -64,12 +70,22 @@ type Options struct {
 	// of a key service outside the cluster. Both require AllowSealAccess.
 	SealSecret    string
 	SealAddresses []netip.Addr
+	// Test is your own test. It gets a client of the copy on the new version, with the most privileged token that the
+	// rehearsal can get there. An error makes the answer No. Test must not call t.FailNow, and cannot be used with
+	// CheckOnly.
+	Test func(ctx context.Context, copied *api.Client) error
+	// Artifacts is the directory for the report and the rollback script. The default is t.ArtifactDir, which go test
+	// keeps only with -artifacts.
+	Artifacts string
 }
 
-// Run checks the upgrade and, unless the result is No, rehearses it on copies of Vault. It writes both results to
-// the output of t and returns the worse answer. It marks t as failed unless the answer is Go.
+// Run checks the upgrade and rehearses it on copies of Vault. It writes the report to Options.Artifacts and to the
+// output of t, and marks t as failed unless the answer is Go.
 func Run(t *testing.T, opts Options) Answer {
 	t.Helper()
+	if opts.Artifacts == "" {
+		opts.Artifacts = t.ArtifactDir()
+	}
 	answer, err := opts.run(t.Context(), t.Output(), t.Deadline)
 	switch {
 	case err != nil:
@@ -90,6 +106,8 @@ func (o Options) validate() error {
 		return errors.New("no cluster is selected: set Options.Context or Options.Kubeconfig")
 	case !o.AllowSealAccess && (o.SealSecret != "" || len(o.SealAddresses) > 0):
 		return errors.New("the options SealSecret and SealAddresses require AllowSealAccess")
+	case o.CheckOnly && o.Test != nil:
+		return errors.New("the option Test runs in the rehearsal, which CheckOnly omits")
 	case slices.ContainsFunc(o.SealAddresses, func(ip netip.Addr) bool { return !ip.IsGlobalUnicast() }):
 		return fmt.Errorf("invalid Options.SealAddresses %v: each must be a routable IP address", o.SealAddresses)
 	}
@@ -107,44 +125,51 @@ func (o Options) run(ctx context.Context, out io.Writer, deadline func() (time.T
 	if err != nil {
 		return CannotTell, err
 	}
-	vault, err := target.Find(ctx, kube.Fast(config), find)
-	if err != nil {
-		return CannotTell, err
-	}
-
-	checked, err := upgrade.Check(ctx, vault, check)
-	if err == nil {
-		err = checked.Print(out)
-	}
-	if err != nil {
-		return CannotTell, err
-	}
-	answer := Answer(checked.Answer())
-	if answer == No || o.CheckOnly {
-		return answer, nil
-	}
-
-	if vault.Deployment != "" {
-		return CannotTell, fmt.Errorf("this Vault runs as %s, and a rehearsal requires a StatefulSet: set Options.CheckOnly", vault.Workload())
-	}
 	kubeconfig, err := runbook.Kubeconfig(cluster)
 	if err != nil {
 		return CannotTell, err
 	}
-	rehearsed, err := rehearse.Rehearse(ctx, vault, rehearse.Options{
-		To: o.To, Registry: o.Registry, Timeout: rehearsalTimeout(deadline()), Kubeconfig: kubeconfig, Context: o.Context,
-		AllowSealAccess: o.AllowSealAccess, SealSecret: o.SealSecret, SealAddresses: o.SealAddresses,
+	result := gate.Run(ctx, gate.Options{
+		Find:  func(ctx context.Context) (*target.Target, error) { return target.Find(ctx, kube.Fast(config), find) },
+		Check: check, CheckOnly: o.CheckOnly,
+		Rehearsal: rehearse.Options{
+			Kubeconfig: kubeconfig, Context: o.Context, Test: o.copyTest(),
+			AllowSealAccess: o.AllowSealAccess, SealSecret: o.SealSecret, SealAddresses: o.SealAddresses,
+		},
+		RehearsalTimeout: func() time.Duration { return rehearsalTimeout(deadline()) },
 	})
-	if err == nil {
-		err = rehearsed.Print(out)
+	answer := Answer(result.Answer())
+	err = errors.Join(result.Write(o.Artifacts), report.Summary(out, result.Report))
+	if err != nil && answer == Go {
+		answer = CannotTell
 	}
-	if err != nil {
-		return CannotTell, err
+	return answer, err
+}
+
+// copyTest adapts Options.Test to the rehearsal.
+func (o Options) copyTest() func(context.Context, rehearse.Copy) error {
+	if o.Test == nil {
+		return nil
 	}
-	if rehearsed.Answer != upgrade.Go {
-		answer = Answer(rehearsed.Answer)
+	return func(ctx context.Context, copied rehearse.Copy) error {
+		client, err := clientOf(copied)
+		if err != nil {
+			return err
+		}
+		return o.Test(ctx, client)
 	}
-	return answer, nil
+}
+
+// clientOf ignores Vault's variables, because one such as VAULT_AGENT_ADDR would send the requests to the user's Vault.
+func clientOf(copied rehearse.Copy) (*api.Client, error) {
+	config := &api.Config{
+		Address:    copied.Address,
+		HttpClient: &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS12}}},
+	}
+	if err := config.ConfigureTLS(&api.TLSConfig{CACert: copied.CACert}); err != nil {
+		return nil, err
+	}
+	return vaultclient.New(config, copied.Token)
 }
 
 // rehearsalTimeout leaves time to delete the copies before go test ends the process.

@@ -1,7 +1,11 @@
 package upgradetest
 
 import (
+	"context"
+	"encoding/pem"
 	"io"
+	"net/http"
+	"net/http/httptest"
 	"net/netip"
 	"os"
 	"os/exec"
@@ -9,6 +13,10 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/hashicorp/vault/api"
+
+	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rehearse"
 )
 
 func TestInvalidOptions(t *testing.T) {
@@ -17,6 +25,7 @@ func TestInvalidOptions(t *testing.T) {
 		"set Options.To":           {Kubeconfig: missing},
 		"require AllowSealAccess":  {To: "2.0.4", Kubeconfig: missing, SealSecret: "kms"},
 		"routable IP address":      {To: "2.0.4", Kubeconfig: missing, AllowSealAccess: true, SealAddresses: []netip.Addr{{}}},
+		"which CheckOnly omits":    {To: "2.0.4", Kubeconfig: missing, CheckOnly: true, Test: func(context.Context, *api.Client) error { return nil }},
 		"set Options.Context":      {To: "2.0.4"},
 		missing + "-accepted":      {To: "2.0.4", Kubeconfig: missing, Accepted: missing + "-accepted"},
 		missing + "-changes":       {To: "2.0.4", Kubeconfig: missing, Changes: missing + "-changes"},
@@ -49,5 +58,34 @@ func TestRehearsalEndsBeforeTheTest(t *testing.T) {
 	}
 	if got := rehearsalTimeout(time.Time{}, false); got != 30*time.Minute {
 		t.Errorf("without a deadline, the timeout is %s", got)
+	}
+}
+
+func TestOwnTestReachesOnlyTheCopy(t *testing.T) {
+	original := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("the user's Vault got a request") }))
+	defer original.Close()
+	for _, variable := range []string{"VAULT_ADDR", "VAULT_AGENT_ADDR", "VAULT_PROXY_ADDR"} {
+		t.Setenv(variable, original.URL)
+	}
+	t.Setenv("VAULT_TOKEN", "original")
+	copied := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_, _ = io.WriteString(w, `{"data": {"token": "`+r.Header.Get("X-Vault-Token")+`"}}`)
+	}))
+	defer copied.Close()
+	ca := filepath.Join(t.TempDir(), "ca.crt")
+	if err := os.WriteFile(ca, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: copied.Certificate().Raw}), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	var got *api.Secret
+	opts := Options{Test: func(ctx context.Context, client *api.Client) (err error) {
+		got, err = client.Logical().ReadWithContext(ctx, "secret/app")
+		return err
+	}}
+	if err := opts.copyTest()(t.Context(), rehearse.Copy{Address: copied.URL, Token: "copy", CACert: ca}); err != nil {
+		t.Fatal(err)
+	}
+	if got.Data["token"] != "copy" {
+		t.Errorf("the copy got the token %q", got.Data["token"])
 	}
 }

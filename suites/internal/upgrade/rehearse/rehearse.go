@@ -344,7 +344,8 @@ func (r *rehearsal) measureOutage(ctx context.Context, vault *raftCopy) error {
 	if has := r.past.has; len(has.has[partLeases]) > 0 || has.unread[partLeases] != nil {
 		r.result.Unread = append(r.result.Unread, Unread{
 			Part: "the exact outage",
-			Why:  "it includes up to " + revocationTimeout + " if a lease expired in the copy, because the step-down waits for a revocation that cannot reach its service",
+			Why: "it can be shorter in your Vault, because a step-down in the copy waits " +
+				"for the revocation of expired leases, which cannot reach their services",
 		})
 	}
 	return nil

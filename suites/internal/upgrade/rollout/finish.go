@@ -29,10 +29,13 @@ func (u *running) finish(ctx context.Context) {
 // offerRollback adds the rollback for a Vault whose data the new version has written. last are its final steps.
 func (u *running) offerRollback(last ...runbook.Step) {
 	r, by := u.result, u.set.owner
+	r.rollback = u.back.Back(last...)
+	r.Back = runbook.Lines(r.rollback)
 	if by.kind == selfHealing {
-		r.Back = []string{fmt.Sprintf("# First suspend %s, which would undo these commands. Resume it only after Git has image %s again.", by.name, u.old)}
+		suspend := fmt.Sprintf("First suspend %s, which would undo these commands. Resume it only after Git has image %s again", by.name, u.old)
+		r.Back = slices.Insert(r.Back, 0, "# "+suspend+".")
+		r.rollback[0].Why = suspend + ". " + r.rollback[0].Why
 	}
-	r.Back = append(r.Back, runbook.Lines(u.back.Back(last...))...)
 	if warning := by.warning(r.Image, u.old); warning != "" && !u.set.readOnly {
 		r.Notes = append(r.Notes, warning)
 	}

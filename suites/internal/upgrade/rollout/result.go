@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
+	"github.com/vaultproof/vaultproof/suites/internal/upgrade/runbook"
 )
 
 // Result is the outcome of an upgrade.
@@ -25,6 +25,8 @@ type Result struct {
 	Overridden []string `json:"overridden,omitempty"`
 	// Check is the result of the pre-upgrade check, or nil if none ran.
 	Check *upgrade.Result `json:"check,omitempty"`
+	// Accepted describes the findings of the check that would have prevented the upgrade without their acceptance.
+	Accepted []string `json:"accepted,omitempty"`
 	// DryRun is the plan of a real run. It is nil unless this is a dry run.
 	DryRun *Plan  `json:"dryRun,omitempty"`
 	Steps  []Step `json:"steps,omitempty"`
@@ -39,33 +41,12 @@ type Result struct {
 	Back []string `json:"back,omitempty"`
 	// Substitutions list how a rehearsal differed from the manifests.
 	Substitutions []report.Substitution `json:"substitutions,omitempty"`
+	// ReportDir is the directory of the report and the rollback script; empty if they were not written.
+	ReportDir string `json:"reportDir,omitempty"`
 
-	step    string // run, watch or rehearse
-	started time.Time
-}
-
-// Report converts the result to a report with a verdict.
-func (r *Result) Report(of report.Target) *report.Report {
-	var refused []upgrade.Hit
-	untried := ""
-	switch reasons := strings.Join(r.Reasons, "; "); r.Answer {
-	case upgrade.No:
-		refused = []upgrade.Hit{{Where: "the upgrade", What: reasons}}
-	case upgrade.Unsure:
-		untried = reasons
-	case upgrade.Go:
-		if r.Clients == nil {
-			untried = "no pod was replaced, so nothing was measured"
-		}
-	}
-	checks := []report.Check{upgrade.Proof("upgrade-"+r.step, "all pods are upgraded in the correct order, with no outage over budget and no lost writes", refused, untried)}
-	if len(r.Overridden) > 0 {
-		checks = append(checks, upgrade.Proof("upgrade-check", "upgrade check returns GO",
-			[]upgrade.Hit{{Where: "started with --force", What: strings.Join(r.Overridden, "; ")}}, ""))
-	}
-	judged := upgrade.Step{Name: r.step, From: r.From, To: r.To, Started: r.started, Ended: time.Now(), Checks: checks}.Report(of)
-	judged.Substitutions = r.Substitutions
-	return judged
+	step     string // run, watch or rehearse
+	started  time.Time
+	rollback []runbook.Step // the steps of Back
 }
 
 // Step is a pod replacement or an injected fault.

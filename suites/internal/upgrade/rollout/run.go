@@ -82,6 +82,7 @@ func Run(ctx context.Context, v *faulttest.Vault, opts Options) (*Result, error)
 		return nil, err
 	}
 	r := &Result{step: "run", started: time.Now(), From: checked.From, To: checked.To, Image: checked.Image, Answer: upgrade.Go, Check: checked}
+	r.Accepted = checked.AcceptedFindings()
 	if opts.DryRun {
 		r.DryRun = &Plan{Context: opts.Context, Server: v.Config.Host, Namespace: v.Namespace, StatefulSet: v.StatefulSet}
 	}

@@ -1,0 +1,193 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/helmchart"
+	"github.com/vaultproof/vaultproof/suites/internal/lint"
+	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
+	"github.com/vaultproof/vaultproof/suites/internal/upgrade/gate"
+	"github.com/vaultproof/vaultproof/suites/internal/watchdog"
+)
+
+const gateName = "gate"
+
+// gateCall is the state of upgrade gate.
+type gateCall struct {
+	*upgradeCall
+	opts      gate.Options
+	manifests manifestFlags
+	base      string
+	accepted  []string
+}
+
+func (u *upgradeCall) gateCommand() *cobra.Command {
+	g := &gateCall{upgradeCall: u}
+	cmd := &cobra.Command{
+		Use:   gateName,
+		Short: "Compare the manifests, check and rehearse an upgrade, with one verdict",
+		Long: `Compare the manifests of a change, if you pass any, and then run 'upgrade check' and 'upgrade rehearse'.
+A finding that the deployed manifests already have does not fail the gate. Your Vault keeps running unchanged.
+
+The report and the rollback script are written to latest-upgrade in the artifacts directory.`,
+		Example: `  vaultproof upgrade gate --context staging --target vault.yaml --to 2.0.4
+
+  # Take the new version from a pull request
+  vaultproof upgrade gate --context staging --target vault.yaml --manifests new.yaml --base old.yaml`,
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&g.manifests.path, manifestsFlag, "", "`PATH` of the new rendered manifests (a file, a directory or -)")
+	flags.StringVar(&g.base, "base", "", "with --manifests, the `PATH` of the manifests that are deployed now")
+	flags.StringArrayVar(&g.accepted, "accepted", nil, "YAML `FILE` of accepted findings, for all steps; can be repeated")
+	flags.BoolVar(&g.opts.CheckOnly, "check-only", false, "omit the rehearsal, which requires Vault Community Edition on Raft")
+	g.manifests.chart.addTo(cmd)
+	u.addCheckFlags(cmd)
+	validateRehearsal := u.addRehearsalFlags(cmd, &g.opts.Rehearsal)
+	u.use(cmd, "write-accepted", "artifacts")
+	validate := func() error {
+		if err := g.validate(); err != nil {
+			return err
+		}
+		return validateRehearsal()
+	}
+	u.subcommand(cmd, validate, g.run)
+	flags.Lookup("to").Usage = "`VERSION` or image to upgrade to, such as 2.0.4 (default: the version in --manifests)"
+	return cmd
+}
+
+// validate checks the flags, and reads the files that they name.
+func (g *gateCall) validate() error {
+	changed := g.cmd.Flags().Changed
+	switch {
+	case g.usesManifests() && !changed("base"):
+		return errors.New("--manifests requires --base with the manifests that are deployed now")
+	case !g.usesManifests() && (changed("base") || changed("chart") || changed("release")):
+		return errors.New("--base, --chart and --release require --manifests")
+	case !g.usesManifests() && g.check.To == "":
+		return errors.New("--to or --manifests is required: for example, --to 2.0.4")
+	case g.opts.CheckOnly && (changed(testCommandFlag) || changed(fromSnapshotFlag)):
+		return errors.New("--test-command and --from-snapshot apply to the rehearsal, which --check-only omits")
+	case g.manifests.path == "-" && g.base == "-":
+		return errors.New("only one of --manifests and --base can be standard input: write the other to a file")
+	}
+	changes, err := upgrade.Changes(g.check.Changes)
+	if err != nil {
+		return err
+	}
+	for _, path := range g.accepted {
+		accepted, err := upgrade.LoadAccepted(path, changes)
+		if err != nil {
+			return err
+		}
+		g.check.Acceptances = append(g.check.Acceptances, accepted...)
+	}
+	if path := g.options.WriteAccepted; path != "" {
+		if err := report.CheckAcceptedPath(path); err != nil {
+			return err
+		}
+	}
+	if _, err := g.targetOptions(); err != nil {
+		return err
+	}
+	return g.validateCheck()
+}
+
+func (g *gateCall) run(ctx context.Context) (err error) {
+	if g.usesManifests() {
+		g.opts.Manifests, err = g.compareManifests(ctx)
+	} else {
+		err = g.requireCluster()
+	}
+	if err != nil {
+		return err
+	}
+	g.opts.Check, g.opts.Find = g.check, g.find
+	g.opts.Rehearsal.Kubeconfig, _ = g.printedKubeconfig() // find reports why there is none
+	g.opts.Rehearsal.Context, g.opts.Rehearsal.ProberImage = g.options.Context, g.options.ProberImage
+
+	result := gate.Run(ctx, g.opts)
+	outputErr := errors.Join(g.show(result), g.recordGate(context.WithoutCancel(ctx), result.Report), g.writeAccepted(result.Report))
+	verdictErr := gateError(result.Report)
+	switch {
+	case verdictErr != nil:
+		return coded{errors.Join(verdictErr, outputErr), report.ExitCode(result.Report.Verdict)}
+	case outputErr != nil:
+		return coded{outputErr, exitInconclusive}
+	}
+	return nil
+}
+
+// compareManifests lints the new manifests against the deployed ones.
+func (g *gateCall) compareManifests(ctx context.Context) (*lint.Result, error) {
+	base, err := g.readManifests(g.manifests, "base", g.base)
+	if err != nil {
+		return nil, err
+	}
+	next, err := g.readManifests(g.manifests, manifestsFlag, g.manifests.path)
+	if err != nil {
+		return nil, err
+	}
+	opts := lint.Options{Base: base, Changes: g.check.Changes}
+	// The tested Vault may be in another namespace than the manifests name.
+	if len(base.Vaults()) > 1 || len(next.Vaults()) > 1 {
+		opts.Target.Namespace = g.options.Namespace
+	}
+	result, err := watchdog.Run(ctx, inputTimeout, inputMemory, func() (*lint.Result, error) { return lint.Run(ctx, next, opts) })
+	if errors.Is(err, lint.ErrBase) {
+		next = base
+	}
+	if err != nil {
+		return nil, coded{asOneLine(helmchart.Explain(next, err)), exitUsage}
+	}
+	return result, nil
+}
+
+func (g *gateCall) find(ctx context.Context) (*target.Target, error) {
+	if g.requireCluster() != nil {
+		return nil, fmt.Errorf("%w: pass --context NAME or --kubeconfig FILE to test the new version", gate.ErrNoCluster)
+	}
+	return g.findTarget(ctx)
+}
+
+// show writes the report files and prints the result. It prints it even if the files cannot be written.
+func (g *gateCall) show(result gate.Result) error {
+	writeErr := result.Write(g.Artifacts)
+	if !g.json {
+		return errors.Join(writeErr, report.Summary(g.Out, result.Report))
+	}
+	saved, err := report.Load(filepath.Join(g.Artifacts, result.Report.RunID)) // the file is sorted and redacted
+	if err == nil {
+		err = printJSON(g.Out, saved)
+	}
+	return errors.Join(writeErr, err)
+}
+
+// recordGate is record for a gate, which may end before it has tested an image.
+func (g *gateCall) recordGate(ctx context.Context, r *report.Report) error {
+	if g.options.Evidence != "" && len(r.Target.Images) == 0 {
+		slog.Warn("no evidence is written, because no image was tested")
+		g.options.Evidence = ""
+	}
+	return g.record(ctx, r)
+}
+
+// gateError returns the last line of a gate that did not pass.
+func gateError(r *report.Report) error {
+	switch r.Verdict {
+	case report.Certified:
+		return nil
+	case report.NotCertified:
+		return errors.New("do not deploy this change yet: fix the findings, or accept them with --write-accepted and --accepted")
+	case report.Infrastructure:
+		return errors.New(r.Broken)
+	}
+	return errors.New("cannot determine whether this change is safe: see the parts without a result")
+}

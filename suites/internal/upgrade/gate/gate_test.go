@@ -1,0 +1,192 @@
+package gate
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	. "github.com/onsi/gomega"
+
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
+	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rehearse"
+	"github.com/vaultproof/vaultproof/suites/internal/upgrade/runbook"
+)
+
+var sample = flag.String("sample", "", "write the report of TestSampleReport to this `DIR`")
+
+// cluster returns the given results for the steps, and records which of them ran.
+type cluster struct {
+	checked                                      *upgrade.Result
+	rehearsed                                    *rehearse.Result
+	findErr, preflightErr, checkErr, rehearseErr error
+	ran                                          []string
+}
+
+func healthy() *cluster {
+	vault := runbook.Vault{
+		Namespace: "vault", StatefulSet: "vault", Container: "vault", Program: "vault", Image: "hashicorp/vault:1.21.4", Replicas: 3,
+		Selector: "component=server", Storage: "raft", Claims: []string{"data-vault-0"}, Snapshot: "before-upgrade.snap",
+	}
+	return &cluster{
+		checked: &upgrade.Result{From: "1.21.4", To: "2.0.4", Image: "hashicorp/vault:2.0.4", Twin: &upgrade.TestPodResult{Version: "2.0.4"}},
+		rehearsed: &rehearse.Result{
+			From: "1.21.4", To: "2.0.4", Outage: 2.7, New: rehearse.Trial{Open: 12, Whole: 30}, Back: rehearse.Trial{Open: 11.5, Whole: 30},
+			Runbook: append([]runbook.Step{vault.Before()}, vault.Back()...),
+		},
+	}
+}
+
+func (c *cluster) gate(ctx context.Context, opts Options) Result {
+	if opts.Manifests == nil {
+		opts.Check.To = "2.0.4"
+	}
+	opts.Find = func(context.Context) (*target.Target, error) {
+		return &target.Target{ClusterName: "staging", Namespace: "vault"}, c.findErr
+	}
+	return run(ctx, opts, steps{
+		preflight: func(context.Context, *target.Target, rehearse.Options) error {
+			c.ran = append(c.ran, "preflight")
+			return c.preflightErr
+		},
+		check: func(_ context.Context, _ *target.Target, opts upgrade.Options) (*upgrade.Result, error) {
+			c.ran = append(c.ran, "check "+opts.To)
+			return c.checked, c.checkErr
+		},
+		rehearse: func(_ context.Context, _ *target.Target, opts rehearse.Options) (*rehearse.Result, error) {
+			c.ran = append(c.ran, "rehearse "+opts.To)
+			return c.rehearsed, c.rehearseErr
+		},
+	})
+}
+
+func (c *cluster) affectedBy(effect upgrade.Effect) {
+	change := upgrade.Change{ID: "known-change", Title: "a known change", Effect: effect}
+	c.checked.Findings = []upgrade.Finding{{Change: change, Hits: []upgrade.Hit{{Where: "policy ci", What: "is affected"}}}}
+}
+
+func summary(t *testing.T, r Result) string {
+	t.Helper()
+	var out strings.Builder
+	NewWithT(t).Expect(report.Summary(&out, r.Report)).To(Succeed())
+	return out.String()
+}
+
+func TestOneVerdictForAllSteps(t *testing.T) {
+	const checked, rehearsed = "preflight, check 2.0.4", "preflight, check 2.0.4, rehearse 2.0.4"
+	denied, down := errors.New("permission denied"), fmt.Errorf("%w: no route", rehearse.ErrCluster)
+	broken := []upgrade.Hit{{Where: "GET kv/app", What: "403"}}
+	for name, c := range map[string]struct {
+		change    func(*cluster)
+		checkOnly bool
+		exitCode  int
+		ran, text string
+	}{
+		"healthy":                {change: func(*cluster) {}, ran: rehearsed, text: "Expected outage: 2.70 s"},
+		"only the check":         {change: func(*cluster) {}, checkOnly: true, ran: "check 2.0.4", text: "the rehearsal is turned off"},
+		"a warning":              {change: func(c *cluster) { c.affectedBy(upgrade.EffectPeople) }, ran: rehearsed, text: "Warnings:"},
+		"clients break":          {change: func(c *cluster) { c.affectedBy(upgrade.EffectClients) }, exitCode: 1, ran: rehearsed, text: "policy ci"},
+		"Vault does not start":   {change: func(c *cluster) { c.affectedBy(upgrade.EffectStart) }, exitCode: 1, ran: checked, text: "would not start"},
+		"a request breaks":       {change: func(c *cluster) { c.rehearsed.New.Refused = broken }, exitCode: 1, ran: rehearsed, text: "GET kv/app: 403"},
+		"the rollback fails":     {change: func(c *cluster) { c.rehearsed.Back.Refused = broken }, exitCode: 1, ran: rehearsed, text: "The rollback failed"},
+		"a copy is not isolated": {change: func(c *cluster) { c.rehearsed.New.Untried = "egress" }, exitCode: 2, ran: rehearsed, text: "egress"},
+		"a permission is missing": {
+			change: func(c *cluster) { c.preflightErr = denied }, exitCode: 2, ran: checked, text: "the rehearsal cannot run: permission denied",
+		},
+		"the check is incomplete": {change: func(c *cluster) { c.checked.Twin.Untried = "no image" }, exitCode: 2, ran: rehearsed, text: "no image"},
+		"the check fails":         {change: func(c *cluster) { c.checkErr = denied }, exitCode: 2, ran: checked, text: "permission denied"},
+		"no cluster is selected":  {change: func(c *cluster) { c.findErr = ErrNoCluster }, exitCode: 2, text: "no cluster is selected"},
+		"no Vault is found":       {change: func(c *cluster) { c.findErr = errors.New("no Vault") }, exitCode: 3, text: "no Vault"},
+		"the cluster fails":       {change: func(c *cluster) { c.rehearseErr = down }, exitCode: 3, ran: rehearsed, text: "no route"},
+		"the cluster fails after a NO": {
+			change: func(c *cluster) { c.affectedBy(upgrade.EffectClients); c.rehearseErr = down }, exitCode: 1, ran: rehearsed, text: "no route",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			g, vault := NewWithT(t), healthy()
+			c.change(vault)
+			result := vault.gate(t.Context(), Options{CheckOnly: c.checkOnly})
+			g.Expect(report.ExitCode(result.Report.Verdict)).To(Equal(c.exitCode), summary(t, result))
+			g.Expect(strings.Join(vault.ran, ", ")).To(Equal(c.ran))
+			g.Expect(summary(t, result)).To(ContainSubstring(c.text))
+		})
+	}
+}
+
+func TestAnInterruptedGateCannotTell(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	NewWithT(t).Expect(healthy().gate(ctx, Options{}).Answer()).To(Equal(upgrade.Unsure))
+}
+
+// acceptAll returns the acceptances that --write-accepted records for a result.
+func acceptAll(t *testing.T, r Result) []report.Acceptance {
+	t.Helper()
+	g, path := NewWithT(t), filepath.Join(t.TempDir(), "accepted.yaml")
+	g.Expect(report.WriteAccepted(path, r.Report, time.Now())).To(BeNumerically(">", 0))
+	changes, err := upgrade.Changes("")
+	g.Expect(err).NotTo(HaveOccurred())
+	accepted, err := upgrade.LoadAccepted(path, changes)
+	g.Expect(err).NotTo(HaveOccurred())
+	return accepted
+}
+
+func TestFindingsOfTheRehearsalAreAcceptedSeparately(t *testing.T) {
+	g, vault := NewWithT(t), healthy()
+	vault.rehearsed.New.Refused = []upgrade.Hit{{Where: "GET kv/app", What: "403"}}
+	opts := Options{Check: upgrade.Options{Acceptances: acceptAll(t, vault.gate(t.Context(), Options{}))}}
+	g.Expect(summary(t, vault.gate(t.Context(), opts))).To(ContainSubstring(": GO with 1 accepted finding\n"))
+
+	vault.rehearsed.New.Whole = 0
+	g.Expect(vault.gate(t.Context(), opts).Answer()).To(Equal(upgrade.Unsure), "the copy was not compared")
+
+	vault.rehearsed.New.Refused = append(vault.rehearsed.New.Refused, upgrade.Hit{Where: `policy "app"`, What: "is missing"})
+	g.Expect(vault.gate(t.Context(), opts).Answer()).To(Equal(upgrade.No))
+}
+
+// To see the report, run: go test ./suites/internal/upgrade/gate -run TestSampleReport -args -sample DIR
+func TestSampleReport(t *testing.T) {
+	g, vault := NewWithT(t), healthy()
+	changes, err := upgrade.Changes("")
+	g.Expect(err).NotTo(HaveOccurred())
+	for _, c := range changes {
+		switch c.ID {
+		case "templated-wildcards":
+			hit := upgrade.Hit{Where: "policy ci", What: `path kv/{{identity.entity.name}}/* expands to + or * for entity "ops+ci@example.org" (identity/entity/id/7d2e)`}
+			vault.checked.Findings = append(vault.checked.Findings, upgrade.Finding{Change: c, Hits: []upgrade.Hit{hit}})
+		case "odd-paths":
+			vault.checked.ByHand = append(vault.checked.ByHand, upgrade.ManualCheck{Change: c})
+		case "image-ipc-lock", "duplicate-settings":
+			vault.checked.Passed = append(vault.checked.Passed, c)
+		}
+	}
+	vault.rehearsed.New.Refused = []upgrade.Hit{{Where: "GET kv/data//app", What: "it succeeded on the current version, and now fails with 400"}}
+	vault.rehearsed.Compared = map[string]int{"policies": 44, "entities": 243, "leases": 3000}
+	accepted := report.Acceptance{Check: "templated-wildcards", Owner: "platform", Reason: "this job is being retired", Until: "2099-03-31"}
+	result := vault.gate(t.Context(), Options{
+		Manifests: compared(t, chart(t, "1.21.4"), chart(t, "2.0.4")),
+		Check:     upgrade.Options{Acceptances: []report.Acceptance{accepted}}, Rehearsal: rehearse.Options{Kubeconfig: "/home/me/.kube/config"},
+	})
+	artifacts := *sample
+	if artifacts == "" {
+		artifacts = t.TempDir()
+	}
+	g.Expect(result.Write(artifacts)).To(Succeed())
+	t.Log(summary(t, result))
+
+	read := func(name string) ([]byte, error) {
+		return os.ReadFile(filepath.Join(artifacts, report.LatestUpgrade, name))
+	}
+	for _, name := range []string{report.HTMLFile, report.MarkdownFile} {
+		g.Expect(read(name)).To(MatchRegexp(`(?s)Cluster staging, namespace vault.*What breaks.*Accepted findings.*Not checked`), name)
+	}
+	g.Expect(read(report.JUnitFile)).To(ContainSubstring(`name="templated-wildcards change in Vault: `))
+	g.Expect(read(report.RollbackFile)).To(MatchRegexp(`(?s)export KUBECONFIG=/home/me/.kube/config\n.*\nsnapshot\).*\nrestore\)`))
+}

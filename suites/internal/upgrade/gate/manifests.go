@@ -1,0 +1,123 @@
+package gate
+
+import (
+	"errors"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/util/version"
+
+	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/english"
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/suites/internal/lint"
+	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
+)
+
+const manifestsArea = "manifests"
+
+// addManifests adds what the change of the manifests introduces. It reports whether the cluster must be tested too.
+func (g *gate) addManifests() bool {
+	r, change := g.report, g.Manifests.Upgrade
+	r.Upgrade.From = change.From
+	if g.Check.To == "" && isVersion(change.To) {
+		g.Check.To, r.Upgrade.To = change.To, change.To
+	}
+	g.addLintFindings()
+	if g.blocked() {
+		g.notChecked("the running Vault, because the manifests already show that the change fails")
+		return false
+	}
+	r.Checks = append(r.Checks, report.Check{
+		ID: "manifests-change", Area: manifestsArea, Level: report.Must, Status: report.Passed,
+		Assertion: "the change of the manifests introduces no error that is not accepted",
+	})
+	switch {
+	case g.Check.To == "":
+		g.noResult(checkStep, errors.New("cannot determine whether Vault's version changes: "+
+			"use a version as the tag of its image, or pass --to"))
+		return false
+	case g.Check.To == change.From && (change.To == change.From || !isVersion(change.To)):
+		g.notChecked("the running Vault, because Vault stays at version %s; "+
+			"to test another image of that version, pass it as --to", change.From)
+		return false
+	case isVersion(change.To) && change.To != change.From && change.To != g.Check.To && !upgrade.NamesImage(g.Check.To):
+		g.notChecked("version %s of the new manifests on the running Vault, because --to selects %s", change.To, g.Check.To)
+	}
+	g.notChecked("the new manifests in a cluster: the check and the rehearsal use the deployed configuration with the new image")
+	return true
+}
+
+func isVersion(tag string) bool {
+	_, err := version.ParseGeneric(tag)
+	return err == nil
+}
+
+func introduced(f lint.Finding) bool { return f.Introduced != nil && *f.Introduced }
+
+// addLintFindings adds the findings that the change introduces, and counts the errors that it does not.
+func (g *gate) addLintFindings() {
+	existing := 0
+	for _, f := range g.Manifests.Findings {
+		switch {
+		case introduced(f):
+			g.addLintFinding(f)
+		case f.Check == conformance.ManifestsID && f.Cause != "": // a part of the configuration was not seen
+			g.notChecked("a part of the manifests: %s", f.Message)
+		case f.Severity == lint.Error:
+			existing++
+		}
+		for _, related := range f.Related {
+			// A consequence in another check is fixed or accepted with its cause, unless that cause is not new.
+			if introduced(related) && (related.Check == f.Check || !introduced(f)) {
+				related.Fix = f.Fix
+				g.addLintFinding(related)
+			}
+		}
+	}
+	if existing > 0 {
+		g.report.Remarks = append(g.report.Remarks, "the deployed manifests already have "+english.Count(existing, "error")+
+			", without effect on this verdict: see vaultproof lint")
+	}
+}
+
+// addLintFinding adds a finding to the failed check with its ID and its level.
+func (g *gate) addLintFinding(f lint.Finding) {
+	level, observed := report.Should, f.Location.String()+": "+f.Message
+	if f.Severity == lint.Error {
+		level = report.Must
+	}
+	checks := &g.report.Checks
+	at := slices.IndexFunc(*checks, func(c report.Check) bool { return c.ID == f.Check && c.Level == level })
+	if at < 0 {
+		at = len(*checks)
+		*checks = append(*checks, report.Check{
+			ID: f.Check, Area: manifestsArea, Level: level, Status: report.Failed, Reason: observed,
+			Assertion: "the change of the manifests introduces no finding of this check",
+		})
+	} else {
+		(*checks)[at].Reason += "; " + observed
+	}
+	cause := g.causeOf(f)
+	cause.Observed, cause.BlockedBy = []string{observed}, ""
+	cause.Advice = &report.Advice{Problem: f.Problem, Mend: f.Fix}
+	if f.Problem == "" {
+		cause.Advice.Problem = "the change of the manifests introduces a warning"
+	}
+	(*checks)[at].Findings = append((*checks)[at].Findings, cause)
+}
+
+// causeOf returns a finding as lint's own report has it, so that the same acceptances apply.
+func (g *gate) causeOf(f lint.Finding) report.Finding {
+	for _, c := range g.Manifests.Report().Checks {
+		at := slices.IndexFunc(c.Findings, func(cause report.Finding) bool {
+			return c.ID == f.Check && cause.Cause == f.Cause && cause.Object == f.CauseObject && cause.Detail == f.Detail
+		})
+		if at >= 0 {
+			return c.Findings[at]
+		}
+	}
+	if f.Cause == "" { // an empty cause could not be accepted, or only together with the errors of its check
+		return report.Finding{Cause: "warning"}
+	}
+	return report.Finding{Cause: f.Cause, Object: f.CauseObject, Detail: f.Detail}
+}
