@@ -1,6 +1,6 @@
 #!/bin/bash
 # Runs one step of a pull request check, for the GitHub Action, the GitLab jobs and the gates in deploy/nightly:
-#   run.sh lint | certify | gate [flags of the upgrade commands, such as --kubeconfig]
+#   run.sh lint | certify | gate [flags of vaultproof upgrade gate, such as --kubeconfig]
 # README.md describes the variables. The exit code is vaultproof's.
 set -euo pipefail
 
@@ -10,12 +10,14 @@ artifacts=$(realpath -m -- "${VP_ARTIFACTS:-vaultproof-report}")
 program=$(realpath -m -- "$(command -v -- "${VP_PROGRAM:-}" || echo "${VP_PROGRAM:-$root/bin/vaultproof}")")
 mkdir -p "$artifacts"
 
+build() { [ -x "$program" ] || go build -C "$root" -o "$program" ./suites/cmd/vaultproof; }
+
 flags=()
 [ -z "${VP_ACCEPTED:-}" ] || flags+=("--accepted=$(realpath -- "$VP_ACCEPTED")")
 
 case ${1:-} in
 lint)
-  [ -x "$program" ] || go build -C "$root" -o "$program" ./suites/cmd/vaultproof
+  build
   [ -z "${VP_BASE:-}" ] || flags+=("--base=$VP_BASE")
   # The last call reports the findings, or the error.
   "$program" lint -o sarif "${flags[@]}" -- "$manifests" >"$artifacts/lint.sarif" 2>/dev/null || true
@@ -41,35 +43,36 @@ certify)
   ;;
 gate)
   shift
-  deployed=$(mktemp -d)
-  trap 'rm -rf "$deployed"' EXIT
+  work=$(mktemp -d)
+  trap 'rm -rf "$work"' EXIT
   if [ -z "${VP_BASE:-}" ]; then
+    mkdir "$work/base"
     git archive --end-of-options "${VP_BASE_REF:?set it to the Git revision that is deployed, or set VP_BASE}" |
-      tar -x -C "$deployed"
-    export VP_BASE=$deployed/$manifests
+      tar -x -C "$work/base"
+    export VP_BASE=$work/base/$manifests
     if [ ! -e "$VP_BASE" ]; then
       echo "$manifests does not exist in $VP_BASE_REF: commit the deployed manifests there first, or set VP_BASE" >&2
       exit 2
     fi
   fi
-  bash "${BASH_SOURCE[0]}" lint
+  if [ -n "${VP_UNSEAL_KEYS:-}" ]; then
+    tr -s ', ' '\n' <<<"$VP_UNSEAL_KEYS" | (umask 077 && cat >"$work/keys")
+    echo 'sharesFile: keys' >"$work/target.yaml"
+    flags+=("--target=$work/target.yaml")
+    unset VP_UNSEAL_KEYS
+  fi
+  [ -z "${VP_UPGRADE_ACCEPTED:-}" ] || flags+=("--accepted=$VP_UPGRADE_ACCEPTED")
+  [ -z "${VP_TO:-}" ] || flags+=("--to=$VP_TO")
+  build
+  # This only adds lint's annotations and its SARIF file. The gate decides the exit code.
+  [ -z "${VP_FORMAT:-}" ] || bash "${BASH_SOURCE[0]}" lint || true
 
-  # CI images often lack jq. The JSON is indented, and has no line break inside a string.
-  "$program" lint -o json "${flags[@]}" "--base=$VP_BASE" -- "$manifests" >"$artifacts/lint.json"
-  version() { sed -n '/^  "upgrade": {/,/^  }/s/^    "'"$1"'": "\(v\{0,1\}[0-9][^"]*\)".*/\1/p' "$artifacts/lint.json"; }
-  from=$(version from)
-  to=${VP_TO:-$(version to)}
-  if [ -z "$to" ]; then
-    echo "cannot determine whether Vault's version changes: use a version as the tag of its image, or set VP_TO" >&2
-    exit 2
-  fi
-  if [ "$to" = "$from" ]; then
-    echo "Vault stays at version $to, so there is no upgrade to test."
-    exit 0
-  fi
-  "$program" upgrade check "--to=$to" "--junit=$artifacts/upgrade-check.xml" \
-    ${VP_UPGRADE_ACCEPTED:+"--accepted=$VP_UPGRADE_ACCEPTED"} "$@"
-  "$program" upgrade rehearse "--to=$to" "--junit=$artifacts/upgrade-rehearse.xml" "$@"
+  rm -f "$artifacts/latest-upgrade" "$artifacts/summary.md"
+  status=0
+  "$program" upgrade gate "--manifests=$manifests" "--base=$VP_BASE" "--artifacts=$artifacts" \
+    "--junit=$artifacts/upgrade-gate.xml" "${flags[@]}" "$@" || status=$?
+  [ ! -e "$artifacts/latest-upgrade/report.md" ] || cp "$artifacts/latest-upgrade/report.md" "$artifacts/summary.md"
+  exit "$status"
   ;;
 *)
   echo "usage: run.sh lint|certify|gate" >&2

@@ -10,41 +10,35 @@ import (
 	. "github.com/onsi/gomega"
 )
 
-// gateProgram records its calls. For lint it prints the output of the real command, which the script parses.
+// gateProgram records the arguments of the gate, the base manifests and the unseal keys that it gets.
 const gateProgram = `#!/bin/sh
-case "$*" in
-"lint -o json"*) cat "$LINT_JSON" ;;
-"lint -o text"*) echo "lint, base $(grep -o 'hashicorp/vault:.*' "${4#--base=}")" >>"$CALLS" ;;
-upgrade*) echo "$*" | sed 's| --junit=[^ ]*||' >>"$CALLS" ;;
-esac
-case "$*" in "$FAILING"*) exit 1 ;; esac
+[ "$1" = upgrade ] || { echo "annotations as $3"; exit 1; }
+echo "$*" >"$CALL"
+for argument; do
+  case $argument in
+  --base=*) cat "${argument#*=}" ;;
+  --target=*) cat "${argument#*=}" "$(dirname "${argument#*=}")/keys"; echo "variable:$VP_UNSEAL_KEYS." ;;
+  --artifacts=*) mkdir "${argument#*=}/latest-upgrade"; echo report >"${argument#*=}/latest-upgrade/report.md" ;;
+  esac
+done >>"$CALL"
+exit "${EXIT_CODE:-0}"
 `
 
 func TestGateScript(t *testing.T) {
-	const lint, check, rehearse = "lint, base hashicorp/vault:2.0.4\n",
-		"upgrade check --to=2.0.5 --context staging\n", "upgrade rehearse --to=2.0.5 --context staging\n"
 	script, err := filepath.Abs("../../deploy/pull-request/run.sh")
 	NewWithT(t).Expect(err).NotTo(HaveOccurred())
-	deployed, err := os.ReadFile("../internal/lint/testdata/vault.yaml")
-	NewWithT(t).Expect(err).NotTo(HaveOccurred())
-
 	for name, c := range map[string]struct {
-		tag, setting  string
-		code          int
-		calls, output string
+		settings     []string
+		code         int
+		call, output string
 	}{
-		"same version":      {tag: "2.0.4", calls: lint, output: "Vault stays at version 2.0.4"},
-		"new version":       {tag: "2.0.5", calls: lint + check + rehearse},
-		"lint fails":        {tag: "2.0.5", setting: "FAILING=lint", code: 1, calls: lint},
-		"check fails":       {tag: "2.0.5", setting: "FAILING=upgrade check", code: 1, calls: lint + check},
-		"rehearsal fails":   {tag: "2.0.5", setting: "FAILING=upgrade rehearse", code: 1, calls: lint + check + rehearse},
-		"unknown version":   {tag: "latest", code: 2, calls: lint, output: "set VP_TO"},
-		"specified version": {tag: "latest", setting: "VP_TO=2.0.5", calls: lint + check + rehearse},
-		"no base":           {tag: "2.0.5", setting: "VP_MANIFESTS=new.yaml", code: 2, output: "new.yaml does not exist in HEAD"},
-		"accepted findings": {
-			tag: "2.0.5", setting: "VP_UPGRADE_ACCEPTED=a.yaml",
-			calls: lint + "upgrade check --to=2.0.5 --accepted=a.yaml --context staging\n" + rehearse,
-		},
+		"defaults":            {call: `^upgrade gate --manifests=vault/manifests.yaml --base=\S+ --artifacts=\S+ --junit=\S+ --context staging\ndeployed\n$`},
+		"the gate fails":      {settings: []string{"EXIT_CODE=1"}, code: 1, call: "^upgrade gate "},
+		"specified version":   {settings: []string{"VP_TO=2.0.5"}, call: " --to=2.0.5 --context staging"},
+		"accepted findings":   {settings: []string{"VP_ACCEPTED=a.yaml", "VP_UPGRADE_ACCEPTED=b.yaml"}, call: ` --accepted=\S+/a.yaml --accepted=b.yaml `},
+		"unseal keys":         {settings: []string{"VP_UNSEAL_KEYS=one, two"}, call: "\nsharesFile: keys\none\ntwo\nvariable:\\.\n$"},
+		"lint only annotates": {settings: []string{"VP_FORMAT=github"}, call: "^upgrade gate ", output: "annotations as github"},
+		"no base":             {settings: []string{"VP_MANIFESTS=new.yaml"}, code: 2, call: "^$", output: "new.yaml does not exist in HEAD"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			g := NewWithT(t)
@@ -57,22 +51,21 @@ func TestGateScript(t *testing.T) {
 				g.Expect(cmd.ProcessState).NotTo(BeNil(), "%v", err)
 				return string(out), cmd.ProcessState.ExitCode()
 			}
-			writeFile(t, repository, "vault/manifests.yaml", string(deployed))
+			writeFile(t, repository, "vault/manifests.yaml", "deployed\n")
 			output, code := run("sh", "-c", "git init && git add . && git -c user.name=a -c user.email=a@example.com commit -m deployed")
 			g.Expect(code).To(BeZero(), output)
 
-			changed := writeFile(t, repository, "vault/manifests.yaml", strings.ReplaceAll(string(deployed), "vault:2.0.4", "vault:"+c.tag))
-			result, _, _ := execute(t, "lint", "-o", "json", "--base", "../internal/lint/testdata/vault.yaml", changed)
-			calls := writeFile(t, files, "calls", "")
-			env = append(env, "VP_MANIFESTS=vault/manifests.yaml", "VP_BASE_REF=HEAD", "FAILING=nothing", "CALLS="+calls,
-				"VP_PROGRAM="+writeFile(t, files, "vaultproof", gateProgram), "LINT_JSON="+writeFile(t, files, "lint.json", result))
-			if c.setting != "" {
-				env = append(env, c.setting)
-			}
+			writeFile(t, repository, "vault/manifests.yaml", "changed\n")
+			call := writeFile(t, files, "call", "")
+			env = append(env, "VP_MANIFESTS=vault/manifests.yaml", "VP_BASE_REF=HEAD", "CALL="+call, "VP_PROGRAM="+writeFile(t, files, "vaultproof", gateProgram))
+			env = append(env, c.settings...)
 			output, code = run("bash", script, "gate", "--context", "staging")
 			g.Expect(code).To(Equal(c.code), output)
 			g.Expect(output).To(ContainSubstring(c.output))
-			g.Expect(os.ReadFile(calls)).To(BeEquivalentTo(c.calls))
+			g.Expect(os.ReadFile(call)).To(MatchRegexp(c.call))
+			if c.code != exitUsage {
+				g.Expect(os.ReadFile(filepath.Join(repository, "vaultproof-report", "summary.md"))).To(BeEquivalentTo("report\n"))
+			}
 		})
 	}
 }

@@ -1,22 +1,26 @@
-# Copy to .github/workflows/vault-gate.yaml. This gate lints a change of Vault's manifests against
-# the target branch. For a new version, it checks and rehearses the upgrade of your staging Vault. It then
-# certifies that Vault as it runs now. It requires:
-#   vault/manifests.yaml    the rendered manifests, committed; see VP_MANIFESTS below
-#   secret KUBECONFIG_FILE  a kubeconfig with the permissions in deploy/nightly/base/rbac.yaml, and in
-#                           deploy/access/{base,upgrade-check,upgrade-rehearse}.yaml
-#   variable GKE_CLUSTER    on GKE, instead: projects/P/locations/L/clusters/C. The runner has no fixed
-#                           address, so it uses the DNS endpoint (dns_endpoint in deploy/terraform/gke)
-#                           as GOOGLE_ACCOUNT, which needs roles/container.clusterViewer and the
-#                           bindings in deploy/nightly/overlays/gate
-#   variable PROBER_IMAGE   a prober image, only if Vault's image has no shell
+# Copy to .github/workflows/vault-gate.yaml. This gate compares a change of Vault's manifests with the target
+# branch. For a new version, it checks and rehearses the upgrade of your staging Vault, which keeps running.
+# suites/UPGRADE.md has the setup. It requires a runner that can reach the API server, and:
+#   vault/manifests.yaml            the rendered manifests, committed; see VP_MANIFESTS below
+#   secret KUBECONFIG_FILE          a kubeconfig with the roles in deploy/access/{base,upgrade-check,upgrade-rehearse}.yaml
+#   variable VAULTPROOF_VAULT_ROLE  a role of Vault's JWT auth method for this job; VAULTPROOF_VAULT_AUTH is
+#                                   its mount (default jwt)
+#   secret VAULT_UNSEAL_KEYS        the unseal keys or recovery keys for the copies, separated by commas
+#   variable VAULTPROOF_FLAGS       optional flags of `vaultproof upgrade gate`, such as --allow-seal-access
+#   variable VAULTPROOF_REPOSITORY  the OWNER/NAME of your copy of vaultproof. VAULTPROOF_REF selects its branch, tag
+#                                   or commit. If it is private, add a token that can read it as the secret
+#                                   VAULTPROOF_REPOSITORY_TOKEN.
+#
+# The hardened stack has its token and keys in the key store, so it needs no role and no unseal keys, but:
 #   variables GOOGLE_PROVIDER and GOOGLE_ACCOUNT, if the key store is Google Secret Manager: a
 #                           workload identity provider, and an account that can read Vault's secrets
-#   vault/baseline.json     the report.json of the run that certified production; any regression
-#                           fails the gate
-#
-# The variable VAULTPROOF_REPOSITORY is required: the OWNER/NAME of your copy of vaultproof. The variable
-# VAULTPROOF_REF selects its branch, tag or commit. If it is private, add a token that can read it as the
-# secret VAULTPROOF_REPOSITORY_TOKEN.
+#   variable GKE_CLUSTER    on GKE, instead of the kubeconfig: projects/P/locations/L/clusters/C. The runner has no
+#                           fixed address, so it uses the DNS endpoint (dns_endpoint in deploy/terraform/gke)
+#                           as GOOGLE_ACCOUNT, which needs roles/container.clusterViewer and the
+#                           bindings in deploy/nightly/overlays/gate
+#   vault/baseline.json     optional: the report.json of the run that certified production. The job then also injects
+#                           faults into staging, with the roles in deploy/nightly/base/rbac.yaml, and fails for any
+#                           regression. Set the variable PROBER_IMAGE if Vault's image has no shell.
 name: vault gate
 
 on:
@@ -26,7 +30,7 @@ on:
 
 permissions:
   contents: read
-  id-token: write # for Google Workload Identity Federation
+  id-token: write # for the login to Vault, and for Google Workload Identity Federation
 
 # Concurrent runs would report each other's faults as Vault failures.
 concurrency:
@@ -91,16 +95,36 @@ jobs:
             printf '%s' "$KUBECONFIG_FILE" > "$KUBECONFIG"
           fi
 
-      # deploy/pull-request/README.md describes the variables, such as those for accepted findings.
+      # GitHub's token is valid for only a few minutes, so this step directly precedes the gate.
+      - name: Request a JWT for Vault
+        if: vars.VAULTPROOF_VAULT_ROLE != ''
+        shell: bash
+        run: |
+          umask 077
+          curl -fsS -H "Authorization: bearer $ACTIONS_ID_TOKEN_REQUEST_TOKEN" \
+            "$ACTIONS_ID_TOKEN_REQUEST_URL&audience=vaultproof" | jq -ej .value > "$RUNNER_TEMP/jwt"
+
+      # deploy/pull-request/README.md describes the variables.
       - name: Test the change
         env:
           VP_MANIFESTS: vault/manifests.yaml
           VP_BASE_REF: origin/${{ github.base_ref || github.event.repository.default_branch }}
           VP_ARTIFACTS: artifacts
-          VP_FORMAT: github
-        run: bash vaultproof/deploy/pull-request/run.sh gate --kubeconfig "$RUNNER_TEMP/kubeconfig" --namespace vault
+          VP_UNSEAL_KEYS: ${{ secrets.VAULT_UNSEAL_KEYS }}
+          VAULTPROOF_VAULT_ROLE: ${{ vars.VAULTPROOF_VAULT_ROLE }}
+          VAULTPROOF_VAULT_AUTH: ${{ vars.VAULTPROOF_VAULT_AUTH || 'jwt' }}
+          VAULTPROOF_VAULT_JWT_FILE: ${{ runner.temp }}/jwt
+          VAULTPROOF_FLAGS: ${{ vars.VAULTPROOF_FLAGS }}
+        run: |
+          bash vaultproof/deploy/pull-request/run.sh gate \
+            --kubeconfig "$RUNNER_TEMP/kubeconfig" --namespace vault --cluster-name staging $VAULTPROOF_FLAGS
 
-      - name: Certify the running Vault
+      - name: Show the report in the job summary
+        if: always() && hashFiles('artifacts/summary.md') != ''
+        run: cat artifacts/summary.md >> "$GITHUB_STEP_SUMMARY"
+
+      - name: Certify the hardened stack
+        if: hashFiles('vault/baseline.json') != ''
         env:
           PROBER_IMAGE: ${{ vars.PROBER_IMAGE }}
         run: |

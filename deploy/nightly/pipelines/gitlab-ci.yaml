@@ -4,18 +4,23 @@
 # certify runs the full certification from a scheduled pipeline, on a kind cluster on the runner. It
 # requires a runner with the shell executor, Docker, Go and make (here, tagged kind).
 #
-# gate lints a merge request that changes vault/ against its base. For a new version, it checks and
-# rehearses the upgrade of your staging Vault. It then certifies that Vault as it runs now. It requires:
+# gate compares a merge request that changes vault/ with its base. For a new version, it checks and rehearses the
+# upgrade of your staging Vault, which keeps running. suites/UPGRADE.md has the setup. It requires:
 # - vault/manifests.yaml: the rendered manifests, committed; see VP_MANIFESTS below.
-# - VAULT_KUBECONFIG (type File): a kubeconfig with the permissions in deploy/nightly/base/rbac.yaml,
-#   and in deploy/access/{base,upgrade-check,upgrade-rehearse}.yaml.
-# - PROBER_IMAGE: a prober image, only if Vault's image has no shell.
+# - VAULT_KUBECONFIG (type File): a kubeconfig with the roles in deploy/access/{base,upgrade-check,upgrade-rehearse}.yaml.
+# - VAULTPROOF_VAULT_ROLE: a role of Vault's JWT auth method for this job. VAULTPROOF_VAULT_AUTH is its mount.
+# - VAULT_UNSEAL_KEYS (masked): the unseal keys or recovery keys for the copies, separated by commas.
+# - VAULTPROOF_FLAGS: optional flags of `vaultproof upgrade gate`, such as --allow-seal-access.
+#
+# The hardened stack has its token and keys in the key store, so it needs no role and no unseal keys, but:
 # - GOOGLE_APPLICATION_CREDENTIALS (type File), if the key store is Google Secret Manager: an
 #   account that can read Vault's secrets.
 # - On GKE, GKE_CLUSTER (projects/P/locations/L/clusters/C) instead of VAULT_KUBECONFIG. The job
 #   uses the DNS endpoint (dns_endpoint in deploy/terraform/gke) as that account, which needs
 #   roles/container.clusterViewer.
-# - vault/baseline.json: the report.json of the run that certified production.
+# - vault/baseline.json, optional: the report.json of the run that certified production. The job then also injects
+#   faults into staging, with the roles in deploy/nightly/base/rbac.yaml, and fails for any regression. Set
+#   PROBER_IMAGE if Vault's image has no shell.
 stages: [prove]
 
 # VAULTPROOF is the deprecated name of VAULTPROOF_REPOSITORY.
@@ -49,6 +54,7 @@ certify:
     when: on_success
   script:
     - *clone
+    - unset VAULTPROOF_VAULT_ROLE # the role of the gate, which the Vault on kind does not have
     - |
       if [ -f baseline/report.json ]; then
         make -C vaultproof certify PROFILE=certify IMAGES=pull TRIALS=8 ARTIFACTS="$PWD/artifacts" ARGS="--baseline $PWD/baseline/report.json"
@@ -73,6 +79,9 @@ gate:
     VP_MANIFESTS: vault/manifests.yaml
     VP_BASE_REF: $CI_MERGE_REQUEST_DIFF_BASE_SHA
     VP_ARTIFACTS: artifacts
+    VAULTPROOF_VAULT_AUTH: jwt
+  id_tokens:
+    VAULTPROOF_ID_TOKEN: {aud: vaultproof}
   # Concurrent runs would report each other's faults as Vault failures.
   resource_group: vaultproof-staging
   environment:
@@ -94,17 +103,24 @@ gate:
         gcloud container clusters get-credentials "${GKE_CLUSTER##*/}" --dns-endpoint \
           --project "$(echo "$GKE_CLUSTER" | cut -d/ -f2)" --location "$(echo "$GKE_CLUSTER" | cut -d/ -f4)"
       fi
-    - bash vaultproof/deploy/pull-request/run.sh gate --kubeconfig "$VAULT_KUBECONFIG" --namespace vault
-    # Exit codes: 0 certified, 1 not certified, 2 inconclusive, 3 infrastructure failure.
-    - >-
-      vaultproof/bin/vaultproof certify
-      --kubeconfig "$VAULT_KUBECONFIG" --namespace vault --cluster-name staging
-      --profile cluster --require-promises --trials 8 --prober-image "$PROBER_IMAGE"
-      --baseline vault/baseline.json --artifacts artifacts
+    # Exit codes: 0 go, 1 no, 2 cannot tell, 3 infrastructure failure.
+    - |
+      jwt=$(mktemp)
+      printf '%s' "$VAULTPROOF_ID_TOKEN" > "$jwt"
+      VAULTPROOF_VAULT_JWT_FILE=$jwt VP_UNSEAL_KEYS=$VAULT_UNSEAL_KEYS bash vaultproof/deploy/pull-request/run.sh gate \
+        --kubeconfig "$VAULT_KUBECONFIG" --namespace vault --cluster-name staging $VAULTPROOF_FLAGS
+    - |
+      if [ -f vault/baseline.json ]; then
+        env -u VAULTPROOF_VAULT_ROLE vaultproof/bin/vaultproof certify \
+          --kubeconfig "$VAULT_KUBECONFIG" --namespace vault --cluster-name staging \
+          --profile cluster --require-promises --trials 8 --prober-image "$PROBER_IMAGE" \
+          --baseline vault/baseline.json --artifacts artifacts
+      fi
   # A run that was canceled or timed out may not have reverted its fault.
   after_script:
     - |
       if [ "$CI_JOB_STATUS" != success ] && [ -x vaultproof/bin/vaultproof ]; then
         [ -z "$GKE_CLUSTER" ] || VAULT_KUBECONFIG="$PWD/kubeconfig"
+        unset VAULTPROOF_VAULT_ROLE
         vaultproof/bin/vaultproof recover --kubeconfig "$VAULT_KUBECONFIG" --artifacts artifacts
       fi

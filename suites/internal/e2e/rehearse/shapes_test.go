@@ -96,7 +96,12 @@ func TestADrillWithAWSKMS(t *testing.T) {
 
 func TestAnUpgradeFromABackupWithAnUnsealScript(t *testing.T) {
 	version, image := newVersion(t)
-	_, vault := deploy(t, shape.Shape{Name: "rehearse-script", Replicas: 3, Unsealer: shape.PostStart})
+	deployed, vault := deploy(t, shape.Shape{Name: "rehearse-script", Replicas: 3, Unsealer: shape.PostStart})
+	t.Run("backup", func(t *testing.T) { upgradeFromABackup(t, vault, version, image) })
+	t.Run("gate", func(t *testing.T) { gateAPullRequest(t, deployed, vault, version, image) })
+}
+
+func upgradeFromABackup(t *testing.T, vault *target.Target, version, image string) {
 	path := saveSnapshot(t, vault)
 	// A change after the backup is not a loss.
 	harness.Must(t, vault.WithRoot(t.Context(), func(ctx context.Context, root *api.Client) error {
