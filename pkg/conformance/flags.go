@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
 // RegistryUsage was the help text of --registry.
@@ -73,6 +75,7 @@ func OptionsFrom(set *flag.FlagSet) (Options, error) {
 		}
 	}
 	set.Visit(func(f *flag.Flag) { o.listProfile = o.listProfile || o.List && f.Name == "profile" })
+	o.Login = target.LoginFromEnv()
 	return o, o.validate()
 }
 

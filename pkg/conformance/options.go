@@ -106,6 +106,9 @@ type Options struct {
 	TokenFile string
 	// TokenFromEnv reads the admin token from $VAULT_TOKEN, or else from ~/.vault-token.
 	TokenFromEnv bool
+	// Login gets the admin token from an auth method, if no other option specifies one. OptionsFrom reads it from the
+	// environment.
+	Login target.Login
 	// Unseal lets the run unseal restarted pods with the keys in sharesFile of the target file.
 	Unseal bool
 	// ViaIngress sends the load through the Ingress, Gateway or Route in front of Vault, instead of its Service.

@@ -58,6 +58,7 @@ func (o Options) Plan(traits target.Traits) (Plan, error) {
 // inspect makes the plan for the Vault that the options select. It only reads.
 func inspect(ctx context.Context, opts Options) (_ Plan, onKind bool, err error) {
 	s := &session{opts: opts}
+	defer func() { s.target.LogOut(ctx) }()
 	if err := s.readOptions(); err != nil {
 		return Plan{}, false, err
 	}

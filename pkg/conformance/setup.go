@@ -28,7 +28,7 @@ func (s *session) find(ctx context.Context, readOnly bool) error {
 	s.target, err = target.Find(ctx, config, target.Options{
 		Namespace: s.opts.Namespace, ClusterName: s.opts.ClusterName, CustodyEndpoint: s.opts.CustodyEndpoint,
 		Outside: s.opts.Outside, File: s.opts.TargetFile, TokenFile: s.opts.TokenFile,
-		TokenFromEnv: s.opts.TokenFromEnv, ReadOnly: readOnly,
+		TokenFromEnv: s.opts.TokenFromEnv, Login: s.opts.Login, ReadOnly: readOnly,
 		RefuseWrites: audit,
 	})
 	if err != nil {
@@ -84,6 +84,10 @@ func (s *session) setUp(ctx context.Context) error {
 		}
 	}
 	waitForRecovery(ctx, recovered, s.target)
+	err = s.target.LogIn(ctx) // a fault of an earlier run may have prevented the login
+	if err != nil {
+		return err
+	}
 	s.readSecrets(ctx)
 	s.recordMetrics(ctx)
 	if err := s.inspectTarget(ctx); err != nil {

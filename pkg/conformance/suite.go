@@ -201,6 +201,7 @@ func (u *suite) finish() {
 	}
 	u.finished.Do(func() {
 		defer u.cancel()
+		defer s.target.LogOut(context.Background()) // last, because the cleanup needs the token
 		skipped := func(id string) bool { _, reached := u.reached.Load(id); return !reached }
 		if u.mispredicted && s.interrupted == "" {
 			s.selected = slices.DeleteFunc(slices.Clone(s.selected), skipped)

@@ -2,6 +2,7 @@ package fault
 
 import (
 	"context"
+	"errors"
 
 	"github.com/hashicorp/vault/api"
 
@@ -13,11 +14,17 @@ type vaultAccess struct {
 	Target          target.File `json:"target"`
 	CustodyEndpoint string      `json:"custodyEndpoint,omitempty"`
 	TokenFromEnv    bool        `json:"tokenFromEnv,omitempty"`
+	// Login means that the run logged in. Recovery then logs in as its own environment specifies, because the run's JWT
+	// has expired, and because a journal must not select the file that is sent to Vault.
+	Login bool `json:"login,omitempty"`
 }
 
 func accessTo(t *target.Target) (vaultAccess, error) {
 	again, err := t.FindOptions()
-	return vaultAccess{Target: again.Settings, CustodyEndpoint: again.CustodyEndpoint, TokenFromEnv: again.TokenFromEnv}, err
+	return vaultAccess{
+		Target: again.Settings, CustodyEndpoint: again.CustodyEndpoint,
+		TokenFromEnv: again.TokenFromEnv, Login: again.Login.Role != "",
+	}, err
 }
 
 // withAdmin uses the token of the current run if that tests the same Vault, and otherwise the token source of the run
@@ -31,12 +38,20 @@ func (r *recovery) withAdmin(
 			return err
 		}
 	}
+	var login target.Login
+	if access.Login {
+		login = target.LoginFromEnv()
+		if login.Role == "" {
+			return errors.New("the run logged in to Vault, so its recovery must too: set $VAULTPROOF_VAULT_ROLE")
+		}
+	}
 	t, err := target.Find(ctx, r.config, target.Options{
 		Namespace: namespace, Settings: access.Target, CustodyEndpoint: access.CustodyEndpoint,
-		TokenFromEnv: access.TokenFromEnv, ReadOnly: true,
+		TokenFromEnv: access.TokenFromEnv, Login: login, ReadOnly: true,
 	})
 	if err != nil {
 		return err
 	}
+	defer t.LogOut(ctx)
 	return t.WithRoot(ctx, do)
 }

@@ -88,8 +88,8 @@ func (t *Target) readCredentials(file File) error {
 	return nil
 }
 
-// unusableToken returns an error if tokenFile contains something other than a token. The user chose that token, so a
-// more privileged one must not replace it. An empty file means that there is no token.
+// unusableToken returns an error if tokenFile contains something other than a token, or the login failed. The user
+// chose that token, so a more privileged one must not replace it. An empty file means that there is no token.
 func (t *Target) unusableToken() error {
 	if t.adminErr == nil || errors.Is(t.adminErr, errEmpty) {
 		return nil

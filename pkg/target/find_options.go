@@ -5,5 +5,9 @@ package target
 func (t *Target) FindOptions() (Options, error) {
 	file, err := t.File()
 	file.Probes = nil // their URLs may contain credentials
-	return Options{Settings: file, Told: file, CustodyEndpoint: t.options.CustodyEndpoint, TokenFromEnv: t.options.TokenFromEnv}, err
+	opts := Options{Settings: file, Told: file, CustodyEndpoint: t.options.CustodyEndpoint, TokenFromEnv: t.options.TokenFromEnv}
+	if t.UsesLogin() {
+		opts.Login = t.options.Login
+	}
+	return opts, err
 }

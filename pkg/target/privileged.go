@@ -16,7 +16,7 @@ import (
 var ErrNoPrivilege = errors.New("no available token has the required permissions")
 
 // userToken identifies the user's admin token in messages.
-const userToken = "in --token-file or tokenFile"
+const userToken = "from --token-file, tokenFile or the login"
 
 // token returns the user's admin token, or the named token from the key store.
 func (t *Target) token(ctx context.Context, name string) ([]byte, error) {

@@ -19,7 +19,7 @@ var ErrReadOnly = errors.New("this run is read-only")
 // in the profile audit.
 func (t *Target) ReadsOnly() bool { return t.readsOnly }
 
-// HasAdminToken reports whether the user supplied a Vault token.
+// HasAdminToken reports whether the user supplied a Vault token, or a [Login] returned one.
 func (t *Target) HasAdminToken() bool { return len(t.admin) > 0 }
 
 // HasToken reports whether the run has a source of Vault tokens: an admin token or the key store. Without one, it

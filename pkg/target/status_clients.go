@@ -29,7 +29,7 @@ type statusClient struct {
 func (t *Target) statusClient(pod *corev1.Pod) (*api.Client, func(), error) {
 	// A Vault that is shutting down refuses new connections, but still responds on open ones.
 	if t.status == nil || pod.DeletionTimestamp != nil {
-		return t.podClient(pod.Name, statusIdleTimeout)
+		return t.podClient(pod.Name, statusIdleTimeout, t.readsOnly)
 	}
 	instance := string(pod.UID) + t.ServerName + string(t.CA)
 	for _, c := range pod.Status.ContainerStatuses {
@@ -39,7 +39,7 @@ func (t *Target) statusClient(pod *corev1.Pod) (*api.Client, func(), error) {
 	defer t.status.mu.Unlock()
 	shared, found := t.status.byPod[pod.Name]
 	if !found || shared.instance != instance {
-		client, _, err := t.podClient(pod.Name, statusIdleTimeout)
+		client, _, err := t.podClient(pod.Name, statusIdleTimeout, t.readsOnly)
 		if err != nil {
 			return nil, nil, err
 		}

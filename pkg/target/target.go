@@ -89,6 +89,9 @@ type Options struct {
 	TokenFile string
 	// TokenFromEnv reads the admin token from $VAULT_TOKEN, or else from ~/.vault-token, instead of any token file.
 	TokenFromEnv bool
+	// Login gets the admin token from an auth method, unless TokenFile, TokenFromEnv or the target file specifies one.
+	// It logs in even with ReadOnly or RefuseWrites. Call [Target.LogOut] to revoke the token.
+	Login Login
 	// ReadOnly prevents discovery from creating anything, such as the service account that reads the key store. It
 	// also verifies the admin token, and logs a warning if Vault rejects it.
 	ReadOnly bool
@@ -164,7 +167,8 @@ type Target struct {
 
 	keyStore        custody.Config  // the settings of Custody, without credentials
 	admin           custody.Payload // the token in tokenFile; may be nil
-	adminErr        error           // why tokenFile has no token
+	adminErr        error           // why tokenFile or the login has no token
+	session         *loginSession   // nil unless admin is from a login
 	fileKeys        [][]byte        // the unseal keys in sharesFile
 	fileKeysErr     error           // why sharesFile has no unseal key
 	unsealer        string          // the unsealer in the target file
@@ -230,6 +234,10 @@ func Find(ctx context.Context, config *rest.Config, opts Options) (*Target, erro
 	}
 	if opts.ReadOnly { // a run reports a rejected token when it first uses it
 		t.verifyToken(ctx)
+	}
+	err = t.tryLogIn(ctx) // last, so that no later error leaves the token valid
+	if err != nil {
+		return nil, err
 	}
 	t.logDiscovery()
 	t.status = newStatusClients()

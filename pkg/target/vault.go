@@ -24,10 +24,10 @@ const clientTimeout = 10 * time.Second
 // it verifies the pod's certificate against the target's CA and server name. The client has no token, does not retry,
 // and takes no address or TLS setting from the environment. The returned function closes its connections.
 func (t *Target) Pod(ctx context.Context, pod string) (*api.Client, func(), error) {
-	return t.podClient(pod, time.Minute)
+	return t.podClient(pod, time.Minute, t.readsOnly)
 }
 
-func (t *Target) podClient(pod string, idleTimeout time.Duration) (*api.Client, func(), error) {
+func (t *Target) podClient(pod string, idleTimeout time.Duration, readsOnly bool) (*api.Client, func(), error) {
 	transport := &http.Transport{
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 			return t.dialPort(ctx, pod, t.Port())
@@ -44,7 +44,7 @@ func (t *Target) podClient(pod string, idleTimeout time.Duration) (*api.Client, 
 		}
 	}
 	sender := NoRedirects(hintTransport{transport, t.listens.host})
-	if t.readsOnly {
+	if readsOnly {
 		sender = readOnlyTransport{sender, readsVault}
 	}
 	config := &api.Config{

@@ -18,6 +18,7 @@ import (
 	"github.com/vaultproof/vaultproof/fixtures/environment"
 	"github.com/vaultproof/vaultproof/fixtures/images"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/console"
 	"github.com/vaultproof/vaultproof/suites/internal/fill"
 	"github.com/vaultproof/vaultproof/suites/internal/lint"
@@ -46,6 +47,8 @@ type Call struct {
 	console *console.Console
 	// fill is nil without --fill.
 	fill *fill.Plan
+	// found holds the results of findVault.
+	found []*target.Target
 	// shared holds the flags that several commands use. runFlags holds the flags from which options is read.
 	shared   *pflag.FlagSet
 	runFlags *flag.FlagSet
@@ -126,6 +129,7 @@ func (c *Call) action(do func(context.Context) error) func(*cobra.Command, []str
 			return err
 		}
 		defer c.console.Close()
+		defer c.logOut(cmd.Context())
 		if err := c.usePatches(cmd.Context()); err != nil {
 			return err
 		}

@@ -162,6 +162,7 @@ func (c *Call) plan() (opts conformance.Options, n lifecycle.Needs, err error) {
 	if c.onUserCluster() {
 		return opts, n, c.requireProfile(opts, selected)
 	}
+	opts.Login.Role = "" // the role is in the user's Vault
 	if opts.TargetFile == "" {
 		opts.Namespace = cmp.Or(opts.Namespace, stack.DefaultNamespace)
 	}

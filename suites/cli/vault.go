@@ -15,6 +15,9 @@ func (c *Call) targetOptions() (target.Options, error) {
 	opts := target.Options{Namespace: o.Namespace, ClusterName: c.Cluster, CustodyEndpoint: o.CustodyEndpoint, File: o.TargetFile}
 	if uses(c.cmd, "token-file") {
 		opts.TokenFile, opts.TokenFromEnv = o.TokenFile, o.TokenFromEnv
+		if c.onUserCluster() { // the Vault on the kind cluster does not have the user's role
+			opts.Login = o.Login
+		}
 	}
 	return opts, opts.CheckFiles()
 }
@@ -30,7 +33,16 @@ func (c *Call) findVault(ctx context.Context, readOnly bool) (*target.Target, er
 		return nil, err
 	}
 	opts.ReadOnly = readOnly
-	return target.Find(ctx, config, opts)
+	t, err := target.Find(ctx, config, opts)
+	c.found = append(c.found, t)
+	return t, err
+}
+
+// logOut revokes the tokens for which the command logged in.
+func (c *Call) logOut(ctx context.Context) {
+	for _, t := range c.found {
+		t.LogOut(ctx)
+	}
 }
 
 // restConfig is the configuration of the user's cluster, or else of the kind cluster.

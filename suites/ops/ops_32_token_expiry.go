@@ -69,7 +69,7 @@ var _ = conformance.Assert(ops32, conformance.Conformance, func(ctx ginkgo.SpecC
 		result.Unchecked("the sidecar's tokens", err)
 		result.Add(expiry.SidecarTokens(status, now))
 	}
-	if r.Target.HasAdminToken() {
+	if r.Target.HasAdminToken() && !r.Target.UsesLogin() { // the next run gets a new token
 		result.Add(expiry.OwnToken(sample.Own, status, maxTTL, now))
 	}
 	result.Add(expiry.Tokens(tokens, status, maxTTL, now), secretIDs)

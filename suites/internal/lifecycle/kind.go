@@ -59,7 +59,8 @@ func (k *Kind) prepare(ctx context.Context, opts *conformance.Options, n Needs) 
 		}
 		k.Fill = nil
 	}
-	opts.Yes = true // the kind cluster has no real clients
+	opts.Yes = true      // the kind cluster has no real clients
+	opts.Login.Role = "" // the role is in the user's Vault
 	if s := k.Sandbox; s != nil {
 		opts.Namespace, opts.TargetFile, opts.Substitutions = s.Namespace(), s.TargetFile(), s.Substitutions()
 		opts.KindCluster = k.Cluster
