@@ -317,8 +317,8 @@ func TestARunIsOverInSixHours(t *testing.T) {
 // The example pipelines must parse.
 func TestPipelinesAreYAML(t *testing.T) {
 	entries, err := fs.ReadDir(FS, "pipelines")
-	if err != nil || len(entries) != 4 {
-		t.Fatalf("%d pipelines (%v), want 4", len(entries), err)
+	if err != nil || len(entries) != 5 {
+		t.Fatalf("%d pipelines (%v), want 5", len(entries), err)
 	}
 	for _, e := range entries {
 		text, err := fs.ReadFile(FS, path.Join("pipelines", e.Name()))

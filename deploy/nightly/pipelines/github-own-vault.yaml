@@ -1,11 +1,17 @@
-# Copy to .github/workflows/vault.yaml. Tests your own Vault every night, however it was installed.
-# The faults cause downtime for its clients; --profile smoke injects none. To use it as a gate, add
-# a pull_request trigger and --require-promises. It requires a runner that can reach the API server, and:
-#   secret KUBECONFIG_FILE   a kubeconfig with the permissions described in suites/docs/permissions.md
-#   secret VAULT_TOKEN       an admin token with the capabilities described there
+# Copy to .github/workflows/vault.yaml. Tests the failover of your own Vault every night, however it was installed.
+# The faults cause downtime for its clients. It requires a runner that can reach the API server, and:
+#   secret KUBECONFIG_FILE   a kubeconfig with the roles in deploy/access/{base,load,failover}.yaml
+#   secret WEBHOOK           optional: the URL that receives the result, such as a Slack incoming webhook
 #   variable PROBER_IMAGE    a prober image, only if Vault's image has no shell
-#   vault/target.yaml        the output of `vaultproof describe --write`, with the line `tokenFile: token`
-#   vault/accepted.yaml      the accepted findings, or [] if there are none
+#   vault/target.yaml        optional: what discovery misses; see `vaultproof describe --write`
+#   vault/accepted.yaml      optional: the accepted findings
+#
+# The job logs in to Vault with this role, and the policy in suites/docs/ci.md. Protect the branch: its jobs can log in.
+#
+#   vault auth enable jwt
+#   vault write auth/jwt/config oidc_discovery_url=https://token.actions.githubusercontent.com
+#   vault write auth/jwt/role/vaultproof-nightly role_type=jwt user_claim=sub bound_audiences=vaultproof \
+#     bound_subject=repo:OWNER/NAME:ref:refs/heads/main token_policies=vaultproof-nightly token_ttl=1h
 #
 # The variable VAULTPROOF_REPOSITORY is required: the OWNER/NAME of your copy of vaultproof. The variable
 # VAULTPROOF_REF selects its branch, tag or commit. If it is private, add a token that can read it as the
@@ -19,6 +25,7 @@ on:
 
 permissions:
   contents: read
+  id-token: write # for the login to Vault
 
 # Concurrent runs would report each other's faults as Vault failures.
 concurrency:
@@ -28,6 +35,9 @@ jobs:
   certify:
     runs-on: ubuntu-24.04
     timeout-minutes: 300
+    env:
+      VAULTPROOF_VAULT_ROLE: vaultproof-nightly
+      VAULTPROOF_VAULT_AUTH: jwt
     steps:
       - uses: actions/checkout@v7
 
@@ -63,29 +73,40 @@ jobs:
           key: vaultproof-own-vault-${{ github.run_id }}
           restore-keys: vaultproof-own-vault-
 
+      # GitHub's JWT is valid for only a few minutes, so each step that logs in requests its own.
       - name: Certify Vault
+        shell: bash
         env:
           KUBECONFIG_FILE: ${{ secrets.KUBECONFIG_FILE }}
-          VAULT_TOKEN: ${{ secrets.VAULT_TOKEN }}
+          WEBHOOK: ${{ secrets.WEBHOOK }}
           PROBER_IMAGE: ${{ vars.PROBER_IMAGE }}
+          VAULTPROOF_VAULT_JWT_FILE: ${{ runner.temp }}/jwt
         run: |
           # This directory is not uploaded, and is deleted when the job ends.
           umask 077
           printf '%s' "$KUBECONFIG_FILE" > "$RUNNER_TEMP/kubeconfig"
-          cp -r vault "$RUNNER_TEMP/vault"
-          printf '%s' "$VAULT_TOKEN" > "$RUNNER_TEMP/vault/token"
-          unset KUBECONFIG_FILE VAULT_TOKEN
-          if [ -f baseline/report.json ]; then
-            set -- --baseline baseline/report.json
-          fi
+          unset KUBECONFIG_FILE
+          curl -fsS -H "Authorization: bearer $ACTIONS_ID_TOKEN_REQUEST_TOKEN" \
+            "$ACTIONS_ID_TOKEN_REQUEST_URL&audience=vaultproof" | jq -ej .value > "$VAULTPROOF_VAULT_JWT_FILE"
+          [ ! -f vault/target.yaml ] || set -- "$@" --target vault/target.yaml
+          [ ! -f vault/accepted.yaml ] || set -- "$@" --accepted vault/accepted.yaml
+          [ ! -f baseline/report.json ] || set -- "$@" --baseline baseline/report.json
           # Exit codes: 0 certified, 1 not certified, 2 inconclusive, 3 infrastructure failure.
-          exec vaultproof certify --kubeconfig "$RUNNER_TEMP/kubeconfig" --target "$RUNNER_TEMP/vault/target.yaml" \
-            --profile any --accepted vault/accepted.yaml --prober-image "$PROBER_IMAGE" --artifacts artifacts "$@"
+          exec vaultproof certify --kubeconfig "$RUNNER_TEMP/kubeconfig" --namespace vault --cluster-name staging \
+            --profile failover --webhook "$WEBHOOK" --prober-image "$PROBER_IMAGE" --artifacts artifacts "$@"
 
       # GitHub kills a canceled job after ten seconds, which is too soon to revert some faults.
       - name: Clean up after a canceled run
         if: cancelled()
-        run: vaultproof recover --kubeconfig "$RUNNER_TEMP/kubeconfig" --artifacts artifacts
+        shell: bash
+        env:
+          VAULTPROOF_VAULT_JWT_FILE: ${{ runner.temp }}/jwt
+        run: |
+          umask 077
+          # Most faults can be reverted without a login.
+          curl -fsS -H "Authorization: bearer $ACTIONS_ID_TOKEN_REQUEST_TOKEN" \
+            "$ACTIONS_ID_TOKEN_REQUEST_URL&audience=vaultproof" | jq -ej .value > "$VAULTPROOF_VAULT_JWT_FILE" || true
+          vaultproof recover --kubeconfig "$RUNNER_TEMP/kubeconfig" --artifacts artifacts
 
       - name: Save the certified report as the baseline
         run: |

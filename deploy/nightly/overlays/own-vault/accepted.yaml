@@ -1,0 +1,2 @@
+# The findings that you accept; see suites/docs/findings.md.
+[]

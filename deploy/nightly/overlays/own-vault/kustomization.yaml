@@ -1,0 +1,33 @@
+# The nightly failover test of your own Vault, which logs in with Kubernetes auth. Grant the roles as suites/docs/ci.md
+# describes, set your registry in deploy/nightly/components/values/values.env, then run:
+#
+#   kubectl apply -k deploy/nightly/overlays/own-vault
+apiVersion: kustomize.config.k8s.io/v1beta1
+kind: Kustomization
+resources:
+  - ../../base
+components:
+  - ../../components/own-vault
+  - ../../components/values
+  # Uncomment this to fail on regressions from ConfigMap vaultproof-baseline (deploy/README.md):
+  # - ../../components/baseline
+configMapGenerator:
+  - name: vaultproof-settings
+    namespace: vaultproof-system
+    files: [accepted.yaml, target.yaml]
+    options:
+      disableNameSuffixHash: true
+      labels: {app.kubernetes.io/managed-by: vaultproof, app.kubernetes.io/part-of: vaultproof-nightly}
+patches:
+  # Vault's namespace, the role, and the mount of the auth method.
+  - target: {kind: CronJob}
+    patch: |-
+      - op: replace
+        path: /spec/jobTemplate/spec/template/spec/containers/0/args/1
+        value: -namespace=vault
+      - op: add
+        path: /spec/jobTemplate/spec/template/spec/containers/0/env/-
+        value: {name: VAULTPROOF_VAULT_ROLE, value: vaultproof-nightly}
+      - op: add
+        path: /spec/jobTemplate/spec/template/spec/containers/0/env/-
+        value: {name: VAULTPROOF_VAULT_AUTH, value: kubernetes}

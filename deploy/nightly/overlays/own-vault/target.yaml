@@ -1,0 +1,2 @@
+# What discovery misses, such as the unsealer; see suites/docs/configuration.md.
+{}
