@@ -67,15 +67,15 @@ func loadSuitesImage(t *testing.T) {
 	g.Expect(kindenv.Nodes(t).LoadOnceBeside(t.Context(), "suites", archive, fmt.Sprintf("%x", sha256.Sum256(content)))).To(Succeed())
 }
 
-// render returns the objects of the nightly run, which exports to a receiver.
-func render(t *testing.T, receiver string) kube.Objects {
+// render returns the objects of a kustomization, in which %s stands for the receiver of the exports.
+func render(t *testing.T, kustomization, receiver string) kube.Objects {
 	g := NewWithT(t)
 	dir := t.TempDir()
 	g.Expect(os.CopyFS(dir, nightly.FS)).To(Succeed())
 	// The nodes have the images under docker.io, so they pull nothing.
 	values := "REGISTRY=docker.io\nSCHEDULE=30 1 * * *\nTIME_ZONE=Etc/UTC\nCLUSTER_NAME=" + displayName + "\nPUSHGATEWAY=" + receiver + "\n"
 	g.Expect(os.WriteFile(filepath.Join(dir, "components", "values", "values.env"), []byte(values), 0o600)).To(Succeed())
-	objects, err := kustomize.Build(os.DirFS(dir), "test", fmt.Appendf(nil, overlay, receiver))
+	objects, err := kustomize.Build(os.DirFS(dir), "test", fmt.Appendf(nil, kustomization, receiver))
 	g.Expect(err).NotTo(HaveOccurred())
 	objects.Manage()
 	// The stack has created these, and still needs them after the test.
@@ -89,10 +89,9 @@ type cronJob struct {
 	helpers kube.Helpers
 }
 
-// installCronJob installs the nightly run until the test ends. Its roles are the runner's only ones.
-func installCronJob(t *testing.T, config *rest.Config, client kubernetes.Interface, receiver string) cronJob {
+// installCronJob installs the nightly run until the test ends.
+func installCronJob(t *testing.T, config *rest.Config, client kubernetes.Interface, objects kube.Objects) cronJob {
 	g := NewWithT(t)
-	objects := render(t, receiver)
 	applier, err := kube.New(config)
 	g.Expect(err).NotTo(HaveOccurred())
 	g.Expect(applier.Delete(t.Context(), objects)).To(Succeed()) // the volume of a killed test has its runs

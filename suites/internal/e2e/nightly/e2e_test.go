@@ -40,7 +40,7 @@ func TestBrokenVaultIsReported(t *testing.T) {
 
 	loadSuitesImage(t)
 	receiver := startReceiver(t, client)
-	cronJob := installCronJob(t, config, client, receiver.url)
+	cronJob := installCronJob(t, config, client, render(t, overlay, receiver.url))
 	night := func(name string, want report.Verdict) exports {
 		code, log := cronJob.run(t, name)
 		got := receiver.take()

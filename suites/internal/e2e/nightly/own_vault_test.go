@@ -1,0 +1,106 @@
+//go:build e2e
+
+package e2e
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/hashicorp/vault/api"
+	. "github.com/onsi/gomega"
+
+	"github.com/vaultproof/vaultproof/deploy/access"
+	"github.com/vaultproof/vaultproof/deploy/access/accesstest"
+	"github.com/vaultproof/vaultproof/fixtures/harness"
+	"github.com/vaultproof/vaultproof/fixtures/images"
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/vaultclient"
+	"github.com/vaultproof/vaultproof/suites/internal/e2e/granted"
+	"github.com/vaultproof/vaultproof/suites/internal/e2e/kindenv"
+	"github.com/vaultproof/vaultproof/suites/internal/e2e/shape"
+)
+
+const chartNamespace = "shape-nightly"
+
+// ownVaultOverlay limits the documented overlay to one fault, with a budget that a busy machine meets.
+const ownVaultOverlay = `
+resources: [../overlays/own-vault]
+generatorOptions: {disableNameSuffixHash: true}
+secretGenerator:
+  - {name: vaultproof-exports, namespace: vaultproof-system, literals: ["WEBHOOK=%s/webhook"]}
+configMapGenerator:
+  - {name: vaultproof-settings, namespace: vaultproof-system, behavior: merge, literals: ["budgets.yaml=RES-01: 40s"]}
+patches:
+  - target: {kind: CronJob}
+    patch: |-
+      - {op: add, path: /spec/suspend, value: true}
+      - {op: add, path: /spec/jobTemplate/spec/template/spec/containers/0/args/-, value: -namespace=` + chartNamespace + `}
+      - {op: add, path: /spec/jobTemplate/spec/template/spec/containers/0/args/-, value: -budgets=/settings/budgets.yaml}
+      - {op: add, path: /spec/jobTemplate/spec/template/spec/containers/0/args/-, value: "-run-checks=ACT-01,RES-01,RES-10"}
+      - {op: add, path: /spec/jobTemplate/spec/template/spec/containers/0/args/-, value: -trials=1}
+`
+
+func TestOwnVaultWithoutAStoredToken(t *testing.T) {
+	g := NewWithT(t)
+	config, client := harness.Config(t), harness.Client(t)
+	receiver := startReceiver(t, client)
+	objects := render(t, ownVaultOverlay, receiver.url)
+	loadSuitesImage(t)
+	admin := deployChartVault(t)
+	granted.For(t, admin, access.Failover) // the CronJob gets its roles and its policy, but not its token
+	g.Expect(admin.WithRoot(t.Context(), allowLogin)).To(Succeed())
+
+	code, log := installCronJob(t, config, client, objects).run(t, "own-vault")
+	t.Logf("the job's log:\n%s", log)
+	g.Expect(code).To(BeZero())
+	got := receiver.take()
+	g.Expect(got.message.Verdict).To(Equal(report.VerdictPassed))
+	g.Expect(got.series).NotTo(BeEmpty())
+	g.Expect(log).NotTo(MatchRegexp(`hvs\.[\w-]{20}|eyJ[\w-]+\.eyJ`), "a token or a JWT is in the log")
+	g.Expect(admin.WithRoot(t.Context(), func(ctx context.Context, root *api.Client) error {
+		g.Expect(vaultclient.List(ctx, root, "identity/entity/id")).To(HaveLen(1), "the job did not log in")
+		g.Expect(vaultclient.List(ctx, root, "sys/leases/lookup/auth/kubernetes/login")).To(BeEmpty(), "its token is still valid")
+		return nil
+	})).To(Succeed())
+}
+
+// deployChartVault deploys a Vault with auto-unseal until the test ends, and returns it with its root token.
+func deployChartVault(t *testing.T) *target.Target {
+	config := harness.Config(t)
+	image, err := shape.LoadVault(t.Context(), kindenv.Environment(t), kindenv.Nodes(t), images.PortableVault)
+	harness.Must(t, err)
+	vault, err := shape.New(config, shape.Shape{
+		Name: "nightly", InNamespace: chartNamespace, Image: image,
+		ReadyOnly: true, Replicas: 3, Storage: shape.Raft, Unsealer: shape.Transit,
+	})
+	harness.Must(t, err)
+	harness.Cleanup(t, vault.Remove)
+	harness.Must(t, vault.Deploy(t.Context()))
+	tokenFile := filepath.Join(t.TempDir(), "token")
+	harness.Must(t, os.WriteFile(tokenFile, []byte(vault.Token), 0o600))
+	admin, err := target.Find(t.Context(), config, target.Options{Namespace: chartNamespace, TokenFile: tokenFile})
+	harness.Must(t, err)
+	return admin
+}
+
+// allowLogin configures Kubernetes auth as the manual does.
+func allowLogin(ctx context.Context, root *api.Client) error {
+	err := root.Sys().EnableAuthWithOptionsWithContext(ctx, "kubernetes", &api.EnableAuthOptions{Type: "kubernetes"})
+	if err != nil {
+		return err
+	}
+	_, err = root.Logical().WriteWithContext(ctx, "auth/kubernetes/config", map[string]any{
+		"kubernetes_host": "https://kubernetes.default.svc",
+	})
+	if err != nil {
+		return err
+	}
+	_, err = root.Logical().WriteWithContext(ctx, "auth/kubernetes/role/vaultproof-nightly", map[string]any{
+		"bound_service_account_names": access.Account, "bound_service_account_namespaces": access.Namespace,
+		"audience": "vaultproof", "token_policies": accesstest.Policy, "token_ttl": "1h",
+	})
+	return err
+}
