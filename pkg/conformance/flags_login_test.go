@@ -1,0 +1,21 @@
+package conformance
+
+import (
+	"testing"
+
+	"github.com/vaultproof/vaultproof/pkg/target"
+)
+
+func TestLoginIsReadFromTheEnvironment(t *testing.T) {
+	t.Setenv("VAULTPROOF_VAULT_ROLE", "nightly")
+	t.Setenv("VAULTPROOF_VAULT_AUTH", "jwt")
+	t.Setenv("VAULTPROOF_VAULT_JWT_FILE", "/run/jwt")
+	opts, err := OptionsFrom(runFlags())
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := target.Login{Role: "nightly", Auth: "jwt", JWTFile: "/run/jwt"}
+	if opts.Login != want {
+		t.Errorf("the login is %+v, want %+v", opts.Login, want)
+	}
+}
