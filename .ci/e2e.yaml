@@ -231,11 +231,14 @@
     - {estimate: 4.5, run: TestBystander/(killed_restart_then_seal|failover)}
 
 - name: nightly
-  purpose: The CronJob reports a broken Vault in its message, its alert and the retrieved page.
-  measured: 3.4 min # on a busy machine
+  purpose: The CronJob reports a broken Vault in its message, alert and page, and logs in to a chart's Vault.
+  measured: 3.4 min # on a busy machine, without the chart's Vault
   timeout: 30
   needs: stack
   package: ./suites/internal/e2e/nightly
+  cases:
+    - {estimate: 3.5, run: TestBrokenVaultIsReported}
+    - {estimate: 3.5, run: TestOwnVaultWithoutAStoredToken}
 
 - name: upgrade-check
   purpose: The upgrade check reports deliberate problems, and changes nothing even if it is killed.
@@ -258,8 +261,9 @@
     - {estimate: 3.5, run: TestHealthyVaultUpgradesAndRollsBack}
     - {estimate: 4.5, run: TestTransitSeal}
     - {estimate: 1.5, run: TestARestoreDrillOfTheStack}
-    - {estimate: 4, run: TestAnUpgradeFromABackupWithAnUnsealScript}
+    - {estimate: 4, run: TestAnUpgradeFromABackupWithAnUnsealScript/backup}
     - {estimate: 2, run: TestADrillWithAWSKMS}
+    - {estimate: 6, run: TestAnUpgradeFromABackupWithAnUnsealScript/gate}
 
 - name: deploy
   purpose: A second Vault is deployed and removed, a redeployment corrects drift, and patches apply on kind.

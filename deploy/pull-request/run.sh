@@ -64,8 +64,12 @@ gate)
   [ -z "${VP_UPGRADE_ACCEPTED:-}" ] || flags+=("--accepted=$VP_UPGRADE_ACCEPTED")
   [ -z "${VP_TO:-}" ] || flags+=("--to=$VP_TO")
   build
-  # This only adds lint's annotations and its SARIF file. The gate decides the exit code.
-  [ -z "${VP_FORMAT:-}" ] || bash "${BASH_SOURCE[0]}" lint || true
+  # This only adds lint's SARIF file and annotations. The gate decides the exit code.
+  if [ -n "${VP_FORMAT:-}" ]; then
+    bash "${BASH_SOURCE[0]}" lint || true
+  else
+    bash "${BASH_SOURCE[0]}" lint >/dev/null 2>&1 || true
+  fi
 
   rm -f "$artifacts/latest-upgrade" "$artifacts/summary.md"
   status=0
