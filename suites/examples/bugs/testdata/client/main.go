@@ -191,6 +191,7 @@ func main() {
 	c.body = func() string { return "" }
 	maps.Copy(variants, cachingVariants)
 	maps.Copy(variants, tokenVariants)
+	maps.Copy(variants, rotationVariants)
 	variants[os.Getenv("CLIENT")](c)
 	untilDone(c.start)
 	for path, handle := range map[string]func() error{"/": c.serve, "/ready": c.ready, "/encrypt": c.encrypt} {
