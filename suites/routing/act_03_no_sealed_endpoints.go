@@ -25,7 +25,7 @@ var act03 = conformance.Check{
 	Title:    "no client Service routes to a sealed pod",
 	Profiles: conformance.ProfileSmoke | conformance.ProfileQuick | conformance.ProfileFailover,
 	Assertion: "client Services lead to Vault's API port, and none routes to a sealed pod: client Services have " +
-		"publishNotReadyAddresses=false, the headless or per-pod Services have it true, and a sealed pod is not Ready",
+		"publishNotReadyAddresses=false, the headless or per-pod Services of Raft have it true, and a sealed pod is not Ready",
 	Source: "vault-helm#430, vault-helm#817, vault-helm PR#902",
 	Observe: "spec of every Service that selects Vault pods, except a UI Service for unsealing in a browser; " +
 		"the result of the pods' readiness probes for a sealed Vault",
@@ -42,6 +42,7 @@ var (
 	publishesNotReady = conformance.Cause{ID: "service-publishes-unready-pods", Legacy: true}
 	peersNotPublished = conformance.Cause{
 		ID: "unready-peers-not-published", Legacy: true, Problem: "The Vault pods cannot find a peer that is not Ready",
+		Fix: "Give the StatefulSet a headless Service (clusterIP: None) with publishNotReadyAddresses: true.",
 	}
 )
 
@@ -74,7 +75,11 @@ func checkServices(ctx context.Context, r *conformance.Case) (failure, hidden er
 	}
 
 	r.By("checking publishNotReadyAddresses and the readiness of a sealed pod")
-	published := r.Intercept(ctx, func(g Gomega) { g.Expect(services).To(publishNotReadyOnlyToPeers(r.Target)) })
+	raft := cmp.Or(traits.HAStorage, traits.Storage, "raft") == "raft"
+	byName := !raft && needsPodNames(ctx, r, services)
+	published := r.Intercept(ctx, func(g Gomega) {
+		g.Expect(services).To(publishNotReadyOnlyToPeers(r.Target, raft, byName))
+	})
 	sealed := r.Intercept(ctx, func(g Gomega) {
 		g.Expect(services).To(excludeSealedPods(template.Spec, r.Target, cmp.Or(traits.ActiveLabel, target.ActiveLabel)))
 	})
@@ -87,6 +92,23 @@ func checkServices(ctx context.Context, r *conformance.Case) (failure, hidden er
 		sealed = r.ObservationError(sealed)
 	}
 	return r.Proven(errors.Join(failure, sealed)), hidden
+}
+
+// needsPodNames reports whether the pods of a StatefulSet without a headless Service advertise their DNS names.
+func needsPodNames(ctx context.Context, r *conformance.Case, services []corev1.Service) bool {
+	isHeadless := func(s corev1.Service) bool { return s.Name == r.Target.HeadlessService }
+	if r.Target.Deployment != "" || slices.ContainsFunc(services, isHeadless) {
+		return false
+	}
+	const subject = "whether the pods need a headless Service"
+	byName, unknown := conformance.Observe(nextstart.ReadManifests(ctx, r.Target)).AdvertisesPodName()
+	failed := nextstart.RequestFailure(unknown)
+	if failed != nil {
+		r.Unchecked(subject, failed)
+	} else if unknown != nil {
+		r.Omit("%s, because %v", subject, unknown)
+	}
+	return byName
 }
 
 // uiServices returns those of the named Services that HashiCorp's chart creates for the web UI. It returns nil if
@@ -127,8 +149,9 @@ func excludeSealedPods(spec corev1.PodSpec, t *target.Target, active string) Ome
 	})
 }
 
-// publishNotReadyOnlyToPeers checks publishNotReadyAddresses on Vault's Services.
-func publishNotReadyOnlyToPeers(t *target.Target) OmegaMatcher {
+// publishNotReadyOnlyToPeers checks publishNotReadyAddresses on Vault's Services. Only Raft connects to pods that are
+// not Ready. With other storage, standbys connect to the active pod, which needs a DNS name only if byName is set.
+func publishNotReadyOnlyToPeers(t *target.Target, raft, byName bool) OmegaMatcher {
 	return conformance.Matcher(func(services []corev1.Service) error {
 		specs := map[string]corev1.ServiceSpec{}
 		for _, s := range services {
@@ -150,7 +173,7 @@ func publishNotReadyOnlyToPeers(t *target.Target) OmegaMatcher {
 						"in HashiCorp's chart): it routes clients to sealed pods (vault-helm#430)", name))
 			}
 		}
-		if t.Deployment != "" || t.Replicas == 1 { // no peer needs to resolve a pod's name
+		if t.Deployment != "" || t.Replicas == 1 || !raft && !byName { // no peer needs to resolve a pod's name
 			return errors.Join(errs...)
 		}
 		spec, ok := specs[t.HeadlessService]

@@ -39,6 +39,27 @@ func (s *Start) CheckPeers(c Cluster, live *Running) Report {
 	return r
 }
 
+// AdvertisesPodName reports whether the cluster address is the DNS name of the pod, or why that is unknown. Vault
+// derives it from the API address if it is not set.
+func (s *Start) AdvertisesPodName() (bool, error) {
+	if s.workload.replicas < 2 {
+		return false, nil
+	}
+	next, pod := s.stanzas(), s.pods()[0]
+	address := s.advertised(next, pod, clusterAddrVariable, "cluster_addr")
+	if address.known && address.value == "" {
+		if next.incomplete != nil {
+			return false, next.incomplete
+		}
+		address = s.advertised(next, pod, apiAddrVariable, "api_addr")
+	}
+	if !address.known {
+		return false, errors.New("the cluster address is set at startup, or cannot be read")
+	}
+	u, err := url.Parse(address.value) // OPS-17 reports the syntax
+	return err == nil && strings.HasPrefix(u.Hostname()+".", pod.Name+"."), nil
+}
+
 // checkPeerIdentity verifies that the cluster address of each Raft server is its own, and does not change.
 func (s *Start) checkPeerIdentity(r *Report, next stanzas, live *Running, isRaft bool) {
 	owners := map[string]string{}
