@@ -3,8 +3,10 @@ package manifest
 import (
 	"cmp"
 	"fmt"
+	"path/filepath"
 	"reflect"
 	"slices"
+	"strings"
 
 	"go.yaml.in/yaml/v3"
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -35,7 +37,11 @@ func (s *Set) Duplicates(namespace string) []Duplicate {
 		if ClusterScoped(o.GetKind()) {
 			id.namespace = ""
 		}
-		if earlier, found := seen[id]; found && id.name != "" && !reflect.DeepEqual(earlier.Object, o.Object) {
+		earlier, found := seen[id]
+		// A GitOps repository has a directory for each cluster, and uses the same names in each.
+		isGitOps := strings.HasSuffix(id.kind.Group, ".toolkit.fluxcd.io") || id.kind.Group == "argoproj.io"
+		otherCluster := isGitOps && filepath.Dir(earlier.File) != filepath.Dir(o.File)
+		if found && id.name != "" && !otherCluster && !reflect.DeepEqual(earlier.Object, o.Object) {
 			all = append(all, Duplicate{o, o.Line, fmt.Sprintf("%s is defined twice, so the one at %s is ignored: remove or rename one of them", o, earlier.Position())})
 		}
 		seen[id] = o

@@ -21,7 +21,8 @@ func (p *parser) validate(o Object) error {
 	case err != nil:
 		return p.errorAt(o.FieldLine("apiVersion"), "apiVersion is not valid: write GROUP/VERSION, such as apps/v1")
 	case version.Group == "kustomize.config.k8s.io":
-		return p.errorAt(o.Line, "this is a kustomization that has not been rendered: pass the output of kubectl kustomize")
+		return p.errorAt(o.Line, "this is a kustomization that has not been rendered: "+
+			"run vaultproof on its directory, or pass the output of kubectl kustomize")
 	case o.GetName() == "" && o.GetGenerateName() == "" && builtIn(version.Group):
 		return p.errorAt(o.FieldLine("metadata"), "the %.60s has no metadata.name: add it, in quotes if it is a number", o.GetKind())
 	case strings.Contains(o.GetName()+o.GetNamespace(), "{{"):

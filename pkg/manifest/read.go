@@ -217,7 +217,8 @@ func unrendered(dir string) error {
 			delete(fields, inert)
 		}
 		if err != nil || len(fields) > 0 {
-			return fmt.Errorf("%s is a kustomization that has not been rendered: pass the output of kubectl kustomize --enable-helm", dir)
+			return fmt.Errorf("%s is a kustomization that has not been rendered: "+
+				"run vaultproof on that directory, or pass the output of kubectl kustomize --enable-helm", dir)
 		}
 	}
 	return nil
@@ -234,5 +235,6 @@ func externalResources(path string) []string {
 	}) {
 		return nil
 	}
-	return []string{path + " lists resources that are not in its directory: to include them, pass the output of kubectl kustomize"}
+	return []string{path + " lists resources that are not in its directory: " +
+		"to include them, run vaultproof on that directory, or pass the output of kubectl kustomize"}
 }

@@ -75,11 +75,16 @@ func listed(vaults []Vault) string {
 // noVault explains what the manifests contain instead of a server.
 func (s *Set) noVault() error {
 	var indirect error
+	var directories []string
 	for _, o := range s.Objects {
 		switch kind := o.GroupVersionKind().GroupKind().String(); kind {
+		case "Kustomization.kustomize.toolkit.fluxcd.io":
+			directory, _, _ := unstructured.NestedString(o.Object, "spec", "path")
+			directories = append(directories, fmt.Sprintf("%.200q (%s)", path.Clean(directory), o.Position()))
 		case "HelmRelease.helm.toolkit.fluxcd.io", "Application.argoproj.io", "ApplicationSet.argoproj.io", "HelmChart.helm.cattle.io":
 			if indirect == nil || productName.MatchString(o.GetName()) {
-				indirect = fmt.Errorf("%w, because %s at %s only refers to a chart or a repository: pass the output of helm template with its values", ErrNoVault, o, o.Position())
+				indirect = fmt.Errorf("%w, because %s at %s only refers to a chart or a repository: "+
+					"pass the directory that it deploys, or the output of helm template with its values", ErrNoVault, o, o.Position())
 			}
 		case bankVaults:
 			return fmt.Errorf("%w, because an operator creates it from %s at %s: pass the output of kubectl get statefulset,service,configmap,pdb,networkpolicy -o yaml", ErrNoVault, o, o.Position())
@@ -88,6 +93,9 @@ func (s *Set) noVault() error {
 	switch {
 	case indirect != nil:
 		return indirect
+	case len(directories) > 0 && !slices.ContainsFunc(s.Skipped, productName.MatchString):
+		return fmt.Errorf("%w: pass the directory that a Flux Kustomization deploys, whose spec.path is relative to "+
+			"the root of its repository: %s", ErrNoVault, english.JoinFirst(directories, ", ", 10))
 	case len(s.Skipped) > 0:
 		return fmt.Errorf("%w, and %s", ErrNoVault, s.Skipped[max(0, slices.IndexFunc(s.Skipped, productName.MatchString))])
 	}

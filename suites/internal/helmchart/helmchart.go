@@ -97,7 +97,8 @@ func withChart(ctx context.Context, set *manifest.Set, opts Options) (*manifest.
 	case r == nil && len(set.Values) == 0 && opts.Optional:
 		return set, nil
 	case r == nil && len(set.Values) == 0:
-		return nil, unselected{fmt.Errorf("the input has no values file, and no HelmRelease or Application for chart %s: pass one by its file name, or omit --chart", c.Name())}
+		return nil, unselected{fmt.Errorf("the input has no values file, and no HelmRelease or Application for chart %s: "+
+			"pass one by its file name, pass the directory in the spec.path of a Flux Kustomization, or omit --chart", c.Name())}
 	case r == nil:
 		r = &release{}
 	}

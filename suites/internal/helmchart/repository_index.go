@@ -132,8 +132,9 @@ func (r *repository) addKustomization(path string) {
 	})
 }
 
-// overlaysOf returns the overlays that include a file, directly or through other kustomizations.
-func (r *repository) overlaysOf(file string) []string {
+// hasOverlays reports whether an overlay or several environments include a file, directly or through other
+// kustomizations.
+func (r *repository) hasOverlays(file string) bool {
 	including := []string{file}
 	for i := 0; i < len(including); i++ {
 		for _, parent := range r.parents[including[i]] {
@@ -142,7 +143,9 @@ func (r *repository) overlaysOf(file string) []string {
 			}
 		}
 	}
-	return slices.DeleteFunc(including, func(path string) bool { return !r.overlays[path] })
+	changed := slices.ContainsFunc(including, func(path string) bool { return r.overlays[path] })
+	outermost := slices.DeleteFunc(including, func(path string) bool { return len(r.parents[path]) > 0 })
+	return changed || len(outermost) > 1
 }
 
 // valuesFilesOf returns the files of the repository that an Application takes from a source with ref.

@@ -49,6 +49,7 @@ func fluxRepository(overlays ...[]string) []string {
 func TestOnlyVaultOfARepositoryIsRead(t *testing.T) {
 	for name, files := range map[string][]string{
 		"Flux":                  fluxRepository(overlay("prod", "5")),
+		"plain base":            append(fluxRepository(overlay("prod", "5")), "apps/base/kustomization.yaml", "resources: [release.yaml]"),
 		"unrelated template":    append(fluxRepository(overlay("prod", "5")), "ci/job.yaml", "apiVersion: v1\nkind: Pod\nmetadata: {{ name }}"),
 		"generator of clusters": {"set.yaml", applicationSet("{clusters: {}}", "{{name}}", "{valueFiles: [$values/v.yaml]}"), "v.yaml", "server: {replicas: 5}"},
 		"list of one": {"set.yaml", applicationSet("{list: {elements: [{pods: 5}]}}", "a",
@@ -127,12 +128,39 @@ func TestCandidatesOfARepositoryAreListed(t *testing.T) {
 	}
 }
 
-func TestBaseThatIsReadWithoutItsOverlaysHasAWarning(t *testing.T) {
-	dir := overlayWith(t, append(fluxRepository(overlay("prod", "5")), "apps/base/kustomization.yaml", "resources: [release.yaml]")...)
-	set, err := ReadRepository(t.Context(), Options{Chart: testChart}, dir)
-	g := NewWithT(t)
-	g.Expect(err).NotTo(HaveOccurred())
-	g.Expect(set.Warnings).To(ConsistOf(HaveField("Message", HaveSuffix("pass "+dir+"/apps/prod"))))
+// clusters has a Flux Kustomization of the same name for each of two environments, and a base that needs no build.
+func clusters(t *testing.T, files ...string) string {
+	return overlayWith(t, append([]string{
+		"apps/base/kustomization.yaml", "resources: [vault.yaml]", "apps/base/vault.yaml", baseServer,
+		"clusters/a/apps.yaml", strings.Replace(fluxKustomization, "./apps", "./apps/a", 1),
+		"clusters/b/apps.yaml", strings.Replace(fluxKustomization, "./apps", "./apps/b", 1),
+	}, files...)...)
+}
+
+func TestEachEnvironmentOfAPlainBaseIsListed(t *testing.T) {
+	const unchanged = "resources: [../base]"
+	for _, b := range []string{unchanged, unchanged + "\nreplicas: [{name: vault, count: 3}]"} {
+		g, dir := NewWithT(t), clusters(t, "apps/a/kustomization.yaml", unchanged, "apps/b/kustomization.yaml", b)
+		_, err := ReadRepository(t.Context(), Options{}, dir)
+		g.Expect(err).To(MatchError(HaveSuffix("commands\nvaultproof lint %[1]s/apps/a\nvaultproof lint %[1]s/apps/b", dir)))
+	}
+}
+
+func TestFluxKustomizationsOfTwoClustersAreNotDuplicates(t *testing.T) {
+	for want, files := range [][]string{nil, {"clusters/b/copy.yaml", fluxKustomization}} {
+		set, err := ReadRepository(t.Context(), Options{}, clusters(t, files...))
+		g := NewWithT(t)
+		g.Expect(err).NotTo(HaveOccurred())
+		g.Expect(set.Duplicates("vault")).To(HaveLen(want))
+	}
+}
+
+func TestDirectoryOfAClusterPointsToItsPath(t *testing.T) {
+	g, dir := NewWithT(t), clusters(t)+"/clusters/b"
+	set, err := ReadRepository(t.Context(), Options{}, dir)
+	g.Expect(requireVault(set, err, "")).To(MatchError(HaveSuffix(`: "apps/b" (%s/apps.yaml:1)`, dir)))
+	_, err = ReadRepository(t.Context(), Options{Chart: testChart}, dir)
+	g.Expect(err).To(MatchError(ContainSubstring("spec.path")))
 }
 
 func TestBrokenFileNextToAVaultStaysAnError(t *testing.T) {
