@@ -30,6 +30,8 @@ type decoder struct {
 	values   int
 	// truncate is set in an int field with the tag fraction:"warn", which a released version rounded down.
 	truncate bool
+	// listExample is the tag example of the current field, which shows the format of a list's values.
+	listExample string
 }
 
 // entry is a key of a mapping with its value.
@@ -171,6 +173,7 @@ func (d *decoder) fields(n *yaml.Node, to reflect.Value, parent string) error {
 		}
 		seen[i], d.lines[field] = e, e.line
 		d.truncate = to.Type().Field(i).Tag.Get("fraction") == "warn"
+		d.listExample = to.Type().Field(i).Tag.Get("example")
 		if err := d.value(e.value, to.Field(i), field); err != nil {
 			return err
 		}
@@ -296,7 +299,7 @@ func (d *decoder) mismatch(n *yaml.Node, t reflect.Type, field string) error {
 	case t.Kind() == reflect.Slice && n.Kind == yaml.MappingNode:
 		fix = `: start each entry with "- "`
 	case t.Kind() == reflect.Slice && field != "":
-		fix = ": put the values in brackets, as in [a, b]"
+		fix = ": put the values in brackets, as in " + cmp.Or(d.listExample, "[a, b]")
 	case t.Kind() == reflect.String && n.Style&yaml.FlowStyle != 0:
 		fix = ": remove the brackets, or put the value in quotes"
 	case t.Kind() == reflect.String:

@@ -59,8 +59,8 @@ func listFlag(field *[]string, name, usage string) runFlag {
 func countFlag[T int | int64](field *T, name, usage string) runFlag {
 	return runFlag{name: name, usage: usage, kind: "int", initial: strconv.FormatInt(int64(*field), 10), parse: func(text string) error {
 		n, err := bounded.ParseCount(text)
-		if err != nil {
-			return err
+		if err != nil { // its examples are too large for these flags
+			return errors.New("must be a non-negative integer, such as 3")
 		}
 		*field = T(n)
 		return nil

@@ -180,9 +180,9 @@ func (o *Options) flags() []runFlag {
 			"print the context, the Vault, each disruption, each lasting effect and the expected duration, and change nothing"),
 		boolFlag(&o.Yes, "yes", "do not prompt before disrupting your cluster; the prompt appears only on a terminal").unshared(),
 
-		countFlag(&o.Seed, "seed", "seed for the order, targets and timing of faults (default: from the clock)"),
+		countFlag(&o.Seed, "seed", "seed for the order, targets and timing of faults (default or 0: from the clock)"),
 		countFlag(&o.Trials, "trials", "number of times to inject each fault "+
-			"(default: 3 for the loss of a pod, its process, a node, a zone or all pods; 1 for the others)"),
+			"(default or 0: 3 for the loss of a pod, its process, a node, a zone or all pods; 1 for the others)"),
 		countFlag(&o.Load, "load", "additional load in operations per second, not used to measure outages"),
 		durationFlag(&o.Walk, time.Minute, longestWalk, "walk",
 			"duration of the random walk through all faults (RES-13), at one fault per minute"),
@@ -213,7 +213,7 @@ func (o *Options) flags() []runFlag {
 
 		stringFlag(&o.Artifacts, "artifacts", "`DIR` that stores the results of runs"),
 		countFlag(&o.Keep, "keep",
-			"number of runs to keep in the artifacts directory, including this one; older runs are deleted (default: keep all)"),
+			"number of runs to keep in the artifacts directory, including this one; older runs are deleted (default or 0: keep all)"),
 		stringFlag(&o.Evidence, "evidence", "write an in-toto attestation for the digests of the tested images to `FILE`"),
 		stringFlag(&o.Key, "key", "PEM `FILE` with the Ed25519 or ECDSA private key that signs the evidence (default: unsigned)"),
 		stringFlag(&o.MetricsFile, "metrics-file", "write the result as metrics to `FILE` (*.prom), for node-exporter's textfile collector"),

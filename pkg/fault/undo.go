@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/chaos-mesh/chaos-mesh/api/v1alpha1"
 )
@@ -70,7 +71,8 @@ func leaveToSweep(context.Context, *recovery, Ref) (bool, error) { return false,
 func (r *recovery) undo(ctx context.Context, ref Ref) error {
 	by := undoers[ref.Kind]
 	if by == nil {
-		return fmt.Errorf("unknown kind %s in the journal; known kinds: %v", ref.Kind, slices.Sorted(maps.Keys(undoers)))
+		return fmt.Errorf("unknown kind %s in the journal; known kinds: %s",
+			ref.Kind, strings.Join(slices.Sorted(maps.Keys(undoers)), ", "))
 	}
 	undone, err := by(ctx, r, ref)
 	if undone {

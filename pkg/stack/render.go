@@ -85,7 +85,7 @@ func assemble(opts Options, f facts) (objects, certManager kube.Objects, err err
 func build(opts Options) (kube.Objects, error) {
 	overlay := path.Join("vault/overlays", opts.Overlay)
 	if _, err := fs.Stat(deploy.FS, overlay); err != nil {
-		return nil, fmt.Errorf("unknown overlay %q: must be one of %v", opts.Overlay, overlays())
+		return nil, fmt.Errorf("unknown overlay %q: must be one of %s", opts.Overlay, strings.Join(overlays(), ", "))
 	}
 	top, err := topKustomization(opts, overlay)
 	if err != nil {

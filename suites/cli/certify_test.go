@@ -67,7 +67,7 @@ func TestInvalidFlagsAreReportedFirst(t *testing.T) {
 		"-profile smok":              `unknown profile "smok"`,
 		"-run-checks NO-*":           "no check matches",
 		"-seed x":                    `invalid --seed "x": must be a non-negative integer`,
-		"-trials -1":                 `invalid --trials "-1"`,
+		"-trials -1":                 `invalid --trials "-1": must be a non-negative integer, such as 3`,
 		"-budgets /absent":           "cannot read the budgets file: open /absent",
 		"-baseline /absent":          "/absent",
 		"-target /absent":            "cannot read the target file: open /absent",

@@ -127,7 +127,11 @@ func parseItem(item string) (name string, n int64, err error) {
 	case report.Quantity(name) == report.Data:
 		parse = bounded.ParseSize
 	case name != "mounts" && !slices.Contains(mountTypes, name) && !slices.Contains(report.Quantities(), report.Quantity(name)):
-		return "", 0, fmt.Errorf("unknown name: use mounts, one of %v, or a type of mount %v", report.Quantities(), mountTypes)
+		names := "mounts"
+		for _, quantity := range report.Quantities() {
+			names += ", " + string(quantity)
+		}
+		return "", 0, fmt.Errorf("unknown name: use %s, or a type of mount (%s)", names, strings.Join(mountTypes, ", "))
 	}
 	n, err = parse(value)
 	switch {
