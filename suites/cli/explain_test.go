@@ -51,6 +51,18 @@ func TestHelpVersionAndCompletion(t *testing.T) {
 	}
 }
 
+func TestExplainCoversTheReadinessFindings(t *testing.T) {
+	out, _, err := execute(t, "explain", "OPS-12")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{"readiness probe that takes more than 8s", "Not all Vault pods can start"} {
+		if !strings.Contains(strings.Join(strings.Fields(out), " "), want) {
+			t.Errorf("%q is missing from:\n%s", want, out)
+		}
+	}
+}
+
 func TestExplainListsEveryTitleOfACheck(t *testing.T) {
 	out, _, err := execute(t, "explain", "ISO-07")
 	if err != nil {

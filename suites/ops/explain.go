@@ -10,7 +10,7 @@ var (
 	_ = conformance.Explain(ops08, verboseLog)
 	_ = conformance.Explain(ops10, evenVoters, tooManyVoters, twoVoters)
 	_ = conformance.Explain(ops11, nextstart.PeerCauses...)
-	_ = conformance.Explain(ops12, probeMissesVault, standbysNeverReady, rolloutWaitsForStandby)
+	_ = conformance.Explain(ops12, probeMissesVault, standbysNeverReady, podsNeverCreated, rolloutWaitsForStandby)
 	_ = conformance.Explain(ops12, nextstart.ClientCauses...)
 	_ = conformance.Explain(ops16, cannotReadNamespaces)
 	_ = conformance.Explain(ops18, nextstart.ConfigCauses...)

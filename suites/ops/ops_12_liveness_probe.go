@@ -31,7 +31,10 @@ var ops12 = conformance.Check{
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "the probes connect to a listener of Vault, liveness and startup probes do not kill a Vault that is sealed, uninitialized, a standby or unresponsive for a few seconds, and no start or rollout waits for a standby that is never Ready",
 	Source:    "Vault API documentation, sys/health: a sealed Vault returns 503, an uninitialized Vault 501, and a standby 429, 473 or 474",
-	Observe:   "reads the probes of the Vault container in the pod template, and compares their ports and schemes with the listeners in Vault's configuration",
+	Observe: "reads the probes of the Vault container in the pod template, and compares their ports and schemes with the listeners in Vault's configuration. " +
+		"If a Service routes by readiness, it warns about a readiness probe that takes more than " + formerLeaderBound.String() +
+		" (periodSeconds × failureThreshold) to remove a former active pod. " +
+		"With Raft, lint also warns about a probe that allows less than a minute for the start",
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskOutage,
 		Problem: "A liveness or startup probe can kill a working Vault",

@@ -21,6 +21,10 @@ var (
 		Problem: "Vault cannot start again after all pods have stopped",
 		Fix:     "Add standbyok=true to the readiness probe, or recreate the StatefulSet with podManagementPolicy Parallel.",
 	}
+	podsNeverCreated = conformance.Cause{
+		ID: standbysNeverReady.ID, Risk: conformance.RiskOutage,
+		Problem: "Not all Vault pods can start", Fix: standbysNeverReady.Fix,
+	}
 	rolloutWaitsForStandby = conformance.Cause{
 		ID: "rollout-waits-for-standby", Risk: conformance.RiskSafeguard,
 		Problem: "A rolling update never finishes",
@@ -63,9 +67,7 @@ func checkStartOrder(policy appsv1.PodManagementPolicyType, replicas int, raft b
 	case raft:
 		return standbysNeverReady.Errorf("", "%s, so after all pods have stopped, the first waits for a quorum that never starts", cause)
 	case replicas > 2:
-		incomplete := standbysNeverReady
-		incomplete.Problem = "Not all Vault pods can start"
-		return incomplete.Errorf("", "%s, so no pod after the first standby is created", cause)
+		return podsNeverCreated.Errorf("", "%s, so no pod after the first standby is created", cause)
 	}
 	return nil
 }
