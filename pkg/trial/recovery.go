@@ -85,8 +85,8 @@ func stillSealed(ctx context.Context, r *conformance.Case, states []target.PodSt
 		if sealed := "pod " + s.Pod.Name + " is sealed"; !strings.Contains(unhealthy.Error(), sealed) {
 			named = "; " + sealed
 		}
-		if cause := repeatedExit(r.Log.Since(time.Now()), s.Pod.Name); cause != "" {
-			return named + "; its container keeps restarting (" + cause + ")"
+		if exit := RepeatedExit(r, s.Pod.Name); exit != "" {
+			return named + "; " + exit
 		}
 		unsealer, err := r.Target.Unsealer(ctx)
 		if err != nil {
@@ -97,20 +97,19 @@ func stillSealed(ctx context.Context, r *conformance.Case, states []target.PodSt
 	return ""
 }
 
-// repeatedExit returns a known cause for which a pod's container has ended more than once since it was last unsealed,
-// or "". The first exit may be what sealed it.
-func repeatedExit(events []timeline.Event, pod string) string {
-	seen := map[string]bool{}
-	for _, e := range slices.Backward(events) {
+// RepeatedExit describes a known cause, such as a probe, that has ended a pod's container again since it was last
+// unsealed, or returns "". The first exit does not count, because it may be what sealed the pod.
+func RepeatedExit(r *conformance.Case, pod string) string {
+	var cause string
+	for _, e := range slices.Backward(r.Log.Since(time.Now())) {
 		switch {
 		case e.Subject != pod:
 		case e.Kind == timeline.Seal && e.Value == "unsealed":
 			return ""
-		case e.Kind == timeline.Exit && e.Value != "":
-			if seen[e.Value] {
-				return e.Value
-			}
-			seen[e.Value] = true
+		case e.Kind == timeline.Exit && cause != "":
+			return "its container restarted again before it was unsealed (" + cause + ")"
+		case e.Kind == timeline.Exit:
+			cause = e.Value
 		}
 	}
 	return ""

@@ -117,7 +117,7 @@ func TestRestartsByAProbeAreNotBlamedOnTheUnsealer(t *testing.T) {
 	r.Target = &target.Target{}
 	r.Target.RelyOn("the sidecar")
 	states[1].Initialized, states[1].Sealed = true, true
-	for _, want := range []string{"; the sidecar did not unseal it", "; its container keeps restarting (liveness probe)"} {
+	for _, want := range []string{"; the sidecar did not unseal it", "; its container restarted again before it was unsealed (liveness probe)"} {
 		r.Log.Append(timeline.Event{Kind: timeline.Exit, Subject: "b", Value: timeline.LivenessProbe})
 		if got := stillSealed(t.Context(), r, states, errors.New("pod b is sealed")); got != want {
 			t.Errorf("got %q, want %q", got, want)

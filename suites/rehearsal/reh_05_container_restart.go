@@ -12,6 +12,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/trial"
 	"github.com/vaultproof/vaultproof/suites/internal/standby"
 )
 
@@ -28,7 +29,8 @@ var reh05 = conformance.Check{
 		Risk:    conformance.RiskOutage,
 		Problem: "Vault stays sealed after a container restart",
 		Impact:  "A crashed container stays sealed without being noticed, and a second crash causes a loss of quorum.",
-		Fix:     "Configure the unsealer to poll sys/seal-status on every pod every few seconds, instead of waiting for new pods.",
+		Fix: "If a probe or an OOM kill restarted the sealed Vault, prevent that. " +
+			"Otherwise, configure the unsealer to poll sys/seal-status on every pod every few seconds, instead of waiting for new pods.",
 	},
 }
 
@@ -47,7 +49,8 @@ var _ = conformance.Assert(reh05, conformance.Conformance, func(ctx ginkgo.SpecC
 		_ = r.Proven(err) // the run may be canceled while the pod is recreated
 		r.By("recreating the pod that stayed sealed")
 		unsealer, _ := r.Target.Unsealer(ctx)
-		err = leftSealed(err, unsealer, standby.Restart(ctx, r, pod))
+		restarted := trial.RepeatedExit(r, pod.Name) != "" // before the replacement is unsealed
+		err = leftSealed(err, unsealer, restarted, standby.Restart(ctx, r, pod))
 	}
 	g.Expect(stayedSealed).To(BeFalse(), err)
 	return err
@@ -67,10 +70,13 @@ func leastRestarted(standbys []target.PodState, container string) corev1.Pod {
 }
 
 // leftSealed returns the error for a Vault that was not unsealed. replaced is the result of recreating its pod.
-func leftSealed(err error, unsealer string, replaced error) error {
+func leftSealed(err error, unsealer string, restarted bool, replaced error) error {
 	after := "a replacement pod was unsealed"
 	if replaced != nil {
 		after = "a replacement pod did not recover either: " + replaced.Error()
+	}
+	if restarted { // by a probe or an OOM kill, which err names
+		return fmt.Errorf("%w; %s", err, after)
 	}
 	return fmt.Errorf("%w; %s must poll Vault's seal status instead of waiting for new pods: after a crash or an OOM kill only the container restarts, and a second sealed pod causes a loss of quorum (%s)",
 		err, cmp.Or(unsealer, "the unsealer"), after)

@@ -19,9 +19,16 @@ func TestAVaultThatStaysSealedInItsPod(t *testing.T) {
 		"(a replacement pod was unsealed)":                     nil,
 		"a replacement pod did not recover either: it is gone": errors.New("it is gone"),
 	} {
-		if err := leftSealed(left, "bank-vaults", replaced); !conformance.IsFailure(err) || !strings.Contains(err.Error(), want) {
+		if err := leftSealed(left, "bank-vaults", false, replaced); !conformance.IsFailure(err) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)
 		}
+	}
+}
+
+func TestUnsealerIsNotBlamedAfterARestartByAProbe(t *testing.T) {
+	got := leftSealed(standby.ErrLeft, "bank-vaults", true, nil).Error()
+	if want := "Vault was not unsealed; a replacement pod was unsealed"; got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 

@@ -56,7 +56,7 @@ func Crashing(ctx context.Context, t *target.Target) error {
 	}
 	for i := range pods {
 		if neverStarts(&pods[i]) {
-			return fmt.Errorf("pod %s fails to start (%s)", pods[i].Name, explain(ctx, t, pods[i].Name))
+			return fmt.Errorf("pod %s fails to start (%s)", pods[i].Name, explain(ctx, t, pods[i].Name, ""))
 		}
 	}
 	return nil
@@ -140,8 +140,8 @@ func quote(line string) string {
 	return line
 }
 
-// explain returns the available evidence of why a pod does not recover.
-func explain(ctx context.Context, t *target.Target, name string) string {
+// explain returns the available evidence of why a pod does not recover. exit is the result of trial.RepeatedExit.
+func explain(ctx context.Context, t *target.Target, name, exit string) string {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), explainTimeout)
 	defer cancel()
 	pod, err := t.Client.CoreV1().Pods(t.Namespace).Get(ctx, name, metav1.GetOptions{})
@@ -151,8 +151,9 @@ func explain(ctx context.Context, t *target.Target, name string) string {
 	why := notRunningReason(pod)
 	if why == "" && stillSealed(ctx, t, name) {
 		who, _ := t.Unsealer(ctx)
-		return sealedReason(who)
+		return sealedReason(who, exit)
 	}
+	why = strings.Trim(why+"; "+exit, "; ")
 	return reason(why, relevantLog(pod, t.Container, func(previous bool) string {
 		lines := int64(lastLines)
 		options := &corev1.PodLogOptions{Container: t.Container, TailLines: &lines, Previous: previous}
@@ -195,7 +196,10 @@ func stillSealed(ctx context.Context, t *target.Target, name string) bool {
 }
 
 // sealedReason describes a pod that stays sealed. who names the unsealer, and is empty if that is unknown.
-func sealedReason(who string) string {
+func sealedReason(who, exit string) string {
+	if exit != "" {
+		return "Vault is running but sealed, and " + exit
+	}
 	return fmt.Sprintf("Vault is running but sealed, and %s did not unseal it: check that the unseal keys still exist and belong to this Vault", cmp.Or(who, "the unsealer"))
 }
 

@@ -7,6 +7,10 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
+	"github.com/vaultproof/vaultproof/pkg/trial"
 )
 
 // The logs are from reported startup failures.
@@ -35,11 +39,30 @@ func TestDiagnoseLog(t *testing.T) {
 	if quoted, _ := diagnoseLog("error " + strings.Repeat("é", 1000)); len([]rune(quoted)) != maxQuoteLength+1 {
 		t.Errorf("%d characters of a long line are quoted", len([]rune(quoted)))
 	}
-	if got := sealedReason("bank-vaults"); !strings.Contains(got, "bank-vaults did not unseal it") {
+	if got := sealedReason("bank-vaults", ""); !strings.Contains(got, "bank-vaults did not unseal it") {
 		t.Errorf("a pod that is left sealed: %q", got)
 	}
 	if got := reason("its container vault ended 4 times", ""); got != "its container vault ended 4 times" {
 		t.Errorf("without a log: %q", got)
+	}
+}
+
+func TestRestartByAProbeIsNotBlamedOnTheUnsealer(t *testing.T) {
+	r := &conformance.Case{Log: timeline.New(nil)}
+	for i, step := range []struct {
+		kind        timeline.Kind
+		value, want string
+	}{
+		{timeline.Exit, "", "bank-vaults did not unseal it"},
+		{timeline.Exit, timeline.LivenessProbe, "restarted again before it was unsealed (liveness probe)"},
+		{timeline.Seal, "unsealed", "bank-vaults did not unseal it"},
+		{timeline.Exit, timeline.LivenessProbe, "bank-vaults did not unseal it"},
+	} {
+		r.Log.Append(timeline.Event{At: time.Unix(int64(i), 0), Kind: step.kind, Subject: "vault-1", Value: step.value})
+		got := sealedReason("bank-vaults", trial.RepeatedExit(r, "vault-1"))
+		if !strings.Contains(got, step.want) {
+			t.Errorf("step %d: got %q, want %q", i, got, step.want)
+		}
 	}
 }
 

@@ -90,7 +90,7 @@ func back(ctx context.Context, r *conformance.Case, k *sealTimer, within, left t
 	if err == nil {
 		return nil
 	}
-	return notRecoveredError(k.Pod, time.Since(began), err, explain(ctx, t, k.Pod))
+	return notRecoveredError(k.Pod, time.Since(began), err, explain(ctx, t, k.Pod, trial.RepeatedExit(r, k.Pod)))
 }
 
 // notRecoveredError describes a standby that has not recovered, with the diagnosis if there is one.
