@@ -86,6 +86,7 @@ func filtersSelectChecks(opts conformance.Options) bool {
 
 // Specs adds all registered checks to your Ginkgo suite. It is [conformance.Specs], and also calls [Connect].
 // Outside the kind cluster, it warns if the options keep the default profile, which injects every fault, unless Yes is set.
+// A Ginkgo filter on the labels or the description of your RunSpecs makes the checks run one at a time.
 func Specs(options func() conformance.Options) bool {
 	return conformance.Specs(func() conformance.Options {
 		opts := options()

@@ -40,7 +40,8 @@ const (
 // KillActive sends SIGKILL to the active Vault process.
 func KillActive(now faulttest.State) (fault.Fault, error) { return faulttest.KillActive(now) }
 
-// DeleteActive deletes the active pod, as a rollout does.
+// DeleteActive deletes the active pod, as a rollout does. A pod of the hardened stack then keeps forwarding requests
+// for a while, which lengthens the test.
 func DeleteActive(now faulttest.State) (fault.Fault, error) { return faulttest.DeleteActive(now) }
 
 // DrainActive cordons the node of the active pod, and evicts only Vault's pods from it.

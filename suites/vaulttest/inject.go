@@ -40,7 +40,7 @@ type Apps map[string]func(context.Context) error
 //
 // The fault lasts until both app and vaultproof's prober are served despite it, or for Options.RecoveryTimeout. Inject
 // fails the test if a restart gate refuses the fault, or Vault does not recover or loses an acknowledged write. Assert
-// the outage and the promises on its result.
+// the outage and the promises on its result. Recovering only when the fault's own Duration expires fails the matchers.
 func (v *Vault) Inject(t T, f Fault, app func(context.Context) error) Result {
 	t.Helper()
 	return v.Run(t, Scenario{Fault: f}, app)

@@ -72,7 +72,7 @@ type Vault struct {
 
 // Start deploys or finds the Vault that opts selects, and deletes what it created when t ends or is interrupted. It
 // waits while another test or a run uses the cluster. If t, a parent of t, [Main] or [Setup] has started that Vault,
-// Start returns it.
+// Start returns it. It prints its setup log if slog's default logger has the debug level.
 func Start(t T, opts Options) *Vault {
 	t.Helper()
 	if outer := findSession(t, &opts); outer != nil && opts.validate() == nil {

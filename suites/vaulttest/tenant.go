@@ -62,10 +62,13 @@ type TenantOptions struct {
 	TokenTTL time.Duration
 	// Policy is an additional ACL policy for the tenant's role.
 	Policy string
-	// Variables are other inputs of the Terraform module, such as token_max_ttl, service_account or database.
+	// Variables are other inputs of the Terraform module, such as token_max_ttl, service_account or database; see
+	// deploy/terraform/tenant/variables.tf. Your own database needs TLS, DatabasePassword, and a NetworkPolicy for
+	// Vault's egress. The cleanup force-revokes its leases.
 	Variables map[string]any
 	// PostgreSQL runs a database in the tenant's namespace, for which Vault issues credentials. The ConfigMap then also
-	// has VAULT_DATABASE_CREDS, PGHOST and PGDATABASE.
+	// has VAULT_DATABASE_CREDS, PGHOST and PGDATABASE, and the test reads credentials at Tenant.DatabaseCreds. Vault's
+	// egress to the database is allowed. A private registry needs `vaultproof images push --kind`.
 	PostgreSQL bool
 	// DatabasePassword is the password of Vault's account in your own database, which Variables["database"] describes.
 	DatabasePassword string
