@@ -23,7 +23,13 @@ import (
 var manifests embed.FS
 
 // TestClients takes Vault Agent and External Secrets through every ready-made fault, with their default settings and
-// with tuned ones. It prints the table of suites/docs/clients.md.
+// with tuned ones. The figures in suites/docs/clients.md are from one run of
+//
+//	make e2e NAME=examples EXAMPLE=clients ARGS=-short=false
+//
+// with Agent 2.0.1 and External Secrets 0.16.2, which refreshes every 2 s. After the faults other than Unreachable,
+// Agent resumed within 4 s with either settings. Longer outages were not measured. This test uses Agent's API proxy;
+// the example bugs tests its templates.
 func TestClients(t *testing.T) {
 	g, vault := NewWithT(t), vaulttest.Start(t, vaulttest.Options{RecoveryTimeout: 45 * time.Second})
 	installExternalSecrets(t, vault)
