@@ -92,8 +92,8 @@ var markdownEscapes = strings.NewReplacer(
 	`\`, `\\`, "`", "\\`", "*", `\*`, "_", `\_`, "[", `\[`, "]", `\]`, "~", `\~`, "#", `\#`, "$", `\$`,
 )
 
-// escapeMarkdown returns text as one line. It redacts tokens first, because an escaped token would not be recognized.
-func escapeMarkdown(text string) string {
+// EscapeMarkdown returns text as one line. It redacts tokens first, because an escaped token would not be recognized.
+func EscapeMarkdown(text string) string {
 	text = strings.Join(strings.Fields(string(Redact([]byte(text)))), " ")
 	return markdownEscapes.Replace(bounded.Printable(text))
 }
@@ -106,21 +106,21 @@ func writeMarkdown(b *bytes.Buffer, r *Report) error {
 			b.WriteString(heading + "\n")
 		}
 		for _, item := range items {
-			b.WriteString("- " + escapeMarkdown(item) + "\n")
+			b.WriteString("- " + EscapeMarkdown(item) + "\n")
 		}
 	}
-	fmt.Fprintf(b, "## %s: %s\n\n", escapeMarkdown(v.Subject), v.Title)
+	fmt.Fprintf(b, "## %s: %s\n\n", EscapeMarkdown(v.Subject), v.Title)
 	if where := r.Target.where(); where != "" {
-		b.WriteString(escapeMarkdown(where) + "\n\n")
+		b.WriteString(EscapeMarkdown(where) + "\n\n")
 	}
 	b.WriteString(v.Lead + "\n")
 	list("", v.Reasons)
 	for _, g := range v.Groups {
 		fmt.Fprintf(b, "\n### %s\n", g.Title)
 		for _, f := range g.Findings {
-			list(fmt.Sprintf("\n**%s** (%s)\n", escapeMarkdown(f.Problem), escapeMarkdown(f.ID)), f.Observed)
+			list(fmt.Sprintf("\n**%s** (%s)\n", EscapeMarkdown(f.Problem), EscapeMarkdown(f.ID)), f.Observed)
 			for _, detail := range f.details() {
-				b.WriteString("\n" + escapeMarkdown(detail) + "\n")
+				b.WriteString("\n" + EscapeMarkdown(detail) + "\n")
 			}
 		}
 	}
@@ -136,6 +136,6 @@ func writeMarkdown(b *bytes.Buffer, r *Report) error {
 	}
 	list("\n### Not checked\n", v.NotChecked)
 	list("\n### Notes\n", v.Notes)
-	fmt.Fprintf(b, "\n%s passed in run %s.\n", english.Count(len(v.Passed), "check"), escapeMarkdown(r.RunID))
+	fmt.Fprintf(b, "\n%s passed in run %s.\n", english.Count(len(v.Passed), "check"), EscapeMarkdown(r.RunID))
 	return nil
 }

@@ -93,13 +93,7 @@ func (r *Result) WriteMarkdown(w io.Writer) error {
 	return err
 }
 
-// markdownEscapes keeps text from the manifests from becoming markup, a link or a mention.
-var markdownEscapes = strings.NewReplacer(
-	"&", "&amp;", "<", "&lt;", ">", "&gt;", "|", "&#124;", "@", "@<!-- -->", "://", ":<!-- -->//", "www.", "www<!-- -->.",
-	`\`, `\\`, "`", "\\`", "*", `\*`, "_", `\_`, "[", `\[`, "]", `\]`, "~", `\~`, "#", `\#`, "$", `\$`,
-)
-
-func escapeMarkdown(text string) string { return markdownEscapes.Replace(plain(text)) }
+func escapeMarkdown(text string) string { return report.EscapeMarkdown(plain(text)) }
 
 func (r *Result) word() string { return strings.ToUpper(string(r.Verdict)) }
 
