@@ -110,7 +110,7 @@
     - {estimate: 8.5, run: TestShapes/chart-kms}
     - {estimate: 3.5, run: TestShapes/single-raft}
     - {estimate: 3, run: TestShapes/readiness-slow}
-    - {estimate: 4, run: TestShapes/readiness}
+    - {estimate: 2.5, run: TestShapes/readiness}
     - {estimate: 9, run: TestShapes/cronjob-restarts}
 
 # It closes the cluster's egress, which the setup of the stack reopens.
@@ -214,7 +214,7 @@
     - {estimate: 2, run: (TestWithoutChaosMesh|TestWrongSelector)}
     - {estimate: 3.5, run: TestNothingIsLeft}
     - {estimate: 4, run: TestSlowedStack}
-    - {estimate: 3, run: TestStoryFailsForAPinnedService}
+    - {estimate: 1.5, run: TestStoryFailsForAPinnedService}
 
 - name: bystander
   purpose: Commands, library calls and recover change a third party's Vault only as side-effects.md says.
@@ -327,7 +327,7 @@
   cases:
     - {estimate: 3, run: TestVault, package: ./certify}
     - {estimate: 2.5, run: TestLongOutage, package: ./checkout}
-    - {estimate: 4.5, run: TestCheckout, package: ./checkout}
+    - {estimate: 5, run: TestCheckout, package: ./checkout}
     - {estimate: 3, run: TestShop, package: ./agent}
     - {estimate: 3, run: TestClients, package: ./clients}
     - {estimate: 1.5, run: TestShop, package: ./e2eframework}
@@ -352,8 +352,8 @@
     - {estimate: 4, run: TestREADME}
     - {estimate: 3, run: TestLibraryOnKind}
     - {estimate: 4, run: TestSuitesWithGoTest}
-    - {estimate: 3, run: TestSuitesWithGinkgo}
-    - {estimate: 4, run: TestStoryOnKind}
+    - {estimate: 2, run: TestSuitesWithGinkgo}
+    - {estimate: 2.5, run: TestStoryOnKind}
     - {estimate: 2, run: TestStoryOnANamedCluster}
 
 # These two are the last on the stack, because they replace or fill its data.

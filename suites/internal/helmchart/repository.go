@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/vaultproof/vaultproof/pkg/bounded"
+	"github.com/vaultproof/vaultproof/pkg/english"
 	"github.com/vaultproof/vaultproof/pkg/manifest"
 	"github.com/vaultproof/vaultproof/suites/internal/kustomization"
 )
@@ -32,8 +33,8 @@ func ReadRepository(ctx context.Context, opts Options, root string) (*manifest.S
 	opts.root = filepath.Clean(root)
 	set, readErr := Read(ctx, nil, opts, opts.root)
 	err := requireVault(set, readErr, opts.Namespace)
-	if err == nil && len(set.Skipped) > 0 && kustomization.File(opts.root) == "" && isBase(set, opts.root) {
-		err = unselected{errors.New("the Vault is the base of other kustomizations")}
+	if err == nil && len(set.Skipped) > 0 && kustomization.File(opts.root) == "" {
+		warnOfOverlays(set, opts.root)
 	}
 	lacksChart := opts.Chart == "" && set != nil && len(releasesOf(set, productCharts...)) == 1 && readErr != nil
 	if err == nil || lacksChart || ctx.Err() != nil {
@@ -66,12 +67,18 @@ func ReadRepository(ctx context.Context, opts Options, root string) (*manifest.S
 	return nil, s.list()
 }
 
-// isBase reports whether a Vault was read without the kustomizations that determine what is deployed.
-func isBase(set *manifest.Set, root string) bool {
+// warnOfOverlays reports the kustomizations that deploy a Vault which was read without them. It is not an error,
+// because pipelines rely on the result for such a directory.
+func warnOfOverlays(set *manifest.Set, root string) {
 	index := indexRepository(root, productCharts...)
-	return slices.ContainsFunc(index.installers, func(file string) bool {
-		return index.hasOverlays(file) && slices.ContainsFunc(set.Objects, func(o manifest.Object) bool { return o.File == file })
-	})
+	for _, file := range index.installers {
+		overlays := index.overlaysOf(file)
+		if len(overlays) > 0 && slices.ContainsFunc(set.Objects, func(o manifest.Object) bool { return o.File == file }) {
+			message := "this file was checked without its overlays, so what is deployed may differ: pass " +
+				english.JoinFirst(overlays, " or ", 5)
+			set.Warnings = append(set.Warnings, manifest.Warning{File: file, Line: 1, Message: message})
+		}
+	}
 }
 
 // requireVault returns the error of reading a set, or else of selecting its Vault.

@@ -132,9 +132,9 @@ func (r *repository) addKustomization(path string) {
 	})
 }
 
-// hasOverlays reports whether an overlay or several environments include a file, directly or through other
-// kustomizations.
-func (r *repository) hasOverlays(file string) bool {
+// overlaysOf returns the overlays that include a file, directly or through other kustomizations. If several
+// environments include it, it returns them instead, whether or not they change anything.
+func (r *repository) overlaysOf(file string) []string {
 	including := []string{file}
 	for i := 0; i < len(including); i++ {
 		for _, parent := range r.parents[including[i]] {
@@ -143,9 +143,11 @@ func (r *repository) hasOverlays(file string) bool {
 			}
 		}
 	}
-	changed := slices.ContainsFunc(including, func(path string) bool { return r.overlays[path] })
-	outermost := slices.DeleteFunc(including, func(path string) bool { return len(r.parents[path]) > 0 })
-	return changed || len(outermost) > 1
+	outermost := slices.DeleteFunc(slices.Clone(including), func(path string) bool { return len(r.parents[path]) > 0 })
+	if len(outermost) > 1 {
+		return outermost
+	}
+	return slices.DeleteFunc(including, func(path string) bool { return !r.overlays[path] })
 }
 
 // valuesFilesOf returns the files of the repository that an Application takes from a source with ref.

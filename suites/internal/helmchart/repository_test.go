@@ -49,7 +49,6 @@ func fluxRepository(overlays ...[]string) []string {
 func TestOnlyVaultOfARepositoryIsRead(t *testing.T) {
 	for name, files := range map[string][]string{
 		"Flux":                  fluxRepository(overlay("prod", "5")),
-		"plain base":            append(fluxRepository(overlay("prod", "5")), "apps/base/kustomization.yaml", "resources: [release.yaml]"),
 		"unrelated template":    append(fluxRepository(overlay("prod", "5")), "ci/job.yaml", "apiVersion: v1\nkind: Pod\nmetadata: {{ name }}"),
 		"generator of clusters": {"set.yaml", applicationSet("{clusters: {}}", "{{name}}", "{valueFiles: [$values/v.yaml]}"), "v.yaml", "server: {replicas: 5}"},
 		"list of one": {"set.yaml", applicationSet("{list: {elements: [{pods: 5}]}}", "a",
@@ -128,6 +127,15 @@ func TestCandidatesOfARepositoryAreListed(t *testing.T) {
 	}
 }
 
+func TestBaseThatIsReadWithoutItsOverlaysHasAWarning(t *testing.T) {
+	files := append(fluxRepository(overlay("prod", "5")), "apps/base/kustomization.yaml", "resources: [release.yaml]")
+	dir := overlayWith(t, files...)
+	set, err := ReadRepository(t.Context(), Options{Chart: testChart}, dir)
+	g := NewWithT(t)
+	g.Expect(err).NotTo(HaveOccurred())
+	g.Expect(set.Warnings).To(ConsistOf(HaveField("Message", HaveSuffix("pass "+dir+"/apps/prod"))))
+}
+
 // clusters has a Flux Kustomization of the same name for each of two environments, and a base that needs no build.
 func clusters(t *testing.T, files ...string) string {
 	return overlayWith(t, append([]string{
@@ -137,13 +145,14 @@ func clusters(t *testing.T, files ...string) string {
 	}, files...)...)
 }
 
-func TestEachEnvironmentOfAPlainBaseIsListed(t *testing.T) {
+func TestEachEnvironmentOfAPlainBaseIsNamed(t *testing.T) {
 	const unchanged = "resources: [../base]"
-	for _, b := range []string{unchanged, unchanged + "\nreplicas: [{name: vault, count: 3}]"} {
-		g, dir := NewWithT(t), clusters(t, "apps/a/kustomization.yaml", unchanged, "apps/b/kustomization.yaml", b)
-		_, err := ReadRepository(t.Context(), Options{}, dir)
-		g.Expect(err).To(MatchError(HaveSuffix("commands\nvaultproof lint %[1]s/apps/a\nvaultproof lint %[1]s/apps/b", dir)))
-	}
+	dir := clusters(t, "apps/a/kustomization.yaml", unchanged,
+		"apps/b/kustomization.yaml", unchanged+"\nreplicas: [{name: vault, count: 3}]")
+	set, err := ReadRepository(t.Context(), Options{}, dir)
+	g := NewWithT(t)
+	g.Expect(err).NotTo(HaveOccurred())
+	g.Expect(set.Warnings).To(ContainElement(HaveField("Message", HaveSuffix("pass %[1]s/apps/a or %[1]s/apps/b", dir))))
 }
 
 func TestFluxKustomizationsOfTwoClustersAreNotDuplicates(t *testing.T) {
