@@ -159,7 +159,10 @@ func (r *Report) unaccepted(c Check) string {
 func (r *Report) AcceptanceHints() (hints []string) {
 	var checkWide, broad []string
 	for _, c := range inOrder(r.Checks) {
-		if a, found := r.AcceptanceOf(c.ID, unknownCause); found && c.Status == Passed {
+		// The gate evaluates a change of Vault in the manifests and in the cluster, and one acceptance applies to both.
+		stillNeeded := slices.ContainsFunc(r.Checks, func(other Check) bool { return other.ID == c.ID && other.Status != Passed })
+		a, found := r.AcceptanceOf(c.ID, unknownCause)
+		if found && !stillNeeded {
 			hints = append(hints, sentence(fmt.Sprintf("%s passed, although %s accepted its failure: remove it from the accepted findings file", c.ID, a.Owner)))
 		}
 		if c.Status == Failed && !c.blocked() && len(c.Findings) > 0 && slices.ContainsFunc(r.Accepted, func(a Acceptance) bool { return a.Check == c.ID && a.Cause == "" }) {

@@ -76,3 +76,11 @@ func TestWriteAcceptedConvertsEntriesWithoutCause(t *testing.T) {
 		t.Errorf("a run with another cause is %s", r.Verdict)
 	}
 }
+
+func TestAcceptanceThatAnotherStepNeedsIsNotCalledObsolete(t *testing.T) {
+	r := runWithFindings([]Acceptance{acceptanceFor("", "", "2999-01-01")}, unhealthyPods)
+	r.Checks = append(r.Checks, check("ISO-01", Must, Passed))
+	if hints := strings.Join(r.AcceptanceHints(), "\n"); strings.Contains(hints, "remove it") {
+		t.Errorf("the hints are %q", hints)
+	}
+}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/vaultproof/vaultproof/pkg/english"
 	"github.com/vaultproof/vaultproof/pkg/bounded"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/behavior"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/runbook"
@@ -117,7 +118,7 @@ func (r *Result) counts() []string {
 	var all []string
 	for _, p := range order {
 		if n, read := r.Compared[string(p)]; read {
-			all = append(all, fmt.Sprintf("%d %s", n, p.label()))
+			all = append(all, countOf(n, p.label()))
 		}
 	}
 	return all
@@ -127,10 +128,19 @@ func (r *Result) requestCounts() []string {
 	var all []string
 	for _, area := range behavior.Areas {
 		if n := r.Compared[string(area)]; n > 0 {
-			all = append(all, fmt.Sprintf("%d %s", n, area))
+			all = append(all, countOf(n, string(area)))
 		}
 	}
 	return all
+}
+
+// countOf takes the plural, because that is the key in the JSON output.
+func countOf(n int, plural string) string {
+	singular := strings.TrimSuffix(plural, "s")
+	if stem, found := strings.CutSuffix(plural, "ies"); found {
+		singular = stem + "y"
+	}
+	return english.CountOf(n, singular, plural)
 }
 
 func seconds(n float64) string {
