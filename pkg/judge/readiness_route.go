@@ -14,8 +14,8 @@ import (
 const ByReadiness = "by-readiness"
 
 // ReadinessFix is the fix for wrong endpoints of such a Service.
-const ReadinessFix = "The Service follows the readiness probe. Make the probe fail on every pod that is not active, " +
-	"and react sooner, for example with periodSeconds 2 and failureThreshold 2."
+const ReadinessFix = "The Service follows the readiness probe, which did not follow the change of the active pod in " +
+	"time. Lower its periodSeconds and failureThreshold, for example to 2 each."
 
 // readinessExplains reports whether only a readiness probe can have made the endpoints of a Service wrong.
 func (r *replay) readinessExplains(service string) bool {

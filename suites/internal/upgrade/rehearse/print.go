@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/vaultproof/vaultproof/pkg/english"
 	"github.com/vaultproof/vaultproof/pkg/bounded"
+	"github.com/vaultproof/vaultproof/pkg/english"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/behavior"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/runbook"
 )
