@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/vaultproof/vaultproof/pkg/probe"
 )
 
 // Problem is a kind of failure that [Vault.Verify] detects.
@@ -115,7 +117,10 @@ func (a *App) evaluate(s step, request string, r Result) (findings []Finding) {
 	restarted := len(r.Restarts) > 0
 	late := r.Calls == 0 || r.Lag > a.ResumeWithin+s.grace
 	undecided := r.App.Open && !late // Vault never served for as long as the application may take
-	check(NotResumed, !r.unstable && late, s.hint)
+	explainable := time.Duration(float64(a.ResumeWithin+s.grace) * probe.Slowdown(r.contention))
+	overloaded := late && !r.unstable && r.Calls > 0 && !r.App.Open && r.Lag <= explainable
+	check(NotResumed, !r.unstable && late && !overloaded, s.hint)
+	check(NotTested, overloaded, overloadedMachine(r.contention))
 	check(NotTested, undecided || r.unstable && late, unstableVault)
 	check(Restarted, restarted, exitsOnError)
 	check(Unready, !restarted && len(r.Unready) > 0, readinessNeedsVault)

@@ -30,6 +30,7 @@ type simulated struct {
 	errorsOnly  bool
 	again       time.Duration // after which Vault is down again, for as long
 	every       time.Duration // if set, that outage repeats
+	contention  float64
 }
 
 func (s *simulated) Inject(ctx context.Context, choose Fault, during ...func(context.Context) error) (faulttest.Injection, error) {
@@ -64,6 +65,8 @@ func (s *simulated) Outages(time.Time) (outages []Outage) {
 	}
 	return outages
 }
+
+func (s *simulated) Contention(_, _ time.Time) float64 { return max(1, s.contention) }
 
 // elapsed is negative before the fault.
 func (s *simulated) elapsed() time.Duration {

@@ -25,6 +25,7 @@ type faultLoad interface {
 	Inject(context.Context, faulttest.Choose, ...func(context.Context) error) (faulttest.Injection, error)
 	Served(since time.Time) bool
 	Outages(since time.Time) []Outage
+	Contention(from, to time.Time) float64
 }
 
 type startLoad func(context.Context) (faultLoad, error)
@@ -44,6 +45,7 @@ type measurement struct {
 
 	guard                   guard
 	apps                    map[string]*application
+	prober                  faultLoad
 	blocksAll, blocksSome   bool            // the fault is Unreachable, or blocks clients that need not include the prober
 	expiry                  time.Time       // the earliest time at which it ends by itself, or zero
 	acted                   <-chan struct{} // closed when During has ended; nil unless it has started
@@ -80,7 +82,9 @@ func (m *measurement) run(parent context.Context, start startLoad) (map[string]R
 	}
 	results := map[string]Result{}
 	for name, a := range m.apps {
-		results[name] = m.result(a, injection)
+		r := m.result(a, injection)
+		r.contention = m.prober.Contention(r.App.Start, r.App.End)
+		results[name] = r
 	}
 	if err := m.observer.finish(ctx, injection.Outages, m.timeout); err != nil {
 		return nil, err
@@ -113,6 +117,7 @@ func (m *measurement) inject(parent, ctx context.Context, start startLoad) (i fa
 	if err != nil {
 		return i, err
 	}
+	m.prober = prober
 	during, stopDuring := context.WithCancel(ctx)
 	m.stopDuring = stopDuring
 	m.startDuring = func() {

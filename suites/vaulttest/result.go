@@ -57,7 +57,8 @@ type Result struct {
 	missed       string   // why the fault cannot have reached the application
 	idle         bool     // it missed the fault because it did not use Vault
 	usesDatabase bool
-	unstable     bool // Vault was out for a quarter of the time after its recovery
+	unstable     bool    // Vault was out for a quarter of the time after its recovery
+	contention   float64 // of the machine while the application was out
 	lastError    string
 	total        bool     // Vault could not serve the application until the fault ended
 	vaultOutages []Outage // the parts of Vault

@@ -1,5 +1,7 @@
 package vaulttest
 
+import "fmt"
+
 // hint is the usual cause of a finding, and the setting or pattern that fixes it.
 type hint struct{ cause, fix string }
 
@@ -94,3 +96,10 @@ var (
 	}
 	unscheduled = hint{"the cluster did not replace the pod", "give the nodes room for the pod, and repeat the test"}
 )
+
+func overloadedMachine(contention float64) hint {
+	return hint{
+		fmt.Sprintf("it resumed late, but the machine was overloaded (contention %.1f)", contention),
+		"stop other work, add CPU, or verify fewer applications at once",
+	}
+}

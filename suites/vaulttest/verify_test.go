@@ -61,6 +61,25 @@ func TestUnstableVaultIsNotTheApplicationsProblem(t *testing.T) {
 	}
 }
 
+func TestOverloadExplainsOnlyALimitedDelay(t *testing.T) {
+	for name, c := range map[string]struct {
+		contention float64
+		outage     time.Duration
+		want       Problem
+	}{
+		"late on an idle machine":       {2, 16 * time.Second, NotResumed},
+		"late on an overloaded machine": {8, 16 * time.Second, NotTested},
+		"later than overload explains":  {8, 26 * time.Second, NotResumed},
+		"never resumes":                 {100, forever, NotResumed},
+	} {
+		inBubble(t, func(t *testing.T, g Gomega) {
+			s := &simulated{down: failoverTime, errorsOnly: true, contention: c.contention}
+			result := s.run(t, Scenario{Observe: 30 * time.Second}, s.failing(0, c.outage, forever, refuse))
+			g.Expect(problems(result)).To(ConsistOf(c.want), "%s: %s", name, result)
+		})
+	}
+}
+
 func TestApplicationGetsItsFullLimitAtTheEndOfTheObservation(t *testing.T) {
 	const start = 35 * time.Second // just before the observation ends
 	hang := func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }
