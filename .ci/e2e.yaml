@@ -101,17 +101,17 @@
   needs: cluster
   package: ./suites/internal/e2e/shapes
   cases:
-    - {estimate: 2.5, run: TestShapes/external}
-    - {estimate: 3, run: TestShapes/chart-awskms}
-    - {estimate: 3, run: TestShapes/chart-script-cronjob}
-    - {estimate: 2, run: TestShapes/single-file}
     - {estimate: 4.5, run: TestShapes/chart-tls}
-    - {estimate: 4, run: TestShapes/chart-manual}
-    - {estimate: 8.5, run: TestShapes/chart-kms}
-    - {estimate: 3.5, run: TestShapes/single-raft}
-    - {estimate: 3, run: TestShapes/readiness-slow}
-    - {estimate: 2.5, run: TestShapes/readiness}
     - {estimate: 9, run: TestShapes/cronjob-restarts}
+    - {estimate: 2, run: TestShapes/readiness-slow}
+    - {estimate: 4, run: TestShapes/chart-manual}
+    - {estimate: 3, run: TestShapes/chart-awskms}
+    - {estimate: 3.5, run: TestShapes/single-raft}
+    - {estimate: 2, run: TestShapes/single-file}
+    - {estimate: 2.5, run: TestShapes/external}
+    - {estimate: 2.5, run: TestShapes/readiness}
+    - {estimate: 8.5, run: TestShapes/chart-kms}
+    - {estimate: 3, run: TestShapes/chart-script-cronjob}
 
 # It closes the cluster's egress, which the setup of the stack reopens.
 - name: manifests
@@ -238,7 +238,7 @@
   package: ./suites/internal/e2e/nightly
   cases:
     - {estimate: 3.5, run: TestBrokenVaultIsReported}
-    - {estimate: 3.5, run: TestOwnVaultWithoutAStoredToken}
+    - {estimate: 2.5, run: TestOwnVaultWithoutAStoredToken}
 
 - name: upgrade-check
   purpose: The upgrade check reports deliberate problems, and changes nothing even if it is killed.
@@ -263,7 +263,7 @@
     - {estimate: 1.5, run: TestARestoreDrillOfTheStack}
     - {estimate: 4, run: TestAnUpgradeFromABackupWithAnUnsealScript/backup}
     - {estimate: 2, run: TestADrillWithAWSKMS}
-    - {estimate: 6, run: TestAnUpgradeFromABackupWithAnUnsealScript/gate}
+    - {estimate: 3.5, run: TestAnUpgradeFromABackupWithAnUnsealScript/gate}
 
 - name: deploy
   purpose: A second Vault is deployed and removed, a redeployment corrects drift, and patches apply on kind.
@@ -336,11 +336,14 @@
 
 - name: bugs
   purpose: vaulttest's Verify fails each buggy client for the right reason. ARGS=-clients=panic selects clients.
-  measured: 8.3 min
-  timeout: 30
+  measured: 8.3 min # without the secrets and logins
+  timeout: 40
   needs: docker
   module: suites/examples
   package: ./bugs
+  cases:
+    - {estimate: 10, run: (TestBugs|TestTenantIsDeletedAfterItsDatabase)}
+    - {estimate: 9, run: TestBugsWithSecretsAndLogins}
 
 - name: install
   purpose: The README's commands work from a Git URL, and so do the suites, the story and the tests of another module.

@@ -45,19 +45,6 @@ var clients = []client{
 	{"agent", variants, "agent", "", ""},
 	{"agent-database", variants, "database", "", ""},
 	{"per-request", variants, "per-request", "", ""},
-	{"relogin", variants, "kv", "", ""},
-	{"watcher-pings", variants, "kv", "", ""},
-	{"fingerprint", variants, "cached", "", ""},
-	{"read-once", variants, "once", "", ""},
-	{"key-ring", variants, "cached", "", ""},
-	{"empty", variants, "cached", vaulttest.WrongValue, "only after a successful read.*without the value of key key"},
-	{"stale", variants, "cached", vaulttest.Stale, "Rotate.*returned an earlier value"},
-	{"starts-empty", variants, "cached", vaulttest.WrongValue, "ColdStart.*fail readinessProbe"},
-	{"gives-up", variants, "once", vaulttest.NotStarted, "ColdStart.*the secret is not loaded"},
-	{"first-value", variants, "cached", vaulttest.WrongValue, "earlier"},
-	{"default-password", variants, "cached", vaulttest.WrongValue, "ColdStart"},
-	{"first-token", variants, "kv", vaulttest.NotResumed, "log in again.*permission denied"},
-	{"watcher", variants, "kv", vaulttest.NotResumed, "Unreachable.*SendPingTimeout"},
 	{"renewal", checkout, "kv", vaulttest.NotResumed, "stops renewing.*permission denied"},
 	{"login", checkout, "kv", vaulttest.NotResumed, "expired token.*permission denied"},
 	{"cache", checkout, "kv", vaulttest.CacheExpired, "the cached price has expired"},
@@ -75,17 +62,42 @@ var clients = []client{
 	{"revoked", variants, "database", vaulttest.NotResumed, "keeps.*lease.*password authentication failed"},
 }
 
+// moreClients are tested separately, because all clients at once overload two cores.
+var moreClients = []client{
+	{"relogin", variants, "kv", "", ""},
+	{"watcher-pings", variants, "kv", "", ""},
+	{"fingerprint", variants, "cached", "", ""},
+	{"read-once", variants, "once", "", ""},
+	{"key-ring", variants, "cached", "", ""},
+	{"empty", variants, "cached", vaulttest.WrongValue, "only after a successful read.*without the value of key key"},
+	{"stale", variants, "cached", vaulttest.Stale, "Rotate.*returned an earlier value"},
+	{"starts-empty", variants, "cached", vaulttest.WrongValue, "ColdStart.*fail readinessProbe"},
+	{"gives-up", variants, "once", vaulttest.NotStarted, "ColdStart.*the secret is not loaded"},
+	{"first-value", variants, "cached", vaulttest.WrongValue, "earlier"},
+	{"default-password", variants, "cached", vaulttest.WrongValue, "ColdStart"},
+	{"first-token", variants, "kv", vaulttest.NotResumed, "log in again.*permission denied"},
+	{"watcher", variants, "kv", vaulttest.NotResumed, "Unreachable.*SendPingTimeout"},
+}
+
 func TestMain(m *testing.M) {
 	flag.Parse()
 	os.Exit(vaulttest.Main(m, vaulttest.Options{Keep: *keep}))
 }
 
-func TestBugs(t *testing.T) {
+func TestBugs(t *testing.T) { verify(t, clients) }
+
+func TestBugsWithSecretsAndLogins(t *testing.T) { verify(t, moreClients) }
+
+func verify(t *testing.T, group []client) {
 	g := NewWithT(t)
 	pattern, err := regexp.Compile("^(" + *selection + ")$")
 	g.Expect(err).NotTo(HaveOccurred())
-	selected := slices.DeleteFunc(slices.Clone(clients), func(c client) bool { return !pattern.MatchString(c.name) })
-	g.Expect(selected).NotTo(BeEmpty(), "-clients matches no client")
+	omitted := func(c client) bool { return !pattern.MatchString(c.name) }
+	g.Expect(slices.DeleteFunc(slices.Concat(clients, moreClients), omitted)).NotTo(BeEmpty(), "-clients matches no client")
+	selected := slices.DeleteFunc(slices.Clone(group), omitted)
+	if len(selected) == 0 {
+		t.Skip("-clients selects only clients of the other test")
+	}
 
 	vault := vaulttest.Shared(t)
 	built, tenants := map[string]bool{}, map[string]vaulttest.Tenant{}
@@ -122,6 +134,7 @@ func (c client) expect(t *testing.T, findings []vaulttest.Finding) {
 		switch {
 		case f.App != c.name:
 		case c.name == "cache" && f.Problem == vaulttest.Unready: // its readiness probe reads the cache
+		case c.name == "default-password" && f.Problem == vaulttest.NotStarted: // it never serves the right value
 		case f.Problem != c.problem:
 			t.Errorf("unexpected finding: %s", f)
 		case !found:
