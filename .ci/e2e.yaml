@@ -101,17 +101,17 @@
   needs: cluster
   package: ./suites/internal/e2e/shapes
   cases:
-    - {estimate: 4.5, run: TestShapes/chart-tls}
-    - {estimate: 9, run: TestShapes/cronjob-restarts}
-    - {estimate: 2, run: TestShapes/readiness-slow}
-    - {estimate: 4, run: TestShapes/chart-manual}
-    - {estimate: 3, run: TestShapes/chart-awskms}
-    - {estimate: 3.5, run: TestShapes/single-raft}
-    - {estimate: 2, run: TestShapes/single-file}
-    - {estimate: 2.5, run: TestShapes/external}
-    - {estimate: 2.5, run: TestShapes/readiness}
-    - {estimate: 8.5, run: TestShapes/chart-kms}
     - {estimate: 3, run: TestShapes/chart-script-cronjob}
+    - {estimate: 3.5, run: TestShapes/single-raft}
+    - {estimate: 3, run: TestShapes/chart-awskms}
+    - {estimate: 2, run: TestShapes/readiness-slow}
+    - {estimate: 2.5, run: TestShapes/readiness}
+    - {estimate: 9, run: TestShapes/cronjob-restarts}
+    - {estimate: 2.5, run: TestShapes/external}
+    - {estimate: 8.5, run: TestShapes/chart-kms}
+    - {estimate: 4.5, run: TestShapes/chart-tls}
+    - {estimate: 4, run: TestShapes/chart-manual}
+    - {estimate: 2, run: TestShapes/single-file}
 
 # It closes the cluster's egress, which the setup of the stack reopens.
 - name: manifests
@@ -258,12 +258,12 @@
   package: ./suites/internal/e2e/rehearse
   cases:
     - {estimate: 1.5, run: (TestEgressPolicyIsDetected|TestAKilledRehearsalIsRecoveredFrom)}
-    - {estimate: 3.5, run: TestHealthyVaultUpgradesAndRollsBack}
-    - {estimate: 4.5, run: TestTransitSeal}
-    - {estimate: 1.5, run: TestARestoreDrillOfTheStack}
-    - {estimate: 4, run: TestAnUpgradeFromABackupWithAnUnsealScript/backup}
-    - {estimate: 2, run: TestADrillWithAWSKMS}
     - {estimate: 3.5, run: TestAnUpgradeFromABackupWithAnUnsealScript/gate}
+    - {estimate: 2, run: TestADrillWithAWSKMS}
+    - {estimate: 3.5, run: TestAnUpgradeFromABackupWithAnUnsealScript/backup}
+    - {estimate: 3.5, run: TestHealthyVaultUpgradesAndRollsBack}
+    - {estimate: 1.5, run: TestARestoreDrillOfTheStack}
+    - {estimate: 4.5, run: TestTransitSeal}
 
 - name: deploy
   purpose: A second Vault is deployed and removed, a redeployment corrects drift, and patches apply on kind.
@@ -325,14 +325,14 @@
   skip: TestBugs|TestTenantIsDeletedAfterItsDatabase
   args: -p 1 -short "$@" # compiling the next example would take CPU time from the running one
   cases:
+    - {estimate: 2, run: TestFrozenVault, package: ./checkout}
+    - {estimate: 3, run: TestClients, package: ./clients}
+    - {estimate: 3, run: TestShop, package: ./agent}
+    - {estimate: 4.5, run: TestOrders, package: ./orders}
+    - {estimate: 5, run: TestCheckout, package: ./checkout}
     - {estimate: 3, run: TestVault, package: ./certify}
     - {estimate: 2.5, run: TestLongOutage, package: ./checkout}
-    - {estimate: 5, run: TestCheckout, package: ./checkout}
-    - {estimate: 3, run: TestShop, package: ./agent}
-    - {estimate: 3, run: TestClients, package: ./clients}
     - {estimate: 1.5, run: TestShop, package: ./e2eframework}
-    - {estimate: 2, run: TestFrozenVault, package: ./checkout}
-    - {estimate: 4.5, run: TestOrders, package: ./orders}
 
 - name: bugs
   purpose: vaulttest's Verify fails each buggy client for the right reason. ARGS=-clients=panic selects clients.
@@ -353,11 +353,11 @@
   package: ./suites/internal/e2e/install
   cases:
     - {estimate: 4, run: TestREADME}
-    - {estimate: 3, run: TestLibraryOnKind}
-    - {estimate: 4, run: TestSuitesWithGoTest}
-    - {estimate: 2, run: TestSuitesWithGinkgo}
-    - {estimate: 2.5, run: TestStoryOnKind}
     - {estimate: 2, run: TestStoryOnANamedCluster}
+    - {estimate: 4, run: TestSuitesWithGoTest}
+    - {estimate: 3, run: TestLibraryOnKind}
+    - {estimate: 2.5, run: TestStoryOnKind}
+    - {estimate: 2, run: TestSuitesWithGinkgo}
 
 # These two are the last on the stack, because they replace or fill its data.
 - name: restarts
