@@ -206,7 +206,7 @@ func (b *builder) addUpgrade(ctx context.Context, base *builder, to string, chan
 	for _, warning := range result.Warnings {
 		b.Findings = append(b.Findings, Finding{Check: upgrade.NextStartID, Severity: Warning, Location: b.locate(warning, upgradeSettings), Message: plain(warning)})
 	}
-	b.Upgrade = &Upgrade{From: result.From, To: plain(result.To), Uncovered: plain(result.Uncovered)}
+	b.Upgrade = &Upgrade{From: result.From, To: plain(result.To), Uncovered: plain(result.Uncovered), Image: result.Image}
 	for _, c := range result.Checks {
 		if i := slices.IndexFunc(result.Findings, func(f upgrade.Finding) bool { return f.ID == c.ID }); i >= 0 {
 			c.Findings = upgradeFindings(result.Findings[i], b.target.Workload())

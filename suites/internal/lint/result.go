@@ -148,6 +148,8 @@ type Upgrade struct {
 	To   string `json:"to"`
 	// Uncovered explains why the list of known changes does not cover this upgrade; empty if it does.
 	Uncovered string `json:"uncovered,omitempty"`
+	// Image is the new image if it is in another repository than the current one.
+	Image string `json:"-"`
 }
 
 // Result is the result of [Run], and the JSON output of the command.

@@ -46,6 +46,8 @@ func ManifestIDs(changes []Change) []string {
 type ManifestResult struct {
 	// From and To are empty if the tag of the image is not a version.
 	From, To string
+	// Image is the new image if it is in another repository than the current one.
+	Image string
 	// Uncovered explains why the list of changes does not cover this upgrade; empty if it does, or if the image stays.
 	Uncovered string
 	// Checks are failed for each of Findings, and skipped or inconclusive if manifests cannot decide them.
@@ -90,6 +92,11 @@ func CheckManifests(ctx context.Context, base, next *target.Target, to string, c
 	}
 	found.version, found.runsWithoutIPCLock = current.version, current.runsWithoutIPCLock
 	result := &ManifestResult{From: r.From, To: r.To, Defects: map[string][]assess.Defect{}}
+	currentRepository, _ := kube.SplitTag(current.image)
+	newRepository, _ := kube.SplitTag(found.image)
+	if newRepository != currentRepository {
+		result.Image = found.image
+	}
 	if err := result.compareVersions(r, found, changes, to != ""); err != nil {
 		return nil, err
 	}

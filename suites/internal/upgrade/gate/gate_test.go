@@ -144,7 +144,10 @@ func TestFindingsOfTheRehearsalAreAcceptedSeparately(t *testing.T) {
 	opts := Options{Check: upgrade.Options{Acceptances: acceptAll(t, vault.gate(t.Context(), Options{}))}}
 	g.Expect(summary(t, vault.gate(t.Context(), opts))).To(ContainSubstring(": GO with 1 accepted finding\n"))
 
-	vault.rehearsed.New.Whole = 0
+	vault.rehearsed.New.Stopped = true
+	g.Expect(vault.gate(t.Context(), opts).Answer()).To(Equal(upgrade.Unsure), "the last steps did not run")
+
+	vault.rehearsed.New.Stopped, vault.rehearsed.New.Whole = false, 0
 	g.Expect(vault.gate(t.Context(), opts).Answer()).To(Equal(upgrade.Unsure), "the copy was not compared")
 
 	vault.rehearsed.New.Refused = append(vault.rehearsed.New.Refused, upgrade.Hit{Where: `policy "app"`, What: "is missing"})

@@ -1,6 +1,7 @@
 package gate
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 
@@ -20,7 +21,7 @@ func (g *gate) addManifests() bool {
 	r, change := g.report, g.Manifests.Upgrade
 	r.Upgrade.From = change.From
 	if g.Check.To == "" && isVersion(change.To) {
-		g.Check.To, r.Upgrade.To = change.To, change.To
+		g.Check.To, r.Upgrade.To = cmp.Or(change.Image, change.To), change.To
 	}
 	g.addLintFindings()
 	if g.blocked() {

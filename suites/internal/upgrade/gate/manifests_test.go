@@ -53,7 +53,11 @@ func TestOnlyWhatTheChangeIntroducesFails(t *testing.T) {
 		"a downgrade":          {next: chart(t, "1.21.1"), want: upgrade.No, text: "downgrade: "},
 		"a tag without number": {next: chart(t, "latest"), want: upgrade.Unsure, text: "or pass --to"},
 		"that tag with --to":   {next: chart(t, "latest"), to: "2.0.4", want: upgrade.Go, ran: tested},
-		"another version":      {next: chart(t, "2.0.3"), to: "2.0.4", want: upgrade.Go, ran: tested, text: "because --to selects 2.0.4"},
+		"another repository": {
+			next: strings.ReplaceAll(chart(t, "2.0.4"), "hashicorp/vault:", "registry.example/vault:"), want: upgrade.Go,
+			ran: "preflight, check registry.example/vault:2.0.4, rehearse registry.example/vault:2.0.4",
+		},
+		"another version": {next: chart(t, "2.0.3"), to: "2.0.4", want: upgrade.Go, ran: tested, text: "because --to selects 2.0.4"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			g, vault := NewWithT(t), healthy()

@@ -34,7 +34,7 @@ func (g *gate) addRehearsal(rehearsed *rehearse.Result, checks []report.Check) {
 	if steps := rehearsed.Runbook; len(steps) > 0 {
 		g.rollback = runbook.Script{
 			Cluster: r.Target.Cluster, Namespace: r.Target.Namespace, Version: rehearsed.From,
-			Kubeconfig: g.Rehearsal.Kubeconfig, Snapshot: steps[:1], Restore: steps[1:],
+			Kubeconfig: g.Rehearsal.Kubeconfig, Context: g.Rehearsal.Context, Snapshot: steps[:1], Restore: steps[1:],
 		}
 	}
 }
@@ -54,6 +54,9 @@ func (g *gate) addCopy(c report.Check, trial rehearse.Trial, problem string) {
 	untested := trial.Untried
 	if untested == "" && trial.Whole == 0 {
 		untested = "the copy did not become healthy, so it was not compared with this Vault"
+	}
+	if untested == "" && trial.Stopped {
+		untested = "the failure ended the test of the copy, so the remaining steps did not run"
 	}
 	if c.Status == report.Failed && untested != "" {
 		g.report.Checks = append(g.report.Checks, upgrade.Proof(c.ID+"-complete", "the copy was fully tested", nil, untested))

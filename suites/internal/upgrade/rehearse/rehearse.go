@@ -95,11 +95,17 @@ func Rehearse(ctx context.Context, t *target.Target, opts Options) (result *Resu
 			return nil, err
 		}
 	}
-	if err := VerifyPermissions(ctx, t, opts); err != nil {
-		return nil, err
-	}
 	r := &rehearsal{original: o, tamper: opts.Tamper, test: opts.Test}
 	r.result = &Result{From: o.version, Drill: opts.To == "", started: time.Now()}
+	err = VerifyPermissions(ctx, t, opts)
+	if errors.Is(err, target.ErrNoPrivilege) { // pipelines read this result from the JSON and JUnit output
+		r.result.Back = Trial{Image: present, Untried: err.Error()}
+		r.result.New = Trial{Image: image, Untried: "skipped because the token lacks permissions"}
+		return r.result.finish(), nil
+	}
+	if err != nil {
+		return nil, err
+	}
 	defer r.closeSnapshot()
 	if opts.Snapshot != "" {
 		r.result.Backup = &Backup{File: opts.Snapshot}
@@ -231,6 +237,7 @@ func (r *rehearsal) try(ctx context.Context, job, image string, back bool) (Tria
 	case errors.As(err, &refused) && back && r.backup != nil && !vault.received:
 		trial.Untried = "an empty copy on the current version failed, which is not caused by the snapshot: " + err.Error()
 	case errors.As(err, &refused):
+		trial.Stopped = true
 		trial.Refused = append(trial.Refused, Hit{Where: refused.Where, What: refused.What})
 	case errors.Is(err, ErrOpen), errors.Is(err, errNoAccess):
 		trial.Untried = err.Error()

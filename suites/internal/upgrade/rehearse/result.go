@@ -36,6 +36,8 @@ type Trial struct {
 	Refused []Hit `json:"refused"`
 	// Untried explains why the test was not completed. It is empty otherwise.
 	Untried string `json:"untried,omitempty"`
+	// Stopped means that a failure of the copy ended the test before its last step.
+	Stopped bool `json:"-"`
 }
 
 // reached ranks the progress of a copy, from 0 (Vault did not respond) to 3 (ready for comparison).

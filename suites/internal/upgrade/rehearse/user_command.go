@@ -13,6 +13,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hashicorp/vault/api"
+
 	"github.com/vaultproof/vaultproof/pkg/leak"
 	"github.com/vaultproof/vaultproof/pkg/portforward"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
@@ -39,7 +41,13 @@ func (r *rehearsal) runUserTest(ctx context.Context, vault *raftCopy, admin admi
 		return err
 	}
 	defer relay.Stop()
-	copied := Copy{Address: to.scheme + "://" + relay.Address(), Token: admin.token}
+	token, err := r.tokenForUserTest(ctx, vault, admin)
+	if err != nil {
+		why := "cannot create a token in the copy: " + upgrade.Why(err)
+		r.result.Unread = append(r.result.Unread, Unread{Part: userTest, Why: why, Blocks: true})
+		return nil
+	}
+	copied := Copy{Address: to.scheme + "://" + relay.Address(), Token: token}
 	if to.scheme == "https" {
 		dir, err := os.MkdirTemp("", NamePrefix)
 		if err != nil {
@@ -68,6 +76,23 @@ func (r *rehearsal) runUserTest(ctx context.Context, vault *raftCopy, admin admi
 	}
 	r.result.Compared[userTest] = 1
 	return nil
+}
+
+// tokenForUserTest never returns the user's own token, which a backup contains but the original also accepts.
+func (r *rehearsal) tokenForUserTest(ctx context.Context, vault *raftCopy, admin adminAccess) (string, error) {
+	token := admin.token
+	if token != string(r.original.token) {
+		return token, nil
+	}
+	err := vault.withClient(admin.pod, admin.token, func(client *api.Client) error {
+		created, err := client.Auth().Token().CreateOrphanWithContext(ctx, &api.TokenCreateRequest{})
+		if err != nil {
+			return err
+		}
+		token = created.Auth.ClientToken
+		return nil
+	})
+	return token, err
 }
 
 // errTestNotRun means that the user's test did not start, which is not a finding about Vault.

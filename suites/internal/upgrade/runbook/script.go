@@ -16,6 +16,8 @@ type Script struct {
 	// Kubeconfig is set if the steps do not select one. The script's second argument replaces it, because the file of
 	// a CI job does not exist on the operator's machine.
 	Kubeconfig string
+	// Context is the context that the steps select. If it is empty, they use the current one.
+	Context string
 	// Snapshot is empty if the snapshot has been saved.
 	Snapshot, Restore []Step
 }
@@ -26,6 +28,11 @@ const confirmStep = `confirm() {
   read -r answer || exit 2
   case $answer in y | yes) ;; s | skip) return 1 ;; *) exit 2 ;; esac
 }`
+
+// confirmContext is needed because the current context of the operator's kubeconfig may be another cluster.
+const confirmContext = `[ -z "$2" ] ||
+  confirm "Use the context $(kubectl config current-context </dev/null), which must be that cluster" || exit 2
+`
 
 // String returns the text of the script, or "" if there is no rollback.
 func (s Script) String() string {
@@ -43,7 +50,11 @@ func (s Script) String() string {
 		usage += " [KUBECONFIG]"
 		fmt.Fprintf(&out, "export KUBECONFIG=%s\n[ -z \"$2\" ] || KUBECONFIG=$2\n", shell.Quote(s.Kubeconfig))
 	}
-	fmt.Fprintf(&out, "%s\n\necho %s >&2\ncase $1 in\n", confirmStep, shell.Quote(about))
+	fmt.Fprintf(&out, "%s\n\necho %s >&2\n", confirmStep, shell.Quote(about))
+	if s.Kubeconfig != "" && s.Context == "" {
+		out.WriteString(confirmContext)
+	}
+	out.WriteString("case $1 in\n")
 	writeSubcommand(&out, "snapshot", s.Snapshot)
 	writeSubcommand(&out, "restore", s.Restore)
 	fmt.Fprintf(&out, "*)\n  echo \"usage: bash $0 %s\" >&2\n  exit 2\n  ;;\nesac\n", usage)
