@@ -20,6 +20,9 @@ func (r *Result) Notes() (notes []string) {
 	if requests := r.requestCounts(); len(requests) > 0 {
 		notes = append(notes, "sent to both versions: "+strings.Join(requests, ", "))
 	}
+	if r.Compared[userTest] > 0 {
+		notes = append(notes, "your test ran against the new version")
+	}
 	if r.Backup != nil {
 		notes = append(notes, "the copies restored "+r.Backup.describe())
 	}
