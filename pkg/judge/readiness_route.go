@@ -1,9 +1,7 @@
 package judge
 
 import (
-	"cmp"
 	"fmt"
-	"strings"
 
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
@@ -24,9 +22,7 @@ func (r *replay) readinessExplains(service string) bool {
 }
 
 func (r *replay) describeReadiness(service string) (string, report.Finding) {
-	finding := RoutingLost
-	finding.Advice = new(*finding.Advice)
-	finding.Advice.Mend = ReadinessFix
-	routed := cmp.Or(strings.Join(r.endpoints(service), " and "), "no pod")
-	return fmt.Sprintf("pod %s was active, but Service %s routed by readiness to %s", r.leader(), service, routed), finding
+	text := fmt.Sprintf("pod %s was active, but Service %s routed by readiness to %s",
+		r.leader(), service, podList(r.endpoints(service)))
+	return text, withFix(RoutingLost, ReadinessFix)
 }

@@ -136,9 +136,6 @@ func (r *routing) count(service string, elapsed time.Duration) {
 		r.current = append(r.current, l)
 		if l.length <= l.bound {
 			l.what, l.finding = r.describe(service)
-			if r.readinessExplains(service) {
-				l.what, l.finding = r.describeReadiness(service)
-			}
 		}
 	}
 	l.extend(&r.replay, state, elapsed)
@@ -194,6 +191,9 @@ func (r *replay) follows(service string) bool {
 }
 
 func (r *routing) describe(service string) (string, report.Finding) {
+	if r.readinessExplains(service) {
+		return r.describeReadiness(service)
+	}
 	text := "pod " + r.leader() + " was active, but"
 	if r.leader() == "" {
 		text = "pods " + podList(r.subjects(timeline.Leader, "active")) + " were active at once, and"
