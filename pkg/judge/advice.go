@@ -28,34 +28,33 @@ func (u *unsealing) explain(l *lapse) {
 	if l.exits[timeline.StartupProbe] > l.exits[probe] {
 		probe = timeline.StartupProbe
 	}
-	var advice report.Advice
+	var problem, fix string
 	switch {
 	case l.finding.Cause == returnsEmpty.Cause:
 		l.finding = withFix(l.finding, emptyPodFix(u.events, l.pod))
 		return
 	case l.exits[probe] > 0:
 		l.evidence = fmt.Sprintf("its %s restarted it %s", probe, times(l.exits[probe]))
-		advice.Problem = "The " + probe + " restarts Vault before it is unsealed"
-		advice.Mend = "Make the " + probe + " succeed on a sealed Vault, for example with " +
+		problem = "The " + probe + " restarts Vault before it is unsealed"
+		fix = "Make the " + probe + " succeed on a sealed Vault, for example with " +
 			"/v1/sys/health?standbyok=true&sealedcode=200&uninitcode=200, or remove it."
 		if l.finding.Cause == failsToStart.Cause {
-			advice.Mend = "Vault never responded before the restart. Give it more time with the failureThreshold of " +
+			fix = "Vault never responded before the restart. Give it more time with the failureThreshold of " +
 				"a startup probe, and read what it waited for with kubectl logs --previous."
 		}
 	case l.exits[timeline.OOMKill] > 0:
 		l.evidence = "it ran out of memory " + times(l.exits[timeline.OOMKill])
-		advice.Problem = "A restarted Vault runs out of memory before it is unsealed"
-		advice.Mend = "Raise the memory limit of the Vault container."
+		problem = "A restarted Vault runs out of memory before it is unsealed"
+		fix = "Raise the memory limit of the Vault container."
 	case l.exits[""] > 1 && l.finding.Cause == staysSealed.Cause:
 		l.evidence = "its container restarted " + times(l.exits[""])
-		advice.Problem = "Vault restarts before it is unsealed"
-		advice.Mend = "Find the reason for the restarts, such as a liveness probe, with kubectl describe pod " +
+		problem = "Vault restarts before it is unsealed"
+		fix = "Find the reason for the restarts, such as a liveness probe, with kubectl describe pod " +
 			l.pod + " and kubectl logs --previous."
 	default:
 		return
 	}
-	advice.Rank = 2
-	l.finding.Advice = &advice
+	l.finding.Advice = &report.Advice{Rank: 2, Problem: problem, Mend: fix}
 }
 
 // emptyPodFix returns the fix for a pod that returned without its data.

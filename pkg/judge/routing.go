@@ -48,7 +48,7 @@ type routing struct {
 	recovering map[string]bool
 	// written is the time of the latest acknowledged write, unless the role of a pod has changed since.
 	written time.Time
-	// secondCluster is secondClusterAdvice, which reads the whole record.
+	// secondCluster is secondClusterAdvice, which reads the entire record.
 	secondCluster func() *report.Advice
 }
 

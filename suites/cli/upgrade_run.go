@@ -129,14 +129,14 @@ func (u *upgradeCall) recordRollout(ctx context.Context, t *target.Target, r *ro
 	defer cancel()
 	// The report and the rollback matter most if the cluster fails, so only the evidence requires the images.
 	about, aboutErr := upgrade.About(ctx, t)
-	judged := r.Report(about)
-	if err := r.WriteReport(u.Artifacts, judged); err != nil { // the output then has the rollback
+	evaluated := r.Report(about)
+	if err := r.WriteReport(u.Artifacts, evaluated); err != nil { // the output then has the rollback
 		slog.Warn("cannot write the report", "error", err.Error())
 	}
 	if aboutErr != nil && u.options.Evidence != "" {
 		return aboutErr
 	}
-	return u.record(ctx, judged)
+	return u.record(ctx, evaluated)
 }
 
 func (u *upgradeCall) printRollout(r *rollout.Result) error {

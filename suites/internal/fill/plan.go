@@ -190,8 +190,8 @@ func (p *Plan) setTotalMounts(total int64, given map[string]bool) error {
 	return nil
 }
 
-// scaled returns n*part/whole, whose product can overflow an integer.
-func scaled(n, part, whole int64) int64 { return int64(float64(n) * float64(part) / float64(whole)) }
+// scaled returns n*part/total, whose product can overflow an integer.
+func scaled(n, part, total int64) int64 { return int64(float64(n) * float64(part) / float64(total)) }
 
 // complete replaces what cannot be created with the closest equivalent, and describes the differences.
 func (p *Plan) complete() {

@@ -51,12 +51,12 @@ func (f Finding) advice() *report.Advice {
 
 // AcceptedFindings describes each finding that would block the upgrade without its acceptance.
 func (r *Result) AcceptedFindings() (all []string) {
-	judged := r.Report()
-	for _, c := range judged.Checks {
-		if c.Status != report.Failed || c.Level == report.Should || !judged.Accepts(c) {
+	evaluated := r.Report()
+	for _, c := range evaluated.Checks {
+		if c.Status != report.Failed || c.Level == report.Should || !evaluated.Accepts(c) {
 			continue
 		}
-		a, _ := judged.AcceptanceOf(c.ID, c.Findings[0])
+		a, _ := evaluated.AcceptanceOf(c.ID, c.Findings[0])
 		all = append(all, c.ID+": "+c.Reason+" ("+a.String()+")")
 	}
 	slices.Sort(all)
@@ -71,9 +71,9 @@ func (r *Result) PreventsStart() bool {
 	if r.Twin != nil && r.Twin.Version == "" && len(r.Twin.Refused) > 0 {
 		return true
 	}
-	judged := r.Report()
+	evaluated := r.Report()
 	return slices.ContainsFunc(r.Findings, func(f Finding) bool {
-		return f.Effect == EffectStart && !judged.Accepts(report.Check{ID: f.ID, Findings: Causes(f.ID, f.Hits, r.workload)})
+		return f.Effect == EffectStart && !evaluated.Accepts(report.Check{ID: f.ID, Findings: Causes(f.ID, f.Hits, r.workload)})
 	})
 }
 

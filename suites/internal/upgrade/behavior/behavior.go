@@ -1,4 +1,5 @@
-// Package behavior finds the requests that two versions of Vault answer differently, without a list of known changes.
+// Package behavior finds the requests to which two versions of Vault respond differently, without a list of
+// known changes.
 //
 // [Record] selects requests from the contents of a copy on the current version, and stores the responses.
 // [Baseline.Compare] sends the same requests to a copy of the same snapshot on the new version.
@@ -168,9 +169,9 @@ func (c *comparison) add(p recordedProbe, now []*observation) {
 func (c *comparison) addRequest(p probe, request string, before, after *observation) {
 	omit := func(why string, blocks bool) { c.omitted.add(groupKey{p.area, why, blocks}, request) }
 	switch {
-	case !before.worked() && (before.setup || !before.answered() || !after.worked()):
+	case !before.worked() && (before.setup || !before.definitive() || !after.worked()):
 		omit("the current version "+before.outcome(), false)
-	case !after.worked() && (after.setup || !after.answered()):
+	case !after.worked() && (after.setup || !after.definitive()):
 		omit("the new version "+after.outcome(), !p.hypothetical)
 	case before.expiring:
 		omit("the secret is scheduled for deletion", false)

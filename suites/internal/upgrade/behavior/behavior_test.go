@@ -158,7 +158,7 @@ func TestARedirectDoesNotLeaveTheCopy(t *testing.T) {
 	s := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		http.Redirect(w, r, other.URL, http.StatusTemporaryRedirect)
 	})
-	NewWithT(t).Expect(s.sendOnce(get("kv/app")).answered()).To(BeFalse())
+	NewWithT(t).Expect(s.sendOnce(get("kv/app")).definitive()).To(BeFalse())
 }
 
 func TestAnErrorDoesNotQuoteCredentials(t *testing.T) {

@@ -63,8 +63,8 @@ type status struct {
 
 func (s status) worked() bool { return s.code >= http.StatusOK && s.code < http.StatusMultipleChoices }
 
-// answered reports whether the status is Vault's decision about the request, as opposed to a sign of its load.
-func (s status) answered() bool {
+// definitive reports whether the status is Vault's decision about the request, as opposed to a sign of its load.
+func (s status) definitive() bool {
 	return !slices.Contains([]int{
 		0, http.StatusTemporaryRedirect, http.StatusPreconditionFailed, http.StatusTooManyRequests,
 		http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout,
@@ -174,7 +174,7 @@ func (s *session) prepare(r request) response {
 func (s *session) send(r request) (got response) {
 	for attempt := 1; s.err == nil; attempt++ {
 		got = s.sendOnce(r)
-		if got.answered() && got.code < http.StatusInternalServerError {
+		if got.definitive() && got.code < http.StatusInternalServerError {
 			break
 		}
 		s.waitUntilReady()

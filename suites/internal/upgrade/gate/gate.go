@@ -98,9 +98,9 @@ func run(ctx context.Context, opts Options, s steps) Result {
 
 // blocked reports whether a finding so far makes the answer NO.
 func (g *gate) blocked() bool {
-	judged := &report.Report{Checks: slices.Clone(g.report.Checks), Accepted: g.report.Accepted, Ended: time.Now()}
-	report.Judge(judged, nil)
-	return judged.Verdict == report.NotCertified
+	evaluated := &report.Report{Checks: slices.Clone(g.report.Checks), Accepted: g.report.Accepted, Ended: time.Now()}
+	report.Judge(evaluated, nil)
+	return evaluated.Verdict == report.NotCertified
 }
 
 func (g *gate) notChecked(format string, args ...any) {
@@ -201,7 +201,7 @@ func (g *gate) runRehearsal(ctx context.Context, vault *target.Target) {
 		g.noResult(rehearsalStep, err)
 		return
 	}
-	judged := rehearsed.Report(g.report.Target)
-	maps.Copy(g.report.Target.Images, judged.Target.Images)
-	g.addRehearsal(rehearsed, judged.Checks)
+	evaluated := rehearsed.Report(g.report.Target)
+	maps.Copy(g.report.Target.Images, evaluated.Target.Images)
+	g.addRehearsal(rehearsed, evaluated.Checks)
 }

@@ -22,16 +22,16 @@ func (r *Result) Report(of report.Target) *report.Report {
 		checked, step.Accepted = r.Check.Section()
 		step.Checks, step.Upgrade.NotChecked = append(step.Checks, checked...), r.Check.Limits()
 	}
-	judged := step.Report(of)
-	judged.Substitutions = r.Substitutions
+	evaluated := step.Report(of)
+	evaluated.Substitutions = r.Substitutions
 	for _, s := range r.Steps {
-		judged.Remarks = append(judged.Remarks, clock(s.Began)+" "+s.String())
+		evaluated.Remarks = append(evaluated.Remarks, clock(s.Began)+" "+s.String())
 	}
-	judged.Remarks = append(judged.Remarks, r.Notes...)
+	evaluated.Remarks = append(evaluated.Remarks, r.Notes...)
 	if r.Answer == upgrade.Go && len(r.Overridden) > 0 {
-		judged.Conditions = []string{"The upgrade itself succeeded, but it was started with --force"}
+		evaluated.Conditions = []string{"The upgrade itself succeeded, but it was started with --force"}
 	}
-	return judged
+	return evaluated
 }
 
 func (r *Result) checks() []report.Check {
@@ -77,11 +77,11 @@ func (r *Result) summary() *report.Upgrade {
 
 // WriteReport saves a report of the result, and the rollback script if there is a rollback, in a new directory in
 // artifacts. If that succeeds, Print names the files instead of listing the commands of the rollback.
-func (r *Result) WriteReport(artifacts string, judged *report.Report) error {
-	script := runbook.Script{Cluster: judged.Target.Cluster, Namespace: judged.Target.Namespace, Version: r.From, Restore: r.rollback}
-	if err := report.WriteUpgrade(artifacts, judged, script.String()); err != nil {
+func (r *Result) WriteReport(artifacts string, evaluated *report.Report) error {
+	script := runbook.Script{Cluster: evaluated.Target.Cluster, Namespace: evaluated.Target.Namespace, Version: r.From, Restore: r.rollback}
+	if err := report.WriteUpgrade(artifacts, evaluated, script.String()); err != nil {
 		return err
 	}
-	r.ReportDir = filepath.Join(artifacts, judged.RunID)
+	r.ReportDir = filepath.Join(artifacts, evaluated.RunID)
 	return nil
 }
