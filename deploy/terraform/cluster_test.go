@@ -34,7 +34,8 @@ esac`,
 	"terraform": `case $* in
 "output -raw region") if [[ -e $DESK/region ]]; then cat "$DESK/region"; else echo "Warning: No outputs found"; fi ;;
 "output -raw registry") echo r-docker.pkg.dev/p/vault ;;
-"output -raw stack") printf '"custody":\n  "project": "%s"\n"with":\n- "ingress"\n"zones": 3\n' "$(cat "$DESK/project")" ;;
+"output -raw stack") printf '"custody":\n  "project": "%s"\n"with":\n- "ingress"\n"zones": 3\n' "$(cat "$DESK/project")"
+  [[ ! -e $DESK/seal ]] || cat "$DESK/seal" ;;
 "output -raw test_stack") printf '"namespace": "vault-test"\n"patches":\n- "patch": "priorityClassName: null"\n' ;;
 "state pull") [[ ! -e $DESK/resources ]] || cat "$DESK/resources" ;;
 -chdir=*" console") CHECKPOINT_DISABLE=1 exec "$DESK/engine" "$@" ;;
@@ -247,6 +248,11 @@ func TestMissingPrerequisitesCreateNothing(t *testing.T) {
 		"wrong ones": {nil, "up", []string{"PROJECT=My Project", "REGION=europe-west1-b", "HOST=laptop"},
 			[]string{"PROJECT must be", "REGION must be", "HOST must be"}},
 		"an old organisation's": {nil, "up", []string{"PROJECT=example.com:my-project", "REGION=europe-west1", "HOST=vault.example.com"}, []string{"without a colon"}},
+		"an unknown seal":       {nil, "up", withSeal("awskms"), []string{"SEAL must be shamir or gcpckms"}},
+		"from Shamir to Cloud KMS": {func(d *workstation) { d.write("resources", stateWith(true)) }, "up", withSeal("gcpckms"),
+			[]string{"uses the shamir seal", "set SEAL=shamir"}},
+		"from Cloud KMS to Shamir": {func(d *workstation) { d.write("resources", withSealKey(stateWith(false))) }, "up", withSeal("shamir"),
+			[]string{"uses the gcpckms seal", "set SEAL=gcpckms"}},
 		"nothing installed": {func(d *workstation) { d.without("gcloud", "terraform", "gke-gcloud-auth-plugin") }, "up", requiredVariables,
 			[]string{"Terraform is missing", "gcloud is missing", "gke-gcloud-auth-plugin is missing"}},
 		"not logged in":   {func(d *workstation) { d.without("login") }, "up", requiredVariables, []string{"gcloud auth login", "gcloud auth application-default login"}},

@@ -191,6 +191,10 @@ func TestAWrongModuleIsCaught(t *testing.T) {
 			{`{ iam_alias = "unique_id" }`, `{ iam_alias = "unique_id", credentials = "{}" }`, "the state could contain credentials"},
 			{`token_explicit_max_ttl  = var.token_ttl`, `token_explicit_max_ttl = 0`, "renewed indefinitely"},
 		},
+		GKE: {
+			{`deletion_policy = "ABANDON"`, `deletion_policy = "DELETE"`, "could destroy the seal key's versions"},
+			{`"cloudkms.cryptoKeys.get",`, `"cloudkms.cryptoKeys.update",`, "permissions on the seal key"},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := copyOf(t, name)

@@ -6,6 +6,8 @@ locals {
   ))
   claim = "projects/${data.google_project.this.number}/secrets/${var.name}-init-claim"
 
+  secret_regions = distinct(concat([var.region], sort(var.secret_replica_regions)))
+
   # Workload Identity Federation identifies pods by their Kubernetes service account, so there is no
   # Google service account to impersonate.
   pods  = "principal://iam.googleapis.com/projects/${data.google_project.this.number}/locations/global/workloadIdentityPools/${google_container_cluster.vault.workload_identity_config[0].workload_pool}/subject/ns"
@@ -19,11 +21,14 @@ resource "google_secret_manager_secret" "custody" {
   secret_id = each.value
   labels    = { managed-by = "terraform", vault = var.name }
 
-  # Replicate only within the region's three zones. With "auto", Google chooses the locations.
+  # Replicate only within the listed regions. With "auto", Google chooses the locations.
   replication {
     user_managed {
-      replicas {
-        location = var.region
+      dynamic "replicas" {
+        for_each = local.secret_regions
+        content {
+          location = replicas.value
+        }
       }
     }
   }
@@ -33,6 +38,16 @@ resource "google_secret_manager_secret" "custody" {
   # A destroyed unseal key can be restored for as long as a deleted snapshot. Deleting the entire
   # secret is not delayed.
   version_destroy_ttl = startswith(each.value, "${var.name}-unseal-share-") ? "${30 * 24 * 3600}s" : null
+
+  lifecycle {
+    # The provider would delete the secret to change its replication. Fail the plan instead.
+    ignore_changes = [replication]
+
+    postcondition {
+      condition     = toset(self.replication[0].user_managed[0].replicas[*].location) == toset(local.secret_regions)
+      error_message = "Secret ${self.secret_id} is stored in ${join(", ", self.replication[0].user_managed[0].replicas[*].location)}. Its replication cannot change without deleting it. Restore the previous values of region and secret_replica_regions."
+    }
+  }
 }
 
 locals {
@@ -172,10 +187,13 @@ resource "google_secret_manager_secret_iam_member" "nightly" {
   member    = "${local.pods}/vaultproof-system/sa/vaultproof-runner"
 }
 
-# Audit secret reads in Secret Manager and in the cluster, and changes to access policies. Reads are
-# not logged by default.
+# Audit secret reads in Secret Manager and in the cluster, uses of the seal key, and changes to access
+# policies. Reads and uses are not logged by default.
 resource "google_project_iam_audit_config" "secrets" {
-  for_each = toset(["secretmanager.googleapis.com", "container.googleapis.com"])
+  for_each = toset(concat(
+    ["secretmanager.googleapis.com", "container.googleapis.com"],
+    local.auto_unseal ? ["cloudkms.googleapis.com"] : [],
+  ))
 
   project = var.project
   service = each.value

@@ -23,6 +23,20 @@ output "custody" {
   value       = { project = var.project, prefix = var.name, region = var.region }
 }
 
+output "seal" {
+  description = "Vault's seal, for the stack configuration. Null unless seal is gcpckms."
+  value       = local.auto_unseal ? "gcpckms://${google_kms_crypto_key.seal[0].id}" : null
+
+  # Vault does not start until it can use the key.
+  depends_on = [google_kms_crypto_key_iam_member.vault]
+
+  # Before Terraform 1.9, a variable's validation cannot refer to another variable.
+  precondition {
+    condition     = local.auto_unseal || var.seal_key_location == null
+    error_message = "seal_key_location requires seal = \"gcpckms\". To keep Shamir's unseal keys in a second region, set secret_replica_regions."
+  }
+}
+
 output "test_stack" {
   description = "Settings of a Vault for Go tests, except for host, registry and add-ons. Null unless tests is true."
   value = !var.tests ? null : {

@@ -1,9 +1,13 @@
+locals {
+  snapshot_location = coalesce(var.snapshot_location, var.region)
+}
+
 # The active pod's sidecar stores a Raft snapshot here every hour. Vault encrypts it; restoring it
-# in any cluster (bootstrap restore) requires the unseal keys in Secret Manager.
+# in any cluster (bootstrap restore) requires the unseal keys in Secret Manager, or the seal key.
 resource "google_storage_bucket" "snapshots" {
   project  = var.project
   name     = "${var.project}-${var.name}-snapshots"
-  location = var.region
+  location = local.snapshot_location
 
   uniform_bucket_level_access = true
   public_access_prevention    = "enforced"
@@ -16,6 +20,17 @@ resource "google_storage_bucket" "snapshots" {
 
   # A bucket that holds a snapshot is not deleted.
   force_destroy = !var.protected
+
+  lifecycle {
+    # The provider would delete the bucket to change its location. Fail the plan instead.
+    ignore_changes = [location]
+
+    postcondition {
+      # Cloud Storage reports locations in uppercase.
+      condition     = upper(self.location) == upper(local.snapshot_location)
+      error_message = "Bucket ${self.name} is in ${self.location}. Its location cannot change without deleting the snapshots. Set snapshot_location = \"${self.location}\"."
+    }
+  }
 }
 
 resource "google_storage_bucket_iam_member" "snapshots" {

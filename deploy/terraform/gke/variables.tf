@@ -122,13 +122,71 @@ variable "etcd_key" {
 }
 
 variable "shares" {
-  description = "Number of unseal keys. Must match the sidecar's setting."
+  description = "Number of unseal keys or, with the gcpckms seal, recovery keys. Must match the sidecar's setting."
   type        = number
   default     = 5
 
   validation {
     condition     = var.shares >= 3 && var.shares <= 20 && floor(var.shares) == var.shares
     error_message = "shares must be an integer from 3 to 20."
+  }
+}
+
+variable "seal" {
+  description = "Vault's seal: shamir stores unseal keys in Secret Manager; gcpckms creates a Cloud KMS key, which requires cloudkms.googleapis.com, and stores recovery keys in the same secrets. It cannot change once Vault has data."
+  type        = string
+  default     = "shamir"
+  nullable    = false
+
+  validation {
+    condition     = contains(["shamir", "gcpckms"], var.seal)
+    error_message = "seal must be \"shamir\" or \"gcpckms\". The module creates the Cloud KMS key, and returns its name in the output seal."
+  }
+}
+
+variable "seal_key_location" {
+  description = "Cloud KMS location of the seal key. Defaults to region. With a multi-region, such as europe, snapshots can be restored during an outage of the region. It cannot change later: the plan fails."
+  type        = string
+  default     = null
+
+  validation {
+    condition     = var.seal_key_location == null || can(regex("^[a-z]+[0-9]*(-[a-z]+[0-9]+)*$", var.seal_key_location))
+    error_message = "seal_key_location must be a Cloud KMS location in lowercase, such as europe or europe-west4."
+  }
+}
+
+variable "seal_key_rotation_days" {
+  description = "Days between automatic rotations of the seal key. Earlier versions stay enabled, because older snapshots need them."
+  type        = number
+  default     = 90
+  nullable    = false
+
+  validation {
+    condition     = var.seal_key_rotation_days >= 1 && var.seal_key_rotation_days <= 36500 && floor(var.seal_key_rotation_days) == var.seal_key_rotation_days
+    error_message = "seal_key_rotation_days must be an integer from 1 to 36500."
+  }
+}
+
+variable "secret_replica_regions" {
+  description = "Regions that store a replica of the keys and tokens, in addition to region. Set it before the first apply: a secret's replication cannot change later, so a change fails the plan instead of deleting the secrets, even if protected is false."
+  type        = set(string)
+  default     = []
+  nullable    = false
+
+  validation {
+    condition     = alltrue([for region in var.secret_replica_regions : can(regex("^[a-z]+-[a-z]+[0-9]+$", region))])
+    error_message = "secret_replica_regions must list regions, such as europe-west4. Secret Manager does not accept zones or multi-regions."
+  }
+}
+
+variable "snapshot_location" {
+  description = "Cloud Storage location of the snapshot bucket: a region, a predefined dual-region such as EUR4, or a multi-region such as EU. Defaults to region. It cannot change later: the plan fails instead of deleting the snapshots."
+  type        = string
+  default     = null
+
+  validation {
+    condition     = var.snapshot_location == null || can(regex("^(?i)[a-z]+(-[a-z]+[0-9]+|[0-9]*)$", var.snapshot_location))
+    error_message = "snapshot_location must be a Cloud Storage location, such as europe-west4, EUR4 or EU."
   }
 }
 

@@ -63,6 +63,12 @@ module "gke" {
   # Depend on the IAM grant, not the key: GKE tests the key when it creates the cluster.
   etcd_key = google_kms_crypto_key_iam_member.gke.crypto_key_id
 
+  seal                   = var.seal
+  seal_key_location      = var.seal_key_location
+  seal_key_rotation_days = var.seal_key_rotation_days
+  secret_replica_regions = var.secret_replica_regions
+  snapshot_location      = var.snapshot_location
+
   nightly      = var.nightly
   tests        = true
   test_runners = var.test_runners

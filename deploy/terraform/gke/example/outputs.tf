@@ -19,14 +19,14 @@ output "credentials" {
 
 output "stack" {
   description = "Contents of the file for `vaultproof deploy --config`, except for host and digests."
-  value = yamlencode({
+  value = yamlencode(merge({
     registry  = local.registry
     namespace = "vault"
     zones     = 3
     custody   = module.gke.custody
     snapshots = module.gke.snapshots
     with      = ["ingress", "chaos"]
-  })
+  }, var.seal == "gcpckms" ? { seal = module.gke.seal } : {}))
 }
 
 output "test_stack" {

@@ -31,3 +31,33 @@ variable "test_runners" {
   type        = set(string)
   default     = []
 }
+
+variable "seal" {
+  description = "Vault's seal: shamir or gcpckms. See the gke module."
+  type        = string
+  default     = "shamir"
+}
+
+variable "seal_key_location" {
+  description = "Cloud KMS location of the seal key. It cannot change later. See the gke module."
+  type        = string
+  default     = null
+}
+
+variable "seal_key_rotation_days" {
+  description = "Days between automatic rotations of the seal key. See the gke module."
+  type        = number
+  default     = null
+}
+
+variable "secret_replica_regions" {
+  description = "Additional regions that store the keys and tokens. They cannot change later. See the gke module."
+  type        = set(string)
+  default     = []
+}
+
+variable "snapshot_location" {
+  description = "Cloud Storage location of the snapshot bucket. It cannot change later. See the gke module."
+  type        = string
+  default     = null
+}

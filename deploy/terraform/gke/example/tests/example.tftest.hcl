@@ -84,6 +84,10 @@ run "another_region_has_its_own_zones" {
   variables {
     region = "europe-west1"
   }
+  # The gke module refuses to move its secrets and snapshots.
+  plan_options {
+    target = [terraform_data.zones]
+  }
 
   override_data {
     target = data.google_compute_zones.all
