@@ -39,6 +39,11 @@ func Main(m *testing.M) int {
 //	func TestVault(t *testing.T) { suites.Run(t) }
 //
 //	go test . -v -timeout 0 -args --kubeconfig FILE --profile smoke
+//
+// The test accepts the flags of `vaultproof certify`, except -n, --output and those that set up kind. If your program
+// defines one of them, the suites use its value. Without --kubeconfig or --context, the test uses $KUBECONFIG, or in a
+// pod its ServiceAccount. Pass absolute paths, because a test runs in its package's directory, and -v, or go test
+// hides the output.
 func Run(t *testing.T) {
 	t.Helper()
 	opts, err := conformance.OptionsFromFlags()
@@ -87,6 +92,18 @@ func filtersSelectChecks(opts conformance.Options) bool {
 // Specs adds all registered checks to your Ginkgo suite. It is [conformance.Specs], and also calls [Connect].
 // Outside the kind cluster, it warns if the options keep the default profile, which injects every fault, unless Yes is set.
 // A Ginkgo filter on the labels or the description of your RunSpecs makes the checks run one at a time.
+//
+// Each check is one It. Inconclusive checks and accepted findings appear as skipped. Loggers and signals are left to
+// the caller, so call controller-runtime's log.SetLogger. go test never caches the result.
+//
+// Ginkgo's flags have these effects, also with [Run]:
+//   - --label-filter, --focus, --skip, --focus-file and --skip-file narrow the profile, and the run then certifies
+//     nothing. The labels are vaultproof and the check's ID, level, area, kind and profile:NAME.
+//   - --json-report and --junit-report include the steps. The JSON entry vaultproof has the outcome, duration and
+//     measurements.
+//   - --fail-fast, --timeout and Ctrl-C stop the run, undo its faults and write the report. Ginkgo's timeout, one hour
+//     by default, does not apply to Run. A run also stops up to 5.5 minutes before the -timeout of go test.
+//   - --flake-attempts never repeats a check.
 func Specs(options func() conformance.Options) bool {
 	return conformance.Specs(func() conformance.Options {
 		opts := options()

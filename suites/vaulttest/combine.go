@@ -39,6 +39,11 @@ type ChaosObject interface {
 //
 // Its selectors may match only Vault's pods and those of the application: the pods in the namespaces of the test's
 // tenants, and the workloads of its calls of [Vault.Forward]. Name anything else in spec.externalTargets.
+//
+// Chaos also refuses:
+//   - memory stress in a container without a memory limit, and free-form arguments of stress-ng;
+//   - pod-kill of a pod without a controller, or without a grace period on storage without a lock;
+//   - an action that the node's kernel or Chaos Mesh's image lacks.
 func Chaos[O ChaosObject](object O) Fault { return chaos(object) }
 
 // ChaosFile is [Chaos] for a YAML file with one object.

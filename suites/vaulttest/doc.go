@@ -29,4 +29,22 @@
 //
 // [Overlap] and [Sequence] combine faults, and [Chaos] and [ChaosFile] inject your own Chaos Mesh object. Each injection
 // leaves a report page in the directory artifacts/tests.
+//
+// # Cleanup
+//
+// The cleanup also runs after a failed setup, a panic in the test, Ctrl-C, and one minute before the -timeout of go
+// test. After SIGKILL or a panic in another goroutine, the next start undoes the faults and takes over what was left.
+//
+//   - A tenant or object that another client has recreated or changed is kept, and the message has the command that
+//     deletes it. After a kill, that includes what your test added with Helm or kubectl. Changes to a tenant's secrets
+//     are not detected.
+//   - A panic or t.Fatal in your application, fault or During function undoes the fault. One that blocks fails the
+//     test, but the methods of your own fault.Fault must return when their context ends.
+//   - A kind cluster that the vaultproof command has created or used since is never deleted or recreated. If it does
+//     not work, [Start] fails.
+//   - Options.Stack and [Vault.Tenant] refuse a namespace that exists, unless a test of the same user, machine and
+//     cache directory created it, and `vaultproof deploy` has not updated it. After a test on another machine was
+//     killed, use `vaultproof remove`.
+//   - Removing an Options.Stack keeps snapshots, and the keys of an earlier Vault. If Terraform created the secrets for
+//     the keys, apply it again before the next test.
 package vaulttest

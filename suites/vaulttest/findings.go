@@ -15,19 +15,43 @@ type Problem string
 
 // The problems. App.Allow accepts all except NotResumed, and NotStarted before the faults.
 const (
-	NotResumed    Problem = "not resumed"    // it missed App.ResumeWithin, or failed again later
-	Restarted     Problem = "restarted"      // a container exited, or a pod was replaced
-	Unready       Problem = "unready"        // a workload had no ready pod, or a pod stayed unready
-	CacheExpired  Problem = "cache expired"  // it served without Vault at first, but not until the fault ended
-	SecretChanged Problem = "secret changed" // a KV secret was overwritten or deleted
-	LeaseLost     Problem = "lease lost"     // its token or database lease ended and was not replaced
-	WrongValue    Problem = "wrong value"    // a successful response lacked the secret's value, or had an earlier one
-	Stale         Problem = "stale"          // it followed a rotation before the faults, but not after them
-	NotStarted    Problem = "not started"    // it did not serve before the faults, or after a start while Vault was sealed
-	RetryStorm    Problem = "retry storm"    // it repeated failed requests or connections without a pause
-	SecretLogged  Problem = "secret logged"  // its log has a token, a database password or the value of a KV secret
-	NotReached    Problem = "not reached"    // the fault cannot have reached it
-	NotTested     Problem = "not tested"     // an observation failed, or a safeguard refused the fault
+	// NotResumed means that a request failed more than App.ResumeWithin after Vault resumed, or that later timeouts add
+	// up to more than this limit. The limit is 3 s longer after RevokeTokens, and 8 s longer after RevokeLeases.
+	NotResumed Problem = "not resumed"
+	// Restarted means that a container exited, or a pod was replaced.
+	Restarted Problem = "restarted"
+	// Unready means that a workload had no ready pod, or a replica stayed unready.
+	Unready Problem = "unready"
+	// CacheExpired means that a request worked without Vault for over 5 s, but not until the fault ended. Applications
+	// with database leases are exempt.
+	CacheExpired Problem = "cache expired"
+	// SecretChanged means that a KV secret was overwritten or deleted.
+	SecretChanged Problem = "secret changed"
+	// LeaseLost means that the tenant's last renewed token or database lease ended and was not replaced.
+	LeaseLost Problem = "lease lost"
+	// WrongValue means that a 2xx response lacked a secret value, or still had only the previous one 76 s (by default)
+	// after a rotation.
+	WrongValue Problem = "wrong value"
+	// Stale means that the application followed the rotation before the faults, but not the one after them.
+	Stale Problem = "stale"
+	// NotStarted means that the application did not work before the faults; the other applications are still tested.
+	// In ColdStart, it means that the application did not serve in time after Vault resumed. The limit is the sum of
+	// App.ResumeWithin, its usual startup time and the time that it waited for Vault, and is 20 s longer after a crash.
+	NotStarted Problem = "not started"
+	// RetryStorm means that the application made too many attempts while its connections were refused, or it got 503
+	// or 429. The limit per second is 10 for each replica, plus 8 for each path, plus twice its usual traffic. A burst
+	// of renewals or connections for 3 s is accepted, because Vault Agent sends one.
+	RetryStorm Problem = "retry storm"
+	// SecretLogged means that a container logged a Vault token, a JWT, a labeled database password, or a KV value of at
+	// least six characters, plain or encoded. Keys such as username and host are exempt. The finding never quotes the
+	// log.
+	SecretLogged Problem = "secret logged"
+	// NotReached means that the pod lacks the client label, or showed no use of Vault. A pod that reads its secret only
+	// at startup is reported as "not affected" until ColdStart.
+	NotReached Problem = "not reached"
+	// NotTested means that a TTL exceeds 90 s, an observation failed, Vault kept failing, an overloaded machine explains
+	// a delay, or a restart gate refused the fault.
+	NotTested Problem = "not tested"
 )
 
 // Finding is a problem of one application during one step of Verify.
