@@ -37,7 +37,15 @@ func TestAuditOfATypicalVault(t *testing.T) {
 	g, summary := gomega.NewWithT(t), goldenSummary(t, "audit-typical")
 	expectToFit(t, summary, 50-2) // the run also prints its number of checks, and its error
 	inThisOrder(t, summary, "backup", "root token", "audit device")
-	g.Expect(os.ReadFile("../../suites/docs/audit.md")).To(gomega.ContainSubstring(strings.TrimPrefix(summary, "\n")))
+
+	page, err := os.ReadFile("../../suites/docs/audit.md")
+	testutil.Must(t, err)
+	_, excerpt, found := strings.Cut(string(page), "```text\n")
+	g.Expect(found).To(gomega.BeTrue(), "audit.md shows no summary")
+	excerpt, _, _ = strings.Cut(excerpt, "```")
+	for part := range strings.SplitSeq(excerpt, "  …\n") {
+		g.Expect(summary).To(gomega.ContainSubstring(part))
+	}
 }
 
 func TestAuditOfTheReferenceVault(t *testing.T) {
