@@ -23,7 +23,7 @@ func (r *Case) PassesAs(format string, args ...any) {
 }
 
 // verifiedTitle returns what a pass has verified, or "" if that is the check's entire title. Any warning qualifies the
-// title by default, so that a check cannot tolerate a defect and also state that there is none. The caller holds r.mu.
+// title by default, so that a check cannot tolerate a defect and also report its absence. The caller holds r.mu.
 func (r *Case) verifiedTitle() string {
 	var qualifiers string
 	if r.session != nil && r.session.unsealsItself() && lookup(r.Check.ID).needsUnsealer() {

@@ -28,7 +28,7 @@ type ChaosScope struct {
 
 // Chaos is the fault that your own Chaos Mesh object describes. Create it with [NewChaos].
 type Chaos struct {
-	// Duration is that of the object. It is 0 for a kill.
+	// Duration is the object's spec.duration. It is 0 for a kill.
 	Duration time.Duration
 
 	env    *Env

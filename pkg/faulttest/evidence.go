@@ -101,7 +101,7 @@ func (v *Vault) Save(test Test, i Injection, calls []timeline.Event) (*Evidence,
 	return e.save(test, "the test's fault takes effect and ends", nil)
 }
 
-// save adds the test to the report, and writes the remaining files. partErr is that of the earlier ones.
+// save adds the test to the report, and writes the remaining files. partErr has the errors from the earlier files.
 func (e *Evidence) save(test Test, title string, partErr error) (*Evidence, error) {
 	r := e.report
 	r.Profile = "test"

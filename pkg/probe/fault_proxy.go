@@ -22,7 +22,7 @@ import (
 type (
 	// ProxyMode is how a [FaultProxy] treats its application.
 	ProxyMode = faultproxy.Mode
-	// ProxyCounts is what the application has sent to a [FaultProxy].
+	// ProxyCounts counts the traffic that the application has sent to a [FaultProxy].
 	ProxyCounts = faultproxy.Counts
 )
 

@@ -2,7 +2,8 @@ package report
 
 import "cmp"
 
-// Consequence is what a failure or a warning can lead to. Every output lists its findings in the order of the constants.
+// Consequence classifies the possible harm of a failure or a warning. Every output lists its findings in the order of
+// the constants.
 type Consequence string
 
 // The consequences, from the most serious.
@@ -11,7 +12,7 @@ const (
 	Outage           Consequence = "outage"
 	Exposure         Consequence = "exposure"
 	MissingSafeguard Consequence = "safeguard"
-	// OtherConsequence is that of a check that declares no risk.
+	// OtherConsequence applies to a check that declares no risk.
 	OtherConsequence Consequence = "other"
 )
 

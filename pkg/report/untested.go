@@ -8,7 +8,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/english"
 )
 
-// untested is what a run could not test.
+// untested lists the faults and checks that a run could not test.
 type untested struct {
 	faults bool // the run evaluates the promises, but injected no fault
 	// leftOut are the checks that the cluster does not support. entirely and partly have the IDs of the others.

@@ -53,7 +53,7 @@ func (t *Target) copyFileKeys(_ context.Context, n int) ([][]byte, error) {
 	return shares, nil
 }
 
-// FileKeys returns the number of distinct keys in sharesFile of the target file; 0 if there is none.
+// FileKeys returns the number of distinct keys in sharesFile of the target file, or 0 without that file.
 func (t *Target) FileKeys() int { return len(t.fileKeys) }
 
 // KeyCount counts distinct unseal keys by their format.

@@ -44,7 +44,7 @@ func (f File) unsealer() string {
 	return f.Unsealer
 }
 
-// meansNone reports whether the value of a field that names a component states that there is none.
+// meansNone reports whether the value of a field that names a component declares that the component is absent.
 func meansNone(value string) bool {
 	words := strings.FieldsFunc(strings.ToLower(value), func(r rune) bool { return !unicode.IsLetter(r) })
 	return value != "" && slices.Contains([]string{

@@ -59,8 +59,8 @@ type Finding struct {
 	// Request is App, followed by the path if the problem concerns one. Fault is the name of the step.
 	App, Request, Fault string
 	Problem             Problem
-	// Cause is what usually causes it, and Result shows what happened and when. Result is empty if the problem was not
-	// found by calls during a fault.
+	// Cause describes the problem's usual cause, and Result shows what happened and when. Result is empty if the
+	// problem was not found by calls during a fault.
 	Cause  string
 	Result Result
 	// Fix names the setting or pattern that fixes the usual cause. Detail has the evidence that Result lacks.

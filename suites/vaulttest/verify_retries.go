@@ -24,7 +24,7 @@ var responses = map[probe.ProxyMode]string{
 	probe.ProxyRefuses: "refused", probe.ProxySealed: "503", probe.ProxyRateLimits: "429", probe.ProxyLimitsLogins: "429 at login",
 }
 
-// attempts is what an application sent between two readings.
+// attempts counts the requests and connections of an application between two readings.
 type attempts struct {
 	all, logins int
 	// renewals includes the connections without a request, because their purpose is unknown.

@@ -33,7 +33,7 @@ type repository struct {
 	auxiliary map[string]bool
 	// overlays are the directories of the kustomizations that do more than list resources.
 	overlays map[string]bool
-	// objects are those of the files that mention Vault or may affect it.
+	// objects holds the objects from the files that mention Vault or may affect it.
 	objects []manifest.Object
 	// deployedTo has the namespace that Flux or Argo CD gives the objects of a directory; empty if there are several.
 	deployedTo map[string]string

@@ -13,7 +13,7 @@ import (
 
 // Address is api_addr or cluster_addr as a pod would get it.
 type Address struct {
-	// Name is that of the variable or the setting, and Written is the value before the kubelet expands it.
+	// Name identifies the variable or the setting, and Written is the value before the kubelet expands it.
 	Name, Written string
 	// Value is empty if the address is not known, or is filled in at startup.
 	Value string

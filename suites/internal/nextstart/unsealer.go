@@ -45,7 +45,7 @@ var (
 type Unsealer struct {
 	// Name is a name such as "CronJob vault/unseal" or "container unsealer".
 	Name string
-	// Template is that of its own pods, with their namespace. It is empty if Local is true.
+	// Template is the unsealer's own pod template, including its namespace. It is empty if Local is true.
 	Template corev1.PodTemplateSpec
 	Local    bool
 

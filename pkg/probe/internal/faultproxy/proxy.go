@@ -45,7 +45,7 @@ type Config struct {
 	Cert, Key []byte
 }
 
-// Counts is what the application has sent since the proxy started.
+// Counts records the traffic that the application has sent since the proxy started.
 type Counts struct {
 	// Connections were accepted. Segments counts the forwarded writes, of which each request takes at least one.
 	Connections, Segments int

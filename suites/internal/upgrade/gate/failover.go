@@ -32,7 +32,7 @@ type Kind struct {
 	Run func(context.Context, KindRun) (*report.Report, error)
 }
 
-// KindRun is what the gate requests from [Kind.Run].
+// KindRun describes the run that the gate requests from [Kind.Run].
 type KindRun struct {
 	// Checks is empty for the entire profile.
 	Checks []string

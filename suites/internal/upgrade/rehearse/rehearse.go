@@ -70,7 +70,7 @@ type rehearsal struct {
 	requireKeys bool
 }
 
-// purpose is what a copy is for, and the name of its Job.
+// purpose identifies the role of a copy in the rehearsal, and is also the name of its Job.
 type purpose string
 
 const (
