@@ -49,7 +49,7 @@ func TestIngressClass(t *testing.T) {
 // The checks must connect to our Traefik, even though ingress-nginx serves the class nginx.
 func TestOwnClassIsServedByTraefik(t *testing.T) {
 	f := finder{}
-	f.pods = append(f.pods, *controllerPod("ingress-nginx", "ingress-nginx"), *controllerPod(Namespace, "traefik"))
+	f.pods = append(f.pods, *controllerPod("ingress-nginx", "ingress-nginx"), *ownTraefik(t))
 	pods := f.serving(ownController)
 	if len(pods) != 1 || pods[0].Namespace != Namespace {
 		t.Errorf("the pods are %v, want only Traefik's", pods)

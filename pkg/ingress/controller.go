@@ -86,8 +86,31 @@ func serves(pod *corev1.Pod, controller string) bool {
 				return own == controller
 			}
 		}
+		if own, configured := traefikControllers(c.Args); configured && appOf(pod) == "traefik" {
+			return slices.Contains(own, controller)
+		}
 	}
-	return isOf(controllers[appOf(pod)], controller)
+	// Only the argument gives a Traefik the name of vaultproof's controller.
+	return controller != ownController && isOf(controllers[appOf(pod)], controller)
+}
+
+// traefikControllers returns the controller names of a Traefik's providers, if its arguments set a name for the NGINX
+// provider. Traefik ignores the case of flags, and enables a provider if any of its flags is set.
+func traefikControllers(arguments []string) (names []string, configured bool) {
+	for _, argument := range arguments {
+		flag, value, _ := strings.Cut(argument, "=")
+		setting, isProvider := strings.CutPrefix(strings.ToLower(flag), "--providers.")
+		switch provider, _, _ := strings.Cut(setting, "."); {
+		case !isProvider:
+		case setting == "kubernetesingressnginx.controllerclass" && value != "":
+			names, configured = append(names, value), true
+		case provider == "kubernetesingress":
+			names = append(names, "traefik.io/ingress-controller")
+		case provider == "kubernetesgateway":
+			names = append(names, "traefik.io/gateway-controller")
+		}
+	}
+	return names, configured
 }
 
 // isOf reports whether a controller name starts with one of the prefixes in kind.

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 	networkingv1 "k8s.io/api/networking/v1"
@@ -84,6 +85,13 @@ func controllerPod(namespace, app string) *corev1.Pod {
 	}
 }
 
+// ownTraefik returns a pod of the ingress that Deploy creates.
+func ownTraefik(t *testing.T) *corev1.Pod {
+	pod := controllerPod(Namespace, "traefik")
+	pod.Spec = typed(t, rendered(t, Options{}), "Deployment", "traefik", &appsv1.Deployment{}).Spec.Template.Spec
+	return pod
+}
+
 func class(name, controller string) *networkingv1.IngressClass {
 	return &networkingv1.IngressClass{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: networkingv1.IngressClassSpec{Controller: controller}}
 }
@@ -120,10 +128,8 @@ func TestRoutesOfOurManifestsAreFound(t *testing.T) {
 			objects = append(objects, typed(t, all, "IngressClass", object.GetName(), &networkingv1.IngressClass{}))
 		}
 	}
-	traefik := controllerPod(Namespace, "traefik")
-	traefik.Spec.Containers[0].Ports = append(traefik.Spec.Containers[0].Ports, corev1.ContainerPort{Name: "gateway", ContainerPort: 8444})
 	found := map[string]Route{}
-	for _, d := range routesIn(t, append(objects, traefik), all...) {
+	for _, d := range routesIn(t, append(objects, ownTraefik(t)), all...) {
 		found[d.Object] = d
 	}
 	for _, object := range []string{"Ingress ingress/vault", "TLSRoute ingress/vault"} {
@@ -312,6 +318,41 @@ func TestServes(t *testing.T) {
 		}
 		if !slices.Equal(served, c.want) {
 			t.Errorf("%s serves %q, want %q", name, served, c.want)
+		}
+	}
+}
+
+// On kind, an Ingress has no address that could decide between several installations of Traefik.
+func TestTraefikServesOnlyTheControllersOfItsProviders(t *testing.T) {
+	traefik := func(namespace string, arguments ...string) *corev1.Pod {
+		pod := controllerPod(namespace, "traefik")
+		pod.Spec.Containers[0].Args = arguments
+		return pod
+	}
+	installations := []runtime.Object{
+		traefik("stack", "--providers.kubernetesIngressNGINX.controllerClass="+ownController,
+			"--providers.kubernetesGateway.namespaces=ingress"),
+		traefik("reference", "--providers.kubernetesingressnginx.controllerclass=example.org/reference"),
+		traefik("mixed", "--providers.kubernetesingressnginx.controllerclass=traefik.io/mixed", "--providers.kubernetesingress"),
+		traefik("default"),
+	}
+	for controller, want := range map[string][]string{
+		ownController:                   {"stack"},
+		nginxController:                 {"default"},
+		"example.org/reference":         {"reference"},
+		"traefik.io/ingress-controller": {"default", "mixed"},
+		"traefik.io/gateway-controller": {"default", "stack"},
+	} {
+		rule := ingressTo("vault", "vault-active", "v.example.org", func(*networkingv1.Ingress) {})
+		var got []string
+		for _, route := range routesIn(t, append(slices.Clone(installations), class("nginx", controller), rule)) {
+			for _, pod := range route.Pods {
+				got = append(got, pod.Namespace)
+			}
+		}
+		slices.Sort(got)
+		if !slices.Equal(got, want) {
+			t.Errorf("controller %s is served in the namespaces %v, want %v", controller, got, want)
 		}
 	}
 }
