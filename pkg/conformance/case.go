@@ -133,6 +133,21 @@ func (r *Case) Measure(name string, value float64) {
 	r.measurements[name] = value
 }
 
+// Waited adds the time since began to a measurement, which the summary totals for the run. It ignores less than a
+// second, which is the time of a query and not a wait.
+func (r *Case) Waited(what report.Wait, began time.Time) {
+	waited := time.Since(began)
+	if waited < time.Second {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.measurements == nil {
+		r.measurements = map[string]float64{}
+	}
+	r.measurements[string(what)] += waited.Seconds()
+}
+
 // Image returns the reference from which the cluster pulls an official image, such as vaultproof/lab:v0.10.0.
 func (r *Case) Image(official string) string { return kube.InRegistry(r.Registry, official) }
 

@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
@@ -27,6 +28,7 @@ const (
 // WaitHealthy waits up to timeout until Vault is healthy, and returns the pod states. Once a wait has timed out, the
 // next ones take at most 10 s until Vault has recovered: otherwise, each remaining check would delay the verdict.
 func (r *Case) WaitHealthy(ctx context.Context, timeout time.Duration) ([]target.PodState, error) {
+	defer r.Waited(report.WaitForVault, time.Now())
 	return r.session.health.wait(ctx, r.Target, timeout)
 }
 

@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -109,4 +111,16 @@ func TestOnlyTheFirstWaitForAnUnrecoveredVaultIsLong(t *testing.T) {
 			t.Errorf("wait %d had a timeout of %s, want %s", i, vault.waited, step.want)
 		}
 	}
+}
+
+func TestTheResultHasTheSumOfTheWaits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := &Case{}
+		for _, wait := range []time.Duration{2 * time.Second, 300 * time.Millisecond, 5 * time.Second} {
+			r.Waited(report.WaitForVault, time.Now().Add(-wait))
+		}
+		if got := r.measurements["waited_for_vault_seconds"]; got != 7 {
+			t.Errorf("waited %v s, want 7 s without the short query", got)
+		}
+	})
 }

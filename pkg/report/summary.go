@@ -178,6 +178,9 @@ func (s *summary) writeRun(out *screen) {
 	}
 	took := span(s.Ended.Sub(s.Started).Seconds() * 1000)
 	out.section("checks", fmt.Sprintf("%s (profile %s, seed %d, %s)", tallyOf(s.Checks), s.Profile, s.Seed, took))
+	if waits := waitsOf(s.Checks); waits != "" && s.detailed() {
+		out.section("waited", waits)
+	}
 	if s.verbose || s.dir == "" {
 		out.section("run", s.RunID)
 	}

@@ -122,3 +122,15 @@ func TestRemarkThatResemblesAFailureStaysANote(t *testing.T) {
 		t.Errorf("got the notes %v, want the remark", got)
 	}
 }
+
+func TestSummaryAddsUpTheWaitsOfAllChecks(t *testing.T) {
+	g, r := gomega.NewWithT(t), fullRun()
+	g.Expect(summaryOf(t, r)).NotTo(gomega.ContainSubstring("waited"))
+
+	r.Checks[0].Measurements = map[string]float64{string(WaitForVault): 100, string(WaitForMachine): 12}
+	r.Checks[1].Measurements = map[string]float64{string(WaitForVault): 50}
+	summary := summaryOf(t, r)
+	g.Expect(words(summary)).To(gomega.ContainSubstring(
+		"waited 2 min 30 s for Vault to become healthy, 12 s for an overloaded machine"))
+	g.Expect(strings.Count(summary, "\n")).To(gomega.BeNumerically("<=", 50))
+}

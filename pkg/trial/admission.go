@@ -8,6 +8,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/internal/inject"
+	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
@@ -45,6 +46,7 @@ func (a *admission) wait(ctx context.Context) (discarded bool, err error) {
 	}
 	a.r.Repeat(fmt.Errorf("%s was discarded before its injection, because the machine was overloaded: %s", a.id, why))
 	a.r.By("%s: waiting for the machine's overload to end", a.id)
+	defer a.r.Waited(report.WaitForMachine, time.Now())
 	if a.shed != nil {
 		defer a.shed(ctx)()
 	}
