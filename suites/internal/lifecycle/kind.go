@@ -46,7 +46,7 @@ func (k *Kind) prepare(ctx context.Context, opts *conformance.Options, n Needs) 
 			return err
 		}
 	}
-	if err := k.deploy(ctx, n.Unused); err != nil {
+	if err := k.deploy(ctx, n); err != nil {
 		return err
 	}
 	if opts.Kubeconfig, err = k.Env.Kubeconfig(); err != nil {
@@ -75,12 +75,15 @@ func (k *Kind) prepare(ctx context.Context, opts *conformance.Options, n Needs) 
 	return err
 }
 
-func (k *Kind) deploy(ctx context.Context, unused images.Parts) (err error) {
+func (k *Kind) deploy(ctx context.Context, n Needs) (err error) {
+	unused := n.Unused
 	switch {
 	case k.deployed:
 		if unused &= k.omitted; unused != k.omitted {
 			err = k.Env.UpWithoutStack(ctx)
 		}
+	case k.Sandbox == nil && n.Tenants:
+		err = k.Env.UpForTenants(ctx)
 	case k.Sandbox == nil:
 		err = k.Env.Up(ctx)
 	default:
