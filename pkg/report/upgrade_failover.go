@@ -63,14 +63,8 @@ func (r *Report) failoverFindings() (breaks []upgradeFinding, missing []string) 
 		breaks = append(breaks, upgradeFinding{ID: "promises", Problem: "Vault violated a promise on kind", Observed: violated})
 	}
 	lostWritesReported := slices.ContainsFunc(r.Promises, func(p Promise) bool { return p.Name == Writes && p.Status == Violated })
-	for _, f := range inTime(r.Faults) {
-		if f.AckedWritesLost > 0 && !lostWritesReported {
-			lost := fmt.Sprintf("%s of %s lost %s", f.Kind, f.Target, english.Count(f.AckedWritesLost, "write"))
-			breaks = append(breaks, upgradeFinding{ID: f.ID, Problem: "Vault lost acknowledged writes on kind", Observed: []string{lost}})
-		}
-		if !f.Witnessed() {
-			missing = append(missing, fmt.Sprintf("%s: nothing confirms that the %s of %s took effect", f.ID, f.Kind, f.Target))
-		}
+	if lost := lostWrites(r); len(lost) > 0 && !lostWritesReported {
+		breaks = append(breaks, upgradeFinding{ID: string(Writes), Problem: "Vault lost acknowledged writes on kind", Observed: lost})
 	}
-	return breaks, missing
+	return breaks, append(missing, missingWitnesses(r)...)
 }

@@ -140,13 +140,18 @@ func failed(r *Report) (blocking, notes []string) {
 	notes = append(notes, r.AcceptanceHints()...)
 	violated, _ := unreportedViolations(r)
 	blocking = append(blocking, violated...)
+	return append(blocking, lostWrites(r)...), notes
+}
+
+// lostWrites describes the faults that lost acknowledged writes.
+func lostWrites(r *Report) (lost []string) {
 	for _, f := range inTime(r.Faults) {
 		if f.AckedWritesLost > 0 {
-			blocking = append(blocking, fmt.Sprintf("%s (%s of %s) lost %s that Vault had acknowledged.",
+			lost = append(lost, fmt.Sprintf("%s (%s of %s) lost %s that Vault had acknowledged.",
 				f.ID, f.Kind, f.Target, english.Count(f.AckedWritesLost, "write")))
 		}
 	}
-	return blocking, notes
+	return lost
 }
 
 // unproven describes the evidence that certification requires and the run did not provide.
@@ -182,13 +187,19 @@ func missingProof(r *Report) []string {
 	if len(absent) > 0 {
 		open = append(open, fmt.Sprintf("The profile requires %s, which %s not run.", english.List(absent), english.Plural(len(absent), "was", "were")))
 	}
+	_, doubtful := unreportedViolations(r)
+	return slices.Concat(open, missingWitnesses(r), doubtful, r.Baseline.open())
+}
+
+// missingWitnesses describes the faults that have no witness.
+func missingWitnesses(r *Report) (missing []string) {
 	for _, f := range inTime(r.Faults) {
 		if !f.Witnessed() {
-			open = append(open, fmt.Sprintf("%s (%s of %s) has no witness: nothing confirms that the fault took effect.", f.ID, f.Kind, f.Target))
+			missing = append(missing, fmt.Sprintf("%s (%s of %s) has no witness: nothing confirms that the fault took effect.",
+				f.ID, f.Kind, f.Target))
 		}
 	}
-	_, doubtful := unreportedViolations(r)
-	return slices.Concat(open, doubtful, r.Baseline.open())
+	return missing
 }
 
 // withoutResult lists the required checks that were skipped or inconclusive.

@@ -4,12 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"maps"
 	"slices"
 	"sync"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/bounded"
 )
@@ -45,7 +43,7 @@ func (t *Target) detectTraits(ctx context.Context) (_ Traits, responded bool, er
 	var all sync.WaitGroup
 	all.Go(func() { e.settings = t.settingsOf(ctx, e.template.Spec) })
 	all.Go(func() { e.nodes, e.nodesErr = t.Nodes(ctx) })
-	all.Go(func() { e.namespace = t.namespaceLabels(ctx) })
+	all.Go(func() { e.namespace, _ = t.NamespaceLabels(ctx, t.Namespace) }) // the traits report unknown labels
 	e.podResponses, e.unresponsive = t.queryAll(ctx, e.pods)
 	all.Go(func() { e.servers, e.serversErr = t.readRaftServers(ctx, e.podResponses) })
 	all.Go(func() { e.running = t.readRunningConfig(ctx, e.podResponses) })
@@ -126,20 +124,4 @@ func (t *Target) readRunningConfig(ctx context.Context, podResponses []podRespon
 		r.standbyReads = new(!disabled)
 	}
 	return r
-}
-
-// namespaceLabels returns the labels of Vault's namespace. It uses list, the verb that the roles for a run grant.
-func (t *Target) namespaceLabels(ctx context.Context) map[string]string {
-	list, err := t.Client.CoreV1().Namespaces().List(ctx, metav1.ListOptions{FieldSelector: "metadata.name=" + t.Namespace})
-	if err != nil {
-		return nil
-	}
-	for _, n := range list.Items {
-		if n.Name == t.Namespace {
-			labels := map[string]string{}
-			maps.Copy(labels, n.Labels)
-			return labels
-		}
-	}
-	return nil
 }

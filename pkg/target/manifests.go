@@ -47,7 +47,8 @@ func FindInManifests(ctx context.Context, config *rest.Config, file File, declar
 	if err != nil {
 		return nil, err
 	}
-	e := evidence{template: set.Spec.Template, serversErr: ErrNotRunning, nodesErr: ErrNotRunning, namespace: t.namespaceLabels(ctx)}
+	e := evidence{template: set.Spec.Template, serversErr: ErrNotRunning, nodesErr: ErrNotRunning}
+	e.namespace, _ = t.NamespaceLabels(ctx, t.Namespace) // the traits report unknown labels
 	spec := e.template.Spec
 	e.settings = t.settingsOf(ctx, spec)
 	t.clusterPorts = e.settings.clusterPorts()

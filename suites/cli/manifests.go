@@ -69,12 +69,12 @@ func (c *Call) readManifests(m manifestFlags, flag, path string) (*manifest.Set,
 	return set, nil
 }
 
-func (c *Call) newSandbox(ctx context.Context, set *manifest.Set, m manifestFlags) (*sandbox.Sandbox, error) {
-	opts := sandbox.Options{Cluster: c.Cluster, Namespace: c.options.Namespace, AllowPrivileged: m.allowPrivileged, Images: c.imageMode, Registry: c.Registry}
-	if uses(c.cmd, "vault-version") || c.cmd.Name() == gateName {
-		opts.VaultVersion = c.vaultVersion
-	}
-	s, err := sandbox.New(ctx, set, opts)
+// newSandbox plans a sandbox. If vaultVersion is empty, the manifests select the version.
+func (c *Call) newSandbox(ctx context.Context, set *manifest.Set, m manifestFlags, vaultVersion string) (*sandbox.Sandbox, error) {
+	s, err := sandbox.New(ctx, set, sandbox.Options{
+		Cluster: c.Cluster, Namespace: c.options.Namespace, AllowPrivileged: m.allowPrivileged,
+		Images: c.imageMode, Registry: c.Registry, VaultVersion: vaultVersion,
+	})
 	return s, withSandboxCode(err)
 }
 
@@ -129,7 +129,7 @@ func (c *Call) certifyManifests(ctx context.Context, m manifestFlags) error {
 	if err != nil {
 		return err
 	}
-	s, err := c.newSandbox(ctx, set, m)
+	s, err := c.newSandbox(ctx, set, m, c.vaultVersion)
 	if err != nil {
 		return err
 	}

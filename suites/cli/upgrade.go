@@ -79,10 +79,8 @@ func (u *upgradeCall) subcommand(cmd *cobra.Command, validate func() error, do f
 func (u *upgradeCall) readOptions() (err error) {
 	// An empty --to most likely comes from an unset variable, and must not turn a rehearsal into a drill.
 	drill := u.cmd.Flags().Changed(fromSnapshotFlag) && !u.cmd.Flags().Changed("to")
-	if u.cmd.Name() == gateName && u.check.To == "" && !u.usesManifests() && u.cmd.Flags().Changed(kubernetesVersionFlag) {
-		return usageErrorf("--kubernetes-version requires --manifests, which it runs on kind")
-	}
-	if u.check.To == "" && !drill && !u.usesManifests() {
+	upgradesKubernetes := uses(u.cmd, kubernetesVersionFlag) && u.cmd.Flags().Changed(kubernetesVersionFlag)
+	if u.check.To == "" && !drill && !upgradesKubernetes && !u.usesManifests() {
 		return usageErrorf("--to is required: for example, %s --to 2.0.4", u.cmd.CommandPath())
 	}
 	u.check.Registry, u.check.Accepted = u.Registry, u.options.Accepted

@@ -77,6 +77,9 @@ The report and the rollback script are written to latest-upgrade in the artifact
 
 // validate checks the flags, and reads the files that they name.
 func (g *gateCall) validate() error {
+	if err := g.validateKind(); err != nil {
+		return err
+	}
 	changed := g.cmd.Flags().Changed
 	switch {
 	case g.usesManifests() && !changed("base") && !changed(kubernetesVersionFlag):
@@ -107,9 +110,6 @@ func (g *gateCall) validate() error {
 		}
 	}
 	if _, err := g.targetOptions(); err != nil {
-		return err
-	}
-	if err := g.validateKind(); err != nil {
 		return err
 	}
 	return g.validateCheck()

@@ -46,7 +46,9 @@ func (g *gateCall) validateKind() error {
 	switch {
 	case g.kind.Certify && !g.usesManifests():
 		return errors.New("--certify requires --manifests, which it runs on kind; see suites/docs/manifests.md to export yours")
-	case changed(kubernetesVersionFlag) && !g.usesManifests() && g.check.To != "": // earlier releases ignored it
+	case changed(kubernetesVersionFlag) && !g.usesManifests() && g.check.To == "":
+		return errors.New("--kubernetes-version requires --manifests, which it runs on kind")
+	case changed(kubernetesVersionFlag) && !g.usesManifests(): // earlier releases ignored it
 		slog.Warn("--kubernetes-version is ignored: it requires --manifests")
 		g.kind.Kubernetes = ""
 	case changed(kubernetesVersionFlag):
@@ -86,16 +88,21 @@ func (g *gateCall) runOnKind(ctx context.Context, request gate.KindRun) (tested 
 	local.Out, local.vaultVersion, local.kubernetesVersion = g.stderr, request.VaultVersion, g.kind.Kubernetes
 	var saved bytes.Buffer
 	local.options.ReportOut = &saved
-	err = local.onKindVersion(ctx, func(c *Call) error {
-		plan, err := c.planSandbox()
+	local.Env, err = local.newEnvironment()
+	if err != nil {
+		return nil, err
+	}
+	err = local.Env.WithoutRecreating(ctx, func(env *environment.Environment) error {
+		local.Env, local.Cluster = env, env.Name()
+		plan, err := local.planSandbox()
 		if err != nil {
 			return err
 		}
-		s, err := c.newSandbox(ctx, g.kind.Manifests, g.manifests)
+		s, err := local.newSandbox(ctx, g.kind.Manifests, g.manifests, request.VaultVersion)
 		if err != nil {
 			return err
 		}
-		return c.runInSandbox(ctx, s, g.manifests, plan)
+		return local.runInSandbox(ctx, s, g.manifests, plan)
 	})
 	if saved.Len() == 0 {
 		return nil, cmp.Or(err, errors.New("the run wrote no report"))
@@ -105,16 +112,4 @@ func (g *gateCall) runOnKind(ctx context.Context, request gate.KindRun) (tested 
 	}
 	err = json.Unmarshal(saved.Bytes(), &tested)
 	return tested, err
-}
-
-// onKindVersion calls do for a kind cluster that has the selected version of Kubernetes. If the existing cluster has
-// another one, it uses a second cluster, because recreating the first would delete its data.
-func (c Call) onKindVersion(ctx context.Context, do func(*Call) error) (err error) {
-	if c.Env, err = c.newEnvironment(); err != nil {
-		return err
-	}
-	return c.Env.WithoutRecreating(ctx, func(env *environment.Environment) error {
-		c.Env, c.Cluster = env, env.Name()
-		return do(&c)
-	})
 }

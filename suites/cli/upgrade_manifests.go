@@ -38,7 +38,7 @@ func (u *upgradeCall) rehearseManifests(ctx context.Context, m manifestFlags, ba
 		return u.concludeRehearsal(ctx, result, report.Target{})
 	}
 	rehearsal := manifests.Rehearsal{Logf: logProgress}
-	if rehearsal.Sandbox, err = u.newSandbox(ctx, base, m); err != nil {
+	if rehearsal.Sandbox, err = u.newSandbox(ctx, base, m, ""); err != nil {
 		return fmt.Errorf("--base: %w", err)
 	}
 	if rehearsal.Upgrade, err = rehearsal.Sandbox.PlanUpgrade(ctx, next); err != nil {
