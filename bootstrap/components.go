@@ -26,6 +26,7 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/status"
 	"github.com/vaultproof/vaultproof/bootstrap/storage"
 	"github.com/vaultproof/vaultproof/bootstrap/vault"
+	"github.com/vaultproof/vaultproof/pkg/probe/egress"
 )
 
 // awaitSealedFor bounds the wait during shutdown for Vault's announcement that it is sealed. After a step-down, Vault
@@ -39,8 +40,9 @@ type parts struct {
 	fence   *fence.Fence // nil if labels are not managed
 	// registrar serves Vault's service registration. It is nil if Vault uses the API server directly.
 	registrar *registrar.Server
-	taker     *snapshot.Taker // nil if no snapshots are taken
-	hosts     *hosts.Updater  // nil if peers are found only through DNS
+	taker     *snapshot.Taker  // nil if no snapshots are taken
+	hosts     *hosts.Updater   // nil if peers are found only through DNS
+	tokens    *egress.Metadata // nil unless Vault gets its token for Cloud KMS from the sidecar
 	close     func()
 }
 
@@ -67,7 +69,8 @@ func (c *config) connect(ctx context.Context, board *status.Board, used func(), 
 		gate.Peers = append(gate.Peers, peer)
 	}
 	files := handover.Files{Done: c.handoverDone}
-	board.Surround(status.Surroundings{Vault: fresh, CatchUp: gate, StorageDir: c.storageDir, Process: files})
+	board.Surround(status.Surroundings{Vault: fresh, CatchUp: gate, StorageDir: c.storageDir, Process: files,
+		AutoUnseal: c.KMSKey != ""})
 	markers, err := c.markers()
 	if err != nil {
 		return parts{}, err
@@ -109,6 +112,9 @@ func (c *config) connect(ctx context.Context, board *status.Board, used func(), 
 		err = fmt.Errorf("cannot forward Vault's service registration labels to the API server (leave --registrar-listen empty to disable forwarding): %w", kubeErr)
 	default:
 		logNoKubernetes(ctx, log, c.pod, kubeErr)
+	}
+	if err == nil {
+		err = c.autoUnseal(ctx, &p, files)
 	}
 	if err != nil {
 		p.close()

@@ -28,7 +28,7 @@ type config struct {
 	handoverDone, hostsFile   string
 	storageDir, kubeTokenFile string
 	fence, keepRoot           bool
-	registrar                 string
+	registrar, tokenListen    string
 	access                    registrar.Access
 	snapshots                 snapshots
 	logLevel                  slog.Level
@@ -61,6 +61,7 @@ func parse(args []string, env func(string) (string, bool)) (config, error) {
 	fs.StringVar(&c.registrar, "registrar-listen", "", "loopback address on which to serve Vault's service registration in place of the API server; leave empty if Vault labels its own pod")
 	fs.StringVar(&c.access.Dir, "registrar-access", "/run/registrar", "directory that the Vault container mounts in place of a service account; the sidecar writes the files that Vault needs to trust the registrar there")
 	fs.StringVar(&c.access.Pair, "registrar-pair", "/tmp/registrar.pem", "file with the registrar's certificate and key, created when the sidecar first starts; must last as long as the pod and be hidden from other containers")
+	fs.StringVar(&c.tokenListen, "token-listen", "", "loopback address on which to give Vault the token for --kms-key, in place of Google's metadata server; only for a --custody-endpoint")
 	fs.BoolVar(&c.keepRoot, "keep-root-token", false, "keep the root token in the key store valid instead of revoking it after provisioning")
 	c.snapshots.flags(fs)
 	fs.TextVar(&c.logLevel, "log-level", slog.LevelInfo, "debug, info, warn or error")
@@ -88,6 +89,9 @@ func (c *config) check() error {
 		if err := registrar.CheckAddress(c.registrar); err != nil {
 			return err
 		}
+	}
+	if err := c.checkAutoUnseal(); err != nil {
+		return err
 	}
 	if err := c.snapshots.check(); err != nil {
 		return err

@@ -69,6 +69,9 @@ func (p *process) startBackground(ctx, serving context.Context, end context.Canc
 	if p.registrar != nil {
 		vital(func() error { return p.c.listenToVault(serving, p.registrar) })
 	}
+	if p.tokens != nil {
+		vital(func() error { return serveTokens(serving, p.c.tokenListen, p.tokens, p.log) })
+	}
 	if p.fence != nil {
 		wg.Go(func() { p.fence.Run(serving) })
 	}
@@ -112,7 +115,7 @@ func (p *process) show(t machine.Turn) { p.board.Set(show(p.actor, p.c.pod, t), 
 func (p *process) ended(cause error) error {
 	switch {
 	case p.actor.Holding():
-		return errors.New("stopped before the keys of a newly initialized Vault reached the key store, and the grace period was too short to store them: this Vault was never unsealed; after the sidecar restarts, /status explains how to initialize it again")
+		return errors.New("stopped before the keys of a newly initialized Vault reached the key store, and the grace period was too short to store them: no client can have used this Vault; after the sidecar restarts, /status explains how to initialize it again")
 	case errors.Is(cause, errShed):
 		next := resumeState{Sidecar: p.actor.Resume(), Board: p.board.Past(), CatchUp: p.gate.Progress()}
 		if p.taker != nil {
@@ -143,6 +146,8 @@ func show(s *sidecar.Sidecar, pod string, t machine.Turn) status.Status {
 		Provisioned:       t.Facts.Provisioned,
 		Ready:             s.Ready(),
 		Restore:           t.Facts.Fresh == storage.Restore,
+		Initializing:      s.Initializing(),
+		AwaitsStart:       t.Facts.AwaitsStart,
 		LastUnsealSeconds: s.LastUnseal().Seconds(),
 		Hold:              hold(t),
 	}

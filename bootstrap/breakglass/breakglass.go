@@ -16,6 +16,8 @@
 // the admin token in -admin-token-file, which may be /dev/stdin:
 //
 //	kubectl exec -i -n NAMESPACE POD -c bootstrap -- /usr/local/bin/bootstrap break-glass -admin-token-file /dev/stdin < token
+//
+// If the pod cannot read the recovery keys, the operator passes them in -keys-file in the same way.
 package breakglass
 
 import (
@@ -54,6 +56,7 @@ type config struct {
 	connect.Options
 	shares     int
 	adminToken string // file
+	keysFile   string
 	revoke     bool
 }
 
@@ -81,6 +84,13 @@ func Main(ctx context.Context, args []string, env func(string) (string, bool), l
 	if c.revoke {
 		return b.revoke(ctx)
 	}
+	if c.keysFile != "" {
+		b.given, err = readKeys(c.keysFile)
+		if err != nil {
+			return err
+		}
+		defer b.given.wipe()
+	}
 	return b.make(ctx)
 }
 
@@ -90,6 +100,7 @@ func parse(args []string, env func(string) (string, bool)) (config, error) {
 	c.Flags(fs)
 	fs.IntVar(&c.shares, "shares", 5, "number of unseal keys")
 	fs.StringVar(&c.adminToken, "admin-token-file", "", "file with a token that can update sys/generate-root/*, as Vault 2.0 and later require; defaults to the handover token in the key store")
+	fs.StringVar(&c.keysFile, "keys-file", "", "file with one unseal key or recovery key per line, such as /dev/stdin; defaults to the keys in the key store")
 	fs.BoolVar(&c.revoke, "revoke", false, "revoke the root token in the key store and destroy its secret version")
 	failpoint.Flags(fs)
 	if err := connect.Parse(fs, args, env); err != nil {
@@ -97,6 +108,9 @@ func parse(args []string, env func(string) (string, bool)) (config, error) {
 	}
 	if c.shares < 1 {
 		return c, fmt.Errorf("invalid number of unseal keys %d: --shares must match the sidecar's", c.shares)
+	}
+	if c.keysFile != "" && c.keysFile == c.adminToken {
+		return c, errors.New("--keys-file and --admin-token-file must be different files")
 	}
 	return c, c.Check()
 }
@@ -107,6 +121,7 @@ type breakGlass struct {
 	ring       *keys.Ring
 	root       *provision.RootToken
 	adminToken string
+	given      givenKeys // nil without --keys-file
 	log        *slog.Logger
 }
 
@@ -234,12 +249,4 @@ func (b *breakGlass) token(ctx context.Context) ([]byte, error) {
 		return token, nil
 	}
 	return nil, fmt.Errorf("--admin-token-file %s is empty", b.adminToken)
-}
-
-func (b *breakGlass) shares() ceremony.Custody {
-	c := ceremony.Custody{Store: b.ring.Store}
-	for i := range b.ring.Shares {
-		c.Secrets = append(c.Secrets, b.ring.Share(i))
-	}
-	return c
 }

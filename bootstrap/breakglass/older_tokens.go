@@ -20,7 +20,7 @@ const maxOlderVersions = 5
 // begin generates the root token. It falls back to older handover tokens if Vault rejects the newest, which may
 // postdate the snapshot that Vault was restored from.
 func (b *breakGlass) begin(ctx context.Context, client *api.Client, token []byte) ([]byte, error) {
-	root, err := ceremony.Root(ctx, client, b.shares().Shares, token)
+	root, err := ceremony.Root(ctx, client, b.shares, token)
 	if !errors.Is(err, ceremony.ErrDenied) {
 		return root, err
 	}
@@ -57,7 +57,7 @@ func (b *breakGlass) older(ctx context.Context, client *api.Client) (root []byte
 			b.log.Warn("cannot read an older handover token", "secret", id, "version", v.Name, "error", err)
 			continue
 		}
-		root, err = ceremony.Root(ctx, client, b.shares().Shares, token)
+		root, err = ceremony.Root(ctx, client, b.shares, token)
 		token.Wipe()
 		if !errors.Is(err, ceremony.ErrDenied) {
 			b.log.Info("Vault accepts an older handover token, which is expected after a restore", "secret", id, "version", v.Name)

@@ -14,6 +14,7 @@ import (
 	"os"
 	"strings"
 
+	"github.com/vaultproof/vaultproof/bootstrap/internal/kms"
 	"github.com/vaultproof/vaultproof/bootstrap/vault"
 	"github.com/vaultproof/vaultproof/pkg/custody"
 )
@@ -25,6 +26,7 @@ type Options struct {
 	CA, TokenFile                       string // files for the key store
 	Prefix                              string // of all secret names
 	Region                              string // for new secrets
+	KMSKey                              string // with which Vault unseals itself; empty for a Shamir seal
 }
 
 // Flags adds a flag for each of the options.
@@ -39,6 +41,7 @@ func (o *Options) Flags(fs *flag.FlagSet) {
 	fs.StringVar(&o.TokenFile, "custody-token-file", "/var/run/secrets/custody/token", "file with the service account token used to authenticate to the key store")
 	fs.StringVar(&o.Prefix, "custody-prefix", "vault", "prefix of all secret names")
 	fs.StringVar(&o.Region, "custody-region", "", "region in which to store new secrets; if empty, Google chooses, which an organization policy might forbid")
+	fs.StringVar(&o.KMSKey, "kms-key", "", "resource name of the Cloud KMS key in Vault's gcpckms seal; empty for a Shamir seal")
 }
 
 // Parse reads args into fs. A flag that is not given falls back to the
@@ -132,9 +135,22 @@ func List(s string) []string {
 
 // Custody connects to the key store. The caller must close the client.
 func (o Options) Custody(ctx context.Context) (*custody.Client, error) {
+	return custody.Dial(ctx, o.custody())
+}
+
+// Seal connects to the Cloud KMS key. The key is nil for a Shamir seal. The caller must call release.
+func (o Options) Seal(ctx context.Context) (key *kms.Key, release func(), err error) {
+	if o.KMSKey == "" {
+		return nil, func() {}, nil
+	}
+	key, err = kms.Dial(ctx, o.custody(), o.KMSKey)
+	return key, func() { _ = key.Close() }, err
+}
+
+func (o Options) custody() custody.Config {
 	ca := o.CA
 	if _, err := os.Stat(ca); errors.Is(err, os.ErrNotExist) {
 		ca = ""
 	}
-	return custody.Dial(ctx, custody.Config{Project: o.Project, Region: o.Region, Endpoint: o.Endpoint, CAFile: ca, TokenFile: o.TokenFile, Audience: o.Audience})
+	return custody.Config{Project: o.Project, Region: o.Region, Endpoint: o.Endpoint, CAFile: ca, TokenFile: o.TokenFile, Audience: o.Audience}
 }

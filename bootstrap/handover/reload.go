@@ -22,11 +22,17 @@ func (f Files) PrepareReload() error {
 }
 
 // Reload makes the script in Vault's container send SIGHUP to Vault. It fails instead of waiting for the script.
-func (f Files) Reload() error {
+func (f Files) Reload() error { return f.signal("") }
+
+// Restart makes the script send SIGTERM to Vault, after which the kubelet restarts the container.
+func (f Files) Restart() error { return f.signal("TERM") }
+
+// signal sends the name of a signal to the script. An empty name means HUP.
+func (f Files) signal(name string) error {
 	pipe, err := os.OpenFile(f.reload(), os.O_WRONLY|unix.O_NONBLOCK, 0)
 	if err != nil {
 		return fmt.Errorf("signaling the Vault container: %w", err)
 	}
-	_, err = pipe.WriteString("\n")
+	_, err = pipe.WriteString(name + "\n")
 	return errors.Join(err, pipe.Close())
 }

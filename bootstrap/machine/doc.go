@@ -67,4 +67,13 @@
 //
 // The sidecar requests the wipe with the "rebuild" marker. Vault's container performs it before starting Vault if it
 // finds both markers.
+//
+// # Auto-unseal
+//
+// With Cloud KMS, Vault unseals itself during sys/init, so the marker proves something else: that no client can have
+// logged in. The sidecar encrypts the response into the marker before it stores any of it. After a crash, it completes
+// the initialization from there. Only a marker without that response allows a wipe. While the marker exists, the pod is
+// not ready, so neither clients nor peers reach it through the Service.
+//
+// The sidecar submits no keys. It decides when Vault starts, and restarts a Vault that was sealed.
 package machine

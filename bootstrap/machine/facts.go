@@ -46,6 +46,8 @@ const (
 	Provision Step = "provision"
 	Renew     Step = "renew"
 	EndVault  Step = "end Vault's process"
+	Start     Step = "start Vault"     // with auto-unseal
+	LoadKeys  Step = "load saved keys" // with auto-unseal
 )
 
 // Trouble describes a failure. The zero value means no failure.
@@ -131,6 +133,14 @@ type Facts struct {
 	Unsealing Trouble
 	// BadShares means that Vault accepted each key, but the set did not unseal it.
 	BadShares Trouble
+
+	// AutoUnseal means that Vault unseals itself with Cloud KMS. The other facts of this group apply only then.
+	AutoUnseal  bool
+	AwaitsStart bool    // Vault's container waits for the sidecar before it starts Vault
+	WasUnsealed bool    // this Vault process was unsealed, so it does not unseal itself again
+	Migrating   bool    // the data belongs to another seal
+	KeysSaved   bool    // the marker contains the response to sys/init
+	KeyService  Trouble // of the last check of the seal's key
 
 	// State of this process.
 	KeysInHand  bool // sys/init returned keys that are not all stored yet

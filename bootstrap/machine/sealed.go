@@ -10,10 +10,7 @@ import (
 // sealedRows apply to an initialized, sealed Vault.
 var sealedRows = []Row{
 	{Name: "sealed-held", State: Held, Pace: Watch, When: func(f Facts) bool { return f.Sealed && f.Held },
-		Trouble: func(f Facts) Trouble { return Trouble{Kind: "held: " + f.Hold} }, Why: func(f Facts) string {
-			return fmt.Sprintf("Vault remains sealed because pod %s has the annotation %s=%q; to release the hold, run: %s %s-",
-				f.Pod, HoldAnnotation, f.Hold, kubectl("annotate", f), HoldAnnotation)
-		}},
+		Trouble: hold, Why: held},
 
 	// Determine whether this storage was ever unsealed.
 	{Name: "sealed-storage-unread", State: Blocked, Pace: Slow, When: func(f Facts) bool { return f.Sealed && f.Storage.Is() },
@@ -55,6 +52,13 @@ var sealedRows = []Row{
 			}
 			return doing
 		}},
+}
+
+func hold(f Facts) Trouble { return Trouble{Kind: "held: " + f.Hold} }
+
+func held(f Facts) string {
+	return fmt.Sprintf("Vault remains sealed because pod %s has the annotation %s=%q; to release the hold, run: %s %s-",
+		f.Pod, HoldAnnotation, f.Hold, kubectl("annotate", f), HoldAnnotation)
 }
 
 // kubectl returns the kubectl command that applies verb to this pod.

@@ -19,22 +19,38 @@ type Row struct {
 }
 
 // Table holds the rows in order of precedence: the first that fits decides.
-var Table = slices.Concat(firstRows, emptyRows, sealedRows, openRows)
+var Table = slices.Concat(firstRows, startRows, responseRows, emptyRows, initializingRows, autoUnsealRows, sealedRows,
+	openRows)
 
 var firstRows = []Row{
 	// Keys that exist only in memory take precedence over everything, even an unresponsive Vault.
 	{Name: "keys-in-hand", State: Initialised, Step: Keep, Pace: Now, When: func(f Facts) bool { return f.KeysInHand },
 		Trouble: custody, Why: func(f Facts) string {
+			if f.Custody.Is() && f.KeysSaved {
+				return "Vault is initialized, but is not ready until its recovery keys are in the key store; retrying: " +
+					f.Custody.Text
+			}
 			if f.Custody.Is() {
 				return "Vault is initialized, but its keys cannot be saved and exist only in this process's memory, so do not restart this pod. Fix the key store: " + f.Custody.Text
 			}
 			return "Vault is initialized; saving its keys in the key store and reading each one back"
 		}},
+}
 
+// responseRows apply to a Vault that does not respond, or that the sidecar must leave alone.
+var responseRows = []Row{
 	{Name: "seal-hangs", State: Connecting, Step: EndVault, Pace: Fast, When: func(f Facts) bool { return !f.Answers && f.SealHangs },
 		Trouble: ending, Why: with("Vault is hung while sealing (hashicorp/raft#612) and still has its keys in memory; asking its container to terminate the process", ending)},
 	{Name: "deadlocked", State: Connecting, Step: EndVault, Pace: Fast, When: func(f Facts) bool { return !f.Answers && f.Deadlocked },
 		Trouble: ending, Why: with("Vault has not responded for three minutes and is not loading; restarting it", ending)},
+	{Name: "silent-starting", State: Connecting, Step: Unseal, Pace: Fast,
+		When:    func(f Facts) bool { return !f.Answers && f.AutoUnseal && !f.WasUnsealed },
+		Trouble: keyService, Why: func(f Facts) string {
+			if f.KeyService.Is() {
+				return keyProblem("Vault is not responding")(f)
+			}
+			return silent(f)
+		}},
 	{Name: "silent-cold", State: Connecting, Step: Prefetch, Pace: Fast, When: func(f Facts) bool { return !f.Answers && !f.Warm },
 		Trouble: silence, Why: silent},
 	{Name: "silent", State: Connecting, Pace: Fast, When: func(f Facts) bool { return !f.Answers }, Trouble: silence, Why: silent},

@@ -65,7 +65,12 @@ func (r *restore) fetchOne(ctx context.Context, name string) (*staged, error) {
 		return nil, fmt.Errorf("cannot download the snapshot, nothing was changed: %w", err)
 	}
 	r.log.Info("snapshot downloaded and verified", "snapshot", r.store.URL(s.name), "raftIndex", s.info.Index, "ms", time.Since(begin).Milliseconds())
-	if err := r.match(ctx, s); err != nil {
+	s.total, s.threshold = s.info.Shares, s.info.Threshold
+	if s.threshold == 0 {
+		s.total, s.threshold = r.ring.Shares, r.threshold
+		r.log.Warn("the snapshot does not specify its number of unseal keys; using the configured number", "shares", s.total, "threshold", s.threshold)
+	}
+	if err := r.seal().match(ctx, s); err != nil {
 		s.close()
 		return nil, fmt.Errorf("%s: %w", r.store.URL(name), err)
 	}
@@ -107,53 +112,6 @@ func (d *disk) Write(p []byte) (int, error) {
 		d.err = err
 	}
 	return n, err
-}
-
-// match reads the unseal keys and verifies that they match the snapshot.
-func (r *restore) match(ctx context.Context, s *staged) error {
-	s.total, s.threshold = s.info.Shares, s.info.Threshold
-	if s.threshold == 0 {
-		s.total, s.threshold = r.ring.Shares, r.threshold
-		r.log.Warn("the snapshot does not specify its number of unseal keys; using the configured number", "shares", s.total, "threshold", s.threshold)
-	}
-	if err := r.readShares(ctx, s); err != nil {
-		return err
-	}
-	chooseErr := s.choose()
-	switch {
-	case errors.Is(chooseErr, errUnknown):
-		r.log.Warn("cannot verify that the unseal keys in the key store match the snapshot; continuing", "reason", chooseErr.Error())
-	case !s.fits:
-		err := fmt.Errorf("nothing was changed, %w: the snapshot is from a different Vault, or Vault was rekeyed after it was taken; after a rekey, disable the newer versions of %s and the other unseal keys so that the earlier keys are read, or restore a different snapshot", ErrForeign, r.ring.Share(0))
-		if chooseErr != nil {
-			err = fmt.Errorf("%w. In addition, %w", err, chooseErr)
-		}
-		return err
-	}
-	return nil
-}
-
-// readShares reads every available unseal key. Missing or denied keys are tolerated if enough others remain.
-func (r *restore) readShares(ctx context.Context, s *staged) error {
-	if s.threshold > r.ring.Shares {
-		return fmt.Errorf("nothing was changed, %w: the snapshot requires %d unseal keys, but only %d are configured: set --shares to the number of unseal keys of the Vault that took it", ErrForeign, s.threshold, r.ring.Shares)
-	}
-	var errs []error
-	for i := range r.ring.Shares {
-		share, err := r.ring.Get(ctx, r.ring.Share(i))
-		if err != nil {
-			errs = append(errs, err)
-			if errors.Is(err, custody.ErrUnavailable) {
-				break // the remaining reads would fail too
-			}
-			continue
-		}
-		s.kept = append(s.kept, share)
-	}
-	if len(s.kept) < s.threshold {
-		return fmt.Errorf("nothing was changed, %w: the key store returned %d of the %d required unseal keys: %w", ErrForeign, len(s.kept), s.threshold, errors.Join(errs...))
-	}
-	return nil
 }
 
 // maxKeySets bounds the search for matching keys. It covers all sets of six out of twelve.

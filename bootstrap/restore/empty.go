@@ -54,7 +54,8 @@ func (r *restore) ownEmpty(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("checking whether the sidecar has unsealed the data from an earlier restore: %w", err)
 		}
-		opened = !seal.Sealed
+		mark.Loaded = mark.HasSnapshot(seal.Cluster)
+		opened = mark.Loaded && !seal.Sealed
 	}
 	if marked && mark.Purpose == storage.Restore && !opened {
 		if mark.Loaded && !r.discard {

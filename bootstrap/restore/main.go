@@ -14,6 +14,9 @@
 // The new Raft configuration contains only ordinal 0. The other pods are empty and join automatically. A pod that tried
 // to join before step 5 would not retry for a minute or more, so it is restarted.
 //
+// With auto-unseal, the Cloud KMS key takes the place of the unseal keys. Vault does not seal itself in step 4, so the
+// marker of step 5 is written before it.
+//
 // The restore survives the end of the connection that started it (see Log).
 //
 // If this process dies before step 5, the marker makes the sidecar wipe the storage, and the restore can be rerun. If
@@ -97,6 +100,11 @@ func Main(ctx context.Context, args []string, env func(string) (string, bool), l
 		return err
 	}
 	defer keep.Close()
+	key, release, err := c.Seal(ctx)
+	if err != nil {
+		return err
+	}
+	defer release()
 	names := []string{name}
 	if name == latest {
 		if names, err = newest(ctx, store); err != nil {
@@ -104,7 +112,7 @@ func Main(ctx context.Context, args []string, env func(string) (string, bool), l
 		}
 	}
 	r := &restore{vault: own, peers: peers, gone: gone, peerWait: c.peerWait, dir: dir, store: store, names: names, discard: c.discard, log: log,
-		ring: &keys.Ring{Store: keep, Prefix: c.Prefix, Shares: c.shares}, threshold: c.threshold, hit: failpoint.Hit}
+		ring: &keys.Ring{Store: keep, Prefix: c.Prefix, Shares: c.shares}, key: key, threshold: c.threshold, hit: failpoint.Hit}
 	r.useKubernetes(c, env)
 	return r.run(ctx)
 }

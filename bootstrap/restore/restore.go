@@ -8,9 +8,9 @@ import (
 	"os"
 	"time"
 
+	"github.com/vaultproof/vaultproof/bootstrap/internal/kms"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/objectstore"
-	"github.com/vaultproof/vaultproof/bootstrap/seal"
 	"github.com/vaultproof/vaultproof/bootstrap/storage"
 	"github.com/vaultproof/vaultproof/bootstrap/vault"
 )
@@ -39,8 +39,9 @@ type restore struct {
 	answered  []string                                    // peers that reported being empty
 	restart   func(ctx context.Context, pod string) error // nil without the Kubernetes API
 	ring      *keys.Ring
-	holder    string // of the claim; empty without the Kubernetes API
-	threshold int    // used if the snapshot does not specify one
+	key       *kms.Key // nil for a Shamir seal
+	holder    string   // of the claim; empty without the Kubernetes API
+	threshold int      // used if the snapshot does not specify one
 	dir       *storage.Dir
 	store     objectstore.Store
 	names     []string // candidate snapshots
@@ -48,6 +49,23 @@ type restore struct {
 	log       *slog.Logger
 	progress  progress
 	hit       func(moment string) // failpoint hook for crash tests
+}
+
+// sealMethod contains the steps of a restore that depend on Vault's seal.
+type sealMethod interface {
+	// match verifies that the snapshot can be unsealed, and changes nothing.
+	match(ctx context.Context, s *staged) error
+	// load initializes Vault with temporary keys, and loads the snapshot.
+	load(ctx context.Context, s *staged) error
+	// open makes the loaded Vault active.
+	open(ctx context.Context, s *staged) error
+}
+
+func (r *restore) seal() sealMethod {
+	if r.key != nil {
+		return autoUnseal{r}
+	}
+	return shamir{r}
 }
 
 func (r *restore) run(ctx context.Context) error {
@@ -72,13 +90,21 @@ func (r *restore) run(ctx context.Context) error {
 		return err
 	}
 	begin := time.Now()
-	if err := r.load(ctx, s); err != nil {
+	if err := r.mark(ctx); err != nil {
+		return err
+	}
+	if err := r.seal().load(ctx, s); err != nil {
 		return err
 	}
 	early := r.joinedEarly(ctx)
-	if err := r.open(ctx, s); err != nil {
+	if err := r.seal().open(ctx, s); err != nil {
 		return err
 	}
+	r.hit("restore-opened")
+	if err := r.dir.Settle(); err != nil {
+		return fmt.Errorf("the snapshot is restored, but the restore marker could not be removed; the sidecar will remove it: %w", err)
+	}
+	r.hit("restore-unsealed")
 	r.log.Info("snapshot restored: Vault is unsealed and active", "snapshot", r.store.URL(s.name), "raftIndex", s.info.Index, "ms", time.Since(begin).Milliseconds())
 	r.own(ctx)
 	r.rejoin(ctx, early)
@@ -97,8 +123,8 @@ func (r *restore) own(ctx context.Context) {
 	}
 }
 
-// load initializes Vault with temporary keys and loads the snapshot. On success, Vault is sealed.
-func (r *restore) load(ctx context.Context, s *staged) error {
+// mark marks the storage for a restore.
+func (r *restore) mark(ctx context.Context) error {
 	claim, err := r.ring.FindClaim(ctx)
 	if err != nil {
 		return fmt.Errorf("reading this Vault's initialization claim: %w", err)
@@ -109,30 +135,6 @@ func (r *restore) load(ctx context.Context, s *staged) error {
 		return err
 	}
 	r.hit("restore-before-init")
-	manualKeys, err := r.vault.Init(ctx, s.total, s.threshold)
-	if err != nil {
-		return fmt.Errorf("%w; run the restore again", err)
-	}
-	s.manualKeys = manualKeys
-	r.hit("restore-after-init")
-	r.log.Info("initialized Vault with temporary keys; loading the snapshot")
-	if err := r.unseal(ctx, manualKeys.Shares, s.threshold); err != nil {
-		return fmt.Errorf("unsealing Vault to load the snapshot: %w", err)
-	}
-	r.hit("restore-before-load")
-	if err := r.upload(ctx, manualKeys.Root, s); err != nil {
-		return err
-	}
-	r.hit("restore-after-upload")
-	// Vault responds before it loads the snapshot, and then seals itself because it lacks the snapshot's keys.
-	err = r.await(ctx, func(ctx context.Context) (bool, error) {
-		st, err := r.vault.SealStatus(ctx)
-		return st.Sealed, err
-	})
-	if err != nil {
-		return fmt.Errorf("waiting for Vault to load the snapshot: %w", err)
-	}
-	r.hit("restore-loaded")
 	return nil
 }
 
@@ -146,80 +148,6 @@ func (r *restore) upload(ctx context.Context, root []byte, s *staged) error {
 		return fmt.Errorf("loading the snapshot: %w", err)
 	}
 	return nil
-}
-
-// open unseals Vault with the keys in the key store. It first marks the snapshot as loaded, so that the sidecar can
-// finish after a crash. The marker stays until then, or mismatched keys would leave a Vault that can be neither unsealed
-// nor wiped.
-func (r *restore) open(ctx context.Context, s *staged) error {
-	r.progress.now("unsealing Vault with the keys in the key store")
-	if err := r.dir.Begin(storage.Fresh{Purpose: storage.Restore, Loaded: true, At: time.Now()}); err != nil {
-		return err
-	}
-	r.hit("restore-before-unseal")
-	err := r.unseal(ctx, s.shares, s.threshold)
-	switch {
-	case errors.Is(err, seal.ErrWrong):
-		// The stored keys never unsealed this storage, so it is still safe to wipe.
-		return errors.Join(r.closed(ctx, s), r.dir.Begin(storage.Fresh{Purpose: storage.Restore, At: time.Now()}))
-	case err != nil:
-		return fmt.Errorf("the snapshot is loaded, but unsealing failed; the sidecar will retry: %w", err)
-	}
-	r.hit("restore-opened")
-	if err := r.dir.Settle(); err != nil {
-		return fmt.Errorf("the snapshot is restored, but the restore marker could not be removed; the sidecar will remove it: %w", err)
-	}
-	r.hit("restore-unsealed")
-	return nil
-}
-
-// closed explains why the stored keys do not unseal Vault: they belong to another Vault, or loading failed. In the
-// latter case Vault also seals itself, but still accepts the temporary keys.
-func (r *restore) closed(ctx context.Context, s *staged) error {
-	const then = "the partial data is deleted the next time Vault starts (see /status)"
-	failed := s.fits
-	if !failed && r.unseal(ctx, s.manualKeys.Shares, s.threshold) == nil {
-		failed = true
-		if client, err := r.vault.As(s.manualKeys.Root); err == nil {
-			_ = client.Sys().SealWithContext(ctx) // on failure, the sidecar restarts it
-		}
-	}
-	if failed {
-		return fmt.Errorf("%w: check Vault's log, and use kubectl describe to see whether its container was terminated; possible causes are too little memory or a volume without space for a second copy; %s; after that, run the restore again", ErrNotLoaded, then)
-	}
-	return fmt.Errorf("%w: Vault loaded the snapshot but remains sealed; %s", ErrForeign, then)
-}
-
-// unseal submits shares and waits until Vault is active.
-func (r *restore) unseal(ctx context.Context, shares [][]byte, threshold int) error {
-	st, err := r.vault.SealStatus(ctx)
-	if err != nil {
-		return err
-	}
-	unsealer := &seal.Opener{Vault: r.vault, Shares: inMemory(shares), N: len(shares)}
-	defer unsealer.Wipe()
-	if _, err := unsealer.Open(ctx, threshold, st, time.Now()); err != nil {
-		return err
-	}
-	err = r.await(ctx, r.vault.Active)
-	if err != nil {
-		return fmt.Errorf("waiting for Vault to become active: %w", err)
-	}
-	return nil
-}
-
-// inMemory is a seal.Source that returns copies, because the opener overwrites the keys that it uses.
-type inMemory [][]byte
-
-func (m inMemory) Share(i int) string { return fmt.Sprint("unseal key ", i) }
-
-func (m inMemory) Get(_ context.Context, id string) ([]byte, error) {
-	for i, share := range m {
-		if m.Share(i) == id {
-			return append([]byte(nil), share...), nil
-		}
-	}
-	return nil, fmt.Errorf("%s does not exist", id)
 }
 
 // prove logs whether the restored Vault accepts the stored provisioner token. It may not, if the token is newer than

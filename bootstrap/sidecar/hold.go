@@ -129,7 +129,7 @@ func (s *Sidecar) hold(ctx context.Context, now time.Time) {
 		return
 	}
 	f := &s.facts
-	sealed := f.Answers && f.Initialised && f.Sealed
+	sealed := f.AwaitsStart || (f.Answers && f.Initialised && f.Sealed)
 	maxWait := holdWait
 	if s.open {
 		maxWait = holdTimeout

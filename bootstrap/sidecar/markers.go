@@ -36,9 +36,14 @@ func (s *Sidecar) readMarkers() error {
 	if err != nil {
 		// For an empty Vault a garbled marker counts as absent, and is rewritten.
 		f.Fresh, f.FreshClaim, f.Loaded, f.Rebuild = "", "", false, false
+		f.KeysSaved = false
 		return err
 	}
-	f.Fresh, f.FreshClaim, f.Loaded = mark.Purpose, mark.Claim, mark.Loaded
+	cluster := ""
+	if f.Answers {
+		cluster = s.last.Cluster
+	}
+	f.Fresh, f.FreshClaim, f.Loaded, f.KeysSaved = mark.Purpose, mark.Claim, mark.HasSnapshot(cluster), len(mark.Keys) > 0
 	if f.Loaded {
 		f.Fresh = "" // the storage now holds data
 	}

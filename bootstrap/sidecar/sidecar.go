@@ -49,6 +49,7 @@ type Options struct {
 	Self              Self         // nil disables holds and deleting this pod
 	HoldFile          string       // persists a hold across container restarts within the pod; optional
 	Teardown          *Teardown    // if nil, a Vault that hangs while sealing is left to its liveness probe
+	AutoUnseal        *AutoUnseal  // nil for a Shamir seal; requires Markers
 	// Reload, if set, makes Vault reload its configuration.
 	Reload func() error
 	// CustodyFailed, if set, is called with the kind of failure (see keys.Kind) after each step
@@ -79,6 +80,7 @@ type Resume struct {
 // machine is its only caller.
 type Sidecar struct {
 	o          Options
+	method     sealMethod
 	unsealer   *seal.Opener
 	holder     *holder // nil without Self
 	facts      machine.Facts
@@ -129,6 +131,10 @@ func New(o Options) *Sidecar {
 		silences: silentAfter, // until the first answer
 		now:      time.Now,
 	}
+	s.method = shamir{s}
+	if o.AutoUnseal != nil {
+		s.method, s.facts.AutoUnseal = &autoUnseal{Sidecar: s, AutoUnseal: *o.AutoUnseal}, true
+	}
 	if o.Self != nil {
 		s.holder = &holder{self: o.Self, file: o.HoldFile}
 		s.holder.loadPersisted()
@@ -161,7 +167,7 @@ func (s *Sidecar) Resume() Resume {
 }
 
 // Holding implements machine.Actor.
-func (s *Sidecar) Holding() bool { return s.manualKeys != nil }
+func (s *Sidecar) Holding() bool { return s.manualKeys != nil && !s.facts.KeysSaved }
 
 // Close overwrites what is left in memory.
 func (s *Sidecar) Close() {
@@ -176,7 +182,14 @@ func (s *Sidecar) Close() {
 // Vault that is unsealed during a restore is not ready, because it lacks its data.
 func (s *Sidecar) Ready() bool {
 	f := s.facts
-	return f.Answers && f.Initialised && !f.Sealed && !(s.incomplete && f.Role == machine.Active) && f.Fresh != storage.Restore
+	return f.Answers && f.Initialised && !f.Sealed && !(s.incomplete && f.Role == machine.Active) && f.Fresh != storage.Restore &&
+		!s.Initializing()
+}
+
+// Initializing reports whether a Vault with auto-unseal has a storage marker. Clients and peers must not reach it, even
+// though it is unsealed.
+func (s *Sidecar) Initializing() bool {
+	return s.facts.AutoUnseal && (s.facts.Fresh != "" || s.facts.Loaded)
 }
 
 // LastUnseal is how long the last unseal took from Vault's first sealed answer.
@@ -185,6 +198,7 @@ func (s *Sidecar) LastUnseal() time.Duration { return s.lastUnseal }
 // Observe implements machine.Actor.
 func (s *Sidecar) Observe(ctx context.Context) machine.Facts {
 	now := s.now()
+	s.method.observe()
 	st, err := s.poll(ctx)
 	if err != nil {
 		s.silent(err, now)
@@ -197,7 +211,7 @@ func (s *Sidecar) Observe(ctx context.Context) machine.Facts {
 		s.tokensLast(nil)
 	}
 	s.facts.KeysInHand = s.manualKeys != nil
-	s.facts.Warm = s.unsealer.Warm(now) || s.prefetched || now.Before(s.prefetchAt)
+	s.facts.Warm = s.facts.AutoUnseal || s.unsealer.Warm(now) || s.prefetched || now.Before(s.prefetchAt)
 	s.facts.Joining = now.Before(s.joinUntil)
 	s.facts.RenewDue = s.facts.Provisioned && !now.Before(s.renewAt)
 	return s.facts
@@ -223,7 +237,10 @@ func (s *Sidecar) silent(err error, now time.Time) {
 	}
 	f := &s.facts
 	f.Answers, f.Role, f.Provisioned, f.Inspected = false, machine.Unknown, false, false
-	s.answeredAt, s.heldAt = time.Time{}, time.Time{}
+	s.answeredAt = time.Time{}
+	if !f.AwaitsStart {
+		s.heldAt = time.Time{}
+	}
 	if !errors.Is(err, context.DeadlineExceeded) {
 		s.joinUntil = time.Time{} // the process that had the keys is gone
 	}
@@ -250,7 +267,7 @@ func (s *Sidecar) onResponse(ctx context.Context, st vault.Seal, now time.Time) 
 	if st.Initialised != f.Initialised {
 		f.Inspected, f.PeerData, f.InitFailed = false, "", machine.Trouble{}
 	}
-	f.Initialised, f.Sealed, f.Removed = st.Initialised, st.Sealed, st.Removed
+	f.Initialised, f.Sealed, f.Removed, f.Migrating = st.Initialised, st.Sealed, st.Removed, st.Migrating
 	if st.Threshold > 0 {
 		f.Threshold = st.Threshold
 	}
@@ -261,6 +278,7 @@ func (s *Sidecar) onResponse(ctx context.Context, st vault.Seal, now time.Time) 
 		}
 		return
 	}
+	s.method.unsealed()
 	s.opened(now)
 	if now.Sub(s.roleAt) >= roleEvery || f.Role != machine.Active {
 		s.role(ctx, now)
@@ -277,7 +295,10 @@ func (s *Sidecar) opened(now time.Time) {
 	s.answeredAt, s.joinUntil, s.closedAt = time.Time{}, time.Time{}, time.Time{}
 	s.unsealer.Wipe()
 	f := &s.facts
-	f.Missing, f.TooFew, f.BadShares, f.Unsealing, f.Custody = nil, false, machine.Trouble{}, machine.Trouble{}, machine.Trouble{}
+	f.Missing, f.TooFew, f.BadShares, f.Unsealing = nil, false, machine.Trouble{}, machine.Trouble{}
+	if !s.Initializing() {
+		f.Custody = machine.Trouble{}
+	}
 }
 
 func sinceOr(now, t, or time.Time) time.Duration {

@@ -3,7 +3,6 @@ package sidecar
 import (
 	"context"
 	"errors"
-	"fmt"
 	"sync"
 	"time"
 
@@ -11,14 +10,10 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/machine"
 	"github.com/vaultproof/vaultproof/bootstrap/provision"
-	"github.com/vaultproof/vaultproof/bootstrap/seal"
 	"github.com/vaultproof/vaultproof/bootstrap/storage"
 	"github.com/vaultproof/vaultproof/bootstrap/vault"
+	"github.com/vaultproof/vaultproof/pkg/custody"
 )
-
-// prefetchAgain is the initial delay between prefetches for an unresponsive Vault. The keys may not exist yet, as before
-// the first start. The delay doubles up to prefetchRarely.
-const prefetchAgain, prefetchRarely = 5 * time.Second, time.Minute
 
 // Do implements machine.Actor.
 func (s *Sidecar) Do(ctx context.Context, step machine.Step) error {
@@ -42,14 +37,6 @@ func (s *Sidecar) do(ctx context.Context, step machine.Step) error {
 
 func (s *Sidecar) try(ctx context.Context, step machine.Step) error {
 	switch step {
-	case machine.Prefetch:
-		// A failure is reported when the shares are needed.
-		s.prefetchPause = min(max(2*s.prefetchPause, prefetchAgain), prefetchRarely)
-		s.prefetchAt = s.now().Add(s.prefetchPause)
-		if s.unsealer.Fetch(ctx, s.facts.Threshold, s.now()) == nil {
-			s.prefetched = true
-		}
-		return nil
 	case machine.EndVault:
 		return s.endVault()
 	case machine.Inspect:
@@ -77,7 +64,7 @@ func (s *Sidecar) try(ctx context.Context, step machine.Step) error {
 	case machine.Settle:
 		return s.marked(s.o.Markers.Settle())
 	case machine.Unseal:
-		return s.unseal(ctx)
+		return s.method.unseal(ctx)
 	case machine.Provision:
 		r, err := s.o.Provisioner.Ensure(ctx)
 		return s.provisioned(r, err)
@@ -88,7 +75,7 @@ func (s *Sidecar) try(ctx context.Context, step machine.Step) error {
 		}
 		return s.provisioned(r, err)
 	}
-	return fmt.Errorf("the state machine requested unknown step %q", step)
+	return s.method.do(ctx, step)
 }
 
 // custody records a step's key store failure in the facts.
@@ -148,6 +135,10 @@ func (s *Sidecar) look(ctx context.Context) error {
 		return err
 	}
 	inv, err := s.o.Ring.Inventory(ctx)
+	if errors.Is(err, custody.ErrDenied) && s.facts.AutoUnseal && c.Phase == keys.Stored {
+		// Access to the recovery keys was revoked. The claim shows that all of them are stored.
+		inv, err = keys.Inventory{Shares: s.o.Shares, Root: true, Live: s.o.Shares}, nil
+	}
 	if err != nil {
 		return err
 	}
@@ -171,7 +162,7 @@ func (s *Sidecar) init(ctx context.Context) error {
 	if machine.Decide(s.facts).Step != machine.Init {
 		return nil
 	}
-	k, err := s.o.Vault.Init(ctx, s.o.Shares, s.o.Threshold)
+	k, err := s.method.initialize(ctx)
 	s.facts.InitFailed = machine.Trouble{}
 	if err != nil {
 		s.facts.InitFailed = machine.Trouble{Kind: "refused", Text: err.Error()}
@@ -182,6 +173,9 @@ func (s *Sidecar) init(ctx context.Context) error {
 }
 
 func (s *Sidecar) keep(ctx context.Context) error {
+	if err := s.method.save(ctx); err != nil {
+		return err
+	}
 	if err := s.o.Ring.Keep(ctx, s.manualKeys); err != nil {
 		return err
 	}
@@ -195,36 +189,6 @@ func (s *Sidecar) keep(ctx context.Context) error {
 	return nil
 }
 
-func (s *Sidecar) unseal(ctx context.Context) error {
-	f := &s.facts
-	opened, err := s.unsealer.Open(ctx, f.Threshold, s.last, s.now())
-	f.Missing, f.TooFew, f.BadShares, f.Unsealing, f.Custody = nil, false, machine.Trouble{}, machine.Trouble{}, machine.Trouble{}
-	var few *seal.TooFewError
-	var failed *keys.Failure
-	s.took = nil
-	switch {
-	case err == nil && !opened:
-		s.joinUntil = s.now().Add(joinFor)
-	case err == nil:
-		s.allowElection()
-		return s.finish(ctx)
-	case errors.As(err, &few):
-		f.Missing, f.TooFew = few.Missing, true
-		_ = s.custody(few.Causes)
-		s.explain(ctx, few)
-	case errors.As(err, &s.took):
-		f.Unsealing = machine.Trouble{Kind: string(s.took.Verdict), Text: err.Error()}
-		s.silences = silentAfter - 1 // it does not answer now
-	case errors.Is(err, seal.ErrWrong):
-		f.BadShares = machine.Trouble{Kind: "wrong", Text: err.Error()}
-	case errors.As(err, &failed):
-		return s.custody(err)
-	default:
-		f.Unsealing = machine.Trouble{Kind: "refused", Text: err.Error()}
-	}
-	return err
-}
-
 // allowElection shortens the outage after a restart of all pods. A newly unsealed Vault waits 3 to 6 s for a leader
 // before it starts an election, and a reload ends that wait. Without pre-vote, the wait protects the current leader.
 // A former leader also waits, so that a standby takes over from a Vault that keeps crashing.
@@ -236,22 +200,6 @@ func (s *Sidecar) allowElection() {
 	if err != nil {
 		s.o.Log.Warn("cannot reload Vault, so its first election takes longer", "pod", s.o.Pod, "error", err.Error())
 	}
-}
-
-// finish completes a claim whose holder died after storing the last key but before signing.
-func (s *Sidecar) finish(ctx context.Context) error {
-	if s.o.Ordinal != 0 || s.facts.ClaimDone {
-		return nil
-	}
-	c, err := s.o.Ring.ReadClaim(ctx)
-	if err == nil && c.Found() && c.Phase != keys.Stored {
-		c.Phase, c.At = keys.Stored, s.now()
-		c, err = s.o.Ring.Sign(ctx, c)
-	}
-	if err == nil {
-		s.claim(c)
-	}
-	return err
 }
 
 // tokensLast reports the tokens' expiries to TokensLast.

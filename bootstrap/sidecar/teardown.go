@@ -86,9 +86,11 @@ func (s *Sidecar) watchTeardown(err error) {
 }
 
 // endVault requests that Vault's process be killed. The pod and its hold remain.
-func (s *Sidecar) endVault() error {
+func (s *Sidecar) endVault() error { return s.signaled(s.o.Teardown.End()) }
+
+// signaled records the result of a request to Vault's container in the facts.
+func (s *Sidecar) signaled(err error) error {
 	s.facts.Ending = machine.Trouble{}
-	err := s.o.Teardown.End()
 	if err != nil {
 		s.facts.Ending = machine.Trouble{Kind: "failing", Text: err.Error()}
 	}

@@ -43,8 +43,13 @@ type Meta struct {
 // Info describes a fully verified snapshot.
 type Info struct {
 	Meta
-	// Shares and Threshold are the seal configuration in the snapshot, or zero if it was not found.
+	// Shares and Threshold are the seal configuration in the snapshot, or zero if it was not found. With auto-unseal,
+	// they describe the recovery keys.
 	Shares, Threshold int
+	// SealType is "shamir" or the type of an auto-unseal, or empty if it was not found.
+	SealType string
+	// RootKey is set with auto-unseal.
+	RootKey WrappedKey
 	// Sums is the archive's verified checksum list, and Sealed is the same list encrypted with the seal key.
 	Sums, Sealed []byte
 }
@@ -118,11 +123,8 @@ func walk(r io.Reader, begun func(Meta)) (info Info, err error) {
 func (i *Info) read(name string, r io.Reader, sum hash.Hash, begun func(Meta)) error {
 	tee := io.TeeReader(r, sum)
 	if name == stateFile {
-		shares, threshold, err := seal(tee)
-		if err == nil {
-			i.Shares, i.Threshold = shares, threshold
-		}
-		_, err = io.Copy(io.Discard, tee) // the checksum covers the entire file, parsed or not
+		_ = i.readSeal(tee)                // the caller has defaults
+		_, err := io.Copy(io.Discard, tee) // the checksum covers the entire file, parsed or not
 		return err
 	}
 	content, err := io.ReadAll(io.LimitReader(tee, small))

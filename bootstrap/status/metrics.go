@@ -29,7 +29,7 @@ func describe(name, help string, labels ...string) *prometheus.Desc {
 }
 
 var (
-	sealedDesc   = describe("sealed", "1 if Vault responds and is sealed or uninitialized.")
+	sealedDesc   = describe("sealed", "1 if Vault responds and is sealed or uninitialized, or waits for its seal to start.")
 	upDesc       = describe("vault_up", "1 if Vault responds to the sidecar.")
 	activeDesc   = describe("active", "1 if Vault reports that it is the active node.")
 	readyDesc    = describe("ready", "1 if Vault is unsealed and provisioning is not known to be incomplete.")
@@ -91,7 +91,7 @@ func (m *metrics) Collect(out chan<- prometheus.Metric) {
 	gauge := func(d *prometheus.Desc, v float64, labels ...string) {
 		out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, labels...)
 	}
-	gauge(sealedDesc, flag(s.Answers && s.Sealed))
+	gauge(sealedDesc, flag((s.Answers && s.Sealed) || s.AwaitsStart))
 	gauge(upDesc, flag(s.Answers))
 	gauge(activeDesc, flag(s.Role == "active"))
 	gauge(readyDesc, flag(s.Ready))

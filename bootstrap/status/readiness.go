@@ -53,12 +53,15 @@ type Surroundings struct {
 	StorageDir string
 	// Process is optional.
 	Process Process
+	// AutoUnseal means that Vault unseals itself.
+	AutoUnseal bool
 }
 
 // Surround enables the live checks of /readyz and /metrics.
 func (b *Board) Surround(s Surroundings) {
 	b.mu.Lock()
 	b.around = s
+	b.status.Initializing = s.AutoUnseal // until the markers have been read
 	b.mu.Unlock()
 	b.metrics.registry.MustRegister(s)
 }
@@ -68,7 +71,7 @@ func (b *Board) Surround(s Surroundings) {
 // out of service.
 func (b *Board) unready(ctx context.Context) error {
 	b.mu.Lock()
-	around, restore := b.around, b.status.Restore
+	around, restore, initializing := b.around, b.status.Restore, b.status.Initializing
 	b.mu.Unlock()
 	if around.Vault == nil {
 		return errors.New("the sidecar has just started")
@@ -82,7 +85,7 @@ func (b *Board) unready(ctx context.Context) error {
 	}
 	changesRole := around.Process != nil && (around.Process.Loading() || around.Process.InProgress())
 	switch {
-	case errors.Is(err, context.DeadlineExceeded) && changesRole && !restore:
+	case errors.Is(err, context.DeadlineExceeded) && changesRole && !restore && !initializing:
 		return nil // Vault queues requests, whereas a Service without a ready pod would refuse them
 	case err != nil:
 		return err
@@ -94,6 +97,8 @@ func (b *Board) unready(ctx context.Context) error {
 		return errors.New("Vault is sealed")
 	case restore:
 		return errors.New("Vault is unsealed for a restore in progress and does not have its data yet")
+	case initializing:
+		return errors.New("Vault has unsealed itself, but its initialization is incomplete")
 	}
 	return around.CatchUp.Behind(ctx)
 }

@@ -40,6 +40,10 @@ type Status struct {
 	Ready bool `json:"ready"`
 	// Restore means that a restore is incomplete, so Vault lacks its data.
 	Restore bool `json:"restore,omitempty"`
+	// Initializing means that a Vault with auto-unseal is being initialized or restored.
+	Initializing bool `json:"initializing,omitempty"`
+	// AwaitsStart means that a Vault with auto-unseal is not started, because of a hold or a problem with its key.
+	AwaitsStart bool `json:"awaitsStart,omitempty"`
 	// LastUnsealSeconds from Vault's first sealed answer to unsealed.
 	LastUnsealSeconds float64 `json:"lastUnsealSeconds,omitempty"`
 	// Hold is the reason given by an admin to leave a sealed Vault sealed.
@@ -185,7 +189,9 @@ func (b *Board) started(s Status) bool {
 	}
 	b.probed = now
 	hangs := s.State == string(machine.Connecting) && now.Sub(s.Since) >= hungAfter && now.Sub(b.probing) >= hungAfter
-	return !s.Restore && (s.Initialised || hangs)
+	// With auto-unseal, the container may be waiting for the sidecar, and restarting it would only add a backoff.
+	hasData := s.Initialised && (s.Answers || !b.around.AutoUnseal)
+	return !s.Restore && (hasData || hangs)
 }
 
 func (b *Board) get() Status {

@@ -4,7 +4,8 @@
 //
 //   - "fresh" is written before sys/init and removed before the first unseal key is submitted. While it exists, the
 //     storage was never unsealed and holds nothing of value. It records its purpose in one line of JSON, and
-//     contains no secret.
+//     contains no plaintext secret. A Vault with auto-unseal does not stay sealed; see [Fresh.Keys] and
+//     [Fresh.Temporary] for what the marker proves there.
 //   - "rebuild" tells Vault's container to wipe the storage before starting Vault. It is written and honored only
 //     while "fresh" exists.
 //
@@ -41,6 +42,19 @@ type Fresh struct {
 	// Loaded means that the snapshot is loaded and matches the stored keys. Releases without this field require
 	// loading the snapshot again.
 	Loaded bool `json:"loaded,omitempty"`
+	// Keys is the response to sys/init of a Vault with auto-unseal, encrypted with the seal's key. It is saved before
+	// any of it reaches the key store. Without it, no credential has left the sidecar's memory, so no client can have
+	// written to Vault. With it, the storage is never wiped.
+	Keys []byte `json:"keys,omitempty"`
+	// Temporary is the cluster ID of the empty Vault with auto-unseal into which a snapshot is loaded. Such a Vault
+	// serves the snapshot immediately, so Loaded is set beforehand, and only this ID proves that loading failed.
+	Temporary string `json:"temporary,omitempty"`
+}
+
+// HasSnapshot reports whether the storage may contain a restored snapshot. cluster is Vault's current cluster ID, or
+// empty if that is unknown.
+func (f Fresh) HasSnapshot(cluster string) bool {
+	return f.Loaded && (cluster == "" || cluster != f.Temporary)
 }
 
 // ErrGarbled means that the marker exists but cannot be parsed.
@@ -94,8 +108,11 @@ func (d *Dir) Fresh() (f Fresh, found bool, err error) {
 	return f, true, nil
 }
 
-// largestMarker is the maximum size of a marker in bytes. A typical one has about a hundred.
+// largestMarker is the maximum size of a marker in bytes. A typical one has about a hundred, or a thousand with keys.
 const largestMarker = 4 << 10
+
+// MaxSavedKeys is the largest number of recovery keys that fit in a marker.
+const MaxSavedKeys = 32
 
 // parseFresh reports whether text is a marker that this version understands.
 func parseFresh(text []byte) (f Fresh, ok bool) {
@@ -121,9 +138,9 @@ func (d *Dir) Begin(f Fresh) error {
 // AskRebuild requests that the storage be emptied when Vault starts next. It
 // refuses if the storage is not marked as fresh.
 func (d *Dir) AskRebuild() error {
-	if _, found, err := d.Fresh(); err != nil {
+	if mark, found, err := d.Fresh(); err != nil {
 		return err
-	} else if !found {
+	} else if !found || len(mark.Keys) > 0 {
 		return fmt.Errorf("refusing to request a wipe: %s does not mark the storage as never unsealed", d.path)
 	}
 	if rebuildRequested, err := d.RebuildAsked(); rebuildRequested || err != nil {

@@ -21,6 +21,10 @@ type Seal struct {
 	Nonce               string
 	// PreVote is true from Vault 1.18 on. Among such pods, a Raft election cannot make a healthy leader step down.
 	PreVote bool
+	// Migrating means that the configured seal is not the one that encrypted the data.
+	Migrating bool
+	// Cluster is the cluster ID. It is empty while Vault is sealed.
+	Cluster string
 }
 
 // Keys is the sys/init response. It is the only copy until the keys are stored.
@@ -58,6 +62,8 @@ func sealOf(s *api.SealStatusResponse) Seal {
 		Progress:    s.Progress,
 		Nonce:       s.Nonce,
 		PreVote:     semver.Compare("v"+s.Version, "v1.18.0") >= 0,
+		Migrating:   s.Migration,
+		Cluster:     s.ClusterID,
 	}
 }
 
@@ -108,18 +114,31 @@ func (c *Client) StepDown(ctx context.Context, token []byte) error {
 
 // Init initializes Vault. It ignores cancellation, because the response is the only copy of the keys.
 func (c *Client) Init(ctx context.Context, shares, threshold int) (*Keys, error) {
+	return c.initialize(ctx, &api.InitRequest{SecretShares: shares, SecretThreshold: threshold})
+}
+
+// InitAutoUnseal is Init for a Vault that unseals itself. The keys are recovery keys.
+func (c *Client) InitAutoUnseal(ctx context.Context, shares, threshold int) (*Keys, error) {
+	return c.initialize(ctx, &api.InitRequest{RecoveryShares: shares, RecoveryThreshold: threshold})
+}
+
+func (c *Client) initialize(ctx context.Context, request *api.InitRequest) (*Keys, error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), initTimeout)
 	defer cancel()
-	r, err := c.api.Sys().InitWithContext(ctx, &api.InitRequest{SecretShares: shares, SecretThreshold: threshold})
+	r, err := c.api.Sys().InitWithContext(ctx, request)
 	if err != nil {
 		return nil, fmt.Errorf("initializing Vault: %w", err)
 	}
-	if len(r.KeysB64) != shares || r.RootToken == "" {
+	shares, returned := request.SecretShares, r.KeysB64
+	if request.RecoveryShares > 0 {
+		shares, returned = request.RecoveryShares, r.RecoveryKeysB64
+	}
+	if len(returned) != shares || r.RootToken == "" {
 		return nil, fmt.Errorf("initializing Vault: requested %d unseal keys and a root token, got %d keys (root token: %t)",
-			shares, len(r.KeysB64), r.RootToken != "")
+			shares, len(returned), r.RootToken != "")
 	}
 	keys := &Keys{Root: []byte(r.RootToken)}
-	for _, k := range r.KeysB64 {
+	for _, k := range returned {
 		keys.Shares = append(keys.Shares, []byte(k))
 	}
 	return keys, nil

@@ -2,8 +2,10 @@ package vault
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"syscall"
 	"time"
 )
 
@@ -17,6 +19,27 @@ func (c *Client) LoadSnapshot(ctx context.Context, root []byte, snapshot io.Read
 	client.SetClientTimeout(0) // a big one takes long; ctx bounds it
 	//lint:ignore ownership the caller holds the root token of a Vault that it has just initialized
 	return client.Sys().RaftSnapshotRestoreWithContext(ctx, snapshot, true)
+}
+
+// ErrNotReplaced means that a Vault with auto-unseal could not continue with the snapshot that it was given.
+var ErrNotReplaced = errors.New("Vault sealed itself or stopped")
+
+// Waiter polls until done returns true.
+type Waiter func(ctx context.Context, done func(context.Context) (bool, error)) error
+
+// AwaitReplaced waits until a Vault with auto-unseal has finished LoadSnapshot, before which it had the given cluster
+// ID. Such a Vault stays unsealed, so only the ID shows the change.
+func (c *Client) AwaitReplaced(ctx context.Context, before string, await Waiter) error {
+	failed := false
+	err := await(ctx, func(ctx context.Context) (bool, error) {
+		status, err := c.SealStatus(ctx)
+		failed = status.Sealed || errors.Is(err, syscall.ECONNREFUSED)
+		return failed || (status.Cluster != "" && status.Cluster != before), err
+	})
+	if err == nil && failed {
+		return ErrNotReplaced
+	}
+	return err
 }
 
 // Await polls until done returns true. If ctx ends first, the error includes the last failure.

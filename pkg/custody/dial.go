@@ -99,13 +99,9 @@ func dialEndpoint(cfg Config) (*grpc.ClientConn, error) {
 	if _, err := roots(cfg); err != nil {
 		return nil, err
 	}
-	source := cfg.TokenSource
-	switch {
-	case source != nil:
-	case cfg.TokenFile != "":
-		source = fileTokens{cfg.TokenFile}
-	default:
-		return nil, fmt.Errorf("custody: endpoint %s requires a token: set the token file or a token source", cfg.Endpoint)
+	source, err := Tokens(context.Background(), cfg) // the context is used only without an endpoint
+	if err != nil {
+		return nil, err
 	}
 	address, options := cfg.Endpoint, []grpc.DialOption{
 		grpc.WithTransportCredentials(endpointTLS{credentials.NewTLS(nil), cfg}),

@@ -11,9 +11,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/vaultproof/vaultproof/bootstrap/internal/kms"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/objectstore"
-	"github.com/vaultproof/vaultproof/bootstrap/restore"
 	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
 	"github.com/vaultproof/vaultproof/bootstrap/vault"
 	"github.com/vaultproof/vaultproof/pkg/custody"
@@ -23,6 +23,7 @@ import (
 type drill struct {
 	store     objectstore.Store
 	ring      *keys.Ring
+	key       *kms.Key      // nil for a Shamir seal
 	threshold int           // used if the snapshot does not specify one
 	between   time.Duration // interval between drills
 	program   string        // the Vault executable
@@ -30,6 +31,23 @@ type drill struct {
 	timeout   time.Duration
 	log       *slog.Logger
 	restored  func(*vault.Client) // for tests: called while the restored Vault is active
+}
+
+// sealMethod contains the steps of a drill that depend on Vault's seal.
+type sealMethod interface {
+	// fits reports whether the seal's keys are known to match a snapshot.
+	fits(ctx context.Context, info snapshot.Info) bool
+	// keys names those keys in a message.
+	keys() string
+	// restore restores a snapshot into a temporary Vault, which it starts, and leaves that unsealed.
+	restore(ctx context.Context, t *trial, c candidate) error
+}
+
+func (d *drill) seal() sealMethod {
+	if d.key != nil {
+		return autoUnseal{d}
+	}
+	return shamir{d}
 }
 
 // errUntried marks errors that prove nothing about the snapshot. They are not recorded as a result; if they persist,
@@ -98,7 +116,7 @@ func (d *drill) try(ctx context.Context, c candidate, restored string) error {
 	outcome := snapshot.Drill{Snapshot: c.Name, At: objectstore.Now(d.store).UTC(), Seconds: time.Since(begin).Seconds(), Restored: restored}
 	if verdict == nil {
 		outcome.Restored = c.Name
-		d.log.Info("restore drill passed: the temporary Vault was unsealed with the keys in the key store and became active; discarding it", "snapshot", c.Name, "seconds", outcome.Seconds)
+		d.log.Info("restore drill passed: the temporary Vault was unsealed and became active; discarding it", "snapshot", c.Name, "seconds", outcome.Seconds)
 	} else {
 		outcome.Error = verdict.Error()
 		verdict = fmt.Errorf("cannot restore %s: %w", d.store.URL(c.Name), verdict)
@@ -135,29 +153,12 @@ func (d *drill) choose(ctx context.Context, newest []snapshot.Found) (candidate,
 		if err != nil {
 			return c, err
 		}
-		if c.bad == nil && d.fits(ctx, c.info) {
+		if c.bad == nil && d.seal().fits(ctx, c.info) {
 			return c, nil
 		}
 	}
-	return candidate{}, untried("finding this Vault's snapshots", fmt.Errorf("%s contains snapshots of %d Vault clusters, and the unseal keys %s to -%d in the key store match none of their newest snapshots: "+
-		"check that the keys are enabled and readable, and give each Vault its own SNAPSHOT_URL", d.store.URL(""), len(newest), d.ring.Share(0), d.ring.Shares-1))
-}
-
-// fits reports whether the unseal keys in the key store are known to match a snapshot.
-func (d *drill) fits(ctx context.Context, info snapshot.Info) bool {
-	var shares [][]byte
-	defer func() {
-		for _, s := range shares {
-			clear(s)
-		}
-	}()
-	for i := range d.ring.Shares {
-		if share, err := d.ring.Get(ctx, d.ring.Share(i)); err == nil {
-			shares = append(shares, share)
-		}
-	}
-	opening, err := restore.Opening(info, shares, info.Threshold)
-	return err == nil && opening != nil
+	return candidate{}, untried("finding this Vault's snapshots", fmt.Errorf("%s contains snapshots of %d Vault clusters, and %s match none of their newest snapshots: "+
+		"check that the keys are enabled and readable, and give each Vault its own SNAPSHOT_URL", d.store.URL(""), len(newest), d.seal().keys()))
 }
 
 // fetch downloads and verifies a snapshot.

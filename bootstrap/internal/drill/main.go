@@ -3,7 +3,8 @@
 //
 // The drill runs in a dedicated pod on Vault's image. The restored copy has the real leases and would revoke live
 // database credentials, so it starts without outbound network access (package offline). This process can still reach
-// the key store and the snapshot store.
+// the key store and the snapshot store. With auto-unseal, the copy's connections lead to a proxy in this process, which
+// admits only Cloud KMS.
 //
 // The result is stored with the snapshots, where the active pod's sidecar reads it.
 package drill
@@ -55,7 +56,12 @@ func Main(ctx context.Context, args []string, env func(string) (string, bool), l
 		return err
 	}
 	defer keep.Close()
-	d := &drill{store: store, ring: &keys.Ring{Store: keep, Prefix: c.Prefix, Shares: c.shares}, threshold: c.threshold,
+	key, release, err := c.Seal(ctx)
+	if err != nil {
+		return err
+	}
+	defer release()
+	d := &drill{store: store, key: key, ring: &keys.Ring{Store: keep, Prefix: c.Prefix, Shares: c.shares}, threshold: c.threshold,
 		between: time.Duration(c.every) * c.interval, program: c.vault, dir: filepath.Join(c.dir, "vault"), timeout: c.timeout, log: log}
 	return d.run(ctx)
 }

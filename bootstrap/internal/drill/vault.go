@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/bootstrap/internal/offline"
-	"github.com/vaultproof/vaultproof/bootstrap/seal"
 	"github.com/vaultproof/vaultproof/bootstrap/vault"
 	"github.com/vaultproof/vaultproof/pkg/issuer"
 )
@@ -30,18 +29,30 @@ const (
 // trial is the temporary Vault.
 type trial struct {
 	*vault.Client
-	ended <-chan error
+	ended <-chan error // nil until Vault has started
+	// shares and threshold configure its temporary keys like the snapshot's.
+	shares, threshold int
+}
+
+// sealAccess is what a temporary Vault needs for auto-unseal.
+type sealAccess struct {
+	stanza string
+	env    []string
+	proxy  string // the only address to which Vault can connect
 }
 
 // restore returns an error if the snapshot cannot be restored.
 func (d *drill) restore(ctx context.Context, c candidate) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, d.timeout)
 	defer cancel()
-	t, err := d.start(ctx)
-	if err != nil {
-		return untried("starting a temporary Vault", err)
+	t := &trial{shares: c.info.Shares, threshold: c.info.Threshold}
+	if t.threshold == 0 {
+		t.shares, t.threshold = d.ring.Shares, d.threshold
 	}
 	defer func() {
+		if t.ended == nil {
+			return
+		}
 		if err != nil {
 			d.log.Warn("last log lines of the temporary Vault", "log", d.logTail())
 		}
@@ -49,18 +60,11 @@ func (d *drill) restore(ctx context.Context, c candidate) (err error) {
 		for range t.ended { // its files can be deleted once it is gone
 		}
 	}()
-	total, threshold := c.info.Shares, c.info.Threshold
-	if threshold == 0 {
-		total, threshold = d.ring.Shares, d.threshold
-	}
-	if err := t.awaitAnswer(ctx); err != nil {
-		return untried("starting a temporary Vault", err)
-	}
-	if err := t.initialise(ctx, total, threshold, c.path); err != nil {
+	if err := d.seal().restore(ctx, t, c); err != nil {
 		return err
 	}
-	if err := d.open(ctx, t, threshold); err != nil {
-		return err
+	if err := t.await(ctx, t.Active); err != nil {
+		return fmt.Errorf("waiting for the restored Vault to become active: %w", err)
 	}
 	// The snapshot's name identifies the cluster that the data must belong to.
 	id, err := t.Cluster(ctx)
@@ -73,32 +77,44 @@ func (d *drill) restore(ctx context.Context, c candidate) (err error) {
 	return err
 }
 
-// start starts an empty Vault, which ends with ctx.
-func (d *drill) start(ctx context.Context) (*trial, error) {
-	address, err := d.configure()
-	if err != nil {
-		return nil, err
+// start starts an empty Vault, which ends with ctx, and waits until it responds.
+func (d *drill) start(ctx context.Context, t *trial, access sealAccess) error {
+	err := d.launch(ctx, t, access)
+	if err == nil {
+		err = t.awaitAnswer(ctx)
 	}
-	client, err := vault.New(address, d.file("ca.crt"), "localhost")
 	if err != nil {
-		return nil, err
+		return untried("starting a temporary Vault", err)
+	}
+	return nil
+}
+
+func (d *drill) launch(ctx context.Context, t *trial, access sealAccess) error {
+	address, err := d.configure(access.stanza)
+	if err != nil {
+		return err
+	}
+	t.Client, err = vault.New(address, d.file("ca.crt"), "localhost")
+	if err != nil {
+		return err
 	}
 	log, err := os.Create(d.file("log"))
 	if err != nil {
-		return nil, fmt.Errorf("creating the log file: %w", err)
+		return fmt.Errorf("creating the log file: %w", err)
 	}
 	defer log.Close()
 	command := exec.CommandContext(ctx, d.program, "server", "-config="+d.file("vault.hcl"))
 	// Do not inherit the environment, which locates the key store. Vault unpacks an uploaded snapshot in TMPDIR.
 	command.Env = []string{"HOME=" + d.dir, "TMPDIR=" + d.dir, "GOMEMLIMIT=" + os.Getenv("GOMEMLIMIT")}
+	command.Env = append(command.Env, access.env...)
 	// Discard standard output, which may receive audit records.
 	command.Stderr = log
-	ended, err := offline.Start(command)
-	return &trial{Client: client, ended: ended}, err
+	t.ended, err = offline.StartBehind(command, access.proxy)
+	return err
 }
 
 // configure writes the configuration of a Vault that listens only on loopback, and returns its address.
-func (d *drill) configure() (address string, err error) {
+func (d *drill) configure(seal string) (address string, err error) {
 	ca, err := issuer.NewCA("restore drill", 24*time.Hour)
 	if err != nil {
 		return "", err
@@ -134,7 +150,7 @@ storage "raft" {
   # Nothing delays its heartbeats: it is alone.
   performance_multiplier = "1"
 }
-`, api, cluster, d.file("tls.crt"), d.file("tls.key"), d.file("data"))
+%[6]s`, api, cluster, d.file("tls.crt"), d.file("tls.key"), d.file("data"), seal)
 	for name, content := range map[string][]byte{"ca.crt": ca.PEM(), "tls.crt": pair.Cert, "tls.key": pair.Key, "vault.hcl": config} {
 		if err := os.WriteFile(d.file(name), content, 0o600); err != nil {
 			return "", fmt.Errorf("writing the configuration: %w", err)
@@ -162,66 +178,24 @@ func (t *trial) awaitAnswer(ctx context.Context) error {
 	})
 }
 
-// initialise initializes Vault with temporary keys and loads the snapshot. Vault then seals itself, because it lacks
-// the snapshot's keys.
-func (t *trial) initialise(ctx context.Context, shares, threshold int, path string) error {
-	manualKeys, err := t.Init(ctx, shares, threshold)
-	if err != nil {
-		return untried("preparing an empty Vault", err)
-	}
-	defer manualKeys.Wipe()
-	for _, share := range manualKeys.Shares[:threshold] {
-		if _, err := t.Submit(ctx, share); err != nil {
-			return untried("preparing an empty Vault", err)
-		}
-	}
+// load waits until the empty Vault is active, and uploads the snapshot. It returns the empty Vault's cluster ID.
+func (t *trial) load(ctx context.Context, root []byte, path string) (empty string, err error) {
 	if err := t.await(ctx, t.Active); err != nil {
-		return untried("preparing an empty Vault", err)
+		return "", untried("preparing an empty Vault", err)
+	}
+	empty, err = t.Cluster(ctx)
+	if err != nil {
+		return "", untried("preparing an empty Vault", err)
 	}
 	file, err := os.Open(path)
 	if err != nil {
-		return untried("opening the downloaded snapshot", err)
+		return "", untried("opening the downloaded snapshot", err)
 	}
 	defer file.Close()
-	if err := t.LoadSnapshot(ctx, manualKeys.Root, file); err != nil {
-		return fmt.Errorf("loading the snapshot into an empty Vault: %w", err)
+	if err := t.LoadSnapshot(ctx, root, file); err != nil {
+		return "", fmt.Errorf("loading the snapshot into an empty Vault: %w", err)
 	}
-	err = t.await(ctx, func(ctx context.Context) (bool, error) {
-		st, err := t.SealStatus(ctx)
-		return st.Sealed, err
-	})
-	if err != nil {
-		return fmt.Errorf("waiting for Vault to load the snapshot: %w", err)
-	}
-	return nil
-}
-
-// maxKeySets is the number of key combinations to try: all sets of three out of five.
-const maxKeySets = 10
-
-// open unseals Vault with the keys in the key store, and waits until it is active.
-func (d *drill) open(ctx context.Context, t *trial, threshold int) error {
-	unsealer := &seal.Opener{Vault: t.Client, Shares: d.ring, N: d.ring.Shares}
-	defer unsealer.Wipe()
-	st, err := t.SealStatus(ctx)
-	if err != nil {
-		return fmt.Errorf("reading the seal status of the restored Vault: %w", err)
-	}
-	for range maxKeySets {
-		if _, err = unsealer.Open(ctx, threshold, st, time.Now()); !errors.Is(err, seal.ErrWrong) {
-			break // after ErrWrong try the next set; the sidecar tolerates a wrong key too
-		}
-	}
-	switch {
-	case keyStoreFailed(err):
-		return untried("reading the unseal keys from the key store", err)
-	case err != nil:
-		return fmt.Errorf("unsealing the restored Vault: %w", err)
-	}
-	if err := t.await(ctx, t.Active); err != nil {
-		return fmt.Errorf("waiting for the restored Vault to become active: %w", err)
-	}
-	return nil
+	return empty, nil
 }
 
 // await polls until done or until Vault exits. If ctx ends first, it returns the last failure.

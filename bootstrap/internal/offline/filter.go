@@ -26,8 +26,9 @@ const (
 var architectures = map[string]uint32{"amd64": unix.AUDIT_ARCH_X86_64, "arm64": unix.AUDIT_ARCH_AARCH64}
 
 // refuseConnections returns a filter that blocks outbound traffic: connect, TCP Fast Open, connectionless sockets,
-// and io_uring, whose connect bypasses seccomp. Listening, accepting and responding are allowed.
-func refuseConnections() ([]unix.SockFilter, error) {
+// and io_uring, whose connect bypasses seccomp. Listening, accepting and responding are allowed. onConnect is the
+// result for connect, which must not let the kernel run it.
+func refuseConnections(onConnect uint32) ([]unix.SockFilter, error) {
 	arch, known := architectures[runtime.GOARCH]
 	if !known {
 		return nil, errArchitecture
@@ -36,9 +37,9 @@ func refuseConnections() ([]unix.SockFilter, error) {
 		load(offArch), equal(arch, 1, 0), result(refuse),
 		load(offNumber), {Code: unix.BPF_JMP | unix.BPF_JGE | unix.BPF_K, Jf: 1, K: x32}, result(refuse),
 	}
-	for _, call := range []uint32{unix.SYS_CONNECT, unix.SYS_IO_URING_SETUP} {
-		filter = append(filter, equal(call, 0, 1), result(refuse))
-	}
+	filter = append(filter,
+		equal(unix.SYS_CONNECT, 0, 1), result(onConnect),
+		equal(unix.SYS_IO_URING_SETUP, 0, 1), result(refuse))
 	for _, send := range []struct{ call, flags uint32 }{{unix.SYS_SENDTO, 3}, {unix.SYS_SENDMSG, 2}, {unix.SYS_SENDMMSG, 3}} {
 		filter = append(filter, equal(send.call, 0, 4),
 			load(offArgument(send.flags)), unix.SockFilter{Code: unix.BPF_JMP | unix.BPF_JSET | unix.BPF_K, Jf: 1, K: unix.MSG_FASTOPEN},

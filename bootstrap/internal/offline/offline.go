@@ -5,6 +5,7 @@ package offline
 import (
 	"errors"
 	"fmt"
+	"os"
 	"os/exec"
 	"runtime"
 	"syscall"
@@ -15,13 +16,21 @@ import (
 
 // Start starts a command without outbound network access. The channel receives the exit result and is then closed.
 // The command is killed when this process ends.
-func Start(command *exec.Cmd) (ended <-chan error, err error) {
+func Start(command *exec.Cmd) (ended <-chan error, err error) { return StartBehind(command, "") }
+
+// StartBehind is like Start, but every connection that the command opens leads to the proxy at a HOST:PORT, whatever
+// its destination. It requires Linux 5.9.
+func StartBehind(command *exec.Cmd, proxy string) (ended <-chan error, err error) {
 	started, end := make(chan error, 1), make(chan error, 1)
 	go func() {
 		// Both restrictions apply to a thread and its children. The thread is never unlocked, so it exits with this
 		// goroutine and runs no others.
 		runtime.LockOSThread()
-		err := restrict()
+		listener, err := restrict(proxy != "")
+		if listener != nil {
+			defer listener.Close()
+			go redirect(listener, proxy) // on another thread, which is not restricted
+		}
 		if err == nil {
 			if command.SysProcAttr == nil {
 				command.SysProcAttr = &syscall.SysProcAttr{}
@@ -41,24 +50,34 @@ func Start(command *exec.Cmd) (ended <-chan error, err error) {
 	return end, nil
 }
 
-// restrict blocks outbound connections for the calling thread.
-func restrict() error {
+// restrict blocks outbound connections for the calling thread. With notify, the returned file receives each attempt.
+func restrict(notify bool) (listener *os.File, err error) {
 	// An unprivileged process must set no_new_privs before it can restrict itself.
 	if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
-		return fmt.Errorf("setting no_new_privs: %w", err)
+		return nil, fmt.Errorf("setting no_new_privs: %w", err)
 	}
 	if err := landlock(); err != nil {
-		return err
+		return nil, err
 	}
-	filter, err := refuseConnections()
+	onConnect, flags := uint32(refuse), uintptr(0)
+	if notify {
+		onConnect, flags = unix.SECCOMP_RET_USER_NOTIF, unix.SECCOMP_FILTER_FLAG_NEW_LISTENER
+	}
+	filter, err := refuseConnections(onConnect)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	program := unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}
-	if _, _, errno := unix.Syscall(unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER, 0, uintptr(unsafe.Pointer(&program))); errno != 0 {
-		return fmt.Errorf("installing a seccomp filter (the kernel needs CONFIG_SECCOMP_FILTER, and the container's own profile must allow it): %w", errno)
+	fd, _, errno := unix.Syscall(unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER, flags, uintptr(unsafe.Pointer(&program)))
+	if errno != 0 {
+		return nil, fmt.Errorf("installing a seccomp filter (the kernel needs CONFIG_SECCOMP_FILTER, and the container's own profile must allow it): %w", errno)
 	}
-	return nil
+	if !notify {
+		return nil, nil
+	}
+	// Go waits for a nonblocking file in its poller, which Close interrupts.
+	err = unix.SetNonblock(int(fd), true)
+	return os.NewFile(fd, "seccomp"), err
 }
 
 // landlockTCP is the version of Landlock that has rules for TCP, since Linux 6.7.

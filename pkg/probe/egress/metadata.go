@@ -66,6 +66,9 @@ func (t Token) Publish(ctx context.Context, dial func(context.Context) (net.Conn
 // Metadata replaces Google's metadata server for the clients of a proxy. It serves only the token that was published
 // last, which it keeps in memory, and forwards no request.
 type Metadata struct {
+	// Source, if set, is called for each request instead.
+	Source func() (Token, error)
+
 	mu      sync.Mutex
 	token   Token
 	expires time.Time
@@ -85,12 +88,25 @@ func (m *Metadata) Receive(w http.ResponseWriter, r *http.Request) {
 	w.WriteHeader(http.StatusNoContent)
 }
 
-func (m *Metadata) serve(w http.ResponseWriter, r *http.Request) {
+// current returns the token with its remaining TTL.
+func (m *Metadata) current() (Token, error) {
+	if m.Source != nil {
+		return m.Source()
+	}
 	m.mu.Lock()
-	token, seconds := m.token, int64(time.Until(m.expires).Seconds())
-	m.mu.Unlock()
+	defer m.mu.Unlock()
+	token := m.token
+	token.TTL = time.Until(m.expires)
+	return token, nil
+}
+
+func (m *Metadata) serve(w http.ResponseWriter, r *http.Request) {
+	token, err := m.current()
+	seconds := int64(token.TTL.Seconds())
 	_, password, _ := r.BasicAuth()
 	switch {
+	case err != nil:
+		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 	case r.URL.Path != TokenPath || token.Value == "":
 		http.NotFound(w, r) // Google's library then uses its defaults
 	case subtle.ConstantTimeCompare([]byte(password), []byte(token.Password)) != 1:

@@ -1,0 +1,61 @@
+package breakglass
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/vaultproof/vaultproof/pkg/ceremony"
+	"github.com/vaultproof/vaultproof/pkg/custody"
+)
+
+// keysLimit exceeds the size of 255 keys, in bytes.
+const keysLimit = 32 << 10
+
+// givenKeys are the keys that the operator passed.
+type givenKeys [][]byte
+
+func readKeys(path string) (givenKeys, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, fmt.Errorf("opening --keys-file: %w", err)
+	}
+	defer file.Close()
+	text, err := io.ReadAll(io.LimitReader(file, keysLimit+1))
+	if err != nil {
+		return nil, fmt.Errorf("reading --keys-file: %w", err)
+	}
+	keys := bytes.Fields(text)
+	if len(keys) == 0 || len(text) > keysLimit {
+		return nil, fmt.Errorf("--keys-file %s must contain one key per line; with /dev/stdin, use kubectl exec -i", path)
+	}
+	return keys, nil
+}
+
+func (g givenKeys) wipe() {
+	for _, key := range g {
+		clear(key)
+	}
+}
+
+// shares implements ceremony.Shares.
+func (b *breakGlass) shares(ctx context.Context, n int) (keys [][]byte, err error) {
+	if b.given != nil {
+		for _, key := range b.given[:min(n, len(b.given))] {
+			keys = append(keys, bytes.Clone(key)) // the ceremony overwrites them
+		}
+		return keys, nil
+	}
+	stored := ceremony.Custody{Store: b.ring.Store}
+	for i := range b.ring.Shares {
+		stored.Secrets = append(stored.Secrets, b.ring.Share(i))
+	}
+	keys, err = stored.Shares(ctx, n)
+	if errors.Is(err, custody.ErrDenied) {
+		err = fmt.Errorf("%w; if this pod's access to the keys was revoked, pass them in --keys-file", err)
+	}
+	return keys, err
+}

@@ -1,0 +1,88 @@
+package drill
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/vaultproof/vaultproof/bootstrap/restore"
+	"github.com/vaultproof/vaultproof/bootstrap/seal"
+	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
+)
+
+// shamir unseals the temporary Vault with the unseal keys in the key store.
+type shamir struct{ *drill }
+
+func (d shamir) keys() string {
+	return fmt.Sprintf("the unseal keys %s to -%d in the key store", d.ring.Share(0), d.ring.Shares-1)
+}
+
+func (d shamir) fits(ctx context.Context, info snapshot.Info) bool {
+	var shares [][]byte
+	defer func() {
+		for _, s := range shares {
+			clear(s)
+		}
+	}()
+	for i := range d.ring.Shares {
+		if share, err := d.ring.Get(ctx, d.ring.Share(i)); err == nil {
+			shares = append(shares, share)
+		}
+	}
+	opening, err := restore.Opening(info, shares, info.Threshold)
+	return err == nil && opening != nil
+}
+
+func (d shamir) restore(ctx context.Context, t *trial, c candidate) error {
+	if err := d.start(ctx, t, sealAccess{}); err != nil {
+		return err
+	}
+	temporary, err := t.Init(ctx, t.shares, t.threshold)
+	if err != nil {
+		return untried("preparing an empty Vault", err)
+	}
+	defer temporary.Wipe()
+	for _, share := range temporary.Shares[:t.threshold] {
+		if _, err := t.Submit(ctx, share); err != nil {
+			return untried("preparing an empty Vault", err)
+		}
+	}
+	if _, err := t.load(ctx, temporary.Root, c.path); err != nil {
+		return err
+	}
+	// Vault seals itself, because it lacks the snapshot's keys.
+	err = t.await(ctx, func(ctx context.Context) (bool, error) {
+		st, err := t.SealStatus(ctx)
+		return st.Sealed, err
+	})
+	if err != nil {
+		return fmt.Errorf("waiting for Vault to load the snapshot: %w", err)
+	}
+	return d.open(ctx, t)
+}
+
+// maxKeySets is the number of key combinations to try: all sets of three out of five.
+const maxKeySets = 10
+
+// open unseals Vault with the keys in the key store.
+func (d shamir) open(ctx context.Context, t *trial) error {
+	unsealer := &seal.Opener{Vault: t.Client, Shares: d.ring, N: d.ring.Shares}
+	defer unsealer.Wipe()
+	st, err := t.SealStatus(ctx)
+	if err != nil {
+		return fmt.Errorf("reading the seal status of the restored Vault: %w", err)
+	}
+	for range maxKeySets {
+		if _, err = unsealer.Open(ctx, t.threshold, st, time.Now()); !errors.Is(err, seal.ErrWrong) {
+			break // after ErrWrong try the next set; the sidecar tolerates a wrong key too
+		}
+	}
+	switch {
+	case keyStoreFailed(err):
+		return untried("reading the unseal keys from the key store", err)
+	case err != nil:
+		return fmt.Errorf("unsealing the restored Vault: %w", err)
+	}
+	return nil
+}
