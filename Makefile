@@ -20,6 +20,7 @@ ENGINE    ?= terraform
 TARGET    ?=
 VAULT_VERSION ?=
 KUBERNETES    ?=
+SEAL          ?=
 
 # The default location of the official Go archive. It is often missing from PATH, for example under sudo.
 export PATH := $(PATH):/usr/local/go/bin
@@ -46,6 +47,7 @@ PROGRESS := fixtures/setup/progress
 WHICH = $(if $(TARGET),--target $(abspath $(TARGET)),--namespace $(NAMESPACE))
 # CI jobs often export VAULT_VERSION for other tools, which must not stop a run on their own cluster.
 INHERITED_VERSION = $(and $(filter environment,$(origin VAULT_VERSION)),$(findstring -kubeconfig,$(ARGS))$(findstring -context,$(ARGS)))
+WITH_SEAL = $(if $(SEAL),--seal $(SEAL))
 WITH_VERSION = $(if $(VAULT_VERSION),$(if $(INHERITED_VERSION),,--vault-version $(VAULT_VERSION)))
 WITH_KUBERNETES = $(if $(KUBERNETES),--kubernetes-version $(KUBERNETES))
 
@@ -65,7 +67,7 @@ install: tool ## Install the program in PREFIX/bin and its sources in PREFIX/sha
 	install -m 755 $(TOOL) "$(PREFIX)/bin/vaultproof"
 
 certify: tool ## Create the kind cluster and the hardened stack, run the checks, and print the verdict
-	@$(VP) certify $(WHICH) $(WITH_VERSION) $(WITH_KUBERNETES) --profile $(PROFILE) --engine $(ENGINE) --seed $(SEED) --trials $(TRIALS) $(ARGS)
+	@$(VP) certify $(WHICH) $(WITH_SEAL) $(WITH_VERSION) $(WITH_KUBERNETES) --profile $(PROFILE) --engine $(ENGINE) --seed $(SEED) --trials $(TRIALS) $(ARGS)
 
 tenants: ## Create the tenant cluster and run only the tenancy checks (ENGINE=terraform|tofu)
 	$(MAKE) certify PROFILE=tenancy
@@ -89,7 +91,7 @@ asked: tool
 ##@ Local kind cluster
 
 up: tool ## Create the cluster, and deploy Secret Manager, Chaos Mesh and the hardened stack
-	@$(VP) up $(WITH_VERSION) $(WITH_KUBERNETES)
+	@$(VP) up $(WITH_SEAL) $(WITH_VERSION) $(WITH_KUBERNETES)
 
 images: tool ## Build or pull every image (IMAGES=auto|pull|build)
 	@$(VP) images $(WITH_KUBERNETES)
@@ -121,7 +123,7 @@ clean: tool ## Undo leftover faults, then delete the clusters, containers and ar
 
 ##@ Google Kubernetes Engine
 
-gke: tool ## Create a GKE cluster with the hardened stack in an empty project (PROJECT= REGION= HOST=)
+gke: tool ## Create a GKE cluster with the hardened stack in an empty project (PROJECT= REGION= HOST= SEAL=)
 	@deploy/terraform/gke/example/cluster up
 
 gke-down: tool ## Delete that cluster, including Vault's keys and snapshots (DELETE=the project ID)
@@ -135,6 +137,7 @@ DELETE  ?=
 gke gke-down: export PROJECT :=
 gke gke-down: export REGION :=
 gke gke-down: export HOST :=
+gke gke-down: export SEAL :=
 gke gke-down: export DELETE :=
 gke gke-down: export VAULTPROOF := $(abspath $(TOOL))
 gke gke-down: export OUT := $(abspath $(BIN))/gke
@@ -299,6 +302,7 @@ help: ## Show this help
 	  'IMAGES=$(IMAGES)' 'source of the images: auto, pull or build' \
 	  'VAULT_VERSION=$(VAULT_VERSION)' 'Vault version on kind; empty keeps the running one or uses the default' \
 	  'KUBERNETES=$(KUBERNETES)' 'Kubernetes minor version on kind; empty keeps the running one or uses the default' \
+	  'SEAL=$(SEAL)' 'seal on kind: shamir or gcpckms; empty keeps the running one or uses shamir' \
 	  'VERBOSE=$(VERBOSE)' 'yes prints the log and every check' \
 	  'ARGS=' 'more flags, such as ARGS="--run-checks TLS-*"'
 

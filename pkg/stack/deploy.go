@@ -77,7 +77,7 @@ func newDeployment(ctx context.Context, config *rest.Config, opts Options) (d *d
 	if d.client, err = kubernetes.NewForConfig(kube.Fast(config)); err != nil {
 		return nil, fmt.Errorf("creating a Kubernetes client: %w", err)
 	}
-	d.opts, err = withExistingSizes(ctx, d.client, d.opts)
+	d.opts, err = withExisting(ctx, d.client, d.opts)
 	if err != nil {
 		return nil, err
 	}

@@ -100,11 +100,16 @@ func preventPruning(objects kube.Objects) {
 	for _, object := range objects.ClusterScoped() {
 		addAnnotations(object, keepAnnotations)
 	}
+	annotateClaims(objects, keepAnnotations)
+}
+
+// annotateClaims annotates the StatefulSet's volumeClaimTemplates.
+func annotateClaims(objects kube.Objects, annotations map[string]string) {
 	field, _, _ := unstructured.NestedFieldNoCopy(objects.Find("StatefulSet", statefulSetName).Object, "spec", "volumeClaimTemplates")
 	claims, _ := field.([]any)
 	for _, claim := range claims {
 		content, _ := claim.(map[string]any)
-		addAnnotations(&unstructured.Unstructured{Object: content}, keepAnnotations)
+		addAnnotations(&unstructured.Unstructured{Object: content}, annotations)
 	}
 }
 

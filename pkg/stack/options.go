@@ -97,6 +97,10 @@ type Options struct {
 	Sidecar string
 	// Custody is the key store in which the sidecars store the unseal keys.
 	Custody Custody
+	// Seal is [Shamir] or the result of [CloudKMS]. If it is empty, an existing Vault keeps its seal, and a
+	// new one gets Shamir. The seal of existing data cannot be changed. With Cloud KMS, the key store holds
+	// the recovery keys.
+	Seal Seal
 	// Snapshots is the gs://bucket/prefix location for hourly Raft snapshots. The active pod's sidecar
 	// needs permission to read, write and delete objects there. One snapshot per day is restored into
 	// a temporary Vault as a test. If Snapshots is empty, no snapshots are taken.
@@ -142,6 +146,9 @@ func (o Options) withDefaults() (Options, error) {
 	o.Timeout = cmp.Or(o.Timeout, readyTimeout)
 	if v, err := version.ParseSemantic(o.VaultVersion); o.VaultVersion != "" && (err != nil || v.String() != o.VaultVersion || v.BuildMetadata() != "") {
 		return o, fmt.Errorf("invalid Options.VaultVersion %q: use MAJOR.MINOR.PATCH, such as 1.21.4", o.VaultVersion)
+	}
+	if err := o.Seal.Check(); err != nil {
+		return o, fmt.Errorf("Options.Seal: %w", err)
 	}
 	if o.Zones < 0 || o.Zones > Pods {
 		return o, fmt.Errorf("invalid Options.Zones %d: Vault has %d pods, so use 1 to %d zones", o.Zones, Pods, Pods)

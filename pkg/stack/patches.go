@@ -61,8 +61,7 @@ func checkConfigKeys(objects kube.Objects) error {
 	return nil
 }
 
-const onlyShamir = "the sidecar can initialize and unseal Vault only with unseal keys: remove it, or use " +
-	"HashiCorp's chart for auto-unseal"
+const useSealSetting = "the sidecar must know the seal: remove it, and use the setting seal for Cloud KMS"
 
 // checkPatched rejects mistakes that the API server would ignore, or that would show only after a pod was replaced.
 func checkPatched(before, after *unstructured.Unstructured) error {
@@ -93,7 +92,7 @@ func checkPatched(before, after *unstructured.Unstructured) error {
 			}
 			seals := vaulthcl.Load(map[string]string{key: o.Data[key]}).DeclaredSeals
 			if len(seals) > len(seals.OfType("shamir")) {
-				return fmt.Errorf("%s has a seal block, but %s", key, onlyShamir)
+				return fmt.Errorf("%s has a seal block, but %s", key, useSealSetting)
 			}
 		}
 	case *batchv1.CronJob:
@@ -120,7 +119,7 @@ func checkPatchedSet(before *unstructured.Unstructured, set *appsv1.StatefulSet)
 	case len(pod.Containers) == 0 || pod.Containers[0].Name != vaultContainer:
 		return fmt.Errorf("%s must remain the first container", vaultContainer)
 	case slices.ContainsFunc(pod.Containers[0].Env, selectsSeal):
-		return errors.New("VAULT_SEAL_TYPE selects a seal, but " + onlyShamir)
+		return errors.New("VAULT_SEAL_TYPE selects a seal, but " + useSealSetting)
 	case imageOf(pod) != imageOf(original): // it would bypass the check for a downgrade
 		return errors.New("a patch cannot change Vault's image: set the Vault version or the registry instead")
 	case len(set.Spec.VolumeClaimTemplates) == 0 || slices.ContainsFunc(set.Spec.VolumeClaimTemplates, unlabeled):

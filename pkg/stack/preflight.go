@@ -33,7 +33,7 @@ func Lacks(ctx context.Context, config *rest.Config, opts Options) ([]error, err
 	if err != nil {
 		return nil, fmt.Errorf("creating a Kubernetes client: %w", err)
 	}
-	opts, err = withExistingSizes(ctx, client, opts)
+	opts, err = withExisting(ctx, client, opts)
 	if err != nil {
 		return nil, err
 	}
@@ -112,6 +112,7 @@ func preflightProblems(ctx context.Context, client kubernetes.Interface, opts Op
 		func() ([]error, error) { return checkNamespace(ctx, client, opts) },
 		func() ([]error, error) { return checkUpgrade(ctx, client, opts.Namespace) },
 		func() ([]error, error) { return checkVersion(ctx, client, opts, objects) },
+		func() ([]error, error) { return checkSeal(ctx, client, opts) },
 		func() ([]error, error) { return checkNodes(ctx, client, opts, set) },
 		func() ([]error, error) { return checkStorage(ctx, client, set) },
 		func() ([]error, error) { return checkVolumeSizes(ctx, client, opts, set) },

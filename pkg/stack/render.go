@@ -46,13 +46,16 @@ func render(opts Options, f facts) (kube.Objects, error) {
 	return complete(objects, opts, f)
 }
 
-// complete adds the generated objects, the managed-by label and the checksum to assembled objects.
+// complete adds the generated objects, the seal, the managed-by label and the checksum to assembled objects.
 func complete(objects kube.Objects, opts Options, f facts) (kube.Objects, error) {
 	added, err := runtimeObjects(opts, f)
 	if err != nil {
 		return nil, err
 	}
 	objects = append(objects, added...)
+	if err := applySeal(objects, opts); err != nil {
+		return nil, err
+	}
 	objects.Manage()
 	sum, err := checksum(objects, opts.Sidecar+opts.VaultBuild)
 	if err != nil {

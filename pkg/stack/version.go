@@ -145,7 +145,7 @@ func RenderFor(ctx context.Context, client kubernetes.Interface, opts Options) (
 	if err != nil {
 		return nil, err
 	}
-	opts, err = withExistingSizes(ctx, client, opts)
+	opts, err = withExisting(ctx, client, opts)
 	if err != nil {
 		return nil, err
 	}

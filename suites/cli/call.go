@@ -18,6 +18,7 @@ import (
 	"github.com/vaultproof/vaultproof/fixtures/environment"
 	"github.com/vaultproof/vaultproof/fixtures/images"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/stack"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/console"
 	"github.com/vaultproof/vaultproof/suites/internal/fill"
@@ -56,6 +57,7 @@ type Call struct {
 
 	imageMode                       images.Mode
 	vaultVersion, kubernetesVersion string
+	seal                            string
 	output                          format
 	verbose                         bool
 
@@ -83,6 +85,9 @@ func newCall(stdout, stderr io.Writer) *Call {
 	flags.Var(parsed(&c.Engine, images.ParseEngine), "engine", "`TOOL` that provisions tenants: terraform or tofu")
 	flags.Var(optional(&c.vaultVersion, images.CheckVaultVersion), "vault-version",
 		"`VERSION` of the Vault that vaultproof deploys (default: an existing Vault keeps its version, and a new one gets "+images.DefaultVault+")")
+	flags.Var(optional(&c.seal, environment.CheckSeal), "seal",
+		"`SEAL` of the Vault that vaultproof deploys: shamir, or gcpckms://KEY for a Cloud KMS key; on kind, gcpckms selects a "+
+			"test key (default: an existing Vault keeps its seal, and a new one gets shamir)")
 	flags.Var(optional(&c.kubernetesVersion, images.CheckKubernetesVersion), "kubernetes-version",
 		"minor `VERSION` of Kubernetes on the kind cluster, from "+images.KubernetesRange()+
 			"; a cluster with another version is recreated (default: an existing cluster keeps its version, and a new one gets "+images.DefaultKubernetes+")")
@@ -137,7 +142,7 @@ func (c *Call) newEnvironment() (*environment.Environment, error) {
 		Cluster: c.Cluster, Images: c.imageMode, VaultVersion: c.vaultVersion, KubernetesVersion: c.kubernetesVersion,
 		Registry: c.Registry, Artifacts: c.Artifacts, Kubeconfig: c.options.Kubeconfig, Context: c.options.Context,
 		Log: slog.Default(), Progress: c.console.Progress(), Notices: c.console.Notices(), Phases: c.console,
-		Startup: lint.Startup{},
+		Startup: lint.Startup{}, Seal: stack.Seal(c.seal),
 	})
 }
 

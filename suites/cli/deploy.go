@@ -13,7 +13,7 @@ import (
 const stackNamespaceUsage = "Vault's `NAMESPACE` (default: " + stack.DefaultNamespace + ")"
 
 func (c *Call) deployCommand() *cobra.Command {
-	opts := environment.DeployOptions{Out: c.Out, Flags: standardFlags(c.shared, "namespace", "registry", "vault-version", "custody-endpoint")}
+	opts := environment.DeployOptions{Out: c.Out, Flags: standardFlags(c.shared, "namespace", "registry", "vault-version", "seal", "custody-endpoint")}
 	var example, printObjects bool
 	cmd := &cobra.Command{
 		Use:   "deploy",
@@ -65,5 +65,5 @@ except with --print-objects.`,
 	addStandardFlags(cmd.Flags(), opts.Flags, environment.AddDeployFlags)
 	c.useAs(cmd, "namespace", stackNamespaceUsage)
 	c.useAs(cmd, "custody-endpoint", "`HOST:PORT` at which the pods reach a server with the Secret Manager API (default: Google's)")
-	return c.use(cmd, "kubeconfig", "context", "registry", "vault-version")
+	return c.use(cmd, "kubeconfig", "context", "registry", "vault-version", "seal")
 }

@@ -25,7 +25,7 @@ var flagGroups = []struct{ title, names string }{
 	{"Report flags", "artifacts keep json junit evidence key metrics-file pushgateway webhook"},
 	{"Manifest flags", "manifests base chart release allow-privileged keep-sandbox"},
 	{"Image flags", "vault-version registry digests images prober-image"},
-	{"Local kind cluster flags", "cluster kubernetes-version fill patches kind-cluster custody-admin"},
+	{"Local kind cluster flags", "cluster kubernetes-version seal fill patches kind-cluster custody-admin"},
 	{"Tenancy flags", "tenant-kubeconfig engine terraform terraform-mirror"},
 }
 

@@ -56,6 +56,9 @@ func (c *Call) checkKindFlags() error {
 	if c.vaultVersion != "" && c.cmd.Name() == certifyName {
 		return usageErrorf("--vault-version selects the Vault on the kind cluster and cannot be used with --kubeconfig or --context: omit it to test the Vault that runs in your cluster")
 	}
+	if c.seal != "" && c.cmd.Name() == certifyName {
+		return usageErrorf("--seal selects the seal of the stack on the kind cluster and cannot be used with --kubeconfig or --context: omit it to test the Vault that runs in your cluster")
+	}
 	if c.kubernetesVersion != "" && c.cmd.Name() == certifyName {
 		return usageErrorf("--kubernetes-version selects the version of the kind cluster and cannot be used with --kubeconfig or --context: omit it to test your cluster as it is")
 	}
@@ -84,7 +87,7 @@ func (c *Call) checkKindFlags() error {
 var (
 	manifestOnlyFlags = []string{"allow-privileged", "keep-sandbox", "base", "chart", "release"}
 	notManifestFlags  = strings.Fields(`target token-file token-from-env custody-endpoint custody-admin kind-cluster tenant-kubeconfig
-		to from-snapshot allow-seal-access seal-secret seal-address test-command require-keys`)
+		seal to from-snapshot allow-seal-access seal-secret seal-address test-command require-keys`)
 )
 
 // checkManifestFlags refuses to run manifests anywhere but on the kind cluster.

@@ -17,7 +17,7 @@ Parts that are up to date are left unchanged. Requires Linux and Docker.`,
 			Example: "  vaultproof up",
 			Args:    noArgs,
 			RunE:    c.lockedAction(c.setUp(func(ctx context.Context) error { return c.Env.Up(ctx) })),
-		}), kindFlags...), "vault-version", "kubernetes-version"),
+		}), kindFlags...), "vault-version", "seal", "kubernetes-version"),
 		c.use(&cobra.Command{
 			Use:     "kubeconfig",
 			Short:   "Print the path of the kind cluster's kubeconfig",

@@ -76,7 +76,7 @@ func RunSuites(t *testing.T) {
 	case *kindFlag:
 		runOnKind(t, run)
 	case setupFlags != (Options{}):
-		t.Fatal("--vault-version, --manifests and --keep-cluster set up the kind cluster: add --kind, or omit them")
+		t.Fatal("--vault-version, --seal, --manifests and --keep-cluster set up the kind cluster: add --kind, or omit them")
 	case optionsOf(run).selection().IsUserCluster() || selectsClusterImplicitly():
 		suites.Run(t)
 	default:

@@ -36,6 +36,7 @@ func init() {
 func setupFlagSet() *flag.FlagSet {
 	set := flag.NewFlagSet("", flag.ContinueOnError)
 	set.StringVar(&setupFlags.VaultVersion, "vault-version", "", "`VERSION` of Vault to deploy, such as 1.21.4")
+	set.StringVar((*string)(&setupFlags.Seal), "seal", "", "`SEAL` of the hardened stack: shamir, or gcpckms on kind")
 	set.StringVar(&setupFlags.Manifests, "manifests", "",
 		"`PATH` of rendered manifests to run on kind instead of the hardened stack")
 	set.BoolVar(&setupFlags.Keep, "keep-cluster", false, "leave the kind cluster running for the next test")
@@ -58,6 +59,7 @@ func parseSetupFlags() {
 // withFlags returns the options with the flags' values for those that are not set.
 func (o Options) withFlags() Options {
 	o.VaultVersion = cmp.Or(o.VaultVersion, setupFlags.VaultVersion)
+	o.Seal = cmp.Or(o.Seal, setupFlags.Seal)
 	o.Manifests = cmp.Or(o.Manifests, setupFlags.Manifests)
 	o.Keep = o.Keep || setupFlags.Keep
 	return o

@@ -31,6 +31,9 @@ type Options struct {
 	TokenFromEnv bool
 	// VaultVersion is the version to deploy, such as 1.21.4.
 	VaultVersion string
+	// Seal is the seal of the hardened stack: "shamir", or "gcpckms://" and the name of a Cloud KMS key. On kind,
+	// "gcpckms" selects a test key. By default, an existing stack keeps its seal.
+	Seal stack.Seal
 	// Registry mirrors the official images.
 	Registry string
 	// Fill adds synthetic data to the Vault on kind until it has a size: the path of an audit's report.json, counts such
@@ -82,6 +85,8 @@ func (o Options) validate() error {
 		return errors.New("Options.TokenFile and TokenFromEnv are for an existing Vault: set Context or Kubeconfig, and omit Stack")
 	case existing && o.VaultVersion != "":
 		return errors.New("Options.VaultVersion does not change an existing Vault: omit it, or set Stack")
+	case o.Seal != "" && (existing || o.Manifests != ""):
+		return errors.New("Options.Seal applies only to the hardened stack: omit it, or use kind without Manifests, or set Stack")
 	case onKind && o.Manifests == "" && o.Namespace != "" && o.Namespace != stack.DefaultNamespace:
 		return errors.New("the stack on kind is always in namespace " + stack.DefaultNamespace + ": omit Options.Namespace")
 	case o.RecoveryTimeout < 0 || o.RecoveryTimeout > maxRecoveryTimeout:

@@ -103,7 +103,7 @@ func (o Options) vault() Options {
 	o = o.withFlags()
 	return Options{
 		Stack: o.Stack, Manifests: o.Manifests, Namespace: o.Namespace, TargetFile: o.TargetFile,
-		VaultVersion: o.VaultVersion, Fill: o.Fill, Patches: o.Patches,
+		VaultVersion: o.VaultVersion, Seal: o.Seal, Fill: o.Fill, Patches: o.Patches,
 		TokenFile: o.TokenFile, TokenFromEnv: o.TokenFromEnv,
 	}
 }

@@ -74,7 +74,8 @@ type Vault struct {
 // waits while another test or a run uses the cluster. If t, a parent of t, [Main] or [Setup] has started that Vault,
 // Start returns it. It prints its setup log if slog's default logger has the debug level.
 //
-// The flags --vault-version, --manifests and --keep-cluster of the test binary set those options if opts does not.
+// The flags --vault-version, --seal, --manifests and --keep-cluster of the test binary set those options if opts does
+// not.
 func Start(t T, opts Options) *Vault {
 	t.Helper()
 	if outer := findSession(t, &opts); outer != nil && opts.validate() == nil {
@@ -120,7 +121,7 @@ func (v *Vault) setUp(ctx context.Context) (err error) {
 	}
 	v.scope.later(func(context.Context) error { out.Close(); return nil })
 	v.env, err = environment.New(environment.Options{
-		Images: images.Auto, VaultVersion: o.VaultVersion, Registry: o.Registry, Artifacts: v.run.Artifacts,
+		Images: images.Auto, VaultVersion: o.VaultVersion, Seal: o.Seal, Registry: o.Registry, Artifacts: v.run.Artifacts,
 		Kubeconfig: o.Kubeconfig, Context: o.Context, LeaveMachine: !o.SetUpMachine,
 		Log: out.Logger(), Progress: out.Progress(), Notices: out.Notices(), Phases: out, Startup: lint.Startup{},
 	})

@@ -124,7 +124,14 @@ spec:
             - |
               cd /vault/data || exit 1
               if [ -e bootstrap/rebuild ]; then
-                if [ -e bootstrap/fresh ]; then
+                # With auto-unseal, another client could have called sys/init first and written data.
+                if [ -n "$KMS_KEY" ] && grep -qs '"purpose":"init"' bootstrap/fresh; then
+                  aside=abandoned-$(stat -c %Y bootstrap/rebuild)
+                  echo "moving storage whose keys were lost to $aside, as the bootstrap sidecar asked"
+                  mkdir -p "$aside" || exit 1
+                  for file in vault.db raft; do [ ! -e $file ] || mv $file "$aside" || exit 1; done
+                  sync || exit 1
+                elif [ -e bootstrap/fresh ]; then
                   echo "emptying storage that was never opened, as the bootstrap sidecar asked"
                   rm -rf vault.db raft && sync || exit 1
                 fi
@@ -184,12 +191,20 @@ spec:
               served=$(cat /vault/tls/tls.crt) || exit 1
               audit=/vault/audit/audit.log
               rm -f /run/handover/hung /run/handover/active /run/handover/former
+              # A Vault with auto-unseal would ignore a hold, and exits if it cannot reach its key. It
+              # therefore starts only after the sidecar has checked both, and removed this file.
+              if [ -n "$KMS_KEY" ]; then
+                trap 'exit 143' TERM
+                echo > /run/handover/waiting || exit 1
+                while [ -e /run/handover/waiting ]; do sleep 0.05; done
+                trap - TERM
+              fi
               closed=
               touched=
               draining=0
               alone=0
               all_unsealed() {
-                for peer in $(awk -F'"' '/^ *leader_api_addr/ {print $2}' /tmp/vault.hcl); do
+                for peer in ${VAULT_PODS:-$(awk -F'"' '/^ *leader_api_addr/ {print $2}' /tmp/vault.hcl)}; do
                   VAULT_CLIENT_TIMEOUT=2 VAULT_MAX_RETRIES=0 /bin/vault status -address="$peer" >/dev/null 2>&1 || return 1
                 done
               }
@@ -239,8 +254,9 @@ spec:
                 fi
               done &
               # The sidecar requests a reload after an unseal, which lets Raft elect a leader at once.
+              # With auto-unseal, it also stops a sealed Vault, which unseals itself only when it starts.
               if [ -p /run/handover/reload ]; then
-                while read -r _ && kill -HUP $vault; do :; done <> /run/handover/reload &
+                while read -r signal && kill -"${signal:-HUP}" $vault; do :; done <> /run/handover/reload &
               fi
               # The loop and the preStop hook change this copy.
               cp /vault/config/vault.hcl /tmp/vault.hcl || exit 1

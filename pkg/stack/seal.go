@@ -1,0 +1,107 @@
+package stack
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
+
+	"github.com/vaultproof/vaultproof/pkg/custody"
+)
+
+// Seal selects how Vault is unsealed: [Shamir], or gcpckms:// followed by the resource name of a Cloud KMS key.
+type Seal string
+
+// Shamir is the seal whose unseal keys the sidecar reads from the key store.
+const Shamir Seal = "shamir"
+
+const (
+	kmsScheme = "gcpckms://"
+	// sealField in ConfigMap vault-custody and sealAnnotation on the PVCs record a seal other than Shamir.
+	sealField      = "seal"
+	sealAnnotation = "vaultproof.dev/seal"
+)
+
+// CloudKMS returns the seal for a key, given as projects/PROJECT/locations/LOCATION/keyRings/RING/cryptoKeys/KEY.
+func CloudKMS(key string) Seal { return Seal(kmsScheme + key) }
+
+// Check returns an error if the seal is neither valid nor empty.
+func (s Seal) Check() error {
+	if s == "" || s == Shamir {
+		return nil
+	}
+	name, found := strings.CutPrefix(string(s), kmsScheme)
+	if !found {
+		return fmt.Errorf("invalid seal %.200q: use %s, or %s", string(s), Shamir,
+			CloudKMS("projects/PROJECT/locations/LOCATION/keyRings/RING/cryptoKeys/KEY"))
+	}
+	_, err := custody.ParseKMSKey(name)
+	return err
+}
+
+// Key returns the Cloud KMS key of a valid seal, if it has one.
+func (s Seal) Key() (key custody.KMSKey, found bool) {
+	key, err := custody.ParseKMSKey(strings.TrimPrefix(string(s), kmsScheme))
+	return key, err == nil
+}
+
+// DeployedSeal returns the seal of the stack in a namespace, even if only its PVCs or its key store settings remain,
+// and whether it has PVCs. It returns Shamir if there is no stack.
+func DeployedSeal(ctx context.Context, client kubernetes.Interface, namespace string) (seal Seal, hasData bool, err error) {
+	claims, err := client.CoreV1().PersistentVolumeClaims(namespace).List(ctx, ours)
+	if apierrors.IsForbidden(err) {
+		_, err = client.AppsV1().StatefulSets(namespace).Get(ctx, statefulSetName, metav1.GetOptions{})
+		hasData = !apierrors.IsNotFound(err)
+	} else if err != nil {
+		return "", false, fmt.Errorf("reading the seal of the PVCs in namespace %s: %w", namespace, err)
+	} else {
+		for _, claim := range claims.Items {
+			if strings.HasPrefix(claim.Name, "data-"+statefulSetName+"-") {
+				seal, hasData = cmp.Or(seal, Seal(claim.Annotations[sealAnnotation])), true
+			}
+		}
+	}
+	if seal != "" {
+		return seal, hasData, seal.Check()
+	}
+	settings, err := client.CoreV1().ConfigMaps(namespace).Get(ctx, custodyMap, metav1.GetOptions{})
+	if apierrors.IsNotFound(err) {
+		return Shamir, hasData, nil
+	}
+	if err != nil {
+		return "", hasData, fmt.Errorf("reading the seal in ConfigMap %s/%s: %w", namespace, custodyMap, err)
+	}
+	seal = cmp.Or(Seal(settings.Data[sealField]), Shamir)
+	return seal, hasData, seal.Check()
+}
+
+// withExisting fills in what an existing stack keeps: its sizes, and its seal unless one is requested.
+func withExisting(ctx context.Context, client kubernetes.Interface, opts Options) (Options, error) {
+	if opts.Seal == "" {
+		seal, _, err := DeployedSeal(ctx, client, opts.Namespace)
+		if err != nil && !apierrors.IsForbidden(err) { // the permission check reports Forbidden
+			return opts, err
+		}
+		opts.Seal = seal
+	}
+	return withExistingSizes(ctx, client, opts)
+}
+
+// checkSeal reports a change of the seal on existing data.
+func checkSeal(ctx context.Context, client kubernetes.Interface, opts Options) ([]error, error) {
+	deployed, hasData, err := DeployedSeal(ctx, client, opts.Namespace)
+	switch {
+	case apierrors.IsForbidden(err): // reported by the permission check
+		return nil, nil
+	case err != nil || !hasData || opts.Seal == "" || opts.Seal == deployed:
+		return nil, err
+	}
+	return []error{fmt.Errorf("the data in namespace %s has the seal %s, and Vault could not unseal it with %s, so nothing "+
+		"was deployed; vaultproof does not migrate seals: keep the existing seal, or deploy a new Vault in another "+
+		"namespace. If you no longer need the data, first run `vaultproof remove --data --keys`",
+		opts.Namespace, deployed, opts.Seal)}, nil
+}
