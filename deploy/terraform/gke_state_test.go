@@ -2,6 +2,7 @@ package terraform
 
 import (
 	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -182,5 +183,20 @@ func TestChangesThatWouldLoseKeysOrSnapshotsFailThePlan(t *testing.T) {
 				t.Errorf("the plan with %q does not report %q:\n%s", c.variables, message, runs["change"].errors)
 			}
 		}
+	}
+}
+
+func TestRevocationRemovesOnlyTheBindingsOfTheRecoveryKeys(t *testing.T) {
+	m := copyOf(t, GKE+"/example")
+	runs := m.runAfterHeader("example.tftest.hcl",
+		applyCloudKMS+planBlock("revoke", "seal = \"gcpckms\"\nrevoke_recovery_key_access = true"))
+	var want []string
+	for i := range 5 {
+		binding := fmt.Sprintf(`module.gke.google_secret_manager_secret_iam_member.vault["vault-unseal-share-%d"]`, i)
+		want = append(want, "delete "+binding)
+	}
+	changes := runs["revoke"].changes(t)
+	if !slices.Equal(changes, want) {
+		t.Errorf("the revocation plans %q, want %q", changes, want)
 	}
 }

@@ -77,7 +77,11 @@ resource "google_project_iam_custom_role" "keeper" {
 }
 
 resource "google_secret_manager_secret_iam_member" "vault" {
-  for_each = google_secret_manager_secret.custody
+  # Shamir's unseal keys are never revoked, even if -target skips the precondition of the output seal.
+  for_each = {
+    for id, secret in google_secret_manager_secret.custody : id => secret
+    if !(local.auto_unseal && var.revoke_recovery_key_access && startswith(id, "${var.name}-unseal-share-"))
+  }
 
   project   = var.project
   secret_id = each.value.secret_id

@@ -32,6 +32,10 @@ output "seal" {
 
   # Before Terraform 1.9, a variable's validation cannot refer to another variable.
   precondition {
+    condition     = local.auto_unseal || !var.revoke_recovery_key_access
+    error_message = "revoke_recovery_key_access requires seal = \"gcpckms\". With Shamir, those secrets hold the unseal keys, which Vault's pods read at every restart."
+  }
+  precondition {
     condition     = local.auto_unseal || var.seal_key_location == null
     error_message = "seal_key_location requires seal = \"gcpckms\". To keep Shamir's unseal keys in a second region, set secret_replica_regions."
   }

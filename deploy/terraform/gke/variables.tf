@@ -167,6 +167,13 @@ variable "seal_key_rotation_days" {
   }
 }
 
+variable "revoke_recovery_key_access" {
+  description = "Whether to revoke all permissions of Vault's pods and the restore drill on the recovery keys. Requires the gcpckms seal. Set it only after Vault is initialized, because the sidecar must store the keys first. Break-glass access then requires the keys from an operator."
+  type        = bool
+  default     = false
+  nullable    = false
+}
+
 variable "secret_replica_regions" {
   description = "Regions that store a replica of the keys and tokens, in addition to region. Set it before the first apply: a secret's replication cannot change later, so a change fails the plan instead of deleting the secrets, even if protected is false."
   type        = set(string)

@@ -69,6 +69,8 @@ module "gke" {
   secret_replica_regions = var.secret_replica_regions
   snapshot_location      = var.snapshot_location
 
+  revoke_recovery_key_access = var.revoke_recovery_key_access
+
   nightly      = var.nightly
   tests        = true
   test_runners = var.test_runners

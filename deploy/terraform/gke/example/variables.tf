@@ -50,6 +50,12 @@ variable "seal_key_rotation_days" {
   default     = null
 }
 
+variable "revoke_recovery_key_access" {
+  description = "Whether to revoke the pods' access to the recovery keys, after Vault is initialized. See the gke module."
+  type        = bool
+  default     = false
+}
+
 variable "secret_replica_regions" {
   description = "Additional regions that store the keys and tokens. They cannot change later. See the gke module."
   type        = set(string)

@@ -61,6 +61,14 @@ run "cloud_kms" {
   }
 }
 
+run "revoking_the_unseal_keys" {
+  command = plan
+  variables {
+    revoke_recovery_key_access = true
+  }
+  expect_failures = [output.seal]
+}
+
 run "second_region" {
   command = plan
   variables {
