@@ -15,6 +15,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/trial"
+	"github.com/vaultproof/vaultproof/suites/internal/sidecar"
 )
 
 const (
@@ -73,6 +74,14 @@ var _ = conformance.Assert(boot02, conformance.Conformance, func(ctx ginkgo.Spec
 	r.Measure("first_start_ms", float64(time.Since(recovered).Milliseconds()))
 
 	r.By("reading the order of calls in the key store's log")
+	if !sidecar.SealOf(r.Target, r.Traits).ReadsKeys() { // such a Vault unseals itself before its keys are stored
+		_, err = tw.helpers().WaitPod(ctx, tw.pod.Name, firstStart, func(pod *corev1.Pod) (bool, error) {
+			return target.PodReady(pod), nil
+		})
+		if err != nil {
+			return fmt.Errorf("pod %s is not Ready %s after its Vault unsealed itself: %w", tw.pod.Name, firstStart, err)
+		}
+	}
 	g.Expect(r.CustodySwitch.Calls(ctx, began)).To(havePreflightBeforeKeys(tw.prefix))
 	return nil
 })

@@ -13,6 +13,7 @@ import (
 	"github.com/vaultproof/vaultproof/fixtures/lab"
 	"github.com/vaultproof/vaultproof/pkg/bounded"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/suites/internal/sidecar"
 	"github.com/vaultproof/vaultproof/suites/labpod"
 )
 
@@ -26,11 +27,15 @@ func crashMatrix(ctx context.Context, r *conformance.Case, build string) (lab.Ma
 	if err != nil {
 		return lab.Matrix{}, err
 	}
-	if m, path := findMatrix(build, versions.Vault, proofs(r)); path != "" {
+	seal, flags := "", []string{"-workers", strconv.Itoa(matrixWorkers)}
+	if !sidecar.SealOf(r.Target, r.Traits).ReadsKeys() {
+		seal, flags = lab.KMSSeal, append(flags, "-kms")
+	}
+	if m, path := findMatrix(build, versions.Vault, seal, proofs(r)); path != "" {
 		r.Note("reusing the crash matrix of this sidecar build from %s", path)
 		return m, saveMatrix(r, m)
 	}
-	m, err := query(ctx, r)
+	m, err := query(ctx, r, flags)
 	if err != nil {
 		return m, err
 	}
@@ -38,8 +43,8 @@ func crashMatrix(ctx context.Context, r *conformance.Case, build string) (lab.Ma
 }
 
 // query tests all cells in a lab pod and marks them with the ID of this run.
-func query(ctx context.Context, r *conformance.Case) (m lab.Matrix, err error) {
-	raw, err := labpod.Run(ctx, r, "matrix", "-workers", strconv.Itoa(matrixWorkers))
+func query(ctx context.Context, r *conformance.Case, flags []string) (m lab.Matrix, err error) {
+	raw, err := labpod.Run(ctx, r, "matrix", flags...)
 	if err != nil {
 		return m, err
 	}
@@ -78,12 +83,12 @@ func proofs(r *conformance.Case) []string {
 // largestMatrix is the size limit of a crash matrix file, in bytes. A complete matrix is 200 KiB.
 const largestMatrix = 16 << 20
 
-// findMatrix returns the latest complete, passing matrix for a sidecar build and a Vault version.
-func findMatrix(build, vault string, paths []string) (found lab.Matrix, path string) {
+// findMatrix returns the latest complete, passing matrix for a sidecar build, a Vault version and a seal.
+func findMatrix(build, vault, seal string, paths []string) (found lab.Matrix, path string) {
 	for _, path := range slices.Backward(paths) {
 		raw, err := bounded.ReadFile(path, largestMatrix)
 		var m lab.Matrix
-		if err != nil || json.Unmarshal(raw, &m) != nil || m.Lab == unstamped || !matchesVaultVersion(m, vault) {
+		if err != nil || json.Unmarshal(raw, &m) != nil || m.Lab == unstamped || m.Seal != seal || !matchesVaultVersion(m, vault) {
 			continue
 		}
 		if passed, _ := recoverFromEveryCrash(build).Match(m); passed {

@@ -52,11 +52,11 @@ func TestFindMatrix(t *testing.T) {
 	write("6", func(m *lab.Matrix) { m.Lab = unstamped })
 	write("7", func(m *lab.Matrix) { m.Vault = "Vault v1.21.10" })
 	r := &conformance.Case{Dir: filepath.Join(runs, "8")}
-	if m, path := findMatrix("b1", "1.21.1", proofs(r)); path != filepath.Join(runs, "2", matrixFile) || m.Vault != "Vault v1.21.1 (2)" {
+	if m, path := findMatrix("b1", "1.21.1", "", proofs(r)); path != filepath.Join(runs, "2", matrixFile) || m.Vault != "Vault v1.21.1 (2)" {
 		t.Errorf("got the matrix in %q, want the latest complete one for this build and Vault version", path)
 	}
 	for build, vault := range map[string]string{"b3": "1.21.1", "b1": "1.20.4"} {
-		if _, path := findMatrix(build, vault, proofs(r)); path != "" {
+		if _, path := findMatrix(build, vault, "", proofs(r)); path != "" {
 			t.Errorf("%s counts for build %s with Vault %s, which it did not try", path, build, vault)
 		}
 	}
@@ -66,7 +66,10 @@ func TestFindMatrix(t *testing.T) {
 	if err := os.Rename(filepath.Join(runs, "1", matrixFile), proof); err != nil {
 		t.Fatal(err)
 	}
-	if _, path := findMatrix("b1", "1.21.1", proofs(r)); path != proof {
+	if _, path := findMatrix("b1", "1.21.1", lab.KMSSeal, proofs(r)); path != "" {
+		t.Errorf("the matrix %s of a Shamir seal was accepted for Cloud KMS", path)
+	}
+	if _, path := findMatrix("b1", "1.21.1", "", proofs(r)); path != proof {
 		t.Errorf("the matrix in %q, want the one in %s", path, proof)
 	}
 }

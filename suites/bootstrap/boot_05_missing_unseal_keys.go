@@ -15,6 +15,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/trial"
+	"github.com/vaultproof/vaultproof/suites/internal/sidecar"
 )
 
 const (
@@ -31,11 +32,12 @@ var boot05 = conformance.Check{
 	NotIn:     conformance.ProfileAny,
 	Assertion: "if unseal keys are missing from the key store, Vault is not reinitialized, the pod is not Ready, and a log message names the missing secrets",
 	Source:    "bank-vaults#352; hashicorp/vault#5795",
-	Observe:   "disables unseal keys until too few remain, restarts a standby, and reads its seal status, readiness and sidecar log; compares the cluster_id and the secret versions before and after",
-	Timeout:   responseTimeout + lostFor + recoveryTimeout + trial.HealthyTimeout + 2*time.Minute,
-	Untimed:   conformance.DisabledKeys,
-	Breaks:    "disables unseal keys in Secret Manager, and restarts a standby",
-	Duration:  29 * time.Second,
+	Observe: "disables unseal keys until too few remain, restarts a standby, and reads its seal status, readiness and sidecar log; compares the cluster_id and the secret versions before and after. " +
+		"With a Cloud KMS seal, the standby must instead become healthy without the recovery keys",
+	Timeout:  responseTimeout + lostFor + recoveryTimeout + trial.HealthyTimeout + 2*time.Minute,
+	Untimed:  conformance.DisabledKeys,
+	Breaks:   "disables unseal keys in Secret Manager, and restarts a standby",
+	Duration: 29 * time.Second,
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskData,
 		Problem: "Missing unseal keys are not reported",
@@ -59,11 +61,15 @@ var _ = conformance.Assert(boot05, conformance.Conformance, func(ctx ginkgo.Spec
 	r.By("restarting the standby %s", pod)
 	conformance.Prepare(restartPod(ctx, r, pod))
 
-	r.By("verifying that it stays sealed, is not Ready, and logs the missing secrets")
-	g.Expect(watchSealFor(ctx, r.Target, pod, lostFor)).To(staySealed(pod))
-	g.Expect(ready(ctx, r.Target, pod)).To(BeFalse(),
-		conformance.Because("pod %s is Ready although Vault is sealed because unseal keys are missing, want Ready=false", pod))
-	g.Expect(containerLog(ctx, r.Target, pod, r.Target.SidecarContainer, time.Time{})).To(nameMissingSecrets(pod, keys.Secrets))
+	if sidecar.SealOf(r.Target, r.Traits).ReadsKeys() {
+		expectBlocked(ctx, g, r, pod, keys.Secrets)
+	} else {
+		r.By("verifying that it unseals itself without the recovery keys")
+		r.PassesAs("a pod restarts without the recovery keys")
+		if _, err := r.WaitHealthy(ctx, trial.HealthyTimeout); err != nil {
+			return fmt.Errorf("pod %s did not recover from a restart while the recovery keys were disabled: %w", pod, err)
+		}
+	}
 
 	r.By("enabling the unseal keys and waiting for Vault to be healthy")
 	conformance.Prepare(loss.Undo(ctx))
@@ -81,6 +87,15 @@ var _ = conformance.Assert(boot05, conformance.Conformance, func(ctx ginkgo.Spec
 	g.Expect(r.Target.CustodyVersions(ctx)).To(haveSameVersions(pod, versions))
 	return nil
 })
+
+// expectBlocked verifies the state of a pod that cannot be unsealed without the secrets.
+func expectBlocked(ctx context.Context, g Gomega, r *conformance.Case, pod string, secrets []string) {
+	r.By("verifying that it stays sealed, is not Ready, and logs the missing secrets")
+	g.Expect(watchSealFor(ctx, r.Target, pod, lostFor)).To(staySealed(pod))
+	g.Expect(ready(ctx, r.Target, pod)).To(BeFalse(),
+		conformance.Because("pod %s is Ready although Vault is sealed because unseal keys are missing, want Ready=false", pod))
+	g.Expect(containerLog(ctx, r.Target, pod, r.Target.SidecarContainer, time.Time{})).To(nameMissingSecrets(pod, secrets))
+}
 
 // unsealKeyLoss returns a fault that disables enough unseal keys to prevent unsealing.
 func unsealKeyLoss(ctx context.Context, g Gomega, r *conformance.Case, pod string) *fault.CustodyLoss {

@@ -21,6 +21,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/custody"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/sidecar"
 )
 
 var boot13 = conformance.Check{
@@ -49,6 +50,7 @@ var permissions = []string{
 
 var _ = conformance.Assert(boot13, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	v := conformance.Observe(newAccessTest(ctx, r.Target))
+	v.keyless = !sidecar.SealOf(r.Target, r.Traits).ReadsKeys()
 	if v.config.Endpoint == "" {
 		expectRestrictivePolicies(ctx, g, r, v)
 		return nil
@@ -86,6 +88,7 @@ type accessTest struct {
 	prefix  string
 	secrets []string // this Vault's secrets
 	vault   account
+	keyless bool // Vault's access to its recovery keys may be revoked
 }
 
 func newAccessTest(ctx context.Context, t *target.Target) (*accessTest, error) {
@@ -144,10 +147,15 @@ func (v *accessTest) resource(secret string) string {
 	return "projects/" + v.config.Project + "/secrets/" + secret
 }
 
-// shares returns the secret names of the first unseal key of this Vault and of another Vault.
+// shares returns the secret names of the first unseal key of this Vault and of another Vault. A Vault that needs no
+// key has its provisioner token in that place.
 func (v *accessTest) shares() (own, foreign string) {
 	own = v.prefix + "-" + target.ShareSecret + "0"
-	return own, "not-" + own
+	foreign = "not-" + own
+	if v.keyless {
+		own = v.prefix + "-" + target.ProvisionerTokenSecret
+	}
+	return own, foreign
 }
 
 // try is the result of one account's attempt to access one secret.
@@ -250,7 +258,7 @@ func allBeDenied() OmegaMatcher {
 // expectOnlyOwnAccess verifies that Vault's account can read its own unseal key and has no access to another Vault's.
 func expectOnlyOwnAccess(g Gomega, own, foreign try) {
 	g.Expect(own.granted).To(ContainElement(accessPermission),
-		conformance.Because("the key store does not grant ServiceAccount %s %s on secret %s (it grants %v): Vault cannot be unsealed without that permission", own.account, accessPermission, own.secret, own.granted))
+		conformance.Because("the key store does not grant ServiceAccount %s %s on secret %s (it grants %v): the sidecar cannot work without that permission", own.account, accessPermission, own.secret, own.granted))
 	g.Expect(foreign.granted).To(BeEmpty(),
 		conformance.Because("the key store grants ServiceAccount %s %s on secret %s, which is outside its prefix, want no access: grant roles per secret, not on the project (Secret Manager IAM)",
 			foreign.account, strings.Join(foreign.granted, ", "), foreign.secret))

@@ -76,7 +76,7 @@ var _ = conformance.Assert(boot15, conformance.Chaos, func(ctx ginkgo.SpecContex
 
 	r.By("measuring how long unsealing took")
 	r.Measure("bogus_shares_total", float64(d.bogus()))
-	g.Expect(d).To(unsealDespiteInvalidKeys(disturbedBudget))
+	g.Expect(d).To(unsealDespiteInvalidKeys(disturbedBudget + d.reopening))
 	sealedAt, _, unsealedAt := d.sealTimes()
 	r.Measure("unseal_ms", float64(unsealedAt.Sub(sealedAt).Milliseconds()))
 	return nil
@@ -87,6 +87,7 @@ type disturbance struct {
 	pod string
 	// from is the earliest time that unsealing could start. If zero, the first sealed response is used.
 	from         time.Time
+	reopening    time.Duration // see sidecar.Seal
 	observations []target.SealObservation
 	posts        []post
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/trial"
+	"github.com/vaultproof/vaultproof/suites/internal/sidecar"
 )
 
 // bogusFirst is the number of invalid keys that reach a held Vault before the hold is removed. With a threshold of
@@ -23,7 +24,7 @@ func disturbHeld(ctx context.Context, r *conformance.Case, n int) (disturbance, 
 	if err != nil {
 		return disturbance{}, r.ObservationError(err)
 	}
-	d := disturbance{pod: active.Pod.Name}
+	d := disturbance{pod: active.Pod.Name, reopening: sidecar.SealOf(r.Target, r.Traits).Reopening(ctx, active.Pod.Spec.NodeName)}
 	held := &fault.HeldSeal{Env: r.Faults, Pod: d.pod, Seal: func(ctx context.Context) error { return sealActive(ctx, r.Target) }}
 	seal, err := trial.Inject(ctx, r, n, held)
 	if errors.Is(err, target.ErrNoPrivilege) {

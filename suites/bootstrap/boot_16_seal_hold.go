@@ -14,6 +14,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/trial"
+	"github.com/vaultproof/vaultproof/suites/internal/sidecar"
 )
 
 const (
@@ -44,7 +45,9 @@ var boot16 = conformance.Check{
 
 var _ = conformance.Assert(boot16, conformance.Chaos, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	healthyStandbys(ctx, g, r) // a standby must be able to take over
-	pod := conformance.Observe(r.Target.Active(ctx)).Pod.Name
+	active := conformance.Observe(r.Target.Active(ctx)).Pod
+	pod := active.Name
+	budget := releasedBudget + sidecar.SealOf(r.Target, r.Traits).Reopening(ctx, active.Spec.NodeName)
 
 	r.By("sealing the active pod %s with a hold", pod)
 	held := &fault.HeldSeal{Env: r.Faults, Pod: pod, Seal: func(ctx context.Context) error { return sealActive(ctx, r.Target) }}
@@ -71,7 +74,7 @@ var _ = conformance.Assert(boot16, conformance.Chaos, func(ctx ginkgo.SpecContex
 	}
 	took := observations[len(observations)-1].At.Sub(released)
 	r.Measure("unseal_ms", float64(took.Milliseconds()))
-	g.Expect(took).To(beWithinReleaseBudget(pod))
+	g.Expect(took).To(beWithinReleaseBudget(pod, budget))
 	if _, err := r.WaitHealthy(ctx, trial.HealthyTimeout); err != nil {
 		return fmt.Errorf("%s after the hold on pod %s was removed: %w", trial.HealthyTimeout, pod, err)
 	}
@@ -99,11 +102,11 @@ func reportHold(pod string) OmegaMatcher {
 	})
 }
 
-func beWithinReleaseBudget(pod string) OmegaMatcher {
+func beWithinReleaseBudget(pod string, budget time.Duration) OmegaMatcher {
 	return conformance.Matcher(func(took time.Duration) error {
-		if took <= releasedBudget {
+		if took <= budget {
 			return nil
 		}
-		return fmt.Errorf("pod %s was unsealed %s after its hold was removed, budget %s", pod, trial.Round(took), releasedBudget)
+		return fmt.Errorf("pod %s was unsealed %s after its hold was removed, budget %s", pod, trial.Round(took), budget)
 	})
 }

@@ -22,10 +22,10 @@ func TestReportHold(t *testing.T) {
 }
 
 func TestBeWithinReleaseBudget(t *testing.T) {
-	if err := matchResult(5*time.Second, beWithinReleaseBudget("vault-0")); err != nil {
+	if err := matchResult(5*time.Second, beWithinReleaseBudget("vault-0", releasedBudget)); err != nil {
 		t.Error(err)
 	}
-	if matchResult(5100*time.Millisecond, beWithinReleaseBudget("vault-0")) == nil {
+	if matchResult(5100*time.Millisecond, beWithinReleaseBudget("vault-0", releasedBudget)) == nil {
 		t.Error("over the budget passes")
 	}
 }

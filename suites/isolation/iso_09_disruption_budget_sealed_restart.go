@@ -15,6 +15,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/sidecar"
 )
 
 // sealedRestart is a fault that replaces a pod with one that stays sealed.
@@ -49,7 +50,8 @@ func (s *sealedRestart) Inject(ctx context.Context) (_ fault.Injected, err error
 
 // Witness waits until Vault in the replacement reports that it is sealed.
 func (s *sealedRestart) Witness(ctx context.Context) (fault.Witness, error) {
-	if _, err := s.r.Target.WatchSeal(ctx, s.pod.Name, 500*time.Millisecond, target.SealObservation.Sealed); err != nil {
+	seal := sidecar.SealOf(s.r.Target, s.r.Traits)
+	if _, err := seal.Watch(ctx, s.pod.Name, 500*time.Millisecond, target.SealObservation.Sealed); err != nil {
 		return fault.Witness{}, s.r.Inconclusive("Vault in the held pod %s did not report that it is sealed: %w", s.pod.Name, err)
 	}
 	return fault.Witness{Evidence: "Vault in pod " + s.pod.Name + " reports that it is sealed", At: time.Now()}, nil

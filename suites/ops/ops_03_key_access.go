@@ -15,6 +15,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/english"
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/sidecar"
 )
 
 var ops03 = conformance.Check{
@@ -25,6 +26,7 @@ var ops03 = conformance.Check{
 	Assertion: "the key store logs every read of an unseal key, and each read matches the unsealing of a Vault pod, a restore drill or the test runner",
 	Source:    "Secret Manager audit logging (AccessSecretVersion is DATA_READ); Vault does not audit sys/unseal",
 	Observe: "correlates the last hour of the key store's access log with the periods in the sidecar logs from when Vault was found sealed until \"vault unsealed\"; the runner reads a key itself as a positive control. " +
+		"With a Cloud KMS seal, only initialization explains a read of a recovery key. " +
 		"Reads by deleted pods cannot be correlated, so only the principal is checked for reads older than the newest pod's log. It applies only to the test Secret Manager, because vaultproof does not read Cloud Audit Logs",
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskData,
@@ -57,7 +59,7 @@ var _ = conformance.Assert(ops03, conformance.Conformance, func(ctx ginkgo.SpecC
 	requested := time.Now()
 	clear(conformance.Observe(r.Target.Secret(ctx, target.ShareSecret+"0")))
 	r.By("correlating the key store's access log with the sidecar logs")
-	j := conformance.Observe(readKeyAccessLogs(ctx, r.Target, requested))
+	j := conformance.Observe(readKeyAccessLogs(ctx, r.Target, sidecar.SealOf(r.Target, r.Traits), requested))
 	calls, err := r.CustodySwitch.Calls(ctx, requested.Add(-reach))
 	if err != nil {
 		return r.ObservationError(fmt.Errorf("reading the key store's access log: %w", err))
@@ -87,7 +89,7 @@ type keyAccessLogs struct {
 	drills        []span // periods in which a restore drill ran
 }
 
-func readKeyAccessLogs(ctx context.Context, t *target.Target, requested time.Time) (*keyAccessLogs, error) {
+func readKeyAccessLogs(ctx context.Context, t *target.Target, seal sidecar.Seal, requested time.Time) (*keyAccessLogs, error) {
 	template, err := t.Template(ctx)
 	if err != nil {
 		return nil, err
@@ -102,13 +104,15 @@ func readKeyAccessLogs(ctx context.Context, t *target.Target, requested time.Tim
 		runner: target.SystemNamespace + "/" + target.RunnerAccount,
 	}
 	for _, pod := range pods {
-		closed, err := readSealedPeriods(ctx, t, &pod)
+		closed, err := readSealedPeriods(ctx, t, &pod, !seal.ReadsKeys())
 		if err != nil {
 			return nil, err
 		}
 		j.pods = append(j.pods, closed)
 	}
-	j.drills, err = drillTimes(ctx, t)
+	if seal.ReadsKeys() {
+		j.drills, err = drillTimes(ctx, t)
+	}
 	return j, err
 }
 

@@ -22,6 +22,8 @@ type sealedPeriods struct {
 	pod   string
 	from  time.Time // time of the first log line; nothing is known before it
 	spans []span
+	// keyless means that Vault unseals itself. The spans are then those in which the sidecar stored the recovery keys.
+	keyless bool
 }
 
 // span is a period of time. A zero end means that it is ongoing.
@@ -32,8 +34,8 @@ func (s span) holds(t time.Time) bool {
 }
 
 // readSealedPeriods reads the previous and current logs of a pod's sidecar.
-func readSealedPeriods(ctx context.Context, t *target.Target, pod *corev1.Pod) (sealedPeriods, error) {
-	closed := sealedPeriods{pod: pod.Name}
+func readSealedPeriods(ctx context.Context, t *target.Target, pod *corev1.Pod, keyless bool) (sealedPeriods, error) {
+	closed := sealedPeriods{pod: pod.Name, keyless: keyless}
 	restarted := slices.ContainsFunc(slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses), func(c corev1.ContainerStatus) bool {
 		return c.Name == t.SidecarContainer && c.RestartCount > 0
 	})
@@ -85,6 +87,11 @@ func (c *sealedPeriods) line(at time.Time, message string) {
 	}
 	state, transition := strings.CutPrefix(message, "state ")
 	switch {
+	case c.keyless && state == "initialised":
+		c.begin(at)
+	case c.keyless && transition:
+		c.end(at)
+	case c.keyless:
 	case message == "vault unsealed", transition && slices.Contains(keylessStates, state):
 		c.end(at)
 	case transition, message == "bootstrap sidecar started":

@@ -70,7 +70,9 @@ var _ = conformance.Assert(ops19, conformance.Conformance, func(ctx ginkgo.SpecC
 		conformance.Prepare(err)
 		r.Measure("shares_readable_total", float64(readable))
 		g.Expect(readable).To(meetUnsealThreshold(seal, unread))
-		return checkSharesFile(r, seal, true)
+		if !seal.RecoverySeal {
+			return checkSharesFile(r, seal, true)
+		}
 	}
 	if seal.RecoverySeal {
 		conformance.Prepare(checkSharesFile(r, seal, true))
@@ -203,6 +205,9 @@ func meetUnsealThreshold(seal *api.SealStatusResponse, unread error) OmegaMatche
 		switch {
 		case !seal.Initialized && readable > 0:
 			return fmt.Errorf("Vault is uninitialized, but the key store holds %d unseal keys from a previous installation: the volumes are new and the keys are old; restore a snapshot, or clear the key store if the old data is not needed", readable)
+		case readable < seal.T && seal.RecoverySeal:
+			return keysUnavailable.Errorf("", "only %d recovery keys can be read from the key store, but %d are required for "+
+				"a root token or a rekey: enable or restore their secret versions", readable, seal.T)
 		case readable < seal.T && unread != nil:
 			return keysUnavailable.Errorf("", "only %d unseal keys can be read from the key store, but the unseal threshold is %d (%w): enable or restore their secret versions before any pod restarts", readable, seal.T, unread)
 		case readable < seal.T:

@@ -3,6 +3,7 @@ package resilience
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -17,6 +18,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/trial"
+	"github.com/vaultproof/vaultproof/suites/internal/sidecar"
 )
 
 const (
@@ -49,9 +51,10 @@ var res09 = conformance.Check{
 		"retries at a bounded rate, and recovers within its retry interval plus 5 s after the outage ends",
 	Source: "Secret Manager quotas",
 	Observe: "seal status and readiness of a restarted standby, and the key store's access log, " +
-		"while the key store denies access, is unavailable, is over quota and times out, in an order chosen by the seed",
+		"while the key store denies access, is unavailable, is over quota and times out, in an order chosen by the seed. " +
+		"With a Cloud KMS seal, the key is rotated, and then Cloud KMS fails instead",
 	Timeout:  20 * time.Minute,
-	Breaks:   "makes Secret Manager fail, and restarts a standby",
+	Breaks:   "makes Secret Manager or Cloud KMS fail, and restarts a standby",
 	Duration: 108 * time.Second,
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskOutage,
@@ -77,11 +80,20 @@ var _ = conformance.Assert(res09, conformance.Chaos, func(ctx ginkgo.SpecContext
 	if err != nil {
 		return err
 	}
+	seal := sidecar.SealOf(r.Target, r.Traits)
+	service, err := seal.PrepareOutage(ctx, r.CustodySwitch)
+	if errors.Is(err, sidecar.ErrNoSwitch) {
+		return r.Skip("%v", err)
+	}
+	conformance.Prepare(err)
+	if !seal.ReadsKeys() {
+		r.PassesAs("a restarted pod recovers from a key rotation and a Cloud KMS outage")
+	}
 	budget := cmp.Or(r.Budget, recoverWithin)
 	var restarted time.Time
 	inMode := func(n int, mode string) error {
 		outage, err := trial.Inject(ctx, r, n, &fault.CustodyOutage{
-			Switch: r.CustodySwitch, Fault: fault.CustodyFault{Mode: mode}, Principal: principal(&pod),
+			Switch: service, Fault: fault.CustodyFault{Mode: mode}, Principal: principal(&pod),
 		})
 		if err != nil {
 			return err
@@ -104,7 +116,7 @@ var _ = conformance.Assert(res09, conformance.Chaos, func(ctx ginkgo.SpecContext
 		if last {
 			watch = max(watch, sealedFor-time.Since(restarted))
 		}
-		g.Expect(observeOutage(ctx, r, pod, mode, watch)).To(staySealedWithinQuota())
+		g.Expect(observeOutage(ctx, r, service, pod, mode, watch)).To(staySealedWithinQuota())
 		if !last {
 			outage.Over()
 			return nil
@@ -153,7 +165,8 @@ func restartStandby(ctx context.Context, r *conformance.Case, pod string) error 
 	}
 	ctx, cancel := context.WithTimeout(ctx, restartTimeout)
 	defer cancel()
-	if _, err := r.Target.WatchSeal(ctx, pod, sealPollInterval, func(l target.SealObservation) bool { return l.Err == nil }); err != nil {
+	responds := func(l target.SealObservation) bool { return l.Err == nil }
+	if _, err := sidecar.SealOf(r.Target, r.Traits).Watch(ctx, pod, sealPollInterval, responds); err != nil {
 		return r.Inconclusive("Vault in the restarted pod %s did not respond within %s: %w", pod, restartTimeout, err)
 	}
 	return nil
@@ -172,11 +185,13 @@ type outageObservation struct {
 }
 
 // observeOutage watches the pod for the given time.
-func observeOutage(ctx context.Context, r *conformance.Case, pod corev1.Pod, mode string, watch time.Duration) (outageObservation, error) {
+func observeOutage(
+	ctx context.Context, r *conformance.Case, service fault.CustodySwitch, pod corev1.Pod, mode string, watch time.Duration,
+) (outageObservation, error) {
 	w := outageObservation{pod: pod.Name, mode: mode, pods: r.Target.Replicas}
 	began := time.Now()
 	var readErr error
-	samples, err := r.Target.WatchSeal(ctx, pod.Name, sealPollInterval, func(target.SealObservation) bool {
+	samples, err := sidecar.SealOf(r.Target, r.Traits).Watch(ctx, pod.Name, sealPollInterval, func(target.SealObservation) bool {
 		now, err := r.Target.Client.CoreV1().Pods(pod.Namespace).Get(ctx, pod.Name, metav1.GetOptions{})
 		if err != nil {
 			readErr = fmt.Errorf("reading pod %s/%s: %w", pod.Namespace, pod.Name, err)
@@ -190,7 +205,7 @@ func observeOutage(ctx context.Context, r *conformance.Case, pod corev1.Pod, mod
 	}
 	w.samples = samples
 	w.span = time.Since(began)
-	calls, err := r.CustodySwitch.Calls(ctx, began)
+	calls, err := service.Calls(ctx, began)
 	if err != nil {
 		return w, err
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/trial"
 	"github.com/vaultproof/vaultproof/pkg/vaultclient"
+	"github.com/vaultproof/vaultproof/suites/internal/sidecar"
 )
 
 // Fault chooses a fault for the current state of Vault. Your own can return any fault of package fault.
@@ -138,7 +139,12 @@ func SealAll(now faulttest.State) (fault.Fault, error) {
 		}
 		return witness(ctx, "every pod reports that it is sealed", func(ctx context.Context) bool {
 			states, err := now.Vault.State(ctx)
-			return err == nil && !slices.ContainsFunc(states, func(s target.PodState) bool { return s.Err != nil || !s.Sealed })
+			return err == nil && !slices.ContainsFunc(states, func(s target.PodState) bool {
+				if s.Err != nil {
+					return !sidecar.AwaitsStart(ctx, now.Vault, s.Pod.Name)
+				}
+				return !s.Sealed
+			})
 		})
 	}
 	release := func(ctx context.Context) (err error) {

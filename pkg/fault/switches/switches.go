@@ -24,6 +24,16 @@ type Custody interface {
 	Calls(ctx context.Context, since time.Time) ([]CustodyCall, error)
 }
 
+// KeyService makes the key service of Vault's seal fail on demand, and rotates its keys. Only a test server has one.
+type KeyService interface {
+	Custody
+	// Rotate adds a primary version to the key with that resource name.
+	Rotate(ctx context.Context, key string) error
+}
+
+// WithKeyService is implemented by a Custody whose server also replaces the key service.
+type WithKeyService interface{ KeyService() KeyService }
+
 // CustodyFault specifies which calls fail, and how.
 type CustodyFault struct {
 	// Mode is deny, unavailable, quota, deadline or delay.

@@ -1,4 +1,4 @@
-// Package sidecar reads the status of vaultproof's bootstrap sidecar.
+// Package sidecar reads the status of vaultproof's bootstrap sidecar, and describes the seals that it supports.
 package sidecar
 
 import (
@@ -18,9 +18,12 @@ const (
 	maxStatusSize = 1 << 20
 )
 
-// Status is the part of /status that concerns tokens and snapshots.
+// Status is the part of /status that the checks use.
 type Status struct {
 	Pod string `json:"pod"`
+	// AwaitsStart means that the sidecar keeps a Vault with auto-unseal from starting, and Why is its diagnosis.
+	AwaitsStart bool   `json:"awaitsStart"`
+	Why         string `json:"why"`
 	// TokenTTLSeconds is negative for a token that has expired.
 	TokenTTLSeconds map[string]float64 `json:"tokenTTLSeconds"`
 	// Since is when the pod entered its current state.
@@ -44,7 +47,11 @@ func Read(ctx context.Context, t *target.Target) (status Status, err error) {
 	if err != nil {
 		return status, err
 	}
-	pod := active.Pod.Name
+	return ReadPod(ctx, t, active.Pod.Name)
+}
+
+// ReadPod requests the status from the sidecar of a pod.
+func ReadPod(ctx context.Context, t *target.Target, pod string) (status Status, err error) {
 	port, err := t.SidecarPort(ctx)
 	if err != nil {
 		return status, err
