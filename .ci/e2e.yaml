@@ -430,6 +430,17 @@
     - {estimate: 9.5, run: TestSize/reference/(fill|quick)}
     - {estimate: 4, run: TestSize/tenth/(fill|quick)}
 
+- name: kms
+  purpose: With a Cloud KMS seal, Vault survives a crash during a KMS outage, and restores after a key rotation.
+  timeout: 20
+  needs: cluster
+  package: ./suites/internal/e2e/kms
+  spoils: true # it replaces the stack
+  cases:
+    - {estimate: 2.5, run: TestAllPodsCrashDuringAnOutage}
+    - {estimate: 2.5, run: TestSnapshotFromBeforeARotation}
+    - {estimate: 2, run: (TestSealAll|TestChangeOfTheSealIsRefused)}
+
 # These create and delete clusters of their own.
 - name: pull
   purpose: The README's first command works for an ordinary user who pulls images. Requires root and dockerd 26.

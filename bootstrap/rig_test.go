@@ -60,6 +60,7 @@ type pod struct {
 	statusPort int
 	stop       func() error    // the sidecar
 	log        testutil.Buffer // the sidecar's log, across restarts
+	env        []string        // of the Vault container, in addition to the test's
 	extra      []string        // flags
 	rebuilds   atomic.Int32    // times that the storage was emptied
 }
@@ -100,7 +101,9 @@ func (p *pod) markers() string { return filepath.Join(p.Data(), "bootstrap") }
 // startVault runs what the StatefulSet runs in Vault's container.
 func (p *pod) startVault() {
 	p.rig.T.Helper()
-	must(p.rig.T, p.Run(exec.Command("/bin/sh", "-c", p.startCommand())))
+	command := exec.Command("/bin/sh", "-c", p.startCommand())
+	command.Env = append(os.Environ(), p.env...)
+	must(p.rig.T, p.Run(command))
 }
 
 // startCommand is the shell command of Vault's container in the StatefulSet,

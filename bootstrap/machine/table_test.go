@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -86,6 +87,7 @@ func TestDecide(t *testing.T) {
 	for name, tt := range markerTests {
 		tests[name] = tt
 	}
+	maps.Copy(tests, autoUnsealTests)
 	reached := map[string]bool{}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {

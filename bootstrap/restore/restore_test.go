@@ -31,6 +31,13 @@ func (f fixed) Token(context.Context) ([]byte, error) { return []byte(f), nil }
 func disaster(t *testing.T, n int) (r *rig, store objectstore.Store, taken snapshot.Taken) {
 	t.Helper()
 	r = newRig(t, n)
+	store, taken = r.loseData(t)
+	return r, store, taken
+}
+
+// loseData is disaster for a rig that has not started.
+func (r *rig) loseData(t *testing.T) (store objectstore.Store, taken snapshot.Taken) {
+	t.Helper()
 	for _, p := range r.pods {
 		p.startVault()
 		p.startSidecar()
@@ -59,7 +66,7 @@ func disaster(t *testing.T, n int) (r *rig, store objectstore.Store, taken snaps
 		p.startSidecar()
 	}
 	r.pods[0].await("empty-keys-exist")
-	return r, store, taken
+	return store, taken
 }
 
 // take takes a snapshot with a token that may do nothing else.
@@ -88,7 +95,7 @@ func attempt(r *rig, store objectstore.Store, name string) *restore {
 	p := r.pods[0]
 	dir, err := storage.Open(p.markers())
 	must(r.T, err)
-	return &restore{vault: p.own(r.T), peers: p.peers(), peerWait: peerWait, ring: r.Ring, threshold: 3, dir: dir, store: store, names: []string{name},
+	return &restore{vault: p.own(r.T), peers: p.peers(), peerWait: peerWait, ring: r.Ring, key: r.key, threshold: 3, dir: dir, store: store, names: []string{name},
 		log: slog.New(slog.NewJSONHandler(&p.log, nil)), hit: func(string) {},
 		restart: func(ctx context.Context, name string) error {
 			return r.pods[name[len(name)-1]-'0'].Delete(ctx)

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/vaultproof/vaultproof/bootstrap/handover"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/kms"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/realvault"
 	"github.com/vaultproof/vaultproof/bootstrap/machine"
 	"github.com/vaultproof/vaultproof/bootstrap/policies"
@@ -28,6 +30,9 @@ type rig struct {
 	*realvault.Environment
 	*realvault.Custody
 	pods []*pod
+	// With auto-unseal, key is the seal's key and sealEnv the variables for Vault.
+	key     *kms.Key
+	sealEnv []string
 }
 
 type pod struct {
@@ -78,6 +83,7 @@ func (p *pod) startVault() {
 		// Autopilot can deadlock a Vault that loads a snapshot, and a single server does not need it.
 		command.Env = append(command.Env, "VAULT_RAFT_AUTOPILOT_DISABLE=true")
 	}
+	command.Env = append(command.Env, p.rig.sealEnv...)
 	must(p.rig.T, p.Run(command))
 }
 
@@ -131,7 +137,11 @@ func (p *pod) startSidecar() {
 	must(r.T, err)
 	own := p.own(r.T)
 	ordinal := int(p.Name[len(p.Name)-1] - '0')
-	s := sidecar.New(sidecar.Options{Pod: p.Name, Ordinal: ordinal, Shares: 5, Threshold: 3, Vault: own, Peers: p.peers(), Ring: r.Ring,
+	var auto *sidecar.AutoUnseal
+	if r.key != nil {
+		auto = &sidecar.AutoUnseal{Key: r.key, Container: handover.Files{Done: filepath.Join(r.T.TempDir(), "done")}}
+	}
+	s := sidecar.New(sidecar.Options{AutoUnseal: auto, Pod: p.Name, Ordinal: ordinal, Shares: 5, Threshold: 3, Vault: own, Peers: p.peers(), Ring: r.Ring,
 		Markers: dir, Self: p, Log: log,
 		Provisioner: &provision.Provisioner{Vault: own, Ring: r.Ring, Custody: r.Store, Policies: hcl, Period: time.Hour, KeepRoot: true, Pod: p.Name, Log: log}})
 	ctx, cancel := context.WithCancel(context.WithoutCancel(r.T.Context()))

@@ -110,3 +110,19 @@ func TestSealedVaultExplainsReads(t *testing.T) {
 		t.Error("a blocked sidecar must explain only the reads after it was blocked")
 	}
 }
+
+func TestOnlyInitializationExplainsAReadOfARecoveryKey(t *testing.T) {
+	start := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	periods := sealedPeriods{pod: "vault-0", keyless: true}
+	messages := []string{"bootstrap sidecar started", "state initialised", "vault unsealed", "state keys-stored", "state connecting"}
+	for minute, message := range messages {
+		periods.line(start.Add(time.Duration(minute)*time.Minute), message)
+	}
+	logs := &keyAccessLogs{pods: []sealedPeriods{periods}}
+	for minute, want := range []bool{false, true, true, false, false} {
+		got := logs.unsealing(start.Add(time.Duration(minute)*time.Minute + 30*time.Second))
+		if got != want {
+			t.Errorf("a read after %q is explained: %t, want %t", messages[minute], got, want)
+		}
+	}
+}

@@ -35,6 +35,9 @@ func (d shamir) fits(ctx context.Context, info snapshot.Info) bool {
 }
 
 func (d shamir) restore(ctx context.Context, t *trial, c candidate) error {
+	if c.info.AutoUnseal() {
+		return fmt.Errorf("the snapshot is from a Vault with the seal %.40q, but the drill has no --kms-key", c.info.SealType)
+	}
 	if err := d.start(ctx, t, sealAccess{}); err != nil {
 		return err
 	}

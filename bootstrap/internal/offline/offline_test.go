@@ -9,10 +9,13 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 )
 
 // childEnv makes the test binary connect to the listed addresses instead of running tests.
@@ -177,6 +180,21 @@ func TestStart(t *testing.T) {
 			t.Fatalf("this process is restricted as well: %v", err)
 		}
 		c.Close()
+	}
+}
+
+func TestEveryConnectionLeadsToTheProxy(t *testing.T) {
+	var atProxy, elsewhere atomic.Int32
+	proxy := testutil.Serve(t, func(net.Conn) { atProxy.Add(1) })
+	destination := testutil.Serve(t, func(net.Conn) { elsewhere.Add(1) })
+	command := exec.Command(os.Args[0])
+	command.Env = append(os.Environ(), childEnv+"="+destination, nestedEnv+"=1")
+	ended, err := StartBehind(command, proxy)
+	testutil.Must(t, err)
+	testutil.Must(t, <-ended)
+	testutil.Eventually(t, "a connection at the proxy", func() bool { return atProxy.Load() > 0 })
+	if elsewhere.Load() != 0 {
+		t.Error("the program reached the destination that it named")
 	}
 }
 

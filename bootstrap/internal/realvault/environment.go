@@ -4,8 +4,10 @@ package realvault
 
 import (
 	"fmt"
+	"path/filepath"
 	"testing"
 
+	"github.com/vaultproof/vaultproof/bootstrap/internal/kms"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager/secretmanagertest"
@@ -57,6 +59,18 @@ func (g *Environment) Custody() *Custody {
 	g.File("token", []byte(h.Token("vault", "vault")))
 	store := h.Client(h.Config("vault", "vault"))
 	return &Custody{Harness: h, Store: store, Ring: &keys.Ring{Store: store, Prefix: "vault", Shares: 5}}
+}
+
+// SealKey creates the Cloud KMS key of secretmanagertest.SealStanza, and returns the pods' client for it.
+func (c *Custody) SealKey(t *testing.T) *kms.Key {
+	t.Helper()
+	c.GrantSeal("vault", "vault")
+	config := c.Config("vault", "vault")
+	config.CAFile = filepath.Join(c.Dir(), "ca.crt")
+	key, err := kms.Dial(t.Context(), config, secretmanagertest.SealKey)
+	testutil.Must(t, err)
+	t.Cleanup(func() { testutil.Must(t, key.Close()) })
+	return key
 }
 
 // Secret reads the newest version of a secret.

@@ -1,0 +1,71 @@
+package restore
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testnet"
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
+	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
+	"github.com/vaultproof/vaultproof/fixtures/secretmanager/secretmanagertest"
+)
+
+// The snapshot precedes a key rotation, and the pod cannot read the recovery keys.
+func TestRestoreWithCloudKMS(t *testing.T) {
+	testnet.Isolated(t, func(t *testing.T) {
+		r := newRig(t, 1)
+		p := r.pods[0]
+		r.key, r.sealEnv = r.SealKey(t), r.SealEnv("vault", "vault")
+		p.Configure(secretmanagertest.SealStanza)
+		store, taken := r.loseData(t)
+		r.Fault(secretmanager.Fault{Mode: secretmanager.FaultDeny, Secret: "vault-unseal-share-*"})
+
+		withShamir := attempt(r, store, taken.Name)
+		withShamir.key = nil
+		testutil.WantError(t, "a Shamir stack", withShamir.run(t.Context()), "the same seal")
+		r.ApplyKey(secretmanager.Key{Name: secretmanagertest.SealKey, Versions: 2, Disabled: []int{1}})
+		err := attempt(r, store, taken.Name).run(t.Context())
+		testutil.WantError(t, "a disabled version", err, secretmanager.KeyVersionName(secretmanagertest.SealKey, 1))
+		if errors.Is(err, ErrForeign) {
+			t.Errorf("a snapshot that needs a disabled version counts as another Vault's: %v", err)
+		}
+		r.ApplyKey(secretmanager.Key{Name: secretmanagertest.SealKey})
+
+		// Up to the upload, the sidecar wipes the temporary Vault.
+		for _, moment := range []string{"restore-after-init", "restore-before-load"} {
+			crashAt(t, attempt(r, store, taken.Name), moment)
+			emptied(t, p)
+		}
+		// Afterward, clients could reach the data, so the sidecar completes the restore.
+		crashAt(t, attempt(r, store, taken.Name), "restore-loaded")
+		p.await("open-active")
+		holds(t, p, r.secret(r.Ring.Root()))
+		clean(t, r)
+
+		p.stopSidecar()
+		p.Kill()
+		p.empty()
+		p.startVault()
+		p.startSidecar()
+		p.await("empty-keys-exist")
+		must(t, attempt(r, store, taken.Name).run(t.Context()))
+		p.await("open-active")
+		holds(t, p, r.secret(r.Ring.Root()))
+		clean(t, r)
+	})
+}
+
+func crashAt(t *testing.T, a *restore, moment string) {
+	t.Helper()
+	a.hit = func(reached string) {
+		if reached == moment {
+			panic(crashed{})
+		}
+	}
+	defer func() {
+		if cause := recover(); cause != (crashed{}) {
+			t.Fatalf("the restore did not crash at %s: %v", moment, cause)
+		}
+	}()
+	t.Log(a.run(t.Context()))
+}
