@@ -63,10 +63,9 @@ func TestAutoUnsealLifeCycle(t *testing.T) {
 
 		for mode, diagnosis := range map[secretmanager.FaultMode]func(status.Status) bool{
 			secretmanager.FaultUnavailable: explains("waiting", "Cloud KMS is unreachable"),
-			secretmanager.FaultDeny:        explains("blocked", "lacks a permission", "cloudkms.cryptoKeys.get"),
+			secretmanager.FaultDeny:        explains("blocked", "lacks a permission", "roles/cloudkms.viewer"),
 		} {
-			r.Heal()
-			r.Fault(secretmanager.Fault{Mode: mode, KMS: true})
+			must(t, r.Admin.SetFaults(t.Context(), secretmanager.Fault{Mode: mode, KMS: true}))
 			p.restartVault()
 			waiting := p.await("diagnosed as "+string(mode), settle, diagnosis)
 			if !waiting.AwaitsStart || p.Process().Exited() {
@@ -160,7 +159,6 @@ func TestAutoUnsealKeepsStorageWhoseKeysWereLost(t *testing.T) {
 		r.Fault(secretmanager.Fault{Mode: secretmanager.FaultDeny, Secret: r.Ring.ProofID()})
 		p.startSidecar()
 		p.await("verifying the key store", settle, explains("uninitialised", "denied"))
-		r.Fault(secretmanager.Fault{Mode: secretmanager.FaultDeny, KMS: true})
 		must(t, r.Admin.SetFaults(t.Context(), secretmanager.Fault{Mode: secretmanager.FaultDeny, KMS: true}))
 		p.await("unable to initialize", settle, explains("init-claimed", "Cloud KMS"))
 		must(t, p.stop())

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/vaultproof/vaultproof/bootstrap/internal/kms"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testnet"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
@@ -15,7 +16,10 @@ func TestRestoreWithCloudKMS(t *testing.T) {
 	testnet.Isolated(t, func(t *testing.T) {
 		r := newRig(t, 1)
 		p := r.pods[0]
-		r.key, r.sealEnv = r.SealKey(t), r.SealEnv("vault", "vault")
+		key, err := kms.Dial(t.Context(), r.PrepareSeal(), secretmanagertest.SealKey)
+		must(t, err)
+		defer key.Close()
+		r.key, r.sealEnv = key, r.SealEnv("vault", "vault")
 		p.Configure(secretmanagertest.SealStanza)
 		store, taken := r.loseData(t)
 		r.Fault(secretmanager.Fault{Mode: secretmanager.FaultDeny, Secret: "vault-unseal-share-*"})
@@ -24,7 +28,7 @@ func TestRestoreWithCloudKMS(t *testing.T) {
 		withShamir.key = nil
 		testutil.WantError(t, "a Shamir stack", withShamir.run(t.Context()), "the same seal")
 		r.ApplyKey(secretmanager.Key{Name: secretmanagertest.SealKey, Versions: 2, Disabled: []int{1}})
-		err := attempt(r, store, taken.Name).run(t.Context())
+		err = attempt(r, store, taken.Name).run(t.Context())
 		testutil.WantError(t, "a disabled version", err, secretmanager.KeyVersionName(secretmanagertest.SealKey, 1))
 		if errors.Is(err, ErrForeign) {
 			t.Errorf("a snapshot that needs a disabled version counts as another Vault's: %v", err)

@@ -3,6 +3,7 @@ package sidecar
 import (
 	"bytes"
 	"context"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"slices"
@@ -162,7 +163,7 @@ func (a *autoUnseal) initialize(ctx context.Context) (*vault.Keys, error) {
 // save encrypts the keys into the marker: each recovery key, and then the root token, on a line of its own.
 func (a *autoUnseal) save(ctx context.Context) error {
 	mark, _, err := a.o.Markers.Fresh()
-	if err != nil || len(mark.Keys) > 0 {
+	if err != nil || mark.Keys != "" {
 		return err
 	}
 	if a.o.Ring.Used != nil {
@@ -170,11 +171,11 @@ func (a *autoUnseal) save(ctx context.Context) error {
 	}
 	plaintext := bytes.Join(append(slices.Clone(a.manualKeys.Shares), a.manualKeys.Root), []byte("\n"))
 	defer clear(plaintext)
-	mark.Purpose = storage.Init
-	mark.Keys, err = a.Key.Encrypt(ctx, plaintext)
+	ciphertext, err := a.Key.Encrypt(ctx, plaintext)
 	if err != nil {
 		return err
 	}
+	mark.Purpose, mark.Keys = storage.Init, base64.StdEncoding.EncodeToString(ciphertext)
 	failpoint.Hit("before-save-keys")
 	defer failpoint.Hit("after-save-keys")
 	return a.o.Markers.Begin(mark)
@@ -186,7 +187,11 @@ func (a *autoUnseal) load(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	plaintext, err := a.Key.Decrypt(ctx, mark.Keys)
+	ciphertext, err := base64.StdEncoding.DecodeString(mark.Keys)
+	if err != nil {
+		return fmt.Errorf("decoding the keys in the storage marker: %w", err)
+	}
+	plaintext, err := a.Key.Decrypt(ctx, ciphertext)
 	if err != nil {
 		return err
 	}

@@ -43,7 +43,7 @@ func (s *Sidecar) readMarkers() error {
 	if f.Answers {
 		cluster = s.last.Cluster
 	}
-	f.Fresh, f.FreshClaim, f.Loaded, f.KeysSaved = mark.Purpose, mark.Claim, mark.HasSnapshot(cluster), len(mark.Keys) > 0
+	f.Fresh, f.FreshClaim, f.Loaded, f.KeysSaved = mark.Purpose, mark.Claim, mark.HasSnapshot(cluster), mark.Keys != ""
 	if f.Loaded {
 		f.Fresh = "" // the storage now holds data
 	}

@@ -42,10 +42,10 @@ type Fresh struct {
 	// Loaded means that the snapshot is loaded and matches the stored keys. Releases without this field require
 	// loading the snapshot again.
 	Loaded bool `json:"loaded,omitempty"`
-	// Keys is the response to sys/init of a Vault with auto-unseal, encrypted with the seal's key. It is saved before
-	// any of it reaches the key store. Without it, no credential has left the sidecar's memory, so no client can have
+	// Keys is the response to sys/init of a Vault with auto-unseal, encrypted with the seal's key, in base64. It is saved
+	// before any of it reaches the key store. Without it, no credential has left the sidecar's memory, so no client can have
 	// written to Vault. With it, the storage is never wiped.
-	Keys []byte `json:"keys,omitempty"`
+	Keys string `json:"keys,omitempty"`
 	// Temporary is the cluster ID of the empty Vault with auto-unseal into which a snapshot is loaded. Such a Vault
 	// serves the snapshot immediately, so Loaded is set beforehand, and only this ID proves that loading failed.
 	Temporary string `json:"temporary,omitempty"`
@@ -140,7 +140,7 @@ func (d *Dir) Begin(f Fresh) error {
 func (d *Dir) AskRebuild() error {
 	if mark, found, err := d.Fresh(); err != nil {
 		return err
-	} else if !found || len(mark.Keys) > 0 {
+	} else if !found || mark.Keys != "" {
 		return fmt.Errorf("refusing to request a wipe: %s does not mark the storage as never unsealed", d.path)
 	}
 	if rebuildRequested, err := d.RebuildAsked(); rebuildRequested || err != nil {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/vault/api"
 
+	"github.com/vaultproof/vaultproof/bootstrap/internal/kms"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/realvault"
 	"github.com/vaultproof/vaultproof/bootstrap/objectstore"
 	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
@@ -23,7 +24,9 @@ func TestDrillWithCloudKMS(t *testing.T) {
 	testnet.Isolated(t, func(t *testing.T) {
 		env := realvault.New(t)
 		s := &scene{Environment: env, Custody: env.Custody()}
-		key := s.SealKey(t)
+		key, err := kms.Dial(t.Context(), s.PrepareSeal(), secretmanagertest.SealKey)
+		must(t, err)
+		defer key.Close()
 		address, connections := database(t)
 		query := s.snapshotWithCloudKMS(t, address)
 		if connections.Swap(0) == 0 {

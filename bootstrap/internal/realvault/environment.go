@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/vaultproof/vaultproof/bootstrap/internal/kms"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager/secretmanagertest"
@@ -61,16 +60,12 @@ func (g *Environment) Custody() *Custody {
 	return &Custody{Harness: h, Store: store, Ring: &keys.Ring{Store: store, Prefix: "vault", Shares: 5}}
 }
 
-// SealKey creates the Cloud KMS key of secretmanagertest.SealStanza, and returns the pods' client for it.
-func (c *Custody) SealKey(t *testing.T) *kms.Key {
-	t.Helper()
+// PrepareSeal creates the Cloud KMS key of secretmanagertest.SealStanza, and returns the pods' access to it.
+func (c *Custody) PrepareSeal() custody.Config {
 	c.GrantSeal("vault", "vault")
 	config := c.Config("vault", "vault")
 	config.CAFile = filepath.Join(c.Dir(), "ca.crt")
-	key, err := kms.Dial(t.Context(), config, secretmanagertest.SealKey)
-	testutil.Must(t, err)
-	t.Cleanup(func() { testutil.Must(t, key.Close()) })
-	return key
+	return config
 }
 
 // Secret reads the newest version of a secret.
