@@ -34,7 +34,8 @@
 // configured. It lacks a majority of pods, but has a majority of Raft voters, or it would step down within seconds.
 // The fence therefore trusts it after 15 s of continuously reporting active while no majority confirms it and no pod
 // reports another leader. Earlier time does not count, because a newly partitioned Vault has also been active for a
-// long time. The pod then gets the label if no other pod has it; other pods' labels are never cleared.
+// long time. The pod then gets the label if no other pod has it; other pods' labels are never cleared. It
+// does not wait if all peers are uninitialized: with auto-unseal, they join through the Service that selects the label.
 //
 // If Vault registers with the sidecar (package registrar), a round also publishes the local pod's other labels, and
 // starts immediately on each announcement:

@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/hashicorp/vault/api"
+
 	"github.com/vaultproof/vaultproof/bootstrap/kube"
 	"github.com/vaultproof/vaultproof/bootstrap/registrar"
 	"github.com/vaultproof/vaultproof/bootstrap/vault"
@@ -129,7 +131,8 @@ func (f *Fence) tally(ctx context.Context, own string) evidence {
 		}()
 	}
 	voters := []string{f.o.Pod}
-	other := "" // a different leader reported by a peer
+	other := ""         // a different leader reported by a peer
+	var sealed []string // the peers that refused the request, as a sealed Vault does
 	var late <-chan time.Time
 	for responses := 0; responses < len(f.o.Peers); {
 		if late == nil && len(voters) >= f.majority {
@@ -139,6 +142,8 @@ func (f *Fence) tally(ctx context.Context, own string) evidence {
 		case a := <-answers:
 			responses++
 			switch {
+			case errors.As(a.err, new(*api.ResponseError)):
+				sealed = append(sealed, a.pod)
 			case a.err != nil:
 			case a.leader.Self:
 				return evidence{active: true, problem: problem{kind: disputed,
@@ -158,7 +163,11 @@ func (f *Fence) tally(ctx context.Context, own string) evidence {
 			f.solo = solo
 		}
 		text := fmt.Sprintf("the pod's sys/leader has reported it as active for %s, and no pod reports a different leader", soloPeriod)
-		return evidence{active: true, solo: f.solo.believed(), text: text, problem: problem{kind: noMajority,
+		first := len(sealed) == len(f.o.Peers) && f.peersEmpty(ctx)
+		if first {
+			text = "the pod's sys/leader reports that it is active, and no other pod is initialized"
+		}
+		return evidence{active: true, solo: first || f.solo.believed(), text: text, problem: problem{kind: noMajority,
 			text: fmt.Sprintf("%s reports that it is active, but only %d of %d pods confirm it: labels are left unchanged", f.o.Pod, len(voters), len(f.o.Pods))}}
 	}
 	slices.Sort(voters)

@@ -1,6 +1,9 @@
 package fence
 
-import "time"
+import (
+	"context"
+	"time"
+)
 
 const (
 	// soloPeriod is how long the local Vault must report active without a majority before it is trusted. A Vault
@@ -23,3 +26,20 @@ func (s soloStreak) extended(now time.Time) soloStreak {
 }
 
 func (s soloStreak) believed() bool { return s.last.Sub(s.first) >= soloPeriod }
+
+// peersEmpty reports whether every peer states that it is not initialized, so that none can be active.
+func (f *Fence) peersEmpty(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	for _, peer := range f.o.Peers {
+		client, ok := peer.(Own)
+		if !ok {
+			return false
+		}
+		status, err := client.SealStatus(ctx)
+		if err != nil || status.Initialised {
+			return false
+		}
+	}
+	return true
+}
