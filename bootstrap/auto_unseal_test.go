@@ -26,7 +26,7 @@ func newAutoUnsealPod(t *testing.T) (*rig, *pod) {
 	r.GrantSeal("vault", "vault")
 	p := r.pods[0]
 	p.Configure(secretmanagertest.SealStanza)
-	p.env = append(r.SealEnv("vault", "vault"), "KMS_KEY="+secretmanagertest.SealKey)
+	p.env = append(r.SealEnv("vault", "vault"), "VAULTPROOF_AUTO_UNSEAL=true")
 	p.extra = []string{"-kms-key", secretmanagertest.SealKey}
 	return r, p
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/machine"
 	"github.com/vaultproof/vaultproof/bootstrap/sidecar"
 	"github.com/vaultproof/vaultproof/bootstrap/status"
-	"github.com/vaultproof/vaultproof/bootstrap/storage"
 )
 
 // process runs the state machine and the background workers until shutdown or re-exec.
@@ -145,7 +144,7 @@ func show(s *sidecar.Sidecar, pod string, t machine.Turn) status.Status {
 		Initialised:       t.Facts.Initialised,
 		Provisioned:       t.Facts.Provisioned,
 		Ready:             s.Ready(),
-		Restore:           t.Facts.Fresh == storage.Restore,
+		Restore:           t.Facts.AwaitsSnapshot(),
 		Initializing:      s.Initializing(),
 		AwaitsStart:       t.Facts.AwaitsStart,
 		LastUnsealSeconds: s.LastUnseal().Seconds(),

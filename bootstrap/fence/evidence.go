@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/hashicorp/vault/api"
+	vaultapi "github.com/hashicorp/vault/api"
 
 	"github.com/vaultproof/vaultproof/bootstrap/kube"
 	"github.com/vaultproof/vaultproof/bootstrap/registrar"
@@ -142,7 +142,7 @@ func (f *Fence) tally(ctx context.Context, own string) evidence {
 		case a := <-answers:
 			responses++
 			switch {
-			case errors.As(a.err, new(*api.ResponseError)):
+			case errors.As(a.err, new(*vaultapi.ResponseError)):
 				sealed = append(sealed, a.pod)
 			case a.err != nil:
 			case a.leader.Self:

@@ -78,3 +78,19 @@ func TestTimeBeforePartitionDoesNotCount(t *testing.T) {
 		}
 	})
 }
+
+func TestFirstVaultIsLabeledWhileItsPeersAreEmpty(t *testing.T) {
+	for empty, want := range map[bool]string{true: "vault-1", false: ""} {
+		in(t, func(t *testing.T, w *world) {
+			w.register()
+			w.set("vault-0", func(v *fakeVault) { v.sealed, v.empty = true, true })
+			w.set("vault-2", func(v *fakeVault) { v.sealed, v.empty = true, empty })
+			w.elect("vault-1")
+			w.run(w.fence("vault-1"))
+			time.Sleep(time.Second)
+			if got := w.labels(); got != want {
+				t.Errorf("with vault-2 empty: %t, labeled %q, want %q", empty, got, want)
+			}
+		})
+	}
+}

@@ -19,6 +19,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	vaultapi "github.com/hashicorp/vault/api"
+
 	"github.com/vaultproof/vaultproof/bootstrap/kube"
 	"github.com/vaultproof/vaultproof/bootstrap/registrar"
 	"github.com/vaultproof/vaultproof/bootstrap/status"
@@ -57,6 +59,7 @@ type fakeVault struct {
 	active     bool
 	names      string // the leader that this Vault reports
 	sealed     bool
+	empty      bool // sealed and uninitialized
 	dead, hung bool
 	late       time.Duration // delay of its responses
 	version    string        // 1.21.1+ent if empty
@@ -288,7 +291,7 @@ func (a vaultClient) state(ctx context.Context) (fakeVault, error) {
 func (a vaultClient) Leader(ctx context.Context) (vault.Leader, error) {
 	v, err := a.state(ctx)
 	if err == nil && v.sealed {
-		err = fmt.Errorf("vault is sealed")
+		err = &vaultapi.ResponseError{StatusCode: 503, Errors: []string{"Vault is sealed"}}
 	}
 	if err != nil {
 		return vault.Leader{}, err
@@ -298,7 +301,7 @@ func (a vaultClient) Leader(ctx context.Context) (vault.Leader, error) {
 
 func (a vaultClient) SealStatus(ctx context.Context) (vault.Seal, error) {
 	v, err := a.state(ctx)
-	return vault.Seal{Initialised: true, Sealed: v.sealed}, err
+	return vault.Seal{Initialised: !v.empty, Sealed: v.sealed}, err
 }
 
 func (a vaultClient) Health(ctx context.Context) (vault.Health, error) {

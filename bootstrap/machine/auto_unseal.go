@@ -29,6 +29,13 @@ var startRows = []Row{
 		Trouble: ending, Why: with("checking the Cloud KMS key before Vault starts", ending)},
 }
 
+// holdRows enforce a hold on a running Vault that has not unsealed itself yet, and keeps trying to.
+var holdRows = []Row{
+	{Name: "held-before-unseal", State: Held, Step: Stop, Pace: Fast,
+		When:    func(f Facts) bool { return f.AutoUnseal && f.Held && f.Sealed && !f.WasUnsealed },
+		Trouble: ending, Why: with("this pod has a hold, but Vault would unseal itself; stopping it", ending)},
+}
+
 // initializing reports whether the keys of an initialized Vault with auto-unseal may be missing from the key store.
 func (f Facts) initializing() bool { return f.AutoUnseal && f.Fresh == storage.Init }
 
@@ -65,7 +72,7 @@ var initializingRows = []Row{
 		}},
 }
 
-// awaitsKey reports whether only the seal's key stands between a sealed Vault and its data.
+// awaitsKey reports whether a sealed Vault needs only its key.
 func (f Facts) awaitsKey() bool {
 	return f.AutoUnseal && f.Sealed && !f.Held && f.Fresh == "" && !f.Storage.Is()
 }

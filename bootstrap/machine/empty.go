@@ -32,7 +32,7 @@ var emptyRows = []Row{
 	{Name: "empty-unclaimed", State: CustodyProven, Step: Take, Pace: Now, When: func(f Facts) bool { return !f.Initialised && f.Claimant == "" },
 		Trouble: custody, Why: withCustody("the key store works; claiming the initialization")},
 	{Name: "empty-unmarked", State: InitClaimed, Step: Mark, Pace: Now, When: func(f Facts) bool { return !f.Initialised && f.Markers && (!f.begun() || f.Rebuild) },
-		Trouble: marking, Why: with("this pod holds the initialization claim; marking the storage as never unsealed, so that a crash before the keys reach the key store can be detected", marking)},
+		Trouble: marking, Why: with("this pod holds the initialization claim; marking the storage as new, so that a crash before the keys reach the key store can be detected", marking)},
 	{Name: "empty-lost-keys", State: InitClaimed, Step: Retire, Pace: Now, When: func(f Facts) bool { return !f.Initialised && f.Markers && f.LiveKeys > 0 },
 		Trouble: custody, Why: withCustody("this pod holds the initialization claim, and the key store contains keys from an earlier attempt whose Vault was never unsealed; disabling those versions")},
 	{Name: "empty-claimed", State: InitClaimed, Step: Init, Pace: Now, When: func(f Facts) bool { return !f.Initialised },

@@ -47,6 +47,7 @@ const (
 	Renew     Step = "renew"
 	EndVault  Step = "end Vault's process"
 	Start     Step = "start Vault"     // with auto-unseal
+	Stop      Step = "stop Vault"      // with auto-unseal
 	LoadKeys  Step = "load saved keys" // with auto-unseal
 )
 
@@ -112,7 +113,7 @@ type Facts struct {
 	Markers    bool            // a marker directory is configured
 	Storage    Trouble         // failure to read them
 	Marking    Trouble         // failure of the last change to them
-	Fresh      storage.Purpose // the storage was never unsealed; "" if it may have been
+	Fresh      storage.Purpose // no client can have used the storage; "" if one may have
 	FreshClaim string          // the claim under which it was marked
 	Loaded     bool            // a snapshot was loaded; the marker can be removed once Vault is unsealed
 	Rebuild    bool            // the next start of Vault empties the storage
@@ -151,6 +152,11 @@ type Facts struct {
 	RenewDue    bool
 }
 
+// AwaitsSnapshot reports whether Vault may be loading a snapshot, during which it does not respond.
+func (f Facts) AwaitsSnapshot() bool {
+	return f.Fresh == storage.Restore || (f.AutoUnseal && f.Loaded && !f.Answers)
+}
+
 // claimID identifies the claim while it is incomplete, like keys.Claim.ID.
 func (f Facts) claimID() string { return f.Claimant + "@" + stamp(f.ClaimAt) }
 
@@ -163,7 +169,7 @@ func (f Facts) ours() bool {
 // not count: our own looks foreign after the cluster is recreated or its CA changes, and then only the keys matter.
 func (f Facts) foreign() bool { return f.Claimant != "" && !f.ours() && !f.ClaimDone }
 
-// begun reports whether the storage was marked under our current, incomplete claim, and so was never unsealed.
+// begun reports whether the storage was marked under our current, incomplete claim, and so was never in service.
 func (f Facts) begun() bool {
 	return f.Fresh == storage.Init && f.ours() && !f.ClaimDone && f.FreshClaim == f.claimID()
 }

@@ -19,7 +19,7 @@ type Row struct {
 }
 
 // Table holds the rows in order of precedence: the first that fits decides.
-var Table = slices.Concat(firstRows, startRows, responseRows, emptyRows, initializingRows, autoUnsealRows, sealedRows,
+var Table = slices.Concat(firstRows, startRows, responseRows, holdRows, emptyRows, initializingRows, autoUnsealRows, sealedRows,
 	openRows)
 
 var firstRows = []Row{
@@ -31,7 +31,7 @@ var firstRows = []Row{
 					f.Custody.Text
 			}
 			if f.Custody.Is() {
-				return "Vault is initialized, but its keys cannot be saved and exist only in this process's memory, so do not restart this pod. Fix the key store: " + f.Custody.Text
+				return "Vault is initialized, but its keys cannot be saved and exist only in this process's memory, so do not restart this pod. Fix this error: " + f.Custody.Text
 			}
 			return "Vault is initialized; saving its keys in the key store and reading each one back"
 		}},

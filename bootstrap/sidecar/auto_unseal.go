@@ -22,6 +22,8 @@ const (
 	keyCheckEvery = 2 * time.Second
 	// unsealWithin covers two of Vault's attempts to unseal itself. After that, it may need an older key version.
 	unsealWithin = 10 * time.Second
+	// restartUnobserved is how long such a Vault may stay sealed if its history is unknown.
+	restartUnobserved = time.Minute
 	// restartAgain is the delay before signaling a Vault again that has not stopped.
 	restartAgain = 15 * time.Second
 )
@@ -67,6 +69,8 @@ func (a *autoUnseal) do(ctx context.Context, step machine.Step) error {
 	switch step {
 	case machine.Start:
 		return a.start(ctx)
+	case machine.Stop:
+		return a.stop()
 	case machine.LoadKeys:
 		return a.custody(a.load(ctx))
 	}
@@ -97,7 +101,9 @@ func (a *autoUnseal) unsealed() {
 }
 
 func (a *autoUnseal) unseal(ctx context.Context) error {
-	if a.facts.WasUnsealed {
+	// If an earlier sidecar process started this Vault, it may have been unsealed and sealed again unobserved.
+	unobserved := a.startedAt.IsZero() && a.facts.Answers && a.now().Sub(a.answeredAt) >= restartUnobserved
+	if a.facts.WasUnsealed || unobserved {
 		return a.restart(ctx)
 	}
 	if a.now().Before(a.checkAt) {
@@ -124,6 +130,13 @@ func (a *autoUnseal) restart(ctx context.Context) error {
 	err := a.check(ctx)
 	if err != nil && !errors.Is(err, custody.ErrState) {
 		return err
+	}
+	return a.stop()
+}
+
+func (a *autoUnseal) stop() error {
+	if a.now().Before(a.restartAt) {
+		return nil
 	}
 	if err := a.signaled(a.Container.Restart()); err != nil {
 		return err

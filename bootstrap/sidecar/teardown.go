@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/bootstrap/machine"
-	"github.com/vaultproof/vaultproof/bootstrap/storage"
 	"github.com/vaultproof/vaultproof/bootstrap/vault"
 )
 
@@ -65,7 +64,7 @@ func (s *Sidecar) watchBlocked(err error, change RoleChange) {
 		s.respondedAt = s.now() // the handover holds Vault, which has announced that it is not active
 		s.facts.SealHangs = false
 	}
-	if !timedOut || s.blockedSince.IsZero() || change.Loading() || s.facts.Fresh == storage.Restore {
+	if !timedOut || s.blockedSince.IsZero() || change.Loading() || s.facts.AwaitsSnapshot() {
 		s.blockedSince = s.now()
 	}
 	s.facts.Deadlocked = s.now().Sub(s.blockedSince) >= blockedFor

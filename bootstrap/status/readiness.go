@@ -67,8 +67,8 @@ func (b *Board) Surround(s Surroundings) {
 }
 
 // unready returns why this pod must not receive traffic: its Vault does not respond over verified TLS, is not unsealed,
-// is being restored, or has not caught up. Nothing else counts. In particular, a key store outage must not take pods
-// out of service.
+// is being initialized or restored, or has not caught up. Nothing else counts. In particular, a key store outage must
+// not take pods out of service.
 func (b *Board) unready(ctx context.Context) error {
 	b.mu.Lock()
 	around, restore, initializing := b.around, b.status.Restore, b.status.Initializing

@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
@@ -50,33 +52,38 @@ func (s Seal) Key() (key custody.KMSKey, found bool) {
 }
 
 // DeployedSeal returns the seal of the stack in a namespace, even if only its PVCs or its key store settings remain,
-// and whether it has PVCs. It returns Shamir if there is no stack.
+// and whether it has data. It returns Shamir if there is no stack.
 func DeployedSeal(ctx context.Context, client kubernetes.Interface, namespace string) (seal Seal, hasData bool, err error) {
-	claims, err := client.CoreV1().PersistentVolumeClaims(namespace).List(ctx, ours)
-	if apierrors.IsForbidden(err) {
-		_, err = client.AppsV1().StatefulSets(namespace).Get(ctx, statefulSetName, metav1.GetOptions{})
-		hasData = !apierrors.IsNotFound(err)
-	} else if err != nil {
+	// The StatefulSet's claim template is immutable, whereas kubectl may have changed the ConfigMap.
+	set, err := client.AppsV1().StatefulSets(namespace).Get(ctx, statefulSetName, metav1.GetOptions{})
+	if err != nil && !apierrors.IsNotFound(err) {
+		return "", false, fmt.Errorf("reading the seal of StatefulSet %s/%s: %w", namespace, statefulSetName, err)
+	}
+	deployed := err == nil
+	var claims []corev1.PersistentVolumeClaim
+	list, err := client.CoreV1().PersistentVolumeClaims(namespace).List(ctx, ours)
+	if err == nil {
+		claims = slices.DeleteFunc(list.Items, func(claim corev1.PersistentVolumeClaim) bool {
+			return !strings.HasPrefix(claim.Name, "data-"+statefulSetName+"-")
+		})
+	} else if !apierrors.IsForbidden(err) {
 		return "", false, fmt.Errorf("reading the seal of the PVCs in namespace %s: %w", namespace, err)
-	} else {
-		for _, claim := range claims.Items {
-			if strings.HasPrefix(claim.Name, "data-"+statefulSetName+"-") {
-				seal, hasData = cmp.Or(seal, Seal(claim.Annotations[sealAnnotation])), true
-			}
+	}
+	if deployed {
+		claims = append(claims, set.Spec.VolumeClaimTemplates...)
+	}
+	for _, claim := range claims {
+		seal = cmp.Or(seal, Seal(claim.Annotations[sealAnnotation]))
+	}
+	if seal == "" && !deployed { // PVCs that were restored from disk snapshots have no annotation
+		settings, err := client.CoreV1().ConfigMaps(namespace).Get(ctx, custodyMap, metav1.GetOptions{})
+		if err == nil {
+			seal = Seal(settings.Data[sealField])
+		} else if !apierrors.IsNotFound(err) {
+			return "", false, fmt.Errorf("reading the seal in ConfigMap %s/%s: %w", namespace, custodyMap, err)
 		}
 	}
-	if seal != "" {
-		return seal, hasData, seal.Check()
-	}
-	settings, err := client.CoreV1().ConfigMaps(namespace).Get(ctx, custodyMap, metav1.GetOptions{})
-	if apierrors.IsNotFound(err) {
-		return Shamir, hasData, nil
-	}
-	if err != nil {
-		return "", hasData, fmt.Errorf("reading the seal in ConfigMap %s/%s: %w", namespace, custodyMap, err)
-	}
-	seal = cmp.Or(Seal(settings.Data[sealField]), Shamir)
-	return seal, hasData, seal.Check()
+	return cmp.Or(seal, Shamir), deployed || len(claims) > 0, seal.Check()
 }
 
 // withExisting fills in what an existing stack keeps: its sizes, and its seal unless one is requested.

@@ -33,7 +33,7 @@ const (
 	kmsPatch = `kind: StatefulSet
 metadata: {name: vault}
 spec: {template: {spec: {containers: [
-  {name: vault, env: [{name: KMS_KEY, value: %[1]q}, {name: VAULT_PODS, value: %[2]q}]},
+  {name: vault, env: [{name: VAULTPROOF_AUTO_UNSEAL, value: "true"}, {name: VAULT_PODS, value: %[2]q}]},
   {name: bootstrap, env: [{name: KMS_KEY, value: %[1]q}]}]}}}`
 
 	kmsDrillPatch = `kind: CronJob

@@ -46,7 +46,8 @@ func TestObjectsForCloudKMS(t *testing.T) {
 	g.Expect(unrestricted(pod)).To(Succeed())
 	g.Expect(pod.HostAliases).To(BeEmpty())
 	g.Expect(pod.Containers[0].Name).To(Equal(vaultContainer))
-	g.Expect(pod.Containers[0].Env).To(ContainElements(key, corev1.EnvVar{Name: "GCE_METADATA_HOST", Value: "169.254.169.254"}))
+	g.Expect(pod.Containers[0].Env).To(ContainElements(
+		corev1.EnvVar{Name: "VAULTPROOF_AUTO_UNSEAL", Value: "true"}, corev1.EnvVar{Name: "GCE_METADATA_HOST", Value: "169.254.169.254"}))
 	g.Expect(pod.Containers[1].Env).To(ContainElement(key))
 	g.Expect(set.Spec.VolumeClaimTemplates[0].Annotations).To(HaveKeyWithValue(sealAnnotation, string(opts.Seal)))
 	drill := typed(t, objects, "CronJob", drillName, &batchv1.CronJob{})
@@ -81,15 +82,16 @@ func TestSealOfExistingData(t *testing.T) {
 		cluster         []runtime.Object
 		requested, want Seal // want is empty for a refusal
 	}{
-		"new":                           {want: Shamir},
-		"new with Cloud KMS":            {requested: kms, want: kms},
-		"omitted":                       {cluster: []runtime.Object{claim(kms)}, want: kms},
-		"omitted before a restore":      {cluster: []runtime.Object{settings}, want: kms},
-		"PVCs restored from a disk":     {cluster: []runtime.Object{claim(""), settings}, requested: kms, want: kms},
-		"changed after removing data":   {cluster: []runtime.Object{settings}, requested: Shamir, want: Shamir},
-		"changed on an earlier release": {cluster: []runtime.Object{claim("")}, requested: kms},
-		"changed to Shamir":             {cluster: []runtime.Object{claim(kms)}, requested: Shamir},
-		"changed to another key":        {cluster: []runtime.Object{claim(kms)}, requested: kms + "2"},
+		"new":                            {want: Shamir},
+		"new with Cloud KMS":             {requested: kms, want: kms},
+		"omitted":                        {cluster: []runtime.Object{claim(kms)}, want: kms},
+		"omitted before a restore":       {cluster: []runtime.Object{settings}, want: kms},
+		"PVCs restored from a disk":      {cluster: []runtime.Object{claim(""), settings}, requested: kms, want: kms},
+		"changed after removing data":    {cluster: []runtime.Object{settings}, requested: Shamir, want: Shamir},
+		"changed on an earlier release":  {cluster: []runtime.Object{claim("")}, requested: kms},
+		"after a rejected kubectl apply": {cluster: append(existing("hashicorp/vault:2.0.4", "2.0.4"), claim(""), settings), want: Shamir},
+		"changed to Shamir":              {cluster: []runtime.Object{claim(kms)}, requested: Shamir},
+		"changed to another key":         {cluster: []runtime.Object{claim(kms)}, requested: kms + "2"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			g, opts, cluster := NewWithT(t), testOptions(), client("", c.cluster...)

@@ -14,6 +14,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/vaultproof/vaultproof/pkg/custody"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/podspec"
 )
@@ -35,6 +36,13 @@ func (t *Target) KeyService(ctx context.Context, seal string) (host string, addr
 		return "", nil, err
 	}
 	host = keyServiceHost(seal, t.settingsOf(ctx, template.Spec), template.Spec, t.Container)
+	if seal == "gcpckms" && t.SidecarContainer != "" { // the stack on kind
+		for _, alias := range template.Spec.HostAliases {
+			if slices.Contains(alias.Hostnames, custody.KMSHost) {
+				return custody.KMSHost, []string{alias.IP}, nil
+			}
+		}
+	}
 	if ip, err := netip.ParseAddr(host); err == nil && !ip.IsLoopback() {
 		return host, []string{host}, nil
 	}

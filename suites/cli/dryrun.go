@@ -1,6 +1,9 @@
 package cli
 
 import (
+	"cmp"
+	"strings"
+
 	"github.com/vaultproof/vaultproof/fixtures/images"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -9,9 +12,10 @@ import (
 // printStackPlan is the dry run for the hardened stack on the kind cluster, neither of which has to exist yet.
 func (c *Call) printStackPlan(opts conformance.Options) error {
 	opts.KindCluster = c.Cluster
+	seal, _, _ := strings.Cut(cmp.Or(c.seal, "shamir"), ":")
 	plan, err := opts.Plan(target.Traits{
 		Product: target.ProductVault, Version: images.DefaultVault, Storage: "raft", PerformanceMultiplier: 1, Replicas: 3, Zones: 3,
-		Seal: "shamir", Unsealer: "the bootstrap sidecar", Unsealing: target.UnsealDeclared, Bootstrap: true, ActiveRoute: true, Fence: true, Entrance: true,
+		Seal: seal, Unsealer: "the bootstrap sidecar", Unsealing: target.UnsealDeclared, Bootstrap: true, ActiveRoute: true, Fence: true, Entrance: true,
 	})
 	if err != nil {
 		return err

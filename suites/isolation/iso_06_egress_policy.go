@@ -76,7 +76,7 @@ var _ = conformance.Assert(iso06, conformance.Conformance, func(ctx ginkgo.SpecC
 	traits := conformance.Observe(r.Target.Traits(ctx))
 	needed := conformance.Observe(requiredEndpoints(ctx, r.Target, pods, traits))
 	rules := conformance.Observe(s.around.egressOf(s.template.Labels))
-	if slices.Contains(cloudSeals, traits.Seal) {
+	if slices.Contains(cloudSeals, traits.Seal) && !traits.Bootstrap { // the stack uses the key store's addresses
 		rules.spared = []protocolPort{{corev1.ProtocolTCP, httpsPort}}
 		r.Omit("HTTPS egress, which the %s seal needs unless it has a private endpoint", traits.Seal)
 	}
@@ -146,7 +146,7 @@ func staticEgress(ctx context.Context, r *conformance.Case, s podSelectors, temp
 	if err != nil {
 		return err
 	}
-	if r.Traits.Seal == "" || slices.Contains(cloudSeals, r.Traits.Seal) {
+	if r.Traits.Seal == "" || (slices.Contains(cloudSeals, r.Traits.Seal) && !r.Traits.Bootstrap) {
 		written.spared = []protocolPort{{corev1.ProtocolTCP, httpsPort}}
 	}
 	_, open := evaluateEgress(r, written, nil, "")

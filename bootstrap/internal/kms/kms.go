@@ -108,14 +108,17 @@ func (k *Key) failure(operation string, err error) error {
 	}
 	failed := &custody.Error{Op: operation + " the Cloud KMS key", Resource: k.String(), Err: err}
 	switch status.Code(err) {
-	case codes.PermissionDenied, codes.Unauthenticated:
+	case codes.Unauthenticated: // also if no token could be fetched
+		failed.Kind = custody.ErrUnavailable
+		failed.Remedy = "check that this pod gets a token: on GKE, from the metadata server, with Workload Identity"
+	case codes.PermissionDenied:
 		failed.Kind = custody.ErrDenied
 		failed.Remedy = "grant this pod's service account roles/cloudkms.cryptoKeyEncrypterDecrypter and " +
 			"roles/cloudkms.viewer on the key"
 	case codes.NotFound:
 		failed.Kind, failed.Remedy = custody.ErrNotFound, "check the name of the key"
 	case codes.FailedPrecondition:
-		failed.Kind, failed.Remedy = custody.ErrState, "enable that key version"
+		failed.Kind, failed.Remedy = custody.ErrState, "enable that key version, unless it was destroyed"
 	case codes.InvalidArgument:
 		failed.Kind, failed.Remedy = custody.ErrInvalid, "check that this is the key that encrypted the data"
 	default:

@@ -117,7 +117,8 @@ spec:
           # can request that storage be wiped if Vault was initialized but its keys were lost before
           # the first unseal. That requires two marker files: "fresh" means that the storage was
           # never unsealed and is removed before the first unseal, and "rebuild" is the request. The
-          # request is removed last, so that the wipe is repeated after a crash.
+          # request is removed last, so that the wipe is repeated after a crash. With auto-unseal,
+          # "fresh" means that no client can have logged in.
           command:
             - /bin/sh
             - -c
@@ -125,7 +126,7 @@ spec:
               cd /vault/data || exit 1
               if [ -e bootstrap/rebuild ]; then
                 # With auto-unseal, another client could have called sys/init first and written data.
-                if [ -n "$KMS_KEY" ] && grep -qs '"purpose":"init"' bootstrap/fresh; then
+                if [ -n "$VAULTPROOF_AUTO_UNSEAL" ] && grep -qs '"purpose":"init"' bootstrap/fresh; then
                   aside=abandoned-$(stat -c %Y bootstrap/rebuild)
                   echo "moving storage whose keys were lost to $aside, as the bootstrap sidecar asked"
                   mkdir -p "$aside" || exit 1
@@ -193,7 +194,7 @@ spec:
               rm -f /run/handover/hung /run/handover/active /run/handover/former
               # A Vault with auto-unseal would ignore a hold, and exits if it cannot reach its key. It
               # therefore starts only after the sidecar has checked both, and removed this file.
-              if [ -n "$KMS_KEY" ]; then
+              if [ -n "$VAULTPROOF_AUTO_UNSEAL" ]; then
                 trap 'exit 143' TERM
                 echo > /run/handover/waiting || exit 1
                 while [ -e /run/handover/waiting ]; do sleep 0.05; done

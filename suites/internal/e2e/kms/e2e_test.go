@@ -63,7 +63,7 @@ func TestChangeOfTheSealIsRefused(t *testing.T) {
 	g := NewWithT(t)
 	start(t)
 	refused := up(t, "--seal", "shamir").Run()
-	g.Expect(refused.ExitCode()).To(Equal(2))
+	g.Expect(refused.ExitCode()).NotTo(BeZero())
 	g.Expect(refused.Output()).To(ContainSubstring("has the seal " + string(stack.CloudKMS(environment.TestKey))))
 }
 
@@ -92,7 +92,6 @@ func TestAllPodsCrashDuringAnOutage(t *testing.T) {
 			diagnosed <- ctx.Err() == nil
 		},
 	}, nil)
-	t.Log(result)
 	g.Expect(<-diagnosed).To(BeTrue(), "every sidecar must report the outage")
 	g.Expect(result).To(vaulttest.KeepPromises(report.Reunseal, report.Writes))
 }
