@@ -48,7 +48,8 @@ func TestSnapshotFromBeforeARotation(t *testing.T) {
 	}
 	harness.Cleanup(t, enable)
 	harness.Must(t, s.admin.ApplyKey(t.Context(), secretmanager.Key{Name: environment.TestKey, Rotate: true, Disabled: []int{version}}))
-	g.Expect(drill()).Error().To(MatchError(ContainSubstring(info.RootKey.Version)))
+	_, err = drill()
+	g.Expect(err).To(MatchError(ContainSubstring(info.RootKey.Version)))
 	harness.Must(t, enable(t.Context()))
 	g.Expect(drill()).To(ContainSubstring("restore drill passed"))
 
