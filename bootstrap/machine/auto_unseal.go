@@ -77,8 +77,12 @@ func (f Facts) awaitsKey() bool {
 	return f.AutoUnseal && f.Sealed && !f.Held && f.Fresh == "" && !f.Storage.Is()
 }
 
-// autoUnsealRows apply to a sealed Vault with auto-unseal.
+// autoUnsealRows apply to a Vault with auto-unseal that is sealed, or was just restored.
 var autoUnsealRows = []Row{
+	// Until it restarts, Vault keeps the temporary cluster's Raft certificate, which peers reject (hashicorp/vault#31742).
+	{Name: "auto-restored", State: Unsealed, Step: Stop, Pace: Fast,
+		When:    func(f Facts) bool { return f.AutoUnseal && f.Loaded && !f.Sealed && !f.StartedLoaded },
+		Trouble: ending, Why: with("a snapshot was restored; restarting Vault so that the other pods can join it", ending)},
 	{Name: "auto-other-seal", State: Blocked, Pace: Slow, When: func(f Facts) bool { return f.awaitsKey() && f.Migrating },
 		Why: fixedText("Vault is configured for Cloud KMS, but its data has another seal. The sidecar does not " +
 			"migrate seals: deploy the stack with its previous seal")},

@@ -37,6 +37,10 @@ var autoUnsealTests = map[string]decision{
 	"sealed with a hold":            {and(auto, func(f *Facts) { withHold(f); f.WasUnsealed = true }), "sealed-held", Held, None, nil},
 	"Shamir data":                   {and(auto, func(f *Facts) { f.Migrating = true }), "auto-other-seal", Blocked, None, []string{"previous seal"}},
 
+	"restored": {and(auto, func(f *Facts) { f.Sealed, f.Loaded = false, true }), "auto-restored", Unsealed, Stop, nil},
+	"restored and restarted": {and(auto, func(f *Facts) { f.Sealed, f.Loaded, f.StartedLoaded = false, true, true }),
+		"open-restored", Unsealed, Settle, nil},
+
 	"keys never saved":  {interrupted, "initializing-rebuild", Rebuilding, Rebuild, []string{"no client"}},
 	"keys saved":        {and(interrupted, func(f *Facts) { f.KeysSaved = true }), "initializing-saved", Initialised, LoadKeys, nil},
 	"keys stored":       {and(interrupted, func(f *Facts) { f.ClaimDone = true }), "initializing-stored", KeysStored, Settle, nil},

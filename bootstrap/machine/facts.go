@@ -136,12 +136,13 @@ type Facts struct {
 	BadShares Trouble
 
 	// AutoUnseal means that Vault unseals itself with Cloud KMS. The other facts of this group apply only then.
-	AutoUnseal  bool
-	AwaitsStart bool    // Vault's container waits for the sidecar before it starts Vault
-	WasUnsealed bool    // this Vault process was unsealed, so it does not unseal itself again
-	Migrating   bool    // the data belongs to another seal
-	KeysSaved   bool    // the marker contains the response to sys/init
-	KeyService  Trouble // of the last check of the seal's key
+	AutoUnseal    bool
+	AwaitsStart   bool    // Vault's container waits for the sidecar before it starts Vault
+	WasUnsealed   bool    // this Vault process was unsealed, so it does not unseal itself again
+	StartedLoaded bool    // this Vault process started after its snapshot was loaded
+	Migrating     bool    // the data belongs to another seal
+	KeysSaved     bool    // the marker contains the response to sys/init
+	KeyService    Trouble // of the last check of the seal's key
 
 	// State of this process.
 	KeysInHand  bool // sys/init returned keys that are not all stored yet

@@ -47,8 +47,8 @@ func (r autoUnseal) load(ctx context.Context, s *staged) (err error) {
 	}
 	r.hit("restore-after-init")
 	r.log.Info("initialized Vault with temporary keys; loading the snapshot")
-	if err := r.open(ctx, s); err != nil {
-		return err
+	if err := r.await(ctx, r.vault.Active); err != nil {
+		return fmt.Errorf("waiting for Vault to become active: %w", err)
 	}
 	temporary, err := r.vault.Cluster(ctx)
 	if err != nil {
@@ -74,9 +74,18 @@ func (r autoUnseal) load(ctx context.Context, s *staged) (err error) {
 	return nil
 }
 
+// open hands Vault over to the sidecar, which restarts it and then removes the marker.
 func (r autoUnseal) open(ctx context.Context, _ *staged) error {
-	if err := r.await(ctx, r.vault.Active); err != nil {
-		return fmt.Errorf("waiting for Vault to become active: %w", err)
+	r.progress.now("waiting for the sidecar to restart Vault")
+	r.unlock()
+	err := r.await(ctx, func(ctx context.Context) (bool, error) {
+		if _, marked, err := r.dir.Fresh(); marked || err != nil {
+			return false, err
+		}
+		return r.vault.Active(ctx)
+	})
+	if err != nil {
+		return fmt.Errorf("the snapshot is loaded, but Vault has not become active with it; see the sidecar's log: %w", err)
 	}
 	return nil
 }

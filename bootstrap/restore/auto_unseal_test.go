@@ -41,8 +41,12 @@ func TestRestoreWithCloudKMS(t *testing.T) {
 			emptied(t, p)
 		}
 		// Afterward, clients could reach the data, so the sidecar completes the restore.
+		loading := p.Process()
 		crashAt(t, attempt(r, store, taken.Name), "restore-loaded")
 		p.await("open-active")
+		if !loading.Exited() {
+			t.Error("Vault was not restarted after it loaded the snapshot, so no peer could join it")
+		}
 		holds(t, p, r.secret(r.Ring.Root()))
 		clean(t, r)
 
@@ -57,6 +61,28 @@ func TestRestoreWithCloudKMS(t *testing.T) {
 		holds(t, p, r.secret(r.Ring.Root()))
 		clean(t, r)
 	})
+}
+
+// container implements sidecar.Container. Only the sidecar calls it.
+type container struct {
+	pod               *pod
+	waiting, unsealed bool
+}
+
+func (c *container) AwaitsStart() bool { return c.waiting }
+func (c *container) WasUnsealed() bool { return c.unsealed }
+func (c *container) Unsealed() error   { c.unsealed = true; return nil }
+
+func (c *container) Restart() error {
+	c.pod.Kill()
+	c.waiting = true
+	return nil
+}
+
+func (c *container) Start() error {
+	c.waiting, c.unsealed = false, false
+	c.pod.startVault()
+	return nil
 }
 
 func crashAt(t *testing.T, a *restore, moment string) {

@@ -15,7 +15,8 @@
 // to join before step 5 would not retry for a minute or more, so it is restarted.
 //
 // With auto-unseal, the Cloud KMS key takes the place of the unseal keys. Vault does not seal itself in step 4, so the
-// marker of step 5 is written before it, and the sidecar keeps any snapshot that was loaded.
+// marker of step 5 is written before it, and the sidecar keeps any snapshot that was loaded. The sidecar
+// restarts Vault instead of unsealing it.
 //
 // The restore survives the end of the connection that started it (see Log).
 //

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"sync"
 	"time"
 
 	"github.com/vaultproof/vaultproof/bootstrap/internal/kms"
@@ -48,6 +49,7 @@ type restore struct {
 	discard   bool     // discard data loaded by an earlier restore
 	log       *slog.Logger
 	progress  progress
+	unlock    func()              // ends the lock on the storage
 	hit       func(moment string) // failpoint hook for crash tests
 }
 
@@ -75,7 +77,8 @@ func (r *restore) run(ctx context.Context) error {
 	} else if err != nil {
 		return err
 	}
-	defer release()
+	r.unlock = sync.OnceFunc(func() { release() })
+	defer r.unlock()
 	defer r.progress.startLogging(r.log)()
 	if err := r.empty(ctx); err != nil {
 		return err

@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/vaultproof/vaultproof/bootstrap/handover"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/kms"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/realvault"
 	"github.com/vaultproof/vaultproof/bootstrap/machine"
@@ -139,7 +138,7 @@ func (p *pod) startSidecar() {
 	ordinal := int(p.Name[len(p.Name)-1] - '0')
 	var auto *sidecar.AutoUnseal
 	if r.key != nil {
-		auto = &sidecar.AutoUnseal{Key: r.key, Container: handover.Files{Done: filepath.Join(r.T.TempDir(), "done")}}
+		auto = &sidecar.AutoUnseal{Key: r.key, Container: &container{pod: p}}
 	}
 	s := sidecar.New(sidecar.Options{AutoUnseal: auto, Pod: p.Name, Ordinal: ordinal, Shares: 5, Threshold: 3, Vault: own, Peers: p.peers(), Ring: r.Ring,
 		Markers: dir, Self: p, Log: log,

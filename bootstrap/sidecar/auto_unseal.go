@@ -85,6 +85,7 @@ func (a *autoUnseal) start(ctx context.Context) error {
 		return err
 	}
 	a.startedAt, a.restartAt, a.heldAt = a.now(), time.Time{}, time.Time{}
+	a.facts.StartedLoaded = a.facts.Loaded
 	return a.signaled(a.Container.Start())
 }
 
