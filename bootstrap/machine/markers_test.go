@@ -28,7 +28,7 @@ func and(from func(*Facts), change func(*Facts)) func(*Facts) {
 // markerTests are the decisions that depend on the markers or the hold.
 var markerTests = map[string]decision{
 	// An empty Vault.
-	"claimed, storage not marked":          {and(begun, func(f *Facts) { f.Proven, f.Fresh, f.FreshClaim = true, "", "" }), "empty-unmarked", InitClaimed, Mark, []string{"never unsealed"}},
+	"claimed, storage not marked":          {and(begun, func(f *Facts) { f.Proven, f.Fresh, f.FreshClaim = true, "", "" }), "empty-unmarked", InitClaimed, Mark, []string{"marking the storage"}},
 	"claimed, marked under an older claim": {and(begun, func(f *Facts) { f.Proven, f.FreshClaim = true, "vault-0@2025-01-01T00:00:00Z" }), "empty-unmarked", InitClaimed, Mark, nil},
 	"claimed, marked for a restore":        {and(begun, func(f *Facts) { f.Proven, f.Fresh = true, storage.Restore }), "empty-unmarked", InitClaimed, Mark, nil},
 	"claimed and marked":                   {and(begun, func(f *Facts) { f.Proven = true }), "empty-claimed", InitClaimed, Init, nil},

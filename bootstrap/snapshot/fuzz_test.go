@@ -36,8 +36,10 @@ func FuzzSeal(f *testing.F) {
 	f.Add(state[:len(state)-1])
 	f.Add(bytes.Repeat([]byte{0xff}, 20))
 	f.Fuzz(func(t *testing.T, state []byte) {
-		if shares, threshold, err := seal(bytes.NewReader(state)); err != nil && (shares != 0 || threshold != 0) {
-			t.Errorf("%d shares and a threshold of %d with the error %v", shares, threshold, err)
+		var info Info
+		err := info.readSeal(bytes.NewReader(state))
+		if err != nil && (info.Shares != 0 || info.Threshold != 0) {
+			t.Errorf("%d shares and a threshold of %d with the error %v", info.Shares, info.Threshold, err)
 		}
 	})
 }
