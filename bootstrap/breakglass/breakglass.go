@@ -100,7 +100,8 @@ func parse(args []string, env func(string) (string, bool)) (config, error) {
 	c.Flags(fs)
 	fs.IntVar(&c.shares, "shares", 5, "number of unseal keys")
 	fs.StringVar(&c.adminToken, "admin-token-file", "", "file with a token that can update sys/generate-root/*, as Vault 2.0 and later require; defaults to the handover token in the key store")
-	fs.StringVar(&c.keysFile, "keys-file", "", "file with one unseal key or recovery key per line, such as /dev/stdin; defaults to the keys in the key store")
+	fs.StringVar(&c.keysFile, "keys-file", "",
+		"file with one unseal key or recovery key per line, such as /dev/stdin; defaults to the keys in the key store")
 	fs.BoolVar(&c.revoke, "revoke", false, "revoke the root token in the key store and destroy its secret version")
 	failpoint.Flags(fs)
 	if err := connect.Parse(fs, args, env); err != nil {

@@ -152,5 +152,7 @@ func (o Options) custody() custody.Config {
 	if _, err := os.Stat(ca); errors.Is(err, os.ErrNotExist) {
 		ca = ""
 	}
-	return custody.Config{Project: o.Project, Region: o.Region, Endpoint: o.Endpoint, CAFile: ca, TokenFile: o.TokenFile, Audience: o.Audience}
+	return custody.Config{
+		Project: o.Project, Region: o.Region, Endpoint: o.Endpoint, CAFile: ca, TokenFile: o.TokenFile, Audience: o.Audience,
+	}
 }

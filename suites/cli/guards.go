@@ -57,7 +57,8 @@ func (c *Call) checkKindFlags() error {
 		return usageErrorf("--vault-version selects the Vault on the kind cluster and cannot be used with --kubeconfig or --context: omit it to test the Vault that runs in your cluster")
 	}
 	if c.seal != "" && c.cmd.Name() == certifyName {
-		return usageErrorf("--seal selects the seal of the stack on the kind cluster and cannot be used with --kubeconfig or --context: omit it to test the Vault that runs in your cluster")
+		return usageErrorf("--seal selects the seal of the stack on the kind cluster and cannot be used with " +
+			"--kubeconfig or --context: omit it to test the Vault that runs in your cluster")
 	}
 	if c.kubernetesVersion != "" && c.cmd.Name() == certifyName {
 		return usageErrorf("--kubernetes-version selects the version of the kind cluster and cannot be used with --kubeconfig or --context: omit it to test your cluster as it is")

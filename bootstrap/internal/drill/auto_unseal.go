@@ -53,7 +53,8 @@ func (d autoUnseal) restore(ctx context.Context, t *trial, c candidate) error {
 	if err == nil {
 		return nil
 	}
-	if cause := d.key.Check(ctx); ctx.Err() == nil && keyStoreFailed(cause) {
+	cause := d.key.Check(ctx)
+	if ctx.Err() == nil && keyStoreFailed(cause) {
 		return untried("using the Cloud KMS key", cause)
 	}
 	return fmt.Errorf("waiting for Vault to load the snapshot: %w", err)

@@ -73,7 +73,8 @@ func TestAllPodsCrashDuringAnOutage(t *testing.T) {
 		return &fault.Func{
 			Name: "kms-outage", Of: "Cloud KMS", Obstacle: fault.NoUnseal,
 			Do: func(ctx context.Context) (string, error) {
-				return "the server has the fault", s.admin.AddFaults(ctx, secretmanager.Fault{Mode: secretmanager.FaultUnavailable, KMS: true})
+				down := secretmanager.Fault{Mode: secretmanager.FaultUnavailable, KMS: true}
+				return "the server has the fault", s.admin.AddFaults(ctx, down)
 			},
 			Undo: func(ctx context.Context) error { return s.admin.SetFaults(ctx, revoked) },
 		}, nil

@@ -56,8 +56,8 @@ func TestSnapshotFromBeforeARotation(t *testing.T) {
 	s.loseVolumes(t)
 	_, err = s.exec(t, "vault-0", "vault", content.Bytes(), "sh", "-c", "cat > /vault/data/bootstrap/"+name)
 	harness.Must(t, err)
-	g.Expect(s.exec(t, "vault-0", "bootstrap", nil, "/usr/local/bin/bootstrap", "restore", "--from", "file:///vault/data/bootstrap/"+name)).
-		To(ContainSubstring("snapshot restored"))
+	restore := []string{"/usr/local/bin/bootstrap", "restore", "--from", "file:///vault/data/bootstrap/" + name}
+	g.Expect(s.exec(t, "vault-0", "bootstrap", nil, restore...)).To(ContainSubstring("snapshot restored"))
 	healthy, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	g.Expect(s.Target.WaitHealthy(healthy)).To(HaveEach(HaveField("ClusterID", active.ClusterID)))
@@ -104,9 +104,11 @@ func (s scene) loseVolumes(t *testing.T) {
 	t.Helper()
 	core, servers := s.Target.Client.CoreV1(), metav1.ListOptions{LabelSelector: "component=server"}
 	harness.Must(t, core.PersistentVolumeClaims(stack.DefaultNamespace).DeleteCollection(t.Context(), metav1.DeleteOptions{}, servers))
-	harness.Must(t, core.Pods(stack.DefaultNamespace).DeleteCollection(t.Context(), metav1.DeleteOptions{GracePeriodSeconds: new(int64(1))}, servers))
+	promptly := metav1.DeleteOptions{GracePeriodSeconds: new(int64(1))}
+	harness.Must(t, core.Pods(stack.DefaultNamespace).DeleteCollection(t.Context(), promptly, servers))
 	for _, pod := range []string{"vault-0", "vault-1", "vault-2"} {
-		NewWithT(t).Eventually(func() (sidecar.Status, error) { return sidecar.ReadPod(t.Context(), s.Target, pod) }, patience, time.Second).
+		status := func() (sidecar.Status, error) { return sidecar.ReadPod(t.Context(), s.Target, pod) }
+		NewWithT(t).Eventually(status, patience, time.Second).
 			Should(HaveField("Why", MatchRegexp("is not ordinal 0|contains the keys of an initialized Vault")))
 	}
 }
