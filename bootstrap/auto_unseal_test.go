@@ -54,13 +54,6 @@ func TestAutoUnsealLifeCycle(t *testing.T) {
 		must(t, root.Sys().Mount("kv", &api.MountInput{Type: "kv"}))
 		recoveryKeys := r.rekeyRecovery(p)
 
-		// From here on, the pod cannot read the recovery keys.
-		r.Fault(secretmanager.Fault{Mode: secretmanager.FaultDeny, Secret: "vault-unseal-share-*"})
-		must(t, root.Sys().Seal())
-		testutil.Eventually(t, "the sidecar stops the sealed Vault", p.Process().Exited)
-		p.restartVault()
-		p.await("unsealed after its restart", settle, provisioned)
-
 		for mode, diagnosis := range map[secretmanager.FaultMode]func(status.Status) bool{
 			secretmanager.FaultUnavailable: explains("waiting", "Cloud KMS is unreachable"),
 			secretmanager.FaultDeny:        explains("blocked", "lacks a permission", "roles/cloudkms.viewer"),
@@ -83,7 +76,13 @@ func TestAutoUnsealLifeCycle(t *testing.T) {
 		_, err := root.Sys().GetMount("kv")
 		must(t, err)
 
+		// From here on, the pod cannot read the recovery keys.
 		r.Fault(secretmanager.Fault{Mode: secretmanager.FaultDeny, Secret: "vault-unseal-share-*"})
+		must(t, root.Sys().Seal())
+		testutil.Eventually(t, "the sidecar stops the sealed Vault", p.Process().Exited)
+		p.restartVault()
+		p.await("unsealed after its restart", settle, provisioned)
+
 		must(t, root.Auth().Token().RevokeOrphan(root.Token()))
 		args := p.args()
 		breakGlass := func(more ...string) error {
