@@ -439,7 +439,8 @@
   cases:
     - {estimate: 2.5, run: TestAllPodsCrashDuringAnOutage}
     - {estimate: 2.5, run: TestSnapshotFromBeforeARotation}
-    - {estimate: 2, run: (TestSealAll|TestChangeOfTheSealIsRefused)}
+    - {estimate: 2, run: TestSealAll}
+    - {estimate: 2, run: (TestHoldThatArrivesWhileVaultWaits|TestChangeOfTheSealIsRefused)}
 
 # These create and delete clusters of their own.
 - name: pull

@@ -56,6 +56,7 @@ type AutoUnseal struct {
 type autoUnseal struct {
 	*Sidecar
 	AutoUnseal
+	delayed   bool      // the last attempt to start Vault found the key unusable
 	startedAt time.Time // of the Vault process, until it is unsealed
 	checkAt   time.Time // not before
 	restartAt time.Time // not before
@@ -82,7 +83,13 @@ func (a *autoUnseal) do(ctx context.Context, step machine.Step) error {
 func (a *autoUnseal) start(ctx context.Context) error {
 	err := a.check(ctx)
 	if err != nil && !errors.Is(err, custody.ErrState) {
+		a.delayed = true
 		return err
+	}
+	if a.delayed {
+		// An operator may have set a hold just before fixing the key, so the next turn reads the annotation first.
+		a.delayed, a.heldAt = false, time.Time{}
+		return nil
 	}
 	a.startedAt, a.restartAt, a.heldAt = a.now(), time.Time{}, time.Time{}
 	a.facts.StartedLoaded = a.facts.Loaded

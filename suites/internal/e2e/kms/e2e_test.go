@@ -67,21 +67,23 @@ func TestChangeOfTheSealIsRefused(t *testing.T) {
 	g.Expect(refused.Output()).To(ContainSubstring("has the seal " + string(stack.CloudKMS(environment.TestKey))))
 }
 
+// outage makes Cloud KMS unavailable.
+func (s scene) outage(faulttest.State) (fault.Fault, error) {
+	return &fault.Func{
+		Name: "kms-outage", Of: "Cloud KMS", Obstacle: fault.NoUnseal,
+		Do: func(ctx context.Context) (string, error) {
+			down := secretmanager.Fault{Mode: secretmanager.FaultUnavailable, KMS: true}
+			return "the server has the fault", s.admin.AddFaults(ctx, down)
+		},
+		Undo: func(ctx context.Context) error { return s.admin.SetFaults(ctx, revoked) },
+	}, nil
+}
+
 func TestAllPodsCrashDuringAnOutage(t *testing.T) {
 	g, s := NewWithT(t), start(t)
-	outage := func(faulttest.State) (fault.Fault, error) {
-		return &fault.Func{
-			Name: "kms-outage", Of: "Cloud KMS", Obstacle: fault.NoUnseal,
-			Do: func(ctx context.Context) (string, error) {
-				down := secretmanager.Fault{Mode: secretmanager.FaultUnavailable, KMS: true}
-				return "the server has the fault", s.admin.AddFaults(ctx, down)
-			},
-			Undo: func(ctx context.Context) error { return s.admin.SetFaults(ctx, revoked) },
-		}, nil
-	}
 	diagnosed := make(chan bool, 1)
 	result := s.Run(t, vaulttest.Scenario{
-		Fault: vaulttest.Overlap(outage, vaulttest.RestartAll), Hold: 30 * time.Second,
+		Fault: vaulttest.Overlap(s.outage, vaulttest.RestartAll), Hold: 30 * time.Second,
 		During: func(ctx context.Context) {
 			undiagnosed := func(pod string) bool {
 				status, err := sidecar.ReadPod(ctx, s.Target, pod)
