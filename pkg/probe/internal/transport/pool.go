@@ -10,6 +10,10 @@ import (
 // idleTimeout is how long an idle connection is kept.
 const idleTimeout = 30 * time.Second
 
+// spareTimeout is that time for a connection that opened too late for its request. During a failover, it can lead to
+// the former active pod, and a request that took it much later would look like a routing error.
+const spareTimeout = time.Second
+
 // dialInterval is the minimum time between two new connections. At 100 operations per second no request waits for it,
 // even if every request needs a new connection.
 const dialInterval = 8 * time.Millisecond
@@ -91,7 +95,8 @@ func (t *Transport) pop(to string, w *want) (*host, *conn) {
 	for last := len(h.idle) - 1; last >= 0; last-- {
 		c := h.idle[last]
 		h.idle[last], h.idle = nil, h.idle[:last]
-		if time.Since(c.used) < idleTimeout && c.alive() {
+		idle := time.Since(c.used)
+		if idle < idleTimeout && (c.reused || idle < spareTimeout) && c.alive() {
 			return h, c
 		}
 		c.close()
