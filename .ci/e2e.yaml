@@ -401,7 +401,7 @@
     - {estimate: 4, run: TestSuitesWithGoTest}
     - {estimate: 2, run: TestSuitesWithGinkgo}
 
-# These two are the last on the stack, because they replace or fill its data.
+# These three are the last on the stack, because they replace or fill its data.
 - name: restarts
   purpose: Planned restarts fail no request and lose no write. Recreates the stack, which deletes Vault's data.
   measured: 8.1 min
@@ -423,7 +423,6 @@
   timeout: 40
   needs: stack
   package: ./suites/internal/e2e/size
-  spoils: true
   cases:
     - {estimate: 8.5, run: TestSize/reference/(fill|audit)}
     - {estimate: 1.5, run: TestSize/tenth/(fill|audit)}
@@ -433,14 +432,15 @@
 - name: kms
   purpose: With a Cloud KMS seal, Vault survives a crash during a KMS outage, and restores after a key rotation.
   timeout: 20
-  needs: cluster
+  needs: stack
   package: ./suites/internal/e2e/kms
   spoils: true # it replaces the stack
   cases:
+    - {estimate: 2, run: TestSnapshotFromBeforeARotation}
+    - {estimate: 1.5, run: TestHoldThatArrivesWhileVaultWaits}
     - {estimate: 2.5, run: TestAllPodsCrashDuringAnOutage}
-    - {estimate: 2.5, run: TestSnapshotFromBeforeARotation}
-    - {estimate: 2, run: TestSealAll}
-    - {estimate: 2, run: (TestHoldThatArrivesWhileVaultWaits|TestChangeOfTheSealIsRefused)}
+    - {estimate: 1, run: TestChangeOfTheSealIsRefused}
+    - {estimate: 2.5, run: TestSealAll}
 
 # These create and delete clusters of their own.
 - name: pull

@@ -25,6 +25,8 @@ const (
 	endedMessage = "Vault hangs as it seals itself, and is ended"
 	// Vault logs startedMessage once it is listening.
 	startedMessage = "Vault server started! Log data will stream in below:"
+	// With auto-unseal, the script logs waitingMessage first, and a held Vault does not start.
+	waitingMessage = "Vault waits for its sidecar before it starts"
 )
 
 // HeldSeal seals Vault in a pod the way an operator does to keep it sealed: it sets the hold annotation
@@ -124,7 +126,7 @@ func (s *sealed) logged(ctx context.Context, previous bool, message string) (str
 }
 
 // Witness waits until Vault's log shows that it has sealed, which works even if it was unsealed again immediately. If
-// Vault was terminated, it waits for the new process, which starts sealed.
+// Vault was terminated, it waits for the new process, which starts sealed or does not start.
 func (s *sealed) Witness(ctx context.Context) (Witness, error) {
 	awaited, before := sealedMessage, ""
 	if s.ended != "" {
@@ -135,6 +137,9 @@ func (s *sealed) Witness(ctx context.Context) (Witness, error) {
 	}
 	return poll.await(ctx, func(ctx context.Context) (string, bool, error) {
 		line, err := s.logged(ctx, false, awaited)
+		if line == "" && s.ended != "" {
+			line, err = s.logged(ctx, false, waitingMessage)
+		}
 		if line == "" {
 			return "since the seal request, it does not contain: " + awaited, false, err
 		}

@@ -132,8 +132,11 @@ func testAVaultThatHangsAsItSeals(t *testing.T) {
 	}{
 		"is ended and starts again":    {logs: began + ended + started, witness: true, wantText: endedMessage},
 		"is ended and does not return": {logs: began + ended, wantText: "does not contain: " + startedMessage},
-		"is not ended":                 {logs: began, wantText: "hangs while sealing"},
-		"never began":                  {wantText: "with a hold: no answer"},
+		"is ended and waits for its sidecar": {
+			logs: began + ended + "2001-01-01T00:00:15.000000000Z " + waitingMessage + "\n", witness: true, wantText: waitingMessage,
+		},
+		"is not ended": {logs: began, wantText: "hangs while sealing"},
+		"never began":  {wantText: "with a hold: no answer"},
 	} {
 		env, _, _ := heldEnv(t, nil)
 		// The same was logged before, and proves nothing.
@@ -161,8 +164,10 @@ func TestStackLogsWhenItTerminatesVault(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !strings.Contains(string(manifest), `echo "`+endedMessage+`"`) {
-		t.Errorf("Vault's container does not log %q", endedMessage)
+	for _, message := range []string{endedMessage, waitingMessage} {
+		if !strings.Contains(string(manifest), `echo "`+message+`"`) {
+			t.Errorf("Vault's container does not log %q", message)
+		}
 	}
 }
 

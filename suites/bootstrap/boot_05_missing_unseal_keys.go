@@ -91,7 +91,7 @@ var _ = conformance.Assert(boot05, conformance.Conformance, func(ctx ginkgo.Spec
 // expectBlocked verifies the state of a pod that cannot be unsealed without the secrets.
 func expectBlocked(ctx context.Context, g Gomega, r *conformance.Case, pod string, secrets []string) {
 	r.By("verifying that it stays sealed, is not Ready, and logs the missing secrets")
-	g.Expect(watchSealFor(ctx, r.Target, pod, lostFor)).To(staySealed(pod))
+	g.Expect(watchSealFor(ctx, r, pod, lostFor)).To(staySealed(pod))
 	g.Expect(ready(ctx, r.Target, pod)).To(BeFalse(),
 		conformance.Because("pod %s is Ready although Vault is sealed because unseal keys are missing, want Ready=false", pod))
 	g.Expect(containerLog(ctx, r.Target, pod, r.Target.SidecarContainer, time.Time{})).To(nameMissingSecrets(pod, secrets))

@@ -37,6 +37,9 @@ func disturbHeld(ctx context.Context, r *conformance.Case, n int) (disturbance, 
 	if err := seal.Witness(ctx); err != nil {
 		return d, err
 	}
+	if d.reopening > 0 && sidecar.AwaitsStart(ctx, r.Target, d.pod) {
+		return d, r.Inconclusive("Vault in pod %s hung while sealing and was stopped, so no invalid key can reach it", d.pod)
+	}
 	watched, stop := context.WithTimeout(ctx, responseTimeout)
 	defer stop()
 	posting, endPosts := context.WithCancel(watched)

@@ -60,7 +60,7 @@ var _ = conformance.Assert(boot16, conformance.Chaos, func(ctx ginkgo.SpecContex
 	conformance.Prepare(seal.Witness(ctx))
 
 	r.By("verifying that it stays sealed and that the sidecar logs why")
-	observations := conformance.Observe(watchSealFor(ctx, r.Target, pod, heldFor))
+	observations := conformance.Observe(watchSealFor(ctx, r, pod, heldFor))
 	if err := r.Intercept(ctx, func(g Gomega) { g.Expect(observations).To(staySealed(pod)) }); err != nil {
 		return r.Proven(fmt.Errorf("while the annotation %s was set: %w", fault.HoldAnnotation, err))
 	}

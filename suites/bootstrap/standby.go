@@ -16,6 +16,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/trial"
+	"github.com/vaultproof/vaultproof/suites/internal/sidecar"
 )
 
 const (
@@ -71,9 +72,10 @@ func waitUnsealed(ctx context.Context, t *target.Target, pod string, interval, t
 }
 
 // watchSealFor polls a pod's seal status for d.
-func watchSealFor(ctx context.Context, t *target.Target, pod string, d time.Duration) ([]target.SealObservation, error) {
+func watchSealFor(ctx context.Context, r *conformance.Case, pod string, d time.Duration) ([]target.SealObservation, error) {
 	end := time.Now().Add(d)
-	return t.WatchSeal(ctx, pod, pollInterval, func(l target.SealObservation) bool { return !l.At.Before(end) })
+	ended := func(l target.SealObservation) bool { return !l.At.Before(end) }
+	return sidecar.SealOf(r.Target, r.Traits).Watch(ctx, pod, pollInterval, ended)
 }
 
 // staySealed verifies that a pod was initialized and sealed in every observation. It reports errNoEvidence unless the

@@ -196,6 +196,7 @@ spec:
               # therefore starts only after the sidecar has checked both, and removed this file.
               if [ -n "$VAULTPROOF_AUTO_UNSEAL" ]; then
                 trap 'exit 143' TERM
+                echo "Vault waits for its sidecar before it starts"
                 echo > /run/handover/waiting || exit 1
                 while [ -e /run/handover/waiting ]; do sleep 0.05; done
                 trap - TERM
