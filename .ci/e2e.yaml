@@ -439,8 +439,8 @@
     - {estimate: 2, run: TestSnapshotFromBeforeARotation}
     - {estimate: 1.5, run: TestHoldThatArrivesWhileVaultWaits}
     - {estimate: 2.5, run: TestAllPodsCrashDuringAnOutage}
-    - {estimate: 1, run: TestChangeOfTheSealIsRefused}
     - {estimate: 2.5, run: TestSealAll}
+    - {estimate: 1, run: TestChangeOfTheSealIsRefused}
 
 # These create and delete clusters of their own.
 - name: pull
