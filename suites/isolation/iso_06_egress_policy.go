@@ -20,6 +20,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
 )
 
@@ -76,7 +77,7 @@ var _ = conformance.Assert(iso06, conformance.Conformance, func(ctx ginkgo.SpecC
 	traits := conformance.Observe(r.Target.Traits(ctx))
 	needed := conformance.Observe(requiredEndpoints(ctx, r.Target, pods, traits))
 	rules := conformance.Observe(s.around.egressOf(s.template.Labels))
-	if slices.Contains(cloudSeals, traits.Seal) && !traits.Bootstrap { // the stack uses the key store's addresses
+	if needsAnyHTTPS(traits.Seal, s.template.Spec) {
 		rules.spared = []protocolPort{{corev1.ProtocolTCP, httpsPort}}
 		r.Omit("HTTPS egress, which the %s seal needs unless it has a private endpoint", traits.Seal)
 	}
@@ -146,7 +147,7 @@ func staticEgress(ctx context.Context, r *conformance.Case, s podSelectors, temp
 	if err != nil {
 		return err
 	}
-	if r.Traits.Seal == "" || (slices.Contains(cloudSeals, r.Traits.Seal) && !r.Traits.Bootstrap) {
+	if r.Traits.Seal == "" || needsAnyHTTPS(r.Traits.Seal, template.Spec) {
 		written.spared = []protocolPort{{corev1.ProtocolTCP, httpsPort}}
 	}
 	_, open := evaluateEgress(r, written, nil, "")
@@ -318,5 +319,13 @@ func excludeOwnNode(all []found) []found {
 func unproved(all []found) []found {
 	return slices.DeleteFunc(slices.Clone(all), func(f found) bool {
 		return f.want != try || f.Open || !slices.ContainsFunc(all, func(other found) bool { return other.want == expectBlocked && other.address == f.address })
+	})
+}
+
+// needsAnyHTTPS reports whether a seal's key service may have any address. The hardened stack, whose start script has
+// this variable, reaches Cloud KMS at the addresses of its key store.
+func needsAnyHTTPS(seal string, pod corev1.PodSpec) bool {
+	return slices.Contains(cloudSeals, seal) && !slices.ContainsFunc(pod.Containers, func(c corev1.Container) bool {
+		return podspec.LiteralVariable(c, "VAULTPROOF_AUTO_UNSEAL") != ""
 	})
 }
