@@ -5,9 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 
+	"github.com/vaultproof/vaultproof/pkg/bounded"
 	"github.com/vaultproof/vaultproof/pkg/ceremony"
 	"github.com/vaultproof/vaultproof/pkg/custody"
 )
@@ -19,17 +18,12 @@ const keysLimit = 32 << 10
 type givenKeys [][]byte
 
 func readKeys(path string) (givenKeys, error) {
-	file, err := os.Open(path)
-	if err != nil {
-		return nil, fmt.Errorf("opening --keys-file: %w", err)
-	}
-	defer file.Close()
-	text, err := io.ReadAll(io.LimitReader(file, keysLimit+1))
+	text, err := bounded.ReadFile(path, keysLimit)
 	if err != nil {
 		return nil, fmt.Errorf("reading --keys-file: %w", err)
 	}
 	keys := bytes.Fields(text)
-	if len(keys) == 0 || len(text) > keysLimit {
+	if len(keys) == 0 {
 		return nil, fmt.Errorf("--keys-file %s must contain one key per line; with /dev/stdin, use kubectl exec -i", path)
 	}
 	return keys, nil
