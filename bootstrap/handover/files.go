@@ -33,13 +33,19 @@ func (f Files) stopping() string { return filepath.Join(filepath.Dir(f.Done), "s
 
 // Clear removes files left by a previous run of the sidecar container.
 func (f Files) Clear() error {
-	var errs []error
-	for _, path := range []string{f.begun(), f.stuck(), f.Done} {
-		if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			errs = append(errs, fmt.Errorf("removing a stale handover file: %w", err))
-		}
+	err := errors.Join(removeIfExists(f.begun()), removeIfExists(f.stuck()), removeIfExists(f.Done))
+	if err != nil {
+		return fmt.Errorf("removing a stale handover file: %w", err)
 	}
-	return errors.Join(errs...)
+	return nil
+}
+
+func removeIfExists(path string) error {
+	err := os.Remove(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
 }
 
 // Begin tells Vault's hook to wait.

@@ -1,8 +1,6 @@
 package handover
 
 import (
-	"errors"
-	"io/fs"
 	"os"
 	"path/filepath"
 )
@@ -21,12 +19,11 @@ func (f Files) AwaitsStart() bool {
 
 // Start lets the script start Vault.
 func (f Files) Start() error {
-	for _, path := range []string{f.unsealed(), f.waiting()} {
-		if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
+	err := removeIfExists(f.unsealed())
+	if err != nil {
+		return err // the new Vault process would be reported as already unsealed
 	}
-	return nil
+	return removeIfExists(f.waiting())
 }
 
 // Unsealed records that Vault is unsealed.
