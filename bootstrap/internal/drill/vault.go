@@ -109,7 +109,7 @@ func (d *drill) launch(ctx context.Context, t *trial, access sealAccess) error {
 	command.Env = append(command.Env, access.env...)
 	// Discard standard output, which may receive audit records.
 	command.Stderr = log
-	t.ended, err = offline.StartBehind(command, access.proxy)
+	t.ended, err = offline.Start(command, access.proxy)
 	return err
 }
 

@@ -16,11 +16,10 @@ import (
 
 // Start starts a command without outbound network access. The channel receives the exit result and is then closed.
 // The command is killed when this process ends.
-func Start(command *exec.Cmd) (ended <-chan error, err error) { return StartBehind(command, "") }
-
-// StartBehind is like Start, but every connection that the command opens leads to the proxy at a HOST:PORT, whatever
-// its destination. It requires Linux 5.9.
-func StartBehind(command *exec.Cmd, proxy string) (ended <-chan error, err error) {
+//
+// If proxy is not empty, every connection that the command opens leads to that HOST:PORT, whatever its destination.
+// A proxy requires Linux 5.9.
+func Start(command *exec.Cmd, proxy string) (ended <-chan error, err error) {
 	started, end := make(chan error, 1), make(chan error, 1)
 	go func() {
 		// Both restrictions apply to a thread and its children. The thread is never unlocked, so it exits with this

@@ -119,12 +119,14 @@ func TestStart(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer socket.Close()
-	for name, start := range map[string]func(*exec.Cmd) (<-chan error, error){"offline": Start, "online": func(c *exec.Cmd) (<-chan error, error) {
+	offline := func(c *exec.Cmd) (<-chan error, error) { return Start(c, "") }
+	online := func(c *exec.Cmd) (<-chan error, error) {
 		end := make(chan error, 1)
 		err := c.Start()
 		go func() { end <- c.Wait() }()
 		return end, err
-	}} {
+	}
+	for name, start := range map[string]func(*exec.Cmd) (<-chan error, error){"offline": offline, "online": online} {
 		t.Run(name, func(t *testing.T) {
 			command := exec.Command(os.Args[0])
 			command.Env = append(os.Environ(), childEnv+"="+tcp.Addr().String()+" "+udp.LocalAddr().String()+" "+socket.Addr().String())
@@ -189,7 +191,7 @@ func TestEveryConnectionLeadsToTheProxy(t *testing.T) {
 	destination := testutil.Serve(t, func(net.Conn) { elsewhere.Add(1) })
 	command := exec.Command(os.Args[0])
 	command.Env = append(os.Environ(), childEnv+"="+destination, nestedEnv+"=1")
-	ended, err := StartBehind(command, proxy)
+	ended, err := Start(command, proxy)
 	testutil.Must(t, err)
 	testutil.Must(t, <-ended)
 	testutil.Eventually(t, "a connection at the proxy", func() bool { return atProxy.Load() > 0 })
@@ -219,7 +221,7 @@ func expectEcho(t *testing.T, address string) {
 }
 
 func TestStartErrors(t *testing.T) {
-	if _, err := Start(exec.Command("/none")); err == nil || !strings.Contains(err.Error(), "/none") {
+	if _, err := Start(exec.Command("/none"), ""); err == nil || !strings.Contains(err.Error(), "/none") {
 		t.Errorf("error %v, want one that names the program", err)
 	}
 }
