@@ -91,6 +91,10 @@ func (p *Pod) Expand(c corev1.Container, text string) string {
 	})
 }
 
+// AutoUnsealVariable is set in the hardened stack's Vault container if the stack has a Cloud KMS seal. The start script
+// then waits for the sidecar before it starts Vault.
+const AutoUnsealVariable = "VAULTPROOF_AUTO_UNSEAL"
+
 // LiteralVariable returns the value that the spec of a container gives a variable. The last definition applies.
 func LiteralVariable(c corev1.Container, name string) string {
 	return new(Pod).Environment(c)[name].Value

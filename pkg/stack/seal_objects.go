@@ -13,6 +13,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/custody"
 	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 )
 
 // retryJoins matches the consecutive retry_join blocks of vault.hcl, with their comment.
@@ -33,7 +34,7 @@ const (
 	kmsPatch = `kind: StatefulSet
 metadata: {name: vault}
 spec: {template: {spec: {containers: [
-  {name: vault, env: [{name: VAULTPROOF_AUTO_UNSEAL, value: "true"}, {name: VAULT_PODS, value: %[2]q}]},
+  {name: vault, env: [{name: ` + podspec.AutoUnsealVariable + `, value: "true"}, {name: VAULT_PODS, value: %[2]q}]},
   {name: bootstrap, env: [{name: KMS_KEY, value: %[1]q}]}]}}}`
 
 	kmsDrillPatch = `kind: CronJob

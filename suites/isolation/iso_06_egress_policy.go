@@ -326,6 +326,6 @@ func unproved(all []found) []found {
 // this variable, reaches Cloud KMS at the addresses of its key store.
 func needsAnyHTTPS(seal string, pod corev1.PodSpec) bool {
 	return slices.Contains(cloudSeals, seal) && !slices.ContainsFunc(pod.Containers, func(c corev1.Container) bool {
-		return podspec.LiteralVariable(c, "VAULTPROOF_AUTO_UNSEAL") != ""
+		return podspec.LiteralVariable(c, podspec.AutoUnsealVariable) != ""
 	})
 }

@@ -19,7 +19,8 @@ import (
 var (
 	// ownSettings are variables that connect a Vault to other systems, or that hold its credentials. OpenBao prefers
 	// those that begin with BAO_.
-	ownSettings = regexp.MustCompile(`^((VAULT|BAO)_(SEAL|TOKEN|LICENSE|REDIRECT_ADDR|PG_|HSM_PIN)|BAO_(API|CLUSTER)_ADDR|CONSUL_HTTP_TOKEN|KUBERNETES_SERVICE_|VAULTPROOF_AUTO_UNSEAL|GOOGLE_|AWS_|AZURE_)`)
+	ownSettings = regexp.MustCompile(`^((VAULT|BAO)_(SEAL|TOKEN|LICENSE|REDIRECT_ADDR|PG_|HSM_PIN)|BAO_(API|CLUSTER)_ADDR|` +
+		`CONSUL_HTTP_TOKEN|KUBERNETES_SERVICE_|` + podspec.AutoUnsealVariable + `|GOOGLE_|AWS_|AZURE_)`)
 	// advertised are the variables with Vault's own addresses.
 	advertised = regexp.MustCompile(`^(VAULT|BAO)_(API|CLUSTER|REDIRECT)_ADDR$`)
 	// localConfig are variables with configuration, which the images write to a file.
