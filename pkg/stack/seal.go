@@ -21,10 +21,12 @@ type Seal string
 // Shamir is the seal whose unseal keys the sidecar reads from the key store.
 const Shamir Seal = "shamir"
 
+// SealField is the key in ConfigMap vault-custody that records a seal other than Shamir.
+const SealField = "seal"
+
 const (
 	kmsScheme = "gcpckms://"
-	// sealField in ConfigMap vault-custody and sealAnnotation on the PVCs record a seal other than Shamir.
-	sealField      = "seal"
+	// sealAnnotation on the PVCs records a seal other than Shamir.
 	sealAnnotation = "vaultproof.dev/seal"
 )
 
@@ -78,7 +80,7 @@ func DeployedSeal(ctx context.Context, client kubernetes.Interface, namespace st
 	if seal == "" && !deployed { // PVCs that were restored from disk snapshots have no annotation
 		settings, err := client.CoreV1().ConfigMaps(namespace).Get(ctx, custodyMap, metav1.GetOptions{})
 		if err == nil {
-			seal = Seal(settings.Data[sealField])
+			seal = Seal(settings.Data[SealField])
 		} else if !apierrors.IsNotFound(err) {
 			return "", false, fmt.Errorf("reading the seal in ConfigMap %s/%s: %w", namespace, custodyMap, err)
 		}

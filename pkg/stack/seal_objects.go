@@ -86,7 +86,7 @@ func applySeal(objects kube.Objects, opts Options) error {
 		}
 	}
 	annotateClaims(objects, map[string]string{sealAnnotation: string(opts.Seal)})
-	return objects.Set("ConfigMap", custodyMap, string(opts.Seal), "data", sealField)
+	return objects.Set("ConfigMap", custodyMap, string(opts.Seal), "data", SealField)
 }
 
 func configureSeal(objects kube.Objects, key custody.KMSKey) error {

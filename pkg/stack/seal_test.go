@@ -76,7 +76,7 @@ func TestSealOfExistingData(t *testing.T) {
 		}}
 	}
 	settings := &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Name: custodyMap, Namespace: "vault"}, Data: map[string]string{sealField: string(kms)},
+		ObjectMeta: metav1.ObjectMeta{Name: custodyMap, Namespace: "vault"}, Data: map[string]string{SealField: string(kms)},
 	}
 	for name, c := range map[string]struct {
 		cluster         []runtime.Object
