@@ -116,6 +116,8 @@ type Options struct {
 
 	// existing is set by withExistingSizes.
 	existing *vaultSizes
+	// keepsSeal is true if withExisting read Seal from the cluster, so that checkSeal need not read it again.
+	keepsSeal bool
 }
 
 // Custody specifies how the pods connect to the key store.

@@ -4,10 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 
-	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
@@ -62,13 +60,8 @@ func DeployedSeal(ctx context.Context, client kubernetes.Interface, namespace st
 		return "", false, fmt.Errorf("reading the seal of StatefulSet %s/%s: %w", namespace, statefulSetName, err)
 	}
 	deployed := err == nil
-	var claims []corev1.PersistentVolumeClaim
-	list, err := client.CoreV1().PersistentVolumeClaims(namespace).List(ctx, ours)
-	if err == nil {
-		claims = slices.DeleteFunc(list.Items, func(claim corev1.PersistentVolumeClaim) bool {
-			return !strings.HasPrefix(claim.Name, "data-"+statefulSetName+"-")
-		})
-	} else if !apierrors.IsForbidden(err) {
+	claims, err := dataClaims(ctx, client, namespace)
+	if err != nil && !apierrors.IsForbidden(err) {
 		return "", false, fmt.Errorf("reading the seal of the PVCs in namespace %s: %w", namespace, err)
 	}
 	if deployed {
@@ -95,13 +88,16 @@ func withExisting(ctx context.Context, client kubernetes.Interface, opts Options
 		if err != nil && !apierrors.IsForbidden(err) { // the permission check reports Forbidden
 			return opts, err
 		}
-		opts.Seal = seal
+		opts.Seal, opts.keepsSeal = seal, true
 	}
 	return withExistingSizes(ctx, client, opts)
 }
 
 // checkSeal reports a change of the seal on existing data.
 func checkSeal(ctx context.Context, client kubernetes.Interface, opts Options) ([]error, error) {
+	if opts.keepsSeal {
+		return nil, nil
+	}
 	deployed, hasData, err := DeployedSeal(ctx, client, opts.Namespace)
 	switch {
 	case apierrors.IsForbidden(err): // reported by the permission check

@@ -70,14 +70,25 @@ func withExistingSizes(ctx context.Context, client kubernetes.Interface, opts Op
 	return opts, nil
 }
 
-// sizesFromPVCs returns the sizes for a removed stack that had the former defaults, and otherwise nil.
-func sizesFromPVCs(ctx context.Context, client kubernetes.Interface, namespace string) (*vaultSizes, error) {
-	claims, err := client.CoreV1().PersistentVolumeClaims(namespace).List(ctx, ours)
+// dataClaims returns the PVCs that hold Vault's data.
+func dataClaims(ctx context.Context, client kubernetes.Interface, namespace string) ([]corev1.PersistentVolumeClaim, error) {
+	list, err := client.CoreV1().PersistentVolumeClaims(namespace).List(ctx, ours)
 	if err != nil {
 		return nil, err
 	}
-	for _, claim := range claims.Items {
-		if !strings.HasPrefix(claim.Name, "data-"+statefulSetName+"-") || claim.Annotations[sizesAnnotation] != "" {
+	return slices.DeleteFunc(list.Items, func(claim corev1.PersistentVolumeClaim) bool {
+		return !strings.HasPrefix(claim.Name, "data-"+statefulSetName+"-")
+	}), nil
+}
+
+// sizesFromPVCs returns the sizes for a removed stack that had the former defaults, and otherwise nil.
+func sizesFromPVCs(ctx context.Context, client kubernetes.Interface, namespace string) (*vaultSizes, error) {
+	claims, err := dataClaims(ctx, client, namespace)
+	if err != nil {
+		return nil, err
+	}
+	for _, claim := range claims {
+		if claim.Annotations[sizesAnnotation] != "" {
 			continue
 		}
 		volume := *claim.Spec.Resources.Requests.Storage()
