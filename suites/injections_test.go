@@ -19,7 +19,7 @@ func TestPlanStatesTheLargestNumberOfInjections(t *testing.T) {
 		trials, want int
 	}{
 		{"RES-02", 1, 4}, {"RES-02", 6, 6}, {"RES-03", 1, 3}, {"RES-08", 1, 1}, {"RES-11", 5, 1}, {"RES-13", 1, 60},
-		{"REH-01", 5, 2}, {"REH-03", 1, 2}, {"BOOT-15", 1, 3}, {"TEN-11", 1, 5}, {"TEN-11", 6, 10}, {"TEN-12", 1, 4},
+		{"REH-01", 5, 2}, {"REH-03", 1, 2}, {"BOOT-15", 1, 5}, {"TEN-11", 1, 5}, {"TEN-11", 6, 10}, {"TEN-12", 1, 4},
 		{"RES-04 ACT-06", 2, 2}, {"RES-01 RES-08", 1, 5},
 	} {
 		options := conformance.Options{

@@ -39,7 +39,7 @@ var boot15 = conformance.Check{
 	Assertion: "invalid unseal keys that a third party submits to sys/unseal cannot block unsealing",
 	Source:    `Vault API, system/unseal, parameter "reset"`,
 	Observe:   "submits an invalid unseal key every 200 ms to a standby whose Vault process is killed or, if that unseals before a key arrives, to a pod sealed with a hold that is then removed; polls the pod's sys/seal-status and counts the keys that reached a sealed Vault",
-	Timeout:   3*(responseTimeout+trial.HealthyTimeout) + trial.HealthyTimeout,
+	Timeout:   (2+heldAttempts)*(responseTimeout+trial.HealthyTimeout) + trial.HealthyTimeout,
 	Untimed:   conformance.HeldPod,
 	Breaks:    "kills a standby, and submits invalid unseal keys to it",
 	Duration:  20 * time.Second,
@@ -49,7 +49,7 @@ var boot15 = conformance.Check{
 		Impact:  "Anyone who can reach port 8200 can keep a restarted pod out of service.",
 		Fix:     "Make the unsealer reset the unseal attempt and retry, and allow only peers and clients to reach the port.",
 	},
-	Injections: conformance.Injections{Fixed: 1, PerStandby: 1},
+	Injections: conformance.Injections{Fixed: heldAttempts, PerStandby: 1},
 }
 
 var _ = conformance.Assert(boot15, conformance.Chaos, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
@@ -69,7 +69,8 @@ var _ = conformance.Assert(boot15, conformance.Chaos, func(ctx ginkgo.SpecContex
 		// The sidecar unsealed Vault before any key arrived. A hold makes it wait.
 		r.By("removing the hold of a sealed pod while submitting invalid unseal keys")
 		var err error
-		if d, err = disturbHeld(ctx, r, len(standbys)+1); err != nil {
+		d, err = repeatIfStopped(r, len(standbys)+1, func(n int) (disturbance, error) { return disturbHeld(ctx, r, n) })
+		if err != nil {
 			return err
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -11,7 +12,9 @@ import (
 	"github.com/hashicorp/vault/api"
 	. "github.com/onsi/gomega"
 
+	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
 func (d disturbance) unsealed() (took time.Duration, err error) {
@@ -58,6 +61,47 @@ func TestUnsealedDespiteInvalidKeys(t *testing.T) {
 	if _, err := (disturbance{}).unsealed(); !errors.Is(err, errNoEvidence) {
 		t.Errorf("no key reached the pod: %v, want errNoEvidence", err)
 	}
+}
+
+func TestHeldAttemptIsRepeatedOnlyIfVaultWasStopped(t *testing.T) {
+	unhealthy := errors.New("Vault is not healthy")
+	unobserved := new(conformance.Case).Inconclusive("the pod is unreachable")
+	for name, c := range map[string]struct {
+		results []error // of each attempt that must run
+		want    error
+		failure bool
+	}{
+		"Vault seals":                     {results: []error{nil}},
+		"Vault hangs once":                {results: []error{errVaultStopped, nil}},
+		"Vault hangs twice":               {results: []error{errVaultStopped, errVaultStopped, nil}},
+		"Vault always hangs":              {results: slices.Repeat([]error{errVaultStopped}, heldAttempts), want: errVaultStopped},
+		"the first attempt fails":         {results: []error{unhealthy}, want: unhealthy, failure: true},
+		"the attempt after a hang fails":  {results: []error{errVaultStopped, unhealthy}, want: unhealthy, failure: true},
+		"an attempt has no usable result": {results: []error{unobserved}, want: unobserved},
+	} {
+		t.Run(name, func(t *testing.T) {
+			g := NewWithT(t)
+			r := &conformance.Case{Log: timeline.New(nil)}
+			const first = 3
+			attempts := 0
+			d, err := repeatIfStopped(r, first, func(n int) (disturbance, error) {
+				g.Expect(n).To(Equal(first+attempts), "each attempt needs its own fault ID")
+				g.Expect(attempts).To(BeNumerically("<", len(c.results)), "too many attempts")
+				attempts++
+				return disturbance{posts: make([]post, attempts)}, c.results[attempts-1]
+			})
+			g.Expect(attempts).To(Equal(len(c.results)))
+			g.Expect(d.posts).To(HaveLen(attempts), "the last attempt must be the one that is evaluated")
+			g.Expect(errors.Is(err, c.want)).To(BeTrue(), "got %v, want %v", err, c.want)
+			g.Expect(conformance.IsFailure(err)).To(Equal(c.failure))
+		})
+	}
+}
+
+// The case has no target, so a request to the pod would panic.
+func TestShamirVaultIsNeverConsideredStopped(t *testing.T) {
+	r := &conformance.Case{Traits: target.Traits{Seal: "shamir"}}
+	NewWithT(t).Expect(stoppedWhileHeld(t.Context(), r, "vault-0")).To(BeFalse())
 }
 
 func TestAnswerTo(t *testing.T) {

@@ -75,10 +75,7 @@ var _ = conformance.Assert(boot16, conformance.Chaos, func(ctx ginkgo.SpecContex
 	took := observations[len(observations)-1].At.Sub(released)
 	r.Measure("unseal_ms", float64(took.Milliseconds()))
 	g.Expect(took).To(beWithinReleaseBudget(pod, budget))
-	if _, err := r.WaitHealthy(ctx, trial.HealthyTimeout); err != nil {
-		return fmt.Errorf("%s after the hold on pod %s was removed: %w", trial.HealthyTimeout, pod, err)
-	}
-	return nil
+	return waitHealthyAfterHold(ctx, r, pod)
 })
 
 // sealActive seals the active pod with a privileged token, as an operator would. The token is then revoked on the new
