@@ -42,6 +42,7 @@ func handOver(ctx context.Context, args []string, out io.Writer) (err error) {
 	defer cancel()
 	secret := (&keys.Ring{Prefix: c.Prefix}).Handover()
 	result, err = (&handover.Handover{Vault: own, Secret: secret, Stopping: files.Stopping, Settle: handover.Settle,
+		LongestRequest: own.LongestRequest,
 		// Only the active pod contacts the key store.
 		Token: func(ctx context.Context) ([]byte, error) {
 			store, err := c.Custody(ctx)

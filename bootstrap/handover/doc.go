@@ -17,6 +17,9 @@
 // forwards the queued requests. They fail if no peer has been loading for five seconds, or at the end of [Budget]. An
 // unplanned step-down is not delayed, because clients of a partitioned pod need the error to reconnect.
 //
+// Vault takes that lock only after its running requests have completed, so one slow request would delay all new ones.
+// The hook therefore steps down when no request has been running for 200 ms, or after 15 s.
+//
 // Clients that see no error keep their connections, on which Vault would return 503 once it stops. The script in Vault's
 // container therefore makes every former leader close each connection after its next response. That also removes the
 // forwarded requests that would delay this pod's next takeover from a silent leader by up to 30 s.

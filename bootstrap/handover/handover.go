@@ -41,6 +41,8 @@ const (
 	// stuckAfter is how long the cluster may lack a leader after the step-down. Raft transfers leadership within
 	// 100 ms or stalls. A false positive is cheap, because this Vault is about to stop.
 	stuckAfter = 700 * time.Millisecond
+	// slowRequest is the age from which a running request delays the step-down, for at most slowRequestWait.
+	slowRequest, slowRequestWait = 200 * time.Millisecond, 15 * time.Second
 	// attempts is the maximum number of step-down requests.
 	attempts = 2
 )
@@ -64,6 +66,8 @@ type Handover struct {
 	Token  func(ctx context.Context) ([]byte, error)
 	// Stopping reports whether Vault is being stopped too; see Files.
 	Stopping func(ctx context.Context) bool
+	// LongestRequest, if set, returns the age of the oldest request that Vault is serving.
+	LongestRequest func(ctx context.Context, token []byte) (time.Duration, error)
 	// Settle is how long to stay after leadership has moved.
 	Settle time.Duration
 }
@@ -86,8 +90,11 @@ func (h *Handover) Run(ctx context.Context) (string, error) {
 		return "", fmt.Errorf("leadership was not handed over: cannot read the handover token: %w", err)
 	}
 	defer clear(token)
+	budget, cancel := context.WithTimeout(ctx, Budget)
+	defer cancel()
+	h.awaitSlowRequests(budget, token)
 	begin := time.Now()
-	next, err := h.move(ctx, was.Address, token)
+	next, err := h.move(budget, was.Address, token)
 	took := time.Since(begin)
 	// Whichever role Vault has now, it serves or forwards the requests that have waited. The longer they waited, the
 	// more there are.
@@ -132,11 +139,27 @@ func (h *Handover) token(ctx context.Context) ([]byte, error) {
 	return h.Token(ctx)
 }
 
-// move steps down and waits until a Vault other than own is active. Vault does not respond while it completes its
-// requests or while [Role] holds it, so that time counts only against Budget.
-func (h *Handover) move(ctx context.Context, own string, token []byte) (next string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, Budget)
+// awaitSlowRequests delays the step-down while a slow request is running, because all new requests would wait for it.
+// The handover also works without this, so an error ends the wait.
+func (h *Handover) awaitSlowRequests(ctx context.Context, token []byte) {
+	if h.LongestRequest == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, slowRequestWait)
 	defer cancel()
+	for ; ctx.Err() == nil; sleep(ctx, slowRequest) {
+		query, cancel := context.WithTimeout(ctx, leaderTimeout)
+		longest, err := h.LongestRequest(query, token)
+		cancel()
+		if err != nil || longest < slowRequest {
+			return
+		}
+	}
+}
+
+// move steps down and waits until a Vault other than own is active. Vault does not respond while it completes its
+// requests or while [Role] holds it, so that time counts only against the deadline of ctx.
+func (h *Handover) move(ctx context.Context, own string, token []byte) (next string, err error) {
 	var requested time.Time // time of the last step-down request
 	var left time.Time      // when Vault was first seen inactive after that
 	var lastErr error

@@ -337,3 +337,41 @@ func TestWaitsForABlockedVaultAndThenForwards(t *testing.T) {
 		})
 	}
 }
+
+func TestStepDownWaitsForASlowRequest(t *testing.T) {
+	for name, tt := range map[string]struct {
+		slowFor time.Duration
+		err     error
+		want    time.Duration
+	}{
+		"no slow request":             {},
+		"until it completes":          {slowFor: 6 * time.Second, want: 6 * time.Second},
+		"it does not complete":        {slowFor: time.Hour, want: slowRequestWait},
+		"the policy denies the query": {slowFor: time.Hour, err: errors.New("permission denied")},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				begin := time.Now()
+				var steppedDown time.Duration
+				v := &standIn{active: true, leader: own, onStep: func(v *standIn, _ int) {
+					steppedDown = time.Since(begin)
+					v.set(false, other)
+				}}
+				h := &Handover{Vault: v, Token: good, Stopping: func(context.Context) bool { return true }}
+				h.LongestRequest = func(context.Context, []byte) (time.Duration, error) {
+					if time.Since(begin) >= tt.slowFor {
+						return time.Millisecond, nil
+					}
+					return time.Second + time.Since(begin), tt.err
+				}
+				_, err := h.Run(t.Context())
+				if err != nil {
+					t.Fatal(err)
+				}
+				if steppedDown != tt.want {
+					t.Errorf("Vault stepped down after %s, want %s", steppedDown, tt.want)
+				}
+			})
+		})
+	}
+}

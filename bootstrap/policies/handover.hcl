@@ -24,3 +24,9 @@ path "auth/token/lookup-self" {
 path "auth/token/renew-self" {
   capabilities = ["update"]
 }
+
+# Optional: lets the sidecar wait for slow requests before the step-down. The
+# response has the paths and the clients' addresses of the running requests.
+path "sys/in-flight-req" {
+  capabilities = ["read"]
+}

@@ -124,6 +124,7 @@ var may = map[string][]struct {
 	},
 	Handover: {
 		{"renew itself", renewSelf},
+		{"list the running requests", read("sys/in-flight-req")},
 	},
 	Snapshot: {
 		{"renew itself", renewSelf},

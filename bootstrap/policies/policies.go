@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"strings"
 )
 
 //go:embed admin.hcl provisioner.hcl handover.hcl snapshot.hcl
@@ -22,6 +23,13 @@ const (
 
 // Names of the policies, in the order they are written.
 var Names = []string{"admin", Provisioner, Handover, Snapshot}
+
+// Required returns a policy without its optional rules, which are at its end. Updating a policy requires a root token,
+// so a Vault that an earlier release provisioned may lack them.
+func Required(policy string) string {
+	required, _, _ := strings.Cut(policy, "\n# Optional:")
+	return required
+}
 
 // Load reads <name>.hcl for every name from dir, or the built-in ones if dir
 // is empty.

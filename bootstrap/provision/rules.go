@@ -117,7 +117,8 @@ func (p *Provisioner) compare(ctx context.Context, as *api.Client, noRoot string
 		if err != nil && !vault.Denied(err) {
 			return fmt.Errorf("reading policy %s with the provisioner token: %w", name, err)
 		}
-		if err != nil || !p.samePolicy(name, have) {
+		lacksOptional := strings.TrimSpace(have) == strings.TrimSpace(policies.Required(p.Policies[name]))
+		if err != nil || !p.samePolicy(name, have) && !lacksOptional {
 			differ = append(differ, "policy "+name+unreadable(err))
 		}
 	}

@@ -225,6 +225,14 @@ func TestTokenLifecycle(t *testing.T) {
 // drift changes what the sidecar has written.
 func drift(t *testing.T, r *rig) {
 	root := r.root()
+	// An earlier release wrote this policy without its optional rule, which is not drift.
+	earlier := policies.Required(r.Policies[policies.Handover])
+	if strings.Contains(earlier, "sys/in-flight-req") {
+		t.Fatalf("the required rules include the optional one:\n%s", earlier)
+	}
+	must(r.t, root.Sys().PutPolicy(policies.Handover, earlier))
+	r.ensure()
+
 	must(r.t, root.Sys().PutPolicy("admin", `path "*" { capabilities = ["read"] }`))
 	_, err := root.Logical().Write(stepDown.role(), map[string]any{"allowed_policies": []string{"handover", "admin"}})
 	must(r.t, err)

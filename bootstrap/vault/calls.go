@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"time"
 
 	"github.com/hashicorp/vault/api"
 	"golang.org/x/mod/semver"
@@ -110,6 +111,34 @@ func (c *Client) StepDown(ctx context.Context, token []byte) error {
 		return fmt.Errorf("requesting that Vault step down: %w", err)
 	}
 	return nil
+}
+
+// LongestRequest returns for how long the oldest request that Vault is serving has been running, or 0 if there is none.
+func (c *Client) LongestRequest(ctx context.Context, token []byte) (time.Duration, error) {
+	const path = "sys/in-flight-req"
+	client, err := c.As(token)
+	if err != nil {
+		return 0, err
+	}
+	sent := time.Now()
+	response, err := client.Logical().ReadRawWithContext(ctx, path)
+	if response != nil {
+		defer response.Body.Close()
+	}
+	var running map[string]struct {
+		Start time.Time `json:"start_time"`
+	}
+	if err == nil {
+		err = response.DecodeJSON(&running)
+	}
+	if err != nil {
+		return 0, fmt.Errorf("reading %s: %w", path, err)
+	}
+	var longest time.Duration
+	for _, request := range running {
+		longest = max(longest, sent.Sub(request.Start)) // negative for this request
+	}
+	return longest, nil
 }
 
 // Init initializes Vault. It ignores cancellation, because the response is the only copy of the keys.

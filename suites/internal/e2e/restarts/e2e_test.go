@@ -75,10 +75,8 @@ func (s *scene) restartActive(t *testing.T, choose func(active corev1.Pod) fault
 	l := s.startLoad(t)
 	for i := range count {
 		f, start := choose(active.Pod), time.Now()
-		l.slow = 0
 		if _, deletes := f.(*fault.PodDelete); deletes && i%2 == 1 {
-			l.slow = 6 * time.Second
-			l.fetch(t, load.Command{Slow: l.slow})
+			l.fetch(t, load.Command{Slow: 6 * time.Second})
 		}
 		logs := s.followLogs(t, active.Pod.Name, start)
 		injected, undo := s.inject(t, f)

@@ -35,8 +35,6 @@ type runningLoad struct {
 	reports  *json.Decoder
 	started  time.Time
 	result   result
-	// slow is the duration of the slow request in the current step. The others wait for it, and then for each other.
-	slow time.Duration
 }
 
 // startLoad returns once the clients are running.
@@ -148,7 +146,7 @@ func (l *runningLoad) fetch(t *testing.T, command load.Command) requests {
 		t.Fatalf("reading the load's report: %v", err)
 	}
 	completed := requests(report.Requests)
-	completed.logProblems(t, maxDuration+*loading+2*l.slow)
+	completed.logProblems(t, maxDuration+*loading)
 	l.result.requests = append(l.result.requests, completed...)
 	l.result.lost = append(l.result.lost, report.Lost...)
 	return completed
@@ -160,7 +158,7 @@ func (s *scene) verifyStep(t *testing.T, l *runningLoad, step string, start time
 	t.Helper()
 	completed := l.fetch(t, load.Command{})
 	t.Logf("%s, at %s for %s: %s", step, start.UTC().Format(load.TimeFormat), round(time.Since(start)), completed)
-	longest, limit := completed.longest(), maxDuration+*loading+2*l.slow
+	longest, limit := completed.longest(), maxDuration+*loading
 	if longest > limit && s.electedAfterTimeout(t, start) {
 		limit += maxElectionTimeout
 		t.Logf("RESULT %s: Raft's transfer got no votes, so the limit is %s", step, limit)
