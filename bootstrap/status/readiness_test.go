@@ -208,7 +208,7 @@ func testReadyDoesNotWaitForLong(t *testing.T) {
 	b.Surround(Surroundings{Vault: silent{}, CatchUp: &standby{}})
 	ctx, cancel := context.WithTimeout(t.Context(), probeTimeout+10*time.Second)
 	defer cancel()
-	if err := b.unready(ctx); !errors.Is(err, context.DeadlineExceeded) || ctx.Err() != nil {
+	if err := b.unready(ctx, 0); !errors.Is(err, context.DeadlineExceeded) || ctx.Err() != nil {
 		t.Errorf("got %v, want an end after %s", err, probeTimeout)
 	}
 }
@@ -244,7 +244,7 @@ func TestBlockedVaultIsReadyOnlyWhileItChangesRole(t *testing.T) {
 		}
 		b := NewBoard("vault-0")
 		b.Surround(Surroundings{Vault: blockedVault{}, Process: handover.Files{Done: filepath.Join(dir, "done")}})
-		if err := b.unready(t.Context()); (err == nil) != want {
+		if err := b.unready(t.Context(), 0); (err == nil) != want {
 			t.Errorf("with the file %s: %v, want ready: %t", file, err, want)
 		}
 	}

@@ -161,7 +161,7 @@ func (b *Board) Handler() http.Handler {
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) {
 		s := b.get()
 		body := map[string]any{"ready": true, "state": s.State, "why": s.Why}
-		err := b.unready(r.Context())
+		err := b.unready(r.Context(), holdFor(r))
 		if err != nil {
 			body["ready"], body["because"] = false, err.Error()
 		}
@@ -170,8 +170,12 @@ func (b *Board) Handler() http.Handler {
 	mux.HandleFunc("GET /status", func(w http.ResponseWriter, r *http.Request) {
 		// Vault's startup probe requests /status?started. It is not a separate path because the probe must also pass with
 		// a sidecar of an earlier release: nodes keep their cached image of a tag.
-		s := b.get()
-		answer(w, !r.URL.Query().Has("started") || b.started(s), s)
+		var s Status
+		ok := holdFor(r).until(r.Context(), func() bool {
+			s = b.get()
+			return !r.URL.Query().Has("started") || b.started(s)
+		})
+		answer(w, ok, s)
 	})
 	mux.Handle("GET /metrics", b.metrics.handler())
 	return mux

@@ -362,15 +362,16 @@ spec:
           # elected, and receives no traffic without the label. The kubelet does not verify the
           # certificate. Vault delays its response while it changes role, and must stay in the
           # Service meanwhile, so the timeout covers a handover. The sidecar's probe detects a Vault
-          # that hangs at any other time.
+          # that hangs at any other time. The period is one second, so that an unsealed Vault is
+          # ready before it has won an election.
           readinessProbe:
             httpGet:
               scheme: HTTPS
               port: https
               path: /v1/sys/health?standbyok=true&perfstandbyok=true&haunhealthycode=200
-            periodSeconds: 2
+            periodSeconds: 1
             timeoutSeconds: 60
-            failureThreshold: 2
+            failureThreshold: 3
           # Vault does not respond while it restores a snapshot, which can take an hour, and a
           # restart loses the restore. This probe therefore holds off the liveness probe, with no
           # failure limit, until the sidecar reports that Vault has data, or that it has been
