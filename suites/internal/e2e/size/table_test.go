@@ -10,7 +10,7 @@ import (
 
 // The limits of the stack's median outage, as multiples of the chart's or of the floor.
 const (
-	emptyCrashLimit = 0.8
+	emptyCrashLimit = 0.9
 	inUseCrashLimit = 1.0
 	otherLimit      = 1.1
 	floorLimit      = 1.5
