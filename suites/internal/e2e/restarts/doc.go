@@ -5,7 +5,7 @@
 //
 //   - older-release: deletions of the active pod on 1.21.4
 //   - upgrade: to the default version
-//   - deletions and drains: 3 each, or --restarts; every second deletion waits for a request that takes 6 s
+//   - deletions and drains: 3 each, or --restarts; every second deletion begins during a request that takes 6 s
 //   - rollout: a deployment that replaces every pod
 //   - new-volume: a standby that has lost its data
 //   - sidecar: a crash loop with the kubelet's default backoff, after which another pod must take over within 15 s
