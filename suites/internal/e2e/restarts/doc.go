@@ -20,7 +20,7 @@
 //
 //	make e2e NAME=restarts ARGS="'-test.run=TestRestarts/(deletions|drains|rollout|new-volume)' --restarts 5 --loading 30s"
 //
-// On kind and 2 Intel Xeon cores, none of 40,852 requests failed in 31 restarts of an empty Vault. The longest took
-// 1.1 s, or 3.5 s when Raft needed a second election. In 12 deletions on the filled stack, none of 19,298 failed. The
-// longest took 3.8 s, or 12.2 s behind the slow request.
+// On kind and 2 Intel Xeon cores, none of 30,210 requests failed in 20 deletions of an empty Vault with a Cloud KMS
+// seal. The longest usually took 1.3 s, and 4.1 s when Raft needed a second election. In 12 deletions on the filled
+// stack, none of 19,298 failed, and the longest took 3.8 s in those without a slow request.
 package e2e
