@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/vaultproof/vaultproof/bootstrap/internal/delay"
 	"github.com/vaultproof/vaultproof/bootstrap/vault"
 )
 
@@ -99,20 +100,12 @@ func (h *Handover) Run(ctx context.Context) (string, error) {
 	// Whichever role Vault has now, it serves or forwards the requests that have waited. The longer they waited, the
 	// more there are.
 	if err == nil || errors.Is(err, errBlocked) {
-		sleep(ctx, h.Settle+max(0, took-usualHandover))
+		delay.Sleep(ctx, h.Settle+max(0, took-usualHandover))
 	}
 	if err != nil {
 		return "", fmt.Errorf("leadership was not handed over: %w", err)
 	}
 	return fmt.Sprintf("leadership handed over to %s in %d ms", next, took.Milliseconds()), nil
-}
-
-// sleep waits for d, or until ctx is done.
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
 }
 
 func (h *Handover) leader(ctx context.Context) (vault.Leader, error) {
@@ -147,7 +140,7 @@ func (h *Handover) awaitSlowRequests(ctx context.Context, token []byte) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, slowRequestWait)
 	defer cancel()
-	for ; ctx.Err() == nil; sleep(ctx, slowRequest) {
+	for ; ctx.Err() == nil; delay.Sleep(ctx, slowRequest) {
 		query, cancel := context.WithTimeout(ctx, leaderTimeout)
 		longest, err := h.LongestRequest(query, token)
 		cancel()
@@ -164,7 +157,7 @@ func (h *Handover) move(ctx context.Context, own string, token []byte) (next str
 	var left time.Time      // when Vault was first seen inactive after that
 	var lastErr error
 	progress := time.Now()
-	for requests := 0; time.Since(progress) < moveTimeout; sleep(ctx, pollEvery) {
+	for requests := 0; time.Since(progress) < moveTimeout; delay.Sleep(ctx, pollEvery) {
 		now, err := h.leader(ctx)
 		switch {
 		case ctx.Err() != nil:

@@ -15,6 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/vaultproof/vaultproof/bootstrap/internal/delay"
 	"github.com/vaultproof/vaultproof/bootstrap/vault"
 )
 
@@ -288,9 +289,6 @@ func testStaysUntilClientsHaveFollowed(t *testing.T) {
 	if took := run(t.Context(), false); took >= 300*time.Millisecond {
 		t.Errorf("a standby waited %s for nothing", took)
 	}
-	ended, cancel := context.WithCancel(t.Context())
-	cancel()
-	sleep(ended, time.Hour) // returns at once, or the test hangs
 }
 
 // yielding is a Vault that steps down on request.
@@ -313,7 +311,7 @@ type draining struct {
 
 func (d *draining) Leader(ctx context.Context) (vault.Leader, error) {
 	if !d.leads {
-		sleep(ctx, time.Until(d.until))
+		delay.Sleep(ctx, time.Until(d.until))
 	}
 	leader, _ := d.yielding.Leader(ctx)
 	return leader, ctx.Err()

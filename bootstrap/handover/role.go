@@ -6,6 +6,8 @@ import (
 	"errors"
 	"log/slog"
 	"time"
+
+	"github.com/vaultproof/vaultproof/bootstrap/internal/delay"
 )
 
 const (
@@ -51,7 +53,7 @@ func (r *Role) awaitSuccessor(ctx context.Context) bool {
 	found := make(chan struct{}, len(r.Peers))
 	for _, peer := range r.Peers {
 		go func() {
-			for ; ctx.Err() == nil; sleep(ctx, pollEvery/2) {
+			for ; ctx.Err() == nil; delay.Sleep(ctx, pollEvery/2) {
 				active, loading := queryPeer(ctx, peer)
 				if !active && !loading {
 					continue
@@ -76,7 +78,7 @@ func (r *Role) awaitSuccessor(ctx context.Context) bool {
 // staysActive reports whether a peer is still active after replicationDelay. A Vault that lost its Raft lease while it
 // was loading is active for a moment.
 func staysActive(ctx context.Context, peer Vault) bool {
-	sleep(ctx, replicationDelay)
+	delay.Sleep(ctx, replicationDelay)
 	active, _ := queryPeer(ctx, peer)
 	return active
 }

@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/vaultproof/vaultproof/bootstrap/internal/delay"
 	"github.com/vaultproof/vaultproof/bootstrap/vault"
 )
 
@@ -99,7 +100,7 @@ type scriptedPeer struct {
 func (p scriptedPeer) Certificate(context.Context) (*x509.Certificate, error) { return nil, nil }
 
 func (p scriptedPeer) Leader(ctx context.Context) (vault.Leader, error) {
-	for ; ctx.Err() == nil; sleep(ctx, 10*time.Millisecond) {
+	for ; ctx.Err() == nil; delay.Sleep(ctx, 10*time.Millisecond) {
 		elapsed := time.Since(p.start)
 		state := p.states[min(int(elapsed.Seconds()), len(p.states)-1)]
 		if state != 'l' {

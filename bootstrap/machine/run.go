@@ -3,6 +3,8 @@ package machine
 import (
 	"context"
 	"time"
+
+	"github.com/vaultproof/vaultproof/bootstrap/internal/delay"
 )
 
 // Decision is the row that fits the facts, with its text.
@@ -81,20 +83,7 @@ func Run(ctx context.Context, a Actor, grace time.Duration, before, after func(T
 		t.Wait = d.Pace.wait(turns, t.Err != nil)
 		after(t)
 		last = d
-		pause(ctx, t.Wait)
-	}
-}
-
-// pause waits d, less if ctx ends.
-func pause(ctx context.Context, d time.Duration) {
-	if d <= 0 {
-		return
-	}
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
+		delay.Sleep(ctx, t.Wait)
 	}
 }
 

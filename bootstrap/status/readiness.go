@@ -69,7 +69,7 @@ func (b *Board) Surround(s Surroundings) {
 // unready returns why this pod must not receive traffic: its Vault does not respond over verified TLS, is not unsealed,
 // is being initialized or restored, or has not caught up. Nothing else counts. In particular, a key store outage must
 // not take pods out of service.
-func (b *Board) unready(ctx context.Context, hold probeHold) error {
+func (b *Board) unready(ctx context.Context, wait time.Duration) error {
 	b.mu.Lock()
 	around, restore, initializing := b.around, b.status.Restore, b.status.Initializing
 	b.mu.Unlock()
@@ -100,7 +100,7 @@ func (b *Board) unready(ctx context.Context, hold probeHold) error {
 	case initializing:
 		return errors.New("Vault has unsealed itself, but its initialization is incomplete")
 	}
-	hold.until(ctx, func() bool {
+	poll(ctx, recheckCatchUp, wait, func() bool {
 		err = around.CatchUp.Behind(ctx)
 		return err == nil
 	})

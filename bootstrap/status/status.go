@@ -161,7 +161,7 @@ func (b *Board) Handler() http.Handler {
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) {
 		s := b.get()
 		body := map[string]any{"ready": true, "state": s.State, "why": s.Why}
-		err := b.unready(r.Context(), holdFor(r))
+		err := b.unready(r.Context(), probeWait(r))
 		if err != nil {
 			body["ready"], body["because"] = false, err.Error()
 		}
@@ -171,7 +171,7 @@ func (b *Board) Handler() http.Handler {
 		// Vault's startup probe requests /status?started. It is not a separate path because the probe must also pass with
 		// a sidecar of an earlier release: nodes keep their cached image of a tag.
 		var s Status
-		ok := holdFor(r).until(r.Context(), func() bool {
+		ok := poll(r.Context(), recheckStatus, probeWait(r), func() bool {
 			s = b.get()
 			return !r.URL.Query().Has("started") || b.started(s)
 		})

@@ -39,7 +39,7 @@ func TestKubeletProbesWaitForAChange(t *testing.T) {
 		wantTime    time.Duration
 	}{
 		"a change during the probe": {kubelet, 390 * time.Millisecond, http.StatusOK, 400 * time.Millisecond},
-		"a later change":            {kubelet, time.Minute, http.StatusServiceUnavailable, holdProbeFor},
+		"a later change":            {kubelet, time.Minute, http.StatusServiceUnavailable, kubeletWait},
 		"another client":            {"curl/8.5.0", 390 * time.Millisecond, http.StatusServiceUnavailable, 0},
 	} {
 		for _, path := range []string{"/readyz", "/status?started"} {
