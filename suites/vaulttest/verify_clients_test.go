@@ -264,6 +264,11 @@ func TestClientsGetTheirResults(t *testing.T) {
 			client: behavior{refresh: second, onError: func(p *process) bool { p.value = p.first; return true }},
 			want:   wrongValue,
 		},
+		"falls back to its first value, which its Call may need": {
+			client: behavior{refresh: second, onError: func(p *process) bool { p.value = p.first; return true }},
+			app:    App{Call: func(context.Context) error { return nil }},
+			note:   "a fallback to its first value was not checked",
+		},
 		"stops refreshing": {client: behavior{refresh: second, onError: stops}, want: []string{"Rotate: stale"}},
 		"stops refreshing every 20 s": {
 			client: behavior{refresh: 20 * second, onError: stops}, want: []string{"Rotate: stale"},

@@ -56,8 +56,13 @@ func learnValues(ctx context.Context, take sampler, apps []*App, warmUp time.Dur
 			static := slices.ContainsFunc(other.served, func(s *servedValue) bool { return !s.follows })
 			return other.secrets == a.secrets && (other.Call != nil || static || !other.follows())
 		}
-		if slices.ContainsFunc(apps, mayDependOnOriginal) {
-			restored = append(restored, a)
+		if !slices.ContainsFunc(apps, mayDependOnOriginal) {
+			continue
+		}
+		restored = append(restored, a)
+		if a.follows() {
+			a.note("a fallback to its first value was not checked, because an application of its tenant has a Call " +
+				"or a value that does not follow rotations, so Verify restored the secrets before the faults")
 		}
 	}
 	err = restoreSecrets(ctx, restored)
