@@ -3,7 +3,9 @@ package main
 import (
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"log"
+	"net"
 	"sync/atomic"
 	"time"
 )
@@ -48,13 +50,18 @@ var rotationVariants = map[string]func(*client){
 			return err
 		}
 	},
-	// It serves a Basic authorization header, and uses a default password if Vault is out when it starts.
+	// It serves a Basic authorization header, and uses a default password if Vault is down when it starts.
 	"default-password": func(c *client) {
 		k := newCache(c)
 		c.body = func() string { return "Basic " + base64.StdEncoding.EncodeToString([]byte("shop:"+k.value())) }
 		start := k.refreshEvery(time.Second, func() bool { return true })
 		c.start = func() error {
 			err := k.readOnce()
+			// A new pod's packets are dropped until its NetworkPolicies apply, which is not an outage of Vault.
+			for attempt := 0; attempt < 10 && timedOut(err); attempt++ {
+				log.Print(err)
+				err = k.readOnce()
+			}
 			if err == nil {
 				return start()
 			}
@@ -63,4 +70,9 @@ var rotationVariants = map[string]func(*client){
 			return nil
 		}
 	},
+}
+
+func timedOut(err error) bool {
+	netErr, ok := errors.AsType[net.Error](err)
+	return ok && netErr.Timeout()
 }
