@@ -447,7 +447,7 @@
   purpose: The README's first command works for an ordinary user who pulls images. Requires root and dockerd 26.
   measured: 6.5 min
   timeout: 40
-  needs: docker
+  needs: docker # Debian 13's docker.io is new enough, and Debian 12's is not
   package: ./fixtures/images
   run: TestFirstRun
   pause: true
