@@ -219,6 +219,7 @@ func fingerprint(value string) string {
 func TestClientsGetTheirResults(t *testing.T) {
 	const second = time.Second
 	clears := func(p *process) bool { p.value = ""; return true }
+	fallsBack := func(p *process) bool { p.value = p.first; return true }
 	stops := func(p *process) bool { return !p.ready }
 	prefix := func(value string) string { return "key " + value[:min(len(value), 2)] + "***" }
 	requiresValue := func(value string) (string, error) {
@@ -261,11 +262,11 @@ func TestClientsGetTheirResults(t *testing.T) {
 			app:    App{Encode: prefix}, want: wrongValue,
 		},
 		"falls back to its first value": {
-			client: behavior{refresh: second, onError: func(p *process) bool { p.value = p.first; return true }},
+			client: behavior{refresh: second, onError: fallsBack},
 			want:   wrongValue,
 		},
 		"falls back to its first value, which its Call may need": {
-			client: behavior{refresh: second, onError: func(p *process) bool { p.value = p.first; return true }},
+			client: behavior{refresh: second, onError: fallsBack},
 			app:    App{Call: func(context.Context) error { return nil }},
 			note:   "a fallback to its first value was not checked",
 		},
