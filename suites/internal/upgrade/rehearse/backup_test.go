@@ -55,8 +55,8 @@ func TestABackupIsRestoredWithOnlyTheUnsealKeys(t *testing.T) {
 	for _, binary := range []string{*oldVault, *newVault} {
 		t.Run("copy", func(t *testing.T) {
 			var trial Trial
-			c := launch{binary: binary, count: copyReplicas, edit: adding(t, allowRootGeneration)}.start(t)
-			must(t, r.exercise(t.Context(), c, &trial, 0, forRollback))
+			l := launch{binary: binary, count: copyReplicas, edit: adding(t, allowRootGeneration)}
+			l.use(t, func(c *raftCopy) error { return r.exercise(t.Context(), c, &trial, 0, forRollback) })
 			if len(trial.Refused) > 0 || trial.Open <= 0 || p.has.has[partPolicies]["app"] == "" || p.has.has[partPolicies]["later"] != "" {
 				t.Errorf("got %+v with policies %v, want the contents of the snapshot", trial, p.has.has[partPolicies])
 			}

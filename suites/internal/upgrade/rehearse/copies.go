@@ -16,6 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
 
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/portforward"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 	"github.com/vaultproof/vaultproof/suites/internal/testpod"
@@ -26,6 +27,8 @@ import (
 const (
 	// copyReplicas is the number of pods in a copy with a Shamir seal.
 	copyReplicas = 3
+	// logTailLines and logTailBytes limit the end of a log that is searched for a deadlock.
+	logTailLines, logTailBytes = 2000, 16 << 20
 	// terminationTimeout is the time allowed for the cluster to report that it terminated a pod.
 	terminationTimeout = 5 * time.Second
 )
@@ -189,6 +192,13 @@ func (c *copies) lastWords(ctx context.Context, pod string) string {
 		return c.seal.issued.redact(words)
 	}
 	return words
+}
+
+func (c *copies) logTail(ctx context.Context, pod string) string {
+	lines := int64(logTailLines)
+	options := &corev1.PodLogOptions{Container: c.pods[0].Spec.Containers[0].Name, TailLines: &lines}
+	log, _ := kube.ReadLog(ctx, c.t.Client, c.name, pod, options, logTailBytes)
+	return log
 }
 
 // taken returns ErrCluster if the cluster terminated a pod of the copy, which makes the result inconclusive.

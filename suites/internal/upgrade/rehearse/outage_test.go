@@ -26,6 +26,7 @@ type election struct {
 type scriptedCluster struct {
 	servers
 	latency time.Duration // of a write
+	logs    map[string]string
 
 	mu        sync.Mutex
 	elections []election
@@ -72,6 +73,8 @@ func (s *scriptedCluster) respond(w http.ResponseWriter, pod, path string) error
 	}
 	return nil
 }
+
+func (s *scriptedCluster) logTail(_ context.Context, pod string) string { return s.logs[pod] }
 
 func (s *scriptedCluster) lastWords(context.Context, string) string { return "" }
 func (s *scriptedCluster) reachable(context.Context) error          { return nil }

@@ -3,6 +3,7 @@ package rehearse
 import (
 	"cmp"
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"net"
@@ -62,6 +63,21 @@ func (l launch) start(t *testing.T) *raftCopy {
 	return c
 }
 
+// use calls do with a new copy, and returns the copy. If Vault has logged its deadlock, use does what the error tells a
+// user to do, once. Any other error fails the test.
+func (l launch) use(t *testing.T, do func(*raftCopy) error) *raftCopy {
+	t.Helper()
+	c := l.start(t)
+	err := do(c)
+	if errors.Is(err, errDeadlock) {
+		t.Log(err)
+		c = l.start(t)
+		err = do(c)
+	}
+	must(t, err)
+	return c
+}
+
 // spawn is start without waiting for a response.
 func (l launch) spawn(t *testing.T) *raftCopy {
 	t.Helper()
@@ -114,6 +130,10 @@ func (p *processes) joinRequest() map[string]any {
 
 func (p *processes) lastWords(_ context.Context, name string) string {
 	return child.Tail(p.logs[name], 12000)
+}
+
+func (p *processes) logTail(_ context.Context, name string) string {
+	return child.Tail(p.logs[name], logTailBytes)
 }
 
 func (p *processes) exited(_ context.Context, name string) bool {

@@ -77,18 +77,19 @@ func exerciseBoth(t *testing.T, from string, r *rehearsal, prepare ...func(*raft
 	try := func(p purpose, binary string) Trial {
 		trial := &Trial{}
 		r.original.unseal = keys
-		c := launch{binary: binary, count: 1, edit: adding(t, allowRootGeneration)}.start(t)
-		for _, step := range prepare {
-			step(c)
-		}
-		must(t, c.withClient(c.names[0], "", func(client *api.Client) error {
-			status, err := client.Sys().SealStatus()
-			if err == nil {
-				trial.Version, trial.Pods = status.Version, 1
+		launch{binary: binary, count: 1, edit: adding(t, allowRootGeneration)}.use(t, func(c *raftCopy) error {
+			for _, step := range prepare {
+				step(c)
 			}
-			return err
-		}))
-		must(t, r.exercise(t.Context(), c, trial, 0, p))
+			must(t, c.withClient(c.names[0], "", func(client *api.Client) error {
+				status, err := client.Sys().SealStatus()
+				if err == nil {
+					trial.Version, trial.Pods = status.Version, 1
+				}
+				return err
+			}))
+			return r.exercise(t.Context(), c, trial, 0, p)
+		})
 		return *trial
 	}
 	r.result.Back, r.result.New = try(forRollback, from), try(forUpgrade, *newVault)

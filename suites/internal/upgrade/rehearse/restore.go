@@ -22,6 +22,9 @@ const (
 	votersTimeout = 3 * time.Minute
 	// pollInterval is how often a copy is queried.
 	pollInterval = 200 * time.Millisecond
+	// portRelease is the time allowed for a sealed Vault to close its cluster port, which it does in the background. If
+	// it is unsealed before that, it runs without a cluster listener, and its standbys never become voters.
+	portRelease = time.Second
 )
 
 // errExited means that the Vault process exited on its own.
@@ -41,6 +44,8 @@ type servers interface {
 	joinRequest() map[string]any
 	// lastWords returns the errors at the end of a server's log.
 	lastWords(ctx context.Context, name string) string
+	// logTail returns the end of a server's log, which is not redacted. It is empty if the log cannot be read.
+	logTail(ctx context.Context, name string) string
 	exited(ctx context.Context, name string) bool
 	// reachable returns an error if the platform that runs the servers does not respond.
 	reachable(ctx context.Context) error
@@ -124,7 +129,8 @@ func (c *raftCopy) joinAll(ctx context.Context, keys [][]byte) error {
 	return nil
 }
 
-// until polls a pod until do succeeds. On timeout, it returns the last error as a refusal, unless the cluster failed.
+// until polls a pod until do succeeds. On timeout, it returns the last error as a refusal, unless the cluster failed
+// or autopilot deadlocked.
 func (c *raftCopy) until(ctx context.Context, limit time.Duration, pod, token, what string, do func(context.Context, *api.Client) error) error {
 	retry := kube.Retry{Interval: pollInterval, Timeout: limit, Pending: "no request was sent",
 		Permanent: func(err error) bool { return errors.Is(err, errExited) }}
@@ -141,6 +147,9 @@ func (c *raftCopy) until(ctx context.Context, limit time.Duration, pod, token, w
 	}
 	if gone := c.reachable(ctx); gone != nil {
 		return fmt.Errorf("%w: %w", ErrCluster, gone)
+	}
+	if deadlock := c.deadlock(ctx); deadlock != nil {
+		return deadlock
 	}
 	return &refusal{"pod " + pod, fmt.Sprintf("timed out after %s while waiting until %s: %s; %s", limit, what, upgrade.Why(err), c.lastWords(ctx, pod))}
 }
@@ -253,6 +262,9 @@ func (c *raftCopy) reopen(ctx context.Context, keys [][]byte) error {
 		_, err := client.Sys().ResetUnsealProcessWithContext(ctx) // blocks while Vault seals
 		return err
 	}); err != nil {
+		return err
+	}
+	if err := pause(ctx, portRelease); err != nil {
 		return err
 	}
 	return c.open(ctx, c.names[0], keys)

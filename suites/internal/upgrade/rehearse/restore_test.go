@@ -2,10 +2,14 @@ package rehearse
 
 import (
 	"errors"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"testing"
 	"time"
+
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
+	"github.com/vaultproof/vaultproof/pkg/testvault"
 )
 
 // restoreAndCompare takes a snapshot, restores it into a new copy, and fails the test if the copy differs.
@@ -27,15 +31,17 @@ func restoreAndCompare(t *testing.T, o *original, l launch) *raftCopy {
 		must(t, setTimeouts(files))
 		return files["config"]
 	}
-	c := l.start(t)
-	_, err = c.restore(t.Context(), o, p)
-	must(t, err)
-	if l.count > 1 {
-		outage, err := c.stepDown(t.Context(), p.token)
-		if err != nil || outage <= 0 {
-			t.Errorf("got an outage of %s (%v), want a measurement", outage, err)
+	c := l.use(t, func(c *raftCopy) error {
+		_, err := c.restore(t.Context(), o, p)
+		if err != nil || l.count == 1 {
+			return err
 		}
-	}
+		outage, err := c.stepDown(t.Context(), p.token)
+		if err == nil && outage <= 0 {
+			t.Errorf("got an outage of %s, want a measurement", outage)
+		}
+		return err
+	})
 	var trial Trial
 	must(t, r.compare(t.Context(), c, &trial))
 	if len(trial.Refused) > 0 {
@@ -53,6 +59,38 @@ func TestACopyOfAHealthyVaultComparesEqual(t *testing.T) {
 	t.Parallel()
 	o, _ := startOriginal(t, launch{binary: *oldVault})
 	restoreAndCompare(t, o, launch{binary: *newVault})
+}
+
+func TestASealedCopyIsUnsealedAfterItsClusterPortIsFree(t *testing.T) {
+	t.Parallel()
+	server := testvault.NewHost(t).Server("vault")
+	server.Plaintext = true
+	server.Configure("")
+	server.Start("VAULT_RAFT_AUTOPILOT_DISABLE=true") // see errDeadlock
+	vault := server.Initialize()
+	must(t, server.Client(vault.Keys.RootToken).Sys().Seal())
+	var keys [][]byte
+	for _, key := range vault.Keys.KeysB64 {
+		keys = append(keys, []byte(key))
+	}
+
+	// This listener stands for Vault's own, which a busy machine closes late.
+	var late net.Listener
+	testutil.Retry(t, "a free cluster port", func() (err error) {
+		late, err = net.Listen("tcp", server.ClusterAddr)
+		return err
+	})
+	closed := make(chan error, 1)
+	time.AfterFunc(portRelease/10, func() { closed <- late.Close() })
+	c := &raftCopy{servers: &processes{}, names: []string{server.Listen}}
+	must(t, c.reopen(t.Context(), keys))
+	must(t, <-closed)
+
+	connection, err := net.Dial("tcp", server.ClusterAddr)
+	if err != nil {
+		t.Fatalf("Vault has no cluster listener: %v", err)
+	}
+	must(t, connection.Close())
 }
 
 func TestALostConnectionIsNotARefusal(t *testing.T) {
