@@ -138,6 +138,9 @@ func TestRestore(t *testing.T) {
 		if turn, _ := r.pods[0].state(); loading && turn.Facts.Initialised && turn.Facts.Fresh == "" {
 			t.Errorf("%s: the sidecar takes Vault for one with data, and the kubelet may end it while it loads", moment)
 		}
+		if moment == "restore-before-unseal" {
+			r.pods[0].CloseClusterPortLate() // without a cluster listener, it would remain the only voter
+		}
 		if moment != "restore-before-load" {
 			return
 		}

@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/vaultproof/vaultproof/bootstrap/internal/delay"
 	"github.com/vaultproof/vaultproof/bootstrap/seal"
 	"github.com/vaultproof/vaultproof/bootstrap/storage"
 	"github.com/vaultproof/vaultproof/pkg/custody"
+	"github.com/vaultproof/vaultproof/pkg/vaultclient"
 )
 
 // shamir restores a snapshot with the unseal keys in the key store.
@@ -98,6 +100,9 @@ func (r shamir) open(ctx context.Context, s *staged) error {
 		return err
 	}
 	r.hit("restore-before-unseal")
+	// Vault reports that it is sealed before it has finished sealing, and responds to the next request after that.
+	_, _ = r.vault.SealStatus(ctx) // unseal repeats the request, and reports an error
+	delay.Sleep(ctx, vaultclient.PortRelease)
 	err := r.unseal(ctx, s.shares, s.threshold)
 	switch {
 	case errors.Is(err, seal.ErrWrong):

@@ -3,6 +3,7 @@ package testvault
 import (
 	"crypto/tls"
 	"fmt"
+	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -168,6 +169,18 @@ func (s *Server) Terminate() <-chan struct{} {
 	process := s.Process()
 	testutil.Must(s.host.t, process.Signal(syscall.SIGTERM))
 	return process.Done()
+}
+
+// CloseClusterPortLate keeps the cluster port of a sealed server bound for a moment, as Vault does on a busy machine.
+func (s *Server) CloseClusterPortLate() {
+	s.host.t.Helper()
+	testutil.Retry(s.host.t, "a free cluster port", func() error {
+		listener, err := net.Listen("tcp", s.clusterListen)
+		if err == nil {
+			time.AfterFunc(vaultclient.PortRelease/10, func() { _ = listener.Close() })
+		}
+		return err
+	})
 }
 
 // Client returns a client that uses the given token and does not retry.

@@ -5,6 +5,7 @@ package vaultclient
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/hashicorp/vault/api"
 )
@@ -20,6 +21,10 @@ func New(config *api.Config, token string) (*api.Client, error) {
 	client.SetToken(token)
 	return client, nil
 }
+
+// PortRelease is the time allowed for a Vault that has finished sealing to close its cluster port, which it does in the
+// background. If it is unsealed before that, it runs without a cluster listener, and new pods never become voters.
+const PortRelease = time.Second
 
 // Unseal submits keys until Vault has accepted a quorum. It returns the last status, or nil if there are no keys.
 //

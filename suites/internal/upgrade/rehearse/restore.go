@@ -22,9 +22,6 @@ const (
 	votersTimeout = 3 * time.Minute
 	// pollInterval is how often a copy is queried.
 	pollInterval = 200 * time.Millisecond
-	// portRelease is the time allowed for a sealed Vault to close its cluster port, which it does in the background. If
-	// it is unsealed before that, it runs without a cluster listener, and its standbys never become voters.
-	portRelease = time.Second
 )
 
 // errExited means that the Vault process exited on its own.
@@ -264,7 +261,7 @@ func (c *raftCopy) reopen(ctx context.Context, keys [][]byte) error {
 	}); err != nil {
 		return err
 	}
-	if err := pause(ctx, portRelease); err != nil {
+	if err := pause(ctx, vaultclient.PortRelease); err != nil {
 		return err
 	}
 	return c.open(ctx, c.names[0], keys)

@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/testvault"
 )
 
@@ -74,17 +73,9 @@ func TestASealedCopyIsUnsealedAfterItsClusterPortIsFree(t *testing.T) {
 		keys = append(keys, []byte(key))
 	}
 
-	// This listener stands for Vault's own, which a busy machine closes late.
-	var late net.Listener
-	testutil.Retry(t, "a free cluster port", func() (err error) {
-		late, err = net.Listen("tcp", server.ClusterAddr)
-		return err
-	})
-	closed := make(chan error, 1)
-	time.AfterFunc(portRelease/10, func() { closed <- late.Close() })
+	server.CloseClusterPortLate()
 	c := &raftCopy{servers: &processes{}, names: []string{server.Listen}}
 	must(t, c.reopen(t.Context(), keys))
-	must(t, <-closed)
 
 	connection, err := net.Dial("tcp", server.ClusterAddr)
 	if err != nil {
