@@ -17,8 +17,8 @@ var errDeadlock = errors.New("Vault deadlocked while it stopped autopilot, which
 func (c *raftCopy) deadlock(ctx context.Context) error {
 	for _, pod := range c.names {
 		log := c.logTail(ctx, pod)
-		next := max(strings.LastIndex(log, "stopping rollback manager"), strings.LastIndex(log, "pre-seal teardown complete"))
-		if strings.LastIndex(log, "stopping raft active node") > next {
+		last := func(message string) int { return strings.LastIndex(log, message) }
+		if last("stopping raft active node") > max(last("stopping rollback manager"), last("pre-seal teardown complete")) {
 			return fmt.Errorf("pod %s: %w: run the rehearsal again", pod, errDeadlock)
 		}
 	}

@@ -1,10 +1,12 @@
 package rehearse
 
 import (
+	"context"
 	"errors"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/hashicorp/vault/api"
 )
 
 func TestADeadlockOfAutopilotIsNotAFinding(t *testing.T) {
@@ -12,6 +14,7 @@ func TestADeadlockOfAutopilotIsNotAFinding(t *testing.T) {
 		stopping = "[INFO]  core: pre-seal teardown starting\n[INFO]  core: stopping raft active node\n"
 		next     = "[INFO]  rollback: stopping rollback manager\n"
 		complete = "[INFO]  core: pre-seal teardown complete\n"
+		json     = `{"@level":"info","@message":"stopping raft active node"}`
 		other    = "[WARN]  core.cluster-listener: no TLS config found for ALPN\n"
 	)
 	for name, c := range map[string]struct {
@@ -20,23 +23,22 @@ func TestADeadlockOfAutopilotIsNotAFinding(t *testing.T) {
 	}{
 		"the first pod":             {map[string]string{"a": stopping + next + complete + stopping + other}, true},
 		"another pod":               {map[string]string{"b": stopping}, true},
-		"a log in JSON":             {map[string]string{"a": `{"@level":"info","@message":"stopping raft active node"}`}, true},
+		"a log in JSON":             {map[string]string{"a": json}, true},
 		"a complete teardown":       {map[string]string{"a": stopping + complete}, false},
 		"a later step of it hangs":  {map[string]string{"a": stopping + next}, false},
 		"a log that cannot be read": {nil, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				cluster := &scriptedCluster{elections: []election{{"b", time.Hour}}, active: "a", since: time.Now(), logs: c.logs}
-				_, err := (&raftCopy{servers: cluster, names: []string{"a", "b"}}).stepDown(t.Context(), "")
-				if got := errors.Is(err, errDeadlock); got != c.deadlocked {
-					t.Errorf("got %v, want deadlocked=%t", err, c.deadlocked)
-				}
-				var refused *refusal
-				if got := errors.As(err, &refused); got == c.deadlocked {
-					t.Errorf("got %v, want refused=%t", err, !c.deadlocked)
-				}
-			})
+			copied := &raftCopy{servers: &scriptedCluster{logs: c.logs}, names: []string{"a", "b"}}
+			never := func(context.Context, *api.Client) error { return errors.New("no response") }
+			err := copied.until(t.Context(), time.Millisecond, "a", "", "Vault responds", never)
+			if got := errors.Is(err, errDeadlock); got != c.deadlocked {
+				t.Errorf("got %v, want deadlocked=%t", err, c.deadlocked)
+			}
+			var refused *refusal
+			if got := errors.As(err, &refused); got == c.deadlocked {
+				t.Errorf("got %v, want refused=%t", err, !c.deadlocked)
+			}
 		})
 	}
 }

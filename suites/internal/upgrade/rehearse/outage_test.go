@@ -25,7 +25,9 @@ type election struct {
 // scriptedCluster implements servers in memory, with the pods a and b.
 type scriptedCluster struct {
 	servers
-	latency time.Duration // of a write
+	// latency is that of a write. It must not be zero: in a synctest bubble, the race detector crashes if two goroutines
+	// select on expired timers at the same time.
+	latency time.Duration
 	logs    map[string]string
 
 	mu        sync.Mutex
