@@ -25,6 +25,12 @@ var released = map[string]map[string]string{
 		"restore-drill": connection + `-copy-to= -snapshot-url= -snapshot-endpoint= -snapshot-every=1h -snapshot-drill=24 -shares=5 -threshold=3
 		-vault-program=/bin/vault -drill-dir=/drill -timeout=30m`,
 	},
+	"86b15dfc": {
+		"":              `-kms-key= -token-listen=`,
+		"break-glass":   `-kms-key= -keys-file=`,
+		"restore":       `-kms-key=`,
+		"restore-drill": `-kms-key=`,
+	},
 }
 
 const connection = `-vault-addr=https://127.0.0.1:8200 -vault-ca=ca.crt -vault-server-name=localhost -custody-endpoint= -custody-project=p -custody-audience=

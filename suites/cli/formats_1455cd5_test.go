@@ -19,7 +19,7 @@ import (
 const files1455cd5 = "testdata/1455cd5"
 
 func TestReleasedRecordKeepsItsPromises(t *testing.T) {
-	for _, release := range []string{"1455cd5", "2a22b93b", "f58192fb"} {
+	for _, release := range []string{"1455cd5", "2a22b93b", "f58192fb", "86b15dfc"} {
 		t.Run(release, func(t *testing.T) { requirePromises(t, releasedRun(t, release)) })
 	}
 }

@@ -21,7 +21,7 @@ const files56bb42a = "testdata/56bb42a"
 // An accepted findings file keeps working only if the same defect keeps its check, cause, object and detail.
 func TestReleasedCauses(t *testing.T) {
 	requireOutput[lint.Result](t, files56bb42a, "lint.json")
-	for _, dir := range []string{files56bb42a, files632afa0, files1455cd5, files2a22b93b, filesF58192fb} {
+	for _, dir := range []string{files56bb42a, files632afa0, files1455cd5, files2a22b93b, filesF58192fb, files86b15dfc} {
 		t.Run(filepath.Base(dir), func(t *testing.T) { requireCauses(t, dir) })
 	}
 }

@@ -46,7 +46,7 @@ func TestReleasedSARIFFingerprints(t *testing.T) {
 	isolate(t)
 	out, _, lintErr := execute(t, "lint", "-o", "sarif", filepath.Join(files56bb42a, "vault.yaml"))
 	then, now := errorFingerprints(t, readFile(t, files632afa0, "lint.sarif")), errorFingerprints(t, []byte(out))
-	for _, dir := range []string{files1455cd5, files2a22b93b, filesF58192fb} {
+	for _, dir := range []string{files1455cd5, files2a22b93b, filesF58192fb, files86b15dfc} {
 		then = append(then, errorFingerprints(t, readFile(t, dir, "lint.sarif"))...)
 	}
 	if len(then) == 0 {

@@ -38,7 +38,7 @@ func requireOutput[T any](t *testing.T, dir, name string) (output T) {
 }
 
 func TestReleasedJSONOutputs(t *testing.T) {
-	for _, dir := range []string{files994a0ac, files632afa0, files2a22b93b, filesF58192fb} {
+	for _, dir := range []string{files994a0ac, files632afa0, files2a22b93b, filesF58192fb, files86b15dfc} {
 		t.Run(filepath.Base(dir), func(t *testing.T) { requireJSONOutputs(t, dir) })
 	}
 }

@@ -25,7 +25,7 @@ import (
 // guarantee that held. The code of the release wrote the run; judgement.txt is the output of its rejudge.
 var releasedRuns = map[string]string{
 	"587d857": "kept", "994a0ac": "passed", "56bb42a": "passed", "632afa0": "passed", "1455cd5": "passed", "2a22b93b": "passed",
-	"f58192fb": "passed",
+	"f58192fb": "passed", "86b15dfc": "passed",
 }
 
 // releasedRun returns a copy of the files of a release.

@@ -138,13 +138,25 @@ var flagsF58192fb = map[string]string{
 	"upgrade watch":    `cluster-name`,
 }
 
+// flags86b15dfc are the flags that release 86b15dfc added, with its command setup.
+var flags86b15dfc = map[string]string{
+	"certify":          `seal`,
+	"deploy":           `seal`,
+	"setup":            `chaos-mesh cluster-name namespace policy registry trials user`,
+	"up":               `seal`,
+	"upgrade gate":     `allow-privileged budgets certify images kubernetes-version require-keys trials unseal`,
+	"upgrade rehearse": `require-keys`,
+}
+
 func TestReleasedCommandsAndFlags(t *testing.T) {
 	commands := map[string]*cobra.Command{}
 	for _, cmd := range allCommands(newCall(io.Discard, io.Discard).commandTree(nil, nil)) {
 		commands[commandName(cmd)] = cmd
 	}
 	released := map[string]string{}
-	for _, added := range []map[string]string{flags994a0ac, flags56bb42a, flags1455cd5, flags2a22b93b, flagsF58192fb} {
+	for _, added := range []map[string]string{
+		flags994a0ac, flags56bb42a, flags1455cd5, flags2a22b93b, flagsF58192fb, flags86b15dfc,
+	} {
 		for name, flags := range added {
 			released[name] += " " + flags
 		}
