@@ -18,7 +18,7 @@ import (
 // packages of that release stored for a temporary Vault: every version of every secret in the key store, a snapshot
 // with its drill result, and marker files. The keys protect nothing but that snapshot.
 func forEachRelease(t *testing.T, test func(t *testing.T, released string)) {
-	for _, release := range []string{"994a0ac", "632afa0", "1455cd5", "2a22b93b", "f58192fb"} {
+	for _, release := range []string{"994a0ac", "632afa0", "1455cd5", "2a22b93b", "f58192fb", "86b15dfc"} {
 		t.Run(release, func(t *testing.T) { test(t, filepath.Join("testdata", release)) })
 	}
 }
@@ -39,16 +39,23 @@ func releasedScene(t *testing.T, released string) *scene {
 			must(t, err)
 		}
 	}
-	must(t, os.CopyFS(s.Path("snapshots"), os.DirFS(filepath.Join(released, "snapshots"))))
-	s.store, err = objectstore.Open(objectstore.Options{URL: "file://" + s.Path("snapshots")})
-	must(t, err)
+	s.copySnapshots(t, released)
 	return s
 }
 
-func TestReleasedSecretsAreRead(t *testing.T) { forEachRelease(t, readSecrets) }
+func (s *scene) copySnapshots(t *testing.T, released string) {
+	t.Helper()
+	must(t, os.CopyFS(s.Path("snapshots"), os.DirFS(filepath.Join(released, "snapshots"))))
+	store, err := objectstore.Open(objectstore.Options{URL: "file://" + s.Path("snapshots")})
+	must(t, err)
+	s.store = store
+}
 
-func readSecrets(t *testing.T, released string) {
-	ring := releasedScene(t, released).Ring
+func TestReleasedSecretsAreRead(t *testing.T) {
+	forEachRelease(t, func(t *testing.T, released string) { readSecrets(t, releasedScene(t, released).Ring) })
+}
+
+func readSecrets(t *testing.T, ring *keys.Ring) {
 	claim, err := ring.ReadClaim(t.Context())
 	if err != nil || claim.Holder != keys.Holder("vault-0", "vault", "68fe6986") || claim.Phase != keys.Stored || claim.At.IsZero() {
 		t.Errorf("the claim is %+v (%v), want that vault-0 has stored the keys", claim, err)
@@ -64,10 +71,15 @@ func readSecrets(t *testing.T, released string) {
 	}
 }
 
-func TestReleasedSnapshotIsRestored(t *testing.T) { forEachRelease(t, restoreSnapshot) }
+func TestReleasedSnapshotIsRestored(t *testing.T) {
+	forEachRelease(t, func(t *testing.T, released string) {
+		s := releasedScene(t, released)
+		s.restoreSnapshot(t, s.drill(), filepath.Base(released))
+	})
+}
 
-func restoreSnapshot(t *testing.T, released string) {
-	s := releasedScene(t, released)
+// restoreSnapshot runs the drill, and requires that the restored Vault has the value that the release wrote.
+func (s *scene) restoreSnapshot(t *testing.T, d *drill, release string) {
 	newest, err := snapshot.Newest(t.Context(), s.store)
 	must(t, err)
 	s.cluster = newest[0].Cluster
@@ -78,13 +90,13 @@ func restoreSnapshot(t *testing.T, released string) {
 
 	// Without a result, a drill is due whatever the date is.
 	must(t, s.store.Delete(t.Context(), "drill-"+s.cluster+".json"))
-	d, read := s.drill(), false
+	read := false
 	d.restored = func(v *vault.Client) {
 		client, err := v.As([]byte(s.Secret(t, s.Ring.Root())))
 		must(t, err)
 		secret, err := client.Logical().Read("kv/release")
 		must(t, err)
-		read = secret != nil && secret.Data["commit"] == filepath.Base(released)
+		read = secret != nil && secret.Data["commit"] == release
 	}
 	must(t, d.run(t.Context()))
 	if after := s.outcome(t); !read || after.Restored != name {
