@@ -339,7 +339,7 @@ machine:
 
 NAME    ?=
 SETUPS  ?=
-RELEASE ?= f58192fb
+RELEASE ?= 86b15dfc
 FLAVOR  ?= standard
 STEP    ?= cluster
 KEEP    ?= no

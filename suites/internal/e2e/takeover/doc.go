@@ -1,5 +1,5 @@
 // Package e2e proves that today's `vaultproof up` takes over a stack that an earlier release has deployed. It requires
 // the Git history:
 //
-//	make cluster-down e2e NAME=takeover RELEASE=f58192fb
+//	make cluster-down e2e NAME=takeover RELEASE=86b15dfc
 package e2e
