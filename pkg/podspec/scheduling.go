@@ -1,16 +1,20 @@
 package podspec
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 
 	"github.com/go-logr/logr"
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/client-go/kubernetes"
+	corev1helpers "k8s.io/component-helpers/scheduling/corev1"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
@@ -44,17 +48,20 @@ func CheckScheduling(
 type scheduler struct {
 	client    kubernetes.Interface
 	ownCordon func(*corev1.Node) bool
+	nodes     []corev1.Node
 	// moved has the replacements that need another node, each with the node that was found for it.
 	moved []corev1.Pod
 }
 
 func (s *scheduler) check(ctx context.Context, pod *corev1.Pod) error {
-	// Every run may list nodes, but not every run may get them.
-	nodes, err := s.client.CoreV1().Nodes().List(ctx, metav1.ListOptions{FieldSelector: "metadata.name=" + pod.Spec.NodeName})
-	if err != nil {
-		return err
+	if s.nodes == nil {
+		nodes, err := s.client.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
+		if err != nil {
+			return err
+		}
+		s.nodes = nodes.Items
 	}
-	node := nodeNamed(nodes.Items, pod.Spec.NodeName)
+	node := nodeNamed(s.nodes, pod.Spec.NodeName)
 	if node == nil {
 		return nil // Kubernetes itself deletes the pods of a deleted node
 	}
@@ -62,7 +69,18 @@ func (s *scheduler) check(ctx context.Context, pod *corev1.Pod) error {
 	if err != nil || next == nil {
 		return err
 	}
+	if len(next.Spec.SchedulingGates) > 0 || next.Spec.SchedulerName != pod.Spec.SchedulerName {
+		return fmt.Errorf("%w: the replacement of pod %s would wait for a scheduling gate or another scheduler; "+
+			"revert schedulingGates and schedulerName in the pod template, or restart the pod yourself", ErrUnschedulable, pod.Name)
+	}
 	refusal, fix := s.refusal(node, next.Spec)
+	if refusal == "" {
+		cluster, err := s.around(ctx, pod, next)
+		if err != nil {
+			return err
+		}
+		refusal, fix = cluster.refusal(next, node), "correct the pod template, or make room on the node"
+	}
 	if refusal == "" {
 		return nil
 	}
@@ -72,6 +90,38 @@ func (s *scheduler) check(ctx context.Context, pod *corev1.Pod) error {
 		return fmt.Errorf("%w: node %s of pod %s %s, and %v; %s", ErrUnschedulable, node.Name, pod.Name, refusal, err, fix)
 	}
 	return nil
+}
+
+// around returns what decides whether a pod's own node takes its replacement: the pods on that node and in its
+// namespace. It omits the pods that the scheduler would preempt.
+func (s *scheduler) around(ctx context.Context, pod, next *corev1.Pod) (cluster topology, err error) {
+	pods, err := s.client.CoreV1().Pods(pod.Namespace).List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return cluster, err
+	}
+	onNode, err := s.client.CoreV1().Pods("").List(ctx, metav1.ListOptions{FieldSelector: "spec.nodeName=" + pod.Spec.NodeName})
+	switch {
+	case err == nil:
+		pods.Items = append(pods.Items, slices.DeleteFunc(onNode.Items, func(p corev1.Pod) bool { return p.Namespace == pod.Namespace })...)
+	case !apierrors.IsForbidden(err):
+		return cluster, err
+	case needsMoreThan(next, pod):
+		slog.Warn("cannot verify that the node has room for the pending requests of Vault's pod", "pod", pod.Name, "reason", err.Error())
+	}
+	preempts := next.Spec.PreemptionPolicy == nil || *next.Spec.PreemptionPolicy != corev1.PreemptNever
+	others := slices.DeleteFunc(pods.Items, func(p corev1.Pod) bool {
+		return preempts && corev1helpers.PodPriority(&p) < corev1helpers.PodPriority(next)
+	})
+	return s.without(pod, others), nil
+}
+
+// without returns the cluster as it will be once a pod is gone, and the earlier pods have moved.
+func (s *scheduler) without(pod *corev1.Pod, pods []corev1.Pod) topology {
+	pods = slices.DeleteFunc(pods, func(p corev1.Pod) bool {
+		same := func(other corev1.Pod) bool { return p.Namespace == other.Namespace && p.Name == other.Name }
+		return kube.PodEnded(&p) || p.DeletionTimestamp != nil || same(*pod) || slices.ContainsFunc(s.moved, same)
+	})
+	return topology{nodes: s.nodes, pods: append(pods, s.moved...)}
 }
 
 func nodeNamed(nodes []corev1.Node, name string) *corev1.Node {
@@ -99,15 +149,15 @@ func (s *scheduler) replacement(ctx context.Context, pod *corev1.Pod) (*corev1.P
 	admitted, err := s.client.CoreV1().Pods(pod.Namespace).Create(ctx, c.replacement(pod, template),
 		metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
 	if err == nil {
-		next.Spec = admitted.Spec
+		next.Spec, next.Labels = admitted.Spec, labels.Merge(pod.Labels, admitted.Labels)
 		return next, nil
 	}
 	// Without a dry run, assume that admission added what only the running pod has, and would add it again.
 	next.Spec.NodeSelector = labels.Merge(pod.Spec.NodeSelector, template.Spec.NodeSelector)
 	next.Spec.Tolerations = append(next.Spec.Tolerations, template.Spec.Tolerations...)
-	if template.Spec.Affinity != nil {
-		next.Spec.Affinity = template.Spec.Affinity
-	}
+	next.Spec.Affinity = cmp.Or(template.Spec.Affinity, next.Spec.Affinity)
+	next.Spec.TopologySpreadConstraints = template.Spec.TopologySpreadConstraints
+	next.Spec.Containers = slices.Clone(template.Spec.Containers)
 	return next, nil
 }
 

@@ -17,8 +17,9 @@ import (
 // nodePool has one node for each of the three pods, and a spare node. All PVCs share one volume definition.
 type nodePool struct {
 	*cluster
-	nodes  [4]corev1.Node
-	volume corev1.PersistentVolume
+	nodes     [4]corev1.Node
+	volume    corev1.PersistentVolume
+	neighbors []runtime.Object
 }
 
 func newNodePool() *nodePool {
@@ -43,7 +44,7 @@ func newNodePool() *nodePool {
 }
 
 func (p *nodePool) check(t *testing.T) error {
-	objects := []runtime.Object{&p.volume}
+	objects := append(p.neighbors, &p.volume)
 	for i := range p.nodes {
 		objects = append(objects, &p.nodes[i])
 	}
@@ -82,9 +83,38 @@ func TestCheckScheduling(t *testing.T) {
 	spareInUsedZone := func(p *nodePool) {
 		p.nodes[0].Labels["zone"], p.nodes[1].Labels["zone"], p.nodes[3].Labels["zone"] = "a", "b", "b"
 		p.pods[0].Spec.TopologySpreadConstraints = []corev1.TopologySpreadConstraint{{
-			TopologyKey: "zone", WhenUnsatisfiable: corev1.DoNotSchedule, LabelSelector: &metav1.LabelSelector{},
+			MaxSkew: 1, TopologyKey: "zone", WhenUnsatisfiable: corev1.DoNotSchedule, LabelSelector: &metav1.LabelSelector{},
 		}}
 	}
+	pending := func(edit func(*corev1.PodSpec)) func(*nodePool) {
+		return func(p *nodePool) {
+			p.set.Spec.Template.Spec = *p.pods[0].Spec.DeepCopy()
+			p.set.Spec.Template.Spec.NodeName = ""
+			change(func(c *cluster) { edit(&c.set.Spec.Template.Spec) })(p.cluster)
+		}
+	}
+	request := func(name corev1.ResourceName, amount string) edit {
+		return pending(func(spec *corev1.PodSpec) { spec.Containers[1].Resources.Requests[name] = resource.MustParse(amount) })
+	}
+	neighbor := func(p *nodePool) {
+		pod := p.pods[0].DeepCopy()
+		pod.Namespace, pod.Name, pod.Spec.Affinity = "shop", "shop", nil
+		pod.Spec.Containers[0].Ports = []corev1.ContainerPort{{HostPort: 8200}}
+		p.neighbors = append(p.neighbors, pod)
+	}
+	hostPort := pending(func(spec *corev1.PodSpec) { spec.Containers[1].Ports = []corev1.ContainerPort{{HostPort: 8200}} })
+	gated := pending(func(spec *corev1.PodSpec) { spec.SchedulingGates = []corev1.PodSchedulingGate{{Name: "approval"}} })
+	onePerPool := pending(func(spec *corev1.PodSpec) {
+		spec.Affinity.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution[0].TopologyKey = "pool"
+	})
+	nextToCache := pending(func(spec *corev1.PodSpec) {
+		spec.Affinity.PodAffinity = &corev1.PodAffinity{RequiredDuringSchedulingIgnoredDuringExecution: []corev1.PodAffinityTerm{{
+			TopologyKey: "pool", LabelSelector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": "cache"}},
+		}}}
+	})
+	overRacks := pending(func(spec *corev1.PodSpec) {
+		spec.TopologySpreadConstraints = []corev1.TopologySpreadConstraint{{TopologyKey: "rack", WhenUnsatisfiable: corev1.DoNotSchedule}}
+	})
 	for name, c := range map[string]struct {
 		edits []edit
 		want  string
@@ -105,6 +135,18 @@ func TestCheckScheduling(t *testing.T) {
 		"relabeled node":                   {[]edit{local, relabeled}, "node selector"},
 		"pending selector":                 {[]edit{otherPool}, "no other node accepts"},
 		"pending selector without dry run": {[]edit{otherPool, releasedRoles}, "no other node accepts"},
+
+		"request that fits":               {[]edit{local, request("cpu", "2")}, ""},
+		"request that no node meets":      {[]edit{request("cpu", "4")}, "has 2 of cpu left, but the replacement requests 4"},
+		"request without dry run":         {[]edit{request("cpu", "4"), releasedRoles}, "requests 4"},
+		"request next to a neighbor":      {[]edit{local, neighbor, request("cpu", "2")}, "has 1 of cpu left"},
+		"request that a spare node meets": {[]edit{neighbor, request("cpu", "2")}, ""},
+		"resource that no node has":       {[]edit{request("example.com/hsm", "1")}, "example.com/hsm"},
+		"host port in use":                {[]edit{local, neighbor, hostPort}, "host port 8200 to pod shop/shop"},
+		"scheduling gate":                 {[]edit{gated}, "scheduling gate"},
+		"wider anti-affinity":             {[]edit{onePerPool}, "anti-affinity with pod vault/vault-1"},
+		"affinity to a missing pod":       {[]edit{nextToCache}, "podAffinity"},
+		"spread over a missing label":     {[]edit{overRacks}, "lacks the label rack"},
 	} {
 		pool := newNodePool()
 		for _, apply := range c.edits {
