@@ -10,6 +10,8 @@ rules:
   - {apiGroups: [""], resources: [pods], verbs: [list]}
   - {apiGroups: [coordination.k8s.io], resources: [leases], verbs: [list]}
   - {apiGroups: [rbac.authorization.k8s.io], resources: [roles], verbs: [list]}
+  # Verify before each restart that Vault may still label its pods. An access review stores nothing.
+  - {apiGroups: [authorization.k8s.io], resources: [subjectaccessreviews], verbs: [create]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
@@ -26,6 +28,9 @@ metadata:
 rules:
   - {apiGroups: [""], resources: [pods], verbs: [watch, delete]}
   - {apiGroups: [discovery.k8s.io], resources: [endpointslices], verbs: [watch]}
+  # Verify before each restart that the new pod would work.
+  - {apiGroups: [apps], resources: [controllerrevisions], verbs: [get]}
+  - {apiGroups: [networking.k8s.io], resources: [networkpolicies], verbs: [list]}
   # Show other runs that this one is active.
   - {apiGroups: [coordination.k8s.io], resources: [leases], verbs: [create, patch, delete]}
   # Reach a Vault whose TLS is provided by a service mesh.

@@ -71,17 +71,18 @@ type Case struct {
 	audit   bool                              // the run is read-only
 	later   func(func(context.Context) error) // implements DeferCleanup
 
-	mu           sync.Mutex
-	measurements map[string]float64
-	discarded    []string // why attempts were discarded
-	warnings     []warning
-	verified     string // set by PassesAs
-	omitted      []string
-	unchecked    []error
-	proven       []error
-	excused      []string // see report.Check.Excused
-	coverage     []report.Coverage
-	expiries     []report.Expiry
+	mu             sync.Mutex
+	measurements   map[string]float64
+	discarded      []string // why attempts were discarded
+	warnings       []warning
+	verified       string // set by PassesAs
+	omitted        []string
+	unchecked      []error
+	failedRequests error // what a failure hides; set by conclude
+	proven         []error
+	excused        []string // see report.Check.Excused
+	coverage       []report.Coverage
+	expiries       []report.Expiry
 }
 
 // These error types represent the results other than passed and failed.

@@ -25,19 +25,23 @@ type Cause struct {
 	// KeepsTitle means that a warning with this cause is no exception to what a pass of the check states, because it is
 	// about another subject. See [Case.WarnOf].
 	KeepsTitle bool
+	// Blocks makes a finding of lint with this cause a restart gate.
+	Blocks Blocks
 }
 
 var otherProblems = map[string][]Cause{}
 
 // Explain registers the causes of a check that have their own Problem, so that `vaultproof explain` lists every title
-// under which the check reports a finding. Call it from a package-level variable: var _ = Explain(…).
+// under which the check reports a finding, and those that set Blocks. Call it from a package-level variable: var _ = Explain(…).
 func Explain(check Check, causes ...Cause) bool {
 	otherProblems[check.ID] = append(otherProblems[check.ID], causes...)
 	return true
 }
 
-// OtherProblems returns the causes that were registered with [Explain].
-func (c Check) OtherProblems() []Cause { return slices.Clone(otherProblems[c.ID]) }
+// OtherProblems returns the causes with a Problem that were registered with [Explain].
+func (c Check) OtherProblems() []Cause {
+	return slices.DeleteFunc(slices.Clone(otherProblems[c.ID]), func(cause Cause) bool { return cause.Problem == "" && cause.Blocks != 0 })
+}
 
 // Of returns the cause for one of several instances in an object, such as a listener's address or a variable's name.
 // Each instance is accepted separately. It must not be a secret, or change while the problem stays the same.

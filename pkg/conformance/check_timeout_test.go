@@ -14,7 +14,7 @@ func TestLoadStartupDoesNotCountAgainstTheCheckTimeout(t *testing.T) {
 		withCatalogue(t)
 		s := newTestSession(t)
 		load := s.shared.get("load")
-		load.built, load.value = true, &Traffic{}
+		load.built, load.value = time.Now(), &Traffic{}
 		c := checkOf("RES-01", Disturbs, hangs)
 		c.kind, c.check.Timeout = Chaos, time.Minute
 		if c.specTimeout() < 31*time.Minute {

@@ -3,7 +3,6 @@ package conformance
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"slices"
 	"sync"
@@ -28,25 +27,24 @@ type LibraryGate struct {
 // observer is a session that runs only the restart gates and the recorders.
 type observer struct {
 	*session
-	gates []registered
 	// recording waits until the recorders have read the state at rest, which overlaps with the start of the load.
 	recording func()
 	stopped   sync.Once
 }
 
-// StartObserver starts the record of a test with package faulttest. The observer evaluates the registered gates, and
+// StartObserver starts the record of a test with package faulttest. It gives faults the registered gates, and
 // those of builtIn that are not registered. Not intended for use outside vaultproof.
 func StartObserver(
 	ctx context.Context, t *target.Target, faults *fault.Env, log *timeline.Log, builtIn []LibraryGate,
 ) (inject.Observer, error) {
 	if lookup("ACT-04").kind == "" {
-		slog.Warn("only Vault's writes are verified: import vaultproof's package suites for the other promises")
+		slog.Warn("only Vault's writes are verified: import vaultproof's package suites for the other promises and gates")
 	}
 	s := &session{
 		target: t, faults: faults, runID: faults.RunID, log: log, stopTimeout: stopTimeout, results: map[string]report.Check{},
 		failover: true, required: idsOf(Checks()), selected: []string{"ACT-04"}, // for the bounds of the promises
-		started: time.Now(),
-		opts:    Options{Unseal: true}, // without a declared unsealer, the test or its sandbox unseals the pods
+		started: time.Now(), outsideRun: true, libraryGates: libraryGates(builtIn),
+		opts: Options{Unseal: true}, // without a declared unsealer, the test or its sandbox unseals the pods
 	}
 	var err error
 	s.budgets, _, err = loadBudgets("")
@@ -67,13 +65,18 @@ func StartObserver(
 		s.readSecrets(s.parallel.ctx)
 		s.startMonitors(s.parallel.ctx, libraryFault)
 	})
-	return &observer{session: s, gates: libraryGates(builtIn), recording: starting.Wait}, nil
+	faults.Gates = func(ctx context.Context, scope fault.GateScope) error {
+		starting.Wait() // the refusal is redacted with the secrets
+		return s.gatesOfFault(ctx, scope)
+	}
+	return &observer{session: s, recording: starting.Wait}, nil
 }
 
 // libraryFault stands for the fault of a library test.
 var libraryFault = registered{kind: Chaos}
 
-// libraryGates returns the gates that can block libraryFault.
+// libraryGates returns the gates that can block libraryFault. A test has no accepted findings, so it omits those that a
+// user could accept.
 func libraryGates(builtIn []LibraryGate) []registered {
 	checks := slices.DeleteFunc(slices.Clone(catalogue), func(c registered) bool { return c.check.Gate > GateFaults })
 	for _, g := range builtIn {
@@ -87,37 +90,6 @@ func libraryGates(builtIn []LibraryGate) []registered {
 	return slices.DeleteFunc(checks, func(c registered) bool {
 		return c.check.Gate < GateAlways || c.check.Gate.harmlessTo(libraryFault)
 	})
-}
-
-// Gates evaluates the gates again for each fault, because a test may change Vault in between. A test has no accepted
-// findings, so what a user could accept does not block it: a finding that is harmless to a fault, or a missing permission.
-func (o *observer) Gates(ctx context.Context) error {
-	o.shared.mu.Lock()
-	o.shared.fixtures = nil
-	o.shared.mu.Unlock()
-	results := make([]report.Check, len(o.gates))
-	var running sync.WaitGroup
-	for i, c := range o.gates {
-		running.Go(func() { o.runDetached(ctx, c, func(result report.Check) { results[i] = result }) })
-	}
-	running.Wait()
-	o.recording()
-	var refusals []error
-	for i, result := range results {
-		switch {
-		case result.Inapplicable:
-		case o.gates[i].check.Gate == GateUnsealer && result.Status != report.Failed: // it can only prove a defect
-		case result.Status == report.Passed:
-			o.store(result)
-		case result.Denied:
-			slog.Warn("injecting a fault without the evidence of a restart gate", "check", result.ID, "reason", result.Reason)
-		default:
-			o.store(result)
-			refusals = append(refusals, fmt.Errorf("%w: Vault might not recover (restart gate %s %s): %s",
-				fault.ErrUnavailable, result.ID, result.Status, o.printable(result.Reason)))
-		}
-	}
-	return errors.Join(refusals...)
 }
 
 func (o *observer) Stop(ctx context.Context) (err error) {

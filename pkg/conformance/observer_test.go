@@ -17,16 +17,16 @@ func TestGatesOfALibraryTest(t *testing.T) {
 	defect := errors.New("Secret vault-tls does not exist")
 	denied := apierrors.NewForbidden(corev1.Resource("secrets"), "vault-tls", errors.New("RBAC"))
 	for name, c := range map[string]struct {
-		gate   Gate
-		result error
-		want   error
+		gate    Gate
+		result  error
+		refused bool
 	}{
-		"passed":               {GateAlways, nil, nil},
-		"failed":               {GateAlways, defect, fault.ErrUnavailable},
-		"no standby can lead":  {GateFaults, defect, fault.ErrUnavailable},
-		"timed out":            {GateAlways, inconclusive{context.DeadlineExceeded}, fault.ErrUnavailable},
-		"a missing permission": {GateAlways, inconclusive{denied}, nil},
-		"harmless to a fault":  {GateVolumeReplacement, defect, nil},
+		"passed":               {GateAlways, nil, false},
+		"failed":               {GateAlways, defect, true},
+		"no standby can lead":  {GateFaults, defect, true},
+		"timed out":            {GateAlways, inconclusive{context.DeadlineExceeded}, true},
+		"a missing permission": {GateAlways, inconclusive{denied}, false},
+		"harmless to a fault":  {GateVolumeReplacement, defect, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withCatalogue(t)
@@ -36,13 +36,14 @@ func TestGatesOfALibraryTest(t *testing.T) {
 				_, err := Share(ctx, r, "next restart", func(context.Context) (bool, error) { return true, result })
 				return err
 			}})
-			o := &observer{session: newTestSession(t), gates: libraryGates(nil), recording: func() {}}
-			if err := o.Gates(t.Context()); err != nil {
+			s := newTestSession(t)
+			s.outsideRun, s.libraryGates = true, libraryGates(nil)
+			if err := s.gatesOfFault(t.Context(), fault.GateScope{}); err != nil {
 				t.Fatalf("before the change: %v", err)
 			}
 			result = c.result
-			if err := o.Gates(t.Context()); !errors.Is(err, c.want) {
-				t.Errorf("got %v, want %v", err, c.want)
+			if err := s.gatesOfFault(t.Context(), fault.GateScope{}); (err != nil) != c.refused {
+				t.Errorf("got %v, want a refusal: %t", err, c.refused)
 			}
 		})
 	}
@@ -62,19 +63,23 @@ func TestRegisteredGateIsEvaluatedOnce(t *testing.T) {
 
 func TestOnlyAProvenDefectOfTheUnsealerBlocksALibraryTest(t *testing.T) {
 	withGates(t, func(ginkgo.SpecContext, *Case) error { return errors.New("manual unseal") }, unsealCheck)
-	for name, c := range map[string]struct{ result, want error }{
-		"no defect": {nil, nil},
-		"suspended": {errors.New("the CronJob is suspended"), fault.ErrUnavailable},
-		"timed out": {inconclusive{context.DeadlineExceeded}, nil},
+	for name, c := range map[string]struct {
+		result  error
+		refused bool
+	}{
+		"no defect": {nil, false},
+		"suspended": {errors.New("the CronJob is suspended"), true},
+		"timed out": {inconclusive{context.DeadlineExceeded}, false},
 	} {
 		gates := libraryGates([]LibraryGate{{ID: unsealCheck, Gate: GateUnsealer}})
 		if len(gates) != 1 {
 			t.Fatalf("got %d gates, want only the built-in one", len(gates))
 		}
 		gates[0].body = func(ginkgo.SpecContext, *Case) error { return c.result }
-		o := &observer{session: newTestSession(t), gates: gates, recording: func() {}}
-		if err := o.Gates(t.Context()); !errors.Is(err, c.want) {
-			t.Errorf("%s: got %v, want %v", name, err, c.want)
+		s := newTestSession(t)
+		s.outsideRun, s.libraryGates = true, gates
+		if err := s.gatesOfFault(t.Context(), fault.GateScope{}); (err != nil) != c.refused {
+			t.Errorf("%s: got %v, want a refusal: %t", name, err, c.refused)
 		}
 	}
 }

@@ -85,7 +85,7 @@ func (u *suite) inspect(ctx context.Context, opts Options) (_ Plan, onKind bool,
 		p.Notes = append(p.Notes, "The run would stop before any disruption, because "+err.Error()+".")
 	}
 	s.addPreflight(ctx, &p)
-	if note := s.pendingChangeNote(ctx, p); note != "" {
+	if note := s.refusalNote(ctx, p); note != "" {
 		p.Notes = append(p.Notes, note)
 	}
 	p.Notes = append(p.Notes, s.haltNotes(ctx, p)...)

@@ -1,16 +1,20 @@
 package conformance
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
 // Gate declares which disruptions depend on a check, because its failure means that a pod would not recover or could
@@ -48,147 +52,187 @@ func (g Gate) harmlessTo(next registered) bool {
 	return g == GateUnlessAccepted || g == GateVolumeReplacement && !next.check.ReplacesVolume || g == GateFaults && !next.injectsFault()
 }
 
-// RestartBlocked returns the result of a check that must not inject a fault, because a gate has not passed.
+// RestartBlocked returns the result of a check that must not inject a fault, because a gate has not passed. Package
+// trial makes this decision before each fault.
 func (r *Case) RestartBlocked(context.Context) error {
 	return r.session.restartBlocked(registered{check: r.Check, kind: Chaos})
 }
 
-// restartBlocked returns why a check must not restart a pod or inject a fault; nil if it may, or does neither.
+// faultsFor returns the Env of a check, whose gates depend on what the check disrupts.
+func (s *session) faultsFor(next registered) *fault.Env {
+	if s.faults == nil {
+		return nil
+	}
+	env := *s.faults
+	env.Gates = func(ctx context.Context, scope fault.GateScope) error { return s.gates(ctx, next, scope) }
+	return &env
+}
+
+// restartBlocked returns why a check that restarts a pod or injects a fault must not start. Each of its disruptions is
+// decided again, except those of a custom check that uses its own client.
 func (s *session) restartBlocked(next registered) error {
 	if next.kind != Chaos && next.disruption(s.traits) == "" {
 		return nil
 	}
+	ctx := s.runContext()
+	if s.faults == nil || s.target == nil { // the session has no cluster
+		return s.gates(ctx, next, fault.GateScope{ObjectsOnly: true})
+	}
+	pods, err := s.target.Pods(ctx)
+	if err == nil {
+		_, err = s.faultsFor(next).Decide(ctx, fault.Disruption{Others: pods, InTurn: next.custom})
+	}
+	if err == nil || errors.As(err, new(report.BlockedError)) {
+		return err
+	}
+	return skipped{s.notDisrupted() + ", because " + err.Error()}
+}
+
+// refusalNote tells the user in advance that the objects in the cluster block the plan's disruptions. It returns "" if
+// they do not.
+func (s *session) refusalNote(ctx context.Context, p Plan) string {
+	if len(p.Disruptions) == 0 {
+		return ""
+	}
+	env := *s.faults
+	env.Gates = (&session{target: s.target, accepted: s.accepted, outsideRun: true}).gatesOfFault
+	pods, err := s.target.Pods(ctx)
+	if err == nil {
+		_, err = env.Decide(ctx, fault.Disruption{Pods: pods[:min(1, len(pods))], Others: pods})
+	}
+	if err == nil || errors.Is(err, fault.ErrStopped) { // the halt has its own note
+		return ""
+	}
+	return "The run restarts no pod, injects no fault and cannot certify Vault, because " + strings.TrimSuffix(err.Error(), ".") + "."
+}
+
+// LintGates returns the value for fault.Env.Gates that evaluates only the findings of lint, for a program that changes
+// Vault on purpose. Not intended for use outside vaultproof.
+func LintGates(t *target.Target) func(context.Context, fault.GateScope) error {
+	gates := (&session{target: t, outsideRun: true}).gatesOfFault
+	return func(ctx context.Context, _ fault.GateScope) error {
+		return gates(ctx, fault.GateScope{ObjectsOnly: true, LaterPart: true})
+	}
+}
+
+func (s *session) gatesOfFault(ctx context.Context, scope fault.GateScope) error {
+	return s.gates(ctx, libraryFault, scope)
+}
+
+// gates implements fault.Env.Gates. It adds every result that blocks to the report, and returns the first.
+func (s *session) gates(ctx context.Context, next registered, scope fault.GateScope) (refusal error) {
+	gates := s.gateChecks()
+	for _, gate := range gates { // what the run has reported keeps blocking
+		if result, ran := s.result(gate.check.ID); ran && !s.outsideRun && result.Status != report.Skipped {
+			refusal = cmp.Or(refusal, s.blockedBy(result, gate.check.Gate.harmlessTo(next)))
+		}
+	}
+	if refusal != nil {
+		return refusal
+	}
+	var findings []report.Check
+	var lintErr error
+	var linting sync.WaitGroup
+	if t := s.target; t != nil && t.Config != nil && cmp.Or(t.StatefulSet, t.Deployment) != "" {
+		linting.Go(func() { findings, lintErr = restartFindings(ctx, s.target, next, scope.LaterPart) })
+	}
+	results := s.gateResults(ctx, gates, scope.ObjectsOnly)
+	linting.Wait()
+	if ctx.Err() != nil {
+		return inconclusive{context.Cause(ctx)}
+	}
+	for i, result := range results {
+		gate := gates[i].check.Gate
+		if gate != GateUnsealer || result.Status == report.Failed { // an unsealer's gate can only prove a defect
+			refusal = cmp.Or(refusal, s.blockedBy(result, gate.harmlessTo(next)))
+		}
+		for _, w := range result.TypedWarnings() {
+			if scope.Outage && w.Cause == UntestedChange.ID {
+				refusal = cmp.Or(refusal, fmt.Errorf("Vault is down until its pod returns, and %s. %s", w.Text, UntestedChange.Fix))
+			}
+		}
+	}
+	for _, result := range findings {
+		if result.Denied {
+			s.warnOfDenied(result)
+		} else if refusal == nil {
+			refusal = s.blockedBy(result, lookup(result.ID).check.Gate != GateAlways)
+		}
+	}
+	if refusal == nil && lintErr == nil && !scope.ObjectsOnly {
+		s.disrupted.Store(true)
+	}
+	return cmp.Or(refusal, lintErr)
+}
+
+// gateChecks returns the checks that are gates for this session.
+func (s *session) gateChecks() (gates []registered) {
+	if s.outsideRun {
+		return s.libraryGates
+	}
 	for gate := GateAlways; gate <= GateFaults; gate++ {
 		for _, id := range gate.checks() {
-			if err := s.blockedBy(lookup(id), next); err != nil {
-				return err
-			}
+			gates = append(gates, lookup(id))
 		}
 	}
 	// Without an unsealer, these checks always fail, and lacksUnsealer decides.
 	automatic := s.traits.Unsealing != target.UnsealManual && s.traits.Unsealing != target.UnsealUnverified && !s.opts.Unseal
 	for _, id := range GateUnsealer.checks() {
-		result, ran := s.result(id)
-		if automatic && !ran && len(s.traits.UnsealerWorkloads) > 0 {
-			// The run did not select the check, and may lack its permissions, so only a proven defect counts.
-			if unselected := s.gateResult(lookup(id)); unselected.Status == report.Failed {
-				result = unselected
-				s.store(result)
+		if _, ran := s.result(id); automatic && (ran || len(s.traits.UnsealerWorkloads) > 0) {
+			gates = append(gates, lookup(id))
+		}
+	}
+	return gates
+}
+
+// gateRetries is how often a gate that passed earlier is evaluated again while its requests fail.
+const gateRetries = 3
+
+// gateResults evaluates the gates on the current state. While an earlier fault may affect Vault, it evaluates only those
+// that have no result yet.
+func (s *session) gateResults(ctx context.Context, gates []registered, keep bool) []report.Check {
+	results := make([]report.Check, len(gates))
+	for attempt := 0; attempt <= gateRetries; attempt++ {
+		current := context.WithValue(ctx, decisionKey{}, &fixtureCache{})
+		var running sync.WaitGroup
+		var again atomic.Bool
+		for i, gate := range gates {
+			earlier, known := s.latestGate(gate.check.ID)
+			if keep && known {
+				results[i] = earlier
+				continue
 			}
+			running.Go(func() {
+				s.runDetached(current, gate, func(result report.Check) { results[i] = result })
+				if results[i].Status == report.Inconclusive && !results[i].Denied && earlier.Status == report.Passed {
+					again.Store(true)
+				}
+			})
 		}
-		if automatic && (result.Status == report.Failed || result.Status == report.Inconclusive) {
-			if err := s.blockedUnlessAccepted(result, false); err != nil {
-				return err
-			}
+		running.Wait()
+		if !again.Load() || attempt == gateRetries || timeline.Sleep(ctx, time.Second) != nil {
+			break
 		}
 	}
-	if err := s.pendingChange(s.runContext()); err != nil {
-		return skipped{"nothing was restarted and no fault was injected, because " + err.Error()}
+	for _, result := range results {
+		s.latestGates.Store(result.ID, result)
 	}
-	return nil
+	return results
 }
 
-// pendingChangeTimeout limits the requests of pendingChange.
-const pendingChangeTimeout = 30 * time.Second
-
-// pendingChange returns why a restart could do more than restart Vault, or why a pod might not return. No accepted
-// finding overrides it. The result is not cached, because the pod template and the nodes can change during a run.
-func (s *session) pendingChange(ctx context.Context) error {
-	if s.faults == nil || s.target == nil {
-		return nil // the session has no cluster
+// latestGate returns the last result of a gate, from a decision or else from the run.
+func (s *session) latestGate(id string) (report.Check, bool) {
+	if result, found := s.latestGates.Load(id); found {
+		return result.(report.Check), true
 	}
-	ctx, cancel := context.WithTimeout(ctx, pendingChangeTimeout)
-	defer cancel()
-	pods, err := s.target.Pods(ctx)
-	if err != nil {
-		return fmt.Errorf("cannot verify that the pods would restart with the same Vault image: %w", err)
-	}
-	env := &fault.Env{Client: s.target.Client, Container: s.target.Container, RunID: s.faults.RunID}
-	if err := env.ReplacementObstacle(ctx, pods...); err != nil {
-		return err
-	}
-	// Each fault repeats this check once Vault is healthy, and then also stops at other errors.
-	if err := s.target.CheckPeerRemoval(ctx, s.traits, 0); errors.Is(err, target.ErrPeerRemoval) {
-		return err
-	}
-	return nil
-}
-
-// pendingChangeNote tells the user in advance that a pending change blocks the plan's disruptions. It returns "" if
-// none does.
-func (s *session) pendingChangeNote(ctx context.Context, p Plan) string {
-	if len(p.Disruptions) == 0 {
-		return ""
-	}
-	if err := s.pendingChange(ctx); err != nil {
-		return "The run restarts no pod, injects no fault and cannot certify Vault, because " + err.Error() + "."
-	}
-	return ""
-}
-
-func (s *session) blockedBy(gate, next registered) error {
-	result := s.gateResult(gate)
-	if result.Status == report.Passed || result.Inapplicable {
-		return nil
-	}
-	err := s.blockedUnlessAccepted(result, gate.check.Gate.harmlessTo(next))
-	if err != nil || result.Status == report.Failed {
-		s.store(result)
-	}
-	return err
-}
-
-// blockedUnlessAccepted returns why a gate that has not passed blocks a disruption, or nil if the user accepts the risk.
-// An acceptance may have been written for a dangerous finding, so it does not cover a timeout that hides the finding.
-func (s *session) blockedUnlessAccepted(gate report.Check, harmless bool) error {
-	acceptable := harmless || gate.Denied
-	if acceptable && s.accepts(gate) {
-		if gate.Status != report.Failed {
-			s.remark("Restarts were permitted without the evidence of " + gate.ID + ", which is accepted: " + gate.Reason)
-		}
-		return nil
-	}
-	reason := gate.ID + " failed, so nothing was restarted and no fault was injected: fix that finding first"
-	if gate.Status != report.Failed {
-		reason = gate.ID + " could not verify that a restart is safe, so nothing was restarted and no fault was injected: " +
-			"fix the cause that it reports"
-	}
-	if acceptable {
-		reason += ", or accept it with --accepted"
-	}
-	return report.BlockedError{By: gate.ID, NotRun: true, Reason: reason}
-}
-
-// accepts reports whether a check's findings are accepted today.
-func (s *session) accepts(c report.Check) bool {
-	return (&report.Report{Ended: time.Now(), Accepted: s.accepted}).Accepts(c)
-}
-
-// gateResult returns the result of a gate. Read-only checks run first, so a gate without a result is not selected. It
-// is then evaluated once, and appears in the report only if it fails or blocks a check.
-func (s *session) gateResult(gate registered) report.Check {
-	if result, ran := s.result(gate.check.ID); ran {
-		return result
-	}
-	once := s.shared.get("restart gate " + gate.check.ID)
-	once.mu.Lock()
-	defer once.mu.Unlock()
-	if !once.built {
-		once.built, once.value = true, s.runUnrecorded(gate)
-	}
-	return once.value.(report.Check)
+	return s.result(id)
 }
 
 // unsealerFix returns the fix of the first warning that a gate has about the unsealer, or "". A failure needs none,
 // because no pod is restarted after it.
 func (s *session) unsealerFix() string {
 	for _, id := range GateUnsealer.checks() {
-		result, ran := s.result(id)
-		if once := s.shared.get("restart gate " + id); !ran {
-			once.mu.Lock()
-			result, _ = once.value.(report.Check)
-			once.mu.Unlock()
-		}
+		result, _ := s.latestGate(id)
 		for _, w := range result.TypedWarnings() {
 			if strings.HasPrefix(w.Cause, UnsealerCausePrefix) && w.Advice != nil {
 				return "Before the restart, " + id + " found that " + w.Text + ". " + w.Advice.Fix()
@@ -197,6 +241,10 @@ func (s *session) unsealerFix() string {
 	}
 	return ""
 }
+
+// UntestedChange is the cause of a gate's warning about a change that no pod has started with. It blocks a disruption
+// during which Vault is down.
+var UntestedChange = Cause{ID: "untested-change", Fix: "Restart a pod yourself at a planned time, or revert the change."}
 
 // UnsealerCausePrefix starts the IDs of the causes that can explain why a restarted pod stays sealed.
 const UnsealerCausePrefix = "unsealer-"

@@ -32,7 +32,7 @@ func TestPendingUpgradeBlocksEveryDisruption(t *testing.T) {
 		return true, nil, errors.New("no dry run")
 	})
 	s := newTestSession(t)
-	s.faults = &fault.Env{}
+	s.faults = &fault.Env{Client: client, Container: "vault"}
 	s.target = &target.Target{Client: client, Namespace: "vault", Container: "vault", Selector: labels.Everything()}
 	s.store(report.Check{ID: "OPS-18", Status: report.Inconclusive, Denied: true})
 	s.accepted = []report.Acceptance{{Check: "OPS-18", Until: "2999-01-01"}}
@@ -42,7 +42,7 @@ func TestPendingUpgradeBlocksEveryDisruption(t *testing.T) {
 			t.Errorf("%s is blocked before the change: %v", next.check.ID, err)
 		}
 	}
-	if note := s.pendingChangeNote(t.Context(), plan); note != "" {
+	if note := s.refusalNote(t.Context(), plan); note != "" {
 		t.Errorf("the plan has a note before the change: %s", note)
 	}
 
@@ -59,7 +59,7 @@ func TestPendingUpgradeBlocksEveryDisruption(t *testing.T) {
 	if got, want := strings.Join(blocked, " "), "ISO-09 REH-01 REH-02 RES-01"; got != want {
 		t.Errorf("blocked %q, want %q", got, want)
 	}
-	if note := s.pendingChangeNote(t.Context(), plan); !strings.Contains(note, "vaultproof upgrade run") {
+	if note := s.refusalNote(t.Context(), plan); !strings.Contains(note, "vaultproof upgrade run") {
 		t.Errorf("the plan's note does not name the fix: %q", note)
 	}
 }

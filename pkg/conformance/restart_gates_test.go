@@ -8,6 +8,7 @@ import (
 
 	"github.com/onsi/ginkgo/v2"
 
+	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
@@ -153,6 +154,45 @@ func TestRestartGatesRequireEvidence(t *testing.T) {
 			if waived := c.accepted && c.blocked != all; waived != (len(s.remarks) == 1) {
 				t.Errorf("%s, selected %t: got the remarks %q", name, selected, s.remarks)
 			}
+		}
+	}
+}
+
+// A run can last hours, so a gate that has passed says nothing about the next disruption.
+func TestGatesAreEvaluatedBeforeEachDisruption(t *testing.T) {
+	var finding error
+	withGates(t, func(ctx ginkgo.SpecContext, r *Case) error {
+		_, err := Share(ctx, r, "next restart", func(context.Context) (bool, error) { return true, finding })
+		return err
+	}, "OPS-23")
+	s := newTestSession(t)
+	s.runParallel(t.Context(), catalogue[0])
+	next := registered{kind: Chaos}
+	if err := s.gates(t.Context(), next, fault.GateScope{}); err != nil {
+		t.Fatalf("before the change: %v", err)
+	}
+	finding = errors.New("the PVC is Terminating")
+	if err := s.gates(t.Context(), next, fault.GateScope{ObjectsOnly: true, LaterPart: true}); err != nil {
+		t.Errorf("a later part of a fault was refused because of the earlier one: %v", err)
+	}
+	var blocked report.BlockedError
+	if err := s.gates(t.Context(), next, fault.GateScope{}); !errors.As(err, &blocked) || blocked.By != "OPS-23" {
+		t.Errorf("got %v, want it blocked by OPS-23", err)
+	}
+	if result, _ := s.result("OPS-23"); result.Status != report.Failed {
+		t.Errorf("the report has the status %s, want the failure", result.Status)
+	}
+}
+
+func TestUntestedChangeBlocksOnlyAnOutage(t *testing.T) {
+	withGates(t, func(_ ginkgo.SpecContext, r *Case) error {
+		r.WarnOf(UntestedChange, "the next start changes the listener")
+		return nil
+	}, "OPS-18")
+	for _, outage := range []bool{false, true} {
+		err := newTestSession(t).gates(t.Context(), registered{kind: Chaos}, fault.GateScope{Outage: outage})
+		if (err != nil) != outage {
+			t.Errorf("with an outage: %t: got %v", outage, err)
 		}
 	}
 }

@@ -77,6 +77,7 @@ func (s *session) supervise(ctx ginkgo.SpecContext, c registered, undo *cleanUps
 	ctx, release := s.untilStop(ctx, c)
 	defer release()
 	r := s.newCase(c.check, undo.add)
+	r.Faults = s.faultsFor(c)
 	started := time.Now()
 	ended := make(chan report.Check, 1)
 	go func() {

@@ -95,6 +95,13 @@ type session struct {
 	sampler        atomic.Pointer[probe.Prober] // while it samples the pods
 	history        atomic.Pointer[judge.Judgement]
 
+	// outsideRun means that the session only provides libraryGates and the findings of lint to a test or a command.
+	outsideRun   bool
+	libraryGates []registered
+	latestGates  sync.Map // of report.Check, by ID
+	deniedGates  sync.Map
+	disrupted    atomic.Bool
+
 	shared    fixtureCache
 	monitors  monitorSet
 	collector diagnose.Collector
@@ -252,6 +259,9 @@ func (s *session) record(c report.Check) {
 func (s *session) store(c report.Check) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.results == nil {
+		s.results = map[string]report.Check{}
+	}
 	if s.results[c.ID].Status != report.Failed {
 		s.results[c.ID] = c
 	}

@@ -95,7 +95,7 @@ func (s *session) setUp(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if note := s.pendingChangeNote(ctx, s.plan()); note != "" {
+	if note := s.refusalNote(ctx, s.plan()); note != "" {
 		slog.Warn(note)
 	}
 	if !s.testVault { // an unattended run may not have printed its plan

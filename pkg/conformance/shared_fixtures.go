@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
 // clearTimeout limits each cleanup function that runs after all checks.
@@ -21,24 +23,42 @@ type fixtureCache struct {
 // sharedFixture is built by the first check that requests it, while the others wait.
 type sharedFixture struct {
 	mu    sync.Mutex
-	built bool
+	built time.Time
 	value any
 	err   error
 }
 
+// decisionKey is the context key of the fixtures of one evaluation of the restart gates.
+type decisionKey struct{}
+
 // Share returns the fixture with the given name, and calls build if no check of the run has built it yet. An error
 // from build is cached too, unless the calling check timed out or the machine was overloaded. build should register
-// its cleanup with [Case.AtEnd] before it creates anything.
+// its cleanup with [Case.AtEnd] before it creates anything. Gates build their fixtures again before each disruption.
 func Share[T any](ctx context.Context, r *Case, name string, build func(context.Context) (T, error)) (T, error) {
-	fixture := r.session.shared.get(name)
+	cache, deciding := ctx.Value(decisionKey{}).(*fixtureCache)
+	if !deciding {
+		cache = &r.session.shared
+	}
+	return share(ctx, cache.get(name), func(f *sharedFixture) bool { return f.built.IsZero() }, build)
+}
+
+// Keep is like [Share] for a fixture that gates can reuse, such as a token. It is built again after its lifetime, or
+// after an error that is not a missing permission.
+func Keep[T any](ctx context.Context, r *Case, name string, lifetime time.Duration, build func(context.Context) (T, error)) (T, error) {
+	return share(ctx, r.session.shared.get(name), func(f *sharedFixture) bool {
+		return time.Since(f.built) > lifetime || f.err != nil && !target.Denied(f.err)
+	}, build)
+}
+
+func share[T any](ctx context.Context, fixture *sharedFixture, stale func(*sharedFixture) bool, build func(context.Context) (T, error)) (T, error) {
 	fixture.mu.Lock()
 	defer fixture.mu.Unlock()
-	if !fixture.built {
+	if stale(fixture) {
 		value, err := build(ctx)
 		if err != nil && ctx.Err() != nil || IsOverloaded(err) {
 			return value, err // the next check tries again
 		}
-		fixture.built, fixture.value, fixture.err = true, value, err
+		fixture.built, fixture.value, fixture.err = time.Now(), value, err
 	}
 	value, _ := fixture.value.(T)
 	return value, fixture.err

@@ -14,6 +14,7 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/onsi/ginkgo/v2"
 	"github.com/onsi/ginkgo/v2/types"
@@ -93,7 +94,7 @@ func TestSpecsProcess(t *testing.T) {
 	t.Setenv(prompt.YesEnv, "true") // the developer may run the tests in a terminal
 	u := &suite{limit: goTest{}, setUp: func(s *session, _ context.Context) error {
 		load := s.shared.get("load")
-		load.built, load.value = true, &Traffic{}
+		load.built, load.value = time.Now(), &Traffic{}
 		s.bundleOnce.Do(func() {})
 		s.keepSecret(leak.Needle{Name: "key", Value: []byte(fakeSecret)})
 		switch scenario {

@@ -83,30 +83,32 @@ func RunStatic(ctx context.Context, t *target.Target) ([]StaticResult, error) {
 	return results, ctx.Err()
 }
 
-func (s *session) runStatic(ctx context.Context, c registered) (StaticResult, error) {
+// evaluateStatic returns the result of a check's static part as an error.
+func (s *session) evaluateStatic(ctx context.Context, c registered) (*Case, error) {
 	static, declared := statics[c.check.ID]
 	r := s.newCase(c.check, func(func(context.Context) error) {}) // nothing can be created, so nothing is cleaned up
 	applicable := c.check
 	applicable.Needs &^= applicable.MeasuredWithout
 	applicable.FailoverOnly = false
 	why, versionErr := s.inapplicable(applicable)
-	var err error
 	switch {
 	case versionErr != nil:
-		err = r.Skip("it applies to Vault %s and later, and the tag of the image is not a version", c.check.Since)
+		return r, r.Skip("it applies to Vault %s and later, and the tag of the image is not a version", c.check.Since)
 	case why != "" && (declared || s.traits.Unknown[target.TraitSeal] == ""):
-		err = r.NotApplicable("%s", why)
+		return r, r.NotApplicable("%s", why)
 	case !declared:
-		err = r.Skip("")
-	default:
-		if static.Body != nil {
-			err = r.conclude(s.guard(func() error { return static.Body(ctx, r) }))
-		} else {
-			err = s.guard(func() error { return c.body(parallelSpec{ctx}, r) })
-		}
-		if errors.Is(err, errPanicked) {
-			return StaticResult{}, err
-		}
+		return r, r.Skip("")
+	case static.Body == nil:
+		return r, s.guard(func() error { return c.body(parallelSpec{ctx}, r) })
+	}
+	return r, r.conclude(s.guard(func() error { return static.Body(ctx, r) }))
+}
+
+func (s *session) runStatic(ctx context.Context, c registered) (StaticResult, error) {
+	static := statics[c.check.ID]
+	r, err := s.evaluateStatic(ctx, c)
+	if errors.Is(err, errPanicked) {
+		return StaticResult{}, err
 	}
 	stopped := static.Body == nil && errors.Is(err, target.ErrNotRunning)
 	if stopped {

@@ -77,9 +77,13 @@ func (r *Case) conclude(err error) error {
 	r.mu.Lock()
 	unchecked := missingEvidence(r.unchecked)
 	r.unchecked = nil
+	if len(unchecked) > 0 {
+		r.failedRequests = unchecked
+	}
 	r.mu.Unlock()
 	if proven := r.provenFailure(); proven != nil && !IsFailure(err) {
 		if status, reason := outcome(err); status == report.Inconclusive {
+			r.failedRequests = err
 			r.NotTested("%s", reason)
 		}
 		err = proven

@@ -50,8 +50,9 @@ func (f *AllPodsDelete) Inject(ctx context.Context) (Injected, error) {
 		d.crashes = append(d.crashes, &podCrash{env: f.Env, pod: pod})
 		pods = append(pods, *pod)
 	}
-	if err := f.Env.CheckReplacement(ctx, pods...); err != nil {
-		return nil, err
+	permit, err := f.Env.Decide(ctx, Disruption{Pods: pods})
+	if err != nil {
+		return nil, unavailable(err)
 	}
 	if err := f.Env.recordDeletion(ctx, 0, f.Pods...); err != nil {
 		return nil, err
@@ -64,7 +65,7 @@ func (f *AllPodsDelete) Inject(ctx context.Context) (Injected, error) {
 	group.Wait()
 	d.summary = fmt.Sprintf("crash: Vault was frozen in each pod within %s, and then killed with SIGKILL",
 		time.Since(start).Round(time.Millisecond))
-	if err := d.finish(ctx); err != nil {
+	if err := d.finish(ctx, permit); err != nil {
 		return nil, err
 	}
 	if fallback := d.fallback(); fallback != "" {
@@ -83,11 +84,11 @@ type allDeleted struct {
 }
 
 // finish deletes and kills all pods concurrently.
-func (d *allDeleted) finish(ctx context.Context) error {
+func (d *allDeleted) finish(ctx context.Context, permit Permit) error {
 	errs := make([]error, len(d.crashes))
 	var group sync.WaitGroup
 	for i, c := range d.crashes {
-		group.Go(func() { errs[i] = c.finish(ctx) })
+		group.Go(func() { errs[i] = c.finish(ctx, permit) })
 	}
 	group.Wait()
 	err := errors.Join(errs...)

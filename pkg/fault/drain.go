@@ -69,6 +69,11 @@ func (f *NodeDrain) Inject(ctx context.Context) (Injected, error) {
 		stop()
 		return nil, err
 	}
+	permit, err := f.Env.Decide(ctx, Disruption{Pods: pods})
+	if err != nil {
+		stop()
+		return nil, unavailable(err)
+	}
 	d := &draining{
 		fault: f, pods: pods, output: output, stop: stop, evictionsDone: make(chan struct{}),
 		ref: Ref{Kind: KindCordon, Name: f.Node},
@@ -89,7 +94,7 @@ func (f *NodeDrain) Inject(ctx context.Context) (Injected, error) {
 		var evictions sync.WaitGroup
 		for i := range pods {
 			evictions.Go(func() {
-				if err := f.evict(background, &pods[i], output); err != nil && background.Err() == nil {
+				if err := f.evict(background, permit, &pods[i], output); err != nil && background.Err() == nil {
 					fmt.Fprint(output, err)
 				}
 			})
@@ -101,20 +106,20 @@ func (f *NodeDrain) Inject(ctx context.Context) (Injected, error) {
 
 // evict evicts a pod once its PodDisruptionBudget allows that. One that must stop first is then stopped and deleted
 // instead. It does not use kubectl's eviction, which could hit the pod's replacement, because it sends no UID.
-func (f *NodeDrain) evict(ctx context.Context, pod *corev1.Pod, output io.Writer) error {
-	evict := kube.Evict
-	if f.mustStopFirst(*pod) {
-		evict = kube.TryEviction
-	}
+func (f *NodeDrain) evict(ctx context.Context, permit Permit, pod *corev1.Pod, output io.Writer) error {
 	var refusal string
 	err := wait.PollUntilContextTimeout(ctx, evictEvery, evictTimeout, true, func(ctx context.Context) (_ bool, err error) {
-		if refusal != "" { // the template or the node may have changed during the wait
-			err = f.Env.CheckReplacement(ctx, *pod)
+		if refusal != "" { // the cluster may have changed during the wait
+			permit, err = f.Env.Decide(ctx, Disruption{Pods: []corev1.Pod{*pod}})
 		}
-		if err != nil {
-			return false, err
+		switch {
+		case err != nil:
+			return false, unavailable(err)
+		case f.mustStopFirst(*pod):
+			refusal, err = kube.TryEviction(ctx, f.Env.Client, pod)
+		default:
+			refusal, err = permit.evict(ctx, pod)
 		}
-		refusal, err = evict(ctx, f.Env.Client, pod)
 		if refusal != "" {
 			fmt.Fprintf(output, "evicting pod %s: %s", pod.Name, refusal)
 		}
@@ -124,7 +129,7 @@ func (f *NodeDrain) evict(ctx context.Context, pod *corev1.Pod, output io.Writer
 	case wait.Interrupted(err) && refusal != "":
 		return nil // output has the reason
 	case err == nil && f.mustStopFirst(*pod):
-		return f.Env.stopThenDelete(ctx, pod)
+		return permit.stopThenDelete(ctx, pod)
 	}
 	return err
 }
@@ -178,9 +183,6 @@ func (f *NodeDrain) evictable(ctx context.Context, helper *drain.Helper) ([]core
 		return nil, fmt.Errorf("%w: there is no pod on node %s to evict", ErrUnavailable, f.Node)
 	}
 	if err := f.Env.checkNoObserverPods(pods); err != nil {
-		return nil, err
-	}
-	if err := f.Env.CheckReplacement(ctx, pods...); err != nil {
 		return nil, err
 	}
 	for i := range pods { // a refusal by a PodDisruptionBudget is expected and retried

@@ -157,12 +157,18 @@ type Env struct {
 	// WithoutChaosMesh makes faults behave as if Chaos Mesh were not installed.
 	WithoutChaosMesh bool
 	// Upgrading lets faults restart a pod although that applies a pending change, such as another Vault image. Set it
-	// only in a program whose job is to upgrade Vault. See CheckReplacement.
+	// only in a program whose job is to upgrade Vault. See [Env.Decide].
 	Upgrading bool
+	// Autoscaled means that the caller relies on a new node for a pod that fits on no existing one.
+	Autoscaled bool
+	// Gates, if set, is the part of [Env.Decide] that evaluates the restart gates. Packages conformance and faulttest
+	// set it.
+	Gates func(context.Context, GateScope) error
 	// OnRestart, if set, is called before a fault deletes the selected pods or may stop their Vault. The stop conditions
 	// of a run use it to recognize the run's own restarts.
 	OnRestart func(selects func(corev1.Pod) bool, deletes bool)
 
+	decisions *decisions
 	// unsealer is set if the run unseals the pods that it restarts.
 	unsealer *Unsealer
 	// commands runs commands in containers. Nil means exec through the API server.
@@ -181,7 +187,7 @@ func NewEnv(config *rest.Config, namespace, container, runID string, journal *Jo
 	}
 	return &Env{
 		Config: config, Client: client, Chaos: chaos,
-		Namespace: namespace, Container: container, RunID: runID, Journal: journal,
+		Namespace: namespace, Container: container, RunID: runID, Journal: journal, decisions: &decisions{},
 	}, nil
 }
 

@@ -153,13 +153,13 @@ func (c *podCrash) mustStopFirst() bool {
 }
 
 // finish deletes the pod and kills the frozen processes. It leaves none frozen if ctx has ended or the deletion fails.
-func (c *podCrash) finish(ctx context.Context) error {
+func (c *podCrash) finish(ctx context.Context, permit Permit) error {
 	if c.mustStopFirst() {
-		return c.env.stopThenDelete(ctx, c.pod)
+		return permit.stopThenDelete(ctx, c.pod)
 	}
 	deleting, cancel := context.WithTimeout(ctx, crashStepTimeout)
 	defer cancel()
-	err := c.env.deletePod(deleting, c.pod, c.grace())
+	err := permit.deletePod(deleting, c.pod, c.grace())
 
 	ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), crashStepTimeout)
 	defer cancel()

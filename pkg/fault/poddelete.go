@@ -21,6 +21,8 @@ type PodDelete struct {
 	// Force deletes the pod without a grace period. The kubelet still sends SIGTERM, and the replacement can start
 	// before Vault has exited. With Env.NoStorageLock, the pod is therefore crashed as by AllPodsDelete.
 	Force bool
+	// InTurn first waits until Vault has recovered from the previous step of a fault: see [Disruption].
+	InTurn bool
 }
 
 // Kind returns "pod-delete" or "pod-delete-forced".
@@ -45,15 +47,16 @@ func (f *PodDelete) Inject(ctx context.Context) (Injected, error) {
 	if err != nil {
 		return nil, fmt.Errorf("reading pod %s/%s before deleting it: %w", f.Env.Namespace, f.Pod, err)
 	}
-	if err := f.Env.CheckReplacement(ctx, *pod); err != nil {
-		return nil, err
+	permit, err := f.Env.Decide(ctx, Disruption{Pods: []corev1.Pod{*pod}, InTurn: f.InTurn})
+	if err != nil {
+		return nil, unavailable(err)
 	}
 	d := &podDeleted{fault: f, uid: pod.UID, grace: gracePeriod(pod)}
 	if err := f.Env.recordDeletion(ctx, 0, f.Pod); err != nil {
 		return nil, err
 	}
 	if f.Env.wouldShareStorage(pod, d.grace) {
-		if err := f.Env.stopThenDelete(ctx, pod); err != nil {
+		if err := permit.stopThenDelete(ctx, pod); err != nil {
 			return nil, err
 		}
 		d.suffix = stoppedFirst
@@ -63,7 +66,7 @@ func (f *PodDelete) Inject(ctx context.Context) (Injected, error) {
 	if f.Force {
 		options = append(options, kube.GracePeriod(0))
 	}
-	if err := kube.RestartPod(ctx, f.Env.Client, pod, options...); err != nil {
+	if err := permit.Delete(ctx, pod, options...); err != nil {
 		return nil, fmt.Errorf("deleting pod %s/%s: %w", f.Env.Namespace, f.Pod, err)
 	}
 	return d, nil

@@ -208,7 +208,7 @@ func TestStuckFinalizerIsRemovedAndReported(t *testing.T) {
 	var deleted []string
 	chaos := ctrlfake.NewClientBuilder().WithScheme(chaosScheme(t)).WithObjects(object, claimedPod("vault-0"), claimedPod("vault-1")).
 		WithInterceptorFuncs(replacing(corev1.ConditionTrue, &deleted)).Build()
-	err := (&Env{Client: fake.NewClientset(), Chaos: chaos}).remove(t.Context(), object, refOf(object))
+	err := sharingPods(t, &Env{Client: fake.NewClientset(), Chaos: chaos}).remove(t.Context(), object, refOf(object))
 	if !errors.Is(err, ErrStripped) {
 		t.Errorf("error %v, want ErrStripped", err)
 	}

@@ -146,17 +146,17 @@ func (e *Env) replacePod(ctx context.Context, pod *corev1.Pod) error {
 	if !e.DataElsewhere && !slices.ContainsFunc(pod.Spec.Volumes, func(v corev1.Volume) bool { return v.PersistentVolumeClaim != nil }) {
 		return fmt.Errorf("not replacing pod %s: it has no PVC, so its data could be lost", key)
 	}
-	if err := e.ReplacementObstacle(ctx, *pod); err != nil {
+	permit, err := e.Decide(ctx, Disruption{Pods: []corev1.Pod{*pod}, Repair: true})
+	if err != nil {
 		return fmt.Errorf("not replacing pod %s: %w", key, err)
 	}
 	if err := e.recordDeletion(ctx, 0, pod.Name); err != nil {
 		return err
 	}
 	if e.wouldShareStorage(pod, gracePeriod(pod)) {
-		return e.stopThenDelete(ctx, pod)
+		return permit.stopThenDelete(ctx, pod)
 	}
-	//lint:ignore ownership a fault of the run is still active in the pod with this UID
-	err := e.Chaos.Delete(ctx, pod, ctrl.Preconditions{UID: &pod.UID})
+	err = permit.Delete(ctx, pod)
 	if kube.IgnoreReplaced(err) != nil {
 		return fmt.Errorf("deleting pod %s: %w", key, err)
 	}

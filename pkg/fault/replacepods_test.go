@@ -13,7 +13,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes/fake"
+	k8stesting "k8s.io/client-go/testing"
 	ctrl "sigs.k8s.io/controller-runtime/pkg/client"
 	ctrlfake "sigs.k8s.io/controller-runtime/pkg/client/fake"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
@@ -70,6 +72,14 @@ func replacing(isReady corev1.ConditionStatus, deleted *[]string) interceptor.Fu
 		next.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: isReady}}
 		return client.Create(ctx, next)
 	}}
+}
+
+// sharingPods makes the two fake clients of an Env delete the same pods.
+func sharingPods(t *testing.T, env *Env) *Env {
+	env.Client.(*fake.Clientset).PrependReactor("delete", "pods", func(action k8stesting.Action) (bool, runtime.Object, error) {
+		return true, nil, env.Chaos.Delete(t.Context(), claimedPod(action.(k8stesting.DeleteAction).GetName()))
+	})
+	return env
 }
 
 // partitionOf returns a partition of the first pod from the others that Chaos Mesh does not undo.
@@ -145,7 +155,7 @@ func TestPodsReplacedForAStuckPartition(t *testing.T) {
 				objects = append(objects, pod)
 			}
 			env.Chaos = ctrlfake.NewClientBuilder().WithScheme(chaosScheme(t)).WithObjects(objects...).WithInterceptorFuncs(replacing(c.ready, &deleted)).Build()
-			err := env.remove(t.Context(), cut, refOf(cut))
+			err := sharingPods(t, env).remove(t.Context(), cut, refOf(cut))
 			if err == nil || !strings.Contains(err.Error(), c.wantText) || !slices.Equal(deleted, c.want) {
 				t.Errorf("%s: %v with %v replaced, want %q with %v", name, err, deleted, c.wantText, c.want)
 			}
@@ -172,7 +182,7 @@ func TestAPIServerOutageReplacesNoPod(t *testing.T) {
 			return apierrors.NewTimeoutError("etcd is slow", 1)
 		}
 		chaos := ctrlfake.NewClientBuilder().WithScheme(chaosScheme(t)).WithObjects(cut, claimedPod("vault-0")).WithInterceptorFuncs(funcs).Build()
-		err := (&Env{Client: fake.NewClientset(), Chaos: chaos}).remove(t.Context(), cut, refOf(cut))
+		err := sharingPods(t, &Env{Client: fake.NewClientset(), Chaos: chaos}).remove(t.Context(), cut, refOf(cut))
 		if (err == nil) != back || errors.Is(err, ErrStripped) || len(deleted) > 0 {
 			t.Errorf("%s: %v with %v replaced, want none", name, err, deleted)
 		}
@@ -189,6 +199,7 @@ func TestPodsWithoutQuorumAreReplacedOneAfterAnother(t *testing.T) {
 			env := &Env{Client: fake.NewClientset(), Chaos: ctrlfake.NewClientBuilder().WithScheme(chaosScheme(t)).WithObjects(
 				cuts[0], cuts[1], claimedPod("vault-0"), claimedPod("vault-1"), claimedPod("vault-2"),
 			).WithInterceptorFuncs(replacing(isReady, &deleted)).Build()}
+			sharingPods(t, env)
 			lost := &quorumLost{}
 			for _, cut := range cuts {
 				lost.partitions = append(lost.partitions, &partitioned{chaosObject: &chaosObject{env: env, object: cut, ref: refOf(cut)}})
@@ -220,7 +231,7 @@ var letsGo = interceptor.Funcs{
 func TestAPartitionOfAPodInBackOffIsUndone(t *testing.T) {
 	cut, pod := cutOffPod(backOff)
 	chaos := ctrlfake.NewClientBuilder().WithScheme(chaosScheme(t)).WithObjects(cut, pod).WithInterceptorFuncs(letsGo).Build()
-	if err := (&Env{Client: fake.NewClientset(), Chaos: chaos}).remove(t.Context(), cut, refOf(cut)); err != nil {
+	if err := sharingPods(t, &Env{Client: fake.NewClientset(), Chaos: chaos}).remove(t.Context(), cut, refOf(cut)); err != nil {
 		t.Errorf("%v, want it undone", err)
 	}
 }

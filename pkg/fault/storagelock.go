@@ -36,11 +36,14 @@ func (e *Env) wouldShareStorage(pod *corev1.Pod, grace time.Duration) bool {
 
 // stopThenDelete stops a pod gracefully, and deletes it once its containers have exited. The kubelet stops a pod whose
 // deadline has passed as it does a deleted one, but controllers replace that pod only when it has stopped.
-func (e *Env) stopThenDelete(ctx context.Context, pod *corev1.Pod) error {
-	if err := e.expireDeadline(ctx, pod, metav1.PatchOptions{}); err != nil {
+func (p Permit) stopThenDelete(ctx context.Context, pod *corev1.Pod) error {
+	if err := p.covers(pod); err != nil {
 		return err
 	}
-	pods := e.Client.CoreV1().Pods(pod.Namespace)
+	if err := p.env.expireDeadline(ctx, pod, metav1.PatchOptions{}); err != nil {
+		return err
+	}
+	pods := p.env.Client.CoreV1().Pods(pod.Namespace)
 	err := wait.PollUntilContextTimeout(ctx, pollEvery, gracePeriod(pod)+kubeletCleanup, true, func(ctx context.Context) (bool, error) {
 		now, err := pods.Get(ctx, pod.Name, metav1.GetOptions{})
 		if err != nil {
@@ -51,7 +54,7 @@ func (e *Env) stopThenDelete(ctx context.Context, pod *corev1.Pod) error {
 	if err != nil {
 		return fmt.Errorf("waiting for pod %s/%s to stop: %w", pod.Namespace, pod.Name, err)
 	}
-	return e.deletePod(ctx, pod, 0)
+	return p.deletePod(ctx, pod, 0)
 }
 
 // expireDeadline moves a pod's deadline into the past. The UID in the patch protects a replacement with the same name.
@@ -68,8 +71,8 @@ func (e *Env) expireDeadline(ctx context.Context, pod *corev1.Pod, options metav
 }
 
 // deletePod deletes a pod, unless it is already gone or replaced.
-func (e *Env) deletePod(ctx context.Context, pod *corev1.Pod, grace time.Duration) error {
-	err := kube.RestartPod(ctx, e.Client, pod, kube.GracePeriod(int64(grace.Seconds())))
+func (p Permit) deletePod(ctx context.Context, pod *corev1.Pod, grace time.Duration) error {
+	err := p.Delete(ctx, pod, kube.GracePeriod(int64(grace.Seconds())))
 	if kube.IgnoreReplaced(err) != nil {
 		return fmt.Errorf("deleting pod %s/%s: %w", pod.Namespace, pod.Name, err)
 	}

@@ -99,7 +99,7 @@ func (r *combinationRun) chooseNext(ctx context.Context, c *combination, i, oute
 
 func (r *combinationRun) injectPart(ctx context.Context, f fault.Fault) error {
 	l := r.load
-	part := &inject.Sequence{Fault: f, Guard: l.guard, Log: l.log, Fenced: l.traits.Fence}
+	part := &inject.Sequence{Fault: f, Decider: l.decider, Guard: l.guard, Log: l.log, Fenced: l.traits.Fence}
 	alone := len(r.parts) == 1 && r.Kind() == f.Kind() // the timeline already has it as the entire fault
 	if !alone {
 		part.ID = fmt.Sprintf("%s.%d", l.nextID(), len(r.started)+1)
@@ -222,11 +222,8 @@ func (r *combinationRun) awaitRecovery(ctx context.Context) error {
 		return err
 	}
 	inject.AwaitRouting(ctx, r.load.log)
-	if err := r.load.gates(ctx); err != nil {
-		return err
-	}
 	r.state.update(pods)
-	return r.awaitFailover(ctx) // the gates take seconds, and clients may not have reached the new leader yet
+	return r.awaitFailover(ctx) // clients may not have reached the new leader yet
 }
 
 // flowUntil runs the load for at least one interval, until done returns true or limit has passed.

@@ -130,24 +130,16 @@ func TestAMistakeInAnyPartChangesNothing(t *testing.T) {
 	})
 }
 
-// laterGate passes only before the first fault.
-type laterGate struct {
-	unchecked
-	s *simulated
-}
-
-func (g laterGate) Gates(context.Context) error {
-	if len(g.s.did) > 0 {
-		return errors.New("restart gate OPS-23 failed")
-	}
-	return nil
-}
-
 func TestASequenceAppliesTheGatesToEachPart(t *testing.T) {
 	under(t, func(t *testing.T, l *Load, s *simulated) {
-		l.observer = laterGate{s: s}
+		l.decider = &fault.Env{Gates: func(context.Context, fault.GateScope) error {
+			if len(s.did) > 0 {
+				return errors.New("restart gate OPS-23 failed")
+			}
+			return nil
+		}}
 		_, err := l.Inject(t.Context(), Sequence(s.part("a"), s.part("b")))
-		NewWithT(t).Expect(err).To(MatchError(ContainSubstring("after a of vault-0: restart gate OPS-23 failed")))
+		NewWithT(t).Expect(err).To(MatchError(MatchRegexp("b of vault-1: .*restart gate OPS-23 failed")))
 		did(t, s, "a vault-0", "undo a")
 	})
 }

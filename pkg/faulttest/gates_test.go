@@ -1,11 +1,11 @@
 package faulttest
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"strings"
 	"testing"
 
@@ -14,7 +14,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/kubernetes/fake"
+	typedcore "k8s.io/client-go/kubernetes/typed/core/v1"
 	"k8s.io/client-go/rest"
 	k8stesting "k8s.io/client-go/testing"
 
@@ -24,28 +26,47 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
-// outdated is a simulated Vault whose pod runs 1.21.4.
-type outdated struct{ *simulated }
+// harmless is a custom fault that stops no pod.
+type harmless struct{ *downtime }
 
-func (outdated) Pods(context.Context) ([]corev1.Pod, error) {
-	owner := metav1.OwnerReference{Kind: "StatefulSet", Name: "vault", Controller: new(true)}
-	return []corev1.Pod{{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: "vault-0", OwnerReferences: []metav1.OwnerReference{owner}},
-		Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "vault", Image: "hashicorp/vault:1.21.4"}}},
-	}}, nil
+func (harmless) Terminates(corev1.Pod) bool { return false }
+
+// withRESTClient gives a fake client the REST client that a port-forward requires.
+type withRESTClient struct {
+	kubernetes.Interface
+	rest rest.Interface
 }
+
+func (c withRESTClient) CoreV1() typedcore.CoreV1Interface {
+	return coreClient{c.Interface.CoreV1(), c.rest}
+}
+
+type coreClient struct {
+	typedcore.CoreV1Interface
+	rest rest.Interface
+}
+
+func (c coreClient) RESTClient() rest.Interface { return c.rest }
 
 func TestPendingUpgradeBlocksACustomFault(t *testing.T) {
 	under(t, func(t *testing.T, l *Load, s *simulated) {
 		set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: "vault"}}
 		set.Spec.Template.Spec.Containers = []corev1.Container{{Name: "vault", Image: "hashicorp/vault:2.0.1"}}
-		client := fake.NewClientset(set)
+		owner := metav1.OwnerReference{Kind: "StatefulSet", Name: "vault", Controller: new(true)}
+		client := fake.NewClientset(set, &corev1.Pod{
+			ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: "vault-0", OwnerReferences: []metav1.OwnerReference{owner}},
+			Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "vault", Image: "hashicorp/vault:1.21.4"}}},
+		})
 		client.PrependReactor("create", "pods", func(k8stesting.Action) (bool, runtime.Object, error) {
 			return true, nil, errors.New("no dry run")
 		})
-		l.vault, l.faults = outdated{s}, &fault.Env{Client: client, Namespace: "vault", Container: "vault"}
-		l.checksReplacement = true
-		_, err := l.Inject(t.Context(), (&downtime{simulated: s}).choose)
+		noTunnel := &rest.Config{Proxy: func(*http.Request) (*url.URL, error) { return nil, errors.New("no port-forward") }}
+		vault := &target.Target{
+			Config: noTunnel, Client: withRESTClient{client, kubernetes.NewForConfigOrDie(noTunnel).CoreV1().RESTClient()},
+			Namespace: "vault", Selector: labels.Everything(), Replicas: 3,
+		}
+		l.decider = &fault.Env{Client: client, Namespace: "vault", Container: "vault", Target: vault}
+		_, err := l.Inject(t.Context(), func(State) (fault.Fault, error) { return harmless{&downtime{simulated: s}}, nil })
 		if !errors.Is(err, fault.ErrUnavailable) || !strings.Contains(err.Error(), "2.0.1") {
 			t.Errorf("got %v, want ErrUnavailable with the new image", err)
 		}
@@ -68,9 +89,9 @@ func TestRestartGatesApplyWithoutTheSuites(t *testing.T) {
 			t.Error(err)
 		}
 	}()
-	err := l.gates(t.Context())
-	if !errors.Is(err, fault.ErrUnavailable) {
-		t.Fatalf("got %v, want ErrUnavailable", err)
+	_, err := l.decider.Decide(t.Context(), fault.Disruption{})
+	if err == nil {
+		t.Fatal("the fault was permitted")
 	}
 	for _, want := range []string{"restart gate OPS-23 failed", "vault-seal"} {
 		if !strings.Contains(err.Error(), want) {

@@ -94,9 +94,9 @@ func (l *Load) Inject(ctx context.Context, choose Choose, during ...func(context
 
 func (l *Load) newTrial(choose Choose, during []func(context.Context) error) *inject.Trial {
 	t := &inject.Trial{
-		Sequence: inject.Sequence{ID: l.nextID(), Log: l.log, UndoTimeout: undoTimeout},
+		Sequence: inject.Sequence{ID: l.nextID(), Decider: l.decider, Log: l.log, UndoTimeout: undoTimeout},
 		Vault:    l.vault, Traits: l.traits, Service: l.service, Load: l.clients, OwnBaseline: true,
-		Gates: l.gates, Ready: l.awaitHealthy, During: during,
+		Ready: l.awaitHealthy, During: during,
 		Discarded: func(why error) { slog.Warn("choosing the fault again", "reason", why.Error()) },
 	}
 	t.Guard = l.guard
@@ -128,20 +128,6 @@ func needsRecover(f fault.Fault, traits target.Traits) bool {
 		return !traits.Fence
 	}
 	return false
-}
-
-// gates refuses every fault while a pod cannot be replaced safely, or a restart gate has not passed.
-func (l *Load) gates(ctx context.Context) error {
-	if l.checksReplacement {
-		pods, err := l.vault.Pods(ctx)
-		if err != nil {
-			return fmt.Errorf("listing Vault's pods before the fault: %w", err)
-		}
-		if err := l.faults.CheckReplacement(ctx, pods...); err != nil {
-			return err
-		}
-	}
-	return l.observer.Gates(ctx)
 }
 
 func (l *Load) awaitHealthy(ctx context.Context) ([]target.PodState, error) {

@@ -157,13 +157,9 @@ func TestAbandonSkipsOnlyTheCleanupInVault(t *testing.T) {
 	}
 }
 
-type failedGate struct{ unchecked }
-
-func (failedGate) Gates(context.Context) error { return fault.ErrUnavailable }
-
 func TestAFailedGateRefusesTheFault(t *testing.T) {
 	under(t, func(t *testing.T, l *Load, s *simulated) {
-		l.observer = failedGate{}
+		l.decider = &fault.Env{Gates: func(context.Context, fault.GateScope) error { return errors.New("OPS-23 failed") }}
 		_, err := l.Inject(t.Context(), (&downtime{simulated: s}).choose)
 		if !errors.Is(err, fault.ErrUnavailable) {
 			t.Errorf("got %v, want the fault refused", err)

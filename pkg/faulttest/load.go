@@ -61,8 +61,8 @@ type Load struct {
 	clients  clients
 	started  time.Time
 	confirm  func(context.Context) error
-	// checksReplacement is false only for Vault.WithoutChecks.
-	checksReplacement bool
+	// decider is nil only for Vault.WithoutChecks.
+	decider *fault.Env
 
 	id, artifacts string // of the run
 

@@ -19,7 +19,7 @@ func (l *Load) observe(ctx context.Context, v *Vault) error {
 	if v.withoutChecks {
 		return nil
 	}
-	l.checksReplacement = true
+	l.decider = l.faults
 	observer, err := conformance.StartObserver(ctx, v.Target, l.faults, l.log, gates.BuiltIn())
 	if err != nil {
 		return err
@@ -32,7 +32,6 @@ func (l *Load) observe(ctx context.Context, v *Vault) error {
 // unchecked is the observer of a load without the checks.
 type unchecked struct{ log *timeline.Log }
 
-func (unchecked) Gates(context.Context) error            { return nil }
 func (unchecked) Stop(context.Context) error             { return nil }
 func (u unchecked) Sampling(*probe.Prober) *timeline.Log { return u.log }
 func (unchecked) Redact(text string) string              { return leak.RedactText(text) }

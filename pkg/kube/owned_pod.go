@@ -9,8 +9,7 @@ import (
 )
 
 // RestartPod deletes a pod that the user agreed to restart, so that its controller recreates it. The UID protects a
-// replacement with the same name. Unless its job is to upgrade or deploy Vault, the caller must first verify that the
-// replacement has no pending change, and that it can be scheduled: see fault.Env.CheckReplacement.
+// replacement with the same name. For a Vault pod, use the result of fault.Env.Decide instead.
 func RestartPod(ctx context.Context, client kubernetes.Interface, pod metav1.Object, options ...DeleteOption) error {
 	request := newDeletion(options).request
 	request.Preconditions = metav1.NewUIDPreconditions(string(pod.GetUID()))

@@ -5,13 +5,16 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"strings"
 	"time"
 
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
+	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/issuer"
 	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
 // Deploy applies the stack to the cluster and waits until it is ready (see [Ready]). It is
@@ -32,7 +35,7 @@ func Deploy(ctx context.Context, config *rest.Config, opts Options) error {
 	if err := WarnOfLowLimit(slog.Default(), objects); err != nil {
 		return err
 	}
-	if err := replacePods(ctx, d.client, d.applier, objects, d.opts.Timeout); err != nil {
+	if err := replacePods(ctx, d.decider(config), d.applier, objects, d.opts.Timeout); err != nil {
 		return err
 	}
 	start := time.Now()
@@ -92,6 +95,29 @@ func newDeployment(ctx context.Context, config *rest.Config, opts Options) (d *d
 	}
 	d.applier, err = kube.New(config)
 	return d, err
+}
+
+// decider returns the Env that decides whether a pod may be replaced. It contacts no pod, because Vault may be down.
+func (d *deployment) decider(config *rest.Config) *fault.Env {
+	env := &fault.Env{
+		Client: d.client, Namespace: d.opts.Namespace, Container: target.ProductVault,
+		Upgrading: true, Autoscaled: d.opts.Overlay == overlayGKE,
+	}
+	if d.opts.Gates == nil {
+		return env
+	}
+	env.Gates = func(ctx context.Context, scope fault.GateScope) error {
+		file := target.File{Namespace: d.opts.Namespace, StatefulSet: statefulSetName}
+		vault, err := target.FindInManifests(ctx, config, file, func(*target.Target) (target.Declared, error) {
+			seal, _, _ := strings.Cut(string(d.opts.Seal), ":")
+			return target.Declared{Storage: "raft", Seal: seal}, nil
+		})
+		if err != nil {
+			return err
+		}
+		return d.opts.Gates(vault)(ctx, scope)
+	}
+	return env
 }
 
 // render returns the objects for this cluster. An existing Vault keeps its version unless one is requested.

@@ -12,6 +12,7 @@ package stack
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -23,6 +24,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/vaultproof/vaultproof/pkg/custody"
+	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
 // Names of the deployed resources.
@@ -113,12 +116,18 @@ type Options struct {
 	Store custody.Store
 	// Timeout limits the wait for readiness. The default is 90 s.
 	Timeout time.Duration
+	// Gates adds the findings of lint to the decision that precedes the replacement of each pod. Set it to
+	// conformance.LintGates, and import package suites.
+	Gates Gates
 
 	// existing is set by withExistingSizes.
 	existing *vaultSizes
 	// keepsSeal is true if withExisting read Seal from the cluster, so that checkSeal need not read it again.
 	keepsSeal bool
 }
+
+// Gates returns the value of fault.Env.Gates for a Vault.
+type Gates func(*target.Target) func(context.Context, fault.GateScope) error
 
 // Custody specifies how the pods connect to the key store.
 type Custody struct {

@@ -18,6 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/kubernetes"
 
+	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
@@ -39,8 +40,8 @@ type applier interface {
 // the leader changes once. The controller starts with the highest ordinal, which can change the leader three times.
 // With the Parallel pod management that the stack requires, it also ignores the readiness of lower ordinals, so two of
 // three pods could be down. If they already are, quorum is lost, and the controller's new pods may restore it.
-func replacePods(ctx context.Context, client kubernetes.Interface, cluster applier, objects kube.Objects, timeout time.Duration) error {
-	next := objects.Find("StatefulSet", statefulSetName)
+func replacePods(ctx context.Context, faults *fault.Env, cluster applier, objects kube.Objects, timeout time.Duration) error {
+	client, next := faults.Client, objects.Find("StatefulSet", statefulSetName)
 	rolls, err := replacesPods(ctx, client, cluster, next)
 	if err != nil || !rolls {
 		return err
@@ -49,20 +50,44 @@ func replacePods(ctx context.Context, client kubernetes.Interface, cluster appli
 	if err != nil {
 		return err
 	}
+	r := &rollout{client: client, namespace: next.GetNamespace()}
+	// The other conditions depend on the new objects, but a halt should leave a healthy stack as it is.
+	halt := fault.CheckHalt(ctx, client, r.namespace)
+	if errors.Is(halt, fault.ErrStopped) && r.observe(ctx) == nil && len(r.down) == 0 {
+		return fmt.Errorf("the deployment would replace Vault's pods, but %w", halt)
+	}
 	if err := cluster.Apply(ctx, held); err != nil {
 		return err
 	}
-	r := &rollout{client: client, namespace: next.GetNamespace()}
+	decide := func(pod corev1.Pod) (fault.Permit, error) {
+		permit, err := faults.Decide(ctx, fault.Disruption{Pods: []corev1.Pod{pod}, Others: r.outdated})
+		if err != nil {
+			return permit, fmt.Errorf("pod %s/%s was not replaced (fix this, then deploy again): %w", r.namespace, pod.Name, err)
+		}
+		return permit, nil
+	}
 	timeout = max(timeout, replacementTimeout)
 	err = r.await(ctx, restartGrace, func() bool { return len(r.down) != 1 })
-	if err != nil || len(r.down) > 1 {
+	if err != nil {
 		return err
+	}
+	if len(r.down) > 1 { // the controller may replace any pod next
+		for _, pod := range r.outdated {
+			if _, err := decide(pod); err != nil {
+				return err
+			}
+		}
+		return nil
 	}
 	for len(r.outdated) > 0 {
 		pod := r.outdated[0]
 		if len(r.down) == 0 || r.down[0] == pod.Name {
+			permit, refusal := decide(pod)
+			if refusal != nil {
+				return refusal
+			}
 			slog.Info("replacing a pod", "pod", pod.Name, "active", pod.Labels[labelActive])
-			err = kube.RestartPod(ctx, client, &pod)
+			err = permit.Delete(ctx, &pod)
 		}
 		if apierrors.IsForbidden(err) && len(r.down) == 0 {
 			slog.Warn("no permission to delete pods, so Kubernetes replaces them, which can change the leader three times")

@@ -18,6 +18,7 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 	clienttesting "k8s.io/client-go/testing"
 
+	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
@@ -27,6 +28,7 @@ type roll struct {
 	changes kube.Changes // of the StatefulSet
 	applied int          // the number of Apply calls with the OnDelete strategy
 	heals   bool         // a deleted pod is recreated ready
+	finding error        // of lint
 }
 
 func rolling(t *testing.T, changes kube.Changes, down ...string) *roll {
@@ -49,6 +51,12 @@ func rolling(t *testing.T, changes kube.Changes, down ...string) *roll {
 	})
 	return r
 }
+
+func (r *roll) faults() *fault.Env {
+	return &fault.Env{Client: r, Namespace: "vault", Container: "vault", Upgrading: true, Gates: r.gates}
+}
+
+func (r *roll) gates(context.Context, fault.GateScope) error { return r.finding }
 
 func (r *roll) Plan(context.Context, kube.Objects) (kube.Changes, error) { return r.changes, nil }
 
@@ -80,6 +88,8 @@ func vaultPod(name string, ready bool) *corev1.Pod {
 	}
 	if ready {
 		pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
+	} else {
+		pod.Status.Phase = corev1.PodPending
 	}
 	return pod
 }
@@ -107,7 +117,7 @@ func TestUnavailablePodIsReplacedFirstAndActivePodLast(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			start := time.Now()
 			r := rolling(t, c.changes, c.down...)
-			if err := replacePods(t.Context(), r, r, objects, 0); err != nil || r.deleted() != c.want {
+			if err := replacePods(t.Context(), r.faults(), r, objects, 0); err != nil || r.deleted() != c.want {
 				t.Errorf("%s: deleted %q, want %q (%v)", name, r.deleted(), c.want, err)
 			}
 			if took := time.Since(start); (c.want == "" || c.down == nil) != (took == 0) || took > restartGrace+readyPoll {
@@ -125,7 +135,7 @@ func TestRolloutStopsIfTheReplacementIsNotReady(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := rolling(t, newImage, "vault-0")
 		r.heals = false
-		err := replacePods(t.Context(), r, r, objects, 0)
+		err := replacePods(t.Context(), r.faults(), r, objects, 0)
 		if err == nil || !strings.Contains(err.Error(), "kubectl describe pod -n vault vault-0") || r.deleted() != "vault-0" {
 			t.Errorf("deleted %q: %v", r.deleted(), err)
 		}
@@ -145,7 +155,7 @@ func TestInterruptedDeploymentCountsAsARollout(t *testing.T) {
 		if _, err := r.AppsV1().StatefulSets("vault").UpdateStatus(t.Context(), set, metav1.UpdateOptions{}); err != nil {
 			t.Fatal(err)
 		}
-		if err := replacePods(t.Context(), r, r, objects, 0); err != nil || r.deleted() != "vault-0 vault-1 vault-2" {
+		if err := replacePods(t.Context(), r.faults(), r, objects, 0); err != nil || r.deleted() != "vault-0 vault-1 vault-2" {
 			t.Errorf("deleted %q (%v)", r.deleted(), err)
 		}
 	})
@@ -164,7 +174,7 @@ func TestOutdatedPodsOfAnOnDeleteStatefulSetAreReplacedInOrder(t *testing.T) {
 		if _, err := r.AppsV1().StatefulSets("vault").Update(t.Context(), set, metav1.UpdateOptions{}); err != nil {
 			t.Fatal(err)
 		}
-		if err := replacePods(t.Context(), r, r, objects, 0); err != nil {
+		if err := replacePods(t.Context(), r.faults(), r, objects, 0); err != nil {
 			t.Fatal(err)
 		}
 		if got, want := r.deleted(), "vault-0 vault-1 vault-2"; got != want {
@@ -183,14 +193,14 @@ func TestRolloutWaitsForARestartingPod(t *testing.T) {
 				t.Error(err)
 			}
 		}()
-		if err := replacePods(t.Context(), r, r, objects, 0); err != nil || r.deleted() != "vault-1 vault-0 vault-2" {
+		if err := replacePods(t.Context(), r.faults(), r, objects, 0); err != nil || r.deleted() != "vault-1 vault-0 vault-2" {
 			t.Errorf("deleted %q (%v)", r.deleted(), err)
 		}
 	})
 }
 
 func TestAFirstDeploymentReplacesNothing(t *testing.T) {
-	if err := replacePods(t.Context(), client(""), nil, rendered(t), 0); err != nil {
+	if err := replacePods(t.Context(), &fault.Env{Client: client("")}, nil, rendered(t), 0); err != nil {
 		t.Error(err)
 	}
 }
@@ -200,7 +210,50 @@ func TestControllerReplacesThePodsWithoutPermissionToDelete(t *testing.T) {
 	r.PrependReactor("delete", "pods", func(clienttesting.Action) (bool, runtime.Object, error) {
 		return true, nil, apierrors.NewForbidden(corev1.Resource("pods"), "vault-1", errors.New("denied"))
 	})
-	if err := replacePods(t.Context(), r, r, rendered(t), 0); err != nil {
+	if err := replacePods(t.Context(), r.faults(), r, rendered(t), 0); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestHaltStopsADeploymentButNotARepair(t *testing.T) {
+	objects := rendered(t)
+	for name, c := range map[string]struct {
+		down    []string
+		deleted string
+		applied int
+		want    error
+	}{
+		"healthy":         {nil, "", 0, fault.ErrStopped},
+		"one pod is down": {[]string{"vault-0"}, "vault-0", 1, fault.ErrStopped},
+		"all are down":    {[]string{"vault-0", "vault-1", "vault-2"}, "", 1, nil},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			r := rolling(t, newImage, c.down...)
+			halt := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: "vaultproof-halt"}}
+			if err := r.Tracker().Add(halt); err != nil {
+				t.Fatal(err)
+			}
+			err := replacePods(t.Context(), r.faults(), r, objects, 0)
+			if !errors.Is(err, c.want) {
+				t.Errorf("%s: got %v, want %v", name, err, c.want)
+			}
+			if r.deleted() != c.deleted {
+				t.Errorf("%s: deleted %q, want %q", name, r.deleted(), c.deleted)
+			}
+			if r.applied != c.applied {
+				t.Errorf("%s: applied the objects %d times, want %d", name, r.applied, c.applied)
+			}
+		})
+	}
+}
+
+func TestFindingStopsADeploymentBeforeItsFirstPod(t *testing.T) {
+	r := rolling(t, newImage)
+	r.finding = errors.New("the NetworkPolicies block the API server")
+	if err := replacePods(t.Context(), r.faults(), r, rendered(t), 0); !errors.Is(err, r.finding) {
+		t.Errorf("got %v, want the finding", err)
+	}
+	if r.deleted() != "" {
+		t.Errorf("deleted %q", r.deleted())
 	}
 }

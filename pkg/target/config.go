@@ -18,6 +18,9 @@ import (
 
 // Template returns the pod template of Vault's StatefulSet or Deployment.
 func (t *Target) Template(ctx context.Context) (corev1.PodTemplateSpec, error) {
+	if t.objects != nil {
+		return *t.objects.template.DeepCopy(), nil
+	}
 	if t.Deployment != "" {
 		deployment, err := t.Client.AppsV1().Deployments(t.Namespace).Get(ctx, t.Deployment, metav1.GetOptions{})
 		if err != nil {

@@ -35,17 +35,27 @@ type Declared struct {
 // FindInManifests is like [Find] for an API server that only serves the objects of manifests. It contacts no pod and no
 // key store, and reads no credentials. declare is called once the workload and its port are known.
 func FindInManifests(ctx context.Context, config *rest.Config, file File, declare func(*Target) (Declared, error)) (*Target, error) {
+	return findInManifests(ctx, config, file, nil, declare)
+}
+
+func findInManifests(
+	ctx context.Context, config *rest.Config, file File, objects *liveObjects, declare func(*Target) (Declared, error),
+) (*Target, error) {
 	client, err := kubernetes.NewForConfig(config)
 	if err != nil {
 		return nil, fmt.Errorf("creating a client for the manifests: %w", err)
 	}
 	t := &Target{
 		Config: config, Client: client, CustodyReason: ErrNotRunning.Error(), explicit: file, templates: true, inManifests: true,
-		dial: func(context.Context, string, int) (net.Conn, error) { return nil, ErrNotRunning },
+		objects: objects,
+		dial:    func(context.Context, string, int) (net.Conn, error) { return nil, ErrNotRunning },
 	}
 	set, err := t.findStatefulSet(ctx, file.Namespace, file)
 	if err != nil {
 		return nil, err
+	}
+	if objects != nil {
+		set.Spec.Template = objects.template
 	}
 	e := evidence{template: set.Spec.Template, serversErr: ErrNotRunning, nodesErr: ErrNotRunning}
 	e.namespace, _ = t.NamespaceLabels(ctx, t.Namespace) // the traits report unknown labels

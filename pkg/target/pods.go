@@ -37,6 +37,8 @@ type PodState struct {
 	IsSelf    bool
 	ClusterID string
 	Version   string
+	// RaftIndex is the last Raft log entry that the pod knows to be committed; 0 without Raft.
+	RaftIndex uint64
 	// OnlyActiveReady is true if the pod's readiness probe fails on a standby by design.
 	OnlyActiveReady bool
 	// Err is set if the pod did not respond. The fields that Vault reports are then empty.
@@ -67,7 +69,7 @@ func (t *Target) Pods(ctx context.Context) ([]corev1.Pod, error) {
 		return p.Labels[RunLabel] != "" || t.Deployment != "" && ended && p.DeletionTimestamp == nil
 	})
 	slices.SortFunc(pods, func(a, b corev1.Pod) int { return cmp.Compare(a.Name, b.Name) })
-	return pods, nil
+	return t.objects.replacements(pods), nil
 }
 
 // Nodes lists the nodes of the cluster.
@@ -141,7 +143,7 @@ func (t *Target) podState(ctx context.Context, pod corev1.Pod) PodState {
 		state.Err = fmt.Errorf("querying %s for sys/leader: %w", pod.Name, err)
 		return state
 	}
-	state.IsSelf = isActive(leader)
+	state.IsSelf, state.RaftIndex = isActive(leader), leader.RaftCommittedIndex
 	return state
 }
 

@@ -175,6 +175,7 @@ type Target struct {
 	relied          string          // the unsealer given to RelyOn
 	templates       bool            // set by TrustTemplates
 	inManifests     bool            // set by FindInManifests
+	objects         *liveObjects    // set by AsManifests
 	readsOnly       bool            // the clients refuse writes
 	listens         declaredPort    // the port of the Vault API
 	usesDefaultPort bool            // a Vault listener uses VaultPort

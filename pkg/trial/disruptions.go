@@ -49,7 +49,8 @@ func Apply(ctx context.Context, r *conformance.Case, f fault.Fault) error {
 		return err
 	}
 	steps := inject.Sequence{
-		Fault: f, Env: r.Faults, Guard: r.Guard, UndoTimeout: time.Minute, Log: r.Log, Fenced: r.Traits.Fence,
+		Fault: f, Env: r.Faults, Decider: r.Faults, Guard: r.Guard,
+		UndoTimeout: time.Minute, Log: r.Log, Fenced: r.Traits.Fence,
 	}
 	if err := steps.Start(ctx); err != nil {
 		return r.ObservationError(err)

@@ -18,7 +18,7 @@ import (
 // caused an outage, it is added to the report and ends when Vault is healthy again.
 func (in *Injection) notInjected(ctx context.Context, cause error) error {
 	r := in.r
-	if errors.As(cause, new(inject.NotReadyError)) && in.At().IsZero() {
+	if in.At().IsZero() {
 		return r.ObservationError(cause)
 	}
 	if !mayHaveStarted(cause) {

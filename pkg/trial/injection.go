@@ -30,7 +30,7 @@ func Inject(ctx context.Context, r *conformance.Case, n int, f fault.Fault) (*In
 		return nil, err
 	}
 	id := r.FaultID(r.Check.ID, n)
-	steps := &inject.Sequence{Fault: f, Env: r.Faults, Guard: r.Guard, ID: id, Log: r.Log, Fenced: r.Traits.Fence}
+	steps := &inject.Sequence{Fault: f, Env: r.Faults, Decider: r.Faults, Guard: r.Guard, ID: id, Log: r.Log, Fenced: r.Traits.Fence}
 	in := &Injection{r: r, steps: steps, record: report.Fault{ID: id, Check: r.Check.ID}}
 	r.By("%s: injecting %s of %s", id, f.Kind(), f.Target())
 	if err := steps.Start(ctx); err != nil {

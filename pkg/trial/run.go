@@ -76,10 +76,10 @@ func newCheckTrial(ctx context.Context, r *conformance.Case, n int, p Plan) *che
 	overload := func(from, to time.Time) string { return Overload(r, from, to) }
 	machine := &admission{r: r, id: id, shed: r.Traffic.Shed, overload: overload}
 	t.engine = inject.Trial{
-		Sequence: inject.Sequence{ID: id, Env: r.Faults, Guard: r.Guard, Log: r.Log},
+		Sequence: inject.Sequence{ID: id, Env: r.Faults, Decider: r.Faults, Guard: r.Guard, Log: r.Log},
 		Vault:    r.Target, Traits: r.Traits, Service: r.Target.ActiveService, Load: r.Traffic,
 		Ready: func(ctx context.Context) ([]target.PodState, error) { return r.WaitHealthy(ctx, HealthyTimeout) },
-		Gates: r.RestartBlocked, Admit: machine.wait, Discarded: r.Repeat,
+		Admit: machine.wait, Discarded: r.Repeat,
 		Step:   func(step string) { r.By("%s: %s", id, step) },
 		Choose: t.choose, Injected: t.injected, Recovered: t.recovered,
 	}

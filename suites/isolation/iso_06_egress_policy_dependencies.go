@@ -19,18 +19,22 @@ import (
 )
 
 var blockedEgress = conformance.Cause{
-	ID: "required-traffic-blocked", Risk: conformance.RiskOutage,
+	ID: "required-traffic-blocked", Risk: conformance.RiskOutage, Blocks: conformance.BlocksRestarts,
 	Problem: "The NetworkPolicies block traffic that Vault needs",
 	Fix:     "Add a rule for the reported destination to a NetworkPolicy that selects the Vault pods.",
 }
 
 var (
 	openEgress         = conformance.Cause{ID: "egress-to-internet", Legacy: true}
-	blockedClusterPort = conformance.Cause{ID: "cluster-port-blocked", Legacy: true, Risk: blockedEgress.Risk, Problem: blockedEgress.Problem, Fix: blockedEgress.Fix}
+	blockedClusterPort = conformance.Cause{ID: "cluster-port-blocked", Blocks: conformance.BlocksRestarts, Legacy: true, Risk: blockedEgress.Risk, Problem: blockedEgress.Problem, Fix: blockedEgress.Fix}
 
 	blockedAPIServer = blockedEgress.Of("api-server")
-	blockedJoin      = blockedEgress.Of("join")
-	blockedKeyStore  = blockedEgress.Of("key-store")
+	// A pod that keeps its data does not join again.
+	blockedJoin = conformance.Cause{
+		ID: blockedEgress.Of("join").ID, Risk: blockedEgress.Risk, Blocks: conformance.BlocksVolumeReplacement,
+		Problem: blockedEgress.Problem, Fix: blockedEgress.Fix,
+	}
+	blockedKeyStore = blockedEgress.Of("key-store")
 )
 
 // egressRules are the rules of the policies that restrict a pod's egress. The evaluations prove only that traffic is

@@ -80,6 +80,9 @@ func staticPermissions(ctx context.Context, r *conformance.Case) error {
 	if err != nil {
 		return err
 	}
+	if r.Target.LiveTemplate() != nil { // the API server knows all roles, and only a missing permission blocks a restart
+		return checkRegistration(ctx, r, pods, func(string) (string, bool) { return "", true })
+	}
 	spec := pods[0].Spec
 	account := cmp.Or(spec.ServiceAccountName, "default")
 	all := slices.DeleteFunc(accessRequests(r.Target.Namespace, target.ActiveLabel, pods), func(q accessRequest) bool { return q.may })

@@ -23,12 +23,12 @@ import (
 
 var (
 	cannotLabel = conformance.Cause{
-		ID: "cannot-label-pods", Risk: conformance.RiskOutage,
+		ID: "cannot-label-pods", Risk: conformance.RiskOutage, Blocks: conformance.BlocksRestarts,
 		Problem: "Vault cannot label its pods",
 		Fix:     "Bind a Role that allows get and patch on every Vault pod to Vault's service account.",
 	}
 	noAccountToken = conformance.Cause{
-		ID: "no-service-account-token", Risk: conformance.RiskOutage,
+		ID: "no-service-account-token", Risk: conformance.RiskOutage, Blocks: conformance.BlocksRestarts,
 		Problem: "Vault does not start without its service account token",
 		Fix:     "Set automountServiceAccountToken to true, or mount a projected token at " + accountDirectory + ".",
 	}
@@ -46,7 +46,7 @@ func checkRegistration(ctx context.Context, r *conformance.Case, pods []corev1.P
 		return nil
 	}
 	account := cmp.Or(start.Spec.ServiceAccountName, "default")
-	failure := checkAccountToken(ctx, r, start, account)
+	failure := r.Proven(checkAccountToken(ctx, r, start, account))
 	if !r.Traits.ActiveRoute || len(pods) == 0 {
 		return failure
 	}

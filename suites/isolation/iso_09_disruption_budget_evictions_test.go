@@ -137,6 +137,15 @@ func succeed(t *testing.T, client *fake.Clientset, successor *corev1.Pod) {
 	})
 }
 
+func restartSealed(ctx context.Context, e evictor) (*corev1.Pod, error) {
+	pod := standbyPod("old", true)
+	permit, err := (&fault.Env{Client: e.client}).Decide(ctx, fault.Disruption{Pods: []corev1.Pod{*pod}})
+	if err != nil {
+		return nil, err
+	}
+	return e.restartSealed(ctx, permit, pod)
+}
+
 func TestRestartSealed(t *testing.T) {
 	e, client := evictorOf(standbyPod("old", true))
 	succeed(t, client, standbyPod("new", false))
@@ -147,7 +156,7 @@ func TestRestartSealed(t *testing.T) {
 	}
 	defer journal.Close()
 	e.journal = journal
-	closed, err := e.restartSealed(t.Context(), standbyPod("old", true))
+	closed, err := restartSealed(t.Context(), e)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -173,18 +182,18 @@ func testRestartSealedThatDoesNotWork(t *testing.T) {
 	successor := standbyPod("new", true)
 	successor.Annotations = map[string]string{fault.HoldAnnotation: "an operator's"}
 	succeed(t, client, successor)
-	_, err := e.restartSealed(t.Context(), standbyPod("old", true))
+	_, err := restartSealed(t.Context(), e)
 	expectError(t, "unsealed at once", err, "unsealed despite the hold")
 
 	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 	defer cancel()
 	e, client = evictorOf(standbyPod("old", true))
 	client.PrependReactor("delete", "pods", func(kubetesting.Action) (bool, runtime.Object, error) { return true, nil, nil })
-	_, err = e.restartSealed(ctx, standbyPod("old", true))
+	_, err = restartSealed(ctx, e)
 	expectError(t, "never gone", err, "still terminating")
 
 	e, _ = evictorOf()
-	_, err = e.restartSealed(t.Context(), standbyPod("old", true))
+	_, err = restartSealed(t.Context(), e)
 	expectError(t, "gone before", err, "deleting pod vault/vault-1")
 }
 

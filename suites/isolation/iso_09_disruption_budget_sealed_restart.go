@@ -34,12 +34,12 @@ func (*sealedRestart) Obstacles() fault.Obstacle { return fault.NoUnseal }
 
 // Inject leaves no hold if it fails.
 func (s *sealedRestart) Inject(ctx context.Context) (_ fault.Injected, err error) {
-	env := &fault.Env{Client: s.client, Container: s.container, RunID: s.run}
-	if err := env.CheckReplacement(ctx, *s.pod); err != nil {
-		return nil, err
+	permit, err := s.r.Faults.Decide(ctx, fault.Disruption{Pods: []corev1.Pod{*s.pod}})
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", fault.ErrUnavailable, err)
 	}
 	s.stopRenewing = fault.RenewHold(ctx, s.client, s.hold(s.pod.Name), s.run)
-	s.replacement, err = s.restartSealed(ctx, s.pod)
+	s.replacement, err = s.restartSealed(ctx, permit, s.pod)
 	if err != nil {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
 		defer cancel()
@@ -64,12 +64,12 @@ func (s *sealedRestart) Recover(ctx context.Context) error {
 
 // restartSealed deletes a pod and sets a hold on its replacement so that it stays sealed. It returns the replacement
 // once its containers are running.
-func (e evictor) restartSealed(ctx context.Context, old *corev1.Pod) (*corev1.Pod, error) {
+func (e evictor) restartSealed(ctx context.Context, permit fault.Permit, old *corev1.Pod) (*corev1.Pod, error) {
 	if err := e.journal.Begin(e.hold(old.Name)); err != nil {
 		return nil, err
 	}
 	pods := e.client.CoreV1().Pods(e.namespace)
-	err := kube.RestartPod(ctx, e.client, old)
+	err := permit.Delete(ctx, old)
 	if err != nil {
 		return nil, fmt.Errorf("deleting pod %s/%s: %w", e.namespace, old.Name, err)
 	}

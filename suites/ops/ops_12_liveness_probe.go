@@ -50,7 +50,7 @@ var ops12 = conformance.Check{
 // with many leases, and on a slow disk.
 const minProbeTolerance = 10 * time.Second
 
-var probeKillsVault = conformance.Cause{ID: "probe-kills-vault", Legacy: true}
+var probeKillsVault = conformance.Cause{ID: "probe-kills-vault", Blocks: conformance.BlocksIfPending, Legacy: true}
 
 var _ = conformance.Assert(ops12, conformance.Conformance, func(ctx ginkgo.SpecContext, _ Gomega, r *conformance.Case) error {
 	failure, hidden := checkProbes(ctx, r)

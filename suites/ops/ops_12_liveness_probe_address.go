@@ -20,7 +20,7 @@ import (
 )
 
 var probeMissesVault = conformance.Cause{
-	ID: "probe-cannot-connect", Risk: conformance.RiskOutage,
+	ID: "probe-cannot-connect", Risk: conformance.RiskOutage, Blocks: conformance.BlocksRestarts,
 	Problem: "A probe cannot connect to Vault",
 	Fix:     "Give the probe the port and the scheme of a listener that it can reach.",
 }

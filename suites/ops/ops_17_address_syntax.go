@@ -32,7 +32,7 @@ var ops17 = conformance.Check{
 	},
 }
 
-var invalidAddress = conformance.Cause{ID: "invalid-address", Legacy: true}
+var invalidAddress = conformance.Cause{ID: "invalid-address", Blocks: conformance.BlocksIfPending, Legacy: true}
 
 var _ = conformance.Assert(ops17, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	start := conformance.Observe(nextstart.Read(ctx, r.Target))

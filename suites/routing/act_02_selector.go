@@ -5,18 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/target"
 )
-
-// runtimeLabel matches the labels that Vault or Kubernetes adds to a running pod.
-var runtimeLabel = regexp.MustCompile(
-	`^((vault|openbao)-(active|initialized|sealed|perf-standby|version)|(controller-revision|pod-template)-hash|topology\.kubernetes\.io/.*)$`)
 
 // checkSelectors reports a Service that is meant for Vault's clients, but selects a label that no Vault pod has.
 func checkSelectors(ctx context.Context, r *conformance.Case) error {
@@ -53,7 +49,7 @@ func checkSelectors(ctx context.Context, r *conformance.Case) error {
 func unmatchedLabel(selector map[string]string, pods []corev1.Pod, activeLabel string) string {
 	for _, key := range slices.Sorted(maps.Keys(selector)) {
 		has := func(pod corev1.Pod) bool { return pod.Labels[key] == selector[key] }
-		if key != activeLabel && !runtimeLabel.MatchString(key) && !slices.ContainsFunc(pods, has) {
+		if key != activeLabel && !target.IsRuntimeLabel(key) && !slices.ContainsFunc(pods, has) {
 			return key
 		}
 	}

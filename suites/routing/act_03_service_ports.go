@@ -22,12 +22,12 @@ import (
 
 var (
 	wrongTargetPort = conformance.Cause{
-		ID: "wrong-target-port", Risk: conformance.RiskOutage,
+		ID: "wrong-target-port", Risk: conformance.RiskOutage, Blocks: conformance.BlocksIfPending,
 		Problem: "A Service does not lead to Vault's API port",
 		Fix:     "Set targetPort to the port of Vault's listener, or to its name in the pod template.",
 	}
 	selectsNoPod = conformance.Cause{
-		ID: "selector-matches-no-pod", Risk: conformance.RiskOutage,
+		ID: "selector-matches-no-pod", Risk: conformance.RiskOutage, Blocks: conformance.BlocksIfPending,
 		Problem: "The active Service can never have an endpoint",
 		Fix:     `Select only labels of the pod template, and the active label with the value "true".`,
 	}

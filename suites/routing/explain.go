@@ -10,7 +10,7 @@ import (
 // The findings that have another title than their check.
 var (
 	_ = conformance.Explain(act01, labelNeverSet)
-	_ = conformance.Explain(act02, serviceMissing, selectsOtherPods)
+	_ = conformance.Explain(act02, serviceMissing, selectsNoPod, selectsOtherPods)
 	_ = conformance.Explain(act03, readiness.SealedIsReady, serviceMissing, peersNotPublished,
 		wrongTargetPort, selectsNoPod, selectsOtherPods, wrongBackendPort)
 	_ = conformance.Explain(act03, nextstart.ClientCauses...)

@@ -93,8 +93,11 @@ func RollingRestart(now faulttest.State) (fault.Fault, error) {
 	f.Do = func(ctx context.Context) (string, error) {
 		ctx, cancel := context.WithTimeout(ctx, time.Duration(len(pods))*trial.HealthyTimeout)
 		defer cancel()
-		for _, pod := range pods {
-			deleted, err := (&fault.PodDelete{Env: now.Faults, Pod: pod}).Inject(ctx)
+		for i, pod := range pods {
+			deleted, err := (&fault.PodDelete{Env: now.Faults, Pod: pod, InTurn: true}).Inject(ctx)
+			if errors.Is(err, fault.ErrUnavailable) && !errors.Is(err, fault.ErrStopped) && i > 0 {
+				err = errors.New(err.Error()) // ErrUnavailable would claim that nothing was changed
+			}
 			if err == nil {
 				f.podDeleted()
 				_, err = fault.AwaitWitness(ctx, deleted)

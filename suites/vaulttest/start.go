@@ -123,7 +123,8 @@ func (v *Vault) setUp(ctx context.Context) (err error) {
 	v.env, err = environment.New(environment.Options{
 		Images: images.Auto, VaultVersion: o.VaultVersion, Seal: o.Seal, Registry: o.Registry, Artifacts: v.run.Artifacts,
 		Kubeconfig: o.Kubeconfig, Context: o.Context, LeaveMachine: !o.SetUpMachine,
-		Log: out.Logger(), Progress: out.Progress(), Notices: out.Notices(), Phases: out, Startup: lint.Startup{},
+		Log: out.Logger(), Progress: out.Progress(), Notices: out.Notices(), Phases: out,
+		Startup: lint.Startup{}, Gates: conformance.LintGates,
 	})
 	if err != nil {
 		return err

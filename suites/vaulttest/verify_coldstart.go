@@ -187,6 +187,7 @@ func (v *Vault) resetBackoff(t T, take sampler, apps []*App) {
 
 // restartPod recreates a pod itself if it has no controller.
 func restartPod(ctx context.Context, client kubernetes.Interface, pod *corev1.Pod) error {
+	//lint:ignore disruption the pod belongs to the application under test
 	err := kube.IgnoreReplaced(kube.RestartPod(ctx, client, pod, kube.GracePeriod(1)))
 	if err != nil || metav1.GetControllerOf(pod) != nil {
 		return err

@@ -102,6 +102,12 @@ rules:
   - apiGroups: [""]
     resources: ["resourcequotas"]
     verbs: ["list"]
+  - apiGroups: ["apps"]
+    resources: ["controllerrevisions"]
+    verbs: ["get"]
+  - apiGroups: ["networking.k8s.io"]
+    resources: ["networkpolicies"]
+    verbs: ["list"]
   # Check how many more pods a drain could evict while one is unavailable.
   - apiGroups: ["policy"]
     resources: ["poddisruptionbudgets"]

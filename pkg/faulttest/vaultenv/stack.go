@@ -12,6 +12,7 @@ import (
 	"sigs.k8s.io/e2e-framework/pkg/env"
 	"sigs.k8s.io/e2e-framework/pkg/envconf"
 
+	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/stack"
 )
@@ -27,6 +28,9 @@ type createdContextKey string
 // NOTE: the pods need a reachable key store. Setup of package suites/vaulttest creates a kind cluster with one.
 func DeployStack(opts stack.Options) env.Func {
 	namespace := cmp.Or(opts.Namespace, stack.DefaultNamespace)
+	if opts.Gates == nil {
+		opts.Gates = conformance.LintGates
+	}
 	return func(ctx context.Context, cfg *envconf.Config) (context.Context, error) {
 		client, err := cfg.NewClient()
 		if err != nil {

@@ -12,8 +12,6 @@ import (
 // Observer applies the checks to the faults of a library test, as a run does to its own. It records the
 // evidence for the promises from its start.
 type Observer interface {
-	// Gates returns why a restarted pod would not recover.
-	Gates(context.Context) error
 	// Sampling announces the prober that samples the pods, or nil, and returns the log for its own watch of the labels and
 	// the endpoints.
 	Sampling(*probe.Prober) *timeline.Log

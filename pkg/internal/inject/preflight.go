@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
@@ -45,7 +44,6 @@ func (t *Trial) preflight(ctx context.Context, o *Outcome) error {
 		return fmt.Errorf("%w: it could leave Vault sealed: %w", fault.ErrUnavailable, err)
 	}
 	t.Fenced = t.Traits.Fence
-	gates := sync.OnceValue(func() error { return t.Gates(ctx) })
 	var earliest time.Time // excludes a discarded attempt from the baseline
 	admit := func() (waited bool, err error) {
 		if t.Admit != nil {
@@ -70,10 +68,6 @@ func (t *Trial) preflight(ctx context.Context, o *Outcome) error {
 		}
 		o.Span.Start = timeline.Later(stableSince(t.Log.Since(now), now), earliest)
 		t.step("verifying that Vault serves the load and can recover")
-		// The gates take seconds, so they run during the baseline.
-		if err := gates(); err != nil {
-			return err
-		}
 		if err := t.flowUntil(ctx, o.Span.Start.Add(Baseline+t.Jitter)); err != nil {
 			return NotReadyError{err}
 		}
@@ -82,6 +76,9 @@ func (t *Trial) preflight(ctx context.Context, o *Outcome) error {
 			return err
 		} else if waited {
 			continue
+		}
+		if err := t.decide(ctx); err != nil {
+			return err
 		}
 		earliest = time.Now()
 		why := checkStable(t.Log.Since(o.Span.Start), probe.Span{Start: o.Span.Start, Fault: earliest}, o.Active)

@@ -1,10 +1,16 @@
 package inject
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
+
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/internal/datasafe"
@@ -20,6 +26,8 @@ type Sequence struct {
 	Fault fault.Fault
 	// Env, if set, records which pods the fault may delete, for a run that unseals them.
 	Env *fault.Env
+	// Decider, if set, decides whether the fault may be injected.
+	Decider *fault.Env
 	// Guard, if set, refuses or undoes the fault when a stop condition is met.
 	Guard *Guard
 	// Log receives the promises that the fault suspends and, if it has an ID, each state that it reaches.
@@ -44,9 +52,44 @@ type Sequence struct {
 	busy *sync.Mutex
 }
 
-// Start injects the fault. If it succeeds, the caller must register Undo as a cleanup. If the guard refuses the fault,
-// At remains zero.
-func (s *Sequence) Start(ctx context.Context) (err error) {
+// Start injects the fault. If it succeeds, the caller must register Undo as a cleanup. If the decision or the guard
+// refuses the fault, At remains zero.
+func (s *Sequence) Start(ctx context.Context) error {
+	if err := s.decide(ctx); err != nil {
+		return err
+	}
+	return s.start(ctx)
+}
+
+// decide returns fault.ErrUnavailable if the fault is not safe. Any fault can make Kubernetes replace any pod, for
+// example through a liveness probe.
+func (s *Sequence) decide(ctx context.Context) (err error) {
+	if s.Decider == nil {
+		return nil
+	}
+	var all []corev1.Pod
+	if s.Decider.Target != nil {
+		all, err = s.Decider.Target.Pods(ctx)
+	}
+	if err != nil {
+		return NotReadyError{err}
+	}
+	d := fault.Disruption{Others: all, KeepsPods: true, InTurn: true}
+	if _, inSteps := s.Fault.(stepwise); !inSteps {
+		terminates := datasafe.MayTerminate(s.Fault)
+		d.Pods = slices.DeleteFunc(slices.Clone(all), func(p corev1.Pod) bool { return !terminates(p) })
+	}
+	_, err = s.Decider.Decide(ctx, d)
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, fault.ErrStopped), errors.Is(err, fault.ErrUnsettled), ctx.Err() != nil:
+		return NotReadyError{cmp.Or(s.Guard.Check(ctx), err)}
+	}
+	return fmt.Errorf("%w: %w", fault.ErrUnavailable, err)
+}
+
+func (s *Sequence) start(ctx context.Context) (err error) {
 	end, err := s.Guard.Begin(ctx, s.Fault)
 	if err != nil {
 		return NotReadyError{err}
@@ -57,8 +100,13 @@ func (s *Sequence) Start(ctx context.Context) (err error) {
 	}
 	pods, _ := fault.PodsOf(s.Fault)
 	resume := Suspend(s.Log, s.Fault.Kind(), obstacles, pods...)
+	over := func() {}
+	if _, inSteps := s.Fault.(stepwise); s.Decider != nil && !inSteps { // each step is decided as a fault of its own
+		over = s.Decider.InEffect()
+	}
 	s.resume = func() {
 		resume()
+		over()
 		end()
 	}
 	s.reach("injecting")

@@ -36,8 +36,6 @@ type Trial struct {
 	Jitter      time.Duration
 	OwnBaseline bool
 
-	// Gates returns why a restarted pod would not recover.
-	Gates func(context.Context) error
 	// Ready waits until Vault is healthy before the fault, and Recovered after it.
 	Ready     func(context.Context) ([]target.PodState, error)
 	Recovered func(context.Context) error
@@ -89,7 +87,7 @@ func (t *Trial) Run(ctx context.Context) (o Outcome, err error) {
 		return o, err
 	}
 	t.step("injecting " + t.Fault.Kind() + " of " + t.Fault.Target())
-	if err := t.Start(ctx); err != nil {
+	if err := t.start(ctx); err != nil {
 		return o, err
 	}
 	t.Injected()

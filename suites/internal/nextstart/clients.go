@@ -102,7 +102,11 @@ func (s *Start) CheckClients(ctx context.Context, t *target.Target, traits targe
 		}
 		switch {
 		case err != nil && certain:
-			r.failFor(cannotConnect.Of(client.Object), Settings, client.Object, "%v, so every request fails", err)
+			cause := cannotConnect.Of(client.Object)
+			if client.Local && client.Port != 0 { // a probe, a hook or a sidecar of the pod itself
+				cause.Blocks = conformance.BlocksIfPending
+			}
+			r.failFor(cause, Settings, client.Object, "%v, so every request fails", err)
 		case err != nil:
 			r.Warn("%s: %v, so its requests fail unless a setting elsewhere corrects that", client.Object, err)
 		case client.snapshots && !to.active && s.workload.replicas > 1 && client.ServerName == client.Host && strings.HasPrefix(redirect, "https://"+podIP):

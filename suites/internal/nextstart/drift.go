@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
@@ -16,10 +17,22 @@ import (
 // maxDifferences limits the settings that one warning lists.
 const maxDifferences = 10
 
+// harmlessSetting matches the settings with which Vault starts and serves, as long as their values are valid.
+var harmlessSetting = regexp.MustCompile(`^(ui|log_(level|format)|(default|max)_lease_ttl|storage "raft"\.performance_multiplier)$`)
+
 // checkDrift warns about the changes that take effect at the next start and are not known to break it.
 func (s *Start) checkDrift(r *Report, config podspec.Config, next stanzas, live *Running) {
 	// The pod that started first has missed the most changes.
 	oldest := slices.MinFunc(live.responding(), func(a, b *running) int { return a.started().Compare(b.started()) })
+	newest := slices.MaxFunc(live.responding(), func(a, b *running) int { return a.started().Compare(b.started()) })
+	untested := newest == oldest || !s.upToDate(newest.pod)
+	for _, content := range s.Contents {
+		untested = untested || content.Changed.After(newest.started())
+	}
+	warn := r.Warn
+	if untested {
+		warn = func(format string, args ...any) { r.WarnOf(conformance.UntestedChange, format, args...) }
+	}
 	var changed []podspec.File
 	for _, f := range config.Files {
 		if at := s.Contents[f.Source].Changed; !at.IsZero() && at.After(oldest.started()) {
@@ -28,18 +41,26 @@ func (s *Start) checkDrift(r *Report, config podspec.Config, next stanzas, live 
 	}
 	switch {
 	case oldest.hasConfig() && next.incomplete == nil && (len(changed) > 0 || !s.upToDate(oldest.pod)):
-		if found := differences(flatten(oldest.config), flatten(next)); len(found) > 0 {
-			r.Warn("the next start changes settings that pod %s runs with: %s", oldest.pod.Name, strings.Join(found, "; "))
+		const text = "the next start changes settings that pod %s runs with: %s"
+		before, after := flatten(oldest.config), flatten(next)
+		found := differences(before, after)
+		isHarmless := func(name, _ string) bool { return harmlessSetting.MatchString(name) }
+		maps.DeleteFunc(before, isHarmless)
+		maps.DeleteFunc(after, isHarmless)
+		if len(differences(before, after)) > 0 {
+			warn(text, oldest.pod.Name, strings.Join(found, "; "))
+		} else if len(found) > 0 {
+			r.Warn(text, oldest.pod.Name, strings.Join(found, "; "))
 		}
 	case len(changed) > 0:
-		r.Warn("%s was modified at %s, after pod %s started; the pod has no readable copy of its configuration, so only the settings that Vault reports were compared",
+		warn("%s was modified at %s, after pod %s started; the pod has no readable copy of its configuration, so only the settings that Vault reports were compared",
 			changed[0].Source, s.Contents[changed[0].Source].Changed.UTC().Format(time.RFC3339), oldest.pod.Name)
 	}
-	s.checkVariableDrift(r, oldest)
+	s.checkVariableDrift(r, oldest, warn)
 }
 
 // checkVariableDrift names the variables from Secrets and ConfigMaps that have changed, without their values.
-func (s *Start) checkVariableDrift(r *Report, current *running) {
+func (s *Start) checkVariableDrift(r *Report, current *running, warn func(string, ...any)) {
 	latest := map[string]podspec.Variable{}
 	for _, v := range s.Variables(s.Vault()) {
 		latest[v.Name] = v
@@ -52,7 +73,7 @@ func (s *Start) checkVariableDrift(r *Report, current *running) {
 		case v.Err != nil:
 			r.skip(Settings, "the variables", v.Err)
 		case observed && before != v.Value:
-			r.Warn("%s has changed since pod %s started; confirm that the new value works before a pod restarts", v.Origin(), current.pod.Name)
+			warn("%s has changed since pod %s started; confirm that the new value works before a pod restarts", v.Origin(), current.pod.Name)
 		case !observed && s.Contents[v.Source].Changed.After(current.started()):
 			r.skip(Settings, "the variables from "+v.Source.String(), errors.New("it was modified after pod "+current.pod.Name+" started, and the running values require pods/exec"))
 		}

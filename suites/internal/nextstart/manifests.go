@@ -37,7 +37,10 @@ func ReadManifests(ctx context.Context, t *target.Target) (*Start, error) {
 		if o.Kind == podspec.ConfigMap && content.Err == nil && !s.UsedByVault()[o] { // it may have a sidecar's script
 			content = podspec.Get(ctx, t.Client, o)
 		}
-		s.Contents[o] = orAbsent(ctx, t, o, content)
+		if t.LiveTemplate() == nil {
+			content = orAbsent(ctx, t, o, content)
+		}
+		s.Contents[o] = content
 	}
 	return s, nil
 }

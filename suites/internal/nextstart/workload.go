@@ -44,7 +44,7 @@ func readWorkload(ctx context.Context, t *target.Target) (workload, error) {
 		if err != nil {
 			return w, fmt.Errorf("reading Deployment %s/%s: %w", t.Namespace, t.Deployment, err)
 		}
-		w.kind, w.ObjectMeta, w.template = "Deployment", deployment.ObjectMeta, deployment.Spec.Template
+		w.kind, w.ObjectMeta, w.template = "Deployment", deployment.ObjectMeta, *cmp.Or(t.LiveTemplate(), &deployment.Spec.Template)
 		return w, nil
 	}
 	set, err := t.Client.AppsV1().StatefulSets(t.Namespace).Get(ctx, t.StatefulSet, metav1.GetOptions{})
@@ -52,6 +52,7 @@ func readWorkload(ctx context.Context, t *target.Target) (workload, error) {
 		return w, fmt.Errorf("reading StatefulSet %s/%s: %w", t.Namespace, t.StatefulSet, err)
 	}
 	w.ObjectMeta, w.template, w.claims = set.ObjectMeta, set.Spec.Template, set.Spec.VolumeClaimTemplates
+	w.template = *cmp.Or(t.LiveTemplate(), &w.template)
 	w.service, w.revision = set.Spec.ServiceName, set.Status.UpdateRevision
 	w.onDelete = set.Spec.UpdateStrategy.Type == appsv1.OnDeleteStatefulSetStrategyType
 	w.parallel = set.Spec.PodManagementPolicy == appsv1.ParallelPodManagement

@@ -163,10 +163,11 @@ func OfNextStart(check func(context.Context, Next) nextstart.Report) func(contex
 	return func(ctx context.Context, r *conformance.Case) error {
 		return static.OfConfig(func(r *conformance.Case, start *nextstart.Start) error {
 			found := check(ctx, WithoutPods(ctx, r, start))
-			found.Gaps = nil
+			live := r.Target.LiveTemplate() != nil
+			found.Gaps = slices.DeleteFunc(found.Gaps, func(g assess.Gap) bool { return !live || g.Err == nil })
 			found.Warnings = slices.DeleteFunc(found.Warnings, func(w string) bool { return slices.Contains(found.Unverified, w) })
 			found.Defects = slices.DeleteFunc(found.Defects, func(d assess.Defect) bool {
-				return d.Topic == nextstart.ServiceAccount || d.Topic == nextstart.Volumes // they may be created elsewhere
+				return !live && (d.Topic == nextstart.ServiceAccount || d.Topic == nextstart.Volumes) // they may be created elsewhere
 			})
 			return found.RecordAll(r)
 		})(ctx, r)

@@ -1,7 +1,6 @@
 package standby
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,7 +11,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/kube"
-	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/trial"
 )
@@ -53,15 +51,14 @@ func replaceSealed(ctx context.Context, t *target.Target, faults *fault.Env, pod
 		if s.Pod.UID != pod.UID || s.Err != nil || !s.Initialized || !s.Sealed {
 			continue
 		}
-		err := cmp.Or(podspec.CheckReplacement(ctx, t.Client, t.Container, s.Pod),
-			podspec.CheckScheduling(ctx, t.Client, t.Container, nil, s.Pod))
+		permit, err := faults.Decide(ctx, fault.Disruption{Pods: []corev1.Pod{s.Pod}, Repair: true})
 		if err != nil {
 			return fmt.Errorf("pod %s is still sealed and was not replaced, so unseal it manually: %w", pod.Name, err)
 		}
 		if err := faults.RecordDeletion(ctx, func(p corev1.Pod) bool { return p.UID == pod.UID }); err != nil {
 			return err
 		}
-		if err := kube.RestartPod(ctx, t.Client, &s.Pod); kube.IgnoreReplaced(err) != nil {
+		if err := permit.Delete(ctx, &s.Pod); kube.IgnoreReplaced(err) != nil {
 			return fmt.Errorf("deleting pod %s, which is still sealed: %w", pod.Name, err)
 		}
 	}

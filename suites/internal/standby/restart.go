@@ -13,7 +13,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/pkg/timeline"
 	"github.com/vaultproof/vaultproof/pkg/trial"
 )
 
@@ -141,17 +140,4 @@ func beResolved() OmegaMatcher {
 		}
 		return obstacle
 	})
-}
-
-// raftDialTimeout is how long the leader waits for a connection to the address of a deleted pod.
-const raftDialTimeout = 10 * time.Second
-
-// awaitRedial waits until the Raft leader has given up the old address of a replaced pod. Until then the new pod reports
-// a healthy connection but does not count for the quorum, so the next restart would depose the leader. No status of an
-// idle Vault shows this. The sidecar of the hardened stack delays its pod's readiness instead.
-func awaitRedial(ctx context.Context, r *conformance.Case) error {
-	if !r.Traits.Raft() || r.Target.SidecarContainer != "" {
-		return nil
-	}
-	return r.ObservationError(timeline.Sleep(ctx, raftDialTimeout))
 }

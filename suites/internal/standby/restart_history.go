@@ -58,9 +58,6 @@ func RestartCounted(ctx context.Context, r *conformance.Case, pod corev1.Pod) (R
 		return one, err
 	}
 	one.Took = time.Since(began)
-	if err := awaitRedial(ctx, r); err != nil {
-		return one, err
-	}
 	if one.Leads, one.LeadsSince, err = active(ctx, r); err != nil {
 		return one, err
 	}

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
 func TestAwait(t *testing.T) {
@@ -47,16 +46,5 @@ func TestNotRecoveredError(t *testing.T) {
 	}
 	if err := notRecoveredError("vault-2", time.Second, errCrashLoop, ""); strings.Contains(err.Error(), "(") {
 		t.Errorf("without a reason: %q", err)
-	}
-}
-
-func TestNextRestartWaitsForTheRaftLeader(t *testing.T) {
-	for storage, want := range map[string]time.Duration{"raft": 10 * time.Second, "consul": 0} {
-		synctest.Test(t, func(t *testing.T) {
-			r, began := &conformance.Case{Target: &target.Target{}, Traits: target.Traits{Storage: storage}}, time.Now()
-			if err := awaitRedial(t.Context(), r); err != nil || time.Since(began) != want {
-				t.Errorf("%s: waited %s (%v), want %s", storage, time.Since(began), err, want)
-			}
-		})
 	}
 }

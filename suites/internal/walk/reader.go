@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"time"
 
 	"github.com/hashicorp/vault/api"
 
@@ -19,6 +20,8 @@ const (
 	readerName = "vaultproof-reader"
 	// readerTTL limits the reader's token if the run is killed before it revokes the token.
 	readerTTL = "1h"
+	// readerUse is how long new requests get the same token. The gates use it for the entire run.
+	readerUse = 30 * time.Minute
 )
 
 // Read calls do with a rate-limited client of the active pod that can read Vault's configuration. The client uses a
@@ -30,7 +33,9 @@ func Read(ctx context.Context, r *conformance.Case, do func(*api.Client) error) 
 
 // ReadOn is like [Read] for a specific pod. An empty name means the active pod.
 func ReadOn(ctx context.Context, r *conformance.Case, pod string, do func(*api.Client) error) error {
-	token, err := conformance.Share(ctx, r, readerName, func(ctx context.Context) (string, error) { return readerToken(ctx, r) })
+	token, err := conformance.Keep(ctx, r, readerName, readerUse, func(ctx context.Context) (string, error) {
+		return readerToken(ctx, r)
+	})
 	if err != nil {
 		return err
 	}

@@ -25,6 +25,7 @@ const queryTimeout = 5 * time.Second
 // live implements vault for a real cluster.
 type live struct {
 	*target.Target
+	gate  *restartGate
 	raft  bool
 	given revisions
 	// votersUnknown is why the Raft voters cannot be read, or nil if they can.
@@ -121,7 +122,7 @@ func waiting(pod *corev1.Pod, container string) string {
 }
 
 func (l *live) replace(ctx context.Context, m member) error {
-	err := kube.RestartPod(ctx, l.Client, &metav1.ObjectMeta{Namespace: l.Namespace, Name: m.name, UID: types.UID(m.uid)})
+	err := l.gate.permit.Delete(ctx, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: l.Namespace, Name: m.name, UID: types.UID(m.uid)}})
 	if kube.IgnoreReplaced(err) != nil {
 		return fmt.Errorf("deleting pod %s/%s: %w", l.Namespace, m.name, err)
 	}

@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/client-go/kubernetes/fake"
 
+	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -34,7 +35,7 @@ func TestCordonStopsAnUpgradeBetweenPods(t *testing.T) {
 			})
 			s, r, _ := three(0)
 			vault := &target.Target{Client: client, Namespace: "vault", Container: "vault", Selector: labels.Everything()}
-			r.gate = &restartGate{vault: vault, image: r.image}
+			r.gate = &restartGate{faults: &fault.Env{Client: client, Container: "vault", Upgrading: true}, pods: vault.Pods, image: r.image}
 			r.step = func(Step) {
 				node.Spec.Unschedulable = true
 				if _, err := client.CoreV1().Nodes().Update(t.Context(), node, metav1.UpdateOptions{}); err != nil {

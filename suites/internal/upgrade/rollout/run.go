@@ -15,6 +15,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/faulttest"
+	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/shell"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
@@ -224,12 +225,18 @@ func prepare(ctx context.Context, v *faulttest.Vault, r *Result, s *set, opts Op
 	if err := u.requireDurableData(ctx, traits); err != nil {
 		return nil, err
 	}
-	u.roller.gate = &restartGate{vault: v.Target, traits: traits, image: s.next}
-	if err := u.roller.gate.check(ctx, members, nil); err != nil {
+	l.gate, err = newRestartGate(v.Target, s.next)
+	if err != nil {
 		return nil, err
 	}
-	if denied := u.roller.gate.denied; denied != nil {
-		r.Notes = append(r.Notes, upgrade.Why(denied))
+	u.roller.gate = l.gate
+	acceptsStart := func(a report.Acceptance) bool { return a.Check == upgrade.NextStartID }
+	overridden, err := l.gate.checkBeforeStart(ctx, members, opts.Force || slices.ContainsFunc(r.Check.Report().Accepted, acceptsStart))
+	if err != nil {
+		return nil, err
+	}
+	if overridden != nil {
+		r.Overridden = append(r.Overridden, upgrade.Why(overridden))
 	}
 	u.old, u.before = members[at].image, members
 	if s.readOnly {

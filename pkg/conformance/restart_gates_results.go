@@ -1,0 +1,90 @@
+package conformance
+
+import (
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/vaultproof/vaultproof/pkg/report"
+)
+
+// blockedBy returns why a result blocks a disruption, or nil if it passed or the user accepts the risk. An acceptance
+// may have been written for a dangerous finding, so it does not cover a timeout that hides the finding.
+func (s *session) blockedBy(gate report.Check, harmless bool) error {
+	acceptable := harmless || gate.Denied
+	switch {
+	case gate.Status == report.Passed && s.outsideRun:
+		s.store(gate)
+		return nil
+	case gate.Status == report.Passed, gate.Inapplicable:
+		return nil
+	case gate.Denied && s.outsideRun: // a test has no accepted findings
+		s.warnOfDenied(gate)
+		return nil
+	case acceptable && s.accepts(gate) && gate.Status == report.Failed:
+		s.storeGate(gate)
+		return nil
+	case acceptable && s.accepts(gate):
+		s.remark("Restarts were permitted without the evidence of " + gate.ID + ", which is accepted: " + gate.Reason)
+		return nil
+	}
+	s.storeGate(gate)
+	if s.outsideRun {
+		return fmt.Errorf("Vault might not recover (restart gate %s %s): %s%s", gate.ID, gate.Status, s.printable(gate.Reason), fixOf(gate))
+	}
+	reason := gate.ID + " failed, so " + s.notDisrupted() + ": fix that finding first"
+	if gate.Status != report.Failed {
+		reason = gate.ID + " could not verify that a restart is safe, so " + s.notDisrupted() + ": fix the cause that it reports"
+	}
+	if acceptable {
+		reason += ", or accept it with --accepted"
+	}
+	return report.BlockedError{By: gate.ID, NotRun: true, Reason: reason}
+}
+
+func (s *session) notDisrupted() string {
+	if s.disrupted.Load() {
+		return "this run performs no further restarts or faults"
+	}
+	return "nothing was restarted and no fault was injected"
+}
+
+// fixOf returns the fix of a result's first finding, as a sentence that follows its reason.
+func fixOf(result report.Check) string {
+	results := []report.Check{result}
+	advise(results, Checks())
+	if findings := results[0].Findings; len(findings) > 0 && findings[0].Advice != nil && findings[0].Advice.Mend != "" {
+		return ". " + findings[0].Advice.Mend
+	}
+	return ""
+}
+
+// storeGate is like store, but adds new findings to an earlier failure, which may have been accepted.
+func (s *session) storeGate(gate report.Check) {
+	s.store(gate)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	stored := s.results[gate.ID]
+	for _, f := range gate.Findings {
+		if !slices.ContainsFunc(stored.Findings, func(other report.Finding) bool { return sameCause(f, other) }) {
+			stored.Findings = append(slices.Clip(stored.Findings), f)
+			stored.Reason += "; " + strings.Join(f.Observed, "; ")
+		}
+	}
+	s.results[gate.ID] = stored
+}
+
+// warnOfDenied reports once that a missing permission hides a gate, which must not stop the roles of earlier releases.
+func (s *session) warnOfDenied(gate report.Check) {
+	if _, repeated := s.deniedGates.LoadOrStore(gate.ID, true); !repeated {
+		slog.Warn("disrupting Vault without the evidence of a restart gate", "check", gate.ID, "reason", gate.Reason)
+		s.remark("Restarts were permitted without the evidence of " + gate.ID + ": " + gate.Reason)
+	}
+}
+
+// accepts reports whether a check's findings are accepted today.
+func (s *session) accepts(c report.Check) bool {
+	return (&report.Report{Ended: time.Now(), Accepted: s.accepted}).Accepts(c)
+}
