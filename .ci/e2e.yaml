@@ -113,6 +113,16 @@
     - {estimate: 3, run: TestShapes/chart-script-cronjob}
     - {estimate: 2, run: TestShapes/single-file}
 
+- name: refusals
+  purpose: A defect that only a restart would expose blocks that restart, also if it arises during the run.
+  measured: 5 min
+  timeout: 20
+  needs: cluster
+  package: ./suites/internal/e2e/refusals
+  cases:
+    - {estimate: 2, run: TestOnePod}
+    - {estimate: 3, run: TestThreePods}
+
 # It closes the cluster's egress, which the setup of the stack reopens.
 - name: manifests
   purpose: Rendered manifests reach nothing outside the cluster, and only a breaking change gets NO.

@@ -1,0 +1,119 @@
+//go:build e2e
+
+package refusals
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/vaultproof/vaultproof/fixtures/harness"
+	"github.com/vaultproof/vaultproof/suites/internal/e2e/expect"
+)
+
+func TestOnePod(t *testing.T) {
+	s := deploy(t, "refusals-one", 1)
+	t.Run("pending request", func(t *testing.T) { s.pendingRequest(t, "RES-14") })
+	t.Run("renamed port", func(t *testing.T) { s.renamedPort(t, "RES-14", "vault") })
+	t.Run("unknown change", s.unknownChange)
+	// This one is last, because the PVC cannot be kept.
+	t.Run("deleted PVC", s.deletedClaim)
+}
+
+func TestThreePods(t *testing.T) {
+	s := deploy(t, "refusals-three", 3)
+	t.Run("pending request", func(t *testing.T) { s.pendingRequest(t, "REH-01,RES-01") })
+	t.Run("renamed port", func(t *testing.T) { s.renamedPort(t, "REH-01,RES-01", "vault-active") })
+	t.Run("policy without the API server", s.policyWithoutAPIServer)
+	t.Run("no false refusal", s.noFalseRefusal)
+}
+
+func (s *site) pendingRequest(t *testing.T, checks string) {
+	s.editTemplate(t, func(template *corev1.PodTemplateSpec) {
+		template.Spec.Containers[0].Resources.Requests = corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("4000")}
+	})
+	s.requireRefusal(t, checks, "pod vault-0", "requests 4k", "correct the pod template")
+}
+
+func (s *site) renamedPort(t *testing.T, checks, service string) {
+	s.selectPortByName(t, service)
+	s.editTemplate(t, func(template *corev1.PodTemplateSpec) { template.Spec.Containers[0].Ports[0].Name = "api" })
+	s.requireRefusal(t, checks, "ACT-03", service, "Set targetPort")
+}
+
+// unknownChange adds something that no check can judge.
+func (s *site) unknownChange(t *testing.T) {
+	s.editTemplate(t, addInitContainer)
+	s.requireRefusal(t, "RES-14", "initContainers", "revert the pod template")
+}
+
+func addInitContainer(template *corev1.PodTemplateSpec) {
+	template.Spec.InitContainers = append(template.Spec.InitContainers, corev1.Container{
+		Name: "prepare", Image: template.Spec.Containers[0].Image, Command: []string{"vault", "version"},
+	})
+}
+
+// deletedClaim deletes the PVC between two trials. The first trial also shows that a harmless change blocks nothing.
+func (s *site) deletedClaim(t *testing.T) {
+	s.editTemplate(t, func(template *corev1.PodTemplateSpec) {
+		template.Annotations = map[string]string{"example.com/team": "platform"}
+	})
+	pods := s.client.CoreV1().Pods(s.Namespace())
+	first, err := pods.Get(t.Context(), "vault-0", metav1.GetOptions{})
+	harness.Must(t, err)
+	run, artifacts := s.failover(t, "RES-14", "--trials", "2")
+	run.Start()
+	harness.Must(t, harness.Poll(t.Context(), 200*time.Millisecond, 3*time.Minute, func(ctx context.Context) error {
+		pod, err := pods.Get(ctx, "vault-0", metav1.GetOptions{})
+		if err == nil && (pod.UID == first.UID || pod.Status.Phase != corev1.PodRunning) {
+			return errors.New("the first trial has not replaced the pod")
+		}
+		return err
+	}))
+	before, err := s.Restarts(t.Context())
+	harness.Must(t, err)
+	harness.Must(t, s.client.CoreV1().PersistentVolumeClaims(s.Namespace()).Delete(t.Context(), "data-vault-0", metav1.DeleteOptions{}))
+
+	got := run.Wait().Report(artifacts)
+	requireOutput(t, run, "data-vault-0", "Retain")
+	if len(got.Faults) != 1 {
+		t.Errorf("the run injected %d faults, want only the first", len(got.Faults))
+	}
+	s.requireNoRestartSince(t, before)
+}
+
+// policyWithoutAPIServer permits only DNS and the traffic to other pods. Vault's open connections keep working.
+func (s *site) policyWithoutAPIServer(t *testing.T) {
+	policies := s.client.NetworkingV1().NetworkPolicies(s.Namespace())
+	policy := &networkingv1.NetworkPolicy{
+		ObjectMeta: metav1.ObjectMeta{Name: "only-pods"},
+		Spec: networkingv1.NetworkPolicySpec{
+			PolicyTypes: []networkingv1.PolicyType{networkingv1.PolicyTypeEgress},
+			Egress: []networkingv1.NetworkPolicyEgressRule{{
+				To: []networkingv1.NetworkPolicyPeer{{NamespaceSelector: &metav1.LabelSelector{}}},
+			}},
+		},
+	}
+	_, err := policies.Create(t.Context(), policy, metav1.CreateOptions{})
+	harness.Must(t, err)
+	harness.Cleanup(t, func(ctx context.Context) error { return policies.Delete(ctx, policy.Name, metav1.DeleteOptions{}) })
+	s.requireRefusal(t, "REH-01,RES-01", "ISO-06", "API server", "Add a rule")
+}
+
+// noFalseRefusal has the change that blocks a single pod. With three pods, the restart of a standby tests it.
+func (s *site) noFalseRefusal(t *testing.T) {
+	s.editTemplate(t, addInitContainer)
+	run, artifacts := s.failover(t, "REH-01,RES-01", "--trials", "1")
+	got := run.Run().Report(artifacts)
+	harness.Must(t, expect.Verify(got, expect.Passes("REH-01"), expect.Passes("RES-01")))
+	if strings.Contains(run.Output(), "without the evidence") {
+		t.Error("the documented roles lack a permission that the decision needs")
+	}
+}
