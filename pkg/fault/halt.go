@@ -21,7 +21,7 @@ var ErrStopped = errors.New("the run stopped")
 // the other stop conditions, that is a finding.
 var ErrOtherPodFailed = errors.New("another pod failed")
 
-// ErrPodLost accompanies ErrStopped if another actor deleted or evicted a Vault pod, or if its node failed.
+// ErrPodLost accompanies ErrStopped if another actor deleted or evicted a Vault pod, or if its node or network failed.
 var ErrPodLost = errors.New("Vault lost a pod")
 
 // HaltNote tells an operator how to halt the runs on a Vault. kubectl is that command with the flags that select the

@@ -1,6 +1,7 @@
 package inject
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -45,6 +46,7 @@ type Guard struct {
 
 	effects  effects
 	tolerant atomic.Bool
+	links    linkWatch
 
 	evaluating sync.Mutex
 	pods       podWatch  // guarded by evaluating
@@ -55,6 +57,7 @@ type Guard struct {
 func StartGuard(ctx context.Context, opts GuardOptions) *Guard {
 	g := &Guard{opts: opts}
 	g.pods = podWatch{vault: opts.Vault, log: opts.Log, effects: &g.effects, seals: map[string]timeline.Event{}}
+	g.links = linkWatch{pods: &g.pods, turn: make(chan struct{}, 1), worked: map[link]bool{}}
 	g.stopped, g.stop = context.WithCancelCause(context.Background())
 	opts.Env.OnRestart = g.effects.announce
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
@@ -62,6 +65,13 @@ func StartGuard(ctx context.Context, opts GuardOptions) *Guard {
 	polling.Go(func() {
 		for timeline.Sleep(ctx, guardInterval) == nil && g.Stopped() == nil {
 			_ = g.evaluate(ctx, false) // without the API server, no fault can be undone, and Check refuses the next
+		}
+	})
+	polling.Go(func() { // separately, because a lost link takes seconds to confirm, and must not delay a halt
+		for timeline.Sleep(ctx, linkInterval) == nil && g.Stopped() == nil {
+			if g.effects.underway() {
+				g.links.verify(ctx, false)
+			}
 		}
 	})
 	g.close = func() {
@@ -123,6 +133,9 @@ func (g *Guard) Check(ctx context.Context) error {
 
 // Begin announces a fault, unless Check returns an error. Call end when the fault is over.
 func (g *Guard) Begin(ctx context.Context, f fault.Fault) (end func(), err error) {
+	if g != nil && g.Err() == nil && !g.effects.underway() {
+		g.links.verify(ctx, true)
+	}
 	err = g.Check(ctx)
 	if g == nil || err != nil {
 		return func() {}, err
@@ -166,6 +179,9 @@ func (g *Guard) evaluate(ctx context.Context, beforeFault bool) error {
 		return err
 	}
 	g.opts.Log.Append(timeline.Event{Kind: timeline.Note, Subject: "stop", Value: stop.Error()})
+	if !stop.since.IsZero() { // the promises must not include the time that the detection took
+		g.opts.Log.Append(timeline.Event{At: stop.since, Kind: timeline.End, Value: "stopped early"})
+	}
 	if g.opts.OnStop != nil {
 		g.opts.OnStop(stop)
 	}
@@ -180,7 +196,7 @@ func (g *Guard) find(ctx context.Context, beforeFault bool) (*Stop, error) {
 	}
 	haltErr := fault.CheckHalt(ctx, g.opts.Vault.Client, g.opts.Vault.Namespace)
 	if errors.Is(haltErr, fault.ErrStopped) {
-		return &Stop{haltErr, Halted}, nil
+		return &Stop{error: haltErr, Condition: Halted}, nil
 	}
 	stop, podErr := g.pods.poll(ctx)
 	due := beforeFault || g.effects.inEffect() && time.Since(g.promisesAt) >= promiseInterval
@@ -188,7 +204,10 @@ func (g *Guard) find(ctx context.Context, beforeFault bool) (*Stop, error) {
 		g.promisesAt = time.Now()
 		stop = g.opts.Promises.violation(g.opts.Log, !beforeFault)
 	}
-	return stop, errors.Join(haltErr, podErr)
+	if stop != nil && stop.Condition != PodLost && g.links.lost.Load() == nil {
+		g.links.verify(ctx, false) // Vault is not to blame if it failed because of the network
+	}
+	return cmp.Or(g.links.lost.Load(), stop), errors.Join(haltErr, podErr)
 }
 
 // recovered ends the excuses of the past faults, once Vault is healthy again.

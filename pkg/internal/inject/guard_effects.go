@@ -95,6 +95,9 @@ func (e *effects) inEffect() bool {
 	return e.active > 0
 }
 
+// underway reports whether a fault is in effect, or Vault is recovering from one.
+func (e *effects) underway() bool { return e.inEffect() || e.recovering.Load() > 0 }
+
 // excuses lists what may happen to a pod without stopping the run.
 type excuses struct {
 	deletion, nodeLoss, failure bool

@@ -37,6 +37,8 @@ type guarded struct {
 	env    *fault.Env
 	log    *timeline.Log
 	guard  *Guard
+	// network responds to the commands in the pods.
+	network *network
 
 	undone, lostWrite, accepted, kubeletDown, apiDown atomic.Bool
 }
@@ -45,6 +47,7 @@ func withGuard(t *testing.T, name string, test func(*guarded)) {
 	t.Run(name, func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			v := &guarded{Gomega: NewWithT(t), ctx: t.Context(), client: fake.NewClientset(), log: timeline.New(nil)}
+			v.network = fakeNetwork(t)
 			v.env = &fault.Env{Client: v.client, Namespace: "vault", RunID: "run"}
 			v.client.PrependReactor("*", "*", func(a k8stesting.Action) (bool, runtime.Object, error) {
 				down := v.apiDown.Load() || a.GetSubresource() == "log" && v.kubeletDown.Load()
@@ -71,6 +74,7 @@ func withGuard(t *testing.T, name string, test func(*guarded)) {
 func (v *guarded) addPod(name string) {
 	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: name, UID: types.UID(name)}}
 	pod.Spec.NodeName = name
+	pod.Status.PodIP = addressOf(name)
 	pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
 	pod.Status.ContainerStatuses = []corev1.ContainerStatus{
 		{Name: "vault", ContainerID: name, State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}},

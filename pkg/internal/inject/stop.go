@@ -20,7 +20,7 @@ const (
 	Halted Condition = iota + 1
 	// LeaseLost means that an operator or another run deleted the run's Lease.
 	LeaseLost
-	// PodLost means that another actor deleted or evicted a Vault pod, or that its node failed.
+	// PodLost means that another actor deleted or evicted a Vault pod, or that its node or its network failed.
 	PodLost
 	// PodFailed means that Vault crashed or sealed during a fault that did not affect its pod.
 	PodFailed
@@ -32,6 +32,7 @@ const (
 type Stop struct {
 	error
 	Condition Condition
+	since     time.Time // when the condition began, if it took time to confirm
 }
 
 func (s *Stop) Unwrap() error { return s.error }
@@ -43,7 +44,7 @@ func StopAfter(v report.Violation) *Stop { return newStop(Violated, fmt.Errorf("
 func (s *Stop) Is(other error) bool { return other == fault.ErrPodLost && s.Condition == PodLost }
 
 func newStop(condition Condition, why error) *Stop {
-	return &Stop{fmt.Errorf("%w, because %w", fault.ErrStopped, why), condition}
+	return &Stop{error: fmt.Errorf("%w, because %w", fault.ErrStopped, why), Condition: condition}
 }
 
 // Promises finds the violations after which another fault could destroy more data, or leave Vault sealed.

@@ -24,6 +24,7 @@ var scenarios = []scenario{
 	{name: "library prompt declined", run: (*site).declinedPrompt},
 	{name: "library tenant next to a real one", run: (*site).tenantWithFreeName},
 	{name: "stop after an eviction", run: (*site).evictionDuringPartition, permitted: restart},
+	{name: "stop after a network failure", run: (*site).networkFailureDuringPartition},
 	{name: "stop after a halt", run: (*site).haltDuringPartition},
 	{name: "stop of a library test", run: (*site).haltDuringLibraryTest},
 	{name: "stop after a rescue", run: (*site).rescueByOperator, permitted: restart},

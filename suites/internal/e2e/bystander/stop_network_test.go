@@ -1,0 +1,69 @@
+//go:build e2e
+
+package bystander
+
+import (
+	"context"
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/vaultproof/vaultproof/fixtures/harness"
+	"github.com/vaultproof/vaultproof/pkg/report"
+)
+
+// undoLimit is the documented 10 seconds, with a margin for Chaos Mesh on a busy machine.
+const undoLimit = 15 * time.Second
+
+// disconnect has a pod's node drop all packets that it forwards to or from that pod, until the end of the scenario.
+func disconnect(t *testing.T, pod *corev1.Pod) {
+	nft := func(ctx context.Context, commands string) error {
+		output, err := exec.CommandContext(ctx, "docker", "exec", pod.Spec.NodeName, "nft", commands).CombinedOutput()
+		if err != nil {
+			return fmt.Errorf("running nft on node %s: %w: %s", pod.Spec.NodeName, err, output)
+		}
+		return nil
+	}
+	const rules = `add table ip bystander
+add chain ip bystander cut { type filter hook forward priority -300; }
+add rule ip bystander cut ip saddr %[1]s drop
+add rule ip bystander cut ip daddr %[1]s drop`
+	harness.Must(t, nft(t.Context(), fmt.Sprintf(rules, pod.Status.PodIP)))
+	harness.Cleanup(t, func(ctx context.Context) error { return nft(ctx, "delete table ip bystander") })
+}
+
+// networkFailureDuringPartition disconnects a standby, so that only the run's partition prevents a quorum.
+func (s *site) networkFailureDuringPartition(t *testing.T) {
+	t.Cleanup(func() { s.unseal(t) }) // waits until the standby has rejoined
+	run := s.partitionThreeTimes(t)
+	var standby string
+	var disconnected time.Time
+	s.duringPartition(t, run, func(other *corev1.Pod) {
+		disconnect(t, other)
+		standby, disconnected = other.Name, time.Now()
+	})
+	took := time.Since(disconnected)
+	if took > undoLimit {
+		t.Errorf("the partition remained for %s after the network failure, want at most %s", took, undoLimit)
+	}
+	s.requireStop(t, run.Wait(), report.VerdictInconclusive, 1, "can no longer reach")
+	got := run.Report(s.artifacts)
+	if !strings.Contains(strings.Join(got.Reasons, " "), "pod "+standby) {
+		t.Errorf("no reason names pod %s: %q", standby, got.Reasons)
+	}
+	for _, promise := range got.Promises {
+		if promise.Status == report.Violated {
+			t.Errorf("the promise %s is %s", promise.Name, promise)
+		}
+	}
+	rejudged := harness.Command(t, "rejudge", filepath.Join(s.artifacts, "latest")).Run()
+	want := report.ExitCode(report.VerdictInconclusive)
+	if rejudged.ExitCode() != want {
+		t.Errorf("rejudge exited with code %d, want %d", rejudged.ExitCode(), want)
+	}
+}
