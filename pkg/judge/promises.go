@@ -14,13 +14,14 @@ import (
 // Promises evaluates the four promises over the record of a run, whose events must be in time order. j is the
 // evaluation of its client history, or nil if the run has no history.
 func Promises(events []timeline.Event, j *Judgement) []report.Promise {
+	durability := writes(events, j) // from all faults, because a stop may date the end before the last one
 	end := slices.IndexFunc(events, func(e timeline.Event) bool { return e.Kind == timeline.End })
 	complete := end >= 0 && events[end].Value == ""
 	if end >= 0 { // the load runs a little longer than the other observers
 		events = events[:end+1]
 	}
 	routing, _ := Routing(events)
-	all := []report.Promise{routing, Reunseal(events), Custody(events), writes(events, j)}
+	all := []report.Promise{routing, Reunseal(events), Custody(events), durability}
 	for i, p := range all {
 		if p.Status == report.Held && !complete {
 			all[i].Status, all[i].Text = report.NotVerified, "the run did not finish"

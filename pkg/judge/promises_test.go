@@ -161,3 +161,16 @@ func TestRoutingAgreesWithTheChecksAtRest(t *testing.T) {
 		wantPromise(t, promises[1], report.NotVerified, "")
 	}
 }
+
+func TestAnEndBeforeTheFaultDoesNotHideIt(t *testing.T) {
+	at := time.Now()
+	events := []timeline.Event{
+		{At: at, Kind: timeline.End, Value: "stopped early"},
+		{At: at.Add(time.Second), Kind: timeline.Fault, Subject: "RES-05#1", Value: "injected"},
+	}
+	const gap = "the final state was not read"
+	got := Promises(events, &Judgement{Gaps: []string{gap}, Promises: []Promise{{ID: lostWrites}}})[3]
+	if got.Text != gap {
+		t.Errorf("the promise about writes is %q, want the reason %q", got, gap)
+	}
+}

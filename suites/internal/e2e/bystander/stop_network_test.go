@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -20,8 +21,8 @@ import (
 // undoLimit is the documented 10 seconds, with a margin for Chaos Mesh on a busy machine.
 const undoLimit = 15 * time.Second
 
-// disconnect has a pod's node drop all packets that it forwards to or from that pod, until the end of the scenario.
-func disconnect(t *testing.T, pod *corev1.Pod) {
+// disconnect has a pod's node drop all packets that it forwards to or from that pod.
+func disconnect(t *testing.T, pod *corev1.Pod) (reconnect func() error) {
 	nft := func(ctx context.Context, commands string) error {
 		output, err := exec.CommandContext(ctx, "docker", "exec", pod.Spec.NodeName, "nft", commands).CombinedOutput()
 		if err != nil {
@@ -34,7 +35,9 @@ add chain ip bystander cut { type filter hook forward priority -300; }
 add rule ip bystander cut ip saddr %[1]s drop
 add rule ip bystander cut ip daddr %[1]s drop`
 	harness.Must(t, nft(t.Context(), fmt.Sprintf(rules, pod.Status.PodIP)))
-	harness.Cleanup(t, func(ctx context.Context) error { return nft(ctx, "delete table ip bystander") })
+	reconnect = sync.OnceValue(func() error { return nft(context.Background(), "delete table ip bystander") })
+	harness.Cleanup(t, func(context.Context) error { return reconnect() })
+	return reconnect
 }
 
 // networkFailureDuringPartition disconnects a standby, so that only the run's partition prevents a quorum.
@@ -43,11 +46,13 @@ func (s *site) networkFailureDuringPartition(t *testing.T) {
 	run := s.partitionThreeTimes(t)
 	var standby string
 	var disconnected time.Time
+	var reconnect func() error
 	s.duringPartition(t, run, func(other *corev1.Pod) {
-		disconnect(t, other)
+		reconnect = disconnect(t, other)
 		standby, disconnected = other.Name, time.Now()
 	})
 	took := time.Since(disconnected)
+	harness.Must(t, reconnect()) // a run that did not stop would wait minutes for the standby
 	if took > undoLimit {
 		t.Errorf("the partition remained for %s after the network failure, want at most %s", took, undoLimit)
 	}
