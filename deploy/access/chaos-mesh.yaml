@@ -22,7 +22,8 @@ metadata:
   name: vaultproof-chaos-mesh
   namespace: vault
 rules:
-  - {apiGroups: [chaos-mesh.org], resources: [networkchaos, podchaos, stresschaos], verbs: [get, create, patch, delete]}
+  # After Chaos Mesh 2.8.4, its webhook requires update for a patch, such as the removal of a stuck fault's finalizers.
+  - {apiGroups: [chaos-mesh.org], resources: [networkchaos, podchaos, stresschaos], verbs: [get, create, update, patch, delete]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

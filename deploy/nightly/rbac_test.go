@@ -215,7 +215,8 @@ var _ = madeOf(v1alpha1.KindTimeChaos)`
 	called := apicalls.In(files, file)
 	want := []call{"create chaos-mesh.org timechaos", "create pods/eviction", "create pods/exec", "delete batch jobs",
 		"delete chaos-mesh.org timechaos", "delete namespaces", "get apps statefulsets", "get batch jobs",
-		"get chaos-mesh.org timechaos", "list chaos-mesh.org timechaos *", "list pods *", "patch chaos-mesh.org timechaos"}
+		"get chaos-mesh.org timechaos", "list chaos-mesh.org timechaos *", "list pods *", "patch chaos-mesh.org timechaos",
+		"update chaos-mesh.org timechaos"}
 	if got := slices.Sorted(maps.Keys(called)); !slices.Equal(got, want) {
 		t.Fatalf("calls %q, want %q", got, want)
 	}

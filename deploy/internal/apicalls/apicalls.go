@@ -168,9 +168,9 @@ func Under(t testing.TB, root string, paths ...string) map[Call]string {
 	return found
 }
 
-// chaosVerbs are the verbs that package fault uses on each Chaos Mesh kind through a dynamic client. fault.Env creates,
-// reads and deletes objects, and fault.Recover also lists leftovers in all namespaces.
-var chaosVerbs = []string{"get", "create", "patch", "delete"}
+// chaosVerbs are the verbs that package fault uses on each Chaos Mesh kind through a dynamic client. The webhook
+// of Chaos Mesh requires update for a patch. fault.Recover also lists leftovers in all namespaces.
+var chaosVerbs = []string{"get", "create", "update", "patch", "delete"}
 
 // chaos notes the kinds that are named as in madeOf(v1alpha1.KindPodChaos).
 func chaos(files *token.FileSet, found map[Call]string) func(ast.Node) bool {

@@ -128,9 +128,10 @@ rules:
   - apiGroups: ["rbac.authorization.k8s.io"]
     resources: ["roles"]
     verbs: ["get", "update"]
+  # After Chaos Mesh 2.8.4, its webhook requires update for a patch, such as the removal of a stuck fault's finalizers.
   - apiGroups: ["chaos-mesh.org"]
     resources: ["networkchaos", "podchaos", "stresschaos", "timechaos"]
-    verbs: ["get", "create", "patch", "delete"]
+    verbs: ["get", "create", "update", "patch", "delete"]
   # The Lease that shows other runs that this one is active.
   - apiGroups: ["coordination.k8s.io"]
     resources: ["leases"]
