@@ -123,7 +123,7 @@ func (f *SlowNetwork) Inject(ctx context.Context) (Injected, error) {
 	if err != nil {
 		return nil, err
 	}
-	slow := &slowed{chaosObject: created, pod: where.pod, scheduler: f.scheduler()}
+	slow := &slowed{chaosObject: created, pod: where.pod, scheduler: f.scheduler(), delay: f.Delay}
 	if err := created.awaitApplied(ctx); err != nil {
 		return nil, errors.Join(err, slow.Recover(context.WithoutCancel(ctx)))
 	}
@@ -155,14 +155,16 @@ type slowed struct {
 	*chaosObject
 	pod       *corev1.Pod
 	scheduler string
+	delay     time.Duration
 }
 
 // scheduler is one of the kernel's packet schedulers with its counters; the zero value is
 // none.
 type scheduler struct {
-	Kind       string `json:"kind"`
-	Packets    uint64 `json:"packets"`
-	Overlimits uint64 `json:"overlimits"` // throttled packets
+	Kind       string                                  `json:"kind"`
+	Packets    uint64                                  `json:"packets"`
+	Overlimits uint64                                  `json:"overlimits"` // throttled packets
+	Options    struct{ Delay struct{ Delay float64 } } // of netem, in seconds
 }
 
 func (s scheduler) exists() bool { return s.Kind != "" }
@@ -193,11 +195,11 @@ func schedulerOf(output, kind string) (scheduler, error) {
 // namespace held packets back.
 func (s *slowed) Witness(ctx context.Context) (Witness, error) {
 	poll := witnessPoll{unseen: "the packet schedulers were not read", diagnostics: s.diagnostics}
-	return poll.await(ctx, s.env.scheduledPackets([]*corev1.Pod{s.pod}, s.scheduler))
+	return poll.await(ctx, s.env.scheduledPackets([]*corev1.Pod{s.pod}, s.scheduler, s.delay))
 }
 
 // scheduledPackets observes whether the scheduler of one of the pods has held packets back since the first reading.
-func (e *Env) scheduledPackets(pods []*corev1.Pod, kind string) chaosObserver {
+func (e *Env) scheduledPackets(pods []*corev1.Pod, kind string, delay time.Duration) chaosObserver {
 	first := map[*corev1.Pod]scheduler{}
 	return func(ctx context.Context) (seen string, _ bool, failed error) {
 		for _, pod := range pods {
@@ -211,7 +213,7 @@ func (e *Env) scheduledPackets(pods []*corev1.Pod, kind string) chaosObserver {
 				continue
 			}
 			first[pod] = cmp.Or(first[pod], now)
-			evidence, slow := delayedPackets(first[pod], now, kind)
+			evidence, slow := delayedPackets(first[pod], now, kind, delay)
 			if seen == "" || now.exists() {
 				seen = "in the network namespace of pod " + pod.Name + " " + evidence
 			}
@@ -224,10 +226,14 @@ func (e *Env) scheduledPackets(pods []*corev1.Pod, kind string) chaosObserver {
 }
 
 // delayedPackets reports whether a scheduler delayed packets between two readings. tbf counts the packets that it throttled,
-// and netem delays every packet.
-func delayedPackets(first, now scheduler, kind string) (evidence string, slow bool) {
+// and netem delays every packet. A netem without the delay is no evidence, because it may only drop packets.
+func delayedPackets(first, now scheduler, kind string, delay time.Duration) (evidence string, slow bool) {
 	if !first.exists() || !now.exists() {
 		return "there is no packet scheduler " + kind, false
+	}
+	applied := time.Duration(now.Options.Delay.Delay * float64(time.Second))
+	if delay > 0 && (applied-delay).Abs() > delay/100+time.Microsecond { // the kernel and tc round the value
+		return fmt.Sprintf("the packet scheduler %s delays by %s instead of %s", kind, applied, delay), false
 	}
 	before, after, unit := first.Overlimits, now.Overlimits, "throttled packets"
 	if kind == schedulerDelay {

@@ -43,7 +43,7 @@ func TestHeldBack(t *testing.T) {
 		"nothing was sent":    {reading(10, 0), reading(10, 0), schedulerDelay, false, "from 10 to 10"},
 		"it is not there":     {scheduler{}, scheduler{}, schedulerRate, false, "there is no packet scheduler tbf"},
 	} {
-		evidence, got := delayedPackets(c.first, c.now, c.kind)
+		evidence, got := delayedPackets(c.first, c.now, c.kind, 0)
 		if got != c.want || !strings.Contains(evidence, c.wantText) {
 			t.Errorf("%s: witness %v (%s), want %v with %q", name, got, evidence, c.want, c.wantText)
 		}

@@ -34,6 +34,7 @@ type Chaos struct {
 	env    *Env
 	scope  ChaosScope
 	action string
+	delay  time.Duration // of a NetworkChaos
 	// object selects its pods by name.
 	object v1alpha1.InnerObject
 	// pods are the selected pods, and peers those of the target of a NetworkChaos.
@@ -101,7 +102,7 @@ func (f *Chaos) useNetworkChaos(ctx context.Context, o *v1alpha1.NetworkChaos) e
 		return fmt.Errorf("spec.action is %q: set it to partition, delay, loss, duplicate, corrupt, netem or bandwidth",
 			spec.Action)
 	}
-	if err := f.useDuration(spec.Duration); err != nil {
+	if err := cmp.Or(f.useDuration(spec.Duration), f.useDelay(spec)); err != nil {
 		return err
 	}
 	err := f.useSelector(ctx, &spec.PodSelector, o.Namespace, spec.RemoteCluster)
@@ -110,6 +111,21 @@ func (f *Chaos) useNetworkChaos(ctx context.Context, o *v1alpha1.NetworkChaos) e
 	}
 	f.peers, err = f.pin(ctx, "spec.target", spec.Target, o.Namespace)
 	return err
+}
+
+// useDelay converts latency and jitter to microseconds, because Chaos Mesh 2.8.3 drops a value that starts with "0.".
+func (f *Chaos) useDelay(spec *v1alpha1.NetworkChaosSpec) error {
+	if spec.Delay == nil || schedulerFor[spec.Action] != schedulerDelay {
+		return nil
+	}
+	latency, latencyErr := time.ParseDuration(spec.Delay.Latency)
+	jitter, jitterErr := time.ParseDuration(cmp.Or(spec.Delay.Jitter, "0"))
+	if latencyErr != nil || jitterErr != nil || min(latency, jitter) < 0 {
+		return fmt.Errorf("spec.delay has the latency %q and the jitter %q: use durations such as 500ms", spec.Delay.Latency, spec.Delay.Jitter)
+	}
+	f.delay = latency
+	spec.Delay.Latency, spec.Delay.Jitter = fmt.Sprintf("%dus", latency.Microseconds()), fmt.Sprintf("%dus", jitter.Microseconds())
+	return nil
 }
 
 func (f *Chaos) useStressChaos(ctx context.Context, o *v1alpha1.StressChaos) error {

@@ -138,7 +138,7 @@ func (f *Chaos) prepareNetworkChaos(ctx context.Context, spec *v1alpha1.NetworkC
 	if scheduler == "" {
 		return f.env.droppedPackets(victims, v1alpha1.Both), nil
 	}
-	return f.env.scheduledPackets(victims, scheduler), nil
+	return f.env.scheduledPackets(victims, scheduler, f.delay), nil
 }
 
 // The programs with which Chaos Mesh causes stress.
