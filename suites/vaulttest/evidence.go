@@ -67,7 +67,8 @@ func (v *Vault) saveTenantEvidence(
 	return nil
 }
 
-// describeTest includes the applications' logs only if the measurement can redact their secrets.
+// describeTest includes the applications' logs only if the measurement can redact their secrets. It cannot in a
+// namespace that the test did not create, so it also removes the logs of the restarts there from the results.
 func (v *Vault) describeTest(ctx context.Context, t T, m *measurement, results map[string]Result, err error) faulttest.Test {
 	test := faulttest.Test{Name: cmp.Or(nameOf(t), ginkgo.CurrentSpecReport().FullText()), Err: err, Logs: map[string]string{}}
 	for _, name := range slices.Sorted(maps.Keys(results)) {
@@ -79,8 +80,14 @@ func (v *Vault) describeTest(ctx context.Context, t T, m *measurement, results m
 		return test
 	}
 	namespaces := sets.New[string]()
-	for _, s := range m.subjects {
-		namespaces.Insert(slices.Collect(maps.Keys(s.accounts()))...)
+	for name, s := range m.subjects {
+		if !slices.ContainsFunc(s.tenants, func(t Tenant) bool { return !t.ownsNamespace() }) {
+			namespaces.Insert(slices.Collect(maps.Keys(s.accounts()))...)
+			continue
+		}
+		for i := range results[name].Restarts {
+			results[name].Restarts[i].Log = "(omitted, because the test did not create the namespace)"
+		}
 	}
 	for namespace := range namespaces {
 		for name, log := range logsIn(ctx, v.Target.Client, namespace) {
