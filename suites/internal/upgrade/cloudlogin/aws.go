@@ -7,6 +7,7 @@ import (
 	"encoding/xml"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"net/url"
 	"strings"
@@ -53,7 +54,9 @@ func (p Pod) AWS(seal map[string]string) (Login, error) {
 			return p.assumeRole(ctx, sts, role, session, tokenFile)
 		}
 		return p.awsLogin(stsEndpoint, "https://sts."+seal["region"]+".amazonaws.com", assume)
-	case p.Variables[containerEndpoint] != "":
+	}
+	slog.Warn("without IRSA, the copies get all permissions of Vault's AWS role: to limit them, pass keys with --seal-secret")
+	if p.Variables[containerEndpoint] != "" {
 		return p.awsLogin(containerEndpoint, "", p.podIdentity)
 	}
 	return p.awsLogin(instanceEndpoint, "http://169.254.169.254", p.instanceProfile)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -102,6 +103,27 @@ func TestAWS(t *testing.T) {
 	} {
 		login, err := localPod(t, c.variables).AWS(c.seal)
 		expect(t, name, login, err, c.want, cloudlogintest.SessionToken)
+	}
+}
+
+func TestACredentialWithoutASessionPolicyCausesAWarning(t *testing.T) {
+	defer slog.SetDefault(slog.Default())
+	aws := cloudlogintest.StartAWS(t).URL
+	for name, c := range map[string]struct {
+		variables values
+		want      bool
+	}{
+		"IRSA":                {values{roleARN: cloudlogintest.Role, webIdentityFile: secret, stsEndpoint: aws + "/sts"}, false},
+		"Pod Identity":        {values{containerEndpoint: aws + "/agent"}, true},
+		"an instance profile": {values{instanceEndpoint: aws}, true},
+	} {
+		var log strings.Builder
+		slog.SetDefault(slog.New(slog.NewTextHandler(&log, nil)))
+		_, err := localPod(t, c.variables).AWS(nil)
+		testutil.Must(t, err)
+		if strings.Contains(log.String(), "all permissions of Vault's AWS role") != c.want {
+			t.Errorf("%s: the log is %q, want a warning: %t", name, log.String(), c.want)
+		}
 	}
 }
 
