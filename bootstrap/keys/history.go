@@ -1,6 +1,7 @@
 package keys
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -130,7 +131,8 @@ func (r *Ring) Leave(ctx context.Context, holder string, now time.Time) error {
 // SharedWith names another user of the keys, and explains how to retire it.
 func (r *Ring) SharedWith(other Claim) string {
 	record := fmt.Sprintf(`{"holder":%q,"phase":%q,"retired":true}`, other.Holder, Stored)
-	return fmt.Sprintf("the Vault of %s also uses these keys (retire it with `vaultproof remove --data` in its cluster, "+
+	namespace, _, _ := strings.Cut(DeploymentOf(other.Holder), "@")
+	return fmt.Sprintf("the Vault of %s also uses these keys (retire it with `vaultproof remove --context ITS_CONTEXT -n %s --data`, "+
 		"or if it no longer exists, with `printf %%s %s | gcloud secrets versions add %s --data-file=-`)",
-		other.Holder, shell.Quote(record), shell.Quote(r.ClaimID()))
+		other.Holder, cmp.Or(namespace, "ITS_NAMESPACE"), shell.Quote(record), shell.Quote(r.ClaimID()))
 }

@@ -88,7 +88,7 @@ func (c watchedChange) finish(ctx context.Context, undoErr error) error {
 }
 
 func warnNoExpiry(ref Ref, reason error) {
-	slog.Warn("if this run is killed, its next change lasts until you run `vaultproof recover`",
+	slog.Warn("if this run is killed, its next change lasts until you run `vaultproof recover` with the same --context and --artifacts",
 		"change", ref.String(), "reason", reason.Error())
 }
 

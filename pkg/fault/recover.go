@@ -184,7 +184,7 @@ func (r *recovery) journals(ctx context.Context, dir string) error {
 	}
 	if len(elsewhere) > 0 {
 		slog.Warn("earlier runs left changes on other clusters: "+
-			"run `vaultproof recover` there with the same --artifacts, or delete these runs if those clusters no longer exist",
+			"run `vaultproof recover --context CONTEXT` for each with the same --artifacts, or delete these runs if those clusters no longer exist",
 			"journals", elsewhere)
 	}
 	return nil
@@ -250,7 +250,7 @@ func (r *recovery) undoEntries(ctx context.Context, path string, entries []Entry
 		r.entry = Entry{}
 		switch {
 		case errors.Is(err, errPostponed):
-			slog.Warn("cannot clean up after a run: fix the cause, and run `vaultproof recover` with the same --artifacts",
+			slog.Warn("cannot clean up after a run: fix the cause, and run `vaultproof recover` with the same --context and --artifacts",
 				"run", e.Run, "reason", err.Error())
 		case err != nil:
 			r.fail(fmt.Errorf("undoing %s of run %s: %w", e.Ref, e.Run, err))

@@ -47,7 +47,7 @@ func StopCopies(ctx context.Context, client kubernetes.Interface, namespace stri
 		err = last
 	}
 	return fmt.Errorf("namespace %s was not deleted, because its NetworkPolicy must remain until the copies of Vault have stopped: %w; "+
-		"run `vaultproof recover` after they have", namespace, err)
+		"run `vaultproof recover` with the same --context after they have", namespace, err)
 }
 
 // deleteCopies requests the deletion of the copies' Jobs. It returns nil only if no Job and no pod is left.

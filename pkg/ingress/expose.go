@@ -52,7 +52,7 @@ func expose(objects kube.Objects, opts Options, f facts) error {
 		if f.internal && opts.Overlay == overlayGKE {
 			return fmt.Errorf("allowing the public network %s would replace Vault's internal load balancer with a public one "+
 				"at another address, and disconnect its clients: remove that network from allowFrom or, to make Vault public, "+
-				"run `kubectl delete service -n %s %s` and deploy again", network, Namespace, loadBalancerService)
+				"run `kubectl --context CONTEXT delete service -n %s %s` and deploy again", network, Namespace, loadBalancerService)
 		}
 		annotations := service.GetAnnotations()
 		delete(annotations, balancerType)

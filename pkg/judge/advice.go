@@ -51,7 +51,7 @@ func (u *unsealing) explain(l *lapse) {
 		l.evidence = "its container restarted " + times(l.exits[""])
 		problem = restartsTitle
 		fix = "Find the reason for the restarts, such as a liveness probe, with kubectl describe pod " +
-			l.pod + " and kubectl logs --previous."
+			l.pod + " and kubectl logs --previous, in Vault's namespace."
 	default:
 		return
 	}

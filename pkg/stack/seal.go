@@ -107,6 +107,6 @@ func checkSeal(ctx context.Context, client kubernetes.Interface, opts Options) (
 	}
 	return []error{fmt.Errorf("the data in namespace %s has the seal %s, and Vault could not unseal it with %s, so nothing "+
 		"was deployed; vaultproof does not migrate seals: keep the existing seal, or deploy a new Vault in another "+
-		"namespace. If you no longer need the data, first run `vaultproof remove --data --keys`",
+		"namespace. If you no longer need the data, first run `vaultproof remove --context CONTEXT -n %[1]s --data --keys`",
 		opts.Namespace, deployed, opts.Seal)}, nil
 }

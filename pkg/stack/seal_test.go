@@ -102,6 +102,7 @@ func TestSealOfExistingData(t *testing.T) {
 			g.Expect(err).NotTo(HaveOccurred())
 			if c.want == "" {
 				g.Expect(errors.Join(problems...)).To(MatchError(ContainSubstring("could not unseal it with " + string(c.requested))))
+				g.Expect(errors.Join(problems...)).To(MatchError(ContainSubstring("remove --context CONTEXT -n vault --data")))
 				return
 			}
 			g.Expect(problems).To(BeEmpty())

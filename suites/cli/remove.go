@@ -27,7 +27,7 @@ Requires --context or --kubeconfig.`,
 		RunE: c.action(func(ctx context.Context) error {
 			opts.Namespace, opts.CustodyEndpoint = cmp.Or(c.options.Namespace, stack.DefaultNamespace), c.options.CustodyEndpoint
 			if (opts.Data || opts.Keys) && confirm != opts.Namespace {
-				return usageErrorf("this permanently deletes the data of the Vault in namespace %s: to proceed, add --confirm %[1]s", opts.Namespace)
+				return usageErrorf("this permanently deletes the data of the Vault in namespace %s: to proceed, add --confirm %[1]s; to select another Vault, pass -n", opts.Namespace)
 			}
 			if opts.Keys && !opts.Data {
 				return usageErrorf("--keys without --data would leave data that can never be decrypted: add --data, or keep the keys")

@@ -26,7 +26,7 @@ var ops09 = conformance.Check{
 		Problem: "A rollout is incomplete",
 		Impact:  "The next pod that restarts changes version unexpectedly.",
 		Fix:     "Finish the rollout, standbys first. With the OnDelete update strategy, you must delete each pod yourself.",
-		Example: "kubectl delete pod POD\n",
+		Example: "kubectl delete pod -n NAMESPACE POD\n",
 	},
 }
 

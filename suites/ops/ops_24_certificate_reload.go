@@ -25,7 +25,7 @@ var ops24 = conformance.Check{
 		Problem: "Vault has not loaded its renewed certificate",
 		Impact:  "All clients fail when the old certificate expires, although the Secret has a valid one.",
 		Fix:     "Send SIGHUP to Vault in each pod, which reloads the certificate without a restart. Automate that for the next renewal, for example with a sidecar.",
-		Example: "kubectl exec POD -c vault -- sh -c 'kill -HUP $(pidof vault)'\n",
+		Example: "kubectl exec -n NAMESPACE POD -c vault -- sh -c 'kill -HUP $(pidof vault)'\n",
 	},
 }
 

@@ -115,7 +115,7 @@ func (w *Watchdog) awaitRunning(ctx context.Context) {
 	running := func(pod *corev1.Pod) (bool, error) { return kube.ContainersRunning(pod), nil }
 	_, err := w.helpers.WaitPod(ctx, w.meta.Name, startTimeout, running)
 	if err != nil && ctx.Err() == nil {
-		slog.Warn("if this run is killed, its fault may last until you run `vaultproof recover`", "reason", err.Error())
+		slog.Warn("if this run is killed, its fault may last until you run `vaultproof recover` with the same --context and --artifacts", "reason", err.Error())
 	}
 }
 
