@@ -257,6 +257,7 @@
   cases:
     - {estimate: 3.5, run: TestBrokenVaultIsReported}
     - {estimate: 2.5, run: TestOwnVaultWithoutAStoredToken}
+    - {estimate: 1, run: TestSetupGivesEachVaultItsNightlyRun|TestSetupRevokesOneJob}
 
 - name: manual
   purpose: The commands of the manual's jobs work on the reference Vault. KEEP=yes leaves it running.

@@ -93,7 +93,8 @@ rules:
     verbs: [get, create]
 ---
 # Bind with a RoleBinding in Vault's namespace, or with a ClusterRoleBinding to search every namespace for unseal
-# keys and root tokens. Optional: without it, the checks of Secrets report warnings.
+# keys and root tokens. Its holder can read those Secrets, including any key or token in them. Optional: with
+# `setup audit --no-secrets`, the checks of Secrets report warnings.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

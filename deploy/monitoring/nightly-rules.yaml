@@ -13,7 +13,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "The last run on Vault {{ or $labels.exported_namespace $labels.namespace }} in {{ or $labels.exported_cluster $labels.cluster }} is {{ $labels.verdict }}."
-          action: "Read the run's report. For the CronJob, `vaultproof retrieve` copies it."
+          action: "Read the run's report. For the CronJob, `vaultproof retrieve --context CONTEXT -n {{ or $labels.exported_namespace $labels.namespace }} DIR` copies it."
 
       # The range keeps the last result of a Pushgateway that has restarted without persistence.
       - alert: VaultproofRunMissing

@@ -51,6 +51,7 @@ func TestGuardsRefuseWithContextAlone(t *testing.T) {
 
 // contextCommands are the commands that work on the user's cluster.
 var contextCommands = []string{
+	"setup nightly -n vault --revoke",
 	"certify --profile smoke", "certify --profile failover --dry-run", "describe", "leakscan", "recover", "clean", "remove",
 	"deploy --host vault.example.com --custody-project p --dry-run", "retrieve nightly",
 	"upgrade gate --to 2.0.4",

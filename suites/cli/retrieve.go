@@ -26,6 +26,7 @@ Exit codes: 0 the reports were copied, 2 the volume has none, 3 the copy failed.
 		RunE:    c.action(func(ctx context.Context) error { return c.retrieve(ctx, c.args[0], all) }),
 	}
 	cmd.Flags().BoolVar(&all, "all", false, "also copy each run's timeline, client history and diagnostics bundle")
+	c.useAs(cmd, "namespace", "Vault's `NAMESPACE`, if several Vaults have a nightly run (default: the first Vault's)")
 	return c.use(cmd, clusterFlags...)
 }
 
@@ -38,12 +39,13 @@ func (c *Call) retrieve(ctx context.Context, dir string, all bool) error {
 	if err != nil {
 		return coded{err, exitInfrastructure}
 	}
+	source.Namespace = c.options.Namespace
 	runs, err := source.Copy(ctx, dir, all)
 	if err != nil {
 		return coded{err, exitInfrastructure}
 	}
 	if len(runs) == 0 {
-		return coded{errors.New("the volume has no reports: wait until a job of CronJob " + retrieve.CronJob + " has ended"), exitInconclusive}
+		return coded{errors.New("the volume has no reports: wait until a job of the CronJob has ended"), exitInconclusive}
 	}
 	if err := report.WriteHistory(dir); err != nil {
 		return coded{err, exitInfrastructure}

@@ -42,16 +42,33 @@ func TestSetupKeepsTheBindingsOfOtherSubjects(t *testing.T) {
 
 func TestSetupConfiguresTheCronJob(t *testing.T) {
 	g := NewWithT(t)
+	withoutCluster(t)
 	text, _ := printSetup(t, strings.Fields("nightly -n keys --registry r.example/a --trials 2 --cluster-name eu --chaos-mesh")...)
 	for _, want := range []string{
-		"-namespace=keys", "image: r.example/a/vaultproof/suites:", "-trials=2", "CLUSTER_NAME: eu", "vaultproof-chaos-mesh",
+		"-namespace=keys", "image: r.example/a/vaultproof/suites:", "-trials=2", `CLUSTER_NAME: "eu"`, "vaultproof-chaos-mesh",
 	} {
 		g.Expect(text).To(ContainSubstring(want))
 	}
 	g.Expect(text).NotTo(MatchRegexp(`\.invalid|(namespace:|namespaces:\s+-) vault\n`))
 }
 
+// withoutCluster hides the developer's kubeconfig and the service account of a pod.
+func withoutCluster(t *testing.T) {
+	t.Setenv("KUBECONFIG", writeFile(t, t.TempDir(), "kubeconfig", "apiVersion: v1\nkind: Config\n"))
+	t.Setenv("KUBERNETES_SERVICE_HOST", "")
+}
+
+func TestSetupWithoutAClusterPrintsTheFirstNightlyRun(t *testing.T) {
+	g := NewWithT(t)
+	withoutCluster(t)
+	stdout, stderr, err := execute(t, strings.Fields("setup nightly -n keys --registry r.example")...)
+	g.Expect(err).NotTo(HaveOccurred())
+	g.Expect(stdout).To(ContainSubstring("\n  name: vaultproof-nightly\n"))
+	g.Expect(stderr).To(ContainSubstring("cannot read the cluster"))
+}
+
 func TestSetupRefusesBadInput(t *testing.T) {
+	withoutCluster(t)
 	for args, want := range map[string]string{
 		"other --policy":           `unknown job "other"`,
 		"audit":                    "--namespace",
@@ -61,6 +78,12 @@ func TestSetupRefusesBadInput(t *testing.T) {
 		"failover -n a --trials 1": "--trials does not apply",
 		"nightly -n a":             "--registry is required",
 		"nightly -n a --user bob":  "--user does not apply",
+
+		"gate -n a --no-secrets":                        "--no-secrets does not apply",
+		"gate --policy --revoke":                        "vault policy delete",
+		"gate -n a --revoke":                            "cannot read the cluster",
+		"nightly -n a --registry r.example --context x": "cannot read the cluster",
+		"nightly -n a --registry https://r.example":     "registry",
 	} {
 		stdout, _, err := execute(t, strings.Fields("setup "+args)...)
 		NewWithT(t).Expect(err).To(MatchError(ContainSubstring(want)), args)

@@ -3,6 +3,7 @@ package retrieve
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -10,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
@@ -35,7 +37,8 @@ const (
 
 // Source is a cluster with the CronJob.
 type Source struct {
-	Client kubernetes.Interface
+	Client    kubernetes.Interface
+	Namespace string // if set, selects the CronJob of that Vault
 	// Exec runs a command in a pod.
 	Exec func(ctx context.Context, command kube.Command, stdout io.Writer) error
 }
@@ -43,7 +46,7 @@ type Source struct {
 // From returns the Source for a cluster.
 func From(config *rest.Config) (Source, error) {
 	client, err := kubernetes.NewForConfig(config)
-	return Source{client, func(ctx context.Context, command kube.Command, stdout io.Writer) error {
+	return Source{Client: client, Exec: func(ctx context.Context, command kube.Command, stdout io.Writer) error {
 		return command.Run(ctx, config, client, stdout)
 	}}, err
 }
@@ -81,17 +84,17 @@ func (s Source) Copy(ctx context.Context, dir string, allFiles bool) (runs []str
 // helperPod returns a pod that mounts the CronJob's volume read-only. It has the user, the placement and the pull
 // secrets of the CronJob's pods, and none of their tokens or variables.
 func (s Source) helperPod(ctx context.Context) (*corev1.Pod, error) {
-	cronJob, err := s.Client.BatchV1().CronJobs(target.SystemNamespace).Get(ctx, CronJob, metav1.GetOptions{})
+	name, cronJob, err := Find(ctx, s.Client, s.Namespace)
 	if err != nil {
-		return nil, fmt.Errorf("reading the CronJob that deploy/nightly creates in namespace %s: %w", target.SystemNamespace, err)
+		return nil, fmt.Errorf("reading the CronJob in namespace %s: %w; check --context and -n", target.SystemNamespace, err)
 	}
 	spec := cronJob.Spec.JobTemplate.Spec.Template.Spec
 	runner := kube.Container(spec, runnerName)
-	image := proberImage(runner)
+	image := lastFlag(cronJob, "prober-image")
 	i := slices.IndexFunc(spec.Volumes, func(v corev1.Volume) bool { return v.Name == volumeName && v.PersistentVolumeClaim != nil })
 	if i < 0 || image == "" {
 		return nil, fmt.Errorf("CronJob %s requires a container %q with -prober-image=IMAGE, and a volume %q with a PVC: "+
-			"compare it with deploy/nightly/base/cronjob.yaml", CronJob, runnerName, volumeName)
+			"compare it with deploy/nightly/base/cronjob.yaml", name, runnerName, volumeName)
 	}
 	spec.NodeName, err = s.nodeUsing(ctx, spec.Volumes[i].PersistentVolumeClaim.ClaimName)
 	if err != nil {
@@ -113,18 +116,35 @@ func (s Source) helperPod(ctx context.Context) (*corev1.Pod, error) {
 	}}, nil
 }
 
-// proberImage returns the runner's last -prober-image, with its variables expanded.
-func proberImage(runner corev1.Container) (image string) {
+// Find returns the CronJob of the Vault in a namespace. If the error is NotFound, name is still the one to create. The
+// first Vault gets the name CronJob, which earlier releases gave to every Vault, and further ones get a suffix.
+func Find(ctx context.Context, client kubernetes.Interface, namespace string) (name string, _ *batchv1.CronJob, _ error) {
+	name = CronJob + "-" + namespace
+	if len(name) > 52 { // the limit for a CronJob
+		name = fmt.Sprintf("%.43s%.4x", name, sha256.Sum256([]byte(namespace)))
+	}
+	own, ownErr := client.BatchV1().CronJobs(target.SystemNamespace).Get(ctx, name, metav1.GetOptions{})
+	first, err := client.BatchV1().CronJobs(target.SystemNamespace).Get(ctx, CronJob, metav1.GetOptions{})
+	takenByAnother := err == nil && namespace != "" && lastFlag(first, "namespace") != namespace
+	if ownErr == nil || takenByAnother {
+		return name, own, ownErr
+	}
+	return CronJob, first, err
+}
+
+// lastFlag returns the runner's last value of a flag, with its variables expanded.
+func lastFlag(cronJob *batchv1.CronJob, name string) (last string) {
+	runner := kube.Container(cronJob.Spec.JobTemplate.Spec.Template.Spec, runnerName)
 	for _, arg := range runner.Args {
-		value, found := strings.CutPrefix(strings.TrimLeft(arg, "-"), "prober-image=")
+		value, found := strings.CutPrefix(strings.TrimLeft(arg, "-"), name+"=")
 		if found {
-			image = value
+			last = value
 		}
 	}
 	for _, variable := range runner.Env {
-		image = strings.ReplaceAll(image, "$("+variable.Name+")", variable.Value)
+		last = strings.ReplaceAll(last, "$("+variable.Name+")", variable.Value)
 	}
-	return image
+	return last
 }
 
 // nodeUsing returns the node of a pod that uses the PVC, or "". A ReadWriteOnce volume attaches to only one node.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"strings"
 	"testing"
 
 	. "github.com/onsi/gomega"
@@ -88,7 +89,7 @@ func TestCopyDeletesItsPod(t *testing.T) {
 			defer interrupt()
 			client, _ := clusterWithCronJob(t)
 			var args []string
-			runs, err := Source{client, func(_ context.Context, command kube.Command, stdout io.Writer) error {
+			runs, err := Source{Client: client, Exec: func(_ context.Context, command kube.Command, stdout io.Writer) error {
 				args = command.Args
 				return c.exec(interrupt, stdout)
 			}}.Copy(ctx, t.TempDir(), false)
@@ -106,4 +107,34 @@ func TestCopyDeletesItsPod(t *testing.T) {
 func TestCopyRequiresTheCronJob(t *testing.T) {
 	_, err := Source{Client: fake.NewClientset()}.Copy(t.Context(), t.TempDir(), false)
 	NewWithT(t).Expect(err).To(MatchError(ContainSubstring(`"vaultproof-nightly" not found`)))
+}
+
+func TestEachVaultHasItsOwnCronJob(t *testing.T) {
+	g := NewWithT(t)
+	client, first := clusterWithCronJob(t)
+	second := first.DeepCopy()
+	second.Name = CronJob + "-keys"
+	second.Spec.JobTemplate.Spec.Template.Spec.Volumes[0].PersistentVolumeClaim.ClaimName = "of-keys"
+	g.Expect(client.Tracker().Add(second)).To(Succeed())
+
+	for namespace, claim := range map[string]string{"": "vaultproof-artifacts", "vault": "vaultproof-artifacts", "keys": "of-keys"} {
+		pod, err := Source{Client: client, Namespace: namespace}.helperPod(t.Context())
+		g.Expect(err).NotTo(HaveOccurred())
+		g.Expect(pod.Spec.Volumes).To(ConsistOf(HaveField("PersistentVolumeClaim.ClaimName", claim)), namespace)
+	}
+	_, err := Source{Client: client, Namespace: "other"}.helperPod(t.Context())
+	g.Expect(err).To(MatchError(ContainSubstring(`"vaultproof-nightly-other" not found`)))
+
+	g.Expect(client.BatchV1().CronJobs(first.Namespace).Delete(t.Context(), first.Name, metav1.DeleteOptions{})).To(Succeed())
+	name, _, err := Find(t.Context(), client, "keys")
+	g.Expect(name, err).To(Equal(second.Name), "the second Vault must not move to the free name")
+}
+
+func TestLongNamespacesGetDistinctValidNames(t *testing.T) {
+	g := NewWithT(t)
+	client, _ := clusterWithCronJob(t)
+	a, _, _ := Find(t.Context(), client, strings.Repeat("a", 62)+"a")
+	b, _, _ := Find(t.Context(), client, strings.Repeat("a", 62)+"b")
+	g.Expect(len(a)).To(BeNumerically("<=", 52))
+	g.Expect(a).NotTo(Equal(b))
 }

@@ -1,67 +1,41 @@
 package setup
 
 import (
-	"errors"
+	"cmp"
+	"regexp"
 	"strconv"
 	"strings"
 
-	batchv1 "k8s.io/api/batch/v1"
-	"k8s.io/apimachinery/pkg/runtime"
-
 	"github.com/vaultproof/vaultproof/deploy/nightly"
-	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/kustomize"
+	"github.com/vaultproof/vaultproof/suites/internal/retrieve"
 )
 
-// unsetRegistry is the placeholder in deploy/nightly.
-const unsetRegistry = "set-your-registry.invalid"
+const unsetRegistry = "set-your-registry.invalid" // the placeholder in deploy/nightly
 
-// nightlyObjects returns the overlay own-vault with the user's values.
-func nightlyObjects(opts Options) (kube.Objects, error) {
-	if opts.Registry == "" {
-		return nil, errors.New("--registry is required: pass the registry of 'vaultproof images push'")
-	}
-	if err := kube.CheckRegistry(opts.Registry); err != nil {
-		return nil, err
-	}
+var (
+	// ownNames matches the names of the objects that each Vault needs for itself. All Vaults share the webhook's Secret.
+	ownNames         = regexp.MustCompile(`(?m)(^  name|claimName|configMap(Ref)?:\s+name): vaultproof-\w+$`)
+	avoidedNamespace = regexp.MustCompile(`(namespaces:\s+- )vault`) // in the anti-affinity of the CronJob's pods
+)
+
+// nightlyManifests returns the overlay own-vault with the user's values.
+func nightlyManifests(opts Options) (string, error) {
 	objects, err := kustomize.Build(nightly.FS, "overlays/own-vault", nil)
 	if err != nil {
-		return nil, err
+		return "", err
 	}
-	object := objects.Find("CronJob", "vaultproof-nightly")
-	var cronJob batchv1.CronJob
-	err = runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, &cronJob)
-	if err != nil {
-		return nil, err
+	registry, suffix := strings.TrimSuffix(opts.Registry, "/"), strings.TrimPrefix(opts.CronJob, retrieve.CronJob)
+	values := []string{
+		unsetRegistry + "\n", strconv.Quote(registry) + "\n", unsetRegistry, registry,
+		`CLUSTER_NAME: ""`, "CLUSTER_NAME: " + strconv.Quote(opts.ClusterName),
+		"-namespace=vault", "-namespace=" + opts.Namespace, "-trials=5", "-trials=" + strconv.Itoa(cmp.Or(opts.Trials, 5)),
 	}
-	configureCronJob(&cronJob, opts)
-	object.Object["spec"], err = runtime.DefaultUnstructuredConverter.ToUnstructured(&cronJob.Spec)
-	if err != nil {
-		return nil, err
+	if suffix != "" { // a later hour, because the first Vault's run can drain this Vault's nodes
+		values = append(values, "schedule: 30 1 ", "schedule: 30 3 ")
 	}
-	// Kubernetes takes the container's REGISTRY, but the placeholder would mislead a reader.
-	return objects, errors.Join(
-		objects.Set("ConfigMap", "vaultproof-exports", opts.Registry, "data", "REGISTRY"),
-		objects.Set("ConfigMap", "vaultproof-exports", opts.ClusterName, "data", "CLUSTER_NAME"))
-}
-
-func configureCronJob(cronJob *batchv1.CronJob, opts Options) {
-	pod := &cronJob.Spec.JobTemplate.Spec.Template.Spec
-	avoidVault := &pod.Affinity.PodAntiAffinity.PreferredDuringSchedulingIgnoredDuringExecution[0]
-	avoidVault.PodAffinityTerm.Namespaces = []string{opts.Namespace}
-
-	runner := &pod.Containers[0]
-	registry := strings.NewReplacer(unsetRegistry, strings.TrimSuffix(opts.Registry, "/"))
-	runner.Image = registry.Replace(runner.Image)
-	for i, variable := range runner.Env {
-		runner.Env[i].Value = registry.Replace(variable.Value)
-	}
-	for i, arg := range runner.Args {
-		switch {
-		case strings.HasPrefix(arg, "-namespace="):
-			runner.Args[i] = "-namespace=" + opts.Namespace
-		case strings.HasPrefix(arg, "-trials=") && opts.Trials > 0:
-			runner.Args[i] = "-trials=" + strconv.Itoa(opts.Trials)
-		}
-	}
+	overlay, err := objects.YAML()
+	text := avoidedNamespace.ReplaceAllString(string(overlay), "${1}"+strconv.Quote(opts.Namespace))
+	text = strings.NewReplacer(values...).Replace(ownNames.ReplaceAllString(text, "${0}"+suffix))
+	return "# The CronJob injects faults every night, so all clients of the Vault see outages.\n" + text, err
 }

@@ -4,15 +4,12 @@ package setup
 import (
 	"crypto/sha256"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
-	rbacv1 "k8s.io/api/rbac/v1"
-	"k8s.io/apimachinery/pkg/util/validation"
-
 	"github.com/vaultproof/vaultproof/deploy/access"
 	"github.com/vaultproof/vaultproof/deploy/audit"
-	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
 // Job is a task that the manual describes.
@@ -41,10 +38,12 @@ type Options struct {
 	User string
 	// ChaosMesh adds the roles for the faults that require it.
 	ChaosMesh bool
+	// NoSecrets omits the audit's access to Secrets.
+	NoSecrets bool
 
-	// Registry, ClusterName and Trials configure the nightly CronJob.
-	Registry, ClusterName string
-	Trials                int
+	// CronJob, Registry, ClusterName and Trials name and configure the nightly CronJob.
+	CronJob, Registry, ClusterName string
+	Trials                         int
 }
 
 // Policy returns the job's Vault policy.
@@ -55,46 +54,53 @@ func (j Job) Policy() string {
 	return parts[j].Policy()
 }
 
-// Objects returns what the job needs in Kubernetes, in the order in which it must be applied.
-func (j Job) Objects(opts Options) (kube.Objects, error) {
-	if len(validation.IsDNS1123Label(opts.Namespace)) > 0 {
-		return nil, fmt.Errorf("--namespace must be the name of Vault's namespace, not %q", opts.Namespace)
-	}
-	objects, err := kube.Decode(j.roles(opts))
-	if err != nil {
-		return nil, err
-	}
+// Manifests returns what the job needs in Kubernetes, in the order in which it must be applied.
+func (j Job) Manifests(opts Options) (text string, err error) {
 	if j == Nightly {
-		cronJob, err := nightlyObjects(opts)
-		return append(objects, cronJob...), err
+		text, err = nightlyManifests(opts)
 	}
-	if opts.User != "" {
-		return bindToUser(objects, opts.User), nil
-	}
-	return objects, nil
+	return j.roles(opts, j.suffix(opts)) + text, err
 }
 
-func (j Job) roles(opts Options) []byte {
-	switch {
-	case j == Audit:
-		return slices.Concat(audit.RBAC, audit.Bindings(opts.Namespace))
-	case opts.ChaosMesh:
-		return parts[j].WithChaosMesh().RBAC(opts.Namespace)
+// suffix gives each job, Vault and user its own bindings, so that applying or deleting them affects no other. The
+// audit shares no role with another job.
+func (j Job) suffix(opts Options) string {
+	if j == Audit {
+		return userSuffix(opts.User)
 	}
-	return parts[j].RBAC(opts.Namespace)
+	return fmt.Sprintf("-for-%s-%.4x", j, sha256.Sum256([]byte(opts.Namespace+"/"+opts.User)))
 }
 
-// bindToUser also renames the bindings. Otherwise, applying them would revoke the roles of the CronJob or another user.
-func bindToUser(objects kube.Objects, user string) (bound kube.Objects) {
-	for _, object := range objects {
-		if object.GetKind() == rbacv1.ServiceAccountKind {
-			continue
-		}
-		if strings.HasSuffix(object.GetKind(), "RoleBinding") {
-			object.SetName(fmt.Sprintf("%s-%.4x", object.GetName(), sha256.Sum256([]byte(user))))
-			object.Object["subjects"] = []any{map[string]any{"apiGroup": rbacv1.GroupName, "kind": rbacv1.UserKind, "name": user}}
-		}
-		bound = append(bound, object)
+func userSuffix(user string) string {
+	if user == "" {
+		return ""
 	}
-	return bound
+	return fmt.Sprintf("-%.4x", sha256.Sum256([]byte(user)))
+}
+
+var (
+	secretsDocument = regexp.MustCompile(`(?m)name: vaultproof-audit-secrets(}|\nrules:)$`)
+	bindingHead     = regexp.MustCompile(`(kind: (\w*RoleBinding)\nmetadata:\n  name: (\S+))(\n  namespace: "?([\w-]+))?`)
+	bindingSubjects = regexp.MustCompile(`(?m)^subjects: .*`)
+)
+
+// roles appends suffix to the names of the bindings. It edits the text, because decoding would drop the comments that
+// state each role's risk.
+func (j Job) roles(opts Options, suffix string) string {
+	source := parts[j].RBAC(opts.Namespace)
+	if j == Audit {
+		source = slices.Concat(audit.RBAC, audit.Bindings(opts.Namespace))
+	} else if opts.ChaosMesh && (j == Failover || j == Nightly) {
+		source = parts[j].WithChaosMesh().RBAC(opts.Namespace)
+	}
+	documents := slices.DeleteFunc(strings.Split(string(source), "\n---\n"), func(document string) bool {
+		return opts.User != "" && strings.Contains(document, "\nkind: ServiceAccount\n") ||
+			opts.NoSecrets && secretsDocument.MatchString(document)
+	})
+	text := bindingHead.ReplaceAllString(strings.TrimSpace(strings.Join(documents, "\n---\n"))+"\n", "${1}"+suffix+"${4}")
+	if opts.User == "" {
+		return text
+	}
+	return bindingSubjects.ReplaceAllLiteralString(text,
+		fmt.Sprintf("subjects: [{apiGroup: rbac.authorization.k8s.io, kind: User, name: %q}]", opts.User))
 }

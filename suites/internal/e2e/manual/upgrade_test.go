@@ -60,9 +60,12 @@ func upgradeAndRollBack(t *testing.T, term *terminal, vault *reference.Vault) {
 	g.Expect(vault.CheckClients(t.Context())).To(Succeed())
 	term.run("vault write " + secret + " written=after")
 
-	rollback := term.command(term.prepare(rollbackPage.steps(t), 1)[0])
+	restoreAndRevoke := term.prepare(rollbackPage.steps(t), 2)
+	rollback := term.command(restoreAndRevoke[0])
 	rollback.Cmd.Stdin = strings.NewReader("y\n" + term.read("upgrade.token") + "\n" + strings.Repeat("y\n", 10))
 	rollback.MustSucceed()
+	term.run(restoreAndRevoke[1])
+	g.Expect(term.command("kubectl --context CONTEXT -n NAMESPACE auth can-i delete pvc").Run().Stdout()).To(HavePrefix("no"))
 	g.Expect(podVersions(t, vault)).To(ConsistOf(old, old, old))
 	g.Expect(term.run("vault read -field written " + secret)).To(Equal("before"))
 }

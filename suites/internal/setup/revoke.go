@@ -1,0 +1,91 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+
+	batchv1 "k8s.io/api/batch/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
+
+	"github.com/vaultproof/vaultproof/deploy/access"
+)
+
+const reference = "---\napiVersion: %s\nkind: %s\nmetadata: {namespace: %q, name: %q}\n"
+
+type binding struct{ kind, namespace, name string }
+
+func (j Job) bindings(opts Options, suffix string) (all []binding) {
+	for _, match := range bindingHead.FindAllStringSubmatch(j.roles(opts, suffix), -1) {
+		all = append(all, binding{kind: match[2], name: match[3], namespace: match[5]})
+	}
+	return all
+}
+
+// Revocation returns the objects whose deletion ends the job's access: its bindings, and for nightly the Vault's
+// CronJob. It omits the roles, which other jobs may use, and which grant nothing without a binding.
+func (j Job) Revocation(ctx context.Context, c kubernetes.Interface, opts Options, cron *batchv1.CronJob) (text string, _ error) {
+	namespaced, namespacedErr := c.RbacV1().RoleBindings("").List(ctx, metav1.ListOptions{})
+	clusterWide, clusterWideErr := c.RbacV1().ClusterRoleBindings().List(ctx, metav1.ListOptions{})
+	if err := cmp.Or(namespacedErr, clusterWideErr); err != nil {
+		return "", fmt.Errorf("reading what setup granted: %w; pass an administrator's --context", err)
+	}
+	live := map[binding][]rbacv1.Subject{}
+	for _, b := range namespaced.Items {
+		live[binding{"RoleBinding", b.Namespace, b.Name}] = b.Subjects
+	}
+	for _, b := range clusterWide.Items {
+		live[binding{"ClusterRoleBinding", "", b.Name}] = b.Subjects
+	}
+	// The hardened stack's CronJob has the same name, but another service account.
+	hasCronJob := cron != nil && cron.Spec.JobTemplate.Spec.Template.Spec.ServiceAccountName == access.Account
+	if j == Nightly && hasCronJob {
+		text = fmt.Sprintf(reference, "batch/v1", "CronJob", cron.Namespace, cron.Name)
+	}
+	subject := rbacv1.Subject{Kind: rbacv1.ServiceAccountKind, Namespace: access.Namespace, Name: access.Account}
+	if opts.User != "" {
+		subject = rbacv1.Subject{APIGroup: rbacv1.GroupName, Kind: rbacv1.UserKind, Name: opts.User}
+	} else if j == Audit {
+		subject.Namespace, subject.Name = opts.Namespace, "vaultproof-audit"
+	}
+	opts.ChaosMesh, opts.NoSecrets = true, false
+	shared := j.sharedBindings(opts, live, hasCronJob)
+	for _, b := range slices.Concat(j.bindings(opts, j.suffix(opts)), j.bindings(opts, userSuffix(opts.User))) {
+		if slices.Equal(live[b], []rbacv1.Subject{subject}) && !slices.Contains(shared, b) {
+			text += fmt.Sprintf(reference, rbacv1.SchemeGroupVersion, b.kind, b.namespace, b.name)
+		} else if live[b] != nil {
+			slog.Warn("keeping a binding that another job or subject also uses", b.kind, b.name, "namespace", b.namespace)
+		}
+		delete(live, b) // the audit's bindings have the same names in both lists
+	}
+	if text == "" {
+		return "", fmt.Errorf("the job %s has nothing to revoke in namespace %s: check --user and --context", j, opts.Namespace)
+	}
+	return text, nil
+}
+
+// sharedBindings returns the bindings that other jobs need. Earlier releases gave all jobs and Vaults of a user the
+// same bindings, so a job counts as granted if all of its bindings exist.
+func (j Job) sharedBindings(opts Options, live map[binding][]rbacv1.Subject, hasCronJob bool) (shared []binding) {
+	jobs, suffix := []Job{Failover, Gate, Upgrade, Rollback}, userSuffix(opts.User)
+	if j == Nightly || hasCronJob && opts.User == "" {
+		jobs[0] = Nightly // it has the same bindings as Failover, and its CronJob needs them
+	}
+	for base := range live {
+		chaosMesh := live[binding{base.kind, base.namespace, "vaultproof-chaos-mesh" + suffix}] != nil
+		for _, other := range jobs {
+			if base.name != "vaultproof-base"+suffix || other == j && base.namespace == opts.Namespace {
+				continue
+			}
+			needed := other.bindings(Options{Namespace: base.namespace, ChaosMesh: chaosMesh}, suffix)
+			if !slices.ContainsFunc(needed, func(b binding) bool { return live[b] == nil }) {
+				shared = append(shared, needed...)
+			}
+		}
+	}
+	return shared
+}

@@ -1,0 +1,119 @@
+package setup
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	. "github.com/onsi/gomega"
+	batchv1 "k8s.io/api/batch/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/client-go/kubernetes/fake"
+	"k8s.io/client-go/kubernetes/scheme"
+
+	"github.com/vaultproof/vaultproof/pkg/kube"
+)
+
+// grant is one application of setup's output. With released, its bindings have the names of 86b15dfc.
+type grant struct {
+	job      Job
+	opts     Options
+	released bool
+}
+
+func (g grant) objects(t *testing.T) kube.Objects {
+	suffix := g.job.suffix(g.opts)
+	if g.released {
+		suffix = map[string]string{"bob": "-81b637d8", "alice": "-2bd806c9"}[g.opts.User]
+	}
+	return slices.DeleteFunc(decode(t, g.job.roles(g.opts, suffix), nil), func(object *unstructured.Unstructured) bool {
+		return !strings.HasSuffix(object.GetKind(), "RoleBinding")
+	})
+}
+
+func (g grant) bindingNames(t *testing.T) sets.Set[string] { return sets.New(names(g.objects(t))...) }
+
+func clusterWith(t *testing.T, grants ...grant) *fake.Clientset {
+	bindings := map[string]runtime.Object{}
+	for _, g := range grants {
+		for _, object := range g.objects(t) {
+			typed, err := scheme.Scheme.New(object.GroupVersionKind())
+			NewWithT(t).Expect(err).NotTo(HaveOccurred())
+			NewWithT(t).Expect(runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, typed)).To(Succeed())
+			bindings[kube.String(object)] = typed
+		}
+	}
+	return fake.NewSimpleClientset(slices.Collect(maps.Values(bindings))...)
+}
+
+func cronJobOf(serviceAccount string) *batchv1.CronJob {
+	cronJob := &batchv1.CronJob{ObjectMeta: metav1.ObjectMeta{Namespace: "vaultproof-system", Name: "vaultproof-nightly"}}
+	cronJob.Spec.JobTemplate.Spec.Template.Spec.ServiceAccountName = serviceAccount
+	return cronJob
+}
+
+func TestRevocationLeavesExactlyTheOtherGrant(t *testing.T) {
+	in := func(namespace, user string) Options { return Options{Namespace: namespace, User: user} }
+	chaos := Options{Namespace: "a", ChaosMesh: true}
+	for name, c := range map[string]struct{ revoked, other grant }{
+		"another job":                {grant{job: Rollback, opts: in("a", "bob")}, grant{job: Upgrade, opts: in("a", "bob")}},
+		"the shared check":           {grant{job: Gate, opts: in("a", "")}, grant{job: Upgrade, opts: in("a", "")}},
+		"the shared load":            {grant{job: Upgrade, opts: in("a", "")}, grant{job: Failover, opts: in("a", "")}},
+		"another user":               {grant{job: Gate, opts: in("a", "bob")}, grant{job: Gate, opts: in("a", "alice")}},
+		"another Vault":              {grant{job: Gate, opts: in("a", "bob")}, grant{job: Gate, opts: in("b", "bob")}},
+		"another Vault's nightly":    {grant{job: Nightly, opts: in("a", "")}, grant{job: Nightly, opts: in("b", "")}},
+		"the nightly job":            {grant{job: Rollback, opts: in("a", "")}, grant{job: Nightly, opts: chaos}},
+		"a user and the CronJob":     {grant{job: Failover, opts: in("a", "bob")}, grant{job: Nightly, opts: chaos}},
+		"Chaos Mesh":                 {grant{job: Failover, opts: chaos}, grant{job: Failover, opts: in("b", "")}},
+		"another Vault's Chaos Mesh": {grant{job: Failover, opts: in("b", "")}, grant{job: Failover, opts: chaos}},
+		"the audit's account":        {grant{job: Audit, opts: in("a", "")}, grant{job: Audit, opts: in("b", "")}},
+		"an audit":                   {grant{job: Audit, opts: in("a", "bob")}, grant{job: Audit, opts: in("a", "")}},
+	} {
+		for _, released := range [][2]bool{{false, false}, {true, true}, {true, false}, {false, true}} {
+			t.Run(fmt.Sprint(name, released), func(t *testing.T) {
+				c.revoked.released, c.other.released = released[0], released[1]
+				kept := c.other.bindingNames(t)
+				all := c.revoked.bindingNames(t).Union(kept)
+				opts := Options{Namespace: c.revoked.opts.Namespace, User: c.revoked.opts.User}
+				text, err := c.revoked.job.Revocation(t.Context(), clusterWith(t, c.revoked, c.other), opts, nil)
+				NewWithT(t).Expect(names(decode(t, text, err))).To(ConsistOf(sets.List(all.Difference(kept))))
+			})
+		}
+	}
+}
+
+func TestOnlyTheNightlyJobRevokesWhatItsCronJobNeeds(t *testing.T) {
+	g, opts, cronJob := NewWithT(t), Options{Namespace: "a"}, cronJobOf("vaultproof")
+	released, reapplied := grant{Nightly, opts, true}, grant{Nightly, opts, false}
+	_, err := Failover.Revocation(t.Context(), clusterWith(t, released), opts, cronJob)
+	g.Expect(err).To(MatchError(ContainSubstring("nothing to revoke")))
+
+	want := released.bindingNames(t).Union(reapplied.bindingNames(t)).Insert("CronJob vaultproof-system/vaultproof-nightly")
+	text, err := Nightly.Revocation(t.Context(), clusterWith(t, released, reapplied), opts, cronJob)
+	g.Expect(names(decode(t, text, err))).To(ConsistOf(sets.List(want)))
+}
+
+func TestRevocationKeepsTheCronJobOfTheHardenedStack(t *testing.T) {
+	_, err := Nightly.Revocation(t.Context(), clusterWith(t), Options{Namespace: "vault"}, cronJobOf("vaultproof-runner"))
+	NewWithT(t).Expect(err).To(MatchError(ContainSubstring("nothing to revoke")))
+}
+
+func TestRevocationKeepsABindingWithOtherSubjects(t *testing.T) {
+	g, opts := NewWithT(t), Options{Namespace: "a"}
+	client := clusterWith(t, grant{Rollback, opts, true})
+	bindings := client.RbacV1().RoleBindings("a")
+	edited, err := bindings.Get(t.Context(), "vaultproof-base", metav1.GetOptions{})
+	g.Expect(err).NotTo(HaveOccurred())
+	edited.Subjects = append(edited.Subjects, rbacv1.Subject{Kind: rbacv1.UserKind, Name: "ci"})
+	_, err = bindings.Update(t.Context(), edited, metav1.UpdateOptions{})
+	g.Expect(err).NotTo(HaveOccurred())
+
+	text, err := Rollback.Revocation(t.Context(), client, opts, nil)
+	g.Expect(names(decode(t, text, err))).To(ConsistOf("ClusterRoleBinding vaultproof-base", "RoleBinding a/vaultproof-rollback"))
+}
