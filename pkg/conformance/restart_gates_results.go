@@ -32,7 +32,7 @@ func (s *session) blockedBy(gate report.Check, harmless bool) error {
 	}
 	s.storeGate(gate)
 	if s.outsideRun {
-		return fmt.Errorf("Vault might not recover (restart gate %s %s): %s%s", gate.ID, gate.Status, s.printable(gate.Reason), fixOf(gate))
+		return fmt.Errorf("Vault might not recover (restart gate %s %s): %s", gate.ID, gate.Status, s.describe(gate))
 	}
 	reason := gate.ID + " failed, so " + s.notDisrupted() + ": fix that finding first"
 	if gate.Status != report.Failed {
@@ -40,6 +40,9 @@ func (s *session) blockedBy(gate report.Check, harmless bool) error {
 	}
 	if acceptable {
 		reason += ", or accept it with --accepted"
+	}
+	if !slices.Contains(s.required, gate.ID) { // the verdict lists only the findings of the profile
+		reason += ". " + gate.ID + " reports: " + s.describe(gate)
 	}
 	return report.BlockedError{By: gate.ID, NotRun: true, Reason: reason}
 }
@@ -51,14 +54,15 @@ func (s *session) notDisrupted() string {
 	return "nothing was restarted and no fault was injected"
 }
 
-// fixOf returns the fix of a result's first finding, as a sentence that follows its reason.
-func fixOf(result report.Check) string {
-	results := []report.Check{result}
+// describe returns what a gate observed, followed by the fix of its first finding.
+func (s *session) describe(gate report.Check) string {
+	results := []report.Check{gate}
 	advise(results, Checks())
+	text := strings.Join(slices.Compact(strings.Split(gate.Reason, "\n")), "; ")
 	if findings := results[0].Findings; len(findings) > 0 && findings[0].Advice != nil && findings[0].Advice.Mend != "" {
-		return ". " + findings[0].Advice.Mend
+		text += ". " + findings[0].Advice.Mend
 	}
-	return ""
+	return s.printable(strings.TrimSuffix(text, "."))
 }
 
 // storeGate is like store, but adds new findings to an earlier failure, which may have been accepted.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"net/netip"
 	"slices"
 	"strconv"
 
@@ -103,12 +104,8 @@ func (rules egressRules) checkDestinations(ctx context.Context, r *conformance.C
 	if proxy := start.Getenv("HTTPS_PROXY", "https_proxy"); proxy != "" || r.Traits.Mesh != "" {
 		return nil
 	}
-	notDNS := func(p networkingv1.NetworkPolicyPort) bool { // the API server may have any port
-		first, last, _ := span(p)
-		return protocolOf(p) == corev1.ProtocolTCP && (first != last || !slices.Contains([]int{dnsPort, nextstart.OpenShiftDNSPort, r.Target.Port(), r.Target.ClusterPort(nil)}, int(first)))
-	}
 	var failures []error
-	if len(config.ServiceRegistration.OfType("kubernetes")) > 0 && !rules.allow(otherNamespace, notDNS) {
+	if len(config.ServiceRegistration.OfType("kubernetes")) > 0 && !rules.mayAllowAPIServer(ctx, r) {
 		failures = append(failures, blockedAPIServer.Errorf("", "no egress rule of the NetworkPolicies allows the Kubernetes API server (usually TCP port 443 or 6443), so service_registration cannot label the active pod"))
 	}
 	seal, _ := config.Seals.Last()
@@ -122,6 +119,31 @@ func (rules egressRules) checkDestinations(ctx context.Context, r *conformance.C
 		}
 	}
 	return errors.Join(failures...)
+}
+
+// mayAllowAPIServer uses the API server's addresses if the objects are those of a cluster. Manifests do not have them.
+func (rules egressRules) mayAllowAPIServer(ctx context.Context, r *conformance.Case) bool {
+	notDNS := func(p networkingv1.NetworkPolicyPort) bool { // the API server may have any port
+		first, last, _ := span(p)
+		others := []int{dnsPort, nextstart.OpenShiftDNSPort, r.Target.Port(), r.Target.ClusterPort(nil)}
+		return protocolOf(p) == corev1.ProtocolTCP && (first != last || !slices.Contains(others, int(first)))
+	}
+	possible := rules.allow(otherNamespace, notDNS)
+	unrestricted := slices.ContainsFunc(rules, func(rule kube.NetworkRule) bool { return len(rule.Peers)+len(rule.Ports) == 0 })
+	if !possible || unrestricted || r.Target.LiveTemplate() == nil {
+		return possible
+	}
+	servers, err := kube.APIServers(ctx, r.Target.Client)
+	r.Unchecked("the addresses of the API server", err)
+	return err != nil || slices.ContainsFunc(servers, func(server netip.AddrPort) bool {
+		return rules.allow(func(peer networkingv1.NetworkPolicyPeer) bool {
+			if peer.IPBlock == nil {
+				return false // the API server uses its host's network, to which selectors do not apply
+			}
+			b, err := readBlock(peer.IPBlock)
+			return err != nil || b.contains(server.Addr())
+		}, anyPort(corev1.ProtocolTCP, int32(server.Port())))
+	})
 }
 
 // remotePort returns the port in the address of a storage or seal; 0 if it has none or is in the pod.

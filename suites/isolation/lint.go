@@ -36,7 +36,8 @@ func ofPolicies(evaluate func(context.Context, *conformance.Case, podSelectors, 
 			return nil
 		}
 		foreign := conformance.Observe(kube.ForeignNetworkPolicy(ctx, r.Target.Client, r.Target.Namespace))
-		if foreign != "" || hasGroup(r, "projectcalico.org") { // the group that manifests use, unlike the one that stores them
+		// Manifests use another API group than the one that stores Calico's policies.
+		if foreign != "" || r.Target.LiveTemplate() == nil && hasGroup(r, "projectcalico.org") {
 			return r.Skip("the manifests contain network policies of Cilium, Calico or the administrator, which only a cluster can evaluate")
 		}
 		return finding

@@ -86,6 +86,9 @@ func (s *Sequence) decide(ctx context.Context) (err error) {
 	case errors.Is(err, fault.ErrStopped), errors.Is(err, fault.ErrUnsettled), ctx.Err() != nil:
 		return NotReadyError{cmp.Or(s.Guard.Check(ctx), err)}
 	}
+	if errors.As(err, new(report.BlockedError)) { // it has the complete reason of a check
+		return err
+	}
 	return fmt.Errorf("%w: %w", fault.ErrUnavailable, err)
 }
 

@@ -11,6 +11,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
+const apiServer = `{apiVersion: v1, kind: Service, metadata: {name: kubernetes, namespace: default}, spec: {clusterIPs: [192.0.2.2], ports: [{port: 6443}]}}`
+
 // pendingCluster serves the objects of next, and the pods that were started from running.
 type pendingCluster struct{ running, next *store }
 
@@ -44,7 +46,7 @@ func decide(t *testing.T, existing, pending []string) error {
 
 func TestFindingsThatBlockARestart(t *testing.T) {
 	// On live objects, a missing Secret is a finding.
-	noSecret := append(withoutTLS(), "secret: {secretName: vault-tls}", "emptyDir: {}", "name: VAULT_CACERT", "name: UNUSED")
+	live := append(withoutTLS(), "", apiServer, "secret: {secretName: vault-tls}", "emptyDir: {}", "name: VAULT_CACERT", "name: UNUSED")
 	namedPort := []string{
 		probe, "          ports: [{name: api, containerPort: 8200}]\n" + probe,
 		"vault-active: \"true\"}\n  ports: [{name: https, port: 8200", "vault-active: \"true\"}\n  ports: [{name: https, port: 8200, targetPort: api",
@@ -63,6 +65,7 @@ func TestFindingsThatBlockARestart(t *testing.T) {
 		"new liveness probe":    {pending: liveness, want: "OPS-12"},
 		"old liveness probe":    {existing: liveness},
 		"blocked cluster port":  {pending: []string{"ports: [{port: 8200}, {port: 8201}]", "ports: [{port: 8200}]"}, want: "ISO-06"},
+		"former API server":     {pending: []string{"192.0.2.2/32", "192.0.2.3/32"}, want: "API server"},
 		"pod without its label": {pending: []string{"[vault-0, vault-1, vault-2]", "[vault-0, vault-1]"}, want: "ISO-07"},
 		"tiny memory limit":     {pending: []string{"memory: 512Mi}, limits: {memory: 512Mi}", "memory: 16Mi}, limits: {memory: 16Mi}"}, want: "OPS-34"},
 		"shared Raft address":   {pending: []string{"$(VAULT_K8S_POD_NAME).vault-internal:8201", "vault-internal:8201"}, want: "OPS-11"},
@@ -70,7 +73,7 @@ func TestFindingsThatBlockARestart(t *testing.T) {
 		"missing ConfigMap":     {pending: []string{"configMap: {name: vault-config}", "configMap: {name: other}"}, want: "other"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			err := decide(t, slices.Concat(noSecret, c.existing), c.pending)
+			err := decide(t, slices.Concat(live, c.existing), c.pending)
 			if c.want == "" && err != nil {
 				t.Errorf("unexpected refusal: %v", err)
 			}

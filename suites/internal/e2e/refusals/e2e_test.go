@@ -13,6 +13,7 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/expect"
@@ -31,7 +32,15 @@ func TestThreePods(t *testing.T) {
 	s := deploy(t, "refusals-three", 3)
 	t.Run("pending request", func(t *testing.T) { s.pendingRequest(t, "REH-01,RES-01") })
 	t.Run("renamed port", func(t *testing.T) { s.renamedPort(t, "REH-01,RES-01", "vault-active") })
-	t.Run("policy without the API server", s.policyWithoutAPIServer)
+	t.Run("policy without the API server", func(t *testing.T) { s.blockAPIServer(t) })
+	t.Run("policy with a former address", func(t *testing.T) {
+		former := networkingv1.NetworkPolicyPeer{IPBlock: &networkingv1.IPBlock{CIDR: "192.0.2.2/32"}}
+		s.blockAPIServer(t, networkingv1.NetworkPolicyEgressRule{To: []networkingv1.NetworkPolicyPeer{former}})
+	})
+	t.Run("policy for all pods", func(t *testing.T) {
+		pods := networkingv1.NetworkPolicyPeer{NamespaceSelector: &metav1.LabelSelector{}}
+		s.blockAPIServer(t, networkingv1.NetworkPolicyEgressRule{To: []networkingv1.NetworkPolicyPeer{pods}})
+	})
 	t.Run("no false refusal", s.noFalseRefusal)
 }
 
@@ -89,16 +98,18 @@ func (s *site) deletedClaim(t *testing.T) {
 	s.requireNoRestartSince(t, before)
 }
 
-// policyWithoutAPIServer permits only DNS and the traffic to other pods. Vault's open connections keep working.
-func (s *site) policyWithoutAPIServer(t *testing.T) {
+// blockAPIServer permits DNS, Vault's ports and the other rules. Vault's open connections keep working.
+func (s *site) blockAPIServer(t *testing.T, others ...networkingv1.NetworkPolicyEgressRule) {
 	policies := s.client.NetworkingV1().NetworkPolicies(s.Namespace())
+	ports := []networkingv1.NetworkPolicyPort{
+		{Port: new(intstr.FromInt(53)), Protocol: new(corev1.ProtocolUDP)}, {Port: new(intstr.FromInt(8200))},
+		{Port: new(intstr.FromInt(8201))},
+	}
 	policy := &networkingv1.NetworkPolicy{
-		ObjectMeta: metav1.ObjectMeta{Name: "only-pods"},
+		ObjectMeta: metav1.ObjectMeta{Name: "egress"},
 		Spec: networkingv1.NetworkPolicySpec{
 			PolicyTypes: []networkingv1.PolicyType{networkingv1.PolicyTypeEgress},
-			Egress: []networkingv1.NetworkPolicyEgressRule{{
-				To: []networkingv1.NetworkPolicyPeer{{NamespaceSelector: &metav1.LabelSelector{}}},
-			}},
+			Egress:      append(others, networkingv1.NetworkPolicyEgressRule{Ports: ports}),
 		},
 	}
 	_, err := policies.Create(t.Context(), policy, metav1.CreateOptions{})
