@@ -71,13 +71,8 @@ func replacePods(ctx context.Context, faults *fault.Env, cluster applier, object
 	if err != nil {
 		return err
 	}
-	if len(r.down) > 1 { // the controller may replace any pod next
-		for _, pod := range r.outdated {
-			if _, err := decide(pod); err != nil {
-				return err
-			}
-		}
-		return nil
+	if len(r.down) > 1 {
+		return r.repair(ctx, decide)
 	}
 	for len(r.outdated) > 0 {
 		pod := r.outdated[0]
@@ -167,6 +162,25 @@ func (r *rollout) observe(ctx context.Context) error {
 	}
 	r.outdated = slices.Concat(unavailable, standbys, active)
 	return nil
+}
+
+// repair returns nil if the controller may replace all pods. Otherwise it replaces only those that are down, which may
+// restore the quorum.
+func (r *rollout) repair(ctx context.Context, decide func(corev1.Pod) (fault.Permit, error)) (refusal error) {
+	permits := map[string]fault.Permit{}
+	for _, pod := range r.outdated {
+		permit, err := decide(pod)
+		if err == nil {
+			permits[pod.Name] = permit
+		}
+		refusal = cmp.Or(refusal, err)
+	}
+	for _, pod := range r.outdated {
+		if permit, ok := permits[pod.Name]; ok && refusal != nil && slices.Contains(r.down, pod.Name) {
+			refusal = errors.Join(refusal, permit.Delete(ctx, &pod))
+		}
+	}
+	return refusal
 }
 
 // withOnDeleteStrategy returns the objects with the StatefulSet's update strategy set to OnDelete.

@@ -225,6 +225,7 @@ func TestHaltStopsADeploymentButNotARepair(t *testing.T) {
 	}{
 		"healthy":         {nil, "", 0, fault.ErrStopped},
 		"one pod is down": {[]string{"vault-0"}, "vault-0", 1, fault.ErrStopped},
+		"two are down":    {[]string{"vault-0", "vault-1"}, "vault-1 vault-0", 1, fault.ErrStopped},
 		"all are down":    {[]string{"vault-0", "vault-1", "vault-2"}, "", 1, nil},
 	} {
 		synctest.Test(t, func(t *testing.T) {

@@ -24,6 +24,8 @@ type mutant struct {
 	memory string
 	// target has additional lines of the target file.
 	target string
+	// accepted has the findings that would otherwise block the faults.
+	accepted string
 	// prepare runs once, when Vault is healthy.
 	prepare func(*deployedMutant, context.Context) error
 	// reconcile runs periodically after that, as a controller would.
@@ -52,12 +54,13 @@ const (
 	keyInLog    = "secret-in-log"
 	workload    = "StatefulSet vault"
 	lostWrites  = "lost_writes_total"
+	cannotLabel = "[{check: ISO-07, cause: cannot-label-pods, reason: the defect under test, owner: test, until: 2999-01-01}]"
 )
 
 var mutants = []mutant{
 	// Routing
 	{
-		name: "frozen-labels", prepare: (*deployedMutant).freezeLabels,
+		name: "frozen-labels", prepare: (*deployedMutant).freezeLabels, accepted: cannotLabel,
 		checks: []string{"RES-02"}, violates: report.Routing, cause: misrouted,
 	},
 	{
@@ -69,7 +72,7 @@ var mutants = []mutant{
 		checks: []string{"RES-01"}, violates: report.Routing, cause: misrouted,
 	},
 	{
-		name: "frozen-in-partition", prepare: (*deployedMutant).freezeLabels,
+		name: "frozen-in-partition", prepare: (*deployedMutant).freezeLabels, accepted: cannotLabel,
 		checks: []string{"RES-05"}, violates: report.Routing, cause: misrouted,
 	},
 	{

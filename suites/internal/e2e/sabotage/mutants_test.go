@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"os"
@@ -139,6 +140,7 @@ func (d *deployedMutant) certify(t *testing.T, m mutant, artifacts string, check
 	inputs := t.TempDir() // not in the reports directory, which pipelines publish
 	for option, content := range map[string]string{
 		"token-file": d.vault.Token,
+		"accepted":   cmp.Or(m.accepted, "[]"),
 		"target":     "namespace: " + d.vault.Namespace() + "\nunsealer: " + unsealer + "\n" + m.target,
 	} {
 		path := filepath.Join(inputs, option)
