@@ -106,9 +106,11 @@ func (s *session) refusalNote(ctx context.Context, p Plan) string {
 	return "The run restarts no pod, injects no fault and cannot certify Vault, because " + strings.TrimSuffix(err.Error(), ".") + "."
 }
 
-// LintGates returns the value for fault.Env.Gates that evaluates only the findings of lint, for a program that changes
-// Vault on purpose. Not intended for use outside vaultproof.
-func LintGates(t *target.Target) func(context.Context, fault.GateScope) error {
+// LintGates evaluates only the findings of lint, for a program that changes Vault on purpose.
+type LintGates struct{}
+
+// Of returns the value of fault.Env.Gates for a Vault.
+func (LintGates) Of(t *target.Target) func(context.Context, fault.GateScope) error {
 	gates := (&session{target: t, outsideRun: true}).gatesOfFault
 	return func(ctx context.Context, _ fault.GateScope) error {
 		return gates(ctx, fault.GateScope{ObjectsOnly: true, LaterPart: true})

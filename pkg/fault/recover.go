@@ -318,6 +318,7 @@ func (r *recovery) sweepPods(ctx context.Context) error {
 		}
 		err := r.provePod(ctx, &p)
 		if err == nil {
+			//lint:ignore disruption provePod has proved that a run created this helper pod
 			err = kube.DeleteOwned(ctx, r.client.CoreV1().Pods(p.Namespace), &p)
 		}
 		r.deleted(Ref{Kind: KindPod, Namespace: p.Namespace, Name: p.Name}, err)

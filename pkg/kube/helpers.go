@@ -88,6 +88,7 @@ func createHelper[T any](ctx context.Context, what string, create func(context.C
 // have to exist. It logs a warning for a pod that it must keep (see [DeleteMarked]).
 func (h Helpers) DeletePod(ctx context.Context, name string) error {
 	return deleteHelper(ctx, h.describe("pod", name), func(ctx context.Context) error {
+		//lint:ignore disruption only a helper pod of this process has these marks
 		_, err := DeleteMarked(ctx, h.Client.CoreV1().Pods(h.Namespace), name, processMarks)
 		return err
 	})

@@ -111,7 +111,13 @@ func EnvReference(e corev1.EnvVar, namespace string) (Reference, bool) {
 func References(spec corev1.PodSpec, namespace string) []Reference {
 	var all []Reference
 	for _, v := range spec.Volumes {
-		all = append(all, VolumeReferences(v, namespace)...)
+		mounted := slices.ContainsFunc(slices.Concat(spec.InitContainers, spec.Containers), func(c corev1.Container) bool {
+			return slices.ContainsFunc(c.VolumeMounts, func(m corev1.VolumeMount) bool { return m.Name == v.Name })
+		})
+		for _, r := range VolumeReferences(v, namespace) {
+			r.Optional = r.Optional || !mounted // the kubelet ignores such a volume
+			all = append(all, r)
+		}
 	}
 	for _, c := range slices.Concat(spec.InitContainers, spec.Containers) {
 		all = append(all, VariableReferences(c, namespace)...)

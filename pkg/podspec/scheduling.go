@@ -22,6 +22,12 @@ import (
 // ErrUnschedulable means that a pod's node would not accept its replacement, and that no other node is known to.
 var ErrUnschedulable = errors.New("a deleted pod could stay Pending")
 
+// errTooLittleMemory means that the replacement would be OOM-killed at its start.
+var errTooLittleMemory = errors.New("a deleted pod could not start again")
+
+// FatalMemoryLimit is the largest memory limit that is too small for every version of Vault.
+const FatalMemoryLimit = 32 << 20
+
 // CheckScheduling verifies that each of the pods would get a node again if they were all deleted. It returns
 // [ErrUnschedulable] if one might not. ownCordon, if set, reports whether the caller will remove a node's cordon. It
 // selects pods as [CheckReplacement] does.
@@ -33,8 +39,8 @@ func CheckScheduling(
 		if pod.Spec.NodeName == "" || kube.PodEnded(&pod) || len(vaultContainers(&pod, container)) == 0 {
 			continue
 		}
-		err := s.check(ctx, &pod)
-		if errors.Is(err, ErrUnschedulable) {
+		err := s.check(ctx, &pod, container)
+		if errors.Is(err, ErrUnschedulable) || errors.Is(err, errTooLittleMemory) {
 			return err
 		}
 		if err != nil {
@@ -53,7 +59,7 @@ type scheduler struct {
 	moved []corev1.Pod
 }
 
-func (s *scheduler) check(ctx context.Context, pod *corev1.Pod) error {
+func (s *scheduler) check(ctx context.Context, pod *corev1.Pod, container string) error {
 	if s.nodes == nil {
 		nodes, err := s.client.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
 		if err != nil {
@@ -72,6 +78,11 @@ func (s *scheduler) check(ctx context.Context, pod *corev1.Pod) error {
 	if len(next.Spec.SchedulingGates) > 0 || next.Spec.SchedulerName != pod.Spec.SchedulerName {
 		return fmt.Errorf("%w: the replacement of pod %s would wait for a scheduling gate or another scheduler; "+
 			"revert schedulingGates and schedulerName in the pod template, or restart the pod yourself", ErrUnschedulable, pod.Name)
+	}
+	limit := kube.Container(next.Spec, container).Resources.Limits[corev1.ResourceMemory]
+	if !limit.IsZero() && limit.Value() <= FatalMemoryLimit {
+		return fmt.Errorf("%w: the replacement of pod %s would get a memory limit of %s; "+
+			"raise it in the pod template, or in the LimitRange of namespace %s", errTooLittleMemory, pod.Name, &limit, pod.Namespace)
 	}
 	refusal, fix := s.refusal(node, next.Spec)
 	if refusal == "" {
@@ -143,13 +154,19 @@ func (s *scheduler) replacement(ctx context.Context, pod *corev1.Pod) (*corev1.P
 	}
 	next := pod.DeepCopy()
 	template, current, err := c.nextTemplate(ctx, pod)
-	if err != nil || current {
+	if err != nil || template == nil {
 		return next, err
 	}
 	admitted, err := s.client.CoreV1().Pods(pod.Namespace).Create(ctx, c.replacement(pod, template),
 		metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
-	if err == nil {
+	switch {
+	case err == nil && current: // a LimitRange or a webhook can change the resources without the template
+		next.Spec.Containers = admitted.Spec.Containers
+		return next, nil
+	case err == nil:
 		next.Spec, next.Labels = admitted.Spec, labels.Merge(pod.Labels, admitted.Labels)
+		return next, nil
+	case current:
 		return next, nil
 	}
 	// Without a dry run, assume that admission added what only the running pod has, and would add it again.

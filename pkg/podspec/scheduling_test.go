@@ -33,6 +33,7 @@ func newNodePool() *nodePool {
 		node.Status.Allocatable = corev1.ResourceList{corev1.ResourcePods: resource.MustParse("9"), corev1.ResourceCPU: resource.MustParse("2")}
 	}
 	onePerNode := []corev1.PodAffinityTerm{{TopologyKey: corev1.LabelHostname, LabelSelector: &metav1.LabelSelector{}}}
+	p.vault().Resources.Requests = corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("1")}
 	for i := range p.pods {
 		spec := &p.pods[i].Spec
 		spec.NodeName, spec.NodeSelector = p.nodes[i].Name, map[string]string{"pool": "vault"}
@@ -167,5 +168,18 @@ func TestCheckSchedulingRequiresEvidence(t *testing.T) {
 	deny("list nodes")(pool.cluster)
 	if pool.check(t) == nil {
 		t.Error("the check passed although it could not read the nodes")
+	}
+}
+
+func TestAdmissionCanChangeTheResourcesOfAnUnchangedTemplate(t *testing.T) {
+	for want, added := range map[string]corev1.ResourceRequirements{
+		"memory limit of 16Mi": {Limits: corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("16Mi")}},
+		"requests 4":           {Requests: corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("4")}},
+	} {
+		pool := newNodePool()
+		pool.vault().Resources = added // the fake admission returns the template, which is still the current revision
+		if err := pool.check(t); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want an error with %q", err, want)
+		}
 	}
 }

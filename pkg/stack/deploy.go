@@ -115,7 +115,7 @@ func (d *deployment) decider(config *rest.Config) *fault.Env {
 		if err != nil {
 			return err
 		}
-		return d.opts.Gates(vault)(ctx, scope)
+		return d.opts.Gates.Of(vault)(ctx, scope)
 	}
 	return env
 }

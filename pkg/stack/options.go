@@ -117,7 +117,7 @@ type Options struct {
 	// Timeout limits the wait for readiness. The default is 90 s.
 	Timeout time.Duration
 	// Gates adds the findings of lint to the decision that precedes the replacement of each pod. Set it to
-	// conformance.LintGates, and import package suites.
+	// conformance.LintGates{}, and import package suites.
 	Gates Gates
 
 	// existing is set by withExistingSizes.
@@ -126,8 +126,10 @@ type Options struct {
 	keepsSeal bool
 }
 
-// Gates returns the value of fault.Env.Gates for a Vault.
-type Gates func(*target.Target) func(context.Context, fault.GateScope) error
+// Gates provides the value of fault.Env.Gates for a Vault.
+type Gates interface {
+	Of(*target.Target) func(context.Context, fault.GateScope) error
+}
 
 // Custody specifies how the pods connect to the key store.
 type Custody struct {

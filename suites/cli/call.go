@@ -142,7 +142,7 @@ func (c *Call) newEnvironment() (*environment.Environment, error) {
 		Cluster: c.Cluster, Images: c.imageMode, VaultVersion: c.vaultVersion, KubernetesVersion: c.kubernetesVersion,
 		Registry: c.Registry, Artifacts: c.Artifacts, Kubeconfig: c.options.Kubeconfig, Context: c.options.Context,
 		Log: slog.Default(), Progress: c.console.Progress(), Notices: c.console.Notices(), Phases: c.console,
-		Startup: lint.Startup{}, Gates: conformance.LintGates, Seal: stack.Seal(c.seal),
+		Startup: lint.Startup{}, Gates: conformance.LintGates{}, Seal: stack.Seal(c.seal),
 	})
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/suites/internal/assess"
 )
 
@@ -67,14 +68,14 @@ var _ = conformance.Assert(ops34, conformance.Conformance, func(ctx ginkgo.SpecC
 var tinyMemoryLimit = conformance.Cause{ID: "memory-limit-too-low", Blocks: conformance.BlocksRestarts, Problem: "Vault cannot start within its memory limit", Fix: "Set resources.limits.memory to at least 512Mi."}
 
 // An empty Vault 1.21 has about 70 MiB of anonymous memory. Older versions and OpenBao have fewer plugins.
-const fatalMemoryLimit, lowMemoryLimit = 32 << 20, 128 << 20
+const lowMemoryLimit = 128 << 20
 
 var _ = conformance.Lint(ops34, conformance.Static{
 	Remaining: "the restarts of the containers", Settings: []string{"limits"},
 	Body: func(ctx context.Context, r *conformance.Case) error {
 		var result assess.Result
 		if limit := memoryLimit(&corev1.Pod{Spec: conformance.Observe(r.Target.Template(ctx)).Spec}, r.Target.Container); limit != nil && limit.Value() < lowMemoryLimit {
-			result.FailIf(tinyMemoryLimit, limit.Value() <= fatalMemoryLimit, "the memory limit is %s, but an empty Vault uses about 70 MiB and is OOM-killed at the limit: raise resources.limits.memory", limit)
+			result.FailIf(tinyMemoryLimit, limit.Value() <= podspec.FatalMemoryLimit, "the memory limit is %s, but an empty Vault uses about 70 MiB and is OOM-killed at the limit: raise resources.limits.memory", limit)
 		}
 		return result.Record(r)
 	},

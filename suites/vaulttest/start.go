@@ -124,7 +124,7 @@ func (v *Vault) setUp(ctx context.Context) (err error) {
 		Images: images.Auto, VaultVersion: o.VaultVersion, Seal: o.Seal, Registry: o.Registry, Artifacts: v.run.Artifacts,
 		Kubeconfig: o.Kubeconfig, Context: o.Context, LeaveMachine: !o.SetUpMachine,
 		Log: out.Logger(), Progress: out.Progress(), Notices: out.Notices(), Phases: out,
-		Startup: lint.Startup{}, Gates: conformance.LintGates,
+		Startup: lint.Startup{}, Gates: conformance.LintGates{},
 	})
 	if err != nil {
 		return err

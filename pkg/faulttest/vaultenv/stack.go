@@ -29,7 +29,7 @@ type createdContextKey string
 func DeployStack(opts stack.Options) env.Func {
 	namespace := cmp.Or(opts.Namespace, stack.DefaultNamespace)
 	if opts.Gates == nil {
-		opts.Gates = conformance.LintGates
+		opts.Gates = conformance.LintGates{}
 	}
 	return func(ctx context.Context, cfg *envconf.Config) (context.Context, error) {
 		client, err := cfg.NewClient()

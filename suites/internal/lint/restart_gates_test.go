@@ -11,7 +11,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-const apiServer = `{apiVersion: v1, kind: Service, metadata: {name: kubernetes, namespace: default}, spec: {clusterIPs: [192.0.2.2], ports: [{port: 6443}]}}`
+const apiService = `{apiVersion: v1, kind: Service, metadata: {name: kubernetes, namespace: default}, spec: {clusterIPs: [192.0.2.2], ports: [{port: 6443}]}}`
 
 // pendingCluster serves the objects of next, and the pods that were started from running.
 type pendingCluster struct{ running, next *store }
@@ -41,12 +41,12 @@ func decide(t *testing.T, existing, pending []string) error {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return conformance.LintGates(vault)(t.Context(), fault.GateScope{})
+	return conformance.LintGates{}.Of(vault)(t.Context(), fault.GateScope{})
 }
 
 func TestFindingsThatBlockARestart(t *testing.T) {
 	// On live objects, a missing Secret is a finding.
-	live := append(withoutTLS(), "", apiServer, "secret: {secretName: vault-tls}", "emptyDir: {}", "name: VAULT_CACERT", "name: UNUSED")
+	live := append(withoutTLS(), "", apiService, "secret: {secretName: vault-tls}", "emptyDir: {}", "name: VAULT_CACERT", "name: UNUSED")
 	namedPort := []string{
 		probe, "          ports: [{name: api, containerPort: 8200}]\n" + probe,
 		"vault-active: \"true\"}\n  ports: [{name: https, port: 8200", "vault-active: \"true\"}\n  ports: [{name: https, port: 8200, targetPort: api",

@@ -13,6 +13,7 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/vaultproof/vaultproof/fixtures/harness"
@@ -41,6 +42,8 @@ func TestThreePods(t *testing.T) {
 		pods := networkingv1.NetworkPolicyPeer{NamespaceSelector: &metav1.LabelSelector{}}
 		s.blockAPIServer(t, networkingv1.NetworkPolicyEgressRule{To: []networkingv1.NetworkPolicyPeer{pods}})
 	})
+	t.Run("manual label", s.manualLabel)
+	t.Run("new LimitRange", s.newLimitRange)
 	t.Run("no false refusal", s.noFalseRefusal)
 }
 
@@ -118,9 +121,45 @@ func (s *site) blockAPIServer(t *testing.T, others ...networkingv1.NetworkPolicy
 	s.requireRefusal(t, "REH-01,RES-01", "ISO-06", "API server", "Add a rule")
 }
 
-// noFalseRefusal has the change that blocks a single pod. With three pods, the restart of a standby tests it.
+// manualLabel makes the active Service select a label that the template lacks.
+func (s *site) manualLabel(t *testing.T) {
+	set := func(ctx context.Context, value string) error {
+		core, label := s.client.CoreV1(), `{"track": `+value+`}`
+		_, err := core.Services(s.Namespace()).Patch(ctx, "vault-active", types.MergePatchType,
+			[]byte(`{"spec": {"selector": `+label+`}}`), metav1.PatchOptions{})
+		for _, pod := range []string{"vault-0", "vault-1", "vault-2"} {
+			_, failed := core.Pods(s.Namespace()).Patch(ctx, pod, types.MergePatchType,
+				[]byte(`{"metadata": {"labels": `+label+`}}`), metav1.PatchOptions{})
+			err = errors.Join(err, failed)
+		}
+		return err
+	}
+	harness.Must(t, set(t.Context(), `"stable"`))
+	harness.Cleanup(t, func(ctx context.Context) error { return set(ctx, "null") })
+	s.requireRefusal(t, "REH-01,RES-01", "vault-active", "track=stable", "pod template")
+}
+
+func (s *site) newLimitRange(t *testing.T) {
+	ranges := s.client.CoreV1().LimitRanges(s.Namespace())
+	small := corev1.LimitRangeItem{
+		Type: corev1.LimitTypeContainer, Default: corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("16Mi")},
+	}
+	_, err := ranges.Create(t.Context(), &corev1.LimitRange{
+		ObjectMeta: metav1.ObjectMeta{Name: "small"}, Spec: corev1.LimitRangeSpec{Limits: []corev1.LimitRangeItem{small}},
+	}, metav1.CreateOptions{})
+	harness.Must(t, err)
+	harness.Cleanup(t, func(ctx context.Context) error { return ranges.Delete(ctx, "small", metav1.DeleteOptions{}) })
+	s.requireRefusal(t, "REH-01,RES-01", "16Mi", "LimitRange")
+}
+
+// noFalseRefusal has the change that blocks a single pod. With three pods, the restart of a standby tests it. The kubelet
+// ignores a volume that no container mounts.
 func (s *site) noFalseRefusal(t *testing.T) {
-	s.editTemplate(t, addInitContainer)
+	s.editTemplate(t, func(template *corev1.PodTemplateSpec) {
+		addInitContainer(template)
+		missing := corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: "retired-tls"}}
+		template.Spec.Volumes = append(template.Spec.Volumes, corev1.Volume{Name: "old-tls", VolumeSource: missing})
+	})
 	run, artifacts := s.failover(t, "REH-01,RES-01", "--trials", "1")
 	got := run.Run().Report(artifacts)
 	harness.Must(t, expect.Verify(got, expect.Passes("REH-01"), expect.Passes("RES-01")))

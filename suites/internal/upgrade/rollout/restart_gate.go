@@ -33,7 +33,7 @@ func newRestartGate(v *target.Target, image string) (*restartGate, error) {
 	if err != nil {
 		return nil, err
 	}
-	faults.Target, faults.Upgrading, faults.Gates = v, true, conformance.LintGates(v)
+	faults.Target, faults.Upgrading, faults.Gates = v, true, conformance.LintGates{}.Of(v)
 	return &restartGate{faults: faults, pods: v.Pods, image: image}, nil
 }
 
