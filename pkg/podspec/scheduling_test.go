@@ -138,7 +138,7 @@ func TestCheckScheduling(t *testing.T) {
 		"pending selector without dry run": {[]edit{otherPool, releasedRoles}, "no other node accepts"},
 
 		"request that fits":               {[]edit{local, request("cpu", "2")}, ""},
-		"request that no node meets":      {[]edit{request("cpu", "4")}, "has 2 of cpu left, but the replacement requests 4"},
+		"request that no node meets":      {[]edit{request("cpu", "4")}, "has 2 of cpu left, and the pod requests 4"},
 		"request without dry run":         {[]edit{request("cpu", "4"), releasedRoles}, "requests 4"},
 		"request next to a neighbor":      {[]edit{local, neighbor, request("cpu", "2")}, "has 1 of cpu left"},
 		"request that a spare node meets": {[]edit{neighbor, request("cpu", "2")}, ""},

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
@@ -23,15 +24,15 @@ type topology struct {
 
 // refusal returns why the other pods keep a pod from a node, or "".
 func (t topology) refusal(pod *corev1.Pod, node *corev1.Node) string {
-	return cmp.Or(t.shortage(pod, node), t.affinityConflict(pod, node), t.spreadConflict(pod, node))
+	return cmp.Or(Shortage(pod, node, t.pods), t.affinityConflict(pod, node), t.spreadConflict(pod, node))
 }
 
-// shortage describes the resource or the host port that a node lacks for a pod.
-func (t topology) shortage(pod *corev1.Pod, node *corev1.Node) string {
+// Shortage describes the resource or the host port that a node lacks for a pod next to the others, or returns "".
+func Shortage(pod *corev1.Pod, node *corev1.Node, others []corev1.Pod) string {
 	needed, left := requestsOf(pod), corev1.ResourceList{}
 	maps.Copy(left, node.Status.Allocatable.DeepCopy())
-	for _, other := range t.pods {
-		if other.Spec.NodeName != node.Name {
+	for _, other := range others {
+		if other.Spec.NodeName != node.Name || kube.PodEnded(&other) || other.DeletionTimestamp != nil {
 			continue
 		}
 		for _, port := range hostPorts(pod) {
@@ -47,8 +48,10 @@ func (t topology) shortage(pod *corev1.Pod, node *corev1.Node) string {
 	}
 	for _, name := range slices.Sorted(maps.Keys(needed)) {
 		request, rest := needed[name], left[name]
-		if len(node.Status.Allocatable) > 0 && !request.IsZero() && request.Cmp(rest) > 0 {
-			return fmt.Sprintf("has %s of %s left, but the replacement requests %s", &rest, name, &request)
+		_, known := node.Status.Allocatable[name]
+		extended := strings.Contains(string(name), "/") // a node lists only those that it has
+		if (known || extended) && !request.IsZero() && request.Cmp(rest) > 0 {
+			return fmt.Sprintf("has %s of %s left, and the pod requests %s", &rest, name, &request)
 		}
 	}
 	return ""

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -12,7 +13,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/client-go/kubernetes"
-	podresource "k8s.io/component-helpers/resource"
+
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 )
 
 // checkPreemption requires room for Vault's pods on usable nodes. Without it, their priority would make the scheduler
@@ -37,8 +39,13 @@ func checkPreemption(ctx context.Context, client kubernetes.Interface, nodes []c
 		if err != nil {
 			return nil, fmt.Errorf("listing the pods of node %s: %w", node.Name, err)
 		}
-		if lack := shortage(node, pods.Items, set); lack != "" {
-			full = append(full, lack)
+		others := slices.DeleteFunc(pods.Items, func(pod corev1.Pod) bool {
+			owner := metav1.GetControllerOf(&pod)
+			replaced := pod.Namespace == set.Namespace && owner != nil && owner.Name == set.Name
+			return replaced || pod.Spec.Priority != nil && *pod.Spec.Priority < 0 // a placeholder exists to be evicted
+		})
+		if lack := podspec.Shortage(&corev1.Pod{Spec: set.Spec.Template.Spec}, node, others); lack != "" {
+			full = append(full, "node "+node.Name+" "+lack)
 			continue
 		}
 		free++
@@ -49,27 +56,4 @@ func checkPreemption(ctx context.Context, client kubernetes.Interface, nodes []c
 	}
 	return []error{fmt.Errorf("the scheduler would evict other pods to make room for Vault (%s): "+
 		"move those pods, add nodes, or lower Vault's requests with a patch", strings.Join(full, "; "))}, nil
-}
-
-// shortage describes what a node lacks for a pod of set next to the other pods, or returns "".
-func shortage(node *corev1.Node, pods []corev1.Pod, set *appsv1.StatefulSet) string {
-	wanted := podresource.PodRequests(&corev1.Pod{Spec: set.Spec.Template.Spec}, podresource.PodResourcesOptions{})
-	for _, name := range []corev1.ResourceName{corev1.ResourceCPU, corev1.ResourceMemory} {
-		left, known := node.Status.Allocatable[name]
-		left = left.DeepCopy()
-		for i := range pods {
-			pod := &pods[i]
-			owner := metav1.GetControllerOf(pod)
-			replaced := pod.Namespace == set.Namespace && owner != nil && owner.Name == set.Name
-			ended := pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed
-			placeholder := pod.Spec.Priority != nil && *pod.Spec.Priority < 0 // it exists to be evicted
-			if !replaced && !ended && !placeholder && pod.DeletionTimestamp == nil {
-				left.Sub(podresource.PodRequests(pod, podresource.PodResourcesOptions{})[name])
-			}
-		}
-		if requested := wanted[name]; known && left.Cmp(requested) < 0 {
-			return fmt.Sprintf("node %s has %s of %s left, and the pod requests %s", node.Name, &left, name, &requested)
-		}
-	}
-	return ""
 }
