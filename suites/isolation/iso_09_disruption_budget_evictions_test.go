@@ -37,7 +37,7 @@ func standbyPod(uid string, ready bool) *corev1.Pod {
 
 func evictorOf(objects ...runtime.Object) (evictor, *fake.Clientset) {
 	client := fake.NewClientset(objects...)
-	return evictor{r: &conformance.Case{}, client: client, namespace: "vault", run: "r1"}, client
+	return evictor{r: &conformance.Case{Faults: &fault.Env{Client: client}}, client: client, namespace: "vault", run: "r1"}, client
 }
 
 func TestDryRunDoesNotEvict(t *testing.T) { synctest.Test(t, testDryRunDoesNotEvict) }
@@ -139,7 +139,7 @@ func succeed(t *testing.T, client *fake.Clientset, successor *corev1.Pod) {
 
 func restartSealed(ctx context.Context, e evictor) (*corev1.Pod, error) {
 	pod := standbyPod("old", true)
-	permit, err := (&fault.Env{Client: e.client}).Decide(ctx, fault.Disruption{Pods: []corev1.Pod{*pod}})
+	permit, err := e.r.Faults.Decide(ctx, fault.Disruption{Pods: []corev1.Pod{*pod}})
 	if err != nil {
 		return nil, err
 	}
