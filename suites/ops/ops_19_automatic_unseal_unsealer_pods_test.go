@@ -19,7 +19,8 @@ func TestAnUnsealerThatLostItsKeys(t *testing.T) {
 	with := func(name, secret string, marks map[string]string, phase corev1.PodPhase) corev1.Pod {
 		p := corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: "vault", Labels: marks}, Status: corev1.PodStatus{Phase: phase}}
 		p.Spec.Containers = []corev1.Container{{Name: "main", Image: "hashicorp/vault", Command: []string{"/bin/sh", "-c", "while sleep 5; do vault status; done"}}}
-		p.Spec.Volumes = []corev1.Volume{{VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: secret}}}}
+		p.Spec.Containers[0].VolumeMounts = []corev1.VolumeMount{{Name: "keys", MountPath: "/keys"}}
+		p.Spec.Volumes = []corev1.Volume{{Name: "keys", VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: secret}}}}
 		return p
 	}
 	there := []string{"web", "unseal-keys"}
