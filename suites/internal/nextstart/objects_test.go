@@ -19,6 +19,7 @@ func TestSecretsThatAPodNeeds(t *testing.T) {
 	spec := corev1.PodSpec{
 		Volumes: []corev1.Volume{
 			{VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: "vault-tls"}}},
+			{Name: "unmounted", VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: "retired"}}},
 			{VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: "extra", Optional: &optional}}},
 			{VolumeSource: corev1.VolumeSource{ConfigMap: &corev1.ConfigMapVolumeSource{LocalObjectReference: corev1.LocalObjectReference{Name: "vault-config"}}}},
 		},
@@ -27,6 +28,7 @@ func TestSecretsThatAPodNeeds(t *testing.T) {
 			{Name: "bank-vaults", Args: []string{"--mode", "k8s", "--k8s-secret-namespace", "keys", "--k8s-secret-name", "vault-unseal-keys"}},
 		},
 	}
+	spec.Containers[0].VolumeMounts = []corev1.VolumeMount{{MountPath: "/vault"}} // it matches the volumes without a name
 	needed := Required(spec, "vault")
 	want := []podspec.Object{{Kind: podspec.Secret, Namespace: "vault", Name: "vault-tls"}, {Kind: podspec.ConfigMap, Namespace: "vault", Name: "vault-config"}, {Kind: podspec.Secret, Namespace: "vault", Name: "seal-token"}, {Kind: podspec.Secret, Namespace: "keys", Name: "vault-unseal-keys"}}
 	if !slices.Equal(needed, want) {
