@@ -57,6 +57,9 @@ func Of(traits target.Traits, now time.Time) Advice {
 		case !r.enterprise:
 			return Advice{Warning: fmt.Sprintf("Vault Enterprise %s no longer gets security fixes as of %s, unless your support contract extends them: upgrade to a maintained release (see %s)",
 				v, asOf, source)}
+		case r.unfixedSince != "":
+			return Advice{Note: fmt.Sprintf("Vault Enterprise %s lacks the security fixes of %s, which no %s release lists as of %s: upgrade to %[2]s or later",
+				v, r.unfixedSince, minor, asOf)}
 		}
 	}
 	if patch := missingPatch(v, patches); patch != "" {

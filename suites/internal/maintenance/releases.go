@@ -10,6 +10,7 @@ import "time"
 //   - https://github.com/hashicorp/web-unified-docs/pull/3441: in September 2026, the active release lines of Vault
 //     were 2.x, 1.21, 1.20 and 1.19.
 //   - CVE-2026-105816: fixed only in Vault 2.1.2, and in Enterprise 1.21.12, 1.20.17 and 1.19.23.
+//   - CVE-2026-93333 and CVE-2026-93335: fixed in Vault 2.2.2, and in Enterprise 1.21.14 and 1.19.25, but in no 1.20 release.
 //   - CVE-2026-126309 and CVE-2026-126310: fixed in OpenBao 2.6.5 and 2.7.2.
 //   - Third-party summaries of Vault's release notes: 2.2.0 succeeded 2.1.2 on 2026-10-15, and 2.2.1 and 2.2.2
 //     (2026-11-12) have security fixes.
@@ -21,6 +22,8 @@ type release struct {
 	last, ended string
 	// enterprise means that Vault Enterprise still gets patches of this minor version.
 	enterprise bool
+	// unfixedSince is the first release with security fixes that no Enterprise patch of this minor version has.
+	unfixedSince string
 	// continued means that its release line is maintained, in later minor versions.
 	continued bool
 }
@@ -39,7 +42,7 @@ var (
 		{last: "1.17.6", ended: "October 2024"},
 		{last: "1.18.5", ended: "March 2025"},
 		{last: "1.19.5", ended: "June 2025", enterprise: true}, // LTS
-		{last: "1.20.4", ended: "October 2025", enterprise: true},
+		{last: "1.20.4", ended: "October 2025", enterprise: true, unfixedSince: "1.21.14"},
 		{last: "1.21.4", ended: "April 2026", enterprise: true},
 		{last: "2.0.4", ended: "September 2026", continued: true},
 		{last: "2.1.2", ended: "October 2026", continued: true},
@@ -57,6 +60,6 @@ var (
 // The newest patch with known security fixes of each maintained minor version, in ascending order. Later patches may
 // exist, so the advice never calls one of these the newest.
 var (
-	vaultSecurityPatches   = []string{"1.19.23", "1.20.17", "1.21.12", "2.2.2"}
+	vaultSecurityPatches   = []string{"1.19.25", "1.21.14", "2.2.2"}
 	openBaoSecurityPatches = []string{"2.6.5", "2.7.2"}
 )

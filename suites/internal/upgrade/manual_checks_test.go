@@ -4,6 +4,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/hashicorp/vault/api"
+
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
@@ -13,22 +15,32 @@ func TestManualChecksAreListedOnlyWhereTheyMayApply(t *testing.T) {
 	rule := func(path string) *facts {
 		return &facts{policies: map[string]string{"ci": `path "` + path + `" { capabilities = ["deny"] }`}}
 	}
+	audit := func(options map[string]string) *facts {
+		return &facts{audit: map[string]*api.Audit{"socket/": {Type: "socket", Options: options}}}
+	}
 	for name, c := range map[string]struct {
 		id     string
 		facts  *facts
 		listed bool
 	}{
-		"Azure managed identity": {"postgresql-azure-identity", config(`storage "postgresql" { auth_mode = "azure_msi" }`), true},
-		"Azure in HA storage":    {"postgresql-azure-identity", config(`ha_storage "postgresql" { auth_mode = "azure" }`), true},
-		"AWS IAM":                {"postgresql-azure-identity", config(`storage "postgresql" { auth_mode = "aws_iam" }`), false},
-		"plugin directory":       {"plugins-outside-directory", config(`plugin_directory = "/plugins"`), true},
-		"no plugin directory":    {"plugins-outside-directory", config(`ui = true`), false},
-		"uppercase role":         {"lowercase-names", rule("auth/approle/role/MyRole"), true},
-		"uppercase policy":       {"lowercase-names", rule("team/sys/policies/acl/Admin"), true},
-		"lowercase role":         {"lowercase-names", rule("auth/approle/role/ci"), false},
-		"uppercase secret":       {"lowercase-names", rule("secret/data/MyApp"), false},
-		"Enterprise":             {"strict-scim", &facts{version: "2.0.4+ent"}, true},
-		"Community":              {"strict-scim", &facts{version: "2.0.4"}, false},
+		"Azure managed identity":  {"postgresql-azure-identity", config(`storage "postgresql" { auth_mode = "azure_msi" }`), true},
+		"Azure in HA storage":     {"postgresql-azure-identity", config(`ha_storage "postgresql" { auth_mode = "azure" }`), true},
+		"AWS IAM":                 {"postgresql-azure-identity", config(`storage "postgresql" { auth_mode = "aws_iam" }`), false},
+		"plugin directory":        {"plugins-outside-directory", config(`plugin_directory = "/plugins"`), true},
+		"no plugin directory":     {"plugins-outside-directory", config(`ui = true`), false},
+		"uppercase role":          {"lowercase-names", rule("auth/approle/role/MyRole"), true},
+		"uppercase policy":        {"lowercase-names", rule("team/sys/policies/acl/Admin"), true},
+		"lowercase role":          {"lowercase-names", rule("auth/approle/role/ci"), false},
+		"uppercase secret":        {"lowercase-names", rule("secret/data/MyApp"), false},
+		"dotted policy name":      {"dotted-policy-names", &facts{policies: map[string]string{"../admin": ""}}, true},
+		"dot in a policy name":    {"dotted-policy-names", &facts{policies: map[string]string{"team/v1..2": ""}}, false},
+		"exact denial":            {"denied-trailing-slash", rule("sys/mounts/kv"), true},
+		"denial with a glob":      {"denied-trailing-slash", rule("sys/mounts/kv*"), false},
+		"uppercase user":          {"lowercase-users-and-groups", rule("auth/ldap/users/Ann"), true},
+		"socket with a prefix":    {"strict-audit-prefix", audit(map[string]string{"prefix": "vault"}), true},
+		"socket without a prefix": {"strict-audit-prefix", audit(nil), false},
+		"Enterprise":              {"strict-scim", &facts{version: "2.0.4+ent"}, true},
+		"Community":               {"strict-scim", &facts{version: "2.0.4"}, false},
 	} {
 		r := judged(t, c.facts, "2.0.4", "2.2.2")
 		listed := slices.ContainsFunc(r.ByHand, func(m ManualCheck) bool { return m.ID == c.id })

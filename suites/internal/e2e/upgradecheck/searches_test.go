@@ -41,6 +41,8 @@ var impossible = map[string]string{
 	"aws-auto-join": "only a manual check", "sealwrap-raft-quorum-failures": "the same", "strict-azure": "the same", "ldap-dn-search": "the same",
 	"postgresql-azure-identity": "the same", "plugins-outside-directory": "the same", "lowercase-names": "the same",
 	"denied-folder-listing": "the same", "strict-scim": "the same", "ldap-manual-rotation": "the same",
+	"strict-audit-prefix": "the same", "lowercase-users-and-groups": "the same", "dotted-policy-names": "the same",
+	"denied-trailing-slash": "the same", "sign-verbatim-ca": "the same",
 }
 
 // findsEveryChange verifies that each change is found on a real Vault after it is triggered, and not before.
