@@ -28,8 +28,9 @@ import (
 const (
 	// roleStandIn is a pod that replaces a system that the copies cannot reach.
 	roleStandIn = "stand-in"
-	// standInTimeout is the time allowed for a stand-in to start. The rehearsal then continues without it.
-	standInTimeout = 45 * time.Second
+	// standInTimeout is the time allowed for a stand-in to start. The rehearsal then continues without it. A wait for a
+	// new node or for the image does not count, and provisioningTimeout limits the total.
+	standInTimeout, provisioningTimeout = 45 * time.Second, 5 * time.Minute
 	// postgresImage is the image that `vaultproof images` mirrors, and postgresUser is its user and group.
 	postgresImage = "docker.io/library/postgres:15-bookworm"
 	postgresUser  = int64(999)
@@ -95,7 +96,7 @@ func (p *rehearsalNamespace) ensureStandIn(ctx context.Context, kind behavior.St
 }
 
 func (p *rehearsalNamespace) startStandIn(ctx context.Context, job string, kind behavior.StandIn) (endpoint behavior.Endpoint, err error) {
-	ctx, cancel := context.WithTimeout(ctx, standInTimeout)
+	ctx, cancel := context.WithTimeout(ctx, provisioningTimeout)
 	defer cancel()
 	var spec corev1.PodSpec
 	if kind == behavior.PostgreSQL {
@@ -112,11 +113,18 @@ func (p *rehearsalNamespace) startStandIn(ctx context.Context, job string, kind 
 	}
 	var pod *corev1.Pod
 	helpers := p.namespacePods().Helpers()
-	err = helpers.WaitJob(ctx, job, standInTimeout, func(_ context.Context, pods []corev1.Pod) (bool, error) {
+	starting, abandon := context.WithCancelCause(ctx)
+	defer abandon(nil)
+	timer := time.AfterFunc(standInTimeout, func() { abandon(fmt.Errorf("no progress for %s", standInTimeout)) })
+	defer timer.Stop()
+	err = helpers.WaitJob(starting, job, 0, func(ctx context.Context, pods []corev1.Pod) (bool, error) {
 		if len(pods) == 0 {
 			return false, nil
 		}
 		pod = &pods[0]
+		if p.beingProvisioned(ctx, pod) {
+			timer.Reset(standInTimeout)
+		}
 		return standInReady(pod)
 	})
 	if err != nil {
@@ -126,12 +134,22 @@ func (p *rehearsalNamespace) startStandIn(ctx context.Context, job string, kind 
 	return endpoint, probe.Pods{Helpers: helpers, Config: p.t.Config}.Deliver(ctx, pod, standInTimeout)
 }
 
+// beingProvisioned reports whether a pod is waiting for its image, or for a node that an autoscaler is adding.
+func (p *rehearsalNamespace) beingProvisioned(ctx context.Context, pod *corev1.Pod) bool {
+	if pod.Spec.NodeName != "" {
+		return slices.ContainsFunc(pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool {
+			return c.State.Waiting != nil && c.State.Waiting.Reason == "ContainerCreating"
+		})
+	}
+	events, err := p.t.Client.CoreV1().Events(p.name).List(ctx, metav1.ListOptions{FieldSelector: "involvedObject.name=" + pod.Name})
+	return err == nil && slices.ContainsFunc(events.Items, func(e corev1.Event) bool {
+		return e.Reason == "TriggeredScaleUp" || e.Reason == "Nominated" // by the cluster autoscaler, and by Karpenter
+	})
+}
+
 // standInReady returns an error at the first failure, without waiting for the retries of Kubernetes.
 func standInReady(pod *corev1.Pod) (bool, error) {
-	unschedulable := slices.ContainsFunc(pod.Status.Conditions, func(c corev1.PodCondition) bool {
-		return c.Reason == corev1.PodReasonUnschedulable
-	})
-	if unschedulable || pod.Status.Phase == corev1.PodFailed || isolation.Ended(pod) {
+	if pod.Status.Phase == corev1.PodFailed || isolation.Ended(pod) {
 		return false, errors.New(kube.DescribePod(pod))
 	}
 	if len(pod.Status.ContainerStatuses) == 0 {

@@ -1,6 +1,7 @@
 package rehearse
 
 import (
+	"context"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -59,10 +60,10 @@ func TestAStandInThatCannotStartIsAbandonedQuickly(t *testing.T) {
 		status corev1.PodStatus
 		wait   time.Duration
 	}{
-		"no image":    {status: in(corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ErrImagePull"}})},
-		"it exits":    {status: in(corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: 1}})},
-		"no node":     {status: corev1.PodStatus{Conditions: []corev1.PodCondition{{Reason: corev1.PodReasonUnschedulable}}}},
-		"a slow pull": {wait: standInTimeout},
+		"no image":  {status: in(corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ErrImagePull"}})},
+		"it exits":  {status: in(corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: 1}})},
+		"no node":   {status: corev1.PodStatus{Conditions: []corev1.PodCondition{{Reason: corev1.PodReasonUnschedulable}}}, wait: standInTimeout},
+		"no status": {wait: standInTimeout},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			g, p, begin := NewWithT(t), namespaceWithPod("postgresql", c.status), time.Now()
@@ -71,6 +72,43 @@ func TestAStandInThatCannotStartIsAbandonedQuickly(t *testing.T) {
 				g.Expect(err).To(HaveOccurred(), name)
 			}
 			g.Expect(time.Since(begin)).To(Equal(c.wait), name)
+		})
+	}
+}
+
+func TestAStandInWaitsForANewNodeAndItsImage(t *testing.T) {
+	unschedulable := corev1.PodStatus{Conditions: []corev1.PodCondition{{Reason: corev1.PodReasonUnschedulable}}}
+	pulling := corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{
+		State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ContainerCreating"}},
+	}}}
+	for name, c := range map[string]struct {
+		event      string
+		node, pull time.Duration
+		starts     bool
+	}{
+		"the cluster autoscaler": {"TriggeredScaleUp", 2 * time.Minute, 2 * time.Minute, true},
+		"Karpenter":              {"Nominated", 2 * time.Minute, time.Second, true},
+		"no scale-up":            {"NotTriggerScaleUp", 2 * time.Minute, time.Second, false},
+		"a pull that never ends": {"Pulling", time.Second, provisioningTimeout, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			p := namespaceWithPod("postgresql", unschedulable)
+			core := p.t.Client.CoreV1()
+			_, err := core.Events(p.name).Create(t.Context(), &corev1.Event{Reason: c.event}, metav1.CreateOptions{})
+			must(t, err)
+			schedule := func(after time.Duration, status corev1.PodStatus) *time.Timer {
+				return time.AfterFunc(after, func() {
+					pod, err := core.Pods(p.name).Get(context.Background(), "postgresql", metav1.GetOptions{})
+					must(t, err)
+					pod.Spec.NodeName, pod.Status = "new", status
+					_, err = core.Pods(p.name).Update(context.Background(), pod, metav1.UpdateOptions{})
+					must(t, err)
+				})
+			}
+			defer schedule(c.node, pulling).Stop()
+			defer schedule(c.node+c.pull, readyStandIn).Stop()
+			_, err = p.ensureStandIn(t.Context(), behavior.PostgreSQL)
+			NewWithT(t).Expect(err == nil).To(Equal(c.starts), "%s: %v", name, err)
 		})
 	}
 }
