@@ -18,6 +18,8 @@ type UpgradeCoverage struct {
 type ComparedObjects struct {
 	Compared    int      `json:"compared"`
 	NotCompared []string `json:"notCompared,omitempty"`
+	// Reasons explains each entry of NotCompared. Older reports lack it.
+	Reasons map[string]string `json:"reasons,omitempty"`
 }
 
 func (o ComparedObjects) total() int { return o.Compared + len(o.NotCompared) }

@@ -72,6 +72,7 @@ func upgradeViewOf(r *Report) upgradeView {
 		case c.Status == Failed:
 		case c.Status == Passed:
 			v.Passed = append(v.Passed, c)
+		case r.observed(c.ID) && (r.Verdict == NotCertified || !blocks(r, c)): // it is among the findings
 		case blocks(r, c):
 			open.group(reasonOf(c), c.ID)
 		default:
@@ -98,6 +99,14 @@ func upgradeViewOf(r *Report) upgradeView {
 	v.Changed = sentences(textsOf(u.Changed, capitalized))
 	v.Notes = sentences(append(textsOf(r.Remarks, capitalized), r.AcceptanceHints()...))
 	return v
+}
+
+// observed reports whether a finding or a warning of another check shows the change that a check stands for.
+func (r *Report) observed(id string) bool {
+	return slices.ContainsFunc(r.Checks, func(c Check) bool {
+		return slices.ContainsFunc(c.Findings, func(f Finding) bool { return f.Confirms == id }) ||
+			slices.ContainsFunc(c.WarningDetails, func(w Warning) bool { return w.Cause == id })
+	})
 }
 
 // Coverage returns the text that follows the title in one line.
@@ -158,7 +167,7 @@ func (r *Report) upgradeFindings() (breaks, accepted, warnings []upgradeFinding)
 	return byCause(breaks), byCause(accepted), byCause(warnings)
 }
 
-// warningsOf returns the warnings of a check that describe a risk. Those of a rehearsal have no advice.
+// warningsOf returns the warnings of a check that describe a risk. A rehearsal has advice only for known changes.
 func warningsOf(c Check) (all []upgradeFinding) {
 	for _, w := range c.TypedWarnings() {
 		f := upgradeFinding{ID: c.ID, Problem: "Check whether this affects your clients", Observed: []string{w.Text}, consequence: OtherConsequence}

@@ -27,7 +27,7 @@ func (u *upgradeCall) rehearseCommand() *cobra.Command {
 		Use:   "rehearse",
 		Short: "Rehearse the upgrade and the rollback on copies of a Vault",
 		Long: `Take a snapshot, restore it into isolated copies, and test the upgrade and the rollback on them.
-Both versions receive the same sampled requests, and one that works only on the current version is a finding.
+Both versions receive the same probes, and one that works only on the current version is a finding.
 The copies are deleted afterward. Your Vault keeps running unchanged.
 
 With --from-snapshot, restore an existing backup instead. Without --to, that is a restore drill: it reports the

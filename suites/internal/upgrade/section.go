@@ -18,7 +18,7 @@ func (r *Result) Section() ([]report.Check, []report.Acceptance) {
 		checks[i].Advice = &report.Advice{Problem: "the new version failed in the test pod"}
 		at := slices.IndexFunc(r.Findings, func(f Finding) bool { return f.ID == c.ID })
 		if at >= 0 {
-			checks[i].Advice = r.Findings[at].advice()
+			checks[i].Advice = r.Findings[at].remediation()
 		}
 		for j, f := range c.Findings {
 			if c.ID == newVersionID && r.Twin != nil && j < len(r.Twin.Refused) {
@@ -68,12 +68,23 @@ func (r *Result) Limits() (limits []string) {
 	return limits
 }
 
-func (f Finding) advice() *report.Advice {
-	advice := &report.Advice{Problem: f.Title, Mend: f.Mend}
-	if f.Keep != "" {
-		advice.Mend += ". Or keep the old behavior: " + f.Keep
+func (c Change) remediation() *report.Advice {
+	advice := &report.Advice{Problem: c.Title, Mend: c.Mend}
+	if c.Keep != "" {
+		advice.Mend += ". Or keep the old behavior: " + c.Keep
 	}
 	return advice
+}
+
+// AdviceFor returns the title and the fix of a built-in change, or nil unless it lies between the two versions.
+func AdviceFor(id, from, to string) *report.Advice {
+	changes, _ := Changes("") // the embedded list is valid
+	versions, err := lines([]string{from, to})
+	at := slices.IndexFunc(changes, func(c Change) bool { return c.ID == id })
+	if at < 0 || err != nil || !changes[at].Concerns(versions[0], versions[1]) {
+		return nil
+	}
+	return changes[at].remediation()
 }
 
 // AcceptedFindings describes each finding that would block the upgrade without its acceptance.

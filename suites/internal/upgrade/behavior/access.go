@@ -5,7 +5,6 @@ import (
 	"maps"
 	"net/http"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/english"
@@ -183,7 +182,7 @@ func observeCapabilities(s *session, endpoint string, of body, paths []rulePath)
 	of["paths"] = sent
 	got, o := s.observe(put(endpoint, of))
 	capabilities := dataOf[map[string][]string](got)
-	o.grants = map[string][]string{}
+	o.grants, o.changedBy = map[string][]string{}, map[string]string{}
 	for _, path := range paths {
 		granted := capabilities[path.sent]
 		switch {
@@ -192,10 +191,7 @@ func observeCapabilities(s *session, endpoint string, of body, paths []rulePath)
 		case path.folder:
 			granted = []string{"deny"}
 		}
-		o.grants[path.reported] = granted
-		if strings.ContainsAny(path.sent, "+*") {
-			o.wildcardPaths = append(o.wildcardPaths, path.reported)
-		}
+		o.grants[path.reported], o.changedBy[path.reported] = granted, path.knownChange()
 	}
 }
 

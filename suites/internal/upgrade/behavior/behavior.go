@@ -1,8 +1,8 @@
 // Package behavior finds the requests to which two versions of Vault respond differently, without a list of
 // known changes.
 //
-// [Record] selects requests from the contents of a copy on the current version, and stores the responses.
-// [Baseline.Compare] sends the same requests to a copy of the same snapshot on the new version.
+// [Record] derives probes from the contents of a copy on the current version, and stores the responses.
+// [Baseline.Compare] sends the same probes to a copy of the same snapshot on the new version.
 //
 // Both write to Vault, so their clients must belong to disposable copies. They add objects, and point auth methods and
 // database roles at stand-ins. They send no request for which Vault needs any other system.
@@ -16,7 +16,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -71,8 +70,8 @@ type Difference struct {
 	Request string
 	// Change describes both responses.
 	Change string
-	// Wildcards means that only the capabilities on paths in which a template expands to + or * differ.
-	Wildcards bool
+	// Known is the ID of the change in Vault that such a difference indicates. It may be empty.
+	Known string
 }
 
 // Omission is something that was not compared.
@@ -118,7 +117,7 @@ type recordedProbe struct {
 // entities, policies, secrets engines and auth methods. What the client's token may not do is omitted.
 func Record(ctx context.Context, client *api.Client, standIns StandIns, limit time.Duration) (*Baseline, error) {
 	r := &recorder{session: newSession(ctx, client, standIns), coverage: map[string]*coverage{}}
-	r.recording, r.checklist = true, checklist{map[string]bool{}, map[string]bool{}}
+	r.recording, r.checklist = true, checklist{map[string]string{}, map[string]string{}}
 	policies := r.ownPolicies()
 	access, err := newAccessRecorder(r)
 	if err != nil {
@@ -140,7 +139,7 @@ func Record(ctx context.Context, client *api.Client, standIns StandIns, limit ti
 		}
 		r.postponed = nil
 		if r.interrupted {
-			r.omit("some requests for "+section.name, fmt.Sprintf("the time limit of %s was reached", limit))
+			r.omit("some probes for "+section.name, r.timeLimitReached())
 		}
 	}
 	if r.err != nil {
@@ -157,22 +156,21 @@ func (b *Baseline) Compare(ctx context.Context, client *api.Client, standIns Sta
 		return nil, errors.New("the tokens for the two copies have different policies")
 	}
 	c := comparison{result: &Result{Compared: map[Area]int{}, Omitted: slices.Clone(b.omitted)}}
-	checked := b.checklist.clone()
+	c.checked = b.checklist.clone()
 	for _, p := range b.probes {
 		now, invalid := s.repeat(p.probe)
 		if invalid != "" {
-			c.omitted.add(groupKey{area: p.area, text: invalid}, cmp.Or(p.scope.role, p.subject))
+			c.omit(p.scope, groupKey{area: p.area, text: invalid}, cmp.Or(p.scope.role, p.subject))
 			continue
 		}
 		compared := c.add(p, now)
 		if compared {
-			checked.markCompared(p.scope)
+			c.checked.explain(p.scope, "")
 		}
 	}
 	if s.err != nil {
 		return nil, s.err
 	}
-	c.result.Coverage = checked.coverage()
 	return c.finish(), nil
 }
 
@@ -195,8 +193,21 @@ func (s *session) repeat(p probe) (now []*observation, invalid string) {
 
 // comparison collects the differences. It groups all but the broken requests, which are reported individually.
 type comparison struct {
-	result           *Result
-	changed, omitted groups
+	result  *Result
+	changed groups
+	omitted []omittedRequest
+	checked checklist
+}
+
+type omittedRequest struct {
+	groupKey
+	request string
+	scope   scope
+}
+
+func (c *comparison) omit(s scope, key groupKey, request string) {
+	c.omitted = append(c.omitted, omittedRequest{key, request, s})
+	c.checked.explain(s, key.text)
 }
 
 // add compares the two runs of a probe. If only one run has a request, an earlier request of the probe differs.
@@ -211,13 +222,15 @@ func (c *comparison) add(p recordedProbe, now []*observation) (compared bool) {
 		if p.subject != "" {
 			request += " for " + p.subject
 		}
-		compared = c.addRequest(p.probe, request, before, now[at])
+		compared = c.addRequest(p, request, before, now[at])
 	}
 	return compared
 }
 
-func (c *comparison) addRequest(p probe, request string, before, after *observation) (compared bool) {
-	omit := func(why string, blocks bool) { c.omitted.add(groupKey{p.area, why, blocks}, request) }
+func (c *comparison) addRequest(p recordedProbe, request string, before, after *observation) (compared bool) {
+	omit := func(why string, blocks bool) {
+		c.omit(p.scope, groupKey{area: p.area, text: why, blocks: blocks}, request)
+	}
 	// A server can reject an oversized request by closing the connection.
 	rejected := after.definitive() || p.hypothetical && after.code == 0
 	switch {
@@ -227,7 +240,8 @@ func (c *comparison) addRequest(p probe, request string, before, after *observat
 	case !after.worked() && after.setup && rejected:
 		// Clients do not send this request, so its failure is a warning. What it prepares has no result.
 		c.changed.add(groupKey{area: p.area, text: "it worked, and the new version " + after.outcome()}, request)
-		c.omitted.add(groupKey{p.area, "see the warning about that request", !p.hypothetical}, "the requests that follow "+request)
+		request = "the requests that follow " + request
+		omit("the preparation of the probe fails, as a warning shows", !p.hypothetical)
 	case !after.worked() && !rejected:
 		omit("the new version "+after.outcome(), !p.hypothetical)
 	case before.expiring:
@@ -241,8 +255,7 @@ func (c *comparison) addRequest(p probe, request string, before, after *observat
 		if p.hypothetical {
 			broken, changed = nil, append(broken, changed...)
 		}
-		wildcards := onlyWildcardsDiffer(before, after) || p.wildcards && after.code == http.StatusForbidden
-		failure := Difference{request, english.JoinFirst(broken, "; ", maxListed), wildcards}
+		failure := Difference{request, english.JoinFirst(broken, "; ", maxListed), p.knownChange(before, after)}
 		// Two tokens can have the same description, and a failure for the administrator does not depend on an entity.
 		known := slices.Contains(c.result.Broken, failure) ||
 			slices.Contains(c.result.Broken, Difference{Request: before.request, Change: failure.Change})
@@ -250,7 +263,8 @@ func (c *comparison) addRequest(p probe, request string, before, after *observat
 			c.result.Broken = append(c.result.Broken, failure)
 		}
 		if len(changed) > 0 {
-			c.changed.add(groupKey{area: p.area, text: english.JoinFirst(changed, "; ", maxListed)}, request)
+			text := english.JoinFirst(changed, "; ", maxListed)
+			c.changed.add(groupKey{area: p.area, text: text, known: failure.Known}, request)
 		}
 		return true
 	}
@@ -259,9 +273,18 @@ func (c *comparison) addRequest(p probe, request string, before, after *observat
 
 func (c *comparison) finish() *Result {
 	for _, g := range c.changed {
-		c.result.Changed = append(c.result.Changed, Difference{Request: g.String(), Change: g.text})
+		c.result.Changed = append(c.result.Changed, Difference{g.String(), g.text, g.known})
 	}
-	for _, g := range c.omitted {
+	c.result.Coverage = c.checked.coverage()
+	c.result.Omitted = append(omissionsOf(c.result.Coverage), c.result.Omitted...)
+	var omitted groups
+	for _, o := range c.omitted {
+		listed := o.text == cmp.Or(c.checked.roles[o.scope.role], c.checked.mounts[o.scope.mount])
+		if o.blocks || !listed {
+			omitted.add(o.groupKey, o.request)
+		}
+	}
+	for _, g := range omitted {
 		c.result.Omitted = append(c.result.Omitted, Omission{g.String(), g.text, g.blocks})
 	}
 	return c.result
@@ -302,15 +325,6 @@ func differences(before, after *observation) (broken, changed []string) {
 	return broken, changed
 }
 
-func onlyWildcardsDiffer(before, after *observation) bool {
-	for path, had := range before.grants {
-		if !slices.Equal(had, after.grants[path]) && !slices.Contains(before.wildcardPaths, path) {
-			return false
-		}
-	}
-	return len(before.wildcardPaths) > 0
-}
-
 // without returns the entries of all that are not in others.
 func without(all, others []string) []string {
 	return slices.DeleteFunc(slices.Clone(all), func(entry string) bool { return slices.Contains(others, entry) })
@@ -320,6 +334,7 @@ type groupKey struct {
 	area   Area
 	text   string
 	blocks bool
+	known  string
 }
 
 // group is a number of requests with the same outcome.

@@ -47,6 +47,7 @@ func TestChangesOfARealVaultAreFound(t *testing.T) {
 		path "kv/+/{{identity.groups.names.apps.metadata.folder}}/*" { capabilities = ["read"] }`})
 	write("sys/policies/acl/app", body{"policy": `path "kv/app" { capabilities = ["read"] }`})
 	write("auth/approle/role/app", body{"token_policies": "app"})
+	write("auth/userpass/users/ann", body{"password": "secret-value", "token_policies": "app"})
 	entity := write("identity/entity", body{"name": "ci"}).Data["id"]
 	write("identity/group", body{"name": "apps", "policies": "team", "member_entity_ids": entity, "metadata": body{"folder": "secret-folder"}})
 	lasting := write("auth/token/create-orphan", body{"policies": []string{"app"}, "ttl": "10h"}).Auth
@@ -60,6 +61,8 @@ func TestChangesOfARealVaultAreFound(t *testing.T) {
 	g.Expect(same.Changed).To(BeEmpty())
 	g.Expect(same.Omitted).NotTo(ContainElement(HaveField("Blocks", true)))
 	g.Expect(same.Coverage.Mounts.NotCompared).To(ConsistOf("database/", "auth/ldap/"))
+	g.Expect(same.Coverage.Mounts.Reasons).To(HaveKeyWithValue("database/", nothingToProbe))
+	g.Expect(same.Coverage.Mounts.Reasons).To(HaveKeyWithValue("auth/ldap/", ContainSubstring("type ldap")))
 	for _, area := range []Area{Capabilities, Renewals, Logins, KV, Transit, PKI, TOTP} {
 		g.Expect(same.Compared).To(HaveKey(area))
 	}
@@ -78,6 +81,7 @@ func TestChangesOfARealVaultAreFound(t *testing.T) {
 	write("pki/roles/app", body{"allowed_domains": "example.com", "key_type": "ec"})
 	write("identity/group/name/apps", body{"metadata": body{"folder": "b"}})
 	write("auth/approle/role/app", body{"secret_id_bound_cidrs": "192.0.2.0/24"})
+	write("auth/userpass/users/ann", body{"token_policies": "team"})
 	write("auth/token/revoke-accessor", body{"accessor": lasting.Accessor})
 
 	result, err := baseline.Compare(t.Context(), root, nil)
@@ -95,6 +99,7 @@ func TestChangesOfARealVaultAreFound(t *testing.T) {
 		"PUT /v1/pki/issue/app (common_name vaultproof-rehearsal.example.org)",
 		`PUT /v1/sys/capabilities for entity "ci" with policies default, team`,
 		`PUT /v1/auth/approle/login for role "app"`,
+		"PUT /v1/auth/userpass/login/ann",
 		"PUT /v1/sys/capabilities-accessor for a token from auth/token/ with policies app, default",
 		"PUT /v1/auth/token/renew-accessor for a token from auth/token/ with policies app, default",
 	))
@@ -117,6 +122,7 @@ func TestADeniedListingOfAFolderIsFound(t *testing.T) {
 	result, err := baseline.Compare(t.Context(), root, nil)
 	testutil.Must(t, err)
 	g.Expect(result.Broken).To(ConsistOf(HaveField("Change", "kv/private/ changed from [list] to [deny]")))
+	g.Expect(result.Broken[0].Known).To(Equal(deniedFolderListing))
 }
 
 // The policy keeps its capabilities, so only the entity's own requests show the difference.
@@ -151,6 +157,20 @@ func TestSecretsAndKeysAreUsedAsEntities(t *testing.T) {
 	g.Expect(result.Broken).To(ConsistOf(HaveField("Request", `PUT /v1/transit/encrypt/app (key version 1) for entity "shop"`)))
 }
 
+// No Vault before 1.21.1 is available, so the test shows only that the probe has what later versions reject.
+func TestTheProbeOfSignVerbatimRequestsACA(t *testing.T) {
+	g, root := NewWithT(t), testvault.Start(t).Root()
+	testutil.Must(t, root.Sys().Mount("pki", &api.MountInput{Type: "pki"}))
+	_, err := root.Logical().Write("pki/root/generate/internal", body{"common_name": "test", "key_type": "ec", "ttl": "1h"})
+	testutil.Must(t, err)
+	baseline, err := Record(t.Context(), root, nil, time.Hour)
+	testutil.Must(t, err)
+	at := slices.IndexFunc(baseline.probes, func(p recordedProbe) bool { return p.area == PKI })
+	g.Expect(at).NotTo(Equal(-1))
+	g.Expect(baseline.probes[at].observed[0].message).To(MatchRegexp(`(?i)basic ?constraints|isCA`))
+	g.Expect(baseline.probes[at].scope).To(BeZero(), "a hypothetical request compares no mount")
+}
+
 func TestAFailureIsAFindingOnlyIfVaultRejectsAClientsRequest(t *testing.T) {
 	for name, c := range map[string]struct {
 		before, after                    int
@@ -172,7 +192,7 @@ func TestAFailureIsAFindingOnlyIfVaultRejectsAClientsRequest(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			compared := comparison{result: &Result{Compared: map[Area]int{}}}
-			compared.addRequest(probe{hypothetical: c.hypothetical}, "GET /v1/a",
+			compared.addRequest(recordedProbe{probe: probe{hypothetical: c.hypothetical}}, "GET /v1/a",
 				&observation{status: status{code: c.before}, setup: c.setup}, &observation{status: status{code: c.after}, setup: c.setup})
 			g, result := NewWithT(t), compared.finish()
 			g.Expect(len(result.Broken) > 0).To(Equal(c.broken), "broken")

@@ -28,23 +28,19 @@ type databaseConnection struct {
 
 // database creates, renews and revokes a credential of each PostgreSQL role, in the stand-in.
 func (a *accessRecorder) database(mount string) {
-	if len(a.listRoles(mount+"static-roles/")) > 0 {
-		a.omit("the static roles of "+mount, "they require your database's users")
+	for _, name := range a.listRoles(mount + "static-roles/") {
+		a.checklist.explain(scope{mount, mount + "static-roles/" + name}, "a static role requires your database's users")
 	}
-	a.eachRole("database roles", mount+"roles/", func(name string) {
-		got := a.inspect(get(mount + "roles/" + name))
-		if !got.worked() {
-			return
-		}
-		role := dataOf[databaseRole](got)
-		got = a.readConnection(mount + "config/" + role.Connection)
+	a.eachRole("database roles", mount+"roles/", func(name string, stored response) {
+		role := dataOf[databaseRole](stored)
+		got := a.readConnection(mount + "config/" + role.Connection)
 		connection := dataOf[databaseConnection](got)
 		switch {
-		case !got.worked():
-			a.skipRole("the connection cannot be read: the current version " + got.outcome())
+		case !a.readable("connection", got):
 		case connection.Plugin != "postgresql-database-plugin":
-			a.skipRole("there is no stand-in for " + connection.Plugin)
+			a.skip("there is no stand-in for " + connection.Plugin)
 		case a.requireStandIn(PostgreSQL):
+			a.replaced.add(groupKey{text: "they require your database's schema"}, "the SQL statements of "+a.scope.role)
 			creds := get(mount + "creds/" + name)
 			a.useRole([]roleUse{{area: Database, standIn: PostgreSQL, path: creds.path, send: func(s *session, c caller) {
 				// Unless both writes succeed, the role still refers to the user's database.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -17,13 +18,10 @@ const maxFolders, maxSecrets, maxKeys = 20, 20, 10
 func (a *accessRecorder) engines() {
 	all := dataOf[mounts](a.inspect(get("sys/mounts")))
 	kv := func(mount string) { a.kv(mount, all[mount].Options["version"] == "2") }
-	others := a.recordMounts("secrets engines", "", all, map[string]func(string){
+	a.recordMounts("secrets engines", "", all, map[string]func(string){
 		"kv": kv, "generic": kv, "transit": a.transit, "pki": a.pki, "ssh": a.ssh, "totp": a.totp, "database": a.database,
 	})
 	a.identityTokens()
-	if others != "" {
-		a.omit("requests to "+others, "they require another system or a plugin")
-	}
 }
 
 func (a *accessRecorder) kv(mount string, versioned bool) {
@@ -153,20 +151,28 @@ func observeField(name string) func(*session, request) {
 	}
 }
 
+// singleValue matches the parameters of a claim that an entity can lack, unlike the time or a list of its groups.
+var singleValue = regexp.MustCompile(`\{\{\s*identity\.[^}]*(metadata\.[^}]+|\.name|\.id)\s*\}\}`)
+
 // identityTokens requests a token of each role of the identity engine. Its claims can contain the time, so only their
 // names are compared.
 func (a *accessRecorder) identityTokens() {
-	const folder = "identity/oidc/role/"
-	a.eachRole("identity token roles", folder, func(name string) {
+	a.eachRole("identity token roles", "identity/oidc/role/", func(name string, stored response) {
 		issue := get("identity/oidc/token/" + name)
-		// Vault omits a parameter that an entity lacks, so every entity may use the role.
-		a.useAsEntities(roleUse{area: IdentityTokens, path: issue.path, template: "{{identity.entity.name}}", send: func(s *session, c caller) {
+		send := func(s *session, c caller) {
 			got, o := s.observe(issue.from(c))
 			_, rest, _ := strings.Cut(dataOf[struct{ Token string }](got).Token, ".")
 			payload, _, _ := strings.Cut(rest, ".")
 			claims, _ := base64.RawURLEncoding.DecodeString(payload) // a malformed token has no claims
 			o.fields = slices.Sorted(maps.Keys(dataOf[body](response{Data: claims})))
-		}})
+		}
+		// Every token needs an entity. Vault omits a value that the entity lacks, so each needs its own callers.
+		templates := singleValue.FindAllString(dataOf[struct{ Template string }](stored).Template, -1)
+		var uses []roleUse
+		for _, template := range distinct(append(templates, "{{identity.entity.name}}")) {
+			uses = append(uses, roleUse{area: IdentityTokens, path: issue.path, template: template, send: send})
+		}
+		a.useRole(uses)
 	})
 }
 

@@ -29,15 +29,15 @@ type jwtRole struct {
 // jwt makes the auth method trust our issuer, and logs in with the claims that each role requires.
 func (a *accessRecorder) jwt(mount string) {
 	path := "auth/" + mount
-	a.eachRole("JWT roles", path+"role/", func(name string) {
-		configured, stored := a.cached(get(path+"config")), a.inspect(get(path+"role/"+name))
-		if !configured.worked() || !stored.worked() {
+	a.eachRole("JWT roles", path+"role/", func(name string, stored response) {
+		configured := a.cached(get(path + "config"))
+		if !a.readable("mount's configuration", configured) {
 			return
 		}
 		config, role := dataOf[jwtConfig](configured), dataOf[jwtRole](stored)
 		setup, loginRole := []request{put(path+"config", config.trusting(a.issuer))}, name
 		if role.Type == "oidc" { // such a role accepts no JWT, so a duplicate replaces it
-			a.skipped.add(groupKey{text: "a JWT with the same claims replaces it"}, "the browser flow of "+a.scope.role)
+			a.replaced.add(groupKey{text: "a JWT with the same claims replaces it"}, "the browser flow of "+a.scope.role)
 			duplicate := dataOf[body](stored)
 			role.Audiences, loginRole = append(role.Audiences, ownName), ownName
 			duplicate["role_type"], duplicate["bound_audiences"] = "jwt", role.Audiences

@@ -29,10 +29,10 @@ type kubernetesRole struct {
 // kubernetes points the auth method at the stand-in, and logs in as the service accounts that each role allows.
 func (a *accessRecorder) kubernetes(mount string) {
 	path := "auth/" + mount
-	a.eachRole("Kubernetes roles", path+"role/", func(name string) {
+	a.eachRole("Kubernetes roles", path+"role/", func(name string, stored response) {
 		configured := a.cached(get(path + "config"))
-		config, role := dataOf[kubernetesConfig](configured), dataOf[kubernetesRole](a.inspect(get(path+"role/"+name)))
-		if !configured.worked() || len(role.Names) == 0 {
+		config, role := dataOf[kubernetesConfig](configured), dataOf[kubernetesRole](stored)
+		if !a.readable("mount's configuration", configured) || len(role.Names) == 0 {
 			return
 		}
 		available := a.requireStandIn(TokenReview)

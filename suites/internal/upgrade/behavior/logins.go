@@ -7,17 +7,14 @@ import (
 	"slices"
 )
 
-// maxUsers limits the existing aliases that log in with each role.
+// maxUsers limits the existing aliases that log in with each role, and the users of each userpass mount.
 const maxUsers = 3
 
 // logins logs in to the auth methods for which Vault or our issuer can create a credential.
 func (a *accessRecorder) logins() {
-	others := a.recordMounts("auth methods", "auth/", a.auth, map[string]func(string){
+	a.recordMounts("auth methods", "auth/", a.auth, map[string]func(string){
 		"approle": a.appRole, "userpass": a.userpass, "jwt": a.jwt, "oidc": a.jwt, "kubernetes": a.kubernetes,
 	})
-	if others != "" {
-		a.omit("logins to "+others, "they require another system or a client's credential")
-	}
 }
 
 // user is an entity with one of its aliases. Its zero value is a client that has never logged in.
@@ -53,11 +50,11 @@ func (a *accessRecorder) usersOf(mount string, eligible func(alias) bool) (users
 }
 
 func (r *recorder) appRole(mount string) {
-	r.eachRole("AppRole roles", "auth/"+mount+"role/", func(name string) {
+	r.eachRole("AppRole roles", "auth/"+mount+"role/", func(name string, stored response) {
 		role := "auth/" + mount + "role/" + name
 		needsSecretID := dataOf[struct {
 			Bind bool `json:"bind_secret_id"`
-		}](r.inspect(get(role))).Bind
+		}](stored).Bind
 		r.record(probe{area: Logins, subject: fmt.Sprintf("role %q", name), run: func(s *session) {
 			got, _ := s.observeFields(get(role + "/role-id"))
 			credential := body{"role_id": dataOf[body](got)["role_id"]}
@@ -72,14 +69,17 @@ func (r *recorder) appRole(mount string) {
 	})
 }
 
-// userpass logs in as a new user. A new password for an existing one would break the user's own test of the copy.
+// userpass logs in as existing users with a new password, so that their policies and restrictions apply.
 func (r *recorder) userpass(mount string) {
-	password := body{"password": rand.Text()}
-	r.record(probe{area: Logins, run: func(s *session) {
-		if created := s.prepare(put("auth/"+mount+"users/"+ownName, password)); created.worked() {
-			observeLogin(s, put("auth/"+mount+"login/"+ownName, password))
-		}
-	}})
+	path, password := "auth/"+mount, body{"password": rand.Text()}
+	for _, name := range r.sampleOf("userpass users", r.list(path+"users"), maxUsers) {
+		r.record(probe{area: Logins, run: func(s *session) {
+			reset := s.prepare(put(path+"users/"+name+"/password", password))
+			if reset.worked() {
+				observeLogin(s, put(path+"login/"+name, password))
+			}
+		}})
+	}
 }
 
 func observeLogin(s *session, login request) {

@@ -1,12 +1,9 @@
 package behavior
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
-
-	"github.com/vaultproof/vaultproof/pkg/english"
 )
 
 // maxMounts limits the secrets engines, and the auth methods, that receive requests.
@@ -30,31 +27,28 @@ func (all mounts) of(path string) string {
 	return ""
 }
 
-// recordMounts records a sample of the mounts whose type has an entry in recorders. It returns the other mounts,
-// except for Vault's built-in ones. prefix precedes their paths in the API.
-func (r *recorder) recordMounts(noun, prefix string, all mounts, recorders map[string]func(path string)) (others string) {
+// recordMounts records a sample of the mounts whose type has an entry in recorders. prefix precedes their paths in
+// the API.
+func (r *recorder) recordMounts(noun, prefix string, all mounts, recorders map[string]func(path string)) {
 	builtIn := []string{"system", "identity", "cubbyhole", "token", "agent_registry"}
-	var supported, unsupported []string
+	var supported []string
 	for _, path := range slices.Sorted(maps.Keys(all)) {
 		switch kind := all[path].Type; {
 		case recorders[kind] != nil:
 			supported = append(supported, path)
+			r.checklist.mounts[prefix+path] = notSampled
 		case !slices.Contains(builtIn, kind):
-			unsupported = append(unsupported, fmt.Sprintf("%s (%s)", path, kind))
-		default:
-			continue
+			r.checklist.mounts[prefix+path] = "a probe of the type " + kind + " requires another system or a client's credential"
 		}
-		r.checklist.mounts[prefix+path] = false
 	}
 	chosen := sample(supported, maxMounts, func(path string) string { return all[path].Type + all[path].Options["version"] })
 	r.cover(noun, len(chosen), len(supported))
 	for _, path := range chosen {
-		if !r.late() {
-			r.within(scope{mount: prefix + path}, func() { recorders[all[path].Type](path) })
-		}
+		r.within(scope{mount: prefix + path}, func() {
+			r.skip(nothingToProbe)
+			if !r.late() {
+				recorders[all[path].Type](path)
+			}
+		})
 	}
-	if len(unsupported) == 0 {
-		return ""
-	}
-	return english.ListFirst(unsupported, 2*maxListed)
 }

@@ -1,6 +1,7 @@
 package behavior
 
 import (
+	"cmp"
 	"crypto"
 	"crypto/ecdsa"
 	"crypto/ed25519"
@@ -9,6 +10,7 @@ import (
 	"crypto/rsa"
 	"crypto/x509"
 	"crypto/x509/pkix"
+	"encoding/asn1"
 	"encoding/pem"
 	"fmt"
 	"net/url"
@@ -26,83 +28,117 @@ type pkiRole struct {
 	Bare            bool     `json:"allow_bare_domains"`
 	Subdomains      bool     `json:"allow_subdomains"`
 	Globs           bool     `json:"allow_glob_domains"`
+	Localhost       bool     `json:"allow_localhost"`
 	NotAfter        string   `json:"not_after"`
 }
 
-// nameIn returns a name that the role allows for one of its domains, or "" if it allows no name.
-func (p pkiRole) nameIn(domain string) string {
+// nameIn returns a name that the role allows for one of its domains, or "" if it allows no name. Like Vault, it looks
+// for a glob in the expanded domain.
+func (p pkiRole) nameIn(domain, expanded string) string {
 	switch {
-	case strings.Contains(domain, "*") && p.Globs:
-		return withoutGlobs(domain)
+	case strings.Contains(expanded, "*") && p.Globs:
+		return withoutGlobs(expanded)
 	case p.Subdomains && !(p.Bare && templateParameter.MatchString(domain)): // a template may be an email address
-		return ownName + "." + domain
+		return ownName + "." + expanded
 	case p.Bare:
-		return domain
+		return expanded
 	}
 	return ""
 }
 
-// certificateNames are the names in a request. They can contain templates.
-type certificateNames struct{ common, uri string }
+// allowedNames are the entries of a role from which a probe derives its names. They can contain templates.
+type allowedNames struct{ domain, uri string }
 
-// names returns names that the role allows: first those without a template, and then one entry for each template.
-func (p pkiRole) names() []certificateNames {
-	var plain, templated []certificateNames
+// entries returns the first entry without a template that allows a name, and then each template.
+func (p pkiRole) entries() []allowedNames {
+	var plain, templated []allowedNames
 	for _, domain := range p.Domains {
-		names := certificateNames{common: p.nameIn(domain)}
-		switch {
-		case names.common == "":
-		case !templateParameter.MatchString(domain):
-			plain = append(plain, names)
-		case p.DomainsTemplate:
-			templated = append(templated, names)
+		switch isTemplate := templateParameter.MatchString(domain); {
+		case isTemplate && p.DomainsTemplate && (p.Globs || p.Subdomains || p.Bare):
+			templated = append(templated, allowedNames{domain: domain})
+		case !isTemplate && p.nameIn(domain, domain) != "":
+			plain = append(plain, allowedNames{domain: domain})
 		}
 	}
 	if p.AnyName {
-		plain = append(plain, certificateNames{common: ownName + ".example.com"})
+		plain = append(plain, allowedNames{})
 	}
-	all := slices.Concat(plain[:min(len(plain), 1)], templated)
-	if len(all) == 0 {
-		all = []certificateNames{{common: "localhost"}} // allowed by default
-	}
+	first := cmp.Or(slices.Concat(plain, templated)...)
 	for _, uri := range p.URIs {
-		if p.URIsTemplate && templateParameter.MatchString(uri) {
-			all = append(all, certificateNames{all[0].common, withoutGlobs(uri)})
+		switch isTemplate := templateParameter.MatchString(uri); {
+		case isTemplate && p.URIsTemplate:
+			templated = append(templated, allowedNames{first.domain, uri})
+		case !isTemplate && first.domain == "":
+			plain = append(plain, allowedNames{uri: uri})
 		}
 	}
-	return all
+	return slices.Concat(plain[:min(len(plain), 1)], templated)
+}
+
+// certificateNames are the names in a request.
+type certificateNames struct{ common, uri string }
+
+// names returns the names for an entry. expand replaces its templates.
+func (p pkiRole) names(entry allowedNames, expand func(string) string) certificateNames {
+	names := certificateNames{uri: withoutGlobs(expand(entry.uri))}
+	switch {
+	case entry.domain != "":
+		names.common = p.nameIn(entry.domain, expand(entry.domain))
+	case p.AnyName:
+		names.common = ownName + ".example.com"
+	case p.Localhost:
+		names.common = "localhost"
+	}
+	return names
 }
 
 func (a *accessRecorder) pki(mount string) {
-	a.eachRole("pki roles", mount+"roles/", func(name string) {
-		role := dataOf[pkiRole](a.inspect(get(mount + "roles/" + name)))
+	a.eachRole("pki roles", mount+"roles/", func(name string, stored response) {
+		role := dataOf[pkiRole](stored)
 		var uses []roleUse
-		for _, names := range role.names() {
-			issue := a.certificateUse(mount+"issue/"+name, role, names, false)
-			sign := a.certificateUse(mount+"sign/"+name, role, names, true)
+		for _, entry := range role.entries() {
+			issue := a.certificateUse(mount+"issue/"+name, role, entry, false)
+			sign := a.certificateUse(mount+"sign/"+name, role, entry, true)
 			issue.preferred = sign.path // Vault then generates no key
 			uses = append(uses, issue, sign)
 		}
 		a.useRole(uses)
+		if len(uses) == 0 && role.Localhost { // this can find a failure of the issuer, but it compares no role
+			a.within(scope{}, func() { a.useAsAdmin(a.certificateUse(mount+"issue/"+name, role, allowedNames{}, false)) })
+		}
 	})
+	a.within(scope{}, func() { a.signVerbatim(mount) })
 }
 
-func (a *accessRecorder) certificateUse(path string, role pkiRole, names certificateNames, withCSR bool) roleUse {
-	note := "common_name " + names.common
-	if names.uri != "" {
-		note += ", uri_sans " + names.uri
+// signVerbatim requests a CA certificate. Versions that accept the request issue a leaf certificate instead.
+func (a *accessRecorder) signVerbatim(mount string) {
+	isCA, _ := asn1.Marshal(struct{ IsCA bool }{true}) // a bool always encodes
+	constraints := pkix.Extension{Id: asn1.ObjectIdentifier{2, 5, 29, 19}, Value: isCA}
+	csr, _ := a.keys.signingRequest(keySpec{}, certificateNames{common: ownName}, constraints) // the name is valid
+	sign := put(mount+"sign-verbatim", body{"csr": csr, "ttl": "5m"}).about("a CSR with CA:TRUE").showing(verbatimCA)
+	a.record(probe{area: PKI, hypothetical: true, run: func(s *session) { s.observe(sign) }})
+}
+
+func (a *accessRecorder) certificateUse(path string, role pkiRole, entry allowedNames, withCSR bool) roleUse {
+	reported := role.names(entry, func(template string) string { return template })
+	note := "common_name " + cmp.Or(reported.common, entry.domain)
+	if entry.uri != "" {
+		note += ", uri_sans " + reported.uri
 	}
-	return roleUse{area: PKI, path: path, template: names.common + " " + names.uri, send: func(s *session, c caller) {
-		expanded := certificateNames{c.expand(names.common), c.expand(names.uri)}
-		fields := body{"common_name": expanded.common}
-		if names.uri != "" {
-			fields["uri_sans"] = expanded.uri
+	return roleUse{area: PKI, path: path, template: entry.domain + " " + entry.uri, send: func(s *session, c caller) {
+		names := role.names(entry, c.expand)
+		if entry.domain != "" && names.common == "" {
+			return // the role allows no name for this entity's value
+		}
+		fields := body{"common_name": names.common}
+		if entry.uri != "" {
+			fields["uri_sans"] = names.uri
 		}
 		if role.NotAfter == "" {
 			fields["ttl"] = "5m" // the role's TTL may outlast the CA
 		}
 		if withCSR {
-			csr, err := a.keys.signingRequest(role.keySpec, expanded)
+			csr, err := a.keys.signingRequest(role.keySpec, names)
 			if err != nil {
 				return // no client can put these names in a request either
 			}
@@ -142,12 +178,12 @@ func (k keyring) get(spec keySpec) (key crypto.Signer, err error) {
 	return key, err
 }
 
-func (k keyring) signingRequest(spec keySpec, names certificateNames) (string, error) {
+func (k keyring) signingRequest(spec keySpec, names certificateNames, extensions ...pkix.Extension) (string, error) {
 	key, err := k.get(spec)
 	if err != nil {
 		return "", err
 	}
-	csr := &x509.CertificateRequest{Subject: pkix.Name{CommonName: names.common}}
+	csr := &x509.CertificateRequest{Subject: pkix.Name{CommonName: names.common}, ExtraExtensions: extensions}
 	if names.uri != "" {
 		uri, err := url.Parse(names.uri)
 		if err != nil {

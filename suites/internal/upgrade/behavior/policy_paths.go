@@ -114,7 +114,7 @@ func fillTemplate(text string, parameters map[string]parameter) (_ rulePath, com
 func privateValues(text string, parameters map[string]parameter) (values []string) {
 	for _, match := range templateParameter.FindAllStringSubmatch(text, -1) {
 		if p := parameters[match[1]]; p.private {
-			values = append(values, p.value)
+			values = append(values, p.value, withoutGlobs(p.value))
 			values = append(values, strings.Split(p.value, ",")...) // Vault quotes the entries of a list separately
 		}
 	}

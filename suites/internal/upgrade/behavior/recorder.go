@@ -21,7 +21,7 @@ type recorder struct {
 	probes   []recordedProbe
 	omitted  []Omission
 	failed   groups // of the requests that read the contents
-	skipped  groups // of the roles that cannot be tested
+	replaced groups // of the parts of roles that a probe replaces
 	coverage map[string]*coverage
 
 	checklist checklist
@@ -42,7 +42,14 @@ type coverage struct{ sampled, found int }
 // late reports whether the current section has to end.
 func (r *recorder) late() bool {
 	r.interrupted = time.Since(r.started) > r.limit
+	if r.interrupted {
+		r.skip(r.timeLimitReached())
+	}
 	return r.interrupted || r.err != nil
+}
+
+func (r *recorder) timeLimitReached() string {
+	return fmt.Sprintf("the time limit of %s was reached", r.limit)
 }
 
 // halfTime reports whether a search for candidates has to end, to leave time for their probes.
@@ -58,8 +65,16 @@ func (r *recorder) omit(what, why string) {
 	r.omitted = append(r.omitted, Omission{What: what, Why: why})
 }
 
-// skipRole records why the current role cannot be tested.
-func (r *recorder) skipRole(why string) { r.skipped.add(groupKey{text: why}, r.scope.role) }
+// skip records the reason for the current mount and role, in case that no probe compares them.
+func (r *recorder) skip(why string) { r.checklist.explain(r.scope, why) }
+
+// readable reports whether Vault has returned an object that the current role needs.
+func (r *recorder) readable(object string, got response) bool {
+	if !got.worked() {
+		r.skip("the " + object + " cannot be read: the current version " + got.outcome())
+	}
+	return got.worked()
+}
 
 func (r *recorder) cover(noun string, sampled, found int) {
 	if r.coverage[noun] == nil {
@@ -72,9 +87,9 @@ func (r *recorder) cover(noun string, sampled, found int) {
 func (r *recorder) omissions() []Omission {
 	all := r.omitted
 	for _, g := range r.failed {
-		all = append(all, Omission{What: "requests for the objects in " + g.String(), Why: g.text})
+		all = append(all, Omission{What: "probes for the objects in " + g.String(), Why: g.text})
 	}
-	for _, g := range r.skipped {
+	for _, g := range r.replaced {
 		all = append(all, Omission{What: g.String(), Why: g.text})
 	}
 	var samples []string
@@ -84,7 +99,7 @@ func (r *recorder) omissions() []Omission {
 		}
 	}
 	if len(samples) > 0 {
-		all = append(all, Omission{What: "requests for all objects", Why: "the sample has " + english.List(samples)})
+		all = append(all, Omission{What: "probes for all objects", Why: "the sample has " + english.List(samples)})
 	}
 	return all
 }
@@ -94,6 +109,7 @@ func (r *recorder) inspect(request request) response {
 	got := r.send(request)
 	if !got.worked() && got.code != http.StatusNotFound {
 		r.failed.add(groupKey{text: "the current version " + got.outcome()}, request.String())
+		r.skip("the current version " + got.outcome())
 	}
 	return got
 }

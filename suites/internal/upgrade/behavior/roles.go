@@ -19,13 +19,20 @@ const (
 )
 
 // eachRole calls record for a sample of the roles in a folder, such as "pki/roles/".
-func (r *recorder) eachRole(noun, folder string, record func(name string)) {
+func (r *recorder) eachRole(noun, folder string, record func(name string, stored response)) {
 	mount := r.scope.mount
 	for i, name := range r.sampleOf(noun, r.listRoles(folder), maxUsedRoles) {
 		step := func() {
-			if !r.late() {
-				r.within(scope{mount, folder + name}, func() { record(name) })
-			}
+			r.within(scope{mount, folder + name}, func() {
+				r.skip(noProbe)
+				if r.late() {
+					return
+				}
+				stored := r.send(get(folder + name))
+				if r.readable("role", stored) {
+					record(name, stored)
+				}
+			})
 		}
 		if i < firstRoles {
 			step()
@@ -39,7 +46,7 @@ func (r *recorder) eachRole(noun, folder string, record func(name string)) {
 func (r *recorder) listRoles(folder string) []string {
 	names := without(r.list(strings.TrimSuffix(folder, "/")), []string{ownName})
 	for _, name := range names {
-		r.checklist.roles[folder+name] = false
+		r.checklist.roles[folder+name] = notSampled
 	}
 	return names
 }
@@ -82,8 +89,8 @@ func (a *accessRecorder) useAsAdmin(use roleUse) {
 }
 
 // useAsEntities records a use of a role by a sample of the entities whose policies allow it. The sample prefers
-// those for which the template expands to unusual characters.
-func (a *accessRecorder) useAsEntities(use roleUse) {
+// those for which the template expands to unusual characters. It reports whether the use worked for any of them.
+func (a *accessRecorder) useAsEntities(use roleUse) (worked bool) {
 	classes := map[string]string{}
 	for id, c := range a.clients {
 		expanded, complete := fillTemplate(use.template, c.parameters)
@@ -99,7 +106,7 @@ func (a *accessRecorder) useAsEntities(use roleUse) {
 	classOf := func(id string) string { return classes[id] }
 	for _, id := range sample(slices.Collect(maps.Keys(classes)), remaining+maxDenied, classOf) {
 		if remaining == 0 || a.late() {
-			return
+			break
 		}
 		p := a.probeAs(a.clients[id], use)
 		observed := a.run(p)
@@ -108,7 +115,9 @@ func (a *accessRecorder) useAsEntities(use roleUse) {
 			a.probes = append(a.probes, recordedProbe{p, a.scope, observed})
 			remaining--
 		}
+		worked = worked || slices.ContainsFunc(observed, func(o *observation) bool { return !o.setup && o.worked() })
 	}
+	return worked
 }
 
 func (a *accessRecorder) probeAs(c client, use roleUse) probe {
@@ -125,8 +134,8 @@ func (a *accessRecorder) probeAs(c client, use roleUse) probe {
 	}
 }
 
-// useRole records the uses of a role, and sends the first one as the administrator too. If any has a template, only
-// those that do count as a comparison of the role.
+// useRole records the uses of a role, and sends the first one as the administrator too. A role with templates counts
+// as compared only if each of them has worked for an entity.
 func (a *accessRecorder) useRole(uses []roleUse) {
 	templated := func(use roleUse) bool { return templateParameter.MatchString(use.template) }
 	if len(uses) == 0 {
@@ -142,14 +151,22 @@ func (a *accessRecorder) useRole(uses []roleUse) {
 	if !templated(uses[0]) {
 		a.within(scope{mount: a.scope.mount}, func() { a.useAsAdmin(uses[0]) })
 	}
-	recorded := len(a.probes)
+	recorded, worked := len(a.probes), map[string]bool{}
 	for _, use := range uses {
 		if templated(use) {
-			a.useAsEntities(use)
+			template := strings.Join(templateParameter.FindAllString(use.template, -1), " ")
+			worked[template] = a.useAsEntities(use) || worked[template]
 		}
 	}
-	if len(a.probes) == recorded && !a.late() {
-		a.skipRole("no sampled entity has both the permission and the values for its template")
+	maps.DeleteFunc(worked, func(_ string, worked bool) bool { return worked })
+	if len(worked) == 0 {
+		return
+	}
+	for i := recorded; i < len(a.probes); i++ {
+		a.probes[i].scope.role = ""
+	}
+	if !a.late() {
+		a.skip("no sampled entity has both the permission and a usable value for " + slices.Sorted(maps.Keys(worked))[0])
 	}
 }
 

@@ -45,6 +45,8 @@ type request struct {
 	// token replaces the session's token, and header replaces the headers with the same names. Both are optional.
 	token  string
 	header http.Header
+	// rejectedBy is the ID of a known change that rejects such a request. It is optional.
+	rejectedBy string
 }
 
 func get(path string) request            { return request{method: http.MethodGet, path: path} }
@@ -52,6 +54,8 @@ func put(path string, b body) request    { return request{method: http.MethodPut
 func remove(path string) request         { return request{method: http.MethodDelete, path: path} }
 func (r request) from(c caller) request  { r.token = c.token; return r }
 func (r request) about(n string) request { r.note = n; return r }
+
+func (r request) showing(change string) request { r.rejectedBy = change; return r }
 
 func (r request) String() string {
 	if r.note != "" {
@@ -114,8 +118,9 @@ type observation struct {
 	digest [sha256.Size]byte
 	// grants are capabilities and policies, which must not be lost.
 	grants map[string][]string
-	// wildcardPaths are the keys of grants in which a template expands to + or *.
-	wildcardPaths []string
+	// rejectedBy is the known change that rejects the request, and changedBy has the one that alters each of grants.
+	rejectedBy string
+	changedBy  map[string]string
 	// details and fields are properties that a client may depend on. They are not secret.
 	details map[string]string
 	fields  []string
@@ -170,7 +175,7 @@ func (s *session) run(p probe) []*observation {
 // observe sends a request whose response is compared.
 func (s *session) observe(r request) (response, *observation) {
 	got := s.send(r)
-	o := &observation{request: r.String(), status: got.status}
+	o := &observation{request: r.String(), status: got.status, rejectedBy: r.rejectedBy}
 	s.observed = append(s.observed, o)
 	return got, o
 }

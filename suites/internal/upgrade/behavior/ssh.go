@@ -59,8 +59,8 @@ func (r sshRole) principals() (all []sshPrincipal) {
 }
 
 func (a *accessRecorder) ssh(mount string) {
-	a.eachRole("ssh roles", mount+"roles/", func(name string) {
-		role := dataOf[sshRole](a.inspect(get(mount + "roles/" + name)))
+	a.eachRole("ssh roles", mount+"roles/", func(name string, stored response) {
+		role := dataOf[sshRole](stored)
 		var uses []roleUse
 		if role.KeyType == "otp" {
 			address, _, _ := strings.Cut(role.Networks, "/")

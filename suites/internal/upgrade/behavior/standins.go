@@ -56,7 +56,7 @@ func (r *recorder) requireStandIn(kind StandIn) bool {
 	why := r.unavailable(kind)
 	r.started = r.started.Add(time.Since(begin))
 	if why != "" {
-		r.skipRole(why)
+		r.skip(why)
 	}
 	return why == ""
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/lint"
+	"github.com/vaultproof/vaultproof/suites/internal/maintenance"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rehearse"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/runbook"
@@ -209,7 +210,14 @@ const rehearsalScope = "this Vault's data and behavior on the new version, and t
 func (g *gate) addCheck(checked *upgrade.Result) {
 	r := g.report
 	checks, accepted := checked.Section()
+	isMaintenance := func(c report.Check) bool { return c.ID == maintenance.CheckID }
+	if slices.ContainsFunc(r.Checks, isMaintenance) { // the manifests have the same warning
+		checks = slices.DeleteFunc(checks, isMaintenance)
+	}
 	r.Checks = append(r.Checks, checks...)
+	if note := checked.Maintenance().Note; note != "" {
+		r.Remarks = append(r.Remarks, note)
+	}
 	for _, a := range accepted {
 		if !slices.Contains(r.Accepted, a) {
 			r.Accepted = append(r.Accepted, a)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -135,6 +136,55 @@ func TestAnObservedDifferenceIsAWarning(t *testing.T) {
 	vault.rehearsed.Changed = []upgrade.Hit{{Where: "GET sys//mounts", What: "400"}}
 	text := summary(t, vault.gate(t.Context(), Options{}))
 	NewWithT(t).Expect(text).To(MatchRegexp(`(?s): GO\n.*Warnings:.*GET sys//mounts: 400.*Not checked:`))
+}
+
+func TestAnObservedChangeIsNotListedAsUnchecked(t *testing.T) {
+	changes, err := upgrade.Changes("")
+	NewWithT(t).Expect(err).NotTo(HaveOccurred())
+	for id, blocks := range map[string]bool{"large-tokens": false, "denied-folder-listing": true} {
+		t.Run(id, func(t *testing.T) {
+			g, vault := NewWithT(t), healthy()
+			change := changes[slices.IndexFunc(changes, func(c upgrade.Change) bool { return c.ID == id })]
+			vault.checked.ByHand = []upgrade.ManualCheck{{Change: change}}
+			_, unchecked, _ := strings.Cut(summary(t, vault.gate(t.Context(), Options{})), "Not checked:")
+			g.Expect(unchecked).To(ContainSubstring(change.Title))
+
+			observed := []upgrade.Hit{{Where: "GET kv/app", What: "differs"}}
+			vault.rehearsed.New.KnownChanges = map[string]string{"GET kv/app": id}
+			if blocks {
+				vault.rehearsed.New.Refused = observed
+			} else {
+				vault.rehearsed.Changed = observed
+			}
+			result := vault.gate(t.Context(), Options{})
+			findings, unchecked, _ := strings.Cut(summary(t, result), "Not checked:")
+			g.Expect(findings).To(ContainSubstring(change.Mend[1:]))
+			g.Expect(unchecked).NotTo(ContainSubstring(change.Title))
+			g.Expect(result.Answer() == upgrade.No).To(Equal(blocks))
+		})
+	}
+}
+
+func TestAFailedProbeHasAFix(t *testing.T) {
+	vault := healthy()
+	vault.rehearsed.New.Refused = []upgrade.Hit{{Where: "PUT pki/sign/app", What: "400"}}
+	vault.rehearsed.New.KnownChanges = map[string]string{"PUT pki/sign/app": ""}
+	text := summary(t, vault.gate(t.Context(), Options{}))
+	NewWithT(t).Expect(text).To(MatchRegexp(`Requests that work today fail.*\s+- PUT pki/sign/app: 400\s+Fix: Look up`))
+}
+
+func TestTheMaintenanceOfTheNewVersionIsReported(t *testing.T) {
+	for _, c := range []struct{ from, to, want string }{
+		{"1.20.4", "1.21.4", `Warnings:\s+OPS-22: Version 1.21.4 no longer gets security fixes`},
+		{"1.21.4", "2.0.4", `Notes:\s+- Vault 2.0 lacks the security fixes`},
+		{"1.20.4+ent", "1.21.4", `Notes:\s+- Vault 1.21.4 lacks the security fixes of 1.21.14`},
+	} {
+		g, vault := NewWithT(t), healthy()
+		vault.checked.ToProduct, vault.checked.From, vault.checked.To = target.ProductVault, c.from, c.to
+		result := vault.gate(t.Context(), Options{})
+		g.Expect(result.Answer()).To(Equal(upgrade.Go))
+		g.Expect(summary(t, result)).To(MatchRegexp(c.want))
+	}
 }
 
 func TestTheVerdictStatesItsCoverageAndItsLimits(t *testing.T) {

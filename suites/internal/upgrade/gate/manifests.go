@@ -11,6 +11,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/english"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/lint"
+	"github.com/vaultproof/vaultproof/suites/internal/maintenance"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
@@ -72,6 +73,8 @@ func (g *gate) addLintFindings() {
 		switch {
 		case introduced(f):
 			g.addLintFinding(f)
+		case f.Check == maintenance.CheckID && f.Cause == "": // the change keeps an unmaintained release
+			g.report.Remarks = append(g.report.Remarks, f.Message)
 		case f.Check == conformance.ManifestsID && f.Cause != "": // a part of the configuration was not seen
 			g.notChecked("a part of the manifests: %s", f.Message)
 		case f.Severity == lint.Error:

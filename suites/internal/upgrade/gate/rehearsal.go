@@ -1,6 +1,7 @@
 package gate
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 
@@ -10,15 +11,31 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/runbook"
 )
 
+var (
+	probeFails = report.Advice{
+		Problem: "requests that work today fail, or get another result, on the new version",
+		Mend: "look up the error in the release notes, and change the role, policy or value that the probe used, " +
+			"or choose another version. If no client sends such a request, accept the finding",
+	}
+	newVersionFails = report.Advice{
+		Problem: "the new version fails on a copy of this Vault",
+		Mend:    "correct the cause or choose another version, and rehearse again",
+	}
+	rollbackFails = report.Advice{
+		Problem: "the rollback failed on a copy",
+		Mend:    "correct the cause and rehearse again, because a snapshot is the only way to revert an upgrade",
+	}
+)
+
 // addRehearsal adds the checks of a rehearsal, its measurements, its limits and its rollback.
 func (g *gate) addRehearsal(rehearsed *rehearse.Result, checks []report.Check) {
 	r := g.report
 	for _, c := range checks {
 		switch c.ID {
 		case upgrade.RehearseNewID:
-			g.addCopy(c, rehearsed.New, "a copy on the new version does not work as this Vault does")
+			g.addCopy(c, rehearsed.New, &newVersionFails)
 		case upgrade.RehearseBackID:
-			g.addCopy(c, rehearsed.Back, "the rollback failed on a copy")
+			g.addCopy(c, rehearsed.Back, &rollbackFails)
 		default:
 			r.Checks = append(r.Checks, c)
 		}
@@ -44,13 +61,18 @@ func (g *gate) addRehearsal(rehearsed *rehearse.Result, checks []report.Check) {
 }
 
 // addCopy adds the check of one copy, with a cause for each finding so that each is accepted separately.
-func (g *gate) addCopy(c report.Check, trial rehearse.Trial, problem string) {
+func (g *gate) addCopy(c report.Check, trial rehearse.Trial, advice *report.Advice) {
 	for _, hit := range trial.Refused {
-		c.Advice = &report.Advice{Problem: problem}
-		c.Findings = append(c.Findings, report.Finding{
+		c.Advice = advice
+		id, isProbe := trial.KnownChanges[hit.Where]
+		f := report.Finding{
 			Cause: c.ID + "/" + hit.Where, Detail: fmt.Sprintf("sha256:%.4x", sha256.Sum256([]byte(hit.What))),
-			Observed: []string{hit.Where + ": " + hit.What}, Confirms: trial.KnownChanges[hit.Where],
-		})
+			Observed: []string{hit.Where + ": " + hit.What}, Confirms: id,
+		}
+		if isProbe {
+			f.Advice = cmp.Or(upgrade.AdviceFor(id, g.report.Upgrade.From, g.report.Upgrade.To), &probeFails)
+		}
+		c.Findings = append(c.Findings, f)
 	}
 	g.report.Checks = append(g.report.Checks, c)
 

@@ -84,7 +84,7 @@ func (r *Result) Print(w io.Writer) error {
 		line("\n  %s: %s.", inventory, strings.Join(r.counts(), ", "))
 	}
 	if requests := r.requestCounts(); len(requests) > 0 {
-		line("  Sent to both versions: %s.", strings.Join(requests, ", "))
+		line("  Probes sent to both versions: %s.", strings.Join(requests, ", "))
 	}
 	if r.Compared[userTest] > 0 {
 		line("  Your test ran against the new version.")

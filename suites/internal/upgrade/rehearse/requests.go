@@ -12,7 +12,6 @@ import (
 	"github.com/hashicorp/vault/api"
 
 	"github.com/vaultproof/vaultproof/pkg/ceremony"
-	"github.com/vaultproof/vaultproof/pkg/english"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/behavior"
 )
@@ -63,16 +62,16 @@ func (r *rehearsal) adminAccess(ctx context.Context, vault *raftCopy) (adminAcce
 	return admin, err
 }
 
-// recordBehavior selects requests and sends them to the copy on the current version.
+// recordBehavior selects probes and sends them to the copy on the current version.
 func (r *rehearsal) recordBehavior(ctx context.Context, vault *raftCopy) error {
-	slog.Info("sending sampled requests to the copy on the current version")
+	slog.Info("sending probes to the copy on the current version")
 	admin, err := r.adminAccess(ctx, vault)
 	if err != nil {
 		return err
 	}
 	if admin.notRoot != nil {
 		r.result.Unread = append(r.result.Unread, Unread{
-			Part:   "the requests that your token may not send",
+			Part:   "the probes that your token may not send",
 			Why:    "the copies have no root token: " + upgrade.Why(admin.notRoot),
 			Blocks: r.requireKeys,
 		})
@@ -89,7 +88,7 @@ func (r *rehearsal) recordBehavior(ctx context.Context, vault *raftCopy) error {
 	return err
 }
 
-// testNewVersion sends the recorded requests to the copy on the new version.
+// testNewVersion sends the recorded probes to the copy on the new version.
 func (r *rehearsal) testNewVersion(ctx context.Context, vault *raftCopy, trial *Trial) error {
 	admin, err := r.adminAccess(ctx, vault)
 	if err != nil {
@@ -107,7 +106,7 @@ func (r *rehearsal) testNewVersion(ctx context.Context, vault *raftCopy, trial *
 }
 
 func (r *rehearsal) compareBehavior(ctx context.Context, vault *raftCopy, admin adminAccess, trial *Trial) error {
-	slog.Info("sending the same requests to the copy on the new version")
+	slog.Info("sending the same probes to the copy on the new version")
 	token := admin.token
 	if r.result.Limited {
 		token = r.past.token
@@ -123,7 +122,7 @@ func (r *rehearsal) compareBehavior(ctx context.Context, vault *raftCopy, admin 
 	case ctx.Err() != nil:
 		return err
 	case vault.exited(ctx, admin.pod):
-		return &refusal{"pod " + admin.pod, "Vault exited during the sampled requests; " + vault.lastWords(ctx, admin.pod)}
+		return &refusal{"pod " + admin.pod, "Vault exited during the probes; " + vault.lastWords(ctx, admin.pod)}
 	default:
 		r.result.omitRequests("on the new version, " + upgrade.Why(err))
 	}
@@ -132,14 +131,6 @@ func (r *rehearsal) compareBehavior(ctx context.Context, vault *raftCopy, admin 
 
 func (r *Result) omitRequests(why string) {
 	r.Unread = append(r.Unread, Unread{Part: partRequests, Why: why, Blocks: true})
-}
-
-// omitObjects names the mounts or roles that were not compared. Result.Coverage has the complete lists.
-func (r *Result) omitObjects(noun string, paths []string) {
-	const maxNamed = 40
-	if len(paths) > 0 {
-		r.Unread = append(r.Unread, Unread{Part: english.Count(len(paths), noun), Why: english.ListFirst(paths, maxNamed)})
-	}
 }
 
 // standInsFor returns the stand-ins as one pod of the copy reaches them.
@@ -156,17 +147,17 @@ func (c *raftCopy) standInsFor(pod string) behavior.StandIns {
 // its trial.
 func (r *Result) addRequests(compared *behavior.Result, asRoot bool, trial *Trial) {
 	r.Coverage = &compared.Coverage
-	r.omitObjects("mount", compared.Coverage.Mounts.NotCompared)
-	r.omitObjects("role", compared.Coverage.Roles.NotCompared)
 	for area, n := range compared.Compared {
 		r.Compared[string(area)] = n
 	}
 	for i, u := range r.Unread {
 		if u.Part == partDeniedEngines && asRoot {
-			r.Unread[i].Why, r.Unread[i].Blocks = u.Why+" in this Vault, so only the requests to the copies sample them", false
+			r.Unread[i].Why, r.Unread[i].Blocks = u.Why+" in this Vault, so only the probes of the copies sample them", false
 		}
 	}
+	trial.KnownChanges = map[string]string{}
 	for _, d := range compared.Changed {
+		trial.KnownChanges[d.Request] = d.Known
 		r.Changed = append(r.Changed, Hit{Where: d.Request, What: d.Change})
 	}
 	var blocked []string
@@ -180,11 +171,8 @@ func (r *Result) addRequests(compared *behavior.Result, asRoot bool, trial *Tria
 	if len(blocked) > 0 { // in one entry, because its Part becomes the ID of a check
 		r.omitRequests(strings.Join(blocked, "; "))
 	}
-	trial.KnownChanges = map[string]string{}
 	for _, d := range compared.Broken {
-		if d.Wildcards {
-			trial.KnownChanges[d.Request] = "templated-wildcards"
-		}
+		trial.KnownChanges[d.Request] = d.Known
 		trial.Refused = append(trial.Refused, Hit{Where: d.Request, What: d.Change})
 	}
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/vaultproof/vaultproof/deploy/access/accesstest"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
+	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/testvault"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
@@ -171,6 +172,9 @@ func TestAHealthyVaultServesTheSameRequestsAndTheUsersTest(t *testing.T) {
 	// Vault 2.0.3 redirects such paths again.
 	if crosses201(t, result) && version.MustParseGeneric(result.To).LessThan(version.MustParseGeneric("2.0.3")) {
 		g.Expect(result.Changed).To(ContainElement(HaveField("Where", ContainSubstring("GET /v1/sys//mounts"))))
+		g.Expect(result.Report(report.Target{}).Warnings()).To(ContainElements(
+			HaveField("Cause", "odd-paths"), HaveField("Cause", "large-tokens"),
+		))
 	} else if result.From == result.To {
 		g.Expect(result.Changed).To(BeEmpty())
 	}
@@ -218,7 +222,7 @@ func TestWithoutKeysThePolicyLimitsTheRequests(t *testing.T) {
 	g.Expect(result.Coverage.Mounts.NotCompared).To(ContainElements("kv/", "pki/", "auth/userpass/"))
 	g.Expect(result.Compared).NotTo(HaveKey(string(behavior.KV)))
 	g.Expect(result.Unread).To(ContainElement(HaveField("Why", ContainSubstring("recovery keys"))))
-	g.Expect(result.Unread).To(ContainElement(HaveField("Part", ContainSubstring("GET /v1/kv/data/app"))))
+	g.Expect(result.Coverage.Mounts.Reasons).To(HaveKeyWithValue("kv/", ContainSubstring("403")))
 }
 
 func TestRequiredKeysMakeALimitedRehearsalInconclusive(t *testing.T) {

@@ -38,7 +38,8 @@ type Trial struct {
 	Untried string `json:"untried,omitempty"`
 	// Stopped means that a failure of the copy ended the test before its last step.
 	Stopped bool `json:"-"`
-	// KnownChanges has the ID of the change in Vault that explains an entry of Refused, by its Where.
+	// KnownChanges has an entry for each probe in Refused and Result.Changed, by its Where: the ID of the change in Vault
+	// that it indicates, or "".
 	KnownChanges map[string]string `json:"-"`
 }
 
@@ -107,13 +108,19 @@ func (r *Result) Report(of report.Target) *report.Report {
 		checks[1].Assertion = "a copy on the current version restores " + r.Backup.describe()
 	}
 	if len(r.requestCounts()) > 0 {
-		checks[0].Assertion += ", and serves the sampled requests that the current version serves"
+		checks[0].Assertion += ", and responds to the probes as the current version does"
 	}
 	if r.Compared[userTest] > 0 {
 		checks[0].Assertion += ", and passes your test"
 	}
 	for _, hit := range r.Changed {
-		checks[0].Warnings = append(checks[0].Warnings, hit.Where+": "+hit.What)
+		id := r.New.KnownChanges[hit.Where]
+		w := report.Warning{Check: checks[0].ID, Text: hit.Where + ": " + hit.What, Advice: upgrade.AdviceFor(id, r.From, r.To)}
+		checks[0].Warnings = append(checks[0].Warnings, w.Text)
+		if w.Advice != nil {
+			w.Cause = id
+			checks[0].WarningDetails = append(checks[0].WarningDetails, w)
+		}
 	}
 	if r.Drill {
 		checks = checks[1:]

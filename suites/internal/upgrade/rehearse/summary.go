@@ -18,7 +18,7 @@ func (r *Result) Notes() (notes []string) {
 		notes = append(notes, "compared in the copies: "+strings.Join(counts, ", "))
 	}
 	if requests := r.requestCounts(); len(requests) > 0 {
-		notes = append(notes, "sent to both versions: "+strings.Join(requests, ", "))
+		notes = append(notes, "probes sent to both versions: "+strings.Join(requests, ", "))
 	}
 	if r.Compared[userTest] > 0 {
 		notes = append(notes, "your test ran against the new version")
