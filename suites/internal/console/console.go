@@ -31,6 +31,7 @@ type Console struct {
 	mu       sync.Mutex
 	file     *os.File // nil unless details are being saved
 	hidden   bool     // see HideLog
+	steps    bool     // see ShowSteps
 	tracking bool
 	current  phase
 	finished map[string]bool

@@ -103,3 +103,19 @@ func TestHiddenLogPrintsOnlyWarnings(t *testing.T) {
 		}
 	}
 }
+
+func TestStepsAreLinesOfProgress(t *testing.T) {
+	var out strings.Builder
+	c := New(&out, filepath.Join(t.TempDir(), "log"), false)
+	defer c.ShowSteps()()
+	c.Logger().Info("starting a copy", "image", "vault:2")
+	restore := c.HideLog()
+	c.Logger().Info("found the Vault under test")
+	restore()
+	c.Logger().Warn("no stand-in")
+	c.Logger().Info("done")
+	const want = "  … starting a copy; image: vault:2\n  ! warning: no stand-in\n  … done\n"
+	if out.String() != want {
+		t.Errorf("got %q, want %q", &out, want)
+	}
+}

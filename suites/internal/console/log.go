@@ -45,9 +45,17 @@ func (c *Console) shortPath() string {
 }
 
 // HideLog prints only the log's warnings until restore is called, unless the console is verbose.
-func (c *Console) HideLog() (restore func()) {
-	c.locked(func() { c.hidden = true })
-	return func() { c.locked(func() { c.hidden = false }) }
+func (c *Console) HideLog() (restore func()) { return c.hide(false) }
+
+// ShowSteps is like HideLog, but prints each message as a line of progress.
+func (c *Console) ShowSteps() (restore func()) { return c.hide(true) }
+
+func (c *Console) hide(showSteps bool) (restore func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	hidden, steps := c.hidden, c.steps
+	c.hidden, c.steps = true, showSteps
+	return func() { c.locked(func() { c.hidden, c.steps = hidden, steps }) }
 }
 
 func (c *Console) hidesDetails() bool { return (c.file != nil || c.hidden) && !c.verbose }
@@ -140,16 +148,17 @@ func (h handler) WithGroup(name string) slog.Handler   { return handler{h.Handle
 
 func (h handler) Handle(ctx context.Context, r slog.Record) error {
 	c, text, warning := h.c, r.Message, r.Level >= slog.LevelWarn
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	step := c.steps && !c.tracking && c.hidesDetails()
 	for a := range r.Attrs {
-		if warning {
+		if warning || step {
 			text += "; " + a.Key + ": " + a.Value.String()
 		} else if a.Key == "for" { // what a wait is still missing
 			text = a.Value.String()
 		}
 	}
 	text = string(report.Redact([]byte(text)))
-	c.mu.Lock()
-	defer c.mu.Unlock()
 	err := h.Handler.Handle(ctx, r)
 	switch {
 	case warning && c.hidesDetails():
@@ -158,6 +167,8 @@ func (h handler) Handle(ctx context.Context, r slog.Record) error {
 			paint = paint.Wrapping()
 		}
 		c.print(paint.Wrap("  ! warning: "+bounded.Printable(text), 4) + "\n")
+	case step: // not wrapped, because it can have a command to copy
+		c.print("  … " + bounded.Printable(text) + "\n")
 	case r.Level == slog.LevelInfo && c.current.steps.done == 0: // the cluster starts while images are being built
 		c.current.detail = text
 	}
