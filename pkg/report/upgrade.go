@@ -50,6 +50,22 @@ type Upgrade struct {
 	Changed []string `json:"changed,omitempty"`
 	// NotChecked lists the limits of the verdict, in addition to the checks without a result.
 	NotChecked []string `json:"notChecked,omitempty"`
+	// Text is not stored.
+	Text UpgradeText `json:"-"`
+}
+
+// UpgradeText adapts [Summary] to a command that performs only one step of an upgrade.
+type UpgradeText struct {
+	// Subject and Lead replace the text before and below the answer, unless they are empty.
+	Subject, Lead string
+	// Lists follow the figures. Commands end the summary, and are never wrapped, so that they can be copied.
+	Lists, Commands []TextList
+}
+
+// TextList is omitted if it has no items.
+type TextList struct {
+	Title string
+	Items []string
 }
 
 // upgradeAnswer returns the verdict in the words of the upgrade commands.

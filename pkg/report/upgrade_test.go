@@ -94,3 +94,15 @@ func TestPageNamesTheVaultNextToTheVerdict(t *testing.T) {
 	page := content(t, written(t, r, nil), HTMLFile)
 	NewWithT(t).Expect(page).To(MatchRegexp(`</h1>\s*<p class="where">Cluster staging, namespace secrets</p>`))
 }
+
+func TestUpgradeSummaryWrapsEverythingButCommands(t *testing.T) {
+	g, r, long := NewWithT(t), upgradeReport("a"), strings.Repeat("word ", 40)+"end"
+	r.Upgrade.NotChecked = []string{long}
+	r.Upgrade.Text = UpgradeText{Subject: "Drill", Commands: []TextList{{"Next steps", []string{"echo " + long}}, {"Empty", nil}}}
+	var out strings.Builder
+	g.Expect(Summary(&out, r)).To(Succeed())
+	text, commands, _ := strings.Cut(out.String(), "Next steps:")
+	g.Expect(text).To(HavePrefix("\n  Drill: NO\n"))
+	g.Expect(text).NotTo(MatchRegexp(`.{101}`))
+	g.Expect(commands).To(Equal("\n\necho " + long + "\n\n"))
+}

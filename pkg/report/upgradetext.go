@@ -34,9 +34,9 @@ func (t tile) figure() string {
 }
 
 // upgradeSummary is [Summary] for the report of an upgrade.
-func upgradeSummary(w io.Writer, r *Report) error {
+func upgradeSummary(w io.Writer, r *Report, paint Painter) error {
 	var out strings.Builder
-	v, paint := upgradeViewOf(r), PainterFor(w)
+	v := upgradeViewOf(r)
 	line := func(indent int, text string) {
 		text = strings.Repeat(" ", indent) + bounded.Printable(string(Redact([]byte(text))))
 		out.WriteString(paint.Wrap(text, indent+2) + "\n")
@@ -71,13 +71,22 @@ func upgradeSummary(w io.Writer, r *Report) error {
 	}
 	list("Changed images and scripts", v.Changed)
 	list("Verified on kind", v.Held)
-	out.WriteString("\n")
+	if len(v.Tiles) > 0 {
+		out.WriteString("\n")
+	}
 	for _, t := range v.Tiles {
 		line(2, t.figure())
 	}
+	for _, l := range r.Upgrade.Text.Lists {
+		list(l.Title, l.Items)
+	}
 	list("Not checked", v.NotChecked)
 	list("Notes", v.Notes)
+	for _, l := range r.Upgrade.Text.Commands {
+		l.writeCommands(&out)
+	}
 	out.WriteString("\n")
+	paint = Painter{} // a path stays on the line of its label
 	if r.dir != "" {
 		line(2, "Report:   "+filepath.Join(r.dir, HTMLFile))
 	}
@@ -86,6 +95,21 @@ func upgradeSummary(w io.Writer, r *Report) error {
 	}
 	_, err := io.WriteString(w, out.String())
 	return err
+}
+
+// writeCommands does not indent the commands, because they can contain quoted line breaks.
+func (l TextList) writeCommands(out *strings.Builder) {
+	for i, command := range l.Items {
+		if i == 0 {
+			out.WriteString("\n  " + l.Title + ":\n")
+		}
+		if i == 0 || strings.HasPrefix(command, "# ") {
+			out.WriteString("\n")
+		}
+		for text := range strings.SplitSeq(command, "\n") {
+			out.WriteString(bounded.Printable(text) + "\n")
+		}
+	}
 }
 
 // writeUpgradeMarkdown writes the report of an upgrade for a pull request or a change ticket.

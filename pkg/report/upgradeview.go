@@ -46,7 +46,8 @@ type upgradeFinding struct {
 func upgradeViewOf(r *Report) upgradeView {
 	u := r.Upgrade
 	breaks, accepted, warnings := r.upgradeFindings()
-	v := upgradeView{Report: r, Title: r.upgradeTitle(accepted), Subject: u.subject(), Tiles: r.upgradeTiles()}
+	v := upgradeView{Report: r, Title: r.upgradeTitle(accepted), Tiles: r.upgradeTiles()}
+	v.Subject = cmp.Or(u.Text.Subject, u.subject())
 	if u.Failover != nil {
 		var unreported []upgradeFinding
 		unreported, v.Reasons = r.failoverFindings()
@@ -58,7 +59,7 @@ func upgradeViewOf(r *Report) upgradeView {
 	}
 	groups := []findingGroup{{breaksTitle, "bad", breaks}, {"Accepted findings", "warn", accepted}, {"Warnings", "", warnings}}
 	v.Groups = without(groups, func(g findingGroup) bool { return len(g.Findings) == 0 })
-	v.Lead = upgradeLead(r, len(breaks), len(accepted))
+	v.Lead = cmp.Or(u.Text.Lead, upgradeLead(r, len(breaks), len(accepted)))
 
 	if r.Broken != "" {
 		v.Reasons = append(v.Reasons, r.Broken)
@@ -277,6 +278,9 @@ func (r *Report) upgradeTiles() []tile {
 		outage.Value, outage.Note = span(*u.OutageMS), "budget "+span(u.BudgetMS)
 	}
 	tiles := []tile{outage}
+	if u.OutageMS == nil && u.Text.Subject != "" { // the step may not measure one
+		tiles = nil
+	}
 	if u.Failover != nil && len(r.Faults) > 0 {
 		if u.OutageMS == nil {
 			tiles = nil

@@ -5,9 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
-	"strings"
 	"time"
 
 	"github.com/secure-systems-lab/go-securesystemslib/dsse"
@@ -61,6 +59,7 @@ func (u *upgradeCall) subcommand(cmd *cobra.Command, validate func() error, do f
 		if err := u.readOptions(); err != nil {
 			return err
 		}
+		defer u.console.ShowSteps()()
 		err := u.execute(ctx, validate, do)
 		if err != nil && !u.recorded && !u.dryRun {
 			u.recordNoResult(err)
@@ -145,19 +144,12 @@ func (u *upgradeCall) onVault(ctx context.Context, do func(context.Context, *tar
 	return do(ctx, t)
 }
 
-// printAnswer prints a result as text, with its answer in color.
-func (u *upgradeCall) printAnswer(answer upgrade.Answer, write func(io.Writer) error) error {
-	return u.printResult(verdictOf(answer), strings.ToUpper(string(answer)), write)
-}
-
-func verdictOf(answer upgrade.Answer) report.Verdict {
-	switch answer {
-	case upgrade.Go:
-		return report.Certified
-	case upgrade.No:
-		return report.NotCertified
+// printSummary prints a result as text.
+func (u *upgradeCall) printSummary(r *report.Report) error {
+	if u.verbose {
+		return report.VerboseSummary(u.Out, r)
 	}
-	return report.VerdictInconclusive
+	return report.Summary(u.Out, r)
 }
 
 // record writes the result of a step, whatever its verdict, to the files of --junit and --evidence.

@@ -58,7 +58,7 @@ func (u *upgradeCall) checkUpgrade(ctx context.Context, t *target.Target) error 
 	if u.json {
 		err = printJSON(u.Out, checkJSON{result.Answer(), result})
 	} else {
-		err = u.printAnswer(result.Answer(), result.Print)
+		err = u.printSummary(result.Summary())
 	}
 	if err != nil {
 		return err

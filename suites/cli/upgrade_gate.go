@@ -187,7 +187,7 @@ func (g *gateCall) find(ctx context.Context) (*target.Target, error) {
 func (g *gateCall) show(result gate.Result) error {
 	writeErr := result.Write(g.Artifacts)
 	if !g.json {
-		return errors.Join(writeErr, report.Summary(g.Out, result.Report))
+		return errors.Join(writeErr, g.printSummary(result.Report))
 	}
 	saved, err := report.Load(filepath.Join(g.Artifacts, result.Report.RunID)) // the file is sorted and redacted
 	if err == nil {

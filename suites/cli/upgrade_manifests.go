@@ -59,7 +59,7 @@ func (u *upgradeCall) concludeRehearsal(ctx context.Context, result *rollout.Res
 	if u.json {
 		err = printJSON(u.Out, result)
 	} else {
-		err = u.printAnswer(result.Answer, result.Print)
+		err = u.printSummary(result.Summary())
 	}
 	if err != nil {
 		return err

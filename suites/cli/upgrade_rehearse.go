@@ -131,7 +131,7 @@ func (u *upgradeCall) rehearse(ctx context.Context, t *target.Target, opts rehea
 	case u.json:
 		err = printJSON(u.Out, result)
 	default:
-		err = u.printAnswer(result.Answer, result.Print)
+		err = u.printSummary(result.Summary())
 	}
 	if err != nil {
 		return err

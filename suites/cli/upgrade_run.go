@@ -143,10 +143,5 @@ func (u *upgradeCall) printRollout(r *rollout.Result) error {
 	if u.json {
 		return printJSON(u.Out, r)
 	}
-	if r.Check != nil && r.Check.Answer() != upgrade.Go {
-		if err := u.printAnswer(r.Check.Answer(), r.Check.Print); err != nil {
-			return err
-		}
-	}
-	return u.printResult(verdictOf(r.Answer), r.Headline(), r.Print)
+	return u.printSummary(r.Summary())
 }

@@ -81,19 +81,3 @@ func (r *Result) undecided(c report.Check, reason string) report.Check {
 	}
 	return c
 }
-
-// acceptance describes the acceptance of a finding. It returns "" if the accepted findings file has no entry for the ID.
-func (r *Result) acceptance(id string) string {
-	i := slices.IndexFunc(r.accepted, func(a report.Acceptance) bool { return a.Check == id })
-	if i < 0 {
-		return ""
-	}
-	a, all := r.accepted[i], r.Report()
-	switch {
-	case slices.ContainsFunc(all.Checks, func(c report.Check) bool { return c.ID == id && c.Status == report.Failed && all.Accepts(c) }):
-		return "This finding is " + strings.TrimSuffix(a.String(), ".")
-	case all.Expired(a):
-		return fmt.Sprintf("The acceptance by %s was valid until %s and has expired, so the finding counts again", a.Owner, a.Until)
-	}
-	return fmt.Sprintf("The acceptance by %s does not cover all of this finding", a.Owner)
-}

@@ -30,7 +30,7 @@ func TestAnAcceptanceCoversOnlyItsHit(t *testing.T) {
 	unread := []Unread{{Part: "policies", Why: "no permission", hidden: []Change{change}}}
 	partlyUnread := result(known)
 	partlyUnread.Unread = unread
-	const covered, uncovered = "This finding is accepted", "does not cover all"
+	const covered, uncovered = "GO with 1 accepted finding", "What breaks:"
 	for name, c := range map[string]struct {
 		result *Result
 		want   Answer
@@ -42,10 +42,10 @@ func TestAnAcceptanceCoversOnlyItsHit(t *testing.T) {
 		"another namespace":       {result(nested), No, uncovered},
 		"another policy":          {result(known, added), No, uncovered},
 		"some policies unread":    {partlyUnread, No, uncovered},
-		"all the policies unread": {&Result{Unread: unread, workload: "StatefulSet vault"}, Unsure, uncovered},
+		"all the policies unread": {&Result{Unread: unread, workload: "StatefulSet vault"}, Unsure, "policies could not be checked"},
 	} {
 		c.result.accepted = written
-		if got, text := c.result.Answer(), c.result.acceptance(change.ID); got != c.want || !strings.Contains(text, c.text) {
+		if got, text := c.result.Answer(), printed(t, c.result); got != c.want || !strings.Contains(text, c.text) {
 			t.Errorf("%s: got %s and %q, want %s and %q", name, got, text, c.want, c.text)
 		}
 		c.result.accepted = []report.Acceptance{{Check: change.ID, Until: "2999-01-01"}}

@@ -72,7 +72,7 @@ func blockers(r *Result) (ids []string) {
 func printed(t *testing.T, r *Result) string {
 	t.Helper()
 	var out strings.Builder
-	if err := r.Print(&out); err != nil {
+	if err := report.VerboseSummary(&out, r.Summary()); err != nil {
 		t.Fatal(err)
 	}
 	return out.String()
@@ -177,7 +177,7 @@ func TestTestPodOverrulesTheList(t *testing.T) {
 
 func TestMissingAuditDeviceIsAManualCheck(t *testing.T) {
 	r := judged(t, chartVault(), "1.19.3", "2.0.2")
-	_, manual, _ := strings.Cut(printed(t, r), "Check manually")
+	_, manual, _ := strings.Cut(printed(t, r), "Not checked:")
 	if r.Answer() != Go || len(r.Unread) > 0 || strings.Count(manual, "audit records could not be searched: no audit device") != 2 {
 		t.Errorf("want GO with odd-paths and token-counters as manual checks:\n%s", printed(t, r))
 	}
@@ -238,9 +238,9 @@ func TestBlindSpots(t *testing.T) {
 		want                         Answer
 		text                         string
 	}{
-		{bao, "2.4.4", bao, "2.5.0", Unsure, "From OpenBao 2.4.4 to 2.5.0"},
+		{bao, "2.4.4", bao, "2.5.0", Unsure, "from OpenBao 2.4.4 to 2.5.0"},
 		{bao, "2.0.0", bao, "2.0.1", Unsure, "does not cover OpenBao"}, // not Vault's image-ipc-lock
-		{vault, "1.14.1", bao, "2.0.1", Unsure, "From Vault 1.14.1 to OpenBao 2.0.1"},
+		{vault, "1.14.1", bao, "2.0.1", Unsure, "from Vault 1.14.1 to OpenBao 2.0.1"},
 		{bao, "2.4.4", bao, "2.4.4", Go, "GO"},
 		{vault, "1.15.6", vault, "1.16.3", Unsure, "starts at Vault 1.16, and this Vault runs 1.15.6"},
 		{vault, "1.15.6", vault, "2.0.1", No, "image-ipc-lock"},

@@ -31,11 +31,11 @@ func TestNextStartDecidesTheAnswer(t *testing.T) {
 		printed string
 	}{
 		"nothing":               {assess.Result{}, Go, report.Passed, ": GO"},
-		"two defects":           {assess.Result{Defects: defects}, No, report.Failed, "tls: wrong key\n           - ConfigMap vault/config: another storage"},
-		"a missing permission":  {assess.Result{Gaps: forbidden}, Go, report.Passed, "Not checked:\n           - the TLS files, the seal: no permission"},
+		"two defects":           {assess.Result{Defects: defects}, No, report.Failed, "tls: wrong key\n      - ConfigMap vault/config: another storage"},
+		"a missing permission":  {assess.Result{Gaps: forbidden}, Go, report.Passed, "- The TLS files, the seal: no permission"},
 		"a defect despite that": {assess.Result{Defects: defects, Gaps: forbidden}, No, report.Failed, "Not checked:"},
-		"an ambiguous storage":  {assess.Result{Gaps: []assess.Gap{{What: "the storage", Why: "two files", Ambiguous: true}}}, Unsure, report.Inconclusive, "- the storage: two files"},
-		"a failed request":      {assess.Result{Gaps: []assess.Gap{{What: "the seal", Why: "timeout", Transient: true}}}, Unsure, report.Inconclusive, "- the seal: timeout"},
+		"an ambiguous storage":  {assess.Result{Gaps: []assess.Gap{{What: "the storage", Why: "two files", Ambiguous: true}}}, Unsure, report.Inconclusive, "the storage could not be checked: two files"},
+		"a failed request":      {assess.Result{Gaps: []assess.Gap{{What: "the seal", Why: "timeout", Transient: true}}}, Unsure, report.Inconclusive, "the seal could not be checked: timeout"},
 	} {
 		r := &Result{}
 		r.addNextStart(c.next)

@@ -10,6 +10,7 @@ import (
 	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/fixtures/sandbox"
 	"github.com/vaultproof/vaultproof/pkg/manifest"
+	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	rehearsal "github.com/vaultproof/vaultproof/suites/internal/upgrade/manifests"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rollout"
@@ -62,6 +63,6 @@ func rehearse(t *testing.T, from, to values) *rollout.Result {
 	harness.Cleanup(t, s.Remove)
 	result := rollout.NewRehearsal()
 	rehearsal.Rehearsal{Sandbox: s, Upgrade: change, Logf: t.Logf}.Run(t.Context(), result)
-	harness.Must(t, result.Print(t.Output()))
+	harness.Must(t, report.Summary(t.Output(), result.Summary()))
 	return result
 }

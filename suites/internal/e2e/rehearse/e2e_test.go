@@ -18,6 +18,7 @@ import (
 	"github.com/vaultproof/vaultproof/deploy/access"
 	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager/container"
+	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/granted"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
@@ -126,7 +127,7 @@ func TestHealthyVaultUpgradesAndRollsBack(t *testing.T) {
 	if result.Answer != upgrade.Go || result.Outage <= 0 || result.Back.Open <= 0 {
 		t.Errorf("%+v, want go, with the outage and rollback times", result)
 	}
-	harness.Must(t, result.Print(t.Output()))
+	harness.Must(t, report.Summary(t.Output(), result.Summary()))
 	if !t.Failed() {
 		followRunbook(t, vault, result.Runbook)
 	}

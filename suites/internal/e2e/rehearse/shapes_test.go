@@ -15,6 +15,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/fixtures/images"
+	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/kindenv"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/shape"
@@ -77,7 +78,7 @@ func requireGo(t *testing.T, vault *target.Target, opts rehearse.Options) *rehea
 	harness.Must(t, err)
 	t.Logf("the rehearsal took %s", time.Since(began).Round(time.Second))
 	if result.Answer != upgrade.Go {
-		harness.Must(t, result.Print(t.Output()))
+		harness.Must(t, report.Summary(t.Output(), result.Summary()))
 		t.Fatalf("got %s, want go", result.Answer)
 	}
 	return result

@@ -24,6 +24,7 @@ import (
 	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/fixtures/images"
 	"github.com/vaultproof/vaultproof/pkg/faulttest"
+	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/granted"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/kindenv"
@@ -93,7 +94,7 @@ func (v installed) goTo(t *testing.T, opts rollout.Options) *rollout.Result {
 
 func show(t *testing.T, r *rollout.Result) {
 	t.Helper()
-	harness.Must(t, r.Print(t.Output()))
+	harness.Must(t, report.Summary(t.Output(), r.Summary()))
 }
 
 // shell runs the commands of a result as an operator would.

@@ -243,5 +243,11 @@ func (g *gate) runRehearsal(ctx context.Context, vault *target.Target) {
 	}
 	evaluated := rehearsed.Report(g.report.Target)
 	maps.Copy(g.report.Target.Images, evaluated.Target.Images)
-	g.addRehearsal(rehearsed, evaluated.Checks)
+	rehearsed.AddTo(g.report)
+	if steps := rehearsed.Runbook; len(steps) > 0 {
+		g.rollback = runbook.Script{
+			Cluster: g.report.Target.Cluster, Namespace: g.report.Target.Namespace, Version: rehearsed.From,
+			Kubeconfig: g.Rehearsal.Kubeconfig, Snapshot: steps[:1], Restore: steps[1:],
+		}
+	}
 }

@@ -86,7 +86,7 @@ func (c *cluster) affectedBy(effect upgrade.Effect) {
 func summary(t *testing.T, r Result) string {
 	t.Helper()
 	var out strings.Builder
-	NewWithT(t).Expect(report.Summary(&out, r.Report)).To(Succeed())
+	NewWithT(t).Expect(report.VerboseSummary(&out, r.Report)).To(Succeed())
 	return out.String()
 }
 

@@ -94,7 +94,7 @@ func TestADrillIsNotEvidenceOfAnUpgrade(t *testing.T) {
 	}
 
 	var printed strings.Builder
-	must(t, r.Print(&printed))
+	must(t, report.VerboseSummary(&printed, r.Summary()))
 	for _, want := range []string{"Restore drill for Vault 1.21.4: GO", "9h0m0s old", "Recovery takes 12s"} {
 		if !strings.Contains(printed.String(), want) {
 			t.Errorf("the answer lacks %q:\n%s", want, &printed)

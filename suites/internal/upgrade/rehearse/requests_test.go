@@ -99,7 +99,7 @@ func exerciseBoth(t *testing.T, from string, r *rehearsal, prepare ...func(*raft
 	}
 	r.result.From, r.result.To = r.result.Back.Version, r.result.New.Version
 	var printed strings.Builder
-	must(t, r.result.finish().Print(&printed))
+	must(t, report.Summary(&printed, r.result.finish().Summary()))
 	t.Log(printed.String())
 	NewWithT(t).Expect(printed.String()).NotTo(Or(ContainSubstring(secretValue), MatchRegexp(`hv[sb]\.`)))
 	return r.result

@@ -124,7 +124,7 @@ func (r *Result) Report(of report.Target) *report.Report {
 	}
 	if r.Drill {
 		checks = checks[1:]
-		checks[0].ID, checks[0].Area = "restore-drill", "restore"
+		checks[0].ID, checks[0].Area = drillID, "restore"
 		if r.Back.Open > 0 {
 			checks[0].Assertion += ", and serves requests after " + seconds(r.Back.Open)
 		}
@@ -156,8 +156,8 @@ func (r *Result) dataClaim(reference string) string {
 // partDeniedEngines is the Unread.Part for the kv engines that the token may not read in the original.
 const partDeniedEngines = "some kv secrets"
 
-// drillProfile is the profile in the report and evidence of a drill.
-const drillProfile = "restore drill"
+// The profile and the check in the report and evidence of a drill.
+const drillProfile, drillID = "restore drill", "restore-drill"
 
 func (b *Backup) describe() string {
 	if b.Taken.IsZero() {

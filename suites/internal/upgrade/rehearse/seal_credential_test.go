@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/probe/egress"
+	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/cloudlogin"
 )
@@ -19,7 +20,7 @@ func expectOutput(t *testing.T, trial Trial, answer upgrade.Answer, want, secret
 	t.Helper()
 	result := (&Result{New: trial}).finish()
 	var output strings.Builder
-	must(t, result.Print(&output))
+	must(t, report.VerboseSummary(&output, result.Summary()))
 	output.WriteString(canonical(result))
 	if result.Answer != answer {
 		t.Errorf("got the answer %s, want %s: %+v", result.Answer, answer, trial)

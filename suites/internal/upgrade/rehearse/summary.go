@@ -1,30 +1,56 @@
 package rehearse
 
-import "strings"
+import (
+	"cmp"
+	"fmt"
+	"strings"
 
-// Limits lists what was not checked, in addition to the checks without a result.
-func (r *Result) Limits() (limits []string) {
-	for _, u := range r.Unread {
-		if !u.Blocks {
-			limits = append(limits, u.Part+": "+u.Why)
+	"github.com/vaultproof/vaultproof/pkg/bounded"
+	"github.com/vaultproof/vaultproof/pkg/english"
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
+	"github.com/vaultproof/vaultproof/suites/internal/upgrade/runbook"
+)
+
+// Summary returns the result for [report.Summary].
+func (r *Result) Summary() *report.Report {
+	s := &report.Report{Verdict: r.Answer.Verdict(), Upgrade: &report.Upgrade{}}
+	r.AddTo(s)
+	s.Remarks = append(s.Remarks, r.copyNotes()...)
+	text := &s.Upgrade.Text
+	text.Subject = fmt.Sprintf("Rehearsal of the upgrade from Vault %s to %s (%s)", r.From, cmp.Or(r.To, "another version"), r.New.Image)
+	if r.Drill {
+		text.Subject = "Restore drill for Vault " + r.From
+	}
+	if r.Drill && r.Answer == upgrade.No {
+		text.Lead = "This Vault cannot be restored from the snapshot."
+	}
+	verified := report.TextList{Title: "Verified"}
+	for _, c := range s.Checks {
+		if c.Status == report.Passed {
+			verified.Items = append(verified.Items, c.Assertion)
 		}
 	}
-	return append(append(limits, notRehearsed...), "a cluster with mixed versions")
+	text.Lists = []report.TextList{verified}
+	text.Commands = []report.TextList{{Title: "Rollback procedure. Test the first step before you upgrade", Items: runbook.Lines(r.Runbook)}}
+	return s
 }
 
-// Notes states how much the rehearsal compared.
-func (r *Result) Notes() (notes []string) {
-	if counts := r.counts(); len(counts) > 0 {
-		notes = append(notes, "compared in the copies: "+strings.Join(counts, ", "))
+// copyNotes describes the snapshot, the restore and the isolation of the copies.
+func (r *Result) copyNotes() (notes []string) {
+	if r.Back.Whole > 0 {
+		notes = append(notes, fmt.Sprintf("recovery takes %s from empty pods until Vault serves requests, and %s until it has %s. "+
+			"Data written after the snapshot is lost", seconds(r.Back.Open), seconds(r.Back.Whole), english.Count(r.Back.Pods, "Raft voter")))
 	}
-	if requests := r.requestCounts(); len(requests) > 0 {
-		notes = append(notes, "probes sent to both versions: "+strings.Join(requests, ", "))
+	if r.SnapshotBytes > 0 {
+		notes = append(notes, "network isolation was confirmed before the restore of "+bounded.Size(r.SnapshotBytes)+
+			": no pod of a copy reached the Kubernetes API server, or a listener that a control pod reached")
 	}
-	if r.Compared[userTest] > 0 {
-		notes = append(notes, "your test ran against the new version")
-	}
-	if r.Backup != nil {
-		notes = append(notes, "the copies restored "+r.Backup.describe())
+	const egress = "the copies had the seal's credentials, and their NetworkPolicy allowed egress to "
+	if len(r.ProxiedHosts) > 0 {
+		notes = append(notes, egress+"a proxy for "+strings.Join(r.ProxiedHosts, " and "))
+	} else if r.KeyService != "" {
+		notes = append(notes, egress+"the key service "+r.KeyService)
 	}
 	return notes
 }

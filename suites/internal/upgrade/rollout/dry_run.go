@@ -6,6 +6,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+
+	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
 // Plan is what an upgrade would do. Only the cluster and the Vault are set if it would replace no pod.
@@ -68,16 +70,15 @@ func (r *roller) order(members []member) []PlannedPod {
 	}
 }
 
-func (p *Plan) print(line func(string, ...any)) {
+func (p *Plan) lists() []report.TextList {
 	cluster := p.Server
 	if p.Context != "" {
 		cluster += " (context " + p.Context + ")"
 	}
-	line("\n  Cluster:       %s", cluster)
-	line("  Vault:         StatefulSet %s/%s", p.Namespace, p.StatefulSet)
+	plan := report.TextList{Title: "Plan", Items: []string{"Cluster: " + cluster, "Vault: StatefulSet " + p.Namespace + "/" + p.StatefulSet}}
 	if len(p.Pods) == 0 {
-		line("\n  No pod would be replaced. Nothing was changed.")
-		return
+		plan.Items = append(plan.Items, "No pod would be replaced")
+		return []report.TextList{plan}
 	}
 	template, snapshot := "already in the StatefulSet", "none"
 	if p.PatchesStatefulSet {
@@ -89,19 +90,16 @@ func (p *Plan) print(line func(string, ...any)) {
 	case p.Snapshot != "":
 		snapshot = p.Snapshot + " (kept from an earlier attempt)"
 	}
-	line("  Current image: %s", p.FromImage)
-	line("  New image:     %s (%s)", p.ToImage, template)
-	line("  Snapshot:      %s", snapshot)
+	plan.Items = append(plan.Items, "Current image: "+p.FromImage, "New image: "+p.ToImage+" ("+template+")", "Snapshot: "+snapshot)
 	if p.TestLogins {
-		line("  Logins:        would be tested at this cluster's Kubernetes auth mounts, with a temporary role that grants nothing")
+		plan.Items = append(plan.Items,
+			"Logins: would be tested at this cluster's Kubernetes auth mounts, with a temporary role that grants nothing")
 	}
-	line("\n  Pods would be replaced in this order:")
-	for i, pod := range p.Pods {
+	return []report.TextList{plan, listOf("Pods would be replaced in this order", p.Pods, func(pod PlannedPod) string {
 		role := "standby"
 		if pod.Active {
 			role = "active"
 		}
-		line("           %d. %s (%s, %s)", i+1, pod.Name, role, pod.Version)
-	}
-	line("\n  Nothing was changed.")
+		return fmt.Sprintf("%s (%s, %s)", pod.Name, role, pod.Version)
+	})}
 }

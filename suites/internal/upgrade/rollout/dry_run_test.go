@@ -46,16 +46,13 @@ func TestDryRunWritesNothing(t *testing.T) {
 			if failure != nil {
 				return
 			}
-			var out strings.Builder
-			if err := r.Print(&out); err != nil {
-				t.Fatal(err)
-			}
+			out := printed(t, r)
 			for _, want := range []string{
 				"Dry run", "https://cluster.example (context staging)", "keeper/safe", oldImage, newImage, path + " (would be saved first)",
-				"1. vault-2 (standby, 1.21.1)", "3. vault-1 (active, 1.21.1)",
+				"order:\n    - vault-2 (standby, 1.21.1)", "- vault-1 (active, 1.21.1)\n\n", "Nothing was changed",
 			} {
-				if !strings.Contains(out.String(), want) {
-					t.Errorf("the output lacks %q:\n%s", want, out.String())
+				if !strings.Contains(out, want) {
+					t.Errorf("the output lacks %q:\n%s", want, out)
 				}
 			}
 		})

@@ -15,7 +15,7 @@ import (
 func (r *Result) Report(of report.Target) *report.Report {
 	step := upgrade.Step{Name: r.step, From: r.From, To: r.To, Started: r.started, Ended: time.Now(), Checks: r.checks()}
 	if r.step != rehearseStep {
-		step.Upgrade = r.summary()
+		step.Upgrade = r.impact()
 	}
 	if r.Check != nil {
 		var checked []report.Check
@@ -60,8 +60,8 @@ func (r *Result) checks() []report.Check {
 	return []report.Check{own, forced}
 }
 
-// summary returns the versions and the impact on the clients.
-func (r *Result) summary() *report.Upgrade {
+// impact returns the versions and the impact on the clients.
+func (r *Result) impact() *report.Upgrade {
 	u := &report.Upgrade{From: r.From, To: r.To, Image: r.Image, Performed: true, Next: r.Next}
 	c := r.Clients
 	if c == nil {
@@ -76,7 +76,7 @@ func (r *Result) summary() *report.Upgrade {
 }
 
 // WriteReport saves a report of the result, and the rollback script if there is a rollback, in a new directory in
-// artifacts. If that succeeds, Print names the files instead of listing the commands of the rollback.
+// artifacts. If that succeeds, Summary names the files instead of listing the commands of the rollback.
 func (r *Result) WriteReport(artifacts string, evaluated *report.Report) error {
 	script := runbook.Script{Cluster: evaluated.Target.Cluster, Namespace: evaluated.Target.Namespace, Version: r.From, Restore: r.rollback}
 	if err := report.WriteUpgrade(artifacts, evaluated, script.String()); err != nil {

@@ -25,7 +25,7 @@ func upgraded() *Result {
 func printed(t *testing.T, r *Result) string {
 	t.Helper()
 	var out strings.Builder
-	NewWithT(t).Expect(r.Print(&out)).To(Succeed())
+	NewWithT(t).Expect(report.VerboseSummary(&out, r.Summary())).To(Succeed())
 	return out.String()
 }
 
@@ -47,12 +47,17 @@ func TestRollbackIsPrintedIfTheReportCannotBeWritten(t *testing.T) {
 
 func TestResultMentionsTheFindingsOfTheCheck(t *testing.T) {
 	g, r := NewWithT(t), upgraded()
-	r.Accepted = []string{"templated-wildcards: policy ci"}
-	g.Expect(printed(t, r)).To(MatchRegexp(`(?s): GO with 1 accepted finding\n.*templated-wildcards: policy ci`))
-
 	change := upgrade.Change{ID: "default-changed", Title: "a default changed", Effect: upgrade.EffectNote}
 	r.Check = &upgrade.Result{Findings: []upgrade.Finding{{Change: change, Hits: []upgrade.Hit{{Where: "mount kv", What: "uses it"}}}}}
+	g.Expect(printed(t, r)).To(MatchRegexp(`(?s): GO\n.*Warnings:.*mount kv: uses it`))
 	judged := r.Report(report.Target{})
 	g.Expect(judged.Verdict).To(Equal(report.Certified))
 	g.Expect(judged.Checks).To(ContainElement(And(HaveField("ID", change.ID), HaveField("Status", report.Failed))))
+}
+
+// The report of such an upgrade is not certified, but the command's answer is that of the upgrade itself.
+func TestAForcedUpgradeIsPrintedAsGo(t *testing.T) {
+	r := upgraded()
+	r.Overridden = []string{"upgrade check returned NO"}
+	NewWithT(t).Expect(printed(t, r)).To(MatchRegexp(`(?s): GO\n.*Started with --force despite:\s+- upgrade check returned NO`))
 }

@@ -27,7 +27,7 @@ func TestClientsDecide(t *testing.T) {
 		"a short outage":      {faulttest.Result{Outages: outage(time.Second, false), Acknowledged: 9}, nil, upgrade.Go, "Vault unavailable for 1s (read: timeout)"},
 		"a long outage":       {faulttest.Result{Outages: outage(9*time.Second, false), Acknowledged: 9}, nil, upgrade.No, "for 9s; the budget is 8s"},
 		"an open outage":      {faulttest.Result{Outages: outage(time.Second, true)}, nil, upgrade.No, "until the end of the run"},
-		"a lost write":        {faulttest.Result{Acknowledged: 9, Lost: []history.Loss{{Key: "k", Version: 3, Reason: "gone"}}}, nil, upgrade.No, "1 of 9 acknowledged writes were lost"},
+		"a lost write":        {faulttest.Result{Acknowledged: 9, Lost: []history.Loss{{Key: "k", Version: 3, Reason: "gone"}}}, nil, upgrade.No, "Lost writes: 1 (of 9 acknowledged)"},
 		"no measurement":      {faulttest.Result{}, errors.New("the prober\nis gone"), upgrade.Unsure, "the prober is gone"},
 		"lost, and not known": {faulttest.Result{Lost: []history.Loss{{Key: "k"}}}, errors.New("x"), upgrade.No, "NO"},
 	} {
@@ -37,9 +37,8 @@ func TestClientsDecide(t *testing.T) {
 		if certified := r.Report(report.Target{}).Verdict == report.Certified; certified != (c.want == upgrade.Go) {
 			t.Errorf("%s: the answer is %s, and certified is %t", name, r.Answer, certified)
 		}
-		var text strings.Builder
-		if err := r.Print(&text); err != nil || r.Answer != c.want || !strings.Contains(text.String(), c.message) {
-			t.Errorf("%s: %s (%v), want %s and %q in:\n%s", name, r.Answer, err, c.want, c.message, text.String())
+		if text := printed(t, r); r.Answer != c.want || !strings.Contains(text, c.message) {
+			t.Errorf("%s: %s, want %s and %q in:\n%s", name, r.Answer, c.want, c.message, text)
 		}
 	}
 }

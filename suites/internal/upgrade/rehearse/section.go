@@ -1,0 +1,161 @@
+package rehearse
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/vaultproof/vaultproof/pkg/english"
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
+	"github.com/vaultproof/vaultproof/suites/internal/upgrade/behavior"
+)
+
+var (
+	probeFails = report.Advice{
+		Problem: "requests that work today fail, or get another result, on the new version",
+		Mend: "look up the error in the release notes, and change the role, policy or value that the probe used, " +
+			"or choose another version. If no client sends such a request, accept the finding",
+	}
+	newVersionFails = report.Advice{
+		Problem: "the new version fails on a copy of this Vault",
+		Mend:    "correct the cause or choose another version, and rehearse again",
+	}
+	rollbackFails = report.Advice{
+		Problem: "the rollback failed on a copy",
+		Mend:    "correct the cause and rehearse again, because a snapshot is the only way to revert an upgrade",
+	}
+	restoreFails = report.Advice{
+		Problem: "the snapshot cannot be restored",
+		Mend:    "correct the cause, take a new snapshot, and repeat the drill",
+	}
+)
+
+// AddTo adds the checks of the rehearsal, its measurements and its limits to the report of an upgrade.
+func (r *Result) AddTo(all *report.Report) {
+	for _, c := range r.Report(report.Target{}).Checks {
+		switch c.ID {
+		case upgrade.RehearseNewID:
+			all.Checks = append(all.Checks, r.checksOf(r.New, c, &newVersionFails)...)
+		case upgrade.RehearseBackID:
+			all.Checks = append(all.Checks, r.checksOf(r.Back, c, &rollbackFails)...)
+		case drillID:
+			all.Checks = append(all.Checks, r.checksOf(r.Back, c, &restoreFails)...)
+		default:
+			all.Checks = append(all.Checks, c)
+		}
+	}
+	all.Upgrade.Coverage = r.Coverage
+	if r.Limited {
+		all.Upgrade.Limited = LimitedNotice
+	}
+	if r.Outage > 0 {
+		all.Upgrade.OutageMS = report.MS(r.Outage * 1000)
+	}
+	if r.Back.Whole > 0 && len(r.Back.Refused) == 0 && !r.Drill {
+		all.Upgrade.RollbackMS = r.Back.Open * 1000
+	}
+	all.Upgrade.NotChecked = append(all.Upgrade.NotChecked, r.Limits()...)
+	all.Remarks = append(all.Remarks, r.Notes()...)
+}
+
+// checksOf returns the checks of one copy, with a cause for each finding so that each is accepted separately.
+func (r *Result) checksOf(trial Trial, c report.Check, advice *report.Advice) []report.Check {
+	for _, hit := range trial.Refused {
+		c.Advice = advice
+		id, isProbe := trial.KnownChanges[hit.Where]
+		f := report.Finding{
+			Cause: c.ID + "/" + hit.Where, Detail: fmt.Sprintf("sha256:%.4x", sha256.Sum256([]byte(hit.What))),
+			Observed: []string{hit.Where + ": " + hit.What}, Confirms: id,
+		}
+		if isProbe {
+			f.Advice = cmp.Or(upgrade.AdviceFor(id, r.From, r.To), &probeFails)
+		}
+		c.Findings = append(c.Findings, f)
+	}
+
+	// Accepting a failure must not turn what it left untested into a pass.
+	untested := trial.Untried
+	if untested == "" && trial.Whole == 0 {
+		untested = "the copy did not become healthy, so it was not compared with this Vault"
+	}
+	if untested == "" && trial.Stopped {
+		untested = "the failure ended the test of the copy, so the remaining steps did not run"
+	}
+	if c.Status == report.Failed && untested != "" {
+		return []report.Check{c, upgrade.Proof(c.ID+"-complete", "the copy was fully tested", nil, untested)}
+	}
+	return []report.Check{c}
+}
+
+// Limits lists what was not checked, in addition to the checks without a result.
+func (r *Result) Limits() (limits []string) {
+	for _, u := range r.Unread {
+		if !u.Blocks {
+			limits = append(limits, u.Part+": "+u.Why)
+		}
+	}
+	limits = append(limits, notRehearsed...)
+	if r.Drill {
+		return append(limits, "an upgrade: a drill uses only the current version")
+	}
+	return append(limits, "a cluster with mixed versions")
+}
+
+// Notes states how much the rehearsal compared.
+func (r *Result) Notes() (notes []string) {
+	if counts := r.counts(); len(counts) > 0 {
+		notes = append(notes, "compared in the copies: "+strings.Join(counts, ", "))
+	}
+	if requests := r.requestCounts(); len(requests) > 0 {
+		notes = append(notes, "probes sent to both versions: "+strings.Join(requests, ", "))
+	}
+	if r.Compared[userTest] > 0 {
+		notes = append(notes, "your test ran against the new version")
+	}
+	if r.Backup != nil {
+		notes = append(notes, "the copies restored "+r.Backup.describe())
+	}
+	return notes
+}
+
+// notRehearsed lists what a copy can never test.
+var notRehearsed = []string{
+	"your clients and their leases: a copy is isolated from the network in both directions",
+	"cluster-wide network policies (AdminNetworkPolicy, Calico, Cilium), which can allow egress to addresses that were not probed",
+}
+
+func (r *Result) counts() []string {
+	var all []string
+	for _, p := range order {
+		if n, read := r.Compared[string(p)]; read {
+			all = append(all, countOf(n, p.label()))
+		}
+	}
+	return all
+}
+
+func (r *Result) requestCounts() []string {
+	var all []string
+	for _, area := range behavior.Areas {
+		if n := r.Compared[string(area)]; n > 0 {
+			all = append(all, countOf(n, string(area)))
+		}
+	}
+	return all
+}
+
+// countOf takes the plural, because that is the key in the JSON output.
+func countOf(n int, plural string) string {
+	singular := strings.TrimSuffix(plural, "s")
+	if stem, found := strings.CutSuffix(plural, "ies"); found {
+		singular = stem + "y"
+	}
+	return english.CountOf(n, singular, plural)
+}
+
+func seconds(n float64) string {
+	return time.Duration(n * float64(time.Second)).Round(100 * time.Millisecond).String()
+}
