@@ -20,8 +20,10 @@ const (
 
 func withSeal(stanza string) []string { return []string{seal, stanza} }
 
+var transitToken = addEnv("{name: VAULT_TOKEN, valueFrom: {secretKeyRef: {name: transit, key: token}}}")
+
 func withTransit(settings string) []string {
-	return slices.Concat(withSeal(`seal "transit" { `+settings+" }"), []string{"{port: 443}", "{port: 443}, {port: 8200}, {port: 80}"})
+	return slices.Concat(transitToken, withSeal(`seal "transit" { `+settings+" }"), []string{"{port: 443}", "{port: 443}, {port: 8200}, {port: 80}"})
 }
 
 // withStorage replaces Raft. Vault ignores its remaining settings.
@@ -100,7 +102,7 @@ func TestConfigurationDefects(t *testing.T) {
 		"a transit token":           {withTransit(`address = "https://kms.example.com", token = "` + canary + `"`), "ISO-13", `token of seal "transit"`, "token"},
 		"a password in a URL":       {withStorage("postgresql", "ha_enabled = true\n      connection_url = \"postgres://vault:"+canary+"@db/vault\""), "ISO-13", "connection_url", "connection_url"},
 		"a key in auto_join":        {[]string{raftPath, raftPath + "\n      retry_join { auto_join = \"provider=aws secret_access_key=" + canary + "\" }"}, "ISO-13", "auto_join", "auto_join"},
-		"a credential in env":       {addEnv(`{name: AWS_SECRET_ACCESS_KEY, value: "` + canary + `"}`), "ISO-13", "AWS_SECRET_ACCESS_KEY", "AWS_SECRET_ACCESS_KEY"},
+		"a credential in env":       {withVariables("AWS_ACCESS_KEY_ID", "id", "AWS_SECRET_ACCESS_KEY", canary), "ISO-13", "AWS_SECRET_ACCESS_KEY", "AWS_SECRET_ACCESS_KEY"},
 		"a credential in a command": {initScript("data", "export VAULT_TOKEN="+canary), "ISO-13", "sets VAULT_TOKEN", ""},
 		"a credential in envFrom": {[]string{firstEnv, "          envFrom: [{configMapRef: {name: azure}}]\n" + firstEnv, "", "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: azure}\ndata:\n  AZURE_CLIENT_SECRET: " + canary},
 			"ISO-13", "from ConfigMap vault/azure", "AZURE_CLIENT_SECRET"},
@@ -190,7 +192,7 @@ func TestSoundConfigurations(t *testing.T) {
 		"the pod's IP without Raft":        and(withStorage("consul", ""), fieldEnv("IP", "status.podIP"), []string{peerAddress, "https://$(IP):8201"}),
 		"a key from another Secret":        and(withSeal(`seal "azurekeyvault" {}`), []string{firstEnv, "          envFrom: [{secretRef: {name: azure}}]\n" + firstEnv}),
 		"a key from a custom image":        and(withSeal(`seal "azurekeyvault" {}`), []string{"hashicorp/vault:", "example.com/our-vault:"}),
-		"a credential from a Secret":       addEnv("{name: AWS_SECRET_ACCESS_KEY, valueFrom: {secretKeyRef: {name: aws, key: secret}}}"),
+		"a credential from a Secret":       and(withVariables("AWS_ACCESS_KEY_ID", "id"), addEnv("{name: AWS_SECRET_ACCESS_KEY, valueFrom: {secretKeyRef: {name: aws, key: secret}}}")),
 		"placeholders for credentials": append(withShell(`sed "s|\${SECRET}|$S|" /vault/config/vault.hcl >/tmp/a.hcl; exec vault server -config=/tmp/a.hcl`),
 			withSeal(`seal "awskms" { secret_key = "${SECRET}", session_token = "AWS_TOKEN", access_key = "<path:kv/data/aws#id>" }`)...),
 		"transit through a local proxy":    withTransit(`address = "http://127.0.0.1:8100"`),

@@ -146,7 +146,7 @@ var defects = []struct {
 	{"OPS-29", "replicas: 2", injector(2, "")},
 	{"OPS-34", "limits", []string{"limits: {memory: 512Mi}", "limits: {memory: 512m}"}},
 	{"OPS-37", "command", withShell(startVault + "; echo stopped")},
-	{"OPS-38", `seal "transit"`, []string{seal, `seal "transit" { address = "https://vault-active:8200", key_name = "k", mount_path = "transit" }`, ", {port: 443}", "", "{port: 6443}", "{port: 6443}, {port: 8200}"}},
+	{"OPS-38", `seal "transit"`, append(transitToken, seal, `seal "transit" { address = "https://vault-active:8200", key_name = "k", mount_path = "transit" }`, ", {port: 443}", "", "{port: 6443}", "{port: 6443}, {port: 8200}")},
 	{"TLS-01", "ssl-passthrough", terminated},
 	{"TLS-01", "HTTPRoute", []string{"", httpRoute}},
 	{"TLS-02", "secretName: public", []string{"  rules:\n    - host", "  tls: [{secretName: public}]\n  rules:\n    - host"}},

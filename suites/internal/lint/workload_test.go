@@ -179,7 +179,7 @@ func TestRequiredEgress(t *testing.T) {
 		"node-local DNS":     {edits: dnsIn("{ipBlock: {cidr: 192.0.2.53/32}}", udp53)},
 		"no KMS":             {[]string{", {port: 443}", ""}, "ISO-06", "KMS"},
 		"no API server":      {[]string{", {port: 443}", "", apiServer, "", seal, `seal "awskms" { endpoint = "https://kms:8443" }`}, "ISO-06", "API server"},
-		"no transit Vault":   {[]string{", {port: 443}", "", seal, `seal "transit" { address = "https://unsealer.example.com:8200", key_name = "k", mount_path = "transit" }`}, "ISO-06", "TCP port 8200"},
+		"no transit Vault":   {append(transitToken, ", {port: 443}", "", seal, `seal "transit" { address = "https://unsealer.example.com:8200", key_name = "k", mount_path = "transit" }`), "ISO-06", "TCP port 8200"},
 		"no join":            {[]string{"    - to: [{podSelector: {matchLabels: {app: vault}}}]\n", "    - {to: [{podSelector: {matchLabels: {app: vault}}}], ports: [{port: 8201}]}\n"}, "ISO-06", "cannot join"},
 		"peers by namespace": {edits: []string{"to: [{podSelector: {matchLabels: {app: vault}}}]", "to: [" + named + "vault}}}]"}},
 	})

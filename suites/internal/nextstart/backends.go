@@ -1,9 +1,16 @@
 package nextstart
 
 import (
+	"cmp"
+	_ "embed"
+	"errors"
+	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"sigs.k8s.io/yaml"
 
 	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
@@ -22,7 +29,7 @@ const (
 // input is a setting, followed by the variables that can replace it.
 type input []string
 
-// backend describes a type of storage or seal, as Vault's source defines it.
+// backend describes a type of storage, as Vault's source defines it.
 type backend struct {
 	ha haSupport
 	// haVariable overrides ha_enabled.
@@ -60,29 +67,6 @@ var storageBackends = map[string]backend{
 	"mssql":                  {required: []input{{"server"}}},
 	"s3":                     {required: []input{{"bucket", "AWS_S3_BUCKET"}}},
 	"swift":                  {},
-}
-
-var sealBackends = map[string]backend{
-	shamir:        {},
-	"aead":        {},
-	"pkcs11":      {},
-	"alicloudkms": {required: []input{{"kms_key_id", "VAULT_ALICLOUDKMS_SEAL_KEY_ID", "ALICLOUDKMS_WRAPPER_KEY_ID"}}},
-	"awskms":      {required: []input{{"kms_key_id", "VAULT_AWSKMS_SEAL_KEY_ID", "AWSKMS_WRAPPER_KEY_ID"}}},
-	"azurekeyvault": {required: []input{
-		{"vault_name", "VAULT_AZUREKEYVAULT_VAULT_NAME", "AZUREKEYVAULT_WRAPPER_VAULT_NAME"},
-		{"key_name", "VAULT_AZUREKEYVAULT_KEY_NAME", "AZUREKEYVAULT_WRAPPER_KEY_NAME"},
-	}},
-	"gcpckms": {required: []input{
-		{"project", "GOOGLE_PROJECT"},
-		{"region", "GOOGLE_REGION"},
-		{"key_ring", "VAULT_GCPCKMS_SEAL_KEY_RING", "GCPCKMS_WRAPPER_KEY_RING"},
-		{"crypto_key", "VAULT_GCPCKMS_SEAL_CRYPTO_KEY", "GCPCKMS_WRAPPER_CRYPTO_KEY"},
-	}},
-	"ocikms": {required: []input{{"key_id", "VAULT_OCIKMS_SEAL_KEY_ID", "OCIKMS_WRAPPER_KEY_ID"}}},
-	"transit": {required: []input{
-		{"mount_path", "VAULT_TRANSIT_SEAL_MOUNT_PATH", "TRANSIT_WRAPPER_MOUNT_PATH"},
-		{"key_name", "VAULT_TRANSIT_SEAL_KEY_NAME", "TRANSIT_WRAPPER_KEY_NAME"},
-	}},
 }
 
 // providesHA reports whether a storage stanza elects an active pod. known is false for an unknown type, and for a value
@@ -130,8 +114,10 @@ func (s *Start) checkRequiredSettings(r *Report, next stanzas, current running) 
 	storage, _ := next.OnlyStorage()
 	for _, b := range slices.Concat(vaulthcl.Blocks{storage}, next.HAStorage, next.Seals) {
 		required := storageBackends[b.Type].required
-		if required == nil {
-			required = sealBackends[b.Type].required
+		for _, one := range sealSettings[b.Type] {
+			if one.Required {
+				required = append(required, append(input{one.Name}, one.Variables...))
+			}
 		}
 		var missing []string
 		for _, in := range required {
@@ -143,4 +129,77 @@ func (s *Start) checkRequiredSettings(r *Report, next stanzas, current running) 
 			r.failFor(missingSetting.Of(b.Type).With(strings.Join(missing, ",")), Settings, b.File.Name, "%s has no %s, and no variable replaces that, so Vault would not start", b, strings.Join(missing, ", "))
 		}
 	}
+}
+
+// sealSetting is an entry of seals.yaml, which explains the fields.
+type sealSetting struct {
+	Name, Valid, Usual, File        string
+	Variables, Needs                []string
+	Required, IsDefault, Credential bool
+}
+
+var (
+	//go:embed seals.yaml
+	sealsYAML    []byte
+	sealSettings = func() (all map[string][]sealSetting) {
+		_ = yaml.Unmarshal(sealsYAML, &all) // a test verifies the file
+		return all
+	}()
+	// substitutedLater matches a value that a GitOps tool or a template may replace. JSON is not such a value.
+	substitutedLater = regexp.MustCompile(`[$<#]|\{[{%\w]|\[\[`)
+	localAgent       = regexp.MustCompile(`^unix:|//(127\.|localhost|\[::1)`)
+)
+
+// sealValue returns a setting of a seal. Its value is empty unless Vault is known to get it as it is written.
+func (s *Start) sealValue(seal vaulthcl.Block, one sealSetting) Setting {
+	v := s.SettingOf(seal, one.Name)
+	if s.loadsVariables() || substitutedLater.MatchString(v.Value) || !s.isCredential(v.Value) || !one.Credential && !podspec.Literal(v.Value) {
+		v.Value = ""
+	}
+	return v
+}
+
+// checkSealValues reports the settings with which a seal cannot reach its key. Vault tests the key at startup.
+func (s *Start) checkSealValues(r *Report, seal vaulthcl.Block, next stanzas, current running) {
+	for _, one := range sealSettings[seal.Type] {
+		v := s.sealValue(seal, one)
+		violates := func(rule string) bool {
+			return v.Value != "" && rule != "" && !regexp.MustCompile(`^(?:`+rule+`)$`).MatchString(v.Value)
+		}
+		shown := fmt.Sprintf("%.40q", v.Value)
+		if v.Secret || one.Credential || strings.Contains(v.Value, "@") {
+			shown = "its value"
+		}
+		mount, _ := podspec.MountOf(s.Vault(), v.Value)
+		switch _, err := s.FileAt(v.Value); {
+		case violates(one.Valid):
+			r.failFor(invalidValue.Of(one.Name).With(one.Name+"="+shown), Settings, v.Where,
+				"%s is not a valid value for %s of %s, so Vault would not start", shown, one.Name, seal)
+		case violates(one.Usual):
+			r.Warn("%s: %s does not have the usual form for %s of %s, so Vault may not start", v.Where, shown, one.Name, seal)
+		case one.File == "optional" && v.Value != "" && (errors.Is(err, podspec.ErrNoFile) || mount == nil && !injectedFile.MatchString(v.Value)):
+			r.Warn("%s: no volume provides %s, so %s may get no credentials", v.Where, shown, seal)
+		}
+		byAgent := one.Name == "address" && (len(s.Sidecars()) > 0 || localAgent.MatchString(v.Value)) // it adds the token
+		for _, other := range sealSettings[seal.Type] {
+			needed := v.Value+v.Variable != "" && !byAgent && slices.Contains(one.Needs, other.Name) && !seal.Has(other.Name)
+			if needed && s.provenUnset(next, current, append(input{other.Name}, other.Variables...)) {
+				r.Warn("%s: %s has %s, but neither %s nor %s, so Vault may not start", v.Where, seal, one.Name, other.Name, other.Variables[0])
+			}
+		}
+	}
+}
+
+// startupFile is a path that Vault must read, with the setting that names it and the place of that setting.
+type startupFile struct{ path, setting, where string }
+
+func (s *Start) sealFiles() (files []startupFile) {
+	for _, seal := range s.Seals() {
+		for _, one := range sealSettings[seal.Type] {
+			if v := s.sealValue(seal, one); one.File == "required" && strings.HasPrefix(v.Value, "/") {
+				files = append(files, startupFile{v.Value, cmp.Or(v.Variable, one.Name), v.Where})
+			}
+		}
+	}
+	return files
 }

@@ -7,7 +7,7 @@ const doesNotStart = "Vault does not start with this configuration"
 // The reasons for which Vault exits at startup, or never serves a client.
 var (
 	invalidFile     = conformance.Cause{ID: "invalid-configuration", Legacy: true}
-	invalidValue    = conformance.Cause{ID: "invalid-value", Problem: doesNotStart, Fix: "Correct the value."}
+	invalidValue    = conformance.Cause{ID: "invalid-value", Blocks: conformance.BlocksRestarts, Problem: doesNotStart, Fix: "Correct the value."}
 	missingSetting  = conformance.Cause{ID: "missing-setting", Problem: doesNotStart, Fix: "Add the setting to its stanza, or set its environment variable."}
 	conflict        = conformance.Cause{ID: "conflicting-settings", Problem: doesNotStart, Fix: "Remove or change one of the settings."}
 	unknownType     = conformance.Cause{ID: "unknown-type", Problem: doesNotStart, Fix: "Use a type that this edition of Vault supports."}

@@ -43,6 +43,9 @@ func (s *Start) CheckConfig(ctx context.Context, c Cluster, live *Running, rejec
 	s.checkValues(&r, next)
 	if !s.runsUnchanged(*current) { // an older Vault may ignore an invalid variable
 		s.checkOverrides(&r)
+		for _, seal := range s.Seals() {
+			s.checkSealValues(&r, seal, next, *current)
+		}
 	}
 	if len(live.pods) == 0 { // a running pod disproves these
 		s.checkClaimWritable(&r, c)

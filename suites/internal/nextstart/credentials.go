@@ -20,13 +20,13 @@ var (
 	// value is a credential.
 	CredentialSettings = []string{
 		"secret_key", "session_token", "client_secret", "token", "password", "pin", "accountkey", "auth_info", "auth_token",
-		"leader_client_key", "circonus_api_token", "current_key", "previous_key",
+		"leader_client_key", "circonus_api_token", "current_key", "previous_key", "access_secret",
 	}
 	// CredentialVariables are the variables that replace such a setting.
 	CredentialVariables = []string{
 		"AWS_SECRET_ACCESS_KEY", "AWS_SECRET_KEY", "AWS_SESSION_TOKEN", "AZURE_CLIENT_SECRET", "AZURE_ACCOUNT_KEY", "ALICLOUD_SECRET_KEY",
 		"VAULT_TOKEN", "BAO_TOKEN", "VAULT_TRANSIT_SEAL_TOKEN", "VAULT_HSM_PIN", "BAO_HSM_PIN", "CONSUL_HTTP_TOKEN", "PGPASSWORD",
-		"VAULT_MYSQL_PASSWORD", "ETCD_PASSWORD", "COUCHDB_PASSWORD", "OS_PASSWORD",
+		"VAULT_MYSQL_PASSWORD", "ETCD_PASSWORD", "COUCHDB_PASSWORD", "OS_PASSWORD", "AZURE_CLIENT_CERTIFICATE_PASSWORD",
 	}
 
 	// embeddedCredential matches the password in a URL, and in the key=value pairs of PostgreSQL and auto_join.
@@ -129,7 +129,7 @@ var transitTLSSettings = []string{"tls_ca_cert", "tls_client_cert", "tls_client_
 // defaults to plaintext, such as Consul's local agent, is not reported: Vault encrypts what it stores.
 func (s *Start) checkConnection(r *Report, b vaulthcl.Block, next stanzas, live *Running) {
 	exposed := "the credentials of the connection"
-	if _, isSeal := sealBackends[b.Type]; isSeal {
+	if _, isSeal := sealSettings[b.Type]; isSeal {
 		exposed = "its credentials and the key that decrypts Vault's root key"
 	}
 	where, skips := b.File.Name, b.Enabled("tls_skip_verify")

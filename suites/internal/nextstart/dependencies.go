@@ -46,32 +46,35 @@ const fileExists = `if [ -e "$1" ]; then echo yes; else echo no; fi`
 // injectedFile matches the directories in which admission webhooks mount volumes.
 var injectedFile = regexp.MustCompile(`^(/var)?/run/|^/(vault|openbao)/secrets/|^/etc/(certs|ssl)/`)
 
-// checkUnmounted reports a listener's TLS file that is on no volume and not in the image.
+// checkUnmounted reports a file of a listener or a seal that is on no volume and not in the image.
 func (s *Start) checkUnmounted(ctx context.Context, r *Report, next stanzas, live *Running) {
 	current, onlyManifests := live.current(), len(live.pods) == 0
 	if !onlyManifests && (current.err != nil || s.Vault().Image != current.vault.Image) {
 		return
 	}
-	all := vaulthcl.TCPListeners(next.Listeners)
-	for _, l := range all {
-		for _, setting := range []string{listenerTLS.cert, listenerTLS.key} {
-			name := l.Attributes[setting]
-			if mount, _ := podspec.MountOf(s.Vault(), name); l.Plaintext || mount != nil || !path.IsAbs(name) || !podspec.Literal(name) || s.scriptsMention(path.Dir(name)) {
-				continue
+	files := s.sealFiles()
+	for _, l := range vaulthcl.TCPListeners(next.Listeners) {
+		if cert, key := listenerTLS.cert, listenerTLS.key; !l.Plaintext {
+			files = append(files, startupFile{l.Attributes[cert], cert, l.File.Name}, startupFile{l.Attributes[key], key, l.File.Name})
+		}
+	}
+	for _, f := range files {
+		name, setting := f.path, f.setting
+		if mount, _ := podspec.MountOf(s.Vault(), name); mount != nil || !path.IsAbs(name) || !podspec.Literal(name) || s.scriptsMention(path.Dir(name)) {
+			continue
+		}
+		if onlyManifests {
+			if stockImage.MatchString(s.Vault().Image) && !injectedFile.MatchString(name) {
+				r.failFor(notMounted.Of(path.Dir(name)).With(path.Base(name)), TLS, f.where, "%s is %s, which is on no volume, and the image has no such file", setting, name)
 			}
-			if onlyManifests {
-				if stockImage.MatchString(s.Vault().Image) && !injectedFile.MatchString(name) {
-					r.failFor(notMounted.Of(path.Dir(name)).With(path.Base(name)), TLS, l.File.Name, "%s is %s, which is on no volume, and the image has no such file", setting, name)
-				}
-			} else if mount, _ := podspec.MountOf(current.vault, name); mount != nil {
-				if !s.upToDate(current.pod) && slices.ContainsFunc(podspec.VolumeReferences(podspec.VolumeNamed(current.pod.Spec, mount.Name), s.Namespace), func(ref podspec.Reference) bool { return ref.Name != "" }) {
-					r.fail("tls-volume-removed/"+setting, TLS, s.workloadName(), "no longer mounts volume %s, which provides %s for %s", mount.Name, name, setting)
-				}
-			} else if found, err := current.shell(ctx, fileExists, name); err != nil {
-				r.skip(TLS, tlsFiles, execFailed(current, err))
-			} else if strings.TrimSpace(found) == "no" && s.upToDate(current.pod) {
-				r.fail("tls-file-missing/"+setting, TLS, l.File.Name, "%s is %s, which is on no volume and does not exist in pod %s", setting, name, current.pod.Name)
+		} else if mount, _ := podspec.MountOf(current.vault, name); mount != nil {
+			if !s.upToDate(current.pod) && slices.ContainsFunc(podspec.VolumeReferences(podspec.VolumeNamed(current.pod.Spec, mount.Name), s.Namespace), func(ref podspec.Reference) bool { return ref.Name != "" }) {
+				r.fail("tls-volume-removed/"+setting, TLS, s.workloadName(), "no longer mounts volume %s, which provides %s for %s", mount.Name, name, setting)
 			}
+		} else if found, err := current.shell(ctx, fileExists, name); err != nil {
+			r.skip(TLS, tlsFiles, execFailed(current, err))
+		} else if strings.TrimSpace(found) == "no" && s.upToDate(current.pod) {
+			r.fail("tls-file-missing/"+setting, TLS, f.where, "%s is %s, which is on no volume and does not exist in pod %s", setting, name, current.pod.Name)
 		}
 	}
 }
@@ -79,7 +82,7 @@ func (s *Start) checkUnmounted(ctx context.Context, r *Report, next stanzas, liv
 // checkOtherFiles looks for the license, and for the credentials and certificates of the storage and the seal.
 func (s *Start) checkOtherFiles(r *Report, next stanzas) {
 	require := func(name, user string) {
-		if f, err := s.FileAt(name); name != "" && errors.Is(err, podspec.ErrNoFile) {
+		if f, err := s.FileAt(name); name != "" && errors.Is(err, podspec.ErrNoFile) && !r.lacksFile(name) {
 			r.failMissingFile(RequiredObjects, f.Source, name, user)
 		}
 	}
@@ -103,6 +106,9 @@ func (s *Start) checkOtherFiles(r *Report, next stanzas) {
 				s.checkCA(r, one.Attributes, names)
 			}
 		}
+	}
+	for _, f := range s.sealFiles() {
+		require(f.path, f.setting)
 	}
 }
 

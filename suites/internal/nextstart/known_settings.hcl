@@ -64,3 +64,11 @@ transit = <<END
 address disable_renewal key_id_prefix key_name mount_path namespace tls_ca_* tls_client_cert tls_client_key
 tls_server_name tls_skip_verify token disabled name priority purpose
 END
+
+alicloudkms = <<END
+access_key access_secret domain kms_key_id region secret_key disabled name priority purpose
+END
+
+ocikms = <<END
+auth_type_api_key crypto_endpoint key_id management_endpoint disabled name priority purpose
+END

@@ -25,7 +25,7 @@ type override struct {
 	isDefault bool
 }
 
-// overrides are by the name of a top-level setting, or by TYPE.NAME for one of a storage or a seal.
+// overrides are by the name of a top-level setting, or by TYPE.NAME for one of a storage. Those of seals are in seals.yaml.
 var overrides = map[string]override{
 	"api_addr":      {variables: []string{apiAddrVariable}},
 	"cluster_addr":  {variables: []string{clusterAddrVariable}},
@@ -34,12 +34,9 @@ var overrides = map[string]override{
 	"log_level":     {flag: "log-level", variables: []string{"VAULT_LOG_LEVEL"}},
 	"ui":            {variables: []string{"VAULT_UI"}},
 
-	"awskms.endpoint":              {variables: []string{"AWS_KMS_ENDPOINT"}},
 	"consul.address":               {variables: []string{"CONSUL_HTTP_ADDR"}, isDefault: true},
 	"postgresql.connection_url":    {variables: []string{"VAULT_PG_CONNECTION_URL"}},
 	"raft.retry_join_as_non_voter": {variables: []string{"VAULT_RAFT_RETRY_JOIN_AS_NON_VOTER"}},
-	"transit.address":              {variables: []string{"VAULT_ADDR"}, isDefault: true},
-	"transit.disable_renewal":      {variables: []string{"TRANSIT_WRAPPER_DISABLE_RENEWAL", "VAULT_TRANSIT_SEAL_DISABLE_RENEWAL"}},
 }
 
 // Setting is the value that Vault uses at its next start.
@@ -65,7 +62,13 @@ func (s *Start) TopSetting(name string) Setting {
 
 // SettingOf returns the effective value of a setting of a storage or a seal.
 func (s *Start) SettingOf(stanza vaulthcl.Block, name string) Setting {
-	return s.overridden(overrides[stanza.Type+"."+name], stanza.Attributes[name], stanza.File)
+	o := overrides[stanza.Type+"."+name]
+	for _, one := range sealSettings[stanza.Type] {
+		if one.Name == name {
+			o = override{variables: one.Variables, isDefault: one.IsDefault}
+		}
+	}
+	return s.overridden(o, stanza.Attributes[name], stanza.File)
 }
 
 func (s *Start) overridden(o override, inFile string, file vaulthcl.File) Setting {
@@ -155,11 +158,6 @@ func (s *Start) checkOverrides(r *Report) {
 	check("ui", s.TopSetting("ui"), isStrictBool)
 	if !s.isOpenBao() {
 		check("disable_mlock", s.TopSetting("disable_mlock"), isStrictBool)
-	}
-	for _, seal := range s.Seals().OfType("transit") {
-		renewal := s.SettingOf(seal, "disable_renewal")
-		renewal.InFile = false // checkValues has no rule for the setting
-		check("disable_renewal", renewal, isStrictBool)
 	}
 }
 

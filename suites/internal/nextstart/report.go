@@ -126,3 +126,7 @@ func (r *Report) failMissingFile(topic assess.Topic, source podspec.Object, file
 		r.fail("file-missing/"+file, topic, source.String(), "does not provide the file %s, which %s requires", file, user)
 	}
 }
+
+func (r *Report) lacksFile(file string) bool {
+	return slices.ContainsFunc(r.Defects, func(d assess.Defect) bool { return d.Cause.ID == "file-missing/"+file })
+}

@@ -82,7 +82,7 @@ func (s *Start) checkTypes(r *Report, next stanzas, current running) {
 	for _, b := range slices.Concat(vaulthcl.Blocks{storage}, next.HAStorage, next.DeclaredSeals) {
 		_, known := storageBackends[b.Type]
 		if !strings.HasSuffix(b.Name, "storage") && !strings.HasSuffix(b.Name, "backend") {
-			_, known = sealBackends[b.Type]
+			_, known = sealSettings[b.Type]
 		}
 		switch {
 		case b.Type == "" || !podspec.Literal(b.Label) || s.isOpenBao() || b.Type == current.status.Type || b.Type == current.status.StorageType:

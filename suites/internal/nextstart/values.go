@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	_ "embed"
 	"fmt"
+	"maps"
 	"net"
 	"path"
 	"regexp"
@@ -58,12 +59,15 @@ var valueRules = map[string][]valueRule{
 // legacyValues are the settings whose findings an acceptance of the entire check covers.
 var legacyValues = []string{"tls_min_version", "tls_max_version", "default_lease_ttl", "max_lease_ttl", "max_request_duration"}
 
-// ValidatedSettings returns the names of the settings whose values are validated.
+// ValidatedSettings returns the names of the settings and variables whose values are validated.
 func ValidatedSettings() (names []string) {
 	for _, rules := range valueRules {
 		for _, rule := range rules {
 			names = append(names, strings.Fields(rule.names)...)
 		}
+	}
+	for _, one := range slices.Concat(slices.Collect(maps.Values(sealSettings))...) {
+		names = append(names, one.Variables...)
 	}
 	slices.Sort(names)
 	return names
