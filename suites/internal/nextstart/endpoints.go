@@ -1,11 +1,14 @@
 package nextstart
 
 import (
+	"cmp"
 	"errors"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 
+	"golang.org/x/net/http/httpproxy"
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/podspec"
@@ -58,6 +61,34 @@ func (s *Start) checkEndpoints(r *Report, c Cluster, next stanzas, live *Running
 			r.Warn("%s: %s of %s names host %s, but the pods run with %s; confirm that it leads to the same data before a pod restarts", now.where, e.name, one, to.Host, from.Host)
 		case err != nil && !errors.Is(err, errUnknown):
 			r.Warn("%s: %s of %s names host %s, but %v", now.where, e.name, one, to.Host, err)
+		}
+	}
+}
+
+// checkProxy warns about a connection within the cluster that Vault sends to an HTTP proxy, which may not reach it.
+func (s *Start) checkProxy(r *Report, next stanzas) {
+	read := func(name string) Setting {
+		return s.overridden(override{variables: []string{strings.ToUpper(name), name}}, "", vaulthcl.File{})
+	}
+	except, addresses := read("no_proxy"), []string{}
+	for _, b := range slices.Concat(s.Seals(), next.EffectiveStorage()) {
+		addresses = append(addresses, s.SettingOf(b, "address").Value)
+	}
+	for _, join := range joinsOf(next) {
+		addresses = append(addresses, join.LeaderAddress)
+	}
+	if except.Value == "" { // Kubernetes auth and auto_join may use any name or address of the API server
+		addresses = append(addresses, "https://kubernetes.default.svc")
+	}
+	inCluster := regexp.MustCompile(`^[\w-]+$|\.svc(\.|$)|\.(` + regexp.QuoteMeta(s.Namespace) + `|` + regexp.QuoteMeta(s.workload.service) + `)$`)
+	proxyFor := (&httpproxy.Config{HTTPProxy: "any", HTTPSProxy: "any", NoProxy: except.Value}).ProxyFunc()
+	for _, address := range addresses {
+		u := cmp.Or(ParseEndpoint(address), &url.URL{})
+		via := read(u.Scheme + "_proxy")
+		proxy, _ := proxyFor(u)
+		if proxy != nil && via.Value != "" && except.Known && podspec.Literal(except.Value+u.Host) && inCluster.MatchString(u.Hostname()) {
+			r.Warn("%s: Vault connects to %s through the proxy, which may not reach it: add the cluster to NO_PROXY", via.Where, u.Hostname())
+			return
 		}
 	}
 }
