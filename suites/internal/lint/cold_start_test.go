@@ -41,7 +41,7 @@ func TestOtherCyclesAtAColdStart(t *testing.T) {
 	policy := func(fields, metadata string) []string {
 		return withWebhook("Validating", "policy.example.com", "policy", fields, metadata)
 	}
-	const agent = "annotations: {vault.hashicorp.com/agent-inject: 'true', vault.hashicorp.com/service: 'https://vault-active.vault.svc:8200'}"
+	const agent = "annotations: {vault.hashicorp.com/agent-inject: 'true', vault.hashicorp.com/ca-cert: /ca.crt, vault.hashicorp.com/service: 'https://vault-active.vault.svc:8200'}"
 	initContainer := func(script string) []string {
 		return withPodField("initContainers: [{name: wait, image: hashicorp/vault, command: [sh, -c, '" + script + "'], " +
 			"env: [{name: VAULT_ADDR, value: 'https://vault-active:8200'}]}]")

@@ -60,7 +60,7 @@ func initJob(container string) []string {
 
 func syncedTLS(server string) []string {
 	return withObjects(
-		"{apiVersion: external-secrets.io/v1, kind: SecretStore, metadata: {name: store}, spec: {provider: {vault: {server: '"+server+"'}}}}",
+		"{apiVersion: external-secrets.io/v1, kind: SecretStore, metadata: {name: store}, spec: {provider: {vault: {caBundle: YQ==, server: '"+server+"'}}}}",
 		"{apiVersion: external-secrets.io/v1, kind: ExternalSecret, metadata: {name: tls}, spec: {secretStoreRef: {name: store}, target: {name: vault-tls}}}")
 }
 
@@ -232,11 +232,11 @@ func TestCycles(t *testing.T) {
 		"cert-manager":      {issued("https://vault.example.com"), "OPS-38", "ClusterIssuer pki"},
 		"issued by another": {edits: issued("https://pki.example.com")},
 		"Secrets Operator": {withObjects(
-			"{apiVersion: secrets.hashicorp.com/v1beta1, kind: VaultConnection, metadata: {name: default}, spec: {address: '"+own+"'}}",
+			"{apiVersion: secrets.hashicorp.com/v1beta1, kind: VaultConnection, metadata: {name: default}, spec: {caCertSecretRef: ca, address: '"+own+"'}}",
 			"{apiVersion: secrets.hashicorp.com/v1beta1, kind: VaultAuth, metadata: {name: default}}",
 			"{apiVersion: secrets.hashicorp.com/v1beta1, kind: VaultPKISecret, metadata: {name: tls}, spec: {destination: {name: vault-tls}}}"), "OPS-38", "VaultPKISecret vault/tls"},
 		"CSI driver": {[]string{"      volumes:\n", "      volumes:\n        - {name: kms, csi: {driver: secrets-store.csi.k8s.io, volumeAttributes: {secretProviderClass: kms}}}\n",
-			"", "{apiVersion: secrets-store.csi.x-k8s.io/v1, kind: SecretProviderClass, metadata: {name: kms}, spec: {provider: vault, parameters: {vaultAddress: '" + own + "'}}}"}, "OPS-38", "volume kms"},
+			"", "{apiVersion: secrets-store.csi.x-k8s.io/v1, kind: SecretProviderClass, metadata: {name: kms}, spec: {provider: vault, parameters: {vaultCACertPath: /ca.crt, vaultAddress: '" + own + "'}}}"}, "OPS-38", "volume kms"},
 		"agent": {[]string{"      labels: {app: vault}\n", "      labels: {app: vault}\n      annotations: {vault.hashicorp.com/agent-inject: 'true'}\n"}, "OPS-38", "agent-inject"},
 	})
 }

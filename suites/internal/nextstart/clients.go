@@ -65,13 +65,13 @@ func (s *Start) Rejects(c Cluster, traits target.Traits, l vaulthcl.Listener, cl
 		return fmt.Errorf("it connects with the scheme HTTP, but the listener on port %d uses TLS", l.Port)
 	case l.Enabled("tls_require_and_verify_client_cert") && client.Anonymous:
 		return errNoClientCert
-	case client.ServerName == "", client.untrusting != nil:
+	case client.ServerName == "", client.untrusting != nil && client.Exact:
 		return client.untrusting
 	}
 	if err := s.requestedCertificate(c, l).lacks(client.ServerName); err != nil {
 		return nameError{err}
 	}
-	return nil
+	return client.untrusting
 }
 
 // CheckClients reports the clients that cannot work with the Service, the listener or the certificate that they reach.
@@ -128,7 +128,42 @@ var (
 	namesCA       = regexp.MustCompile(`(?i)ca[_-]?(cert|path)|SSL_CERT`)
 	namesCert     = regexp.MustCompile(`(?i)client[_-]?cert|--cert|certSecretRef`)
 	savesRaft     = regexp.MustCompile(`snapshot save|raft/snapshot`)
+	// unsetField matches a field that a chart renders with its default, and addsRoots a controller with its own CA.
+	unsetField      = regexp.MustCompile(`"[^"]+":(false|"false"|"")`)
+	addsRoots       = regexp.MustCompile(`(?i)vault[_-](tls-)?ca[_-]?(cert|path)|SSL_CERT|"/etc/(ssl|pki)`)
+	injectorAddress = regexp.MustCompile(`"AGENT_INJECT_VAULT_ADDR","value":"(https://[\w.-]+(?::\d+)?)`)
 )
+
+// integrations have a part of a controller's image, and the fields with which an object gives it a CA.
+var integrations = map[string]struct{ image, fields string }{
+	"SecretStore":         {"external-secrets", "caProvider|caBundle"},
+	"VaultConnection":     {"vault-secrets-operator", "caCertSecretRef|caCertPath"},
+	"SecretProviderClass": {"csi-provider", "vaultCACertPath|vaultCADirectory"},
+	"Issuer":              {"cert-manager-controller", "caBundleSecretRef|caBundle"},
+	"injected":            {"vault-k8s", "vault.hashicorp.com/ca-cert|vault.hashicorp.com/ca-key|vault.hashicorp.com/agent-configmap"},
+}
+
+// declaredClients returns the connections that the fields or the annotations of an object configure.
+func (h helper) declaredClients(like Client, all []helper) []Client {
+	text, kind := unsetField.ReplaceAllString(h.text, ""), strings.TrimPrefix(h.Kind, "Cluster")
+	if h.Spec.Template.Annotations["vault.hashicorp.com/agent-inject"] == "true" {
+		kind = "injected"
+	}
+	with, known := integrations[kind]
+	hasCA := func(c helper) bool {
+		return strings.Contains(c.text, with.image) && len(c.pod.Spec.Containers) > 0 && addsRoots.MatchString(c.text)
+	}
+	if known && !regexp.MustCompile(`"(`+with.fields+`)":`).MatchString(text) && !otherName.MatchString(text) && !slices.ContainsFunc(all, hasCA) {
+		like.untrusting = nameError{fmt.Errorf("it sets no %s, and no public CA certifies a name within the cluster", strings.Split(with.fields, "|")[0])}
+	}
+	found := clientsIn(like, addressField, text, text)
+	for _, injector := range all {
+		if kind == "injected" && len(found) == 0 && like.untrusting != nil { // its other defects are those of the injector
+			found = clientsIn(Client{Object: like.Object, untrusting: like.untrusting}, injectorAddress, injector.text, text)
+		}
+	}
+	return found
+}
 
 // clientsIn returns a copy of a client for each address in a text. settings has everything that configures the client.
 func clientsIn(client Client, address *regexp.Regexp, text, settings string) (all []Client) {
@@ -206,9 +241,10 @@ func (s *Start) OwnClients(triggers ...podspec.Trigger) (all []Client) {
 
 // OtherClients returns the connections of the other workloads and custom resources in the manifests.
 func (s *Start) OtherClients(ctx context.Context, t *target.Target) (all []Client) {
-	for _, h := range readHelpers(ctx, t, "", clientResources) {
+	helpers := readHelpers(ctx, t, "", clientResources)
+	for _, h := range helpers {
 		like := Client{Object: h.Kind + " " + h.Namespace + "/" + h.Name, Certain: true}
-		found := clientsIn(like, addressField, h.text, h.text)
+		found := h.declaredClients(like, helpers)
 		if h.Namespace == s.Namespace {
 			like.Labels = labels.Merge(nil, h.Spec.Template.Labels)
 		}
