@@ -48,10 +48,14 @@ func (s *session) dropInapplicable(checks []Check) error {
 	for _, c := range checks {
 		why, err := s.inapplicable(c)
 		if err != nil && s.about.VaultVersion == "" {
-			return fmt.Errorf("no Vault pod reported its version: "+
-				"check that the pods in namespace %s are running and respond on the API port",
-				s.about.Namespace)
-		} else if err != nil {
+			err = fmt.Errorf("no Vault pod reported its version (%s): check that the pods in namespace %s respond on the API port, "+
+				"with a certificate that their CA verifies", s.traits.Unknown[target.TraitVersion], s.about.Namespace)
+			if s.target != nil && s.target.ReadsOnly() { // the objects may show the cause, and this check is inconclusive
+				s.remark("Some checks have no result, because " + err.Error() + ".")
+				err = nil
+			}
+		}
+		if err != nil {
 			return err
 		}
 		needed := slices.Contains(s.required, c.ID) && isChaos(c.ID)

@@ -28,6 +28,7 @@ func (s *Start) CheckFiles(ctx context.Context, c Cluster, live *Running, plugin
 	}
 	s.checkUnmounted(ctx, &r, next, live)
 	s.checkOtherFiles(&r, next)
+	s.checkOwnCAs(&r, live)
 	s.checkPluginDirectory(ctx, &r, next, live.current(), plugins)
 	s.checkServiceAccount(&r, c)
 	s.checkClaims(&r, c, live)
@@ -109,6 +110,18 @@ func (s *Start) checkOtherFiles(r *Report, next stanzas) {
 	}
 	for _, f := range s.sealFiles() {
 		require(f.path, f.setting)
+	}
+}
+
+// checkOwnCAs reports a missing CA file of an unsealer or a readiness probe in Vault's pod. For manifests, CheckClients
+// evaluates the probes.
+func (s *Start) checkOwnCAs(r *Report, live *Running) {
+	for _, c := range append(s.Sidecars(), s.Vault()) {
+		name := s.Environment(c)["VAULT_CACERT"].Value
+		needed := s.UnsealsDirectly(c) || len(live.pods) > 0 && slices.ContainsFunc(s.CommandsOf(c, podspec.Readiness), isRequiredRequest)
+		if f, err := s.FileIn(c, name); needed && errors.Is(err, podspec.ErrNoFile) && !r.lacksFile(name) {
+			r.failMissingFile(TLS, f.Source, name, "VAULT_CACERT of container "+c.Name)
+		}
 	}
 }
 
