@@ -33,6 +33,10 @@ var (
 		ID: "unsealer-lacks-permission", Risk: conformance.RiskOutage, Problem: "The unsealer may not run commands in Vault's pods",
 		Fix: "Grant the unsealer's ServiceAccount create on pods/exec in Vault's namespace.",
 	}
+	keysDenied = conformance.Cause{
+		ID: "unsealer-may-not-read-keys", Risk: conformance.RiskOutage, Problem: "The unsealer may not read its keys",
+		Fix: "Grant the unsealer's ServiceAccount get on that Secret.",
+	}
 	// TooFewKeys means that the unsealer or sharesFile has fewer valid keys than the threshold.
 	TooFewKeys = conformance.Cause{
 		ID: "unsealer-lacks-keys", Risk: conformance.RiskOutage, Problem: "Too few unseal keys are available",
@@ -150,7 +154,7 @@ func (all *Unsealers) Check(ctx context.Context) Report {
 	reached, unknown := map[string]bool{}, len(all.All) < len(all.traits.UnsealerWorkloads)
 	for _, u := range all.All {
 		stopped := false
-		for _, o := range all.startObstacles(ctx, &r, u) {
+		for _, o := range append(all.startObstacles(ctx, &r, u), all.secretObstacles(ctx, &r, u)...) {
 			down, stopped = append(down, finding{o, u.Name}), stopped || o.certain
 		}
 		if stopped {

@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"path"
 	"regexp"
 	"slices"
+	"strings"
 
 	authorizationv1 "k8s.io/api/authorization/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -23,6 +25,12 @@ import (
 var (
 	runsCommands   = regexp.MustCompile(`\b(kubectl|oc)\b.*\sexec\s`)
 	ownCredentials = regexp.MustCompile(`(?i)kubeconfig|\.kube\b|--token|\blogin\b`)
+	// secretFlag matches how bank-vaults and KubeVault name their Secret, and otherKeyStore a mode that ignores it.
+	secretFlag      = regexp.MustCompile(`(?is)^.*?k8s[-_.]secret[-_]name[=:\s]+([^\s\]]+).*`)
+	otherKeyStore   = regexp.MustCompile(`(?i)(-|vaults_)mode[=:\s]+(aws|google|azure|alibaba|oci|vault|dev|file|hsm[^-]|\$)`)
+	getsSecret      = regexp.MustCompile(`\b(?:kubectl|oc)\s[^\n;|&]*?get\s+secrets?[\s/]+(?:-n\s+\S+\s+)?([^-\s][^\s;|&)]*)[^\n;|&)]*`)
+	secretNamespace = regexp.MustCompile(`(?i)k8s[-_]secret[-_]namespace[=:\s]+([^\s\]]+)`)
+	namespaceFlag   = regexp.MustCompile(`\s(?:-n|--namespace)[=\s]*(\S+)`)
 )
 
 // jobLabel matches the labels that Kubernetes adds to the pods of a Job, which its template lacks.
@@ -30,18 +38,47 @@ var jobLabel = regexp.MustCompile(`job-name|controller-uid`)
 
 // execObstacle reports an unsealer that uses kubectl exec without the permission for it.
 func (all *Unsealers) execObstacle(ctx context.Context, r *Report, u *Unsealer, c corev1.Container) *obstacle {
-	if ownCredentials.MatchString(u.script(c) + fmt.Sprint(c.Env, c.VolumeMounts)) {
+	exec := authorizationv1.ResourceAttributes{Namespace: all.start.Namespace, Resource: "pods", Subresource: "exec", Name: all.start.pods()[0].Name}
+	// Over WebSocket, older API servers require only get.
+	return all.denied(ctx, r, u, c, obstacle{unsealerDenied, "it uses kubectl exec", true}, exec, "create", "get")
+}
+
+// secretObstacles reports the Secrets that an unsealer gets from the API server without the permission for it.
+func (all *Unsealers) secretObstacles(ctx context.Context, r *Report, u *Unsealer) (found []obstacle) {
+	for _, c := range u.containers {
+		env := environmentOf(&u.pod, c, corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: u.pod.Namespace}})
+		text := withoutQuotes.Replace(VariableReference.ReplaceAllStringFunc(u.script(c), strings.NewReplacer("(", "{", ")", "}").Replace) + "\n" + fmt.Sprint(env))
+		// Only bank-vaults is known to fail without the Secret.
+		m, in, certain := secretFlag.FindStringSubmatch(text), secretNamespace, strings.Contains(c.Image, "bank-vaults")
+		if m == nil || otherKeyStore.MatchString(text) {
+			m, in, certain = getsSecret.FindStringSubmatch(text), namespaceFlag, false
+		}
+		if m == nil {
+			continue
+		}
+		object := cmp.Or(append(in.FindStringSubmatch(m[0]), "", "")[1], u.pod.Namespace) + "/" + m[1]
+		object = strings.Join(scriptVariables(text, env).expand(object, maxNesting), anyText)
+		get := authorizationv1.ResourceAttributes{Resource: "secrets", Namespace: path.Dir(object), Name: path.Base(object)}
+		reads := obstacle{keysDenied.Of(get.Name), "it gets Secret " + object + " from the API server", certain}
+		if o := all.denied(ctx, r, u, c, reads, get, "get"); o != nil {
+			found = append(found, *o)
+		}
+	}
+	return found
+}
+
+// denied completes an obstacle if a container of an unsealer has none of some verbs for a resource. Otherwise it returns nil.
+func (all *Unsealers) denied(ctx context.Context, r *Report, u *Unsealer, c corev1.Container, o obstacle,
+	resource authorizationv1.ResourceAttributes, verbs ...string) *obstacle {
+	if ownCredentials.MatchString(u.script(c)+fmt.Sprint(c.Env, c.VolumeMounts)) || strings.Contains(o.text, anyText) {
 		return nil
 	}
 	account := cmp.Or(u.pod.Spec.ServiceAccountName, "default")
-	for _, verb := range []string{"create", "get"} { // over WebSocket, older API servers require only get
+	for _, resource.Verb = range verbs {
 		review, err := all.target.Client.AuthorizationV1().SubjectAccessReviews().Create(ctx, &authorizationv1.SubjectAccessReview{
 			Spec: authorizationv1.SubjectAccessReviewSpec{
 				User:   "system:serviceaccount:" + u.pod.Namespace + ":" + account,
-				Groups: []string{"system:serviceaccounts", "system:serviceaccounts:" + u.pod.Namespace, "system:authenticated"},
-				ResourceAttributes: &authorizationv1.ResourceAttributes{
-					Namespace: all.start.Namespace, Verb: verb, Resource: "pods", Subresource: "exec", Name: all.start.pods()[0].Name,
-				},
+				Groups: kube.ServiceAccountGroups(u.pod.Namespace), ResourceAttributes: &resource,
 			},
 		}, metav1.CreateOptions{})
 		if err != nil {
@@ -51,8 +88,8 @@ func (all *Unsealers) execObstacle(ctx context.Context, r *Report, u *Unsealer, 
 			return nil
 		}
 	}
-	text := fmt.Sprintf("it uses kubectl exec, but no role permits that to ServiceAccount %s/%s", u.pod.Namespace, account)
-	return &obstacle{unsealerDenied, text, !all.target.InManifests()} // other manifests may have the role
+	text := fmt.Sprintf("%s, but no role permits that to ServiceAccount %s/%s", o.text, u.pod.Namespace, account)
+	return &obstacle{o.cause, text, o.certain && !all.target.InManifests()} // other manifests may have the role
 }
 
 // policyObstacle reports the NetworkPolicies that block an unsealer, whatever the addresses of the pods are.
