@@ -17,9 +17,10 @@ import (
 )
 
 var (
-	loginsFail   = conformance.Cause{ID: "logins-fail", Legacy: true}
-	unusedMount  = conformance.Cause{ID: "unused-auth-mount", Risk: conformance.RiskSafeguard, Fix: "Disable the mount, or correct it."}
-	unusableRole = conformance.Cause{
+	loginsFail      = conformance.Cause{ID: "logins-fail", Legacy: true}
+	unusedMount     = conformance.Cause{ID: "unused-auth-mount", Risk: conformance.RiskSafeguard, Fix: "Disable the mount, or correct it."}
+	foreignAudience = conformance.Cause{ID: "audience-cannot-review", Fix: "Let Vault review tokens with its own token, or remove the role's audience."}
+	unusableRole    = conformance.Cause{
 		ID: "unusable-auth-roles", Risk: conformance.RiskSafeguard, Fix: "Delete these roles, or create their ServiceAccounts.",
 	}
 )
@@ -31,7 +32,7 @@ var ops28 = conformance.Check{
 	Assertion: "every Kubernetes auth mount can verify the tokens of its clients",
 	Source:    "hashicorp/vault#11953: token_reviewer_jwt was bound to a Vault pod, and all logins failed after that pod was replaced",
 	Observe: "compares kubernetes_host, kubernetes_ca_cert, issuer and pem_keys of each mount with this cluster; " +
-		"checks that Vault can read the namespaces that a role selects by label; " +
+		"checks that Vault can read the namespaces that a role selects by label, and review a token with its audience; " +
 		"warns about a stored token_reviewer_jwt and about roles whose ServiceAccounts do not exist. " +
 		"On the kind cluster or with --test-logins, it also logs in with a temporary role that grants nothing",
 	Remediation: conformance.Remediation{
@@ -58,14 +59,16 @@ var _ = conformance.Assert(ops28, conformance.Conformance, func(ctx ginkgo.SpecC
 	r.Cover(mounts.Coverage)
 	r.Unchecked("which mounts use this cluster", mounts.Cluster.Err)
 	applyDefaultIssuer(mounts.All, r.Traits.Version)
-	signer, err := readTokenSigner(ctx, r.Target, mounts.All)
-	r.Unchecked("the issuer and the keys of the mounts", err)
 	roles, unused := readAuthRoles(ctx, r, mounts.All)
+	signer, err := readTokenSigner(ctx, r.Target, mounts.All, roles)
+	r.Unchecked("the issuer and the keys of the mounts", err)
 	r.Unchecked("the ServiceAccounts of the Kubernetes auth roles", warnAboutUnusableRoles(ctx, r, roles))
 	var result assess.Result
 	pods, err := r.Pods(ctx)
 	if err == nil {
-		result = checkNamespaceSelectors(ctx, r, ownReviewer(pods[0].Spec, r.Target.Container), roles)
+		own := ownReviewer(pods[0].Spec, r.Target.Container)
+		result = checkNamespaceSelectors(ctx, r, own, roles)
+		result.Add(checkAudiences(ctx, r, own, roles, signer.issuer))
 	}
 	r.Unchecked("the namespace selectors of the roles", err)
 	var stored, remote []string

@@ -43,8 +43,8 @@ func applyDefaultIssuer(mounts []clients.Mount, vaultVersion string) {
 	}
 }
 
-// readTokenSigner reads only what the mounts need.
-func readTokenSigner(ctx context.Context, t *target.Target, mounts []clients.Mount) (signer tokenSigner, failed error) {
+// readTokenSigner reads only what the mounts and their roles need.
+func readTokenSigner(ctx context.Context, t *target.Target, mounts []clients.Mount, roles []boundRole) (signer tokenSigner, failed error) {
 	read := func(path string, into any) {
 		body, err := t.Client.Discovery().RESTClient().Get().AbsPath(path).SetHeader("Accept", "*/*").DoRaw(ctx)
 		if err != nil && !apierrors.IsNotFound(err) {
@@ -52,7 +52,8 @@ func readTokenSigner(ctx context.Context, t *target.Target, mounts []clients.Mou
 		}
 		_ = json.Unmarshal(body, into) // evaluateAuthMount warns about what is missing
 	}
-	if slices.ContainsFunc(mounts, func(m clients.Mount) bool { return m.Issuer != "" }) {
+	if slices.ContainsFunc(mounts, func(m clients.Mount) bool { return m.Issuer != "" }) ||
+		slices.ContainsFunc(roles, func(role boundRole) bool { return role.audience != "" && !role.mount.Reviewer }) {
 		var discovery struct{ Issuer string }
 		read("/.well-known/openid-configuration", &discovery)
 		signer.issuer = discovery.Issuer

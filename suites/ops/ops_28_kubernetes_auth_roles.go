@@ -3,8 +3,10 @@ package ops
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/hashicorp/vault/api"
 	corev1 "k8s.io/api/core/v1"
@@ -12,6 +14,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/suites/internal/assess"
 	"github.com/vaultproof/vaultproof/suites/internal/clients"
 	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
@@ -23,9 +26,9 @@ const maxBoundRoles = 200
 type boundRole struct {
 	path              string
 	names, namespaces []string
-	// selector admits more namespaces by their labels.
-	selector string
-	mount    clients.Mount
+	// selector admits more namespaces by their labels. audience is required in the token.
+	selector, audience string
+	mount              clients.Mount
 }
 
 // readAuthRoles returns a sample of the roles of the mounts for this cluster, and the mounts that have no role.
@@ -66,6 +69,7 @@ func readBindings(ctx context.Context, c *api.Client, role boundRole) (boundRole
 	if stored != nil {
 		role.names = walk.Strings(stored.Data["bound_service_account_names"])
 		role.namespaces = walk.Strings(stored.Data["bound_service_account_namespaces"])
+		role.audience, _ = stored.Data["audience"].(string)
 		role.selector, _ = stored.Data["bound_service_account_namespace_selector"].(string)
 	}
 	return role, nil
@@ -110,4 +114,25 @@ func unusableRoles(roles []boundRole, accounts map[string]bool) (unusable []stri
 		}
 	}
 	return unusable
+}
+
+// apiAudience matches the audiences that distributions give the API server in addition to its issuer.
+var apiAudience = regexp.MustCompile(`kubernetes|^(api|k3s|rke2)$`)
+
+// checkAudiences evaluates the roles for which Vault authenticates to the API server with the client's token. Only an
+// operator can add the API server's audience to that token, and cert-manager's own start with vault://.
+func checkAudiences(ctx context.Context, r *conformance.Case, own reviewer, roles []boundRole, issuer string) (result assess.Result) {
+	consumers := sync.OnceValues(func() (clients.Consumers, error) { return conformance.Observe(clients.For(ctx, r)).Consumers(ctx) })
+	for _, role := range roles {
+		byClient := role.mount.ReviewsWithClientToken() || role.mount.ReviewerKnown && !role.mount.Reviewer && !own.hasToken
+		if !byClient || role.audience == "" || role.audience == issuer || apiAudience.MatchString(role.audience) {
+			continue
+		}
+		found, err := consumers()
+		result.Unchecked("the audiences that Vault's clients request", err)
+		proven := err == nil && !found.SeveralAudiences && issuer != "" && !strings.HasPrefix(role.audience, "vault://")
+		result.FailIf(foreignAudience.Of(role.path), proven, "role %s requires the audience %.100q, and Vault reviews each token with "+
+			"that token itself, so every login fails unless the token also has the API server's audience", role.path, role.audience)
+	}
+	return result
 }

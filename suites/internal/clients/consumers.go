@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"time"
 
@@ -53,8 +54,9 @@ func (s Secret) Overdue(now time.Time) bool {
 
 // Consumers are the stores of the operators that sync secrets from a Vault.
 type Consumers struct {
-	Stores   []Store
-	Coverage []report.Coverage
+	Stores           []Store
+	Coverage         []report.Coverage
+	SeveralAudiences bool // a store requests tokens with more than one audience
 }
 
 // Consumers reads the objects of External Secrets and the Vault Secrets Operator. It omits those of other Vaults. With
@@ -65,7 +67,7 @@ func (v *Vault) Consumers(ctx context.Context) (Consumers, error) {
 	for _, read := range []func(context.Context, *lister) ([]Store, error){v.externalSecrets, v.secretsOperator} {
 		l := &lister{vault: v}
 		stores, err := read(ctx, l)
-		errs = append(errs, err)
+		errs, found.SeveralAudiences = append(errs, err), found.SeveralAudiences || l.severalAudiences
 		found.Stores, found.Coverage = append(found.Stores, stores...), append(found.Coverage, l.coverage...)
 	}
 	found.Stores = slices.DeleteFunc(found.Stores, func(s Store) bool { return s.Ownership == Other })
@@ -74,10 +76,13 @@ func (v *Vault) Consumers(ctx context.Context) (Consumers, error) {
 
 // lister lists the custom resources of one API group.
 type lister struct {
-	vault    *Vault
-	version  schema.GroupVersion
-	coverage []report.Coverage
+	vault            *Vault
+	version          schema.GroupVersion
+	coverage         []report.Coverage
+	severalAudiences bool
 }
+
+var audienceList = regexp.MustCompile(`\baudiences:\[[^\]]* `)
 
 // use selects the preferred version of a group, and reports whether the cluster has the group. Discovery needs no
 // permission, so a cluster without the operator causes no denied request.
@@ -101,6 +106,7 @@ func listAs[T any](ctx context.Context, l *lister, resource string) ([]T, error)
 		if err := runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, &object); err != nil {
 			return fmt.Errorf("decoding %s %s/%s: %w", u.GetKind(), u.GetNamespace(), u.GetName(), err)
 		}
+		l.severalAudiences = l.severalAudiences || audienceList.MatchString(fmt.Sprint(u.Object["spec"]))
 		if u.GetDeletionTimestamp() == nil {
 			all = append(all, object)
 		}

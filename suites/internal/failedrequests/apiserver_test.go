@@ -166,6 +166,8 @@ func (c *cluster) serveAPI(r *http.Request, body []byte) ([]byte, error) {
 	switch r.URL.Path {
 	case "/version":
 		return []byte(`{"gitVersion":"v1.35.0"}`), nil
+	case "/.well-known/openid-configuration":
+		return []byte(`{"issuer":"` + clusterIssuer + `"}`), nil
 	case "/api":
 		return []byte(`{"versions":["v1"]}`), nil
 	case "/apis":
