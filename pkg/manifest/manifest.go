@@ -31,6 +31,8 @@ type Set struct {
 	// Elsewhere are objects of the same repository that were not read, such as those of another kustomization. They
 	// may be deployed too.
 	Elsewhere []Object
+	// UnreadUnsealers are files of the same repository that may deploy an unsealer, in a format that is not read.
+	UnreadUnsealers []string
 	// Notes has one sentence for each assumption that was made to render some of the objects.
 	Notes []string
 	// Warnings are about the values from which some of the objects were rendered.
@@ -49,6 +51,8 @@ type Warning struct {
 	Message string
 	// Placeholder means that another tool replaces the value before it is deployed.
 	Placeholder bool
+	// Decisive means that the value was meant to select Vault's pods or storage, so it may explain other findings.
+	Decisive bool
 }
 
 // String returns "FILE:LINE: MESSAGE". Control characters are escaped.

@@ -29,7 +29,7 @@ type unselected struct{ error }
 
 // ReadRepository is like [Read] for a directory that may be the root of a repository. If the directory cannot be read
 // as one Vault, it reads the only kustomization below it that installs one, or else returns a [CandidatesError].
-func ReadRepository(ctx context.Context, opts Options, root string) (*manifest.Set, error) {
+func ReadRepository(ctx context.Context, opts Options, root string) (set *manifest.Set, _ error) {
 	opts.root = filepath.Clean(root)
 	charts := productCharts
 	if opts.Chart != "" {
@@ -40,6 +40,13 @@ func ReadRepository(ctx context.Context, opts Options, root string) (*manifest.S
 		charts = []string{c.Name()}
 	}
 	opts.repository = indexRepository(opts.root, charts...)
+	unread := english.ListFirst(opts.repository.toolFiles, 5) + ", because lint does not evaluate Terraform or Helmfile: " +
+		"pass the output of helmfile template, helm get manifest or kubectl get -o yaml"
+	defer func() {
+		if set != nil && len(opts.repository.toolFiles) > 0 {
+			set.Skipped, set.UnreadUnsealers = append([]string{unread}, set.Skipped...), opts.repository.unsealers
+		}
+	}()
 	set, readErr := Read(ctx, nil, opts, opts.root)
 	err := requireVault(set, readErr, opts.Namespace)
 	if err == nil && len(set.Skipped) > 0 && kustomization.File(opts.root) == "" {
@@ -61,6 +68,8 @@ func ReadRepository(ctx context.Context, opts Options, root string) (*manifest.S
 		only.Notes = append(only.Notes, fmt.Sprintf("Only the kustomization in %s was checked, because it installs Vault. "+
 			"To include other objects, pass them together with that directory", s.found[0].paths[0]))
 		return only, nil
+	case len(s.toolFiles) > 0 && len(s.installers) == 0 && !s.broken: // the error is about an unrelated file
+		err = errors.New(unread)
 	case len(s.found) == 0 && !slices.ContainsFunc(s.problems, func(problem string) bool { return problem != err.Error() }):
 		return set, readErr
 	}
@@ -127,7 +136,7 @@ func (s *search) run(ctx context.Context) {
 			s.tryFile(ctx, file)
 		}
 	}
-	if s.opts.Chart == "" || len(s.found) > 0 && len(s.problems) == 0 {
+	if s.opts.Chart == "" && len(s.toolFiles) == 0 || len(s.found) > 0 && len(s.problems) == 0 {
 		return
 	}
 	// Helmfile, Terraform, an umbrella chart or an ApplicationSet may use these.
@@ -139,6 +148,10 @@ func (s *search) run(ctx context.Context) {
 		paths := []string{file}
 		if shared := filepath.Join(filepath.Dir(file), "values.yaml"); shared != file && slices.Contains(s.values, shared) {
 			paths = []string{shared, file}
+		}
+		if s.opts.Chart == "" {
+			s.found = append(s.found, installation{opts: Options{Chart: "CHART"}, paths: paths})
+			continue
 		}
 		s.addProblem(s.try(ctx, installation{opts: s.opts, paths: paths}))
 	}

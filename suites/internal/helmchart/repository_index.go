@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -27,6 +28,9 @@ type repository struct {
 	installers []string
 	// values are the values files that may be for the chart.
 	values []string
+	// toolFiles are the files of Terraform and Helmfile that concern Vault, and unsealers those that may unseal it.
+	toolFiles, unsealers []string
+	broken               bool // a manifest that mentions Vault cannot be parsed
 	// parents has the directories of the kustomizations that list a file or a directory as a resource.
 	parents map[string][]string
 	// auxiliary are the other files that kustomizations name, such as patches.
@@ -41,6 +45,15 @@ type repository struct {
 	namespaces map[string]string
 }
 
+var (
+	// toolFile matches the files of Terraform and Helmfile, and deploys those of them that create Kubernetes objects.
+	toolFile = regexp.MustCompile(`\.(tf|tofu)$|(^|/)helmfile[^/]*(\.d/[^/]+)?\.(ya?ml|gotmpl)$`)
+	deploys  = regexp.MustCompile(`(?m)^\s*resource\s+"(helm|kubernetes|kubectl)_|^releases:`)
+	unseals  = regexp.MustCompile(`(?m)^[^#\n]*(operator\W+unseal|sys/unseal|bank-vaults|/vault-init\b|unsealer|/vault-(auto)?unseal\b.?:)`)
+	// serverValue matches the keys that distinguish the values of Vault's chart from those of others with a server.
+	serverValue = regexp.MustCompile(`[\s{"](ha|standalone|dataStorage|auditStorage)"?:`)
+)
+
 // indexRepository ignores the files that it cannot read, because a repository also has templates and other tools' files.
 func indexRepository(root string, charts ...string) *repository {
 	r := &repository{
@@ -53,6 +66,14 @@ func indexRepository(root string, charts ...string) *repository {
 		case err != nil:
 		case entry.IsDir() && (name != "." && strings.HasPrefix(entry.Name(), ".") || isChartTemplates(path)):
 			return fs.SkipDir
+		case entry.Type().IsRegular() && toolFile.MatchString(name):
+			data, _ := bounded.ReadFile(path, bounded.LargestText)
+			if deploys.Match(data) && r.mentionsChart(append(data, name...)) {
+				r.toolFiles = append(r.toolFiles, path)
+				if unseals.Match(data) {
+					r.unsealers = append(r.unsealers, path)
+				}
+			}
 		case entry.Type().IsRegular() && slices.Contains([]string{".yaml", ".yml", ".json"}, filepath.Ext(name)):
 			r.add(path)
 		}
@@ -96,7 +117,7 @@ func (r *repository) add(path string) {
 	}
 	data, err := bounded.ReadFile(path, manifest.MaxSize)
 	relative, _ := filepath.Rel(r.root, path) // it starts with the root
-	mentioned := r.mentionsChart(data) || r.mentionsChart([]byte(relative))
+	mentioned := r.mentionsChart(data) || r.mentionsChart([]byte(relative)) || serverValue.Match(data)
 	if err != nil || !mentioned && !mayAffectVault(data) {
 		return
 	}
@@ -113,12 +134,13 @@ func (r *repository) add(path string) {
 	case !mentioned:
 		return
 	}
+	r.broken = r.broken || bytes.Contains(data, []byte("\nkind:"))
 	values, err := manifest.ParseValues(path, data)
 	if err != nil {
 		return
 	}
 	wrapped := slices.ContainsFunc(r.charts, func(name string) bool { return rootOf(values).at(name, "server").value != nil })
-	if wrapped || rootOf(values).at("server").value != nil && r.mentionsChart([]byte(relative)) {
+	if wrapped || rootOf(values).at("server").value != nil && (r.mentionsChart([]byte(relative)) || serverValue.Match(data)) {
 		r.values = append(r.values, path)
 	}
 }

@@ -2,6 +2,7 @@ package helmchart
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -27,10 +28,14 @@ func (in *inputs) layerAt(path []string) layer {
 	return layer{file: in.start.file, line: func(int, []string) int { return in.start.line }}
 }
 
+// decisiveValue matches the values that select Vault's mode, replicas, storage or configuration, even if misplaced.
+var decisiveValue = regexp.MustCompile(`(?i)^(vault|openbao)$|(^|\.)(server|ha|raft|replicas|standalone|dataStorage|config)(\.enabled)?$`)
+
 // warn adds a warning about a value, and returns it.
 func (in *inputs) warn(path []string, problem string) manifest.Warning {
 	l := in.layerAt(path)
 	in.warnAt(l.file, l.line(0, path), dotted(path)+" "+problem)
+	in.set.Warnings[len(in.set.Warnings)-1].Decisive = decisiveValue.MatchString(dotted(path))
 	return in.set.Warnings[len(in.set.Warnings)-1]
 }
 

@@ -175,11 +175,11 @@ func attach(findings []Finding, consequence Finding) {
 	}
 }
 
-// compareFindings puts first what was not seen, because it qualifies all other results.
+// compareFindings puts first what was not seen or not used, because it qualifies all other results.
 func compareFindings(x, y Finding) int {
 	group := func(f Finding) int {
 		open := f.Severity != Accepted
-		return slices.Index([]bool{f.unseen(), open && f.disclosure(), open && !f.general(), open, true}, true)
+		return slices.Index([]bool{f.unseen() || f.decisive, open && f.disclosure(), open && !f.general(), open, true}, true)
 	}
 	severities := []Severity{Error, Warning, Accepted}
 	return cmp.Or(

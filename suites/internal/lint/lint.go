@@ -17,6 +17,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/bounded"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/english"
 	"github.com/vaultproof/vaultproof/pkg/manifest"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -170,6 +171,10 @@ func evaluate(ctx context.Context, set *manifest.Set, file target.File) (*builde
 	}}
 	b.Notes = slices.Concat(b.Notes, s.store.owner.note(set.Objects), s.store.placeholders.withdrawSubstituted(results),
 		withdrawDefinedElsewhere(ctx, set, file, s, results))
+	unread := english.ListFirst(set.UnreadUnsealers, 5) + " may deploy an unsealer"
+	if withdraw(results, unread, func(_, cause, _ string) bool { return cause == "manual-unseal" && set.UnreadUnsealers != nil }) != nil {
+		b.Notes = append(b.Notes, plain("Not checked: OPS-19: "+unread))
+	}
 	b.addUnseen(s.start)
 	for _, result := range results {
 		if traits.Replicas == 1 {

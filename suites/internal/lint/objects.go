@@ -52,6 +52,7 @@ func newStore(set *manifest.Set, vault manifest.Vault, namespace string) (*store
 	s.placeholders = newPlaceholders(set, s.owner)
 	for _, w := range set.Warnings {
 		s.warnAt(Location{File: w.File, Line: w.Line, Object: "Helm values"}, w.Message)
+		s.warnings[len(s.warnings)-1].decisive = w.Decisive
 	}
 	own := manifest.Set{Values: set.Values, Objects: slices.DeleteFunc(slices.Clone(set.Objects), s.owner.disowns)}
 	for _, d := range own.Duplicates(namespace) {

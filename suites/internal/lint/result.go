@@ -119,6 +119,7 @@ type Finding struct {
 
 	source   report.Finding
 	optional bool // its check is a SHOULD
+	decisive bool // see manifest.Warning
 }
 
 // Check is the result of one check.
