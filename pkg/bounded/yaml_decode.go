@@ -71,6 +71,8 @@ func (d *decoder) value(n *yaml.Node, to reflect.Value, field string) error {
 		return d.mapping(n, to, field)
 	case kind == reflect.Slice && n.Kind == yaml.SequenceNode:
 		return d.list(n, to, field)
+	case to.Type() == reflect.TypeFor[[]string]() && field != "" && n.Value != "" && !strings.ContainsAny(n.Value, " ,;\n"):
+		return d.list(&yaml.Node{Content: []*yaml.Node{n}}, to, field) // one word cannot be meant as several
 	case kind == reflect.String && n.Kind == yaml.ScalarNode:
 		return d.text(n, to, field)
 	case kind == reflect.Int && n.Kind == yaml.ScalarNode:

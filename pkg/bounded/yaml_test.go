@@ -93,7 +93,7 @@ func TestParseErrorsNameLineAndCause(t *testing.T) {
 		"port: 1e99":                          "line 1: port is out of range",
 		"zones: .nan":                         "line 1: zones must be an integer",
 		"plain: maybe":                        "line 1: plain must be true or false",
-		"versions: a":                         "line 1: versions must be a list: put the values in brackets",
+		"versions: a, b":                      "line 1: versions must be a list: put the values in brackets",
 		"hosts:\n  name: a\n":                 `line 2: hosts must be a list: start each entry with "- "`,
 		"owner: {{ team }}":                   "line 1: owner must be a string: remove the brackets",
 		"- owner: a":                          "line 1: the file must be a mapping (name: value), not a list; for example, namespace: vault",

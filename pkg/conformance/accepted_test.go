@@ -18,6 +18,9 @@ func TestAcceptedFindings(t *testing.T) {
 		"a second document": {"[]\n---\n" + good, ""},
 		"none":              {"", ""},
 		"a quoted date":     {strings.Replace(good, "2027-03-31", `"2027-03-31"`, 1), ""},
+		"slashes":           {strings.Replace(good, "2027-03-31", "2027/03/31", 1), ""},
+		"dots and no zero":  {strings.Replace(good, "2027-03-31", "2027.3.31", 1), ""},
+		"the day first":     {strings.Replace(good, "2027-03-31", "03/04/2027", 1), `line 4: invalid until "03/04/2027"`},
 		"no list":           {"TLS-04: because", `line 1: the file must be a list: start each entry with "- "`},
 		"an unknown field":  {good + "  since: yesterday\n", `line 5: unknown field "since" in entry 1: valid fields are check, reason, owner, until`},
 		"no check":          {"- reason: x\n", "line 1: check is required"},
@@ -42,5 +45,21 @@ func TestAcceptedFindings(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), c.want) || !strings.Contains(err.Error(), file) || strings.Contains(err.Error(), "\n") {
 			t.Errorf("%s: %v, want one sentence with the file and %q", name, err, c.want)
 		}
+	}
+}
+
+func TestAcceptedObjectWithANoBreakSpace(t *testing.T) {
+	withCatalogue(t, checksNamed("TLS-04")...)
+	const entry = "- {check: TLS-04, cause: a, object: \"Service\u00a0vault\", reason: b, owner: c, until: 2027-03-31}\n"
+	file := filepath.Join(t.TempDir(), "accepted.yaml")
+	if err := os.WriteFile(file, []byte(entry+strings.Replace(entry, "\u00a0", " ", 1)), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	got, err := loadAccepted(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got[0].Object != "Service vault" {
+		t.Errorf("the object is %q", got[0].Object)
 	}
 }

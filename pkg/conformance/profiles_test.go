@@ -16,7 +16,7 @@ func TestCustomProfiles(t *testing.T) {
 		err  string
 	}{
 		"one":                   {`mine: [ACT-*, "!ACT-05"]`, []string{"ACT-01"}, ""},
-		"no list":               {"mine: ACT-01", nil, "line 1: mine must be a list"},
+		"no list":               {"mine: ACT-01, ACT-02", nil, "line 1: mine must be a list"},
 		"a built-in name":       {"smoke: [ACT-01]", nil, "smoke is a built-in profile"},
 		"an unknown check":      {"mine: [ACT-01, ACT-99]", nil, `line 1: "ACT-99" in profile mine: no check matches`},
 		"any case":              {`mine: [act-*, "!act-05"]`, []string{"ACT-01"}, ""},

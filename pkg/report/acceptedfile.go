@@ -36,7 +36,8 @@ func checkAccepted(s *bounded.Source, accepted []Acceptance, ids []string, hint 
 		if known >= 0 {
 			a.Check = ids[known]
 		}
-		switch _, badDate := time.Parse(time.DateOnly, a.Until); {
+		until, badDate := time.Parse("2006-1-2", strings.NewReplacer("/", "-", ".", "-").Replace(a.Until))
+		switch {
 		case a.Check == "":
 			return s.Errorf(entry+".check", "check is required: add the ID of the finding, such as check: %s", example(ids))
 		case known < 0:
@@ -57,6 +58,8 @@ func checkAccepted(s *bounded.Source, accepted []Acceptance, ids []string, hint 
 			return s.Errorf(entry+".until", "invalid until %q for %s: use a date in the form YYYY-MM-DD, such as 2027-03-31", a.Until, a.Check)
 		}
 		seen[a.Subject()] = s.Line(entry + ".check")
+		// No-break spaces are replaced last, because a file may repeat such an entry with regular ones.
+		a.Until, a.Object = until.Format(time.DateOnly), strings.Join(strings.Fields(bounded.Trim(a.Object)), " ")
 	}
 	return nil
 }

@@ -86,7 +86,7 @@ func TestBadTargetFilesAreOneClearSentence(t *testing.T) {
 		`line 2: unknown field "servises" in the file: valid fields are namespace, statefulSet, container`: "namespace: a\nservises:\n  active: b\n",
 		`line 3: unknown field "aktive" in services: valid fields are active,`:                             "services:\n  # which\n  aktive: b\n",
 		"line 1: namespace must be a string":                                                               "namespace: [a]\n",
-		"line 2: services.clients must be a list":                                                          "services:\n  clients: vault\n",
+		"line 2: services.clients must be a list":                                                          "services:\n  clients: vault, web\n",
 		"line 2: tls.plaintext must be true or false":                                                      "tls:\n  plaintext: perhaps\n",
 		"line 1: tls must be a mapping":                                                                    "tls: none please\n",
 		"line 1: the file must be a mapping":                                                               "- namespace: a\n",
