@@ -14,6 +14,7 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/connect"
 	"github.com/vaultproof/vaultproof/bootstrap/fence"
 	"github.com/vaultproof/vaultproof/bootstrap/handover"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/degraded"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/hosts"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/kube"
@@ -40,9 +41,10 @@ type parts struct {
 	fence   *fence.Fence // nil if labels are not managed
 	// registrar serves Vault's service registration. It is nil if Vault uses the API server directly.
 	registrar *registrar.Server
-	taker     *snapshot.Taker  // nil if no snapshots are taken
-	hosts     *hosts.Updater   // nil if peers are found only through DNS
-	tokens    *egress.Metadata // nil unless Vault gets its token for Cloud KMS from the sidecar
+	taker     *snapshot.Taker   // nil if no snapshots are taken
+	hosts     *hosts.Updater    // nil if peers are found only through DNS
+	tokens    *egress.Metadata  // nil unless Vault gets its token for Cloud KMS from the sidecar
+	watcher   *degraded.Watcher // nil if leadership is not moved
 	close     func()
 }
 
@@ -115,6 +117,9 @@ func (c *config) connect(ctx context.Context, board *status.Board, used func(), 
 	}
 	if err == nil {
 		err = c.autoUnseal(ctx, &p, files)
+	}
+	if err == nil {
+		err = c.watchLeader(&p, fresh, files, board)
 	}
 	if err != nil {
 		p.close()

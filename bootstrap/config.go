@@ -28,6 +28,7 @@ type config struct {
 	handoverDone, hostsFile   string
 	storageDir, kubeTokenFile string
 	fence, keepRoot           bool
+	moveLeader                bool
 	registrar, tokenListen    string
 	access                    registrar.Access
 	snapshots                 snapshots
@@ -58,6 +59,8 @@ func parse(args []string, env func(string) (string, bool)) (config, error) {
 	fs.StringVar(&c.kubeTokenFile, "kube-token-file", kube.DefaultTokenFile, "file with the Kubernetes API token, in the same directory as ca.crt and namespace; without it, the sidecar ignores hold annotations and does not correct labels")
 	fs.StringVar(&c.hostsFile, "hosts-file", "", "hosts file that both containers mount, in which the sidecar lists the addresses of restarted peers until DNS caches have expired; empty disables this")
 	fs.BoolVar(&c.fence, "fence", true, "correct the vault-active label of all Vault pods while this pod is active")
+	fs.BoolVar(&c.moveLeader, "move-leader", true, "move leadership away from this pod if its Vault does not commit "+
+		"writes in time or is unreachable; requires three --peers, --registrar-listen and the same --listen port in all pods")
 	fs.StringVar(&c.registrar, "registrar-listen", "", "loopback address on which to serve Vault's service registration in place of the API server; leave empty if Vault labels its own pod")
 	fs.StringVar(&c.access.Dir, "registrar-access", "/run/registrar", "directory that the Vault container mounts in place of a service account; the sidecar writes the files that Vault needs to trust the registrar there")
 	fs.StringVar(&c.access.Pair, "registrar-pair", "/tmp/registrar.pem", "file with the registrar's certificate and key, created when the sidecar first starts; must last as long as the pod and be hidden from other containers")

@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/http"
 	"sync"
 	"time"
 
 	"github.com/vaultproof/vaultproof/bootstrap/handover"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/degraded"
 	"github.com/vaultproof/vaultproof/bootstrap/machine"
 	"github.com/vaultproof/vaultproof/bootstrap/sidecar"
 	"github.com/vaultproof/vaultproof/bootstrap/status"
@@ -62,8 +64,14 @@ func (p *process) startBackground(ctx, serving context.Context, end context.Canc
 			}
 		})
 	}
+	handler := http.NewServeMux()
+	handler.Handle("/", p.board.Handler())
+	if p.watcher != nil {
+		handler.HandleFunc(degraded.Route, p.watcher.ServeReport)
+		wg.Go(func() { p.watcher.Run(ctx) })
+	}
 	vital(func() error {
-		return status.Serve(serving, p.c.listen, p.c.tlsCert, p.c.tlsKey, p.board.Handler(), p.log)
+		return status.Serve(serving, p.c.listen, p.c.tlsCert, p.c.tlsKey, handler, p.log)
 	})
 	if p.registrar != nil {
 		vital(func() error { return p.c.listenToVault(serving, p.registrar) })
@@ -94,6 +102,9 @@ func (p *process) decided(ctx context.Context, t machine.Turn) {
 	if p.taker != nil {
 		p.taker.Role(worthTaking(t.Facts))
 	}
+	if p.watcher != nil {
+		p.watcher.Threshold.Store(int64(t.Facts.Threshold))
+	}
 	p.show(t)
 }
 
@@ -104,7 +115,7 @@ func (p *process) done(t machine.Turn) (shed bool) {
 	if !p.secrets.due(t, time.Now()) {
 		return false
 	}
-	busy := p.board.Pending() || (p.taker != nil && p.taker.Busy())
+	busy := p.board.Pending() || (p.taker != nil && p.taker.Busy()) || (p.watcher != nil && p.watcher.Busy())
 	return !busy && !(handover.Files{Done: p.c.handoverDone}).StopBegun()
 }
 

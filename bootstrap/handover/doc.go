@@ -45,9 +45,10 @@
 // Without stopping, only the sidecar is restarting and leadership stays. Without begun, only Vault is restarting and
 // its hook does not wait.
 //
-// The sidecar writes four more files for the script in Vault's container:
+// The sidecar writes five more files for the script in Vault's container:
 //
 //	reload  a named pipe: send SIGHUP to Vault for each line
+//	disk    a named pipe: write that many blocks to the data volume, create "disk-written", and remove "disk-pending"
 //	active  Vault is active: stop it if the sidecar stays down, because the pod is then not in the Service
 //	former  Vault has stepped down: close its connections
 //	hung    Vault hangs without loading: kill it

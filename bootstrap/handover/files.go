@@ -79,6 +79,15 @@ func (f Files) setRole(active bool) (steppedDown bool, err error) {
 	return err == nil, err
 }
 
+// ActiveSince returns when Vault announced that it becomes active, or the zero time if it has stepped down since.
+func (f Files) ActiveSince() time.Time {
+	announced, err := os.Stat(f.active())
+	if err != nil {
+		return time.Time{}
+	}
+	return announced.ModTime()
+}
+
 // Loading reports whether Vault has announced that it becomes active, and Loaded has not been called since.
 func (f Files) Loading() bool {
 	_, err := os.Stat(f.loading())

@@ -21,6 +21,7 @@ const (
 	custodyErrors    = "custody_errors_total"
 	labelRepairs     = "label_repairs_total"
 	labelErrors      = "label_errors_total"
+	leaderMoves      = "leader_moves_total"
 	snapshotFailures = "snapshot_failures_total"
 )
 
@@ -34,6 +35,7 @@ var (
 	activeDesc   = describe("active", "1 if Vault reports that it is the active node.")
 	readyDesc    = describe("ready", "1 if Vault is unsealed and provisioning is not known to be incomplete.")
 	heldDesc     = describe("held", "1 if a hold annotation prevents the sidecar from unsealing Vault.")
+	degradedDesc = describe("degraded", "1 if Vault stays active although it commits late or is unreachable.")
 	unsealDesc   = describe("last_unseal_seconds", "Duration of the last unseal in seconds, measured from Vault's first sealed response.")
 	stateDesc    = describe("state", "1 for the sidecar's current state.", "state")
 	stateAtDesc  = describe("state_since_seconds", "Unix time at which the sidecar entered its current state.")
@@ -61,6 +63,8 @@ func newMetrics(b *Board) *metrics {
 	counter(labelErrors, "Number of failed label requests to the API server.", "kind")
 	counter(snapshotFailures, "Number of failed attempts to take a snapshot or to delete old snapshots afterward.")
 	m.add(snapshotFailures, "", 0) // export it before the first failure
+	counter(leaderMoves, "Number of times that this sidecar moved leadership away from its degraded Vault.")
+	m.add(leaderMoves, "", 0) // increase() would miss the first move
 	return m
 }
 
@@ -80,7 +84,7 @@ func (m *metrics) handler() http.Handler {
 // Describe implements prometheus.Collector.
 func (m *metrics) Describe(out chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{sealedDesc, upDesc, activeDesc, readyDesc, heldDesc, unsealDesc, stateDesc, stateAtDesc, pendingDesc, pendingAge,
-		tokenTTLDesc, snapAtDesc, snapLateDesc, snapSizeDesc, futureDesc, drillBadDesc, drillDueDesc, drillLenDesc} {
+		tokenTTLDesc, snapAtDesc, snapLateDesc, snapSizeDesc, futureDesc, drillBadDesc, drillDueDesc, drillLenDesc, degradedDesc} {
 		out <- d
 	}
 }
@@ -96,6 +100,7 @@ func (m *metrics) Collect(out chan<- prometheus.Metric) {
 	gauge(activeDesc, flag(s.Role == "active"))
 	gauge(readyDesc, flag(s.Ready))
 	gauge(heldDesc, flag(s.Hold != ""))
+	gauge(degradedDesc, flag(s.Leadership.Degraded != ""))
 	if s.LastUnsealSeconds > 0 {
 		gauge(unsealDesc, s.LastUnsealSeconds)
 	}

@@ -55,6 +55,8 @@ type Status struct {
 	Labels *Labels `json:"labels,omitempty"`
 	// Snapshot is nil until it is known when one is due.
 	Snapshot *Snapshot `json:"snapshot,omitempty"`
+	// Leadership is omitted until this pod has been active.
+	Leadership Leadership `json:"leadership,omitzero"`
 	// TokenTTLSeconds is the current TTL of each token by name; negative after expiry.
 	TokenTTLSeconds map[string]float64 `json:"tokenTTLSeconds,omitempty"`
 }
@@ -119,6 +121,7 @@ type Board struct {
 	past     Past // from the previous process; cleared by the first Set
 	labels   *Labels
 	snapshot *Snapshot
+	leader   Leadership
 	expiries map[string]time.Time // of tokens, by name
 	metrics  *metrics
 	counts   map[string]map[string]int // totals across re-execs, by counter and label
@@ -203,6 +206,7 @@ func (b *Board) get() Status {
 	defer b.mu.Unlock()
 	s := b.status
 	s.Labels, s.TokenTTLSeconds = b.labels.copy(), nil
+	s.Leadership = b.leader
 	s.Snapshot = b.snapshot.forRole(s.Role)
 	if len(b.expiries) > 0 {
 		s.TokenTTLSeconds = map[string]float64{}

@@ -73,6 +73,7 @@ type Leader struct {
 	Self    bool
 	Address string // of the active Vault's API; empty while there is none
 	Applied uint64 // index up to which raft's log is applied; 0 without raft
+	Stored  uint64 // last index in this pod's Raft log, which Vault reports as the committed index
 }
 
 // Leader queries the pod for the current leader. It fails on a sealed Vault.
@@ -83,7 +84,7 @@ func (c *Client) Leader(ctx context.Context) (Leader, error) {
 	if err != nil {
 		return Leader{}, fmt.Errorf("reading Vault's leader status: %w", err)
 	}
-	return Leader{Self: l.IsSelf, Address: l.LeaderAddress, Applied: l.RaftAppliedIndex}, nil
+	return Leader{Self: l.IsSelf, Address: l.LeaderAddress, Applied: l.RaftAppliedIndex, Stored: l.RaftCommittedIndex}, nil
 }
 
 // Active reports whether the pod's Vault is the leader.
@@ -115,30 +116,38 @@ func (c *Client) StepDown(ctx context.Context, token []byte) error {
 
 // LongestRequest returns for how long the oldest request that Vault is serving has been running, or 0 if there is none.
 func (c *Client) LongestRequest(ctx context.Context, token []byte) (time.Duration, error) {
-	const path = "sys/in-flight-req"
-	client, err := c.As(token)
-	if err != nil {
-		return 0, err
-	}
 	sent := time.Now()
-	response, err := client.Logical().ReadRawWithContext(ctx, path)
-	if response != nil {
-		defer response.Body.Close()
-	}
 	var running map[string]struct {
 		Start time.Time `json:"start_time"`
 	}
-	if err == nil {
-		err = response.DecodeJSON(&running)
-	}
+	err := c.ReadJSON(ctx, token, "sys/in-flight-req", nil, &running)
 	if err != nil {
-		return 0, fmt.Errorf("reading %s: %w", path, err)
+		return 0, err
 	}
 	var longest time.Duration
 	for _, request := range running {
 		longest = max(longest, sent.Sub(request.Start)) // negative for this request
 	}
 	return longest, nil
+}
+
+// ReadJSON decodes the response to a GET request for a path under /v1.
+func (c *Client) ReadJSON(ctx context.Context, token []byte, path string, query map[string][]string, into any) error {
+	client, err := c.As(token)
+	if err != nil {
+		return err
+	}
+	response, err := client.Logical().ReadRawWithDataWithContext(ctx, path, query)
+	if response != nil {
+		defer response.Body.Close()
+	}
+	if err == nil {
+		err = response.DecodeJSON(into)
+	}
+	if err != nil {
+		return fmt.Errorf("reading %s: %w", path, err)
+	}
+	return nil
 }
 
 // Init initializes Vault. It ignores cancellation, because the response is the only copy of the keys.

@@ -137,6 +137,22 @@ cases:
     alert: VaultLabelsPending
     series: {'vaultproof_labels_pending_seconds{namespace="vault",pod="vault-0"}': 0x3 15 30 45 0x12}
 
+  - name: a degraded pod stays active
+    alert: VaultDegraded
+    series: {'vaultproof_degraded{namespace="vault",pod="vault-0"}': 0x3 1x8}
+    fires: 2m
+  - name: a move is delayed briefly
+    alert: VaultDegraded
+    series: {'vaultproof_degraded{namespace="vault",pod="vault-0"}': 0x3 1 1 0x8}
+
+  - name: the sidecar moves leadership
+    alert: VaultLeaderMoved
+    series: {'vaultproof_leader_moves_total{namespace="vault",pod="vault-0"}': 0x3 1x8}
+    fires: 1m
+  - name: an earlier move is forgotten in a restart
+    alert: VaultLeaderMoved
+    series: {'vaultproof_leader_moves_total{namespace="vault",pod="vault-0"}': 1x3 0x8}
+
   - name: the API server does not respond
     alert: VaultLabelAPIUnavailable
     series: {'vaultproof_label_errors_total{namespace="vault",pod="vault-0",kind="unavailable"}': 1x3 8+7x12}

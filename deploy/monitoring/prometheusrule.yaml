@@ -133,6 +133,25 @@ spec:
       expr: sum by (namespace) (increase(vaultproof_label_repairs_total[10m])) > 10
       labels:
         severity: ticket
+    - alert: VaultDegraded
+      annotations:
+        action: Check /status on port 8210 for what prevents the move, and the pod's
+          disk and network.
+        summary: The active Vault in pod {{ $labels.namespace }}/{{ $labels.pod }}
+          commits late or is unreachable, and its sidecar cannot move leadership.
+      expr: vaultproof_degraded == 1
+      for: 1m
+      labels:
+        severity: page
+    - alert: VaultLeaderMoved
+      annotations:
+        action: Check /status on port 8210 for the cause, and repair the pod's disk
+          or network.
+        summary: The sidecar moved leadership away from the degraded pod {{ $labels.namespace
+          }}/{{ $labels.pod }}.
+      expr: increase(vaultproof_leader_moves_total[10m]) > 0
+      labels:
+        severity: ticket
     - alert: VaultAuditDeviceFailing
       annotations:
         action: Check Vault's log for the device name. If all devices fail, Vault

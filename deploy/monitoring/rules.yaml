@@ -129,6 +129,23 @@ groups:
           summary: "The vault-active labels in {{ $labels.namespace }} were corrected {{ printf \"%.0f\" $value }} times in ten minutes."
           action: "Check whether another controller sets these labels, or whether Vault's leader keeps changing."
 
+      # The sidecar would have moved leadership within seconds, so something prevents that.
+      - alert: VaultDegraded
+        expr: vaultproof_degraded == 1
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "The active Vault in pod {{ $labels.namespace }}/{{ $labels.pod }} commits late or is unreachable, and its sidecar cannot move leadership."
+          action: "Check /status on port 8210 for what prevents the move, and the pod's disk and network."
+
+      # Clients are served again, but the pod may be a poor voter until its disk or network is repaired.
+      - alert: VaultLeaderMoved
+        expr: increase(vaultproof_leader_moves_total[10m]) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "The sidecar moved leadership away from the degraded pod {{ $labels.namespace }}/{{ $labels.pod }}."
+          action: "Check /status on port 8210 for the cause, and repair the pod's disk or network."
+
       # One of several audit devices is failing: Vault still serves requests (vault#11949), but that
       # log has a gap. increase() misses a counter's first increment, so the rule also fires if the
       # counter appears on a pod that was active and scraped five minutes ago.

@@ -432,8 +432,8 @@ func TestNetworkPolicies(t *testing.T) {
 		if strings.Contains(string(text), "192.0.2.") || strings.Contains(string(text), "0.0.0.0/0") {
 			t.Errorf("%s still has a placeholder, or opens everything", kube.String(object))
 		}
-		if strings.Contains(string(text), "8210") != (object.GetName() == "vault-metrics") {
-			t.Errorf("%s: only vault-metrics should open the sidecar's port to scrapers", kube.String(object))
+		if strings.Contains(string(text), "8210") != (object.GetName() == "vault-metrics" || object.GetName() == "vault-peers") {
+			t.Errorf("%s: only scrapers and peers should reach the sidecar's port", kube.String(object))
 		}
 	}
 	f := testFacts(t)

@@ -23,7 +23,7 @@ var ops03 = conformance.Check{
 	Title:     "the last hour has no unexpected read of an unseal key",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	NotIn:     conformance.ProfileAny,
-	Assertion: "the key store logs every read of an unseal key, and each read matches the unsealing of a Vault pod, a restore drill or the test runner",
+	Assertion: "the key store logs every read of an unseal key, and each read matches the unsealing or the failover of a Vault pod, a restore drill or the test runner",
 	Source:    "Secret Manager audit logging (AccessSecretVersion is DATA_READ); Vault does not audit sys/unseal",
 	Observe: "correlates the last hour of the key store's access log with the periods in the sidecar logs from when Vault was found sealed until \"vault unsealed\"; the runner reads a key itself as a positive control. " +
 		"With a Cloud KMS seal, only initialization explains a read of a recovery key. " +

@@ -111,6 +111,17 @@ func TestSealedVaultExplainsReads(t *testing.T) {
 	}
 }
 
+func TestATestOfTheKeysExplainsOnlyItsOwnReads(t *testing.T) {
+	c := readTimes(t, "vault-0", `2026-01-02T12:00:00Z {"msg":"tested the unseal keys"}`)
+	j := &keyAccessLogs{pods: []sealedPeriods{c}}
+	if !j.unsealing(noon.Add(-3 * time.Second)) {
+		t.Error("the reads of the test are not explained")
+	}
+	if j.unsealing(noon.Add(time.Minute)) {
+		t.Error("a later read is explained")
+	}
+}
+
 func TestOnlyInitializationExplainsAReadOfARecoveryKey(t *testing.T) {
 	start := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	periods := sealedPeriods{pod: "vault-0", keyless: true}

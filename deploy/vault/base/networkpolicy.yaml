@@ -28,7 +28,7 @@ spec:
         - protocol: TCP
           port: 8200
 ---
-# Only scrapers can reach the sidecar's metrics. Probes need no rule, because the kubelet can always
+# Only scrapers and peers can reach the sidecar. Probes need no rule, because the kubelet can always
 # reach the pods on its node. To allow Prometheus, label its pods, in any namespace:
 #   spec.podMetadata.labels: {vaultproof.dev/scraper: "true"}   in the Prometheus object
 # or label a namespace, to allow all of its pods:
@@ -58,7 +58,8 @@ spec:
         - protocol: TCP
           port: 8210
 ---
-# Peers: 8200 to join, 8201 for raft and request forwarding.
+# Peers: 8200 to join, 8201 for raft and request forwarding, and 8210 for the sidecars to find out
+# whether the active pod is degraded.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -80,6 +81,8 @@ spec:
           port: 8200
         - protocol: TCP
           port: 8201
+        - protocol: TCP
+          port: 8210
   egress:
     - to:
         - podSelector:
@@ -91,6 +94,8 @@ spec:
           port: 8200
         - protocol: TCP
           port: 8201
+        - protocol: TCP
+          port: 8210
 ---
 # DNS, to resolve the peers and the key store.
 apiVersion: networking.k8s.io/v1

@@ -257,8 +257,24 @@ spec:
               done &
               # The sidecar requests a reload after an unseal, which lets Raft elect a leader at once.
               # With auto-unseal, it also stops a sealed Vault, which unseals itself only when it starts.
+              # It ends a degraded Vault in the same way.
               if [ -p /run/handover/reload ]; then
                 while read -r signal && kill -"${signal:-HUP}" $vault; do :; done <> /run/handover/reload &
+              fi
+              # The sidecar times these writes, which are subject to the same I/O limits as Vault's.
+              # Direct I/O does not wait for the file system's journal, which other processes share.
+              # An upload of a snapshot can saturate a healthy disk, so nothing is tested meanwhile.
+              # The result is an empty file, which a file size limit does not prevent.
+              if [ -p /run/handover/disk ]; then
+                rm -f /run/handover/disk-pending
+                write() { dd if=/dev/zero of=tmp/disk-test bs=4096 count="$blocks" "$@" 2>/dev/null; }
+                while read -r blocks; do
+                  set -- tmp/snapshot*
+                  if [ ! -e "$1" ] || [ -z "$(find "$@" -mmin -10)" ]; then
+                    { write conv=notrunc oflag=direct || write conv=notrunc,fsync; } && true > /run/handover/disk-written
+                  fi
+                  rm -f /run/handover/disk-pending
+                done <> /run/handover/disk &
               fi
               # The loop and the preStop hook change this copy.
               cp /vault/config/vault.hcl /tmp/vault.hcl || exit 1

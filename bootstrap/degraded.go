@@ -1,0 +1,60 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"net"
+	"time"
+
+	"github.com/vaultproof/vaultproof/bootstrap/handover"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/degraded"
+	"github.com/vaultproof/vaultproof/bootstrap/machine"
+	"github.com/vaultproof/vaultproof/bootstrap/seal"
+	"github.com/vaultproof/vaultproof/bootstrap/sidecar"
+	"github.com/vaultproof/vaultproof/bootstrap/status"
+	"github.com/vaultproof/vaultproof/bootstrap/vault"
+)
+
+// watchLeader adds the watcher for --move-leader. Only the registrar learns when Vault is loading.
+func (c *config) watchLeader(p *parts, fresh *vault.Client, files handover.Files, board *status.Board) error {
+	o := p.sidecar
+	if !c.moveLeader || p.registrar == nil || len(o.Peers) != degraded.Peers {
+		return nil
+	}
+	_, port, _ := net.SplitHostPort(c.listen) // the status server reports an invalid address
+	w := &degraded.Watcher{Pod: c.pod, Vault: fresh, Peers: o.Peers, Files: files, Ring: o.Ring,
+		Board: board, Log: o.Log.With("pod", c.pod)}
+	for _, peer := range o.Peers {
+		client, err := peer.Sidecar(port)
+		if err != nil {
+			return err
+		}
+		w.Sidecars = append(w.Sidecars, client)
+	}
+	// Vault's script waits for the registrar's certificate, so it finds the pipe. Without one, no Vault is stopped.
+	_ = files.PrepareDisk()
+	w.Threshold.Store(int64(o.Threshold))
+	w.CanUnseal = func(ctx context.Context) error { return canUnseal(ctx, o, int(w.Threshold.Load())) }
+	w.TakesSnapshot = func() bool { return p.taker != nil && p.taker.Busy() }
+	p.watcher = w
+	return nil
+}
+
+// canUnseal also fails without the API server, because the Service would not follow a new leader.
+func canUnseal(ctx context.Context, o sidecar.Options, threshold int) error {
+	annotations, err := o.Self.Annotations(ctx)
+	if err != nil {
+		return err
+	}
+	_, held := annotations[machine.HoldAnnotation]
+	if held {
+		return errors.New("it has the annotation " + machine.HoldAnnotation)
+	}
+	if o.AutoUnseal != nil {
+		return o.AutoUnseal.Key.Check(ctx)
+	}
+	defer o.Log.Info("tested the unseal keys") // explains the reads to OPS-03
+	opener := &seal.Opener{Shares: o.Ring, N: o.Shares}
+	defer opener.Wipe()
+	return opener.Fetch(ctx, threshold, time.Now())
+}

@@ -1,0 +1,162 @@
+package degraded
+
+import (
+	"math"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/vaultproof/vaultproof/bootstrap/status"
+	"github.com/vaultproof/vaultproof/bootstrap/vault"
+)
+
+const ownAddress = "https://vault-0:8200"
+
+func fitPeer(pod string) report {
+	return report{
+		Pod: pod, Connected: true, Available: true, FastDisk: true, Leader: ownAddress, Stored: 5000, MovedAgo: math.MaxInt64,
+	}
+}
+
+// edit changes an examination of a healthy leader. i counts from the oldest.
+type edit func(i int, e *examination)
+
+func slowDisk(_ int, e *examination)   { e.slowDisk, e.late = true, true }
+func onlyLate(_ int, e *examination)   { e.late = true }
+func lossy(_ int, e *examination)      { e.peers[0].Lost, e.peers[1].Lost = 1, 3 }
+func silentPeer(_ int, e *examination) { e.peers = e.peers[:1] }
+
+func peer(change func(*report)) edit { return func(_ int, e *examination) { change(&e.peers[1]) } }
+
+func only(n int, change edit) edit {
+	return func(i int, e *examination) {
+		if i == n {
+			change(i, e)
+		}
+	}
+}
+
+// series returns the facts of a pod that has been active for an hour, and served well until 5 s ago.
+func series(n int, edits ...edit) facts {
+	now := time.Date(2026, 5, 1, 12, 0, 0, 0, time.UTC)
+	f := facts{now: now, activeSince: now.Add(-time.Hour), Leadership: status.Leadership{ServedAt: now.Add(-5 * time.Second)}}
+	for i := range n {
+		e := examination{
+			conclusive: true, leader: vault.Leader{Self: true, Address: ownAddress, Applied: 5000},
+			peers: []report{fitPeer("vault-1"), fitPeer("vault-2")},
+		}
+		for _, change := range edits {
+			change(i, &e)
+		}
+		f.examinations = append(f.examinations, e)
+	}
+	return f
+}
+
+func (f facts) moved(ago time.Duration) facts   { f.MovedAt = f.now.Add(-ago); return f }
+func (f facts) served(ago time.Duration) facts  { f.ServedAt = f.now.Add(-ago); return f }
+func (f facts) elected(ago time.Duration) facts { f.activeSince = f.now.Add(-ago); return f }
+
+func TestDecide(t *testing.T) {
+	healthy := decision{action: stay}
+	stopped, steppedDown := decision{action: stop, cause: slowCommits}, decision{action: stepDown, cause: unreachable}
+	kept := func(cause symptom, obstacle string) decision { return decision{stay, cause, obstacle} }
+	peerMoved := func(ago time.Duration) edit { return peer(func(r *report) { r.MovedAgo = ago }) }
+	inconclusive := func(_ int, e *examination) { e.conclusive = false }
+	slowPeer := peer(func(r *report) { r.FastDisk = false })
+	sealedPeer := peer(func(r *report) { r.Available = false })
+	cutOffPeer := peer(func(r *report) { r.Connected = false })
+	const second, minute, hour = time.Second, time.Minute, time.Hour
+
+	for name, c := range map[string]struct {
+		facts facts
+		want  decision
+	}{
+		"no examination": {series(0), healthy},
+		"healthy":        {series(8), healthy},
+
+		"slow disk":                    {series(3, slowDisk), stopped},
+		"slow disk, twice":             {series(2, slowDisk), healthy},
+		"slow disk, one timely commit": {series(4, slowDisk, only(2, func(_ int, e *examination) { e.late = false })), healthy},
+		"slow disk, but a 403 or 429":  {series(8, func(_ int, e *examination) { e.slowDisk = true }), healthy},
+		"slow disk while Vault loads":  {series(3, slowDisk, only(0, inconclusive)), healthy},
+		"stalled on a fast disk":       {series(8, onlyLate), stopped},
+		"briefly stalled":              {series(7, onlyLate), healthy},
+		"overloaded by clients":        {series(20, onlyLate, func(i int, e *examination) { e.leader.Applied += uint64(i) }), healthy},
+
+		"unreachable":                {series(3, lossy), steppedDown},
+		"unreachable, twice":         {series(2, lossy), healthy},
+		"unreachable from one peer":  {series(3, peer(func(r *report) { r.Lost = burst })), healthy},
+		"unreachable and overloaded": {series(3, lossy, inconclusive), healthy},
+		"no peer responds":           {series(3, func(_ int, e *examination) { e.peers = nil }), healthy},
+		"unreachable and slow":       {series(3, lossy, slowDisk), stopped},
+
+		"a silent peer":               {series(3, slowDisk, silentPeer), kept(slowCommits, "sidecar of a peer is unreachable")},
+		"a sealed peer":               {series(3, slowDisk, sealedPeer), kept(slowCommits, "vault-2 is sealed")},
+		"a peer with a slow disk":     {series(3, slowDisk, slowPeer), kept(slowCommits, "vault-2 is not fast")},
+		"a peer that was just slow":   {series(3, slowDisk, only(1, slowPeer)), kept(slowCommits, "vault-2 is not fast")},
+		"a peer that has recovered":   {series(3, slowDisk, only(0, slowPeer)), stopped},
+		"a peer that trails a little": {series(3, slowDisk, peer(func(r *report) { r.Stored -= maxLag })), stopped},
+		"a peer that is behind":       {series(3, slowDisk, peer(func(r *report) { r.Stored -= maxLag + 1 })), kept(slowCommits, "behind")},
+		"partitioned peers":           {series(3, slowDisk, cutOffPeer), kept(slowCommits, "loses connections")},
+		"every network is bad":        {series(3, lossy, cutOffPeer), kept(unreachable, "loses connections")},
+		"unreachable, a silent peer":  {series(3, lossy, silentPeer), kept(unreachable, "sidecar of a peer")},
+		"already replaced": {
+			series(3, slowDisk, peer(func(r *report) { r.Leader = "https://vault-1:8200" })), kept(slowCommits, "another leader"),
+		},
+
+		"right after its own move":      {series(3, lossy).served(minute).moved(14 * second), kept(unreachable, "just given up")},
+		"elected again, one peer":       {series(3, lossy, silentPeer).served(minute).moved(20 * second), steppedDown},
+		"elected again, slow, one peer": {series(3, slowDisk, silentPeer).served(minute).moved(20 * second), kept(slowCommits, "a peer")},
+		"served since its move":         {series(3, lossy, silentPeer).moved(minute), kept(unreachable, "a peer")},
+		"a peer's move did not help":    {series(3, lossy, peerMoved(4*minute)).served(hour), kept(unreachable, "did not help")},
+		"a peer's move helped":          {series(3, slowDisk, peerMoved(20*second)), stopped},
+		"a peer's move is long ago":     {series(3, slowDisk, peerMoved(5*minute)).served(hour), stopped},
+		"all pods have moved": {
+			series(3, slowDisk, peerMoved(minute)).served(hour).moved(2 * minute), kept(slowCommits, "did not help"),
+		},
+
+		"slow since its takeover":        {series(3, slowDisk).served(hour).elected(59 * second), kept(slowCommits, "restoring leases")},
+		"slow for a minute":              {series(3, slowDisk).served(hour).elected(minute), stopped},
+		"served well after its takeover": {series(3, slowDisk).elected(10 * second), stopped},
+		"unreachable since its takeover": {series(3, lossy).served(hour).elected(3 * second), steppedDown},
+		"elected again while still slow": {series(3, slowDisk).served(hour).moved(minute).elected(3 * second), stopped},
+	} {
+		t.Run(name, func(t *testing.T) {
+			got := decide(c.facts)
+			if got.action != c.want.action {
+				t.Errorf("action %q, want %q (obstacle: %q)", got.action, c.want.action, got.obstacle)
+			}
+			if got.cause != c.want.cause {
+				t.Errorf("cause %q, want %q", got.cause, c.want.cause)
+			}
+			if !strings.Contains(got.obstacle, c.want.obstacle) {
+				t.Errorf("obstacle %q, want it to contain %q", got.obstacle, c.want.obstacle)
+			}
+		})
+	}
+}
+
+// No history may excuse a stop with fewer than two fit peers.
+func TestAStopAlwaysNeedsBothPeers(t *testing.T) {
+	defects := []edit{
+		silentPeer,
+		peer(func(r *report) { r.Available = false }),
+		peer(func(r *report) { r.FastDisk = false }),
+		peer(func(r *report) { r.Connected = false }),
+		peer(func(r *report) { r.Stored = 0 }),
+	}
+	ages := []time.Duration{time.Second, 30 * time.Second, time.Hour}
+	for i, defect := range defects {
+		for _, symptoms := range [][]edit{{slowDisk}, {onlyLate}, {lossy}, {slowDisk, lossy}} {
+			for _, moved := range ages {
+				for _, served := range ages {
+					got := decide(series(8, append(symptoms, defect)...).moved(moved).served(served))
+					if got.action == stop {
+						t.Errorf("defect %d, moved %s ago, served %s ago: Vault is stopped", i, moved, served)
+					}
+				}
+			}
+		}
+	}
+}

@@ -1,0 +1,124 @@
+package degraded
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/vaultproof/vaultproof/bootstrap/vault"
+)
+
+const (
+	// slow is when a commit is late, a disk is slow, or a connection is lost. A client's write takes two commits or
+	// more, and TCP repeats a lost SYN only after a second.
+	slow = 500 * time.Millisecond
+	// fast is well below slow, so that pods whose disks are about equally slow do not swap roles. It also separates a
+	// Vault that waits for its disk from one that lacks the CPU time to report its role.
+	fast = 200 * time.Millisecond
+	// blocks and burst are the sizes of the thorough tests. One block could slip through a limit on writes per second.
+	blocks, burst = 4, 12
+	// maxLag is the number of Raft entries by which a healthy voter may trail, as in autopilot's max_trailing_logs.
+	maxLag = 1000
+)
+
+// examination is what one round of tests found.
+type examination struct {
+	began  time.Time
+	leader vault.Leader // the local Vault's response before the tests
+	// conclusive means that Vault promptly reported that it is active, and had no good reason to be slow.
+	conclusive     bool
+	slowDisk, late bool
+	peers          []report // only of those that responded
+}
+
+// examine runs the tests concurrently.
+func (w *Watcher) examine(ctx context.Context, thorough, commit bool) (e examination) {
+	w.testing.Lock()
+	defer w.testing.Unlock()
+	e.began = time.Now()
+	e.leader, _ = w.queryLeader(ctx, fast) // a Vault that does not respond does not count as active
+	var tests sync.WaitGroup
+	tests.Go(func() { e.peers = w.fetchReports(ctx, thorough) })
+	if commit && !w.TakesSnapshot() {
+		tests.Go(func() { e.late = w.commitsLate(ctx) })
+	}
+	count, timeout := 1, fast
+	if thorough {
+		count, timeout = blocks, slow
+	}
+	err := w.Files.WriteDisk(ctx, count, timeout)
+	tests.Wait()
+	e.slowDisk = errors.Is(err, context.DeadlineExceeded)
+	e.conclusive = e.leader.Self && (err == nil || e.slowDisk) && !w.Files.Loading() && !w.Files.StopBegun()
+	return e
+}
+
+// commitsLate returns false if the key store fails. A stopped Vault might then stay sealed anyway.
+func (w *Watcher) commitsLate(ctx context.Context) (late bool) {
+	err := w.withToken(ctx, w.Ring.Handover(), func(ctx context.Context, token []byte) error {
+		late = errors.Is(w.Vault.RenewSelf(ctx, token), context.DeadlineExceeded)
+		return nil
+	})
+	if err != nil {
+		w.reportDegraded(decision{stay, "Vault may be slow to commit writes", "the test needs a token: " + err.Error()})
+	}
+	return late
+}
+
+// withToken reads a token from the key store, and makes a request that must not be slow.
+func (w *Watcher) withToken(ctx context.Context, secret string, request func(context.Context, []byte) error) error {
+	token, err := w.Ring.Get(ctx, secret)
+	if err != nil {
+		return err
+	}
+	defer clear(token)
+	ctx, cancel := context.WithTimeout(ctx, slow)
+	defer cancel()
+	return request(ctx, token)
+}
+
+func (w *Watcher) queryLeader(ctx context.Context, timeout time.Duration) (vault.Leader, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	return w.Vault.Leader(ctx)
+}
+
+func (e examination) suspicious() bool {
+	return e.slowDisk || e.late || slices.ContainsFunc(e.peers, func(r report) bool { return r.Lost > 0 })
+}
+
+// lostByAll reports whether each peer that responded lost at least n connections.
+func (e examination) lostByAll(n int) bool {
+	return len(e.peers) > 0 && !slices.ContainsFunc(e.peers, func(r report) bool { return r.Lost < n })
+}
+
+// hasSuccessor reports whether a peer names a leader other than this pod.
+func (e examination) hasSuccessor() bool {
+	return slices.ContainsFunc(e.peers, func(r report) bool { return r.Leader != "" && r.Leader != e.leader.Address })
+}
+
+// unfit returns a reason unless the needed number of peers could serve without this pod.
+func (e examination) unfit(needed int) string {
+	why := "the sidecar of a peer is unreachable, is of an earlier release, or has MOVE_LEADER=false"
+	fit := 0
+	for _, peer := range e.peers {
+		switch {
+		case !peer.Available:
+			why = "Vault in " + peer.Pod + " is sealed, stopping or unresponsive"
+		case !peer.FastDisk:
+			why = "the data volume of " + peer.Pod + " is not fast"
+		case peer.Stored+maxLag < e.leader.Applied:
+			why = "the Raft log of " + peer.Pod + " is behind"
+		case needed == Peers && !peer.Connected:
+			why = peer.Pod + " loses connections to the other peer"
+		default:
+			fit++
+		}
+	}
+	if fit < needed {
+		return why
+	}
+	return ""
+}

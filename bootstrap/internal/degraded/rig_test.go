@@ -1,0 +1,116 @@
+package degraded
+
+import (
+	"context"
+	"encoding/json"
+	"encoding/pem"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	. "github.com/onsi/gomega"
+
+	"github.com/vaultproof/vaultproof/bootstrap/handover"
+	"github.com/vaultproof/vaultproof/bootstrap/keys"
+	"github.com/vaultproof/vaultproof/bootstrap/status"
+	"github.com/vaultproof/vaultproof/bootstrap/vault"
+	"github.com/vaultproof/vaultproof/pkg/custody"
+)
+
+// serve starts a TLS server, and returns a client for it.
+func serve(t *testing.T, handler http.HandlerFunc) (*vault.Client, *httptest.Server) {
+	t.Helper()
+	server := httptest.NewTLSServer(handler)
+	t.Cleanup(server.Close)
+	ca := filepath.Join(t.TempDir(), "ca.crt")
+	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
+	NewWithT(t).Expect(os.WriteFile(ca, certificate, 0o600)).To(Succeed())
+	client, err := vault.NewPeer(server.URL, ca)
+	NewWithT(t).Expect(err).NotTo(HaveOccurred())
+	return client, server
+}
+
+// store has every secret, unless err is set.
+type store struct {
+	keys.Store
+	err error
+}
+
+func (s store) Read(_ context.Context, id string) (custody.Secret, error) {
+	return custody.Secret{Payload: []byte(id), Version: "1"}, s.err
+}
+
+// rig is the watcher of vault-0, with a fake Vault. A regular file replaces the pipe for signals.
+type rig struct {
+	*Watcher
+	dir string
+	// servers are Raft's node IDs. The prefix "-" marks a non-voter.
+	servers   []string
+	renew     http.HandlerFunc
+	stepDowns atomic.Int32
+	stalled   atomic.Bool
+}
+
+func newRig(t *testing.T) *rig {
+	t.Helper()
+	r := &rig{dir: t.TempDir(), servers: []string{"vault-2", "vault-0", "vault-1"}}
+	local, _ := serve(t, r.serveVault)
+	r.Watcher = &Watcher{
+		Pod: "vault-0", Vault: local, Peers: map[string]*vault.Client{"vault-1": nil, "vault-2": nil},
+		Files: handover.Files{Done: filepath.Join(r.dir, "done")}, Ring: &keys.Ring{Store: store{}, Prefix: "vault"},
+		CanUnseal: func(context.Context) error { return nil }, TakesSnapshot: func() bool { return false },
+		Board: status.NewBoard("vault-0"), Log: slog.New(slog.DiscardHandler),
+	}
+	r.create(t, "reload")
+	return r
+}
+
+func (r *rig) serveVault(out http.ResponseWriter, request *http.Request) {
+	switch request.URL.Path {
+	case "/v1/sys/storage/raft/configuration":
+		if r.stalled.Load() {
+			neverRespond(out, request)
+			return
+		}
+		var servers []map[string]any
+		for _, server := range r.servers {
+			id, nonVoter := strings.CutPrefix(server, "-")
+			servers = append(servers, map[string]any{"node_id": id, "voter": !nonVoter})
+		}
+		_ = json.NewEncoder(out).Encode(map[string]any{"data": map[string]any{"config": map[string]any{"servers": servers}}})
+	case "/v1/sys/step-down":
+		r.stepDowns.Add(1)
+		out.WriteHeader(http.StatusNoContent)
+	case "/v1/auth/token/renew-self":
+		r.renew(out, request)
+	default:
+		out.WriteHeader(http.StatusServiceUnavailable) // as a sealed Vault does
+	}
+}
+
+func (r *rig) create(t *testing.T, name string) {
+	t.Helper()
+	NewWithT(t).Expect(os.WriteFile(filepath.Join(r.dir, name), nil, 0o600)).To(Succeed())
+}
+
+// reportWith adds peers whose sidecars always respond with these reports.
+func (r *rig) reportWith(t *testing.T, reports ...report) {
+	t.Helper()
+	for _, fixed := range reports {
+		sidecar, _ := serve(t, func(out http.ResponseWriter, _ *http.Request) { _ = json.NewEncoder(out).Encode(fixed) })
+		r.Sidecars = append(r.Sidecars, sidecar)
+	}
+}
+
+// signals returns what Vault's container was told to send.
+func (r *rig) signals(t *testing.T) string {
+	t.Helper()
+	sent, err := os.ReadFile(filepath.Join(r.dir, "reload"))
+	NewWithT(t).Expect(err).NotTo(HaveOccurred())
+	return strings.TrimSpace(string(sent))
+}

@@ -1,0 +1,74 @@
+package vault
+
+import (
+	"context"
+	"net"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// Sidecar returns a client for another port of a peer's pod.
+func (c *Client) Sidecar(port string) (*Client, error) {
+	return NewPeer("https://"+net.JoinHostPort(c.at.serverName, port), c.at.caFile)
+}
+
+// LostConnections opens n connections to a peer at once, and returns its IP address and how many were not established in
+// time. The kernel establishes a connection, so the result does not depend on how busy Vault is. If the peer's name
+// cannot be resolved, the address is empty and all connections count as lost.
+func (c *Client) LostConnections(ctx context.Context, n int, timeout time.Duration) (string, int) {
+	address, _ := c.at.hostPort() // checked by NewPeer
+	host, port, _ := net.SplitHostPort(address)
+	lookup, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	ips, err := net.DefaultResolver.LookupIP(lookup, "ip4", host)
+	if err != nil {
+		return "", n
+	}
+	ctx, cancel = context.WithTimeout(ctx, timeout)
+	defer cancel()
+	var lost atomic.Int64
+	var attempts sync.WaitGroup
+	for range n {
+		attempts.Go(func() {
+			raw, err := new(net.Dialer).DialContext(ctx, "tcp", net.JoinHostPort(ips[0].String(), port))
+			if err != nil {
+				lost.Add(1)
+				return
+			}
+			defer raw.Close()
+			_, _ = c.at.handshake(ctx, raw) // Vault would log an error for a connection without a handshake
+		})
+	}
+	attempts.Wait()
+	return ips[0].String(), int(lost.Load())
+}
+
+// RenewSelf renews a token, for which Vault commits one Raft entry.
+func (c *Client) RenewSelf(ctx context.Context, token []byte) error {
+	client, err := c.As(token)
+	if err == nil {
+		_, err = client.Auth().Token().RenewSelfWithContext(ctx, 0)
+	}
+	return err
+}
+
+// Voters returns the sorted node IDs of Raft's voters.
+func (c *Client) Voters(ctx context.Context, token []byte) (voters []string, err error) {
+	type server struct {
+		ID    string `json:"node_id"`
+		Voter bool
+	}
+	var body struct {
+		Data struct{ Config struct{ Servers []server } }
+	}
+	err = c.ReadJSON(ctx, token, "sys/storage/raft/configuration", nil, &body)
+	for _, s := range body.Data.Config.Servers {
+		if s.Voter {
+			voters = append(voters, s.ID)
+		}
+	}
+	slices.Sort(voters)
+	return voters, err
+}
