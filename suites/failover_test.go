@@ -96,6 +96,27 @@ func TestFailoverDisruptsEveryShape(t *testing.T) {
 	}
 }
 
+func TestOnlyItsIDSelectsTheDegradedPodOutsideKind(t *testing.T) {
+	for name, c := range map[string]struct {
+		options conformance.Options
+		want    bool
+	}{
+		"the profile failover": {conformance.Options{Profile: "failover"}, false},
+		"the profile certify":  {conformance.Options{Profile: "certify"}, false},
+		"a pattern":            {conformance.Options{Profile: "failover", RunChecks: []string{"RES-1*"}}, false},
+		"its ID":               {conformance.Options{Profile: "failover", RunChecks: []string{"RES-17"}}, true},
+		"certify on kind":      {conformance.Options{Profile: "certify", KindCluster: "vaultproof"}, true},
+		"quick on kind":        {conformance.Options{Profile: "quick", KindCluster: "vaultproof"}, false},
+	} {
+		for _, shape := range []string{"the-hardened-stack", "chart-kms"} {
+			_, ids := planOf(t, c.options, shape)
+			if slices.Contains(ids, "RES-17") != c.want {
+				t.Errorf("%s, shape %s: the faults are %v; want RES-17: %t", name, shape, ids, c.want)
+			}
+		}
+	}
+}
+
 func TestOwnProfilesAndFailover(t *testing.T) {
 	for text, want := range map[string]string{
 		`failover: [RES-01, RES-08]`:                       "", // written before the name was built in: it wins, and gets no new fault

@@ -111,8 +111,11 @@ type Check struct {
 	// kind cluster, a Vault that lacks them still gets the fault, and its times are reported: see Case.MeasuresOnly.
 	MeasuredWithout Need
 	// FailoverOnly keeps a fault out of every other profile, except on the kind cluster, so that an update of vaultproof
-	// adds no fault to a scheduled run. Every new built-in check that disrupts Vault sets it.
+	// adds no fault to a scheduled run. Every new built-in check that disrupts Vault sets it, or ExactIDOnly.
 	FailoverOnly bool
+	// ExactIDOnly is stricter: outside the kind cluster, the check runs only if --run-checks or a custom profile has its
+	// ID. No pattern selects it there, and certification does not require it.
+	ExactIDOnly bool
 	// Duration is the typical run time on the hardened stack. For built-in checks it is the median of five runs on
 	// two cores. Zero means a few seconds. Parallel checks start longest first, and the first run bases its time
 	// estimate on Duration; later runs use the times measured by earlier ones.

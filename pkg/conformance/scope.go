@@ -3,7 +3,9 @@ package conformance
 import (
 	"cmp"
 	"slices"
+	"strings"
 
+	"github.com/vaultproof/vaultproof/pkg/bounded"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -17,6 +19,12 @@ const failoverProfile = "failover"
 // extended reports whether the run injects every fault that it can.
 func (s *session) extended() bool { return s.failover || s.onKind }
 
+// requested reports whether the user has selected a check with ExactIDOnly by its ID.
+func (s *session) requested(c Check) bool {
+	isID := func(glob string) bool { return strings.EqualFold(bounded.Trim(glob), c.ID) }
+	return c.ExactIDOnly && slices.ContainsFunc(slices.Concat(s.opts.RunChecks, s.globs), isID)
+}
+
 // outOfScope returns why a check does not apply to the target in this run, or "" if it applies.
 func (s *session) outOfScope(c Check) string {
 	measured := c
@@ -25,9 +33,11 @@ func (s *session) outOfScope(c Check) string {
 		return why
 	}
 	switch {
+	case c.ExactIDOnly && !s.onKind && !s.requested(c):
+		return "outside the kind cluster, only --profile failover --run-checks " + c.ID + " injects these faults"
 	case s.failover:
 		return s.lacking.reason(c.Uses)
-	case s.onKind:
+	case s.onKind, s.requested(c):
 		return ""
 	case c.FailoverOnly:
 		return "outside the kind cluster, only --profile failover injects this fault"
@@ -40,7 +50,7 @@ func (s *session) outOfScope(c Check) string {
 // measuresOnly reports whether a check runs although the target lacks what its budget depends on.
 func (s *session) measuresOnly(c Check) bool {
 	_, own := s.ownBudgets[c.ID]
-	return !own && s.extended() && Check{Needs: c.MeasuredWithout}.Lacks(s.traits) != ""
+	return !own && (s.extended() || s.requested(c)) && Check{Needs: c.MeasuredWithout}.Lacks(s.traits) != ""
 }
 
 // disruption describes how a check disrupts a Vault with these traits. It returns "" if the check does not.

@@ -51,19 +51,14 @@ while [ "$(date +%s)" -lt "$end" ]; do
   done 2>/dev/null
   sleep 0.3
 done`
+)
 
-	// emptyScript stops fillScript, removes the limits, and prints the affected processes.
-	emptyScript = limitOf + `
-for file in $(grep -laF "` + fillMarker + `$pod" /proc/[0-9]*/cmdline 2>/dev/null); do
-  pid=${file#/proc/}
-  pid=${pid%/cmdline}
-  grep -qF mates "$file" 2>/dev/null && kill "$pid" && echo "process $pid, which keeps it full"
-done
+// emptyScript stops fillScript, removes the limits, and prints the affected processes.
+var emptyScript = limitOf + stopKeeper(fillMarker) + `
 for pid in $(mates "no container"); do
   grep -q '^Max file size  *0 ' "/proc/$pid/limits" 2>/dev/null && limit "$pid" unlimited && echo "process $pid"
 done
 true`
-)
 
 // DiskFull makes every file write of Vault in a pod fail, on both the data and the audit volume. It sets
 // RLIMIT_FSIZE to 0, so the error is "file too large" instead of "no space left on device". It does not

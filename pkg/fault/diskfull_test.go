@@ -47,7 +47,7 @@ func TestFileLimitScriptsOnARealProcess(t *testing.T) {
 	}
 	filler := shell(t, detachScript, "0", processesGiven+fillScript, "sh", pid, "no container", "60", fillMarker+pid)
 	eventually(t, "the limit", func() bool { return soft() == "0" })
-	if got := shell(t, processesGiven+emptyScript, pid); !strings.Contains(got, "which keeps it full\nprocess "+pid) || soft() != "unlimited" {
+	if got := shell(t, processesGiven+emptyScript, pid); !strings.Contains(got, "which keeps the limit\nprocess "+pid) || soft() != "unlimited" {
 		t.Errorf("made room for %q, which may now write %s bytes", got, soft())
 	}
 	eventually(t, "the end of fillScript", func() bool { return exited(filler) })

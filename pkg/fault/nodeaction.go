@@ -68,7 +68,7 @@ func (p nodeContainer) startAction(
 	return &a, output, nil
 }
 
-// Recover undoes the change and waits until nothing is left to undo. If the container is gone, so is the change.
+// Recover undoes the change and waits until nothing is left to undo. If the pod is gone, so is the change.
 func (a *nodeAction) Recover(ctx context.Context) error {
 	if _, err := a.undo(ctx); err != nil {
 		return fmt.Errorf("undoing %s: %w", a.ref, err)
@@ -133,7 +133,8 @@ func (e *Env) undoAction(ctx context.Context, entry Entry, release string) (bool
 	ref := entry.Ref
 	name, _, _ := strings.Cut(ref.Name, "/")
 	p, err := e.findContainer(ctx, name)
-	if apierrors.IsNotFound(err) || errors.Is(err, errNotRunning) {
+	outlivesProcess := ref.Kind == KindThrottledDisk || ref.Kind == KindCPUQuota || ref.Kind == KindDropRule
+	if apierrors.IsNotFound(err) || errors.Is(err, errNotRunning) && !outlivesProcess {
 		return false, nil // the change ended with the process
 	}
 	if err != nil {

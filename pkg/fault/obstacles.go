@@ -45,6 +45,10 @@ func PodsOf(f Fault) (pods []string, limited bool) {
 		return []string{f.Pod}, true
 	case *SlowDisk:
 		return []string{f.Pod}, true
+	case *PacketDrop:
+		return []string{f.Pod}, true
+	case *StarvedCPU:
+		return []string{f.Pod}, true
 	case *SlowNetwork:
 		return []string{f.Pod}, true
 	case *KeyServiceOutage:

@@ -43,32 +43,14 @@ device=$(while read -r _ _ device _ mount _; do [ "$mount" = "$4" ] && echo "$de
 echo "$device"
 grep -v 'wiops=max' "$1" || true`
 
-	// throttleScript limits writes to device $2 to $3 per second.
-	throttleScript = groupOf + `
-set -- $(group "$1") "$2" "$3"
-case $1 in
-*/io.max) echo "$3 wiops=$4" > "$1" ;;
-*) echo "$3 $4" > "$1" ;;
-esac`
-
-	// unthrottleScript removes the limit of $3 writes from device $2, and prints the device. It keeps any other limit,
-	// which an operator has set. The journals of earlier releases name no limit, and then it removes all.
-	unthrottleScript = groupOf + `
+	// throttleScript keeps limiting the writes to device $2 to $3 per second, unless the device has a limit.
+	throttleScript = containerGroups + `
 disk=$2 writes=$3
-set -- $(group "$1")
-[ $# = 2 ] || exit 0
-echo "$(cat "$1")" | while read -r device limits; do
-  if [ -n "$disk" ]; then
-    case "$device ${limits##*wiops=}" in "$disk $writes") ;; *) continue ;; esac
-  fi
-  case $1:$limits in
-  *:) continue ;;
-  */io.max:*wiops=max*) continue ;;
-  */io.max:*) echo "$device wiops=max" > "$1" ;;
-  *) echo "$device 0" > "$1" ;;
-  esac && echo "device $device"
-done
-true`
+limit() {
+  v1=${1}blkio.throttle.write_iops_device v2=${1}io.max
+  if [ -w "$v1" ]; then grep -q "^$disk " "$v1" || echo "$disk $writes" > "$v1"; fi
+  if [ -w "$v2" ]; then grep -q "^$disk .*wiops=[0-9]" "$v2" || echo "$disk wiops=$writes" > "$v2"; fi
+}` + keepLimit
 
 	// countScript prints the limit of the device $2 and how many writes were served.
 	countScript = groupOf + `
@@ -79,29 +61,56 @@ case $1 in
 esac`
 )
 
+// unthrottleScript removes the limit of $3 writes from device $2, and prints the device. It keeps any other limit,
+// which an operator has set. The journals of earlier releases name no limit, and then it removes all.
+var unthrottleScript = containerGroups + stopKeeper(KindThrottledDisk+"-of-") + `
+disk=$2 writes=$3
+for group in $(groups); do
+  for file in "${group}blkio.throttle.write_iops_device" "${group}io.max"; do
+    [ -w "$file" ] && echo "$(cat "$file")" | while read -r device limits; do
+      if [ -n "$disk" ]; then
+        case "$device ${limits##*wiops=}" in "$disk $writes") ;; *) continue ;; esac
+      fi
+      case $file:$limits in
+      *:) continue ;;
+      */io.max:*wiops=max*) continue ;;
+      */io.max:*) echo "$device wiops=max" > "$file" ;;
+      *) echo "$device 0" > "$file" ;;
+      esac && echo "device $device"
+    done
+  done
+done
+true`
+
 // slowFor is the interval over which the write rate is measured.
 const slowFor = 3 * time.Second
 
 // SlowDisk uses the container's cgroup to limit the writes per second from a Vault pod to the disk that
-// holds Folder. Every sync by Vault is throttled.
+// holds Folder. Every sync by Vault is throttled, also after its container restarts.
 type SlowDisk struct {
 	Env *Env
 	Pod string
 	// Folder is the volume's mount path, such as /vault/data.
 	Folder string
-	// Writes is the limit, in writes per second.
+	// Writes is the limit, in writes per second. The lowest limit, 1, stalls the disk.
 	Writes int
 	// Duration is the time after which the node removes the limit automatically.
 	Duration time.Duration
 }
 
-// Kind returns "slow-disk".
-func (f *SlowDisk) Kind() string { return "slow-disk" }
+// Kind returns "slow-disk" or "stalled-disk".
+func (f *SlowDisk) Kind() string {
+	if f.Writes == 1 {
+		return "stalled-disk"
+	}
+	return "slow-disk"
+}
 
 // Target returns the pod name and the mount path.
 func (f *SlowDisk) Target() string { return fmt.Sprintf("%s (%s)", f.Pod, f.Folder) }
 
 func (*SlowDisk) Terminates(corev1.Pod) bool { return false }
+func (*SlowDisk) Obstacles() Obstacle        { return StaleLabel | NoUnseal }
 
 // Inject finds the disk and sets the limit through the Chaos Mesh daemon on the pod's node.
 func (f *SlowDisk) Inject(ctx context.Context) (Injected, error) {
@@ -119,9 +128,7 @@ func (f *SlowDisk) Inject(ctx context.Context) (Injected, error) {
 	}
 	throttle := nodeAction{ref: Ref{Kind: KindThrottledDisk}, release: unthrottleScript}
 	throttle.Args = []string{device, strconv.Itoa(f.Writes)}
-	action, _, err := where.startAction(ctx, throttle, f.Duration, func(ctx context.Context) (string, error) {
-		return where.run(ctx, throttleScript, throttle.Args...)
-	})
+	action, err := where.startLimit(ctx, throttle, throttleScript, f.Duration)
 	if err != nil {
 		return nil, fmt.Errorf("throttling the disk of pod %s: %w", f.Pod, err)
 	}
@@ -138,14 +145,18 @@ type diskSlowed struct {
 func (d *diskSlowed) Patience() time.Duration { return 10 * slowFor }
 
 // Witness waits until the kernel has served Vault's writes at the limited rate for one interval. There is no witness if
-// Vault writes less than that.
+// Vault writes less than that. The hardened stack restarts Vault on a slow disk, so each reading finds its container.
 func (d *diskSlowed) Witness(ctx context.Context) (Witness, error) {
 	var first writes
 	poll := witnessPoll{
 		where: fmt.Sprintf("on device %s of pod %s ", d.device, d.pod.Name), unseen: "the writes were not counted", every: slowFor,
 	}
 	return poll.await(ctx, func(ctx context.Context) (string, bool, error) {
-		output, err := d.run(ctx, countScript, d.device)
+		current, err := d.env.findContainer(ctx, d.pod.Name)
+		if err != nil {
+			return "", false, err
+		}
+		output, err := current.run(ctx, countScript, d.device)
 		now := writes{at: time.Now()}
 		err = cmp.Or(err, now.read(output))
 		if err != nil {

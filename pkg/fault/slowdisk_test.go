@@ -3,12 +3,12 @@ package fault
 import (
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
@@ -52,75 +52,51 @@ func TestAtTheLimit(t *testing.T) {
 	}
 }
 
-// Regular files stand in for cgroup v1 and v2. Unlike the real ones, they keep exactly what was written.
 func TestLimitsOfACgroup(t *testing.T) {
 	for version, c := range map[string]struct {
-		files                 map[string]string
-		limited, count, freed string
+		limits, counters, counts string
+		limited, freed           string
 	}{
-		"v1": {map[string]string{"blkio.throttle.write_iops_device": "", "blkio.throttle.io_serviced": "8:0 Read 4\n8:0 Write 21\nTotal 25\n"}, "8:0 7", "7\n21", "8:0 0"},
-		"v2": {map[string]string{"io.max": "", "io.stat": "8:0 rbytes=1 wbytes=2 rios=4 wios=21 dbytes=0 dios=0\n"}, "8:0 wiops=7", "7\n21", "8:0 wiops=max"},
+		"v1": {"blkio.throttle.write_iops_device", "blkio.throttle.io_serviced", "8:0 Read 4\n8:0 Write 21\nTotal 25\n", "8:0 7", "8:0 0"},
+		"v2": {"io.max", "io.stat", "8:0 rbytes=1 wbytes=2 rios=4 wios=21 dbytes=0 dios=0\n", "8:0 wiops=7", "8:0 wiops=max"},
 	} {
-		pid, root := sleeper(t), t.TempDir()
-		dir := filepath.Join(root, "pod", "cri-containerd-"+pid+".scope")
-		if err := os.MkdirAll(dir, 0o755); err != nil {
-			t.Fatal(err)
-		}
-		c.files["cgroup.procs"] = pid + "\n"
-		limits := ""
-		for name, content := range c.files {
-			path := filepath.Join(dir, name)
-			if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
-				t.Fatal(err)
+		t.Run(version, func(t *testing.T) {
+			g, pod := NewWithT(t), newCgroups(t)
+			files := map[string]string{c.limits: "", c.counters: c.counts, "cgroup.procs": pod.pid + "\n"}
+			first, sidecar := pod.add("original", c.limits, files), pod.add("sidecar", c.limits, files)
+			g.Expect(pod.run(unthrottleScript)).To(BeEmpty(), "a container without limits")
+
+			keeper := pod.keep(KindThrottledDisk, throttleScript, "8:0", "7")
+			g.Eventually(first, "1m").Should(Equal(c.limited))
+			g.Expect(pod.run(countScript, "8:0")).To(Equal("7\n21"))
+			restarted := pod.add("restarted", c.limits, files)
+			g.Eventually(restarted, "1m").Should(Equal(c.limited))
+			g.Expect(sidecar()).To(BeEmpty())
+
+			for _, ours := range [][]string{{"8:0", "10", "sidecar"}, {"8:16", "7", "sidecar"}} {
+				g.Expect(pod.run(unthrottleScript, ours...)).NotTo(ContainSubstring("device"), "an operator's limit")
 			}
-			if content == "" {
-				limits = path
-			}
-		}
-		run := func(script string, args ...string) string {
-			t.Helper()
-			return shell(t, processesGiven+strings.ReplaceAll(script, "/host-sys/fs/cgroup /sys/fs/cgroup", root), append([]string{pid}, args...)...)
-		}
-		now := func() string {
-			raw, err := os.ReadFile(limits)
-			if err != nil {
-				t.Fatal(err)
-			}
-			return strings.TrimSpace(string(raw))
-		}
-		if got := run(unthrottleScript); got != "" {
-			t.Errorf("%s: freed %q of a container without limits", version, got)
-		}
-		run(throttleScript, "8:0", "7")
-		if now() != c.limited {
-			t.Errorf("%s: limits are %q, want %q", version, now(), c.limited)
-		}
-		if got := run(countScript, "8:0"); got != c.count {
-			t.Errorf("%s: counted %q, want %q", version, got, c.count)
-		}
-		for _, ours := range [][]string{{"8:0", "10"}, {"8:16", "7"}} {
-			if got := run(unthrottleScript, ours...); got != "" || now() != c.limited {
-				t.Errorf("%s: freed %q, which an operator had limited", version, got)
-			}
-		}
-		if got := run(unthrottleScript, "8:0", "7"); got != "device 8:0" || now() != c.freed {
-			t.Errorf("%s: freed %q, limits are %q, want %q", version, got, now(), c.freed)
-		}
+			g.Expect(keeper.Wait()).To(MatchError(ContainSubstring("terminated")))
+			g.Expect(pod.run(unthrottleScript, "8:0", "7")).To(Equal("device 8:0"), "the journal of an earlier release")
+			g.Expect(first()).To(Equal(c.freed))
+			g.Expect(pod.run(unthrottleScript, "8:0", "7", "sidecar")).To(Equal("device 8:0"))
+			g.Expect(restarted()).To(Equal(c.freed))
+		})
 	}
 }
 
 // A throttled disk serves writes at the limit, and an unthrottled one at Vault's own rate.
 func TestSlowDiskIsWitnessedByTheWriteRate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		began, rate, limited := time.Now(), 10.0, false
+		began, limit, rate, limited := time.Now(), 10, 10.0, false
 		env := aCluster(t, func(output string, _ kube.Command) (string, error) {
 			switch output {
 			case diskScript:
 				return "8:0\n", nil
-			case throttleScript:
+			case detachScript:
 				limited = true
 			case countScript:
-				return fmt.Sprintf("10\n%.0f\n", rate*time.Since(began).Seconds()), nil
+				return fmt.Sprintf("%d\n%.0f\n", limit, rate*time.Since(began).Seconds()), nil
 			case unthrottleScript:
 				if limited {
 					limited = false
@@ -134,7 +110,13 @@ func TestSlowDiskIsWitnessedByTheWriteRate(t *testing.T) {
 		if limited {
 			t.Error("the limit is there still")
 		}
-		rate = 300
+		stalled := *f
+		stalled.Writes, limit, rate = 1, 1, 1
+		mustHit(t, &stalled, env, "1.0 writes per second under a limit of 1")
+		if stalled.Kind() != "stalled-disk" {
+			t.Errorf("one write per second has the kind %s", stalled.Kind())
+		}
+		limit, rate = 10, 300
 		mustMiss(t, f, slowFor+time.Second)
 
 		nowhere := aCluster(t, func(output string, _ kube.Command) (string, error) {

@@ -196,6 +196,11 @@ func outageAfter(res trial.Result, from time.Time) trial.Result {
 	return res
 }
 
+// outageBefore returns the length of the part of a trial's outage before until.
+func outageBefore(res trial.Result, until time.Time) time.Duration {
+	return outageAfter(res, time.Time{}).Outage.Length() - outageAfter(res, until).Outage.Length()
+}
+
 // restOf returns the part of an outage after from.
 func restOf(w probe.Window, from time.Time) probe.Window {
 	switch {

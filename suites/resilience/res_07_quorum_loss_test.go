@@ -152,4 +152,8 @@ func TestOutageAfter(t *testing.T) {
 	if got < 3900*time.Millisecond || got > 4100*time.Millisecond {
 		t.Errorf("the outage after the fault is taken for one of %s, want 4 s", got)
 	}
+	got = outageBefore(res, lostFrom.Add(20*time.Second))
+	if got < 9800*time.Millisecond || got > 10200*time.Millisecond {
+		t.Errorf("the outage during the fault is taken for one of %s, want 10 s", got)
+	}
 }

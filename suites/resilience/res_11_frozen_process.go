@@ -28,8 +28,8 @@ const (
 )
 
 // A process that is frozen or blocked on a disk is worse than a dead one: its pod stays Ready for several seconds, its
-// connections stay open, and it still considers itself active when it resumes. A stalled disk under a running process
-// is not tested: raft heartbeats bypass the disk, so the other pods do not start an election.
+// connections stay open, and it still considers itself active when it resumes. RES-17 tests a stalled disk under
+// a running process.
 var res11 = conformance.Check{
 	ID: "RES-11", Area: area, Level: conformance.Should,
 	Title:    "traffic moves away from a Vault that hangs",

@@ -81,7 +81,13 @@ var _ = conformance.Assert(res13, conformance.Chaos, func(ctx ginkgo.SpecContext
 			}
 		}
 		return p
-	}, func(_ schedule.Step, res trial.Result) error {
+	}, func(s schedule.Step, res trial.Result) error {
+		if !released.IsZero() {
+			// The budget does not cover this part, because no Vault can serve during some faults.
+			during := outageBefore(res, released)
+			r.Measure(trial.Name(r, s.N, "outage_during_fault_ms"), float64(during.Milliseconds()))
+			r.Note("clients were out for %s while %s of %s lasted", trial.Round(during), res.Kind, res.Target)
+		}
 		recoveries = append(recoveries, outageAfter(res, released))
 		return trial.Ended(res)
 	})

@@ -7,18 +7,15 @@ import (
 	"time"
 
 	"github.com/chaos-mesh/chaos-mesh/api/v1alpha1"
-	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/trial"
+	"github.com/vaultproof/vaultproof/suites/internal/degraded"
 )
 
 // Parameters of the random walk's faults that degrade Vault without stopping it.
 const (
-	// slowDiskWrites is the number of writes per second on a slow disk. It is less than the load requires of the active
-	// pod, and of a standby, which stores the same data.
-	slowDiskWrites = 10
 	// bandwidthLimit is a pod's egress limit in bytes per second. It is less than a standby needs for status requests
 	// and raft.
 	bandwidthLimit = 16 << 10
@@ -27,8 +24,6 @@ const (
 	networkDelay = 100 * time.Millisecond
 	// clockAhead is the clock skew: large enough to detect, but small compared with the TTLs of tokens and leases.
 	clockAhead = 15 * time.Second
-	// dataVolume is the name that charts give to Vault's data volume.
-	dataVolume = "data"
 )
 
 // partitionOneWay partitions the pod's zone from the other Vault pods in one direction, chosen by the seed.
@@ -44,31 +39,7 @@ func partitionOneWay(_ context.Context, m stepState) (fault.Fault, error) {
 
 // slowDisk throttles the disk that holds Vault's data.
 func slowDisk(_ context.Context, m stepState) (fault.Fault, error) {
-	folder := dataFolder(m.victim.Pod, m.r.Target.Container)
-	if folder == "" {
-		return nil, fmt.Errorf("cannot locate Vault's data directory: container %s of pod %s mounts no PVC volume named %s",
-			m.r.Target.Container, m.victim.Pod.Name, dataVolume)
-	}
-	return &fault.SlowDisk{Env: m.r.Faults, Pod: m.victim.Pod.Name, Folder: folder, Writes: slowDiskWrites, Duration: m.lifetime}, nil
-}
-
-// dataFolder returns the mount path of a container's data volume, or "" if it has none.
-func dataFolder(pod corev1.Pod, container string) string {
-	claimed := false
-	for _, v := range pod.Spec.Volumes {
-		claimed = claimed || v.Name == dataVolume && v.PersistentVolumeClaim != nil
-	}
-	if !claimed {
-		return ""
-	}
-	for _, c := range pod.Spec.Containers {
-		for _, mount := range c.VolumeMounts {
-			if c.Name == container && mount.Name == dataVolume && mount.SubPath == "" {
-				return mount.MountPath
-			}
-		}
-	}
-	return ""
+	return degraded.SlowDisk.Of(m.r.Faults, m.r.Target, m.victim.Pod, m.lifetime)
 }
 
 // limitBandwidth limits the pod's egress bandwidth.
