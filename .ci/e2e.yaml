@@ -365,6 +365,25 @@
     - {estimate: 2, run: TestOverlapFailsIfTheUnsealerIsBroken}
     - *promises
 
+- name: degraded
+  purpose: The stack fails over from a degraded pod, but never needlessly. ARGS="--trials 1 --hold 20s" is shorter.
+  timeout: 50
+  needs: stack
+  package: ./suites/internal/e2e/degraded
+  cases:
+    - {estimate: 5, run: TestDegradedActivePod/stalled-disk}
+    - &peer {estimate: 3, run: TestLossOfAPeerAfterAMove}
+    - {estimate: 6, run: TestCheckFailsWithTheSettingOff}
+    - {estimate: 3.5, run: TestNoNeedlessFailover}
+    - &keystore {estimate: 1, run: TestStalledDiskDuringAKeyStoreOutage}
+    - *keystore # the short case repeats in the seeds that have no time for a longer one
+    - *peer
+    - {estimate: 5, run: TestDegradedActivePod/blocked-port}
+    - {estimate: 5, run: TestDegradedActivePod/packet-loss}
+    - {estimate: 5, run: TestDegradedActivePod/starved-cpu}
+    - {estimate: 5, run: TestDegradedActivePod/slow-disk}
+    - *keystore
+
 # These use the running stack, and would otherwise create their own.
 - name: examples
   purpose: The Go examples pass. EXAMPLE=certify selects one, and ARGS are flags of go test.

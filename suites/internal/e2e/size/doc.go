@@ -19,7 +19,7 @@
 //
 //	--sizes in-use,empty                        only "empty" recreates a Vault, and only a filled one
 //	--vaults stack,chart
-//	--faults delete,drain,kill,partition,crash
+//	--faults delete,drain,kill,partition,crash,stall,block
 //	--trials 5
 //	--keep-sandbox                              the next run reuses the chart's Vault and its data
 package size

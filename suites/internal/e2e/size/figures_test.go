@@ -36,13 +36,15 @@ const (
 	kill      faultName = "kill"
 	partition faultName = "partition"
 	crash     faultName = "crash"
+	stall     faultName = "stall"
+	block     faultName = "block"
 )
 
 var (
 	// The filled Vaults come first, so that a complete run leaves no data behind.
 	sizes  = listFlag("sizes", inUse, empty)
 	vaults = listFlag("vaults", stackVault, chartVault)
-	faults = listFlag("faults", deletion, drain, kill, partition, crash)
+	faults = listFlag("faults", deletion, drain, kill, partition, crash, stall, block)
 
 	trials      = flag.Int("trials", 5, "trials of each fault, for each Vault and size")
 	keepSandbox = flag.Bool("keep-sandbox", false, "leave the chart's Vault running, so that the next run reuses it")

@@ -22,6 +22,8 @@ var rowTitles = map[faultName]string{
 	kill:      "SIGKILL",
 	partition: "partition of its zone",
 	crash:     "crash of all pods",
+	stall:     "stalled disk, for up to 30 s",
+	block:     "blocked port, for up to 30 s",
 }
 
 // hasFloor reports whether a fault's outage is also compared with its floor: the sum of election and idle loading.

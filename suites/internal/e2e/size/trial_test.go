@@ -11,10 +11,14 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/faulttest"
+	"github.com/vaultproof/vaultproof/suites/internal/degraded"
 )
 
 // maxUnsettled is how often in a row a Vault may fail to settle. After that, the trials no longer wait for it.
 const maxUnsettled = 2
+
+// degradedHold limits a fault that Vault may never recover from by itself.
+const degradedHold = 30 * time.Second
 
 // measurement is the result of one trial.
 type measurement struct {
@@ -118,6 +122,10 @@ func (s *subject) plan(f faultName, notCrashed func(string)) (faulttest.Choose, 
 		}
 		hold := func(ctx context.Context) error { return s.awaitService(ctx, isolated, time.Now()) }
 		return choose, []func(context.Context) error{hold}
+	case stall:
+		return s.degrade(degraded.StalledDisk)
+	case block:
+		return s.degrade(degraded.BlockedPort)
 	default:
 		return func(now faulttest.State) (fault.Fault, error) {
 			all := &fault.AllPodsDelete{Env: now.Faults, OnFallback: notCrashed}
@@ -127,6 +135,22 @@ func (s *subject) plan(f faultName, notCrashed func(string)) (faulttest.Choose, 
 			return all, nil
 		}, nil
 	}
+}
+
+// degrade holds a fault of RES-17 until a successor serves the clients, or for degradedHold.
+func (s *subject) degrade(kind degraded.Kind) (faulttest.Choose, []func(context.Context) error) {
+	var victim string
+	choose := func(now faulttest.State) (fault.Fault, error) {
+		victim = now.Active.Pod.Name
+		return kind.Of(now.Faults, now.Vault, now.Active.Pod, 2*failoverTimeout)
+	}
+	hold := func(ctx context.Context) error {
+		held, cancel := context.WithTimeout(ctx, degradedHold)
+		defer cancel()
+		_ = s.awaitService(held, victim, time.Now()) // without a successor, the outage lasts as long as the fault
+		return ctx.Err()
+	}
+	return choose, []func(context.Context) error{hold}
 }
 
 func partitionZone(now faulttest.State) fault.Fault {
