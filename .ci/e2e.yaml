@@ -31,7 +31,7 @@
 #   spoils    the next row needs a new cluster
 #
 # Cases at the same position run together, so order them to spread the long ones. `go test ./fixtures/internal/ci`
-# verifies that the cases cover the tests, and that the estimates of every seed add up to at most 130 minutes.
+# verifies that the cases cover the tests, and that the estimates of every seed add up to at most 135 minutes.
 #
 # prepare, cleanup and args can use the variables that E2E in the Makefile sets.
 
@@ -115,7 +115,7 @@
 
 - name: refusals
   purpose: A defect that only a restart would expose blocks that restart, also if it arises during the run.
-  measured: 5 min
+  measured: 6.5 min # on a busy machine
   timeout: 20
   needs: cluster
   package: ./suites/internal/e2e/refusals

@@ -46,6 +46,7 @@ func TestPreflightRefusesToEvictOtherPods(t *testing.T) {
 			}
 			requests := corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("3900m")}
 			pod := corev1.Pod{Spec: corev1.PodSpec{Containers: []corev1.Container{{Resources: corev1.ResourceRequirements{Requests: requests}}}}}
+			pod.Spec.NodeName = "node-1"
 			if test.edit != nil {
 				test.edit(&pod)
 			}
