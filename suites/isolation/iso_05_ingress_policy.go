@@ -25,7 +25,7 @@ var iso05 = conformance.Check{
 	ID: "ISO-05", Area: area, Level: conformance.Must, Concurrency: conformance.OwnPods,
 	Title:     "only allowed clients can reach Vault's ports",
 	Profiles:  conformance.ProfileSmoke,
-	Assertion: "network policies are enforced: only allowed clients reach port 8200, only peers reach 8201, and only the scraper reaches the metrics port",
+	Assertion: "network policies are enforced: only allowed clients reach port 8200, only peers reach 8201, and only peers and the scraper reach the metrics port",
 	Source:    "vault-helm values.yaml, server.networkPolicy: off by default, and open to all namespaces when on",
 	Observe: "opens a TCP connection and starts a TLS handshake to every port of every Vault pod from test pods outside any service mesh: unlabeled in another namespace, unlabeled in Vault's namespace, " +
 		"and labeled as a client, a scraper and a Vault pod. As a control, the same pods connect to the same ports, and to an unused port, of a pod in another namespace. Also reads which other pods the NetworkPolicies allow to reach 8201. Ports set in Vault's configuration replace 8200 and 8201",
@@ -272,7 +272,8 @@ func ingressProbes(namespace, away string, peer labels.Set, vault []vaultPort, c
 		},
 		{
 			role: "peer", namespace: namespace, labels: peer, outbound: true,
-			endpoints: endpoints(map[string]string{forClients: open, forPeers: open, forSpare: try, forAdditional: try}),
+			// The sidecars of this release query each other, and those of earlier ones do not.
+			endpoints: endpoints(map[string]string{forClients: open, forPeers: open, forSpare: try, forScrapers: try, forAdditional: try}),
 			who:       fmt.Sprintf("a pod with Vault's labels (%s) in namespace %s", peer, namespace),
 		},
 	}

@@ -98,7 +98,7 @@ func TestIngressProbes(t *testing.T) {
 	}
 	want := map[string]string{ // 8200, 8201, 8202, 8210, 9102
 		"stranger": "shut shut shut shut shut", "neighbour": "shut shut shut shut shut", "client": "open shut shut shut shut",
-		"scraper": "shut shut shut open try", "peer": "open open try shut try",
+		"scraper": "shut shut shut open try", "peer": "open open try try try",
 	}
 	for _, g := range ingressProbes("vault", "default", labels.Set{"component": "server"}, podPorts, controls("10.0.0.7", "default", p)) {
 		var all []found
