@@ -26,11 +26,19 @@ type Injection struct {
 // Inject injects the n-th fault of a check. The fault is undone however the check ends. The check should
 // return the error as its result.
 func Inject(ctx context.Context, r *conformance.Case, n int, f fault.Fault) (*Injection, error) {
+	return InjectAfter(ctx, r, n, f, nil)
+}
+
+// InjectAfter is like [Inject] for a fault that must coincide with something brief. The decision on the fault takes
+// time, so it comes first. The fault is then injected as soon as cue returns.
+func InjectAfter(ctx context.Context, r *conformance.Case, n int, f fault.Fault, cue func(context.Context) error) (*Injection, error) {
 	if err := checkDataSafety(ctx, r, f); err != nil {
 		return nil, err
 	}
 	id := r.FaultID(r.Check.ID, n)
-	steps := &inject.Sequence{Fault: f, Env: r.Faults, Decider: r.Faults, Guard: r.Guard, ID: id, Log: r.Log, Fenced: r.Traits.Fence}
+	steps := &inject.Sequence{
+		Fault: f, Env: r.Faults, Decider: r.Faults, Cue: cue, Guard: r.Guard, ID: id, Log: r.Log, Fenced: r.Traits.Fence,
+	}
 	in := &Injection{r: r, steps: steps, record: report.Fault{ID: id, Check: r.Check.ID}}
 	r.By("%s: injecting %s of %s", id, f.Kind(), f.Target())
 	if err := steps.Start(ctx); err != nil {

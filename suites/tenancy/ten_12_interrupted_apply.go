@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
@@ -127,23 +128,23 @@ func interrupt(ctx context.Context, r *conformance.Case, w *terraform.Workspace,
 	if err != nil {
 		return apply{}, false, r.ObservationError(err)
 	}
-	done := make(chan apply, 1)
-	go func() {
-		a := apply{began: time.Now()}
-		a.err = w.Apply(ctx)
-		a.ended = time.Now()
-		done <- a
-	}()
-	if err := r.Traffic.Flow(ctx, after); err != nil {
-		return <-done, false, r.ObservationError(err)
-	}
-	kill, err := trial.Inject(ctx, r, n, &fault.ProcessKill{Env: r.Faults, Pod: active.Pod.Name})
+	var applying sync.WaitGroup
+	defer applying.Wait()
+	var interrupted apply
+	kill, err := trial.InjectAfter(ctx, r, n, &fault.ProcessKill{Env: r.Faults, Pod: active.Pod.Name}, func(context.Context) error {
+		applying.Go(func() {
+			interrupted.began = time.Now()
+			interrupted.err = w.Apply(ctx)
+			interrupted.ended = time.Now()
+		})
+		return r.Traffic.Flow(ctx, after)
+	})
 	if err != nil {
-		return <-done, false, err
+		return apply{}, false, err
 	}
 	defer kill.Report(ctx)
 	err = kill.Witness(ctx)
-	interrupted := <-done
+	applying.Wait()
 	if err := errors.Join(err, kill.Undo(ctx)); err != nil {
 		return interrupted, false, err
 	}

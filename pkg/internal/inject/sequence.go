@@ -28,6 +28,8 @@ type Sequence struct {
 	Env *fault.Env
 	// Decider, if set, decides whether the fault may be injected.
 	Decider *fault.Env
+	// Cue, if set, runs between the decision and the injection, for a fault that must coincide with something brief.
+	Cue func(context.Context) error
 	// Guard, if set, refuses or undoes the fault when a stop condition is met.
 	Guard *Guard
 	// Log receives the promises that the fault suspends and, if it has an ID, each state that it reaches.
@@ -95,6 +97,13 @@ func (s *Sequence) decide(ctx context.Context) (err error) {
 func (s *Sequence) start(ctx context.Context) (err error) {
 	end, err := s.Guard.Begin(ctx, s.Fault)
 	if err != nil {
+		return NotReadyError{err}
+	}
+	if s.Cue != nil {
+		err = s.Cue(ctx)
+	}
+	if err != nil {
+		end()
 		return NotReadyError{err}
 	}
 	obstacles := fault.ObstaclesOf(s.Fault)
