@@ -32,7 +32,8 @@ type Cause struct {
 var otherProblems = map[string][]Cause{}
 
 // Explain registers the causes of a check that have their own Problem, so that `vaultproof explain` lists every title
-// under which the check reports a finding, and those that set Blocks. Call it from a package-level variable: var _ = Explain(…).
+// under which the check reports a finding, and those that set Blocks. Call it from
+// a package-level variable: var _ = Explain(…).
 func Explain(check Check, causes ...Cause) bool {
 	otherProblems[check.ID] = append(otherProblems[check.ID], causes...)
 	return true
@@ -40,7 +41,8 @@ func Explain(check Check, causes ...Cause) bool {
 
 // OtherProblems returns the causes with a Problem that were registered with [Explain].
 func (c Check) OtherProblems() []Cause {
-	return slices.DeleteFunc(slices.Clone(otherProblems[c.ID]), func(cause Cause) bool { return cause.Problem == "" && cause.Blocks != 0 })
+	onlyBlocks := func(cause Cause) bool { return cause.Problem == "" && cause.Blocks != 0 }
+	return slices.DeleteFunc(slices.Clone(otherProblems[c.ID]), onlyBlocks)
 }
 
 // Of returns the cause for one of several instances in an object, such as a listener's address or a variable's name.

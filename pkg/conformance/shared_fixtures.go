@@ -44,13 +44,17 @@ func Share[T any](ctx context.Context, r *Case, name string, build func(context.
 
 // Keep is like [Share] for a fixture that gates can reuse, such as a token. It is built again after its lifetime, or
 // after an error that is not a missing permission.
-func Keep[T any](ctx context.Context, r *Case, name string, lifetime time.Duration, build func(context.Context) (T, error)) (T, error) {
+func Keep[T any](
+	ctx context.Context, r *Case, name string, lifetime time.Duration, build func(context.Context) (T, error),
+) (T, error) {
 	return share(ctx, r.session.shared.get(name), func(f *sharedFixture) bool {
 		return time.Since(f.built) > lifetime || f.err != nil && !target.Denied(f.err)
 	}, build)
 }
 
-func share[T any](ctx context.Context, fixture *sharedFixture, stale func(*sharedFixture) bool, build func(context.Context) (T, error)) (T, error) {
+func share[T any](
+	ctx context.Context, fixture *sharedFixture, stale func(*sharedFixture) bool, build func(context.Context) (T, error),
+) (T, error) {
 	fixture.mu.Lock()
 	defer fixture.mu.Unlock()
 	if stale(fixture) {

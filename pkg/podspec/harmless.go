@@ -64,7 +64,8 @@ func (r restart) checkHarmless(ctx context.Context) error {
 		return nil
 	}
 	return fmt.Errorf("Vault is down until pod %s returns, and %s has an untested change of %s: "+
-		"restart the pod yourself at a planned time, or revert the pod template", r.pod.Name, r.controller.name, strings.Join(changed, ", "))
+		"restart the pod yourself at a planned time, or revert the pod template",
+		r.pod.Name, r.controller.name, strings.Join(changed, ", "))
 }
 
 // riskyChanges names the differences between two templates that are not known to be harmless.

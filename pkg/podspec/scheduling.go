@@ -113,7 +113,8 @@ func (s *scheduler) around(ctx context.Context, pod, next *corev1.Pod) (cluster 
 	onNode, err := s.client.CoreV1().Pods("").List(ctx, metav1.ListOptions{FieldSelector: "spec.nodeName=" + pod.Spec.NodeName})
 	switch {
 	case err == nil:
-		pods.Items = append(pods.Items, slices.DeleteFunc(onNode.Items, func(p corev1.Pod) bool { return p.Namespace == pod.Namespace })...)
+		listed := func(p corev1.Pod) bool { return p.Namespace == pod.Namespace }
+		pods.Items = append(pods.Items, slices.DeleteFunc(onNode.Items, listed)...)
 	case !apierrors.IsForbidden(err):
 		return cluster, err
 	case needsMoreThan(next, pod):

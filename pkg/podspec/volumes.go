@@ -18,7 +18,8 @@ func CheckVolumes(ctx context.Context, client kubernetes.Interface, pods ...core
 				continue
 			}
 			name := pod.Namespace + "/" + v.PersistentVolumeClaim.ClaimName
-			claim, err := client.CoreV1().PersistentVolumeClaims(pod.Namespace).Get(ctx, v.PersistentVolumeClaim.ClaimName, metav1.GetOptions{})
+			claims := client.CoreV1().PersistentVolumeClaims(pod.Namespace)
+			claim, err := claims.Get(ctx, v.PersistentVolumeClaim.ClaimName, metav1.GetOptions{})
 			switch {
 			case apierrors.IsNotFound(err) && pod.Status.Phase == corev1.PodRunning:
 				return fmt.Errorf("PVC %s no longer exists, so the replacement of pod %s would not get its data: "+

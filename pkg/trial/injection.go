@@ -31,7 +31,9 @@ func Inject(ctx context.Context, r *conformance.Case, n int, f fault.Fault) (*In
 
 // InjectAfter is like [Inject] for a fault that must coincide with something brief. The decision on the fault takes
 // time, so it comes first. The fault is then injected as soon as cue returns.
-func InjectAfter(ctx context.Context, r *conformance.Case, n int, f fault.Fault, cue func(context.Context) error) (*Injection, error) {
+func InjectAfter(
+	ctx context.Context, r *conformance.Case, n int, f fault.Fault, cue func(context.Context) error,
+) (*Injection, error) {
 	if err := checkDataSafety(ctx, r, f); err != nil {
 		return nil, err
 	}

@@ -27,7 +27,10 @@ var blockedEgress = conformance.Cause{
 
 var (
 	openEgress         = conformance.Cause{ID: "egress-to-internet", Legacy: true}
-	blockedClusterPort = conformance.Cause{ID: "cluster-port-blocked", Blocks: conformance.BlocksRestarts, Legacy: true, Risk: blockedEgress.Risk, Problem: blockedEgress.Problem, Fix: blockedEgress.Fix}
+	blockedClusterPort = conformance.Cause{
+		ID: "cluster-port-blocked", Blocks: conformance.BlocksRestarts, Legacy: true, Risk: blockedEgress.Risk,
+		Problem: blockedEgress.Problem, Fix: blockedEgress.Fix,
+	}
 
 	blockedAPIServer = blockedEgress.Of("api-server")
 	// A pod that keeps its data does not join again.

@@ -65,7 +65,10 @@ var _ = conformance.Assert(ops34, conformance.Conformance, func(ctx ginkgo.SpecC
 	return nil
 })
 
-var tinyMemoryLimit = conformance.Cause{ID: "memory-limit-too-low", Blocks: conformance.BlocksRestarts, Problem: "Vault cannot start within its memory limit", Fix: "Set resources.limits.memory to at least 512Mi."}
+var tinyMemoryLimit = conformance.Cause{
+	ID: "memory-limit-too-low", Blocks: conformance.BlocksRestarts,
+	Problem: "Vault cannot start within its memory limit", Fix: "Set resources.limits.memory to at least 512Mi.",
+}
 
 // An empty Vault 1.21 has about 70 MiB of anonymous memory. Older versions and OpenBao have fewer plugins.
 const lowMemoryLimit = 128 << 20

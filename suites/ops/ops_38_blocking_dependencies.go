@@ -39,7 +39,10 @@ var ops38 = conformance.Check{
 
 var (
 	onlyRemoteAuditDevice = conformance.Cause{ID: "only-audit-device-is-remote"}
-	sealedByItself        = conformance.Cause{ID: "transit-seal-is-this-vault", Blocks: conformance.BlocksRestarts, Problem: "Vault needs itself to unseal", Fix: "Point the transit seal to another Vault."}
+	sealedByItself        = conformance.Cause{
+		ID: "transit-seal-is-this-vault", Blocks: conformance.BlocksRestarts,
+		Problem: "Vault needs itself to unseal", Fix: "Point the transit seal to another Vault.",
+	}
 )
 
 var _ = conformance.Assert(ops38, conformance.Conformance, func(ctx ginkgo.SpecContext, _ Gomega, r *conformance.Case) error {

@@ -48,7 +48,10 @@ var act02 = conformance.Check{
 }
 
 var (
-	serviceMissing   = conformance.Cause{ID: "no-client-service", Blocks: conformance.BlocksIfPending, Legacy: true, Problem: "No Service selects the Vault pods"}
+	serviceMissing = conformance.Cause{
+		ID: "no-client-service", Blocks: conformance.BlocksIfPending, Legacy: true,
+		Problem: "No Service selects the Vault pods",
+	}
 	routesToStandbys = conformance.Cause{ID: "active-service-selects-standbys", Legacy: true}
 	wrongEndpoints   = conformance.Cause{ID: "wrong-endpoints", Formerly: report.OtherCause, Legacy: true, Fix: trial.RoutingLost.Fix}
 )

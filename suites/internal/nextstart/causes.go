@@ -6,18 +6,37 @@ const doesNotStart = "Vault does not start with this configuration"
 
 // The reasons for which Vault exits at startup, or never serves a client.
 var (
-	invalidFile     = conformance.Cause{ID: "invalid-configuration", Legacy: true}
-	invalidValue    = conformance.Cause{ID: "invalid-value", Blocks: conformance.BlocksRestarts, Problem: doesNotStart, Fix: "Correct the value."}
-	missingSetting  = conformance.Cause{ID: "missing-setting", Problem: doesNotStart, Fix: "Add the setting to its stanza, or set its environment variable."}
-	conflict        = conformance.Cause{ID: "conflicting-settings", Problem: doesNotStart, Fix: "Remove or change one of the settings."}
-	unknownType     = conformance.Cause{ID: "unknown-type", Problem: doesNotStart, Fix: "Use a type that this edition of Vault supports."}
-	severalSeals    = conformance.Cause{ID: "several-seals", Problem: doesNotStart, Fix: "Keep one seal. During a seal migration, set disabled = true in the old one."}
-	readOnlyData    = conformance.Cause{ID: "read-only-data", Blocks: conformance.BlocksIfPending, Problem: "Vault cannot write to its data directory", Fix: "Mount a writable PVC at the storage path."}
-	cannotLockPages = conformance.Cause{ID: "mlock-not-permitted", Blocks: conformance.BlocksIfPending, Problem: "Vault cannot lock its memory", Fix: "Set disable_mlock = true, and disable swap on the nodes."}
-	notMounted      = conformance.Cause{ID: "file-not-mounted", Blocks: conformance.BlocksIfPending, Problem: doesNotStart, Fix: "Mount the Secret that has the file, or correct the path."}
-	cannotWrite     = conformance.Cause{ID: "read-only-path", Blocks: conformance.BlocksIfPending, Problem: "The pod cannot write a file that it needs", Fix: "Mount an emptyDir at that directory, without readOnly, or write to another volume."}
-	notExecutable   = conformance.Cause{ID: "script-not-executable", Blocks: conformance.BlocksIfPending, Problem: "The pod cannot run its script", Fix: "Set defaultMode: 0555 in the volume, or pass the script to sh."}
-	noListener      = conformance.Cause{ID: "no-reachable-listener", Problem: "Clients cannot connect to Vault", Fix: `Add a TCP listener with address = "[::]:8200".`}
+	invalidFile  = conformance.Cause{ID: "invalid-configuration", Legacy: true}
+	invalidValue = conformance.Cause{
+		ID: "invalid-value", Blocks: conformance.BlocksRestarts,
+		Problem: doesNotStart, Fix: "Correct the value.",
+	}
+	missingSetting = conformance.Cause{ID: "missing-setting", Problem: doesNotStart, Fix: "Add the setting to its stanza, or set its environment variable."}
+	conflict       = conformance.Cause{ID: "conflicting-settings", Problem: doesNotStart, Fix: "Remove or change one of the settings."}
+	unknownType    = conformance.Cause{ID: "unknown-type", Problem: doesNotStart, Fix: "Use a type that this edition of Vault supports."}
+	severalSeals   = conformance.Cause{ID: "several-seals", Problem: doesNotStart, Fix: "Keep one seal. During a seal migration, set disabled = true in the old one."}
+	readOnlyData   = conformance.Cause{
+		ID: "read-only-data", Blocks: conformance.BlocksIfPending,
+		Problem: "Vault cannot write to its data directory", Fix: "Mount a writable PVC at the storage path.",
+	}
+	cannotLockPages = conformance.Cause{
+		ID: "mlock-not-permitted", Blocks: conformance.BlocksIfPending,
+		Problem: "Vault cannot lock its memory", Fix: "Set disable_mlock = true, and disable swap on the nodes.",
+	}
+	notMounted = conformance.Cause{
+		ID: "file-not-mounted", Blocks: conformance.BlocksIfPending,
+		Problem: doesNotStart, Fix: "Mount the Secret that has the file, or correct the path.",
+	}
+	cannotWrite = conformance.Cause{
+		ID: "read-only-path", Blocks: conformance.BlocksIfPending,
+		Problem: "The pod cannot write a file that it needs",
+		Fix:     "Mount an emptyDir at that directory, without readOnly, or write to another volume.",
+	}
+	notExecutable = conformance.Cause{
+		ID: "script-not-executable", Blocks: conformance.BlocksIfPending,
+		Problem: "The pod cannot run its script", Fix: "Set defaultMode: 0555 in the volume, or pass the script to sh.",
+	}
+	noListener = conformance.Cause{ID: "no-reachable-listener", Problem: "Clients cannot connect to Vault", Fix: `Add a TCP listener with address = "[::]:8200".`}
 )
 
 const (
@@ -27,16 +46,33 @@ const (
 
 // The reasons for which the pods do not form a cluster, or do not return to it.
 var (
-	sharedNodeID       = conformance.Cause{ID: "shared-node-id", Problem: "All pods have the same Raft node ID", Fix: nodeIDFix}
-	changingNodeID     = conformance.Cause{ID: "changing-node-id", Problem: "The Raft node ID changes at every restart", Fix: nodeIDFix}
-	sharedAddress      = conformance.Cause{ID: "shared-cluster-address", Blocks: conformance.BlocksRestarts, Problem: "The cluster address does not identify one pod", Fix: addressFix}
-	changingAddress    = conformance.Cause{ID: "changing-cluster-address", Blocks: conformance.BlocksRestarts, Problem: "The Raft address changes at every restart", Fix: addressFix}
-	unreachableAddress = conformance.Cause{ID: "unreachable-cluster-address", Blocks: conformance.BlocksRestarts, Problem: "The pods cannot reach each other at their cluster addresses", Fix: addressFix}
-	noClusterDNS       = conformance.Cause{ID: "no-cluster-dns", Blocks: conformance.BlocksRestarts, Problem: "The pods cannot resolve each other's names", Fix: "Set dnsPolicy to ClusterFirst, or to ClusterFirstWithHostNet with hostNetwork."}
-	wrongClusterPort   = conformance.Cause{ID: "cluster-port", Blocks: conformance.BlocksRestarts, Problem: "Vault does not listen at its cluster address", Fix: `Set cluster_address = "[::]:8201" in the listener, and use the same port in cluster_addr.`}
-	wrongAPIAddress    = conformance.Cause{ID: "api-address", Problem: "Standbys redirect clients to an address that does not work", Fix: "Set VAULT_API_ADDR to a URL with the listener's scheme and a name in its certificate."}
-	noVoters           = conformance.Cause{ID: "join-as-non-voter", Problem: "No pod that joins can vote", Fix: "Remove retry_join_as_non_voter, or run read replicas in a separate StatefulSet."}
-	noClientCert       = conformance.Cause{ID: "join-without-client-certificate", Fix: "Set leader_client_cert_file and leader_client_key_file in each retry_join block."}
+	sharedNodeID   = conformance.Cause{ID: "shared-node-id", Problem: "All pods have the same Raft node ID", Fix: nodeIDFix}
+	changingNodeID = conformance.Cause{ID: "changing-node-id", Problem: "The Raft node ID changes at every restart", Fix: nodeIDFix}
+	sharedAddress  = conformance.Cause{
+		ID: "shared-cluster-address", Blocks: conformance.BlocksRestarts,
+		Problem: "The cluster address does not identify one pod", Fix: addressFix,
+	}
+	changingAddress = conformance.Cause{
+		ID: "changing-cluster-address", Blocks: conformance.BlocksRestarts,
+		Problem: "The Raft address changes at every restart", Fix: addressFix,
+	}
+	unreachableAddress = conformance.Cause{
+		ID: "unreachable-cluster-address", Blocks: conformance.BlocksRestarts,
+		Problem: "The pods cannot reach each other at their cluster addresses", Fix: addressFix,
+	}
+	noClusterDNS = conformance.Cause{
+		ID: "no-cluster-dns", Blocks: conformance.BlocksRestarts,
+		Problem: "The pods cannot resolve each other's names",
+		Fix:     "Set dnsPolicy to ClusterFirst, or to ClusterFirstWithHostNet with hostNetwork.",
+	}
+	wrongClusterPort = conformance.Cause{
+		ID: "cluster-port", Blocks: conformance.BlocksRestarts,
+		Problem: "Vault does not listen at its cluster address",
+		Fix:     `Set cluster_address = "[::]:8201" in the listener, and use the same port in cluster_addr.`,
+	}
+	wrongAPIAddress = conformance.Cause{ID: "api-address", Problem: "Standbys redirect clients to an address that does not work", Fix: "Set VAULT_API_ADDR to a URL with the listener's scheme and a name in its certificate."}
+	noVoters        = conformance.Cause{ID: "join-as-non-voter", Problem: "No pod that joins can vote", Fix: "Remove retry_join_as_non_voter, or run read replicas in a separate StatefulSet."}
+	noClientCert    = conformance.Cause{ID: "join-without-client-certificate", Fix: "Set leader_client_cert_file and leader_client_key_file in each retry_join block."}
 )
 
 // The changes that a restart or a failover would apply, and that cannot be rolled back.

@@ -122,7 +122,8 @@ func waiting(pod *corev1.Pod, container string) string {
 }
 
 func (l *live) replace(ctx context.Context, m member) error {
-	err := l.gate.permit.Delete(ctx, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: l.Namespace, Name: m.name, UID: types.UID(m.uid)}})
+	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: l.Namespace, Name: m.name, UID: types.UID(m.uid)}}
+	err := l.gate.permit.Delete(ctx, pod)
 	if kube.IgnoreReplaced(err) != nil {
 		return fmt.Errorf("deleting pod %s/%s: %w", l.Namespace, m.name, err)
 	}
