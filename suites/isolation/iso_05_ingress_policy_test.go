@@ -117,8 +117,13 @@ func TestIngressProbes(t *testing.T) {
 		if by["10.0.0.7:8201"] != open {
 			t.Errorf("%s has no control: %v", g.role, by)
 		}
-		// Without a policy, every probe pod reaches every port.
-		expectError(t, "no policy: "+g.role, resultOf(all, blockForbiddenEndpoints("")), g.who)
+		// Without a policy, every probe pod reaches every port. Only a peer may.
+		result := resultOf(all, blockForbiddenEndpoints(""))
+		if g.role == "peer" {
+			expectError(t, "no policy: peer", result)
+		} else {
+			expectError(t, "no policy: "+g.role, result, g.who)
+		}
 		delete(want, g.role)
 	}
 	if len(want) > 0 {
