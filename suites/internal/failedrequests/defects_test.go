@@ -165,6 +165,7 @@ var defects = []defect{
 	}},
 	{check: "OPS-19", name: "a mounted Secret is missing", introduce: func(d *deployment) {
 		d.replace("        - {name: tls, secret", "        - {name: extra, secret: {secretName: extra}}\n        - {name: tls, secret")
+		d.replace("- {name: tls, mountPath", "- {name: extra, mountPath: /extra}\n            - {name: tls, mountPath")
 	}},
 	{check: "OPS-19", name: "the key store has no unseal key", sidecar: true, introduce: func(d *deployment) { delete(d.keyStore, "vault-unseal-share-0") }},
 	{check: "OPS-20", name: "a disconnected standby", introduce: func(d *deployment) { d.pods[2].disconnected = true }},
