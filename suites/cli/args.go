@@ -43,7 +43,7 @@ func normalize(root *cobra.Command, args []string) ([]string, error) {
 		case !cmd.HasSubCommands():
 			positional = append(positional, word)
 		case child(cmd, word) == nil:
-			return nil, usageErrorf("unknown command %q for %q%s", word, cmd.CommandPath(), hint(cmd, "", word, subcommandNames(cmd)))
+			return nil, usageErrorf("unknown command %q for %q%s", word, cmd.CommandPath(), commandHint(cmd, word))
 		default:
 			cmd, path = child(cmd, word), append(path, word)
 		}
@@ -117,6 +117,19 @@ func subcommandNames(cmd *cobra.Command) (names []string) {
 		}
 	}
 	return names
+}
+
+// commandHint is hint for a command. It also recognizes a profile, and a subcommand without its parent.
+func commandHint(parent *cobra.Command, word string) string {
+	for _, cmd := range allCommands(parent)[1:] {
+		if cmd.Name() == word {
+			return ": did you mean " + commandName(cmd) + "?"
+		}
+	}
+	if !parent.HasParent() && slices.Contains(profileNames(), word) {
+		return ": did you mean certify --profile " + word + "?"
+	}
+	return hint(parent, "", word, subcommandNames(parent))
 }
 
 // hint ends an error message with the candidates that resemble a mistyped word, or else with a reference to the help.

@@ -47,7 +47,7 @@ func TestBadArgumentsAreOneClearSentence(t *testing.T) {
 		"no flag":               {[]string{"deploy", "stack.yaml"}, `unexpected argument "stack.yaml"`},
 		"another cluster":       {[]string{"up", "-kubeconfig", "f"}, "up does not use --kubeconfig"},
 		"another Vault":         {[]string{"-namespace", "a", "clean"}, "clean does not use --namespace"},
-		"an unused target file": {[]string{"deploy", "-kubeconfig", "f", "-target", "t"}, "omit the flag (it applies to certify, describe, leakscan, lint, upgrade check,"},
+		"an unused target file": {[]string{"deploy", "-kubeconfig", "f", "-target", "t"}, "omit the flag (it applies to audit, certify, describe, failover, gate, leakscan,"},
 		"in any order":          {[]string{"-context", "a", "upgrade", "check", "-to", "2.0.4", "-kubeconfig", "absent"}, "kubeconfig absent cannot be used"},
 		"unknown engine":        {[]string{"-engine", "hand", "terraform"}, "use terraform or tofu"},
 	} {
@@ -67,7 +67,7 @@ func TestBadArgumentsAreOneClearSentence(t *testing.T) {
 func TestIgnoredFlagsCauseAWarning(t *testing.T) {
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	for args, want := range map[string]string{
-		"upgrade rehearse -to 2.0.4 -changes f":                 "-changes is ignored: upgrade rehearse does not use it (it applies to lint, upgrade check, upgrade gate, upgrade run)",
+		"upgrade rehearse -to 2.0.4 -changes f":                 "-changes is ignored: upgrade rehearse does not use it (it applies to gate, lint, upgrade check, upgrade gate, upgrade run)",
 		"upgrade check -to 2.0.4 -changes f":                    "",
 		"-junit f kubeconfig":                                   "-junit is ignored",
 		"-namespace a kubeconfig":                               "-namespace is ignored",

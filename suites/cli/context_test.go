@@ -54,7 +54,7 @@ var contextCommands = []string{
 	"setup nightly -n vault --revoke",
 	"certify --profile smoke", "certify --profile failover --dry-run", "describe", "leakscan", "recover", "clean", "remove",
 	"deploy --host vault.example.com --custody-project p --dry-run", "retrieve nightly",
-	"upgrade gate --to 2.0.4",
+	"audit", "failover --dry-run", "gate --to 2.0.4", "upgrade gate --to 2.0.4",
 	"upgrade check --to 2.0.4", "upgrade rehearse --to 2.0.4", "upgrade run --to 2.0.4", "upgrade watch --to 2.0.4",
 }
 

@@ -53,14 +53,15 @@ func (c *Call) checkKindFlags() error {
 	if !uses(c.cmd, "kubeconfig") || !c.onUserCluster() {
 		return nil
 	}
-	if c.vaultVersion != "" && c.cmd.Name() == certifyName {
+	runsChecks := slices.Contains([]string{certifyName, auditName, failoverName}, c.cmd.Name())
+	if c.vaultVersion != "" && runsChecks {
 		return usageErrorf("--vault-version selects the Vault on the kind cluster and cannot be used with --kubeconfig or --context: omit it to test the Vault that runs in your cluster")
 	}
-	if c.seal != "" && c.cmd.Name() == certifyName {
+	if c.seal != "" && runsChecks {
 		return usageErrorf("--seal selects the seal of the stack on the kind cluster and cannot be used with " +
 			"--kubeconfig or --context: omit it to test the Vault that runs in your cluster")
 	}
-	if c.kubernetesVersion != "" && c.cmd.Name() == certifyName {
+	if c.kubernetesVersion != "" && runsChecks {
 		return usageErrorf("--kubernetes-version selects the version of the kind cluster and cannot be used with --kubeconfig or --context: omit it to test your cluster as it is")
 	}
 	// The Makefile passes the default name to every command.

@@ -24,17 +24,14 @@ func (c *Call) commandTree(args []string, more []Command) *cobra.Command {
 		Use:   "vaultproof",
 		Short: "Test whether Vault on Kubernetes is hardened and survives failures",
 		Long:  rootHelp,
-		Example: `  # Deploy a hardened Vault to a local kind cluster and check it, without faults
-  vaultproof certify --profile smoke
-
-  # Show what vaultproof finds in your cluster; changes nothing
-  vaultproof describe --context staging
+		Example: `  # Audit your own Vault; only reads
+  vaultproof audit --context production --token-file audit.token
 
   # Check your Helm values without a cluster
   helm template vault hashicorp/vault -f values.yaml | vaultproof lint -
 
-  # Explain a finding and how to fix it
-  vaultproof explain TLS-01`,
+  # Deploy a hardened Vault to a local kind cluster, and inject three faults
+  vaultproof certify --profile quick`,
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -57,8 +54,13 @@ func (c *Call) commandTree(args []string, more []Command) *cobra.Command {
 	).Replace(root.UsageTemplate()))
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return usageErrorf("%v%s", err, seeHelp(cmd)) })
 
-	addGroup(root, "Test a Vault:", c.certifyCommand(), c.lintCommand(), c.describeCommand(), c.leakscanCommand(), c.upgradeCommand(),
-		c.recoverCommand(), c.setupCommand())
+	// A program may have added a command with a job's name before the job existed. It must not inherit the job's flags.
+	jobs := slices.DeleteFunc(c.jobCommands(), func(job *cobra.Command) bool {
+		return slices.ContainsFunc(more, func(added Command) bool { return added.Name == job.Name() })
+	})
+	addGroup(root, "Test a Vault:", append(jobs, c.lintCommand(), c.certifyCommand())...)
+	addGroup(root, "Prepare, inspect and upgrade a Vault:", c.setupCommand(), c.describeCommand(), c.leakscanCommand(),
+		c.upgradeCommand(), c.recoverCommand())
 	addGroup(root, "Work with results:", c.explainCommand(), c.retrieveCommand(), c.rejudgeCommand(), c.verifyCommand())
 	addGroup(root, "Deploy the hardened Vault to your cluster:", c.deployCommand(), c.removeCommand(), c.imagesCommand())
 	addGroup(root, "Manage the local kind cluster:", append(c.kindCommands(), c.plainCommands()...)...)

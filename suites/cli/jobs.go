@@ -1,0 +1,79 @@
+package cli
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+const auditName, failoverName = "audit", "failover"
+
+// jobCommands returns the commands of the main jobs. Each one calls a more general command, and has a shorter help.
+func (c *Call) jobCommands() []*cobra.Command {
+	return []*cobra.Command{c.auditCommand(), c.failoverCommand(), c.gateCommand()}
+}
+
+func (c *Call) auditCommand() *cobra.Command {
+	return c.withProfile(&cobra.Command{
+		Use:   auditName,
+		Short: "Find what is insecure or about to break in a running Vault; only reads",
+		Long: `Find what is insecure or about to break in a running Vault. The audit only reads, and does not test failover.
+'vaultproof setup audit' prints the permissions that it requires.
+
+This is 'certify --profile audit', and accepts the same flags.
+Without --context or --kubeconfig, it deploys and audits a Vault on a local kind cluster.`,
+		Example: "  vaultproof audit --context production -n vault --token-file audit.token",
+	}, "context kubeconfig namespace token-file token-from-env target accepted write-accepted artifacts output")
+}
+
+func (c *Call) failoverCommand() *cobra.Command {
+	return c.withProfile(&cobra.Command{
+		Use:   failoverName,
+		Short: "Inject faults, and measure how long clients wait; causes outages",
+		Long: `Inject faults while clients write, and verify routing, unsealing, key custody and that no write is lost.
+All clients of the Vault see outages. 'vaultproof setup failover' prints the permissions that the test requires.
+
+This is 'certify --profile failover', and accepts the same flags.
+Without --context or --kubeconfig, it deploys and tests a Vault on a local kind cluster.`,
+		Example: `  vaultproof failover --context staging -n vault --token-file failover.token --dry-run
+  vaultproof failover --manifests new.yaml`,
+	}, "context kubeconfig namespace token-file target manifests dry-run yes trials run-checks unseal accepted artifacts")
+}
+
+func (c *Call) gateCommand() *cobra.Command {
+	return callWithFlags(&cobra.Command{
+		Use:   gateName,
+		Short: "Test an upgrade on a copy of your Vault, and answer GO or NO",
+		Long: `Check an upgrade and rehearse it on a copy, with one verdict. Your Vault keeps running unchanged.
+'vaultproof setup gate' prints the permissions that the gate requires.
+
+This is 'upgrade gate', and accepts the same flags.`,
+		Example: `  vaultproof gate --context staging --target target.yaml --to 2.0.4
+  vaultproof gate --manifests new.yaml --base old.yaml --certify`,
+	}, (&upgradeCall{Call: c}).gateCommand(),
+		"to context kubeconfig namespace token-file target manifests base certify check-only allow-seal-access accepted artifacts")
+}
+
+// withProfile makes job call certify with the profile of the job's name.
+func (c *Call) withProfile(job *cobra.Command, shown string) *cobra.Command {
+	job.PreRunE = func(cmd *cobra.Command, _ []string) error {
+		if cmd.Flags().Changed("profile") { // an audit must never inject faults
+			return usageErrorf("%s always runs the profile %[1]s: omit --profile, or use certify", cmd.Name())
+		}
+		return cmd.Flags().Set("profile", cmd.Name())
+	}
+	return callWithFlags(job, c.certifyCommand(), shown)
+}
+
+// callWithFlags makes job run the general command. It accepts all of that command's flags, but shows only some.
+func callWithFlags(job, general *cobra.Command, shown string) *cobra.Command {
+	job.Args, job.RunE = noArgs, general.RunE
+	general.Flags().VisitAll(func(f *pflag.Flag) {
+		own := *f // other commands share f
+		own.Hidden = !slices.Contains(strings.Fields(shown), f.Name)
+		job.Flags().AddFlag(&own)
+	})
+	return job
+}

@@ -1,0 +1,74 @@
+package cli
+
+import (
+	"context"
+	"io"
+	"strings"
+	"testing"
+
+	. "github.com/onsi/gomega"
+)
+
+func TestHelpOfAJobFitsOnOneScreen(t *testing.T) {
+	for _, job := range []string{auditName, failoverName, gateName} {
+		t.Run(job, func(t *testing.T) {
+			g := NewWithT(t)
+			var help strings.Builder
+			g.Expect(Run(t.Context(), []string{job, "--help"}, &help, io.Discard)).To(Succeed())
+			g.Expect(strings.Count(help.String(), "\n")).To(BeNumerically("<=", 40))
+			g.Expect(help.String()).To(ContainSubstring("--context "))
+			g.Expect(help.String()).NotTo(ContainSubstring("--pushgateway"))
+		})
+	}
+}
+
+func TestJobsDoNotHideTheFlagsOfOtherCommands(t *testing.T) {
+	g := NewWithT(t)
+	var help strings.Builder
+	g.Expect(Run(t.Context(), []string{certifyName, "--help"}, &help, io.Discard)).To(Succeed())
+	g.Expect(help.String()).To(ContainSubstring("--pushgateway"))
+}
+
+func TestJobsKeepTheGuardsOfTheirCommands(t *testing.T) {
+	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	for args, want := range map[string]string{
+		"audit --profile certify":             "audit always runs the profile audit: omit --profile, or use certify",
+		"failover --manifests a --context b":  "--manifests runs only on vaultproof's kind cluster",
+		"failover --context a --seal gcpckms": "--seal selects the seal of the stack on the kind cluster",
+		"gate":                                "--to is required: for example, vaultproof gate --to 2.0.4",
+		"audti":                               "did you mean audit?",
+		"rehearse":                            "did you mean upgrade rehearse?",
+		"smoke":                               "did you mean certify --profile smoke?",
+	} {
+		t.Run(args, func(t *testing.T) {
+			g := NewWithT(t)
+			err := Run(t.Context(), strings.Fields(args), io.Discard, io.Discard)
+			g.Expect(err).To(MatchError(ContainSubstring(want)))
+			g.Expect(ExitCode(err)).To(Equal(exitUsage))
+		})
+	}
+}
+
+func TestJobsListTheChecksOfTheirProfiles(t *testing.T) {
+	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	for _, job := range []string{auditName, failoverName} {
+		g := NewWithT(t)
+		var got, want strings.Builder
+		g.Expect(Run(t.Context(), []string{job, "--list", "-ojson"}, &got, io.Discard)).To(Succeed())
+		g.Expect(Run(t.Context(), []string{certifyName, "--profile", job, "--list", "-ojson"}, &want, io.Discard)).To(Succeed())
+		g.Expect(got.String()).To(ContainSubstring(`"profile": "` + job + `"`))
+		g.Expect(got.String()).To(Equal(want.String()))
+	}
+}
+
+func TestAddedCommandWithTheNameOfAJobKeepsItsOwnFlags(t *testing.T) {
+	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	g := NewWithT(t)
+	usesContext := true
+	own := Command{Name: auditName, Do: func(_ context.Context, c *Call) error {
+		usesContext = uses(c.cmd, "context")
+		return nil
+	}}
+	g.Expect(Run(t.Context(), []string{auditName}, io.Discard, io.Discard, own)).To(Succeed())
+	g.Expect(usesContext).To(BeFalse())
+}
