@@ -168,10 +168,11 @@ test: go ## Run the linter and the unit tests, without Docker (TEST_MODE=race ru
 	@# Stop at the linter's findings. If the tests ran anyway, their output would hide why the command failed.
 	@$(PAUSED) $(AGAIN) -o go lint $(TESTS_$(TEST_MODE))
 
-test-changed: go ## Lint and unit-test only the packages that differ from a commit (BASE=HEAD)
+test-changed: go ## Lint the packages that differ from a commit, and unit-test them and their importers (BASE=HEAD)
 	@packages=$$(fixtures/setup/changed '$(BASE)' | xargs); \
 	[[ -n $$packages ]] || { echo 'No package differs from $(BASE).'; exit; }; \
-	$(PAUSED) $(AGAIN) -o go lint run-unit-tests PACKAGES="$$packages"
+	tested=$$(fixtures/setup/importers $$packages | xargs); \
+	$(PAUSED) $(AGAIN) -o go lint run-unit-tests PACKAGES="$$packages" TESTED="$$tested"
 
 integration: go ## Also run the tests that start Vault, Terraform or a browser, sweep many cases, or build the repository
 	@rm -f $(LINT_FAILURE); trap '($(SUMMARY)) || true; $(SHOW_LINT_FAILURE)' EXIT; $(PAUSED) $(AGAIN) -o go -j 2 --keep-going run-tests
@@ -206,10 +207,11 @@ RACE_ENV := CGO_ENABLED=1 GORACE=atexit_sleep_ms=50
 RACE     := -p 4 -race -ldflags='-s -w -linkmode=internal' -gcflags='all=-dwarf=false -l' -gcflags=std=-dwarf=false
 
 PACKAGES := ./...
+TESTED    = $(PACKAGES)
 
 run-unit-tests: test-runner
 	trap '$(call SUMMARY,--hide-summary skipped); echo "make integration runs the skipped tests."' EXIT; \
-	$(call gotest,unit) -ldflags='-s -w' -p 4 -short $(PACKAGES)
+	$(call gotest,unit) -ldflags='-s -w' -p 4 -short $(TESTED)
 
 run-tests: run-early-tests run-other-tests
 
