@@ -374,15 +374,15 @@
     - {estimate: 5, run: TestDegradedActivePod/stalled-disk}
     - &peer {estimate: 3, run: TestLossOfAPeerAfterAMove}
     - {estimate: 6, run: TestCheckFailsWithTheSettingOff}
-    - {estimate: 3.5, run: TestNoNeedlessFailover}
+    - {estimate: 5, run: TestNoNeedlessFailover}
     - &keystore {estimate: 1, run: TestStalledDiskDuringAKeyStoreOutage}
-    - *keystore # the short case repeats in the seeds that have no time for a longer one
+    - {estimate: 1, run: TestLeadershipDoesNotCircle.*}
     - *peer
     - {estimate: 5, run: TestDegradedActivePod/blocked-port}
     - {estimate: 5, run: TestDegradedActivePod/packet-loss}
     - {estimate: 5, run: TestDegradedActivePod/starved-cpu}
     - {estimate: 5, run: TestDegradedActivePod/slow-disk}
-    - *keystore
+    - *keystore # the short case repeats in a seed that has no time for a longer one
 
 # These use the running stack, and would otherwise create their own.
 - name: examples

@@ -33,6 +33,9 @@ func TestNoNeedlessFailover(t *testing.T) {
 		"all-disks-slow":       slowAllDisks,
 		"standby-stalled-disk": onStandby(degraded.StalledDisk),
 		"standby-packet-loss":  onStandby(degraded.PacketLoss),
+		"one-broken-link":      breakLinkToStandby,
+		// Stopping the active Vault would cost the quorum, although the standby's sidecar responds and its pod is Ready.
+		"frozen-standby": vaulttest.Overlap(freezeStandby, vaulttest.StallActiveDisk),
 	} {
 		t.Run(name, func(t *testing.T) {
 			g := NewWithT(t)
@@ -54,6 +57,17 @@ func onStandby(kind degraded.Kind) vaulttest.Fault {
 	return func(now faulttest.State) (fault.Fault, error) {
 		return kind.Of(now.Faults, now.Vault, standbys(now, "")[0].Pod, fault.LongestDuration)
 	}
+}
+
+func breakLinkToStandby(now faulttest.State) (fault.Fault, error) {
+	return &fault.ZonePartition{
+		Env: now.Faults, Inside: []string{standbys(now, "")[0].Pod.Name}, Outside: []string{now.Active.Pod.Name},
+		Duration: fault.LongestDuration,
+	}, nil
+}
+
+func freezeStandby(now faulttest.State) (fault.Fault, error) {
+	return &fault.ProcessStop{Env: now.Faults, Pod: standbys(now, "")[0].Pod.Name, Duration: fault.LongestDuration}, nil
 }
 
 // slowAllDisks slows the disk of the active pod last and restores it first, so that it is never the only slow one.
@@ -152,4 +166,12 @@ func TestLossOfAPeerAfterAMove(t *testing.T) {
 	t.Run(string(degraded.BlockedPort), func(t *testing.T) {
 		NewWithT(t).Expect(run(t, degraded.BlockedPort)).To(vaulttest.RecoverWithin(3 * medianLimit))
 	})
+}
+
+func TestLeadershipDoesNotCircleIfTheSuccessorDegrades(t *testing.T) {
+	g, vault := NewWithT(t), start(t)
+	both := vaulttest.Overlap(vaulttest.BlockActivePort, vaulttest.BlockActivePort)
+	result := vault.Run(t, vaulttest.Scenario{Fault: both, Hold: shortHold()}, nil)
+	g.Expect(elections(t, result)).To(HaveLen(1))
+	g.Expect(result).To(vaulttest.KeepPromises(report.Writes))
 }
