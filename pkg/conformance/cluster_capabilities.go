@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"maps"
 	"slices"
 	"strings"
 
@@ -132,8 +131,7 @@ func (s *session) skipIfUnsupported(id string, err error) error {
 }
 
 // leftOut returns the selected checks that require a missing capability, grouped by reason.
-func (s *session) leftOut() []report.LeftOut {
-	ids := map[string][]string{}
+func (s *session) leftOut() (groups []report.LeftOut) {
 	for _, c := range Checks() {
 		why := s.lacking.reason(c.Uses)
 		if slices.Contains(s.neededChaosMesh, c.ID) {
@@ -142,12 +140,9 @@ func (s *session) leftOut() []report.LeftOut {
 			continue
 		}
 		if why != "" && slices.Contains(s.selected, c.ID) {
-			ids[why] = append(ids[why], c.ID)
+			groups = withLeftOut(groups, c.ID, why)
 		}
 	}
-	var groups []report.LeftOut
-	for _, why := range slices.Sorted(maps.Keys(ids)) {
-		groups = append(groups, report.LeftOut{Checks: ids[why], Reason: why})
-	}
+	slices.SortFunc(groups, func(a, b report.LeftOut) int { return strings.Compare(a.Reason, b.Reason) })
 	return groups
 }

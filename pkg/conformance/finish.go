@@ -52,7 +52,12 @@ func (s *session) finish(ctx context.Context) (report.Verdict, error) {
 	errs = append(errs, s.log.Close(), s.journal.Close())
 	promises := s.evaluatePromises()
 	r := s.report(time.Now())
-	r.Promises = promises
+	r.Promises, r.Target.Context = promises, s.opts.contextName()
+	if s.traits.How != nil { // otherwise, the run has not inspected Vault
+		r.Untested = s.untestedFaults(func(id string) bool {
+			return slices.ContainsFunc(r.Faults, func(f report.Fault) bool { return f.Check == id && f.Witnessed() })
+		})
+	}
 	s.explainRun(r)
 	if s.baseline != nil {
 		r.Baseline = baseline.Compare(r, s.baseline)

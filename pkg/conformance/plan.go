@@ -26,6 +26,8 @@ type Plan struct {
 	Disruptions []Disruption
 	// LeftOut lists the disruptive checks of the profile that the run would skip.
 	LeftOut []report.LeftOut
+	// Untested lists the faults that the run would not inject; see [report.NotTested].
+	Untested []report.LeftOut
 	// Lasting lists the effects that would remain after the run.
 	Lasting []string
 	// Notes are additional facts to review before confirming the run.
@@ -141,9 +143,12 @@ func (s *session) plan() Plan {
 					Disruption{Check: c.check.ID, What: what, Trials: min(s.trials(c), most), MaxInjections: most})
 			}
 		case what != "":
-			p.leaveOut(c.check.ID, why)
+			p.LeftOut = withLeftOut(p.LeftOut, c.check.ID, why)
 		}
 	}
+	p.Untested = s.untestedFaults(func(id string) bool {
+		return slices.ContainsFunc(p.Disruptions, func(d Disruption) bool { return d.Check == id })
+	})
 	p.Checks = len(forecast.left)
 	p.Duration = forecast.remaining(time.Time{})
 	if len(p.Disruptions) > 0 {
@@ -155,13 +160,14 @@ func (s *session) plan() Plan {
 	return p
 }
 
-func (p *Plan) leaveOut(id, why string) {
-	i := slices.IndexFunc(p.LeftOut, func(l report.LeftOut) bool { return l.Reason == why })
+// withLeftOut adds a check to the group with its reason.
+func withLeftOut(groups []report.LeftOut, id, why string) []report.LeftOut {
+	i := slices.IndexFunc(groups, func(l report.LeftOut) bool { return l.Reason == why })
 	if i < 0 {
-		i = len(p.LeftOut)
-		p.LeftOut = append(p.LeftOut, report.LeftOut{Reason: why})
+		i, groups = len(groups), append(groups, report.LeftOut{Reason: why})
 	}
-	p.LeftOut[i].Checks = append(p.LeftOut[i].Checks, id)
+	groups[i].Checks = append(groups[i].Checks, id)
+	return groups
 }
 
 // planNotes describes what the run relies on to recover Vault.
@@ -220,8 +226,12 @@ func (p Plan) Print(w io.Writer) error {
 	for _, effect := range p.Lasting {
 		bounded.Fprintf(out, "  - %s\n", effect)
 	}
-	if len(p.LeftOut)+len(p.Notes) > 0 {
+	untested := report.NotTested(p.Untested, p.hasFaults())
+	if len(untested)+len(p.LeftOut)+len(p.Notes) > 0 {
 		fmt.Fprintln(out)
+	}
+	for _, line := range untested {
+		fmt.Fprintln(out, bounded.Printable(line))
 	}
 	for _, l := range p.LeftOut {
 		bounded.Fprintf(out, "Left out: %s (%s).\n", strings.Join(l.Checks, ", "), l.Reason)

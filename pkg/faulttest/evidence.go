@@ -44,10 +44,11 @@ type Test struct {
 
 // Evidence is the saved record of a load.
 type Evidence struct {
-	dir    string
-	report *report.Report
-	events []timeline.Event
-	redact func(string) string
+	dir      string
+	report   *report.Report
+	events   []timeline.Event
+	redact   func(string) string
+	failures int // those that were added after Save
 }
 
 // Save writes the evidence of a stopped load as a run does: the timeline, the client history, Vault's redacted logs and
@@ -71,6 +72,7 @@ func (l *Load) Save(ctx context.Context, test Test) (*Evidence, error) {
 		history.Save(filepath.Join(dir, history.File), l.record.ops),
 		history.SaveFinal(filepath.Join(dir, history.FinalFile), l.record.final))
 	e.report, err = l.observer.Report(ctx, dir, l.reportedFaults(e.events), &l.record.evaluation)
+	e.report.Target.Context = l.contextName
 	return e.save(test, "Vault recovers from the test's fault", errors.Join(partErr, err))
 }
 
@@ -86,7 +88,7 @@ func (v *Vault) Save(test Test, i Injection, calls []timeline.Event) (*Evidence,
 	e := &Evidence{dir: dir, events: slices.Clone(calls), redact: leak.RedactText}
 	timeline.Sort(e.events)
 	e.report = &report.Report{RunID: id, Started: now, Ended: now}
-	e.report.Target = report.Target{Cluster: v.ClusterName, Namespace: v.Namespace}
+	e.report.Target = report.Target{Cluster: v.ClusterName, Context: v.opts.ContextName, Namespace: v.Namespace}
 	for n, call := range e.events {
 		e.events[n].Detail = e.redact(call.Detail)
 		e.report.Started = timeline.Earlier(e.report.Started, call.At)
@@ -106,8 +108,7 @@ func (e *Evidence) save(test Test, title string, partErr error) (*Evidence, erro
 	r := e.report
 	r.Profile = "test"
 	r.Checks = append(r.Checks, e.checkFor(test, title))
-	r.Conditions = append(r.Conditions, "This is the record of "+cmp.Or(test.Name, "a test")+
-		". It certifies nothing, and the results of the test's own assertions are in its output")
+	r.Conditions = append(r.Conditions, "This is the record of "+cmp.Or(test.Name, "a test")+". It certifies nothing")
 	for _, note := range test.Notes {
 		r.Remarks = append(r.Remarks, e.redact(note))
 	}
@@ -214,22 +215,27 @@ func (e *Evidence) checkFor(test Test, title string) report.Check {
 
 // AddFailure adds a failure of the test's own clients to the report, and writes it again.
 func (e *Evidence) AddFailure(problem, fix, observed string) error {
-	id := fmt.Sprintf("%s-%d", testRow, e.failures()+1)
-	e.report.Checks = append(e.report.Checks, report.Check{
-		ID: id, Area: string(report.Resilience), Level: report.Must, Status: report.Failed,
+	return e.add(report.Check{
 		Title: "the application survives the fault", Assertion: "the application works again once Vault serves",
-		Reason: e.redact(observed), Advice: &report.Advice{Rank: 2, Problem: e.redact(problem), Mend: fix},
-	})
-	return e.writeReport()
+		Advice: &report.Advice{Rank: 2, Problem: e.redact(problem), Mend: fix},
+	}, observed)
 }
 
-func (e *Evidence) failures() (n int) {
-	for _, c := range e.report.Checks {
-		if strings.HasPrefix(c.ID, testRow+"-") {
-			n++
-		}
+// Fail records that the test has failed, unless the report already does not pass. observed names the test.
+func (e *Evidence) Fail(observed string) error {
+	if report.ExitCode(e.report.Verdict) != 0 {
+		return nil
 	}
-	return n
+	advice := &report.Advice{Problem: "An assertion of the test does not hold", Mend: "Read the test's output."}
+	return e.add(report.Check{Assertion: "the test passes", Advice: advice}, observed)
+}
+
+func (e *Evidence) add(failure report.Check, observed string) error {
+	e.failures++
+	failure.ID, failure.Area = fmt.Sprintf("%s-%d", testRow, e.failures), string(report.Resilience)
+	failure.Level, failure.Status, failure.Reason = report.Must, report.Failed, e.redact(observed)
+	e.report.Checks = append(e.report.Checks, failure)
+	return e.writeReport()
 }
 
 func (e *Evidence) writeReport() error {

@@ -64,7 +64,7 @@ type Load struct {
 	// decider is nil only for Vault.WithoutChecks.
 	decider *fault.Env
 
-	id, artifacts string // of the run
+	id, artifacts, contextName string // of the run
 
 	handle             *Vault // outlives the load
 	guard              *inject.Guard
@@ -127,7 +127,7 @@ func (l *Load) start(ctx context.Context, v *Vault) error {
 	}
 	l.later(r.end)
 	l.faults, l.traits = r.faults, r.traits
-	l.id, l.artifacts = r.id, filepath.Dir(r.dir)
+	l.id, l.artifacts, l.contextName = r.id, filepath.Dir(r.dir), v.opts.ContextName
 	if err := l.observe(ctx, v); err != nil {
 		return err
 	}

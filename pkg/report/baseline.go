@@ -73,31 +73,21 @@ func (b *Baseline) regressions(accepted []string) (blocking, notes []string) {
 
 // worse describes the regressions of the checks that match of.
 func (b *Baseline) worse(of func(id string) bool) []string {
-	var all, failed []string
-	for _, id := range b.Failed {
-		if of(id) {
-			failed = append(failed, id)
-		}
-	}
+	var all []string
+	failed := without(b.Failed, func(id string) bool { return !of(id) })
 	if len(failed) > 0 {
 		all = append(all, fmt.Sprintf("%s passed in baseline run %s and failed in this run.", english.List(failed), b.RunID))
 	}
-	var heads []string
-	items := map[string][]string{}
+	var slower gaps
 	for _, t := range b.Times {
-		if t.Outcome != Slower || !of(t.Check) {
-			continue
+		if t.Outcome == Slower && of(t.Check) {
+			slower.group(fmt.Sprintf("%s (%s)", t.Check, t.Kind), fmt.Sprintf("%s %s over %s, baseline %s over %s",
+				t.What, span(t.Now.MedianMS), english.Count(t.Now.N, "trial"), span(t.Then.MedianMS), english.Count(t.Then.N, "trial")))
 		}
-		head := fmt.Sprintf("%s (%s)", t.Check, t.Kind)
-		if items[head] == nil {
-			heads = append(heads, head)
-		}
-		items[head] = append(items[head], fmt.Sprintf("%s %s over %s, baseline %s over %s",
-			t.What, span(t.Now.MedianMS), english.Count(t.Now.N, "trial"), span(t.Then.MedianMS), english.Count(t.Then.N, "trial")))
 	}
-	for _, head := range heads {
+	for _, fault := range slower.reasons {
 		all = append(all, fmt.Sprintf("%s is significantly slower than in baseline run %s (medians): %s.",
-			head, b.RunID, strings.Join(items[head], "; ")))
+			fault, b.RunID, strings.Join(slower.ids[fault], "; ")))
 	}
 	return all
 }
@@ -119,18 +109,14 @@ func (b *Baseline) notes() []string {
 	if len(b.Unasked) > 0 {
 		notes = append(notes, fmt.Sprintf("%s passed in baseline run %s and %s not selected or not applicable in this run.", english.List(b.Unasked), b.RunID, english.Plural(len(b.Unasked), "was", "were")))
 	}
-	enough, seen := 0, map[string]bool{}
+	enough := 0
 	var few []string
 	for _, t := range b.Times {
 		if t.Outcome != TooFew {
 			continue
 		}
 		enough = max(enough, t.Enough)
-		item := fmt.Sprintf("%s (%d in the baseline, %d in this run)", t.Check, t.Then.N, t.Now.N)
-		if !seen[item] {
-			seen[item] = true
-			few = append(few, item)
-		}
+		few = union(few, []string{fmt.Sprintf("%s (%d in the baseline, %d in this run)", t.Check, t.Then.N, t.Now.N)})
 	}
 	if len(few) > 0 {
 		notes = append(notes, fmt.Sprintf("There are too few trials to detect a slowdown since baseline run %s: %s. Each run needs %d trials.",

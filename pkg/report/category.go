@@ -218,6 +218,9 @@ func categoryViews(r *Report, findings []finding) []categoryView {
 		// Without this, steady-state checks alone would read as a tested failover.
 		if c.Category == Resilience && c.Result == CategoryPassed && len(r.Faults) == 0 {
 			counts += "; no outage was measured"
+			if tone == "good" {
+				tone = ""
+			}
 		}
 		views = append(views, categoryView{string(c.Category), strings.ReplaceAll(string(c.Result), "-", " "), counts, tone})
 	}

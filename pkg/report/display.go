@@ -1,25 +1,17 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 )
 
-// title returns the verdict's display name.
-func (v Verdict) title() string {
-	switch v {
-	case Certified:
-		return "Certified"
-	case NotCertified:
-		return "Not certified"
-	case VerdictPassed:
-		return "Passed"
-	case Infrastructure:
-		return "No verdict"
-	default:
-		return "Inconclusive"
-	}
+var verdictTitles = map[Verdict]string{
+	Certified: "Certified", NotCertified: "Not certified", VerdictPassed: "Passed", Infrastructure: "No verdict",
 }
+
+// title returns the verdict's display name.
+func (v Verdict) title() string { return cmp.Or(verdictTitles[v], "Inconclusive") }
 
 func textsOf[T any](all []T, text func(T) string) (texts []string) {
 	for _, one := range all {
@@ -28,22 +20,20 @@ func textsOf[T any](all []T, text func(T) string) (texts []string) {
 	return texts
 }
 
-// vault names the version and the build that were tested, as far as they are known.
-func (t Target) vault() string {
-	if t.VaultVersion == "" || t.VaultBuild == "" {
-		return t.VaultVersion + t.VaultBuild
-	}
-	return t.VaultVersion + ", " + t.VaultBuild
+func nonEmpty(texts ...string) []string {
+	return without(texts, func(text string) bool { return text == "" })
 }
 
-// where names the cluster and the namespace, as far as they are known.
+// vault names the version and the build that were tested, as far as they are known.
+func (t Target) vault() string { return strings.Join(nonEmpty(t.VaultVersion, t.VaultBuild), ", ") }
+
+// where names the cluster, the context and the namespace, as far as they are known.
 func (t Target) where() string {
 	var parts []string
-	if t.Cluster != "" {
-		parts = append(parts, "cluster "+t.Cluster)
-	}
-	if t.Namespace != "" {
-		parts = append(parts, "namespace "+t.Namespace)
+	for _, part := range []fact{{"cluster", t.Cluster}, {"context", t.Context}, {"namespace", t.Namespace}} {
+		if part.Value != "" {
+			parts = append(parts, part.Name+" "+part.Value)
+		}
 	}
 	return capitalized(strings.Join(parts, ", "))
 }

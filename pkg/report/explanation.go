@@ -18,22 +18,18 @@ type explanation struct {
 	// Slowdowns are those that only warn.
 	Slowdowns []string
 	OOMKills  []string
-	// Conditions and LeftOut limit what the verdict covers.
-	Conditions, LeftOut []string
-	// Untested is one line on what the run could not test, and Limits are the checks' own statements on that.
-	Untested   string
-	Limits     []string
-	Categories []categoryView
-	Promises   []promiseView
+	// Conditions limit what the verdict covers.
+	Conditions []string
+	// Untested are the lines on what the run did not test, and Limits are the checks' own statements on that.
+	Untested, Limits []string
+	Categories       []categoryView
+	Promises         []promiseView
 }
 
 func explain(r *Report) explanation {
-	e := explanation{Findings: findingsOf(r), Conditions: sentences(r.Conditions), Untested: untestedOf(r).line(), Limits: limitsOf(r)}
+	e := explanation{Findings: findingsOf(r), Conditions: sentences(r.Conditions), Untested: untestedOf(r), Limits: limitsOf(r)}
 	e.Categories = categoryViews(r, e.Findings)
 	e.Promises, e.Slowdowns, e.OOMKills = promiseViews(r), r.slowdownTexts(false), oomTexts(r.OOMKills)
-	for _, group := range r.LeftOut {
-		e.LeftOut = append(e.LeftOut, sentence(english.List(group.Checks)+": "+group.Reason))
-	}
 	// report.json has the reasons and the notes in one list, in the wording of its release, so both are derived again.
 	verdict, reasons := r.evaluate()
 	if verdict != r.Verdict {
@@ -59,9 +55,17 @@ func (e explanation) Risks() []finding {
 	return without(e.Findings, func(f finding) bool { return f.Accepted != "" })
 }
 
-// denying counts the findings that prevent certification.
-func (e explanation) denying() int {
-	return len(without(e.Findings, func(f finding) bool { return !f.denies() }))
+// blockingFindings returns the findings that prevent certification.
+func blockingFindings(findings []finding) []finding {
+	return without(findings, func(f finding) bool { return !f.denies() })
+}
+
+// blockingChecks returns the IDs of their checks.
+func blockingChecks(findings []finding) (ids []string) {
+	for _, f := range blockingFindings(findings) {
+		ids = union(ids, f.Checks)
+	}
+	return ids
 }
 
 // mostSerious returns the first n risks, and a sentence about the rest.
@@ -70,7 +74,11 @@ func (e explanation) mostSerious(n int) (top []finding, more string) {
 	if len(risks) <= n+1 { // the sentence would take as much room as one finding
 		return risks, ""
 	}
-	return risks[:n], fmt.Sprintf("%d more under Findings: %s.", len(risks)-n, describeOmitted(risks[n:]))
+	more = fmt.Sprintf("%d more under Findings", len(risks)-n)
+	if failed := blockingChecks(risks[n:]); len(failed) > 0 {
+		more += ", where " + english.List(failed) + " failed"
+	}
+	return risks[:n], more + "."
 }
 
 // qualifications returns the labeled sentences that accompany the verdict without changing it.
@@ -78,5 +86,6 @@ func (e explanation) qualifications() []string {
 	labeled := func(label string, texts []string) []string {
 		return textsOf(texts, func(text string) string { return label + ": " + text })
 	}
-	return slices.Concat(labeled("Out of memory", e.OOMKills), labeled("Slower", e.Slowdowns), labeled("Condition", e.Conditions))
+	return slices.Concat(labeled("Out of memory", e.OOMKills), labeled("Slower", e.Slowdowns),
+		labeled("Condition", e.Conditions), e.Untested)
 }

@@ -45,8 +45,8 @@ func TestOnlyReasonsAreShownWithTheVerdict(t *testing.T) {
 				t.Errorf("%s must show %q, and not with the verdict:\n%s", where, note, shown.verdict)
 			}
 		}
-		if !strings.Contains(shown.all, "Not tested: RES-05 (Chaos Mesh is not installed).") {
-			t.Errorf("%s does not name the check that was left out:\n%s", where, shown.all)
+		if !strings.Contains(shown.verdict, "Not tested: partitions. Chaos Mesh is not installed.") {
+			t.Errorf("%s does not name the fault that was left out:\n%s", where, shown.all)
 		}
 		if strings.Contains(shown.all, "RES-05 is not applicable") {
 			t.Errorf("%s calls a check that was left out not applicable to this Vault", where)
@@ -100,7 +100,7 @@ func TestFindingsAreListedByRisk(t *testing.T) {
 	inThisOrder(t, summaryOf(t, r), append(ranked, "vaultproof explain ISO-09")...)
 	sections := elements(parsed(t, r, nil), "section")
 	inThisOrder(t, text(sections[0]), "7 findings prevent certification.", "ISO-09", "Fix: Fix ISO-09.", "TLS-05", "BOOT-07", "OPS-02", "ISO-04",
-		"2 more under Findings: failures of ISO-08 and OWN-01.")
+		"2 more under Findings, where ISO-08 and OWN-01 failed.")
 	inThisOrder(t, text(sections[1]), "resilience passed", "hardening failed")
 	inThisOrder(t, text(sections[2]), ranked...)
 	inThisOrder(t, text(sections[2]), "Findings", "Remediation Fix BOOT-07.")

@@ -26,6 +26,7 @@ type finding struct {
 	consequence Consequence
 	id          string   // of the check whose remediation the finding shows
 	causes      []string // their permanent names
+	objects     []string // what they concern, if the check names it
 	reasons     []string // the verdict's reasons that the finding replaces
 	parts       []string // the separate observations, if Observed is the check's entire reason
 	quotes      bool     // it has no headline of its own, so Problem is the start of Observed
@@ -107,7 +108,7 @@ func failureOf(r *Report, c Check, cause Finding) finding {
 		observed = []string{reasonOf(c)}
 	}
 	f := newFinding(c, cmp.Or(cause.Advice, c.Advice), cause.Cause, observed)
-	f.id, f.Tone = c.findingID(), "bad"
+	f.id, f.Tone, f.objects = c.findingID(), "bad", nonEmpty(cause.Object)
 	// The verdict on only this check starts with the sentence that the run's verdict has for it.
 	blocking, notes := failed(&Report{Checks: []Check{c}, Required: r.Required, Accepted: r.Accepted, Ended: r.Ended})
 	if own := append(blocking, notes...); len(own) > 0 {
@@ -138,7 +139,8 @@ func (r *Report) whyNotAccepted(c Check, cause Finding) string {
 
 func warningOf(c Check, w Warning) finding {
 	f := newFinding(c, w.Advice, w.Cause, []string{w.Text})
-	f.Warning, f.Tone = true, "warn"
+	_, instance, _ := strings.Cut(w.Cause, "/")
+	f.Warning, f.Tone, f.objects = true, "warn", nonEmpty(instance)
 	return f
 }
 
@@ -198,6 +200,7 @@ func (f *finding) merge(other finding) {
 	}
 	main.Observed = union(main.Observed, rest.Observed)
 	main.causes = union(main.causes, rest.causes)
+	main.objects = union(main.objects, rest.objects)
 	main.reasons = union(main.reasons, rest.reasons)
 	main.NotAccepted = cmp.Or(main.NotAccepted, rest.NotAccepted)
 	*f = main

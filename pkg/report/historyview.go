@@ -29,9 +29,9 @@ type seriesView struct {
 
 type runView struct {
 	*Report
-	Cell        gridCell
-	Title, When string
-	Link        string // empty if the run has no page
+	Cell                  gridCell
+	Title, Headline, When string
+	Link                  string // empty if the run has no page
 }
 
 // gridRow holds the results of a promise or a check, with one cell for each run.
@@ -89,8 +89,7 @@ func seriesViewOf(runs []*Report) seriesView {
 		v.Latest = runViewOf(r)
 		v.Runs = append(v.Runs, v.Latest)
 	}
-	v.Name = strings.Join(without([]string{cluster, namespace, "profile " + latest.Profile},
-		func(part string) bool { return part == "" }), " · ")
+	v.Name = strings.Join(nonEmpty(cluster, namespace, "profile "+latest.Profile), " · ")
 	if ExitCode(latest.Verdict) != 0 {
 		v.Reasons = textsOf(latest.Reasons[:min(len(latest.Reasons), 3)], first)
 	}
@@ -101,7 +100,8 @@ func seriesViewOf(runs []*Report) seriesView {
 var verdictStatuses = map[Verdict]Status{Certified: Passed, VerdictPassed: Passed, NotCertified: Failed}
 
 func runViewOf(r *Report) runView {
-	v := runView{Report: r, Title: r.Verdict.title(), When: r.Started.UTC().Format("2 Jan 2006, 15:04 UTC")}
+	v := runView{Report: r, Title: r.Verdict.title(), Headline: r.headline()}
+	v.When = r.Started.UTC().Format("2 Jan 2006, 15:04 UTC")
 	v.Cell = cellOf(cmp.Or(verdictStatuses[r.Verdict], Inconclusive), r.WithScope(v.Title))
 	if exists(filepath.Join(r.dir, HTMLFile)) {
 		v.Link = "./" + url.PathEscape(filepath.Base(r.dir)) + "/" + HTMLFile

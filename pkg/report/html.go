@@ -23,8 +23,9 @@ var pageFiles embed.FS
 // page is the template's data. All text is prepared here, so that the template only lays it out.
 type page struct {
 	Report *Report
-	Title  string
-	Lead   string
+	// Title is the verdict, and Headline and Lead explain it.
+	Title, Headline, Lead string
+	WritesVerified        bool
 	heading
 	explanation
 	// Top are the findings that the verdict box shows, and More summarizes the others.
@@ -123,7 +124,8 @@ func asset[T template.CSS | template.JS](name string) (T, error) {
 
 func pageOf(r *Report, events []timeline.Event) page {
 	p := page{
-		Report: r, Title: r.Verdict.title(), Tally: tallyOf(r.Checks),
+		Report: r, Title: r.Verdict.title(), Headline: r.headline(), WritesVerified: r.writesVerified(),
+		Tally:    tallyOf(r.Checks),
 		Chart:    chartOf(r, events),
 		Facts:    factsOf(r),
 		Nodes:    nodesOf(r.Target.Nodes),
@@ -182,30 +184,19 @@ func pictures(dir string) []string {
 func leadOf(r *Report, t tally, e explanation) string {
 	switch r.Verdict {
 	case Certified:
-		s := fmt.Sprintf("%d of %s passed", t.Passed, english.Count(t.Asked(), "check"))
-		switch {
-		case t.Passed == t.All:
-			s = "Every check passed"
-		case t.Passed == t.Asked() && len(r.LeftOut) > 0:
-			s = "Every check that ran passed"
-		case t.Passed == t.Asked():
-			s = "Every check that applies to this Vault passed"
-		}
+		s := fmt.Sprintf("Profile %s: %d of %s passed", r.Profile, t.Passed, english.Count(t.Asked(), "check"))
 		if n := len(r.Faults); n > 0 {
-			s += fmt.Sprintf(", %s %s injected and confirmed, and no acknowledged write was lost", english.Count(n, "fault"), english.Plural(n, "was", "were"))
+			s += ". " + english.CountOf(n, "fault was", "faults were") + " injected and confirmed"
+			if r.writesVerified() {
+				s += ", and no acknowledged write was lost"
+			}
 		}
 		return s + "."
 	case NotCertified:
-		if n := e.denying(); n > 0 {
+		if n := len(blockingFindings(e.Findings)); n > 0 {
 			return english.Count(n, "finding") + english.Plural(n, " prevents", " prevent") + " certification."
 		}
-		if slices.ContainsFunc(r.Faults, func(f Fault) bool { return f.AckedWritesLost > 0 }) {
-			return "Vault lost acknowledged writes."
-		}
-		if len(r.slowdownTexts(true)) > 0 {
-			return "Outages are longer than in earlier runs."
-		}
-		return "The results are worse than those of the baseline run."
+		return "" // the headline and the reasons state the cause
 	case VerdictPassed:
 		return "The selected checks passed."
 	case Infrastructure:

@@ -159,7 +159,7 @@ func TestPageShowsTheBaseline(t *testing.T) {
 	Judge(r, nil)
 	body := text(elements(parsed(t, r, nil), "body")[0])
 	for _, word := range []string{
-		"Not certified", "worse than those of the baseline run",
+		"Not certified", "worse than earlier runs",
 		"OPS-08 passed in baseline run 20261116-013000-5d02 and failed in this run.",
 		"RES-02 (process-kill) is significantly slower", "outage 2.20 s over 20 trials, baseline 1.48 s over 20 trials",
 		"ISO-02 passed in baseline run 20261116-013000-5d02 and was skipped or inconclusive in this run.",

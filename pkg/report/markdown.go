@@ -2,6 +2,7 @@ package report
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -20,7 +21,17 @@ func EscapeMarkdown(text string) string {
 	return markdownEscapes.Replace(bounded.Printable(oneLine(string(Redact([]byte(text))))))
 }
 
-// writeMarkdown writes the verdict and the findings for a pull request or a ticket.
+// markdownList writes a list under its heading, unless it is empty.
+func markdownList(b *bytes.Buffer, heading string, items []string) {
+	if len(items) > 0 {
+		b.WriteString(heading + "\n")
+	}
+	for _, item := range items {
+		b.WriteString("- " + EscapeMarkdown(item) + "\n")
+	}
+}
+
+// writeMarkdown writes the verdict, the findings, the promises and the outages for a pull request or a ticket.
 func writeMarkdown(b *bytes.Buffer, r *Report) error {
 	if r.Upgrade != nil {
 		return writeUpgradeMarkdown(b, r)
@@ -32,7 +43,8 @@ func writeMarkdown(b *bytes.Buffer, r *Report) error {
 		}
 	}
 	fmt.Fprintf(b, "## %s\n", EscapeMarkdown(r.WithScope(r.Verdict.title())))
-	paragraph(r.Target.where())
+	heading := headingOf(r)
+	paragraph(strings.Join(nonEmpty(heading.Where, "Vault "+cmp.Or(r.Target.vault(), "of an unknown version"), heading.Started), " · "))
 	for _, text := range slices.Concat(textsOf(slices.Concat(e.First, e.Others), reasonText.full), e.qualifications()) {
 		paragraph(text)
 	}
@@ -50,7 +62,20 @@ func writeMarkdown(b *bytes.Buffer, r *Report) error {
 			fmt.Fprintf(b, "  - Fix: %s\n", EscapeMarkdown(f.Mend))
 		}
 	}
-	paragraph(e.Untested)
+	markdownList(b, "\n### Promises\n", textsOf(e.Promises, func(p promiseView) string { return p.Mark() + " " + p.Name + " " + p.Text }))
+	if len(r.Faults) > 0 {
+		b.WriteString("\n### Outages\n\n| fault | trials | median | longest | budget | failed requests | default client |\n")
+		b.WriteString("| --- | --- | --: | --: | --- | --: | --: |\n")
+	}
+	for _, t := range problemsFirst(trialViews(r.Faults), r.Checks) {
+		prober, client := t.outages()
+		cells := []string{
+			t.Check + " " + t.Kind, t.Proved, t.Outage.Median, t.Outage.Max, cmp.Or(t.Outage.Budget+t.Outage.Limits, "none"),
+			cmp.Or(prober.failed(), "–"), cmp.Or(client.summary(), "–"),
+		}
+		fmt.Fprintf(b, "| %s |\n", strings.Join(textsOf(cells, EscapeMarkdown), " | "))
+	}
+	markdownList(b, "\n### Notes\n", textsOf(e.Notes, reasonText.full))
 	paragraph(fmt.Sprintf("Run %s, profile %s: %s.", r.RunID, r.Profile, tallyOf(r.Checks)))
 	return nil
 }

@@ -20,9 +20,7 @@ type Outcomes struct {
 // Outcomes groups the checks of r. Call Judge first.
 func (r *Report) Outcomes() Outcomes {
 	var o Outcomes
-	there := map[string]bool{}
 	for _, c := range inOrder(r.Checks) {
-		there[c.ID] = true
 		acceptances := r.acceptancesOf(c)
 		switch {
 		case c.Status == Passed:
@@ -42,11 +40,6 @@ func (r *Report) Outcomes() Outcomes {
 			o.Open = append(o.Open, c.ID)
 		}
 	}
-	for _, id := range r.Required {
-		if !there[id] {
-			o.Denied = append(o.Denied, id)
-		}
-	}
-	slices.Sort(o.Denied)
+	o.Denied = slices.Sorted(slices.Values(append(o.Denied, r.absentChecks()...)))
 	return o
 }

@@ -78,12 +78,53 @@ func (r *Report) Scope() string {
 	return bounded.Printable(scope)
 }
 
-// WithScope returns the name of a verdict, followed by the scope if the report has one.
+// WithScope returns the name of a verdict, followed by its [Report.Scope] if it passes, and otherwise by what failed.
+// For a report without promises, it returns only the name.
 func (r *Report) WithScope(verdict string) string {
 	if r.Scope() == "" {
 		return verdict
 	}
-	return verdict + " (" + r.Scope() + ")"
+	return verdict + " (" + r.headline() + ")"
+}
+
+// longestHeadline leaves room for the verdict in a line.
+const longestHeadline = referenceWidth - len("  NOT CERTIFIED ()")
+
+// headline is the text that follows the verdict. A count of verified promises would contradict one that does not pass.
+func (r *Report) headline() string {
+	switch r.Verdict {
+	case Certified, VerdictPassed:
+		return r.Scope()
+	case Infrastructure:
+		return "the run could not be completed"
+	case VerdictInconclusive:
+		return "the evidence is incomplete"
+	}
+	var violated, parts []string
+	for _, p := range r.Promises {
+		if len(r.Unaccepted(p)) > 0 {
+			violated = append(violated, string(p.Name))
+		}
+	}
+	findings := blockingFindings(findingsOf(r))
+	switch {
+	case len(findings) == 1 && len(violated) == 0 && len(findings[0].Headline()) <= longestHeadline:
+		parts = append(parts, findings[0].Headline())
+	case len(findings) > 0:
+		parts = append(parts, fewerIDs(english.List(blockingChecks(findings)))+" failed")
+	}
+	if len(violated) > 0 {
+		parts = append(parts, english.List(violated)+" violated")
+	} else if len(lostWrites(r)) > 0 {
+		parts = append(parts, "acknowledged writes were lost")
+	}
+	return bounded.Printable(string(Redact([]byte(cmp.Or(strings.Join(parts, "; "), "worse than earlier runs")))))
+}
+
+// writesVerified reports whether the run has evidence that no acknowledged write was lost. Older reports have no promises.
+func (r *Report) writesVerified() bool {
+	held := func(p Promise) bool { return p.Name == Writes && p.Status == Held }
+	return slices.ContainsFunc(r.Promises, held) || len(r.Promises) == 0 && r.has("RES-10", Passed)
 }
 
 // unverifiedPromises describes the promises that the run required and did not verify.

@@ -100,6 +100,9 @@ type Report struct {
 	// LeftOut lists the checks of the profile that did not run because the cluster lacks a capability. Each is also
 	// in Checks, as skipped and Inapplicable.
 	LeftOut []LeftOut `json:"leftOut,omitempty"`
+	// Untested lists the checks whose faults the run did not inject, whether or not the profile has them; see
+	// [NotTested]. Each Reason states how to add them. Older reports, and runs that select no fault, lack it.
+	Untested []LeftOut `json:"untested,omitempty"`
 	// Accepted are the findings that were accepted before the run.
 	Accepted []Acceptance `json:"accepted,omitempty"`
 	// LongerBudgets lists the budgets from --budgets that are longer than the defaults, such as "RES-01 10m0s
@@ -137,6 +140,8 @@ type Target struct {
 	Cluster           string `json:"cluster"`
 	KubernetesVersion string `json:"kubernetesVersion"`
 	VaultVersion      string `json:"vaultVersion"`
+	// Context is the kubeconfig context. It is empty in a pod, and in older reports.
+	Context string `json:"context,omitempty"`
 	// VaultBuild names the build of Vault that was tested, such as "conda-forge's build"; empty if unknown.
 	VaultBuild string `json:"vaultBuild,omitempty"`
 	// Images maps an image's name to its digest.

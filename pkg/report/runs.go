@@ -18,7 +18,7 @@ const mostRuns = 365
 type SkippedRun struct{ Name, Reason string }
 
 // ReadRuns reads the reports of the latest 365 runs in an artifacts directory, oldest first. To save memory, their
-// checks have only their identity, status and reason. A directory that does not exist has no runs.
+// checks have only their identity, status, reason and findings. A directory that does not exist has no runs.
 func ReadRuns(artifacts string) (runs []*Report, skipped []SkippedRun, err error) {
 	entries, err := os.ReadDir(artifacts)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -37,7 +37,7 @@ func ReadRuns(artifacts string) (runs []*Report, skipped []SkippedRun, err error
 		case err == nil:
 			for i, c := range r.Checks {
 				r.Checks[i] = Check{
-					ID: c.ID, Area: c.Area, Level: c.Level, Title: c.Title,
+					ID: c.ID, Area: c.Area, Level: c.Level, Title: c.Title, Advice: c.Advice, Findings: c.Findings,
 					Status: c.Status, Reason: c.Reason, BlockedBy: c.BlockedBy, Inapplicable: c.Inapplicable,
 				}
 			}

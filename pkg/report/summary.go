@@ -7,18 +7,19 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/vaultproof/vaultproof/pkg/english"
 )
 
-const (
-	// screenLines is the height of the summary. With a run's progress line and its error, the output has 50 lines.
-	screenLines = 46
-	// leastFindingLines is the room for findings, even if the reasons and the outages then exceed screenLines.
-	leastFindingLines = 20
-)
+// screenLines is the height of the summary. With a run's progress line and its error, the output has 50 lines.
+const screenLines = 46
 
-// Summary writes one screen of results: the verdict, the risks by their [Consequence] with a fix for each, the promises,
-// the outages, what was not tested, and the path of the page if r was written or loaded. It omits the least important
-// items that do not fit. Without a terminal, it wraps at 100 columns.
+// leastDetailLines is the room for observations and fixes, even if the summary then exceeds screenLines.
+const leastDetailLines = 10
+
+// Summary writes one screen of results: the verdict, what was not tested, the risks by their [Consequence], the promises,
+// the outages, and the path of the page if r was written or loaded. It names every finding and note, and omits the
+// details that do not fit. Without a terminal, it wraps at 100 columns.
 func Summary(w io.Writer, r *Report) error {
 	if r.Upgrade != nil {
 		return upgradeSummary(w, r, PainterFor(w).Wrapping())
@@ -49,7 +50,7 @@ type summary struct {
 	notes, adapted []string
 }
 
-// fit selects the findings for one screen, and then the notes that still fit.
+// fit selects the details of the findings for one screen, and then expands the notes if they still fit.
 func (s *summary) fit() {
 	// The line on what was not tested replaces these. Any other reason may end with a fix that no finding has.
 	covered := exempt(s.judged())
@@ -60,34 +61,22 @@ func (s *summary) fit() {
 	}
 	isCovered := func(reason reasonText) bool { return slices.Contains(covered, reason.full()) }
 	s.Others = without(s.Others, isCovered)
-	notes := textsOf(without(s.Notes, isCovered), reasonText.full)
-	adapted := textsOf(s.Substitutions, Substitution.String)
-
-	s.notes, s.adapted = counting(notes, 0, "note"), counting(adapted, 0, "adaptation")
-	s.findings = fitFindings(s.Findings, max(screenLines-heightOf(s.write)-1, leastFindingLines))
-	fill := func(rows *[]string, all []string, noun string) {
-		for n := range all {
-			fitting := *rows
-			*rows = counting(all, n+1, noun)
-			if heightOf(s.write) > screenLines {
-				*rows = fitting
-				return
-			}
+	notes := without(s.Notes, isCovered)
+	s.notes = textsOf(notes, func(note reasonText) string { return note.Head })
+	if n := len(s.Substitutions); n > 0 {
+		s.adapted = []string{"see the page for " + english.Count(n, "adaptation")}
+	}
+	headlines := heightOf(newFindingList(s.Findings, headlineOnly).write)
+	s.findings = fitFindings(s.Findings, max(screenLines-heightOf(s.write)-1, headlines+leastDetailLines))
+	expand := func(rows *[]string, all []string) {
+		short := *rows
+		*rows = all
+		if heightOf(s.write) > screenLines {
+			*rows = short
 		}
 	}
-	fill(&s.notes, notes, "note")
-	fill(&s.adapted, adapted, "adaptation")
-}
-
-// counting returns the first n rows, and a count of the others.
-func counting(rows []string, n int, noun string) []string {
-	if n == len(rows) {
-		return rows
-	}
-	if n > 0 {
-		noun = "more " + noun
-	}
-	return append(slices.Clone(rows[:n]), "see the page for "+countsOf([]counted{nouns(len(rows)-n, noun)}))
+	expand(&s.notes, textsOf(notes, reasonText.full))
+	expand(&s.adapted, textsOf(s.Substitutions, Substitution.String))
 }
 
 func (s *summary) print(w io.Writer, paint Painter) error {
@@ -160,11 +149,7 @@ func (s *summary) writeRun(out *screen) {
 	if !s.detailed() {
 		s.writePromises(out)
 	}
-	if s.Untested != "" {
-		out.line(4, "  %s", s.Untested)
-	}
 	if s.verbose {
-		out.section("left out", s.explanation.LeftOut...)
 		out.section("untested", s.explanation.Limits...)
 		out.section("coverage", s.Samples()...)
 	}

@@ -1,7 +1,6 @@
 package report
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
@@ -12,7 +11,7 @@ import (
 type detail int
 
 const (
-	hidden detail = iota
+	headlineOnly detail = iota
 	problemAndFix
 	firstObservation
 	allObservations
@@ -28,53 +27,34 @@ func newFindingList(findings []finding, d detail) findingList {
 	return findingList{findings, slices.Repeat([]detail{d}, len(findings))}
 }
 
-// warningsPerCheck is how many warnings of one check compete with other findings for the summary's lines.
-const warningsPerCheck = 2
-
-// fitFindings selects what to show in a number of lines. A finding is shown with its entire fix, or not at all. The most
-// serious finding is always shown, and so is one that explains the verdict.
+// fitFindings selects what to show in a number of lines. Every finding has its headline, even if that exceeds them. The
+// most serious finding always has its fix, and so does one that explains the verdict.
 func fitFindings(findings []finding, lines int) findingList {
-	l := newFindingList(findings, hidden)
-	for _, i := range []int{0, slices.IndexFunc(findings, finding.denies)} {
-		if i >= 0 && i < len(findings) {
-			l.details[i] = problemAndFix
-		}
-	}
-	show := func(i int, d detail) bool {
+	l := newFindingList(findings, headlineOnly)
+	show := func(i int, d detail, always bool) {
 		before := l.details[i]
 		l.details[i] = max(before, d)
-		if l.details[i] != before && heightOf(l.write) > lines {
+		if !always && heightOf(l.write) > lines {
 			l.details[i] = before
-			return false
 		}
-		return true
 	}
-	var minor []int
-	warnings, complete := map[string]int{}, true
+	firstFailure := slices.IndexFunc(findings, finding.denies)
 	for i, f := range findings {
-		if f.Warning {
-			warnings[f.id]++
-		}
-		lesser := f.Accepted != "" || compareConsequences(f.consequence, MissingSafeguard) >= 0
-		if !f.denies() && (lesser || warnings[f.id] > warningsPerCheck) {
-			minor = append(minor, i)
-		} else {
-			complete = complete && show(i, problemAndFix)
+		if f.denies() { // its fix often refers to a name that only the observation has
+			show(i, firstObservation, i == firstFailure)
+		} else if i == 0 {
+			show(i, problemAndFix, true)
 		}
 	}
-	// A fix often refers to an object that only the observation names.
 	for i, f := range findings {
-		if f.denies() && l.details[i] != hidden {
-			show(i, firstObservation)
+		if !f.denies() {
+			show(i, problemAndFix, false)
 		}
-	}
-	for _, i := range minor {
-		complete = complete && show(i, problemAndFix)
 	}
 	for i, f := range findings {
 		// The text of a warning repeats its problem and its fix.
-		if l.details[i] != hidden && !f.Warning && f.Accepted == "" {
-			show(i, allObservations)
+		if !f.Warning && f.Accepted == "" {
+			show(i, allObservations, false)
 		}
 	}
 	return l
@@ -82,20 +62,12 @@ func fitFindings(findings []finding, lines int) findingList {
 
 func (l findingList) write(s *screen) {
 	group := ""
-	var omitted []finding
 	for i, f := range l.findings {
-		if l.details[i] == hidden {
-			omitted = append(omitted, f)
-			continue
-		}
 		if f.Group() != group {
 			group = f.Group()
 			s.line(2, "  %s:", group)
 		}
 		f.write(s, l.details[i])
-	}
-	if len(omitted) > 0 {
-		s.line(4, "  Not shown: %s.", describeOmitted(omitted))
 	}
 	if i := slices.IndexFunc(l.findings, finding.explainable); i >= 0 {
 		s.line(4, "  For details, open the page, add --verbose, or run `vaultproof explain %s`.", l.findings[i].id)
@@ -110,7 +82,11 @@ func (f finding) write(s *screen, d detail) {
 	case f.Accepted != "":
 		mark, color = marks[Skipped], ""
 	}
-	s.marked(mark, color, 6, f.Headline())
+	headline := f.Headline()
+	if d < firstObservation && !f.quotes && len(f.objects) > 0 {
+		headline += " (" + english.ListFirst(f.objects, 3) + ")"
+	}
+	s.marked(mark, color, 6, headline)
 	if f.NotAccepted != "" {
 		s.line(6, "    %s", f.NotAccepted)
 	}
@@ -126,7 +102,7 @@ func (f finding) write(s *screen, d detail) {
 			s.line(6, "    Observed: %s", observed)
 		}
 	}
-	if f.Mend != "" && f.Accepted == "" {
+	if d > headlineOnly && f.Mend != "" && f.Accepted == "" {
 		s.line(6, "    Fix: %s", sentence(f.Mend))
 	}
 }
@@ -135,28 +111,4 @@ func (f finding) write(s *screen, d detail) {
 func (f finding) explainable() bool {
 	prefix, _, _ := strings.Cut(f.id, "-")
 	return f.denies() && categoryByPrefix[prefix] != ""
-}
-
-// describeOmitted names the findings that prevent certification, and counts the others.
-func describeOmitted(findings []finding) string {
-	var failed []string
-	warnings, accepted := 0, 0
-	for _, f := range findings {
-		switch {
-		case f.denies():
-			failed = union(failed, f.Checks)
-		case f.Accepted != "":
-			accepted++
-		default:
-			warnings++
-		}
-	}
-	var parts []string
-	if len(failed) > 0 {
-		parts = append(parts, fmt.Sprintf("%s of %s", english.Plural(len(findings)-warnings-accepted, "a failure", "failures"), english.List(failed)))
-	}
-	if counts := countsOf([]counted{nouns(warnings, "warning"), nouns(accepted, "accepted finding")}); counts != "" {
-		parts = append(parts, counts)
-	}
-	return strings.Join(parts, "; ")
 }

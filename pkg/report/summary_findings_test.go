@@ -71,36 +71,35 @@ func TestEachCauseAppearsOnce(t *testing.T) {
 	}))
 }
 
-func TestLengthLimitDropsTheLeastImportantFindings(t *testing.T) {
+func TestLengthLimitDropsOnlyDetails(t *testing.T) {
 	const end = "Set performance_multiplier = 1."
 	g := gomega.NewWithT(t)
 	var checks []Check
-	for i := range 30 {
+	for i := range 20 {
 		advice := &Advice{Problem: fmt.Sprint("Problem ", i), Mend: strings.Repeat("Change a setting. ", 8) + end, Rank: rankSafeguard}
 		checks = append(checks, failing(fmt.Sprintf("ISO-%02d", i), Must, strings.Repeat("evidence ", 30+i), advice))
 	}
 	r := judgedRun(append(checks, warning("OPS-36", Warning{Text: "none", Advice: adviceFor("the backup", rankData)}))...)
 	summary := summaryOf(t, r)
 	expectToFit(t, summary, screenLines)
-	inThisOrder(t, words(summary), "Correct the backup.", "ISO-00 failed", "Not shown: failures of ", "ISO-29.")
-	g.Expect(strings.Count(words(summary), end)).To(gomega.Equal(strings.Count(summary, " failed: ")))
+	inThisOrder(t, words(summary), "Correct the backup.", "ISO-00 failed", end, "ISO-19 failed: Problem 19 For details")
+	g.Expect(strings.Count(summary, " failed: ")).To(gomega.Equal(len(checks)))
+	g.Expect(strings.Count(words(summary), end)).To(gomega.Equal(strings.Count(summary, "Observed: ")))
 	g.Expect(summary).NotTo(gomega.ContainSubstring("…"))
 	g.Expect(strings.Count(verboseSummaryOf(t, r), end)).To(gomega.Equal(len(checks)))
 }
 
-func TestManyWarningsHideNoFailure(t *testing.T) {
-	var ofOneCheck []Warning
-	var ofManyChecks []Check
-	for i := range 60 {
-		w := Warning{Text: fmt.Sprintf("token %d expires: renew it", i), Advice: &Advice{Rank: rankOutage}}
-		ofOneCheck, ofManyChecks = append(ofOneCheck, w), append(ofManyChecks, warning(fmt.Sprint("OPS-", i), w))
+func TestEveryFindingHasItsHeadlineAndObject(t *testing.T) {
+	var checks []Check
+	for i := range 40 {
+		advice := adviceFor(fmt.Sprint("CA ", i, " expires"), rankOutage)
+		service := failing(fmt.Sprint("ACT-", i), Must, fmt.Sprint("selector ", i), adviceFor("the selector", rankOutage))
+		service.Findings = []Finding{{Cause: fmt.Sprint("selector-", i), Object: fmt.Sprint("Service vault-", i)}}
+		checks = append(checks, service,
+			warning(fmt.Sprint("OPS-", i), Warning{Text: fmt.Sprint(i), Cause: fmt.Sprint("expiry/pki_", i), Advice: advice}))
 	}
-	listener := failing("TLS-05", Must, "tls_disable", adviceFor("the listener", rankData))
-	namespace := failing("ISO-04", Must, "no label", adviceFor("the namespace", rankSafeguard))
-	inThisOrder(t, summaryOf(t, judgedRun(warning("OPS-32", ofOneCheck...), listener, namespace)),
-		"token 0 expires", "Correct the listener.", "Correct the namespace.", "Not shown: ")
-	inThisOrder(t, summaryOf(t, judgedRun(append(ofManyChecks, listener, namespace)...)),
-		"token 0 expires", "Correct the listener.", "Not shown: a failure of ISO-04; ")
+	inThisOrder(t, summaryOf(t, judgedRun(checks...)), "ACT-0 failed", "Observed: selector 0", "Correct the selector.",
+		"ACT-9 failed: the selector (Service vault-9)\n", "OPS-9 warning: CA 9 expires (pki_9)\n")
 }
 
 func TestEvidenceIsShownInFullIfItFits(t *testing.T) {
@@ -120,7 +119,7 @@ func TestEvidenceOfAFailureDisplacesHardeningWarnings(t *testing.T) {
 	for i := range 30 {
 		checks = append(checks, warning(fmt.Sprint("ISO-", i), Warning{Text: fmt.Sprint(i), Advice: adviceFor("a setting", rankSafeguard)}))
 	}
-	inThisOrder(t, summaryOf(t, judgedRun(checks...)), "Observed: Service vault", "Correct a setting.", "Not shown: ")
+	inThisOrder(t, summaryOf(t, judgedRun(checks...)), "Observed: Service vault", "Correct a setting.", "ISO-9 warning: a setting\n  For details")
 }
 
 func TestSummaryExplainsAnExpiredAcceptance(t *testing.T) {
@@ -136,11 +135,11 @@ func TestWhatWasNotTestedIsOneLine(t *testing.T) {
 	denied := Check{ID: "BOOT-08", Status: Inconclusive, Denied: true, Reason: "permission denied"}
 	r := judgedRun(failing("TLS-05", Must, "tls_disable", nil), denied, inapplicableCheck(Skipped), warning("OPS-15", limit))
 	g.Expect(summaryOf(t, r)).NotTo(gomega.ContainSubstring(denied.Reason))
-	g.Expect(summaryOf(t, r)).To(gomega.ContainSubstring("\n  Not tested: BOOT-08; parts of OPS-15.\n"))
+	g.Expect(summaryOf(t, r)).To(gomega.ContainSubstring("\n    Not tested: BOOT-08; parts of OPS-15.\n"))
 	for i := range 20 {
 		r.Checks = append(r.Checks, warning(fmt.Sprint("ISO-", 10+i), limit))
 	}
-	g.Expect(summaryOf(t, r)).To(gomega.ContainSubstring("\n  Not tested: BOOT-08; parts of 21 checks.\n"))
+	g.Expect(summaryOf(t, r)).To(gomega.ContainSubstring("\n    Not tested: BOOT-08; parts of 21 checks.\n"))
 	g.Expect(summaryOf(t, r)).NotTo(gomega.ContainSubstring(limit.Text))
 	g.Expect(strings.Count(verboseSummaryOf(t, r), limit.Text)).To(gomega.Equal(1))
 }

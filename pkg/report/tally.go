@@ -3,8 +3,6 @@ package report
 import (
 	"fmt"
 	"strings"
-
-	"github.com/vaultproof/vaultproof/pkg/english"
 )
 
 // tally counts checks by result.
@@ -55,8 +53,6 @@ type counted struct {
 	n    int
 	word string
 }
-
-func nouns(n int, noun string) counted { return counted{n, english.Plural(n, noun, noun+"s")} }
 
 // countsOf lists the counts that are not zero.
 func countsOf(all []counted) string {

@@ -1,7 +1,9 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/vaultproof/vaultproof/pkg/english"
 )
@@ -16,19 +18,19 @@ func tilesOf(r *Report, t tally, c *chart) []tile {
 		tiles[0].Value, tiles[0].Tone = "none", "bad"
 	case t.Failed+t.Blocked > 0:
 		tiles[0].Tone = "bad"
-	case t.Passed == t.Asked():
+	case t.Passed > 0 && t.Passed == t.Asked():
 		tiles[0].Tone = "good"
 	}
 	if len(r.Faults) > 0 {
-		lost, unwitnessed := 0, 0
+		lost, unwitnessed := 0, len(missingWitnesses(r))
 		for _, f := range r.Faults {
 			lost += f.AckedWritesLost
-			if !f.Witnessed() {
-				unwitnessed++
-			}
 		}
-		tiles = append(tiles, outageTile(r.Faults))
-		tiles = append(tiles, tile{"Acknowledged writes lost", fmt.Sprint(lost), "over " + english.Count(len(r.Faults), "fault"), toneOf(lost == 0)})
+		writes := tile{"Acknowledged writes lost", fmt.Sprint(lost), "over " + english.Count(len(r.Faults), "fault"), toneOf(lost == 0)}
+		if lost == 0 && !r.writesVerified() {
+			writes.Value, writes.Note, writes.Tone = "not verified", "", ""
+		}
+		tiles = append(tiles, outageTile(r.Faults), writes)
 		tiles = append(tiles, tile{"Faults confirmed", fmt.Sprintf("%d of %d", len(r.Faults)-unwitnessed, len(r.Faults)),
 			"by an independent witness", toneOf(unwitnessed == 0)})
 	}
@@ -41,18 +43,18 @@ func tilesOf(r *Report, t tally, c *chart) []tile {
 
 // outageTile shows how many kinds of faults stayed within budget, or the longest outage if none has a budget.
 func outageTile(faults []Fault) tile {
-	worst, kept, budgets := faults[0], 0, 0
+	worst, kept, budgets, tone := longestOutage(faults), 0, 0, "good"
 	for _, t := range trialsByRole(faults) {
-		for _, f := range t.Faults {
-			if f.OutageMS > worst.OutageMS {
-				worst = f
-			}
+		if t.budget() == 0 {
+			continue
 		}
-		if t.budget() > 0 {
-			budgets++
-		}
-		if t.budget() > 0 && !t.overBudget() {
+		budgets++
+		if t.overBudget() {
+			tone = "bad"
+		} else if slices.ContainsFunc(t.reliable().Faults, Fault.Witnessed) {
 			kept++
+		} else if tone == "good" { // a fault that may have had no effect proves no budget
+			tone = ""
 		}
 	}
 	if budgets == 0 {
@@ -65,7 +67,12 @@ func outageTile(faults []Fault) tile {
 	case worst.unjudged():
 		note += ", with unreliable timing"
 	}
-	return tile{"Outages within budget", fmt.Sprintf("%d of %d", kept, budgets), note, toneOf(kept == budgets)}
+	return tile{"Outages within budget", fmt.Sprintf("%d of %d", kept, budgets), note, tone}
+}
+
+// longestOutage returns the first fault with the longest outage. It requires a fault.
+func longestOutage(faults []Fault) Fault {
+	return slices.MaxFunc(faults, func(a, b Fault) int { return cmp.Compare(a.OutageMS, b.OutageMS) })
 }
 
 func toneOf(good bool) string {

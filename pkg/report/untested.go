@@ -1,83 +1,93 @@
 package report
 
 import (
+	"cmp"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/vaultproof/vaultproof/pkg/english"
 )
 
-// untested lists the faults and checks that a run could not test.
-type untested struct {
-	faults bool // the run evaluates the promises, but injected no fault
-	// leftOut are the checks that the cluster does not support. entirely and partly have the IDs of the others.
-	leftOut          []LeftOut
-	entirely, partly []string
+var faultNames = map[string]string{
+	"RES-01": "pod deletion", "RES-02": "process crashes", "RES-03": "node drains", "RES-04": "node loss",
+	"RES-05": "partitions", "RES-06": "zone loss", "RES-07": "quorum loss", "RES-08": "a crash of all pods",
+	"RES-11": "a hung Vault", "RES-14": "pod deletion", "RES-15": "node drains", "RES-16": "key service outages",
+	"RES-17": "a degraded active pod", "ACT-05": "crash loops", "ACT-06": "node loss",
+	"ACT-07": "an isolated active pod", "ACT-08": "API server outages",
 }
 
-func untestedOf(r *Report) untested {
-	u := untested{faults: len(r.Faults) == 0 && len(r.Promises) > 0, leftOut: r.LeftOut}
+// FaultName returns the name of a check's fault, such as "zone loss", if every verdict must state that it was not
+// tested. It returns "" for any other check.
+func FaultName(check string) string { return faultNames[check] }
+
+// NotTested returns a line for each group of untested faults, with their names and the step that adds them. If there
+// is no group and no fault is injected, it returns one line for all faults.
+func NotTested(groups []LeftOut, injects bool) []string {
+	if len(groups) == 0 && !injects {
+		return []string{"Not tested: failover. Run `vaultproof certify --profile failover` on a staging Vault."}
+	}
+	return textsOf(groups, func(group LeftOut) string {
+		var names []string
+		for _, id := range slices.SortedFunc(slices.Values(group.Checks), compareChecks) {
+			names = union(names, []string{cmp.Or(FaultName(id), id)})
+		}
+		return "Not tested: " + strings.Join(names, ", ") + ". " + sentence(capitalized(group.Reason))
+	})
+}
+
+// untestedOf returns the lines on the faults that a run did not test, and then one on its other checks.
+func untestedOf(r *Report) (lines []string) {
+	groups := r.Untested
+	if groups == nil { // an older report
+		groups = r.LeftOut
+	}
+	if len(groups) > 0 || len(r.Promises) > 0 && r.Broken == "" {
+		lines = NotTested(groups, len(r.Faults) > 0)
+	}
+	var entirely, partly, parts []string
 	for _, c := range inOrder(r.judged().Checks) {
 		limited := len(c.Excused) > 0 || slices.ContainsFunc(c.TypedWarnings(), func(w Warning) bool { return w.NotTested })
 		switch {
-		case r.leavesOut(c.ID):
+		case includes(groups, c.ID):
 		case c.Status != Passed && c.Status != Failed:
-			if limited || c.applicable() {
-				u.entirely = append(u.entirely, c.ID)
+			if limited || c.applicable() || includes(r.LeftOut, c.ID) {
+				entirely = append(entirely, c.ID)
 			}
 		case limited || len(c.Omitted) > 0 || len(c.Coverage) > 0:
-			u.partly = append(u.partly, c.ID)
+			partly = append(partly, c.ID)
 		}
 	}
-	return u
+	if len(entirely) > 0 {
+		parts = append(parts, listOrCount(entirely))
+	}
+	if len(partly) > 0 {
+		parts = append(parts, "parts of "+listOrCount(partly))
+	}
+	if len(parts) > 0 {
+		lines = append(lines, "Not tested: "+strings.Join(parts, "; ")+".")
+	}
+	return lines
 }
 
-func (r *Report) leavesOut(id string) bool {
-	return slices.ContainsFunc(r.LeftOut, func(l LeftOut) bool { return slices.Contains(l.Checks, id) })
+func includes(groups []LeftOut, id string) bool {
+	return slices.ContainsFunc(groups, func(l LeftOut) bool { return slices.Contains(l.Checks, id) })
 }
 
-// line returns the most detailed description that fits in a line, or "" if the run tested everything.
-func (u untested) line() string {
-	count := func(ids []string) string { return english.Count(len(ids), "check") }
-	for _, line := range []string{
-		u.describe(english.List, english.List), u.describe(english.List, count), u.describe(count, count),
-	} {
-		if utf8.RuneCountInString(line) <= referenceWidth-len("  ") {
-			return line
-		}
+// listOrCount lists the IDs of checks, or counts them if they would take more than half of a line.
+func listOrCount(ids []string) string {
+	if list := english.List(ids); len(list) <= referenceWidth/2 {
+		return list
 	}
-	for _, group := range u.leftOut {
-		u.entirely = slices.Concat(u.entirely, group.Checks)
-	}
-	u.leftOut = nil
-	return u.describe(count, count)
+	return english.Count(len(ids), "check")
 }
 
-func (u untested) describe(entirely, partly func(ids []string) string) string {
-	var parts []string
-	if u.faults {
-		parts = append(parts, "failover")
-	}
-	for _, group := range u.leftOut {
-		parts = append(parts, entirely(group.Checks)+" ("+group.Reason+")")
-	}
-	if len(u.entirely) > 0 {
-		parts = append(parts, entirely(u.entirely))
-	}
-	if len(u.partly) > 0 {
-		parts = append(parts, "parts of "+partly(u.partly))
-	}
-	if len(parts) == 0 {
-		return ""
-	}
-	return "Not tested: " + strings.Join(parts, "; ") + "."
-}
-
-// limitsOf returns the warnings and omissions with which checks state what they did not test. Checks with the same
-// limit share a sentence.
+// limitsOf returns why checks were left out, and the warnings and omissions with which checks state what they did not
+// test. Checks with the same limit share a sentence.
 func limitsOf(r *Report) []string {
 	var limits gaps
+	for _, group := range r.LeftOut {
+		limits.group(group.Reason, english.List(group.Checks))
+	}
 	for _, c := range inOrder(r.Checks) {
 		for _, w := range c.TypedWarnings() {
 			if w.NotTested {

@@ -27,12 +27,7 @@ func (r *Report) failoverScope() string {
 
 // failoverTile shows the longest outage on kind. It requires a fault.
 func (r *Report) failoverTile() tile {
-	longest := r.Faults[0]
-	for _, f := range r.Faults {
-		if f.OutageMS > longest.OutageMS {
-			longest = f
-		}
-	}
+	longest := longestOutage(r.Faults)
 	t := tile{Name: "Longest outage on kind", Value: "none", Note: "with Vault " + r.Upgrade.Failover.VaultVersion}
 	if longest.OutageMS > 0 {
 		t.Value, t.Note = span(longest.OutageMS), fmt.Sprintf("%s of %s, %s", longest.Kind, longest.Target, t.Note)

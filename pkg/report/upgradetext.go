@@ -115,14 +115,7 @@ func (l TextList) writeCommands(out *strings.Builder) {
 // writeUpgradeMarkdown writes the report of an upgrade for a pull request or a change ticket.
 func writeUpgradeMarkdown(b *bytes.Buffer, r *Report) error {
 	v := upgradeViewOf(r)
-	list := func(heading string, items []string) {
-		if len(items) > 0 {
-			b.WriteString(heading + "\n")
-		}
-		for _, item := range items {
-			b.WriteString("- " + EscapeMarkdown(item) + "\n")
-		}
-	}
+	list := func(heading string, items []string) { markdownList(b, heading, items) }
 	fmt.Fprintf(b, "## %s: %s\n\n", EscapeMarkdown(v.Subject), v.Title+EscapeMarkdown(v.Coverage()))
 	if where := r.Target.where(); where != "" {
 		b.WriteString(EscapeMarkdown(where) + "\n\n")

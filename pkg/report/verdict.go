@@ -172,23 +172,19 @@ func missingProof(r *Report) []string {
 	if len(r.Checks) == 0 {
 		open = append(open, "No check was run.")
 	}
-	there := map[string]bool{}
-	for _, c := range r.Checks {
-		there[c.ID] = true
-	}
 	open = append(open, withoutResult(r)...)
 	open = append(open, sentences(r.Gaps)...)
-	var absent []string
-	for _, id := range r.Required {
-		if !there[id] {
-			absent = append(absent, id)
-		}
-	}
-	if len(absent) > 0 {
+	if absent := r.absentChecks(); len(absent) > 0 {
 		open = append(open, fmt.Sprintf("The profile requires %s, which %s not run.", english.List(absent), english.Plural(len(absent), "was", "were")))
 	}
 	_, doubtful := unreportedViolations(r)
 	return slices.Concat(open, missingWitnesses(r), doubtful, r.Baseline.open())
+}
+
+// absentChecks returns the IDs of the required checks that the report lacks.
+func (r *Report) absentChecks() []string {
+	ids := textsOf(r.Checks, func(c Check) string { return c.ID })
+	return without(r.Required, func(id string) bool { return slices.Contains(ids, id) })
 }
 
 // missingWitnesses describes the faults that have no witness.
@@ -218,7 +214,7 @@ func inapplicable(r *Report) []string {
 	var notRequested gaps
 	for _, c := range inOrder(r.Checks) {
 		// A check that was left out for lack of access explains that in its warning.
-		if !c.applicable() && !blocks(r, c) && !r.leavesOut(c.ID) && len(c.Excused) == 0 && !slices.Contains(c.Warnings, c.Reason) {
+		if !c.applicable() && !blocks(r, c) && !includes(r.LeftOut, c.ID) && len(c.Excused) == 0 && !slices.Contains(c.Warnings, c.Reason) {
 			notRequested.group("not applicable to this Vault: "+reasonOf(c), c.ID)
 		}
 	}

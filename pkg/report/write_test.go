@@ -276,7 +276,7 @@ func TestInapplicableChecksAreShownAsNotApplicable(t *testing.T) {
 	}{
 		"the terminal": {terminal.String(), []string{fmt.Sprintf("%d passed, 1 not applicable", all), "RES-07 is not applicable to this Vault: its storage is consul."}},
 		"the page": {page, []string{
-			"Every check that applies to this Vault passed", fmt.Sprintf("%d of %d", all, all), "Not applicable 1", "· not applicable",
+			fmt.Sprintf("%d of %d checks passed", all, all), "Not applicable 1", "· not applicable",
 			"consul (sys/seal-status of vault-0)", "unknown (no pod responds)", "ingressyes",
 		}},
 	} {

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/onsi/ginkgo/v2"
 	corev1 "k8s.io/api/core/v1"
@@ -117,12 +118,11 @@ func logsIn(ctx context.Context, client kubernetes.Interface, namespace string) 
 	return logs
 }
 
-// attach adds saved evidence to the results, and returns its page. Evidence that cannot be saved changes no result.
+// attach adds saved evidence to the results, and returns its page, which fails if t does. Evidence that cannot be
+// saved changes no result.
 func attach(t T, results map[string]Result, evidence *faulttest.Evidence, saveErr error) (page string) {
 	t.Helper()
-	if saveErr != nil {
-		t.Logf("the evidence is incomplete: %v", saveErr)
-	}
+	warnIfIncomplete(t, saveErr)
 	if evidence == nil {
 		return ""
 	}
@@ -130,7 +130,33 @@ func attach(t T, results map[string]Result, evidence *faulttest.Evidence, saveEr
 		r.Report, r.evidence = evidence.Page(), evidence
 		results[name] = r
 	}
+	openEvidence.Store(evidence, nil)
+	t.Cleanup(func() {
+		openEvidence.Delete(evidence)
+		if test, ok := t.(interface{ Failed() bool }); ok && test.Failed() {
+			// The page omits the failure's message, because an assertion may quote an application's secret.
+			warnIfIncomplete(t, evidence.Fail(cmp.Or(nameOf(t), ginkgo.CurrentSpecReport().FullText(), "the test")+" failed"))
+		}
+	})
 	return evidence.Page()
+}
+
+// openEvidence is the set of the *faulttest.Evidence whose tests have not ended.
+var openEvidence sync.Map
+
+// The specs that follow a BeforeAll or a BeforeSuite share its evidence, and its cleanup does not see their results.
+var _ = ginkgo.ReportAfterEach(func(spec ginkgo.SpecReport) {
+	for evidence := range openEvidence.Range {
+		if spec.Failed() {
+			warnIfIncomplete(ginkgo.GinkgoT(), evidence.(*faulttest.Evidence).Fail(spec.FullText()+" failed"))
+		}
+	}
+})
+
+func warnIfIncomplete(t T, err error) {
+	if err != nil {
+		t.Logf("the evidence is incomplete: %v", err)
+	}
 }
 
 func violationLines(promises []report.Promise) (text string) {
@@ -156,7 +182,5 @@ func (r Result) addFinding(t T, f Finding) {
 	}
 	problem := fmt.Sprintf("%s: %s; usual cause: %s", cmp.Or(f.Request, f.App), f.Problem, f.Cause)
 	f.Result.Report = "" // this is that page
-	if err := r.evidence.AddFailure(problem, f.Fix, f.String()); err != nil {
-		t.Logf("the evidence is incomplete: %v", err)
-	}
+	warnIfIncomplete(t, r.evidence.AddFailure(problem, f.Fix, f.String()))
 }

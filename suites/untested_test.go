@@ -1,0 +1,63 @@
+package suites
+
+import (
+	"strings"
+	"testing"
+
+	. "github.com/onsi/gomega"
+
+	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/report"
+)
+
+func TestEveryFaultOfFailoverHasAName(t *testing.T) {
+	g := NewWithT(t)
+	selected, err := conformance.Options{Profile: "failover"}.Selected()
+	g.Expect(err).NotTo(HaveOccurred())
+	for _, c := range conformance.Checks() {
+		if c.Breaks != "" && c.ExactIDOnly {
+			g.Expect(report.FaultName(c.ID)).NotTo(BeEmpty(), c.ID)
+		}
+		for _, id := range selected {
+			if id == c.ID && c.Breaks != "" {
+				g.Expect(report.FaultName(id)).NotTo(BeEmpty(), id)
+			}
+		}
+	}
+}
+
+func TestPlanNamesTheUntestedFaults(t *testing.T) {
+	const failover = "Run `vaultproof certify --profile failover"
+	const degraded = "Not tested: a degraded active pod. " + failover + " --run-checks RES-17`.\n"
+	for name, c := range map[string]struct {
+		shape   string
+		options conformance.Options
+		want    string
+	}{
+		"certify on kind": {"the-hardened-stack", conformance.Options{Profile: "certify", KindCluster: "vaultproof"}, ""},
+		"quick on kind": {"the-hardened-stack", conformance.Options{Profile: "quick", KindCluster: "vaultproof"},
+			"Not tested: pod deletion, node loss, zone loss, quorum loss, a crash of all pods, a hung Vault, crash loops, " +
+				"an isolated active pod, API server outages. " + failover + "`.\n" + degraded},
+		"failover": {"operator", conformance.Options{Profile: "failover"},
+			"Not tested: node loss. " + failover + " --manifests FILE`, which uses kind.\n" + degraded},
+		"a selection": {"the-hardened-stack",
+			conformance.Options{Profile: "certify", KindCluster: "vaultproof", RunChecks: []string{"*", "!RES-06"}},
+			"Not tested: zone loss. " + failover + "` without --run-checks.\n"},
+		"one pod": {"single", conformance.Options{Profile: "failover", KindCluster: "vaultproof"}, ""},
+		"an audit": {"chart-kms", conformance.Options{Profile: "audit"},
+			"Not tested: failover. " + failover + "` on a staging Vault.\n"},
+	} {
+		plan, _ := planOf(t, c.options, c.shape)
+		var out strings.Builder
+		g, got := NewWithT(t), ""
+		g.Expect(plan.Print(&out)).To(Succeed())
+		for line := range strings.Lines(out.String()) {
+			if strings.HasPrefix(line, "Not tested: ") {
+				got += line
+			}
+		}
+		if got != c.want {
+			t.Errorf("%s: got\n%swant\n%s", name, got, c.want)
+		}
+	}
+}
