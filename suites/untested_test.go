@@ -1,6 +1,7 @@
 package suites
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -15,13 +16,8 @@ func TestEveryFaultOfFailoverHasAName(t *testing.T) {
 	selected, err := conformance.Options{Profile: "failover"}.Selected()
 	g.Expect(err).NotTo(HaveOccurred())
 	for _, c := range conformance.Checks() {
-		if c.Breaks != "" && c.ExactIDOnly {
+		if c.Breaks != "" && (c.ExactIDOnly || slices.Contains(selected, c.ID)) {
 			g.Expect(report.FaultName(c.ID)).NotTo(BeEmpty(), c.ID)
-		}
-		for _, id := range selected {
-			if id == c.ID && c.Breaks != "" {
-				g.Expect(report.FaultName(id)).NotTo(BeEmpty(), id)
-			}
 		}
 	}
 }

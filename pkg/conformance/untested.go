@@ -18,8 +18,8 @@ func (s *session) untestedFaults(tested func(id string) bool) (groups []report.L
 	}
 	for _, c := range Checks() {
 		impossible := Check{Needs: c.Needs &^ (c.MeasuredWithout | needsToInject)}.Lacks(s.traits) != ""
-		if name := report.FaultName(c.ID); !covered[name] && !impossible {
-			groups, covered[name] = withLeftOut(groups, c.ID, s.stepToInject(lookup(c.ID))), true
+		if !covered[report.FaultName(c.ID)] && !impossible {
+			groups = withLeftOut(groups, c.ID, s.stepToInject(lookup(c.ID)))
 		}
 	}
 	return groups

@@ -43,8 +43,8 @@ type Options struct {
 
 	// Yes skips the prompt of [Vault.Confirm].
 	Yes bool
-	// ContextName is the kubeconfig context that the prompt shows. It selects nothing. By default, the prompt shows the
-	// contexts of the default kubeconfig that have the same API server.
+	// ContextName is the kubeconfig context that the prompt and the report show. It selects nothing. By default, the
+	// prompt shows the contexts of the default kubeconfig that have the same API server.
 	ContextName string
 }
 

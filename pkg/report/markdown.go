@@ -43,8 +43,8 @@ func writeMarkdown(b *bytes.Buffer, r *Report) error {
 		}
 	}
 	fmt.Fprintf(b, "## %s\n", EscapeMarkdown(r.WithScope(r.Verdict.title())))
-	heading := headingOf(r)
-	paragraph(strings.Join(nonEmpty(heading.Where, "Vault "+cmp.Or(r.Target.vault(), "of an unknown version"), heading.Started), " · "))
+	heading, vault := headingOf(r), "Vault "+cmp.Or(r.Target.vault(), "of an unknown version")
+	paragraph(strings.Join(nonEmpty(heading.Where, vault, heading.Started), " · "))
 	for _, text := range slices.Concat(textsOf(slices.Concat(e.First, e.Others), reasonText.full), e.qualifications()) {
 		paragraph(text)
 	}
@@ -62,7 +62,8 @@ func writeMarkdown(b *bytes.Buffer, r *Report) error {
 			fmt.Fprintf(b, "  - Fix: %s\n", EscapeMarkdown(f.Mend))
 		}
 	}
-	markdownList(b, "\n### Promises\n", textsOf(e.Promises, func(p promiseView) string { return p.Mark() + " " + p.Name + " " + p.Text }))
+	promises := textsOf(e.Promises, func(p promiseView) string { return p.Mark() + " " + p.Name + " " + p.Text })
+	markdownList(b, "\n### Promises\n", promises)
 	if len(r.Faults) > 0 {
 		b.WriteString("\n### Outages\n\n| fault | trials | median | longest | budget | failed requests | default client |\n")
 		b.WriteString("| --- | --- | --: | --: | --- | --: | --: |\n")

@@ -26,9 +26,9 @@ func tilesOf(r *Report, t tally, c *chart) []tile {
 		for _, f := range r.Faults {
 			lost += f.AckedWritesLost
 		}
-		writes := tile{"Acknowledged writes lost", fmt.Sprint(lost), "over " + english.Count(len(r.Faults), "fault"), toneOf(lost == 0)}
-		if lost == 0 && !r.writesVerified() {
-			writes.Value, writes.Note, writes.Tone = "not verified", "", ""
+		writes := tile{Name: "Acknowledged writes lost", Value: "not verified"}
+		if lost > 0 || r.writesVerified() {
+			writes = tile{writes.Name, fmt.Sprint(lost), "over " + english.Count(len(r.Faults), "fault"), toneOf(lost == 0)}
 		}
 		tiles = append(tiles, outageTile(r.Faults), writes)
 		tiles = append(tiles, tile{"Faults confirmed", fmt.Sprintf("%d of %d", len(r.Faults)-unwitnessed, len(r.Faults)),

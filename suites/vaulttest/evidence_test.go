@@ -74,8 +74,8 @@ func runTestsWithEvidence(t *testing.T) {
 			test.Fatalf("%v", err)
 		}
 	}
-	t.Run("plain passes", func(t *testing.T) { save(t) })
-	t.Run("plain fails", func(t *testing.T) {
+	t.Run("plain-passes", func(t *testing.T) { save(t) })
+	t.Run("plain-fails", func(t *testing.T) {
 		save(t)
 		t.Fatal("a password")
 	})
