@@ -226,17 +226,15 @@ func (p Plan) Print(w io.Writer) error {
 	for _, effect := range p.Lasting {
 		bounded.Fprintf(out, "  - %s\n", effect)
 	}
-	untested := report.NotTested(p.Untested, p.hasFaults())
-	if len(untested)+len(p.LeftOut)+len(p.Notes) > 0 {
+	notes := report.NotTested(p.Untested, p.hasFaults())
+	for _, l := range p.LeftOut {
+		notes = append(notes, fmt.Sprintf("Left out: %s (%s).", strings.Join(l.Checks, ", "), l.Reason))
+	}
+	notes = append(notes, p.Notes...)
+	if len(notes) > 0 {
 		fmt.Fprintln(out)
 	}
-	for _, line := range untested {
-		fmt.Fprintln(out, bounded.Printable(line))
-	}
-	for _, l := range p.LeftOut {
-		bounded.Fprintf(out, "Left out: %s (%s).\n", strings.Join(l.Checks, ", "), l.Reason)
-	}
-	for _, note := range p.Notes {
+	for _, note := range notes {
 		fmt.Fprintln(out, bounded.Printable(note))
 	}
 	if err := out.Flush(); err != nil {

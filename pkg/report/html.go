@@ -233,15 +233,8 @@ func factsOf(r *Report) []fact {
 
 // nodesOf lists the nodes, one per line.
 func nodesOf(nodes []Node) string {
-	var lines []string
-	for _, n := range nodes {
-		about := n.Role
-		if n.Zone != "" {
-			about += ", " + n.Zone
-		}
-		lines = append(lines, fmt.Sprintf("%s (%s)", n.Name, about))
-	}
-	return strings.Join(lines, "\n")
+	line := func(n Node) string { return n.Name + " (" + strings.Join(nonEmpty(n.Role, n.Zone), ", ") + ")" }
+	return strings.Join(textsOf(nodes, line), "\n")
 }
 
 // areaTitle is an area's name as a heading.
