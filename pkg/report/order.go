@@ -33,14 +33,7 @@ func inOrder(checks []Check) []Check {
 // compareChecks orders the IDs of checks that inject faults. The resilience checks come first, because they measure
 // the common failures: the loss of a pod, a node or a zone.
 func compareChecks(a, b string) int {
-	switch resilienceA, resilienceB := strings.HasPrefix(a, "RES-"), strings.HasPrefix(b, "RES-"); {
-	case resilienceA == resilienceB:
-		return cmp.Compare(a, b)
-	case resilienceA:
-		return -1
-	default:
-		return 1
-	}
+	return cmp.Or(trueFirst(strings.HasPrefix(a, "RES-"), strings.HasPrefix(b, "RES-")), cmp.Compare(a, b))
 }
 
 // inTime returns the faults in the order in which they were injected.
