@@ -2,55 +2,24 @@ package isolation
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
-
-	"github.com/hashicorp/hcl"
-	"github.com/hashicorp/hcl/hcl/ast"
 
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
 // aclRule is a path block of a policy.
 type aclRule struct {
-	policy, path string
-	capabilities []string
-	// conditional means that the rule restricts parameters or requires an approval, which is not evaluated.
-	conditional bool
-}
-
-// legacyCapabilities translates the deprecated policy field of a rule.
-var legacyCapabilities = map[string][]string{
-	"deny":  {"deny"},
-	"read":  {"read", "list"},
-	"write": {"create", "read", "update", "delete", "list"},
-	"sudo":  {"create", "read", "update", "delete", "list", "sudo"},
+	vaulthcl.Rule
+	policy string
 }
 
 func parseACL(policy, text string) (rules []aclRule, err error) {
-	err = vaulthcl.Read(text, func(root *ast.ObjectList) error {
-		for _, item := range root.Filter("path").Items {
-			if len(item.Keys) == 0 {
-				return errors.New("a path has no name")
-			}
-			path, _ := item.Keys[0].Token.Value().(string)
-			var fields struct {
-				Capabilities []string `hcl:"capabilities"`
-				Policy       string   `hcl:"policy"`
-			}
-			if err := hcl.DecodeObject(&fields, item.Val); err != nil {
-				return fmt.Errorf("decoding the rule for path %s: %w", path, err)
-			}
-			conditions := vaulthcl.Find(&ast.ObjectList{Items: []*ast.ObjectItem{item}}, "allowed_parameters", "denied_parameters", "control_group", "mfa_methods")
-			rules = append(rules, aclRule{
-				policy: policy, path: strings.TrimPrefix(path, "/"), conditional: len(conditions) > 0,
-				capabilities: append(fields.Capabilities, legacyCapabilities[fields.Policy]...),
-			})
-		}
-		return nil
-	})
+	parsed, err := vaulthcl.ParsePolicy(text)
+	for _, rule := range parsed {
+		rules = append(rules, aclRule{rule, policy})
+	}
 	return rules, err
 }
 
@@ -60,7 +29,7 @@ type acl map[string][]aclRule
 func newACL(rules []aclRule) acl {
 	a := acl{}
 	for _, rule := range rules {
-		a[rule.path] = append(a[rule.path], rule)
+		a[rule.Path] = append(a[rule.Path], rule)
 	}
 	return a
 }
@@ -72,7 +41,7 @@ func (a acl) match(path string) []aclRule {
 	}
 	best := ""
 	for pattern := range a {
-		if matchesPath(pattern, path) && (best == "" || comparePriority(pattern, best) > 0) {
+		if vaulthcl.MatchesPath(pattern, path) && (best == "" || comparePriority(pattern, best) > 0) {
 			best = pattern
 		}
 	}
@@ -80,24 +49,6 @@ func (a acl) match(path string) []aclRule {
 		return nil
 	}
 	return a[best]
-}
-
-// matchesPath implements the two wildcards: + for one segment, and * at the end for anything.
-func matchesPath(pattern, path string) bool {
-	pattern, prefix := strings.CutSuffix(pattern, "*")
-	for {
-		want, patternRest, morePattern := strings.Cut(pattern, "/")
-		got, pathRest, morePath := strings.Cut(path, "/")
-		switch {
-		case !morePattern && prefix:
-			return strings.HasPrefix(got, want)
-		case want != "+" && want != got || morePattern != morePath:
-			return false
-		case !morePattern:
-			return true
-		}
-		pattern, path = patternRest, pathRest
-	}
 }
 
 // comparePriority orders two paths with wildcards as Vault's documentation of policies does. The later wildcard wins,
@@ -116,7 +67,7 @@ func comparePriority(a, b string) int {
 func (a acl) grant(path string, capabilities ...string) (granting aclRule, ok bool) {
 	rules := a.match(path)
 	having := func(capability string) int {
-		return slices.IndexFunc(rules, func(r aclRule) bool { return slices.Contains(r.capabilities, capability) })
+		return slices.IndexFunc(rules, func(r aclRule) bool { return slices.Contains(r.Capabilities, capability) })
 	}
 	if having("deny") >= 0 {
 		return aclRule{}, false
@@ -128,7 +79,7 @@ func (a acl) grant(path string, capabilities ...string) (granting aclRule, ok bo
 		}
 		granting = rules[i]
 	}
-	granting.conditional = slices.ContainsFunc(rules, func(r aclRule) bool { return r.conditional })
+	granting.Conditional = slices.ContainsFunc(rules, func(r aclRule) bool { return r.Conditional })
 	return granting, true
 }
 
@@ -169,11 +120,11 @@ func escalations(role openRole, rolePaths []string) []escalation {
 // it is equivalent to root.
 func (a acl) power(role openRole, rolePaths []string) (description string, proven bool) {
 	describe := func(e escalation, rule aclRule) string {
-		return fmt.Sprintf("policy %s lets the client %s (%s on %q)", rule.policy, e.effect, strings.Join(rule.capabilities, ", "), rule.path)
+		return fmt.Sprintf("policy %s lets the client %s (%s on %q)", rule.policy, e.effect, strings.Join(rule.Capabilities, ", "), rule.Path)
 	}
 	for _, e := range escalations(role, rolePaths) {
 		switch rule, ok := a.grant(e.path, e.capabilities...); {
-		case ok && !rule.conditional:
+		case ok && !rule.Conditional:
 			return describe(e, rule), true
 		case ok && description == "":
 			description = describe(e, rule) + ", unless the rule's parameter constraints or approvals prevent it"

@@ -20,6 +20,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/tenancy"
 	"github.com/vaultproof/vaultproof/pkg/terraform"
 	"github.com/vaultproof/vaultproof/pkg/vaultclient"
+	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
 // sweepTimeout bounds the removal of one mount, for which Vault revokes all of its tokens and leases.
@@ -203,9 +204,9 @@ func tenantPolicies(t tenancy.Tenant) (policies []vaultclient.Entry) {
 	header := regexp.MustCompile(`^# The \w+ of tenant ` + regexp.QuoteMeta(t.Name) + `[:'].* Made by Terraform\b`)
 	recognize := func(stored map[string]any) bool {
 		text, _ := stored["policy"].(string)
-		rules, err := rulesOf(text)
-		foreign := func(r rule) bool {
-			return written[r.path] == "" || written[r.path] != strings.Join(r.Capabilities, " ")
+		rules, err := vaulthcl.ParsePolicy(text)
+		foreign := func(r vaulthcl.Rule) bool {
+			return written[r.Path] == "" || written[r.Path] != strings.Join(r.Capabilities, " ")
 		}
 		return err == nil && header.MatchString(text) && !slices.ContainsFunc(rules, foreign)
 	}

@@ -1,59 +1,26 @@
 package tenancy
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
-
-	"github.com/hashicorp/hcl"
-	"github.com/hashicorp/hcl/hcl/ast"
 
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
 // pathsOf returns the paths on which a Vault policy grants capabilities, in order. It omits denied paths.
 func pathsOf(policy string) ([]string, error) {
-	rules, err := rulesOf(policy)
-	var paths []string
-	for _, r := range rules {
-		if !slices.Contains(r.Capabilities, "deny") && r.Policy != "deny" {
-			paths = append(paths, r.reach(strings.TrimPrefix(r.path, "/"))...)
-		}
-	}
-	return paths, err
-}
-
-// rulesOf returns the rules of a Vault policy, in order.
-func rulesOf(policy string) ([]rule, error) {
-	var rules []rule
-	err := vaulthcl.Read(policy, func(root *ast.ObjectList) error {
-		for _, item := range root.Filter("path").Items {
-			if len(item.Keys) == 0 {
-				return errors.New("a path has no name")
-			}
-			var decoded rule
-			path, _ := item.Keys[0].Token.Value().(string)
-			if err := hcl.DecodeObject(&decoded, item.Val); err != nil {
-				return fmt.Errorf("decoding the rule for path %s: %w", path, err)
-			}
-			decoded.path = path
-			rules = append(rules, decoded)
-		}
-		return nil
-	})
+	rules, err := vaulthcl.ParsePolicy(policy)
 	if err != nil {
 		return nil, fmt.Errorf("parsing a policy: %w", err)
 	}
-	return rules, nil
-}
-
-// rule is a policy's rule for one path.
-type rule struct {
-	path         string
-	Capabilities []string         `hcl:"capabilities"`
-	Policy       string           `hcl:"policy"`
-	Parameters   map[string][]any `hcl:"allowed_parameters"`
+	var paths []string
+	for _, r := range rules {
+		if !slices.Contains(r.Capabilities, "deny") {
+			paths = append(paths, reach(r)...)
+		}
+	}
+	return paths, nil
 }
 
 // leasePaths are the paths that operate on any lease by its ID, regardless of the owner.
@@ -61,17 +28,17 @@ var leasePaths = []string{"sys/leases/renew", "sys/leases/revoke", "sys/leases/l
 
 // reach returns the paths that a rule covers. A lease path expands to one path per allowed lease ID, or to a glob if
 // all are allowed.
-func (u rule) reach(path string) []string {
-	if !slices.Contains(leasePaths, path) {
-		return []string{path}
+func reach(r vaulthcl.Rule) []string {
+	if !slices.Contains(leasePaths, r.Path) {
+		return []string{r.Path}
 	}
-	ids := u.Parameters["lease_id"]
+	ids := r.AllowedParameters["lease_id"]
 	if len(ids) == 0 {
-		return []string{path + "/*"}
+		return []string{r.Path + "/*"}
 	}
 	var paths []string
 	for _, id := range ids {
-		paths = append(paths, fmt.Sprintf("%s/%v", path, id))
+		paths = append(paths, fmt.Sprintf("%s/%v", r.Path, id))
 	}
 	return paths
 }

@@ -121,24 +121,6 @@ func privateValues(text string, parameters map[string]parameter) (values []strin
 	return values
 }
 
-// matches reports whether an expanded rule applies to a path.
-func matches(rule, path string) bool {
-	for {
-		pattern, restOfRule, ruleContinues := strings.Cut(rule, "/")
-		segment, restOfPath, pathContinues := strings.Cut(path, "/")
-		prefix, glob := strings.CutSuffix(pattern, "*")
-		switch {
-		case glob && !ruleContinues:
-			return strings.HasPrefix(segment, prefix)
-		case pattern != "+" && pattern != segment, ruleContinues != pathContinues:
-			return false
-		case !ruleContinues:
-			return true
-		}
-		rule, path = restOfRule, restOfPath
-	}
-}
-
 // withoutGlobs returns a text that a pattern with * matches.
 func withoutGlobs(pattern string) string { return strings.ReplaceAll(pattern, "*", ownName) }
 

@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+
+	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
 const (
@@ -201,7 +203,7 @@ func (a *accessRecorder) clientOf(e entity) client {
 // policiesFor returns the policies that have a rule for a path.
 func (c client) policiesFor(path string) (policies []string) {
 	for policy, rules := range c.rules {
-		if slices.ContainsFunc(rules, func(rule string) bool { return matches(rule, path) }) {
+		if slices.ContainsFunc(rules, func(rule string) bool { return vaulthcl.MatchesPath(rule, path) }) {
 			policies = append(policies, policy)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/testvault"
+	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
 func TestRulesMatchAsInVault(t *testing.T) {
@@ -16,7 +17,7 @@ func TestRulesMatchAsInVault(t *testing.T) {
 		"ssh/sign/app": true, "ssh/+/app": true, "ssh/*": true, "*": true, "+/sign/a*": true, "ssh/sign/app*": true,
 		"ssh/sign": false, "ssh/+": false, "ssh/*/app": false, "ssh/sign/app/*": false, "ssh/sign/b*": false,
 	} {
-		NewWithT(t).Expect(matches(rule, "ssh/sign/app")).To(Equal(want), rule)
+		NewWithT(t).Expect(vaulthcl.MatchesPath(rule, "ssh/sign/app")).To(Equal(want), rule)
 	}
 }
 
