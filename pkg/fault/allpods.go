@@ -12,6 +12,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
 // AllPodsDelete crashes Vault in several pods at once and replaces the pods. No Vault can shut down or transfer
@@ -173,7 +175,7 @@ func replacementRunning(pod *corev1.Pod, old types.UID, container string) (evide
 	if evidence, gone := replaced(pod.Name, old, pod.UID); !gone {
 		return evidence, false
 	}
-	status, ok := containerStatus(pod, container)
+	status, ok := kube.ContainerStatus(pod, container)
 	if !ok || status.State.Running == nil {
 		return fmt.Sprintf("container %s of the new pod %s is not running yet", container, pod.Name), false
 	}

@@ -7,6 +7,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
 // restartTimeout covers the kubelet's backoff for a container that was killed three times in a row.
@@ -70,7 +72,7 @@ func (e *Env) awaitRestart(
 		if err != nil {
 			return "", false, err
 		}
-		now, _ := containerStatus(pod, before.Name)
+		now, _ := kube.ContainerStatus(pod, before.Name)
 		evidence, renewed := renewed(before, now)
 		return evidence, renewed, nil
 	})

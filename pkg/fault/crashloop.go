@@ -11,6 +11,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
+
+	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
 // crashLoopRestarts is how many restarts count as a crash loop.
@@ -107,7 +109,7 @@ func (e *Env) vaultStatus(ctx context.Context, name string) (corev1.ContainerSta
 	if err != nil {
 		return corev1.ContainerStatus{}, fmt.Errorf("reading pod %s/%s: %w", e.Namespace, name, err)
 	}
-	status, ok := containerStatus(pod, e.Container)
+	status, ok := kube.ContainerStatus(pod, e.Container)
 	if !ok {
 		return status, fmt.Errorf("pod %s has no container %s", name, e.Container)
 	}

@@ -16,6 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
@@ -152,7 +153,7 @@ func (e *Env) isDown(pod corev1.Pod) bool {
 		return c.Type == corev1.PodReady && c.Status != corev1.ConditionTrue
 	})
 	container := cmp.Or(e.Container, target.ProductVault)
-	status, started := containerStatus(&pod, container)
+	status, started := kube.ContainerStatus(&pod, container)
 	stopped := started && status.State.Running == nil || pod.Status.Phase == corev1.PodPending
 	// A sidecar, or a probe that fails on standbys, can keep a working pod from being Ready.
 	sealed := !status.Ready && podspec.ReadinessOfStandby(pod.Spec, container) == podspec.StandbyReady

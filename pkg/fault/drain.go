@@ -136,7 +136,7 @@ func (f *NodeDrain) evict(ctx context.Context, permit Permit, pod *corev1.Pod, o
 
 // mustStopFirst reports whether a pod runs a Vault that would share its storage with its replacement after an eviction.
 func (f *NodeDrain) mustStopFirst(pod corev1.Pod) bool {
-	_, vault := containerStatus(&pod, f.Env.Container)
+	_, vault := kube.ContainerStatus(&pod, f.Env.Container)
 	return vault && f.Env.wouldShareStorage(&pod, gracePeriod(&pod))
 }
 

@@ -75,7 +75,7 @@ func (e *Env) findContainer(ctx context.Context, name string) (nodeContainer, er
 
 // findContainerOf is findContainer for a pod that has already been read.
 func (e *Env) findContainerOf(ctx context.Context, pod *corev1.Pod) (nodeContainer, error) {
-	status, ok := containerStatus(pod, e.Container)
+	status, ok := kube.ContainerStatus(pod, e.Container)
 	_, id, _ := strings.Cut(status.ContainerID, "://")
 	if !ok || status.State.Running == nil || id == "" {
 		return nodeContainer{}, fmt.Errorf("%w: container %s of pod %s %w", ErrUnavailable, e.Container, pod.Name, errNotRunning)

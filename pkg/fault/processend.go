@@ -7,6 +7,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
 // ProcessEnd terminates Vault in a pod with SIGTERM. Its witness is the replacement container that the
@@ -31,7 +33,7 @@ func (f *ProcessEnd) Inject(ctx context.Context) (Injected, error) {
 	if err != nil {
 		return nil, fmt.Errorf("reading pod %s/%s before terminating its process: %w", f.Env.Namespace, f.Pod, err)
 	}
-	before, ok := containerStatus(pod, f.Env.Container)
+	before, ok := kube.ContainerStatus(pod, f.Env.Container)
 	if !ok || before.State.Running == nil {
 		return nil, fmt.Errorf("%w: container %s of pod %s is not running", ErrUnavailable, f.Env.Container, f.Pod)
 	}

@@ -10,6 +10,8 @@ import (
 	"github.com/chaos-mesh/chaos-mesh/api/v1alpha1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
 // sigkillExit is the exit code of a container whose process got SIGKILL: 128+9.
@@ -94,7 +96,7 @@ func (e *Env) killable(ctx context.Context, pod, container string) (corev1.Conta
 	if err != nil {
 		return corev1.ContainerStatus{}, fmt.Errorf("reading pod %s/%s before killing its process: %w", e.Namespace, pod, err)
 	}
-	before, ok := containerStatus(p, container)
+	before, ok := kube.ContainerStatus(p, container)
 	if !ok || before.State.Running == nil {
 		return before, fmt.Errorf("%w: container %s of pod %s is not running", ErrUnavailable, container, pod)
 	}
@@ -118,13 +120,4 @@ func (e *Env) sigkill(verb, pod, container string) *v1alpha1.PodChaos {
 			},
 		},
 	}
-}
-
-func containerStatus(pod *corev1.Pod, name string) (corev1.ContainerStatus, bool) {
-	for _, c := range pod.Status.ContainerStatuses {
-		if c.Name == name {
-			return c, true
-		}
-	}
-	return corev1.ContainerStatus{}, false
 }

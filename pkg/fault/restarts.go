@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/owned"
 	"github.com/vaultproof/vaultproof/pkg/podspec"
 )
@@ -115,7 +116,7 @@ func (e *Env) recordRestarts(ctx context.Context, selects func(corev1.Pod) bool,
 	defer u.mu.Unlock()
 	for i := range pods {
 		pod := &pods[i]
-		status, _ := containerStatus(pod, e.Container)
+		status, _ := kube.ContainerStatus(pod, e.Container)
 		u.restarts = slices.DeleteFunc(u.restarts, func(r restart) bool { // the fault did not stop Vault
 			unchanged := r.Container == status.ContainerID && status.State.Running != nil && pod.DeletionTimestamp == nil
 			return unchanged && !r.Started && time.Now().After(r.Until)

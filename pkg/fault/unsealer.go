@@ -11,6 +11,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/owned"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
@@ -50,7 +51,7 @@ func (e *Env) NewUnsealer(ctx context.Context, vault *target.Target, keys *targe
 		return nil, err
 	}
 	for i := range pods {
-		status, _ := containerStatus(&pods[i], e.Container)
+		status, _ := kube.ContainerStatus(&pods[i], e.Container)
 		if status.State.Running != nil && !u.isSealed(ctx, &pods[i]) {
 			u.managed[pods[i].UID], u.served[status.ContainerID] = true, true
 		}
@@ -94,7 +95,7 @@ func (u *Unsealer) allow(ctx context.Context, pod *corev1.Pod) error {
 	if err != nil {
 		return err
 	}
-	status, _ := containerStatus(pod, u.env.Container)
+	status, _ := kube.ContainerStatus(pod, u.env.Container)
 	recorded := slices.ContainsFunc(u.restarts, func(r restart) bool { return r.Container == status.ContainerID })
 	if !recorded {
 		u.settle(pod, status.ContainerID)
@@ -110,7 +111,7 @@ func (u *Unsealer) allow(ctx context.Context, pod *corev1.Pod) error {
 func (u *Unsealer) unsealed(pod *corev1.Pod) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	status, _ := containerStatus(pod, u.env.Container)
+	status, _ := kube.ContainerStatus(pod, u.env.Container)
 	u.served[status.ContainerID] = true
 	u.settle(pod, status.ContainerID)
 	_ = u.save() // without it, recovery still finds the unseal in Vault's log
@@ -118,7 +119,7 @@ func (u *Unsealer) unsealed(pod *corev1.Pod) {
 
 // prove returns an *owned.Kept unless the run restarted Vault in a sealed pod, and no operator has sealed it since.
 func (u *Unsealer) prove(ctx context.Context, pod *corev1.Pod) error {
-	status, _ := containerStatus(pod, u.env.Container)
+	status, _ := kube.ContainerStatus(pod, u.env.Container)
 	log, err := u.env.readSealLog(ctx, pod.Name, false)
 	if log.unsealed || u.served[status.ContainerID] && !log.neverUnsealed() {
 		return keptSealed(pod, u.env.Container, "it was sealed after it had been unsealed, as by `vault operator seal`")

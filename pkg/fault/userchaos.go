@@ -12,6 +12,8 @@ import (
 	"github.com/chaos-mesh/chaos-mesh/api/v1alpha1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
 var _ = madeOf(v1alpha1.KindStressChaos)
@@ -302,7 +304,7 @@ func (c *chaosCreated) Witness(ctx context.Context) (Witness, error) {
 // forPod returns the environment for a container of any pod. An empty name selects Vault's container in Vault's
 // namespace, and otherwise the first one.
 func (e *Env) forPod(pod *corev1.Pod, container string) *Env {
-	_, hasVault := containerStatus(pod, e.Container)
+	_, hasVault := kube.ContainerStatus(pod, e.Container)
 	if container == "" && !(hasVault && pod.Namespace == e.Namespace) && len(pod.Spec.Containers) > 0 {
 		container = pod.Spec.Containers[0].Name
 	}

@@ -11,6 +11,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
 // This file has the preconditions and the witness of each kind of a user's Chaos Mesh object.
@@ -49,7 +51,7 @@ func (f *Chaos) preparePodChaos(ctx context.Context, spec *v1alpha1.PodChaosSpec
 			containers = spec.ContainerNames
 		}
 		for _, name := range containers {
-			before, found := containerStatus(pod, name)
+			before, found := kube.ContainerStatus(pod, name)
 			if !found || before.State.Running == nil {
 				return nil, fmt.Errorf("%w: pod %s has no running container %s", ErrUnavailable, pod.Name, name)
 			}
@@ -103,7 +105,7 @@ func (e *Env) containerEnded(old *corev1.Pod, before corev1.ContainerStatus) cha
 			return "", false, err
 		}
 		container := fmt.Sprintf("container %s (%s) of pod %s", before.Name, shortID(before.ContainerID), old.Name)
-		now, _ := containerStatus(pod, before.Name)
+		now, _ := kube.ContainerStatus(pod, before.Name)
 		if now.ContainerID == before.ContainerID && now.State.Running != nil {
 			return container + " is still running", false, nil
 		}
@@ -206,7 +208,7 @@ func (f *Chaos) prepareStress(
 	if err := f.env.requireTools(ctx, where.node, programs...); err != nil {
 		return nil, err
 	}
-	before, _ := containerStatus(pod, container)
+	before, _ := kube.ContainerStatus(pod, container)
 	ended := f.env.containerEnded(pod, before)
 	return func(ctx context.Context) (string, bool, error) {
 		running, err := where.run(ctx, programsScript)

@@ -74,3 +74,22 @@ func Container(spec corev1.PodSpec, name string) corev1.Container {
 func OOMKilled(exit *corev1.ContainerStateTerminated) bool {
 	return exit != nil && exit.Reason == "OOMKilled"
 }
+
+// ContainerStatus returns the status of the container that has this name, apart from init containers.
+func ContainerStatus(pod *corev1.Pod, name string) (status corev1.ContainerStatus, found bool) {
+	for _, c := range pod.Status.ContainerStatuses {
+		if c.Name == name {
+			return c, true
+		}
+	}
+	return corev1.ContainerStatus{}, false
+}
+
+// RunningContainer returns the ID of the container that has this name, or "" if it is not running.
+func RunningContainer(pod *corev1.Pod, name string) (id string) {
+	status, _ := ContainerStatus(pod, name)
+	if status.State.Running == nil {
+		return ""
+	}
+	return status.ContainerID
+}

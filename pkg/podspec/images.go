@@ -32,11 +32,8 @@ func parseImage(text string) image {
 
 func runningImage(pod *corev1.Pod, container string) image {
 	running := parseImage(kube.Container(pod.Spec, container).Image)
-	for _, status := range pod.Status.ContainerStatuses {
-		if status.Name == container {
-			running.id = status.ImageID
-		}
-	}
+	status, _ := kube.ContainerStatus(pod, container)
+	running.id = status.ImageID
 	return running
 }
 

@@ -57,7 +57,7 @@ func (k *KeyHolder) Prepare(ctx context.Context) error {
 	}
 	threshold := 0
 	for i := range pods {
-		if id := k.container(&pods[i]); id != "" {
+		if id := kube.RunningContainer(&pods[i], k.target.Container); id != "" {
 			k.done[id] = nil
 		}
 		if a, err := k.target.queryStatus(ctx, pods[i].Name); err == nil {
@@ -104,7 +104,7 @@ func (k *KeyHolder) round(ctx context.Context) error {
 		if !k.target.owns(pod) { // any pod can have Vault's labels, and must not get its keys
 			continue
 		}
-		id := k.container(pod)
+		id := kube.RunningContainer(pod, k.target.Container)
 		err, done := k.done[id]
 		switch {
 		case id == "" || pod.DeletionTimestamp != nil:
@@ -123,16 +123,6 @@ func (k *KeyHolder) round(ctx context.Context) error {
 		}
 	}
 	return errors.Join(left...)
-}
-
-// container is the ID of Vault's container in a pod; empty if it is not running.
-func (k *KeyHolder) container(pod *corev1.Pod) string {
-	for _, c := range pod.Status.ContainerStatuses {
-		if c.Name == k.target.Container && c.State.Running != nil {
-			return c.ContainerID
-		}
-	}
-	return ""
 }
 
 // unseal returns nil once the pod needs no more keys.

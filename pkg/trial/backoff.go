@@ -80,12 +80,7 @@ func replace(ctx context.Context, r *conformance.Case, pod corev1.Pod) (replaced
 
 // inBackoff reports whether the container restarted so recently that the kubelet would delay its next restart.
 func inBackoff(pod corev1.Pod, container string, now time.Time) bool {
-	for _, c := range pod.Status.ContainerStatuses {
-		if c.Name != container || c.RestartCount == 0 {
-			continue
-		}
-		ended := c.LastTerminationState.Terminated
-		return ended == nil || now.Sub(ended.FinishedAt.Time) < backoffResetPeriod
-	}
-	return false
+	status, _ := kube.ContainerStatus(&pod, container)
+	ended := status.LastTerminationState.Terminated
+	return status.RestartCount > 0 && (ended == nil || now.Sub(ended.FinishedAt.Time) < backoffResetPeriod)
 }

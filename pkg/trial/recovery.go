@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
@@ -117,11 +118,9 @@ func RepeatedExit(r *conformance.Case, pod string) string {
 
 // leftSealed returns a message suffix that describes what the unsealer missed.
 func leftSealed(pod corev1.Pod, container, unsealer string) string {
-	for _, c := range pod.Status.ContainerStatuses {
-		if c.Name == container && c.RestartCount > 0 {
-			return fmt.Sprintf("; its container %s restarted in the same pod, and %s did not unseal it: "+
-				"the unsealer must watch Vault's seal status, not only new pods", container, unsealer)
-		}
+	if status, _ := kube.ContainerStatus(&pod, container); status.RestartCount > 0 {
+		return fmt.Sprintf("; its container %s restarted in the same pod, and %s did not unseal it: "+
+			"the unsealer must watch Vault's seal status, not only new pods", container, unsealer)
 	}
 	return fmt.Sprintf("; %s did not unseal it", unsealer)
 }

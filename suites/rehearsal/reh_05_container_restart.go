@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/trial"
 	"github.com/vaultproof/vaultproof/suites/internal/standby"
@@ -60,12 +61,8 @@ var _ = conformance.Assert(reh05, conformance.Conformance, func(ctx ginkgo.SpecC
 // leastRestarted returns the standby with the fewest restarts, whose container has the shortest kubelet back-off.
 func leastRestarted(standbys []target.PodState, container string) corev1.Pod {
 	restarts := func(s target.PodState) int32 {
-		for _, c := range s.Pod.Status.ContainerStatuses {
-			if c.Name == container {
-				return c.RestartCount
-			}
-		}
-		return 0
+		status, _ := kube.ContainerStatus(&s.Pod, container)
+		return status.RestartCount
 	}
 	return slices.MinFunc(standbys, func(a, b target.PodState) int { return cmp.Compare(restarts(a), restarts(b)) }).Pod
 }

@@ -150,10 +150,8 @@ func unsealing(pod *corev1.Pod, old types.UID, container string) (yes bool, stat
 	if kube.HasCondition(pod, corev1.PodReady) {
 		return false, "it is already Ready"
 	}
-	for _, c := range pod.Status.ContainerStatuses {
-		if c.Name == container && c.State.Running != nil {
-			return true, "its container is running"
-		}
+	if status, _ := kube.ContainerStatus(pod, container); status.State.Running != nil {
+		return true, "its container is running"
 	}
 	return false, "its container is not running yet"
 }

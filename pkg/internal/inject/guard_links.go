@@ -83,7 +83,8 @@ func (w *linkWatch) round(ctx context.Context, beforeFault bool) (failing []link
 	excused := func(p corev1.Pod) bool { return w.pods.effects.excuse(p).failure }
 	pods, _ := vault.Pods(ctx) // podWatch reports the error
 	pods = slices.DeleteFunc(pods, func(p corev1.Pod) bool {
-		return isLeaving(p) || p.Status.PodIP == "" || w.pods.runningContainer(p) == "" || excused(p) && !beforeFault
+		return isLeaving(p) || p.Status.PodIP == "" || kube.RunningContainer(&p, vault.Container) == "" ||
+			excused(p) && !beforeFault
 	})
 	if len(pods) < 2 {
 		return nil

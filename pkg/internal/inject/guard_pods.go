@@ -110,22 +110,13 @@ func isLeaving(pod corev1.Pod) bool {
 // isUnsealed keeps the previous result for a Vault that does not respond, because the kubelet reports a crash later.
 func (w *podWatch) isUnsealed(pod corev1.Pod, previously bool) bool {
 	seal := w.seals[pod.Name].Value
-	return w.runningContainer(pod) != "" && (seal == "unsealed" || seal == "unreachable" && previously)
-}
-
-func (w *podWatch) runningContainer(pod corev1.Pod) (id string) {
-	for _, c := range pod.Status.ContainerStatuses {
-		if c.Name == w.vault.Container && c.State.Running != nil {
-			return c.ContainerID
-		}
-	}
-	return ""
+	return kube.RunningContainer(&pod, w.vault.Container) != "" && (seal == "unsealed" || seal == "unreachable" && previously)
 }
 
 // failure describes what happened to Vault between two polls, or returns "".
 func (w *podWatch) failure(before, now corev1.Pod, wasSealed []string) string {
 	switch {
-	case w.runningContainer(before) != w.runningContainer(now):
+	case kube.RunningContainer(&before, w.vault.Container) != kube.RunningContainer(&now, w.vault.Container):
 		return "crashed"
 	case slices.Contains(wasSealed, now.Name):
 		return "sealed"
