@@ -146,8 +146,7 @@ func (f *NodeDrain) evicts(p corev1.Pod) drain.PodDeleteStatus {
 		return drain.MakePodDeleteStatusSkip()
 	}
 	owner := metav1.GetControllerOf(&p)
-	ended := p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed
-	if !ended && (owner == nil || owner.Kind == "DaemonSet") { // only an orphaned DaemonSet pod gets here
+	if !kube.PodEnded(&p) && (owner == nil || owner.Kind == "DaemonSet") { // only an orphaned DaemonSet pod gets here
 		return drain.MakePodDeleteStatusWithError("pods that no controller would replace")
 	}
 	return drain.MakePodDeleteStatusOkay()

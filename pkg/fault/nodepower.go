@@ -208,8 +208,7 @@ func (o *poweredOff) checkRecovered(ctx context.Context) error {
 func restarted(pods []corev1.Pod, except string, off time.Time) error {
 	var missing []string
 	for _, p := range pods {
-		finished := p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed
-		if p.Namespace == except || finished || p.DeletionTimestamp != nil {
+		if p.Namespace == except || kube.PodEnded(&p) || p.DeletionTimestamp != nil {
 			continue
 		}
 		for _, c := range p.Status.ContainerStatuses {

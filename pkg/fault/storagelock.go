@@ -49,7 +49,7 @@ func (p Permit) stopThenDelete(ctx context.Context, pod *corev1.Pod) error {
 		if err != nil {
 			return apierrors.IsNotFound(err), nil // retry other errors until the deadline
 		}
-		return now.UID != pod.UID || now.Status.Phase == corev1.PodFailed || now.Status.Phase == corev1.PodSucceeded, nil
+		return now.UID != pod.UID || kube.PodEnded(now), nil
 	})
 	if err != nil {
 		return fmt.Errorf("waiting for pod %s/%s to stop: %w", pod.Namespace, pod.Name, err)

@@ -65,8 +65,7 @@ func (t *Target) Pods(ctx context.Context) ([]corev1.Pod, error) {
 	}
 	pods := slices.DeleteFunc(list.Items, func(p corev1.Pod) bool {
 		// A Deployment keeps pods that were evicted, next to their replacements.
-		ended := p.Status.Phase == corev1.PodFailed || p.Status.Phase == corev1.PodSucceeded
-		return p.Labels[RunLabel] != "" || t.Deployment != "" && ended && p.DeletionTimestamp == nil
+		return p.Labels[RunLabel] != "" || t.Deployment != "" && kube.PodEnded(&p) && p.DeletionTimestamp == nil
 	})
 	slices.SortFunc(pods, func(a, b corev1.Pod) int { return cmp.Compare(a.Name, b.Name) })
 	return t.objects.replacements(pods), nil

@@ -7,6 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
@@ -16,8 +17,7 @@ import (
 // terminated pods, whose spec may be obsolete.
 func unsealerLacks(pods []corev1.Pod, vault labels.Selector, lookup nextstart.Lookup) (name string, lost []string, err error) {
 	for _, p := range pods {
-		ended := p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed
-		if ended || vault.Matches(labels.Set(p.Labels)) || p.Labels[target.RunLabel] != "" || !unseals(p) {
+		if kube.PodEnded(&p) || vault.Matches(labels.Set(p.Labels)) || p.Labels[target.RunLabel] != "" || !unseals(p) {
 			continue
 		}
 		lost, failed := nextstart.Missing(nextstart.Required(p.Spec, p.Namespace), lookup)

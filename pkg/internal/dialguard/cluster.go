@@ -12,6 +12,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/vaultproof/vaultproof/pkg/internal/paged"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
 // SandboxLabel marks the namespaces that run untrusted manifests. Their pods have no permission to remove it.
@@ -107,8 +108,7 @@ func (g *Guard) pod(ctx context.Context, ip netip.Addr) (string, error) {
 	}
 	for _, p := range pods.Items {
 		// A hostNetwork pod has the address of its node. A finished pod keeps an address that may have been reassigned.
-		finished := p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed
-		if !p.Spec.HostNetwork && !finished && slices.Contains(p.Status.PodIPs, corev1.PodIP{IP: ip.String()}) {
+		if !p.Spec.HostNetwork && !kube.PodEnded(&p) && slices.Contains(p.Status.PodIPs, corev1.PodIP{IP: ip.String()}) {
 			return "pod " + p.Namespace + "/" + p.Name, nil
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
@@ -39,7 +40,7 @@ func (v *Vault) AgentPods(ctx context.Context, injectors []Injector) ([]AgentPod
 	namespaces, failed := map[string]labels.Set{}, map[string]error{}
 	coverage, err := walk.List(ctx, "pods", v.Client.CoreV1().Pods("").List, metav1.ListOptions{}, func(pod *corev1.Pod) error {
 		requested, _ := strconv.ParseBool(agentAnnotation(pod, "agent-inject"))
-		if !requested || pod.DeletionTimestamp != nil || pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed {
+		if !requested || pod.DeletionTimestamp != nil || kube.PodEnded(pod) {
 			return nil
 		}
 		one := AgentPod{Name: pod.Namespace + "/" + pod.Name, Stuck: agentIsStuck(pod)}
