@@ -10,7 +10,8 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/apimachinery/pkg/util/wait"
+
+	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
 // nodeAction is a change that a command on the node made to a container. Another command undoes it, run either by
@@ -92,28 +93,17 @@ func (a *nodeAction) cancelTimer(ctx context.Context) error {
 
 // undo runs the release script until it prints nothing, and reports whether it undid anything.
 func (a *nodeAction) undo(ctx context.Context) (undone bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, applyTimeout)
-	defer cancel()
-	last := errors.New("the node did not respond in time")
-	err = wait.PollUntilContextCancel(ctx, pollEvery, true, func(ctx context.Context) (bool, error) {
+	retry := kube.Retry{Interval: pollEvery, Timeout: applyTimeout, Pending: "the node did not respond in time"}
+	err = retry.Do(ctx, func(ctx context.Context) error {
 		output, err := a.run(ctx, a.release, a.Args...)
-		if err != nil {
-			if ctx.Err() == nil {
-				last = err
-			}
-			return false, nil // retry until the deadline
-		}
 		output = strings.TrimSpace(output)
-		if output != "" {
-			undone = true
-			last = fmt.Errorf("not undone yet: %s", output)
+		if err != nil || output == "" {
+			return err
 		}
-		return output == "", nil
+		undone = true
+		return fmt.Errorf("not undone yet: %s", output)
 	})
-	if err != nil {
-		return undone, last
-	}
-	return undone, nil
+	return undone, err
 }
 
 // undoByScript returns the undo function for a nodeAction in the journal of a dead run.

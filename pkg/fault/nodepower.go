@@ -12,7 +12,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/owned"
@@ -145,16 +144,9 @@ func (o *poweredOff) Recover(ctx context.Context) error {
 	if err := o.fault.Power.On(ctx, o.fault.Node); err != nil {
 		return fmt.Errorf("powering on node %s: %w", o.fault.Node, err)
 	}
-	missing := "its state was not read"
-	err := wait.PollUntilContextCancel(ctx, pollEvery, true, func(ctx context.Context) (bool, error) {
-		err := o.checkRecovered(ctx)
-		if err != nil && ctx.Err() == nil {
-			missing = err.Error()
-		}
-		return err == nil, nil
-	})
-	if err != nil {
-		return fmt.Errorf("node %s was powered on, but %s", o.fault.Node, missing)
+	retry := kube.Retry{Interval: pollEvery, Pending: "its state was not read"}
+	if err := retry.Do(ctx, o.checkRecovered); err != nil {
+		return fmt.Errorf("node %s was powered on, but %s", o.fault.Node, err.Error())
 	}
 	return o.done()
 }

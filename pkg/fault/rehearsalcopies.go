@@ -9,7 +9,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
@@ -29,22 +28,10 @@ const (
 // gone. Do not delete the namespace unless it succeeds: older versions of Kubernetes delete the NetworkPolicy without
 // waiting for the pods, and a copy with network access revokes the original's leases.
 func StopCopies(ctx context.Context, client kubernetes.Interface, namespace string) error {
-	var last error
-	err := wait.PollUntilContextTimeout(ctx, 500*time.Millisecond, copiesStopTimeout, true, func(ctx context.Context) (bool, error) {
-		err := deleteCopies(ctx, client, namespace)
-		if last == nil || ctx.Err() == nil {
-			last = err
-		}
-		if apierrors.IsForbidden(err) {
-			return false, err
-		}
-		return err == nil, nil
-	})
+	retry := kube.Retry{Interval: 500 * time.Millisecond, Timeout: copiesStopTimeout, Permanent: apierrors.IsForbidden}
+	err := retry.Do(ctx, func(ctx context.Context) error { return deleteCopies(ctx, client, namespace) })
 	if err == nil {
 		return nil
-	}
-	if last != nil {
-		err = last
 	}
 	return fmt.Errorf("namespace %s was not deleted, because its NetworkPolicy must remain until the copies of Vault have stopped: %w; "+
 		"run `vaultproof recover` with the same --context after they have", namespace, err)

@@ -9,7 +9,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/kube"
@@ -122,21 +121,19 @@ func Hit(ctx context.Context, first fault.Injected) error {
 // During that time Vault starts, joins the cluster and is unsealed.
 func Unsealing(env *fault.Env, pod string, old types.UID) func(context.Context, fault.Injected) error {
 	return func(ctx context.Context, _ fault.Injected) error {
-		seen := "its state was not read"
-		err := wait.PollUntilContextCancel(ctx, momentEvery, true, func(ctx context.Context) (bool, error) {
+		retry := kube.Retry{Interval: momentEvery, Pending: "its state was not read"}
+		err := retry.Do(ctx, func(ctx context.Context) error {
 			now, err := env.Client.CoreV1().Pods(env.Namespace).Get(ctx, pod, metav1.GetOptions{})
 			if err != nil {
-				if ctx.Err() == nil {
-					seen = err.Error()
-				}
-				return false, nil // the pod may not exist yet; retry until the deadline
+				return err // the pod may not exist yet
 			}
-			unsealing, state := unsealing(now, old, env.Container)
-			seen = state
-			return unsealing, nil
+			if yes, state := unsealing(now, old, env.Container); !yes {
+				return errors.New(state)
+			}
+			return nil
 		})
 		if err != nil {
-			return fmt.Errorf("pod %s was not observed while unsealing: %s", pod, seen)
+			return fmt.Errorf("pod %s was not observed while unsealing: %s", pod, err.Error())
 		}
 		return nil
 	}
