@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/vault/api"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
 	"github.com/vaultproof/vaultproof/pkg/vaultclient"
 )
 
@@ -43,12 +44,7 @@ func startSession(ctx context.Context, to reach, auth *api.SecretAuth) *loginSes
 // keepRenewed renews a token after a third of its TTL, which leaves the rest for retries during an outage.
 func keepRenewed(ctx context.Context, ttl time.Duration, renew func(context.Context) (time.Duration, error)) {
 	var warnAboutMaxTTL sync.Once
-	for ttl > 0 {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(ttl / 3):
-		}
+	for ttl > 0 && timeline.Sleep(ctx, ttl/3) == nil {
 		var next time.Duration
 		retry := kube.Retry{Interval: renewRetryEvery, Timeout: ttl - ttl/3, Permanent: isRejected}
 		err := retry.Do(ctx, func(ctx context.Context) (err error) {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/internal/paged"
 	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
 // stateTimeout limits the queries to one pod, so that a dead pod does not delay the state of the others.
@@ -164,10 +165,8 @@ func activeOf(ctx context.Context, queryStatus func(context.Context) ([]PodState
 		if err == nil || !mayElect || !time.Now().Before(end) {
 			return active, err
 		}
-		select {
-		case <-ctx.Done():
+		if timeline.Sleep(ctx, time.Second) != nil {
 			return PodState{}, err
-		case <-time.After(time.Second):
 		}
 	}
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
 	"github.com/vaultproof/vaultproof/suites/internal/assess"
 	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
@@ -113,10 +114,8 @@ func heapForecast(ctx context.Context, pod string, goLimit int64, read func(cont
 				"GOMEMLIMIT of %d MiB: raise GOMEMLIMIT and resources.limits.memory", pod, lowest>>20, goLimit>>20)
 			break
 		}
-		select {
-		case <-ctx.Done():
+		if timeline.Sleep(ctx, heapInterval) != nil {
 			return result, fmt.Errorf("waiting for a garbage collection in pod %s: %w", pod, ctx.Err())
-		case <-time.After(heapInterval):
 		}
 		sample, err := read(ctx)
 		if err != nil {

@@ -13,6 +13,8 @@ import (
 
 	"golang.org/x/sys/unix"
 	"golang.org/x/term"
+
+	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
 const (
@@ -92,10 +94,8 @@ func askOnControllingTerminal(ctx context.Context, description string) bool {
 	}
 	defer terminal.Close() // releases the lock, and ends a pending read
 	for !lockTerminal(terminal) {
-		select {
-		case <-ctx.Done():
+		if timeline.Sleep(ctx, lockInterval) != nil {
 			return false
-		case <-time.After(lockInterval):
 		}
 	}
 	return New(terminal, terminal)(ctx, "\n"+description)
