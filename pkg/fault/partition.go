@@ -83,18 +83,9 @@ func (f *ZonePartition) Inject(ctx context.Context) (Injected, error) {
 	if err != nil {
 		return nil, err
 	}
-	duration := f.Duration.Truncate(time.Second).String()
-	outside := podSelector(f.Env.Namespace, f.Outside)
-	object := &v1alpha1.NetworkChaos{
-		ObjectMeta: f.Env.objectMeta("partition", cmp.Or(f.Zone, f.Inside[0])),
-		Spec: v1alpha1.NetworkChaosSpec{
-			PodSelector: podSelector(f.Env.Namespace, f.Inside),
-			Action:      v1alpha1.PartitionAction,
-			Direction:   f.direction(),
-			Target:      &outside,
-			Duration:    &duration,
-		},
-	}
+	object := f.Env.partitionObject(cmp.Or(f.Zone, f.Inside[0]), f.Inside, nil, f.Duration)
+	object.Spec.Direction = f.direction()
+	object.Spec.Target = new(podSelector(f.Env.Namespace, f.Outside))
 	created, err := f.Env.create(ctx, object)
 	if err != nil {
 		return nil, err

@@ -65,19 +65,11 @@ type quorumLost struct {
 // per pair within a minute.
 func (q *quorumLost) partitionAll(ctx context.Context) error {
 	env := q.fault.Env
-	duration := q.fault.Duration.Truncate(time.Second).String()
 	for i, one := range q.fault.Pods[:len(q.fault.Pods)-1] {
-		target := podSelector(env.Namespace, q.fault.Pods[i+1:])
-		partition, err := env.create(ctx, &v1alpha1.NetworkChaos{
-			ObjectMeta: env.objectMeta("part", one),
-			Spec: v1alpha1.NetworkChaosSpec{
-				PodSelector: podSelector(env.Namespace, []string{one}),
-				Action:      v1alpha1.PartitionAction,
-				Direction:   v1alpha1.Both,
-				Target:      &target,
-				Duration:    &duration,
-			},
-		})
+		object := env.partitionObject(one, []string{one}, nil, q.fault.Duration)
+		object.ObjectMeta = env.objectMeta("part", one)
+		object.Spec.Target = new(podSelector(env.Namespace, q.fault.Pods[i+1:]))
+		partition, err := env.create(ctx, object)
 		if err != nil {
 			return err
 		}
