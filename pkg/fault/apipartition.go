@@ -10,10 +10,11 @@ import (
 
 	"github.com/chaos-mesh/chaos-mesh/api/v1alpha1"
 	corev1 "k8s.io/api/core/v1"
-	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
 	ctrl "sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
 // The API server's own Service, by Kubernetes' convention.
@@ -76,14 +77,12 @@ func (e *Env) APIServerAddresses(ctx context.Context) ([]string, error) {
 // serviceAddresses returns the sorted addresses of Services and of their endpoints.
 func (e *Env) serviceAddresses(ctx context.Context, services ...corev1.Service) (addresses []string, _ error) {
 	for _, s := range services {
-		endpointSlices, err := e.Client.DiscoveryV1().EndpointSlices(s.Namespace).List(ctx, metav1.ListOptions{
-			LabelSelector: discoveryv1.LabelServiceName + "=" + s.Name,
-		})
+		endpointSlices, err := kube.EndpointSlices(ctx, e.Client, s.Namespace, s.Name)
 		if err != nil {
-			return nil, fmt.Errorf("listing the endpoints of Service %s/%s: %w", s.Namespace, s.Name, err)
+			return nil, err
 		}
 		addresses = append(addresses, s.Spec.ClusterIPs...)
-		for _, slice := range endpointSlices.Items {
+		for _, slice := range endpointSlices {
 			for _, e := range slice.Endpoints {
 				addresses = append(addresses, e.Addresses...)
 			}

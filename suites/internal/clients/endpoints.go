@@ -3,10 +3,8 @@ package clients
 import (
 	"cmp"
 	"context"
-	"fmt"
 
-	discoveryv1 "k8s.io/api/discovery/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
 // endpoint is one port of a ready endpoint of a Service.
@@ -17,12 +15,12 @@ type endpoint struct {
 }
 
 func (v *Vault) readyEndpoints(ctx context.Context, namespace, service string) ([]endpoint, error) {
-	list, err := v.Client.DiscoveryV1().EndpointSlices(namespace).List(ctx, metav1.ListOptions{LabelSelector: discoveryv1.LabelServiceName + "=" + service})
+	list, err := kube.EndpointSlices(ctx, v.Client, namespace, service)
 	if err != nil {
-		return nil, fmt.Errorf("listing the endpoints of Service %s/%s: %w", namespace, service, err)
+		return nil, err
 	}
 	var ready []endpoint
-	for _, slice := range list.Items {
+	for _, slice := range list {
 		for _, e := range slice.Endpoints {
 			if e.Conditions.Ready != nil && !*e.Conditions.Ready {
 				continue
