@@ -170,12 +170,7 @@ func (u *Unsealer) neverReady(pod *corev1.Pod, status corev1.ContainerStatus) bo
 func (u *Unsealer) isSealed(ctx context.Context, pod *corev1.Pod) bool {
 	ctx, cancel := context.WithTimeout(ctx, sealStatusTimeout)
 	defer cancel()
-	client, done, err := u.vault.Pod(ctx, pod.Name)
-	if err != nil {
-		return false
-	}
-	defer done()
-	status, err := client.Sys().SealStatusWithContext(ctx)
+	status, err := u.vault.SealStatus(ctx, pod.Name)
 	return err == nil && status.Initialized && status.Sealed
 }
 

@@ -85,3 +85,17 @@ func watchSeal(
 		}
 	}
 }
+
+// SealStatus reads sys/seal-status from a pod.
+func (t *Target) SealStatus(ctx context.Context, pod string) (*api.SealStatusResponse, error) {
+	client, closeClient, err := t.Pod(ctx, pod)
+	if err != nil {
+		return nil, err
+	}
+	defer closeClient()
+	seal, err := client.Sys().SealStatusWithContext(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("reading sys/seal-status from pod %s: %w", pod, err)
+	}
+	return seal, nil
+}

@@ -61,14 +61,9 @@ func (t *Target) Unsealer(ctx context.Context) (string, error) {
 	if len(pods) == 0 {
 		return "", fmt.Errorf("%s in namespace %s has no pods to query for their seal", t.Workload(), t.Namespace)
 	}
-	client, closeClient, err := t.Pod(ctx, pods[0].Name)
+	seal, err := t.SealStatus(ctx, pods[0].Name)
 	if err != nil {
 		return "", err
-	}
-	defer closeClient()
-	seal, err := client.Sys().SealStatusWithContext(ctx)
-	if err != nil {
-		return "", fmt.Errorf("querying pod %s for sys/seal-status: %w", pods[0].Name, err)
 	}
 	return autoUnsealer(seal, t.otherContainers(template.Spec))
 }

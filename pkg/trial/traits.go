@@ -105,15 +105,9 @@ func StorageOf(ctx context.Context, r *conformance.Case) (string, error) {
 	}
 	errs := []error{errors.New("no pod reports its storage_type")}
 	for _, p := range pods {
-		client, closeClient, err := r.Target.Pod(ctx, p.Name)
+		seal, err := r.Target.SealStatus(ctx, p.Name)
 		if err != nil {
 			errs = append(errs, err)
-			continue
-		}
-		seal, err := client.Sys().SealStatusWithContext(ctx)
-		closeClient()
-		if err != nil {
-			errs = append(errs, fmt.Errorf("querying sys/seal-status on pod %s: %w", p.Name, err))
 		} else if seal.StorageType != "" {
 			return seal.StorageType, nil
 		}

@@ -155,24 +155,11 @@ func anySeal(ctx context.Context, t *target.Target) (pod string, seal *api.SealS
 	}
 	err = errors.New("no Vault pods found")
 	for _, p := range pods {
-		if seal, err = sealOf(ctx, t, p.Name); err == nil {
+		if seal, err = t.SealStatus(ctx, p.Name); err == nil {
 			return p.Name, seal, nil
 		}
 	}
 	return "", nil, err
-}
-
-func sealOf(ctx context.Context, t *target.Target, pod string) (*api.SealStatusResponse, error) {
-	client, done, err := t.Pod(ctx, pod)
-	if err != nil {
-		return nil, err
-	}
-	defer done()
-	seal, err := client.Sys().SealStatusWithContext(ctx)
-	if err != nil {
-		return nil, fmt.Errorf("reading sys/seal-status from pod %s: %w", pod, err)
-	}
-	return seal, nil
 }
 
 // countUnsealKeys counts the readable unseal keys in the key store. unread is the error for the first unreadable one.

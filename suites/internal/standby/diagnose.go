@@ -189,12 +189,7 @@ func hasRemediation(log string) bool {
 
 // stillSealed returns the seal status of a pod whose Vault responds and is initialized but sealed; nil for any other.
 func stillSealed(ctx context.Context, t *target.Target, name string) *api.SealStatusResponse {
-	client, done, err := t.Pod(ctx, name)
-	if err != nil {
-		return nil
-	}
-	defer done()
-	seal, err := client.Sys().SealStatusWithContext(ctx)
+	seal, err := t.SealStatus(ctx, name)
 	if err != nil || !seal.Initialized || !seal.Sealed {
 		return nil
 	}
