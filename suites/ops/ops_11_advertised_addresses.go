@@ -113,21 +113,12 @@ var _ = conformance.Lint(ops11, conformance.Static{
 type place struct{ id, address string }
 
 // peersOf returns the addresses of the Raft servers.
-func peersOf(ctx context.Context, t *target.Target) ([]place, error) {
-	secret, err := t.ReadPrivileged(ctx, "sys/storage/raft/configuration")
-	if err != nil {
-		return nil, err
+func peersOf(ctx context.Context, t *target.Target) (peers []place, err error) {
+	servers, err := t.RaftServers(ctx)
+	for _, s := range servers {
+		peers = append(peers, place{s.ID, s.Address})
 	}
-	config, _ := secret.Data["config"].(map[string]any)
-	list, _ := config["servers"].([]any)
-	var peers []place
-	for _, entry := range list {
-		fields, _ := entry.(map[string]any)
-		id, _ := fields["node_id"].(string)
-		address, _ := fields["address"].(string)
-		peers = append(peers, place{id, address})
-	}
-	return peers, nil
+	return peers, err
 }
 
 // advertisedAPIAddresses returns the addresses to which the pods redirect clients. If sys/ha-status is unavailable,
