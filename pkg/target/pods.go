@@ -195,3 +195,11 @@ func OnlyActive(states []PodState) (PodState, error) {
 	}
 	return PodState{}, err
 }
+
+// PodNames returns the names of the pods, in order.
+func PodNames(states []PodState) (names []string) {
+	for _, s := range states {
+		names = append(names, s.Pod.Name)
+	}
+	return names
+}

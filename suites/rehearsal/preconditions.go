@@ -72,10 +72,7 @@ func canSpare(ctx context.Context, r *conformance.Case, states []target.PodState
 	if !traits.Raft() {
 		return nil // with other storage, quorum does not depend on the Vault pods
 	}
-	var pods []string
-	for _, s := range states {
-		pods = append(pods, s.Pod.Name)
-	}
+	pods := target.PodNames(states)
 	_, err = standby.AwaitVotes(ctx, r, func(now []target.RaftServer) error { return majorityWithout(now, pods) })
 	if errors.Is(err, target.ErrNoPrivilege) {
 		return r.Inconclusive("a restart could cause a loss of Raft quorum, and the list of voters cannot be read: %w", err)

@@ -63,7 +63,7 @@ var _ = conformance.Assert(res07, conformance.Chaos, func(ctx ginkgo.SpecContext
 	var returned []trial.Result // measured from when quorum is restored
 	_, err := trial.Repeat(ctx, r, trial.Plan{
 		Make: func(_ context.Context, states []target.PodState, _ target.PodState) (fault.Fault, error) {
-			loss = quorumLoss{pods: namesOf(states)}
+			loss = quorumLoss{pods: target.PodNames(states)}
 			return &fault.QuorumLoss{Env: r.Faults, Pods: loss.pods, Duration: quorumLossLifetime}, nil
 		},
 		Hold: func(ctx context.Context, injected trial.ActiveFault) error { return loss.hold(ctx, r, injected.Trial) },

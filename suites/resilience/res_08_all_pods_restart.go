@@ -66,7 +66,7 @@ var _ = conformance.Assert(res08, conformance.Chaos, func(ctx ginkgo.SpecContext
 			if slices.Contains(slices.Collect(maps.Values(before.ids)), "") {
 				return nil, r.Inconclusive("cannot verify that the same cluster recovers: a pod reports no cluster_id: %v", before.ids)
 			}
-			return &fault.AllPodsDelete{Env: r.Faults, Pods: namesOf(states), OnFallback: remark}, nil
+			return &fault.AllPodsDelete{Env: r.Faults, Pods: target.PodNames(states), OnFallback: remark}, nil
 		},
 		Outage: r.Budget,
 	}, afterEachTrial(ctx, r, func(g Gomega, _ trial.Result) {

@@ -68,10 +68,10 @@ var walkFaults = []walkFault{
 		return &fault.APIPartition{Env: m.r.Faults, Pods: []string{m.victim.Pod.Name}, Duration: m.lifetime}, nil
 	}},
 	{kind: "quorum-loss", lasts: true, choose: func(_ context.Context, m stepState) (fault.Fault, error) {
-		return &fault.QuorumLoss{Env: m.r.Faults, Pods: namesOf(m.states), Duration: m.lifetime}, nil
+		return &fault.QuorumLoss{Env: m.r.Faults, Pods: target.PodNames(m.states), Duration: m.lifetime}, nil
 	}},
 	{kind: "all-pods-delete", choose: func(_ context.Context, m stepState) (fault.Fault, error) {
-		return &fault.AllPodsDelete{Env: m.r.Faults, Pods: namesOf(m.states)}, nil
+		return &fault.AllPodsDelete{Env: m.r.Faults, Pods: target.PodNames(m.states)}, nil
 	}},
 	{kind: "one-way-partition", lasts: true, choose: partitionOneWay},
 	{kind: "client-partition", lasts: true, choose: func(_ context.Context, m stepState) (fault.Fault, error) {
@@ -187,12 +187,4 @@ func faultForStep(ctx context.Context, s schedule.Step, m stepState) (fault.Faul
 		return f, err
 	}
 	return nil, m.r.Inconclusive("unknown fault kind %s", s.Kind)
-}
-
-func namesOf(states []target.PodState) []string {
-	names := make([]string, 0, len(states))
-	for _, s := range states {
-		names = append(names, s.Pod.Name)
-	}
-	return names
 }

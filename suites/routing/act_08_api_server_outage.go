@@ -132,9 +132,7 @@ func (o *apiOutageTrial) start(ctx context.Context, states []target.PodState, ac
 	}
 	o.began = time.Now()
 	partition := &fault.APIPartition{Env: o.r.Faults, Duration: apiOutageLifetime + o.r.Budget.Round(time.Second)}
-	for _, s := range states {
-		partition.Pods = append(partition.Pods, s.Pod.Name)
-	}
+	partition.Pods = target.PodNames(states)
 	injection, err := trial.Inject(ctx, o.r, 2, partition)
 	if err != nil {
 		return nil, err

@@ -71,9 +71,7 @@ var _ = conformance.Assert(ten08, conformance.Chaos, func(ctx ginkgo.SpecContext
 		Make: func(_ context.Context, states []target.PodState, _ target.PodState) (fault.Fault, error) {
 			lifetime := partitionDuration + trial.Overtime(r) + outMargin
 			cut := &fault.TenantPartition{Env: r.Faults, Server: env.Cluster.APIServer, Duration: lifetime}
-			for _, s := range states {
-				cut.Pods = append(cut.Pods, s.Pod.Name)
-			}
+			cut.Pods = target.PodNames(states)
 			return cut, nil
 		},
 		Hold: func(ctx context.Context, hit trial.ActiveFault) error {

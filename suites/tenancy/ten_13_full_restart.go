@@ -77,9 +77,7 @@ var _ = conformance.Assert(ten13, conformance.Chaos, func(ctx ginkgo.SpecContext
 func everyPod(r *conformance.Case) func(context.Context, []target.PodState, target.PodState) (fault.Fault, error) {
 	return func(_ context.Context, states []target.PodState, _ target.PodState) (fault.Fault, error) {
 		all := &fault.AllPodsDelete{Env: r.Faults}
-		for _, s := range states {
-			all.Pods = append(all.Pods, s.Pod.Name)
-		}
+		all.Pods = target.PodNames(states)
 		return all, nil
 	}
 }
