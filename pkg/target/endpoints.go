@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
@@ -56,11 +55,11 @@ func (t *Target) ActiveServices(ctx context.Context) (names []string, err error)
 	if err != nil {
 		return nil, err
 	}
-	list, err := t.Client.CoreV1().Services(t.Namespace).List(ctx, metav1.ListOptions{})
+	services, err := t.Services(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("listing Services in namespace %s: %w", t.Namespace, err)
+		return nil, err
 	}
-	for _, service := range list.Items {
+	for _, service := range services {
 		eligible := 0
 		for _, pod := range pods {
 			if kube.ServiceSelects(&service, t.asActive(pod.Labels)) {

@@ -26,20 +26,20 @@ import (
 // instead, so that the Vault can still be tested.
 func (t *Target) findServices(ctx context.Context, file File, set *appsv1.StatefulSet) ([]corev1.Service, error) {
 	explicit := file.Services
-	list, err := t.Client.CoreV1().Services(t.Namespace).List(ctx, metav1.ListOptions{})
+	services, err := t.Services(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("listing Services in namespace %s: %w", t.Namespace, err)
+		return nil, err
 	}
 	pods, err := t.Pods(ctx)
 	if err != nil {
 		return nil, err
 	}
-	discovered := activeLabelOf(list.Items, pods)
+	discovered := activeLabelOf(services, pods)
 	t.ActiveLabel = cmp.Or(file.ActiveLabel, discovered)
 	if discovered != t.ActiveLabel {
 		t.otherLabel = discovered
 	}
-	active, headless, clients := classifyServices(list.Items, t.asActive(set.Spec.Template.Labels), set.Spec.ServiceName, t.ActiveLabel)
+	active, headless, clients := classifyServices(services, t.asActive(set.Spec.Template.Labels), set.Spec.ServiceName, t.ActiveLabel)
 	t.ActiveService = cmp.Or(explicit.Active, active)
 	t.HeadlessService = cmp.Or(explicit.Headless, headless)
 	t.ClientServices = clients
@@ -48,14 +48,14 @@ func (t *Target) findServices(ctx context.Context, file File, set *appsv1.Statef
 		isAPI := p.Port == VaultPort || podspec.Port(podspec.TargetOf(p), pod.Vault()) == t.Port()
 		return isAPI || !pod.LeadsToSidecar(p, t.Port()) && !otherPurpose.MatchString(p.Name)
 	}
-	for _, s := range list.Items {
+	for _, s := range services {
 		if s.Name != active && len(t.ClientServices) > 1 && len(s.Spec.Ports) > 0 && !slices.ContainsFunc(s.Spec.Ports, forClients) {
 			t.ClientServices = slices.DeleteFunc(t.ClientServices, func(name string) bool { return name == s.Name })
 		}
 	}
 	t.ClientServices = slices.Compact(slices.Sorted(slices.Values(slices.Concat(t.ClientServices, explicit.Clients))))
 	for _, name := range slices.Concat([]string{explicit.Active, explicit.Headless}, explicit.Clients) {
-		if name != "" && !slices.ContainsFunc(list.Items, func(s corev1.Service) bool { return s.Name == name }) {
+		if name != "" && !slices.ContainsFunc(services, func(s corev1.Service) bool { return s.Name == name }) {
 			return nil, fmt.Errorf("the target file names Service %s, which does not exist in namespace %s: check its name",
 				name, t.Namespace)
 		}
@@ -67,13 +67,13 @@ func (t *Target) findServices(ctx context.Context, file File, set *appsv1.Statef
 			t.ActiveService = candidates[0]
 		}
 	}
-	for _, s := range list.Items {
+	for _, s := range services {
 		if s.Name == t.ActiveService {
 			// The Service selects a subset of the pods, or another controller manages its endpoints.
 			t.activeRoute = !kube.ServiceSelects(&s, set.Spec.Template.Labels)
 		}
 	}
-	return list.Items, nil
+	return services, nil
 }
 
 // preferredClients returns the client Services, starting with those in the target file.
@@ -237,4 +237,13 @@ func parseVersion(body []byte) (version.Info, error) {
 		return info, errors.New("the response of /version has no gitVersion")
 	}
 	return info, nil
+}
+
+// Services returns all Services in Vault's namespace.
+func (t *Target) Services(ctx context.Context) ([]corev1.Service, error) {
+	list, err := t.Client.CoreV1().Services(t.Namespace).List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return nil, fmt.Errorf("listing Services in namespace %s: %w", t.Namespace, err)
+	}
+	return list.Items, nil
 }

@@ -45,15 +45,15 @@ func survey(ctx context.Context, t *target.Target) (podSelectors, error) {
 	if err != nil {
 		return s, fmt.Errorf("listing the NetworkPolicies of namespace %s: %w", t.Namespace, err)
 	}
-	services, err := t.Client.CoreV1().Services(t.Namespace).List(ctx, metav1.ListOptions{})
+	services, err := t.Services(ctx)
 	if err != nil {
-		return s, fmt.Errorf("listing the Services of namespace %s: %w", t.Namespace, err)
+		return s, err
 	}
 	budgets, err := t.Client.PolicyV1().PodDisruptionBudgets(t.Namespace).List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return s, fmt.Errorf("listing the PodDisruptionBudgets of namespace %s: %w", t.Namespace, err)
 	}
-	s.policies, s.services, s.budgets = policies.Items, services.Items, budgets.Items
+	s.policies, s.services, s.budgets = policies.Items, services, budgets.Items
 	namespace, err := t.Client.CoreV1().Namespaces().Get(ctx, t.Namespace, metav1.GetOptions{})
 	if err != nil {
 		return s, fmt.Errorf("reading namespace %s: %w", t.Namespace, err)

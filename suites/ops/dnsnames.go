@@ -29,11 +29,11 @@ func dnsOf(ctx context.Context, t *target.Target) (dnsNames, error) {
 	if names.pods, err = t.Pods(ctx); err != nil {
 		return names, err
 	}
-	services, err := t.Client.CoreV1().Services(t.Namespace).List(ctx, metav1.ListOptions{})
+	services, err := t.Services(ctx)
 	if err != nil {
-		return names, fmt.Errorf("listing the Services in namespace %s: %w", t.Namespace, err)
+		return names, err
 	}
-	for _, s := range services.Items {
+	for _, s := range services {
 		names.services = append(names.services, s.Name)
 	}
 	all, err := t.Client.DiscoveryV1().EndpointSlices(t.Namespace).List(ctx, metav1.ListOptions{})

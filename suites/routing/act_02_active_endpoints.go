@@ -121,7 +121,7 @@ func staticActiveService(ctx context.Context, r *conformance.Case) error {
 	if err != nil {
 		return err
 	}
-	services, err := listServices(ctx, r.Target)
+	services, err := r.Target.Services(ctx)
 	if err != nil {
 		return r.ObservationError(err)
 	}
@@ -150,7 +150,7 @@ func noService(t *target.Target) error {
 // Vault. A Service of all pods may lead to a second StatefulSet of the same cluster, so only another active pod counts
 // for it. active has the names of the Services for the active pod.
 func noOtherPods(ctx context.Context, t *target.Target, active []string) error {
-	services := conformance.Observe(listServices(ctx, t))
+	services := conformance.Observe(t.Services(ctx))
 	var errs []error
 	for _, pod := range conformance.Observe(t.Client.CoreV1().Pods(t.Namespace).List(ctx, metav1.ListOptions{})).Items {
 		if t.Selector.Matches(labels.Set(pod.Labels)) || pod.Labels[target.RunLabel] != "" || kube.PodEnded(&pod) || pod.DeletionTimestamp != nil {
@@ -227,12 +227,4 @@ func withStraySlice(cause conformance.Cause, endpoints []target.Endpoint, active
 
 func excludeStandbys(service, active string) OmegaMatcher {
 	return conformance.Matcher(func(endpoints []target.Endpoint) error { return noStandby(service, endpoints, active) })
-}
-
-func listServices(ctx context.Context, t *target.Target) ([]corev1.Service, error) {
-	list, err := t.Client.CoreV1().Services(t.Namespace).List(ctx, metav1.ListOptions{})
-	if err != nil {
-		return nil, fmt.Errorf("listing Services in namespace %s: %w", t.Namespace, err)
-	}
-	return list.Items, nil
 }

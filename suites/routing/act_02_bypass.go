@@ -38,7 +38,7 @@ func warnOfBypasses(ctx context.Context, r *conformance.Case) {
 		return
 	}
 	template := conformance.Observe(t.Template(ctx))
-	services := conformance.Observe(listServices(ctx, t))
+	services := conformance.Observe(t.Services(ctx))
 	leadsToStandbys := func(name string) bool {
 		return slices.ContainsFunc(services, func(s corev1.Service) bool {
 			standby := labels.Merge(template.Labels, labels.Set{t.ActiveLabel: "false"})

@@ -17,7 +17,7 @@ import (
 // checkSelectors reports a Service that is meant for Vault's clients, but selects a label that no Vault pod has.
 func checkSelectors(ctx context.Context, r *conformance.Case) error {
 	t := r.Target
-	pods, services := conformance.Observe(r.Pods(ctx)), conformance.Observe(listServices(ctx, t))
+	pods, services := conformance.Observe(r.Pods(ctx)), conformance.Observe(t.Services(ctx))
 	workload := t.StatefulSet + t.Deployment
 	var errs []error
 	for _, s := range services {

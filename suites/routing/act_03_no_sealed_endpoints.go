@@ -69,7 +69,7 @@ var _ = conformance.Lint(act03, conformance.Static{
 
 func checkServices(ctx context.Context, r *conformance.Case) (failure, hidden error) {
 	r.By("reading the Services and the pod template")
-	services := conformance.Observe(listServices(ctx, r.Target))
+	services := conformance.Observe(r.Target.Services(ctx))
 	template := conformance.Observe(r.Target.Template(ctx))
 	traits := conformance.Observe(r.Target.Traits(ctx))
 	for _, name := range uiServices(services, r.Target.ClientServices) {

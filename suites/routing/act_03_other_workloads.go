@@ -21,7 +21,7 @@ import (
 // declaredEndpoints finds in manifests what ACT-02 observes on a cluster: endpoints that are not this Vault's.
 func declaredEndpoints(ctx context.Context, r *conformance.Case) error {
 	t := r.Target
-	services := conformance.Observe(listServices(ctx, t))
+	services := conformance.Observe(t.Services(ctx))
 	deployments := conformance.Observe(t.Client.AppsV1().Deployments(t.Namespace).List(ctx, metav1.ListOptions{})).Items
 	sets := conformance.Observe(t.Client.AppsV1().StatefulSets(t.Namespace).List(ctx, metav1.ListOptions{})).Items
 	var failures []error

@@ -3,14 +3,12 @@ package clients
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net/url"
 	"slices"
 	"strings"
 	"sync"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/ingress"
 )
@@ -78,10 +76,10 @@ func (v *Vault) findAddresses(ctx context.Context) {
 	for _, in := range v.Ingress {
 		a.hosts = append(a.hosts, strings.ToLower(in.Host))
 	}
-	if list, err := v.Client.CoreV1().Services(v.Namespace).List(ctx, metav1.ListOptions{}); err != nil {
-		a.err = fmt.Errorf("listing the Services in namespace %s: %w", v.Namespace, err)
+	if all, err := v.Services(ctx); err != nil {
+		a.err = err
 	} else {
-		for _, s := range slices.DeleteFunc(list.Items, func(s corev1.Service) bool { return !slices.Contains(v.services(), s.Name) }) {
+		for _, s := range slices.DeleteFunc(all, func(s corev1.Service) bool { return !slices.Contains(v.services(), s.Name) }) {
 			a.hosts = slices.Concat(a.hosts, s.Spec.ClusterIPs, s.Spec.ExternalIPs)
 			for _, balancer := range s.Status.LoadBalancer.Ingress {
 				a.hosts = append(a.hosts, balancer.IP, balancer.Hostname)
