@@ -80,17 +80,8 @@ func (f *PatchDenied) Inject(ctx context.Context) (Injected, error) {
 
 // allowed checks with the API server whether the account may patch the pod.
 func (f *PatchDenied) allowed(ctx context.Context) (bool, error) {
-	review, err := f.Env.Client.AuthorizationV1().SubjectAccessReviews().Create(ctx, &authorizationv1.SubjectAccessReview{
-		Spec: authorizationv1.SubjectAccessReviewSpec{
-			User: "system:serviceaccount:" + f.Env.Namespace + ":" + f.ServiceAccount,
-			Groups: []string{
-				"system:serviceaccounts", "system:serviceaccounts:" + f.Env.Namespace, "system:authenticated",
-			},
-			ResourceAttributes: &authorizationv1.ResourceAttributes{
-				Namespace: f.Env.Namespace, Verb: "patch", Resource: "pods", Name: f.Pod,
-			},
-		},
-	}, metav1.CreateOptions{})
+	patch := authorizationv1.ResourceAttributes{Namespace: f.Env.Namespace, Verb: "patch", Resource: "pods", Name: f.Pod}
+	review, err := kube.ReviewAccess(ctx, f.Env.Client, f.Env.Namespace, f.ServiceAccount, patch)
 	if err != nil {
 		return false, fmt.Errorf("checking the permissions of service account %s/%s: %w", f.Env.Namespace, f.ServiceAccount, err)
 	}

@@ -100,3 +100,16 @@ func (c *Client) Foreign(ctx context.Context, objects Objects) ([]error, error) 
 func ServiceAccountGroups(namespace string) []string {
 	return []string{"system:serviceaccounts", "system:serviceaccounts:" + namespace, "system:authenticated"}
 }
+
+// ReviewAccess queries whether a ServiceAccount may perform an action.
+func ReviewAccess(
+	ctx context.Context, client kubernetes.Interface, namespace, account string, action authorizationv1.ResourceAttributes,
+) (*authorizationv1.SubjectAccessReview, error) {
+	spec := authorizationv1.SubjectAccessReviewSpec{
+		User:               "system:serviceaccount:" + namespace + ":" + account,
+		Groups:             ServiceAccountGroups(namespace),
+		ResourceAttributes: &action,
+	}
+	review := &authorizationv1.SubjectAccessReview{Spec: spec}
+	return client.AuthorizationV1().SubjectAccessReviews().Create(ctx, review, metav1.CreateOptions{})
+}

@@ -214,13 +214,7 @@ func reviewAll(ctx context.Context, t *target.Target, account string, all []acce
 }
 
 func reviewAccess(ctx context.Context, t *target.Target, account string, q accessRequest) (accessReview, error) {
-	review, err := t.Client.AuthorizationV1().SubjectAccessReviews().Create(ctx, &authorizationv1.SubjectAccessReview{
-		Spec: authorizationv1.SubjectAccessReviewSpec{
-			User:               "system:serviceaccount:" + t.Namespace + ":" + account,
-			Groups:             kube.ServiceAccountGroups(t.Namespace),
-			ResourceAttributes: &q.ResourceAttributes,
-		},
-	}, metav1.CreateOptions{})
+	review, err := kube.ReviewAccess(ctx, t.Client, t.Namespace, account, q.ResourceAttributes)
 	if err != nil {
 		return accessReview{}, fmt.Errorf("checking whether service account %s/%s can %s: %w", t.Namespace, account, q, err)
 	}

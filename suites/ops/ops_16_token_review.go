@@ -13,7 +13,6 @@ import (
 	authenticationv1 "k8s.io/api/authentication/v1"
 	authorizationv1 "k8s.io/api/authorization/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/kube"
@@ -129,13 +128,7 @@ func mayReview(ctx context.Context, t *target.Target, account string) (bool, err
 
 // accountMay reports whether a service account in Vault's namespace has a permission.
 func accountMay(ctx context.Context, t *target.Target, account string, action authorizationv1.ResourceAttributes) (bool, error) {
-	review, err := t.Client.AuthorizationV1().SubjectAccessReviews().Create(ctx, &authorizationv1.SubjectAccessReview{
-		Spec: authorizationv1.SubjectAccessReviewSpec{
-			User:               "system:serviceaccount:" + t.Namespace + ":" + account,
-			Groups:             kube.ServiceAccountGroups(t.Namespace),
-			ResourceAttributes: &action,
-		},
-	}, metav1.CreateOptions{})
+	review, err := kube.ReviewAccess(ctx, t.Client, t.Namespace, account, action)
 	if err != nil {
 		return false, fmt.Errorf("checking whether service account %s/%s can %s %s: %w",
 			t.Namespace, account, action.Verb, action.Resource, err)

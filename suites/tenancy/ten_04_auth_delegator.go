@@ -167,14 +167,10 @@ type accessResult struct {
 func (e *Env) review(ctx context.Context, tenant tenancy.Tenant) ([]accessResult, error) {
 	var results []accessResult
 	for _, each := range expectedPermissions(tenant) {
-		review, err := e.Cluster.Client.AuthorizationV1().SubjectAccessReviews().Create(ctx, &authorizationv1.SubjectAccessReview{
-			Spec: authorizationv1.SubjectAccessReviewSpec{
-				User: userOf(tenant), Groups: kube.ServiceAccountGroups(tenant.Namespace),
-				ResourceAttributes: &authorizationv1.ResourceAttributes{
-					Verb: each.Verb, Group: each.Group, Resource: each.Resource, Subresource: each.Subresource, Namespace: each.Namespace,
-				},
-			},
-		}, metav1.CreateOptions{})
+		action := authorizationv1.ResourceAttributes{
+			Verb: each.Verb, Group: each.Group, Resource: each.Resource, Subresource: each.Subresource, Namespace: each.Namespace,
+		}
+		review, err := kube.ReviewAccess(ctx, e.Cluster.Client, tenant.Namespace, tenant.ServiceAccount, action)
 		if err != nil {
 			return nil, fmt.Errorf("checking whether %s can %s in the tenant cluster: %w", userOf(tenant), each, err)
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/ingress"
 	"github.com/vaultproof/vaultproof/pkg/issuer"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
@@ -192,11 +193,8 @@ func mayReadKeys(ctx context.Context, t *target.Target, d ingress.Route) (string
 			continue
 		}
 		seen = append(seen, account)
-		review, err := t.Client.AuthorizationV1().SubjectAccessReviews().Create(ctx, &authorizationv1.SubjectAccessReview{
-			Spec: authorizationv1.SubjectAccessReviewSpec{User: account, ResourceAttributes: &authorizationv1.ResourceAttributes{
-				Namespace: t.Namespace, Verb: "list", Resource: "secrets",
-			}},
-		}, metav1.CreateOptions{})
+		list := authorizationv1.ResourceAttributes{Namespace: t.Namespace, Verb: "list", Resource: "secrets"}
+		review, err := kube.ReviewAccess(ctx, t.Client, pod.Namespace, pod.Spec.ServiceAccountName, list)
 		if apierrors.IsForbidden(err) {
 			return "", nil // the result is only informational
 		}
