@@ -2,12 +2,12 @@ package bootstrap
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
 	"time"
 
+	"github.com/hashicorp/go-secure-stdlib/parseutil"
 	"github.com/hashicorp/vault/api"
 	"github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
@@ -86,7 +86,7 @@ func provisionerToken(ctx context.Context, t *target.Target, client *api.Client)
 		if err != nil {
 			return tokenFields{}, err
 		}
-		if token.period, err = seconds(role["token_period"]); err != nil {
+		if token.period, err = parseutil.ParseDurationSecond(role["token_period"]); err != nil {
 			return tokenFields{}, fmt.Errorf("reading the period of the token role %s: %w", token.role, err)
 		}
 	}
@@ -106,7 +106,7 @@ func parseToken(data map[string]any) (tokenFields, error) {
 		"creation_time": &created, "last_renewal_time": &renewed,
 	} {
 		var err error
-		if *into, err = seconds(data[name]); err != nil {
+		if *into, err = parseutil.ParseDurationSecond(data[name]); err != nil {
 			return tokenFields{}, fmt.Errorf("reading %s in the response of auth/token/lookup-self: %w", name, err)
 		}
 	}
@@ -115,21 +115,6 @@ func parseToken(data map[string]any) (tokenFields, error) {
 		token.renewed = time.Unix(int64(renewed.Seconds()), 0).UTC()
 	}
 	return token, nil
-}
-
-// seconds converts a number of seconds in a Vault response to a duration. A missing value is 0.
-func seconds(v any) (time.Duration, error) {
-	switch n := v.(type) {
-	case nil:
-		return 0, nil
-	case json.Number:
-		s, err := n.Int64()
-		if err != nil {
-			return 0, fmt.Errorf("%q is not an integer", n)
-		}
-		return time.Duration(s) * time.Second, nil
-	}
-	return 0, fmt.Errorf("got %T, want a number", v)
 }
 
 // beFitForProvisioning verifies the properties of the provisioner token.

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hashicorp/go-secure-stdlib/parseutil"
 	"github.com/hashicorp/vault/api"
 	"github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
@@ -126,7 +127,7 @@ func parseRole(data map[string]any) (tokenRole, error) {
 	role.noDefault, _ = data["token_no_default_policy"].(bool)
 	for name, into := range map[string]*time.Duration{"token_period": &role.period, "token_explicit_max_ttl": &role.explicitMax} {
 		var err error
-		if *into, err = seconds(data[name]); err != nil {
+		if *into, err = parseutil.ParseDurationSecond(data[name]); err != nil {
 			return tokenRole{}, fmt.Errorf("reading %s of %s: %w", name, rolePath, err)
 		}
 	}
