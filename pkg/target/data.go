@@ -105,8 +105,9 @@ func dataDirectory(pod *podspec.Pod, vault corev1.Container, trustTemplates bool
 }
 
 // DataPath returns the data directory of a Vault container, given the result of [Target.ConfigFiles]. It returns an
-// empty string if the directory is unknown or the storage has none. Prefer [Target.DataDirectory], which knows the
-// order of the files.
+// empty string if the directory is unknown or the storage has none.
+//
+// Deprecated: Use [Target.DataDirectory], which orders the files as Vault does.
 func DataPath(files map[string]string, spec corev1.PodSpec, container string) string {
 	files = maps.Clone(files)
 	maps.DeleteFunc(files, func(name, _ string) bool { return !podspec.HasConfigExtension(name) })

@@ -22,13 +22,9 @@ set -- $(df -Pk . | tail -n 1); echo "$used $4"`
 // ReadDisk runs a command in the active pod. It returns [target.ErrDataUnseen] if no data directory is known.
 func ReadDisk(ctx context.Context, t *target.Target) (Disk, error) {
 	active, activeErr := t.Active(ctx)
-	files, filesErr := t.ConfigFiles(ctx)
-	if err := errors.Join(activeErr, filesErr); err != nil {
+	dir, dirErr := t.DataDirectory(ctx)
+	if err := errors.Join(activeErr, dirErr); err != nil {
 		return Disk{}, err
-	}
-	dir := target.DataPath(files, active.Pod.Spec, t.Container)
-	if dir == "" {
-		return Disk{}, target.ErrDataUnseen
 	}
 	var out strings.Builder
 	var data, free int64
