@@ -194,10 +194,13 @@ func (e *Env) InEffect() (end func()) {
 // CheckReplacement is [Env.Decide] for your own fault: call it before you delete or evict a pod. Its error wraps
 // ErrUnavailable.
 func (e *Env) CheckReplacement(ctx context.Context, pods ...corev1.Pod) error {
-	return unavailable(e.ReplacementObstacle(ctx, pods...))
+	_, err := e.Decide(ctx, Disruption{Pods: pods})
+	return unavailable(err)
 }
 
 // ReplacementObstacle is like [Env.CheckReplacement] outside of a fault: its error does not wrap ErrUnavailable.
+//
+// Deprecated: Use [Env.Decide].
 func (e *Env) ReplacementObstacle(ctx context.Context, pods ...corev1.Pod) error {
 	_, err := e.Decide(ctx, Disruption{Pods: pods})
 	return err
