@@ -53,6 +53,9 @@ type decisions struct {
 	warned    sync.Map
 }
 
+// sharedState returns a state that is not kept if the Env is a literal, as in a recovery.
+func (e *Env) sharedState() *decisions { return cmp.Or(e.decisions, &decisions{}) }
+
 type announcement struct {
 	at     time.Time
 	outage bool
@@ -80,7 +83,7 @@ func (e *Env) Decide(ctx context.Context, d Disruption) (Permit, error) {
 
 // checkDisruption takes the slowest steps first, so that the fastest see the latest state.
 func (e *Env) checkDisruption(ctx context.Context, d Disruption, up []corev1.Pod) error {
-	state := cmp.Or(e.decisions, &decisions{})
+	state := e.sharedState()
 	scope := GateScope{ObjectsOnly: true, LaterPart: state.inEffect.Load() > 0, Outage: e.losesService(up)}
 	if d.InTurn && !scope.LaterPart && e.Target != nil {
 		settled, err := e.awaitTurn(ctx, e.Target, len(up) > 0)
@@ -177,7 +180,7 @@ func (e *Env) unlessDenied(err error) error {
 	if !apierrors.IsForbidden(err) && !errors.Is(err, target.ErrNoPrivilege) {
 		return err
 	}
-	if _, repeated := cmp.Or(e.decisions, &decisions{}).warned.LoadOrStore(err.Error(), true); !repeated {
+	if _, repeated := e.sharedState().warned.LoadOrStore(err.Error(), true); !repeated {
 		slog.Warn("disrupting Vault without the evidence of a restart gate", "reason", err.Error())
 	}
 	return nil
@@ -186,7 +189,7 @@ func (e *Env) unlessDenied(err error) error {
 // InEffect announces a fault, whose effects the later decisions ignore until end is called. Packages trial and
 // faulttest call it.
 func (e *Env) InEffect() (end func()) {
-	state := cmp.Or(e.decisions, &decisions{})
+	state := e.sharedState()
 	state.inEffect.Add(1)
 	return sync.OnceFunc(func() { state.inEffect.Add(-1) })
 }
