@@ -18,7 +18,7 @@ import (
 // POD/CONTAINER.
 const KindFileLimit = "FileLimit"
 
-var _ = registerUndo(KindFileLimit, undoByScript(emptyScript))
+var _ = registerUndo(KindFileLimit, undoByScript(emptyScript, endsWithProcess))
 
 // limitOf defines a shell function that sets a process's maximum file size, in bytes. It runs as the process's own
 // user, which requires no privileges.

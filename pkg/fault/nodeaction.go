@@ -106,25 +106,32 @@ func (a *nodeAction) undo(ctx context.Context) (undone bool, err error) {
 	return undone, err
 }
 
+// changeLifetime is what a nodeAction ends with, unless it is undone.
+type changeLifetime uint8
+
+const (
+	endsWithProcess changeLifetime = iota
+	endsWithPod
+)
+
 // undoByScript returns the undo function for a nodeAction in the journal of a dead run.
-func undoByScript(release string) undo {
+func undoByScript(release string, lifetime changeLifetime) undo {
 	return func(ctx context.Context, r *recovery, ref Ref) (bool, error) {
 		_, container, ok := strings.Cut(ref.Name, "/")
 		if !ok {
 			return false, fmt.Errorf("%s does not name a container", ref)
 		}
 		env := &Env{Config: r.config, Client: r.client, Chaos: r.chaos, Namespace: ref.Namespace, Container: container}
-		return env.undoAction(ctx, Entry{At: r.entry.At, Ref: ref}, release)
+		return env.undoAction(ctx, Entry{At: r.entry.At, Ref: ref}, release, lifetime)
 	}
 }
 
 // undoAction undoes the nodeAction of a journal entry, if it can still be in effect.
-func (e *Env) undoAction(ctx context.Context, entry Entry, release string) (bool, error) {
+func (e *Env) undoAction(ctx context.Context, entry Entry, release string, lifetime changeLifetime) (bool, error) {
 	ref := entry.Ref
 	name, _, _ := strings.Cut(ref.Name, "/")
 	p, err := e.findContainer(ctx, name)
-	outlivesProcess := ref.Kind == KindThrottledDisk || ref.Kind == KindCPUQuota || ref.Kind == KindDropRule
-	if apierrors.IsNotFound(err) || errors.Is(err, errNotRunning) && !outlivesProcess {
+	if apierrors.IsNotFound(err) || errors.Is(err, errNotRunning) && lifetime == endsWithProcess {
 		return false, nil // the change ended with the process
 	}
 	if err != nil {

@@ -228,7 +228,7 @@ func TestRecoverResumesOnlyTheProcessesThatTheRunStopped(t *testing.T) {
 			c.change(&change)
 			ref.Detail, scripts = detailOf(change), nil
 			time.Sleep(c.after)
-			_, err = env.undoAction(t.Context(), Entry{Ref: ref}, continueScript)
+			_, err = env.undoAction(t.Context(), Entry{Ref: ref}, continueScript, endsWithProcess)
 			if !slices.Equal(scripts, c.scripts) {
 				t.Errorf("%s: ran %q, want %q", name, scripts, c.scripts)
 			}

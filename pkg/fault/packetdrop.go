@@ -13,7 +13,7 @@ import (
 // KindDropRule is the journal kind of an iptables rule in the network namespace of a pod. Its name is POD/CONTAINER.
 const KindDropRule = "DropRule"
 
-var _ = registerUndo(KindDropRule, undoByScript(deleteRuleScript))
+var _ = registerUndo(KindDropRule, undoByScript(deleteRuleScript, endsWithPod))
 
 const (
 	// inPodNetwork defines a shell function that runs a command in the pod's network namespace, or returns 9 if the pod

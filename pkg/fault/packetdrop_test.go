@@ -88,9 +88,9 @@ func TestTheRuleOfAKilledRunIsNotForgottenWhileVaultRestarts(t *testing.T) {
 	restarting.Status.ContainerStatuses[0].State.Running = nil
 
 	g.Expect(pods.UpdateStatus(t.Context(), restarting, metav1.UpdateOptions{})).Error().NotTo(HaveOccurred())
-	g.Expect(env.undoAction(t.Context(), entry, deleteRuleScript)).Error().To(MatchError(errNotRunning))
+	g.Expect(env.undoAction(t.Context(), entry, deleteRuleScript, endsWithPod)).Error().To(MatchError(errNotRunning))
 
 	g.Expect(pods.UpdateStatus(t.Context(), runningVault("vault-0"), metav1.UpdateOptions{})).Error().NotTo(HaveOccurred())
-	g.Expect(env.undoAction(t.Context(), entry, deleteRuleScript)).To(BeTrue())
+	g.Expect(env.undoAction(t.Context(), entry, deleteRuleScript, endsWithPod)).To(BeTrue())
 	g.Expect(filter.rule).To(BeEmpty())
 }

@@ -16,7 +16,7 @@ import (
 // POD/CONTAINER.
 const KindStoppedProcess = "StoppedProcess"
 
-var _ = registerUndo(KindStoppedProcess, undoByScript(continueScript))
+var _ = registerUndo(KindStoppedProcess, undoByScript(continueScript, endsWithProcess))
 
 const (
 	// stopScript sends SIGSTOP to all processes of the container, and prints their IDs as seen inside it. Some of them

@@ -15,7 +15,7 @@ import (
 // POD/CONTAINER.
 const KindThrottledDisk = "ThrottledDisk"
 
-var _ = registerUndo(KindThrottledDisk, undoByScript(unthrottleScript))
+var _ = registerUndo(KindThrottledDisk, undoByScript(unthrottleScript, endsWithPod))
 
 // groupOf defines a shell function that prints the two files in the container's cgroup (v1 or v2) that hold its write
 // limits and its write counters. The Chaos Mesh daemon sees the node's /sys as /host-sys.

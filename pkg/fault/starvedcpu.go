@@ -11,7 +11,7 @@ import (
 // KindCPUQuota is the journal kind of a container whose CPU quota was lowered. Its name is POD/CONTAINER.
 const KindCPUQuota = "CPUQuota"
 
-var _ = registerUndo(KindCPUQuota, undoByScript(restoreQuotaScript))
+var _ = registerUndo(KindCPUQuota, undoByScript(restoreQuotaScript, endsWithPod))
 
 const (
 	// starvedQuota is the smallest quota that the kernel accepts, in microseconds per period. A period is usually 100 ms.
