@@ -14,11 +14,11 @@ import (
 	"github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/custody"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/sidecar"
 )
 
 // claimSecret is the name suffix of the secret whose holder may initialize Vault.
@@ -88,39 +88,12 @@ const initLine = "security barrier initialized"
 func initTracesOf(ctx context.Context, t *target.Target, pod *corev1.Pod) (initTraces, error) {
 	seen := initTraces{pod: pod.Name}
 	for container, take := range map[string]func(string){t.SidecarContainer: seen.sidecarLine, t.Container: seen.vaultLine} {
-		for _, previous := range logInstances(pod, container) {
-			if err := readLog(ctx, t, pod.Name, container, previous, take); err != nil {
-				return seen, err
-			}
+		err := sidecar.ReadLogs(ctx, t, pod, container, func(log io.Reader) error { return eachLine(log, take) })
+		if err != nil {
+			return seen, err
 		}
 	}
 	return seen, nil
-}
-
-// readLog calls take with every line of a container's log. A previous log that is no longer on the node is ignored.
-func readLog(ctx context.Context, t *target.Target, pod, container string, previous bool, take func(string)) error {
-	stream, err := t.Log(ctx, pod, container, previous)
-	if previous && (apierrors.IsNotFound(err) || apierrors.IsBadRequest(err)) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	defer stream.Close()
-	if err := eachLine(stream, take); err != nil {
-		return fmt.Errorf("reading the log of container %s in pod %s: %w", container, pod, err)
-	}
-	return nil
-}
-
-// logInstances returns the values of PodLogOptions.Previous for which a container may have a log.
-func logInstances(pod *corev1.Pod, container string) []bool {
-	for _, c := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
-		if c.Name == container && c.RestartCount > 0 {
-			return []bool{true, false}
-		}
-	}
-	return []bool{false}
 }
 
 // eachLine calls take with every line of r, with no limit on line length.

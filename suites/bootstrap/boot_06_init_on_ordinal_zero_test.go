@@ -5,8 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	corev1 "k8s.io/api/core/v1"
-
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 )
 
@@ -68,15 +66,5 @@ func TestBeCompletedClaim(t *testing.T) {
 		if err != nil && strings.Contains(err.Error(), "hvs.") {
 			t.Errorf("the message repeats the content: %v", err)
 		}
-	}
-}
-
-func TestLogInstancesAfterARestart(t *testing.T) {
-	pod := &corev1.Pod{Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{Name: "vault", RestartCount: 1}, {Name: "bootstrap"}}}}
-	if got := logInstances(pod, "vault"); len(got) != 2 {
-		t.Errorf("logs of a restarted container: %v, want the previous one too", got)
-	}
-	if got := logInstances(pod, "bootstrap"); len(got) != 1 || got[0] {
-		t.Errorf("logs of a container that was not restarted: %v", got)
 	}
 }

@@ -4,17 +4,16 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"fmt"
 	"io"
 	"slices"
 	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/vaultproof/vaultproof/pkg/bounded"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/sidecar"
 )
 
 // sealedPeriods lists when one pod was sealed, according to its sidecar's log.
@@ -36,27 +35,8 @@ func (s span) holds(t time.Time) bool {
 // readSealedPeriods reads the previous and current logs of a pod's sidecar.
 func readSealedPeriods(ctx context.Context, t *target.Target, pod *corev1.Pod, keyless bool) (sealedPeriods, error) {
 	closed := sealedPeriods{pod: pod.Name, keyless: keyless}
-	restarted := slices.ContainsFunc(slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses), func(c corev1.ContainerStatus) bool {
-		return c.Name == t.SidecarContainer && c.RestartCount > 0
-	})
-	for _, previous := range []bool{true, false} {
-		if previous && !restarted {
-			continue
-		}
-		stream, err := t.Log(ctx, pod.Name, t.SidecarContainer, previous)
-		if previous && (apierrors.IsNotFound(err) || apierrors.IsBadRequest(err)) {
-			continue // removed from the node; closed.from reflects the gap
-		}
-		if err != nil {
-			return closed, err
-		}
-		err = closed.read(stream)
-		stream.Close()
-		if err != nil {
-			return closed, fmt.Errorf("reading the sidecar's log of pod %s: %w", pod.Name, err)
-		}
-	}
-	return closed, nil
+	err := sidecar.ReadLogs(ctx, t, pod, t.SidecarContainer, closed.read)
+	return closed, err
 }
 
 // read parses one log, whose lines have a kubelet timestamp followed by the sidecar's JSON.
