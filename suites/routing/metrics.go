@@ -1,27 +1,22 @@
 package routing
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"io"
-	"net"
-	"net/http"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
 
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/sidecar"
 )
 
-const (
-	// scrapeTimeout bounds one scrape of one pod.
-	scrapeTimeout = 5 * time.Second
-	// metricsLimit is the maximum response size in bytes.
-	metricsLimit = 4 << 20
-)
+// scrapeTimeout bounds one scrape of one pod.
+const scrapeTimeout = 5 * time.Second
 
 // countLabelErrors adds up the sidecars' counters of refused label changes.
 func countLabelErrors(ctx context.Context, t *target.Target) (float64, error) {
@@ -48,32 +43,11 @@ func countLabelErrors(ctx context.Context, t *target.Target) (float64, error) {
 func scrape(ctx context.Context, t *target.Target, pod string, port int) (float64, error) {
 	ctx, cancel := context.WithTimeout(ctx, scrapeTimeout)
 	defer cancel()
-	tlsConfig, err := t.TLS()
+	metrics, err := sidecar.Get(ctx, t, pod, port, "/metrics")
 	if err != nil {
 		return 0, err
 	}
-	transport := &http.Transport{
-		TLSClientConfig: tlsConfig,
-		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-			return t.DialPod(ctx, pod, port)
-		},
-		DisableKeepAlives: true,
-	}
-	defer transport.CloseIdleConnections()
-	address := "https://" + net.JoinHostPort(t.ServerName, strconv.Itoa(port)) + "/metrics"
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address, http.NoBody)
-	if err != nil {
-		return 0, fmt.Errorf("requesting metrics from the sidecar of pod %s: %w", pod, err)
-	}
-	response, err := (&http.Client{Transport: transport}).Do(request)
-	if err != nil {
-		return 0, fmt.Errorf("requesting metrics from the sidecar of pod %s: %w", pod, err)
-	}
-	defer response.Body.Close()
-	if response.StatusCode != http.StatusOK {
-		return 0, fmt.Errorf("the sidecar of pod %s responded to /metrics on port %d with %s", pod, port, response.Status)
-	}
-	n, err := total(io.LimitReader(response.Body, metricsLimit), labelErrors)
+	n, err := total(bytes.NewReader(metrics), labelErrors)
 	if err != nil {
 		return 0, fmt.Errorf("reading metrics from the sidecar of pod %s: %w", pod, err)
 	}

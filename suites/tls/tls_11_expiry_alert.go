@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"net/http"
 	"regexp"
 	"slices"
 	"strconv"
@@ -19,14 +18,12 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/alert"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/sidecar"
 )
 
 const (
 	// warning is how long before expiry the alert must fire. It gives operators a week to fix the renewal.
 	warning = 168 * time.Hour
-	// statusPort is the sidecar's metrics port.
-	statusPort = 8210
 	// clockSlack is the allowed difference between the metric and the certificate, for scrape delay and clock skew.
 	clockSlack = 5 * time.Minute
 )
@@ -75,8 +72,9 @@ var _ = conformance.Assert(tls11, conformance.Conformance, func(ctx ginkgo.SpecC
 	}
 
 	r.By("comparing each sidecar's metric with the certificate")
+	port := conformance.Observe(r.Target.SidecarPort(ctx))
 	for name, leaf := range leaves {
-		metrics := conformance.Observe(sidecarMetrics(ctx, r.Target, name))
+		metrics := string(conformance.Observe(sidecar.Get(ctx, r.Target, name, port, "/metrics")))
 		g.Expect(metrics).To(reportLifetime(name, rule.Metrics, leaf, time.Now()))
 	}
 	return nil
@@ -135,22 +133,6 @@ func lifetimes(rule alert.Rule) alert.Cases {
 
 // samples returns the number of one-minute samples needed to evaluate a rule.
 func samples(rule alert.Rule) int { return int(rule.For/time.Minute) + 5 }
-
-// sidecarMetrics scrapes the metrics of a pod's sidecar.
-func sidecarMetrics(ctx context.Context, t *target.Target, pod string) (string, error) {
-	config, err := t.TLS()
-	if err != nil {
-		return "", err
-	}
-	got, _, err := overTLS(ctx, toPod(t, pod, statusPort), config, "GET /metrics HTTP/1.0\r\nHost: vault\r\n\r\n")
-	if err == nil && got.status != http.StatusOK {
-		err = fmt.Errorf("status %d", got.status)
-	}
-	if err != nil {
-		return "", fmt.Errorf("reading the metrics of the sidecar in pod %s: %w", pod, err)
-	}
-	return got.body, nil
-}
 
 // reportLifetime succeeds if one of the rule's metrics reports the remaining lifetime of this certificate.
 func reportLifetime(pod string, names []string, leaf *x509.Certificate, now time.Time) OmegaMatcher {

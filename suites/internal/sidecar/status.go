@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	statusTimeout = 10 * time.Second
-	maxStatusSize = 1 << 20
+	requestTimeout  = 10 * time.Second
+	maxResponseSize = 4 << 20
 )
 
 // Status is the part of /status that the checks use.
@@ -56,28 +56,41 @@ func ReadPod(ctx context.Context, t *target.Target, pod string) (status Status, 
 	if err != nil {
 		return status, err
 	}
-	config, err := t.TLS()
+	body, err := Get(ctx, t, pod, port, "/status")
 	if err != nil {
 		return status, err
 	}
-	client := &http.Client{Timeout: statusTimeout, Transport: target.NoRedirects(&http.Transport{
-		TLSClientConfig: config, DisableKeepAlives: true,
-		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return t.DialPod(ctx, pod, port) },
-	})}
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+t.ServerName+"/status", http.NoBody)
-	if err != nil {
-		return status, fmt.Errorf("building the request for /status: %w", err)
-	}
-	response, err := client.Do(request)
-	if err != nil {
-		return status, fmt.Errorf("requesting /status of pod %s: %w", pod, err)
-	}
-	defer response.Body.Close()
-	if response.StatusCode != http.StatusOK {
-		return status, fmt.Errorf("requesting /status of pod %s: HTTP %d", pod, response.StatusCode)
-	}
-	if err := json.NewDecoder(io.LimitReader(response.Body, maxStatusSize)).Decode(&status); err != nil {
+	if err := json.Unmarshal(body, &status); err != nil {
 		return status, fmt.Errorf("decoding /status of pod %s: %w", pod, err)
 	}
 	return status, nil
+}
+
+// Get requests a path from the sidecar of a pod, over verified TLS, and returns the body of the response.
+func Get(ctx context.Context, t *target.Target, pod string, port int, path string) ([]byte, error) {
+	config, err := t.TLS()
+	if err != nil {
+		return nil, err
+	}
+	client := &http.Client{Timeout: requestTimeout, Transport: target.NoRedirects(&http.Transport{
+		TLSClientConfig: config, DisableKeepAlives: true,
+		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return t.DialPod(ctx, pod, port) },
+	})}
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+t.ServerName+path, http.NoBody)
+	if err != nil {
+		return nil, fmt.Errorf("building the request for %s: %w", path, err)
+	}
+	response, err := client.Do(request)
+	if err != nil {
+		return nil, fmt.Errorf("requesting %s of pod %s: %w", path, pod, err)
+	}
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("requesting %s of pod %s: HTTP %d", path, pod, response.StatusCode)
+	}
+	body, err := io.ReadAll(io.LimitReader(response.Body, maxResponseSize))
+	if err != nil {
+		return nil, fmt.Errorf("reading %s of pod %s: %w", path, pod, err)
+	}
+	return body, nil
 }
