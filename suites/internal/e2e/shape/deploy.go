@@ -2,7 +2,6 @@ package shape
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -148,20 +147,4 @@ func (v *Vault) Reconcile(ctx context.Context) {
 			slog.Warn("self-heal failed and will be retried", "shape", v.Name, "error", err)
 		}
 	}, selfHealInterval)
-}
-
-// retry calls do until it succeeds. If ctx ends first, the error includes the last failure.
-func retry(ctx context.Context, do func() error) error {
-	var last error
-	err := wait.PollUntilContextCancel(ctx, pollInterval, true, func(ctx context.Context) (bool, error) {
-		err := do()
-		if ctx.Err() == nil {
-			last = err
-		}
-		return err == nil, nil
-	})
-	if err != nil {
-		return errors.Join(last, err)
-	}
-	return nil
 }

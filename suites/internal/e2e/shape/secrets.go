@@ -74,7 +74,7 @@ func (v *Vault) storeKeys(ctx context.Context) error {
 	if !v.keysInSecret() {
 		return nil
 	}
-	return retry(ctx, func() error {
+	return kube.Retry{Interval: pollInterval}.Do(ctx, func(ctx context.Context) error {
 		if err := v.FillKeySecret(ctx, imitation.KeysSecret, v.Keys[:keyThreshold]); err != nil || v.KeysContainer() == "" {
 			return err
 		}

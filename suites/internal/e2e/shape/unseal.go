@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
 
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -40,9 +41,7 @@ func (v *Vault) KeepUnsealed(ctx context.Context) {
 
 // WaitSealed waits until a pod reports that it is sealed.
 func (v *Vault) WaitSealed(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, unsealTimeout)
-	defer cancel()
-	return retry(ctx, func() error {
+	return kube.Retry{Interval: pollInterval, Timeout: unsealTimeout}.Do(ctx, func(ctx context.Context) error {
 		pods, err := v.pods(ctx)
 		for _, pod := range pods {
 			if sealed, err := v.Sealed(ctx, pod.Name); err == nil && sealed {
