@@ -3,7 +3,6 @@ package ops
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -49,8 +48,8 @@ var _ = conformance.Assert(ops14, conformance.Conformance, func(ctx ginkgo.SpecC
 	defaultTTL, maxTTL := vaultDefaultTTL, vaultDefaultTTL
 	settings, err := r.Target.ReadPrivileged(ctx, "sys/config/state/sanitized")
 	if r.Unchecked("Vault's default TTLs", err); err == nil {
-		defaultTTL = cmp.Or(parseSeconds(settings.Data["default_lease_ttl"]), defaultTTL)
-		maxTTL = cmp.Or(parseSeconds(settings.Data["max_lease_ttl"]), maxTTL)
+		defaultTTL = cmp.Or(walk.Fields(settings.Data).Seconds("default_lease_ttl"), defaultTTL)
+		maxTTL = cmp.Or(walk.Fields(settings.Data).Seconds("max_lease_ttl"), maxTTL)
 	}
 	r.By("reading the machine auth roles")
 	var roles []role
@@ -121,22 +120,15 @@ func rolesOf(
 }
 
 // initialTTL returns the TTL of a role's tokens without renewal. It is 0 for batch tokens, which Vault does not store.
-func initialTTL(fields map[string]any, defaultTTL time.Duration) time.Duration {
+func initialTTL(fields walk.Fields, defaultTTL time.Duration) time.Duration {
 	if fields["token_type"] == "batch" {
 		return 0
 	}
-	ttl := cmp.Or(parseSeconds(fields["token_period"]), parseSeconds(fields["token_ttl"]), defaultTTL)
-	if maxTTL := parseSeconds(fields["token_max_ttl"]); maxTTL > 0 {
+	ttl := cmp.Or(fields.Seconds("token_period"), fields.Seconds("token_ttl"), defaultTTL)
+	if maxTTL := fields.Seconds("token_max_ttl"); maxTTL > 0 {
 		ttl = min(ttl, maxTTL)
 	}
 	return ttl
-}
-
-// parseSeconds converts a JSON number of seconds to a duration.
-func parseSeconds(field any) time.Duration {
-	number, _ := field.(json.Number)
-	seconds, _ := number.Int64()
-	return time.Duration(seconds) * time.Second
 }
 
 // issueShortLivedTokens matches roles whose TTL is at most maxMachineTokenTTL.

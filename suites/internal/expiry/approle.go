@@ -62,9 +62,9 @@ func (r Reader) secretIDsOf(ctx context.Context, role string) (result assess.Res
 		if err != nil {
 			return result, fmt.Errorf("looking up a secret ID: %w", err)
 		}
-		result.Add(secretID(fmt.Sprintf("%s of %s", abbreviate(accessor), role), id.Data, settings.number("secret_id_num_uses"), r.Now))
-		if secret := fields(id.Data); !delivered(secret, settings.number("secret_id_num_uses")) && !secret.date("expiration_time").IsZero() &&
-			Overdue(secret.date("creation_time"), secret.date("expiration_time"), r.Now) {
+		result.Add(secretID(fmt.Sprintf("%s of %s", abbreviate(accessor), role), id.Data, settings.Number("secret_id_num_uses"), r.Now))
+		if secret := walk.Fields(id.Data); !delivered(secret, settings.Number("secret_id_num_uses")) && !secret.Date("expiration_time").IsZero() &&
+			Overdue(secret.Date("creation_time"), secret.Date("expiration_time"), r.Now) {
 			overdue++
 		}
 	}
@@ -77,14 +77,14 @@ func (r Reader) secretIDsOf(ctx context.Context, role string) (result assess.Res
 }
 
 // delivered reports whether a secret ID is for one login or a few minutes, so that a consumer gets it when it starts.
-func delivered(id fields, allowed int64) bool {
-	expires := id.date("expiration_time")
-	return allowed == 1 || !expires.IsZero() && expires.Sub(id.date("creation_time")).Round(time.Minute) < time.Hour
+func delivered(id walk.Fields, allowed int64) bool {
+	expires := id.Date("expiration_time")
+	return allowed == 1 || !expires.IsZero() && expires.Sub(id.Date("creation_time")).Round(time.Minute) < time.Hour
 }
 
 // secretID evaluates one secret ID of a role that allows a number of logins with each, or any number if that is 0.
-func secretID(name string, id fields, allowed int64, now time.Time) (result assess.Result) {
-	expires, left := id.date("expiration_time"), id.number("secret_id_num_uses")
+func secretID(name string, id walk.Fields, allowed int64, now time.Time) (result assess.Result) {
+	expires, left := id.Date("expiration_time"), id.Number("secret_id_num_uses")
 	if delivered(id, allowed) {
 		return result
 	}

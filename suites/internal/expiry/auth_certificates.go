@@ -36,7 +36,7 @@ func (r Reader) providerCAs(ctx context.Context, mount string, names []string) (
 	config, err := r.read(ctx, mount+"config")
 	for _, name := range names {
 		ca := Certificate{
-			Certificate: Last(ParseCertificates([]byte(config.text(name)))), Place: name + " in " + mount + "config", Manual: true,
+			Certificate: Last(ParseCertificates([]byte(config.Text(name)))), Place: name + " in " + mount + "config", Manual: true,
 			Fix: "write the current CA to that setting, or logins at this mount fail",
 		}
 		if ca.Certificate == nil {
@@ -45,7 +45,7 @@ func (r Reader) providerCAs(ctx context.Context, mount string, names []string) (
 		if ca.overdue(r.Now) {
 			roles, err := walk.Keys(ctx, r.Client, mount+"role")
 			result.Unchecked("whether the expiring CA of "+mount+" is in use", err)
-			ca.InUse = len(roles) > 0 && !strings.HasPrefix(config.text("kubernetes_host"), "http://")
+			ca.InUse = len(roles) > 0 && !strings.HasPrefix(config.Text("kubernetes_host"), "http://")
 		}
 		result.Add(ca.Evaluate(r.Now))
 	}
@@ -71,7 +71,7 @@ func (r Reader) trustedCertificates(ctx context.Context, mounts []string) (resul
 	found, coverage, err := walk.Sample(ctx, r.Rand, "certificate auth roles", roles, walk.MaxRoles, func(ctx context.Context, one role) (trusted, error) {
 		settings, err := r.read(ctx, one.path)
 		return trusted{one.mount, Certificate{
-			Certificate: Last(ParseCertificates([]byte(settings.text("certificate")))), Place: one.path, Manual: true,
+			Certificate: Last(ParseCertificates([]byte(settings.Text("certificate")))), Place: one.path, Manual: true,
 			Fix: "write a current certificate to the role, or delete the role if no client uses it",
 		}}, err
 	})

@@ -2,7 +2,6 @@ package expiry
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -23,28 +22,8 @@ type Reader struct {
 	Now  time.Time
 }
 
-// fields is the data of a Vault response. A missing field has its zero value.
-type fields map[string]any
-
-func (f fields) text(name string) string { s, _ := f[name].(string); return s }
-
-func (f fields) number(name string) int64 {
-	n, _ := f[name].(json.Number)
-	i, _ := n.Int64()
-	return i
-}
-
-func (f fields) date(name string) time.Time {
-	at, _ := time.Parse(time.RFC3339Nano, f.text(name))
-	return at
-}
-
-func (f fields) object(name string) fields { m, _ := f[name].(map[string]any); return m }
-
-func (f fields) texts(name string) []string { return walk.Strings(f[name]) }
-
 // read returns no fields for a path that does not exist.
-func (r Reader) read(ctx context.Context, path string) (fields, error) {
+func (r Reader) read(ctx context.Context, path string) (walk.Fields, error) {
 	secret, err := r.Client.Logical().ReadWithContext(ctx, path)
 	if err != nil {
 		return nil, fmt.Errorf("reading %s: %w", path, err)

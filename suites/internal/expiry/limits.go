@@ -24,7 +24,7 @@ func (r Reader) EncryptionKey(ctx context.Context) (result assess.Result) {
 		result.Unchecked("the operation count of the encryption key", err)
 		return result
 	}
-	return encryptionKey(status.number("term"), status.number("encryptions"))
+	return encryptionKey(status.Number("term"), status.Number("encryptions"))
 }
 
 func encryptionKey(term, encryptions int64) (result assess.Result) {
@@ -45,7 +45,7 @@ func (r Reader) LeaseQuotas(ctx context.Context) (result assess.Result) {
 	}
 	return r.each(ctx, "lease count quotas", names, walk.MaxMounts, func(ctx context.Context, name string) (assess.Result, error) {
 		quota, err := r.read(ctx, quotaPath+"/"+name)
-		return leaseQuota(name, quota.number("counter"), quota.number("max_leases")), err
+		return leaseQuota(name, quota.Number("counter"), quota.Number("max_leases")), err
 	})
 }
 

@@ -76,9 +76,9 @@ func (r Reader) issuers(ctx context.Context, mount string) (issuers []issuer, to
 	if list == nil {
 		return nil, 0, nil
 	}
-	for _, id := range fields(list.Data).texts("keys") {
-		info := fields(list.Data).object("key_info").object(id)
-		one := issuer{id: id, name: info.text("issuer_name"), isDefault: info["is_default"] == true}
+	for _, id := range walk.Strings(list.Data["keys"]) {
+		info := walk.Fields(list.Data).Object("key_info").Object(id)
+		one := issuer{id: id, name: info.Text("issuer_name"), isDefault: info["is_default"] == true}
 		if one.isDefault {
 			issuers = slices.Insert(issuers, 0, one)
 		} else {
@@ -91,7 +91,7 @@ func (r Reader) issuers(ctx context.Context, mount string) (issuers []issuer, to
 		if err != nil {
 			return nil, 0, err
 		}
-		for _, text := range append([]string{found.text("certificate")}, found.texts("ca_chain")...) {
+		for _, text := range append([]string{found.Text("certificate")}, walk.Strings(found["ca_chain"])...) {
 			issuers[i].chain = append(issuers[i].chain, ParseCertificates([]byte(text))...)
 		}
 	}

@@ -32,8 +32,8 @@ func (r Reader) pkiRoles(ctx context.Context, path string, mount *api.MountOutpu
 		if role, err := r.read(ctx, path+"roles/"+name); err != nil {
 			failed = err
 		} else if role != nil {
-			ttl := min(time.Duration(role.number("ttl"))*time.Second, limit)
-			roles = append(roles, pkiRole{path + "roles/" + name, cmp.Or(role.text("issuer_ref"), "default"), ttl, role["no_store"] != true})
+			ttl := min(role.Seconds("ttl"), limit)
+			roles = append(roles, pkiRole{path + "roles/" + name, cmp.Or(role.Text("issuer_ref"), "default"), ttl, role["no_store"] != true})
 		}
 	}
 	return roles, coverage, failed
@@ -56,7 +56,7 @@ func (r Reader) issuingEnds(ctx context.Context, mount string, i issuer, roles [
 	}
 	// With truncate or permit, Vault issues until the issuer expires.
 	settings, err := r.read(ctx, mount+"issuer/"+i.id)
-	if behavior := settings.text("leaf_not_after_behavior"); behavior == "truncate" || behavior == "permit" {
+	if behavior := settings.Text("leaf_not_after_behavior"); behavior == "truncate" || behavior == "permit" {
 		return result
 	}
 	result.Unchecked("whether "+i.place(mount)+" shortens the certificates that would outlast it", err)

@@ -87,7 +87,7 @@ func (r Reader) issuedPerDay(ctx context.Context, mount string, serials []string
 		if err != nil {
 			return 0, err
 		}
-		for _, c := range ParseCertificates([]byte(found.text("certificate"))) {
+		for _, c := range ParseCertificates([]byte(found.Text("certificate"))) {
 			ages = append(ages, r.Now.Sub(c.NotBefore))
 		}
 	}

@@ -17,7 +17,7 @@ const leaseLookup = "sys/leases/lookup"
 // MaxTokenTTL reads the effective max TTL of the token auth method.
 func (r Reader) MaxTokenTTL(ctx context.Context) (time.Duration, error) {
 	tune, err := r.read(ctx, "sys/mounts/auth/token/tune")
-	return time.Duration(tune.number("max_lease_ttl")) * time.Second, err
+	return tune.Seconds("max_lease_ttl"), err
 }
 
 // UnsampledTokens finds the tokens without a login that a sample missed. Vault lists leases by the path that created
@@ -52,10 +52,10 @@ func (r Reader) tokenOfLease(ctx context.Context, id string) (walk.Token, error)
 	if err != nil {
 		return walk.Token{}, fmt.Errorf("looking up the lease of a token: %w", err)
 	}
-	lease := fields(secret.Data)
+	lease := walk.Fields(secret.Data)
 	t := walk.Token{
 		Path: id[:strings.LastIndexByte(id, '/')], Renewable: lease["renewable"] == true,
-		Created: lease.date("issue_time"), Expires: lease.date("expire_time"), LastRenewed: lease.date("last_renewal"),
+		Created: lease.Date("issue_time"), Expires: lease.Date("expire_time"), LastRenewed: lease.Date("last_renewal"),
 	}
 	t.CreationTTL = t.Expires.Sub(t.Created).Round(time.Minute)
 	return t, nil

@@ -100,8 +100,8 @@ func TestSidecarTokens(t *testing.T) {
 }
 
 func TestSecretIDUses(t *testing.T) {
-	assesstest.Want(t, secretID("a", fields{"secret_id_num_uses": json.Number("5")}, 100, now), "", "5 of 100 logins left")
-	assesstest.Want(t, secretID("a", fields{"secret_id_num_uses": json.Number("50")}, 100, now), "", "")
+	assesstest.Want(t, secretID("a", walk.Fields{"secret_id_num_uses": json.Number("5")}, 100, now), "", "5 of 100 logins left")
+	assesstest.Want(t, secretID("a", walk.Fields{"secret_id_num_uses": json.Number("50")}, 100, now), "", "")
 }
 
 func TestLimits(t *testing.T) {

@@ -2,7 +2,6 @@ package walk
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
@@ -81,16 +80,8 @@ func LookupLeases(ctx context.Context, c *api.Client, random *rand.Rand, what st
 		case err != nil:
 			return Lease{}, fmt.Errorf("looking up one of the %s: %w", what, err)
 		}
-		ttl, _ := secret.Data["ttl"].(json.Number)
-		seconds, _ := ttl.Int64()
-		return Lease{date(secret.Data["issue_time"]), date(secret.Data["last_renewal"]), date(secret.Data["expire_time"]), id, time.Duration(seconds) * time.Second}, nil
+		data := Fields(secret.Data)
+		return Lease{data.Date("issue_time"), data.Date("last_renewal"), data.Date("expire_time"), id, data.Seconds("ttl")}, nil
 	})
 	return slices.DeleteFunc(leases, func(l Lease) bool { return l.Issued.IsZero() }), coverage, err
-}
-
-// date parses a timestamp in a response. It returns the zero time for null.
-func date(field any) time.Time {
-	text, _ := field.(string)
-	at, _ := time.Parse(time.RFC3339Nano, text)
-	return at.UTC()
 }

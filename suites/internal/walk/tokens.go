@@ -2,7 +2,6 @@ package walk
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -127,21 +126,20 @@ func mayLookUp(ctx context.Context, c *api.Client) bool {
 	return err != nil && strings.Contains(err.Error(), "invalid accessor")
 }
 
-func parseToken(data map[string]any) Token {
-	text := func(key string) string { s, _ := data[key].(string); return s }
-	number := func(key string) int64 { n, _ := data[key].(json.Number); i, _ := n.Int64(); return i }
-	seconds := func(key string) time.Duration { return time.Duration(number(key)) * time.Second }
+func parseToken(data Fields) Token {
 	token := Token{
-		Accessor: text("accessor"), DisplayName: text("display_name"), Path: text("path"), Role: text("role"), EntityID: text("entity_id"),
+		Accessor: data.Text("accessor"), DisplayName: data.Text("display_name"), Path: data.Text("path"),
+		Role: data.Text("role"), EntityID: data.Text("entity_id"),
 		Policies: append(Strings(data["policies"]), Strings(data["identity_policies"])...),
-		Expires:  date(data["expire_time"]), LastRenewed: date(data["last_renewal"]),
-		CreationTTL: seconds("creation_ttl"), ExplicitMaxTTL: seconds("explicit_max_ttl"), Period: seconds("period"),
+		Expires:  data.Date("expire_time"), LastRenewed: data.Date("last_renewal"),
+		CreationTTL: data.Seconds("creation_ttl"), ExplicitMaxTTL: data.Seconds("explicit_max_ttl"),
+		Period:    data.Seconds("period"),
 		Renewable: data["renewable"] == true, Orphan: data["orphan"] == true,
 	}
-	if at := number("creation_time"); at > 0 {
+	if at := data.Number("creation_time"); at > 0 {
 		token.Created = time.Unix(at, 0).UTC()
 	}
-	if meta, _ := data["meta"].(map[string]any); len(meta) > 0 {
+	if meta := data.Object("meta"); len(meta) > 0 {
 		token.Meta = make(map[string]string, len(meta))
 		for key, value := range meta {
 			token.Meta[key], _ = value.(string)
