@@ -16,6 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
@@ -52,6 +53,9 @@ type decisions struct {
 	warned    sync.Map
 }
 
+// sharedState returns a state that is not kept if the Env is a literal, as in a recovery.
+func (e *Env) sharedState() *decisions { return cmp.Or(e.decisions, &decisions{}) }
+
 type announcement struct {
 	at     time.Time
 	outage bool
@@ -79,7 +83,7 @@ func (e *Env) Decide(ctx context.Context, d Disruption) (Permit, error) {
 
 // checkDisruption takes the slowest steps first, so that the fastest see the latest state.
 func (e *Env) checkDisruption(ctx context.Context, d Disruption, up []corev1.Pod) error {
-	state := cmp.Or(e.decisions, &decisions{})
+	state := e.sharedState()
 	scope := GateScope{ObjectsOnly: true, LaterPart: state.inEffect.Load() > 0, Outage: e.losesService(up)}
 	if d.InTurn && !scope.LaterPart && e.Target != nil {
 		settled, err := e.awaitTurn(ctx, e.Target, len(up) > 0)
@@ -152,7 +156,7 @@ func (e *Env) isDown(pod corev1.Pod) bool {
 		return c.Type == corev1.PodReady && c.Status != corev1.ConditionTrue
 	})
 	container := cmp.Or(e.Container, target.ProductVault)
-	status, started := containerStatus(&pod, container)
+	status, started := kube.ContainerStatus(&pod, container)
 	stopped := started && status.State.Running == nil || pod.Status.Phase == corev1.PodPending
 	// A sidecar, or a probe that fails on standbys, can keep a working pod from being Ready.
 	sealed := !status.Ready && podspec.ReadinessOfStandby(pod.Spec, container) == podspec.StandbyReady
@@ -176,7 +180,7 @@ func (e *Env) unlessDenied(err error) error {
 	if !apierrors.IsForbidden(err) && !errors.Is(err, target.ErrNoPrivilege) {
 		return err
 	}
-	if _, repeated := cmp.Or(e.decisions, &decisions{}).warned.LoadOrStore(err.Error(), true); !repeated {
+	if _, repeated := e.sharedState().warned.LoadOrStore(err.Error(), true); !repeated {
 		slog.Warn("disrupting Vault without the evidence of a restart gate", "reason", err.Error())
 	}
 	return nil
@@ -185,7 +189,7 @@ func (e *Env) unlessDenied(err error) error {
 // InEffect announces a fault, whose effects the later decisions ignore until end is called. Packages trial and
 // faulttest call it.
 func (e *Env) InEffect() (end func()) {
-	state := cmp.Or(e.decisions, &decisions{})
+	state := e.sharedState()
 	state.inEffect.Add(1)
 	return sync.OnceFunc(func() { state.inEffect.Add(-1) })
 }
@@ -193,10 +197,13 @@ func (e *Env) InEffect() (end func()) {
 // CheckReplacement is [Env.Decide] for your own fault: call it before you delete or evict a pod. Its error wraps
 // ErrUnavailable.
 func (e *Env) CheckReplacement(ctx context.Context, pods ...corev1.Pod) error {
-	return unavailable(e.ReplacementObstacle(ctx, pods...))
+	_, err := e.Decide(ctx, Disruption{Pods: pods})
+	return unavailable(err)
 }
 
 // ReplacementObstacle is like [Env.CheckReplacement] outside of a fault: its error does not wrap ErrUnavailable.
+//
+// Deprecated: Use [Env.Decide].
 func (e *Env) ReplacementObstacle(ctx context.Context, pods ...corev1.Pod) error {
 	_, err := e.Decide(ctx, Disruption{Pods: pods})
 	return err

@@ -136,7 +136,7 @@ func (f *NodeDrain) evict(ctx context.Context, permit Permit, pod *corev1.Pod, o
 
 // mustStopFirst reports whether a pod runs a Vault that would share its storage with its replacement after an eviction.
 func (f *NodeDrain) mustStopFirst(pod corev1.Pod) bool {
-	_, vault := containerStatus(&pod, f.Env.Container)
+	_, vault := kube.ContainerStatus(&pod, f.Env.Container)
 	return vault && f.Env.wouldShareStorage(&pod, gracePeriod(&pod))
 }
 
@@ -146,8 +146,7 @@ func (f *NodeDrain) evicts(p corev1.Pod) drain.PodDeleteStatus {
 		return drain.MakePodDeleteStatusSkip()
 	}
 	owner := metav1.GetControllerOf(&p)
-	ended := p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed
-	if !ended && (owner == nil || owner.Kind == "DaemonSet") { // only an orphaned DaemonSet pod gets here
+	if !kube.PodEnded(&p) && (owner == nil || owner.Kind == "DaemonSet") { // only an orphaned DaemonSet pod gets here
 		return drain.MakePodDeleteStatusWithError("pods that no controller would replace")
 	}
 	return drain.MakePodDeleteStatusOkay()

@@ -10,7 +10,8 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/apimachinery/pkg/util/wait"
+
+	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
 // nodeAction is a change that a command on the node made to a container. Another command undoes it, run either by
@@ -92,49 +93,45 @@ func (a *nodeAction) cancelTimer(ctx context.Context) error {
 
 // undo runs the release script until it prints nothing, and reports whether it undid anything.
 func (a *nodeAction) undo(ctx context.Context) (undone bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, applyTimeout)
-	defer cancel()
-	last := errors.New("the node did not respond in time")
-	err = wait.PollUntilContextCancel(ctx, pollEvery, true, func(ctx context.Context) (bool, error) {
+	retry := kube.Retry{Interval: pollEvery, Timeout: applyTimeout, Pending: "the node did not respond in time"}
+	err = retry.Do(ctx, func(ctx context.Context) error {
 		output, err := a.run(ctx, a.release, a.Args...)
-		if err != nil {
-			if ctx.Err() == nil {
-				last = err
-			}
-			return false, nil // retry until the deadline
-		}
 		output = strings.TrimSpace(output)
-		if output != "" {
-			undone = true
-			last = fmt.Errorf("not undone yet: %s", output)
+		if err != nil || output == "" {
+			return err
 		}
-		return output == "", nil
+		undone = true
+		return fmt.Errorf("not undone yet: %s", output)
 	})
-	if err != nil {
-		return undone, last
-	}
-	return undone, nil
+	return undone, err
 }
 
+// changeLifetime is what a nodeAction ends with, unless it is undone.
+type changeLifetime uint8
+
+const (
+	endsWithProcess changeLifetime = iota
+	endsWithPod
+)
+
 // undoByScript returns the undo function for a nodeAction in the journal of a dead run.
-func undoByScript(release string) undo {
+func undoByScript(release string, lifetime changeLifetime) undo {
 	return func(ctx context.Context, r *recovery, ref Ref) (bool, error) {
 		_, container, ok := strings.Cut(ref.Name, "/")
 		if !ok {
 			return false, fmt.Errorf("%s does not name a container", ref)
 		}
 		env := &Env{Config: r.config, Client: r.client, Chaos: r.chaos, Namespace: ref.Namespace, Container: container}
-		return env.undoAction(ctx, Entry{At: r.entry.At, Ref: ref}, release)
+		return env.undoAction(ctx, Entry{At: r.entry.At, Ref: ref}, release, lifetime)
 	}
 }
 
 // undoAction undoes the nodeAction of a journal entry, if it can still be in effect.
-func (e *Env) undoAction(ctx context.Context, entry Entry, release string) (bool, error) {
+func (e *Env) undoAction(ctx context.Context, entry Entry, release string, lifetime changeLifetime) (bool, error) {
 	ref := entry.Ref
 	name, _, _ := strings.Cut(ref.Name, "/")
 	p, err := e.findContainer(ctx, name)
-	outlivesProcess := ref.Kind == KindThrottledDisk || ref.Kind == KindCPUQuota || ref.Kind == KindDropRule
-	if apierrors.IsNotFound(err) || errors.Is(err, errNotRunning) && !outlivesProcess {
+	if apierrors.IsNotFound(err) || errors.Is(err, errNotRunning) && lifetime == endsWithProcess {
 		return false, nil // the change ended with the process
 	}
 	if err != nil {

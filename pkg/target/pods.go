@@ -16,6 +16,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/internal/paged"
 	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
 // stateTimeout limits the queries to one pod, so that a dead pod does not delay the state of the others.
@@ -65,8 +66,7 @@ func (t *Target) Pods(ctx context.Context) ([]corev1.Pod, error) {
 	}
 	pods := slices.DeleteFunc(list.Items, func(p corev1.Pod) bool {
 		// A Deployment keeps pods that were evicted, next to their replacements.
-		ended := p.Status.Phase == corev1.PodFailed || p.Status.Phase == corev1.PodSucceeded
-		return p.Labels[RunLabel] != "" || t.Deployment != "" && ended && p.DeletionTimestamp == nil
+		return p.Labels[RunLabel] != "" || t.Deployment != "" && kube.PodEnded(&p) && p.DeletionTimestamp == nil
 	})
 	slices.SortFunc(pods, func(a, b corev1.Pod) int { return cmp.Compare(a.Name, b.Name) })
 	return t.objects.replacements(pods), nil
@@ -165,10 +165,8 @@ func activeOf(ctx context.Context, queryStatus func(context.Context) ([]PodState
 		if err == nil || !mayElect || !time.Now().Before(end) {
 			return active, err
 		}
-		select {
-		case <-ctx.Done():
+		if timeline.Sleep(ctx, time.Second) != nil {
 			return PodState{}, err
-		case <-time.After(time.Second):
 		}
 	}
 }
@@ -196,4 +194,12 @@ func OnlyActive(states []PodState) (PodState, error) {
 		err = fmt.Errorf("%w, and %s did not respond: %w", err, strings.Join(unresponsive, ", "), noResponse)
 	}
 	return PodState{}, err
+}
+
+// PodNames returns the names of the pods, in order.
+func PodNames(states []PodState) (names []string) {
+	for _, s := range states {
+		names = append(names, s.Pod.Name)
+	}
+	return names
 }
