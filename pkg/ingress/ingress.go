@@ -73,11 +73,7 @@ func (o Options) withDefaults() Options {
 // does not modify it and returns an error.
 func Deploy(ctx context.Context, config *rest.Config, opts Options) error {
 	opts = opts.withDefaults()
-	objects, err := wanted(ctx, config, opts)
-	if err != nil {
-		return err
-	}
-	applier, err := kube.New(config)
+	applier, objects, err := wanted(ctx, config, opts)
 	if err != nil {
 		return err
 	}
@@ -94,11 +90,7 @@ func Deploy(ctx context.Context, config *rest.Config, opts Options) error {
 
 // Changes returns what Deploy would do to each object, without changing anything. Vault must already exist.
 func Changes(ctx context.Context, config *rest.Config, opts Options) (kube.Changes, error) {
-	objects, err := wanted(ctx, config, opts.withDefaults())
-	if err != nil {
-		return nil, err
-	}
-	applier, err := kube.New(config)
+	applier, objects, err := wanted(ctx, config, opts.withDefaults())
 	if err != nil {
 		return nil, err
 	}
@@ -106,14 +98,14 @@ func Changes(ctx context.Context, config *rest.Config, opts Options) (kube.Chang
 }
 
 // wanted renders the objects for this cluster.
-func wanted(ctx context.Context, config *rest.Config, opts Options) (kube.Objects, error) {
-	client, err := kubernetes.NewForConfig(kube.Fast(config))
+func wanted(ctx context.Context, config *rest.Config, opts Options) (*kube.Client, kube.Objects, error) {
+	applier, err := kube.New(config)
 	if err != nil {
-		return nil, fmt.Errorf("creating a Kubernetes client: %w", err)
+		return nil, nil, err
 	}
-	facts, gap, err := readClusterInfo(ctx, client, opts)
+	facts, gap, err := readClusterInfo(ctx, applier.Typed(), opts)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	if facts.alphaRoute {
 		slog.Warn("the ingress runs the unmaintained Traefik 3.6, because the cluster serves TLSRoute only as v1alpha2: " +
@@ -123,7 +115,8 @@ func wanted(ctx context.Context, config *rest.Config, opts Options) (kube.Object
 		slog.Info("deploying the ingress without a TLSRoute", "because", gap)
 	}
 	opts.AllowFrom = facts.stillOpen(opts)
-	return render(opts, facts)
+	objects, err := render(opts, facts)
+	return applier, objects, err
 }
 
 // LeadsTo returns the namespace of the Vault that the vaultproof ingress routes to, or "" if there is none.
@@ -161,7 +154,7 @@ func Ready(ctx context.Context, config *rest.Config, opts Options) error {
 		return nil
 	}
 	retry := kube.Retry{Interval: readyPoll, Pending: "not checked yet"}
-	err = retry.Do(ctx, func(ctx context.Context) error { return vaultShown(ctx, config, opts) })
+	err = retry.Do(ctx, func(ctx context.Context) error { return vaultShown(ctx, config, applier.Typed(), opts) })
 	if err != nil {
 		return fmt.Errorf("the ingress in namespace %s does not route to Vault for host %s after %s: %w", Namespace, opts.Host, opts.Timeout, err)
 	}
@@ -170,12 +163,12 @@ func Ready(ctx context.Context, config *rest.Config, opts Options) error {
 
 // Remove deletes the ingress and waits until it is gone. It skips objects without the vaultproof label.
 func Remove(ctx context.Context, config *rest.Config, opts Options) error {
-	client, err := kubernetes.NewForConfig(kube.Fast(config))
+	applier, err := kube.New(config)
 	if err != nil {
-		return fmt.Errorf("creating a Kubernetes client: %w", err)
+		return err
 	}
 	f := documented
-	f.nginxClass, err = ownsNginxClass(ctx, client)
+	f.nginxClass, err = ownsNginxClass(ctx, applier.Typed())
 	if err != nil {
 		return err
 	}
@@ -183,19 +176,11 @@ func Remove(ctx context.Context, config *rest.Config, opts Options) error {
 	if err != nil {
 		return err
 	}
-	applier, err := kube.New(config)
-	if err != nil {
-		return err
-	}
 	return applier.DeleteSparing(ctx, objects.ClusterScoped()) // deleting the namespace also deletes its objects
 }
 
 // vaultShown returns an error unless every route that Deploy created presents Vault's certificate.
-func vaultShown(ctx context.Context, config *rest.Config, opts Options) error {
-	client, err := kubernetes.NewForConfig(kube.Fast(config))
-	if err != nil {
-		return fmt.Errorf("creating a Kubernetes client: %w", err)
-	}
+func vaultShown(ctx context.Context, config *rest.Config, client kubernetes.Interface, opts Options) error {
 	discovered, err := Find(ctx, config, client, Vault{Namespace: opts.VaultNamespace, Services: []string{opts.VaultService}})
 	if err != nil {
 		return err

@@ -15,6 +15,7 @@ import (
 	"k8s.io/client-go/discovery"
 	"k8s.io/client-go/discovery/cached/memory"
 	"k8s.io/client-go/dynamic"
+	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/restmapper"
 	"k8s.io/client-go/util/retry"
@@ -27,6 +28,7 @@ var ErrForeign = errors.New("it already exists and is not managed by vaultproof 
 
 // Client applies and deletes objects of any kind.
 type Client struct {
+	typed     kubernetes.Interface
 	dynamic   dynamic.Interface
 	discovery discovery.DiscoveryInterface
 	mapper    meta.ResettableRESTMapper
@@ -36,6 +38,10 @@ type Client struct {
 // New returns a client for the cluster. It sends no requests.
 func New(config *rest.Config) (*Client, error) {
 	config = Fast(config)
+	typed, err := kubernetes.NewForConfig(config)
+	if err != nil {
+		return nil, fmt.Errorf("creating a Kubernetes client: %w", err)
+	}
 	disco, err := discovery.NewDiscoveryClientForConfig(config)
 	if err != nil {
 		return nil, fmt.Errorf("creating a discovery client for %s: %w", config.Host, err)
@@ -45,8 +51,14 @@ func New(config *rest.Config) (*Client, error) {
 		return nil, fmt.Errorf("creating a client for %s: %w", config.Host, err)
 	}
 	mapper := restmapper.NewDeferredDiscoveryRESTMapper(memory.NewMemCacheClient(disco))
-	return &Client{dynamic: dyn, discovery: disco, mapper: mapper, poll: 200 * time.Millisecond}, nil
+	return &Client{typed: typed, dynamic: dyn, discovery: disco, mapper: mapper, poll: 200 * time.Millisecond}, nil
 }
+
+// Typed returns a client for the built-in kinds of the same cluster.
+func (c *Client) Typed() kubernetes.Interface { return c.typed }
+
+// Dynamic returns a client for any resource of the same cluster.
+func (c *Client) Dynamic() dynamic.Interface { return c.dynamic }
 
 // Fast returns a copy of config with a client-side rate limit high enough for a deployment. The default is 5
 // requests per second.

@@ -2,7 +2,6 @@ package stack
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"net"
 	"strings"
@@ -77,9 +76,10 @@ func newDeployment(ctx context.Context, config *rest.Config, opts Options) (d *d
 	if d.opts, err = opts.withDefaults(); err != nil {
 		return nil, err
 	}
-	if d.client, err = kubernetes.NewForConfig(kube.Fast(config)); err != nil {
-		return nil, fmt.Errorf("creating a Kubernetes client: %w", err)
+	if d.applier, err = kube.New(config); err != nil {
+		return nil, err
 	}
+	d.client = d.applier.Typed()
 	d.opts, err = withExisting(ctx, d.client, d.opts)
 	if err != nil {
 		return nil, err
@@ -93,8 +93,7 @@ func newDeployment(ctx context.Context, config *rest.Config, opts Options) (d *d
 	if d.facts.custody, err = d.opts.Custody.resolve(net.LookupIP); err != nil {
 		return nil, err
 	}
-	d.applier, err = kube.New(config)
-	return d, err
+	return d, nil
 }
 
 // decider returns the Env that decides whether a pod may be replaced. It contacts no pod, because Vault may be down.

@@ -29,10 +29,11 @@ func Lacks(ctx context.Context, config *rest.Config, opts Options) ([]error, err
 	if err != nil {
 		return nil, err
 	}
-	client, err := kubernetes.NewForConfig(kube.Fast(config))
+	cluster, err := kube.New(config)
 	if err != nil {
-		return nil, fmt.Errorf("creating a Kubernetes client: %w", err)
+		return nil, err
 	}
+	client := cluster.Typed()
 	opts, err = withExisting(ctx, client, opts)
 	if err != nil {
 		return nil, err
@@ -42,10 +43,6 @@ func Lacks(ctx context.Context, config *rest.Config, opts Options) ([]error, err
 		return nil, err
 	}
 	all, err := preflightProblems(ctx, client, opts, objects)
-	if err != nil {
-		return all, err
-	}
-	cluster, err := kube.New(config)
 	if err != nil {
 		return all, err
 	}
