@@ -7,36 +7,16 @@ import (
 
 	"github.com/go-logr/logr"
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/apimachinery/pkg/selection"
+	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 )
-
-// operators maps node selector operators to label selector operators.
-var operators = map[corev1.NodeSelectorOperator]selection.Operator{
-	corev1.NodeSelectorOpIn: selection.In, corev1.NodeSelectorOpNotIn: selection.NotIn,
-	corev1.NodeSelectorOpExists: selection.Exists, corev1.NodeSelectorOpDoesNotExist: selection.DoesNotExist,
-	corev1.NodeSelectorOpGt: selection.GreaterThan, corev1.NodeSelectorOpLt: selection.LessThan,
-}
 
 // Admits reports whether a node satisfies one of the terms of a node selector.
 func Admits(selector corev1.NodeSelector, n corev1.Node) (bool, error) {
-	for _, term := range selector.NodeSelectorTerms {
-		all := len(term.MatchExpressions)+len(term.MatchFields) > 0
-		for _, e := range term.MatchExpressions {
-			requirement, err := labels.NewRequirement(e.Key, operators[e.Operator], e.Values)
-			if err != nil {
-				return false, fmt.Errorf("parsing the node selector requirement for label %s: %w", e.Key, err)
-			}
-			all = all && requirement.Matches(labels.Set(n.Labels))
-		}
-		for _, e := range term.MatchFields { // metadata.name is the only supported field
-			all = all && slices.Contains(e.Values, n.Name) == (e.Operator == corev1.NodeSelectorOpIn)
-		}
-		if all {
-			return true, nil
-		}
+	admitted, err := nodeaffinity.NewLazyErrorNodeSelector(&selector).Match(&n)
+	if err != nil {
+		return false, fmt.Errorf("parsing the node selector: %w", err)
 	}
-	return false, nil
+	return admitted, nil
 }
 
 // transientTaintPrefix is the key prefix of the taints that Kubernetes sets, such as for a cordoned or unready node.
@@ -52,12 +32,6 @@ func TakesPods(node *corev1.Node, spec corev1.PodSpec) bool {
 			return false
 		}
 	}
-	if !labels.SelectorFromSet(spec.NodeSelector).Matches(labels.Set(node.Labels)) {
-		return false
-	}
-	if spec.Affinity == nil || spec.Affinity.NodeAffinity == nil || spec.Affinity.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution == nil {
-		return true
-	}
-	admitted, err := Admits(*spec.Affinity.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution, *node)
+	admitted, err := nodeaffinity.GetRequiredNodeAffinity(&corev1.Pod{Spec: spec}).Match(node)
 	return admitted && err == nil // the API server rejects invalid selectors
 }
