@@ -1,7 +1,7 @@
 package kube
 
 import (
-	"bytes"
+	"cmp"
 	"encoding/json"
 	"slices"
 	"strings"
@@ -61,12 +61,7 @@ func operatorOf(object metav1.Object) string {
 
 // creatorOf returns the field manager that wrote vaultproof's label, or "".
 func creatorOf(object metav1.Object) string {
-	for _, entry := range object.GetManagedFields() {
-		if bytes.Contains(fieldsOf(entry)["f:metadata"], []byte(`"f:`+ManagedByLabel+`"`)) {
-			return entry.Manager
-		}
-	}
-	return ""
+	return cmp.Or(ManagersOf(object, "f:metadata", "f:labels", "f:"+ManagedByLabel)...)
 }
 
 func managesContent(entry metav1.ManagedFieldsEntry) bool {
@@ -74,12 +69,28 @@ func managesContent(entry metav1.ManagedFieldsEntry) bool {
 	return slices.ContainsFunc(contentFields, func(name string) bool { return fields[name] != nil })
 }
 
-// fieldsOf returns the fields that the entry manages, by their top-level field.
-func fieldsOf(entry metav1.ManagedFieldsEntry) (fields map[string]json.RawMessage) {
-	if encoded, err := json.Marshal(entry.FieldsV1); err == nil {
-		_ = json.Unmarshal(encoded, &fields) // the API server has validated it
+// fieldSet is a tree of managed fields. A key is "f:NAME" for a field, and "k:KEYS" for an item of a list.
+type fieldSet map[string]fieldSet
+
+// fieldsOf returns the fields that a client manages below a path of keys, or nil if it does not manage the path.
+func fieldsOf(entry metav1.ManagedFieldsEntry, path ...string) (fields fieldSet) {
+	if entry.FieldsV1 == nil || json.Unmarshal(entry.FieldsV1.GetRawBytes(), &fields) != nil {
+		return nil
+	}
+	for _, key := range path {
+		fields = fields[key]
 	}
 	return fields
+}
+
+// ManagersOf returns the clients that manage a field. The path has the keys of managedFields, such as "f:spec".
+func ManagersOf(object metav1.Object, path ...string) (managers []string) {
+	for _, entry := range object.GetManagedFields() {
+		if fieldsOf(entry, path...) != nil {
+			managers = append(managers, entry.Manager)
+		}
+	}
+	return managers
 }
 
 // writersOf returns the names of the clients that wrote the object, as far as Kubernetes knows them.

@@ -1,7 +1,6 @@
 package kube
 
 import (
-	"encoding/json"
 	"maps"
 	"strings"
 
@@ -70,18 +69,9 @@ func mergeEntries(live, wanted map[string]string, ours map[string]bool) map[stri
 func managedKeys(live *unstructured.Unstructured, group string) map[string]bool {
 	ours := map[string]bool{}
 	for _, entry := range live.GetManagedFields() {
-		if entry.Manager != FieldManager || entry.FieldsV1 == nil {
-			continue
-		}
-		var fields struct {
-			Metadata map[string]map[string]any `json:"f:metadata"`
-		}
-		if json.Unmarshal(entry.FieldsV1.GetRawBytes(), &fields) != nil {
-			continue // treat these entries as another client's and keep them
-		}
-		for key := range fields.Metadata[group] {
-			if len(key) > 2 {
-				ours[key[2:]] = true // after "f:"
+		for key := range fieldsOf(entry, "f:metadata", group) {
+			if name, isField := strings.CutPrefix(key, "f:"); isField && entry.Manager == FieldManager {
+				ours[name] = true
 			}
 		}
 	}

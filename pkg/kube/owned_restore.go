@@ -111,9 +111,13 @@ func (c FieldChange[T]) conflict(live T, state FieldState) string {
 	// The API server then records another manager. Earlier releases used the program's name, which also manages the marks.
 	ours := []string{FieldManager}
 	for _, mark := range c.Marks {
-		ours = append(ours, managersOf(live, "metadata", "annotations", mark)...)
+		ours = append(ours, ManagersOf(live, "f:metadata", "f:annotations", "f:"+mark)...)
 	}
-	writers := managersOf(live, c.Field...)
+	var path []string
+	for _, name := range c.Field {
+		path = append(path, "f:"+name)
+	}
+	writers := ManagersOf(live, path...)
 	if state != Written || len(writers) == 0 || slices.ContainsFunc(writers, func(w string) bool { return slices.Contains(ours, w) }) {
 		return ""
 	}
@@ -142,25 +146,4 @@ func (c FieldChange[T]) write(ctx context.Context, objects Editable[T], live, wa
 	}
 	_, err = objects.Patch(ctx, live.GetName(), types.StrategicMergePatchType, patch, metav1.PatchOptions{FieldManager: FieldManager})
 	return err
-}
-
-// managedFields is the format of metav1.FieldsV1.
-type managedFields map[string]managedFields
-
-// managersOf returns the clients that last wrote a field, according to the API server.
-func managersOf(object Object, path ...string) (managers []string) {
-	for _, entry := range object.GetManagedFields() {
-		var fields managedFields
-		encoded, err := json.Marshal(entry.FieldsV1)
-		if err != nil || json.Unmarshal(encoded, &fields) != nil {
-			continue
-		}
-		for _, name := range path {
-			fields = fields["f:"+name]
-		}
-		if fields != nil {
-			managers = append(managers, entry.Manager)
-		}
-	}
-	return managers
 }

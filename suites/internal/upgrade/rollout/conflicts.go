@@ -3,11 +3,11 @@ package rollout
 import (
 	"encoding/json"
 	"fmt"
-	"slices"
 	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
@@ -68,26 +68,8 @@ func editedInCluster(live *appsv1.StatefulSet, container string) bool {
 		upgrade.ImageIn(applied.Spec.Template.Spec, container) == upgrade.ImageIn(live.Spec.Template.Spec, container) {
 		return false
 	}
-	edited := false
-	for _, entry := range live.ManagedFields {
-		if entry.FieldsV1 == nil || !hasField(entry.FieldsV1.GetRawBytes(), "f:spec", "f:template", "f:spec", "f:containers", fmt.Sprintf(`k:{"name":%q}`, container), "f:image") {
-			continue
-		}
-		if !slices.Contains([]string{kube.FieldManager, "kubectl-set", "kubectl-edit", "kubectl-patch"}, entry.Manager) {
-			return false
-		}
-		edited = true
-	}
-	return edited
-}
-
-func hasField(fields json.RawMessage, path ...string) bool {
-	for _, key := range path {
-		var children map[string]json.RawMessage
-		if json.Unmarshal(fields, &children) != nil || children[key] == nil {
-			return false
-		}
-		fields = children[key]
-	}
-	return true
+	item := fmt.Sprintf(`k:{"name":%q}`, container)
+	managers := kube.ManagersOf(live, "f:spec", "f:template", "f:spec", "f:containers", item, "f:image")
+	editors := sets.New(kube.FieldManager, "kubectl-set", "kubectl-edit", "kubectl-patch")
+	return len(managers) > 0 && editors.HasAll(managers...)
 }
