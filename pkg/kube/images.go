@@ -120,35 +120,21 @@ func MirrorAdvice(image string) string {
 }
 
 // eachImage recursively applies edit to the image of every container in value.
-func eachImage(value any, edit func(string) (string, error)) error {
-	switch v := value.(type) {
-	case []any:
-		for _, item := range v {
-			if err := eachImage(item, edit); err != nil {
-				return err
-			}
-		}
-	case map[string]any:
-		for key, inner := range v {
-			list, _ := inner.([]any)
-			if key == "containers" || key == "initContainers" {
-				for _, item := range list {
-					container, _ := item.(map[string]any)
-					image, named := container["image"].(string)
-					if !named {
-						continue
-					}
-					edited, err := edit(image)
-					if err != nil {
-						return err
-					}
-					container["image"] = edited
-				}
+func eachImage(content any, edit func(string) (string, error)) error {
+	for _, parent := range Maps(content) {
+		initContainers, _ := parent["initContainers"].([]any)
+		containers, _ := parent["containers"].([]any)
+		for _, item := range slices.Concat(initContainers, containers) {
+			container, _ := item.(map[string]any)
+			image, named := container["image"].(string)
+			if !named {
 				continue
 			}
-			if err := eachImage(inner, edit); err != nil {
+			edited, err := edit(image)
+			if err != nil {
 				return err
 			}
+			container["image"] = edited
 		}
 	}
 	return nil

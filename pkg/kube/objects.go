@@ -179,3 +179,19 @@ func (o Objects) Set(kind, name string, value any, fields ...string) error {
 	}
 	return nil
 }
+
+// Maps returns each map in unstructured content, before the maps that it contains.
+func Maps(content any) (all []map[string]any) {
+	switch c := content.(type) {
+	case map[string]any:
+		all = append(all, c)
+		for _, inner := range c {
+			all = append(all, Maps(inner)...)
+		}
+	case []any:
+		for _, inner := range c {
+			all = append(all, Maps(inner)...)
+		}
+	}
+	return all
+}

@@ -141,17 +141,9 @@ func replaceImage(content any, from, to string) {
 
 // eachContainer recursively visits the containers of an object.
 func eachContainer(content any, visit func(container map[string]any, image string)) {
-	switch c := content.(type) {
-	case map[string]any:
-		if image, ok := c["image"].(string); ok {
-			visit(c, image)
-		}
-		for _, inner := range c {
-			eachContainer(inner, visit)
-		}
-	case []any:
-		for _, inner := range c {
-			eachContainer(inner, visit)
+	for _, container := range kube.Maps(content) {
+		if image, ok := container["image"].(string); ok {
+			visit(container, image)
 		}
 	}
 }
