@@ -80,3 +80,17 @@ func completeResources(r *corev1.ResourceRequirements) {
 		}
 	}
 }
+
+// RestrictedPod returns a security context for the Pod Security level "restricted". A nil user keeps the image's.
+func RestrictedPod(user *int64) *corev1.PodSecurityContext {
+	seccomp := &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault}
+	return &corev1.PodSecurityContext{RunAsNonRoot: new(true), RunAsUser: user, RunAsGroup: user, SeccompProfile: seccomp}
+}
+
+// RestrictedContainer returns a security context for that level, with a read-only root file system.
+func RestrictedContainer() *corev1.SecurityContext {
+	return &corev1.SecurityContext{
+		AllowPrivilegeEscalation: new(false), ReadOnlyRootFilesystem: new(true),
+		Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},
+	}
+}

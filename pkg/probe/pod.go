@@ -80,7 +80,6 @@ func (o Options) PodLabels() map[string]string {
 }
 
 func podManifest(opts Options, selector map[string]string) *corev1.Pod {
-	yes, no := true, false
 	args := opts.args
 	if args == nil {
 		args = []string{"run"}
@@ -97,15 +96,12 @@ func podManifest(opts Options, selector map[string]string) *corev1.Pod {
 			RestartPolicy:                 corev1.RestartPolicyNever,
 			ActiveDeadlineSeconds:         &deadline,
 			TerminationGracePeriodSeconds: &grace,
-			AutomountServiceAccountToken:  &no,
-			EnableServiceLinks:            &no,
+			AutomountServiceAccountToken:  new(false),
+			EnableServiceLinks:            new(false),
 			NodeSelector:                  selector,
 			Affinity:                      awayFrom(opts.Avoid),
 			// The pod runs as the image's user, or as a UID from the range that OpenShift assigns to the namespace.
-			SecurityContext: &corev1.PodSecurityContext{
-				RunAsNonRoot:   &yes,
-				SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault},
-			},
+			SecurityContext: kube.RestrictedPod(nil),
 			Containers: []corev1.Container{{
 				Name: container, Image: opts.Image, ImagePullPolicy: corev1.PullIfNotPresent,
 				// Only the subcommand is set, so the name of the image's entry point does not matter.
@@ -118,10 +114,7 @@ func podManifest(opts Options, selector map[string]string) *corev1.Pod {
 					},
 					Limits: corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("1Gi")},
 				},
-				SecurityContext: &corev1.SecurityContext{
-					AllowPrivilegeEscalation: &no, ReadOnlyRootFilesystem: &yes,
-					Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},
-				},
+				SecurityContext: kube.RestrictedContainer(),
 			}},
 		},
 	}

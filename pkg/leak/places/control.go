@@ -142,29 +142,25 @@ func (c *control) pod(ctx context.Context) (*corev1.Pod, error) {
 		return nil, fmt.Errorf("%s has no container %s whose image could run the positive control", c.target.Workload(), c.target.Container)
 	}
 	template := vault.Spec
-	no, yes, user, grace, deadline := false, true, int64(controlUser), int64(0), int64(controlDeadline/time.Second)
+	user, grace, deadline := int64(controlUser), int64(0), int64(controlDeadline/time.Second)
+	security := kube.RestrictedPod(&user)
+	security.FSGroup = &user
 	meta := c.meta()
 	meta.Annotations = kube.NeededFor(controlDeadline)
 	return &corev1.Pod{
 		ObjectMeta: meta,
 		Spec: corev1.PodSpec{
-			RestartPolicy: corev1.RestartPolicyAlways, AutomountServiceAccountToken: &no, ActiveDeadlineSeconds: &deadline,
+			RestartPolicy: corev1.RestartPolicyAlways, AutomountServiceAccountToken: new(false), ActiveDeadlineSeconds: &deadline,
 			ImagePullSecrets: template.ImagePullSecrets, Tolerations: template.Tolerations, TerminationGracePeriodSeconds: &grace,
-			SecurityContext: &corev1.PodSecurityContext{
-				RunAsNonRoot: &yes, RunAsUser: &user, RunAsGroup: &user, FSGroup: &user,
-				SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault},
-			},
-			Volumes: []corev1.Volume{{Name: "state", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}}},
+			SecurityContext: security,
+			Volumes:         []corev1.Volume{{Name: "state", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}}},
 			Containers: []corev1.Container{{
 				Name: controlContainer, Image: template.Containers[i].Image, ImagePullPolicy: corev1.PullIfNotPresent,
-				Command:      []string{"/bin/sh", "-c", controlScript},
-				Env:          []corev1.EnvVar{{Name: "CONTROL", Value: string(c.needle.Value)}},
-				Resources:    kube.SmallRequests(),
-				VolumeMounts: []corev1.VolumeMount{{Name: "state", MountPath: "/state"}},
-				SecurityContext: &corev1.SecurityContext{
-					AllowPrivilegeEscalation: &no, ReadOnlyRootFilesystem: &yes,
-					Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},
-				},
+				Command:         []string{"/bin/sh", "-c", controlScript},
+				Env:             []corev1.EnvVar{{Name: "CONTROL", Value: string(c.needle.Value)}},
+				Resources:       kube.SmallRequests(),
+				VolumeMounts:    []corev1.VolumeMount{{Name: "state", MountPath: "/state"}},
+				SecurityContext: kube.RestrictedContainer(),
 			}},
 		},
 	}, nil
