@@ -1,6 +1,7 @@
 package kube
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -110,10 +111,10 @@ func established(definition *unstructured.Unstructured) bool {
 	return false
 }
 
-var rollouts = map[string]func(map[string]any) (bool, string, error){
-	"Deployment":  deployment,
-	"DaemonSet":   daemonSet,
-	"StatefulSet": statefulSet,
+var rollouts = map[string]func(*unstructured.Unstructured) (bool, string){
+	"Deployment":  decoded(deployment),
+	"DaemonSet":   decoded(daemonSet),
+	"StatefulSet": decoded(statefulSet),
 }
 
 // Rollout reports whether a workload runs its current template with every pod ready, and describes its progress.
@@ -122,56 +123,44 @@ func Rollout(live *unstructured.Unstructured) (done bool, state string) {
 	if !known {
 		return false, live.GetKind() + " has no rollout"
 	}
-	done, state, err := rollout(live.Object)
-	if err != nil {
-		return false, err.Error()
-	}
-	return done, state
+	return rollout(live)
 }
 
-func deployment(content map[string]any) (bool, string, error) {
-	var d appsv1.Deployment
-	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(content, &d); err != nil {
-		return false, "", err
+// decoded adapts a function of a typed workload to unstructured content.
+func decoded[T any](rollout func(*T) (bool, string)) func(*unstructured.Unstructured) (bool, string) {
+	return func(live *unstructured.Unstructured) (bool, string) {
+		var workload T
+		if err := runtime.DefaultUnstructuredConverter.FromUnstructured(live.Object, &workload); err != nil {
+			return false, err.Error()
+		}
+		return rollout(&workload)
 	}
-	want := replicas(d.Spec.Replicas)
+}
+
+func deployment(d *appsv1.Deployment) (bool, string) {
+	want := *cmp.Or(d.Spec.Replicas, new(int32(1)))
 	s := d.Status
 	current := s.ObservedGeneration >= d.Generation
 	return current && s.UpdatedReplicas == want && s.AvailableReplicas == want && s.Replicas == want,
-		counts(s.AvailableReplicas, s.UpdatedReplicas, want), nil
+		counts(s.AvailableReplicas, s.UpdatedReplicas, want)
 }
 
-func daemonSet(content map[string]any) (bool, string, error) {
-	var d appsv1.DaemonSet
-	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(content, &d); err != nil {
-		return false, "", err
-	}
+func daemonSet(d *appsv1.DaemonSet) (bool, string) {
 	s := d.Status
 	want := s.DesiredNumberScheduled
 	current := s.ObservedGeneration >= d.Generation
 	return current && want > 0 && s.UpdatedNumberScheduled == want && s.NumberAvailable == want,
-		counts(s.NumberAvailable, s.UpdatedNumberScheduled, want), nil
+		counts(s.NumberAvailable, s.UpdatedNumberScheduled, want)
 }
 
-func statefulSet(content map[string]any) (bool, string, error) {
-	var d appsv1.StatefulSet
-	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(content, &d); err != nil {
-		return false, "", err
-	}
-	want := replicas(d.Spec.Replicas)
+func statefulSet(d *appsv1.StatefulSet) (bool, string) {
+	want := *cmp.Or(d.Spec.Replicas, new(int32(1)))
 	s := d.Status
 	current := s.ObservedGeneration >= d.Generation && s.UpdateRevision == s.CurrentRevision
 	return current && s.UpdatedReplicas == want && s.ReadyReplicas == want,
-		counts(s.ReadyReplicas, s.UpdatedReplicas, want), nil
+		counts(s.ReadyReplicas, s.UpdatedReplicas, want)
 }
 
 func counts(ready, updated, want int32) string {
 	return fmt.Sprintf("%d of %d pods ready, %d up to date", ready, want, updated)
-}
-
-func replicas(n *int32) int32 {
-	if n == nil {
-		return 1
-	}
-	return *n
 }
