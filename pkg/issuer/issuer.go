@@ -9,6 +9,7 @@ import (
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
@@ -138,4 +139,18 @@ func encodeKey(key crypto.Signer) ([]byte, error) {
 
 func encode(kind string, der []byte) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der})
+}
+
+// Loopback returns a certificate for a server on localhost, and the new root with the given name that signed it.
+func Loopback(rootName string, validFor time.Duration) (_ tls.Certificate, rootPEM []byte, _ error) {
+	ca, err := NewCA(rootName, validFor)
+	if err != nil {
+		return tls.Certificate{}, nil, err
+	}
+	pair, err := ca.Server("localhost", []string{"localhost", "127.0.0.1"}, validFor)
+	if err != nil {
+		return tls.Certificate{}, nil, err
+	}
+	certificate, err := tls.X509KeyPair(pair.Cert, pair.Key)
+	return certificate, pair.CA, err
 }

@@ -72,15 +72,7 @@ func newAccount(name string, id int64) (*account, error) {
 
 // serve starts the fake API with the given accounts.
 func serve(accounts ...*account) (*fakeAPI, error) {
-	ca, err := issuer.NewCA("stand-in for Google", lifetime)
-	if err != nil {
-		return nil, err
-	}
-	pair, err := ca.Server("localhost", []string{"localhost", "127.0.0.1"}, lifetime)
-	if err != nil {
-		return nil, err
-	}
-	certificate, err := tls.X509KeyPair(pair.Cert, pair.Key)
+	certificate, root, err := issuer.Loopback("stand-in for Google", lifetime)
 	if err != nil {
 		return nil, fmt.Errorf("preparing the certificate of the fake Google API: %w", err)
 	}
@@ -88,7 +80,7 @@ func serve(accounts ...*account) (*fakeAPI, error) {
 	if err != nil {
 		return nil, fmt.Errorf("opening a port for the fake Google API: %w", err)
 	}
-	s := &fakeAPI{accounts: map[string]*account{}, root: ca.PEM(), url: "https://" + listener.Addr().String()}
+	s := &fakeAPI{accounts: map[string]*account{}, root: root, url: "https://" + listener.Addr().String()}
 	for _, a := range accounts {
 		s.accounts[a.email] = a
 	}

@@ -46,19 +46,11 @@ func impersonate(ctx context.Context, log *slog.Logger, out io.Writer, address s
 }
 
 func (i *impostor) serve(ctx context.Context, listener net.Listener) error {
-	ca, err := issuer.NewCA("not the CA of this Vault", rogueCertTTL)
-	if err != nil {
-		return err
-	}
-	pair, err := ca.Server("localhost", []string{"localhost", "127.0.0.1"}, rogueCertTTL)
-	if err != nil {
-		return err
-	}
-	certificate, err := tls.X509KeyPair(pair.Cert, pair.Key)
+	certificate, ca, err := issuer.Loopback("not the CA of this Vault", rogueCertTTL)
 	if err != nil {
 		return fmt.Errorf("loading the impostor's certificate: %w", err)
 	}
-	i.ca = pair.CA
+	i.ca = ca
 	if err := i.add(impostorCounts{}); err != nil {
 		return err
 	}

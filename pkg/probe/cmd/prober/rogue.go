@@ -46,19 +46,11 @@ type rogue struct {
 
 // newRogue creates its own CA and a certificate with the names of a Vault on loopback.
 func newRogue(out io.Writer) (*rogue, error) {
-	ca, err := issuer.NewCA("not the CA of this Vault", rogueCertTTL)
-	if err != nil {
-		return nil, err
-	}
-	pair, err := ca.Server("localhost", []string{"localhost", "127.0.0.1"}, rogueCertTTL)
-	if err != nil {
-		return nil, err
-	}
-	certificate, err := tls.X509KeyPair(pair.Cert, pair.Key)
+	certificate, ca, err := issuer.Loopback("not the CA of this Vault", rogueCertTTL)
 	if err != nil {
 		return nil, fmt.Errorf("loading the rogue server's certificate: %w", err)
 	}
-	r := &rogue{ca: pair.CA, out: out}
+	r := &rogue{ca: ca, out: out}
 	r.config = &tls.Config{
 		MinVersion:   tls.VersionTLS12,
 		Certificates: []tls.Certificate{certificate},
