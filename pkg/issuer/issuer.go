@@ -15,7 +15,6 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"math/big"
 	"net"
 	"time"
 )
@@ -41,13 +40,8 @@ func NewCA(name string, validFor time.Duration) (*CA, error) {
 	if err != nil {
 		return nil, fmt.Errorf("generating the key of root CA %q: %w", name, err)
 	}
-	serial, err := serialNumber()
-	if err != nil {
-		return nil, err
-	}
 	now := time.Now()
 	template := &x509.Certificate{
-		SerialNumber:          serial,
 		Subject:               pkix.Name{CommonName: name},
 		NotBefore:             now.Add(-skew),
 		NotAfter:              now.Add(validFor),
@@ -81,13 +75,8 @@ func (c *CA) Server(commonName string, names []string, validFor time.Duration) (
 	if err != nil {
 		return Keypair{}, fmt.Errorf("generating the key of %q: %w", commonName, err)
 	}
-	serial, err := serialNumber()
-	if err != nil {
-		return Keypair{}, err
-	}
 	now := time.Now()
 	template := &x509.Certificate{
-		SerialNumber:          serial,
 		Subject:               pkix.Name{CommonName: commonName},
 		NotBefore:             now.Add(-skew),
 		NotAfter:              earlier(now.Add(validFor), c.cert.NotAfter),
@@ -111,15 +100,6 @@ func (c *CA) Server(commonName string, names []string, validFor time.Duration) (
 		return Keypair{}, fmt.Errorf("encoding the key of %q: %w", commonName, err)
 	}
 	return Keypair{Cert: encode("CERTIFICATE", der), Key: encoded, CA: c.pem}, nil
-}
-
-// serialNumber returns 128 random bits, which RFC 5280 allows and which do not collide in practice.
-func serialNumber() (*big.Int, error) {
-	n, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 128))
-	if err != nil {
-		return nil, fmt.Errorf("generating a serial number: %w", err)
-	}
-	return n, nil
 }
 
 func earlier(a, b time.Time) time.Time {
