@@ -14,7 +14,6 @@ import (
 
 	secretmanager "cloud.google.com/go/secretmanager/apiv1"
 	"cloud.google.com/go/secretmanager/apiv1/secretmanagerpb"
-	"google.golang.org/api/iterator"
 )
 
 // Client is a Store backed by Secret Manager's gRPC API. It is safe for concurrent use.
@@ -288,17 +287,15 @@ func (c *Client) listed(ctx context.Context, id string) ([]Version, error) {
 	var out []Version
 	err := attempt(ctx, "list the versions of", c.secret(id), nil, func(ctx context.Context) error {
 		it := c.api.ListSecretVersions(ctx, &secretmanagerpb.ListSecretVersionsRequest{Parent: c.secret(id)}, retried(ctx))
-		for {
-			v, err := it.Next()
-			if errors.Is(err, iterator.Done) {
-				return nil
-			} else if err != nil {
+		for v, err := range it.All() {
+			if err != nil {
 				return err
 			}
 			out = append(out, Version{
 				Name: path.Base(v.GetName()), State: stateOf(v.GetState()), Created: v.GetCreateTime().AsTime(), Etag: v.GetEtag(),
 			})
 		}
+		return nil
 	})
 	if err != nil {
 		return nil, err
@@ -312,15 +309,13 @@ func (c *Client) List(ctx context.Context) ([]string, error) {
 	var out []string
 	err := attempt(ctx, "list the secrets of", c.parent(), nil, func(ctx context.Context) error {
 		it := c.api.ListSecrets(ctx, &secretmanagerpb.ListSecretsRequest{Parent: c.parent()}, retried(ctx))
-		for {
-			s, err := it.Next()
-			if errors.Is(err, iterator.Done) {
-				return nil
-			} else if err != nil {
+		for s, err := range it.All() {
+			if err != nil {
 				return err
 			}
 			out = append(out, path.Base(s.GetName()))
 		}
+		return nil
 	})
 	if err != nil {
 		return nil, err
