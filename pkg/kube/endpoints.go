@@ -43,7 +43,7 @@ func EndpointSlices(ctx context.Context, client kubernetes.Interface, namespace,
 func ReadyEndpoints(all []discoveryv1.EndpointSlice, pods []corev1.Pod) []Endpoint {
 	owners, addressed := map[string]corev1.Pod{}, map[string]bool{}
 	for _, pod := range pods {
-		if pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed {
+		if PodEnded(&pod) {
 			continue // its address may have been reassigned
 		}
 		for _, ip := range pod.Status.PodIPs {

@@ -14,6 +14,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
+
+	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
 var errUnknownController = errors.New("only the pod templates of StatefulSets and Deployments are supported")
@@ -65,8 +67,7 @@ func (c *controller) siblings(ctx context.Context, pod *corev1.Pod) ([]corev1.Po
 		return nil, fmt.Errorf("listing the pods of %s: %w", c.name, err)
 	}
 	return slices.DeleteFunc(list.Items, func(other corev1.Pod) bool {
-		ended := other.Status.Phase == corev1.PodFailed || other.Status.Phase == corev1.PodSucceeded
-		return ended || other.DeletionTimestamp != nil || workloadOf(&other) != workloadOf(pod)
+		return kube.PodEnded(&other) || other.DeletionTimestamp != nil || workloadOf(&other) != workloadOf(pod)
 	}), nil
 }
 

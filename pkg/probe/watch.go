@@ -177,8 +177,7 @@ func (w *Watcher) reportLabel(now time.Time, pod, value string) {
 func (w *Watcher) reportIPs() {
 	ips := map[string]string{}
 	for name, pod := range w.pods {
-		over := pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed
-		if pod.Status.PodIP != "" && !over {
+		if pod.Status.PodIP != "" && !kube.PodEnded(&pod) {
 			ips[name] = pod.Status.PodIP
 		}
 	}
