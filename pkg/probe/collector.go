@@ -117,14 +117,7 @@ func (p *collector) at(remote int64) time.Time { return p.now.Load().at(remote) 
 
 // keepTime compares the clocks periodically until ctx is done.
 func (p *collector) keepTime(ctx context.Context) {
-	tick := time.NewTicker(resyncEvery)
-	defer tick.Stop()
-	for {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return
-		}
+	for timeline.Sleep(ctx, resyncEvery) == nil {
 		if c, err := syncClock(ctx, p.link); err == nil { // Err reports an unreachable prober
 			p.adopt(c)
 		}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"time"
+
+	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
 // Lag is the longest delay with which an operation reaches the timeline: its timeout plus the poll interval.
@@ -12,13 +14,9 @@ const Lag = 3 * time.Second
 // Flow lets the load run for d, and then fetches the prober's latest results. It returns an error if they are
 // incomplete.
 func (p *Prober) Flow(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		p.collector.refresh(ctx)
-		return p.Err()
-	case <-ctx.Done():
+	if timeline.Sleep(ctx, d) != nil {
 		return fmt.Errorf("running the test load for %s: %w", d, ctx.Err())
 	}
+	p.collector.refresh(ctx)
+	return p.Err()
 }
