@@ -36,9 +36,7 @@ func Trend(now *report.Report, earlier []*report.Report, since time.Time) *repor
 
 // extend returns the trend after one more run. It does not change previous, which may be nil.
 func extend(previous *report.Trend, r *report.Report) *report.Trend {
-	if previous == nil {
-		previous = &report.Trend{Since: r.Started}
-	}
+	previous = cmp.Or(previous, &report.Trend{Since: r.Started})
 	next := &report.Trend{
 		Cluster: cmp.Or(r.Target.Cluster, previous.Cluster), Namespace: cmp.Or(r.Target.Namespace, previous.Namespace),
 		Since: previous.Since, Faults: slices.Clone(previous.Faults),

@@ -97,9 +97,7 @@ func (p *Pod) VolumeFiles(v corev1.Volume) (files []File, err error) {
 			}
 		}
 		for _, item := range items {
-			if item.Mode == nil {
-				item.Mode = mode
-			}
+			item.Mode = cmp.Or(item.Mode, mode)
 			if data, has := content.Data[item.Key]; has {
 				files = append(files, File{Path: path.Clean(item.Path), Source: r.Object, Key: item.Key, Data: data, Mode: item.Mode})
 			}

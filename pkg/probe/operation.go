@@ -1,6 +1,7 @@
 package probe
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -63,9 +64,7 @@ func Events(ops []Operation, kind history.Kind) []timeline.Event {
 func operationOf(r wire.Record, shift time.Duration) Operation {
 	o := Operation{Op: r.Op, Due: time.Unix(0, r.Due).Add(shift), Route: r.Route, Aux: r.Aux}
 	o.Via = r.Route
-	if o.Route == "" {
-		o.Route = RouteService
-	}
+	o.Route = cmp.Or(o.Route, RouteService)
 	o.Call, o.Return = o.Call+int64(shift), o.Return+int64(shift)
 	if o.Expires != 0 {
 		o.Expires += int64(shift)

@@ -1,6 +1,7 @@
 package probe
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -34,12 +35,8 @@ type Hit struct {
 //   - firstWrite: the first write that this pod acknowledged.
 //   - unsealed: the pod that was hit is unsealed again.
 func Phases(events []timeline.Event, hit Hit) report.Phases {
-	if hit.Service == "" {
-		hit.Service = "vault-active"
-	}
-	if hit.Pod == "" {
-		hit.Pod = hit.Active
-	}
+	hit.Service = cmp.Or(hit.Service, "vault-active")
+	hit.Pod = cmp.Or(hit.Pod, hit.Active)
 	events = slices.Clone(events)
 	timeline.Sort(events)
 	if !hit.Until.IsZero() {

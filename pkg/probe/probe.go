@@ -152,22 +152,16 @@ func (o Options) forCluster(ctx context.Context, config *rest.Config, client kub
 
 func (o Options) withDefaults() Options {
 	o.Namespace = cmp.Or(o.Namespace, o.Placement.Namespace, DefaultNamespace)
-	if o.Mount == "" {
-		o.Mount = DefaultMount
-	}
+	o.Mount = cmp.Or(o.Mount, DefaultMount)
 	if o.Prefix == "" {
 		o.Prefix = fmt.Sprintf("vaultproof/%s/%d", o.RunID, time.Now().UnixNano())
 	}
-	if o.Rate == 0 {
-		o.Rate = DefaultRate
-	}
+	o.Rate = cmp.Or(o.Rate, DefaultRate)
 	o.Rate = max(o.Rate, 0)
 	if u, err := url.Parse(o.Address); err == nil && o.ServerName == "" {
 		o.ServerName = u.Hostname()
 	}
-	if o.Logger == nil {
-		o.Logger = slog.Default()
-	}
+	o.Logger = cmp.Or(o.Logger, slog.Default())
 	return o
 }
 

@@ -1,6 +1,7 @@
 package testvault
 
 import (
+	"cmp"
 	"crypto/tls"
 	"fmt"
 	"net"
@@ -119,9 +120,7 @@ func (s *Server) Command(env ...string) *exec.Cmd {
 
 // Run starts a command that runs the server, and does not wait for a response.
 func (s *Server) Run(cmd *exec.Cmd) error {
-	if cmd.SysProcAttr == nil {
-		cmd.SysProcAttr = &syscall.SysProcAttr{}
-	}
+	cmd.SysProcAttr = cmp.Or(cmd.SysProcAttr, &syscall.SysProcAttr{})
 	cmd.SysProcAttr.Setpgid = true // so that all processes end together, as in a container
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -117,9 +117,7 @@ func (l Load) Outages() ([]probe.Window, error) {
 		if before := ops[i].At; op.At.Sub(before) > probe.Calm {
 			return nil, fmt.Errorf("no operation was scheduled between %s and %s, so an outage could have been missed: run the load continuously, at one or more operations per second", clock(before), clock(op.At))
 		}
-		if op.End().After(end) {
-			end = op.End()
-		}
+		end = timeline.Later(end, op.End())
 	}
 	// The operations before the first failure establish the normal latency, which does not count as outage.
 	for _, op := range ops {
