@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -42,12 +43,7 @@ func (c *CA) NotAfter() time.Time { return c.cert.NotAfter }
 
 // Trusted reports whether a PEM bundle contains the root.
 func (c *CA) Trusted(bundle []byte) bool {
-	for _, cert := range certificates(bundle) {
-		if cert.Equal(c.cert) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(certificates(bundle), func(cert *x509.Certificate) bool { return cert.Equal(c.cert) })
 }
 
 // Renew issues a certificate with a new key and the same names and lifetime as the current one.

@@ -4,9 +4,11 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 )
 
@@ -26,12 +28,8 @@ func ForeignNetworkPolicy(ctx context.Context, client kubernetes.Interface, name
 	if err != nil {
 		return "", fmt.Errorf("listing the cluster's API groups: %w", err)
 	}
-	known := map[string]bool{}
-	for _, g := range groups.Groups {
-		known[g.Name] = true
-	}
 	for _, p := range foreignPolicies {
-		if !known[p.group] {
+		if !slices.ContainsFunc(groups.Groups, func(g metav1.APIGroup) bool { return g.Name == p.group }) {
 			continue
 		}
 		kind := p.path[strings.LastIndex(p.path, "/")+1:] + "." + p.group

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"k8s.io/apimachinery/pkg/util/sets"
 )
 
 // Field is an object field whose value differs.
@@ -70,14 +72,7 @@ func (d *differ) values(path string, from, to any) {
 }
 
 func (d *differ) maps(path string, from, to map[string]any) {
-	keys := slices.Collect(maps.Keys(from))
-	for key := range to {
-		if _, both := from[key]; !both {
-			keys = append(keys, key)
-		}
-	}
-	slices.Sort(keys)
-	for _, key := range keys {
+	for _, key := range sets.List(sets.KeySet(from).Union(sets.KeySet(to))) {
 		d.values(strings.TrimPrefix(path+"."+key, "."), from[key], to[key])
 	}
 }
