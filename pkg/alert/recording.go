@@ -1,7 +1,6 @@
 package alert
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -64,24 +63,8 @@ const longestScrape = 16 << 20
 // read parses a recording. It treats a truncated last line as the end.
 func read(r io.Reader, namespace string) (*Recording, error) {
 	p := &player{namespace: namespace, recording: &Recording{Series: NewSeries(), Refused: map[string]string{}}, present: map[string]map[uint64]labels.Labels{}}
-	for line, err := range bounded.Lines(r, longestScrape) {
-		if err != nil {
-			return nil, fmt.Errorf("reading the recorded metrics at line %d: %w", line.Number, err)
-		}
-		if err := line.Err(); err != nil && !line.Torn {
-			return nil, fmt.Errorf("reading the recorded metrics: line %d %w", line.Number, err)
-		}
-		if len(bytes.TrimSpace(line.Text)) == 0 {
-			continue
-		}
-		var s Scrape
-		if err := json.Unmarshal(line.Text, &s); err == nil {
-			if err := p.play(s); err != nil {
-				return nil, fmt.Errorf("reading the recorded metrics at line %d: %w", line.Number, err)
-			}
-		} else if !line.Torn {
-			return nil, fmt.Errorf("reading the recorded metrics: line %d is not a valid scrape: %w", line.Number, err)
-		}
+	if err := bounded.EachJSON(r, longestScrape, "the recorded metrics", "scrape", p.play); err != nil {
+		return nil, err
 	}
 	return p.recording, nil
 }

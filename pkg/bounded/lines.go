@@ -3,6 +3,7 @@ package bounded
 import (
 	"bufio"
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -66,4 +67,29 @@ func Lines(r io.Reader, longest int) iter.Seq2[Line, error] {
 // appendUpTo appends as much of more as fits within limit.
 func appendUpTo(text, more []byte, limit int) []byte {
 	return append(text, more[:min(len(more), limit-len(text))]...)
+}
+
+// EachJSON decodes each line of r and passes it to take. It ignores empty lines and a truncated last line. In errors,
+// what names the stream, such as "the timeline", and noun names one value, such as "event".
+func EachJSON[T any](r io.Reader, longest int, what, noun string, take func(T) error) error {
+	for line, err := range Lines(r, longest) {
+		if err != nil {
+			return fmt.Errorf("reading %s at line %d: %w", what, line.Number, err)
+		}
+		if err := line.Err(); err != nil && !line.Torn {
+			return fmt.Errorf("reading %s: line %d %w", what, line.Number, err)
+		}
+		if len(bytes.TrimSpace(line.Text)) == 0 {
+			continue
+		}
+		var value T
+		if err := json.Unmarshal(line.Text, &value); err == nil {
+			if err := take(value); err != nil {
+				return fmt.Errorf("reading %s at line %d: %w", what, line.Number, err)
+			}
+		} else if !line.Torn {
+			return fmt.Errorf("reading %s: line %d is not a valid %s: %w", what, line.Number, noun, err)
+		}
+	}
+	return nil
 }

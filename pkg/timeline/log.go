@@ -1,7 +1,6 @@
 package timeline
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -140,22 +139,8 @@ func Read(r io.Reader) ([]Event, error) {
 // Scan reads a stream as Read does, and passes each event to take in the order written. Use it when not all events need to
 // be kept. A line of more than 1 MiB is an error.
 func Scan(r io.Reader, take func(Event)) error {
-	for line, err := range bounded.Lines(r, bounded.LongestLine) {
-		if err != nil {
-			return fmt.Errorf("reading the timeline at line %d: %w", line.Number, err)
-		}
-		if err := line.Err(); err != nil && !line.Torn {
-			return fmt.Errorf("reading the timeline: line %d %w", line.Number, err)
-		}
-		if len(bytes.TrimSpace(line.Text)) == 0 {
-			continue
-		}
-		var e Event
-		if err := json.Unmarshal(line.Text, &e); err == nil {
-			take(e)
-		} else if !line.Torn {
-			return fmt.Errorf("reading the timeline: line %d is not a valid event: %w", line.Number, err)
-		}
-	}
-	return nil
+	return bounded.EachJSON(r, bounded.LongestLine, "the timeline", "event", func(e Event) error {
+		take(e)
+		return nil
+	})
 }
