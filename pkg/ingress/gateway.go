@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/vaultproof/vaultproof/pkg/internal/paged"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
 const gatewayGroup = "gateway.networking.k8s.io"
@@ -80,7 +81,7 @@ func (f *finder) route(ctx context.Context, kind routeKind, route *unstructured.
 	}
 	names, _, _ := unstructured.NestedStringSlice(route.Object, "spec", "hostnames")
 	var routes []Route
-	for _, parent := range items(route.Object, "spec", "parentRefs") {
+	for _, parent := range kube.Items(route.Object, "spec", "parentRefs") {
 		listeners, err := f.listeners(ctx, parent, route.GetNamespace(), kind.protocol)
 		if err != nil {
 			return nil, err
@@ -107,9 +108,9 @@ func (f *finder) route(ctx context.Context, kind routeKind, route *unstructured.
 }
 
 func (f *finder) pathsToVault(route *unstructured.Unstructured) (paths []string, backends []Backend) {
-	for _, rule := range items(route.Object, "spec", "rules") {
+	for _, rule := range kube.Items(route.Object, "spec", "rules") {
 		toVault := false
-		for _, ref := range items(rule, "backendRefs") {
+		for _, ref := range kube.Items(rule, "backendRefs") {
 			namespace, name := orDefault(ref, "namespace", route.GetNamespace()), orDefault(ref, "name", "")
 			if f.portLeadsToVault(namespace, name, portOf(ref["port"])) {
 				toVault, backends = true, append(backends, f.backend(namespace, name, portOf(ref["port"]))...)
@@ -118,7 +119,7 @@ func (f *finder) pathsToVault(route *unstructured.Unstructured) (paths []string,
 		if !toVault {
 			continue
 		}
-		matches := items(rule, "matches")
+		matches := kube.Items(rule, "matches")
 		for _, match := range matches {
 			path, _, _ := unstructured.NestedString(match, "path", "value")
 			paths = append(paths, path)
@@ -149,14 +150,14 @@ func (f *finder) listeners(ctx context.Context, parent map[string]any, namespace
 		return nil, err
 	}
 	var all []listener
-	for _, entry := range items(gateway.Object, "spec", "listeners") {
+	for _, entry := range kube.Items(gateway.Object, "spec", "listeners") {
 		if !attached(parent, entry, protocol) {
 			continue
 		}
 		tls, _ := entry["tls"].(map[string]any)
 		l := listener{host: orDefault(entry, "hostname", ""), passthrough: protocol == "TLS" && tls["mode"] == "Passthrough", way: w}
 		l.way.port = number(entry["port"])
-		for _, ref := range items(tls, "certificateRefs") {
+		for _, ref := range kube.Items(tls, "certificateRefs") {
 			l.secrets = append(l.secrets, orDefault(ref, "namespace", namespace)+"/"+orDefault(ref, "name", ""))
 		}
 		all = append(all, l)
@@ -184,7 +185,7 @@ func (f *finder) gatewayAccess(ctx context.Context, gateway *unstructured.Unstru
 	}
 	var w routeAccess
 	w.controller, _, _ = unstructured.NestedString(class.Object, "spec", "controllerName")
-	for _, address := range items(gateway.Object, "status", "addresses") {
+	for _, address := range kube.Items(gateway.Object, "status", "addresses") {
 		if value := orDefault(address, "value", ""); value != "" && !slices.Contains(w.addresses, value) {
 			w.addresses = append(w.addresses, value)
 		}
@@ -194,19 +195,6 @@ func (f *finder) gatewayAccess(ctx context.Context, gateway *unstructured.Unstru
 
 func gatewayResource(kind string) schema.GroupVersionResource {
 	return schema.GroupVersionResource{Group: gatewayGroup, Version: "v1", Resource: kind}
-}
-
-// items returns the objects in a list field, and skips other items.
-func items(object map[string]any, path ...string) []map[string]any {
-	list, _, _ := unstructured.NestedFieldNoCopy(object, path...)
-	all, _ := list.([]any)
-	var maps []map[string]any
-	for _, item := range all {
-		if m, ok := item.(map[string]any); ok {
-			maps = append(maps, m)
-		}
-	}
-	return maps
 }
 
 func orDefault(object map[string]any, key, otherwise string) string {

@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/vaultproof/vaultproof/pkg/internal/paged"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
 var openShiftRoutes = schema.GroupVersionResource{Group: "route.openshift.io", Version: "v1", Resource: "routes"}
@@ -41,7 +42,7 @@ func (f *finder) openShift(ctx context.Context) (routes, plain []Route, err erro
 func (f *finder) routeToVault(route *unstructured.Unstructured) bool {
 	first, _, _ := unstructured.NestedMap(route.Object, "spec", "to")
 	port, _, _ := unstructured.NestedString(route.Object, "spec", "port", "targetPort")
-	for _, to := range append(items(route.Object, "spec", "alternateBackends"), first) {
+	for _, to := range append(kube.Items(route.Object, "spec", "alternateBackends"), first) {
 		if orDefault(to, "kind", "Service") == "Service" && f.portLeadsToVault(route.GetNamespace(), orDefault(to, "name", ""), port) {
 			return true
 		}

@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/vaultproof/vaultproof/pkg/internal/paged"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
 // Proxy is a load balancer or a custom resource that routes to Vault, and whose host names are unknown.
@@ -107,7 +108,7 @@ func (f *finder) schemes(ctx context.Context, kind proxyKind, object *unstructur
 			secure = true
 			continue
 		}
-		for _, server := range items(gateway.Object, "spec", "servers") {
+		for _, server := range kube.Items(gateway.Object, "spec", "servers") {
 			protocol, _, _ := unstructured.NestedString(server, "port", "protocol")
 			redirects, _, _ := unstructured.NestedBool(server, "tls", "httpsRedirect")
 			patterns, _, _ := unstructured.NestedStringSlice(server, "hosts") // each may start with a namespace

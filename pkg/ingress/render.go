@@ -104,16 +104,12 @@ func setHost(objects kube.Objects, host string) error {
 	if object == nil {
 		return fmt.Errorf("the manifests have no Ingress vault")
 	}
-	rules, _, err := unstructured.NestedSlice(object.Object, "spec", "rules")
-	if err != nil || len(rules) != 1 {
+	rules := kube.Items(object.Object, "spec", "rules")
+	if len(rules) != 1 {
 		return fmt.Errorf("Ingress vault has %d rules, want 1", len(rules))
 	}
-	rule, ok := rules[0].(map[string]any)
-	if !ok {
-		return fmt.Errorf("the rule of Ingress vault is malformed")
-	}
-	rule["host"] = host
-	return unstructured.SetNestedSlice(object.Object, rules, "spec", "rules")
+	rules[0]["host"] = host
+	return nil
 }
 
 // toVault returns the egress rule for the pods behind Vault's Service.

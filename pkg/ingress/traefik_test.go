@@ -70,7 +70,7 @@ var served = map[string][2]string{
 func newAPI(objects kube.Objects) *api {
 	a := &api{objects: objects, granted: []string{"status"}}
 	for _, object := range objects {
-		for _, rule := range items(object.Object, "rules") {
+		for _, rule := range kube.Items(object.Object, "rules") {
 			resources, _, _ := unstructured.NestedStringSlice(rule, "resources")
 			a.granted = append(a.granted, resources...)
 		}
@@ -172,7 +172,7 @@ func startTraefik(t *testing.T, objects kube.Objects, server string) entrances {
 		"/etc/traefik/routes.toml", write("routes.toml", data["routes.toml"]))
 	// A gateway listener is matched to Traefik's entry point by its port.
 	if gateway := objects.Find("Gateway", "vault"); gateway != nil {
-		items(gateway.Object, "spec", "listeners")[0]["port"] = int64(at.gateway)
+		kube.Items(gateway.Object, "spec", "listeners")[0]["port"] = int64(at.gateway)
 	}
 	kubeconfig := write("kubeconfig", fmt.Sprintf(`{apiVersion: v1, kind: Config, current-context: c, clusters: [{name: c, cluster: {server: %q}}],
 contexts: [{name: c, context: {cluster: c, user: u}}], users: [{name: u, user: {token: t}}]}`, server))

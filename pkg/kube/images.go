@@ -122,10 +122,7 @@ func MirrorAdvice(image string) string {
 // eachImage recursively applies edit to the image of every container in value.
 func eachImage(content any, edit func(string) (string, error)) error {
 	for _, parent := range Maps(content) {
-		initContainers, _ := parent["initContainers"].([]any)
-		containers, _ := parent["containers"].([]any)
-		for _, item := range slices.Concat(initContainers, containers) {
-			container, _ := item.(map[string]any)
+		for _, container := range slices.Concat(Items(parent, "initContainers"), Items(parent, "containers")) {
 			image, named := container["image"].(string)
 			if !named {
 				continue

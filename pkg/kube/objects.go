@@ -195,3 +195,15 @@ func Maps(content any) (all []map[string]any) {
 	}
 	return all
 }
+
+// Items returns the maps in the list at a path of unstructured content. They are not copies.
+func Items(content map[string]any, path ...string) (items []map[string]any) {
+	field, _, _ := unstructured.NestedFieldNoCopy(content, path...)
+	list, _ := field.([]any)
+	for _, item := range list {
+		if m, ok := item.(map[string]any); ok {
+			items = append(items, m)
+		}
+	}
+	return items
+}

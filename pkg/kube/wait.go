@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"time"
 
@@ -83,9 +84,8 @@ func (c *Client) waitGone(ctx context.Context, object *unstructured.Unstructured
 			last = "blocked by finalizers " + strings.Join(held, ", ")
 		}
 		// A namespace reports what blocks its deletion in its conditions.
-		conditions, _, _ := unstructured.NestedSlice(live.Object, "status", "conditions")
-		for _, condition := range conditions {
-			if m, ok := condition.(map[string]any); ok && m["status"] == "True" {
+		for _, m := range Items(live.Object, "status", "conditions") {
+			if m["status"] == "True" {
 				last = fmt.Sprint(m["message"])
 			}
 		}
@@ -102,13 +102,9 @@ func (c *Client) waitGone(ctx context.Context, object *unstructured.Unstructured
 }
 
 func established(definition *unstructured.Unstructured) bool {
-	conditions, _, _ := unstructured.NestedSlice(definition.Object, "status", "conditions")
-	for _, condition := range conditions {
-		if m, ok := condition.(map[string]any); ok && m["type"] == "Established" && m["status"] == "True" {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(Items(definition.Object, "status", "conditions"), func(condition map[string]any) bool {
+		return condition["type"] == "Established" && condition["status"] == "True"
+	})
 }
 
 var rollouts = map[string]func(*unstructured.Unstructured) (bool, string){

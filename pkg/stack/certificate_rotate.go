@@ -17,6 +17,7 @@ import (
 	"k8s.io/client-go/dynamic"
 
 	"github.com/vaultproof/vaultproof/pkg/issuer"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -140,13 +141,12 @@ func renewManaged(ctx context.Context, t *target.Target, secret *corev1.Secret, 
 
 // setIssuingCondition sets the condition that triggers a cert-manager renewal.
 func setIssuingCondition(certificate *unstructured.Unstructured) error {
-	old, _, _ := unstructured.NestedSlice(certificate.Object, "status", "conditions")
 	conditions := []any{map[string]any{
 		"type": "Issuing", "status": "True", "reason": "ManuallyTriggered", "message": "renewal requested by vaultproof",
 		"lastTransitionTime": time.Now().UTC().Format(time.RFC3339), "observedGeneration": certificate.GetGeneration(),
 	}}
-	for _, condition := range old {
-		if c, ok := condition.(map[string]any); ok && c["type"] != "Issuing" {
+	for _, c := range kube.Items(certificate.Object, "status", "conditions") {
+		if c["type"] != "Issuing" {
 			conditions = append(conditions, c)
 		}
 	}

@@ -105,11 +105,9 @@ func preventPruning(objects kube.Objects) {
 
 // annotateClaims annotates the StatefulSet's volumeClaimTemplates.
 func annotateClaims(objects kube.Objects, annotations map[string]string) {
-	field, _, _ := unstructured.NestedFieldNoCopy(objects.Find("StatefulSet", statefulSetName).Object, "spec", "volumeClaimTemplates")
-	claims, _ := field.([]any)
-	for _, claim := range claims {
-		content, _ := claim.(map[string]any)
-		addAnnotations(&unstructured.Unstructured{Object: content}, annotations)
+	set := objects.Find("StatefulSet", statefulSetName)
+	for _, claim := range kube.Items(set.Object, "spec", "volumeClaimTemplates") {
+		addAnnotations(&unstructured.Unstructured{Object: claim}, annotations)
 	}
 }
 

@@ -71,38 +71,32 @@ func setZoneSpread(set map[string]any, zones int) error {
 	if zones == 0 {
 		return nil
 	}
-	at := []string{"spec", "template", "spec", "topologySpreadConstraints"}
-	spread, _, err := unstructured.NestedSlice(set, at...)
-	if err != nil || len(spread) != 1 {
+	spread := kube.Items(set, "spec", "template", "spec", "topologySpreadConstraints")
+	if len(spread) != 1 {
 		return fmt.Errorf("StatefulSet %s has %d topology spread constraints, want one for zones", statefulSetName, len(spread))
 	}
-	constraint, ok := spread[0].(map[string]any)
-	if !ok {
-		return fmt.Errorf("the topology spread constraint of StatefulSet %s is malformed", statefulSetName)
-	}
+	constraint := spread[0]
 	delete(constraint, "minDomains")
 	constraint["whenUnsatisfiable"] = string(corev1.ScheduleAnyway)
 	if zones > 1 {
 		constraint["whenUnsatisfiable"] = string(corev1.DoNotSchedule)
 		constraint["minDomains"] = int64(zones)
 	}
-	return unstructured.SetNestedSlice(set, spread, at...)
+	return nil
 }
 
 func setStorageClass(set map[string]any, class string) error {
 	if class == "" {
 		return nil
 	}
-	at := []string{"spec", "volumeClaimTemplates"}
-	claims, _, err := unstructured.NestedSlice(set, at...)
-	if err != nil || len(claims) == 0 {
+	claims := kube.Items(set, "spec", "volumeClaimTemplates")
+	if len(claims) == 0 {
 		return fmt.Errorf("StatefulSet %s has no volume claim template", statefulSetName)
 	}
 	for _, claim := range claims {
-		c, _ := claim.(map[string]any)
-		if err := unstructured.SetNestedField(c, class, "spec", "storageClassName"); err != nil {
+		if err := unstructured.SetNestedField(claim, class, "spec", "storageClassName"); err != nil {
 			return fmt.Errorf("setting the storage class of StatefulSet %s: %w", statefulSetName, err)
 		}
 	}
-	return unstructured.SetNestedSlice(set, claims, at...)
+	return nil
 }

@@ -284,38 +284,17 @@ func fillAudience(objects kube.Objects, audience, kind, name string, template ..
 	if object == nil {
 		return nil, fmt.Errorf("the manifests have no %s %s", kind, name)
 	}
-	where := slices.Concat(template, []string{"spec", "volumes"})
-	volumes, _, err := unstructured.NestedSlice(object.Object, where...)
-	if err != nil {
-		return nil, fmt.Errorf("reading the volumes of %s %s: %w", kind, name, err)
-	}
-	filled := false
-	for _, volume := range volumes {
-		v, ok := volume.(map[string]any)
-		if !ok || v["name"] != "custody-token" {
-			continue
-		}
-		sources, _, err := unstructured.NestedSlice(v, "projected", "sources")
-		if err != nil || len(sources) != 1 {
-			return nil, fmt.Errorf("volume custody-token of %s %s has %d sources, want 1", kind, name, len(sources))
-		}
-		source, ok := sources[0].(map[string]any)
-		if !ok {
-			return nil, fmt.Errorf("volume custody-token of %s %s is malformed", kind, name)
-		}
-		if err := unstructured.SetNestedField(source, audience, "serviceAccountToken", "audience"); err != nil {
-			return nil, fmt.Errorf("setting the audience of volume custody-token: %w", err)
-		}
-		if err := unstructured.SetNestedSlice(v, sources, "projected", "sources"); err != nil {
-			return nil, fmt.Errorf("setting the audience of volume custody-token: %w", err)
-		}
-		filled = true
-	}
-	if !filled {
+	volumes := kube.Items(object.Object, slices.Concat(template, []string{"spec", "volumes"})...)
+	i := slices.IndexFunc(volumes, func(volume map[string]any) bool { return volume["name"] == "custody-token" })
+	if i < 0 {
 		return nil, fmt.Errorf("%s %s has no volume custody-token", kind, name)
 	}
-	if err := unstructured.SetNestedSlice(object.Object, volumes, where...); err != nil {
-		return nil, fmt.Errorf("writing the volumes of %s %s: %w", kind, name, err)
+	sources := kube.Items(volumes[i], "projected", "sources")
+	if len(sources) != 1 {
+		return nil, fmt.Errorf("volume custody-token of %s %s has %d sources, want 1", kind, name, len(sources))
+	}
+	if err := unstructured.SetNestedField(sources[0], audience, "serviceAccountToken", "audience"); err != nil {
+		return nil, fmt.Errorf("setting the audience of volume custody-token: %w", err)
 	}
 	return object, nil
 }

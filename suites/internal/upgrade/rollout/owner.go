@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/dynamic"
 
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
@@ -118,9 +119,7 @@ func argoOwner(ctx context.Context, client dynamic.Interface, live *appsv1.State
 
 // deploys reports whether the StatefulSet is among the resources of an Argo CD Application.
 func deploys(app unstructured.Unstructured, live *appsv1.StatefulSet) bool {
-	resources, _, _ := unstructured.NestedSlice(app.Object, "status", "resources")
-	return slices.ContainsFunc(resources, func(entry any) bool {
-		r, _ := entry.(map[string]any)
+	return slices.ContainsFunc(kube.Items(app.Object, "status", "resources"), func(r map[string]any) bool {
 		return r["kind"] == "StatefulSet" && r["namespace"] == live.Namespace && r["name"] == live.Name
 	})
 }
