@@ -128,10 +128,7 @@ func toServers(servers []netip.AddrPort) []any {
 	var rules []any
 	for _, s := range servers {
 		block := netip.PrefixFrom(s.Addr(), s.Addr().BitLen()).String()
-		rules = append(rules, map[string]any{
-			"to":    []any{map[string]any{"ipBlock": map[string]any{"cidr": block}}},
-			"ports": []any{map[string]any{"protocol": "TCP", "port": int64(s.Port())}},
-		})
+		rules = append(rules, kube.TCPEgress(block, s.Port()))
 	}
 	return rules
 }

@@ -142,3 +142,12 @@ func selects(selector *metav1.LabelSelector, set labels.Set) (bool, error) {
 	}
 	return s.Matches(set), nil
 }
+
+// TCPEgress returns an unstructured egress rule that allows TCP connections to ports of a network.
+func TCPEgress(cidr string, ports ...uint16) any {
+	var open []any
+	for _, port := range ports {
+		open = append(open, map[string]any{"protocol": "TCP", "port": int64(port)})
+	}
+	return map[string]any{"to": []any{map[string]any{"ipBlock": map[string]any{"cidr": cidr}}}, "ports": open}
+}

@@ -12,11 +12,9 @@ import (
 	"sync"
 
 	corev1 "k8s.io/api/core/v1"
-	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/apimachinery/pkg/util/intstr"
 	"sigs.k8s.io/yaml"
 
 	"github.com/vaultproof/vaultproof/deploy"
@@ -234,32 +232,14 @@ func runtimeObjects(opts Options, f facts) (kube.Objects, error) {
 
 // allow replaces the egress rules of a network policy with one rule per address.
 func allow(objects kube.Objects, name string, addresses []address) error {
-	policy := objects.Find("NetworkPolicy", name)
-	if policy == nil {
-		return fmt.Errorf("the manifests have no network policy %s", name)
-	}
 	var rules []any
 	for _, a := range addresses {
-		rule := networkingv1.NetworkPolicyEgressRule{
-			To: []networkingv1.NetworkPolicyPeer{{IPBlock: &networkingv1.IPBlock{CIDR: a.cidr}}},
-			Ports: []networkingv1.NetworkPolicyPort{{
-				Protocol: new(corev1.ProtocolTCP),
-				Port:     new(intstr.FromInt32(a.port)),
-			}},
-		}
-		content, err := runtime.DefaultUnstructuredConverter.ToUnstructured(&rule)
-		if err != nil {
-			return fmt.Errorf("writing the rules of network policy %s: %w", name, err)
-		}
-		rules = append(rules, content)
+		rules = append(rules, kube.TCPEgress(a.cidr, uint16(a.port)))
 	}
 	if len(rules) == 0 {
 		return fmt.Errorf("network policy %s would allow no traffic: no destination address is known", name)
 	}
-	if err := unstructured.SetNestedSlice(policy.Object, rules, "spec", "egress"); err != nil {
-		return fmt.Errorf("writing the rules of network policy %s: %w", name, err)
-	}
-	return nil
+	return objects.Set("NetworkPolicy", name, rules, "spec", "egress")
 }
 
 // fillPods sets the key store audience on all pods. It enables the restore drill only if snapshots are configured.
