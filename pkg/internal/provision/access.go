@@ -195,14 +195,14 @@ func (p *Access) addEngines(ctx context.Context, provisioner, load *api.Client) 
 func (p *Access) mountEmpty(ctx context.Context, c *api.Client, path string, input *api.MountInput) error {
 	input.Description, input.Local = mountDescription, true
 	mount, err := vaultclient.CreateMount(ctx, c, path, input)
-	if hasStatus(err, http.StatusBadRequest) { // the path is in use
+	if target.HasStatus(err, http.StatusBadRequest) { // the path is in use
 		if err := sweep(ctx, c, mount); err != nil {
 			return err
 		}
 		mount, err = vaultclient.CreateMount(ctx, c, path, input)
 	}
 	// After any other error, Vault may have mounted the engine.
-	if !hasStatus(err, http.StatusBadRequest) && !forbidden(err) {
+	if !target.HasStatus(err, http.StatusBadRequest) && !forbidden(err) {
 		p.mounts = append(p.mounts, mount)
 	}
 	return err
@@ -227,7 +227,7 @@ func sweep(ctx context.Context, c *api.Client, leftover vaultclient.Mount) error
 	return nil
 }
 
-func forbidden(err error) bool { return hasStatus(err, http.StatusForbidden) }
+func forbidden(err error) bool { return target.HasStatus(err, http.StatusForbidden) }
 
 // firstWrite writes to a possibly new mount and retries while it initializes. A 403 is not retried.
 func firstWrite(ctx context.Context, load *api.Client, path string, data map[string]any) error {
@@ -290,12 +290,6 @@ func (p *Access) removeOnce(ctx context.Context, c *api.Client) error {
 	return errors.Join(errs...)
 }
 
-// hasStatus reports whether err is a Vault response with the given HTTP status.
-func hasStatus(err error, status int) bool {
-	var answer *api.ResponseError
-	return errors.As(err, &answer) && answer.StatusCode == status
-}
-
 // CheckToken verifies, without changing anything, that a token with the permissions that Load needs is available. An
 // unresponsive Vault is not an error here, because the checks report it.
 func CheckToken(ctx context.Context, t *target.Target) error {
@@ -306,7 +300,7 @@ func CheckToken(ctx context.Context, t *target.Target) error {
 	}
 	clear(token)
 	err = t.WithProvisioner(ctx, func(c *api.Client) error { return target.Grants(ctx, c, "sys/mounts/"+Name, "update", "delete") })
-	if hasStatus(err, http.StatusForbidden) {
+	if target.HasStatus(err, http.StatusForbidden) {
 		return errors.New("the token is invalid or expired, or lacks the default policy (HTTP 403 from sys/capabilities-self): " + fix)
 	}
 	if errors.Is(err, target.ErrNoPrivilege) {

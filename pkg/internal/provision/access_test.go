@@ -51,7 +51,7 @@ func TestLoadHasLeastPrivilege(t *testing.T) {
 		return secret
 	}
 	refused := func(c *api.Client, path string, data map[string]any) {
-		if _, err := c.Logical().WriteWithContext(t.Context(), path, data); !hasStatus(err, 403) && !hasStatus(err, 400) {
+		if _, err := c.Logical().WriteWithContext(t.Context(), path, data); !target.HasStatus(err, 403) && !target.HasStatus(err, 400) {
 			t.Errorf("%s: %v, want it refused", path, err)
 		}
 	}
@@ -94,7 +94,7 @@ func TestLoadHasLeastPrivilege(t *testing.T) {
 			t.Errorf("%s is left behind", path)
 		}
 	}
-	if _, err := withToken(t, c, child.Auth.ClientToken).Auth().Token().LookupSelfWithContext(t.Context()); !hasStatus(err, 403) {
+	if _, err := withToken(t, c, child.Auth.ClientToken).Auth().Token().LookupSelfWithContext(t.Context()); !target.HasStatus(err, 403) {
 		t.Errorf("a token of the load outlives it (%v)", err)
 	}
 }
@@ -207,7 +207,7 @@ func TestTheMountOfAnEarlierRunIsReplaced(t *testing.T) {
 		t.Errorf("Vault received %v (%v), want the mount deleted and recreated", v.done, err)
 	}
 	v = &leftoverMount{denied: true}
-	if err := mount(v); !hasStatus(err, http.StatusForbidden) || !strings.Contains(err.Error(), "vault secrets disable "+Name) || len(v.done) != 2 {
+	if err := mount(v); !target.HasStatus(err, http.StatusForbidden) || !strings.Contains(err.Error(), "vault secrets disable "+Name) || len(v.done) != 2 {
 		t.Errorf("without permission to unmount, after %v: %v", v.done, err)
 	}
 }
@@ -313,7 +313,7 @@ func TestTheShippedPolicyIsSufficient(t *testing.T) {
 	}
 	_, err = c.Logical().Read("secret/data/app")
 	for what, err := range map[string]error{"reading a secret": err, "unmounting another engine": c.Sys().Unmount("secret")} {
-		if !hasStatus(err, http.StatusForbidden) {
+		if !target.HasStatus(err, http.StatusForbidden) {
 			t.Errorf("%s: got %v, want HTTP 403", what, err)
 		}
 	}
