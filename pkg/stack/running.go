@@ -8,8 +8,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/version"
 	"k8s.io/client-go/kubernetes"
 
@@ -110,25 +108,7 @@ func versionOf(image string) (*version.Version, error) {
 	return version.ParseGeneric(tag)
 }
 
-func podSpec(set *unstructured.Unstructured) (spec corev1.PodSpec, err error) {
-	content, _, err := unstructured.NestedMap(set.Object, "spec", "template", "spec")
-	if err == nil {
-		err = runtime.DefaultUnstructuredConverter.FromUnstructured(content, &spec)
-	}
-	if err != nil {
-		return spec, fmt.Errorf("reading the pod template of StatefulSet %s: %w", set.GetName(), err)
-	}
-	return spec, nil
-}
-
-func imageOf(spec corev1.PodSpec) string {
-	for _, c := range spec.Containers {
-		if c.Name == vaultContainer {
-			return c.Image
-		}
-	}
-	return ""
-}
+func imageOf(spec corev1.PodSpec) string { return kube.Container(spec, vaultContainer).Image }
 
 // replaceImage replaces an image in every container of an object.
 func replaceImage(content any, from, to string) {

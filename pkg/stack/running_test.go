@@ -7,6 +7,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
@@ -163,4 +164,12 @@ func TestSidecarOfEarlierReleaseIsReplaced(t *testing.T) {
 			}
 		}
 	}
+}
+
+func podSpec(object *unstructured.Unstructured) (corev1.PodSpec, error) {
+	set, err := statefulSetOf(kube.Objects{object})
+	if err != nil {
+		return corev1.PodSpec{}, err
+	}
+	return set.Spec.Template.Spec, nil
 }

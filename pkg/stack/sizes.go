@@ -41,11 +41,8 @@ var formerSizes = vaultSizes{
 }
 
 func vaultSizesOf(set *appsv1.StatefulSet) (s vaultSizes) {
-	for _, c := range set.Spec.Template.Spec.Containers {
-		if c.Name == vaultContainer {
-			s.cpu, s.memory, s.limit = *c.Resources.Requests.Cpu(), *c.Resources.Requests.Memory(), *c.Resources.Limits.Memory()
-		}
-	}
+	r := kube.Container(set.Spec.Template.Spec, vaultContainer).Resources
+	s.cpu, s.memory, s.limit = *r.Requests.Cpu(), *r.Requests.Memory(), *r.Limits.Memory()
 	if claims := set.Spec.VolumeClaimTemplates; len(claims) > 0 {
 		s.volume = *claims[0].Spec.Resources.Requests.Storage()
 	}

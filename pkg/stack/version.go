@@ -24,12 +24,11 @@ const vaultImage = "hashicorp/vault"
 
 // vaultImageOf returns the Vault server image in the objects.
 func vaultImageOf(objects kube.Objects) (string, error) {
-	set := objects.Find("StatefulSet", statefulSetName)
-	if set == nil {
-		return "", fmt.Errorf("the manifests have no StatefulSet %s", statefulSetName)
+	set, err := statefulSetOf(objects)
+	if err != nil {
+		return "", err
 	}
-	template, err := podSpec(set)
-	return imageOf(template), err
+	return imageOf(set.Spec.Template.Spec), nil
 }
 
 // selectVersion sets the version of a new stack in every container that has Vault's image.
