@@ -9,12 +9,12 @@ import (
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"math/big"
 	"net"
 	"time"
 )
@@ -40,13 +40,8 @@ func NewCA(name string, validFor time.Duration) (*CA, error) {
 	if err != nil {
 		return nil, fmt.Errorf("generating the key of root CA %q: %w", name, err)
 	}
-	serial, err := serialNumber()
-	if err != nil {
-		return nil, err
-	}
 	now := time.Now()
 	template := &x509.Certificate{
-		SerialNumber:          serial,
 		Subject:               pkix.Name{CommonName: name},
 		NotBefore:             now.Add(-skew),
 		NotAfter:              now.Add(validFor),
@@ -80,13 +75,8 @@ func (c *CA) Server(commonName string, names []string, validFor time.Duration) (
 	if err != nil {
 		return Keypair{}, fmt.Errorf("generating the key of %q: %w", commonName, err)
 	}
-	serial, err := serialNumber()
-	if err != nil {
-		return Keypair{}, err
-	}
 	now := time.Now()
 	template := &x509.Certificate{
-		SerialNumber:          serial,
 		Subject:               pkix.Name{CommonName: commonName},
 		NotBefore:             now.Add(-skew),
 		NotAfter:              earlier(now.Add(validFor), c.cert.NotAfter),
@@ -112,15 +102,6 @@ func (c *CA) Server(commonName string, names []string, validFor time.Duration) (
 	return Keypair{Cert: encode("CERTIFICATE", der), Key: encoded, CA: c.pem}, nil
 }
 
-// serialNumber returns 128 random bits, which RFC 5280 allows and which do not collide in practice.
-func serialNumber() (*big.Int, error) {
-	n, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 128))
-	if err != nil {
-		return nil, fmt.Errorf("generating a serial number: %w", err)
-	}
-	return n, nil
-}
-
 func earlier(a, b time.Time) time.Time {
 	if a.Before(b) {
 		return a
@@ -138,4 +119,18 @@ func encodeKey(key crypto.Signer) ([]byte, error) {
 
 func encode(kind string, der []byte) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der})
+}
+
+// Loopback returns a certificate for a server on localhost, and the new root with the given name that signed it.
+func Loopback(rootName string, validFor time.Duration) (_ tls.Certificate, rootPEM []byte, _ error) {
+	ca, err := NewCA(rootName, validFor)
+	if err != nil {
+		return tls.Certificate{}, nil, err
+	}
+	pair, err := ca.Server("localhost", []string{"localhost", "127.0.0.1"}, validFor)
+	if err != nil {
+		return tls.Certificate{}, nil, err
+	}
+	certificate, err := tls.X509KeyPair(pair.Cert, pair.Key)
+	return certificate, pair.CA, err
 }

@@ -179,3 +179,31 @@ func (o Objects) Set(kind, name string, value any, fields ...string) error {
 	}
 	return nil
 }
+
+// Maps returns each map in unstructured content, before the maps that it contains.
+func Maps(content any) (all []map[string]any) {
+	switch c := content.(type) {
+	case map[string]any:
+		all = append(all, c)
+		for _, inner := range c {
+			all = append(all, Maps(inner)...)
+		}
+	case []any:
+		for _, inner := range c {
+			all = append(all, Maps(inner)...)
+		}
+	}
+	return all
+}
+
+// Items returns the maps in the list at a path of unstructured content. They are not copies.
+func Items(content map[string]any, path ...string) (items []map[string]any) {
+	field, _, _ := unstructured.NestedFieldNoCopy(content, path...)
+	list, _ := field.([]any)
+	for _, item := range list {
+		if m, ok := item.(map[string]any); ok {
+			items = append(items, m)
+		}
+	}
+	return items
+}

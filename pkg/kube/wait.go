@@ -1,9 +1,11 @@
 package kube
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"time"
 
@@ -82,9 +84,8 @@ func (c *Client) waitGone(ctx context.Context, object *unstructured.Unstructured
 			last = "blocked by finalizers " + strings.Join(held, ", ")
 		}
 		// A namespace reports what blocks its deletion in its conditions.
-		conditions, _, _ := unstructured.NestedSlice(live.Object, "status", "conditions")
-		for _, condition := range conditions {
-			if m, ok := condition.(map[string]any); ok && m["status"] == "True" {
+		for _, m := range Items(live.Object, "status", "conditions") {
+			if m["status"] == "True" {
 				last = fmt.Sprint(m["message"])
 			}
 		}
@@ -101,19 +102,15 @@ func (c *Client) waitGone(ctx context.Context, object *unstructured.Unstructured
 }
 
 func established(definition *unstructured.Unstructured) bool {
-	conditions, _, _ := unstructured.NestedSlice(definition.Object, "status", "conditions")
-	for _, condition := range conditions {
-		if m, ok := condition.(map[string]any); ok && m["type"] == "Established" && m["status"] == "True" {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(Items(definition.Object, "status", "conditions"), func(condition map[string]any) bool {
+		return condition["type"] == "Established" && condition["status"] == "True"
+	})
 }
 
-var rollouts = map[string]func(map[string]any) (bool, string, error){
-	"Deployment":  deployment,
-	"DaemonSet":   daemonSet,
-	"StatefulSet": statefulSet,
+var rollouts = map[string]func(*unstructured.Unstructured) (bool, string){
+	"Deployment":  decoded(deployment),
+	"DaemonSet":   decoded(daemonSet),
+	"StatefulSet": decoded(statefulSet),
 }
 
 // Rollout reports whether a workload runs its current template with every pod ready, and describes its progress.
@@ -122,56 +119,44 @@ func Rollout(live *unstructured.Unstructured) (done bool, state string) {
 	if !known {
 		return false, live.GetKind() + " has no rollout"
 	}
-	done, state, err := rollout(live.Object)
-	if err != nil {
-		return false, err.Error()
-	}
-	return done, state
+	return rollout(live)
 }
 
-func deployment(content map[string]any) (bool, string, error) {
-	var d appsv1.Deployment
-	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(content, &d); err != nil {
-		return false, "", err
+// decoded adapts a function of a typed workload to unstructured content.
+func decoded[T any](rollout func(*T) (bool, string)) func(*unstructured.Unstructured) (bool, string) {
+	return func(live *unstructured.Unstructured) (bool, string) {
+		var workload T
+		if err := runtime.DefaultUnstructuredConverter.FromUnstructured(live.Object, &workload); err != nil {
+			return false, err.Error()
+		}
+		return rollout(&workload)
 	}
-	want := replicas(d.Spec.Replicas)
+}
+
+func deployment(d *appsv1.Deployment) (bool, string) {
+	want := *cmp.Or(d.Spec.Replicas, new(int32(1)))
 	s := d.Status
 	current := s.ObservedGeneration >= d.Generation
 	return current && s.UpdatedReplicas == want && s.AvailableReplicas == want && s.Replicas == want,
-		counts(s.AvailableReplicas, s.UpdatedReplicas, want), nil
+		counts(s.AvailableReplicas, s.UpdatedReplicas, want)
 }
 
-func daemonSet(content map[string]any) (bool, string, error) {
-	var d appsv1.DaemonSet
-	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(content, &d); err != nil {
-		return false, "", err
-	}
+func daemonSet(d *appsv1.DaemonSet) (bool, string) {
 	s := d.Status
 	want := s.DesiredNumberScheduled
 	current := s.ObservedGeneration >= d.Generation
 	return current && want > 0 && s.UpdatedNumberScheduled == want && s.NumberAvailable == want,
-		counts(s.NumberAvailable, s.UpdatedNumberScheduled, want), nil
+		counts(s.NumberAvailable, s.UpdatedNumberScheduled, want)
 }
 
-func statefulSet(content map[string]any) (bool, string, error) {
-	var d appsv1.StatefulSet
-	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(content, &d); err != nil {
-		return false, "", err
-	}
-	want := replicas(d.Spec.Replicas)
+func statefulSet(d *appsv1.StatefulSet) (bool, string) {
+	want := *cmp.Or(d.Spec.Replicas, new(int32(1)))
 	s := d.Status
 	current := s.ObservedGeneration >= d.Generation && s.UpdateRevision == s.CurrentRevision
 	return current && s.UpdatedReplicas == want && s.ReadyReplicas == want,
-		counts(s.ReadyReplicas, s.UpdatedReplicas, want), nil
+		counts(s.ReadyReplicas, s.UpdatedReplicas, want)
 }
 
 func counts(ready, updated, want int32) string {
 	return fmt.Sprintf("%d of %d pods ready, %d up to date", ready, want, updated)
-}
-
-func replicas(n *int32) int32 {
-	if n == nil {
-		return 1
-	}
-	return *n
 }
