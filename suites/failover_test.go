@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/onsi/gomega"
+
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
@@ -181,4 +183,15 @@ func TestPlanListsOnlyTheLastingEffectsThatHappen(t *testing.T) {
 			t.Errorf("%s: the plan reports that OPS-01 omits a step: %t", name, omits)
 		}
 	}
+}
+
+func TestPlanCountsTheSameChecksAsTheRun(t *testing.T) {
+	g, opts := gomega.NewWithT(t), conformance.Options{Profile: "failover"}
+	selected, err := opts.Selected()
+	g.Expect(err).NotTo(gomega.HaveOccurred())
+	plan, _ := planOf(t, opts, "chart-kms")
+	g.Expect(plan.Checks).To(gomega.BeNumerically("<", len(selected)))
+	var out strings.Builder
+	g.Expect(plan.Print(&out)).To(gomega.Succeed())
+	g.Expect(out.String()).To(gomega.ContainSubstring("%d checks, of which %d would run", len(selected), plan.Checks))
 }

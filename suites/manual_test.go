@@ -36,7 +36,7 @@ func TestManualHasValidExampleFiles(t *testing.T) {
 		}
 		return path
 	}
-	if _, err := target.LoadFile(example("configuration.md", "vault.yaml")); err != nil {
+	if _, err := target.LoadFile(example("configuration.md", "target.yaml")); err != nil {
 		t.Error(err)
 	}
 	if _, err := conformance.LoadBudgets(example("configuration.md", "budgets.yaml")); err != nil {

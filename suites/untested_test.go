@@ -23,7 +23,7 @@ func TestEveryFaultOfFailoverHasAName(t *testing.T) {
 }
 
 func TestPlanNamesTheUntestedFaults(t *testing.T) {
-	const failover = "Run `vaultproof certify --profile failover"
+	const failover = "Run `vaultproof failover"
 	const degraded = "Not tested: a degraded active pod. " + failover + " --run-checks RES-17`.\n"
 	for name, c := range map[string]struct {
 		shape   string

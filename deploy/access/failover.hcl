@@ -1,4 +1,4 @@
-# For `vaultproof certify --profile failover`, with base.hcl and load.hcl. `--test-logins` requires an admin token.
+# For `vaultproof failover`, with base.hcl and load.hcl. `--test-logins` requires an admin token.
 
 # Record metrics with a token of their own.
 path "sys/policies/acl/vaultproof-metrics*" { capabilities = ["create", "read", "update", "delete"] }

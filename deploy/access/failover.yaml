@@ -1,4 +1,4 @@
-# For `vaultproof certify --profile failover`, with base.yaml and load.yaml. chaos-mesh.yaml adds more faults.
+# For `vaultproof failover`, with base.yaml and load.yaml. chaos-mesh.yaml adds more faults.
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole

@@ -1,4 +1,4 @@
-# The Vault policy for `vaultproof certify --profile audit`. It reads configuration and metadata, and no secret.
+# The Vault policy for `vaultproof audit`. It reads configuration and metadata, and no secret.
 # Vault requires "update" for lookups, because they are POST requests. They change nothing.
 # OpenBao 2.6 matches the listing of "role/" with the rule for "role/+", so both rules have "list".
 

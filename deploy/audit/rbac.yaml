@@ -1,4 +1,4 @@
-# The Kubernetes permissions for `vaultproof certify --profile audit`. None of them changes an object.
+# The Kubernetes permissions for `vaultproof audit`. None of them changes an object.
 # `vaultproof setup audit` prints them with their bindings.
 
 # Bind with a ClusterRoleBinding.

@@ -25,7 +25,7 @@ type Cause struct {
 	// KeepsTitle means that a warning with this cause is no exception to what a pass of the check states, because it is
 	// about another subject. See [Case.WarnOf].
 	KeepsTitle bool
-	// Blocks makes a finding of lint with this cause a restart gate.
+	// Blocks makes a finding of lint with this cause a restart precondition.
 	Blocks Blocks
 }
 

@@ -68,7 +68,7 @@ func TestOneCauseInTwoChecks(t *testing.T) {
 	}
 	s := &session{accepted: []report.Acceptance{{Check: "OWN-01", Cause: "shared", Object: "StatefulSet vault", Until: "2999-01-01"}}}
 	if !s.accepts(resultOfError("OWN-02", shared.Errorf("", "b"))) || s.accepts(resultOfError("OWN-01", Cause{ID: "added"}.Errorf("", "b"))) {
-		t.Error("a restart gate must be accepted for the same cause, and only for that")
+		t.Error("a restart precondition must be accepted for the same cause, and only for that")
 	}
 }
 

@@ -15,7 +15,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
-// LibraryGate is a restart gate that package faulttest evaluates even if the program has not registered its check. The
+// LibraryGate is a restart precondition that package faulttest evaluates even if the program has not registered its check. The
 // fields are those of the [Check]. Not intended for use outside vaultproof.
 type LibraryGate struct {
 	ID    string
@@ -24,7 +24,7 @@ type LibraryGate struct {
 	Body  Assertions
 }
 
-// observer is a session that runs only the restart gates and the recorders.
+// observer is a session that runs only the restart preconditions and the recorders.
 type observer struct {
 	*session
 	// recording waits until the recorders have read the state at rest, which overlaps with the start of the load.

@@ -36,6 +36,8 @@ type Plan struct {
 	Checks   int
 	Duration time.Duration
 
+	// selected also counts the checks that would be skipped or not applicable, as the progress of a run does.
+	selected int
 	// blocked explains why the run would fail. Only a dry run determines it.
 	blocked error
 }
@@ -149,7 +151,7 @@ func (s *session) plan() Plan {
 	p.Untested = s.untestedFaults(func(id string) bool {
 		return slices.ContainsFunc(p.Disruptions, func(d Disruption) bool { return d.Check == id })
 	})
-	p.Checks = len(forecast.left)
+	p.Checks, p.selected = len(forecast.left), len(s.selected)
 	p.Duration = forecast.remaining(time.Time{})
 	if len(p.Disruptions) > 0 {
 		p.Notes = append(s.planNotes(), s.clientNotes()...)
@@ -200,7 +202,8 @@ func (p Plan) Print(w io.Writer) error {
 	out := tabwriter.NewWriter(w, 0, 4, 2, ' ', 0)
 	for _, row := range [][2]string{
 		{"Context", p.Context}, {"Server", p.Server}, {"Vault", p.Vault},
-		{"Profile", p.Profile + ", " + english.Count(p.Checks, "check")}, {"Duration", "about " + minutes(p.Duration)},
+		{"Profile", fmt.Sprintf("%s, %s, of which %d would run", p.Profile, english.Count(max(p.selected, p.Checks), "check"), p.Checks)},
+		{"Duration", "about " + minutes(p.Duration)},
 	} {
 		if row[1] != "" {
 			bounded.Fprintf(out, "%s:\t%s\n", row[0], row[1])

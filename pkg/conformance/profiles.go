@@ -238,5 +238,5 @@ func refuseFaults(profile string, selected []string) error {
 		return nil
 	}
 	return fmt.Errorf("profile smoke injects no fault, but --run-checks selects %s: "+
-		"remove that from --run-checks, or use a profile with faults, such as --profile failover", strings.Join(faults, ", "))
+		"remove that from --run-checks, or use a profile with faults, as `vaultproof failover` does", strings.Join(faults, ", "))
 }

@@ -178,7 +178,7 @@ func (p *progress) begin(c registered) {
 	id := c.check.ID
 	now := time.Now()
 	p.running[id] = now
-	delete(p.steps, id) // the check may have run before, as a restart gate
+	delete(p.steps, id) // the check may have run before, as a restart precondition
 	p.noteBegin(c, now)
 	wait := p.untilExpiry(id, now)
 	if wait >= time.Minute {

@@ -15,7 +15,7 @@ func (c Check) number() int {
 	return n
 }
 
-// disruptionBlocked returns an error if a disruptive check must not run, for example because a restart gate or a rehearsal
+// disruptionBlocked returns an error if a disruptive check must not run, for example because a restart precondition or a rehearsal
 // failed and the next restart could cause an outage. It returns nil for every other check.
 func (s *session) disruptionBlocked(next registered) error {
 	if next.kind == Conformance && (next.check.Concurrency != Disturbs || next.check.Last) {
@@ -37,13 +37,13 @@ func (s *session) disruptionBlocked(next registered) error {
 		}
 		switch result, _ := s.result(c.ID); result.Status {
 		case report.Failed:
-			reason := "the rehearsal " + c.ID + " failed, so this run performs no further restarts or faults"
+			reason := "the restart test " + c.ID + " failed, so this run performs no further restarts or faults"
 			return report.BlockedError{By: c.ID, NotRun: true, Reason: reason}
 		case report.Inconclusive:
-			return skipped{"the rehearsal " + c.ID + " was inconclusive, so this run performs no further restarts or faults"}
+			return skipped{"the restart test " + c.ID + " was inconclusive, so this run performs no further restarts or faults"}
 		}
 	}
-	restartCheck := cmp.Or(append(GateUnprovenUnsealer.checks(), "a rehearsal")...)
+	restartCheck := cmp.Or(append(GateUnprovenUnsealer.checks(), "a restart test")...)
 	result, _ := s.result(restartCheck)
 	if next.injectsFault() && s.unsealerUnproven() && withoutStandby(s.traits) == "" && result.Status != report.Passed {
 		return skipped{"no fault is injected until " + restartCheck + " has verified on a standby that restarted pods are " +

@@ -32,7 +32,7 @@ func (s *session) blockedBy(gate report.Check, harmless bool) error {
 	}
 	s.storeGate(gate)
 	if s.outsideRun {
-		return fmt.Errorf("Vault might not recover (restart gate %s %s): %s", gate.ID, gate.Status, s.describe(gate))
+		return fmt.Errorf("Vault might not recover (restart precondition %s %s): %s", gate.ID, gate.Status, s.describe(gate))
 	}
 	reason := gate.ID + " failed, so " + s.notDisrupted() + ": fix that finding first"
 	if gate.Status != report.Failed {
@@ -83,7 +83,7 @@ func (s *session) storeGate(gate report.Check) {
 // warnOfDenied reports once that a missing permission hides a gate, which must not stop the roles of earlier releases.
 func (s *session) warnOfDenied(gate report.Check) {
 	if _, repeated := s.deniedGates.LoadOrStore(gate.ID, true); !repeated {
-		slog.Warn("disrupting Vault without the evidence of a restart gate", "check", gate.ID, "reason", gate.Reason)
+		slog.Warn("disrupting Vault without the evidence of a restart precondition", "check", gate.ID, "reason", gate.Reason)
 		s.remark("Restarts were permitted without the evidence of " + gate.ID + ": " + gate.Reason)
 	}
 }

@@ -183,7 +183,7 @@ func (s *session) evaluate(ctx ginkgo.SpecContext, c registered, r *Case) report
 	return result
 }
 
-// prepareCheck applies the restart gates, and starts the monitors and the load if the check needs them.
+// prepareCheck applies the restart preconditions, and starts the monitors and the load if the check needs them.
 func (s *session) prepareCheck(ctx context.Context, c registered, r *Case) error {
 	if err := s.disruptionBlocked(c); err != nil {
 		return err

@@ -28,7 +28,7 @@ type sharedFixture struct {
 	err   error
 }
 
-// decisionKey is the context key of the fixtures of one evaluation of the restart gates.
+// decisionKey is the context key of the fixtures of one evaluation of the restart preconditions.
 type decisionKey struct{}
 
 // Share returns the fixture with the given name, and calls build if no check of the run has built it yet. An error

@@ -30,7 +30,7 @@ const needsToInject = NeedZones | NeedPartition
 
 // stepToInject returns how to add a fault that the run does not inject, or why that is not possible.
 func (s *session) stepToInject(c registered) string {
-	const failover = "`vaultproof certify --profile failover"
+	const failover = "`vaultproof failover"
 	id, obstacle := c.check.ID, Check{Needs: c.check.Needs & needsToInject}.Lacks(s.traits)
 	switch {
 	case obstacle != "":

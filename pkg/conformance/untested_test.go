@@ -46,10 +46,10 @@ func TestEveryOutputNamesTheUntestedFaults(t *testing.T) {
 	for where, output := range outputs {
 		output = strings.Join(strings.Fields(output), " ")
 		for _, want := range []string{
-			"Not tested: node drains. Run `vaultproof certify --profile failover`.",
-			"Not tested: node loss. Run `vaultproof certify --profile failover --manifests FILE`",
+			"Not tested: node drains. Run `vaultproof failover`.",
+			"Not tested: node loss. Run `vaultproof failover --manifests FILE`",
 			"Not tested: partitions, zone loss. Install Chaos Mesh, and apply the roles that `vaultproof setup failover --chaos-mesh`",
-			"Not tested: a degraded active pod. Run `vaultproof certify --profile failover --run-checks RES-17`.",
+			"Not tested: a degraded active pod. Run `vaultproof failover --run-checks RES-17`.",
 		} {
 			g.Expect(output).To(ContainSubstring(want), where)
 		}

@@ -181,7 +181,7 @@ func (e *Env) unlessDenied(err error) error {
 		return err
 	}
 	if _, repeated := e.sharedState().warned.LoadOrStore(err.Error(), true); !repeated {
-		slog.Warn("disrupting Vault without the evidence of a restart gate", "reason", err.Error())
+		slog.Warn("disrupting Vault without the evidence of a restart precondition", "reason", err.Error())
 	}
 	return nil
 }

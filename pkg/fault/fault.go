@@ -161,7 +161,7 @@ type Env struct {
 	Upgrading bool
 	// Autoscaled means that the caller relies on a new node for a pod that fits on no existing one.
 	Autoscaled bool
-	// Gates, if set, is the part of [Env.Decide] that evaluates the restart gates. Packages conformance and faulttest
+	// Gates, if set, is the part of [Env.Decide] that evaluates the restart preconditions. Packages conformance and faulttest
 	// set it.
 	Gates func(context.Context, GateScope) error
 	// OnRestart, if set, is called before a fault deletes the selected pods or may stop their Vault. The stop conditions

@@ -134,12 +134,12 @@ func TestASequenceAppliesTheGatesToEachPart(t *testing.T) {
 	under(t, func(t *testing.T, l *Load, s *simulated) {
 		l.decider = &fault.Env{Gates: func(context.Context, fault.GateScope) error {
 			if len(s.did) > 0 {
-				return errors.New("restart gate OPS-23 failed")
+				return errors.New("restart precondition OPS-23 failed")
 			}
 			return nil
 		}}
 		_, err := l.Inject(t.Context(), Sequence(s.part("a"), s.part("b")))
-		NewWithT(t).Expect(err).To(MatchError(MatchRegexp("b of vault-1: .*restart gate OPS-23 failed")))
+		NewWithT(t).Expect(err).To(MatchError(MatchRegexp("b of vault-1: .*restart precondition OPS-23 failed")))
 		did(t, s, "a vault-0", "undo a")
 	})
 }

@@ -93,7 +93,7 @@ func TestRestartGatesApplyWithoutTheSuites(t *testing.T) {
 	if err == nil {
 		t.Fatal("the fault was permitted")
 	}
-	for _, want := range []string{"restart gate OPS-23 failed", "vault-seal"} {
+	for _, want := range []string{"restart precondition OPS-23 failed", "vault-seal"} {
 		if !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want it to contain %q", err, want)
 		}

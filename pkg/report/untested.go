@@ -24,7 +24,7 @@ func FaultName(check string) string { return faultNames[check] }
 // is no group and no fault is injected, it returns one line for all faults.
 func NotTested(groups []LeftOut, injects bool) []string {
 	if len(groups) == 0 && !injects {
-		return []string{"Not tested: failover. Run `vaultproof certify --profile failover` on a staging Vault."}
+		return []string{"Not tested: failover. Run `vaultproof failover` on a staging Vault."}
 	}
 	return textsOf(groups, func(group LeftOut) string {
 		var names []string

@@ -1,7 +1,9 @@
 package target
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -60,9 +62,20 @@ func (s ClusterSelection) Validate() error {
 		"to merge several files, list them in $KUBECONFIG, omit --kubeconfig, and pass --context", s.Kubeconfig)
 }
 
+// CheckContext returns an error that lists the contexts if Context is not one of them. It leaves unreadable or empty
+// files to Config.
+func (s ClusterSelection) CheckContext() error {
+	raw, err := s.Loader().RawConfig()
+	if err != nil || s.Context == "" || len(raw.Contexts) == 0 || raw.Contexts[s.Context] != nil {
+		return nil
+	}
+	return fmt.Errorf("kubeconfig %s has no context %q: pass --context one of %q",
+		s, s.Context, slices.Sorted(maps.Keys(raw.Contexts)))
+}
+
 // Config returns the client configuration of the selected context.
 func (s ClusterSelection) Config() (*rest.Config, error) {
-	if err := s.Validate(); err != nil {
+	if err := cmp.Or(s.Validate(), s.CheckContext()); err != nil {
 		return nil, err
 	}
 	config, err := s.Loader().ClientConfig()

@@ -23,6 +23,7 @@ import (
 	"slices"
 	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/version"
 	"k8s.io/client-go/kubernetes"
@@ -326,6 +327,10 @@ func (t *Target) serverVersion(ctx context.Context) (version.Info, error) {
 	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
 	defer cancel()
 	body, err := client.Discovery().RESTClient().Get().AbsPath("/version").Do(ctx).Raw()
+	if apierrors.IsUnauthorized(err) {
+		return version.Info{}, fmt.Errorf("the Kubernetes API at %s rejected your credentials (%w): "+
+			"log in to the cluster again, or replace the token in the kubeconfig", t.Config.Host, err)
+	}
 	if err != nil {
 		return version.Info{}, fmt.Errorf("the Kubernetes API at %s does not respond (%w): "+
 			"check that the cluster is running, and that --kubeconfig and --context select it", t.Config.Host, err)

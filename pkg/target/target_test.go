@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/base64"
 	"errors"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -11,6 +13,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	authorizationv1 "k8s.io/api/authorization/v1"
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/intstr"
@@ -234,6 +237,20 @@ func TestFindOnADeadCluster(t *testing.T) {
 	_, err := Find(t.Context(), &rest.Config{Host: "https://127.0.0.1:1"}, Options{})
 	if err == nil || !strings.Contains(err.Error(), "https://127.0.0.1:1 does not respond") || !strings.Contains(err.Error(), "-kubeconfig") {
 		t.Errorf("a dead cluster: %v, want one sentence with the address and what to check", err)
+	}
+}
+
+func TestFindWithExpiredCredentials(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusUnauthorized)
+	}))
+	defer server.Close()
+	_, err := Find(t.Context(), &rest.Config{Host: server.URL}, Options{})
+	if !apierrors.IsUnauthorized(err) {
+		t.Fatalf("got %v, want the 401, which decides the exit code", err)
+	}
+	if !strings.Contains(err.Error(), "log in to the cluster again") {
+		t.Errorf("got %v, want the advice to log in", err)
 	}
 }
 

@@ -46,14 +46,14 @@ Exit codes: 0 certified, 1 not certified, 2 inconclusive or invalid arguments, 3
 		Example: `  # Test the hardened Vault on a local kind cluster, with three faults
   vaultproof certify --profile quick
 
-  # Test the failover of your Helm values on a local kind cluster
-  helm template vault hashicorp/vault -f values.yaml | vaultproof certify --manifests - --profile failover
+  # Test the hardening and the failover of your Helm values on a local kind cluster
+  helm template vault hashicorp/vault -f values.yaml | vaultproof certify --manifests -
 
   # Check the hardening of your own Vault, without faults
   vaultproof certify --context staging -n vault --token-from-env --profile smoke
 
-  # Show what a failover test would disrupt; changes nothing
-  vaultproof certify --context staging --token-from-env --profile failover --dry-run
+  # Show what a run with faults would disrupt; changes nothing
+  vaultproof certify --context staging --token-from-env --profile any --dry-run
 
   # List the checks of a profile and their effect on Vault
   vaultproof certify --list --profile failover`,
@@ -101,6 +101,10 @@ func (c *Call) certify(ctx context.Context) error {
 	}
 	switch {
 	case c.onUserCluster():
+		// A scheduled run and a program that reads the report still get a result.
+		if cmp.Or(opts.Webhook, opts.Pushgateway, opts.MetricsFile) == "" && opts.ReportOut == nil {
+			err = c.selection().CheckContext()
+		}
 	case opts.DryRun && opts.TargetFile == "" && opts.Namespace == stack.DefaultNamespace:
 		return c.printStackPlan(opts)
 	case opts.DryRun:

@@ -12,6 +12,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	. "github.com/onsi/gomega"
 )
 
 // mockContext is mockCluster for --context without --kubeconfig. Its kubeconfig is second in $KUBECONFIG. dockerCalls is
@@ -81,6 +83,22 @@ func TestUnknownContextDoesNotFallBack(t *testing.T) {
 			t.Errorf("%s: %v after %d requests", line, err, requests.Load())
 		}
 	}
+}
+
+func TestUnknownContextListsTheContextsInsteadOfAReport(t *testing.T) {
+	mockContext(t)
+	g, artifacts := NewWithT(t), t.TempDir()
+	for _, command := range []string{"audit", "failover", "describe"} {
+		out, _, err := execute(t, command, "--context", "stagign", "--artifacts", artifacts)
+		g.Expect(err).To(MatchError(HaveSuffix(`"stagign": pass --context one of ["kind-ci" "prod" "staging"]`)))
+		g.Expect(out).To(BeEmpty())
+	}
+	g.Expect(os.ReadDir(artifacts)).To(BeEmpty())
+
+	metrics := filepath.Join(t.TempDir(), "vault.prom")
+	_, _, err := execute(t, "audit", "--context", "stagign", "--artifacts", artifacts, "--metrics-file", metrics)
+	g.Expect(ExitCode(err)).To(Equal(exitInfrastructure))
+	g.Expect(metrics).To(BeARegularFile(), "a scheduled run must still alert")
 }
 
 func TestKubeconfigVariableAloneSelectsNothing(t *testing.T) {

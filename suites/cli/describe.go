@@ -40,7 +40,7 @@ checks do not apply to it. This command only reads, and takes a few seconds.`,
 		Example: `  vaultproof describe --context staging -n vault
 
   # Save the discovered settings as a file for --target
-  vaultproof describe --context staging --write vault.yaml`,
+  vaultproof describe --context staging --write target.yaml`,
 		Args: noArgs,
 		RunE: c.action(func(ctx context.Context) error { return c.describe(ctx, write) }),
 	}
@@ -49,11 +49,12 @@ checks do not apply to it. This command only reads, and takes a few seconds.`,
 }
 
 func (c *Call) describe(ctx context.Context, write string) error {
+	defer c.console.ShowSteps()()
 	t, err := c.findVault(ctx, true)
 	if err != nil {
 		return coded{err, exitInconclusive}
 	}
-	d := described{kubernetes: t.Kubernetes.GitVersion, found: t.Found(), unseen: t.Unseen()}
+	d := described{kubernetes: t.Kubernetes.GitVersion, found: t.Found(), unseen: missingParts(t)}
 	var stateErr error
 	var state sync.WaitGroup
 	state.Go(func() { d.pods, stateErr = t.State(ctx) })
@@ -78,13 +79,23 @@ func (c *Call) describe(ctx context.Context, write string) error {
 	return writeTarget(write, file)
 }
 
+// missingParts omits the hardened stack's parts for another Vault, unless it names a key store.
+func missingParts(t *target.Target) map[string]string {
+	reasons := t.Unseen()
+	delete(reasons, "sidecar")
+	if t.SidecarContainer == "" && t.CustodyPrefix == "" {
+		delete(reasons, "custody")
+	}
+	return reasons
+}
+
 // inapplicable returns the IDs of the checks that do not apply to a Vault with these traits, by reason.
 func inapplicable(checks []conformance.Check, traits target.Traits) map[string][]string {
 	ids := map[string][]string{}
 	for _, check := range checks {
 		if why := check.Lacks(traits); why != "" {
 			if check.Needs &^= check.MeasuredWithout; check.Lacks(traits) == "" {
-				why += "; --profile failover injects the fault anyway and reports the outage"
+				why += "; 'vaultproof failover' injects the fault anyway and reports the outage"
 			}
 			ids[why] = append(ids[why], check.ID)
 		}

@@ -3,7 +3,11 @@ package cli
 import (
 	"bytes"
 	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
+	"path"
 	"path/filepath"
 	"reflect"
 	"slices"
@@ -168,4 +172,42 @@ func TestIngressIsEitherFoundOrNotFound(t *testing.T) {
 			t.Errorf("with an ingress: %t, the JSON has %v, and the text is:\n%s", found, d.asJSON().NotFound, &out)
 		}
 	}
+}
+
+func TestOnlyTheStackMissesItsParts(t *testing.T) {
+	g, vault := NewWithT(t), &target.Target{HeadlessService: "vault-internal", CustodyReason: "no access"}
+	g.Expect(missingParts(vault)).To(BeEmpty())
+	vault.CustodyPrefix = "vault"
+	g.Expect(missingParts(vault)).To(Equal(map[string]string{"custody": "no access"}))
+	vault.CustodyPrefix, vault.SidecarContainer = "", "bootstrap"
+	g.Expect(missingParts(vault)).To(HaveKey("custody"))
+}
+
+func TestDescribePrintsRawLogLinesOnlyIfVerbose(t *testing.T) {
+	isolate(t)
+	const statefulSet = `{"metadata": {"namespace": "vault", "name": "vault", "labels": {"app.kubernetes.io/name": "vault"}},
+		"spec": {"replicas": 1, "selector": {"matchLabels": {"component": "server"}},
+		"template": {"spec": {"containers": [{"name": "vault", "image": "hashicorp/vault:1.21.4"}]}}}}`
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		switch path.Base(r.URL.Path) {
+		case "version":
+			fmt.Fprint(w, `{"major": "1", "minor": "34", "gitVersion": "v1.34.3"}`)
+		case "statefulsets":
+			fmt.Fprint(w, `{"items": [`+statefulSet+`]}`)
+		case "vault-custody":
+			w.WriteHeader(http.StatusNotFound)
+		default:
+			fmt.Fprint(w, `{}`)
+		}
+	}))
+	defer server.Close()
+	g, kubeconfig := NewWithT(t), writeFile(t, t.TempDir(), "kubeconfig", fmt.Sprintf(`{"current-context": "a",
+		"clusters": [{"name": "a", "cluster": {"server": %q}}], "contexts": [{"name": "a", "context": {"cluster": "a"}}]}`, server.URL))
+
+	_, stderr, err := execute(t, "describe", "--kubeconfig", kubeconfig)
+	g.Expect(stderr).To(ContainSubstring("the Vault under test"), "error: %v", err)
+	g.Expect(stderr).NotTo(ContainSubstring("level=INFO"))
+	_, stderr, _ = execute(t, "describe", "--kubeconfig", kubeconfig, "--verbose")
+	g.Expect(stderr).To(ContainSubstring("level=INFO"))
 }

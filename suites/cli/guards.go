@@ -35,7 +35,8 @@ func (c *Call) requireProfile(opts conformance.Options, selected []string) error
 		return nil
 	}
 	if len(opts.RunChecks) == 0 && opts.Tenants.Kubeconfig == "" {
-		return errors.New("choose what to test on your Vault: --profile audit (read-only), --profile smoke (no faults), --profile failover (faults: all clients of this Vault see outages) or --profile any (faults and hardening)")
+		return errors.New("choose what to test on your Vault: run `vaultproof audit` (read-only) or `vaultproof failover` " +
+			"(faults: all clients of this Vault see outages), or add --profile smoke (no faults) or any (faults and hardening)")
 	}
 	faults := conformance.Faults(selected)
 	if len(faults) == 0 || opts.Yes || opts.DryRun {

@@ -39,7 +39,7 @@ func (c *Call) upgradeCommand() *cobra.Command {
 Only 'upgrade run' replaces the pods of your Vault.
 
 Exit codes: 0 go, 1 no go, 2 inconclusive, 3 infrastructure failure.`,
-		Example: "  vaultproof upgrade gate --context staging --target vault.yaml --to 2.0.4",
+		Example: "  vaultproof upgrade check --context staging --target target.yaml --to 2.0.4",
 		RunE:    requireSubcommand,
 	}
 	cmd.AddCommand(u.gateCommand(), u.checkCommand(), u.rehearseCommand(), u.runCommand(), u.watchCommand())

@@ -35,13 +35,13 @@ age of the snapshot and the recovery time, and tests no upgrade.
 
 With --manifests and --base, rehearse a change of your chart, values or image on a local kind cluster instead:
 deploy the old manifests, store test data, apply the new ones, and replace the pods under load.`,
-		Example: `  vaultproof upgrade rehearse --context staging --target vault.yaml --to 2.0.4
+		Example: `  vaultproof upgrade rehearse --context staging --target target.yaml --to 2.0.4
 
   # Run your own test against the upgraded copy
-  vaultproof upgrade rehearse --context staging --target vault.yaml --to 2.0.4 --test-command ./smoke-test.sh
+  vaultproof upgrade rehearse --context staging --target target.yaml --to 2.0.4 --test-command ./smoke-test.sh
 
   # Restore drill
-  vaultproof upgrade rehearse --context staging --target vault.yaml --from-snapshot nightly.snap
+  vaultproof upgrade rehearse --context staging --target target.yaml --from-snapshot nightly.snap
 
   # Rehearse a pull request, without your cluster
   vaultproof upgrade rehearse --manifests new.yaml --base old.yaml`,

@@ -1,4 +1,4 @@
-// Package gates provides the built-in restart gates to package faulttest, which cannot import suites/internal.
+// Package gates provides the built-in restart preconditions to package faulttest, which cannot import suites/internal.
 // Importing it registers no check.
 // Not intended for use outside vaultproof.
 package gates

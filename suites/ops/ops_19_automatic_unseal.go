@@ -125,7 +125,7 @@ func withoutUnsealer(r *conformance.Case, why error) error {
 	}
 	switch r.Traits.Unsealing {
 	case target.UnsealInferred:
-		return r.NotApplicable("%s appears to unseal restarted pods. Only a restart can confirm that, and this run restarts no pods; use --profile failover", r.Traits.Unsealer)
+		return r.NotApplicable("%s appears to unseal restarted pods. Only a restart can confirm that, and this run restarts no pods; run `vaultproof failover`", r.Traits.Unsealer)
 	case target.UnsealManual:
 		return manualUnseal.Errorf("", "this Vault needs manual unseal after every restart, so a crash, a drain or an upgrade takes pods out until an operator enters the unseal keys (%s)", r.Traits.Unknown[target.TraitUnsealer])
 	}

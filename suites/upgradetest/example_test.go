@@ -9,7 +9,7 @@ import (
 func ExampleRun() {
 	// In your package, this is func TestVaultUpgrade.
 	_ = func(t *testing.T) {
-		answer := upgradetest.Run(t, upgradetest.Options{To: "2.0.4", Context: "staging", TargetFile: "vault.yaml", TokenFromEnv: true})
+		answer := upgradetest.Run(t, upgradetest.Options{To: "2.0.4", Context: "staging", TargetFile: "target.yaml", TokenFromEnv: true})
 		if answer == upgradetest.Go {
 			t.Log("the new image can be merged")
 		}

@@ -1,7 +1,7 @@
 // Package upgradetest runs `vaultproof upgrade gate` from a Go test. It does not upgrade Vault.
 //
 //	func TestVaultUpgrade(t *testing.T) {
-//		upgradetest.Run(t, upgradetest.Options{To: "2.0.4", Context: "staging", TargetFile: "vault.yaml"})
+//		upgradetest.Run(t, upgradetest.Options{To: "2.0.4", Context: "staging", TargetFile: "target.yaml"})
 //	}
 //
 // Run the test with -count=1, because go test cannot detect a change in the cluster. The rehearsal ends within

@@ -35,7 +35,9 @@ func checkDuration(ctx context.Context, v datasafe.Vault, traits target.Traits, 
 	case errors.Is(err, target.ErrPeerRemoval):
 		return fmt.Errorf("%w: %w", fault.ErrUnavailable, err)
 	case errors.Is(err, target.ErrNoPrivilege): // the policies of earlier releases must keep working
-		warnDenied.Do(func() { slog.Warn("injecting faults without the evidence of a restart gate", "reason", err.Error()) })
+		warnDenied.Do(func() {
+			slog.Warn("injecting faults without the evidence of a restart precondition", "reason", err.Error())
+		})
 		return nil
 	}
 	return err

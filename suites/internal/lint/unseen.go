@@ -31,7 +31,7 @@ func (b *builder) addUnseen(start *nextstart.Start) {
 	if reason := hiddenConfig(start); reason != nil {
 		f := report.Finding{Cause: configAtRunTime, Object: b.target.Workload(), Observed: []string{reason.Error()}, Advice: &report.Advice{
 			Rank: int(conformance.RiskData), Problem: "Vault's configuration is written at run time, so it was not seen",
-			Mend: "Mount the configuration from a ConfigMap or a Secret. Or check the running Vault with vaultproof certify --profile audit, and accept this finding.",
+			Mend: "Mount the configuration from a ConfigMap or a Secret. Or check the running Vault with vaultproof audit, and accept this finding.",
 		}}
 		f.Detail = strings.Join(start.Config().Paths, ",") // the reason names only one unseen source
 		if unread, ok := errors.AsType[nextstart.AbsentError](reason); ok && slices.Contains(start.Absent(), unread.Object) {

@@ -1,5 +1,5 @@
 // Package restart predicts whether a restarted Vault pod would recover. It registers no check, so that the library can
-// evaluate the restart gates without adding checks to a program's runs.
+// evaluate the restart preconditions without adding checks to a program's runs.
 package restart
 
 import (

@@ -62,7 +62,7 @@ func FailsWith(check, other string) Result {
 	return Result{Check: check, outcome: failsWith, blockedBy: other}
 }
 
-// NotRun requires that a restart gate kept a check from running.
+// NotRun requires that a restart precondition kept a check from running.
 func NotRun(check, gate string) Result { return Result{Check: check, outcome: notRun, blockedBy: gate} }
 
 // NoResult requires that a check neither passes nor fails, and reports why.

@@ -57,6 +57,6 @@ func testScene(t *testing.T, config *rest.Config, s reports.Scene, removals *err
 	after, err := lab.Instances(t.Context())
 	harness.Must(t, err)
 	if slices.ContainsFunc(s.After(), expect.Result.Blocked) && !maps.Equal(before, after) {
-		t.Errorf("a restart gate failed, but the pods changed from %q to %q", before, after)
+		t.Errorf("a restart precondition failed, but the pods changed from %q to %q", before, after)
 	}
 }

@@ -51,7 +51,7 @@ func TestREADME(t *testing.T) {
 		writeManifests(t, filepath.Join(empty, "new.yaml"))
 		args := flag.Args()
 		if len(args) == 0 {
-			const command = "vaultproof certify --manifests"
+			const command = "vaultproof failover --manifests"
 			args = strings.Fields(regexp.MustCompile(command + `[^#\n]*`).FindString(readmeBlock(t, "sh", command)))[1:]
 			args = append(args, "--trials", "1")
 		}

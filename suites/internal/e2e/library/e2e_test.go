@@ -1,6 +1,6 @@
 //go:build e2e
 
-// Package library tests the restart gates, the promises and the combined faults of package vaulttest on the kind
+// Package library tests the restart preconditions, the promises and the combined faults of package vaulttest on the kind
 // cluster, also from another module.
 package library
 
@@ -62,6 +62,6 @@ func TestRestartIsRefusedWithoutTheTLSSecret(t *testing.T) {
 	})
 
 	message := failureOf(t, func(t vaulttest.T) { vault.Inject(t, vaulttest.RestartAll, idle) })
-	g.Expect(message).To(MatchRegexp("restart gate OPS-23 failed.*Secret .*vault-server-tls"))
+	g.Expect(message).To(MatchRegexp("restart precondition OPS-23 failed.*Secret .*vault-server-tls"))
 	g.Expect(vault.Target.State(t.Context())).To(vaultmatch.BeHealthy(vault.Target))
 }

@@ -41,7 +41,7 @@ type subject struct {
 	unsettled int
 }
 
-// startLoad omits the restart gates and the promises, which would take CPU time from Vault. The checks cover them.
+// startLoad omits the restart preconditions and the promises, which would take CPU time from Vault. The checks cover them.
 func (s *subject) startLoad(ctx context.Context, b *testing.B, journals string) (err error) {
 	vault := faulttest.On(s.vault, faulttest.Options{Rate: rate, Artifacts: journals})
 	s.load, err = faulttest.StartLoad(ctx, b, vault.WithoutChecks())
