@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/english"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -45,6 +46,12 @@ var labelMisplaced = conformance.Cause{ID: "active-label-misplaced", Formerly: r
 
 var labelNeverSet = conformance.Cause{ID: "active-label-never-set", Legacy: true, Problem: "The active Service has no endpoints"}
 
+var podWithoutLabel = conformance.Cause{
+	ID: "pod-without-active-label", Problem: "A pod does not label itself",
+	Fix: "Read the pod's log for errors of service_registration. Vault's service account needs get and patch on every " +
+		"Vault pod, and no admission or network policy may block those requests.",
+}
+
 var labelMayBeUnset = conformance.Cause{
 	ID:  labelNeverSet.ID,
 	Fix: `Add service_registration "kubernetes" {} to Vault's configuration, unless a sidecar sets the label.`,
@@ -60,6 +67,7 @@ var _ = conformance.Assert(act01, conformance.Conformance, func(ctx ginkgo.SpecC
 	g.Expect(states).To(haveOneLeader(r, label))
 	if label != "" {
 		g.Expect(states).To(labelOnlyLeader(label))
+		g.Expect(states).To(labelEveryPod(label))
 	}
 	if r.Target.EmptyService != nil {
 		g.Expect(states).To(fillEmptyService(r.Target))
@@ -191,6 +199,26 @@ func labelOnlyLeader(label string) OmegaMatcher {
 				labeled[0], label, active[0])
 		}
 		return nil
+	})
+}
+
+// labelEveryPod fails for an unsealed pod without the labels of Vault's service registration, if another pod has them.
+// The active label is not enough evidence, because a script that sets it may omit it on standbys.
+func labelEveryPod(label string) OmegaMatcher {
+	initialized := strings.TrimSuffix(label, "-active") + "-initialized"
+	registered := func(s target.PodState) bool { return s.Pod.Labels[initialized] != "" }
+	return conformance.Matcher(func(states []target.PodState) error {
+		var unlabeled []string
+		for _, s := range states {
+			if !s.Sealed && s.Pod.Labels[label] == "" && !registered(s) {
+				unlabeled = append(unlabeled, s.Pod.Name)
+			}
+		}
+		if len(unlabeled) == 0 || !slices.ContainsFunc(states, registered) {
+			return nil
+		}
+		return podWithoutLabel.Errorf("", "service_registration has not set the label %s on %s, "+
+			"so the active Service has no endpoint while such a pod is active", label, english.List(unlabeled))
 	})
 }
 

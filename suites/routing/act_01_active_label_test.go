@@ -7,6 +7,8 @@ import (
 
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/judge"
+	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -60,6 +62,34 @@ func TestEmptyActiveServiceIsReported(t *testing.T) {
 	}
 	if err := mismatch(t, statesOf([]claim{{pod: "vault-0", label: "true", isSelf: true}, {pod: "vault-1"}}), fillEmptyService(vault)); err != nil {
 		t.Errorf("the active pod was labeled after discovery: %v", err)
+	}
+}
+
+func TestAPodWithoutLabelsIsReported(t *testing.T) {
+	active := map[string]string{"vault-active": "true", "vault-initialized": "true"}
+	for name, c := range map[string]struct {
+		active, standby map[string]string
+		sealed          bool
+		want            string
+	}{
+		"labeled":                 {active: active, standby: map[string]string{"vault-active": "false"}},
+		"no label":                {active: active, want: "has not set the label vault-active on vault-2"},
+		"still starting":          {active: active, sealed: true},
+		"only one label is gone":  {active: active, standby: map[string]string{"vault-initialized": "true"}},
+		"a script sets the label": {active: map[string]string{"vault-active": "true"}},
+	} {
+		states := statesOf([]claim{{pod: "vault-0", isSelf: true}, {pod: "vault-2"}})
+		states[0].Pod.Labels, states[1].Pod.Labels, states[1].Sealed = c.active, c.standby, c.sealed
+		testutil.WantError(t, name, mismatch(t, states, labelEveryPod("vault-active")), c.want)
+	}
+}
+
+func TestAPodWithoutLabelsViolatesRouting(t *testing.T) {
+	promises := []report.Promise{{Name: report.Routing, Status: report.Held}}
+	finding := report.Finding{Cause: podWithoutLabel.ID, Observed: []string{"no label"}}
+	judge.AgreeWith(promises, []report.Check{{ID: act01.ID, Findings: []report.Finding{finding}}})
+	if promises[0].Status != report.Violated {
+		t.Errorf("routing is %s", promises[0])
 	}
 }
 

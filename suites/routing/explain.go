@@ -9,7 +9,7 @@ import (
 
 // The findings that have another title than their check.
 var (
-	_ = conformance.Explain(act01, labelNeverSet)
+	_ = conformance.Explain(act01, labelNeverSet, podWithoutLabel)
 	_ = conformance.Explain(act02, serviceMissing, selectsNoPod, selectsOtherPods)
 	_ = conformance.Explain(act03, readiness.SealedIsReady, serviceMissing, peersNotPublished,
 		wrongTargetPort, selectsNoPod, selectsOtherPods, wrongBackendPort)
