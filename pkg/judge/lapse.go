@@ -55,6 +55,12 @@ func (l *lapse) explainedBy(contention float64) bool {
 	return float64(l.length) <= float64(l.bound)*loadstats.Slowdown(contention)
 }
 
+// undecided reports whether the lapse is too short to prove a violation. The margin on the contention keeps later
+// samples from casting doubt on one.
+func (l *lapse) undecided(events []timeline.Event) bool {
+	return l.explainedBy(1.5 * loadstats.Contention(events, l.from, l.to))
+}
+
 // result reports the lapses that exceed their bounds as findings of a check. bound names the main one. unverified is why
 // the record cannot prove the promise, or "".
 func (r *replay) result(lapses []*lapse, bound, check string) (p report.Promise, unverified string) {

@@ -30,6 +30,13 @@ func Promises(events []timeline.Event, j *Judgement) []report.Promise {
 	return all
 }
 
+// Pending reports whether routing or re-unseal is undecided at the end of a record because a bound has not expired.
+func Pending(events []timeline.Event) bool {
+	_, misrouted := Routing(events)
+	_, sealed := reunseal(events)
+	return misrouted || sealed
+}
+
 // writes summarizes the guarantees of the client history as one promise.
 func writes(events []timeline.Event, j *Judgement) report.Promise {
 	p := report.Promise{Name: report.Writes}
@@ -68,6 +75,7 @@ func describeLosses(losses []history.Loss, faults []injectedFault) string {
 // routingCauses are the findings with which a check shows wrong routing.
 var routingCauses = []string{
 	"active-label-misplaced", "active-label-never-set", "active-service-selects-standbys", "wrong-endpoints",
+	"pod-without-active-label",
 }
 
 // AgreeWith makes the routing promise violated if a check observed wrong routing that the record does not show, as in a

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/english"
@@ -64,6 +65,12 @@ type unsealing struct {
 // Reunseal evaluates that every started Vault process is unsealed within a bound. The time adds up over the restarts of
 // a pod, because Vault may exit, or a liveness probe may restart it, sooner.
 func Reunseal(events []timeline.Event) report.Promise {
+	p, _ := reunseal(events)
+	return p
+}
+
+// reunseal also reports whether the result depends on a pod that still has time to be unsealed.
+func reunseal(events []timeline.Event) (_ report.Promise, pending bool) {
 	u := &unsealing{
 		replay:     replay{promise: report.Reunseal, events: events},
 		recoveries: map[string]*recovery{}, isNew: map[string]bool{}, wasUnsealed: map[string]bool{},
@@ -80,11 +87,14 @@ func Reunseal(events []timeline.Event) report.Promise {
 		u.explain(l)
 	}
 	p, unverified := u.result(u.lapses, timeline.BoundSealed, "REH-06")
+	verifiable := u.value(timeline.Unverifiable, string(report.Reunseal)) == ""
 	for _, pod := range slices.Sorted(maps.Keys(u.latest[timeline.Process])) {
 		if u.value(timeline.Process, pod) != unreachable && u.value(timeline.Seal, pod) != "unsealed" {
 			unverified = cmp.Or(unverified, "the run ended before pod "+pod+" was unsealed")
+			pending = pending || verifiable && u.hasTime(pod)
 		}
 	}
+	unverified = cmp.Or(unverified, u.sparedUnsealer())
 	// Auto-unseal can finish between two samples, and a supervisor can restart Vault within its container.
 	restarts := max(u.starts, u.unseals)
 	if restarts == 0 {
@@ -92,7 +102,29 @@ func Reunseal(events []timeline.Event) report.Promise {
 	}
 	held := fmt.Sprintf("Vault was unsealed within %.0fs after %s (bound %s)",
 		math.Floor(p.LongestMS/1000)+1, english.Count(restarts, "restart"), u.bound(timeline.BoundSealed))
-	return conclude(p, held, unverified)
+	return conclude(p, held, unverified), pending
+}
+
+// hasTime reports whether the bound of a pod that is not unsealed has yet to expire. A pod without a container has none.
+func (u *unsealing) hasTime(pod string) bool {
+	if !isContainer(u.latest[timeline.Process][pod]) || u.excused(pod) {
+		return false
+	}
+	rec := u.recoveries[pod]
+	return rec == nil || rec.lapse == nil || rec.lapse.unknown <= rec.lapse.bound && rec.lapse.undecided(u.events)
+}
+
+// sparedUnsealer describes a fault that the unsealer survived only because it was simulated or brief, or returns "".
+func (u *unsealing) sparedUnsealer() string {
+	unsealer, atRisk := u.latest[timeline.Setting][timeline.SettingUnsealerNode]
+	for _, f := range injectedFaultsIn(u.events) {
+		kind, node, _ := strings.Cut(f.what, " of ")
+		onItsNode := (kind == "node-drain" || kind == "node-power-off") && cmp.Or(unsealer.Value, node) == node
+		if atRisk && (onItsNode || kind == "zone-loss") { // the record does not have the unsealer's zone
+			return fmt.Sprintf("a real %s can remove the unsealer (%s), and nothing replaces it", f.what, unsealer.Detail)
+		}
+	}
+	return ""
 }
 
 // standing defines the good state of a pod, and lists the exemptions.

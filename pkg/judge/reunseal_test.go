@@ -56,3 +56,55 @@ func TestReunseal(t *testing.T) {
 		t.Run(name, func(t *testing.T) { wantPromise(t, Reunseal(c.record.until(200)), c.want, c.text) })
 	}
 }
+
+func TestReunsealIsNotHeldIfARealFaultRemovesTheUnsealer(t *testing.T) {
+	healthy := newRecord().restart(10, "b", 1.5)
+	unsealerOn := func(node string) record {
+		return healthy.at(1, timeline.Setting, timeline.SettingUnsealerNode, node).detail("Pod vault/unsealer")
+	}
+	for name, c := range map[string]struct {
+		record record
+		fault  string
+		want   report.PromiseStatus
+	}{
+		"its node is drained":     {unsealerOn("n1"), "node-drain of n1", report.NotVerified},
+		"its node is lost":        {unsealerOn("n1"), "node-power-off of n1", report.NotVerified},
+		"a zone is lost":          {unsealerOn("n1"), "zone-loss of z1", report.NotVerified},
+		"its node is unknown":     {unsealerOn(""), "node-drain of n1", report.NotVerified},
+		"another node is drained": {unsealerOn("n2"), "node-drain of n1", report.Held},
+		"a pod is deleted":        {unsealerOn(""), "pod-delete of b", report.Held},
+		"it would be recreated":   {healthy, "node-drain of n1", report.Held},
+	} {
+		t.Run(name, func(t *testing.T) {
+			got := Reunseal(c.record.at(9, timeline.Fault, "RES-15#1", "injected").detail(c.fault).until(200))
+			text := map[report.PromiseStatus]string{report.NotVerified: c.fault + " can remove the unsealer (Pod vault/unsealer)"}
+			wantPromise(t, got, c.want, text[c.want])
+		})
+	}
+}
+
+func TestPendingUntilABoundExpires(t *testing.T) {
+	sealed := newRecord().at(30, timeline.Seal, "a", "sealed")
+	silent := newRecord().at(30, timeline.Seal, "a", unreachable)
+	for name, c := range map[string]struct {
+		events []timeline.Event
+		want   bool
+	}{
+		"healthy":                    {newRecord().restart(10, "b", 1).until(12), false},
+		"just sealed":                {sealed.until(30), true},
+		"sealed within the bound":    {sealed.until(49), true},
+		"sealed beyond the bound":    {sealed.until(51), false},
+		"overload may explain it":    {sealed.at(31, timeline.Contention, "", "7").until(51), true},
+		"no response yet":            {silent.until(35), true},
+		"no response for too long":   {silent.until(51), false},
+		"its container is starting":  {newRecord().starts(32).until(35), true},
+		"it has no container":        {newRecord().starts().until(35), false},
+		"a fault prevents unsealing": {sealed.at(29, timeline.Suspended, "re-unseal", "fault").until(35), false},
+		"the run unseals the pods":   {sealed.at(0, timeline.Unverifiable, "re-unseal", "--unseal").until(35), false},
+		"wrong routing":              {newRecord().elect(30, "b").until(35), true},
+	} {
+		if got := Pending(c.events); got != c.want {
+			t.Errorf("%s: pending is %t", name, got)
+		}
+	}
+}

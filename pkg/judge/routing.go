@@ -12,7 +12,6 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/english"
 	"github.com/vaultproof/vaultproof/pkg/history"
-	"github.com/vaultproof/vaultproof/pkg/internal/loadstats"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
@@ -61,6 +60,7 @@ func Routing(events []timeline.Event) (p report.Promise, pending bool) {
 		open:   map[string]*misrouting{}, recovering: map[string]bool{},
 		secondCluster: sync.OnceValue(func() *report.Advice { return secondClusterAdvice(events) }),
 	}
+	led := map[string]bool{}
 	r.each(func(e timeline.Event, elapsed time.Duration) {
 		r.current = r.current[:0]
 		for _, service := range slices.Sorted(maps.Keys(r.latest[timeline.Service])) {
@@ -68,18 +68,22 @@ func Routing(events []timeline.Event) (p report.Promise, pending bool) {
 		}
 		if e.Kind == timeline.Leader {
 			r.written = time.Time{}
+			led[e.Subject] = led[e.Subject] || e.Value == "active"
 		} else if e.Kind == timeline.Operation && e.Subject == string(history.Write) && e.OK {
 			r.written = e.At
 		}
 	})
-	// The margin on the contention keeps later samples from casting doubt on a violation.
-	pending = slices.ContainsFunc(r.current, func(l *lapse) bool {
-		return l.explainedBy(1.5 * loadstats.Contention(events, l.from, l.to))
-	})
+	pending = slices.ContainsFunc(r.current, func(l *lapse) bool { return l.undecided(events) })
 	p, unverified := r.result(r.lapses, timeline.BoundWrongPod, "ACT-04")
 	followed, suspended := failovers(events)
 	held := fmt.Sprintf("clients followed the active pod through %s (bound %s)",
 		english.Count(followed, "failover"), r.bound(timeline.BoundWrongPod))
+	neverLed := slices.DeleteFunc(slices.Sorted(maps.Keys(led)), func(pod string) bool {
+		return led[pod] || r.value(timeline.Process, pod) == unreachable // a Deployment's pods get new names
+	})
+	if len(neverLed) > 0 { // not in OutOfReach, which the summary may only count
+		held += "; " + english.List(neverLed) + " never led"
+	}
 	if suspended > 0 {
 		p.OutOfReach = []string{english.Count(suspended, "failover") + " while a fault froze the labels"}
 	}

@@ -32,6 +32,7 @@ func TestRouting(t *testing.T) {
 		text   string
 	}{
 		"followed":      {healthy, report.Held, "through 1 failover (bound 8s)"},
+		"one never led": {healthy.failover(20, "a"), report.Held, "2 failovers (bound 8s); c never led"},
 		"no failover":   {newRecord().served(5), report.NotVerified, "no failover"},
 		"no record":     {record{}, report.NotVerified, "no restart and no fault"},
 		"no client":     {newRecord().elect(10, "b").route(11, "b"), report.NotVerified, "no failover"},
@@ -77,6 +78,18 @@ func TestRouting(t *testing.T) {
 			got, _ := Routing(c.record.until(200))
 			wantPromise(t, got, c.want, c.text)
 		})
+	}
+}
+
+func TestRoutingNamesOnlyExistingPodsThatNeverLed(t *testing.T) {
+	healthy := newRecord().failover(10, "b")
+	for name, r := range map[string]record{
+		"every pod led":       healthy.failover(20, "c"),
+		"the pod was removed": healthy.at(20, timeline.Process, "c", unreachable),
+	} {
+		if got, _ := Routing(r.until(200)); !strings.HasSuffix(got.String(), "(bound 8s)") {
+			t.Errorf("%s: routing is %s", name, got)
+		}
 	}
 }
 

@@ -28,6 +28,9 @@ const (
 	SettingDataClaim = "data-claim"
 	// SettingProbes has the readiness and liveness probes of the Vault container, joined by commas.
 	SettingProbes = "probes"
+	// SettingUnsealerNode is recorded if the unsealer does not survive the drain or loss of its node. It has that node,
+	// or is empty if the node is unknown. Detail names the unsealer.
+	SettingUnsealerNode = "unsealer-node"
 )
 
 // SettingOf returns the value of a setting, and whether the record has it.

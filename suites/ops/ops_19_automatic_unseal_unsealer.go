@@ -20,6 +20,7 @@ func checkUnsealers(ctx context.Context, r *conformance.Case, seal *api.SealStat
 		return checkSharesFile(r, seal, r.Traits.Unsealing == target.UnsealManual) // withoutUnsealer reports that
 	}
 	unsealers := conformance.Observe(nextstart.ReadManifests(ctx, r.Target)).ReadUnsealers(ctx, r.Target, r.Traits)
+	unsealers.Record(r.Log)
 	found := unsealers.Check(ctx)
 	keys, enough := unsealers.CheckKeys(seal)
 	found.Add(keys.Result)

@@ -135,6 +135,7 @@ func TestUnsealerReachesSealedPods(t *testing.T) {
 		"DNS by an unknown label":  {edits: dnsIn("{namespaceSelector: {matchLabels: {tier: system}}}", "")},
 		"NodeLocal DNSCache":       {edits: dnsIn("{ipBlock: {cidr: 192.0.2.53/32}}", "")},
 		"hostAliases":              {edits: dnsIn(ownNamespace, "hostAliases: [{ip: 192.0.2.1, hostnames: [vault-0.vault-internal]}], ")},
+		"pinned to a node":         {dnsIn(named("kube-system"), "nodeName: n1, "), "warning can run only on node n1"},
 		"another name server":      {dnsIn(ownNamespace, "dnsConfig: {nameservers: [192.0.2.53]}, "), "warning use DNS"},
 
 		"a missing key": {

@@ -12,6 +12,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/english"
 	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
 	"github.com/vaultproof/vaultproof/suites/internal/assess"
 )
 
@@ -37,6 +38,10 @@ var (
 		ID: "unsealer-may-not-read-keys", Risk: conformance.RiskOutage, Problem: "The unsealer may not read its keys",
 		Fix: "Grant the unsealer's ServiceAccount get on that Secret.",
 	}
+	unsealerNotRecreated = conformance.Cause{
+		ID: "drain-removes-unsealer", Risk: conformance.RiskOutage,
+		Fix: "Run the unsealer as a Deployment that can move to another node, or as a sidecar of Vault.",
+	}
 	// TooFewKeys means that the unsealer or sharesFile has fewer valid keys than the threshold.
 	TooFewKeys = conformance.Cause{
 		ID: "unsealer-lacks-keys", Risk: conformance.RiskOutage, Problem: "Too few unseal keys are available",
@@ -58,6 +63,8 @@ type Unsealer struct {
 	containers []corev1.Container
 	// state has what the workload shows about its pods.
 	state []obstacle
+	// notRecreated is why the unsealer does not survive the drain or loss of its node, or "". node may be unknown.
+	notRecreated, node string
 }
 
 // obstacle is a reason why an unsealer fails. One that is not certain is only a warning.
@@ -191,12 +198,31 @@ func (all *Unsealers) Check(ctx context.Context) Report {
 			r.WarnOf(uncertain(f.cause), "%s: %s, so it may not unseal a restarted pod", f.unsealer, f.text)
 		}
 	}
+	if u := all.lostWithNode(); u != nil { // only a warning, because a GitOps tool may recreate it
+		r.WarnOf(unsealerNotRecreated, "%s: %s, so restarted pods stay sealed after its node is drained or lost",
+			u.Name, u.notRecreated)
+	}
 	return r
+}
+
+// lostWithNode returns the only unsealer if it does not survive the drain or loss of its node, and otherwise nil.
+func (all *Unsealers) lostWithNode() *Unsealer {
+	if len(all.All) != 1 || all.All[0].notRecreated == "" {
+		return nil
+	}
+	return all.All[0]
+}
+
+// Record adds an unsealer that is lost with its node to the record of a run, because the run's faults spare it.
+func (all *Unsealers) Record(log *timeline.Log) {
+	if u := all.lostWithNode(); u != nil {
+		log.Append(timeline.Event{Kind: timeline.Setting, Subject: timeline.SettingUnsealerNode, Value: u.node, Detail: u.Name})
+	}
 }
 
 // UnsealerDefects returns the proven defects of the workloads that unseal Vault. It ignores every failed request, because
 // its callers may lack the permissions to follow an unsealer.
-func UnsealerDefects(ctx context.Context, t *target.Target, traits target.Traits) []assess.Defect {
+func UnsealerDefects(ctx context.Context, t *target.Target, traits target.Traits, log *timeline.Log) []assess.Defect {
 	if len(traits.UnsealerWorkloads) == 0 {
 		return nil
 	}
@@ -204,7 +230,9 @@ func UnsealerDefects(ctx context.Context, t *target.Target, traits target.Traits
 	if err != nil {
 		return nil
 	}
-	return start.ReadUnsealers(ctx, t, traits).Check(ctx).Defects
+	all := start.ReadUnsealers(ctx, t, traits)
+	all.Record(log)
+	return all.Check(ctx).Defects
 }
 
 // opaque reports whether the unsealer runs a program that may use its addresses and keys in any way.

@@ -30,78 +30,76 @@ import (
 const startGrace = 5 * time.Minute
 
 // readUnsealer returns nil if the workload does not exist. It lists instead of getting, as the documented roles permit.
-func readUnsealer(ctx context.Context, t *target.Target, name target.WorkloadName, every time.Duration) (*Unsealer, error) {
-	var found *Unsealer
+func readUnsealer(ctx context.Context, t *target.Target, name target.WorkloadName,
+	every time.Duration) (found *Unsealer, failed error) {
 	add := func(kind string, meta metav1.ObjectMeta, template corev1.PodTemplateSpec, state ...obstacle) {
 		if meta.Name == name.Name {
 			template.Namespace, template.GenerateName = name.Namespace, name.Name+"-"
 			found = &Unsealer{Name: kind + " " + name.Namespace + "/" + name.Name, Template: template, state: state}
+			found.node = cmp.Or(template.Spec.NodeName, template.Spec.NodeSelector[corev1.LabelHostname])
+			if found.node != "" && kind != "Pod" {
+				found.notRecreated = "it can run only on node " + found.node
+			}
 		}
 	}
 	is := func(kind string) bool {
-		usual := kind == "Deployment" || kind == "CronJob" || kind == statefulSet
-		return found == nil && (name.Kind == "" && usual || strings.EqualFold(name.Kind, kind))
+		usual := kind == "Deployment" || kind == "CronJob" || kind == statefulSet || kind == "Pod"
+		return found == nil && failed == nil && (name.Kind == "" && usual || strings.EqualFold(name.Kind, kind))
 	}
 	named := metav1.ListOptions{FieldSelector: "metadata.name=" + name.Name}
 	if is("Deployment") {
 		list, err := t.Client.AppsV1().Deployments(name.Namespace).List(ctx, named)
-		if err != nil {
-			return nil, err
-		}
+		failed = err
 		for _, d := range list.Items {
 			add("Deployment", d.ObjectMeta, d.Spec.Template, append(scaledToZero(d.Spec.Replicas), rejectedPods(d)...)...)
 		}
 	}
 	if is("CronJob") {
 		list, err := t.Client.BatchV1().CronJobs(name.Namespace).List(ctx, named)
-		if err != nil {
-			return nil, err
-		}
+		failed = err
 		for _, c := range list.Items {
 			add("CronJob", c.ObjectMeta, c.Spec.JobTemplate.Spec.Template, cronJobState(c, every)...)
 		}
 	}
 	if is(statefulSet) {
 		list, err := t.Client.AppsV1().StatefulSets(name.Namespace).List(ctx, named)
-		if err != nil {
-			return nil, err
-		}
+		failed = err
 		for _, set := range list.Items {
 			add(statefulSet, set.ObjectMeta, set.Spec.Template, scaledToZero(set.Spec.Replicas)...)
 		}
 	}
 	if is("DaemonSet") {
 		list, err := t.Client.AppsV1().DaemonSets(name.Namespace).List(ctx, named)
-		if err != nil {
-			return nil, err
-		}
+		failed = err
 		for _, set := range list.Items {
 			add("DaemonSet", set.ObjectMeta, set.Spec.Template)
 		}
 	}
 	if is("Job") {
 		list, err := t.Client.BatchV1().Jobs(name.Namespace).List(ctx, named)
-		if err != nil {
-			return nil, err
-		}
+		failed = err
 		for _, job := range list.Items {
 			var state []obstacle
 			if job.Status.CompletionTime != nil { // a GitOps tool may create it again
 				state = []obstacle{{unsealerDown, "it has completed, and a Job runs only once", false}}
 			}
 			add("Job", job.ObjectMeta, job.Spec.Template, state...)
+			if job.Name == name.Name && job.Spec.BackoffLimit != nil && *job.Spec.BackoffLimit == 0 {
+				found.notRecreated = "its backoffLimit is 0"
+			}
 		}
 	}
 	if is("Pod") {
 		list, err := t.Client.CoreV1().Pods(name.Namespace).List(ctx, named)
-		if err != nil {
-			return nil, err
-		}
+		failed = err
 		for _, pod := range list.Items {
 			add("Pod", pod.ObjectMeta, corev1.PodTemplateSpec{ObjectMeta: pod.ObjectMeta, Spec: pod.Spec})
+			if pod.Name == name.Name && metav1.GetControllerOf(&pod) == nil {
+				found.notRecreated = "it has no controller"
+			}
 		}
 	}
-	return found, nil
+	return found, failed
 }
 
 func withFix(cause conformance.Cause, fix string) conformance.Cause {

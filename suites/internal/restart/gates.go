@@ -26,7 +26,7 @@ func Gates() []conformance.LibraryGate {
 // unsealerWorks fails only for a proven defect. Unlike OPS-19, it accepts a Vault without an unsealer, because a test may
 // unseal the pods itself.
 func unsealerWorks(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
-	g.Expect(nextstart.UnsealerDefects(ctx, r.Target, r.Traits)).To(HaveNoDefects(r))
+	g.Expect(nextstart.UnsealerDefects(ctx, r.Target, r.Traits, r.Log)).To(HaveNoDefects(r))
 	return nil
 }
 

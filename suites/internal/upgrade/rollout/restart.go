@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
 )
 
@@ -39,7 +40,7 @@ func (u *running) requireUnsealer(ctx context.Context, traits target.Traits) err
 	if traits.UnsealEvery > 0 && traits.UnsealEvery >= u.opts.PodTimeout {
 		return fmt.Errorf("%s unseals pods only every %s: set --pod-timeout to a longer time than that", traits.Unsealer, traits.UnsealEvery)
 	}
-	if defects := nextstart.UnsealerDefects(ctx, u.vault.Target, traits); len(defects) > 0 {
+	if defects := nextstart.UnsealerDefects(ctx, u.vault.Target, traits, timeline.New(nil)); len(defects) > 0 {
 		return fmt.Errorf("%s. %s", defects[0], defects[0].Cause.Fix)
 	}
 	if traits.Unsealing == target.UnsealInferred {
