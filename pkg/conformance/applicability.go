@@ -38,6 +38,12 @@ func (s *session) inapplicable(c Check) (string, error) {
 	if !applies {
 		return fmt.Sprintf("requires Vault %s or later, and this is %s", c.Since, s.about.VaultVersion), nil
 	}
+	if c.ID == writesCheck && s.writesImplied {
+		faults := slices.DeleteFunc(Checks(), func(other Check) bool { return !isLoadedFault(other.ID) })
+		if len(s.applicableIDs(faults)) == 0 { // its pass would be the run's only result
+			return "no selected fault applies to this Vault", nil
+		}
+	}
 	return s.outOfScope(c), nil
 }
 

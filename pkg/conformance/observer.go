@@ -97,7 +97,7 @@ func (o *observer) Stop(ctx context.Context) (err error) {
 		defer context.AfterFunc(ctx, func() { o.parallel.end(context.Cause(ctx)) })()
 		o.recording()
 		o.finishMonitors()
-		o.stopRecord(ctx)
+		o.stopRecord(ctx, 30*time.Second) // a load has a minute to stop
 		err = errors.Join(o.parallel.close(ctx), o.shared.clear(context.WithoutCancel(ctx)))
 	})
 	return err

@@ -180,7 +180,7 @@ func (o *Options) flags() []runFlag {
 			"quick (three faults, once each), audit (read-only), smoke (no faults), failover (faults, no hardening), "+
 			"any, unprivileged, cluster, cluster-unprivileged, certify, vault, resilience or tenancy"),
 		stringFlag(&o.Profiles, "profiles", "YAML `FILE` of custom profiles, such as mine: [ACT-*, \"!ACT-05\"]"),
-		listFlag(&o.RunChecks, "run-checks", "run only the checks whose IDs match these comma-separated `GLOBS`, such as ACT-*,RES-01"),
+		listFlag(&o.RunChecks, "run-checks", "run only the checks whose IDs match these comma-separated `GLOBS`, such as ACT-*,RES-01; a fault also selects RES-10"),
 		boolFlag(&o.List, "list", "list the checks and their effect on Vault, then exit; --profile and --run-checks filter the list"),
 		boolFlag(&o.DryRun, "dry-run",
 			"print the context, the Vault, each disruption, each lasting effect and the expected duration, and change nothing"),

@@ -151,6 +151,11 @@ func (s *session) plan() Plan {
 	} else if s.opts.TestLogins && s.mayLogIn() {
 		p.Notes = []string{loginNote}
 	}
+	rehearsed := slices.ContainsFunc(forecast.left, func(c registered) bool { return c.check.Gate == GateUnprovenUnsealer })
+	if p.hasFaults() && !rehearsed && withoutStandby(t) == "" {
+		p.Notes = append(p.Notes, "Warning: no standby is restarted before the faults, so the run does not first confirm "+
+			"that a restarted pod recovers. Add REH-01 to --run-checks or to your profile.")
+	}
 	s.addLasting(&p, forecast.left)
 	return p
 }

@@ -181,6 +181,21 @@ func chosen(required []string, globs []string, checks []Check) ([]string, error)
 	return ids, err
 }
 
+// writesCheck verifies that the faults of a run lost no write. It injects none itself.
+const writesCheck = "RES-10"
+
+// selectWritesCheck adds that check to a selection with a fault, unless the profile or the selection excludes it.
+func (s *session) selectWritesCheck() {
+	if slices.Contains(s.required, writesCheck) && !slices.Contains(s.selected, writesCheck) &&
+		slices.ContainsFunc(s.selected, isLoadedFault) {
+		s.selected, _ = match(append(slices.Clone(s.opts.RunChecks), writesCheck), Checks()) // the globs are valid
+		s.writesImplied = true
+	}
+}
+
+// isLoadedFault reports whether a check injects a fault while the load runs.
+func isLoadedFault(id string) bool { return isChaos(id) && lookup(id).injectsFault() }
+
 // requireMatch returns an error if a glob, including an exclusion, matches no check.
 func requireMatch(glob string, checks []Check) error {
 	ids, err := match([]string{strings.TrimPrefix(glob, "!")}, checks)
@@ -228,6 +243,9 @@ func Faults(ids []string) []string {
 		}
 	}
 	slices.Sort(faults)
+	if len(faults) > 1 { // it only accompanies the others
+		return slices.DeleteFunc(faults, func(id string) bool { return id == writesCheck })
+	}
 	return faults
 }
 

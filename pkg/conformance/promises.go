@@ -17,15 +17,20 @@ func (r *Case) KeepHistoryResult(j judge.Judgement) { r.session.history.Store(&j
 // endRecord stops observing the pods and the Services.
 func (s *session) endRecord(ctx context.Context) {
 	if s.stopRecord != nil {
-		s.stopRecord(ctx)
+		s.stopRecord(ctx, finishTimeout/2) // the cleanup needs the rest
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.interrupted != "" || len(s.infraFailures) > 0 {
+	if s.incomplete() {
 		s.note(timeline.End, "", "stopped early")
 	} else {
 		s.note(timeline.End, "", "")
 	}
+}
+
+// incomplete reports whether the run was interrupted, or its infrastructure failed.
+func (s *session) incomplete() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.interrupted != "" || len(s.infraFailures) > 0
 }
 
 // evaluatePromises evaluates the promises over the record. Each violation becomes a finding of its check,

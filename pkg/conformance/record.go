@@ -49,10 +49,10 @@ func (s *session) startRecord(ctx context.Context) {
 			p.poll(ctx)
 		}
 	})
-	s.stopRecord = func(ctx context.Context) {
+	s.stopRecord = func(ctx context.Context, limit time.Duration) {
 		stop()
 		poller.Wait()
-		p.poll(ctx)
+		p.pollUntilDecided(ctx, limit)
 		if watch != nil {
 			watch.Stop()
 		}

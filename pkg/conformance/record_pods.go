@@ -6,6 +6,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/vaultproof/vaultproof/pkg/judge"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
@@ -21,6 +22,17 @@ type podPoller struct {
 type stateKey struct {
 	kind timeline.Kind
 	pod  string
+}
+
+// pollUntilDecided polls once, and then for at most limit while a promise only waits for its bound to expire.
+func (p *podPoller) pollUntilDecided(ctx context.Context, limit time.Duration) {
+	for deadline := time.Now().Add(limit); ctx.Err() == nil; _ = timeline.Sleep(ctx, pollEvery) {
+		p.poll(ctx)
+		now := time.Now()
+		if now.After(deadline) || p.incomplete() || !judge.Pending(append(p.log.Since(now), timeline.Event{At: now})) {
+			return
+		}
+	}
 }
 
 func (p *podPoller) poll(ctx context.Context) {

@@ -62,10 +62,11 @@ type session struct {
 	metrics *alert.Recorder // nil if metrics are not recorded
 	health  healthWaiter
 
-	failover    bool // the profile is, or includes, failoverProfile
-	singleTrial bool // the profile is, or includes, quickProfile, and the options set no number of trials
-	onKind      bool // the cluster is vaultproof's own
-	testVault   bool // see createdForTesting
+	failover      bool // the profile is, or includes, failoverProfile
+	writesImplied bool // RES-10 is selected only because a fault is
+	singleTrial   bool // the profile is, or includes, quickProfile, and the options set no number of trials
+	onKind        bool // the cluster is vaultproof's own
+	testVault     bool // see createdForTesting
 
 	defaultProber string // the prober image if the user specified none
 
@@ -90,9 +91,9 @@ type session struct {
 	// trafficStopped waits until the load has stopped. It is nil unless the shutdown began before the end of the run.
 	trafficStopped func() error
 
-	stopRecord     func(context.Context)        // nil if the run disrupts nothing
-	watchesRouting bool                         // the record has the labels and the endpoints without the load
-	sampler        atomic.Pointer[probe.Prober] // while it samples the pods
+	stopRecord     func(context.Context, time.Duration) // nil if the run disrupts nothing
+	watchesRouting bool                                 // the record has the labels and the endpoints without the load
+	sampler        atomic.Pointer[probe.Prober]         // while it samples the pods
 	history        atomic.Pointer[judge.Judgement]
 
 	// outsideRun means that the session only provides libraryGates and the findings of lint to a test or a command.
@@ -174,6 +175,7 @@ func (s *session) readOptions() (err error) {
 	if err != nil {
 		return err
 	}
+	s.selectWritesCheck()
 	if err := refuseFaults(s.opts.Profile, s.selected); err != nil {
 		return err
 	}
