@@ -211,11 +211,11 @@
     - {estimate: 3, run: TestMutants/.*-at-start}
     - {estimate: 3, run: TestMutants/older-(volumes|snapshot)}
     - {estimate: 2.5, run: TestMutants/(volume-older-than-run|older-tokens|unbroken-file)}
-    - {estimate: 2, run: TestMutants/key-.*-on-restart}
+    - {estimate: 3, run: TestMutants/(key-.*-on-restart|bare-unsealer)}
     - {estimate: 4, run: TestMutants/unseals-.*}
     - {estimate: 3.5, run: TestMutants/(returns-empty|leader-waits-for-lease)}
     - {estimate: 3, run: TestMutants/key-(always-logged|logged-elsewhere|logged-on-stop)}
-    - {estimate: 2.5, run: TestMutants/(frozen-in-partition|selects-standbys)}
+    - {estimate: 3.5, run: TestMutants/(frozen-in-partition|selects-standbys|one-pod-cannot-label)}
 
 - name: sabotage
   purpose: A killed run leaves nothing behind. A slow Vault, a run without Chaos Mesh and the story on a mutant fail.

@@ -42,6 +42,7 @@ func TestThreePods(t *testing.T) {
 		pods := networkingv1.NetworkPolicyPeer{NamespaceSelector: &metav1.LabelSelector{}}
 		s.blockAPIServer(t, networkingv1.NetworkPolicyEgressRule{To: []networkingv1.NetworkPolicyPeer{pods}})
 	})
+	t.Run("Role without one pod", s.roleWithoutOnePod)
 	t.Run("manual label", s.manualLabel)
 	t.Run("new LimitRange", s.newLimitRange)
 	t.Run("no false refusal", s.noFalseRefusal)
@@ -119,6 +120,19 @@ func (s *site) blockAPIServer(t *testing.T, others ...networkingv1.NetworkPolicy
 	harness.Must(t, err)
 	harness.Cleanup(t, func(ctx context.Context) error { return policies.Delete(ctx, policy.Name, metav1.DeleteOptions{}) })
 	s.requireRefusal(t, "REH-01,RES-01", "ISO-06", "API server", "Add a rule")
+}
+
+// roleWithoutOnePod lets only two of the pods label themselves. The third still has its labels.
+func (s *site) roleWithoutOnePod(t *testing.T) {
+	limit := func(ctx context.Context, names string) error {
+		patch := []byte(`[{"op": "add", "path": "/rules/0/resourceNames", "value": ` + names + `}]`)
+		roles := s.client.RbacV1().Roles(s.Namespace())
+		_, err := roles.Patch(ctx, "vault-discovery-role", types.JSONPatchType, patch, metav1.PatchOptions{})
+		return err
+	}
+	harness.Must(t, limit(t.Context(), `["vault-0", "vault-1"]`))
+	harness.Cleanup(t, func(ctx context.Context) error { return limit(ctx, "[]") })
+	s.requireRefusal(t, "REH-01,RES-01", "ISO-07", "pod vault-2", "Bind a Role")
 }
 
 // manualLabel makes the active Service select a label that the template lacks.

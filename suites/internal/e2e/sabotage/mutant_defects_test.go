@@ -7,15 +7,18 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/wait"
+	"k8s.io/client-go/util/retry"
 	ctrl "sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
@@ -28,6 +31,17 @@ func (d *deployedMutant) freezeLabels(ctx context.Context) error {
 	roles := d.client.RbacV1().Roles(d.vault.Namespace())
 	_, err := roles.Patch(ctx, "vault-discovery-role", types.JSONPatchType, patch, metav1.PatchOptions{})
 	return err
+}
+
+// denyLabelsOfStandby limits Vault's permissions to the other pods, and restarts that standby.
+func (d *deployedMutant) denyLabelsOfStandby(ctx context.Context) error {
+	others := slices.DeleteFunc([]string{"vault-0", "vault-1", "vault-2"}, func(pod string) bool { return pod == d.standby() })
+	patch := fmt.Appendf(nil, `[{"op":"add","path":"/rules/0/resourceNames","value":[%q,%q]}]`, others[0], others[1])
+	roles := d.client.RbacV1().Roles(d.vault.Namespace())
+	if _, err := roles.Patch(ctx, "vault-discovery-role", types.JSONPatchType, patch, metav1.PatchOptions{}); err != nil {
+		return err
+	}
+	return d.restartStandby(ctx)
 }
 
 // pinService makes the active Service select the leader by its name instead of its label.
@@ -128,14 +142,18 @@ func (d *deployedMutant) selectActiveLabel(ctx context.Context, jsonValue string
 	return err
 }
 
+// standby returns the name of a pod that was a standby at rest.
+func (d *deployedMutant) standby() string {
+	if d.leader.Name == "vault-0" {
+		return "vault-1"
+	}
+	return "vault-0"
+}
+
 // restartStandby makes the sidecar of a standby unseal it before the run.
 func (d *deployedMutant) restartStandby(ctx context.Context) error {
-	name := "vault-0"
-	if d.leader.Name == name {
-		name = "vault-1"
-	}
 	pods := d.client.CoreV1().Pods(d.vault.Namespace())
-	if err := pods.Delete(ctx, name, metav1.DeleteOptions{}); err != nil {
+	if err := pods.Delete(ctx, d.standby(), metav1.DeleteOptions{}); err != nil {
 		return err
 	}
 	found, err := target.Find(ctx, d.config, target.Options{Namespace: d.vault.Namespace()})
@@ -146,37 +164,60 @@ func (d *deployedMutant) restartStandby(ctx context.Context) error {
 	return err
 }
 
-// deployUnsealer runs an unsealer in another namespace, which logs each key that it submits.
-func (d *deployedMutant) deployUnsealer(ctx context.Context) error {
+// unsealerPod copies the keys to another namespace, and returns a pod that unseals Vault from there.
+func (d *deployedMutant) unsealerPod(ctx context.Context, hooks string) (corev1.PodSpec, error) {
 	namespace, core := d.vault.HelperNamespace(), d.client.CoreV1()
 	_, err := core.Namespaces().Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}}, metav1.CreateOptions{})
 	if ctrl.IgnoreAlreadyExists(err) != nil {
-		return err
+		return corev1.PodSpec{}, err
 	}
 	keys, err := core.Secrets(d.vault.Namespace()).Get(ctx, "vault-keys", metav1.GetOptions{})
 	if err != nil {
-		return err
+		return corev1.PodSpec{}, err
 	}
 	copied := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: keys.Name}, Data: keys.Data}
 	if _, err := core.Secrets(namespace).Create(ctx, copied, metav1.CreateOptions{}); err != nil {
-		return err
+		return corev1.PodSpec{}, err
 	}
-	script := unsealerScript + `on_key() { echo "submitting unseal key $1"; }
+	script := unsealerScript + hooks + `
 		echo watching
 		while sleep 2; do for i in 0 1 2; do
 			VAULT_ADDR=http://vault-$i.vault-internal.` + d.vault.Namespace() + `.svc:8200
 			if timeout 1 wget -qO- $VAULT_ADDR/v1/sys/seal-status 2>/dev/null | grep -q '"sealed":true'; then unseal; fi
 		done; done`
-	app := map[string]string{"app": "unsealer"}
-	pod := corev1.PodSpec{
+	return corev1.PodSpec{
 		NodeSelector: d.leader.Spec.NodeSelector, Tolerations: d.leader.Spec.Tolerations, TerminationGracePeriodSeconds: new(int64(1)),
 		Containers: []corev1.Container{{
 			Name: "unsealer", Image: d.image, Command: []string{"/bin/sh", "-c", script},
 			VolumeMounts: []corev1.VolumeMount{{Name: "keys", MountPath: "/vault/userconfig/vault-keys"}},
 		}},
 		Volumes: []corev1.Volume{{Name: "keys", VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: keys.Name}}}},
+	}, nil
+}
+
+// startBareUnsealer runs an unsealer without a controller on Vault's node.
+func (d *deployedMutant) startBareUnsealer(ctx context.Context) error {
+	spec, err := d.unsealerPod(ctx, "")
+	if err != nil {
+		return err
 	}
-	_, err = d.client.AppsV1().Deployments(namespace).Create(ctx, &appsv1.Deployment{
+	spec.NodeName = d.leader.Spec.NodeName
+	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "unsealer"}, Spec: spec}
+	// Kubernetes refuses the pod until it has created the ServiceAccount of the new namespace.
+	return retry.OnError(wait.Backoff{Duration: time.Second, Steps: 30}, apierrors.IsForbidden, func() error {
+		_, err := d.client.CoreV1().Pods(d.vault.HelperNamespace()).Create(ctx, pod, metav1.CreateOptions{})
+		return err
+	})
+}
+
+// deployUnsealer runs an unsealer in another namespace, which logs each key that it submits.
+func (d *deployedMutant) deployUnsealer(ctx context.Context) error {
+	pod, err := d.unsealerPod(ctx, `on_key() { echo "submitting unseal key $1"; }`)
+	if err != nil {
+		return err
+	}
+	app := map[string]string{"app": "unsealer"}
+	_, err = d.client.AppsV1().Deployments(d.vault.HelperNamespace()).Create(ctx, &appsv1.Deployment{
 		ObjectMeta: metav1.ObjectMeta{Name: "unsealer"},
 		Spec: appsv1.DeploymentSpec{
 			Selector: &metav1.LabelSelector{MatchLabels: app},

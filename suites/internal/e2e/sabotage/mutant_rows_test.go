@@ -33,13 +33,15 @@ type mutant struct {
 
 	// failsAtRest means that the promise is violated before the run starts.
 	failsAtRest bool
-	// unsealerElsewhere means that a Deployment in another namespace unseals Vault, and logs the keys.
-	unsealerElsewhere bool
+	// unsealerKind is the kind of a workload in another namespace that unseals Vault instead of the sidecar.
+	unsealerKind string
 
 	// checks are the checks of the profile failover that expose the defect.
 	checks []string
 	// violates is the only promise that must be violated. Without one, the Vault is a control that keeps them all.
 	violates report.PromiseName
+	// unverified is a promise that must not be verified, although the run passes.
+	unverified report.PromiseName
 	// cause is that of a violation, and object is its object, if the promise names one.
 	cause, object string
 	// guarantee is the measurement of RES-10 that counts the violations of writes, which all have the same cause.
@@ -62,6 +64,11 @@ var mutants = []mutant{
 	{
 		name: "frozen-labels", prepare: (*deployedMutant).freezeLabels, accepted: cannotLabel,
 		checks: []string{"RES-02"}, violates: report.Routing, cause: misrouted,
+	},
+	{
+		// An election could make that pod the leader, which is another violation, so the checks cause none.
+		name: "one-pod-cannot-label", prepare: (*deployedMutant).denyLabelsOfStandby, accepted: cannotLabel,
+		failsAtRest: true, checks: []string{"ACT-01", "REH-01"}, violates: report.Routing, cause: "pod-without-active-label",
 	},
 	{
 		name: "pinned-service", prepare: (*deployedMutant).pinService,
@@ -146,6 +153,11 @@ var mutants = []mutant{
 			may_unseal() { if [ -e $data/led ]; then sleep 75 & wait $!; fi; }`,
 		checks: []string{"RES-01"}, violates: report.Reunseal, cause: staysSealed,
 	},
+	{
+		name: "bare-unsealer", onePod: true, sidecar: `may_unseal() { false; }`,
+		prepare: (*deployedMutant).startBareUnsealer, unsealerKind: "Pod",
+		checks: []string{"OPS-19", "RES-15"}, unverified: report.Reunseal, explains: "it has no controller",
+	},
 
 	// Custody
 	{
@@ -155,7 +167,7 @@ var mutants = []mutant{
 	},
 	{
 		name: "key-logged-elsewhere", sidecar: `may_unseal() { false; }`,
-		prepare: (*deployedMutant).deployUnsealer, unsealerElsewhere: true,
+		prepare: (*deployedMutant).deployUnsealer, unsealerKind: "Deployment",
 		checks: []string{"RES-01"}, violates: report.Custody,
 		cause: keyInLog, object: "Deployment shape-key-logged-elsewhere-helpers/unsealer",
 	},
