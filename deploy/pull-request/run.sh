@@ -1,7 +1,19 @@
 #!/bin/bash
 # Runs one step of a pull request check, for the GitHub Action, the GitLab jobs and the gates in deploy/nightly:
 #   run.sh lint | certify | gate [flags of vaultproof upgrade gate, such as --kubeconfig]
-# README.md describes the variables. The exit code is vaultproof's.
+# The exit code is vaultproof's. The variables are:
+#   VP_MANIFESTS, VP_BASE, VP_ACCEPTED, VP_PROFILE, VP_REQUIRE_PROMISES
+#                        the inputs of .github/actions/manifests/action.yml, except for the profile "none"
+#   VP_ARTIFACTS         the directory of the results (default vaultproof-report)
+#   VP_FORMAT            the output format of lint
+#   VP_PROGRAM           a binary to use instead of building one
+# Only for the gate:
+#   VP_BASE_REF          the deployed Git revision, unless VP_BASE is set
+#   VP_TO                the new version or image, if the tag is not a version
+#   VP_UNSEAL_KEYS       the unseal keys, separated by commas
+#   VP_UPGRADE_ACCEPTED  a second file of accepted findings
+# The gate writes lint.json and upgrade-gate.xml. upgrade-check.xml and, after a rehearsal, upgrade-rehearse.xml divide
+# the same JUnit results, so collect only one form.
 set -euo pipefail
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)

@@ -19,7 +19,10 @@ type Acceptance struct {
 	// Until is the last day of the acceptance, such as 2027-03-31.
 	Until string `json:"until"`
 	// Cause and Object are those of the [Finding]. Without Object, the acceptance covers the cause on every object.
-	// Without either, it covers the findings of the check that are Legacy.
+	// Without either, it covers the findings of the check that are Legacy or have no cause.
+	// Former causes keep their meaning: pod-not-restricted/CONTAINER covers privilege escalation, capabilities,
+	// runAsNonRoot, seccomp and the image; secret-logged-during-faults and keys-stored-during-faults cover a leak during
+	// the faults; and a cause with a digest, such as raft-mlock/4db22f7f, covers only its own upgrade finding.
 	Cause  string `json:"cause,omitempty"`
 	Object string `json:"object,omitempty"`
 	// Detail limits the acceptance to one [Finding.Detail].

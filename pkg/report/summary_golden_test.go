@@ -38,13 +38,15 @@ func TestAuditOfATypicalVault(t *testing.T) {
 	expectToFit(t, summary, 50-2) // the run also prints its number of checks, and its error
 	inThisOrder(t, summary, "backup", "root token", "audit device")
 
-	page, err := os.ReadFile("../../suites/docs/audit.md")
-	testutil.Must(t, err)
-	_, excerpt, found := strings.Cut(string(page), "```text\n")
-	g.Expect(found).To(gomega.BeTrue(), "audit.md shows no summary")
-	excerpt, _, _ = strings.Cut(excerpt, "```")
-	for part := range strings.SplitSeq(excerpt, "  …\n") {
-		g.Expect(summary).To(gomega.ContainSubstring(part))
+	for _, path := range []string{"../../README.md", "../../suites/docs/audit.md"} {
+		page, err := os.ReadFile(path)
+		testutil.Must(t, err)
+		_, excerpt, found := strings.Cut(string(page), "```text\n")
+		g.Expect(found).To(gomega.BeTrue(), "%s shows no summary", path)
+		excerpt, _, _ = strings.Cut(excerpt, "```")
+		for part := range strings.SplitSeq(excerpt, "  …\n") {
+			g.Expect(summary).To(gomega.ContainSubstring(part), path)
+		}
 	}
 }
 

@@ -35,7 +35,8 @@ var boot08 = conformance.Check{
 	Assertion: "no valid token has the root policy",
 	Source:    `Vault production hardening, "Avoid root tokens"`,
 	Observe: "lists auth/token/accessors and calls auth/token/lookup-accessor for each, or for a sample of 2000; the token that requests the list must appear in it. " +
-		"After a sample, compares the numbers of tokens and token leases, and looks up the other tokens if that indicates a root token. " +
+		"After a sample, compares the numbers of tokens and token leases, and looks up as many as 100,000 more if there are more tokens than leases; above 4,000 tokens, audit and quick warn instead. " +
+		"That can miss a root token if it has a TTL, clients log in meanwhile, or the leases are sampled too. " +
 		"The token of the run is only a warning, if it is a root token that never expires",
 	Timeout: 15 * time.Minute, // enough for maxSearched lookups
 	Remediation: conformance.Remediation{

@@ -30,7 +30,8 @@ func (c *Call) leakscanCommand() *cobra.Command {
 		Short: "Search the cluster for leaked unseal keys and tokens",
 		Long: `Search Kubernetes objects, container logs, the nodes' disks and the results of runs for the unseal keys
 and tokens in Vault's key store, in the token file and in sharesFile of the target file. The scan plants
-a test secret to prove that it can find one.
+a test secret in a Secret, a ConfigMap, an event and a pod, to prove that it can find one. If the scan is
+killed, 'vaultproof recover' removes them once they are an hour old.
 
 Exit codes: 0 no leak, 1 a secret was found, 2 inconclusive, because a location was not searched
 or the test secret was not found, 3 the cluster is unreachable.`,

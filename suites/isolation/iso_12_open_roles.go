@@ -26,7 +26,13 @@ var iso12 = conformance.Check{
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "No auth role that accepts any client has a policy that is equivalent to root",
 	Source:    "HashiCorp's production hardening guide: use least privilege, and bind roles to specific identities",
-	Observe:   "reads the roles of the Kubernetes, JWT, OIDC, AppRole and TLS certificate auth methods, and evaluates the policies of those with wildcard bindings, also in child namespaces. It does not log in",
+	Observe:   "reads the roles of the Kubernetes, JWT, OIDC, AppRole and TLS certificate auth methods, and evaluates the policies of those with wildcard bindings, also in child namespaces. It does not log in. " +
+		"Unless it has bound CIDRs other than 0.0.0.0/0 and ::/0, a role accepts any client if it has * as both service account and namespace (Kubernetes), " +
+		"no bound subject or claims or only the glob * (JWT), bind_secret_id=false (AppRole), or * as the allowed name (certificates). " +
+		"A narrower wildcard is a warning, as are an oidc role without bound claims, whose provider may limit its users, and a CA without allowed names, which may exist only for this role. " +
+		"Policies are equivalent to root if they can write policies, auth roles or identities, create tokens with any policy, or use sudo on all of sys/. " +
+		"A rule with parameter constraints or a required approval is only a warning, as is an unparsable policy or access to every secrets engine. " +
+		"Policies from identity entities and groups, templated paths, login MFA and other auth methods are not evaluated",
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskData,
 		Problem: "Any client can log in with permissions equivalent to root",

@@ -25,7 +25,9 @@ var ops32 = conformance.Check{
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "no token that is known to be in use has expired or is about to",
 	Source:    "mojaloop/project#4309: a consumer's manually created token could not be renewed and expired",
-	Observe:   "looks up the tokens that were created without a login, the token of this run and AppRole secret IDs, and warns 30 days before one expires; reads whether the transit seal renews its token; fails 7 days before a named token or the last secret ID of a role ends, and if vaultproof's sidecar reports an expired token",
+	Observe:   "looks up the tokens that were created without a login, the token of this run and AppRole secret IDs, and warns 30 days before one expires; reads whether the transit seal renews its token; fails 7 days before a named token or the last secret ID of a role ends, and if vaultproof's sidecar reports an expired token. " +
+		"It ignores login tokens, whose clients can log in again, short-lived credentials (under 10 minutes to a day, by kind), and more than 10 identical ones, which a program issues. " +
+		"The token of this run gets only a warning, 7 days before its end. The end date of a transit seal's token is stored in the other Vault, so it is not shown",
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskOutage,
 		Problem: "A token that is in use has expired or is about to",

@@ -26,7 +26,10 @@ var ops36 = conformance.Check{
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "the last backup of Vault succeeded, and the newest one is not too old",
 	Source:    "openbao/openbao-helm#128: the snapshot CronJob sent its request to a standby, and failed unnoticed",
-	Observe:   "finds the CronJobs, Velero Schedules, sidecar snapshots and automated snapshots that back up this Vault, and reads their last results; warns if no backup is found, unless the target file sets backup.external, and fails if it sets only backup.maxAge",
+	Observe:   "finds the CronJobs, Velero Schedules, sidecar snapshots and automated snapshots that back up this Vault, and reads their last results; warns if no backup is found, unless the target file sets backup.external, and fails if it sets only backup.maxAge. " +
+		"A CronJob counts if it takes a Raft snapshot from an address or pod of this Vault. In Vault's namespace, it also counts if that address cannot be read, or if it copies the data volume or dumps the storage database. " +
+		"Velero completes a Backup even if it skips every volume, so one of the 10 newest must have copied Vault's data. " +
+		"The sidecar's snapshots include their restore drill. The results of a snapshot agent cannot be read, which is a warning",
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskData,
 		Problem: "Vault's backup is failing or too old",
