@@ -63,7 +63,7 @@ func TestInvalidFlagsAreReportedFirst(t *testing.T) {
 		t.Fatal(err)
 	}
 	for args, want := range map[string]string{
-		"-kubeconfig " + kubeconfig:  "-profile audit (read-only), --profile smoke (no faults)",
+		"-kubeconfig " + kubeconfig:  "run `vaultproof audit` (read-only)",
 		"-profile smok":              `unknown profile "smok"`,
 		"-run-checks NO-*":           "no check matches",
 		"-seed x":                    `invalid --seed "x": must be a non-negative integer`,

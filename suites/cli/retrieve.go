@@ -18,7 +18,8 @@ func (c *Call) retrieveCommand() *cobra.Command {
 		Use:   "retrieve DIR",
 		Short: "Copy the reports of the nightly CronJob from the cluster",
 		Long: `Copy the reports from the volume of the nightly CronJob to DIR, and build history.html there. Runs that DIR already
-contains are kept. A temporary pod reads the volume.
+contains are kept. A temporary pod reads the volume. One call copies at most 4 GiB and 50,000 files.
+In vaultproof-system, you need get on CronJobs; get, list, create and delete on pods; and get and create on pods/exec.
 
 Exit codes: 0 the reports were copied, 2 the volume has none, 3 the copy failed.`,
 		Example: "  vaultproof retrieve --context staging nightly",

@@ -106,7 +106,7 @@ jobs:
           curl -fsS -H "Authorization: bearer $ACTIONS_ID_TOKEN_REQUEST_TOKEN" \
             "$ACTIONS_ID_TOKEN_REQUEST_URL&audience=vaultproof" | jq -ej .value > "$RUNNER_TEMP/jwt"
 
-      # deploy/pull-request/README.md describes the variables.
+      # deploy/pull-request/run.sh describes the variables.
       - name: Test the change
         env:
           VP_MANIFESTS: vault/manifests.yaml

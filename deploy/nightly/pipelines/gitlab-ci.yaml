@@ -75,7 +75,7 @@ gate:
     RUNNER_SCRIPT_TIMEOUT: 2h15m
     RUNNER_AFTER_SCRIPT_TIMEOUT: 5m
     GIT_DEPTH: "0" # includes the base of the merge request
-    # deploy/pull-request/README.md describes these, and those for accepted findings.
+    # deploy/pull-request/run.sh describes these, and those for accepted findings.
     VP_MANIFESTS: vault/manifests.yaml
     VP_BASE_REF: $CI_MERGE_REQUEST_DIFF_BASE_SHA
     VP_ARTIFACTS: artifacts
