@@ -182,6 +182,14 @@ func (s *scheduler) replacement(ctx context.Context, pod *corev1.Pod) (*corev1.P
 // mirroredTaints follow a node's cordon and readiness with a delay, so they can remain briefly after a fault.
 var mirroredTaints = []string{corev1.TaintNodeUnschedulable, corev1.TaintNodeNotReady, corev1.TaintNodeUnreachable}
 
+// Unusable returns why a node would not run a pod even if it had no other pods, or "".
+func Unusable(node *corev1.Node, spec corev1.PodSpec) string {
+	if reason, fix := new(scheduler).refusal(node, spec); reason != "" {
+		return reason + " (" + fix + ")"
+	}
+	return Shortage(&corev1.Pod{Spec: spec}, node, nil)
+}
+
 // refusal returns why a node would not run a new pod and how to fix that, or two empty strings.
 func (s *scheduler) refusal(node *corev1.Node, spec corev1.PodSpec) (reason, fix string) {
 	tolerates := func(taint corev1.Taint) bool {

@@ -194,8 +194,8 @@ func TestPreflightUsesThePatchedPod(t *testing.T) {
 		t.Fatal(err)
 	}
 	for want, spec := range map[string]string{
-		"node node-2 is too small": "{containers: [{name: vault, resources: {requests: {memory: 2Gi}}}]}",
-		"node node-0 is excluded by the node affinity": `{affinity: {nodeAffinity: {requiredDuringSchedulingIgnoredDuringExecution:
+		"node node-2 has 2Gi of memory left": "{containers: [{name: vault, resources: {requests: {memory: 2Gi}}}]}",
+		"node node-0 does not match the node selector": `{affinity: {nodeAffinity: {requiredDuringSchedulingIgnoredDuringExecution:
 			{nodeSelectorTerms: [{matchExpressions: [{key: disk, operator: Exists}]}]}}}}`,
 	} {
 		if err := preflight(t.Context(), cluster, withPatches(podPatch(spec))); !strings.Contains(fmt.Sprint(err), want) {

@@ -14,9 +14,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/client-go/kubernetes"
-	podresource "k8s.io/component-helpers/resource"
 
-	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 )
 
 // checkNodes requires one schedulable node per pod, in the number of zones that opts specifies.
@@ -61,8 +60,8 @@ func nodeProblems(nodes []corev1.Node, pod corev1.PodSpec, selector string, want
 	usable, zones := 0, map[string]bool{}
 	var problems []string
 	for i := range nodes {
-		if why := unusable(&nodes[i], pod); why != "" {
-			problems = append(problems, fmt.Sprintf("node %s is %s", nodes[i].Name, why))
+		if why := podspec.Unusable(&nodes[i], pod); why != "" {
+			problems = append(problems, fmt.Sprintf("node %s %s", nodes[i].Name, why))
 			continue
 		}
 		usable++
@@ -84,32 +83,6 @@ func nodeProblems(nodes []corev1.Node, pod corev1.PodSpec, selector string, want
 		slog.Warn("Vault's nodes span fewer zones than there are pods, so losing one zone may cause quorum loss", "zones", len(zones), "pods", Pods)
 	}
 	return nil
-}
-
-// unusable returns the reason why a Vault pod cannot run on the node, or "" if it can.
-func unusable(node *corev1.Node, pod corev1.PodSpec) string {
-	if node.Spec.Unschedulable {
-		return "cordoned (kubectl uncordon " + node.Name + ")"
-	}
-	if !kube.TakesPods(node, pod) {
-		for _, taint := range node.Spec.Taints {
-			if taint.Effect != corev1.TaintEffectPreferNoSchedule {
-				return "tainted with " + taint.ToString() + ", which Vault's pods might not tolerate"
-			}
-		}
-		return "excluded by the node affinity of Vault's pods"
-	}
-	requests := podresource.PodRequests(&corev1.Pod{Spec: pod}, podresource.PodResourcesOptions{})
-	for _, name := range []corev1.ResourceName{corev1.ResourceCPU, corev1.ResourceMemory} {
-		requested := requests[name]
-		if has, known := node.Status.Allocatable[name]; known && has.Cmp(requested) < 0 {
-			return fmt.Sprintf("too small (Vault's pod requests %s of %s, and %s is allocatable; a patch can lower the request)", &requested, name, &has)
-		}
-	}
-	if kube.NodeReady(node) {
-		return ""
-	}
-	return "not ready"
 }
 
 const defaultClass = "storageclass.kubernetes.io/is-default-class"

@@ -27,7 +27,7 @@ func checkPreemption(ctx context.Context, client kubernetes.Interface, nodes []c
 	var full []string
 	for i := range nodes {
 		node := &nodes[i]
-		if unusable(node, set.Spec.Template.Spec) != "" {
+		if podspec.Unusable(node, set.Spec.Template.Spec) != "" {
 			continue
 		}
 		onNode := metav1.ListOptions{FieldSelector: fields.OneTermEqualSelector("spec.nodeName", node.Name).String()}

@@ -2,6 +2,7 @@ package stack
 
 import (
 	"errors"
+	"fmt"
 	"log"
 	"strings"
 	"testing"
@@ -95,8 +96,8 @@ func TestNodeMustFitInitContainers(t *testing.T) {
 	small.Status.Allocatable = corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("1Gi")}
 	requests := corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("2Gi")}
 	pod := corev1.PodSpec{InitContainers: []corev1.Container{{Resources: corev1.ResourceRequirements{Requests: requests}}}}
-	got := unusable(small, pod)
-	if !strings.Contains(got, "requests 2Gi of memory") {
+	got := fmt.Sprint(nodeProblems([]corev1.Node{*small}, pod, "", 0))
+	if !strings.Contains(got, "has 1Gi of memory left, and the pod requests 2Gi") {
 		t.Errorf("got %q, want that the node is too small", got)
 	}
 }

@@ -49,14 +49,14 @@ func TestPreflight(t *testing.T) {
 	}
 	cordoned, down := node(1), node(2)
 	cordoned.Spec.Unschedulable = true
-	down.Status.Conditions = nil
+	down.Status.Conditions[0].Status = corev1.ConditionFalse
 	foreign := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "vault"}}
 	for want, c := range map[string]*fake.Clientset{
 		"no node has the label dedicated=vault":                               client(""),
 		"kubectl label node NAME dedicated=vault":                             client(""),
 		"2 of the 3 nodes that Vault needs":                                   client("", node(0), node(1)),
-		"node node-1 is cordoned (kubectl uncordon node-1)":                   client("", node(0), cordoned, node(2)),
-		"node node-2 is not ready":                                            client("", node(0), node(1), down),
+		"and run `kubectl uncordon node-1`":                                   client("", node(0), cordoned, node(2)),
+		"node node-2 is not Ready":                                            client("", node(0), node(1), down),
 		"update statefulsets in namespace vault":                              client("statefulsets", node(0), node(1), node(2)),
 		"lacks permission to create, get, patch, update namespaces in the cl": client("namespaces", node(0), node(1), node(2)),
 		"namespace vault already exists and is not managed by vaultproof":     client("", node(0), node(1), node(2), foreign),
@@ -199,7 +199,7 @@ func TestPreflightReportsAllProblems(t *testing.T) {
 	tainted := node(0)
 	tainted.Labels, tainted.Spec.Taints = map[string]string{"pool": "secrets"}, []corev1.Taint{{Key: "gpu", Effect: corev1.TaintEffectNoSchedule}}
 	err = preflight(t.Context(), client("", tainted, nodes[1], nodes[2]), Options{Overlay: "minimal", Namespace: "vault", NodeSelector: opts.NodeSelector})
-	if err == nil || !strings.Contains(err.Error(), "node node-0 is tainted with gpu:NoSchedule") {
+	if err == nil || !strings.Contains(err.Error(), "node node-0 has the taint gpu:NoSchedule") {
 		t.Errorf("got %v, want the taint", err)
 	}
 }
