@@ -14,6 +14,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
@@ -104,15 +105,26 @@ func staticJoins(r *conformance.Case, start *nextstart.Start) error {
 // coverNames succeeds if the certificate is valid for at least one form of each name.
 func coverNames(pod string, names []anyForm) OmegaMatcher {
 	return conformance.Matcher(func(leaf *x509.Certificate) error {
+		var missing []string
 		for _, name := range names {
-			var err error
-			if !slices.ContainsFunc(name, func(form string) bool { err = leaf.VerifyHostname(form); return err == nil }) {
-				return fmt.Errorf("certificate %s of pod %s (valid until %s) is not valid for %s: clients that use that name must fail or skip verification, unless VAULT_TLS_SERVER_NAME or leader_tls_servername specifies another name: %w",
-					fingerprint(leaf), pod, leaf.NotAfter.UTC().Format("2006-01-02"), strings.Join(name, " or "), err)
+			if !slices.ContainsFunc(name, func(form string) bool { return leaf.VerifyHostname(form) == nil }) {
+				missing = append(missing, strings.Join(name, " or "))
 			}
 		}
-		return nil
+		if missing == nil {
+			return nil
+		}
+		return withFix("Add these names to the certificate of pod "+pod+": "+strings.Join(missing, "; ")+".").Errorf("",
+			"certificate %s of pod %s (valid until %s) is not valid for %s: clients that use such a name must fail or skip verification, "+
+				"unless VAULT_TLS_SERVER_NAME or leader_tls_servername specifies another name",
+			fingerprint(leaf), pod, leaf.NotAfter.UTC().Format("2006-01-02"), strings.Join(missing, ", nor for "))
 	})
+}
+
+// withFix gives a failure a fix that names the hosts, because a summary may omit the observation. The cause keeps the ID
+// that existing acceptances have.
+func withFix(fix string) conformance.Cause {
+	return conformance.Cause{ID: report.OtherCause, Legacy: true, Fix: fix}
 }
 
 // joinsIn returns the retry_join blocks that specify an address. The others use cloud auto-join.

@@ -52,15 +52,16 @@ func coverRedirectAddress(pod, address string, routes []ingress.Route) OmegaMatc
 			return nil
 		}
 		const fix = "set VAULT_API_ADDR to a name that the certificate covers (server.ha.apiAddr in HashiCorp's chart, which defaults to the pod's IP address)"
+		cause := withFix(fmt.Sprintf("Instead of %s, %s. That needs no new certificate.", address, fix))
 		u, err := url.Parse(address)
 		if err != nil || u.Scheme != "https" {
-			return fmt.Errorf("the active pod %s redirects clients to %q, which is not an https address: %s", pod, address, fix)
+			return cause.Errorf("", "the active pod %s redirects clients to %q, which is not an https address: %s", pod, address, fix)
 		}
 		if ingress.EndTLS(routes, u.Hostname()) {
 			return nil
 		}
 		if err := leaf.VerifyHostname(u.Hostname()); err != nil {
-			return fmt.Errorf("the active pod %s redirects clients to %s, which its certificate %s does not cover: a standby that cannot forward a request redirects to that address, and the client must then fail or skip verification; %s: %w", pod, address, fingerprint(leaf), fix, err)
+			return cause.Errorf("", "the active pod %s redirects clients to %s, which its certificate %s does not cover: a standby that cannot forward a request redirects to that address, and the client must then fail or skip verification; %s: %w", pod, address, fingerprint(leaf), fix, err)
 		}
 		return nil
 	})
