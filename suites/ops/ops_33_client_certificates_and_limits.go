@@ -63,7 +63,7 @@ var _ = conformance.Assert(ops33, conformance.Conformance, func(ctx ginkgo.SpecC
 	result.Unchecked("the certificates and limits in Vault", err)
 	// The reader's policy cannot name the roles of a PKI mount with a nested path.
 	denied := slices.ContainsFunc(pki.Gaps, func(g assess.Gap) bool { return walk.Denied(g.Err) })
-	if denied && len(pki.Defects) == 0 && r.Target.HasAdminToken() && !r.Target.ReadsOnly() {
+	if denied && r.Target.HasAdminToken() && !r.Target.ReadsOnly() {
 		result.Unchecked("PKI issuers", walk.ReadTokens(ctx, r, func(c *api.Client) error {
 			pki = expiry.Reader{Client: c, Rand: r.Rand, Now: now}.PKI(ctx)
 			return nil

@@ -47,13 +47,17 @@ func (r Reader) pkiMount(ctx context.Context, mount string, settings *api.MountO
 	roles, coverage, err := r.pkiRoles(ctx, mount, settings)
 	result.Cover(coverage)
 	// A policy names each PKI mount. Until an issuer is about to expire, a missing one is not worth an inconclusive result.
-	if walk.Denied(err) && !slices.ContainsFunc(issuers, func(i issuer) bool { return i.chain[0].NotAfter.Sub(r.Now) < notice }) {
+	denied := walk.Denied(err)
+	if denied { // Vault's response names neither the policy nor the fix
+		err = fmt.Errorf("the token may not read the mount's roles: repeat the PKI lines of the audit policy for it%.0w", err)
+	}
+	if denied && !slices.ContainsFunc(issuers, func(i issuer) bool { return i.chain[0].NotAfter.Sub(r.Now) < notice }) {
 		result.NotTested("cannot check whether the certificates of PKI mount %s would outlast their issuer: repeat the PKI lines of the audit policy for it", mount)
 	} else {
 		result.Unchecked("whether an expiring issuer of "+mount+" is in use", err)
 	}
 	for _, one := range issuers {
-		expires, issuing := one.evaluate(mount, roles, r.Now), r.issuingEnds(ctx, mount, one, roles)
+		expires, issuing := one.evaluate(mount, roles, denied, r.Now), r.issuingEnds(ctx, mount, one, roles)
 		if len(issuing.Defects) > 0 { // it has both dates
 			expires.Defects, expires.Warnings = nil, nil
 		}
@@ -122,9 +126,10 @@ func (i issuer) firstToExpire() *x509.Certificate {
 	return first
 }
 
-// evaluate ignores the expiry of a retired issuer, which is neither the default nor referenced by a role.
-func (i issuer) evaluate(mount string, roles []pkiRole, now time.Time) assess.Result {
-	used := slices.ContainsFunc(roles, i.signsFor)
+// evaluate ignores the expiry of a retired issuer, which is neither the default nor referenced by a role. If the roles
+// are hidden, the default issuer counts as used until it has expired, after which the mount may be abandoned.
+func (i issuer) evaluate(mount string, roles []pkiRole, hidden bool, now time.Time) assess.Result {
+	used := slices.ContainsFunc(roles, i.signsFor) || hidden && i.isDefault && now.Before(i.chain[0].NotAfter)
 	ca := Certificate{
 		Certificate: i.firstToExpire(), Place: i.place(mount), Manual: true,
 		Fix: "rotate the issuer, because Vault cannot issue a certificate that outlasts it",

@@ -125,6 +125,22 @@ func TestWithARealVault(t *testing.T) {
 		want(0, "cannot check how many certificates PKI mount unlisted/")
 	})
 
+	t.Run("PKI mount that the policy lacks", func(t *testing.T) {
+		write(t, "sys/mounts/pki_int", data{"type": "pki", "config": data{"max_lease_ttl": "8760h"}})
+		write(t, "pki_int/root/generate/internal", data{"common_name": "int", "issuer_name": "int", "key_type": "ec", "ttl": "2400h"})
+		write(t, "pki_int/config/crl", data{"disable": true})
+		result := in(95 * day).PKI(t.Context())
+		if got := fmt.Sprint(result.Err()); !strings.Contains(got, "pki_int/issuer/int expires") {
+			t.Errorf("got the defects %s, want the CA", got)
+		}
+		if len(result.Gaps) != 1 || !walk.Denied(result.Gaps[0].Err) || !strings.HasSuffix(result.Gaps[0].Err.Error(), "audit policy for it") {
+			t.Errorf("got the gaps %v, want one denial with its fix", result.Gaps)
+		}
+		if err := in(101 * day).PKI(t.Context()).Err(); err != nil {
+			t.Errorf("got %v for a mount that may be abandoned", err)
+		}
+	})
+
 	t.Run("auth CAs", func(t *testing.T) {
 		write(t, "sys/auth/kubernetes", data{"type": "kubernetes"})
 		write(t, "sys/auth/cert", data{"type": "cert"})
