@@ -50,7 +50,7 @@ func (s *session) dropInapplicable(checks []Check) error {
 		if err != nil && s.about.VaultVersion == "" {
 			err = fmt.Errorf("no Vault pod reported its version (%s): check that the pods in namespace %s respond on the API port, "+
 				"with a certificate that their CA verifies", s.traits.Unknown[target.TraitVersion], s.about.Namespace)
-			if s.target != nil && s.target.ReadsOnly() { // the objects may show the cause, and this check is inconclusive
+			if s.audit { // the objects may show the cause, and this check is inconclusive
 				s.remark("Some checks have no result, because " + err.Error() + ".")
 				err = nil
 			}

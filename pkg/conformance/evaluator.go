@@ -17,6 +17,7 @@ type Evaluator struct{ session *session }
 // NewEvaluator detects the traits of a target, as the setup of a run does.
 func NewEvaluator(ctx context.Context, t *target.Target, opts Options) (_ *Evaluator, err error) {
 	s := &session{opts: opts, target: t, log: timeline.New(nil), stopTimeout: stopTimeout}
+	s.audit = t.ReadsOnly() || opts.Profile == auditProfile
 	if t.ReadsOnly() {
 		err = s.setUpAudit(ctx)
 	} else {
@@ -39,13 +40,14 @@ func (e *Evaluator) Evaluate(ctx context.Context, id string) (report.Check, erro
 	if c.kind == "" {
 		return report.Check{}, fmt.Errorf("check %s is not registered: import its package", id)
 	}
+	s.selected, s.results, s.shared.fixtures, s.log = nil, map[string]report.Check{}, nil, timeline.New(nil)
+	if _, static := statics[id]; static && s.audit && !c.check.auditable() {
+		return s.auditStaticPart(ctx, c), nil
+	}
 	if c.kind == Chaos || c.check.Last || c.disruption(s.traits) != "" {
 		return report.Check{}, fmt.Errorf("check %s disrupts Vault or evaluates an entire run: use Run", id)
 	}
 	s.selected = []string{id}
-	s.results = map[string]report.Check{}
-	s.shared.fixtures = nil
-	s.log = timeline.New(nil)
 	s.runParallel(ctx, c)
 	result, _ := s.result(id)
 	return result, nil

@@ -61,11 +61,13 @@ func (s *session) monitored(c Check) bool {
 	if slices.Contains(s.selected, c.ID) {
 		return true
 	}
-	if !monitorFuncs[c.ID].recorder && (!s.failover || s.partial()) {
-		return false
-	}
-	included, _ := match(append([]string{c.ID}, s.globs...), []Check{c}) // a custom profile may exclude it
-	return len(included) > 0
+	return (monitorFuncs[c.ID].recorder || s.failover && !s.partial()) && !s.excludes(c)
+}
+
+// excludes reports whether the profile excludes a check with "!".
+func (s *session) excludes(c Check) bool {
+	included, _ := match(append([]string{c.ID}, s.globs...), []Check{c})
+	return len(included) == 0
 }
 
 // startMonitors starts the monitors if next is the first check that disrupts Vault.
@@ -142,7 +144,7 @@ func withMonitorResult(result, monitored report.Check) report.Check {
 		monitored.Warnings, monitored.WarningDetails = result.Warnings, result.WarningDetails
 		monitored.Measurements = result.Measurements
 		monitored.Coverage = result.Coverage
-		monitored.Omitted = result.Omitted
+		monitored.Omitted, monitored.Excused, monitored.Expiries = result.Omitted, result.Excused, result.Expiries
 		monitored.Seconds = result.Seconds
 		return monitored
 	default:

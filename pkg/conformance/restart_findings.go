@@ -12,7 +12,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/report"
-	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
@@ -33,12 +32,26 @@ const (
 // findingsTimeout limits the requests of restartFindings.
 const findingsTimeout = 30 * time.Second
 
-// restartFindings runs the static checks on the live objects, and returns those with a finding that blocks the next
-// disruption, or without evidence. The checks that are gates themselves know more, so they run only withGates.
-func restartFindings(ctx context.Context, t *target.Target, next registered, withGates bool) ([]report.Check, error) {
+// findingScope selects the results of restartFindings.
+type findingScope struct {
+	// gates adds the checks that are gates themselves. Their own bodies know more.
+	gates          bool
+	replacesVolume bool
+	// suspected adds what does not block a restart, but can explain a failed one: the defects that the running pods
+	// have too, and those that are only warnings.
+	suspected bool
+}
+
+// restartFindings runs the static checks on the live objects, and returns those with a finding that blocks a
+// disruption, or without evidence.
+func (s *session) restartFindings(ctx context.Context, scope findingScope) ([]report.Check, error) {
+	t := s.target
+	if t == nil || t.Config == nil || cmp.Or(t.StatefulSet, t.Deployment) == "" {
+		return nil, nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, findingsTimeout)
 	defer cancel()
-	replaced, err := staticSession(ctx, t, nil)
+	replaced, err := s.staticSession(ctx, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -48,29 +61,34 @@ func restartFindings(ctx context.Context, t *target.Target, next registered, wit
 			return nil, cmp.Or(err, errNoPod)
 		}
 		oldest := slices.MinFunc(pods, func(a, b corev1.Pod) int { return a.CreationTimestamp.Compare(b.CreationTimestamp.Time) })
-		return staticSession(ctx, t, &oldest)
+		return s.staticSession(ctx, &oldest)
 	})
 	var results []report.Check
 	for _, c := range catalogue {
 		isGate := c.check.Gate == GateAlways
 		declared := slices.ContainsFunc(otherProblems[c.check.ID], func(cause Cause) bool { return cause.Blocks != 0 })
-		if isGate && !withGates || !isGate && !declared {
+		if isGate && !scope.gates || !isGate && !declared {
 			continue
 		}
 		r, failure := replaced.evaluateStatic(ctx, c)
 		var blocking []error
 		for _, part := range split(failure, causedError{}) {
 			blocks := part.cause.Blocks == BlocksRestarts || isGate && part.cause.Blocks == 0 ||
-				part.cause.Blocks == BlocksVolumeReplacement && next.check.ReplacesVolume
+				part.cause.Blocks == BlocksVolumeReplacement && scope.replacesVolume
 			if part.cause.Blocks == BlocksIfPending {
-				blocks = !hasFinding(ctx, running, c, part)
+				blocks = scope.suspected || !hasFinding(ctx, running, c, part)
 			}
 			if blocks {
 				part.cause.ID = cmp.Or(part.cause.ID, report.OtherCause)
 				blocking = append(blocking, part.cause.Errorf(part.object, "%s", part.message))
 			}
 		}
-		if IsFailure(failure) { // the other findings must not hide a failed request
+		for _, w := range r.warnings {
+			if scope.suspected && w.cause.Blocks != 0 {
+				blocking = append(blocking, w.cause.Errorf("", "%s", w.Text))
+			}
+		}
+		if IsFailure(failure) || blocking != nil { // the other findings must not hide a failed request
 			failure = cmp.Or(errors.Join(blocking...), r.failedRequests)
 		}
 		if result := r.result(failure, 0); result.Status == report.Failed || result.Status == report.Inconclusive {
@@ -78,6 +96,23 @@ func restartFindings(ctx context.Context, t *target.Target, next registered, wit
 		}
 	}
 	return results, nil
+}
+
+// WithPossibleCauses implements inject.Observer.
+func (s *session) WithPossibleCauses(ctx context.Context, failure error) error {
+	findings, _ := s.restartFindings(ctx, findingScope{suspected: true}) // the failure stands without them
+	findings = slices.DeleteFunc(findings, func(c report.Check) bool { return c.Status != report.Failed })
+	if len(findings) == 0 {
+		return failure
+	}
+	states, err := s.target.State(ctx)
+	if err != nil || s.target.Healthy(states) == nil {
+		return failure
+	}
+	for _, c := range findings {
+		failure = fmt.Errorf("%w. Possible cause, from %s: %s", failure, c.ID, s.describe(c))
+	}
+	return failure
 }
 
 // hasFinding reports whether a session's objects have a finding too. Without evidence, they do not.
@@ -92,11 +127,17 @@ func hasFinding(ctx context.Context, of func() (*session, error), c registered, 
 	})
 }
 
-func staticSession(ctx context.Context, t *target.Target, running *corev1.Pod) (*session, error) {
-	objects, err := t.AsManifests(ctx, running)
+// staticSession returns a session for the static checks on the live objects. See Target.AsManifests.
+func (s *session) staticSession(ctx context.Context, running *corev1.Pod) (*session, error) {
+	objects, err := s.target.AsManifests(ctx, running)
 	if err != nil {
 		return nil, inconclusive{fmt.Errorf("cannot verify that a restarted pod would recover: %w", err)}
 	}
 	traits, err := objects.Traits(ctx)
-	return &session{target: objects, traits: traits, log: timeline.New(nil), about: report.Target{VaultVersion: traits.Version}}, err
+	traits.Entrance = traits.Entrance || s.traits.Entrance // the run has searched other namespaces too
+	static := &session{target: objects, traits: traits, log: timeline.New(nil), about: report.Target{VaultVersion: traits.Version}}
+	s.secrets.mu.Lock()
+	defer s.secrets.mu.Unlock()
+	static.keepSecret(s.secrets.needles...)
+	return static, err
 }

@@ -135,9 +135,9 @@ func (s *session) gates(ctx context.Context, next registered, scope fault.GateSc
 	var findings []report.Check
 	var lintErr error
 	var linting sync.WaitGroup
-	if t := s.target; t != nil && t.Config != nil && cmp.Or(t.StatefulSet, t.Deployment) != "" {
-		linting.Go(func() { findings, lintErr = restartFindings(ctx, s.target, next, scope.LaterPart) })
-	}
+	linting.Go(func() {
+		findings, lintErr = s.restartFindings(ctx, findingScope{gates: scope.LaterPart, replacesVolume: next.check.ReplacesVolume})
+	})
 	results := s.gateResults(ctx, gates, scope.ObjectsOnly)
 	linting.Wait()
 	if ctx.Err() != nil {

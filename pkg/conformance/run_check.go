@@ -158,6 +158,9 @@ func (s *session) evaluate(ctx ginkgo.SpecContext, c registered, r *Case) report
 	if failed && clients != nil && s.target.Reach(checkCtx) == nil {
 		_ = r.Proven(err) // the cluster may be lost during the cleanup and the verification of the clients
 	}
+	if failed && c.mayDisrupt() {
+		err = s.WithPossibleCauses(ctx, err)
+	}
 	clientErr := s.guard(func() error { return clients.run(ctx, err) })
 	if IsFailure(clientErr) {
 		err = r.Proven(withClientFailure(err, clientErr))
@@ -180,7 +183,7 @@ func (s *session) evaluate(ctx ginkgo.SpecContext, c registered, r *Case) report
 			}
 		}
 	}
-	return result
+	return s.withStaticPart(ctx, c, result)
 }
 
 // prepareCheck applies the restart gates, and starts the monitors and the load if the check needs them.

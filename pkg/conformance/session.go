@@ -62,6 +62,7 @@ type session struct {
 	metrics *alert.Recorder // nil if metrics are not recorded
 	health  healthWaiter
 
+	audit       bool // the profile is, or includes, auditProfile
 	failover    bool // the profile is, or includes, failoverProfile
 	singleTrial bool // the profile is, or includes, quickProfile, and the options set no number of trials
 	onKind      bool // the cluster is vaultproof's own
@@ -173,6 +174,9 @@ func (s *session) readOptions() (err error) {
 	s.selected, err = chosen(s.required, s.opts.RunChecks, Checks())
 	if err != nil {
 		return err
+	}
+	if s.opts.Profile == auditProfile {
+		s.required = slices.DeleteFunc(slices.Clone(s.required), lintOnlyWarns)
 	}
 	if err := refuseFaults(s.opts.Profile, s.selected); err != nil {
 		return err

@@ -21,7 +21,7 @@ func (s *session) find(ctx context.Context, readOnly bool) error {
 	if err != nil {
 		return err
 	}
-	audit, err := s.isAudit()
+	s.audit, err = s.isAudit()
 	if err != nil {
 		return err
 	}
@@ -29,13 +29,13 @@ func (s *session) find(ctx context.Context, readOnly bool) error {
 		Namespace: s.opts.Namespace, ClusterName: s.opts.ClusterName, CustodyEndpoint: s.opts.CustodyEndpoint,
 		Outside: s.opts.Outside, File: s.opts.TargetFile, TokenFile: s.opts.TokenFile,
 		TokenFromEnv: s.opts.TokenFromEnv, Login: s.opts.Login, ReadOnly: readOnly,
-		RefuseWrites: audit,
+		RefuseWrites: s.audit,
 	})
 	if err != nil {
 		return err
 	}
 	s.about.Cluster, s.about.Namespace = s.target.ClusterName, s.target.Namespace
-	if audit {
+	if s.audit {
 		return s.target.MustAllow(ctx, s.target.ReadPermissions())
 	}
 	needed := slices.Concat(s.target.ReadPermissions(), s.target.ChangePermissions())

@@ -15,7 +15,7 @@ import (
 // read the same file.
 const ManifestsID = "manifests"
 
-// Static declares the part of a check that manifests can decide. vaultproof lint runs it.
+// Static declares the part of a check that manifests can decide. vaultproof lint runs it, and so does an audit.
 type Static struct {
 	// Body evaluates that part. Its target serves the objects of the manifests, with pods made from the template, and
 	// returns target.ErrNotRunning for anything else. If Body is nil, the check's own body runs until it gets that
@@ -25,6 +25,9 @@ type Static struct {
 	Remaining string
 	// Decisive means that the check has passed in full if the body returns nil. Otherwise it is partly checked.
 	Decisive bool
+	// Superseded means that the check's own body decides the same question with more evidence, such as the nodes or the
+	// running pods. An audit then runs Body only if the own body has no result. Otherwise it reports the findings of both.
+	Superseded bool
 	// Settings names the fields, environment variables and Vault settings that a finding is about. The finding gets
 	// the line of the first one that it mentions, or else of the first one that the manifests contain.
 	Settings []string

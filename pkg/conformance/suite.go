@@ -211,6 +211,7 @@ func (u *suite) finish() {
 		} else if u.ready && slices.ContainsFunc(s.selected, skipped) {
 			s.interrupt("Ginkgo skipped specs because of --fail-fast, a filter, an interrupt or a timeout")
 		}
+		s.auditRemainingChecks()
 		s.finishMonitors()
 		s.repeatAfterFaults(catalogue)
 		u.verdict, u.err = s.finish(context.Background())

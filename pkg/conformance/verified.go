@@ -33,7 +33,7 @@ func (r *Case) verifiedTitle() string {
 	if r.verified == "" && slices.ContainsFunc(r.warnings, func(w warning) bool { return w.NotTested }) {
 		qualifiers += asFarAsKnown
 	}
-	if slices.ContainsFunc(r.warnings, func(w warning) bool { return !w.NotTested && !w.keepsTitle }) {
+	if slices.ContainsFunc(r.warnings, func(w warning) bool { return !w.NotTested && !w.cause.KeepsTitle }) {
 		qualifiers += withWarnings
 	}
 	if qualifiers == "" {

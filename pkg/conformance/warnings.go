@@ -26,7 +26,7 @@ func (r *Case) WarnOf(cause Cause, format string, args ...any) {
 		Problem: cause.Problem, Mend: r.forProduct(cmp.Or(cause.Fix, r.Check.Remediation.Fix)),
 	}
 	w := report.Warning{Text: fmt.Sprintf(format, args...), Cause: cause.ID, Advice: advice}
-	r.warn(warning{Warning: w, keepsTitle: cause.KeepsTitle})
+	r.warn(warning{Warning: w, cause: cause})
 }
 
 // NotTested records a warning that is no risk, but states what the run could not evaluate although no request failed.
@@ -38,8 +38,8 @@ func (r *Case) NotTested(format string, args ...any) {
 // warning is a warning with the details that the report does not store.
 type warning struct {
 	report.Warning
-	object     string
-	keepsTitle bool
+	object string
+	cause  Cause
 }
 
 func (r *Case) warn(w warning) {

@@ -149,7 +149,7 @@ func (e notRecoveredError) Unwrap() error { return e.error }
 func (l *Load) awaitRecovery(ctx context.Context) ([]target.PodState, error) {
 	pods, err := l.awaitHealthy(ctx)
 	if err != nil && ctx.Err() == nil {
-		return nil, notRecoveredError{err}
+		return nil, notRecoveredError{l.observer.WithPossibleCauses(ctx, err)}
 	}
 	return pods, err
 }

@@ -36,6 +36,8 @@ func (unchecked) Stop(context.Context) error             { return nil }
 func (u unchecked) Sampling(*probe.Prober) *timeline.Log { return u.log }
 func (unchecked) Redact(text string) string              { return leak.RedactText(text) }
 
+func (unchecked) WithPossibleCauses(_ context.Context, failure error) error { return failure }
+
 func (unchecked) Report(_ context.Context, _ string, faults []report.Fault, _ *judge.Judgement) (*report.Report, error) {
 	return &report.Report{Faults: faults}, nil
 }

@@ -68,6 +68,7 @@ func describeLosses(losses []history.Loss, faults []injectedFault) string {
 // routingCauses are the findings with which a check shows wrong routing.
 var routingCauses = []string{
 	"active-label-misplaced", "active-label-never-set", "active-service-selects-standbys", "wrong-endpoints",
+	"cannot-label-pods", // even if that pod has never led
 }
 
 // AgreeWith makes the routing promise violated if a check observed wrong routing that the record does not show, as in a

@@ -153,6 +153,7 @@ func TestLostWritesNameTheirTimeAndFault(t *testing.T) {
 func TestRoutingAgreesWithTheChecksAtRest(t *testing.T) {
 	for cause, want := range map[string]report.PromiseStatus{
 		"active-label-misplaced": report.Violated, "wrong-endpoints": report.Violated, report.OtherCause: report.NotVerified,
+		"cannot-label-pods": report.Violated,
 	} {
 		promises := Promises(record{}.until(1), nil)
 		finding := report.Finding{Cause: cause, Observed: []string{"two pods have the label"}}

@@ -119,7 +119,7 @@ func TestConfigurationInTheTemplateOfAnInitContainer(t *testing.T) {
 				"vault.tpl": `storage "raft" { path = "` + path + `" }`, "write.sh": "#!/bin/sh\nsed s/a/b/ vault.tpl >vault.hcl",
 			}},
 		)}
-		if n, how, err := vault.settingsOf(t.Context(), spec).multiplier(); n != defaultMultiplier || !strings.Contains(how, "template/vault.tpl sets no") {
+		if n, how, err := vault.settingsOf(t.Context(), spec).multiplier(); n != DefaultMultiplier || !strings.Contains(how, "template/vault.tpl sets no") {
 			t.Errorf("performance_multiplier is %d (%s, %v), want the default from the template", n, how, err)
 		}
 		traits, pods := Traits{Storage: "raft"}, []corev1.Pod{{Spec: spec}}

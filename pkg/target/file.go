@@ -153,7 +153,7 @@ func checkFile(s *bounded.Source, f *File) error {
 		return s.Errorf("port", "invalid port %d: use the port in the listener's address, such as 8200", f.Port)
 	case f.PerformanceMultiplier < 0 || f.PerformanceMultiplier > largestMultiplier:
 		return s.Errorf("performanceMultiplier", "invalid performanceMultiplier %d: use the value in the storage \"raft\" stanza, "+
-			"from 1 to %d, or %d if it is not set there", f.PerformanceMultiplier, largestMultiplier, defaultMultiplier)
+			"from 1 to %d, or %d if it is not set there", f.PerformanceMultiplier, largestMultiplier, DefaultMultiplier)
 	case f.ActiveLabel != "" && len(validation.IsQualifiedName(f.ActiveLabel)) > 0:
 		return s.Errorf("activeLabel", "invalid activeLabel %q: use only the label key, such as %s", f.ActiveLabel, ActiveLabel)
 	case f.Storage != "" && !storageForm.MatchString(f.Storage):

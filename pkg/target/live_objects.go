@@ -9,13 +9,14 @@ import (
 	"net/http"
 	"net/http/httputil"
 	"regexp"
+	"slices"
+	"strings"
 	"sync"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/client-go/rest"
 )
 
 // runtimeLabel matches the labels that Vault or Kubernetes adds to a running pod.
@@ -42,15 +43,16 @@ func (t *Target) AsManifests(ctx context.Context, running *corev1.Pod) (*Target,
 		file.Port, template.Spec, template.Labels = t.Port(), running.Spec, maps.Clone(running.Labels)
 		maps.DeleteFunc(template.Labels, func(key, _ string) bool { return IsRuntimeLabel(key) })
 	}
-	config, responses := rest.CopyConfig(t.Config), &sync.Map{}
+	config, responses := refusingWrites(t.Config), &sync.Map{}
 	config.ContentType, config.AcceptContentTypes, config.QPS = runtime.ContentTypeJSON, runtime.ContentTypeJSON, -1
 	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return readOnce{next, responses} })
-	objects, err := findInManifests(ctx, refusingWrites(config), file, &liveObjects{template}, func(*Target) (Declared, error) {
+	objects, err := findInManifests(ctx, config, file, &liveObjects{template}, func(*Target) (Declared, error) {
 		return Declared{Plaintext: &t.Plaintext}, nil
 	})
 	if err != nil {
 		return nil, err
 	}
+	traits.Voters = 0 // a check that knows them would wait for Raft to promote the other pods
 	objects.cache = &traitsCache{traits: &traits}
 	return objects, nil
 }
@@ -64,7 +66,7 @@ func (t *Target) LiveTemplate() *corev1.PodTemplateSpec {
 	return t.objects.template.DeepCopy()
 }
 
-// replacements gives the pods the labels and the spec of the template.
+// replacements gives the pods the labels and the spec of the template. They keep the PVCs of their StatefulSet.
 func (o *liveObjects) replacements(pods []corev1.Pod) []corev1.Pod {
 	if o == nil {
 		return pods
@@ -75,19 +77,32 @@ func (o *liveObjects) replacements(pods []corev1.Pod) []corev1.Pod {
 		})
 		pods[i].Labels, pods[i].Spec = labels.Merge(o.template.Labels, pod.Labels), *o.template.Spec.DeepCopy()
 		pods[i].Spec.Hostname, pods[i].Spec.Subdomain = pod.Spec.Hostname, pod.Spec.Subdomain
+		for _, v := range pod.Spec.Volumes {
+			if claim := v.PersistentVolumeClaim; claim != nil && claim.ClaimName == v.Name+"-"+pod.Name {
+				others := slices.DeleteFunc(pods[i].Spec.Volumes, func(other corev1.Volume) bool { return other.Name == v.Name })
+				pods[i].Spec.Volumes = append(others, v)
+			}
+		}
 	}
 	return pods
 }
 
-// readOnce sends each GET request once, because the checks read the same objects.
+// readOnce sends each GET request once, because the checks read the same objects. Like the server of lint, it
+// refuses all other requests except the reviews of a service account's access, which ends the checks that need more.
 type readOnce struct {
 	next      http.RoundTripper
 	responses *sync.Map // of the responses in wire format
 }
 
 func (t readOnce) RoundTrip(request *http.Request) (*http.Response, error) {
-	if request.Method != http.MethodGet {
+	if strings.HasSuffix(request.URL.Path, "/subjectaccessreviews") {
 		return t.next.RoundTrip(request)
+	}
+	if request.Method != http.MethodGet {
+		if request.Body != nil {
+			_ = request.Body.Close() // a RoundTripper must close it
+		}
+		return nil, ErrNotRunning
 	}
 	key := request.Header.Get("Accept") + " " + request.URL.String()
 	stored, found := t.responses.Load(key)

@@ -81,8 +81,8 @@ func kindOf(all vaulthcl.Blocks) string {
 	return all[0].Type
 }
 
-// defaultMultiplier is the value that Raft uses if performance_multiplier is unset or 0.
-const defaultMultiplier = 5
+// DefaultMultiplier is the value that Raft uses if performance_multiplier is unset or 0.
+const DefaultMultiplier = 5
 
 // multiplier returns Raft's performance multiplier and its source, or an error that explains why it is unknown.
 func (s settings) multiplier() (n int, how string, err error) {
@@ -95,7 +95,7 @@ func (s settings) multiplier() (n int, how string, err error) {
 			}
 		}
 		if own == 0 {
-			own, specified = defaultMultiplier, fmt.Sprintf("the default: %s sets no performance_multiplier", one.File.Name)
+			own, specified = DefaultMultiplier, fmt.Sprintf("the default: %s sets no performance_multiplier", one.File.Name)
 		}
 		if n != 0 && n != own {
 			return 0, "", fmt.Errorf("two files disagree on raft's performance_multiplier; one of them is %s", one.File.Name)

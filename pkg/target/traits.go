@@ -134,7 +134,7 @@ func (t Traits) Raft() bool { return t.Storage == raftStorage || t.Storage == ""
 // Multiplier returns PerformanceMultiplier, or Raft's default if it is unknown.
 func (t Traits) Multiplier() int {
 	if t.PerformanceMultiplier == 0 && t.Unknown[TraitMultiplier] != "" {
-		return defaultMultiplier
+		return DefaultMultiplier
 	}
 	return t.PerformanceMultiplier
 }

@@ -48,9 +48,6 @@ var _ = conformance.Assert(iso01, conformance.Conformance, func(ctx ginkgo.SpecC
 	}
 	nodes := conformance.Observe(r.Target.Nodes(ctx))
 	template := conformance.Observe(admittedTemplate(ctx, r.Target, vault))
-	if r.Target.ReadsOnly() {
-		warnInAudit(ctx, r, vault[0], template)
-	}
 	if own := ownNodes(vault, nodes); own != "" {
 		r.Note("%s runs each pod on its own node, so there is no node pool to check", own)
 		return nil
@@ -77,7 +74,8 @@ var _ = conformance.Assert(iso01, conformance.Conformance, func(ctx ginkgo.SpecC
 })
 
 var _ = conformance.Lint(iso01, conformance.Static{
-	Body: staticPool, Remaining: "the taints of the nodes, and the other pods on them", Settings: []string{"nodeSelector", "nodeAffinity"},
+	Body: staticPool, Superseded: true, Remaining: "the taints of the nodes, and the other pods on them",
+	Settings: []string{"nodeSelector", "nodeAffinity"},
 })
 
 // staticPool evaluates a pod, which has what admission adds to the template.

@@ -69,7 +69,8 @@ var _ = conformance.Assert(iso03, conformance.Conformance, func(ctx ginkgo.SpecC
 })
 
 var _ = conformance.Lint(iso03, conformance.Static{
-	Body: ofPlacement(requireZoneSpread), Remaining: "the zones of the nodes and the volumes", Settings: []string{"topologySpreadConstraints", "nodeSelector", "nodeAffinity"},
+	Body: ofPlacement(requireZoneSpread), Superseded: true, Remaining: "the zones of the nodes and the volumes",
+	Settings: []string{"topologySpreadConstraints", "nodeSelector", "nodeAffinity"},
 })
 
 // zonesFor returns the sorted zones of the nodes that the pod template can use. Like the scheduler, it ignores cordoned

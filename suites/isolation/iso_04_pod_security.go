@@ -21,7 +21,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/suites/internal/static"
 	"github.com/vaultproof/vaultproof/suites/internal/testpod"
 )
 
@@ -65,13 +64,10 @@ var _ = conformance.Assert(iso04, conformance.Conformance, func(ctx ginkgo.SpecC
 		return r.Inconclusive("reading namespace %s: %w", r.Target.Namespace, err)
 	}
 	unenforced := enforces(*ns)
-	what := "admission with dry runs"
-	if unenforced != nil {
-		what = fmt.Sprintf("with a dry run whether another admission controller rejects privileged pods (%v)", unenforced)
-	}
 
 	r.By("creating unrestricted pods and copies of the Vault pods with a dry run")
-	conformance.Prepare(r.Requires(ctx, what, target.Permission{Verb: "create", Resource: "pods", Namespace: r.Target.Namespace}))
+	conformance.Prepare(r.Requires(ctx, "admission with dry runs",
+		target.Permission{Verb: "create", Resource: "pods", Namespace: r.Target.Namespace}))
 	pods := conformance.Observe(r.Target.Pods(ctx))
 	template := conformance.Observe(r.Target.Template(ctx))
 	var decisions []admissionDecision
@@ -121,8 +117,8 @@ func staticPodSecurity(ctx context.Context, r *conformance.Case) error {
 		return r.ObservationError(err)
 	}
 	// This does not depend on the pods, so that fixing them does not appear to introduce it.
-	if enforces(*namespace) != nil && namespace.Annotations[static.Implied] == "" {
-		r.Warn("the manifests do not label namespace %s with %s=%s: set the label once the Vault pods comply, "+
+	if enforces(*namespace) != nil && namespace.Annotations[target.ImpliedNamespace] == "" {
+		r.Warn("namespace %s lacks the label %s=%s: set it once the Vault pods comply, "+
 			"unless another admission controller rejects privileged pods", namespace.Name, enforceLabel, restricted)
 	}
 	if len(lacks) > 0 {

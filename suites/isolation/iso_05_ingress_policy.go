@@ -99,12 +99,12 @@ func staticIngress(ctx context.Context, r *conformance.Case, s podSelectors, tem
 	})
 	apiPort, clusterPort := int32(r.Target.Port()), int32(r.Target.ClusterPort(nil))
 	if len(policies) == 0 {
-		return s.unlessNoPolicy(template.Labels, openIngress).Errorf("", "no NetworkPolicy in the manifests restricts ingress to the Vault pods, so every pod can reach ports %d and %d", apiPort, clusterPort)
+		return s.unlessNoPolicy(template.Labels, openIngress).Errorf("", "no NetworkPolicy restricts ingress to the Vault pods, so every pod can reach ports %d and %d", apiPort, clusterPort)
 	}
 	start := conformance.Observe(nextstart.ReadManifests(ctx, r.Target))
 	for _, client := range start.Neighbors(ctx, r.Target) {
 		if allowed, err := s.canConnect(client.Labels, template.Labels, netip.Addr{}, int32(client.Port), declared(template.Spec)); err == nil && !allowed {
-			r.Warn("%s connects to port %d of the Vault pods, but no NetworkPolicy in the manifests allows that for its labels", client.Object, client.Port)
+			r.Warn("%s connects to port %d of the Vault pods, but no NetworkPolicy allows that for its labels", client.Object, client.Port)
 		}
 	}
 	var errs []error

@@ -157,16 +157,11 @@ func staticEgress(ctx context.Context, r *conformance.Case, s podSelectors, temp
 		open = cause.WithEach(written.internetPorts()...).Wrap("", open)
 	}
 	start := conformance.Observe(nextstart.ReadManifests(ctx, r.Target))
-	return errors.Join(append(requiredTraffic(ctx, r, s, start, template), staticInjectors(ctx, r, s), open)...)
-}
-
-// requiredTraffic evaluates the policies for DNS, the destinations in Vault's configuration, and its peers.
-func requiredTraffic(ctx context.Context, r *conformance.Case, s podSelectors, start *nextstart.Start, template corev1.PodTemplateSpec) []error {
 	rules := egressRules(conformance.Observe(s.rulesOf(template.Labels, networkingv1.PolicyTypeEgress)))
-	return []error{
+	return errors.Join(
 		rules.checkDNS(r.Target.Namespace, template.Spec, r.Traits), rules.checkDestinations(ctx, r, start, template.Labels),
-		staticPeers(r, s, template),
-	}
+		staticPeers(r, s, template), staticInjectors(ctx, r, s), open,
+	)
 }
 
 // staticPeers verifies that the policies allow the traffic between the Vault pods.

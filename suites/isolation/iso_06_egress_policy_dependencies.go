@@ -38,6 +38,9 @@ var (
 		ID: blockedEgress.Of("join").ID, Risk: blockedEgress.Risk, Blocks: conformance.BlocksVolumeReplacement,
 		Problem: blockedEgress.Problem, Fix: blockedEgress.Fix,
 	}
+	// maybeBlocked is only a warning, so it blocks nothing, but a run quotes it if a pod does not return.
+	maybeBlocked = conformance.Cause{ID: "traffic-may-be-blocked", Blocks: blockedEgress.Blocks,
+		Risk: blockedEgress.Risk, Fix: blockedEgress.Fix}
 	blockedKeyStore = blockedEgress.Of("key-store")
 )
 
@@ -118,7 +121,8 @@ func (rules egressRules) checkDestinations(ctx context.Context, r *conformance.C
 	}
 	for _, b := range slices.Concat(config.EffectiveStorage(), config.HAStorage, start.Seals()) {
 		if port := remotePort(start, b); port != 0 && !rules.allow(otherThan(pod), anyPort(corev1.ProtocolTCP, port)) {
-			r.Warn("no egress rule of the NetworkPolicies allows TCP port %d, which the address of %s has: Vault does not start unless another policy allows it, or a Service maps it to an allowed port", port, b)
+			r.WarnOf(maybeBlocked, "no egress rule of the NetworkPolicies allows TCP port %d, which the address of %s has: "+
+				"Vault does not start unless another policy allows it, or a Service maps it to an allowed port", port, b)
 		}
 	}
 	return errors.Join(failures...)

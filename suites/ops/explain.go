@@ -19,7 +19,7 @@ var (
 	_ = conformance.Explain(ops18, nextstart.ConfigCauses...)
 	_ = conformance.Explain(ops19, nextstart.UnsealerCauses...)
 	_ = conformance.Explain(ops20, standby.RemovedFromRaft)
-	_ = conformance.Explain(ops21, nextstart.DataCauses...)
+	_ = conformance.Explain(ops21, append(nextstart.DataCauses, nextstart.SlowElection)...)
 	_ = conformance.Explain(ops23, nextstart.FileCauses...)
 	_ = conformance.Explain(ops26, nextstart.JoinCauses...)
 	_ = conformance.Explain(ops28, cannotReadNamespaces)

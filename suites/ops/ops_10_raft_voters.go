@@ -89,7 +89,9 @@ var _ = conformance.Assert(ops10, conformance.Conformance, func(ctx ginkgo.SpecC
 	return err
 })
 
-var _ = conformance.Lint(ops10, conformance.Static{Body: staticVoters, Remaining: "dead and unhealthy Raft servers", Settings: []string{"replicas"}})
+var _ = conformance.Lint(ops10, conformance.Static{
+	Body: staticVoters, Superseded: true, Remaining: "dead and unhealthy Raft servers", Settings: []string{"replicas"},
+})
 
 // staticVoters evaluates the Raft cluster in which every pod is a voter.
 func staticVoters(ctx context.Context, r *conformance.Case) error {

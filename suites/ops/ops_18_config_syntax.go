@@ -25,7 +25,7 @@ var ops18 = conformance.Check{
 var _ = conformance.Assert(ops18, conformance.Conformance, restart.ConfigLoads)
 
 var _ = conformance.Lint(ops18, conformance.Static{
-	Body: restart.LintConfig, Remaining: "the differences from the running configuration",
+	Body: restart.LintConfig, Superseded: true, Remaining: "the differences from the running configuration",
 	Settings: append([]string{
 		"storage", "ha_storage", "listener", "seal", "service_registration", "retry_join", "node_id", "VAULT_RAFT_NODE_ID", "cluster_addr", "VAULT_CLUSTER_ADDR", "VAULT_DISABLE_MLOCK", "tls_cipher_suites",
 		"accessModes", "runAsUser", "image", "HTTPS_PROXY", "HTTP_PROXY",

@@ -19,7 +19,8 @@ var ops21 = conformance.Check{
 	Gate:      conformance.GatePersistence,
 	Assertion: "Vault's data is on a persistent volume that outlives the pod and its StatefulSet",
 	Source:    "vault operator diagnose, Raft folder check; dataStorage.enabled=false in HashiCorp's chart",
-	Observe:   "reads the storage path from Vault's configuration, unless the backend is known to be external, and checks which volume each pod mounts there; looks for a PVC retention policy or a command that deletes it, an unpinned hostPath, and a PVC that Raft servers share",
+	Observe: "reads the storage path from Vault's configuration, unless the backend is known to be external, and checks which volume each pod mounts there; looks for a PVC retention policy or a command that deletes it, an unpinned hostPath, and a PVC that Raft servers share; " +
+		"warns if Raft's performance_multiplier is 5, the default, or more",
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskData,
 		Problem: "Vault's data is not on a persistent volume",
@@ -39,10 +40,13 @@ var _ = conformance.Lint(ops21, conformance.Static{
 		return errors.Join(dataSurvives(ctx, r, nextstart.ReadManifests), byJob)
 	},
 
-	Decisive: true, Settings: []string{"storage", "args", "whenDeleted", "whenScaled", "hostPath"},
+	Decisive: true, Settings: []string{"storage", "args", "whenDeleted", "whenScaled", "hostPath", "performance_multiplier"},
 })
 
 func dataSurvives(ctx context.Context, r *conformance.Case, read func(context.Context, *target.Target) (*nextstart.Start, error)) error {
+	if slow := nextstart.ElectionWarning(r.Traits); slow != "" {
+		r.WarnOf(nextstart.SlowElection, "%s", slow)
+	}
 	var deleted error
 	cause := nextstart.DataInPod
 	start, err := read(ctx, r.Target)

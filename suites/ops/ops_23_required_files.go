@@ -29,7 +29,7 @@ var ops23 = conformance.Check{
 var _ = conformance.Assert(ops23, conformance.Conformance, restart.FilesExist)
 
 var _ = conformance.Lint(ops23, conformance.Static{
-	Remaining: "objects that are not in the manifests, and plugins",
+	Superseded: true, Remaining: "objects that are not in the manifests, and plugins",
 	Body: restart.OfNextStart(func(ctx context.Context, next restart.Next) nextstart.Report {
 		return next.CheckFiles(ctx, next.Cluster, next.Live, nextstart.Catalog{}, time.Now())
 	}),

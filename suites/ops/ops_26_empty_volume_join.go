@@ -52,8 +52,9 @@ var _ = conformance.Assert(ops26, conformance.Conformance, func(ctx ginkgo.SpecC
 })
 
 var _ = conformance.Lint(ops26, conformance.Static{
-	Remaining: "the StorageClass, and the certificates that the pods serve", Settings: []string{"retry_join", "storage"},
-	Body: restart.OfNextStart(func(_ context.Context, next restart.Next) nextstart.Report { return checkJoin(next) }),
+	Superseded: true, Remaining: "the StorageClass, and the certificates that the pods serve",
+	Settings: []string{"retry_join", "storage"},
+	Body:     restart.OfNextStart(func(_ context.Context, next restart.Next) nextstart.Report { return checkJoin(next) }),
 })
 
 func checkJoin(next restart.Next) nextstart.Report {

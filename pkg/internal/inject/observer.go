@@ -19,6 +19,8 @@ type Observer interface {
 	Stop(context.Context) error
 	// Report saves Vault's logs in dir, and returns the report of the completed record, without a verdict.
 	Report(ctx context.Context, dir string, faults []report.Fault, history *judge.Judgement) (*report.Report, error)
+	// WithPossibleCauses adds to a failure the findings of lint that can explain why Vault is still not healthy.
+	WithPossibleCauses(ctx context.Context, failure error) error
 	// Redact removes Vault's keys and tokens from a text.
 	Redact(string) string
 }

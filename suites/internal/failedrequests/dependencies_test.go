@@ -227,9 +227,9 @@ func TestAuditFollowsAColdStart(t *testing.T) {
 		"healthy":  {unchanged, ""},
 		"deadlock": {webhook("Validating", "policy.example.com"), "failed selects the pods of Deployment vault/web"},
 	})
-	runAuditCases(t, "ISO-01", unchanged, map[string]auditCase{
-		"no DNS": {replacing("{port: 53, protocol: UDP}, ", ""), "warning allows DNS"},
-		"no KMS": {replacing(", {port: 443}", ""), "warning cannot reach its KMS"},
+	runAuditCases(t, "ISO-06", unchanged, map[string]auditCase{
+		"no DNS": {replacing("{port: 53, protocol: UDP}, ", ""), "failed allows DNS"},
+		"no KMS": {replacing(", {port: 443}", ""), "failed cannot reach its KMS"},
 	})
 }
 

@@ -57,36 +57,6 @@ func TestAuditRoleCertifiesAHealthyVault(t *testing.T) {
 	}
 }
 
-func TestAuditWarnsAboutMissingSafeguards(t *testing.T) {
-	earlierRole := []byte(strings.Replace(string(audit.RBAC), "poddisruptionbudgets", "other", 1))
-	for _, c := range []struct {
-		role           []byte
-		old, new, want string
-	}{
-		{role: audit.RBAC},
-		{audit.RBAC, "kind: PodDisruptionBudget", "kind: Other", "no PodDisruptionBudget selects"},
-		{audit.RBAC, "podSelector: {matchLabels: {app: vault}}\n  policyTypes", "podSelector: {matchLabels: {app: web}}\n  policyTypes", "no NetworkPolicy selects"},
-		{audit.RBAC, "requiredDuringScheduling", "ignoredDuringScheduling", "no required podAntiAffinity"},
-		{role: earlierRole, want: "cannot check for a PodDisruptionBudget"},
-	} {
-		inBubble(t, func(t *testing.T) {
-			vault := healthy(t)
-			if c.old != "" {
-				vault.replace(c.old, c.new)
-			}
-			cluster := vault.start()
-			cluster.user = boundTo(t, c.role, nil)
-			got := cluster.mustSetUp(true).evaluate("ISO-01", injection{})
-			if got.Status != report.Passed {
-				t.Errorf("%q: ISO-01 is %s: %s", c.want, got.Outcome(), got.Reason)
-			}
-			if warnings := strings.Join(got.Warnings, "\n"); !strings.Contains(warnings, c.want) || c.want == "" && warnings != "" {
-				t.Errorf("got the warnings %q, want %q", warnings, c.want)
-			}
-		})
-	}
-}
-
 func TestAuditWithAPowerlessTokenIsInconclusive(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		vault := healthy(t)

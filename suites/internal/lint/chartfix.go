@@ -35,8 +35,9 @@ func (b *builder) addChartFix(ctx context.Context, set *manifest.Set, file targe
 	}
 	var checks []string
 	for _, f := range b.openFindings() {
-		// A missing retry_join and a single injector are advice, which cannot be accepted, so only a finding adds their fixes.
-		if !slices.Contains(checks, f.Check) && (f.Cause != "" || (f.Check == "OPS-26" || f.Check == "OPS-29") && len(checks) > 0) {
+		// A slow election, a missing retry_join and a single injector cannot be accepted, so only a finding adds their fixes.
+		advice := f.Check == "OPS-21" || f.Check == "OPS-26" || f.Check == "OPS-29"
+		if !slices.Contains(checks, f.Check) && (f.Cause != "" || advice && len(checks) > 0) {
 			checks = append(checks, f.Check)
 		}
 	}

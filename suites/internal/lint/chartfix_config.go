@@ -32,6 +32,9 @@ func fixConfig(text, name string, replicas int, open map[string]bool, redact boo
 			delete(b.Attributes, "tls_disable")
 			b.Attributes["tls_cert_file"], b.Attributes["tls_key_file"] = tls+"tls.crt", tls+"tls.key"
 		}
+		if b.Type == "raft" && open["OPS-21"] && replicas > 1 && !b.Has("performance_multiplier") {
+			b.Attributes["performance_multiplier"] = "1"
+		}
 		if b.Type == "raft" && open["OPS-26"] && plaintext && !b.Has("retry_join") {
 			for pod := range replicas {
 				address := fmt.Sprintf("http://%s-%d.%[1]s-internal:8200", name, pod)

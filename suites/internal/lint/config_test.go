@@ -173,7 +173,7 @@ func TestConfigurationDefects(t *testing.T) {
 
 func TestSoundConfigurations(t *testing.T) {
 	const oneLine = `{"disable_mlock": true, "listener": {"tcp": {"address": "[::]:8200", "tls_cert_file": "/vault/tls/tls.crt", "tls_key_file": "/vault/tls/tls.key"}}, ` +
-		`"storage": {"raft": {"path": "/vault/data", "retry_join": [{"leader_api_addr": "https://vault-0.vault-internal:8200"}]}}, "seal": {"awskms": {}}, "service_registration": {"kubernetes": {}}}`
+		`"storage": {"raft": {"path": "/vault/data", "performance_multiplier": 1, "retry_join": [{"leader_api_addr": "https://vault-0.vault-internal:8200"}]}}, "seal": {"awskms": {}}, "service_registration": {"kubernetes": {}}}`
 	and := slices.Concat[[]string]
 	workingDir := []string{probe, "          workingDir: /vault\n" + probe}
 	for name, edits := range map[string][]string{

@@ -15,7 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/vaultproof/vaultproof/pkg/manifest"
-	"github.com/vaultproof/vaultproof/suites/internal/static"
+	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
 // maxReplicas is far above the size of any Vault cluster, and limits the pods that are made.
@@ -29,7 +29,7 @@ func (s *store) addImplied(vault manifest.Vault) error {
 	if declared := s.get("", "namespaces", "", s.namespace); declared != nil {
 		namespace, source = declared.Unstructured, declared.source
 	} else {
-		namespace.SetAnnotations(map[string]string{static.Implied: "true"})
+		namespace.SetAnnotations(map[string]string{target.ImpliedNamespace: "true"})
 	}
 	namespace.SetName(s.namespace)
 	namespace.SetLabels(labels.Merge(namespace.GetLabels(), labels.Set{corev1.LabelMetadataName: asLabel(s.namespace)}))

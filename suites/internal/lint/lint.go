@@ -193,6 +193,7 @@ func evaluate(ctx context.Context, set *manifest.Set, file target.File) (*builde
 		b.addCheck(result.Check, result.Remaining, result.Settings)
 		for _, w := range result.TypedWarnings() {
 			f := Finding{Check: result.ID, Severity: Warning, Location: b.locate(w.Text, result.Settings), Message: plain(w.Text)}
+			f.WarningCause = w.Cause
 			if w.Advice != nil {
 				f.Fix = plain(w.Advice.Mend)
 			}

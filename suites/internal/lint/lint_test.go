@@ -214,7 +214,8 @@ func TestHardenedStack(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if result := run(t, string(text), Options{}); len(result.checksWith(Failed)) > 0 {
+	result := run(t, string(text), Options{})
+	if len(result.checksWith(Failed)) > 0 || slices.ContainsFunc(result.Findings, func(f Finding) bool { return f.Check == "OPS-21" }) {
 		t.Errorf("findings:%s", describe(result.Findings))
 	}
 }

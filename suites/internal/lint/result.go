@@ -116,6 +116,8 @@ type Finding struct {
 	Related []Finding `json:"related,omitempty"`
 	// Blocks lists the checks that cannot pass until the finding is fixed.
 	Blocks []string `json:"blocks,omitempty"`
+	// WarningCause identifies advice, if its check names a cause. It cannot be accepted.
+	WarningCause string `json:"-"`
 
 	source   report.Finding
 	optional bool // its check is a SHOULD

@@ -21,7 +21,7 @@ spec:
   config:
     cluster_addr: "https://${.Env.POD_NAME}:8201"
     storage:
-      raft: {path: /vault/file}
+      raft: {path: /vault/file, performance_multiplier: 1}
     api_addr: https://vault:8200
     listener:
       - tcp:

@@ -23,9 +23,6 @@ func OfConfig(evaluate func(*conformance.Case, *nextstart.Start) error) func(con
 	})
 }
 
-// Implied is an annotation on the Namespace that lint adds if the manifests have none. Its labels are unknown.
-const Implied = target.ImpliedNamespace
-
 // UnlessHidden returns a body that is skipped if it finds nothing, and hidden explains what it could not evaluate.
 func UnlessHidden(evaluate func(context.Context, *conformance.Case) (failure, hidden error)) func(context.Context, *conformance.Case) error {
 	return func(ctx context.Context, r *conformance.Case) error {

@@ -22,6 +22,7 @@ import (
 	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/e2e/expect"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/kindenv"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/thirdparty"
 )
@@ -106,7 +107,10 @@ func TestAuditCreatesNothing(t *testing.T) {
 		return c.Sys().EnableAuditWithOptions("stdout", &api.EnableAuditOptions{Type: "file", Options: map[string]string{"file_path": "stdout"}})
 	}))
 	created := watchCreations(t, vault.Target.Config)
-	runAudit(t, namespace, access{harness.Kubeconfig(), vault.Token})
+	r := runAudit(t, namespace, access{harness.Kubeconfig(), vault.Token})
+	if policies := expect.Check(t, r.Report, "ISO-05"); policies.Status != report.Failed {
+		t.Errorf("ISO-05 is %s for a Vault without a NetworkPolicy, want the finding of lint", policies.Status)
+	}
 	if names := created(); len(names) > 0 {
 		t.Errorf("the run created %v", names)
 	}

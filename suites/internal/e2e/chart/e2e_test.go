@@ -39,7 +39,7 @@ func TestChart(t *testing.T) {
 			"ACT-03 service-publishes-unready-pods", "ISO-01 no-node-pool", "ISO-03 no-zone-spread",
 			"ISO-04 pod-not-restricted", "ISO-05 no-network-policy", "ISO-06 no-network-policy",
 			"ISO-07 excessive-rbac-permissions", "ISO-09 pdb-keeps-unhealthy-pods", "OPS-19 manual-unseal",
-			"TLS-08 verification-skipped", "OPS-26", "OPS-29"))
+			"TLS-08 verification-skipped", "OPS-21", "OPS-26", "OPS-29"))
 	})
 	t.Run("each hardened value takes effect", testEffectOfValues)
 	t.Run("fixes", testFixes)

@@ -19,6 +19,7 @@ data:
     }
     storage "raft" {
       path = "/vault/data"
+      performance_multiplier = 1
       retry_join {
         leader_api_addr = "https://vault-0.vault-internal:8200"
       }

@@ -18,6 +18,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/lint"
 	"github.com/vaultproof/vaultproof/suites/internal/maintenance"
+	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rehearse"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/runbook"
@@ -210,9 +211,10 @@ const rehearsalScope = "this Vault's data and behavior on the new version, and t
 func (g *gate) addCheck(checked *upgrade.Result) {
 	r := g.report
 	checks, accepted := checked.Section()
-	isMaintenance := func(c report.Check) bool { return c.ID == maintenance.CheckID }
-	if slices.ContainsFunc(r.Checks, isMaintenance) { // the manifests have the same warning
-		checks = slices.DeleteFunc(checks, isMaintenance)
+	for _, c := range r.Checks { // the manifests may have the same warnings
+		if c.ID == maintenance.CheckID || c.ID == nextstart.ElectionCheckID && c.Status == report.Passed {
+			checks = slices.DeleteFunc(checks, func(other report.Check) bool { return other.ID == c.ID })
+		}
 	}
 	r.Checks = append(r.Checks, checks...)
 	if note := checked.Maintenance().Note; note != "" {

@@ -12,6 +12,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/lint"
 	"github.com/vaultproof/vaultproof/suites/internal/maintenance"
+	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
@@ -71,6 +72,8 @@ func (g *gate) addLintFindings() {
 	existing := 0
 	for _, f := range g.Manifests.Findings {
 		switch {
+		case f.WarningCause == nextstart.SlowElection.ID:
+			g.report.Checks = append(g.report.Checks, upgrade.ElectionChecks(f.Message)...)
 		case introduced(f):
 			g.addLintFinding(f)
 		case f.Check == maintenance.CheckID && f.Cause == "": // the change keeps an unmaintained release

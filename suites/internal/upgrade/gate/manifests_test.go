@@ -69,6 +69,14 @@ func TestOnlyWhatTheChangeIntroducesFails(t *testing.T) {
 	}
 }
 
+func TestSlowElectionIsOneWarning(t *testing.T) {
+	g, vault := NewWithT(t), healthy()
+	linted := compared(t, chart(t, "2.0.3"), chart(t, "2.0.4"))
+	result := vault.gate(t.Context(), Options{Manifests: linted})
+	g.Expect(result.Answer()).To(Equal(upgrade.Go))
+	g.Expect(strings.Count(summary(t, result), "Set performance_multiplier = 1")).To(Equal(1), summary(t, result))
+}
+
 // The gate itself advises the capability for this version.
 func TestIPCLockInBothManifestsDoesNotBlock(t *testing.T) {
 	withLock := strings.NewReplacer("allowPrivilegeEscalation: false", "capabilities: {add: [IPC_LOCK]}")
@@ -126,7 +134,7 @@ func TestAChartUpgradeListsAndEvaluatesItsComponents(t *testing.T) {
 		want     upgrade.Answer
 		text     string
 	}{
-		"a patch of the agent": {"1.21.2", "1.21.4", upgrade.Go, `found.\s+Changed images and scripts:.*injects: the image changes from \S+2 to \S+4`},
+		"a patch of the agent": {"1.21.2", "1.21.4", upgrade.Go, `production.\s+Changed images and scripts:.*injects: the image changes from \S+2 to \S+4`},
 		"a newer agent":        {"1.21.2", "2.0.4", upgrade.Go, `Warnings:.*later release line.*Not checked:.*injects`},
 		"a broken agent":       {"1.21.2", "2.0.1", upgrade.No, `What breaks:\s+image-ipc-lock.*injects`},
 		"a broken sidecar":     {"1.21.3", "2.0.0", upgrade.No, `What breaks:\s+image-capability.*container sidecar`},

@@ -1,0 +1,91 @@
+package conformance
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/url"
+	"slices"
+	"strings"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/target"
+)
+
+// An audit reports what lint would report for the same objects: it runs the static part of every check on them.
+
+// lintOnlyWarns reports whether lint evaluates a check, and passes despite its findings.
+func lintOnlyWarns(id string) bool {
+	_, declared := statics[id]
+	return declared && lookup(id).check.Level == Should
+}
+
+// auditRemainingChecks runs the static parts of the checks that an audit cannot run, because they create or restart pods.
+func (s *session) auditRemainingChecks() {
+	if !s.audit || s.parallel == nil || s.partial() || s.interrupted != "" {
+		return
+	}
+	for _, c := range catalogue {
+		_, declared := statics[c.check.ID]
+		if declared && !slices.Contains(s.selected, c.check.ID) && !s.excludes(c.check) {
+			s.store(s.auditStaticPart(s.runContext(), c))
+		}
+	}
+}
+
+// withStaticPart adds the findings and warnings of a check's static part to its result in an audit.
+func (s *session) withStaticPart(ctx context.Context, c registered, own report.Check) report.Check {
+	static := statics[c.check.ID]
+	decided := own.Status == report.Passed || own.Status == report.Failed || own.Inapplicable && len(own.Excused) == 0
+	if !s.audit || static.Body == nil || static.Superseded && decided {
+		return own
+	}
+	part := s.auditStaticPart(ctx, c)
+	if own.Status == report.Failed && part.Status == report.Failed {
+		var observed []string
+		part.Findings = slices.DeleteFunc(part.Findings, func(f report.Finding) bool {
+			return slices.ContainsFunc(own.Findings, func(other report.Finding) bool { return sameCause(f, other) })
+		})
+		for _, f := range part.Findings {
+			observed = append(observed, f.Observed...)
+		}
+		part.Reason = strings.Join(slices.Compact(observed), "; ")
+	}
+	if part.Status == report.Skipped || part.Status == report.Failed && len(part.Findings) == 0 {
+		part.Status = report.Passed // only its warnings are new
+	}
+	return withMonitorResult(own, part)
+}
+
+// auditStaticPart evaluates the static part of a check on the live objects. What lint would leave unchecked is a warning,
+// and so is a missing permission, because the audit's roles do not cover every custom resource.
+func (s *session) auditStaticPart(ctx context.Context, c registered) report.Check {
+	ctx, cancel := context.WithTimeout(ctx, findingsTimeout)
+	defer cancel()
+	r := s.newCase(c.check, nil)
+	objects, err := Share(ctx, r, "live objects", func(ctx context.Context) (*session, error) { return s.staticSession(ctx, nil) })
+	if err == nil {
+		r, err = objects.evaluateStatic(ctx, c)
+	}
+	r.audit = true
+	static, alone := statics[c.check.ID], !slices.Contains(s.selected, c.check.ID)
+	stopped := static.Body == nil && errors.Is(err, target.ErrNotRunning)
+	switch status, _ := outcome(err); {
+	case status == report.Failed && !stopped:
+	case alone && (stopped || err == nil && !static.Decisive):
+		r.NotTested(notEvaluated, cmp.Or(static.Remaining, "the running Vault"))
+		err = nil
+	case status == report.Inconclusive && !mayPassOnRetry(err),
+		status == report.Skipped && alone && !errors.As(err, new(notApplicableError)):
+		err = r.Undecidable("%v", err)
+	}
+	return r.result(err, 0)
+}
+
+// mayPassOnRetry reports whether a static part is inconclusive because of a failure, and not because of a limit.
+func mayPassOnRetry(err error) bool {
+	failed := errors.As(err, new(*apierrors.StatusError)) || errors.As(err, new(*url.Error)) || errors.Is(err, errPanicked)
+	return failed && !onlyDenied(err) && !errors.Is(err, target.ErrNotRunning)
+}
