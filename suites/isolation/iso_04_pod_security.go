@@ -105,6 +105,14 @@ func staticPodSecurity(ctx context.Context, r *conformance.Case) error {
 	openShift := hasGroup(r, "route.openshift.io") || slices.ContainsFunc(template.Spec.Containers, func(c corev1.Container) bool {
 		return strings.Contains(c.Image, "redhat") || strings.Contains(c.Image, "-ubi")
 	})
+	// The pods of Target.Pods have the template's images.
+	options := metav1.ListOptions{LabelSelector: r.Target.Selector.String()}
+	pods := conformance.Observe(r.Target.Client.CoreV1().Pods(r.Target.Namespace).List(ctx, options)).Items
+	for i, c := range template.Spec.Containers {
+		if slices.ContainsFunc(pods, func(p corev1.Pod) bool { return runs(p, c) }) {
+			template.Spec.Containers[i].Image = "" // it can start whatever its tag is, as in haveStartableImages
+		}
+	}
 	var lacks []error
 	for _, v := range violations(template) {
 		lacks, openShift = append(lacks, v.causes.Errorf("", "%s", v)), openShift && !v.hostAccess

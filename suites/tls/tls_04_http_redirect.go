@@ -102,10 +102,13 @@ func staticPlainRoutes(ctx context.Context, r *conformance.Case) error {
 			failure = errors.Join(failure, cause.Errorf(p.Object, "%s serves Vault over plain HTTP, so tokens cross the network unencrypted", p.Object))
 		}
 	}
-	if failure == nil && len(discovered.Doors) == 0 {
-		return r.Skip(noRoutes)
+	switch {
+	case failure != nil || len(discovered.Doors) > 0:
+		return failure
+	case r.Target.LiveTemplate() != nil:
+		return r.NotApplicable("no Ingress, Gateway route or OpenShift Route points to Vault")
 	}
-	return failure
+	return r.Skip(noRoutes)
 }
 
 // capturable returns the routes whose traffic a packet capture at the Vault pods can identify, and warns of the others.

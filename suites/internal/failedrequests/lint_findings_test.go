@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	. "github.com/onsi/gomega"
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/deploy/audit"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
@@ -76,6 +77,18 @@ func TestRunningPodsOverruleAPredictionOfLint(t *testing.T) {
 		vault.replace(`"/vault/tls/tls.key"`, `"/opt/tls.key"`)
 		got := auditCheck(vault, audit.RBAC, "OPS-23")
 		NewWithT(t).Expect(got.Findings).To(BeEmpty())
+	})
+}
+
+func TestAuditAcceptsARebuiltImageThatRuns(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		g, vault := NewWithT(t), healthy(t)
+		vault.replace("vault:2.0.4", "vault:2.0.1") // the official image needs IPC_LOCK
+		g.Expect(auditCheck(vault, audit.RBAC, "ISO-04").Findings).To(BeEmpty())
+		for i := range vault.pods {
+			vault.pods[i].edit = func(p *corev1.Pod) { p.Spec.Containers[0].Image = "hashicorp/vault:1.21.4" }
+		}
+		g.Expect(auditCheck(vault, audit.RBAC, "ISO-04").Findings).To(ConsistOf(HaveField("Cause", ContainSubstring("image"))))
 	})
 }
 
