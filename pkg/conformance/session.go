@@ -62,6 +62,7 @@ type session struct {
 	metrics *alert.Recorder // nil if metrics are not recorded
 	health  healthWaiter
 
+	audit         bool // the profile is, or includes, auditProfile
 	failover      bool // the profile is, or includes, failoverProfile
 	writesImplied bool // RES-10 is selected only because a fault is
 	singleTrial   bool // the profile is, or includes, quickProfile, and the options set no number of trials

@@ -32,6 +32,8 @@ var iso11 = conformance.Check{
 	Source:    "HashiCorp's production hardening guide; the output of vault operator init is often saved in a Secret in Vault's namespace",
 	Observe: "searches Secrets, Helm releases, ConfigMaps, the Events in Vault's namespace, and the annotations, labels, environment variables, commands and termination messages of pods and workloads; with pods/exec, also the files on Vault's volumes: " +
 		"by value for the keys and tokens that the run has, and by shape for others. It never prints, stores or uses what it finds. " +
+		"It only warns about a key that may belong to another Vault or has a vague name, a root token by shape (it may be revoked), a known token that is not a root token, and the Secrets of vaultproof's own runs. " +
+		"Unseal keys in the Secret of an unsealer are a warning too, but complete init output fails, because no unsealer needs the root token. " +
 		"Every run with restarts or faults also searches before and after them, and watches the namespaces of Vault and its unsealer for secrets that appear in between",
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskData,
