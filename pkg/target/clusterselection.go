@@ -62,8 +62,7 @@ func (s ClusterSelection) Validate() error {
 		"to merge several files, list them in $KUBECONFIG, omit --kubeconfig, and pass --context", s.Kubeconfig)
 }
 
-// CheckContext returns an error that lists the contexts if Context is not one of them. It leaves unreadable or empty
-// files to Config.
+// CheckContext returns an error that lists the contexts if Context is not among them. Config reports unusable files.
 func (s ClusterSelection) CheckContext() error {
 	raw, err := s.Loader().RawConfig()
 	if err != nil || s.Context == "" || len(raw.Contexts) == 0 || raw.Contexts[s.Context] != nil {

@@ -24,6 +24,7 @@ import (
 type described struct {
 	kubernetes    string
 	found, unseen map[string]string
+	keyStore      bool // the cluster or the target file names one
 	traits        target.Traits
 	pods          []target.PodState
 	// inapplicable are the IDs of the checks that do not apply, by reason.
@@ -54,7 +55,7 @@ func (c *Call) describe(ctx context.Context, write string) error {
 	if err != nil {
 		return coded{err, exitInconclusive}
 	}
-	d := described{kubernetes: t.Kubernetes.GitVersion, found: t.Found(), unseen: missingParts(t)}
+	d := described{kubernetes: t.Kubernetes.GitVersion, found: t.Found(), unseen: t.Unseen(), keyStore: t.CustodyPrefix != ""}
 	var stateErr error
 	var state sync.WaitGroup
 	state.Go(func() { d.pods, stateErr = t.State(ctx) })
@@ -77,16 +78,6 @@ func (c *Call) describe(ctx context.Context, write string) error {
 		return err
 	}
 	return writeTarget(write, file)
-}
-
-// missingParts omits the hardened stack's parts for another Vault, unless it names a key store.
-func missingParts(t *target.Target) map[string]string {
-	reasons := t.Unseen()
-	delete(reasons, "sidecar")
-	if t.SidecarContainer == "" && t.CustodyPrefix == "" {
-		delete(reasons, "custody")
-	}
-	return reasons
 }
 
 // inapplicable returns the IDs of the checks that do not apply to a Vault with these traits, by reason.
@@ -124,12 +115,16 @@ func writeTarget(path string, file target.File) error {
 	return err
 }
 
-// notFound omits an ingress that only the wider search for the traits has found.
+// notFound omits an ingress that the search for the traits has found, and the hardened stack's parts for other Vaults.
 func (d described) notFound() map[string]string {
 	reasons := maps.Clone(d.unseen)
 	if d.traits.Entrance {
 		delete(reasons, "ingress")
 	}
+	if reasons["sidecar"] != "" && !d.keyStore {
+		delete(reasons, "custody")
+	}
+	delete(reasons, "sidecar")
 	return reasons
 }
 

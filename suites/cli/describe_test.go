@@ -176,11 +176,11 @@ func TestIngressIsEitherFoundOrNotFound(t *testing.T) {
 
 func TestOnlyTheStackMissesItsParts(t *testing.T) {
 	g, vault := NewWithT(t), &target.Target{HeadlessService: "vault-internal", CustodyReason: "no access"}
-	g.Expect(missingParts(vault)).To(BeEmpty())
-	vault.CustodyPrefix = "vault"
-	g.Expect(missingParts(vault)).To(Equal(map[string]string{"custody": "no access"}))
-	vault.CustodyPrefix, vault.SidecarContainer = "", "bootstrap"
-	g.Expect(missingParts(vault)).To(HaveKey("custody"))
+	keyStore := map[string]string{"custody": "no access"}
+	g.Expect(described{unseen: vault.Unseen()}.notFound()).To(BeEmpty())
+	g.Expect(described{unseen: vault.Unseen(), keyStore: true}.notFound()).To(Equal(keyStore))
+	vault.SidecarContainer = "bootstrap"
+	g.Expect(described{unseen: vault.Unseen()}.notFound()).To(Equal(keyStore))
 }
 
 func TestDescribePrintsRawLogLinesOnlyIfVerbose(t *testing.T) {

@@ -4,7 +4,7 @@
 //
 // The tests have the build tag e2e, and reuse the kind cluster and the caches:
 //
-//	make e2e NAME=install ARGS="-test.run=TestREADME certify --manifests new.yaml --profile failover --trials 1"
+//	make e2e NAME=install ARGS="-test.run=TestREADME failover --manifests new.yaml --trials 1"
 //
 // Arguments after the -test flags replace those of the README's `certify --manifests` command.
 package e2e
