@@ -46,6 +46,12 @@ var _ = conformance.Assert(act12, conformance.Chaos, func(ctx ginkgo.SpecContext
 	r.By("finding the power-offs that left connections hanging")
 	conformance.Prepare(trial.CaughtUp(ctx, r))
 	ops := r.Traffic.Ops()
+	// A short outage may leave only reads of keys hanging, and those do not prove that a connection existed.
+	for _, op := range r.Traffic.Operations() {
+		if op.Route == probe.RouteService && !isKeyOperation(op.Op) {
+			ops = append(ops, op.Op)
+		}
+	}
 	var dead []staleConnections
 	r.AmendFaults(func(f *report.Fault) {
 		if s, ok := staleConnectionsOf(*f, ops); ok {
@@ -97,12 +103,15 @@ func staleConnectionsOf(f report.Fault, ops []history.Op) (s staleConnections, o
 		if op.Outcome == history.Unknown && trial.Hung(op) {
 			s.hung++
 		}
-		if ended.After(s.last) {
+		if isKeyOperation(op) && ended.After(s.last) {
 			s.last, s.error = ended, op.Error
 		}
 	}
 	return s, s.hung > 0
 }
+
+// isKeyOperation reports whether an operation is of the kinds that measure outages.
+func isKeyOperation(op history.Op) bool { return op.Kind == history.Read || op.Kind == history.Write }
 
 // length returns how long requests kept failing after the Service had switched.
 func (s staleConnections) length() time.Duration { return max(0, s.last.Sub(s.routed)) }

@@ -51,3 +51,14 @@ func TestStaleConnectionsRequireAHungOperation(t *testing.T) {
 		}
 	}
 }
+
+func TestOtherWritesProveAStaleConnectionButDoNotLengthenIt(t *testing.T) {
+	off := report.Fault{Kind: "node-power-off", InjectedAt: sec(0), EndingAt: sec(60)}
+	off.Phases.Routed = report.MS(3000)
+	encrypt := answer("", 20, 22, history.Unknown)
+	encrypt.Kind = history.Encrypt
+	s, ok := staleConnectionsOf(off, []history.Op{answer("", 2, 4, history.Fail), encrypt})
+	if !ok || s.length() != time.Second {
+		t.Errorf("got %+v (detected: %t), want requests to fail for 1s", s, ok)
+	}
+}
