@@ -172,6 +172,19 @@ func TestPlotPlacesOutagesAgainstTheBudget(t *testing.T) {
 	}
 }
 
+func TestHistoryShowsWhatAPassVerified(t *testing.T) {
+	dir := t.TempDir()
+	runs := []*Report{sampleNight(0), sampleNight(1)}
+	setStatus(runs[0], "ACT-03", Failed, "Service vault publishes addresses that are not ready")
+	i := slices.IndexFunc(runs[1].Checks, func(c Check) bool { return c.ID == "ACT-03" })
+	runs[1].Checks[i].Verified = "the Services are correct, apart from the warnings"
+	storeRuns(t, dir, runs...)
+	body := text(elements(historyIn(t, dir), "main")[0])
+	if want := "failed → passed: the Services are correct, apart from the warnings"; !strings.Contains(body, want) {
+		t.Errorf("the page lacks %q", want)
+	}
+}
+
 func TestHistorySeparatesVaultsAndProfiles(t *testing.T) {
 	dir := t.TempDir()
 	runs := []*Report{sampleNight(0), sampleNight(1), sampleNight(2), sampleNight(3)}

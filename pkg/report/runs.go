@@ -18,7 +18,7 @@ const mostRuns = 365
 type SkippedRun struct{ Name, Reason string }
 
 // ReadRuns reads the reports of the latest 365 runs in an artifacts directory, oldest first. To save memory, their
-// checks have only their identity, status, reason and findings. A directory that does not exist has no runs.
+// checks have only their identity, result, reason and findings. A directory that does not exist has no runs.
 func ReadRuns(artifacts string) (runs []*Report, skipped []SkippedRun, err error) {
 	entries, err := os.ReadDir(artifacts)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -38,7 +38,7 @@ func ReadRuns(artifacts string) (runs []*Report, skipped []SkippedRun, err error
 			for i, c := range r.Checks {
 				r.Checks[i] = Check{
 					ID: c.ID, Area: c.Area, Level: c.Level, Title: c.Title, Advice: c.Advice, Findings: c.Findings,
-					Status: c.Status, Reason: c.Reason, BlockedBy: c.BlockedBy, Inapplicable: c.Inapplicable,
+					Status: c.Status, Reason: c.Reason, Verified: c.Verified, BlockedBy: c.BlockedBy, Inapplicable: c.Inapplicable,
 				}
 			}
 			for i := range r.Faults {
