@@ -142,7 +142,7 @@ func (c *controller) originalImage(ctx context.Context, pod *corev1.Pod, contain
 	if err != nil {
 		return "" // the caller sends a dry run instead
 	}
-	return (&Pod{Spec: template.Spec, Container: container}).Vault().Image
+	return kube.Container(template.Spec, container).Image
 }
 
 // replacement returns the pod that the controller would create. It has no name, so that a dry run does not collide
@@ -154,13 +154,8 @@ func (c *controller) replacement(pod *corev1.Pod, template *corev1.PodTemplateSp
 		Namespace: pod.Namespace, GenerateName: owner.Name + "-", OwnerReferences: []metav1.OwnerReference{*owner},
 		Labels: maps.Clone(template.Labels), Annotations: maps.Clone(template.Annotations),
 	}}
-	if c.set == nil {
-		return next
-	}
-	for _, claim := range c.set.Spec.VolumeClaimTemplates {
-		source := &corev1.PersistentVolumeClaimVolumeSource{ClaimName: claim.Name + "-" + pod.Name}
-		others := slices.DeleteFunc(next.Spec.Volumes, func(v corev1.Volume) bool { return v.Name == claim.Name })
-		next.Spec.Volumes = append(others, corev1.Volume{Name: claim.Name, VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: source}})
+	if c.set != nil {
+		next.Spec.Volumes = WithClaims(next.Spec.Volumes, c.set.Spec.VolumeClaimTemplates, pod.Name)
 	}
 	return next
 }

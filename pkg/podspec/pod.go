@@ -170,3 +170,19 @@ func Containers(spec *corev1.PodSpec) []*corev1.Container {
 	}
 	return all
 }
+
+// ContainerStart returns the last start time of a container, or zero if it is not running.
+func ContainerStart(pod *corev1.Pod, container string) time.Time {
+	status, _ := kube.ContainerStatus(pod, container)
+	return cmp.Or(status.State.Running, &corev1.ContainerStateRunning{}).StartedAt.Time
+}
+
+// WithClaims returns the volumes that a StatefulSet gives a pod. A claim replaces the volume of the same name.
+func WithClaims(volumes []corev1.Volume, claims []corev1.PersistentVolumeClaim, pod string) []corev1.Volume {
+	for _, claim := range claims {
+		source := &corev1.PersistentVolumeClaimVolumeSource{ClaimName: claim.Name + "-" + pod}
+		volumes = slices.DeleteFunc(slices.Clone(volumes), func(v corev1.Volume) bool { return v.Name == claim.Name })
+		volumes = append(volumes, corev1.Volume{Name: claim.Name, VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: source}})
+	}
+	return volumes
+}

@@ -1,7 +1,6 @@
 package podspec
 
 import (
-	"cmp"
 	"path"
 	"regexp"
 	"slices"
@@ -89,20 +88,16 @@ func (r *probeRun) test(args []string) int {
 	}
 	a, aErr := strconv.Atoi(args[0])
 	b, bErr := strconv.Atoi(args[2])
-	switch order := cmp.Compare(a, b); {
+	results := map[string]bool{"-eq": a == b, "-ne": a != b, "-lt": a < b, "-le": a <= b, "-gt": a > b, "-ge": a >= b}
+	switch result, numeric := results[args[1]]; {
 	case args[1] == "=" || args[1] == "==":
 		return exitCode(args[0] == args[2])
 	case args[1] == "!=":
 		return exitCode(args[0] != args[2])
-	case aErr != nil || bErr != nil:
-		return r.guess()
-	default:
-		takes, known := map[string][]int{"-eq": {0}, "-ne": {-1, 1}, "-lt": {-1}, "-le": {-1, 0}, "-gt": {1}, "-ge": {0, 1}}[args[1]]
-		if !known {
-			return r.guess()
-		}
-		return exitCode(slices.Contains(takes, order))
+	case numeric && aErr == nil && bErr == nil:
+		return exitCode(result)
 	}
+	return r.guess()
 }
 
 // grep simulates grep on the output of the previous command.

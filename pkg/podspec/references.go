@@ -51,10 +51,7 @@ func VolumeReferences(v corev1.Volume, namespace string) []Reference {
 	if v.ConfigMap != nil {
 		all = append(all, refer(ConfigMap, namespace, v.ConfigMap.Name, v.ConfigMap.Optional, v.ConfigMap.Items...))
 	}
-	if v.Projected == nil {
-		return all
-	}
-	for _, s := range v.Projected.Sources {
+	for _, s := range cmp.Or(v.Projected, &corev1.ProjectedVolumeSource{}).Sources {
 		if s.Secret != nil {
 			all = append(all, refer(Secret, namespace, s.Secret.Name, s.Secret.Optional, s.Secret.Items...))
 		}
