@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/resource"
+	podresource "k8s.io/component-helpers/resource"
 
 	"github.com/vaultproof/vaultproof/pkg/bounded"
 	"github.com/vaultproof/vaultproof/pkg/podspec"
@@ -61,11 +62,7 @@ func (s *Start) CheckAdmission(c Cluster, live *Running) Report {
 	default:
 		r.skip(Admission, what, requestFailed("send a dry run", err))
 	}
-	var existing []corev1.Pod
-	for _, one := range live.pods {
-		existing = append(existing, one.pod)
-	}
-	s.checkQuotas(&r, c, exceeded, existing)
+	s.checkQuotas(&r, c, exceeded, live.podObjects())
 	return r
 }
 
@@ -134,50 +131,28 @@ func (q quota) peak(name corev1.ResourceName, existing []corev1.Pod) (resource.Q
 
 // usage returns what a pod counts against a quota, by the names that a quota uses.
 func usage(spec corev1.PodSpec) corev1.ResourceList {
+	pod := &corev1.Pod{Spec: *spec.DeepCopy()}
+	for _, c := range podspec.Containers(&pod.Spec) {
+		defaultRequests(&c.Resources)
+	}
+	if pod.Spec.Resources != nil {
+		defaultRequests(pod.Spec.Resources)
+	}
 	one := resource.MustParse("1")
 	all := corev1.ResourceList{corev1.ResourcePods: one, "count/pods": one}
-	for name, amount := range total(spec, func(r corev1.ResourceRequirements) corev1.ResourceList {
-		requests := corev1.ResourceList{}
-		maps.Copy(requests, r.Limits) // the default of a request
-		maps.Copy(requests, r.Requests)
-		return requests
-	}) {
+	for name, amount := range podresource.PodRequests(pod, podresource.PodResourcesOptions{}) {
 		all[name], all["requests."+name] = amount, amount
 	}
-	for name, amount := range total(spec, func(r corev1.ResourceRequirements) corev1.ResourceList { return r.Limits }) {
+	for name, amount := range podresource.PodLimits(pod, podresource.PodResourcesOptions{}) {
 		all["limits."+name] = amount
 	}
 	return all
 }
 
-// total adds up the containers and sidecars. An init container counts only if it needs more than they do.
-func total(spec corev1.PodSpec, of func(corev1.ResourceRequirements) corev1.ResourceList) corev1.ResourceList {
-	sum, largest := corev1.ResourceList{}, corev1.ResourceList{}
-	for i, c := range slices.Concat(spec.InitContainers, spec.Containers) {
-		for name, amount := range of(c.Resources) {
-			with := sum[name].DeepCopy()
-			with.Add(amount)
-			if i >= len(spec.InitContainers) || c.RestartPolicy != nil {
-				sum[name] = with
-			} else if with.Cmp(largest[name]) > 0 {
-				largest[name] = with
-			}
-		}
-	}
-	for name, amount := range largest {
-		if amount.Cmp(sum[name]) > 0 {
-			sum[name] = amount
-		}
-	}
-	if spec.Resources != nil {
-		maps.Copy(sum, of(*spec.Resources))
-	}
-	for name, amount := range spec.Overhead {
-		if with, has := sum[name]; has {
-			with = with.DeepCopy()
-			with.Add(amount)
-			sum[name] = with
-		}
-	}
-	return sum
+// defaultRequests uses each limit as the default of its request, as the API server does.
+func defaultRequests(r *corev1.ResourceRequirements) {
+	requests := corev1.ResourceList{}
+	maps.Copy(requests, r.Limits)
+	maps.Copy(requests, r.Requests)
+	r.Requests = requests
 }

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 )
 
 // ClientCertificate is a certificate that Vault presents to its seal or its storage. Vault loads it only at startup.
@@ -54,7 +56,7 @@ func (s *Start) ClientCertificates() (all []ClientCertificate, failed error) {
 func (c ClientCertificate) StartedBefore(pods []corev1.Pod, container string) (names string, first time.Time) {
 	var all []string
 	for _, pod := range pods {
-		started := (&running{pod: pod, vault: corev1.Container{Name: container}}).started()
+		started := podspec.ContainerStart(&pod, container)
 		if !started.IsZero() && (started.Before(c.NotBefore) || started.Before(c.Changed)) {
 			all = append(all, pod.Name)
 			if first.IsZero() || started.Before(first) {

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"k8s.io/apimachinery/pkg/util/sets"
+
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
@@ -61,10 +63,7 @@ func (s *Start) checkDrift(r *Report, config podspec.Config, next stanzas, live 
 
 // checkVariableDrift names the variables from Secrets and ConfigMaps that have changed, without their values.
 func (s *Start) checkVariableDrift(r *Report, current *running, warn func(string, ...any)) {
-	latest := map[string]podspec.Variable{}
-	for _, v := range s.Variables(s.Vault()) {
-		latest[v.Name] = v
-	}
+	latest := s.Environment(s.Vault())
 	for _, name := range slices.Sorted(maps.Keys(latest)) {
 		v := latest[name]
 		before, observed := current.environment[name]
@@ -109,11 +108,8 @@ var credentialName = regexp.MustCompile(`token|secret|password|passphrase|pin$|k
 
 // differences lists the settings whose next value is not the running one, except those that are filled in at startup.
 func differences(before, next vaulthcl.Attributes) []string {
-	names := vaulthcl.Attributes{}
-	maps.Copy(names, before)
-	maps.Copy(names, next)
 	var found []string
-	for _, name := range sortedNames(names) {
+	for _, name := range sets.List(sets.KeySet(before).Union(sets.KeySet(next))) {
 		switch {
 		case before[name] == next[name], !podspec.Literal(next[name]):
 		case len(found) == maxDifferences:

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 
-	corev1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/vaultproof/vaultproof/pkg/podspec"
@@ -13,11 +12,7 @@ import (
 // CheckImage verifies that a restart or a failover keeps Vault's image.
 func (s *Start) CheckImage(ctx context.Context, client kubernetes.Interface, live *Running) Report {
 	var r Report
-	var pods []corev1.Pod
-	for _, one := range live.pods {
-		pods = append(pods, one.pod)
-	}
-	err := podspec.CheckReplacement(ctx, client, s.Container, pods...)
+	err := podspec.CheckReplacement(ctx, client, s.Container, live.podObjects()...)
 	change, pending := errors.AsType[*podspec.PendingChange](err)
 	switch {
 	case err == nil, errors.Is(err, podspec.ErrWaitsForStandby): // OPS-12 reports that

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/vault/api"
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/podspec"
@@ -200,13 +201,13 @@ func (live *Running) named(name string) *running {
 }
 
 // started returns when Vault's container was started; zero if it does not run.
-func (r *running) started() time.Time {
-	for _, c := range r.pod.Status.ContainerStatuses {
-		if c.Name == r.vault.Name && c.State.Running != nil {
-			return c.State.Running.StartedAt.Time
-		}
+func (r *running) started() time.Time { return podspec.ContainerStart(&r.pod, r.vault.Name) }
+
+func (live *Running) podObjects() (all []corev1.Pod) {
+	for _, one := range live.pods {
+		all = append(all, one.pod)
 	}
-	return time.Time{}
+	return all
 }
 
 // hasConfig reports whether config is the pod's entire configuration.

@@ -13,6 +13,7 @@ import (
 	"k8s.io/client-go/util/exec"
 
 	"github.com/vaultproof/vaultproof/pkg/bounded"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/suites/internal/assess"
 )
@@ -48,10 +49,8 @@ func execFailed(r *running, err error) error {
 
 // podFailed explains why a pod cannot be queried. If Kubernetes reports that Vault is not running, no request failed.
 func podFailed(r *running, err error) error {
-	stopped := r.pod.Status.Phase == corev1.PodPending || slices.ContainsFunc(r.pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool {
-		return c.Name == r.vault.Name && (c.State.Waiting != nil || c.State.Terminated != nil)
-	})
-	if stopped {
+	status, _ := kube.ContainerStatus(&r.pod, r.vault.Name)
+	if r.pod.Status.Phase == corev1.PodPending || status.State.Waiting != nil || status.State.Terminated != nil {
 		return errors.New("Vault does not run in pod " + r.pod.Name)
 	}
 	return podspec.RequestError{Text: bounded.Sentence(err), Cause: err}
@@ -66,13 +65,11 @@ func (s *Start) FailedRequests(live *Running) []assess.Gap {
 			r.skip(RequiredObjects, "the files and variables of the next start", podspec.Unreadable(o, content.Err))
 		}
 	}
-	var all []error
 	for _, pod := range live.pods {
-		all = append(all, pod.err, pod.chainErr, pod.execErr)
-	}
-	for _, err := range all {
-		if errors.As(err, new(podspec.RequestError)) {
-			r.skip(Settings, "what the pods run with", err)
+		for _, err := range []error{pod.err, pod.chainErr, pod.execErr} {
+			if RequestFailure(err) != nil {
+				r.skip(Settings, "what the pods run with", err)
+			}
 		}
 	}
 	return r.Gaps

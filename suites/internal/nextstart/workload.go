@@ -89,10 +89,7 @@ func (s *Start) pods() []corev1.Pod {
 			pod.Labels[appsv1.ControllerRevisionHashLabelKey] = w.revision
 			pod.OwnerReferences = []metav1.OwnerReference{{APIVersion: "apps/v1", Kind: w.kind, Name: w.Name, UID: w.UID, Controller: new(true)}}
 		}
-		for _, claim := range w.claims {
-			source := &corev1.PersistentVolumeClaimVolumeSource{ClaimName: claim.Name + "-" + pod.Name}
-			pod.Spec.Volumes = append(pod.Spec.Volumes, corev1.Volume{Name: claim.Name, VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: source}})
-		}
+		pod.Spec.Volumes = podspec.WithClaims(pod.Spec.Volumes, w.claims, pod.Name)
 		all = append(all, pod)
 	}
 	return all
