@@ -59,7 +59,7 @@ func checkAccepted(s *bounded.Source, accepted []Acceptance, ids []string, hint 
 		}
 		seen[a.Subject()] = s.Line(entry + ".check")
 		// No-break spaces are replaced last, because a file may repeat such an entry with regular ones.
-		a.Until, a.Object = until.Format(time.DateOnly), strings.Join(strings.Fields(bounded.Trim(a.Object)), " ")
+		a.Until, a.Object = until.Format(time.DateOnly), oneLine(bounded.Trim(a.Object))
 	}
 	return nil
 }

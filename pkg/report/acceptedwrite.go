@@ -101,7 +101,7 @@ func acceptancesFor(r *Report, now time.Time) []Acceptance {
 			if !found || today.Expired(a) {
 				c.Advice = cmp.Or(f.Advice, c.Advice)
 				a = Acceptance{
-					Check: c.findingID(), Reason: "existing finding: " + strings.Join(strings.Fields(problemOf(c)), " "),
+					Check: c.findingID(), Reason: "existing finding: " + oneLine(problemOf(c)),
 					Owner: placeholderOwner, Until: now.AddDate(0, 0, acceptedDays).Format(time.DateOnly),
 				}
 			}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
@@ -55,7 +56,7 @@ func bucketsOf(events []timeline.Event, at func(time.Time) float64, span float64
 	n := int(span/width) + 1
 	c := &collector{
 		b:     &buckets{Width: width, OK: make([]byte, 2*n), Bad: []int{}, Errors: []string{}, Scale: latencyScale},
-		steps: ladder(width, n), known: map[string]int{}, why: map[string]int{},
+		steps: ladder(width, n), why: map[string]int{},
 	}
 	for _, e := range events {
 		if e.Kind == timeline.Operation {
@@ -69,7 +70,6 @@ func bucketsOf(events []timeline.Event, at func(time.Time) float64, span float64
 type collector struct {
 	b     *buckets
 	steps []*step
-	known map[string]int // indexes into Errors
 
 	slice   int
 	lastBad int // the previous slice with failures
@@ -128,18 +128,13 @@ func (c *collector) end() *buckets {
 // index returns the index of an error text in Errors, and adds it if it is new. The last entry represents all errors
 // that do not fit.
 func (c *collector) index(text string) int {
-	if i, ok := c.known[text]; ok {
-		return i
-	}
-	if len(c.b.Errors) >= maxErrors {
+	if len(c.b.Errors) >= maxErrors && !slices.Contains(c.b.Errors, text) {
 		text = "other errors"
-		if i, ok := c.known[text]; ok {
-			return i
-		}
 	}
-	c.known[text] = len(c.b.Errors)
-	c.b.Errors = append(c.b.Errors, text)
-	return c.known[text]
+	if !slices.Contains(c.b.Errors, text) {
+		c.b.Errors = append(c.b.Errors, text)
+	}
+	return slices.Index(c.b.Errors, text)
 }
 
 // mostCommon returns the text with the highest count, or the alphabetically first one on a tie.
@@ -161,12 +156,8 @@ func errorText(detail string) string {
 	if strings.Contains(detail, "->") { // the expression is slow, and there may be many errors
 		detail = clientPort.ReplaceAllString(detail, "->")
 	}
-	if len(detail) <= maxErrorText {
-		return detail
-	}
-	text := []rune(detail)
-	if len(text) > maxErrorText {
-		return string(text[:maxErrorText-1]) + "…"
+	if utf8.RuneCountInString(detail) > maxErrorText {
+		return string([]rune(detail)[:maxErrorText-1]) + "…"
 	}
 	return detail
 }

@@ -35,7 +35,7 @@ func (t Target) where() string {
 			parts = append(parts, part.Name+" "+part.Value)
 		}
 	}
-	return capitalized(strings.Join(parts, ", "))
+	return Capitalized(strings.Join(parts, ", "))
 }
 
 // span formats a duration in milliseconds for display: 340 ms, 2.31 s, 1 min 12 s.

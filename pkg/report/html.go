@@ -169,15 +169,11 @@ const picturePattern = "violation*.html"
 
 // pictures returns the names of the violation files in the run's directory.
 func pictures(dir string) []string {
-	var names []string
 	if dir == "" {
 		return nil
 	}
 	paths, _ := filepath.Glob(filepath.Join(dir, picturePattern)) // the pattern is valid
-	for _, path := range paths {
-		names = append(names, filepath.Base(path))
-	}
-	return names
+	return textsOf(paths, filepath.Base)
 }
 
 // leadOf is the one sentence under the verdict.

@@ -2,6 +2,7 @@ package report
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -47,7 +48,7 @@ func lanesOf(events []timeline.Event, answering []lane, at func(time.Time) float
 	groups := []laneGroup{}
 	add := func(name, short, about string, rows []lane) {
 		if len(rows) > 0 {
-			groups = append(groups, laneGroup{Name: name, Short: short, About: about, Rows: rows})
+			groups = append(groups, laneGroup{Name: name, Short: short, About: about, Named: short == "term", Rows: rows})
 		}
 	}
 	add("Active pod", "active", "the pod reports in sys/leader that it is active", states(events, timeline.Leader, at, end))
@@ -63,9 +64,7 @@ func lanesOf(events []timeline.Event, answering []lane, at func(time.Time) float
 	add("Served by", "served by", "the pod served requests", answering)
 	add("Seal state", "unsealed", "the pod is unsealed", states(events, timeline.Seal, at, end))
 	add("Raft term", "term", "as reported by the active pod; each election increases it", terms(events, at, end))
-	for i := range groups {
-		groups[i].Named = groups[i].Short == "term"
-	}
+
 	return groups
 }
 
@@ -131,17 +130,13 @@ const servingGap = 250.0
 // answers returns the periods in which each pod served requests, as observed by the clients.
 func answers(events []timeline.Event, at func(time.Time) float64) []lane {
 	spans := map[string][]state{}
-	var pods []string
 	for _, e := range events {
 		if e.Kind != timeline.Operation || !e.OK || e.Value == "" {
 			continue
 		}
 		from := at(e.At)
 		to := from + max(1, round(e.LatencyMS))
-		s, known := spans[e.Value]
-		if !known {
-			pods = append(pods, e.Value)
-		}
+		s := spans[e.Value]
 		if n := len(s); n > 0 && from-s[n-1].To <= servingGap {
 			s[n-1].To = max(s[n-1].To, to)
 		} else {
@@ -149,8 +144,7 @@ func answers(events []timeline.Event, at func(time.Time) float64) []lane {
 		}
 		spans[e.Value] = s
 	}
-	slices.Sort(pods)
-	return lanes(pods, func(l *lane) { l.Spans = spans[l.Name] })
+	return lanes(slices.Sorted(maps.Keys(spans)), func(l *lane) { l.Spans = spans[l.Name] })
 }
 
 func lanes(names []string, fill func(*lane)) []lane {

@@ -1,8 +1,6 @@
 package report
 
 import (
-	"strings"
-
 	"github.com/vaultproof/vaultproof/pkg/bounded"
 )
 
@@ -22,5 +20,5 @@ func (s Substitution) String() string {
 		line += ". Not proven: " + s.NotProven
 	}
 	// Names come from the manifests.
-	return bounded.Printable(strings.Join(strings.Fields(line), " "))
+	return bounded.Printable(oneLine(line))
 }

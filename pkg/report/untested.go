@@ -31,7 +31,7 @@ func NotTested(groups []LeftOut, injects bool) []string {
 		for _, id := range slices.SortedFunc(slices.Values(group.Checks), compareChecks) {
 			names = union(names, []string{cmp.Or(FaultName(id), id)})
 		}
-		return "Not tested: " + strings.Join(names, ", ") + ". " + sentence(capitalized(group.Reason))
+		return "Not tested: " + strings.Join(names, ", ") + ". " + sentence(Capitalized(group.Reason))
 	})
 }
 

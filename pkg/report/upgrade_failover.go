@@ -28,13 +28,12 @@ func (r *Report) failoverScope() string {
 // failoverTile shows the longest outage on kind. It requires a fault.
 func (r *Report) failoverTile() tile {
 	longest := longestOutage(r.Faults)
-	t := tile{Name: "Longest outage on kind", Value: "none", Note: "with Vault " + r.Upgrade.Failover.VaultVersion}
+	t := tile{Name: "Longest outage on kind", Value: outageText(longest.outage())}
+	t.Note = "with Vault " + r.Upgrade.Failover.VaultVersion
 	if longest.OutageMS > 0 {
-		t.Value, t.Note = span(longest.OutageMS), fmt.Sprintf("%s of %s, %s", longest.Kind, longest.Target, t.Note)
+		t.Note = fmt.Sprintf("%s of %s, %s", longest.Kind, longest.Target, t.Note)
 	}
-	if longest.LowerBound {
-		t.Value = "≥ " + t.Value
-	}
+
 	if longest.Unjudged != "" {
 		t.Note += "; the timing is unreliable"
 	}
@@ -45,7 +44,7 @@ func (r *Report) failoverTile() tile {
 func (r *Report) failoverLines() (lines []string) {
 	for _, p := range r.Promises {
 		if p.Status == Held {
-			lines = append(lines, sentence(capitalized(p.Text)))
+			lines = append(lines, sentence(Capitalized(p.Text)))
 		}
 	}
 	return lines

@@ -35,12 +35,9 @@ func (t tile) figure() string {
 
 // upgradeSummary is [Summary] for the report of an upgrade.
 func upgradeSummary(w io.Writer, r *Report, paint Painter) error {
-	var out strings.Builder
-	v := upgradeViewOf(r)
-	line := func(indent int, text string) {
-		text = strings.Repeat(" ", indent) + bounded.Printable(string(Redact([]byte(text))))
-		out.WriteString(paint.Wrap(text, indent+2) + "\n")
-	}
+	s, v := screen{paint: paint}, upgradeViewOf(r)
+	out := &s.text
+	line := func(indent int, text string) { s.line(indent+2, "%*s%s", indent, "", text) }
 	list := func(title string, items []string) {
 		if len(items) > 0 {
 			out.WriteString("\n  " + title + ":\n")
@@ -49,7 +46,7 @@ func upgradeSummary(w io.Writer, r *Report, paint Painter) error {
 			line(4, "- "+item)
 		}
 	}
-	fmt.Fprintf(&out, "\n  %s: %s\n", bounded.Printable(v.Subject), paint.Verdict(r.Verdict, v.Title)+bounded.Printable(v.Coverage()))
+	fmt.Fprintf(out, "\n  %s: %s\n", bounded.Printable(v.Subject), paint.Verdict(r.Verdict, v.Title)+bounded.Printable(v.Coverage()))
 	if where := r.Target.where(); where != "" {
 		line(2, where)
 	}
@@ -83,10 +80,10 @@ func upgradeSummary(w io.Writer, r *Report, paint Painter) error {
 	list("Not checked", v.NotChecked)
 	list("Notes", v.Notes)
 	for _, l := range r.Upgrade.Text.Commands {
-		l.writeCommands(&out)
+		l.writeCommands(out)
 	}
 	out.WriteString("\n")
-	paint = Painter{} // a path stays on the line of its label
+	s.paint = Painter{} // a path stays on the line of its label
 	if r.dir != "" {
 		line(2, "Report:   "+filepath.Join(r.dir, HTMLFile))
 	}

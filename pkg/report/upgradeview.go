@@ -77,7 +77,7 @@ func upgradeViewOf(r *Report) upgradeView {
 		case blocks(r, c):
 			open.group(reasonOf(c), c.ID)
 		default:
-			v.NotChecked = append(v.NotChecked, sentence(capitalized(c.Assertion))+" "+capitalized(reasonOf(c)))
+			v.NotChecked = append(v.NotChecked, sentence(Capitalized(c.Assertion))+" "+Capitalized(reasonOf(c)))
 		}
 	}
 	for _, w := range r.Warnings() {
@@ -96,9 +96,9 @@ func upgradeViewOf(r *Report) upgradeView {
 		// Below the number of blocking findings, the reasons would appear to be those findings.
 		v.NotChecked, v.Reasons = append(v.Reasons, v.NotChecked...), nil
 	}
-	v.NotChecked = sentences(append(v.NotChecked, textsOf(u.NotChecked, capitalized)...))
-	v.Changed = sentences(textsOf(u.Changed, capitalized))
-	v.Notes = sentences(append(textsOf(r.Remarks, capitalized), r.AcceptanceHints()...))
+	v.NotChecked = sentences(append(v.NotChecked, textsOf(u.NotChecked, Capitalized)...))
+	v.Changed = sentences(textsOf(u.Changed, Capitalized))
+	v.Notes = sentences(append(textsOf(r.Remarks, Capitalized), r.AcceptanceHints()...))
 	return v
 }
 
@@ -147,7 +147,7 @@ func (r *Report) upgradeFindings() (breaks, accepted, warnings []upgradeFinding)
 		}
 		for _, cause := range c.ownFindings() {
 			advice := cmp.Or(cause.Advice, c.Advice, &Advice{Problem: "Failed: " + c.Assertion})
-			f := upgradeFinding{ID: c.ID, Problem: capitalized(advice.Problem), Fix: capitalized(advice.Fix()), Source: c.Source}
+			f := upgradeFinding{ID: c.ID, Problem: Capitalized(advice.Problem), Fix: Capitalized(advice.Fix()), Source: c.Source}
 			f.Observed, f.confirms, f.consequence = cause.Observed, cause.Confirms, consequenceOf(c, advice)
 			if len(f.Observed) == 0 {
 				f.Observed = []string{reasonOf(c)}
@@ -160,7 +160,7 @@ func (r *Report) upgradeFindings() (breaks, accepted, warnings []upgradeFinding)
 			if found && r.Expired(a) {
 				f.Acceptance = fmt.Sprintf("The acceptance by %s expired after %s.", a.Owner, a.Until)
 			} else if found {
-				f.Acceptance, group = sentence(capitalized(a.String())), &accepted
+				f.Acceptance, group = sentence(Capitalized(a.String())), &accepted
 			}
 			*group = append(*group, f)
 		}
@@ -173,7 +173,7 @@ func warningsOf(c Check) (all []upgradeFinding) {
 	for _, w := range c.TypedWarnings() {
 		f := upgradeFinding{ID: c.ID, Problem: "Check whether this affects your clients", Observed: []string{w.Text}, consequence: OtherConsequence}
 		if w.Advice != nil {
-			f.Problem, f.Fix = capitalized(cmp.Or(w.Advice.Problem, f.Problem)), capitalized(w.Advice.Fix())
+			f.Problem, f.Fix = Capitalized(cmp.Or(w.Advice.Problem, f.Problem)), Capitalized(w.Advice.Fix())
 			f.consequence = consequenceOf(c, w.Advice)
 		}
 		if !w.NotTested {
@@ -305,8 +305,9 @@ func (v upgradeView) RollbackHelp() string {
 	return "Before the upgrade, run it with the argument snapshot. With restore, it " + restore
 }
 
-// capitalized starts a sentence with a capital letter, unless its first word is a name such as a path or a setting.
-func capitalized(text string) string {
+// Capitalized starts a sentence with a capital letter, unless its first word is a name such as a path or a setting.
+// Not intended for use outside vaultproof.
+func Capitalized(text string) string {
 	word, _, _ := strings.Cut(text, " ")
 	if word == "" || word[0] < 'a' || word[0] > 'z' || strings.ContainsAny(word, "_/.-") {
 		return text

@@ -202,8 +202,12 @@ func missingWitnesses(r *Report) (missing []string) {
 func withoutResult(r *Report) []string {
 	var open gaps
 	for _, c := range inOrder(r.Checks) {
-		if c.Status != Passed && c.Status != Failed && blocks(r, c) {
-			open.add(c)
+		switch {
+		case c.Status == Passed || c.Status == Failed || !blocks(r, c):
+		case c.Status == Skipped:
+			open.group("skipped: "+reasonOf(c), c.ID)
+		default:
+			open.group("inconclusive: "+reasonOf(c), c.ID)
 		}
 	}
 	return open.sentences("was", "were")
@@ -236,14 +240,6 @@ func exempt(r *Report) []string {
 type gaps struct {
 	reasons []string // status and reason, in order of appearance
 	ids     map[string][]string
-}
-
-func (g *gaps) add(c Check) {
-	how := "inconclusive"
-	if c.Status == Skipped {
-		how = "skipped"
-	}
-	g.group(how+": "+reasonOf(c), c.ID)
 }
 
 func (g *gaps) group(reason, id string) {
