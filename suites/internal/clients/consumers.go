@@ -1,6 +1,7 @@
 package clients
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -137,10 +139,7 @@ func (m metadata) String() string {
 type conditions []metav1.Condition
 
 func (c conditions) find(kind string) metav1.Condition {
-	if i := slices.IndexFunc(c, func(one metav1.Condition) bool { return one.Type == kind }); i >= 0 {
-		return c[i]
-	}
-	return metav1.Condition{}
+	return *cmp.Or(meta.FindStatusCondition(c, kind), &metav1.Condition{})
 }
 
 // ready converts the Ready condition.

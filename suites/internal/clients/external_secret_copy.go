@@ -31,10 +31,6 @@ type secretCopy struct {
 // errCannotCopy means that RBAC or admission rejects the copy.
 var errCannotCopy = errors.New("cannot create a temporary ExternalSecret")
 
-func (s externalSecret) newCopy(version schema.GroupVersion) *secretCopy {
-	return &secretCopy{version: version, original: s}
-}
-
 func (c *secretCopy) name() string {
 	return fmt.Sprintf("vaultproof-%.5x", sha256.Sum256([]byte(c.original.Metadata.Name)))
 }

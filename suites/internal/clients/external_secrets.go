@@ -86,7 +86,7 @@ func (v *Vault) externalSecrets(ctx context.Context, l *lister) ([]Store, error)
 			stores[i].Secrets = append(stores[i].Secrets, Secret{
 				Status: s.Status.Conditions.ready("ExternalSecret " + s.Metadata.String()),
 				Synced: !s.Status.RefreshTime.IsZero(), Refreshed: s.Status.RefreshTime.Time, Interval: s.interval(),
-				generation: s.Metadata.Generation, copy: s.newCopy(l.version),
+				generation: s.Metadata.Generation, copy: &secretCopy{version: l.version, original: s},
 				namespace: s.Metadata.Namespace, destination: cmp.Or(s.Spec.Target.Name, s.Metadata.Name),
 			})
 		}

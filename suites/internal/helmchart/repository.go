@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/vaultproof/vaultproof/pkg/bounded"
 	"github.com/vaultproof/vaultproof/pkg/english"
 	"github.com/vaultproof/vaultproof/pkg/manifest"
+	"github.com/vaultproof/vaultproof/pkg/shell"
 	"github.com/vaultproof/vaultproof/suites/internal/kustomization"
 )
 
@@ -274,26 +274,16 @@ func (c installation) command() string {
 	words := []string{"vaultproof lint"}
 	for _, flag := range [][2]string{{"--chart", c.opts.Chart}, {"--release", c.opts.Release}, {"--namespace", c.opts.Namespace}} {
 		if flag[1] != "" {
-			words = append(words, flag[0], quoted(flag[1]))
+			words = append(words, flag[0], shell.Quote(flag[1]))
 		}
 	}
 	for _, path := range c.paths {
 		if strings.HasPrefix(path, "-") {
 			path = "./" + path
 		}
-		words = append(words, quoted(path))
+		words = append(words, shell.Quote(path))
 	}
 	return strings.Join(words, " ")
-}
-
-var shellSafe = regexp.MustCompile(`^[\w./+-]+$`)
-
-// quoted returns a path or a name as one word of a shell.
-func quoted(text string) string {
-	if shellSafe.MatchString(text) {
-		return text
-	}
-	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }
 
 // deploysOtherDirectory reports whether an Application deploys a directory of the repository whose values the chart

@@ -15,8 +15,9 @@ import (
 // validate refuses the values that the schemas of a chart and its dependencies reject, as Helm does, or only warns if
 // lenient is set. Helm's own validation downloads the schemas and reads the files that a schema refers to.
 func (in *inputs) validate(c *chart.Chart, prefix []string, values map[string]any, lenient bool) error {
-	var invalid *jsonschema.ValidationError
-	if err := validateOffline(c.Schema, valueAt(values, prefix)); len(c.Schema) > 0 && err != nil && !errors.As(err, &invalid) {
+	err := validateOffline(c.Schema, valueAt(values, prefix))
+	invalid, violated := errors.AsType[*jsonschema.ValidationError](err)
+	if len(c.Schema) > 0 && err != nil && !violated {
 		in.notef("The schema of chart %s was not used, because it is invalid or refers to another document", c.Name())
 	}
 	for _, v := range violations(invalid) {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
-	"slices"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -15,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/vaultproof/vaultproof/pkg/manifest"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -82,12 +82,7 @@ func podOf(set *appsv1.StatefulSet, ordinal int, namespace *unstructured.Unstruc
 		pod.Labels[appsv1.StatefulSetPodNameLabel], pod.Labels[appsv1.PodIndexLabel] = pod.Name, fmt.Sprint(ordinal)
 		pod.Spec.Hostname, pod.Spec.Subdomain = pod.Name, set.Spec.ServiceName
 	}
-	for _, claim := range set.Spec.VolumeClaimTemplates {
-		pod.Spec.Volumes = append(slices.DeleteFunc(pod.Spec.Volumes, func(v corev1.Volume) bool { return v.Name == claim.Name }), corev1.Volume{
-			Name:         claim.Name,
-			VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: claim.Name + "-" + pod.Name}},
-		})
-	}
+	pod.Spec.Volumes = podspec.WithClaims(pod.Spec.Volumes, set.Spec.VolumeClaimTemplates, pod.Name)
 	marks := labels.Merge(labels.Merge(namespace.GetLabels(), namespace.GetAnnotations()), labels.Merge(pod.Labels, pod.Annotations))
 	if proxy := injectedProxy(marks); proxy != "" && !pod.Spec.HostNetwork { // a mesh skips such pods
 		pod.Spec.Containers = append(pod.Spec.Containers, corev1.Container{Name: proxy})

@@ -243,7 +243,7 @@ func (b *builder) addUpgrade(ctx context.Context, base *builder, to string, chan
 
 // upgradeFindings returns a finding for each hit.
 func upgradeFindings(f upgrade.Finding, workload string) []report.Finding {
-	advice := &report.Advice{Rank: int(conformance.RiskSafeguard), Problem: plain(capitalized(f.Title)), Mend: plain(capitalized(f.Mend)) + "."}
+	advice := &report.Advice{Rank: int(conformance.RiskSafeguard), Problem: plain(report.Capitalized(f.Title)), Mend: plain(report.Capitalized(f.Mend)) + "."}
 	switch {
 	case slices.Contains(upgradesThatLoseData, f.ID):
 		advice.Rank = int(conformance.RiskData)
@@ -292,11 +292,4 @@ var (
 func plain(message string) string {
 	message = bounded.Redact(ofCluster.ReplaceAllString(message, ""))
 	return bounded.Printable(strings.Join(strings.Fields(message), " "))
-}
-
-func capitalized(text string) string {
-	if text == "" || text[0] < 'a' || text[0] > 'z' || strings.ContainsAny(strings.Fields(text)[0], "_/.-") { // a setting keeps its spelling
-		return text
-	}
-	return strings.ToUpper(text[:1]) + text[1:]
 }

@@ -23,6 +23,11 @@ var (
 		"Service", "PodDisruptionBudget", "NetworkPolicy", "CiliumNetworkPolicy", "Ingress", "HTTPRoute", "TLSRoute", "Route",
 		"Role", "RoleBinding", "ClusterRoleBinding",
 	}
+	// selectorFields has the path of the labels by which a kind selects pods.
+	selectorFields = map[string][]string{
+		"Service": {"spec", "selector"}, "PodDisruptionBudget": {"spec", "selector", "matchLabels"},
+		"NetworkPolicy": {"spec", "podSelector", "matchLabels"},
+	}
 	vaultAddress = regexp.MustCompile(`https?://[\w.-]*(vault|openbao)`)
 )
 
@@ -91,18 +96,10 @@ func (w *ownership) concernsVault(o manifest.Object) bool {
 	forEachText(nil, o.Object, func(path []string, text string) {
 		found = found || path[0] != "metadata" && w.namedAfterVault(text)
 	})
-	switch o.GetKind() {
-	case "Service":
-		selector, _, _ := unstructured.NestedStringMap(o.Object, "spec", "selector")
-		return found || len(selector) > 0 && w.maySelect(selector)
-	case "PodDisruptionBudget":
-		selector, _, _ := unstructured.NestedStringMap(o.Object, "spec", "selector", "matchLabels")
-		return found || w.maySelect(selector)
-	case "NetworkPolicy":
-		selector, _, _ := unstructured.NestedStringMap(o.Object, "spec", "podSelector", "matchLabels")
-		return found || w.maySelect(selector)
-	}
-	return found
+	path, selects := selectorFields[o.GetKind()]
+	selector, _, _ := unstructured.NestedStringMap(o.Object, path...)
+	// Only the empty selector of a Service matches no pod.
+	return found || selects && (len(selector) > 0 || o.GetKind() != "Service") && w.maySelect(selector)
 }
 
 // maySelect reports false if a selector requires a label that Vault's pods do not have.

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/vaultproof/vaultproof/pkg/manifest"
+	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
 // The subset of SARIF 2.1.0 that code scanning tools read.
@@ -136,7 +137,7 @@ func (r *Result) sarifRule(f Finding) sarifRule {
 	if i := slices.IndexFunc(r.Checks, func(c Check) bool { return c.ID == f.Check }); i >= 0 {
 		assertion = r.Checks[i].Assertion
 	}
-	rule := sarifRule{ID: f.Check, Short: sarifText{f.Problem}, Full: sarifText{sarifEscapes.Replace(capitalized(assertion))}}
+	rule := sarifRule{ID: f.Check, Short: sarifText{f.Problem}, Full: sarifText{sarifEscapes.Replace(report.Capitalized(assertion))}}
 	rule.Help.Text = sarifEscapes.Replace(strings.TrimSpace(f.Fix + "\n\n" + f.Example))
 	if f.Problem == "" {
 		rule.Short = rule.Full

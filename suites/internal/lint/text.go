@@ -158,7 +158,7 @@ func (f Finding) details(identify bool) (lines []string) {
 		lines = append(lines, fmt.Sprintf("Risk: %s; %s", f.Risk, plain(f.source.Identity())))
 	}
 	if f.Acceptance != "" {
-		lines = append(lines, capitalized(f.Acceptance))
+		lines = append(lines, report.Capitalized(f.Acceptance))
 	}
 	if f.Fix != "" && f.Severity != Accepted {
 		lines = append(lines, "Fix: "+f.Fix)

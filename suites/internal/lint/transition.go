@@ -9,14 +9,15 @@ import (
 	"slices"
 	"strings"
 
+	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/assess"
@@ -138,13 +139,9 @@ func neverPruned(o *stored) bool {
 // allowedClients returns the sources that can reach Vault's API, with "" for all, and a NetworkPolicy that limits them.
 func (s subject) allowedClients() (all sets.Set[string], policy string) {
 	all = sets.New[string]()
-	pod, _, _ := unstructured.NestedStringMap(s.vault.Object.Object, "spec", "template", "metadata", "labels")
-	isAPI := func(p networkingv1.NetworkPolicyPort) bool {
-		if tcp := p.Protocol == nil || *p.Protocol == "TCP"; !tcp || p.Port == nil {
-			return tcp
-		}
-		first, api := podspec.Port(*p.Port, s.start.Spec.Containers...), s.target.Port()
-		return first == api || p.EndPort != nil && first < api && api <= int(*p.EndPort)
+	var ports []corev1.ContainerPort
+	for _, c := range s.start.Spec.Containers {
+		ports = append(ports, c.Ports...)
 	}
 	for _, o := range s.store.index {
 		var p networkingv1.NetworkPolicy
@@ -152,13 +149,13 @@ func (s subject) allowedClients() (all sets.Set[string], policy string) {
 			continue
 		}
 		selector, err := metav1.LabelSelectorAsSelector(&p.Spec.PodSelector)
-		if err != nil || p.Namespace != s.store.namespace || !selector.Matches(labels.Set(pod)) ||
-			len(p.Spec.PolicyTypes) > 0 && !slices.Contains(p.Spec.PolicyTypes, networkingv1.PolicyTypeIngress) {
+		if err != nil || p.Namespace != s.store.namespace || !selector.Matches(s.store.owner.podLabels) ||
+			!kube.PolicyRestricts(p, networkingv1.PolicyTypeIngress) {
 			continue
 		}
 		policy = max(policy, p.Name)
 		for _, rule := range p.Spec.Ingress {
-			if len(rule.Ports) > 0 && !slices.ContainsFunc(rule.Ports, isAPI) {
+			if !kube.OpensPort(rule.Ports, int32(s.target.Port()), ports) {
 				continue
 			}
 			if len(rule.From) == 0 {
