@@ -4,8 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 	"text/tabwriter"
+
+	"github.com/vaultproof/vaultproof/pkg/english"
 )
 
 // shown is how many violations of a guarantee are printed in full.
@@ -50,17 +51,10 @@ func (p Promise) state() string {
 
 // Sentence describes the violations of a guarantee, the first few in full.
 func (p Promise) Sentence() string {
-	text := fmt.Sprintf("the guarantee %q was violated %s in %d %s: %s", p.Text, times(len(p.Broken)), p.Judged, p.Of,
-		strings.Join(p.Broken[:min(shown, len(p.Broken))], "; "))
-	if more := len(p.Broken) - shown; more > 0 {
-		text += fmt.Sprintf("; and %d more", more)
-	}
-	return text
+	return fmt.Sprintf("the guarantee %q was violated %s in %d %s: %s", p.Text, times(len(p.Broken)), p.Judged, p.Of,
+		english.JoinFirst(p.Broken, "; ", shown))
 }
 
 func times(n int) string {
-	if n == 1 {
-		return "once"
-	}
-	return fmt.Sprintf("%d times", n)
+	return english.Plural(n, "once", fmt.Sprintf("%d times", n))
 }
