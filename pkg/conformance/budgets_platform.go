@@ -65,18 +65,23 @@ func routingAllowance(delay time.Duration) time.Duration {
 // withRouting adds an allowance to the budgets of outages that end when the Service routes to another pod.
 func (b Budgets) withRouting(allowance time.Duration, t target.Traits) Budgets {
 	extended := maps.Clone(b)
+	// With the sidecar's handover, the old pod forwards requests until the Service has switched.
+	extended.addRoutingDelay(allowance, !t.Fence)
+	return extended
+}
+
+// addRoutingDelay extends those budgets in place, and their medians if toMedian is true.
+func (b Budgets) addRoutingDelay(delay time.Duration, toMedian bool) {
 	for id, budget := range b {
 		if budget.Election == 0 || budget.BeforeRouting {
 			continue
 		}
-		budget.P95 += allowance
-		// With the sidecar's handover, the old pod forwards requests until the Service has switched.
-		if budget.Median > 0 && !t.Fence {
-			budget.Median += allowance
+		budget.P95 += delay
+		if budget.Median > 0 && toMedian {
+			budget.Median += delay
 		}
-		extended[id] = budget
+		b[id] = budget
 	}
-	return extended
 }
 
 // routingRemark describes how the allowance changed the budgets of the selected checks.

@@ -165,20 +165,8 @@ const maxReadinessDelay = 10 * time.Second
 func (b Budgets) extendForReadiness(t target.Traits, affected []string) string {
 	delay := min(t.ReadinessDelay, maxReadinessDelay)
 	affected = slices.DeleteFunc(slices.Clone(affected), func(id string) bool { return b[id].BeforeRouting })
-	if delay == 0 {
-		return ""
-	}
-	for id, budget := range b {
-		if budget.Election == 0 || budget.BeforeRouting {
-			continue
-		}
-		budget.P95 += delay
-		if budget.Median > 0 {
-			budget.Median += delay
-		}
-		b[id] = budget
-	}
-	if len(affected) == 0 {
+	b.addRoutingDelay(delay, true)
+	if delay == 0 || len(affected) == 0 {
 		return ""
 	}
 	return fmt.Sprintf("Only the active pod is Ready, so each failover also waits up to %s for the readiness probe; "+

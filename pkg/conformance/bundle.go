@@ -2,6 +2,7 @@ package conformance
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,7 +12,6 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/hashicorp/vault/api"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/yaml"
@@ -147,10 +147,7 @@ func (b *bundler) events(ctx context.Context, t *target.Target) {
 	}
 	var text bytes.Buffer
 	for _, e := range list.Items {
-		at := e.LastTimestamp.Time
-		if at.IsZero() {
-			at = e.EventTime.Time
-		}
+		at := cmp.Or(e.LastTimestamp.Time, e.EventTime.Time)
 		fmt.Fprintf(&text, "%s %s %s/%s %s: %s\n", at.UTC().Format("2006-01-02T15:04:05.000Z"), e.Type,
 			e.InvolvedObject.Kind, e.InvolvedObject.Name, e.Reason, strings.TrimSpace(e.Message))
 	}
@@ -166,15 +163,11 @@ func (b *bundler) raft(ctx context.Context, t *target.Target) {
 			b.note(name, err)
 			continue
 		}
-		b.writeSecret(name, secret)
+		text, err := yaml.Marshal(secret.Data)
+		if err != nil {
+			b.errs = append(b.errs, fmt.Errorf("encoding %s: %w", name, err))
+			continue
+		}
+		b.write(name+".yaml", text)
 	}
-}
-
-func (b *bundler) writeSecret(name string, secret *api.Secret) {
-	text, err := yaml.Marshal(secret.Data)
-	if err != nil {
-		b.errs = append(b.errs, fmt.Errorf("encoding %s: %w", name, err))
-		return
-	}
-	b.write(name+".yaml", text)
 }

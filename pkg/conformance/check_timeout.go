@@ -14,8 +14,14 @@ const loadTimeout = 40 * time.Minute
 
 // timeoutSpecContext is a SpecContext with an earlier deadline than its spec.
 type timeoutSpecContext struct {
-	ginkgo.SpecContext
-	own context.Context
+	specReporter
+	context.Context
+}
+
+// specReporter is the part of a SpecContext that does not depend on its context.
+type specReporter interface {
+	SpecReport() ginkgo.SpecReport
+	AttachProgressReporter(func() string) func()
 }
 
 // withSpecTimeout applies a check's timeout to the context of its spec.
@@ -24,17 +30,5 @@ func withSpecTimeout(ctx ginkgo.SpecContext, timeout time.Duration) (ginkgo.Spec
 	return timeoutSpecContext{ctx, own}, cancel
 }
 
-// Deadline returns the check's deadline.
-func (e timeoutSpecContext) Deadline() (time.Time, bool) { return e.own.Deadline() }
-
-// Done is closed when the check times out or is canceled.
-func (e timeoutSpecContext) Done() <-chan struct{} { return e.own.Done() }
-
-// Err returns the reason why Done is closed.
-func (e timeoutSpecContext) Err() error { return e.own.Err() }
-
-// Value returns the value from the spec's context.
-func (e timeoutSpecContext) Value(key any) any { return e.own.Value(key) }
-
 // WrappedContext returns the underlying context.
-func (e timeoutSpecContext) WrappedContext() context.Context { return e.own }
+func (e timeoutSpecContext) WrappedContext() context.Context { return e.Context }

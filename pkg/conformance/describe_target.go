@@ -80,10 +80,7 @@ func buildOf(image string, nodes []corev1.Node) string {
 
 // roleOf derives a one-word role from a node's labels.
 func roleOf(labels map[string]string) string {
-	if dedicated := labels["dedicated"]; dedicated != "" {
-		return dedicated
-	}
-	if role := labels["vaultproof.dev/role"]; role != "" {
+	if role := cmp.Or(labels["dedicated"], labels["vaultproof.dev/role"]); role != "" {
 		return role
 	}
 	for label := range labels {

@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
@@ -29,7 +30,7 @@ func withChangeTimes(ctx context.Context, t *target.Target, concurrency Concurre
 	}
 	if slices.Contains(objects, t.Workload()) {
 		pods, _ := t.Pods(ctx) // the failure is reported without this note
-		start := func(p corev1.Pod) time.Time { return containerStart(&p, t.Container) }
+		start := func(p corev1.Pod) time.Time { return podspec.ContainerStart(&p, t.Container) }
 		pods = slices.DeleteFunc(pods, func(p corev1.Pod) bool { return start(p).IsZero() })
 		if len(pods) > 0 {
 			oldest := slices.MinFunc(pods, func(a, b corev1.Pod) int { return start(a).Compare(start(b)) })
@@ -40,16 +41,6 @@ func withChangeTimes(ctx context.Context, t *target.Target, concurrency Concurre
 		return result.Reason
 	}
 	return result.Reason + " (" + strings.Join(notes, ", ") + ")"
-}
-
-// containerStart returns the last start time of a container, or zero if it is not running.
-func containerStart(pod *corev1.Pod, container string) time.Time {
-	for _, c := range pod.Status.ContainerStatuses {
-		if c.Name == container && c.State.Running != nil {
-			return c.State.Running.StartedAt.Time
-		}
-	}
-	return time.Time{}
 }
 
 // getObject gets the object of a finding, such as "Ingress edge/vault". The default namespace is Vault's. It returns nil for

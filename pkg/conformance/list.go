@@ -2,7 +2,6 @@ package conformance
 
 import (
 	"fmt"
-	"io"
 	"slices"
 	"text/tabwriter"
 )
@@ -51,11 +50,7 @@ func (o Options) list() error {
 	if err != nil {
 		return err
 	}
-	return printChecks(o.Out, checks)
-}
-
-func printChecks(w io.Writer, checks []Check) error {
-	out := tabwriter.NewWriter(w, 0, 4, 2, ' ', 0)
+	out := tabwriter.NewWriter(o.Out, 0, 4, 2, ' ', 0)
 	fmt.Fprintln(out, "ID\tLEVEL\tAREA\tEFFECT\tASSERTION")
 	for _, c := range checks {
 		fmt.Fprintf(out, "%s\t%s\t%s\t%s\t%s\n", c.ID, c.Level, c.Area, c.Effect(), c.Assertion)

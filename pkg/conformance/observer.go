@@ -46,16 +46,11 @@ func StartObserver(
 		started: time.Now(), outsideRun: true, libraryGates: libraryGates(builtIn),
 		opts: Options{Unseal: true}, // without a declared unsealer, the test or its sandbox unseals the pods
 	}
-	var err error
-	s.budgets, _, err = loadBudgets("")
+	traits, err := t.Traits(ctx)
 	if err != nil {
 		return nil, err
 	}
-	s.traits, err = t.Traits(ctx)
-	if err != nil {
-		return nil, err
-	}
-	s.about.VaultVersion = s.traits.Version
+	s.traits, s.budgets, s.about.VaultVersion = traits, builtInBudgets(), traits.Version
 	s.fitBudgets()
 	s.remarks = nil // they explain the budgets of checks, which do not apply to a test
 	s.parallel = newParallelRunner(context.WithoutCancel(ctx), nil, nil)

@@ -225,7 +225,7 @@ func (p Plan) Print(w io.Writer) error {
 	if most := p.MaxInjections(); most > 0 {
 		fmt.Fprintf(out, "\nAt most %s in total.\n", english.Count(most, "injection"))
 	}
-	if slices.ContainsFunc(p.Disruptions, func(d Disruption) bool { return isChaos(d.Check) }) {
+	if p.hasFaults() {
 		fmt.Fprintln(out, backoffNote)
 	}
 	if len(p.Lasting) > 0 {

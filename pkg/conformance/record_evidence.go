@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/internal/diagnose"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
@@ -55,7 +56,8 @@ func (p *podPoller) recordExits(ctx context.Context, at time.Time, pods []corev1
 		p.exited = map[string]bool{}
 	}
 	for _, pod := range pods {
-		exit := lastExit(pod, p.target.Container)
+		status, _ := kube.ContainerStatus(&pod, p.target.Container)
+		exit := cmp.Or(status.State.Terminated, status.LastTerminationState.Terminated)
 		if exit == nil || p.exited[exit.ContainerID] || pod.DeletionTimestamp != nil {
 			continue
 		}
@@ -66,15 +68,6 @@ func (p *podPoller) recordExits(ctx context.Context, at time.Time, pods []corev1
 		cause := diagnose.ExitCause(pod, p.target.Container, exit, p.killEvents(ctx))
 		p.log.Append(timeline.Event{At: at, Kind: timeline.Exit, Subject: pod.Name, Value: cause, Detail: exit.ContainerID})
 	}
-}
-
-func lastExit(pod corev1.Pod, container string) *corev1.ContainerStateTerminated {
-	for _, c := range pod.Status.ContainerStatuses {
-		if c.Name == container {
-			return cmp.Or(c.State.Terminated, c.LastTerminationState.Terminated)
-		}
-	}
-	return nil
 }
 
 // killEvents returns the events with which the kubelet reports that it stops a container. Its timeout is short, because

@@ -7,6 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/judge"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
@@ -85,17 +86,15 @@ func (p *podPoller) noteFailure(at time.Time, err error) {
 	p.failed = err != nil
 }
 
-func process(pod corev1.Pod, container string) (e timeline.Event) {
-	for _, c := range pod.Status.ContainerStatuses {
-		if c.Name != container || c.ContainerID == "" {
-			continue
-		}
-		e.Value = c.ContainerID
-		if pod.DeletionTimestamp != nil {
-			e.Detail = timeline.Terminating
-		} else if c.State.Terminated != nil || c.State.Waiting != nil && c.LastTerminationState.Terminated != nil {
-			e.Detail = timeline.Exited
-		}
+func process(pod corev1.Pod, container string) timeline.Event {
+	c, _ := kube.ContainerStatus(&pod, container)
+	e := timeline.Event{Value: c.ContainerID}
+	switch {
+	case c.ContainerID == "":
+	case pod.DeletionTimestamp != nil:
+		e.Detail = timeline.Terminating
+	case c.State.Terminated != nil, c.State.Waiting != nil && c.LastTerminationState.Terminated != nil:
+		e.Detail = timeline.Exited
 	}
 	return e
 }

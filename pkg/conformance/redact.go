@@ -7,6 +7,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/bounded"
 	"github.com/vaultproof/vaultproof/pkg/leak"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 )
 
 // knownSecrets are redacted from every file and message of a run. The zero value is ready for concurrent use.
@@ -58,11 +59,8 @@ func withoutValues(pod *corev1.Pod) *corev1.Pod {
 			}
 		}
 	}
-	for i := range pod.Spec.InitContainers {
-		empty(pod.Spec.InitContainers[i].Env)
-	}
-	for i := range pod.Spec.Containers {
-		empty(pod.Spec.Containers[i].Env)
+	for _, c := range podspec.Containers(&pod.Spec) {
+		empty(c.Env)
 	}
 	for i := range pod.Spec.EphemeralContainers {
 		empty(pod.Spec.EphemeralContainers[i].Env)
