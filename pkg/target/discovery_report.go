@@ -48,10 +48,8 @@ func (t *Target) Found() map[string]string {
 // Unseen returns what was not discovered about this Vault, with the reasons. Checks that require those parts are
 // skipped.
 func (t *Target) Unseen() map[string]string {
-	reasons := maps.Clone(t.seen.reasons)
-	if reasons == nil {
-		reasons = map[string]string{}
-	}
+	reasons := map[string]string{}
+	maps.Copy(reasons, t.seen.reasons)
 	if t.Custody == nil && t.CustodyReason != "" {
 		reasons["custody"] = t.CustodyReason
 	}

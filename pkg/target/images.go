@@ -1,6 +1,7 @@
 package target
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -8,6 +9,8 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
 // Versions holds the versions of the target, for the report.
@@ -27,9 +30,7 @@ func (t *Target) Versions(ctx context.Context) (Versions, error) {
 		return v, err
 	}
 	for _, s := range states {
-		if v.Vault == "" {
-			v.Vault = s.Version
-		}
+		v.Vault = cmp.Or(v.Vault, s.Version)
 		addImages(v.Images, &s.Pod)
 	}
 	return v, nil
@@ -89,10 +90,9 @@ func digest(imageID string) string { return imageID[strings.LastIndexAny(imageID
 // still succeed.
 func Unpullable(pod *corev1.Pod) error {
 	for _, c := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
-		w := c.State.Waiting
-		if w != nil && (w.Reason == "ImagePullBackOff" || w.Reason == "ErrImageNeverPull" || w.Reason == "InvalidImageName") {
+		if kube.PullFailed(c) {
 			return fmt.Errorf("node %s cannot pull image %s (%s): push it to a registry that the nodes can reach, "+
-				"and pass its name with --prober-image", pod.Spec.NodeName, c.Image, w.Message)
+				"and pass its name with --prober-image", pod.Spec.NodeName, c.Image, c.State.Waiting.Message)
 		}
 	}
 	return nil

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/vaultproof/vaultproof/pkg/bounded"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/podspec"
 )
 
@@ -45,14 +46,13 @@ func (t *Target) detectProduct(to *Traits, e evidence) {
 		}
 	}
 	to.setUnknown(TraitVersion, e.noResponse())
-	for _, c := range e.template.Spec.Containers {
-		name, _ := imageVersion(c.Image)
-		for _, product := range []string{ProductOpenBao, ProductVault} {
-			if c.Name == t.Container && strings.HasPrefix(name, product) {
-				to.Product = product
-				to.setSource(TraitProduct, "the name of image %s; %s", c.Image, e.noResponse())
-				return
-			}
+	c := kube.Container(e.template.Spec, t.Container)
+	name, _ := imageVersion(c.Image)
+	for _, product := range []string{ProductOpenBao, ProductVault} {
+		if strings.HasPrefix(name, product) {
+			to.Product = product
+			to.setSource(TraitProduct, "the name of image %s; %s", c.Image, e.noResponse())
+			return
 		}
 	}
 	to.setUnknown(TraitProduct, e.noResponse())

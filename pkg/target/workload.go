@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/vaultproof/vaultproof/pkg/internal/paged"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
 // deploymentKind marks a StatefulSet in memory that stands for a Deployment.
@@ -67,10 +68,10 @@ func (t *Target) deployments(ctx context.Context, namespace string, file File) (
 // a container of the same name.
 func runsServer(set *appsv1.StatefulSet, container string) bool {
 	name, _, err := chooseContainers(set, container)
-	return err == nil && slices.ContainsFunc(set.Spec.Template.Spec.Containers, func(c corev1.Container) bool {
-		words := strings.Fields(strings.Join(slices.Concat(c.Command, c.Args), " "))
-		return c.Name == name && (len(words) == 0 || slices.ContainsFunc(words, func(w string) bool { return path.Base(w) == "server" }))
-	})
+	c := kube.Container(set.Spec.Template.Spec, name)
+	words := strings.Fields(strings.Join(slices.Concat(c.Command, c.Args), " "))
+	isServer := func(word string) bool { return path.Base(word) == "server" }
+	return err == nil && (len(words) == 0 || slices.ContainsFunc(words, isServer))
 }
 
 // findStatefulSet selects the first of these that exists: the workload in the target file, the only StatefulSet that
@@ -167,13 +168,7 @@ func howToSelect(vaults []appsv1.StatefulSet) string {
 // candidates returns the StatefulSets that may be the target.
 func candidates(all []appsv1.StatefulSet, file File) []appsv1.StatefulSet {
 	filter := func(fits func(*appsv1.StatefulSet) bool) []appsv1.StatefulSet {
-		var matching []appsv1.StatefulSet
-		for i := range all {
-			if fits(&all[i]) {
-				matching = append(matching, all[i])
-			}
-		}
-		return matching
+		return slices.DeleteFunc(slices.Clone(all), func(s appsv1.StatefulSet) bool { return !fits(&s) })
 	}
 	if file.StatefulSet != "" {
 		return filter(func(s *appsv1.StatefulSet) bool { return s.Name == file.StatefulSet })
