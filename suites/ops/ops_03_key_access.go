@@ -15,6 +15,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/english"
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
 	"github.com/vaultproof/vaultproof/suites/internal/sidecar"
 )
 
@@ -123,9 +124,7 @@ func (j *keyAccessLogs) known() time.Time {
 		if p.from.IsZero() {
 			return j.requested // the log is empty
 		}
-		if p.from.After(latest) {
-			latest = p.from
-		}
+		latest = timeline.Later(latest, p.from)
 	}
 	return latest
 }
@@ -171,12 +170,9 @@ func explainEveryKeyRead(seen *keyReads) OmegaMatcher {
 
 // unsealing reports whether a pod was sealed or a restore drill was running at the given time.
 func (j *keyAccessLogs) unsealing(at time.Time) bool {
-	if slices.ContainsFunc(j.drills, func(s span) bool { return s.holds(at) }) {
-		return true
-	}
-	return slices.ContainsFunc(j.pods, func(p sealedPeriods) bool {
-		return slices.ContainsFunc(p.spans, func(s span) bool { return s.holds(at) })
-	})
+	holds := func(s span) bool { return s.holds(at) }
+	sealed := func(p sealedPeriods) bool { return slices.ContainsFunc(p.spans, holds) }
+	return slices.ContainsFunc(j.drills, holds) || slices.ContainsFunc(j.pods, sealed)
 }
 
 // principal normalizes a caller to namespace/account.

@@ -8,6 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
 // drillTimes returns the periods in which restore drill pods ran. CronJob vault-restore-drill keeps its pods for
@@ -31,9 +32,7 @@ func drillTime(pod *corev1.Pod) span {
 		if c.State.Terminated == nil {
 			return span{from: s.from}
 		}
-		if ended := c.State.Terminated.FinishedAt.Time; ended.After(s.to) {
-			s.to = ended
-		}
+		s.to = timeline.Later(s.to, c.State.Terminated.FinishedAt.Time)
 	}
 	return s
 }

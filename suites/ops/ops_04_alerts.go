@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -78,7 +79,7 @@ var _ = conformance.Assert(ops04, conformance.Chaos, func(ctx ginkgo.SpecContext
 	fired := conformance.Observe(alert.Replay(ctx, rules, recording.Series, alert.Span{From: recording.From, To: recording.To, Every: alert.Every}))
 	r.Measure("rules_total", float64(len(rules)))
 	r.Measure("alerts_fired_total", float64(len(fired)))
-	r.Note("alerts that fired in this run: %s", strings.Join(namesOf(fired), ", "))
+	r.Note("alerts that fired in this run: %s", cmp.Or(strings.Join(namesOf(fired), ", "), "none"))
 	return expectAll(ctx, r,
 		func(g Gomega) { g.Expect(recording).To(haveMetricsFor(rules)) },
 		func(g Gomega) { g.Expect(fired).To(coverLastingConditions(conditions, rules)) },
@@ -221,9 +222,5 @@ func namesOf(fired []alert.Firing) []string {
 		names = append(names, f.Alert)
 	}
 	slices.Sort(names)
-	names = slices.Compact(names)
-	if len(names) == 0 {
-		return []string{"none"}
-	}
-	return names
+	return slices.Compact(names)
 }

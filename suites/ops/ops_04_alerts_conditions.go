@@ -97,9 +97,7 @@ func watched(events []timeline.Event) span {
 	var s span
 	for _, pod := range timeline.Subjects(events, timeline.Seal) {
 		first := slices.IndexFunc(events, func(e timeline.Event) bool { return e.Kind == timeline.Seal && e.Subject == pod })
-		if at := events[first].At; at.After(s.from) {
-			s.from = at
-		}
+		s.from = timeline.Later(s.from, events[first].At)
 	}
 	if len(events) > 0 {
 		s.to = events[len(events)-1].At

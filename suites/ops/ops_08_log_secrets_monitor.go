@@ -92,9 +92,7 @@ func (f *logFollower) coveredSince() (latest time.Time) {
 		}
 	}
 	for _, times := range starts {
-		if start := slices.MinFunc(times, time.Time.Compare); start.After(latest) {
-			latest = start
-		}
+		latest = timeline.Later(latest, slices.MinFunc(times, time.Time.Compare))
 	}
 	return latest
 }

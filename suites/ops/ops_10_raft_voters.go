@@ -143,12 +143,9 @@ func formHealthyQuorum(pods []string, healthy map[string]bool) OmegaMatcher {
 // autopilot reports it as healthy.
 func checkQuorum(servers []target.RaftServer, pods []string, healthy map[string]bool) error {
 	byName := slices.ContainsFunc(servers, func(s target.RaftServer) bool { return slices.Contains(pods, s.ID) })
-	voters := 0
+	voters := len(target.Voters(servers))
 	var dead, unhealthy []string
 	for _, s := range servers {
-		if s.Voter {
-			voters++
-		}
 		isHealthy, known := healthy[s.ID]
 		switch isPod := slices.Contains(pods, s.ID); {
 		case isPod && known && !isHealthy:

@@ -48,25 +48,25 @@ const onlyClusterAddress = "each pod advertises a cluster address that works"
 var _ = conformance.Assert(ops11, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	r.By("resolving the addresses of the Raft servers")
 	names := conformance.Observe(dnsOf(ctx, r.Target))
-	var peers []place
+	var peers []target.RaftServer
 	if r.Traits.Raft() || r.Traits.HAStorage == "raft" {
 		var err error
-		peers, err = peersOf(ctx, r.Target)
+		peers, err = r.Target.RaftServers(ctx)
 		r.Unchecked("the addresses of the Raft servers", err)
 	}
-	named := slices.ContainsFunc(peers, func(p place) bool { return names.isPod(p.id) })
+	named := slices.ContainsFunc(peers, func(p target.RaftServer) bool { return names.isPod(p.ID) })
 	var defects []error
 	for _, p := range peers {
-		if named && !names.isPod(p.id) {
+		if named && !names.isPod(p.ID) {
 			continue // dead or external; OPS-10 evaluates it
 		}
-		err := names.checkResolves(p.id, p.address)
+		err := names.checkResolves(p.ID, p.Address)
 		if errors.Is(err, errExternalHost) {
-			r.Omit("Raft server %s (%v)", p.id, err)
+			r.Omit("Raft server %s (%v)", p.ID, err)
 			continue
 		}
 		if err != nil {
-			defects = append(defects, fmt.Errorf("Raft server %s: %w; fix VAULT_CLUSTER_ADDR for that pod", p.id, err))
+			defects = append(defects, fmt.Errorf("Raft server %s: %w; fix VAULT_CLUSTER_ADDR for that pod", p.ID, err))
 		}
 	}
 	g.Expect(defects).To(BeEmpty(), conformance.Because("%w", errors.Join(defects...)))
@@ -111,15 +111,6 @@ var _ = conformance.Lint(ops11, conformance.Static{
 
 // place is an advertised address. id is the pod's name or its Raft node ID.
 type place struct{ id, address string }
-
-// peersOf returns the addresses of the Raft servers.
-func peersOf(ctx context.Context, t *target.Target) (peers []place, err error) {
-	servers, err := t.RaftServers(ctx)
-	for _, s := range servers {
-		peers = append(peers, place{s.ID, s.Address})
-	}
-	return peers, err
-}
 
 // advertisedAPIAddresses returns the addresses to which the pods redirect clients. If sys/ha-status is unavailable,
 // it returns only the active pod's address.

@@ -17,6 +17,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/assess"
+	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
 
 const (
@@ -162,8 +163,7 @@ func auditFiles(ctx context.Context, t *target.Target) ([]string, error) {
 	var files []string
 	for _, entry := range audit.Data {
 		fields, _ := entry.(map[string]any)
-		options, _ := fields["options"].(map[string]any)
-		file, _ := options["file_path"].(string)
+		file := walk.Fields(fields).Object("options").Text("file_path")
 		if strings.Contains(file, "/") && path.Dir(file) != "/dev" && !strings.HasPrefix(file, "/dev/fd/") && !strings.HasPrefix(file, "/proc/") {
 			files = append(files, file)
 		}

@@ -229,8 +229,7 @@ func parseLicenseExpiry(status *api.Secret) (time.Time, error) {
 	if status == nil {
 		return time.Time{}, errors.New("sys/license/status is empty")
 	}
-	loaded, _ := status.Data["autoloaded"].(map[string]any)
-	text, _ := loaded["expiration_time"].(string)
+	text := walk.Fields(status.Data).Object("autoloaded").Text("expiration_time")
 	ends, err := time.Parse(time.RFC3339, text)
 	if err != nil {
 		return ends, fmt.Errorf("sys/license/status has no expiration_time: %w", err)

@@ -3,7 +3,6 @@ package ops
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -106,7 +105,7 @@ func irrevocableLeases(ctx context.Context, c *api.Client) (map[string]int64, er
 	if response == nil || response.Data["lease_count"] == nil {
 		return nil, errNoLeaseCount
 	}
-	byAccessor, _ := response.Data["counts"].(map[string]any)
+	byAccessor := walk.Fields(response.Data).Object("counts")
 	if len(byAccessor) == 0 {
 		return nil, nil
 	}
@@ -120,9 +119,8 @@ func irrevocableLeases(ctx context.Context, c *api.Client) (map[string]int64, er
 		paths[mount.Accessor] = "auth/" + path
 	}
 	counts := map[string]int64{}
-	for accessor, count := range byAccessor {
-		number, _ := count.(json.Number)
-		counts[cmp.Or(paths[accessor], accessor)], _ = number.Int64()
+	for accessor := range byAccessor {
+		counts[cmp.Or(paths[accessor], accessor)] = byAccessor.Number(accessor)
 	}
 	return counts, nil
 }
