@@ -25,7 +25,6 @@ type admissionCase struct {
 // must be admitted.
 func intruders(p *probeSet) []admissionCase {
 	undisturbed := func() *corev1.Pod { return p.manifest(probePod{role: "applicant"}, "sleep") }
-	yes := true
 	list := []admissionCase{{what: "a restricted pod", pod: undisturbed(), admit: true}}
 	for _, c := range []struct {
 		what   string
@@ -34,7 +33,7 @@ func intruders(p *probeSet) []admissionCase {
 	}{
 		{"a privileged pod", func(s *corev1.PodSpec) {
 			s.Containers[0].SecurityContext.AllowPrivilegeEscalation = nil
-			s.Containers[0].SecurityContext.Privileged = &yes
+			s.Containers[0].SecurityContext.Privileged = new(true)
 		}, func(s corev1.PodSpec) bool { c := contextOf(s); return c.Privileged != nil && *c.Privileged }},
 		{"a pod with hostNetwork", func(s *corev1.PodSpec) { s.HostNetwork = true }, func(s corev1.PodSpec) bool { return s.HostNetwork }},
 		{"a pod with a hostPath volume", func(s *corev1.PodSpec) {
@@ -66,10 +65,7 @@ func contextOf(s corev1.PodSpec) corev1.SecurityContext {
 
 // mayBeRoot reports whether a pod's only container is allowed to run as root.
 func mayBeRoot(s corev1.PodSpec) bool {
-	own, pod := contextOf(s), corev1.PodSecurityContext{}
-	if s.SecurityContext != nil {
-		pod = *s.SecurityContext
-	}
+	own, pod := contextOf(s), cmp.Or(s.SecurityContext, &corev1.PodSecurityContext{})
 	nonRoot, user := cmp.Or(own.RunAsNonRoot, pod.RunAsNonRoot), cmp.Or(own.RunAsUser, pod.RunAsUser)
 	return (nonRoot == nil || !*nonRoot) && (user == nil || *user == 0)
 }

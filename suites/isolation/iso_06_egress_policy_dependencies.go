@@ -55,11 +55,11 @@ func (rules egressRules) allow(peer func(networkingv1.NetworkPolicyPeer) bool, p
 	})
 }
 
-// anyPort matches the entries that include one of the ports. A named port may have any number.
-func anyPort(protocol corev1.Protocol, ports ...int32) func(networkingv1.NetworkPolicyPort) bool {
+// tcpPort matches the entries that include a TCP port. A named port may have any number.
+func tcpPort(port int32) func(networkingv1.NetworkPolicyPort) bool {
 	return func(p networkingv1.NetworkPolicyPort) bool {
 		first, last, numeric := span(p)
-		return protocolOf(p) == protocol && (!numeric || slices.ContainsFunc(ports, func(port int32) bool { return first <= port && port <= last }))
+		return protocolOf(p) == corev1.ProtocolTCP && (!numeric || first <= port && port <= last)
 	}
 }
 
@@ -120,7 +120,7 @@ func (rules egressRules) checkDestinations(ctx context.Context, r *conformance.C
 		failures = append(failures, rules.checkSealCredentials(ctx, r, start, seal, pod))
 	}
 	for _, b := range slices.Concat(config.EffectiveStorage(), config.HAStorage, start.Seals()) {
-		if port := remotePort(start, b); port != 0 && !rules.allow(otherThan(pod), anyPort(corev1.ProtocolTCP, port)) {
+		if port := remotePort(start, b); port != 0 && !rules.allow(otherThan(pod), tcpPort(port)) {
 			r.WarnOf(maybeBlocked, "no egress rule of the NetworkPolicies allows TCP port %d, which the address of %s has: "+
 				"Vault does not start unless another policy allows it, or a Service maps it to an allowed port", port, b)
 		}
@@ -149,7 +149,7 @@ func (rules egressRules) mayAllowAPIServer(ctx context.Context, r *conformance.C
 			}
 			b, err := readBlock(peer.IPBlock)
 			return err != nil || b.contains(server.Addr())
-		}, anyPort(corev1.ProtocolTCP, int32(server.Port())))
+		}, tcpPort(int32(server.Port())))
 	})
 }
 

@@ -55,7 +55,7 @@ func staticInjectors(ctx context.Context, r *conformance.Case, s podSelectors) e
 		if err != nil {
 			port = defaultInjectorPort
 		}
-		check(networkingv1.PolicyTypeIngress, anyPort(corev1.ProtocolTCP, int32(port)),
+		check(networkingv1.PolicyTypeIngress, tcpPort(int32(port)),
 			"the API server to call the webhook on port "+strconv.Itoa(int(port)))
 		if settings["TLS_AUTO"] != "" {
 			check(networkingv1.PolicyTypeEgress, notDNS, "egress to the API server, where the injector stores its CA")

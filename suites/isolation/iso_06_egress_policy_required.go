@@ -56,9 +56,13 @@ func apiServer(ctx context.Context, t *target.Target, published bool) ([]endpoin
 	if err != nil {
 		return nil, fmt.Errorf("reading Service %s/%s: %w", metav1.NamespaceDefault, apiService, err)
 	}
-	behind, err := endpointsOf(ctx, t, service)
+	backends, err := kube.Backends(ctx, t.Client, service.Namespace, service.Name)
 	if err != nil {
 		return nil, err
+	}
+	var behind []string // NetworkPolicies match these, not the cluster IP
+	for _, backend := range backends {
+		behind = append(behind, backend.String())
 	}
 	var endpoints []endpoint
 	for _, port := range service.Spec.Ports {
@@ -71,15 +75,6 @@ func apiServer(ctx context.Context, t *target.Target, published bool) ([]endpoin
 		endpoints = append(endpoints, d)
 	}
 	return endpoints, nil
-}
-
-// endpointsOf returns the backend addresses of a Service. NetworkPolicies match these, not the cluster IP.
-func endpointsOf(ctx context.Context, t *target.Target, service *corev1.Service) (addresses []string, err error) {
-	backends, err := kube.Backends(ctx, t.Client, service.Namespace, service.Name)
-	for _, backend := range backends {
-		addresses = append(addresses, backend.String())
-	}
-	return addresses, err
 }
 
 // peerEndpoints returns the ports that the Vault pods need between them. A single pod requires none of them.

@@ -68,7 +68,7 @@ func (rules egressRules) checkKMS(kind string, start *nextstart.Start, seal vaul
 	if !slices.Contains(cloudSeals, kind) || start.Getenv("AWS_KMS_ENDPOINT") != "" || seal.Has("endpoint") {
 		return nil
 	}
-	where, allowed := "outside the cluster", rules.allow(externalPeer, anyPort(corev1.ProtocolTCP, httpsPort))
+	where, allowed := "outside the cluster", rules.allow(externalPeer, tcpPort(httpsPort))
 	if address := hostAlias(start.Spec, googleKMS); kind == "gcpckms" && address != "" {
 		where, allowed = "of "+address, rules.mayReach(address, httpsPort, pod)
 	}
@@ -125,7 +125,7 @@ func (rules egressRules) mayReach(host string, port int32, vault labels.Set) boo
 		b, err := readBlock(peer.IPBlock)
 		return err != nil || b.contains(address)
 	}
-	return vaulthcl.IsLoopback(host) || rules.allow(matches, anyPort(corev1.ProtocolTCP, port))
+	return vaulthcl.IsLoopback(host) || rules.allow(matches, tcpPort(port))
 }
 
 // hostAlias returns the address that a pod's hostAliases give a name, or "".

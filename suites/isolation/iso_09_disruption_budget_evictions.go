@@ -46,12 +46,11 @@ type evictor struct {
 	r              *conformance.Case
 	client         kubernetes.Interface
 	namespace, run string
-	container      string
 	journal        *fault.Journal // nil if the run has none
 }
 
 func newEvictor(r *conformance.Case) evictor {
-	e := evictor{r: r, client: r.Target.Client, namespace: r.Target.Namespace, run: r.ID, container: r.Target.Container}
+	e := evictor{r: r, client: r.Target.Client, namespace: r.Target.Namespace, run: r.ID}
 	if r.Faults != nil {
 		e.journal = r.Faults.Journal
 	}

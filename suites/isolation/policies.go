@@ -145,9 +145,9 @@ func (s podSelectors) standIn(vault labels.Set) (labels.Set, error) {
 		return nil, err
 	}
 	keys := slices.Sorted(maps.Keys(vault))
-	slices.SortStableFunc(keys, func(a, b string) int { // try instanceLabel first
-		return rank(a) - rank(b)
-	})
+	if at := slices.Index(keys, instanceLabel); at > 0 { // try instanceLabel first
+		keys = slices.Concat([]string{instanceLabel}, keys[:at], keys[at+1:])
+	}
 	var why []string
 	for _, key := range keys {
 		candidate := maps.Clone(vault)
@@ -170,13 +170,6 @@ func (s podSelectors) standIn(vault labels.Set) (labels.Set, error) {
 		return nil, errors.New("cannot create a test pod under Vault's network policies: the Vault pods have no labels")
 	}
 	return nil, fmt.Errorf("cannot create a test pod under Vault's network policies: %s", strings.Join(why, "; "))
-}
-
-func rank(key string) int {
-	if key == instanceLabel {
-		return 0
-	}
-	return 1
 }
 
 func sameNames(a, b []networkingv1.NetworkPolicy) bool {

@@ -45,16 +45,11 @@ func unreadyPodSpec(container, image string, args ...string) corev1.PodSpec {
 	return corev1.PodSpec{
 		RestartPolicy:                corev1.RestartPolicyNever,
 		AutomountServiceAccountToken: new(false), EnableServiceLinks: new(false), TerminationGracePeriodSeconds: new(int64),
-		SecurityContext: &corev1.PodSecurityContext{
-			RunAsNonRoot: new(true), SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault},
-		},
-		ReadinessGates: []corev1.PodReadinessGate{{ConditionType: "vaultproof.dev/never"}},
+		SecurityContext: kube.RestrictedPod(nil),
+		ReadinessGates:  []corev1.PodReadinessGate{{ConditionType: "vaultproof.dev/never"}},
 		Containers: []corev1.Container{{
 			Name: container, Image: image, ImagePullPolicy: corev1.PullIfNotPresent, Args: args,
-			SecurityContext: &corev1.SecurityContext{
-				AllowPrivilegeEscalation: new(false), ReadOnlyRootFilesystem: new(true),
-				Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},
-			},
+			SecurityContext: kube.RestrictedContainer(),
 		}},
 	}
 }
