@@ -35,7 +35,7 @@ func FuzzClosedTimes(f *testing.F) {
 	f.Add("garbage\n2026-01-02T12:30:00Z not json\n" + `2026-01-02T12:40:00.5Z {"msg":"state keys-stored"}`)
 	f.Add(strings.Repeat("2026-01-02T12:40:00Z ", 2) + "\n2026-01-02T12:40:00Z {\"msg\":\"vault unsealed\"}")
 	f.Fuzz(func(t *testing.T, log string) {
-		c := sealedPeriods{pod: "vault-0"}
+		c := sealedPeriods{}
 		if err := c.read(strings.NewReader(log)); err != nil {
 			t.Fatal(err)
 		}

@@ -18,7 +18,6 @@ import (
 
 // sealedPeriods lists when one pod was sealed, according to its sidecar's log.
 type sealedPeriods struct {
-	pod   string
 	from  time.Time // time of the first log line; nothing is known before it
 	spans []span
 	// keyless means that Vault unseals itself. The spans are then those in which the sidecar stored the recovery keys.
@@ -34,7 +33,7 @@ func (s span) holds(t time.Time) bool {
 
 // readSealedPeriods reads the previous and current logs of a pod's sidecar.
 func readSealedPeriods(ctx context.Context, t *target.Target, pod *corev1.Pod, keyless bool) (sealedPeriods, error) {
-	closed := sealedPeriods{pod: pod.Name, keyless: keyless}
+	closed := sealedPeriods{keyless: keyless}
 	err := sidecar.ReadLogs(ctx, t, pod, t.SidecarContainer, closed.read)
 	return closed, err
 }

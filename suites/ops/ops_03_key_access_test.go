@@ -25,9 +25,9 @@ func restartLog(minute int) string {
 	return b.String()
 }
 
-func readTimes(t *testing.T, pod, log string) sealedPeriods {
+func readTimes(t *testing.T, log string) sealedPeriods {
 	t.Helper()
-	c := sealedPeriods{pod: pod}
+	c := sealedPeriods{}
 	if err := c.read(strings.NewReader(log)); err != nil {
 		t.Fatal(err)
 	}
@@ -35,21 +35,21 @@ func readTimes(t *testing.T, pod, log string) sealedPeriods {
 }
 
 func TestSealedPeriodsAreReadFromALog(t *testing.T) {
-	c := readTimes(t, "vault-0", restartLog(0)+"garbage\n2026-01-02T12:30:00Z not json\n"+
+	c := readTimes(t, restartLog(0)+"garbage\n2026-01-02T12:30:00Z not json\n"+
 		`2026-01-02T12:40:00.5Z {"msg":"state keys-stored"}`)
 	if !c.from.Equal(noon) || len(c.spans) != 2 || !c.spans[0].to.Equal(noon.Add(30*time.Second)) || !c.spans[1].to.IsZero() {
 		t.Errorf("read %+v", c)
 	}
-	if c := readTimes(t, "vault-0", "garbage\n"); !c.from.IsZero() || len(c.spans) != 0 {
+	if c := readTimes(t, "garbage\n"); !c.from.IsZero() || len(c.spans) != 0 {
 		t.Errorf("out of garbage: %+v", c)
 	}
 	// A Vault that is held sealed needs no unseal keys.
-	c = readTimes(t, "vault-0", `2026-01-02T12:00:00Z {"msg":"state keys-stored"}`+"\n"+`2026-01-02T12:00:01Z {"msg":"state held"}`)
+	c = readTimes(t, `2026-01-02T12:00:00Z {"msg":"state keys-stored"}`+"\n"+`2026-01-02T12:00:01Z {"msg":"state held"}`)
 	if len(c.spans) != 1 || c.spans[0].to.IsZero() {
 		t.Errorf("while it is held: %+v", c)
 	}
 	// The sidecar restarted while Vault was unsealed.
-	c = readTimes(t, "vault-0", `2026-01-02T12:00:00Z {"msg":"bootstrap sidecar started"}`+"\n"+`2026-01-02T12:00:01Z {"msg":"state unsealed"}`)
+	c = readTimes(t, `2026-01-02T12:00:00Z {"msg":"bootstrap sidecar started"}`+"\n"+`2026-01-02T12:00:01Z {"msg":"state unsealed"}`)
 	if len(c.spans) != 1 || c.spans[0].to.IsZero() {
 		t.Errorf("with an unsealed Vault: %+v", c)
 	}
@@ -63,7 +63,7 @@ func TestKeyReadsMustBeExplained(t *testing.T) {
 	const share, sa, runner = "vault-unseal-share-1", "vault/vault", "vaultproof-system/vaultproof-runner"
 	own := read(requested.Add(time.Millisecond), "vault-unseal-share-0", runner, "OK")
 	// vault-0 started at 12:00 and vault-1 at 12:10, so reads before 12:10 may belong to a deleted pod.
-	pods := []sealedPeriods{readTimes(t, "vault-0", restartLog(0)), readTimes(t, "vault-1", restartLog(10))}
+	pods := []sealedPeriods{readTimes(t, restartLog(0)), readTimes(t, restartLog(10))}
 	at := func(minute, second int) time.Time {
 		return noon.Add(time.Duration(minute)*time.Minute + time.Duration(second)*time.Second)
 	}
@@ -104,7 +104,7 @@ func TestKeyReadsMustBeExplained(t *testing.T) {
 }
 
 func TestSealedVaultExplainsReads(t *testing.T) {
-	c := readTimes(t, "vault-0", `2026-01-02T12:00:00Z {"msg":"state blocked"}`)
+	c := readTimes(t, `2026-01-02T12:00:00Z {"msg":"state blocked"}`)
 	j := &keyAccessLogs{pods: []sealedPeriods{c}}
 	if !j.unsealing(noon.Add(time.Hour)) || j.unsealing(noon.Add(-time.Minute)) {
 		t.Error("a blocked sidecar must explain only the reads after it was blocked")
@@ -112,7 +112,7 @@ func TestSealedVaultExplainsReads(t *testing.T) {
 }
 
 func TestATestOfTheKeysExplainsOnlyItsOwnReads(t *testing.T) {
-	c := readTimes(t, "vault-0", `2026-01-02T12:00:00Z {"msg":"tested the unseal keys"}`)
+	c := readTimes(t, `2026-01-02T12:00:00Z {"msg":"tested the unseal keys"}`)
 	j := &keyAccessLogs{pods: []sealedPeriods{c}}
 	if !j.unsealing(noon.Add(-3 * time.Second)) {
 		t.Error("the reads of the test are not explained")
@@ -124,7 +124,7 @@ func TestATestOfTheKeysExplainsOnlyItsOwnReads(t *testing.T) {
 
 func TestOnlyInitializationExplainsAReadOfARecoveryKey(t *testing.T) {
 	start := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
-	periods := sealedPeriods{pod: "vault-0", keyless: true}
+	periods := sealedPeriods{keyless: true}
 	messages := []string{"bootstrap sidecar started", "state initialised", "vault unsealed", "state keys-stored", "state connecting"}
 	for minute, message := range messages {
 		periods.line(start.Add(time.Duration(minute)*time.Minute), message)

@@ -155,14 +155,14 @@ func hasStandbys(t target.Traits) bool { return !t.Standalone }
 
 func isEnterprise(t target.Traits) bool { return target.IsEnterprise(t.Version) }
 
-// connectionStatusSince is the first Vault version whose standbys report whether they can reach the active pod and
-// whether they were removed.
-var connectionStatusSince = version.MustParseGeneric("1.19")
-
-func reportsConnection(t target.Traits) bool {
+// isVaultSince reports whether the product is Vault in at least version 1.minor. An unknown version counts as recent.
+func isVaultSince(t target.Traits, minor uint) bool {
 	have, err := version.ParseGeneric(t.Version)
-	return t.Product != target.ProductOpenBao && (err != nil || have.AtLeast(connectionStatusSince))
+	return t.Product != target.ProductOpenBao && (err != nil || have.AtLeast(version.MajorMinor(1, minor)))
 }
+
+// reportsConnection is true if standbys report whether they can reach the active pod and whether they were removed.
+func reportsConnection(t target.Traits) bool { return isVaultSince(t, 19) }
 
 // servedWhileSealed matches the API paths that a sealed Vault may serve.
 var servedWhileSealed = regexp.MustCompile(`^v1/sys/(seal-status|seal-backend-status|init|metrics|in-flight-req|pprof|replication)`)

@@ -12,7 +12,6 @@ import (
 	"github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/custody"
@@ -206,10 +205,7 @@ func meetUnsealThreshold(seal *api.SealStatusResponse, unread error) OmegaMatche
 }
 
 // reportsSealHealth reports whether Vault has sys/seal-backend-status. Others deny an unknown path without a token.
-func reportsSealHealth(t target.Traits) bool {
-	have, err := version.ParseGeneric(t.Version)
-	return t.Product != target.ProductOpenBao && (err != nil || have.AtLeast(version.MajorMinor(1, 16)))
-}
+func reportsSealHealth(t target.Traits) bool { return isVaultSince(t, 16) }
 
 // backends is the response of sys/seal-backend-status.
 type backends struct {
