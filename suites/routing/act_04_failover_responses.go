@@ -14,6 +14,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/english"
 	"github.com/vaultproof/vaultproof/pkg/history"
 	"github.com/vaultproof/vaultproof/pkg/judge"
 	"github.com/vaultproof/vaultproof/pkg/probe"
@@ -176,14 +177,10 @@ func haveNoInactiveResponder() OmegaMatcher {
 
 // podsWithVerb formats pods as a subject with the matching verb, such as "a and b were".
 func podsWithVerb(pods []string) string {
-	switch len(pods) {
-	case 0:
+	if len(pods) == 0 {
 		return "no pod was"
-	case 1:
-		return pods[0] + " was"
-	default:
-		return strings.Join(pods, " and ") + " were"
 	}
+	return strings.Join(pods, " and ") + english.Plural(len(pods), " was", " were")
 }
 
 // meetTheirBudgets checks the outages of each check against its budget: the 95th percentile, or the longest of fewer

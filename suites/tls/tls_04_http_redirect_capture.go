@@ -127,7 +127,8 @@ func createCapturePod(ctx context.Context, helpers probe.Pods, pod *corev1.Pod) 
 
 // manifest builds the capture pod for one Vault pod.
 func (c *capture) manifest(vault *corev1.Pod, routes []ingress.Route, token string) *corev1.Pod {
-	yes, no, root, grace, deadline := true, false, int64(0), int64(0), captureDeadline
+	security := kube.RestrictedContainer()
+	security.RunAsUser, security.Capabilities.Add = new(int64(0)), []corev1.Capability{"NET_RAW"}
 	args := []string{"capture", "-ip", vault.Status.PodIP, "-find", findToken + "=" + token}
 	for i, name := range namesFor(routes) {
 		args = append(args, "-find", fmt.Sprintf("%s%d=%s", findHello, i, name))
@@ -137,16 +138,14 @@ func (c *capture) manifest(vault *corev1.Pod, routes []ingress.Route, token stri
 		Spec: corev1.PodSpec{
 			NodeName: vault.Spec.NodeName, HostNetwork: true, RestartPolicy: corev1.RestartPolicyNever,
 			Tolerations:                  []corev1.Toleration{{Operator: corev1.TolerationOpExists}},
-			AutomountServiceAccountToken: &no, EnableServiceLinks: &no, TerminationGracePeriodSeconds: &grace, ActiveDeadlineSeconds: &deadline,
+			AutomountServiceAccountToken: new(false), EnableServiceLinks: new(false),
+			TerminationGracePeriodSeconds: new(int64(0)), ActiveDeadlineSeconds: new(captureDeadline),
 			SecurityContext: &corev1.PodSecurityContext{SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault}},
 			Containers: []corev1.Container{{
 				Name: "capture", Image: c.image, ImagePullPolicy: corev1.PullIfNotPresent, Args: args,
 				Resources: corev1.ResourceRequirements{Requests: kube.SmallRequests().Requests, Limits: corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("128Mi")}},
 				// Run as root, because a non-root process gains a capability only through file capabilities.
-				SecurityContext: &corev1.SecurityContext{
-					RunAsUser: &root, AllowPrivilegeEscalation: &no, ReadOnlyRootFilesystem: &yes,
-					Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}, Add: []corev1.Capability{"NET_RAW"}},
-				},
+				SecurityContext: security,
 			}},
 		},
 	}

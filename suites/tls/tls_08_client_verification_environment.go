@@ -3,12 +3,12 @@ package tls
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -73,8 +73,5 @@ func (e environment) usesPlainHTTP() bool {
 
 // with returns a copy of the environment with the given variables overridden.
 func (e environment) with(set map[string]string) environment {
-	all := map[string]string{}
-	maps.Copy(all, e.values)
-	maps.Copy(all, set)
-	return environment{values: all, hidden: e.hidden}
+	return environment{values: labels.Merge(e.values, set), hidden: e.hidden}
 }

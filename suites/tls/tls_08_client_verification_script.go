@@ -169,20 +169,20 @@ func (s *script) failsBy(statement *syntax.Stmt) bool {
 
 // isFailure reports whether a statement does nothing but fail.
 func (s *script) isFailure(statement *syntax.Stmt) bool {
-	c, ok := statement.Cmd.(*syntax.CallExpr)
-	if !ok || statement.Negated {
-		return false
-	}
-	words := s.call(c).words
+	words := s.words(statement)
 	return slices.Equal(words, []string{"false"}) || len(words) == 2 && words[0] == "exit" && words[1] != "0"
 }
 
 // isFilter reports whether a statement searches its input and fails if there is no match.
 func (s *script) isFilter(statement *syntax.Stmt) bool {
-	c, ok := statement.Cmd.(*syntax.CallExpr)
-	if !ok || statement.Negated {
-		return false
-	}
-	words := s.call(c).words
+	words := s.words(statement)
 	return len(words) > 1 && slices.Contains([]string{"egrep", "fgrep", "grep"}, words[0])
+}
+
+// words returns the words of a simple command that is not negated, and nil for any other statement.
+func (s *script) words(statement *syntax.Stmt) []string {
+	if c, ok := statement.Cmd.(*syntax.CallExpr); ok && !statement.Negated {
+		return s.call(c).words
+	}
+	return nil
 }

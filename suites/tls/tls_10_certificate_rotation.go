@@ -16,6 +16,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/history"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/stack"
 	"github.com/vaultproof/vaultproof/pkg/trial"
@@ -167,10 +168,9 @@ func haveNoRestartSince(before []corev1.Pod) OmegaMatcher {
 				return fmt.Errorf("pod %s was replaced during certificate renewal; the new certificate must be loaded without a restart", p.Name)
 			}
 			for _, c := range next.Status.ContainerStatuses {
-				for _, old := range p.Status.ContainerStatuses {
-					if c.Name == old.Name && c.RestartCount != old.RestartCount {
-						return fmt.Errorf("container %s of pod %s restarted during certificate renewal (restart count %d, previously %d); the new certificate must be loaded without a restart", c.Name, p.Name, c.RestartCount, old.RestartCount)
-					}
+				old, found := kube.ContainerStatus(&p, c.Name)
+				if found && c.RestartCount != old.RestartCount {
+					return fmt.Errorf("container %s of pod %s restarted during certificate renewal (restart count %d, previously %d); the new certificate must be loaded without a restart", c.Name, p.Name, c.RestartCount, old.RestartCount)
 				}
 			}
 		}
