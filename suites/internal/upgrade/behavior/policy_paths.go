@@ -34,8 +34,9 @@ func (a *accessRecorder) rules(policy string) (paths []string) {
 		return paths
 	}
 	text := dataOf[struct{ Policy string }](a.cached(get("sys/policies/acl/" + policy))).Policy
-	for _, rule := range vaulthcl.Load(map[string]string{policy: text}).Stanzas.Named("path") {
-		paths = append(paths, strings.TrimPrefix(rule.Label, "/"))
+	rules, _ := vaulthcl.ParsePolicy(text) // Vault has validated it
+	for _, rule := range rules {
+		paths = append(paths, rule.Path)
 	}
 	a.parsedRules[policy] = paths
 	return paths
