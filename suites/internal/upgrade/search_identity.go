@@ -11,7 +11,6 @@ import (
 	"github.com/hashicorp/vault/api"
 
 	"github.com/vaultproof/vaultproof/pkg/english"
-	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
 // wildcard is a name or a metadata value that contains + or *.
@@ -96,11 +95,11 @@ type pathTemplate struct{ policy, path, parameter string }
 var identityParameter = regexp.MustCompile(`\{\{\s*(identity\..*?)\s*\}\}`)
 
 func templates(f *facts) (found []pathTemplate) {
-	paths(f.policies, func(policy, path string, _ vaulthcl.Blocks) {
-		for _, match := range identityParameter.FindAllStringSubmatch(path, -1) {
-			found = append(found, pathTemplate{policy, path, match[1]})
+	for _, rule := range f.policyRules() {
+		for _, match := range identityParameter.FindAllStringSubmatch(rule.Label, -1) {
+			found = append(found, pathTemplate{rule.File.Name, rule.Label, match[1]})
 		}
-	})
+	}
 	return found
 }
 
