@@ -61,14 +61,9 @@ func (v *Vault) readSeal(ctx context.Context, t *target.Target, unsealer string)
 	if err != nil {
 		return err
 	}
-	client, done, err := t.Pod(ctx, active.Pod.Name)
+	seal, err := t.SealStatus(ctx, active.Pod.Name)
 	if err != nil {
 		return err
-	}
-	defer done()
-	seal, err := client.Sys().SealStatusWithContext(ctx)
-	if err != nil {
-		return fmt.Errorf("reading the seal status of pod %s: %w", active.Pod.Name, err)
 	}
 	v.Shares, v.Threshold = seal.N, seal.T
 	if seal.RecoverySeal || seal.Type != "shamir" {
