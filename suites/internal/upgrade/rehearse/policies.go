@@ -20,24 +20,27 @@ const ownPolicy = "shut"
 // cover every address that they may allow.
 var errForeignPolicy = errors.New("other NetworkPolicies allow egress from the copy")
 
+var copyPods = metav1.LabelSelector{MatchLabels: map[string]string{roleLabel: roleCopy}}
+
+func (p *rehearsalNamespace) createPolicy(ctx context.Context, name string, spec networkingv1.NetworkPolicySpec) error {
+	policy := &networkingv1.NetworkPolicy{ObjectMeta: p.meta(name), Spec: spec}
+	_, err := p.t.Client.NetworkingV1().NetworkPolicies(p.name).Create(ctx, policy, metav1.CreateOptions{})
+	return err
+}
+
 // isolate allows the copies to connect only to each other, the stand-ins and the key service. They cannot reach DNS.
 func (p *rehearsalNamespace) isolate(ctx context.Context) error {
-	copies := metav1.LabelSelector{MatchLabels: map[string]string{roleLabel: roleCopy}}
-	peers := []networkingv1.NetworkPolicyPeer{{PodSelector: &copies}}
+	peers := []networkingv1.NetworkPolicyPeer{{PodSelector: &copyPods}}
 	egress := []networkingv1.NetworkPolicyEgressRule{{To: peers}, {To: []networkingv1.NetworkPolicyPeer{{PodSelector: &standInPods}}}}
 	if p.seal != nil {
 		egress = append(egress, p.seal.service.rule)
 	}
-	_, err := p.t.Client.NetworkingV1().NetworkPolicies(p.name).Create(ctx, &networkingv1.NetworkPolicy{
-		ObjectMeta: p.meta(ownPolicy),
-		Spec: networkingv1.NetworkPolicySpec{
-			PodSelector: copies,
-			PolicyTypes: []networkingv1.PolicyType{networkingv1.PolicyTypeIngress, networkingv1.PolicyTypeEgress},
-			Ingress:     []networkingv1.NetworkPolicyIngressRule{{From: peers}},
-			Egress:      egress,
-		},
-	}, metav1.CreateOptions{})
-	return err
+	return p.createPolicy(ctx, ownPolicy, networkingv1.NetworkPolicySpec{
+		PodSelector: copyPods,
+		PolicyTypes: []networkingv1.PolicyType{networkingv1.PolicyTypeIngress, networkingv1.PolicyTypeEgress},
+		Ingress:     []networkingv1.NetworkPolicyIngressRule{{From: peers}},
+		Egress:      egress,
+	})
 }
 
 // checkPolicies returns errForeignPolicy if a policy other than ours allows egress from a pod of the copy.

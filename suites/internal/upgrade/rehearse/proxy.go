@@ -71,14 +71,12 @@ func (p *rehearsalNamespace) startProxy(ctx context.Context, control *corev1.Pod
 
 // createProxy creates the proxy's Job, and a NetworkPolicy that keeps other namespaces from using it.
 func (p *rehearsalNamespace) createProxy(ctx context.Context, hosts []string) error {
-	if _, err := p.t.Client.NetworkingV1().NetworkPolicies(p.name).Create(ctx, &networkingv1.NetworkPolicy{
-		ObjectMeta: p.meta(roleProxy),
-		Spec: networkingv1.NetworkPolicySpec{
-			PodSelector: proxyPods,
-			PolicyTypes: []networkingv1.PolicyType{networkingv1.PolicyTypeIngress},
-			Ingress:     []networkingv1.NetworkPolicyIngressRule{{From: []networkingv1.NetworkPolicyPeer{{PodSelector: &metav1.LabelSelector{}}}}},
-		},
-	}, metav1.CreateOptions{}); err != nil {
+	err := p.createPolicy(ctx, roleProxy, networkingv1.NetworkPolicySpec{
+		PodSelector: proxyPods,
+		PolicyTypes: []networkingv1.PolicyType{networkingv1.PolicyTypeIngress},
+		Ingress:     []networkingv1.NetworkPolicyIngressRule{{From: []networkingv1.NetworkPolicyPeer{{PodSelector: &metav1.LabelSelector{}}}}},
+	})
+	if err != nil {
 		return err
 	}
 	spec := isolation.Small(probe.ChooseImage(p.seal.proberImage, nil), p.pull)

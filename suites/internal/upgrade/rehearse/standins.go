@@ -164,16 +164,11 @@ func standInReady(pod *corev1.Pod) (bool, error) {
 
 // isolateStandIns admits only the copies, and allows no egress, so that a stand-in is no route out of the isolation.
 func (p *rehearsalNamespace) isolateStandIns(ctx context.Context, name string) error {
-	copies := &metav1.LabelSelector{MatchLabels: map[string]string{roleLabel: roleCopy}}
-	_, err := p.t.Client.NetworkingV1().NetworkPolicies(p.name).Create(ctx, &networkingv1.NetworkPolicy{
-		ObjectMeta: p.meta(name),
-		Spec: networkingv1.NetworkPolicySpec{
-			PodSelector: standInPods,
-			PolicyTypes: []networkingv1.PolicyType{networkingv1.PolicyTypeIngress, networkingv1.PolicyTypeEgress},
-			Ingress:     []networkingv1.NetworkPolicyIngressRule{{From: []networkingv1.NetworkPolicyPeer{{PodSelector: copies}}}},
-		},
-	}, metav1.CreateOptions{})
-	return err
+	return p.createPolicy(ctx, name, networkingv1.NetworkPolicySpec{
+		PodSelector: standInPods,
+		PolicyTypes: []networkingv1.PolicyType{networkingv1.PolicyTypeIngress, networkingv1.PolicyTypeEgress},
+		Ingress:     []networkingv1.NetworkPolicyIngressRule{{From: []networkingv1.NetworkPolicyPeer{{PodSelector: &copyPods}}}},
+	})
 }
 
 func (p *rehearsalNamespace) postgresSpec(password string) corev1.PodSpec {
