@@ -195,8 +195,7 @@ func (c *copies) lastWords(ctx context.Context, pod string) string {
 }
 
 func (c *copies) logTail(ctx context.Context, pod string) string {
-	lines := int64(logTailLines)
-	options := &corev1.PodLogOptions{Container: c.pods[0].Spec.Containers[0].Name, TailLines: &lines}
+	options := &corev1.PodLogOptions{Container: c.pods[0].Spec.Containers[0].Name, TailLines: new(int64(logTailLines))}
 	log, _ := kube.ReadLog(ctx, c.t.Client, c.name, pod, options, logTailBytes)
 	return log
 }

@@ -178,8 +178,7 @@ until vault delete -address=https://kubernetes.default.svc/api -ca-cert=$account
 
 func (p *rehearsalNamespace) cleanupPodSpec() corev1.PodSpec {
 	spec := isolation.Small(p.image, p.pull, "/bin/sh", "-c", cleanupScript, "sh", strconv.FormatInt(p.until.Add(stopGracePeriod).Unix(), 10), p.name)
-	yes := true
-	spec.ServiceAccountName, spec.AutomountServiceAccountToken = cleanupPod, &yes
+	spec.ServiceAccountName, spec.AutomountServiceAccountToken = cleanupPod, new(true)
 	return spec
 }
 

@@ -110,20 +110,12 @@ func (c *raftCopy) restore(ctx context.Context, o *original, p *past) (open time
 			return open, err
 		}
 	}
-	if err := c.joinAll(ctx, o.unseal); err != nil {
-		return open, err
-	}
-	return open, c.awaitVoters(ctx, p.token)
-}
-
-// joinAll joins the other pods to the first.
-func (c *raftCopy) joinAll(ctx context.Context, keys [][]byte) error {
 	for _, pod := range c.names[1:] {
-		if err := c.join(ctx, pod, keys); err != nil {
-			return err
+		if err := c.join(ctx, pod, o.unseal); err != nil {
+			return open, err
 		}
 	}
-	return nil
+	return open, c.awaitVoters(ctx, p.token)
 }
 
 // until polls a pod until do succeeds. On timeout, it returns the last error as a refusal, unless the cluster failed

@@ -219,18 +219,11 @@ func (r *Result) applyControl() {
 
 // answer derives the overall outcome from the findings.
 func (r *Result) answer() upgrade.Answer {
-	for _, t := range []Trial{r.New, r.Back} {
-		if len(t.Refused) > 0 {
-			return upgrade.No
-		}
-	}
-	if r.New.Untried != "" || r.Back.Untried != "" {
+	switch {
+	case len(r.New.Refused) > 0, len(r.Back.Refused) > 0:
+		return upgrade.No
+	case r.New.Untried != "", r.Back.Untried != "", slices.ContainsFunc(r.Unread, func(u Unread) bool { return u.Blocks }):
 		return upgrade.Unsure
-	}
-	for _, u := range r.Unread {
-		if u.Blocks {
-			return upgrade.Unsure
-		}
 	}
 	return upgrade.Go
 }

@@ -20,7 +20,7 @@ type clientWatch interface {
 func (r *Result) watchClients(ctx context.Context, v *faulttest.Vault, load *faulttest.Load, testLogins bool, logf func(string, ...any)) (verify func()) {
 	watch, err := clients.NewWatch(ctx, v.Target, load.Faults(), testLogins)
 	if err != nil {
-		r.object(upgrade.Unsure, "not all clients are verified after the upgrade, because the search for them failed: "+upgrade.Why(err))
+		r.Object(upgrade.Unsure, "not all clients are verified after the upgrade, because the search for them failed: "+upgrade.Why(err))
 	}
 	if watch == nil {
 		return func() {}
@@ -41,11 +41,11 @@ func (r *Result) watchClients(ctx context.Context, v *faulttest.Vault, load *fau
 // judgeWatch fails the upgrade if clients stopped working, and makes it inconclusive if they could not be tested.
 func (r *Result) judgeWatch(ctx context.Context, watch clientWatch) {
 	if err := watch.After(ctx, true); errors.Is(err, clients.ErrUnverified) {
-		r.object(upgrade.Unsure, err.Error())
+		r.Object(upgrade.Unsure, err.Error())
 	} else if err != nil {
-		r.object(upgrade.No, err.Error())
+		r.Object(upgrade.No, err.Error())
 	} else if ctx.Err() != nil {
-		r.object(upgrade.Unsure, "the command was interrupted before it had verified the clients")
+		r.Object(upgrade.Unsure, "the command was interrupted before it had verified the clients")
 	}
 	r.Notes = append(r.Notes, watch.Warnings()...)
 }

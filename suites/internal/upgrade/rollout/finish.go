@@ -44,13 +44,13 @@ func (u *running) offerRollback(last ...runbook.Step) {
 // judgeEnd runs the checks that require a completed upgrade, in which all pods serve and vote.
 func (r *Result) judgeEnd(ctx context.Context, l *live) {
 	if l.votersUnknown != nil {
-		r.object(upgrade.Unsure, "cannot determine whether all pods are Raft voters: "+upgrade.Why(l.votersUnknown))
+		r.Object(upgrade.Unsure, "cannot determine whether all pods are Raft voters: "+upgrade.Why(l.votersUnknown))
 	}
 	switch has, err := l.history(ctx, r.To); {
 	case err != nil:
 		r.Notes = append(r.Notes, "cannot read Vault's version history: "+upgrade.Why(err))
 	case !has:
-		r.object(upgrade.No, "Vault's version history (sys/version-history) does not include "+r.To)
+		r.Object(upgrade.No, "Vault's version history (sys/version-history) does not include "+r.To)
 	}
 }
 
@@ -62,7 +62,7 @@ func (r *Result) judgeOrder(changes []Change, killed string) {
 		r.Notes = append(r.Notes, "the upgrade order was not checked because the active pod is not labeled: add service_registration \"kubernetes\" to Vault's configuration")
 	}
 	for _, wrong := range wrongOrder(changes, r.To, killed) {
-		r.object(r.blame(), wrong)
+		r.Object(r.blame(), wrong)
 	}
 }
 
@@ -72,7 +72,7 @@ func (r *Result) judgeCluster(ctx context.Context, v *faulttest.Vault) error {
 	if err == nil {
 		return nil
 	}
-	r.object(upgrade.Unsure, upgrade.Why(err))
+	r.Object(upgrade.Unsure, upgrade.Why(err))
 	return fmt.Errorf("%w: %w", ErrCluster, err)
 }
 
@@ -87,7 +87,7 @@ func (u *running) halt(ctx context.Context, why error) {
 		answer = answerAfterStop(why)
 		r.Notes = append(r.Notes, "to resume the upgrade, run the same command again")
 	}
-	r.object(answer, upgrade.Why(why))
+	r.Object(answer, upgrade.Why(why))
 	pod := ""
 	if s := (*stopped)(nil); errors.As(why, &s) && s.pod != "" {
 		pod = s.pod
@@ -119,7 +119,7 @@ func (u *running) haltAfterTakeover(pod string, reverted bool) {
 		r.Next = append(r.Next, fmt.Sprintf("# Set image %s and updateStrategy OnDelete in %s now, and delete no pod until then: %s must not start on the new version's data.", u.set.next, u.set.owner.name, u.old))
 	}
 	if pod != "" {
-		r.Next = append(r.Next, u.kubectl("describe pod %s", pod))
+		r.Next = append(r.Next, shell.Kubectl(u.opts.Kubeconfig, u.opts.Context, u.vault.Namespace)+" describe pod "+pod)
 	}
 	if u.set.readOnly {
 		u.offerRollback()
@@ -178,9 +178,4 @@ func (u *running) strategyCommand() string {
 		return "# " + upgrade.Why(err)
 	}
 	return u.back.Kubectl("patch statefulset %s -p '%s'", u.vault.StatefulSet, change)
-}
-
-// kubectl formats a command that does not verify its target. Use [runbook.Vault.Kubectl] for one that changes Vault.
-func (u *running) kubectl(format string, args ...any) string {
-	return shell.Kubectl(u.opts.Kubeconfig, u.opts.Context, u.vault.Namespace) + " " + fmt.Sprintf(format, args...)
 }

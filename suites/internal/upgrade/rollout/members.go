@@ -109,14 +109,12 @@ func (l *live) queryPod(ctx context.Context, pod *corev1.Pod, image string) memb
 
 // waiting returns why a container is not running, or "" if it is.
 func waiting(pod *corev1.Pod, container string) string {
-	for _, c := range pod.Status.ContainerStatuses {
-		switch {
-		case c.Name != container || c.State.Running != nil:
-		case c.State.Waiting != nil:
-			return strings.TrimSpace(c.State.Waiting.Reason + " " + c.State.Waiting.Message)
-		case c.State.Terminated != nil:
-			return fmt.Sprintf("it exited with code %d", c.State.Terminated.ExitCode)
-		}
+	c, _ := kube.ContainerStatus(pod, container)
+	switch {
+	case c.State.Waiting != nil:
+		return strings.TrimSpace(c.State.Waiting.Reason + " " + c.State.Waiting.Message)
+	case c.State.Terminated != nil:
+		return fmt.Sprintf("it exited with code %d", c.State.Terminated.ExitCode)
 	}
 	return ""
 }

@@ -37,9 +37,6 @@ func NewRehearsal() *Result {
 	return &Result{step: rehearseStep, started: time.Now(), From: "the old manifests", To: "the new manifests", Answer: upgrade.Go}
 }
 
-// Object adds a reason against the upgrade.
-func (r *Result) Object(answer upgrade.Answer, reason string) { r.object(answer, reason) }
-
 // Replace calls apply under load and then replaces every pod, the active one last. It is for a Vault in a sandbox, so it
 // undoes nothing. It adds its findings to r, and reports whether all pods recovered.
 func Replace(ctx context.Context, v *faulttest.Vault, r *Result, apply func(context.Context) error, logf func(format string, args ...any)) (recovered bool, _ error) {
@@ -64,7 +61,7 @@ func Replace(ctx context.Context, v *faulttest.Vault, r *Result, apply func(cont
 	}
 	logf("applying the new manifests")
 	if err := apply(ctx); errors.Is(err, ErrRejected) {
-		r.object(upgrade.No, upgrade.Why(err))
+		r.Object(upgrade.No, upgrade.Why(err))
 		return false, nil
 	} else if err != nil {
 		return false, err
@@ -76,7 +73,7 @@ func Replace(ctx context.Context, v *faulttest.Vault, r *Result, apply func(cont
 		if err := errors.Join(ctx.Err(), v.Reach(ctx)); err != nil {
 			return false, err
 		}
-		r.object(pods.diagnose(ctx, err))
+		r.Object(pods.diagnose(ctx, err))
 		load.Abandon()
 		return false, nil
 	}
@@ -96,7 +93,7 @@ func (r *Result) judgeVersions(from, to string) {
 	before, errBefore := version.ParseGeneric(from)
 	after, errAfter := version.ParseGeneric(to)
 	if errBefore == nil && errAfter == nil && after.LessThan(before) {
-		r.object(upgrade.No, fmt.Sprintf("%s is older than %s, and Vault does not support downgrades: to roll back, restore a snapshot taken before the upgrade", to, from))
+		r.Object(upgrade.No, fmt.Sprintf("%s is older than %s, and Vault does not support downgrades: to roll back, restore a snapshot taken before the upgrade", to, from))
 	}
 }
 

@@ -79,8 +79,8 @@ type Outage struct {
 // severity ranks the answers. The most severe one decides.
 var severity = map[upgrade.Answer]int{upgrade.Go: 0, upgrade.Unsure: 1, upgrade.No: 2}
 
-// object adds a reason against the upgrade.
-func (r *Result) object(answer upgrade.Answer, reason string) {
+// Object adds a reason against the upgrade.
+func (r *Result) Object(answer upgrade.Answer, reason string) {
 	if severity[answer] > severity[r.Answer] {
 		r.Answer, r.Reasons = answer, slices.Insert(r.Reasons, 0, reason) // the deciding reason comes first
 		return
@@ -114,12 +114,12 @@ func (r *Result) judgeClients(seen faulttest.Result, err error, budget time.Dura
 		if longest.Open {
 			how = "from " + clock(longest.Start) + " until the end of the run"
 		}
-		r.object(r.blame(), "Vault was unavailable to clients "+how+"; the budget is "+round(budget))
+		r.Object(r.blame(), "Vault was unavailable to clients "+how+"; the budget is "+round(budget))
 	}
 	if len(c.Lost) > 0 {
-		r.object(upgrade.No, "acknowledged writes were lost; the first is "+c.Lost[0])
+		r.Object(upgrade.No, "acknowledged writes were lost; the first is "+c.Lost[0])
 	}
 	if err != nil {
-		r.object(upgrade.Unsure, "the client measurements are incomplete: "+upgrade.Why(err))
+		r.Object(upgrade.Unsure, "the client measurements are incomplete: "+upgrade.Why(err))
 	}
 }

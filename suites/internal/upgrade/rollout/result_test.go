@@ -62,9 +62,9 @@ func TestOnlyAMeasuredUpgradeIsCertified(t *testing.T) {
 // The command's final message is the first reason.
 func TestTheMostSevereReasonComesFirst(t *testing.T) {
 	r := &Result{Answer: upgrade.Go}
-	r.object(upgrade.Unsure, "a")
-	r.object(upgrade.No, "b")
-	r.object(upgrade.Unsure, "c")
+	r.Object(upgrade.Unsure, "a")
+	r.Object(upgrade.No, "b")
+	r.Object(upgrade.Unsure, "c")
 	if r.Answer != upgrade.No || strings.Join(r.Reasons, "") != "bac" {
 		t.Errorf("%s because of %v", r.Answer, r.Reasons)
 	}

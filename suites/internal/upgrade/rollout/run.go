@@ -96,13 +96,13 @@ func Run(ctx context.Context, v *faulttest.Vault, opts Options) (*Result, error)
 		r.DryRun = &Plan{Context: opts.Context, Server: v.Config.Host, Namespace: v.Namespace, StatefulSet: v.StatefulSet}
 	}
 	if answer := checked.Answer(); answer != upgrade.Go {
-		r.object(answer, "upgrade check returned "+strings.ToUpper(string(answer))+": "+objections(checked))
+		r.Object(answer, "upgrade check returned "+strings.ToUpper(string(answer))+": "+objections(checked))
 	}
 	if len(s.pending) > 0 {
-		r.object(upgrade.Unsure, fmt.Sprintf("the upgrade would also apply an unrelated pending change to %s: roll out that change of StatefulSet %s first", strings.Join(s.pending, ", "), v.StatefulSet))
+		r.Object(upgrade.Unsure, fmt.Sprintf("the upgrade would also apply an unrelated pending change to %s: roll out that change of StatefulSet %s first", strings.Join(s.pending, ", "), v.StatefulSet))
 	}
 	if forced != "" {
-		r.object(upgrade.Unsure, forced)
+		r.Object(upgrade.Unsure, forced)
 	}
 	if r.Answer != upgrade.Go && !opts.Force {
 		return r, nil
@@ -336,7 +336,7 @@ func (u *running) step(s Step) {
 	if s.Took == 0 {
 		u.opts.Logf("%s", s.What)
 	} else {
-		u.opts.Logf("Vault is healthy again after %s", round(time.Duration(s.Took*float64(time.Second))))
+		u.opts.Logf("Vault is healthy again after %s", seconds(s.Took))
 	}
 }
 

@@ -24,7 +24,7 @@ func answerAfterStop(stop error) upgrade.Answer {
 func (r *Result) judgeStop(stop error, complete bool) {
 	r.podLost = errors.Is(stop, fault.ErrPodLost)
 	if stop != nil && complete {
-		r.object(answerAfterStop(stop), "all pods were replaced, but "+upgrade.Why(stop))
+		r.Object(answerAfterStop(stop), "all pods were replaced, but "+upgrade.Why(stop))
 	}
 }
 

@@ -37,7 +37,7 @@ func (s *set) verify(ctx context.Context) error {
 func (r *Result) judgeTemplate(ctx context.Context, t *target.Target, upgraded string) {
 	template, err := t.Template(ctx)
 	if err != nil {
-		r.object(upgrade.Unsure, "cannot determine which image a restarted pod gets: "+upgrade.Why(err))
+		r.Object(upgrade.Unsure, "cannot determine which image a restarted pod gets: "+upgrade.Why(err))
 		return
 	}
 	image := upgrade.ImageIn(template.Spec, t.Container)
@@ -49,6 +49,6 @@ func (r *Result) judgeTemplate(ctx context.Context, t *target.Target, upgraded s
 			return
 		}
 	}
-	r.object(upgrade.No, fmt.Sprintf("the pods run %s, but StatefulSet %s has image %s, so a restarted pod would run that image on the new version's data: set %s in the tool that deploys Vault now",
+	r.Object(upgrade.No, fmt.Sprintf("the pods run %s, but StatefulSet %s has image %s, so a restarted pod would run that image on the new version's data: set %s in the tool that deploys Vault now",
 		upgraded, t.StatefulSet, image, upgraded))
 }

@@ -76,7 +76,7 @@ func Watch(ctx context.Context, v *faulttest.Vault, opts WatchOptions) (*Result,
 	if watched == nil {
 		r.judgeEnd(ending, l)
 	} else {
-		r.object(upgrade.Unsure, "the upgrade did not finish: "+upgrade.Why(watched))
+		r.Object(upgrade.Unsure, "the upgrade did not finish: "+upgrade.Why(watched))
 	}
 	opts.Logf("verifying the clients' writes")
 	r.judgeLoad(ending, load, outageBudget(opts.Outage, traits))
