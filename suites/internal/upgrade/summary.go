@@ -43,7 +43,8 @@ func (r *Result) Summary() *report.Report {
 
 func (t *TestPodResult) notes() (notes []string) {
 	if t.Taken > 0 {
-		notes = append(notes, fmt.Sprintf("the new version accepted %d items of this Vault's configuration, policies, audit devices and mounts", t.Taken))
+		notes = append(notes, fmt.Sprintf(
+			"the new version accepted %d items of this Vault's configuration, policies, audit devices and mounts", t.Taken))
 	}
 	switch {
 	case t.Reached != "":

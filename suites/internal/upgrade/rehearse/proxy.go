@@ -71,10 +71,11 @@ func (p *rehearsalNamespace) startProxy(ctx context.Context, control *corev1.Pod
 
 // createProxy creates the proxy's Job, and a NetworkPolicy that keeps other namespaces from using it.
 func (p *rehearsalNamespace) createProxy(ctx context.Context, hosts []string) error {
+	sameNamespace := []networkingv1.NetworkPolicyPeer{{PodSelector: &metav1.LabelSelector{}}}
 	err := p.createPolicy(ctx, roleProxy, networkingv1.NetworkPolicySpec{
 		PodSelector: proxyPods,
 		PolicyTypes: []networkingv1.PolicyType{networkingv1.PolicyTypeIngress},
-		Ingress:     []networkingv1.NetworkPolicyIngressRule{{From: []networkingv1.NetworkPolicyPeer{{PodSelector: &metav1.LabelSelector{}}}}},
+		Ingress:     []networkingv1.NetworkPolicyIngressRule{{From: sameNamespace}},
 	})
 	if err != nil {
 		return err

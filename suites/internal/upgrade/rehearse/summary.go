@@ -18,7 +18,8 @@ func (r *Result) Summary() *report.Report {
 	r.AddTo(s)
 	s.Remarks = append(s.Remarks, r.copyNotes()...)
 	text := &s.Upgrade.Text
-	text.Subject = fmt.Sprintf("Rehearsal of the upgrade from Vault %s to %s (%s)", r.From, cmp.Or(r.To, "another version"), r.New.Image)
+	text.Subject = fmt.Sprintf("Rehearsal of the upgrade from Vault %s to %s (%s)",
+		r.From, cmp.Or(r.To, "another version"), r.New.Image)
 	if r.Drill {
 		text.Subject = "Restore drill for Vault " + r.From
 	}
@@ -32,7 +33,9 @@ func (r *Result) Summary() *report.Report {
 		}
 	}
 	text.Lists = []report.TextList{verified}
-	text.Commands = []report.TextList{{Title: "Rollback procedure. Test the first step before you upgrade", Items: runbook.Lines(r.Runbook)}}
+	text.Commands = []report.TextList{
+		{Title: "Rollback procedure. Test the first step before you upgrade", Items: runbook.Lines(r.Runbook)},
+	}
 	return s
 }
 
@@ -40,7 +43,8 @@ func (r *Result) Summary() *report.Report {
 func (r *Result) copyNotes() (notes []string) {
 	if r.Back.Whole > 0 {
 		notes = append(notes, fmt.Sprintf("recovery takes %s from empty pods until Vault serves requests, and %s until it has %s. "+
-			"Data written after the snapshot is lost", seconds(r.Back.Open), seconds(r.Back.Whole), english.Count(r.Back.Pods, "Raft voter")))
+			"Data written after the snapshot is lost",
+			seconds(r.Back.Open), seconds(r.Back.Whole), english.Count(r.Back.Pods, "Raft voter")))
 	}
 	if r.SnapshotBytes > 0 {
 		notes = append(notes, "network isolation was confirmed before the restore of "+bounded.Size(r.SnapshotBytes)+

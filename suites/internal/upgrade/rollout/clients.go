@@ -20,7 +20,8 @@ type clientWatch interface {
 func (r *Result) watchClients(ctx context.Context, v *faulttest.Vault, load *faulttest.Load, testLogins bool, logf func(string, ...any)) (verify func()) {
 	watch, err := clients.NewWatch(ctx, v.Target, load.Faults(), testLogins)
 	if err != nil {
-		r.Object(upgrade.Unsure, "not all clients are verified after the upgrade, because the search for them failed: "+upgrade.Why(err))
+		r.Object(upgrade.Unsure,
+			"not all clients are verified after the upgrade, because the search for them failed: "+upgrade.Why(err))
 	}
 	if watch == nil {
 		return func() {}

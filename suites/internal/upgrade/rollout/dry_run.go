@@ -75,7 +75,8 @@ func (p *Plan) lists() []report.TextList {
 	if p.Context != "" {
 		cluster += " (context " + p.Context + ")"
 	}
-	plan := report.TextList{Title: "Plan", Items: []string{"Cluster: " + cluster, "Vault: StatefulSet " + p.Namespace + "/" + p.StatefulSet}}
+	vault := "StatefulSet " + p.Namespace + "/" + p.StatefulSet
+	plan := report.TextList{Title: "Plan", Items: []string{"Cluster: " + cluster, "Vault: " + vault}}
 	if len(p.Pods) == 0 {
 		plan.Items = append(plan.Items, "No pod would be replaced")
 		return []report.TextList{plan}

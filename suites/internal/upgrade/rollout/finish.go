@@ -119,6 +119,7 @@ func (u *running) haltAfterTakeover(pod string, reverted bool) {
 		r.Next = append(r.Next, fmt.Sprintf("# Set image %s and updateStrategy OnDelete in %s now, and delete no pod until then: %s must not start on the new version's data.", u.set.next, u.set.owner.name, u.old))
 	}
 	if pod != "" {
+		// This command changes nothing, so it need not verify its target like those of u.back.
 		r.Next = append(r.Next, shell.Kubectl(u.opts.Kubeconfig, u.opts.Context, u.vault.Namespace)+" describe pod "+pod)
 	}
 	if u.set.readOnly {

@@ -93,7 +93,8 @@ func (r *Result) judgeVersions(from, to string) {
 	before, errBefore := version.ParseGeneric(from)
 	after, errAfter := version.ParseGeneric(to)
 	if errBefore == nil && errAfter == nil && after.LessThan(before) {
-		r.Object(upgrade.No, fmt.Sprintf("%s is older than %s, and Vault does not support downgrades: to roll back, restore a snapshot taken before the upgrade", to, from))
+		r.Object(upgrade.No, fmt.Sprintf("%s is older than %s, and Vault does not support downgrades: "+
+			"to roll back, restore a snapshot taken before the upgrade", to, from))
 	}
 }
 

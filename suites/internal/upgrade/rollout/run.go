@@ -99,7 +99,8 @@ func Run(ctx context.Context, v *faulttest.Vault, opts Options) (*Result, error)
 		r.Object(answer, "upgrade check returned "+strings.ToUpper(string(answer))+": "+objections(checked))
 	}
 	if len(s.pending) > 0 {
-		r.Object(upgrade.Unsure, fmt.Sprintf("the upgrade would also apply an unrelated pending change to %s: roll out that change of StatefulSet %s first", strings.Join(s.pending, ", "), v.StatefulSet))
+		r.Object(upgrade.Unsure, fmt.Sprintf("the upgrade would also apply an unrelated pending change to %s: "+
+			"roll out that change of StatefulSet %s first", strings.Join(s.pending, ", "), v.StatefulSet))
 	}
 	if forced != "" {
 		r.Object(upgrade.Unsure, forced)
@@ -231,7 +232,8 @@ func prepare(ctx context.Context, v *faulttest.Vault, r *Result, s *set, opts Op
 	}
 	u.roller.gate = l.gate
 	acceptsStart := func(a report.Acceptance) bool { return a.Check == upgrade.NextStartID }
-	overridden, err := l.gate.checkBeforeStart(ctx, members, opts.Force || slices.ContainsFunc(r.Check.Report().Accepted, acceptsStart))
+	override := opts.Force || slices.ContainsFunc(r.Check.Report().Accepted, acceptsStart)
+	overridden, err := l.gate.checkBeforeStart(ctx, members, override)
 	if err != nil {
 		return nil, err
 	}

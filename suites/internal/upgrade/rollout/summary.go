@@ -52,7 +52,8 @@ func (r *Result) Summary() *report.Report {
 	text.Lists = append(text.Lists,
 		report.TextList{Title: "Client impact", Items: r.Clients.lines()},
 		report.TextList{Title: forced + " with --force despite", Items: r.Overridden},
-		listOf("Steps, with the time until Vault was healthy again", r.Steps, func(s Step) string { return clock(s.Began) + "  " + s.String() }),
+		listOf("Steps, with the time until Vault was healthy again", r.Steps,
+			func(s Step) string { return clock(s.Began) + "  " + s.String() }),
 		listOf("Pod versions and labels", r.Changes, Change.String),
 		listOf("Substitutions", r.Substitutions, report.Substitution.String),
 	)

@@ -49,6 +49,7 @@ func (r *Result) judgeTemplate(ctx context.Context, t *target.Target, upgraded s
 			return
 		}
 	}
-	r.Object(upgrade.No, fmt.Sprintf("the pods run %s, but StatefulSet %s has image %s, so a restarted pod would run that image on the new version's data: set %s in the tool that deploys Vault now",
+	r.Object(upgrade.No, fmt.Sprintf("the pods run %s, but StatefulSet %s has image %s, so a restarted pod "+
+		"would run that image on the new version's data: set %s in the tool that deploys Vault now",
 		upgraded, t.StatefulSet, image, upgraded))
 }
