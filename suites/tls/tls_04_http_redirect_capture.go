@@ -128,6 +128,7 @@ func createCapturePod(ctx context.Context, helpers probe.Pods, pod *corev1.Pod) 
 // manifest builds the capture pod for one Vault pod.
 func (c *capture) manifest(vault *corev1.Pod, routes []ingress.Route, token string) *corev1.Pod {
 	security := kube.RestrictedContainer()
+	// Run as root, because a non-root process gains a capability only through file capabilities.
 	security.RunAsUser, security.Capabilities.Add = new(int64(0)), []corev1.Capability{"NET_RAW"}
 	args := []string{"capture", "-ip", vault.Status.PodIP, "-find", findToken + "=" + token}
 	for i, name := range namesFor(routes) {
@@ -143,8 +144,7 @@ func (c *capture) manifest(vault *corev1.Pod, routes []ingress.Route, token stri
 			SecurityContext: &corev1.PodSecurityContext{SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault}},
 			Containers: []corev1.Container{{
 				Name: "capture", Image: c.image, ImagePullPolicy: corev1.PullIfNotPresent, Args: args,
-				Resources: corev1.ResourceRequirements{Requests: kube.SmallRequests().Requests, Limits: corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("128Mi")}},
-				// Run as root, because a non-root process gains a capability only through file capabilities.
+				Resources:       corev1.ResourceRequirements{Requests: kube.SmallRequests().Requests, Limits: corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("128Mi")}},
 				SecurityContext: security,
 			}},
 		},
