@@ -96,13 +96,14 @@ func Run(ctx context.Context, v *faulttest.Vault, opts Options) (*Result, error)
 		r.DryRun = &Plan{Context: opts.Context, Server: v.Config.Host, Namespace: v.Namespace, StatefulSet: v.StatefulSet}
 	}
 	if answer := checked.Answer(); answer != upgrade.Go {
-		r.object(answer, "upgrade check returned "+strings.ToUpper(string(answer))+": "+objections(checked))
+		r.Object(answer, "upgrade check returned "+strings.ToUpper(string(answer))+": "+objections(checked))
 	}
 	if len(s.pending) > 0 {
-		r.object(upgrade.Unsure, fmt.Sprintf("the upgrade would also apply an unrelated pending change to %s: roll out that change of StatefulSet %s first", strings.Join(s.pending, ", "), v.StatefulSet))
+		r.Object(upgrade.Unsure, fmt.Sprintf("the upgrade would also apply an unrelated pending change to %s: "+
+			"roll out that change of StatefulSet %s first", strings.Join(s.pending, ", "), v.StatefulSet))
 	}
 	if forced != "" {
-		r.object(upgrade.Unsure, forced)
+		r.Object(upgrade.Unsure, forced)
 	}
 	if r.Answer != upgrade.Go && !opts.Force {
 		return r, nil
@@ -231,7 +232,8 @@ func prepare(ctx context.Context, v *faulttest.Vault, r *Result, s *set, opts Op
 	}
 	u.roller.gate = l.gate
 	acceptsStart := func(a report.Acceptance) bool { return a.Check == upgrade.NextStartID }
-	overridden, err := l.gate.checkBeforeStart(ctx, members, opts.Force || slices.ContainsFunc(r.Check.Report().Accepted, acceptsStart))
+	override := opts.Force || slices.ContainsFunc(r.Check.Report().Accepted, acceptsStart)
+	overridden, err := l.gate.checkBeforeStart(ctx, members, override)
 	if err != nil {
 		return nil, err
 	}
@@ -336,7 +338,7 @@ func (u *running) step(s Step) {
 	if s.Took == 0 {
 		u.opts.Logf("%s", s.What)
 	} else {
-		u.opts.Logf("Vault is healthy again after %s", round(time.Duration(s.Took*float64(time.Second))))
+		u.opts.Logf("Vault is healthy again after %s", seconds(s.Took))
 	}
 }
 
