@@ -16,6 +16,7 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/handover"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/degraded"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/hosts"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/quorum"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/kube"
 	"github.com/vaultproof/vaultproof/bootstrap/podtls"
@@ -45,6 +46,7 @@ type parts struct {
 	hosts     *hosts.Updater    // nil if peers are found only through DNS
 	tokens    *egress.Metadata  // nil unless Vault gets its token for Cloud KMS from the sidecar
 	watcher   *degraded.Watcher // nil if leadership is not moved
+	quorum    *quorum.Observer
 	close     func()
 }
 
@@ -72,7 +74,7 @@ func (c *config) connect(ctx context.Context, board *status.Board, used func(), 
 	}
 	files := handover.Files{Done: c.handoverDone}
 	board.Surround(status.Surroundings{Vault: fresh, CatchUp: gate, StorageDir: c.storageDir, Process: files,
-		AutoUnseal: c.KMSKey != ""})
+		AutoUnseal: c.KMSKey != "", Recovering: files.RecoveryRequested})
 	markers, err := c.markers()
 	if err != nil {
 		return parts{}, err
@@ -102,6 +104,8 @@ func (c *config) connect(ctx context.Context, board *status.Board, used func(), 
 		Provisioner: &provision.Provisioner{Vault: own, Ring: ring, Custody: store, Policies: hcl, Period: c.period, HandoverPeriod: c.handoverPeriod, MaxAge: c.maxAge,
 			AuditFiles: connect.List(c.auditFiles), KeepRoot: c.keepRoot, Snapshots: c.snapshots.on(), Pod: c.pod, Holder: holder, Log: log},
 	}}
+	p.quorum = &quorum.Observer{Pod: c.pod, Vault: own, Peers: peers, Kube: client}
+	p.sidecar.LostPeers = p.quorum.LostPeers
 	switch {
 	case kubeErr == nil:
 		p.sidecar.Self, p.sidecar.HoldFile = &ownPod{client: client, name: c.pod}, filepath.Join(os.TempDir(), "hold")

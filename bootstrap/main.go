@@ -8,6 +8,7 @@
 //   - handover is the preStop hook, which makes an active Vault transfer leadership before it stops.
 //   - break-glass generates a root token from the unseal keys.
 //   - restore restores a snapshot into an empty cluster.
+//   - recover-quorum makes this pod the only Raft voter, after the other pods have lost their volumes.
 //   - restore-drill verifies, in a separate pod, that the newest snapshot can be restored.
 //   - version prints a hash of the sources.
 package main
@@ -30,6 +31,7 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/handover"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/drill"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/hosts"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/quorum"
 	"github.com/vaultproof/vaultproof/bootstrap/restore"
 	"github.com/vaultproof/vaultproof/bootstrap/sidecar"
 	"github.com/vaultproof/vaultproof/bootstrap/status"
@@ -76,6 +78,8 @@ func dispatch(ctx context.Context, args []string) error {
 		return breakglass.Main(ctx, args[1:], os.LookupEnv, slog.New(slog.NewJSONHandler(os.Stdout, nil)))
 	case "restore":
 		return restore.Main(ctx, args[1:], os.LookupEnv, restore.Log(os.Stdout))
+	case "recover-quorum":
+		return quorum.Main(ctx, args[1:], os.LookupEnv, restore.Log(os.Stdout))
 	case "restore-drill":
 		return drill.Main(ctx, args[1:], os.LookupEnv, slog.New(slog.NewJSONHandler(os.Stdout, nil)))
 	case "version":

@@ -45,13 +45,14 @@
 // Without stopping, only the sidecar is restarting and leadership stays. Without begun, only Vault is restarting and
 // its hook does not wait.
 //
-// The sidecar writes five more files for the script in Vault's container:
+// The sidecar writes six more files for the script in Vault's container:
 //
-//	reload  a named pipe: send SIGHUP to Vault for each line
-//	disk    a named pipe: write that many blocks to the data volume, create "disk-written", and remove "disk-pending"
-//	active  Vault is active: stop it if the sidecar stays down, because the pod is then not in the Service
-//	former  Vault has stepped down: close its connections
-//	hung    Vault hangs without loading: kill it
+//	reload   a named pipe: send SIGHUP to Vault for each line
+//	disk     a named pipe: write that many blocks to the data volume, create "disk-written", and remove "disk-pending"
+//	active   Vault is active: stop it if the sidecar stays down, because the pod is then not in the Service
+//	former   Vault has stepped down: close its connections
+//	hung     Vault hangs without loading: kill it
+//	recover  the quorum is lost: copy the data and write peers.json before Vault starts
 //
 // It keeps "loading" from Vault's announcement that it becomes active until its next response, so that a restarted
 // sidecar does not mistake a loading Vault for a hung one. The script writes Vault's memory usage to "memory", because

@@ -1,5 +1,5 @@
-// Package kube is a minimal Kubernetes client that reads, labels and deletes pods. It uses plain REST, because
-// client-go would be larger than the rest of the sidecar.
+// Package kube is a minimal Kubernetes client that reads, labels and deletes pods, and reads their PVCs. It uses plain
+// REST, because client-go would be larger than the rest of the sidecar.
 // Not intended for use outside vaultproof.
 //
 // Every write is conditional on the resource version (labels) or UID (deletion) that was read, so that a decision is
@@ -8,6 +8,7 @@ package kube
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -92,7 +93,7 @@ func New(c Config) (*Client, error) {
 		return nil, fmt.Errorf("file %s is empty: it must contain this pod's namespace", filepath.Join(dir, "namespace"))
 	}
 	return &Client{
-		base:      pods(c.Host, c.Port, ns),
+		base:      namespaceURL(c.Host, c.Port, ns),
 		tokenFile: c.TokenFile,
 		namespace: ns,
 		cluster:   ClusterOf(ca),
@@ -114,6 +115,7 @@ func ClusterOf(ca []byte) string {
 // call is one request about a pod.
 type call struct {
 	method, pod string
+	resource    string // if pod is the name of another kind of object
 	contentType string
 	body        any
 	status      bool   // the response must include the status
@@ -168,7 +170,8 @@ func (c *Client) request(ctx context.Context, what call) (*http.Request, error) 
 		}
 		body = bytes.NewReader(raw)
 	}
-	req, err := http.NewRequestWithContext(ctx, what.method, c.base+url.PathEscape(what.pod), body)
+	address := c.base + cmp.Or(what.resource, "pods") + "/" + url.PathEscape(what.pod)
+	req, err := http.NewRequestWithContext(ctx, what.method, address, body)
 	if err != nil {
 		return nil, fmt.Errorf("building the request: %w", err)
 	}

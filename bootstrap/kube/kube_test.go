@@ -246,7 +246,7 @@ func TestCluster(t *testing.T) {
 }
 
 func TestIPv6Host(t *testing.T) {
-	if got := pods("fd00::1", "443", "vault"); got != "https://[fd00::1]:443/api/v1/namespaces/vault/pods/" {
+	if got := namespaceURL("fd00::1", "443", "vault"); got != "https://[fd00::1]:443/api/v1/namespaces/vault/" {
 		t.Errorf("URL %s", got)
 	}
 }

@@ -15,10 +15,10 @@ import (
 // dialTimeout is shorter than callTimeout, so that the error identifies the failed step.
 const dialTimeout = 2 * time.Second
 
-// pods returns the URL of the namespace's pods, with a trailing slash.
-func pods(host, port, namespace string) string {
+// namespaceURL returns the URL of the namespace, with a trailing slash.
+func namespaceURL(host, port, namespace string) string {
 	u := url.URL{Scheme: "https", Host: net.JoinHostPort(host, port)}
-	return u.String() + "/api/v1/namespaces/" + url.PathEscape(namespace) + "/pods/"
+	return u.String() + "/api/v1/namespaces/" + url.PathEscape(namespace) + "/"
 }
 
 // transport verifies the API server against the CA in caFile, which is read

@@ -45,8 +45,8 @@
 //
 // The diagram omits some transitions. Any state can lead to blocked if the node was removed from Raft, or if the
 // storage markers are unreadable or inconsistent with the claim, the peers or an unsealed Vault. A Vault that is being
-// restored stays in waiting. Serving leads to keys-stored when Vault seals, and to unsealed when a standby is elected.
-// A rebuilt Vault starts over at connecting.
+// restored stays in waiting. Serving leads to keys-stored when Vault seals, to unsealed when a standby is elected, and
+// to blocked when the other pods have lost their volumes. A rebuilt Vault starts over at connecting.
 //
 // Invariants: a Vault that has data is never initialized; only ordinal 0 calls sys/init; and while memory holds keys
 // that the key store lacks, nothing else is done. A restore never changes who holds the claim: a deployment whose Vault

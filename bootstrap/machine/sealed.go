@@ -63,10 +63,14 @@ func held(f Facts) string {
 
 // kubectl returns the kubectl command that applies verb to this pod.
 func kubectl(verb string, f Facts) string {
+	return kubectlInNamespace(f) + " " + verb + " pod " + f.Pod
+}
+
+func kubectlInNamespace(f Facts) string {
 	if f.Namespace == "" {
-		return "kubectl " + verb + " pod " + f.Pod
+		return "kubectl"
 	}
-	return "kubectl -n " + f.Namespace + " " + verb + " pod " + f.Pod
+	return "kubectl -n " + f.Namespace
 }
 
 func claimText(f Facts) string {

@@ -52,6 +52,8 @@ type Options struct {
 	AutoUnseal        *AutoUnseal  // nil for a Shamir seal; requires Markers
 	// Reload, if set, makes Vault reload its configuration.
 	Reload func() error
+	// LostPeers, if set, returns the other pods if their volumes are gone. It must not block.
+	LostPeers func() []string
 	// CustodyFailed, if set, is called with the kind of failure (see keys.Kind) after each step
 	// that failed because of the key store.
 	CustodyFailed func(kind string)
@@ -209,6 +211,9 @@ func (s *Sidecar) Observe(ctx context.Context) machine.Facts {
 	s.hold(ctx, now)
 	if s.tokens != nil && s.facts.Role != machine.Active {
 		s.tokensLast(nil)
+	}
+	if s.o.LostPeers != nil {
+		s.facts.LostPeers = s.o.LostPeers()
 	}
 	s.facts.KeysInHand = s.manualKeys != nil
 	s.facts.Warm = s.facts.AutoUnseal || s.unsealer.Warm(now) || s.prefetched || now.Before(s.prefetchAt)

@@ -55,6 +55,8 @@ type Surroundings struct {
 	Process Process
 	// AutoUnseal means that Vault unseals itself.
 	AutoUnseal bool
+	// Recovering, if set, reports whether Vault's container may be copying its data to recover the quorum.
+	Recovering func() bool
 }
 
 // Surround enables the live checks of /readyz and /metrics.

@@ -198,7 +198,8 @@ func (b *Board) started(s Status) bool {
 	hangs := s.State == string(machine.Connecting) && now.Sub(s.Since) >= hungAfter && now.Sub(b.probing) >= hungAfter
 	// With auto-unseal, the container may be waiting for the sidecar, and restarting it would only add a backoff.
 	hasData := s.Initialised && (s.Answers || !b.around.AutoUnseal)
-	return !s.Restore && (hasData || hangs)
+	copying := b.around.Recovering != nil && b.around.Recovering()
+	return !s.Restore && !copying && (hasData || hangs)
 }
 
 func (b *Board) get() Status {

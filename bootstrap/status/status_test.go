@@ -94,6 +94,18 @@ func TestStarted(t *testing.T) {
 	}
 }
 
+func TestStartupProbeProtectsTheCopyOfARecovery(t *testing.T) {
+	for copying, want := range map[bool]int{true: http.StatusServiceUnavailable, false: http.StatusOK} {
+		b := NewBoard("vault-0")
+		b.Surround(Surroundings{Recovering: func() bool { return copying }})
+		b.Set(Status{State: "connecting", Initialised: true}, false)
+		code, _ := get(t, b, "/status?started")
+		if code != want {
+			t.Errorf("copying %t: got %d, want %d", copying, code, want)
+		}
+	}
+}
+
 func TestServe(t *testing.T) {
 	dir := t.TempDir()
 	cert, key := filepath.Join(dir, "tls.crt"), filepath.Join(dir, "tls.key")

@@ -25,3 +25,22 @@ func (c *Client) HasData(ctx context.Context) (bool, error) {
 	}
 	return false, fmt.Errorf("checking whether Vault's storage contains data: %w", err)
 }
+
+// InitStatus reports whether Vault has data or has begun to join a cluster. node is its Raft node ID, if Vault is
+// configured to send that. Vault responds in every state.
+func (c *Client) InitStatus(ctx context.Context) (initialized bool, node string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
+	defer cancel()
+	response, err := c.api.Logical().ReadRawWithContext(ctx, "sys/init")
+	if response != nil {
+		defer response.Body.Close()
+	}
+	body := struct{ Initialized bool }{true} // a response without the field does not show that Vault is empty
+	if err == nil {
+		err = response.DecodeJSON(&body)
+	}
+	if err != nil {
+		return false, "", fmt.Errorf("reading sys/init: %w", err)
+	}
+	return body.Initialized, response.Header.Get("X-Vault-Raft-Node-ID"), nil
+}

@@ -404,10 +404,15 @@ func TestProbesDoNotKillALoadingVault(t *testing.T) {
 
 func TestRulesNameTheirPods(t *testing.T) {
 	role := typed(t, rendered(t), "Role", "vault-service-registration", &rbacv1.Role{})
+	var got []string
 	for _, rule := range role.Rules {
-		if !slices.Equal(rule.ResourceNames, []string{"vault-0", "vault-1", "vault-2"}) || !slices.Equal(rule.Resources, []string{"pods"}) || !slices.Equal(rule.Verbs, []string{"get", "patch", "delete"}) {
-			t.Errorf("rule %+v", rule)
-		}
+		got = append(got, strings.Join(slices.Concat(rule.Verbs, rule.Resources, rule.ResourceNames), " "))
+	}
+	want := []string{
+		"get patch delete pods vault-0 vault-1 vault-2", "get persistentvolumeclaims data-vault-0 data-vault-1 data-vault-2",
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("the rules are %q, want %q", got, want)
 	}
 }
 

@@ -11,6 +11,11 @@ rules:
     resources: ["pods"]
     resourceNames: ["vault-0", "vault-1", "vault-2"]
     verbs: ["get", "patch", "delete"]
+  # A lost quorum is recovered only if the other pods are empty or their volumes were deleted.
+  - apiGroups: [""]
+    resources: ["persistentvolumeclaims"]
+    resourceNames: ["data-vault-0", "data-vault-1", "data-vault-2"]
+    verbs: ["get"]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

@@ -141,6 +141,23 @@ spec:
               # Vault unpacks uploaded snapshots here, and an interrupted upload leaves a file.
               # Errors are ignored, because Vault must start even on a full disk.
               rm -rf tmp; mkdir tmp
+              # `bootstrap recover-quorum` renews this request while it can prove that the other
+              # volumes are gone. peers.json makes this pod the only voter, which cannot be undone,
+              # so the data is copied first. After a failure, Vault starts with its data unchanged.
+              request=/run/handover/recover
+              requested() { [ -e $request ] && [ ! -s $request ] && [ -n "$(find $request -mmin -1)" ]; }
+              if requested; then
+                copy=before-recovery-$(date +%s)
+                echo "copying the data to $copy, to recover the quorum"
+                if mkdir tmp/copy && cp -R vault.db raft tmp/copy && sync && mv tmp/copy "$copy" &&
+                  printf '[{"id":"%s","address":"%s"}]' "$VAULT_RAFT_NODE_ID" "${VAULT_CLUSTER_ADDR#https://}" > tmp/peers.json &&
+                  sync && requested && rm $request && mv tmp/peers.json raft; then
+                  sync; echo "this pod becomes the only voter when Vault is unsealed"
+                else
+                  rm -rf tmp/copy tmp/peers.json
+                  echo "the copy failed or the request has ended, so the quorum is not recovered" | tee $request
+                fi
+              fi
               # Vault registers before it listens, so wait for the sidecar's listener. Vault exits
               # without the sidecar's certificate, so wait for that until the pod stops. The trap is
               # required because a shell that is PID 1 ignores SIGTERM.

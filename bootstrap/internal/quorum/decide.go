@@ -1,0 +1,97 @@
+package quorum
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// The reasons for a refusal.
+var (
+	ErrNotLost   = errors.New("the quorum is not lost")
+	ErrUnproven  = errors.New("cannot prove that the other volumes are gone")
+	ErrSurvivor  = errors.New("this pod cannot be the survivor")
+	ErrNoConsent = errors.New("--lost-pods must name exactly the other pods")
+)
+
+// Volume is the evidence about another pod's volume.
+type Volume int
+
+// The zero value proves nothing.
+const (
+	Unknown  Volume = iota
+	InUse           // its Vault has data, or has begun to join
+	Replaced        // its Vault responds and is empty
+	Deleted         // its PVC has no volume, and the pod is not running
+)
+
+// Peer is another pod.
+type Peer struct {
+	Pod    string
+	Volume Volume
+	Node   string // the Raft node ID in its response
+	Err    error  // why the volume is Unknown
+}
+
+// Facts is the input of Decide.
+type Facts struct {
+	Active bool  // this pod's Vault is the leader
+	Unfit  error // why this pod is not known to have usable data
+	Peers  []Peer
+}
+
+// Pods returns the names of the other pods.
+func (f Facts) Pods() (names []string) {
+	for _, peer := range f.Peers {
+		names = append(names, peer.Pod)
+	}
+	slices.Sort(names)
+	return names
+}
+
+// Decide returns nil if this pod may become the only voter. consent lists the pods that the operator declares lost.
+func Decide(f Facts, consent []string) error {
+	switch {
+	case f.Active:
+		return fmt.Errorf("%w: this Vault is active. If an earlier recovery was interrupted, it has completed", ErrNotLost)
+	case f.Unfit != nil:
+		return fmt.Errorf("%w: %w. Run the command in the pod that has the data, once its Vault is unsealed; see /status",
+			ErrSurvivor, f.Unfit)
+	case len(f.Peers) == 0:
+		return fmt.Errorf("%w: --peers lists no other pod", ErrUnproven)
+	}
+	err := proveGone(f.Peers)
+	if err != nil {
+		return err
+	}
+	if !slices.Equal(slices.Sorted(slices.Values(consent)), f.Pods()) {
+		return fmt.Errorf("%w: pass --lost-pods %s to accept the loss of any writes that only they had",
+			ErrNoConsent, strings.Join(f.Pods(), ","))
+	}
+	return nil
+}
+
+func proveGone(peers []Peer) error {
+	for _, peer := range peers {
+		if peer.Volume == InUse {
+			return fmt.Errorf("%w: %s has data or has begun to join, and two pods can elect a leader. If it has a new "+
+				"volume and its join hangs, delete only the pod, and run the command again", ErrNotLost, peer.Pod)
+		}
+	}
+	responded := map[string]string{}
+	for _, peer := range peers {
+		if peer.Volume != Replaced && peer.Volume != Deleted {
+			return fmt.Errorf("%w: %s does not respond, and may still have its data (%v). Restore the connection or, only "+
+				"if its volume is permanently lost, delete its PVC and then the pod", ErrUnproven, peer.Pod, peer.Err)
+		}
+		// All pods have the same certificate, and a cached address may belong to another pod by now.
+		other, repeated := responded[peer.Node]
+		if repeated && peer.Node != "" {
+			return fmt.Errorf("%w: the names of both %s and %s lead to %s. Wait until DNS caches have expired",
+				ErrUnproven, other, peer.Pod, peer.Node)
+		}
+		responded[peer.Node] = peer.Pod
+	}
+	return nil
+}

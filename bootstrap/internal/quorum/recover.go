@@ -1,0 +1,145 @@
+package quorum
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/vaultproof/vaultproof/bootstrap/connect"
+	"github.com/vaultproof/vaultproof/bootstrap/failpoint"
+	"github.com/vaultproof/vaultproof/bootstrap/handover"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/delay"
+	"github.com/vaultproof/vaultproof/bootstrap/kube"
+	"github.com/vaultproof/vaultproof/bootstrap/storage"
+	"github.com/vaultproof/vaultproof/bootstrap/vault"
+)
+
+const pollEvery = 250 * time.Millisecond
+
+// recovery is one run of the command.
+type recovery struct {
+	Observer
+	consent  []string
+	peerWait time.Duration
+	dir      *storage.Dir
+	files    handover.Files
+	log      *slog.Logger
+}
+
+// Main is the subcommand recover-quorum. It accepts the sidecar's flags and variables that locate the Vault pods.
+func Main(ctx context.Context, args []string, env func(string) (string, bool), log *slog.Logger) error {
+	r := &recovery{log: log}
+	var o connect.Options
+	fs := flag.NewFlagSet("bootstrap recover-quorum", flag.ContinueOnError)
+	o.Flags(fs)
+	lost := fs.String("lost-pods", "", "comma-separated names of all other pods; accepts the loss of writes that only they had")
+	fs.StringVar(&r.Pod, "pod-name", "", "name of this pod, which must have the data")
+	peers := fs.String("peers", "", "comma-separated HTTPS addresses of all Vault pods, by host name")
+	dir := fs.String("storage-dir", "", "the sidecar's directory on Vault's data volume")
+	fs.StringVar(&r.files.Done, "handover-done", handover.DefaultDone, "the sidecar's file on the volume that both containers mount")
+	token := fs.String("kube-token-file", kube.DefaultTokenFile, "file with the Kubernetes API token; without it, the other pods must respond")
+	fs.DurationVar(&r.peerWait, "peer-wait", time.Minute, "how long to wait for pods that are starting")
+	timeout := fs.Duration("timeout", 30*time.Minute, "timeout for the entire recovery, including the copy of the data")
+	failpoint.Flags(fs)
+	err := connect.Parse(fs, args, env)
+	if err != nil {
+		return err
+	}
+	r.consent = connect.List(*lost)
+	var problems [3]error
+	r.Vault, problems[0] = o.Vault()
+	r.Peers, problems[1] = o.Peers(r.Pod, *peers)
+	r.dir, problems[2] = storage.Open(*dir)
+	err = errors.Join(problems[:]...)
+	if err != nil {
+		return err
+	}
+	r.Kube, _ = kube.New(kube.FromEnv(*token, env)) // a refusal reports its absence
+	ctx, cancel := context.WithTimeout(ctx, *timeout)
+	defer cancel()
+	return r.run(ctx)
+}
+
+func (r *recovery) run(ctx context.Context) error {
+	r.log.Info("checking that the other volumes are gone", "pod", r.Pod, "peerWait", r.peerWait.String())
+	starting, cancel := context.WithTimeout(ctx, r.peerWait)
+	defer cancel()
+	var err error
+	_ = vault.Await(starting, pollEvery, func(context.Context) (bool, error) {
+		err = r.decide(ctx)
+		return !errors.Is(err, ErrUnproven) && !errors.Is(err, ErrSurvivor), nil
+	})
+	if err == nil {
+		err = r.request(ctx)
+	}
+	if err != nil {
+		return fmt.Errorf("the data was not changed: %w", err)
+	}
+	failpoint.Hit("quorum-accepted")
+	r.log.Info("the data is copied to /vault/data/before-recovery-*; waiting for Vault to become active")
+	err = vault.Await(ctx, pollEvery, r.Vault.Active)
+	if err != nil {
+		return fmt.Errorf("Vault is not active yet, but recovers as soon as it is unsealed, so do not bring back the old "+
+			"volumes; see /status and Vault's log: %w", err)
+	}
+	r.log.Info("quorum recovered: Vault is active, and the other pods join it automatically", "pod", r.Pod)
+	return nil
+}
+
+func (r *recovery) decide(ctx context.Context) error {
+	f := r.observe(ctx)
+	_, marked, err := r.dir.Fresh()
+	if marked {
+		err = errors.New("its initialization or restore is incomplete")
+	}
+	f.Unfit = errors.Join(f.Unfit, err)
+	return Decide(f, r.consent)
+}
+
+// request returns nil once the script in Vault's container has copied the data and accepted the request.
+func (r *recovery) request(ctx context.Context) error {
+	release, err := r.dir.Lock()
+	if err != nil {
+		return fmt.Errorf("checking for another recovery or a restore: %w", err)
+	}
+	defer func() { _ = release() }()
+	r.log.Info("the other volumes are gone; restarting Vault to copy its data", "pod", r.Pod, "lostPods", r.consent)
+	err = r.files.RequestRecovery()
+	if err != nil {
+		return err
+	}
+	failpoint.Hit("quorum-requested")
+	err = r.files.Restart()
+	failpoint.Hit("quorum-restarting")
+	if err == nil {
+		err = r.renew(ctx)
+	}
+	if r.files.WithdrawRecovery() {
+		return err
+	}
+	return nil
+}
+
+// renew keeps the request valid. It returns the reason for ending that, which may be that the script has accepted it.
+func (r *recovery) renew(ctx context.Context) error {
+	for {
+		err := proveGone(r.peers(ctx))
+		if ctx.Err() != nil {
+			return fmt.Errorf("waiting for the copy: %w. Increase --timeout for a large Vault. If the log of the container "+
+				"vault mentions no copy, update the stack and delete this pod", ctx.Err())
+		}
+		switch {
+		case err == nil:
+			err = r.files.RenewRecovery()
+		case errors.Is(err, ErrUnproven) && r.files.RecoveryRequested():
+			err = nil // a pod does not respond while it starts with its new volume, so the last proof stands until it expires
+		}
+		if err != nil {
+			return err
+		}
+		delay.Sleep(ctx, pollEvery)
+	}
+}
