@@ -64,12 +64,36 @@ func ownCertificates(ctx context.Context, client kubernetes.Interface, opts Opti
 	if err != nil {
 		return certificates{}, err
 	}
+	if len(server.CA) == 0 {
+		server.CA, err = publishedTrust(ctx, client, opts.Namespace, authority)
+		if err != nil {
+			return certificates{}, err
+		}
+	}
 	p := plan{namespace: opts.Namespace, host: opts.Host, now: time.Now()}
 	c, err := p.certificates(server, authority)
 	if err != nil {
 		return certificates{}, err
 	}
 	return c, p.logExpiry(c.server)
+}
+
+// publishedTrust returns the clients' CA bundle if it contains the stored root. After the server's Secret was deleted,
+// the pods keep serving its certificate until their kubelets have synced the next one, so its root must stay trusted.
+func publishedTrust(ctx context.Context, client kubernetes.Interface, namespace string, authority issuer.Keypair) ([]byte, error) {
+	published, err := client.CoreV1().ConfigMaps(namespace).Get(ctx, caConfigMap, metav1.GetOptions{})
+	if apierrors.IsNotFound(err) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("reading ConfigMap %s/%s: %w", namespace, caConfigMap, err)
+	}
+	bundle := []byte(published.Data["ca.crt"])
+	root, err := issuer.LoadCA(authority)
+	if err != nil || !root.Trusted(bundle) {
+		return nil, nil
+	}
+	return bundle, nil
 }
 
 // readKeypair reads a kubernetes.io/tls Secret. It returns an empty key pair if there is none. It falls back to the

@@ -115,6 +115,42 @@ func TestANewRootIsAnnouncedFirst(t *testing.T) {
 	}
 }
 
+// This follows "Replace the CA" in deploy/README.md.
+func TestDeletingTheSecretsReplacesTheRoot(t *testing.T) {
+	first := deployed(t, leafLifetime, rootLifetime)
+	deploy := func(objects ...runtime.Object) certificates {
+		c, err := ownCertificates(t.Context(), client("", objects...), testOptions())
+		if err != nil {
+			t.Fatal(err)
+		}
+		return c
+	}
+	published := func(c certificates) runtime.Object {
+		return &corev1.ConfigMap{
+			ObjectMeta: metav1.ObjectMeta{Name: caConfigMap, Namespace: "vault"}, Data: map[string]string{"ca.crt": string(c.trust)},
+		}
+	}
+	announced := deploy(published(first), stored(tlsSecret, first.server))
+	replaced := deploy(published(announced), stored(authoritySecret, announced.authority))
+	for name, c := range map[string]struct {
+		server issuer.Keypair
+		trust  []byte
+		want   bool
+	}{
+		"the old root signs":                   {replaced.server, first.trust, false},
+		"the announced root signs":             {replaced.server, announced.trust, true},
+		"clients accept a pod before its sync": {first.server, replaced.trust, true},
+		"peers accept a pod before its sync":   {first.server, replaced.server.CA, true},
+		"the old root outlives the ConfigMap":  {first.server, deploy(stored(authoritySecret, replaced.authority)).trust, false},
+		"the old root outlives both Secrets":   {first.server, deploy(published(first)).trust, false},
+	} {
+		got := verifies(c.server, c.trust, time.Now())
+		if got != c.want {
+			t.Errorf("%s: got %t, want %t", name, got, c.want)
+		}
+	}
+}
+
 // The deployment in the third year also replaces the root.
 func TestOneDeploymentAYearIsEnough(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -65,7 +65,7 @@ func TestContainerSupervisesVault(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
 			for file, content := range map[string]string{
-				"data/.keep": "", "tls/tls.crt": "pem", "round": "0", "sidecar": "", "hosts": kubeletHosts + sidecarHosts,
+				"data/.keep": "", "tls/tls.crt": "pem", "tls/ca.crt": "pem", "round": "0", "sidecar": "", "hosts": kubeletHosts + sidecarHosts,
 				"tcp":              listensOnAPI + listensOnCluster + servesAClient + sidecarListens,
 				"alone":            listensOnAPI + listensOnCluster + servesAClient,
 				"config/vault.hcl": config,

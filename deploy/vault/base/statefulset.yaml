@@ -184,6 +184,8 @@ spec:
               # container can send it. Vault ignores an early SIGHUP, which is harmless.
               # - The certificate is read before Vault starts, so no change is missed. The kubelet
               #   replaces the certificate and the key atomically.
+              # - Vault reads the CA for retry_join only when it starts, so an empty Vault is restarted
+              #   when the CA changes. It could otherwise never join.
               # - The audit file is rotated at 64 MiB, and four old files are kept. Vault writes to
               #   the renamed file until the signal, so no record is lost.
               # - A leader that was once partitioned can hang while Raft shuts down
@@ -207,6 +209,7 @@ spec:
               # Under a file size limit, such as that of the fault disk-full, SIGXFSZ would end the loop.
               trap '' HUP XFSZ
               served=$(cat /vault/tls/tls.crt) || exit 1
+              trusted=$(cat /vault/tls/ca.crt)
               audit=/vault/audit/audit.log
               rm -f /run/handover/hung /run/handover/active /run/handover/former
               # A Vault with auto-unseal would ignore a hold, and exits if it cannot reach its key. It
@@ -266,6 +269,13 @@ spec:
                 fi
                 if now=$(cat /vault/tls/tls.crt) && [ "$now" != "$served" ]; then
                   kill -HUP $vault && served=$now && echo "the certificate is a new one, Vault reads it again"
+                fi
+                if now=$(cat /vault/tls/ca.crt) && [ "$now" != "$trusted" ]; then
+                  case $(VAULT_CLIENT_TIMEOUT=2 VAULT_MAX_RETRIES=0 /bin/vault status -format=json 2>/dev/null) in
+                    *'"initialized": true'*) trusted=$now ;;
+                    *'"initialized": false'*)
+                      kill -TERM $vault && trusted=$now && echo "the CA has changed, so this empty Vault restarts" ;;
+                  esac
                 fi
                 if [ -f $audit ] && [ "$(stat -c %s $audit)" -ge 67108864 ]; then
                   for n in 3 2 1; do [ ! -f $audit.$n ] || mv $audit.$n $audit.$((n+1)); done
