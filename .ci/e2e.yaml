@@ -31,7 +31,7 @@
 #   spoils    the next row needs a new cluster
 #
 # Cases at the same position run together, so order them to spread the long ones. `go test ./fixtures/internal/ci`
-# verifies that the cases cover the tests, and that the estimates of every seed add up to at most 135 minutes.
+# verifies that the cases cover the tests, and that the estimates of every seed add up to at most 140 minutes.
 #
 # prepare, cleanup and args can use the variables that E2E in the Makefile sets.
 
@@ -314,6 +314,17 @@
   cases:
     - {estimate: 2.5, run: (TestEveryDriftIsCorrected|TestPatchesOnKind)}
     - {estimate: 2, run: TestASecondVault.*}
+
+- name: recovery
+  purpose: The runbooks recover a lost quorum and replace the CA under load. Replaces volumes, but keeps Vault's data.
+  timeout: 30
+  needs: stack
+  package: ./suites/internal/e2e/recovery
+  cases:
+    - {estimate: 2.5, run: (TestQuorumIsNotLost|TestLostQuorum)}
+    - {estimate: 3, run: TestReplaceTheCA}
+    - {estimate: 2, run: TestLostQuorumWithoutNodes}
+    - {estimate: 5, run: TestLostQuorumOfAnOlderStack}
 
 - name: gitops
   purpose: cert-manager issues, takes over and renews; the printed manifests pass smoke and sync with a pod down.
