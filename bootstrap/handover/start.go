@@ -1,8 +1,11 @@
 package handover
 
 import (
+	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
+	"time"
 )
 
 // With auto-unseal, the script in Vault's container creates the file "waiting", and starts Vault once the sidecar has
@@ -33,4 +36,27 @@ func (f Files) Unsealed() error { return f.touch(f.unsealed()) }
 func (f Files) WasUnsealed() bool {
 	_, err := os.Stat(f.unsealed())
 	return err == nil
+}
+
+func (f Files) recovery() string { return filepath.Join(filepath.Dir(f.Done), "recover") }
+
+// RequestRecovery makes the script copy Vault's data and write peers.json, if Vault's container starts within a minute.
+func (f Files) RequestRecovery() error { return f.touch(f.recovery()) }
+
+// RenewRecovery extends the request. It fails once the script has removed it, or has written an error to it.
+func (f Files) RenewRecovery() error {
+	request, err := os.Stat(f.recovery())
+	if err == nil && request.Size() > 0 {
+		return errors.New("the copy failed: see the log of the container vault, and make sure that half of the volume is free")
+	}
+	return os.Chtimes(f.recovery(), time.Time{}, time.Now())
+}
+
+// WithdrawRecovery reports false if the script has accepted the request. Both remove the file, so only one succeeds.
+func (f Files) WithdrawRecovery() bool { return !errors.Is(os.Remove(f.recovery()), fs.ErrNotExist) }
+
+// RecoveryRequested reports whether the script may be copying Vault's data.
+func (f Files) RecoveryRequested() bool {
+	request, err := os.Stat(f.recovery())
+	return err == nil && request.Size() == 0 && time.Since(request.ModTime()) < time.Minute
 }

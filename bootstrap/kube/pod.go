@@ -127,3 +127,17 @@ func (c *Client) Delete(ctx context.Context, p Pod) error {
 	body := map[string]any{"apiVersion": "v1", "kind": "DeleteOptions", "preconditions": map[string]string{"uid": p.UID}}
 	return c.do(ctx, call{method: http.MethodDelete, pod: p.Name, contentType: "application/json", body: body, doing: "deleting pod " + p.Name}, &struct{}{})
 }
+
+// ClaimHasVolume reports false if a pod's PersistentVolumeClaim does not exist, or is pending and names no volume.
+func (c *Client) ClaimHasVolume(ctx context.Context, name string) (bool, error) {
+	var claim struct {
+		Spec   struct{ VolumeName string }
+		Status struct{ Phase string }
+	}
+	err := c.do(ctx, call{method: http.MethodGet, resource: "persistentvolumeclaims", pod: name, status: true,
+		doing: "reading PVC " + name}, &claim)
+	if errors.Is(err, ErrNotFound) {
+		return false, nil
+	}
+	return claim.Spec.VolumeName != "" || claim.Status.Phase != "Pending", err
+}

@@ -95,8 +95,8 @@ type Facts struct {
 	Removed     bool // from its raft cluster
 	Joining     bool // accepted the unseal keys, and is replicating from the active pod
 	Role        Role
-	PeerData    string   // a peer that has data, though this pod has none
-	LostPeers   []string // all other pods, if their volumes are gone
+	PeerData    string // a peer that has data, though this pod has none
+	LostPeers   string // all other pods, separated by commas, if their volumes are gone
 
 	// Reported by the key store.
 	Custody   Trouble // of the last step that needed it

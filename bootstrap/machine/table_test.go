@@ -77,10 +77,10 @@ func TestDecide(t *testing.T) {
 		"standby":                 {func(f *Facts) { f.Initialised, f.Sealed, f.Role = true, false, Standby }, "open-standby", Serving, None, nil},
 		"active":                  {func(f *Facts) { f.Initialised, f.Sealed, f.Role = true, false, Active }, "open-unprovisioned", Unsealed, Provision, nil},
 		"quorum lost": {func(f *Facts) {
-			f.Initialised, f.Sealed, f.Role, f.LostPeers = true, false, Standby, []string{"vault-1", "vault-2"}
+			f.Initialised, f.Sealed, f.Role, f.LostPeers = true, false, Standby, "vault-1,vault-2"
 		}, "open-quorum-lost", Blocked, None, []string{"exec vault-0 -c bootstrap", "recover-quorum --lost-pods vault-1,vault-2"}},
 		"quorum recovered": {func(f *Facts) {
-			f.Initialised, f.Sealed, f.Role, f.LostPeers = true, false, Active, []string{"vault-1", "vault-2"}
+			f.Initialised, f.Sealed, f.Role, f.LostPeers = true, false, Active, "vault-1,vault-2"
 		}, "open-unprovisioned", Unsealed, Provision, nil},
 		"provisioning fails": {func(f *Facts) {
 			f.Initialised, f.Sealed, f.Role, f.Provision = true, false, Active, Trouble{"failing", "no root token"}

@@ -1,11 +1,6 @@
 package machine
 
-import (
-	"fmt"
-	"strings"
-
-	"github.com/vaultproof/vaultproof/bootstrap/storage"
-)
+import "github.com/vaultproof/vaultproof/bootstrap/storage"
 
 const brokenRestore = "a snapshot restore was interrupted, and this Vault is unsealed with temporary keys that no longer exist; its storage will be wiped the next time Vault starts"
 
@@ -32,7 +27,7 @@ var openRows = []Row{
 	{Name: "open-roleless", State: Unsealed, Pace: Fast, When: func(f Facts) bool { return f.Role == Unknown },
 		Why: fixedText("Vault is unsealed; checking whether it is active")},
 	{Name: "open-quorum-lost", State: Blocked, Pace: Watch,
-		When: func(f Facts) bool { return f.Role == Standby && len(f.LostPeers) > 0 }, Why: quorumLost},
+		When: func(f Facts) bool { return f.Role == Standby && f.LostPeers != "" }, Why: quorumLost},
 	{Name: "open-standby", State: Serving, Pace: Watch, When: func(f Facts) bool { return f.Role == Standby },
 		Why: fixedText("Vault is unsealed and is a standby")},
 	{Name: "open-unprovisioned", State: Unsealed, Step: Provision, Pace: Now, When: func(f Facts) bool { return !f.Provisioned },
@@ -59,8 +54,7 @@ var openRows = []Row{
 }
 
 func quorumLost(f Facts) string {
-	return fmt.Sprintf("Raft has lost its quorum, because the volumes of %s are gone. This pod has the only data, so keep "+
-		"its PVC. If it was a standby, it can lack the newest writes. To recover from it, run: %s exec %s -c bootstrap -- "+
-		"/usr/local/bin/bootstrap recover-quorum --lost-pods %s",
-		strings.Join(f.LostPeers, " and "), kubectlInNamespace(f), f.Pod, strings.Join(f.LostPeers, ","))
+	return "Raft has lost its quorum, because the other pods' volumes are gone. This pod has the only data, so keep its " +
+		"PVC. If it was a standby, it can lack the newest writes. To recover from it, run: " + kubectlInNamespace(f) +
+		" exec " + f.Pod + " -c bootstrap -- /usr/local/bin/bootstrap recover-quorum --lost-pods " + f.LostPeers
 }

@@ -53,7 +53,7 @@ type Options struct {
 	// Reload, if set, makes Vault reload its configuration.
 	Reload func() error
 	// LostPeers, if set, returns the other pods if their volumes are gone. It must not block.
-	LostPeers func() []string
+	LostPeers func() string
 	// CustodyFailed, if set, is called with the kind of failure (see keys.Kind) after each step
 	// that failed because of the key store.
 	CustodyFailed func(kind string)

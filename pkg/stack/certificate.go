@@ -66,9 +66,9 @@ func ownCertificates(ctx context.Context, client kubernetes.Interface, opts Opti
 	}
 	if len(server.CA) == 0 {
 		server.CA, err = publishedTrust(ctx, client, opts.Namespace, authority)
-		if err != nil {
-			return certificates{}, err
-		}
+	}
+	if err != nil {
+		return certificates{}, err
 	}
 	p := plan{namespace: opts.Namespace, host: opts.Host, now: time.Now()}
 	c, err := p.certificates(server, authority)
@@ -82,18 +82,14 @@ func ownCertificates(ctx context.Context, client kubernetes.Interface, opts Opti
 // the pods keep serving its certificate until their kubelets have synced the next one, so its root must stay trusted.
 func publishedTrust(ctx context.Context, client kubernetes.Interface, namespace string, authority issuer.Keypair) ([]byte, error) {
 	published, err := client.CoreV1().ConfigMaps(namespace).Get(ctx, caConfigMap, metav1.GetOptions{})
-	if apierrors.IsNotFound(err) {
-		return nil, nil
-	}
-	if err != nil {
+	if err != nil && !apierrors.IsNotFound(err) {
 		return nil, fmt.Errorf("reading ConfigMap %s/%s: %w", namespace, caConfigMap, err)
 	}
-	bundle := []byte(published.Data["ca.crt"])
-	root, err := issuer.LoadCA(authority)
-	if err != nil || !root.Trusted(bundle) {
+	root, unusable := issuer.LoadCA(authority)
+	if err != nil || unusable != nil || !root.Trusted([]byte(published.Data["ca.crt"])) {
 		return nil, nil
 	}
-	return bundle, nil
+	return []byte(published.Data["ca.crt"]), nil
 }
 
 // readKeypair reads a kubernetes.io/tls Secret. It returns an empty key pair if there is none. It falls back to the

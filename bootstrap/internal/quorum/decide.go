@@ -18,7 +18,7 @@ var (
 // Volume is the evidence about another pod's volume.
 type Volume int
 
-// The zero value proves nothing.
+// Only Replaced and Deleted are proof.
 const (
 	Unknown  Volume = iota
 	InUse           // its Vault has data, or has begun to join
@@ -36,17 +36,15 @@ type Peer struct {
 
 // Facts is the input of Decide.
 type Facts struct {
-	Active bool  // this pod's Vault is the leader
-	Unfit  error // why this pod is not known to have usable data
-	Peers  []Peer
+	Active bool   // this pod's Vault is the leader
+	Unfit  error  // why this pod is not known to have usable data
+	Peers  []Peer // sorted by name
 }
 
-// Pods returns the names of the other pods.
-func (f Facts) Pods() (names []string) {
+func (f Facts) pods() (names []string) {
 	for _, peer := range f.Peers {
 		names = append(names, peer.Pod)
 	}
-	slices.Sort(names)
 	return names
 }
 
@@ -65,19 +63,18 @@ func Decide(f Facts, consent []string) error {
 	if err != nil {
 		return err
 	}
-	if !slices.Equal(slices.Sorted(slices.Values(consent)), f.Pods()) {
+	if !slices.Equal(slices.Sorted(slices.Values(consent)), f.pods()) {
 		return fmt.Errorf("%w: pass --lost-pods %s to accept the loss of any writes that only they had",
-			ErrNoConsent, strings.Join(f.Pods(), ","))
+			ErrNoConsent, strings.Join(f.pods(), ","))
 	}
 	return nil
 }
 
 func proveGone(peers []Peer) error {
-	for _, peer := range peers {
-		if peer.Volume == InUse {
-			return fmt.Errorf("%w: %s has data or has begun to join, and two pods can elect a leader. If it has a new "+
-				"volume and its join hangs, delete only the pod, and run the command again", ErrNotLost, peer.Pod)
-		}
+	i := slices.IndexFunc(peers, func(peer Peer) bool { return peer.Volume == InUse })
+	if i >= 0 {
+		return fmt.Errorf("%w: %s has data or has begun to join, and two pods can elect a leader. If it has a new "+
+			"volume and its join hangs, delete only the pod, and run the command again", ErrNotLost, peers[i].Pod)
 	}
 	responded := map[string]string{}
 	for _, peer := range peers {

@@ -1,11 +1,13 @@
 package quorum
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -14,12 +16,8 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/vault"
 )
 
-const (
-	// claimPrefix precedes a pod's name in the name of its PVC.
-	claimPrefix = "data-"
-	// watchEvery exceeds the time that a single voter takes to elect itself.
-	watchEvery = 5 * time.Second
-)
+// claimPrefix precedes a pod's name in the name of its PVC.
+const claimPrefix = "data-"
 
 // Observer gathers the facts. It changes nothing.
 type Observer struct {
@@ -27,8 +25,7 @@ type Observer struct {
 	Vault *vault.Client
 	Peers map[string]*vault.Client // by pod, without this one
 	Kube  *kube.Client             // nil without the Kubernetes API
-
-	lost atomic.Pointer[[]string]
+	lost  atomic.Value
 }
 
 func (o *Observer) observe(ctx context.Context) (f Facts) {
@@ -68,11 +65,8 @@ func (o *Observer) proveDeleted(ctx context.Context, pod string) error {
 		return kube.ErrAbsent
 	}
 	bound, err := o.Kube.ClaimHasVolume(ctx, claimPrefix+pod)
-	if err != nil {
-		return err
-	}
-	if bound {
-		return fmt.Errorf("PVC %s has a volume", claimPrefix+pod)
+	if err != nil || bound {
+		return cmp.Or(err, fmt.Errorf("PVC %s has a volume", claimPrefix+pod))
 	}
 	address, err := o.Kube.Address(ctx, pod)
 	if err != nil && !errors.Is(err, kube.ErrNotFound) {
@@ -90,26 +84,22 @@ func (o *Observer) proveDeleted(ctx context.Context, pod string) error {
 }
 
 // Watch updates LostPeers until ctx is done. It requires two observations in a row, because a new or restored Vault is
-// also briefly a standby with empty peers.
+// also a standby with empty peers, until it has elected itself.
 func (o *Observer) Watch(ctx context.Context) {
 	for before := false; ctx.Err() == nil; {
-		delay.Sleep(ctx, watchEvery)
-		f := o.observe(ctx)
-		pods := f.Pods()
-		lost := Decide(f, pods) == nil
-		if !lost || !before {
-			pods = nil
+		delay.Sleep(ctx, 5*time.Second)
+		f, pods := o.observe(ctx), ""
+		lost := Decide(f, f.pods()) == nil
+		if lost && before {
+			pods = strings.Join(f.pods(), ",")
 		}
-		o.lost.Store(&pods)
+		o.lost.Store(pods)
 		before = lost
 	}
 }
 
-// LostPeers returns the other pods if the quorum is lost and can be recovered from this pod.
-func (o *Observer) LostPeers() []string {
-	pods := o.lost.Load()
-	if pods == nil {
-		return nil
-	}
-	return *pods
+// LostPeers returns the other pods, separated by commas, if the quorum is lost and can be recovered from this pod.
+func (o *Observer) LostPeers() string {
+	pods, _ := o.lost.Load().(string)
+	return pods
 }

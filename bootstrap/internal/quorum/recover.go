@@ -19,7 +19,6 @@ import (
 
 const pollEvery = 250 * time.Millisecond
 
-// recovery is one run of the command.
 type recovery struct {
 	Observer
 	consent  []string
@@ -35,12 +34,12 @@ func Main(ctx context.Context, args []string, env func(string) (string, bool), l
 	var o connect.Options
 	fs := flag.NewFlagSet("bootstrap recover-quorum", flag.ContinueOnError)
 	o.Flags(fs)
-	lost := fs.String("lost-pods", "", "comma-separated names of all other pods; accepts the loss of writes that only they had")
+	lost := fs.String("lost-pods", "", "all other pods, separated by commas; accepts the loss of writes that only they had")
 	fs.StringVar(&r.Pod, "pod-name", "", "name of this pod, which must have the data")
 	peers := fs.String("peers", "", "comma-separated HTTPS addresses of all Vault pods, by host name")
 	dir := fs.String("storage-dir", "", "the sidecar's directory on Vault's data volume")
-	fs.StringVar(&r.files.Done, "handover-done", handover.DefaultDone, "the sidecar's file on the volume that both containers mount")
-	token := fs.String("kube-token-file", kube.DefaultTokenFile, "file with the Kubernetes API token; without it, the other pods must respond")
+	fs.StringVar(&r.files.Done, "handover-done", handover.DefaultDone, "the same as for the sidecar")
+	token := fs.String("kube-token-file", kube.DefaultTokenFile, "file with the Kubernetes API token")
 	fs.DurationVar(&r.peerWait, "peer-wait", time.Minute, "how long to wait for pods that are starting")
 	timeout := fs.Duration("timeout", 30*time.Minute, "timeout for the entire recovery, including the copy of the data")
 	failpoint.Flags(fs)
@@ -49,11 +48,11 @@ func Main(ctx context.Context, args []string, env func(string) (string, bool), l
 		return err
 	}
 	r.consent = connect.List(*lost)
-	var problems [3]error
-	r.Vault, problems[0] = o.Vault()
-	r.Peers, problems[1] = o.Peers(r.Pod, *peers)
-	r.dir, problems[2] = storage.Open(*dir)
-	err = errors.Join(problems[:]...)
+	var peersErr, dirErr error
+	r.Vault, err = o.Vault()
+	r.Peers, peersErr = o.Peers(r.Pod, *peers)
+	r.dir, dirErr = storage.Open(*dir)
+	err = errors.Join(err, peersErr, dirErr)
 	if err != nil {
 		return err
 	}

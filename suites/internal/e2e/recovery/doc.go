@@ -1,6 +1,3 @@
 // Package recovery follows the runbooks for a lost quorum and for replacing the CA, on the stack of `make up` with
 // either seal. It extracts the commands from the pages, and runs `vaultproof up` in place of `vaultproof deploy`.
-//
-//	make e2e NAME=recovery
-//	make e2e NAME=recovery ARGS=-test.run=TestReplaceTheCA
 package recovery
