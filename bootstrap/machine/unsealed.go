@@ -26,6 +26,8 @@ var openRows = []Row{
 		}},
 	{Name: "open-roleless", State: Unsealed, Pace: Fast, When: func(f Facts) bool { return f.Role == Unknown },
 		Why: fixedText("Vault is unsealed; checking whether it is active")},
+	{Name: "open-quorum-lost", State: Blocked, Pace: Watch,
+		When: func(f Facts) bool { return f.Role == Standby && f.LostPeers != "" }, Why: quorumLost},
 	{Name: "open-standby", State: Serving, Pace: Watch, When: func(f Facts) bool { return f.Role == Standby },
 		Why: fixedText("Vault is unsealed and is a standby")},
 	{Name: "open-unprovisioned", State: Unsealed, Step: Provision, Pace: Now, When: func(f Facts) bool { return !f.Provisioned },
@@ -49,4 +51,10 @@ var openRows = []Row{
 			}
 			return "Vault is unsealed, active and provisioned"
 		}},
+}
+
+func quorumLost(f Facts) string {
+	return "Raft has lost its quorum, because the other pods' volumes are gone. This pod has the only data, so keep its " +
+		"PVC. If it was a standby, it can lack the newest writes. To recover from it, run: " + kubectlInNamespace(f) +
+		" exec " + f.Pod + " -c bootstrap -- /usr/local/bin/bootstrap recover-quorum --lost-pods " + f.LostPeers
 }
