@@ -122,6 +122,22 @@ func TestActiveLabelOption(t *testing.T) {
 	}
 }
 
+func TestWatchReportsNoPodAsGoneWhileItListsThem(t *testing.T) {
+	client := fake.NewClientset(vaultPod("vault-0", "10.0.0.1", "true"), vaultPod("vault-1", "10.0.0.2", "false"))
+	var counts []int
+	w, err := Watch(t.Context(), client, WatchOptions{
+		Namespace: "vault", Selector: "app=vault", Log: timeline.New(nil),
+		OnPods: func(pods map[string]string) { counts = append(counts, len(pods)) },
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.Stop()
+	if len(counts) != 1 || counts[0] != 2 {
+		t.Errorf("the reported sets had %v pods, want one set of 2", counts)
+	}
+}
+
 func TestWatchWithoutAPIServer(t *testing.T) {
 	client := fake.NewClientset()
 	client.PrependReactor("list", "pods", func(clienttesting.Action) (bool, runtime.Object, error) {

@@ -106,6 +106,7 @@ func Watch(ctx context.Context, client kubernetes.Interface, opts WatchOptions) 
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.synced = true
+	w.reportIPs()
 	w.reportEndpoints(time.Now())
 	return w, nil
 }
@@ -175,6 +176,9 @@ func (w *Watcher) reportLabel(now time.Time, pod, value string) {
 }
 
 func (w *Watcher) reportIPs() {
+	if !w.synced { // the pods that have not been listed yet would count as gone
+		return
+	}
 	ips := map[string]string{}
 	for name, pod := range w.pods {
 		if pod.Status.PodIP != "" && !kube.PodEnded(&pod) {
