@@ -26,7 +26,7 @@ func (t *Target) certificates(ctx context.Context) ([]podChain, error) {
 	var wait sync.WaitGroup
 	for i := range pods {
 		wait.Go(func() {
-			if chain, err := t.chain(ctx, pods[i].Name); err == nil {
+			if chain, err := t.ServedChain(ctx, pods[i].Name, queryTimeout); err == nil {
 				all[i] = podChain{pods[i].Name, chain}
 			}
 		})

@@ -188,16 +188,17 @@ func nameFor(leaf *x509.Certificate, names []string) (string, bool) {
 	return "", false
 }
 
-// chain returns the certificates that a pod presents.
-func (t *Target) chain(ctx context.Context, pod string) ([]*x509.Certificate, error) {
-	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+// ServedChain returns the certificates that a pod presents, without verifying them. It sends no HTTP request.
+func (t *Target) ServedChain(ctx context.Context, pod string, timeout time.Duration) ([]*x509.Certificate, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	raw, err := t.dialPort(ctx, pod, t.Port())
 	if err != nil {
 		return nil, err
 	}
 	defer raw.Close()
-	conn := tls.Client(raw, &tls.Config{ServerName: cmp.Or(t.explicit.TLS.ServerName, t.serverNames()[0]), InsecureSkipVerify: true})
+	name := cmp.Or(t.ServerName, t.explicit.TLS.ServerName, cmp.Or(t.serverNames()...))
+	conn := tls.Client(raw, &tls.Config{ServerName: name, InsecureSkipVerify: true})
 	if err := conn.HandshakeContext(ctx); err != nil {
 		return nil, fmt.Errorf("TLS handshake with pod %s: %w", pod, err)
 	}

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hashicorp/vault/api"
 	"github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 
@@ -127,7 +126,7 @@ func includeSuccessor(stepDowns int) OmegaMatcher {
 // error is the check's result.
 func move(ctx context.Context, r *conformance.Case, from string) (to string, err error) {
 	defer trial.Disturb(r, "the active pod "+from+" steps down")()
-	err = stepDown(ctx, r.Target, from)
+	err = standby.StepDown(ctx, r.Target, from)
 	if errors.Is(err, target.ErrNoPrivilege) || errors.Is(err, target.ErrNoCustody) {
 		return from, r.Skip("step-down was not attempted: no available token has permission to call sys/step-down (%v)", err)
 	}
@@ -153,28 +152,4 @@ func move(ctx context.Context, r *conformance.Case, from string) (to string, err
 		return to, fmt.Errorf("after leadership moved from %s to %s, %w", from, to, err)
 	}
 	return to, nil
-}
-
-// stepDown calls sys/step-down on the active pod with the sidecar's handover token, or else with an admin token.
-func stepDown(ctx context.Context, t *target.Target, active string) error {
-	token, err := t.Secret(ctx, target.HandoverTokenSecret)
-	if err != nil {
-		return t.WithRoot(ctx, func(ctx context.Context, admin *api.Client) error {
-			if err := target.Grants(ctx, admin, "sys/step-down", "update", "sudo"); err != nil {
-				return err
-			}
-			return admin.Sys().StepDownWithContext(ctx)
-		})
-	}
-	defer clear(token)
-	client, done, err := t.Pod(ctx, active)
-	if err != nil {
-		return err
-	}
-	defer done()
-	client.SetToken(string(token))
-	if err := client.Sys().StepDownWithContext(ctx); err != nil {
-		return fmt.Errorf("calling sys/step-down on pod %s: %w", active, err)
-	}
-	return nil
 }

@@ -2,8 +2,6 @@ package nextstart
 
 import (
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"regexp"
@@ -88,29 +86,12 @@ func (s *Start) observePod(ctx context.Context, t *target.Target, state target.P
 		r.readEnvironment(ctx, s.Variables(s.Vault()))
 	}
 	if !t.Plaintext {
-		r.chain, r.chainErr = servedChain(ctx, t, state.Pod.Name)
+		r.chain, r.chainErr = t.ServedChain(ctx, state.Pod.Name, execTimeout)
 		if r.chainErr != nil {
 			r.chainErr = podFailed(&r, r.chainErr)
 		}
 	}
 	return r
-}
-
-// servedChain does not verify the certificates, because the checks look for expired or replaced ones. It sends no
-// HTTP request.
-func servedChain(ctx context.Context, t *target.Target, pod string) ([]*x509.Certificate, error) {
-	ctx, cancel := context.WithTimeout(ctx, execTimeout)
-	defer cancel()
-	raw, err := t.DialPod(ctx, pod, t.Port())
-	if err != nil {
-		return nil, err
-	}
-	defer raw.Close()
-	conn := tls.Client(raw, &tls.Config{ServerName: t.ServerName, InsecureSkipVerify: true})
-	if err := conn.HandshakeContext(ctx); err != nil {
-		return nil, fmt.Errorf("TLS handshake with pod %s: %w", pod, err)
-	}
-	return conn.ConnectionState().PeerCertificates, nil
 }
 
 func parseSanitized(state map[string]any) (raftPath string, listeners vaulthcl.Blocks) {
