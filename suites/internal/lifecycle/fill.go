@@ -33,7 +33,7 @@ func (k *Kind) fill(ctx context.Context, kubeconfig string) error {
 	if err != nil {
 		return err
 	}
-	deployed := target.Options{Namespace: stack.DefaultNamespace}
+	deployed := target.Options{Namespace: k.Env.Namespace()}
 	if k.Sandbox != nil {
 		deployed = target.Options{File: k.Sandbox.TargetFile()}
 	}
