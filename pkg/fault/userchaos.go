@@ -67,6 +67,12 @@ func NewChaos(ctx context.Context, env *Env, object v1alpha1.InnerObject, scope 
 	return f, nil
 }
 
+// CheckChaos returns the errors of [NewChaos] that do not depend on the cluster.
+func CheckChaos(object v1alpha1.InnerObject) error {
+	_, err := NewChaos(context.Background(), nil, object, ChaosScope{})
+	return err
+}
+
 var errNilChaos = errors.New("the Chaos Mesh object is nil")
 
 func (f *Chaos) usePodChaos(ctx context.Context, o *v1alpha1.PodChaos) (err error) {

@@ -21,6 +21,9 @@ import (
 // pin replaces a selector and its mode by the names of the pods that they choose. Every pod that the selector matches
 // must be in scope, even if the mode does not choose it. field is the selector's place in the object, for messages.
 func (f *Chaos) pin(ctx context.Context, field string, s *v1alpha1.PodSelector, namespace string) ([]corev1.Pod, error) {
+	if f.env == nil { // in CheckChaos
+		return nil, nil
+	}
 	pods, err := f.env.matchPods(ctx, s.Selector, cmp.Or(namespace, f.env.Namespace))
 	if err != nil {
 		return nil, fmt.Errorf("%s.selector: %w", field, err)

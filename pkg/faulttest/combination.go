@@ -3,6 +3,7 @@ package faulttest
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -11,12 +12,28 @@ import (
 
 // Overlap injects each fault while the earlier ones are in effect, and undoes them together. It chooses the next fault
 // once the previous one has its witness and Vault serves despite it. If Vault does not within 20 s, State.Active remains
-// the pod that was last active.
+// the pod that was last active. A fault.CustodyOutage gets its witness last, because only another part causes one.
 func Overlap(faults ...Choose) Choose { return combine(overlap, faults) }
 
 // Sequence injects the faults one after another. Each but the last is undone once Vault serves despite it. The next is
 // chosen when Vault is healthy again and has passed the restart gates.
 func Sequence(faults ...Choose) Choose { return combine(sequence, faults) }
+
+// Repeat chooses a fault once, and injects it at a fixed interval, whether or not Vault has recovered. Each injection
+// but the last is undone after half of the interval. The witness and the restart gates of each can delay the next.
+func Repeat(f Choose, times int, interval time.Duration) Choose {
+	return func(now State) (fault.Fault, error) {
+		if times < 1 || times > 1000 || interval <= 0 {
+			return nil, errors.New("Repeat requires 1 to 1000 repetitions and a positive interval")
+		}
+		part, err := now.choose(f)
+		if err != nil {
+			return nil, err
+		}
+		parts := slices.Repeat([]fault.Fault{part}, times)
+		return &combination{Duration: fault.DurationOf(part), kind: repetition, state: now, parts: parts, interval: interval}, nil
+	}
+}
 
 // Pacing lets a caller with clients of its own follow the parts of an [Overlap] or a [Sequence].
 type Pacing struct {
@@ -42,17 +59,18 @@ type InEffect struct {
 // combinationKind is the Kind of a combination with several parts.
 type combinationKind string
 
-const overlap, sequence combinationKind = "overlap", "sequence"
+const overlap, sequence, repetition combinationKind = "overlap", "sequence", "repetition"
 
-// combination is the fault of Overlap and Sequence. Each part suspends promises and excuses pods on its own, so the
-// combination declares no obstacle.
+// combination is the fault of Overlap, Sequence and Repeat. Each part suspends promises and excuses pods on its own, so
+// the combination declares no obstacle.
 type combination struct {
 	// Duration is the time after which a part ends by itself at the end of the combination. See fault.DurationOf.
 	Duration time.Duration
 
-	kind    combinationKind
-	state   State
-	choices []Choose
+	kind     combinationKind
+	state    State
+	choices  []Choose
+	interval time.Duration // of a repetition
 	// parts are first chosen together, so that a mistake or a risk to the data is found before any change. Each is chosen
 	// again when it is due.
 	parts []fault.Fault
@@ -94,6 +112,9 @@ func (c *combination) Kind() string {
 func (c *combination) Target() string {
 	if len(c.parts) == 1 {
 		return c.parts[0].Target()
+	}
+	if c.kind == repetition {
+		return fmt.Sprintf("%s, %d times every %s", describe(c.parts[0]), len(c.parts), c.interval)
 	}
 	var names []string
 	for _, part := range c.parts {

@@ -28,6 +28,7 @@ type combinationRun struct {
 	load *Load
 	// started has every part that was injected, and inEffect those that have not been undone.
 	started, inEffect []*inject.Sequence
+	due               time.Time // of the next repetition
 }
 
 // Inject returns when the last part has its witness. After an error or a panic, it undoes all parts.
@@ -38,10 +39,13 @@ func (c *combination) Inject(ctx context.Context) (injected fault.Injected, err 
 	r := &combinationRun{combination: c, load: c.state.load}
 	defer func() {
 		if injected == nil {
-			err = errors.Join(err, r.undoFrom(ctx, 0))
+			err = errors.Join(err, undoParts(ctx, r.inEffect))
 		}
 	}()
 	err = r.inject(ctx, c)
+	if err == nil {
+		err = r.awaitLateWitnesses(ctx, 0)
+	}
 	if errors.Is(err, fault.ErrUnavailable) && len(r.started) > 0 { // which would claim that nothing was changed
 		err = errors.New(err.Error())
 	}
@@ -52,7 +56,7 @@ func (c *combination) Inject(ctx context.Context) (injected fault.Injected, err 
 }
 
 func (r *combinationRun) Witness(context.Context) (fault.Witness, error) { return r.witness, nil }
-func (r *combinationRun) Recover(ctx context.Context) error              { return r.undoFrom(ctx, 0) }
+func (r *combinationRun) Recover(ctx context.Context) error              { return undoParts(ctx, r.inEffect) }
 
 func (r *combinationRun) inject(ctx context.Context, f fault.Fault) error {
 	c, combined := f.(*combination)
@@ -77,6 +81,10 @@ func (r *combinationRun) inject(ctx context.Context, f fault.Fault) error {
 
 // chooseNext waits until a later part of a combination is due, and chooses it for the state of Vault at that time.
 func (r *combinationRun) chooseNext(ctx context.Context, c *combination, i, outer int) (fault.Fault, error) {
+	if c.kind == repetition {
+		r.due = r.inEffect[outer].At.Add(c.interval)
+		return c.parts[i], cmp.Or(timeline.Sleep(ctx, time.Until(r.due)-c.interval/2), r.endFrom(ctx, outer))
+	}
 	if c.kind == sequence {
 		if err := r.holdAndUndo(ctx, outer); err != nil {
 			return nil, err
@@ -107,10 +115,13 @@ func (r *combinationRun) injectPart(ctx context.Context, f fault.Fault) error {
 	if r.state.Pacing.Prepare != nil {
 		r.state.Pacing.Prepare(f)
 	}
+	part.Cue = func(ctx context.Context) error { return timeline.Sleep(ctx, time.Until(r.due)) } // after the gates
 	err := part.Start(ctx)
 	if err == nil {
 		r.started, r.inEffect = append(r.started, part), append(r.inEffect, part)
-		err = part.AwaitWitness(ctx)
+	}
+	if err == nil && !hasLateWitness(f) {
+		err = r.awaitWitness(ctx, part)
 	}
 	if err != nil && !alone {
 		err = fmt.Errorf("%s: %w", describe(f), err)
@@ -118,12 +129,6 @@ func (r *combinationRun) injectPart(ctx context.Context, f fault.Fault) error {
 	if err != nil {
 		return err
 	}
-	evidence := part.Witness.Evidence
-	if !alone {
-		offset := part.At.Sub(r.started[0].At).Round(100 * time.Millisecond)
-		evidence = fmt.Sprintf("%s at %s: %s", describe(f), offset, evidence)
-	}
-	r.witness = fault.Witness{Evidence: strings.TrimPrefix(r.witness.Evidence+"; "+evidence, "; "), At: part.Witness.At}
 	for _, earlier := range r.inEffect[:len(r.inEffect)-1] {
 		duration := fault.DurationOf(earlier.Fault)
 		if duration > 0 && time.Since(earlier.At) > duration {
@@ -132,6 +137,51 @@ func (r *combinationRun) injectPart(ctx context.Context, f fault.Fault) error {
 		}
 	}
 	r.notify()
+	return nil
+}
+
+// awaitWitness adds the witness of a part to the evidence.
+func (r *combinationRun) awaitWitness(ctx context.Context, part *inject.Sequence) error {
+	if err := part.AwaitWitness(ctx); err != nil {
+		return err
+	}
+	evidence := part.Witness.Evidence
+	if part.ID != "" {
+		offset := part.At.Sub(r.started[0].At).Round(100 * time.Millisecond)
+		evidence = fmt.Sprintf("%s at %s: %s", describe(part.Fault), offset, evidence)
+	}
+	r.witness = fault.Witness{Evidence: strings.TrimPrefix(r.witness.Evidence+"; "+evidence, "; "), At: part.Witness.At}
+	return nil
+}
+
+// hasLateWitness reports whether the witness of a fault appears only through another part.
+func hasLateWitness(f fault.Fault) bool {
+	if wrapper, ok := f.(interface{ Unwrap() fault.Fault }); ok {
+		f = wrapper.Unwrap()
+	}
+	_, late := f.(*fault.CustodyOutage)
+	return late
+}
+
+// awaitLateWitnesses completes the key store outages among the parts from an index on. So that a replaced pod starts
+// during the outage, it first ends the drains, and gives each pod a minute to respond.
+func (r *combinationRun) awaitLateWitnesses(ctx context.Context, from int) error {
+	drains := slices.DeleteFunc(slices.Clone(r.inEffect[from:]), func(part *inject.Sequence) bool {
+		_, isDrain := part.Fault.(*fault.NodeDrain)
+		return !isDrain
+	})
+	allRespond := func() bool { return len(podsIn(r.load.log.Since(time.Now()), time.Now(), "unreachable")) == 0 }
+	for _, part := range r.inEffect[from:] {
+		if !hasLateWitness(part.Fault) || part.Witness != (fault.Witness{}) {
+			continue
+		}
+		if err := undoParts(ctx, drains); err != nil {
+			return err
+		}
+		if err := cmp.Or(r.flowUntil(ctx, time.Now().Add(time.Minute), allRespond), r.awaitWitness(ctx, part)); err != nil {
+			return fmt.Errorf("%s: %w", describe(part.Fault), err)
+		}
+	}
 	return nil
 }
 
@@ -166,10 +216,15 @@ func (r *combinationRun) holdAndUndo(ctx context.Context, from int) error {
 	err := r.flowUntil(ctx, limit, func() bool {
 		return !parts.Timed && r.load.Served(since) && (pacing.Served == nil || pacing.Served(since))
 	})
-	if err == nil {
-		err = r.undoFrom(ctx, from)
-	}
 	if err != nil {
+		return err
+	}
+	return r.endFrom(ctx, from)
+}
+
+// endFrom undoes the parts from an index on once each has its witness, and removes them from those in effect.
+func (r *combinationRun) endFrom(ctx context.Context, from int) error {
+	if err := cmp.Or(r.awaitLateWitnesses(ctx, from), undoParts(ctx, r.inEffect[from:])); err != nil {
 		return err
 	}
 	r.inEffect = r.inEffect[:from]
@@ -177,10 +232,10 @@ func (r *combinationRun) holdAndUndo(ctx context.Context, from int) error {
 	return nil
 }
 
-// undoFrom undoes the parts from an index on, the latest first, even if ctx has ended or one of them fails.
-func (r *combinationRun) undoFrom(ctx context.Context, from int) error {
+// undoParts undoes parts, the latest first, even if ctx has ended or one of them fails.
+func undoParts(ctx context.Context, parts []*inject.Sequence) error {
 	var errs []error
-	for _, part := range slices.Backward(r.inEffect[from:]) {
+	for _, part := range slices.Backward(parts) {
 		undoing, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTimeout)
 		err := part.Undo(undoing)
 		cancel()

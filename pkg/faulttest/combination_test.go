@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -158,6 +159,94 @@ func TestASequenceWaitsForTheCallersClients(t *testing.T) {
 		g.Expect(err).NotTo(HaveOccurred())
 		g.Expect(changes).To(HaveLen(3))
 		g.Expect(changes[1].Sub(changes[0])).To(Equal(30 * time.Second))
+	})
+}
+
+func TestRepeatKeepsItsTargetAndItsInterval(t *testing.T) {
+	under(t, func(t *testing.T, l *Load, s *simulated) {
+		g := NewWithT(t)
+		l.decider = &fault.Env{Gates: func(context.Context, fault.GateScope) error { time.Sleep(time.Second); return nil }}
+		i, err := l.Inject(t.Context(), Repeat(s.part("a"), 3, 4*time.Second))
+		g.Expect(err).NotTo(HaveOccurred())
+		g.Expect(i.Kind + " of " + i.Target).To(Equal("repetition of a of vault-0, 3 times every 4s"))
+		g.Expect(i.Witness.Evidence).To(Equal("a of vault-0 at 0s: seen; a of vault-0 at 4s: seen; a of vault-0 at 8s: seen"))
+		_, err = l.Inject(t.Context(), Repeat(s.part("a"), 0, time.Second))
+		g.Expect(err).To(MatchError(ContainSubstring("requires 1 to")))
+		did(t, s, "a vault-0", "undo a", "a vault-0", "undo a", "a vault-0", "undo a")
+	})
+}
+
+// keyStore logs a failed call once a part has restarted a pod.
+type keyStore struct{ *simulated }
+
+func (k keyStore) Set(ctx context.Context, _ fault.CustodyFault) error { return k.note("outage")(ctx) }
+func (k keyStore) Heal(ctx context.Context) error                      { return k.note("undo outage")(ctx) }
+
+func (k keyStore) Calls(context.Context, time.Time) ([]fault.CustodyCall, error) {
+	if !slices.Contains(k.did, "restart vault-1") {
+		return nil, nil
+	}
+	return []fault.CustodyCall{{Code: "Unavailable"}}, nil
+}
+
+func (k keyStore) outage(State) (fault.Fault, error) {
+	return &fault.CustodyOutage{Switch: k, Fault: fault.CustodyFault{Mode: "unavailable"}}, nil
+}
+
+func TestAKeyStoreOutageGetsItsWitnessFromALaterPart(t *testing.T) {
+	under(t, func(t *testing.T, l *Load, s *simulated) {
+		g := NewWithT(t)
+		i, err := l.Inject(t.Context(), Overlap(keyStore{s}.outage, s.part("restart")))
+		g.Expect(err).NotTo(HaveOccurred())
+		g.Expect(i.Witness.Evidence).To(HaveSuffix("ended with Unavailable"))
+		did(t, s, "outage", "restart vault-1", "undo restart", "undo outage")
+	})
+}
+
+func TestAKeyStoreOutageNeverEndsWithoutAWitness(t *testing.T) {
+	for _, combine := range []func(...Choose) Choose{
+		Overlap, Sequence, func(parts ...Choose) Choose { return Repeat(parts[0], 2, time.Second) },
+	} {
+		under(t, func(t *testing.T, l *Load, s *simulated) {
+			g := NewWithT(t)
+			_, err := l.Inject(t.Context(), combine(keyStore{s}.outage, s.part("b")))
+			g.Expect(err).To(MatchError(fault.ErrNoWitness))
+			g.Expect(s.did).To(ContainElement("undo outage"))
+		})
+	}
+}
+
+func TestAKeyStoreOutageLastsUntilTheNewPodResponds(t *testing.T) {
+	under(t, func(t *testing.T, l *Load, s *simulated) {
+		seal := func(state string) {
+			l.log.Append(timeline.Event{Kind: timeline.Seal, Subject: "vault-0", Value: state})
+		}
+		replace := s.part("restart", func(f *expiring) {
+			restart := f.Do
+			f.Do = func(ctx context.Context) (string, error) {
+				seal("unreachable")
+				time.AfterFunc(20*time.Second, func() { seal("sealed") })
+				return restart(ctx)
+			}
+		})
+		hold := func(ctx context.Context) error { return timeline.Sleep(ctx, time.Second) }
+		NewWithT(t).Expect(l.Inject(t.Context(), Overlap(keyStore{s}.outage, replace), hold)).
+			To(HaveField("Sealed", ConsistOf("vault-0")))
+	})
+}
+
+func TestLeaderChangesIncludeALeaderThatReturns(t *testing.T) {
+	under(t, func(t *testing.T, l *Load, s *simulated) {
+		elect := func(context.Context) error {
+			for _, change := range [][2]string{
+				{"vault-0", "unreachable"}, {"vault-0", "active"}, // no election
+				{"vault-0", "standby"}, {"vault-1", "active"}, {"vault-1", "standby"}, {"vault-0", "active"},
+			} {
+				l.log.Append(timeline.Event{Kind: timeline.Leader, Subject: change[0], Value: change[1]})
+			}
+			return nil
+		}
+		NewWithT(t).Expect(l.Inject(t.Context(), s.part("a"), elect)).To(HaveField("LeaderChanges", 2))
 	})
 }
 

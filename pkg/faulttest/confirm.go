@@ -30,7 +30,7 @@ var answers = struct {
 }{byVault: map[vaultID]error{}}
 
 // Confirm names the cluster and the Vault on the controlling terminal, and returns [ErrDeclined] unless the user agrees
-// to faults. A test process asks once for each Vault. [Inject] and [Load.Inject] call it; call it yourself before you
+// to faults. A test process asks once for each Vault. [Load.Inject] calls it; call it yourself before you
 // inject a fault with package fault.
 //
 // Only a test in the foreground of a terminal prompts, and only without Options.Yes, --yes, $VAULTPROOF_YES and $CI.

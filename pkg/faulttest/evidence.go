@@ -172,8 +172,8 @@ func (l *Load) reportedFaults(events []timeline.Event) []report.Fault {
 		f.Outages = inject.Intervals(outages)
 		f.OutageMS, f.LowerBound, f.FailedRequests = outage.MS(), outage.LowerBound(), new(requests.Total-requests.OK)
 		f.Phases = probe.Phases(events, probe.Hit{At: f.InjectedAt, Until: until, Active: f.Active, Service: l.service})
-		if f.Kind == string(overlap) || f.Kind == string(sequence) { // it may be the time of another part
-			f.Phases.Unsealed = nil
+		if slices.Contains([]combinationKind{overlap, sequence, repetition}, combinationKind(f.Kind)) {
+			f.Phases.Unsealed = nil // it may be the time of another part
 		}
 		_, f.Successor = inject.LeadersAround(timeline.Between(events, time.Time{}, until), f.InjectedAt, f.Active)
 	}
@@ -221,6 +221,12 @@ func (e *Evidence) AddFailure(problem, fix, observed string) error {
 	}, observed)
 }
 
+// AddLeak is [Evidence.AddFailure] for a secret that those clients have exposed.
+func (e *Evidence) AddLeak(problem, fix, observed string) error {
+	advice := &report.Advice{Rank: 1, Problem: e.redact(problem), Mend: fix}
+	return e.add(report.Check{Area: "security", Assertion: "the application logs no secret", Advice: advice}, observed)
+}
+
 // Fail records that the test has failed, unless the report already does not pass. observed names the test.
 func (e *Evidence) Fail(observed string) error {
 	if report.ExitCode(e.report.Verdict) != 0 {
@@ -232,7 +238,7 @@ func (e *Evidence) Fail(observed string) error {
 
 func (e *Evidence) add(failure report.Check, observed string) error {
 	e.failures++
-	failure.ID, failure.Area = fmt.Sprintf("%s-%d", testRow, e.failures), string(report.Resilience)
+	failure.ID, failure.Area = fmt.Sprintf("%s-%d", testRow, e.failures), cmp.Or(failure.Area, string(report.Resilience))
 	failure.Level, failure.Status, failure.Reason = report.Must, report.Failed, e.redact(observed)
 	e.report.Checks = append(e.report.Checks, failure)
 	return e.writeReport()

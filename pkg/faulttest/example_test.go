@@ -23,7 +23,14 @@ func Example() {
 		if err != nil {
 			t.Fatal(err)
 		}
-		result, err := faulttest.Inject(t.Context(), t, vault, faulttest.DeleteActive)
+		load, err := faulttest.StartLoad(t.Context(), t, vault)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := load.Inject(t.Context(), faulttest.DeleteActive); err != nil {
+			t.Fatal(err)
+		}
+		result, err := load.Stop(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -33,17 +40,17 @@ func Example() {
 	}
 }
 
-// In Ginkgo, pass GinkgoT as the test and the spec's context as the deadline. Any fault from package fault works. This
-// one lasts while the application is tested.
-func ExampleInject() {
-	var vault *faulttest.Vault // found in BeforeSuite
+// In Ginkgo, pass the spec's context as the deadline. Any fault from package fault works. This one lasts while the
+// application is tested.
+func ExampleLoad_Inject() {
+	var load *faulttest.Load // started in BeforeSuite, with GinkgoT as the test
 	var logIn func(context.Context) error
 
 	ginkgo.It("lets users log in while Vault hangs", func(ctx ginkgo.SpecContext) {
 		hang := func(now faulttest.State) (fault.Fault, error) {
 			return &fault.ProcessStop{Env: now.Faults, Pod: now.Active.Pod.Name, Duration: 30 * time.Second}, nil
 		}
-		result, err := faulttest.Inject(ctx, ginkgo.GinkgoT(), vault, hang, logIn)
+		result, err := load.Inject(ctx, hang, logIn)
 		if err != nil {
 			ginkgo.Fail(err.Error())
 		}

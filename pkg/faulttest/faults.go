@@ -26,7 +26,7 @@ type State struct {
 	Vault *target.Target
 	// IsApplication, if set, reports whether a pod belongs to the application under test. See fault.ChaosScope.
 	IsApplication func(corev1.Pod) bool
-	// Pacing may be changed before the state is passed to an [Overlap] or a [Sequence].
+	// Pacing may be changed before the state is passed to [Overlap], [Sequence] or [Repeat].
 	Pacing Pacing
 
 	load *Load

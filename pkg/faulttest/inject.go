@@ -22,15 +22,9 @@ const (
 	healthyTimeout = 2 * time.Minute
 )
 
-// Inject injects one fault while clients read and write. It waits for proof that the fault took effect,
-// undoes it, waits until Vault is healthy again, and returns what clients observed from before the fault
-// until then. The during functions run while the fault is in effect. Without any, the fault is undone as
-// soon as its witness is found.
+// Inject calls [StartLoad], [Load.Inject] and [Load.Stop].
 //
-// The result is not valid if there is an error, for example if the fault cannot be injected
-// (fault.ErrUnavailable), has no witness (fault.ErrNoWitness), or there was too little load to detect an
-// outage (probe.ErrTraffic). A restart gate that has not passed makes every fault unavailable. After a stop
-// condition (fault.ErrStopped), the fault is undone, and further ones are refused.
+// Deprecated: use Vault.Inject of package suites/vaulttest, or those three functions.
 func Inject(ctx context.Context, t T, v *Vault, choose Choose, during ...func(context.Context) error) (Result, error) {
 	if err := v.Confirm(ctx); err != nil { // before the load changes anything
 		return Result{}, err
@@ -44,8 +38,14 @@ func Inject(ctx context.Context, t T, v *Vault, choose Choose, during ...func(co
 	return result, errors.Join(err, stopErr)
 }
 
-// Inject is like the function Inject, but uses the running load. It injects one fault at a time. Lost
-// writes are reported when the load is stopped.
+// Inject injects one fault at a time. It waits for proof that the fault took effect, undoes it, waits until Vault is
+// healthy again, and returns what clients observed. Lost writes are reported when the load is stopped. The during
+// functions run while the fault is in effect. Without any, the fault is undone as soon as its witness is found.
+//
+// The result is not valid if there is an error, for example if the fault cannot be injected
+// (fault.ErrUnavailable), has no witness (fault.ErrNoWitness), or there was too little load to detect an
+// outage (probe.ErrTraffic). A restart gate that has not passed makes every fault unavailable. After a stop
+// condition (fault.ErrStopped), the fault is undone, and further ones are refused.
 func (l *Load) Inject(ctx context.Context, choose Choose, during ...func(context.Context) error) (Injection, error) {
 	if l.confirm != nil {
 		if err := l.confirm(ctx); err != nil {
@@ -67,10 +67,15 @@ func (l *Load) Inject(ctx context.Context, choose Choose, during ...func(context
 		return Injection{}, err
 	}
 	defer func() { l.attempts = append(l.attempts, attemptOf(t, o.Active)) }()
+	_, elected := inject.Elections(o.Events, t.At, o.Active)
 	i := Injection{
-		Kind: t.Fault.Kind(), Target: t.Fault.Target(), Active: o.Active, Witness: t.Witness,
+		Kind: t.Fault.Kind(), Target: t.Fault.Target(), Active: o.Active, LeaderChanges: len(elected), Witness: t.Witness,
 		At: t.At, Recovered: o.Span.Recovered, Whole: o.Span.Recovered,
 		Outage: probe.Total(o.Outages), Outages: o.Outages, Operations: o.Requests, Phases: o.Phases,
+		Sealed: podsIn(o.Events, t.Ending, "sealed"),
+	}
+	if l.traits.AutoUnseal() {
+		i.Sealed = podsIn(o.Events, t.Ending, "sealed", "unreachable")
 	}
 	if err != nil {
 		return i, fmt.Errorf("injecting %s of %s: %w", i.Kind, i.Target, err)

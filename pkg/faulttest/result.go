@@ -2,6 +2,8 @@ package faulttest
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -38,6 +40,11 @@ type Injection struct {
 	Kind, Target string
 	// Active is the pod that was active before the fault.
 	Active string
+	// LeaderChanges counts how often a pod became active until Vault had recovered, even if it had been active before.
+	LeaderChanges int
+	// Sealed lists the pods that were sealed when the fault was undone. With auto-unseal, it includes those that did not
+	// respond, because such a Vault does not start without its key.
+	Sealed []string
 	// At is when the fault was injected. Recovered is when Vault was healthy again.
 	At, Recovered time.Time
 	// Deprecated: use Recovered.
@@ -87,6 +94,18 @@ func (r Result) String() string {
 // String summarizes the fault and its effect in one line.
 func (i Injection) String() string {
 	return fmt.Sprintf("%s of %s: %s; %d of %d operations failed", i.Kind, i.Target, outage(i.Outage), i.Operations.Total-i.Operations.OK, i.Operations.Total)
+}
+
+// podsIn returns the pods whose last seal state before a time is one of states.
+func podsIn(events []timeline.Event, at time.Time, states ...string) []string {
+	last := map[string]string{}
+	for _, e := range events {
+		if e.Kind == timeline.Seal && e.At.Before(at) {
+			last[e.Subject] = e.Value
+		}
+	}
+	maps.DeleteFunc(last, func(_, state string) bool { return !slices.Contains(states, state) })
+	return slices.Sorted(maps.Keys(last))
 }
 
 func outage(w probe.Window) string {

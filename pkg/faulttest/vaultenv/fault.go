@@ -19,6 +19,8 @@ type InjectionContextKey string
 type Check func(faulttest.Injection) error
 
 // OutageWithin returns a Check that fails unless the outage ended within limit.
+//
+// Deprecated: use RecoverWithin of package suites/vaulttest.
 func OutageWithin(limit time.Duration) Check {
 	return func(i faulttest.Injection) error {
 		if i.Outage.Open || i.Outage.Length() > limit {
@@ -33,6 +35,8 @@ func OutageWithin(limit time.Duration) Check {
 //
 // It uses the load from StartLoad. Without one, it runs its own load for the duration of the step, and the
 // step fails if an acknowledged write was lost.
+//
+// Deprecated: use FromContext and Vault.Inject of package suites/vaulttest.
 func InjectFault(namespace string, choose faulttest.Choose, checks ...Check) features.Func {
 	return func(ctx context.Context, t *testing.T, _ *envconf.Config) context.Context {
 		t.Helper()
@@ -58,6 +62,7 @@ func inject(ctx context.Context, t *testing.T, namespace string, choose faulttes
 	if err != nil {
 		return faulttest.Injection{}, err
 	}
+	//lint:ignore SA1019 this implements InjectFault, which is deprecated too
 	result, err := faulttest.Inject(ctx, t, vault, choose)
 	if err != nil {
 		return faulttest.Injection{}, err
