@@ -142,6 +142,20 @@ func (g *guard) start(f func()) <-chan struct{} {
 	return done
 }
 
+// call makes one request, and returns after sampleTimeout even if it blocks.
+func (g *guard) call(ctx context.Context, request func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, sampleTimeout)
+	defer cancel()
+	result := make(chan error, 1)
+	g.start(func() { result <- request(ctx) })
+	select {
+	case err := <-result:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
 // finish ends the caller's goroutine in the same way as the first function that did not return.
 func (g *guard) finish() {
 	if repeat := g.repeat.Load(); repeat != nil {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"reflect"
 	"slices"
 	"time"
 
@@ -16,9 +17,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/probe"
 )
 
-// selectorTimeout limits finding the pods that a Chaos Mesh object selects.
-const selectorTimeout = 30 * time.Second
-
 // Overlap injects each fault during the earlier ones, and undoes them together. The next one is chosen once Vault serves
 // despite the previous one, or after 20 s. A pod is excused from a promise only while a fault affects it.
 func Overlap(faults ...Fault) Fault { return faulttest.Overlap(faults...) }
@@ -27,6 +25,12 @@ func Overlap(faults ...Fault) Fault { return faulttest.Overlap(faults...) }
 // when Vault is healthy again. The Hold and During of a [Scenario] apply to the last, except that During starts with a
 // [RollingRestart].
 func Sequence(faults ...Fault) Fault { return faulttest.Sequence(faults...) }
+
+// Repeat injects a fault into the same target at a fixed interval, whether or not Vault has recovered. Each injection
+// but the last is undone after half of the interval. The witness and the restart gates of each can delay the next.
+func Repeat(f Fault, times int, interval time.Duration) Fault {
+	return faulttest.Repeat(f, times, interval)
+}
 
 // ChaosObject is a kind of Chaos Mesh object that [Chaos] accepts.
 type ChaosObject interface {
@@ -44,7 +48,7 @@ type ChaosObject interface {
 //   - memory stress in a container without a memory limit, and free-form arguments of stress-ng;
 //   - pod-kill of a pod without a controller, or without a grace period on storage without a lock;
 //   - an action that the node's kernel or Chaos Mesh's image lacks.
-func Chaos[O ChaosObject](object O) Fault { return chaos(object) }
+func Chaos[O ChaosObject](object O) Fault { return chaos("the object of Chaos", object) }
 
 // ChaosFile is [Chaos] for a YAML file with one object.
 func ChaosFile(path string) Fault {
@@ -63,21 +67,33 @@ func parsedChaos(source string, content []byte) Fault {
 	if err != nil {
 		return refused(fmt.Errorf("%s: %w", source, err))
 	}
-	return func(now faulttest.State) (fault.Fault, error) {
-		chosen, err := chaos(object)(now)
-		if err != nil {
-			return nil, fmt.Errorf("%s: %w", source, err)
-		}
-		return chosen, nil
-	}
+	return chaos(source, object)
 }
 
-func refused(why error) Fault { return func(faulttest.State) (fault.Fault, error) { return nil, why } }
+// refusal is a fault with a mistake that is known without a cluster.
+type refusal struct{ why error }
+
+func (r refusal) choose(faulttest.State) (fault.Fault, error) { return nil, r.why }
+
+func refused(why error) Fault { return refusal{why}.choose }
+
+// refusalOf returns the reason of a result of refused, and otherwise nil. It recognizes that function by its code,
+// because any other may need the state of Vault.
+func refusalOf(f Fault) error {
+	if reflect.ValueOf(f).Pointer() != reflect.ValueOf(refused(nil)).Pointer() {
+		return nil
+	}
+	_, why := f(faulttest.State{})
+	return why
+}
 
 // chaos returns a sequence of one fault, because a combination reports when its parts expire.
-func chaos(object v1alpha1.InnerObject) Fault {
+func chaos(source string, object v1alpha1.InnerObject) Fault {
+	if err := fault.CheckChaos(object); err != nil {
+		return refused(fmt.Errorf("%s: %w", source, err))
+	}
 	return Sequence(func(now faulttest.State) (fault.Fault, error) {
-		ctx, cancel := context.WithTimeout(context.Background(), selectorTimeout)
+		ctx, cancel := context.WithTimeout(context.Background(), chooseTimeout)
 		defer cancel()
 		scope := fault.ChaosScope{IsApplication: now.IsApplication, Ignored: labels.SelectorFromSet(probe.FaultProxyLabels())}
 		for _, s := range now.Pods {
@@ -85,7 +101,7 @@ func chaos(object v1alpha1.InnerObject) Fault {
 		}
 		chosen, err := fault.NewChaos(ctx, now.Faults, object, scope)
 		if err != nil {
-			return nil, err
+			return nil, fmt.Errorf("%s: %w", source, err)
 		}
 		return chosen, nil
 	})

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"path/filepath"
 	"regexp"
 	"runtime"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chaos-mesh/chaos-mesh/api/v1alpha1"
 	. "github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -80,6 +82,7 @@ func TestAResultWithoutAnApplicationDescribesVault(t *testing.T) {
 		g.Expect(result).NotTo(RecoverWithin(time.Second))
 		g.Expect(result.String()).To(HavePrefix("partition of zone-a: Vault was out for 3s\n"))
 		g.Expect(RecoverWithin(0).FailureMessage(result)).To(ContainSubstring("report: report.html"))
+		g.Expect(RecoverWithin(0).FailureMessage(result)).To(HavePrefix("Expected Vault to recover within 0s\n"))
 		g.Expect(KeepPromises().FailureMessage(result)).To(ContainSubstring("report: report.html"))
 		_, err := ResumeWithin(time.Minute).Match(result)
 		g.Expect(err).To(MatchError(ContainSubstring("pass one to Inject")))
@@ -115,8 +118,10 @@ func TestMisuseGetsOneLine(t *testing.T) {
 	busy := &Vault{scope: newScope(t.Context()), usage: newUsage()}
 	defer busy.scope.close()
 	busy.usage.holder.Store(new(t.Name()))
+	endless := Chaos(&v1alpha1.NetworkChaos{Spec: v1alpha1.NetworkChaosSpec{Action: v1alpha1.PartitionAction}})
 	for want, misuse := range map[string]func(T){
 		"was not started":     func(t T) { (*Vault)(nil).Inject(t, KillActive, nil) },
+		"no spec.duration":    func(t T) { busy.Inject(t, endless, nil) },
 		"the fault is nil":    func(t T) { busy.Inject(t, nil, nil) },
 		"Overlap or Sequence": func(t T) { busy.disrupt(t, "injecting a fault", func(context.Context) error { return nil }) },
 	} {
@@ -143,10 +148,32 @@ func TestTheScenariosThatRunOnAClusterAreTheExamples(t *testing.T) {
 	}
 	const module = "../internal/e2e/library/testdata/scenarios/"
 	examples, scenarios := read("example_test.go"), read(module+"scenario_test.go")
-	for _, name := range []string{"TestKillWhileAZoneIsLost", "TestNetworkChaosFromAFile"} {
+	for _, name := range []string{
+		"TestKillWhileAZoneIsLost", "TestNetworkChaosFromAFile", "TestDrainDuringAKeyStoreOutage", "TestFlappingLink",
+		"TestRotationDuringAPartition", "TestStackInItsOwnNamespace",
+	} {
 		body := regexp.MustCompile(`(?s)func ` + name + `.*?\{\n(.*?)\n\}`).FindStringSubmatch(scenarios)[1]
 		g.Expect(strings.Count(body, "\n")).To(BeNumerically("<", 10))
 		g.Expect(examples).To(ContainSubstring(body))
 	}
 	g.Expect(examples).To(ContainSubstring(read(module + "testdata/partition.yaml")))
+}
+
+func TestTheDocumentationOfFaultListsEveryFault(t *testing.T) {
+	g := NewWithT(t)
+	files, err := filepath.Glob("*.go")
+	g.Expect(err).NotTo(HaveOccurred())
+	var source string
+	for _, file := range files {
+		text, err := os.ReadFile(file)
+		g.Expect(err).NotTo(HaveOccurred())
+		source += string(text)
+	}
+	doc := regexp.MustCompile(`(?m)(^//.*\n)+type Fault `).FindString(source)
+	declaration := regexp.MustCompile(`(?m)^(?:func |\t)([A-Z]\w+)(?:\(now faulttest.State\)|.*\) Fault \{| = degradeActive)`)
+	faults := declaration.FindAllStringSubmatch(source, -1)
+	g.Expect(len(faults)).To(BeNumerically(">", 20))
+	for _, f := range faults {
+		g.Expect(doc).To(ContainSubstring("[" + f[1] + "]"))
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net"
 	"net/http"
@@ -147,6 +148,14 @@ func (v *Vault) Client(t T) (client *api.Client) {
 		return err
 	})
 	return client
+}
+
+// Snapshot writes a Raft snapshot of the pod that is now active to w, and verifies its checksums. It uses the admin token,
+// or else a temporary root token from the unseal keys. It returns its error, so that a test can call it during a fault.
+func (v *Vault) Snapshot(ctx context.Context, w io.Writer) error {
+	return v.Target.WithRoot(ctx, func(ctx context.Context, admin *api.Client) error {
+		return admin.Sys().RaftSnapshotWithContext(ctx, w)
+	})
 }
 
 // newClient returns a client without a token, which ignores the environment's address and namespace.

@@ -24,11 +24,13 @@
 //
 // [Vault.Inject] calls your function throughout a [Fault], and returns a [Result]. [Vault.Run] also sets the duration.
 //
-//	result := vault.Inject(t, vaulttest.KillActive, app.ReadSecret)
-//	g.Expect(result).To(vaulttest.RecoverWithin(10 * time.Second))
+//	result := vault.Inject(t, vaulttest.Overlap(vaulttest.KeyStoreOutage, vaulttest.DrainActive), app.ReadSecret)
+//	g.Expect(result).To(vaulttest.RecoverWithin(30 * time.Second))
+//	g.Expect(result).To(vaulttest.KeepPromises(report.Reunseal, report.Writes))
 //
-// [Overlap] and [Sequence] combine faults, and [Chaos] and [ChaosFile] inject your own Chaos Mesh object. Each injection
-// leaves a report page in the directory artifacts/tests.
+// [Fault] lists all faults and combinators. [RecoverWithin] and [ResumeWithin] evaluate the outage, and [KeepPromises]
+// Vault's promises. For one spec per promise, use [KeepPromise] and [ViolatePromise]. Each injection leaves a report
+// page in the directory artifacts/tests.
 //
 // # Cleanup
 //

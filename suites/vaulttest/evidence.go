@@ -180,7 +180,12 @@ func (r Result) addFinding(t T, f Finding) {
 	if r.evidence == nil {
 		return
 	}
-	problem := fmt.Sprintf("%s: %s; usual cause: %s", cmp.Or(f.Request, f.App), f.Problem, f.Cause)
+	add := r.evidence.AddFailure
+	if f.Problem == SecretLogged {
+		add = r.evidence.AddLeak
+	}
+	// After a name such as "logtoken", a colon would make the problem look like a credential.
+	problem := fmt.Sprintf("%s, %s; usual cause: %s", cmp.Or(f.Request, f.App), f.Problem, f.Cause)
 	f.Result.Report = "" // this is that page
-	warnIfIncomplete(t, r.evidence.AddFailure(problem, f.Fix, f.String()))
+	warnIfIncomplete(t, add(problem, f.Fix, f.String()))
 }

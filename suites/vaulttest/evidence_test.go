@@ -101,3 +101,17 @@ func runTestsWithEvidence(t *testing.T) {
 	})
 	ginkgo.RunSpecs(t, "evidence")
 }
+
+func TestALoggedSecretIsAnExposureWithAReadableTitle(t *testing.T) {
+	g := NewWithT(t)
+	vault := faulttest.On(&target.Target{}, faulttest.Options{Artifacts: t.TempDir()})
+	evidence, err := vault.Save(faulttest.Test{Name: t.Name()}, faulttest.Injection{}, nil)
+	g.Expect(err).NotTo(HaveOccurred())
+	Result{evidence: evidence}.addFinding(t, Finding{App: "logtoken", Problem: SecretLogged, Cause: "it is verbose"})
+
+	saved, err := report.Load(filepath.Dir(evidence.Page()))
+	g.Expect(err).NotTo(HaveOccurred())
+	risks, _ := saved.Risks()
+	g.Expect(risks).To(ConsistOf(HaveField("Consequence", report.Exposure)))
+	g.Expect(os.ReadFile(evidence.Page())).To(ContainSubstring("logtoken, secret logged"))
+}

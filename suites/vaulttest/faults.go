@@ -22,13 +22,26 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/trial"
 	"github.com/vaultproof/vaultproof/pkg/vaultclient"
 	"github.com/vaultproof/vaultproof/suites/internal/sidecar"
+	"github.com/vaultproof/vaultproof/suites/internal/standby"
 )
 
-// Fault chooses a fault for the current state of Vault. Your own can return any fault of package fault.
+// Fault chooses a fault for the current state of Vault. Pass one to [Vault.Inject]:
+//
+//   - Pods: [KillActive], [DeleteActive], [DrainActive], [StepDownActive], [RestartAll], [RollingRestart], [SealAll].
+//   - Network: [PartitionActive], [LoseStandbyZone], [Unreachable].
+//   - Degradation: [StallActiveDisk], [SlowActiveDisk], [BlockActivePort], [DropActivePackets], [StarveActiveCPU].
+//   - Keys and tokens: [KeyStoreOutage], [RotateCertificate], [Tenant.RevokeTokens].
+//   - Your Chaos Mesh object: [Chaos], [ChaosFile], [ChaosYAML].
+//   - Combinations: [Overlap], [Sequence], [Repeat].
+//
+// Your own function can return any fault of package fault.
 type Fault = faulttest.Choose
 
 // maxRecoveryTimeout ends every fault before a partition expires by itself.
 const maxRecoveryTimeout, partitionLifetime = fault.UsualHold, fault.LongestDuration
+
+// chooseTimeout limits choosing a fault. witnessTimeout covers the kubelet's slowest refresh of a mounted Secret.
+const chooseTimeout, witnessTimeout = 30 * time.Second, 150 * time.Second
 
 // allClients selects the pods with Vault.PodLabels, which include the prober.
 const allClients = clientLabel + " in (vault)"
@@ -49,6 +62,28 @@ func DeleteActive(now faulttest.State) (fault.Fault, error) { return faulttest.D
 // DrainActive cordons the node of the active pod, and evicts only Vault's pods from it.
 func DrainActive(now faulttest.State) (fault.Fault, error) {
 	return &fault.NodeDrain{Env: now.Faults, Node: now.Active.Pod.Spec.NodeName, Pods: now.Selector}, nil
+}
+
+// StepDownActive calls sys/step-down on the active pod. It requires the hardened stack or an admin token.
+func StepDownActive(now faulttest.State) (fault.Fault, error) {
+	pod := now.Active.Pod.Name
+	stepDown := func(ctx context.Context) (string, error) {
+		active, err := now.Vault.Active(ctx)
+		if err != nil {
+			return "", err
+		}
+		if active.Pod.Name != pod { // it would forward the request, and be its own witness
+			return "", fmt.Errorf("%w: pod %s is no longer active; to step down again, use Sequence", fault.ErrUnavailable, pod)
+		}
+		if err := standby.StepDown(ctx, now.Vault, pod); err != nil {
+			return "", err
+		}
+		return witness(ctx, "pod "+pod+" reports that it is not active", func(ctx context.Context) bool {
+			states, _ := now.Vault.State(ctx) // the next attempt may succeed
+			return slices.ContainsFunc(states, func(s target.PodState) bool { return s.Pod.Name == pod && s.Err == nil && !s.IsSelf })
+		})
+	}
+	return &fault.Func{Name: "step-down", Of: pod, Do: stepDown}, nil
 }
 
 // PartitionActive disconnects the Vault pods in the active pod's zone from the others, or only that pod if the other
@@ -123,7 +158,7 @@ type rollingRestart struct {
 // Stepwise makes the stop conditions apply to each pod until its turn.
 func (*rollingRestart) Stepwise() {}
 
-// SealAll keeps every pod sealed. It restarts Vault with a hold, because the last pod has no quorum to accept sys/seal.
+// SealAll keeps every pod of the hardened stack sealed. It restarts them, because sys/seal requires a quorum.
 func SealAll(now faulttest.State) (fault.Fault, error) {
 	if now.Vault.SidecarContainer == "" {
 		return nil, fmt.Errorf("%w: only the hardened stack's sidecar keeps a pod sealed; use Unreachable", fault.ErrUnavailable)
@@ -242,7 +277,7 @@ func revocation(kind, evidence string, tenants map[string]Tenant, each witnessed
 
 func witness(ctx context.Context, evidence string, seen func(context.Context) bool) (string, error) {
 	check := func(ctx context.Context) (bool, error) { return seen(ctx), nil }
-	if err := wait.PollUntilContextTimeout(ctx, time.Second, 90*time.Second, true, check); err != nil {
+	if err := wait.PollUntilContextTimeout(ctx, time.Second, witnessTimeout, true, check); err != nil {
 		return "", fmt.Errorf("%w: waiting until %s: %w", fault.ErrNoWitness, evidence, err)
 	}
 	return evidence, nil

@@ -59,7 +59,7 @@ func (v *Vault) Inject(t T, f Fault, app func(context.Context) error) Result {
 	return v.Run(t, Scenario{Fault: f}, app)
 }
 
-// Run is [Vault.Inject] for a scenario.
+// Run is [Vault.Inject] for a fault that must last longer, or during which the test acts.
 func (v *Vault) Run(t T, s Scenario, app func(context.Context) error) Result {
 	t.Helper()
 	return v.RunAll(t, s, Apps{"": app})[""]
@@ -70,6 +70,9 @@ func (v *Vault) RunAll(t T, s Scenario, apps Apps) map[string]Result {
 	t.Helper()
 	if s.Fault == nil {
 		t.Fatalf("injecting a fault: the fault is nil: pass one such as vaulttest.KillActive")
+	}
+	if err := refusalOf(s.Fault); err != nil {
+		t.Fatalf("injecting a fault: %v", err)
 	}
 	if len(apps) == 0 {
 		apps = Apps{"": nil}

@@ -219,6 +219,8 @@ func (m *measurement) choose(ctx context.Context, now faulttest.State) (fault.Fa
 		m.blocksSome = !m.blocksAll
 	case *rollingRestart:
 		f.podDeleted = m.startDuring
+	case keyStoreOutage:
+		return nil, errors.New("only a pod that restarts calls the key store: use Overlap(KeyStoreOutage, DrainActive)")
 	}
 	extendPartition(chosen, m.Hold)
 	if duration := fault.DurationOf(chosen); duration > 0 {

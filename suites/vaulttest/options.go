@@ -19,9 +19,13 @@ type Options struct {
 	Stack string
 	// Patches is a settings file, of which only the patches are applied to the hardened stack on kind.
 	Patches string
+	// Settings are sizes and patches as Go values, for the hardened stack on kind or that of Stack.
+	Settings *Settings
 	// Manifests is a file or directory of rendered manifests, which the test runs on kind instead of the hardened stack.
 	Manifests string
 	// Namespace is Vault's namespace. The default is that of Stack or Manifests, or of the only Vault in your cluster.
+	// On kind, a hardened stack outside the namespace "vault" is removed unless Keep is set. It has no ingress, and
+	// Certify cannot inject key store faults or test tenants there.
 	Namespace string
 	// TargetFile has the settings of an existing Vault that cannot be discovered, such as its token; see target.File.
 	TargetFile string
@@ -87,10 +91,11 @@ func (o Options) validate() error {
 		return errors.New("Options.VaultVersion does not change an existing Vault: omit it, or set Stack")
 	case o.Seal != "" && (existing || o.Manifests != ""):
 		return errors.New("Options.Seal applies only to the hardened stack: omit it, or use kind without Manifests, or set Stack")
-	case onKind && o.Manifests == "" && o.Namespace != "" && o.Namespace != stack.DefaultNamespace:
-		return errors.New("the stack on kind is always in namespace " + stack.DefaultNamespace + ": omit Options.Namespace")
+	case o.Settings != nil && (existing || o.Manifests != ""):
+		return errors.New("Options.Settings apply only to the hardened stack: use kind without Manifests, or set Stack")
 	case o.RecoveryTimeout < 0 || o.RecoveryTimeout > maxRecoveryTimeout:
 		return fmt.Errorf("Options.RecoveryTimeout is %s: set a positive value of at most %s", o.RecoveryTimeout, maxRecoveryTimeout)
 	}
-	return nil
+	_, err := o.Settings.patches()
+	return err
 }

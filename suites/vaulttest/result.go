@@ -43,6 +43,10 @@ type Result struct {
 	Lag time.Duration
 	// Baseline and Latency are the median latencies of the successful calls before and during the fault.
 	Baseline, Latency time.Duration
+	// LeaderChanges counts how often a pod became active until Vault had recovered, even if it had been active before.
+	LeaderChanges int
+	// Sealed lists the pods that were sealed when the fault ended or, with auto-unseal, did not respond.
+	Sealed []string
 	// Promises has Vault's results for routing, re-unseal, custody and writes; see [KeepPromises].
 	Promises []report.Promise
 	// Restarts and Unready, the times without a ready pod, cover the namespaces of the test's tenants and port-forwards.
@@ -75,7 +79,7 @@ func (m *measurement) result(a *application, i faulttest.Injection) Result {
 	r := Result{
 		Fault: i.Kind + " of " + i.Target, Vault: i.Outage, At: i.At, Held: m.ended.Sub(i.At), Observed: now.Sub(m.ended),
 		Baseline: a.baseline, Latency: probe.Measure(a.events(false), i.At, m.ended).P50, total: !m.vaultServed || m.blocksSome,
-		vaultOutages: i.Outages,
+		vaultOutages: i.Outages, LeaderChanges: i.LeaderChanges, Sealed: i.Sealed,
 	}
 	calls := a.events(true)
 	// A call that was pending at the injection counts.
@@ -228,6 +232,8 @@ func (r Result) requireApplication() error {
 
 // RecoverWithVault matches a [Result] if the application recovered during the fault, and was out for at most margin
 // longer than Vault. Unlike [RecoverWithin], it does not depend on the speed of the cluster.
+//
+// Deprecated: use [ResumeWithin].
 func RecoverWithVault(margin time.Duration) types.GomegaMatcher {
 	return recovery(fmt.Sprintf("within %s of Vault", margin), func(r Result) (time.Duration, error) {
 		return r.Vault.Length() + margin, r.requireApplication()
@@ -265,6 +271,7 @@ func recovery(when string, limitFor func(Result) (time.Duration, error)) types.G
 	return gcustom.MakeMatcher(func(r Result) (bool, error) {
 		limit, err := limitFor(r)
 		return r.Calls > 0 && !r.App.LowerBound() && r.App.Length() <= limit, err
-	}).WithTemplate("Expected the application {{.To}} recover {{.Data}}\n{{.Actual}}"+
-		"{{if .Actual.Vault.CutShort}}\nVault was out until the fault ended: to allow that, use ResumeWithin{{end}}", when)
+	}).WithTemplate("Expected {{if call .Data .Actual}}Vault{{else}}the application{{end}} {{.To}} recover "+when+
+		"\n{{.Actual}}{{if .Actual.Vault.CutShort}}\nVault was out until the fault ended: to allow that, use ResumeWithin{{end}}",
+		func(r Result) bool { return r.noApp })
 }

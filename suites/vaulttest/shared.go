@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"reflect"
 	"sync"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
@@ -73,7 +74,7 @@ func findSession(t T, opts *Options) *session {
 func (s *session) join(t T, opts Options) *Vault {
 	t.Helper()
 	conformance.DisableTestCache()
-	if opts.vault() != s.opts.vault() {
+	if !reflect.DeepEqual(opts.vault(), s.opts.vault()) {
 		t.Fatalf("starting Vault: %s already uses this cluster for another Vault: pass the same options, or move this test",
 			cmp.Or(s.test, "the test suite"))
 	}
@@ -103,7 +104,7 @@ func (o Options) vault() Options {
 	o = o.withFlags()
 	return Options{
 		Stack: o.Stack, Manifests: o.Manifests, Namespace: o.Namespace, TargetFile: o.TargetFile,
-		VaultVersion: o.VaultVersion, Seal: o.Seal, Fill: o.Fill, Patches: o.Patches,
+		VaultVersion: o.VaultVersion, Seal: o.Seal, Fill: o.Fill, Patches: o.Patches, Settings: o.Settings,
 		TokenFile: o.TokenFile, TokenFromEnv: o.TokenFromEnv,
 	}
 }

@@ -62,10 +62,10 @@ type tests func() int
 func (run tests) Run() int { return run() }
 
 func TestMainStartsVaultOnFirstUse(t *testing.T) {
-	g, invalid, test := NewWithT(t), Options{Namespace: "secrets"}, &fakeT{name: "TestShop"}
+	g, invalid, test := NewWithT(t), Options{Stack: "stack.yaml"}, &fakeT{name: "TestShop"}
 	g.Expect(Main(tests(func() int { return 0 }), invalid)).To(BeZero())
 	g.Expect(Main(tests(func() int {
-		g.Expect(test.run(func() { Shared(test) })).To(ContainSubstring("omit Options.Namespace"))
+		g.Expect(test.run(func() { Shared(test) })).To(ContainSubstring("set Context or Kubeconfig"))
 		return 3
 	}), invalid)).To(Equal(3))
 	g.Expect(test.run(func() { Shared(test) })).To(ContainSubstring("call vaulttest.Main"))

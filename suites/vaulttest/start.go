@@ -120,13 +120,26 @@ func (v *Vault) setUp(ctx context.Context) (err error) {
 		defer slog.SetLogLoggerLevel(slog.SetLogLoggerLevel(slog.LevelWarn)) // only the standard handler observes it
 	}
 	v.scope.later(func(context.Context) error { out.Close(); return nil })
+	stackOnKind := o.Namespace
+	if o.selection().IsUserCluster() || o.Manifests != "" {
+		stackOnKind = ""
+	}
 	v.env, err = environment.New(environment.Options{
 		Images: images.Auto, VaultVersion: o.VaultVersion, Seal: o.Seal, Registry: o.Registry, Artifacts: v.run.Artifacts,
-		Kubeconfig: o.Kubeconfig, Context: o.Context, LeaveMachine: !o.SetUpMachine,
+		Kubeconfig: o.Kubeconfig, Context: o.Context, Namespace: stackOnKind, LeaveMachine: !o.SetUpMachine,
 		Log: out.Logger(), Progress: out.Progress(), Notices: out.Notices(), Phases: out,
 		Startup: lint.Startup{}, Gates: conformance.LintGates{},
 	})
 	if err != nil {
+		return err
+	}
+	if o.Patches != "" {
+		if err := v.env.UsePatches(ctx, o.Patches); err != nil {
+			return fmt.Errorf("Options.Patches: %w", err)
+		}
+	}
+	patches, _ := o.Settings.patches() // validate has reported the error
+	if err := v.env.AddPatches(ctx, patches); err != nil {
 		return err
 	}
 	if o.selection().IsUserCluster() {
@@ -162,11 +175,6 @@ func (v *Vault) onKind(ctx context.Context, out *console.Console) (err error) {
 	if err != nil {
 		return err
 	}
-	if v.opts.Patches != "" {
-		if err := v.env.UsePatches(ctx, v.opts.Patches); err != nil {
-			return fmt.Errorf("Options.Patches: %w", err)
-		}
-	}
 	if v.opts.Fill != "" {
 		v.kind.Fill, err = lifecycle.PlanFill(ctx, v.opts.Fill, v.kind.Sandbox != nil)
 		if err != nil {
@@ -186,11 +194,13 @@ func (v *Vault) onKind(ctx context.Context, out *console.Console) (err error) {
 	}
 	if disposable && !v.opts.Keep {
 		v.scope.later(v.env.Down)
+	} else if !v.opts.Keep {
+		v.scope.later(func(ctx context.Context) error { return owned.Warn(v.env.RemoveOwnStack(ctx)) })
 	}
 	if s := v.kind.Sandbox; s != nil {
 		v.scope.later(s.Remove)
 	}
-	v.run.Namespace, v.run.ClusterName = stack.DefaultNamespace, v.kind.Cluster
+	v.run.Namespace, v.run.ClusterName = v.env.Namespace(), v.kind.Cluster
 	v.run.Yes = true // this Vault has no real clients
 	return v.kind.Prepare(ctx, &v.run, lifecycle.Needs{Unused: unused})
 }

@@ -9,6 +9,8 @@ import (
 
 	"github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
+	"k8s.io/apimachinery/pkg/runtime"
+	appsv1apply "k8s.io/client-go/applyconfigurations/apps/v1"
 
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/fixtures/cluster"
@@ -24,21 +26,32 @@ func TestStartRefusesBeforeItCreatesAnything(t *testing.T) {
 	g := NewWithT(t)
 	patches := testutil.WriteFile(t, filepath.Join(t.TempDir(), "stack.yaml"),
 		`patches: [{target: {name: vault-config}, patch: 'data: {extra.hcl: log_level = "verbose"}'}]`)
+	five := appsv1apply.StatefulSet("vault", "").WithSpec(appsv1apply.StatefulSetSpec().WithReplicas(5))
+	patched := func(patch runtime.ApplyConfiguration) Options {
+		return Options{Namespace: "payments", Settings: &Settings{Patches: []runtime.ApplyConfiguration{patch}}}
+	}
 	for want, opts := range map[string]Options{
-		cluster.ErrNoDocker.Error(): {},
-		"set Context or Kubeconfig": {Stack: "stack.yaml"},
-		"run only on kind":          {Manifests: "vault.yaml", Context: "staging"},
-		"reading Options.Manifests": {Manifests: "absent.yaml"},
-		"describes an existing":     {TargetFile: "target.yaml"},
-		"are for an existing Vault": {TokenFromEnv: true},
-		"does not change":           {Context: "staging", VaultVersion: "1.21.4"},
-		"omit Options.Namespace":    {Namespace: "secrets"},
-		"at most 4m0s":              {RecoveryTimeout: time.Hour},
-		"only to a test Vault":      {Context: "staging", Fill: "mounts=1"},
-		"only the hardened stack":   {Context: "staging", Patches: patches},
-		"log_level":                 {Patches: patches},
-		"GB of memory":              {Fill: "data=900GB"},
-		"production":                {Context: "staging"},
+		cluster.ErrNoDocker.Error():      {},
+		"set Context or Kubeconfig":      {Stack: "stack.yaml"},
+		"run only on kind":               {Manifests: "vault.yaml", Context: "staging"},
+		"reading Options.Manifests":      {Manifests: "absent.yaml"},
+		"describes an existing":          {TargetFile: "target.yaml"},
+		"are for an existing Vault":      {TokenFromEnv: true},
+		"does not change":                {Context: "staging", VaultVersion: "1.21.4"},
+		"is reserved":                    {Namespace: "kube-system"},
+		"invalid namespace":              {Namespace: "My Vault"},
+		"Settings apply only":            {Context: "staging", Settings: &Settings{}},
+		"Settings.Memory is":             {Settings: &Settings{Memory: "2 GB"}},
+		"Settings.Volume is":             {Settings: &Settings{Volume: "0"}},
+		"Patches[0]: the patch is empty": patched(nil),
+		"requires 3 replicas":            patched(five),
+		"Settings.Patches[0]: ":          patched(appsv1apply.StatefulSet("valut", "")),
+		"at most 4m0s":                   {RecoveryTimeout: time.Hour},
+		"only to a test Vault":           {Context: "staging", Fill: "mounts=1"},
+		"only the hardened stack":        {Context: "staging", Patches: patches},
+		"log_level":                      {Patches: patches},
+		"GB of memory":                   {Fill: "data=900GB"},
+		"production":                     {Context: "staging"},
 	} {
 		_, err := start(t.Context(), opts)
 		g.Expect(err).To(MatchError(And(ContainSubstring(want), Not(ContainSubstring("\n")))))

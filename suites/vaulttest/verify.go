@@ -97,8 +97,8 @@ type App struct {
 // value before and after the faults, and restores it. Finally, it replaces the pods while Vault is sealed. It
 // searches the pods' logs for tokens and secret values throughout.
 //
-// Verify prints a table, and fails the test for each [Problem] that the application does not allow. A fault that
-// does not apply to this Vault or application is no failure.
+// Verify prints a table and each application's logins per request, and fails the test for each [Problem] that the
+// application does not allow. A fault that does not apply to this Vault or application is no failure.
 func (v *Vault) Verify(t T, apps ...App) {
 	t.Helper()
 	v.verify(t, apps, func(t T, f Finding) { t.Errorf("%s", f) })
@@ -123,6 +123,12 @@ func (v *Vault) verify(t T, described []App, fail func(T, Finding)) {
 	v.change(t, "checking the applications before the faults", func(ctx context.Context) error {
 		defer pods.closeConnections() // the faults take minutes
 		return learnValues(ctx, pods.sample, filter(apps, (*App).hasStarted), max(v.opts.RecoveryTimeout, time.Minute))
+	})
+	v.change(t, "counting the logins", func(ctx context.Context) error {
+		for _, a := range filter(apps, (*App).hasStarted) {
+			a.noteLogins(ctx, v.Target.WithProvisioner)
+		}
+		return context.Cause(ctx)
 	})
 	results := &table{apps: apps, fail: fail, cells: map[*App][]string{}}
 	defer func() {

@@ -257,18 +257,9 @@ func (r *coldStartRecorder) start(ctx context.Context) error {
 func (r *coldStartRecorder) sampleWithCalls(ctx context.Context, apps []*App) []sample {
 	samples := r.take(ctx, apps)
 	for i, a := range apps {
-		if a.Call == nil || len(samples[i].serving()) == 0 {
-			continue
+		if a.Call != nil && len(samples[i].serving()) > 0 {
+			samples[i].callErr = r.guard.call(ctx, a.Call)
 		}
-		limited, cancel := context.WithTimeout(ctx, sampleTimeout)
-		result := make(chan error, 1)
-		r.guard.start(func() { result <- a.Call(limited) })
-		select {
-		case samples[i].callErr = <-result:
-		case <-limited.Done():
-			samples[i].callErr = limited.Err()
-		}
-		cancel()
 	}
 	return samples
 }

@@ -17,7 +17,7 @@ func TestShop(t *testing.T) {
 	t.Run("survives failovers", func(t *testing.T) {
 		request := shop.Deploy(t, vault, vault.ServiceAddress)
 		for _, fault := range []vaulttest.Fault{vaulttest.KillActive, vaulttest.DrainActive, vaulttest.PartitionActive} {
-			NewWithT(t).Expect(vault.Inject(t, fault, request)).To(vaulttest.RecoverWithVault(5 * time.Second))
+			NewWithT(t).Expect(vault.Inject(t, fault, request)).To(vaulttest.ResumeWithin(5 * time.Second))
 		}
 	})
 
@@ -27,6 +27,6 @@ func TestShop(t *testing.T) {
 		leader, err := vault.Target.Active(t.Context())
 		g.Expect(err).NotTo(HaveOccurred())
 		request := shop.Deploy(t, vault, "https://"+net.JoinHostPort(leader.Pod.Status.PodIP, "8200"))
-		g.Expect(vault.Inject(t, vaulttest.PartitionActive, request)).NotTo(vaulttest.RecoverWithVault(5 * time.Second))
+		g.Expect(vault.Inject(t, vaulttest.PartitionActive, request)).NotTo(vaulttest.ResumeWithin(5 * time.Second))
 	})
 }

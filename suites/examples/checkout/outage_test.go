@@ -31,5 +31,5 @@ func TestFrozenVault(t *testing.T) {
 		return &fault.ProcessStop{Env: now.Faults, Pod: now.Active.Pod.Name, Duration: time.Minute}, nil
 	}
 	result := s.vault.Inject(t, freeze, vaulttest.Get(s.deploy(t, "checkout", "")+"/pay"))
-	NewWithT(t).Expect(result).To(vaulttest.RecoverWithVault(10 * time.Second))
+	NewWithT(t).Expect(result).To(vaulttest.ResumeWithin(10 * time.Second))
 }

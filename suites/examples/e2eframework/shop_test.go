@@ -25,7 +25,7 @@ func TestShop(t *testing.T) {
 	survives := func(ctx context.Context, t *testing.T, _ *envconf.Config) context.Context {
 		vault := vaulttest.FromContext(ctx, t)
 		request := shop.Deploy(t, vault, vault.ServiceAddress)
-		NewWithT(t).Expect(vault.Inject(t, vaulttest.KillActive, request)).To(vaulttest.RecoverWithVault(5 * time.Second))
+		NewWithT(t).Expect(vault.Inject(t, vaulttest.KillActive, request)).To(vaulttest.ResumeWithin(5 * time.Second))
 		return ctx
 	}
 	testenv.Test(t, features.New("shop").Assess("survives a failover", survives).Feature())

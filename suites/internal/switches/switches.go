@@ -14,6 +14,7 @@ import (
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager/container"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/terraform"
 )
 
@@ -63,8 +64,27 @@ func Connect(ctx context.Context, o *conformance.Options) error {
 	if err != nil || admin == nil {
 		return err
 	}
-	o.CustodySwitch = &secretmanager.Switch{Admin: *admin, Principal: "system:serviceaccount:" + namespace + ":" + stackAccount}
+	o.CustodySwitch = switchFor(*admin, namespace)
 	return nil
+}
+
+func switchFor(admin secretmanager.AdminClient, namespace string) *secretmanager.Switch {
+	return &secretmanager.Switch{Admin: admin, Principal: "system:serviceaccount:" + namespace + ":" + stackAccount}
+}
+
+// KeyStoreOf returns the switch that makes the kind cluster's key store fail for one stack. It returns an error unless
+// that stack uses it.
+func KeyStoreOf(ctx context.Context, t *target.Target) (*secretmanager.Switch, error) {
+	refusal := errors.New("only the test key store of the hardened stack on kind can be made to fail")
+	address := t.KeyStoreConfig().Endpoint
+	if address == "" || t.SidecarContainer == "" {
+		return nil, refusal
+	}
+	server, err := container.Find(ctx, container.Options{})
+	if err != nil || server.Address != address {
+		return nil, fmt.Errorf("%w: %w", refusal, cmp.Or(err, errors.New("this Vault uses "+address)))
+	}
+	return switchFor(server.Admin(), t.Namespace), nil
 }
 
 // checkTenants verifies the tenancy options. The checks that require Terraform report if it is missing.

@@ -7,7 +7,6 @@ package library
 import (
 	"context"
 	"fmt"
-	"os"
 	"runtime"
 	"sync"
 	"testing"
@@ -22,10 +21,13 @@ import (
 
 func idle(context.Context) error { return nil }
 
-func TestMain(m *testing.M) { os.Exit(vaulttest.Main(m, vaulttest.Options{Keep: true})) }
+// startOnKind locks the cluster only until t ends, because some tests run another process that needs the lock.
+func startOnKind(t *testing.T) *vaulttest.Vault {
+	return vaulttest.Start(t, vaulttest.Options{Keep: true})
+}
 
 func TestAFailoverVerifiesEveryPromise(t *testing.T) {
-	result := vaulttest.Shared(t).Inject(t, vaulttest.DeleteActive, idle)
+	result := startOnKind(t).Inject(t, vaulttest.DeleteActive, idle)
 	NewWithT(t).Expect(result).To(vaulttest.KeepPromises(report.Routing, report.Reunseal, report.Custody, report.Writes))
 }
 
@@ -51,7 +53,7 @@ func failureOf(t *testing.T, test func(vaulttest.T)) string {
 }
 
 func TestRestartIsRefusedWithoutTheTLSSecret(t *testing.T) {
-	g, vault := NewWithT(t), vaulttest.Shared(t)
+	g, vault := NewWithT(t), startOnKind(t)
 	secrets := vault.Target.Client.CoreV1().Secrets(vault.Target.Namespace)
 	secret, err := secrets.Get(t.Context(), "vault-server-tls", metav1.GetOptions{})
 	g.Expect(err).NotTo(HaveOccurred())

@@ -22,21 +22,26 @@ import (
 
 const checkout = "../../../.."
 
-// scenarios selects the two tests of testdata/scenarios that are also the godoc examples.
+// scenarios selects the two tests of testdata/scenarios that also run on the reference Vault.
 const scenarios = "TestKillWhileAZoneIsLost|TestNetworkChaosFromAFile"
 
 func TestCompiledTestsRunOutsideTheirModuleOnTheStack(t *testing.T) {
+	command, artifacts := compileScenarios(t, scenarios+"|TestTenant")
+	harness.Must(t, command.Run())
+	requireEvidence(t, artifacts, 2)
+}
+
+// compileScenarios returns the command that runs some tests of testdata/scenarios on the stack, without their module.
+func compileScenarios(t *testing.T, tests string) (command *exec.Cmd, artifacts string) {
 	module, _ := newModule(t)
 	dir, artifacts := t.TempDir(), harness.Reports(t, t.Name())
 	binary := filepath.Join(dir, "scenarios.test")
-	run(t, module, "go", "test", "-c", "-o", binary)
+	run(t, module, "go", "test", "-c", "-ldflags=-s -w", "-o", binary)
 	harness.Must(t, os.Rename(filepath.Join(module, "testdata"), filepath.Join(dir, "testdata")))
 	harness.Must(t, os.RemoveAll(module))
 	harness.Must(t, os.RemoveAll(artifacts))
-
-	run(t, dir, binary, "-test.v", "--kubeconfig", harness.Kubeconfig(), "--namespace", stack.DefaultNamespace,
-		"--artifacts", artifacts, "--yes")
-	requireEvidence(t, artifacts)
+	return commandIn(t, dir, binary, "-test.v", "-test.run", tests, "--kubeconfig", harness.Kubeconfig(),
+		"--namespace", stack.DefaultNamespace, "--artifacts", artifacts, "--yes"), artifacts
 }
 
 func TestVendoredTestsRunOnTheReferenceVault(t *testing.T) {
@@ -51,7 +56,7 @@ func TestVendoredTestsRunOnTheReferenceVault(t *testing.T) {
 	run(t, module, "go", "test", "-mod=vendor", "-v", "-timeout=0", "-run", scenarios, "-args",
 		"--kubeconfig", harness.Kubeconfig(), "--namespace", reference.Namespace, "--token-file", vault.AdminTokenFile(),
 		"--artifacts", artifacts, "--yes")
-	requireEvidence(t, artifacts)
+	requireEvidence(t, artifacts, 2)
 	harness.Must(t, vault.WaitHealthy(t.Context()))
 }
 
@@ -84,18 +89,22 @@ func newModule(t *testing.T) (dir, link string) {
 
 func run(t *testing.T, dir, program string, args ...string) {
 	t.Helper()
+	harness.Must(t, commandIn(t, dir, program, args...).Run())
+}
+
+func commandIn(t *testing.T, dir, program string, args ...string) *exec.Cmd {
 	command := exec.CommandContext(t.Context(), program, args...)
 	command.Dir, command.Stdout, command.Stderr = dir, t.Output(), t.Output()
 	command.Env = append(command.Environ(), "GOWORK=off")
-	harness.Must(t, command.Run())
+	return command
 }
 
-// requireEvidence requires a passing page with its files for each of the two scenarios.
-func requireEvidence(t *testing.T, artifacts string) {
+// requireEvidence requires a passing page with its files for each scenario, and returns the witnesses of their faults.
+func requireEvidence(t *testing.T, artifacts string, count int) (witnesses string) {
 	g := NewWithT(t)
 	dirs, err := filepath.Glob(filepath.Join(artifacts, "tests", "*"))
 	harness.Must(t, err)
-	g.Expect(dirs).To(HaveLen(2))
+	g.Expect(dirs).To(HaveLen(count))
 	for _, dir := range dirs {
 		r, err := report.Load(dir)
 		harness.Must(t, err)
@@ -103,5 +112,8 @@ func requireEvidence(t *testing.T, artifacts string) {
 		for _, pattern := range []string{report.HTMLFile, timeline.File, history.File, "bundle/*vault-0.vault.log"} {
 			g.Expect(filepath.Glob(filepath.Join(dir, pattern))).NotTo(BeEmpty(), pattern)
 		}
+		witnesses += r.Faults[0].Witness
 	}
+	t.Log(witnesses)
+	return witnesses
 }
