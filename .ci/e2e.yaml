@@ -356,12 +356,12 @@
     - {estimate: 5, run: TestVendoredTestsRunOnTheReferenceVault}
     - &promises {estimate: 1.3, run: (TestAFailoverVerifiesEveryPromise|TestRestartIsRefusedWithoutTheTLSSecret)}
     - &sequence {estimate: 1.3, run: (TestSequenceOfOwnObjects|TestInjectWithinAScenarioGetsOneLine)}
-    - *promises # the short cases repeat, because only three seeds have time for a longer one
-    - *sequence
-    - *promises
-    - *sequence
-    - *promises
-    - *sequence
+    - {estimate: 1.3, run: TestDrainDuringAKeyStoreOutage}
+    - {estimate: 1.3, run: (TestRotationDuringAPartition|TestSnapshot)}
+    - {estimate: 1.8, run: TestDrainFailsIfTheOutageIsNotInEffect}
+    - {estimate: 1.8, run: TestFlappingLink}
+    - {estimate: 2, run: TestStackInItsOwnNamespace}
+    - *sequence # the short cases repeat, because the other seeds have no time for a longer one
     - {estimate: 2, run: TestOverlapFailsIfTheUnsealerIsBroken}
     - *promises
 
@@ -426,7 +426,7 @@
   cases:
     - {estimate: 4, run: TestREADME}
     - {estimate: 2, run: TestStoryOnANamedCluster}
-    - {estimate: 2.5, run: TestStoryOnKind}
+    - {estimate: 3.5, run: TestStoryOnKind}
     - {estimate: 3, run: TestLibraryOnKind}
     - {estimate: 4, run: TestSuitesWithGoTest}
     - {estimate: 2, run: TestSuitesWithGinkgo}

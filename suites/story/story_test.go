@@ -1,10 +1,11 @@
-// This Ginkgo suite kills Vault's active pod, drains its node and partitions its zone. Copy it to start your own.
+// This Ginkgo suite kills Vault's active pod, drains its node, partitions its zone and stalls its disk. It also drains
+// the node while the key store is down. Copy it to start your own.
 //
 //	go test ./suites/story -v -timeout 0 -args --kind --ginkgo.v
 //	go run github.com/onsi/ginkgo/v2/ginkgo -v ./suites/story -- --context staging --token-from-env
 //
 // The first command deploys the hardened stack on kind. The second tests the Vault in your cluster, whose clients all
-// see the faults. The partition requires Chaos Mesh.
+// see the faults. The partition and the stalled disk require Chaos Mesh.
 package story_test
 
 import (
@@ -59,11 +60,29 @@ var _ = Describe("A highly available Vault", func() {
 	When("the active pod's zone is partitioned", Label("partition"), Ordered, ContinueOnFailure, func() {
 		itSurvives(vaulttest.PartitionActive)
 	})
+
+	When("the active pod's disk stalls", Label("disk"), Ordered, ContinueOnFailure, func() {
+		itSurvives(vaulttest.StallActiveDisk)
+	})
+
+	When("the key store is down during a drain", Label("key-store"), Ordered, ContinueOnFailure, func() {
+		BeforeAll(func() {
+			if vault.Target.KeyStoreConfig().Endpoint == "" {
+				Skip("only the test key store on kind can be made to fail")
+			}
+		})
+		result := itSurvives(vaulttest.Overlap(vaulttest.KeyStoreOutage, vaulttest.DrainActive))
+
+		It("keeps the new pod sealed until the key store returns", Label("re-unseal"), func() {
+			Expect(result.Sealed).To(HaveLen(1))
+			Expect(*result).To(vaulttest.KeepPromise(report.Reunseal))
+		})
+	})
 })
 
 // itSurvives declares the specs for one fault. Each asserts on the record of the fault, on Vault's current state, or
-// on both.
-func itSurvives(fault vaulttest.Fault) {
+// on both. It returns that record for further specs.
+func itSurvives(fault vaulttest.Fault) *vaulttest.Result {
 	var result vaulttest.Result
 
 	// Inject calls readSecret continuously, and undoes the fault once Vault serves despite it.
@@ -99,6 +118,7 @@ func itSurvives(fault vaulttest.Fault) {
 			return err
 		}).Should(Succeed())
 	})
+	return &result
 }
 
 // readSecret stands for one request of your application.

@@ -54,7 +54,7 @@ func TestSuitesWithGinkgo(t *testing.T) {
 
 func TestStoryOnKind(t *testing.T) {
 	output := runFromREADME(t, "./suites/story", "--ginkgo.no-color")
-	NewWithT(t).Expect(output).To(ContainSubstring("15 Passed | 0 Failed | 0 Pending | 0 Skipped"))
+	NewWithT(t).Expect(output).To(ContainSubstring("26 Passed | 0 Failed | 0 Pending | 0 Skipped"))
 }
 
 func TestStoryOnANamedCluster(t *testing.T) {
@@ -65,5 +65,5 @@ func TestStoryOnANamedCluster(t *testing.T) {
 	harness.Must(t, err)
 	output := run(t, root, nil, "go", "run", ginkgoCommand, "--no-color", "--focus=drained", "./suites/story",
 		"--", "--kubeconfig", kubeconfig, "--namespace", "vault")
-	NewWithT(t).Expect(output).To(ContainSubstring("5 Passed | 0 Failed | 0 Pending | 10 Skipped"))
+	NewWithT(t).Expect(output).To(ContainSubstring("5 Passed | 0 Failed | 0 Pending | 21 Skipped"))
 }
