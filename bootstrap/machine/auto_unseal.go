@@ -111,7 +111,7 @@ func keyProblem(effect string) func(Facts) string {
 		case KeyDenied:
 			cause = "this pod lacks a permission on the Cloud KMS key"
 		case KeyDisabled:
-			cause = "a version of the Cloud KMS key is disabled"
+			cause = "a version of the Cloud KMS key is disabled or scheduled for destruction"
 		}
 		return effect + ", and " + cause + ". Vault recovers by itself once that is fixed: " + f.KeyService.Text
 	}

@@ -33,7 +33,7 @@ type SealKey interface {
 	Check(ctx context.Context) error
 	Encrypt(ctx context.Context, plaintext []byte) ([]byte, error)
 	Decrypt(ctx context.Context, ciphertext []byte) ([]byte, error)
-	// Disabled returns the names of the disabled versions.
+	// Disabled describes the versions that can be enabled again.
 	Disabled(ctx context.Context) ([]string, error)
 }
 

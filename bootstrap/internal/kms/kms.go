@@ -55,13 +55,13 @@ func (k *Key) call(ctx context.Context, field string) (context.Context, context.
 func (k *Key) Check(ctx context.Context) error {
 	bounded, cancel := k.call(ctx, "name")
 	defer cancel()
-	_, err := k.api.GetCryptoKey(bounded, &kmspb.GetCryptoKeyRequest{Name: k.String()})
+	key, err := k.api.GetCryptoKey(bounded, &kmspb.GetCryptoKeyRequest{Name: k.String()})
 	if err != nil {
 		return k.failure("read", err)
 	}
 	ciphertext, err := k.Encrypt(ctx, []byte("check"))
 	if err != nil {
-		return err
+		return k.withRescue(ctx, err, key.GetPrimary().GetName())
 	}
 	_, err = k.Decrypt(ctx, ciphertext)
 	return err
@@ -83,24 +83,6 @@ func (k *Key) Decrypt(ctx context.Context, ciphertext []byte) ([]byte, error) {
 	return response.GetPlaintext(), k.failure("decrypt with", err)
 }
 
-// maxVersions limits the list of versions. It covers 80 years of monthly rotation.
-const maxVersions = 1000
-
-// Disabled returns the names of the versions that cannot decrypt now, but can be enabled again.
-func (k *Key) Disabled(ctx context.Context) (names []string, err error) {
-	ctx, cancel := k.call(ctx, "parent")
-	defer cancel()
-	response, err := k.api.ListCryptoKeyVersions(ctx,
-		&kmspb.ListCryptoKeyVersionsRequest{Parent: k.String(), PageSize: maxVersions})
-	for _, version := range response.GetCryptoKeyVersions() {
-		switch version.GetState() {
-		case kmspb.CryptoKeyVersion_DISABLED, kmspb.CryptoKeyVersion_DESTROY_SCHEDULED:
-			names = append(names, version.GetName())
-		}
-	}
-	return names, k.failure("list the versions of", err)
-}
-
 // failure classifies the error of a call, and adds the fix.
 func (k *Key) failure(operation string, err error) error {
 	if err == nil {
@@ -118,7 +100,9 @@ func (k *Key) failure(operation string, err error) error {
 	case codes.NotFound:
 		failed.Kind, failed.Remedy = custody.ErrNotFound, "check the name of the key"
 	case codes.FailedPrecondition:
-		failed.Kind, failed.Remedy = custody.ErrState, "enable that key version, unless it was destroyed"
+		failed.Kind = custody.ErrState
+		failed.Remedy = "enable that key version; if it is scheduled for destruction, first run " +
+			"`gcloud kms keys versions restore`"
 	case codes.InvalidArgument:
 		failed.Kind, failed.Remedy = custody.ErrInvalid, "check that this is the key that encrypted the data"
 	default:

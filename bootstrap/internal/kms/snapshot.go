@@ -24,6 +24,7 @@ func (k *Key) Opens(ctx context.Context, info snapshot.Info) error {
 	plaintext, err := k.Decrypt(ctx, info.RootKey.Ciphertext)
 	clear(plaintext)
 	if err != nil {
+		err = k.withRescue(ctx, err, info.RootKey.Version)
 		return fmt.Errorf("the snapshot requires the key version %.300q: %w", info.RootKey.Version, err)
 	}
 	return nil
