@@ -72,7 +72,8 @@ func (r *restore) ownEmpty(ctx context.Context) error {
 }
 
 // keepVolumes accompanies advice to delete volume claims. The snapshot is only fetched once the cluster is empty.
-const keepVolumes = "The snapshot has not been verified yet: set the reclaim policy of the PersistentVolumes to Retain first, and keep them until the restore has succeeded"
+const keepVolumes = "The snapshot has not been verified yet: before you delete a PVC, verify it with the restore " +
+	"drill, as in \"Restore a snapshot\" in bootstrap/README.md"
 
 // peersEmpty queries all other pods concurrently. An unresponsive pod may hold live data, and its return would create
 // a second cluster.

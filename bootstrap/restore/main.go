@@ -9,7 +9,8 @@
 //     snapshot's, because Vault caches it until it restarts.
 //  4. Load the snapshot. Vault lacks its keys and seals itself.
 //  5. Record that in the marker, unseal Vault with the keys in the key store, and remove the marker.
-//  6. Record in the initialization claim that this deployment uses the keys, unless it already does.
+//  6. Record in the initialization claim that this deployment uses the keys, unless it already does. If the key
+//     store refuses writes, the sidecar does so later.
 //
 // The new Raft configuration contains only ordinal 0. The other pods are empty and join automatically. A pod that tried
 // to join before step 5 would not retry for a minute or more, so it is restarted.
@@ -73,7 +74,7 @@ func Main(ctx context.Context, args []string, env func(string) (string, bool), l
 			err = fmt.Errorf("the restore did not finish within %s: increase --timeout for a large snapshot (%w)", c.timeout, err)
 		}
 	}()
-	place, name := c.split()
+	place, name := Locate(c.from, c.place)
 	store, err := objectstore.Open(objectstore.Options{URL: place, Endpoint: c.endpoint})
 	if err != nil {
 		return err
@@ -168,11 +169,11 @@ func (c config) check() error {
 	return c.Check()
 }
 
-// split returns the snapshot's location and name.
-func (c config) split() (place, name string) {
-	if !strings.Contains(c.from, "://") {
-		return c.place, c.from
+// Locate returns the location and the name of a snapshot, which from specifies by its URL or by its name in place.
+func Locate(from, place string) (location, name string) {
+	if !strings.Contains(from, "://") {
+		return place, from
 	}
-	name = path.Base(c.from)
-	return strings.TrimSuffix(c.from, "/"+name), name
+	name = path.Base(from)
+	return strings.TrimSuffix(from, "/"+name), name
 }

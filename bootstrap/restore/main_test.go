@@ -32,7 +32,7 @@ func TestParse(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if place, name := c.split(); place != want[0] || name != want[1] {
+		if place, name := Locate(c.from, c.place); place != want[0] || name != want[1] {
 			t.Errorf("%s: %s in %s, want %v", from, name, place, want)
 		}
 	}

@@ -79,6 +79,15 @@ func Newest(ctx context.Context, store objectstore.Store) ([]Found, error) {
 	return out, nil
 }
 
+// Named describes a snapshot by its name, without its size. Cluster and At are empty unless [Name] produced the name.
+func Named(name string) Found {
+	at, cluster, ok := taken(name)
+	if !ok {
+		return Found{Name: name}
+	}
+	return Found{Name: name, Cluster: cluster, At: at}
+}
+
 // Found is a snapshot in a store.
 type Found struct {
 	Name    string

@@ -45,6 +45,12 @@ func TestDrillWithCloudKMS(t *testing.T) {
 			t.Errorf("the recorded result %+v does not name %s", failed, version)
 		}
 
+		deadline := time.Date(2030, 1, 2, 3, 4, 5, 0, time.UTC)
+		s.ApplyKey(secretmanager.Key{Name: secretmanagertest.SealKey, DestroyAt: map[int]time.Time{1: deadline}})
+		for _, want := range []string{"2030-01-02T03:04:05Z", "versions restore 1 --key=key", "versions enable 1 --key=key"} {
+			testutil.WantError(t, "a version that is scheduled for destruction", d.verify(t.Context(), s.taken.Name), want)
+		}
+
 		s.ApplyKey(secretmanager.Key{Name: secretmanagertest.SealKey})
 		s.Fault(secretmanager.Fault{Mode: secretmanager.FaultUnavailable, KMS: true})
 		testutil.WantError(t, "an outage", d.run(t.Context()), errUntried.Error())

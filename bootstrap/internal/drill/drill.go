@@ -52,7 +52,7 @@ func (d *drill) seal() sealMethod {
 
 // errUntried marks errors that prove nothing about the snapshot. They are not recorded as a result; if they persist,
 // the drill is reported as missing.
-var errUntried = errors.New("cannot test the restore of the newest snapshot")
+var errUntried = errors.New("cannot test the restore of the snapshot")
 
 func untried(doing string, err error) error {
 	return fmt.Errorf("%w: %s: %w", errUntried, doing, err)
@@ -102,21 +102,47 @@ func (d *drill) run(ctx context.Context) error {
 	return d.try(ctx, c, last[c.Cluster].Restored)
 }
 
+// verify restores one snapshot. It records no result, because /status reports the drills of the newest snapshots.
+func (d *drill) verify(ctx context.Context, name string) error {
+	if err := os.MkdirAll(d.dir, 0o700); err != nil {
+		return untried("creating a directory", err)
+	}
+	defer os.RemoveAll(d.dir)
+	c, err := d.fetch(ctx, snapshot.Named(name))
+	if err == nil {
+		err = d.test(ctx, c)
+	}
+	if err != nil {
+		return fmt.Errorf("%s was not verified, so do not delete Vault's data: %w", d.store.URL(name), err)
+	}
+	return nil
+}
+
+// test restores a snapshot into a temporary Vault. The restore runbook requires the message that it logs on success.
+func (d *drill) test(ctx context.Context, c candidate) error {
+	d.log.Info("restoring a snapshot into a temporary Vault without network access", "snapshot", d.store.URL(c.Name), "bytes", c.Size)
+	if c.bad != nil {
+		return c.bad
+	}
+	begin := time.Now()
+	if err := d.restore(ctx, c); err != nil {
+		return err
+	}
+	d.log.Info("restore drill passed: the temporary Vault was unsealed and became active; discarding it",
+		"snapshot", c.Name, "seconds", time.Since(begin).Seconds())
+	return nil
+}
+
 // try restores a snapshot and records the result. restored names the last snapshot that restored successfully.
 func (d *drill) try(ctx context.Context, c candidate, restored string) error {
-	d.log.Info("restoring a snapshot into a temporary Vault without network access", "snapshot", d.store.URL(c.Name), "bytes", c.Size)
 	begin := time.Now()
-	verdict := c.bad
-	if verdict == nil {
-		verdict = d.restore(ctx, c)
-	}
+	verdict := d.test(ctx, c)
 	if ctx.Err() != nil || errors.Is(verdict, errUntried) {
 		return errors.Join(ctx.Err(), verdict)
 	}
 	outcome := snapshot.Drill{Snapshot: c.Name, At: objectstore.Now(d.store).UTC(), Seconds: time.Since(begin).Seconds(), Restored: restored}
 	if verdict == nil {
 		outcome.Restored = c.Name
-		d.log.Info("restore drill passed: the temporary Vault was unsealed and became active; discarding it", "snapshot", c.Name, "seconds", outcome.Seconds)
 	} else {
 		outcome.Error = verdict.Error()
 		verdict = fmt.Errorf("cannot restore %s: %w", d.store.URL(c.Name), verdict)
@@ -175,7 +201,7 @@ func (d *drill) fetch(ctx context.Context, found snapshot.Found) (candidate, err
 	}
 	defer to.Close()
 	// Copy before verifying, so that a full disk is not reported as a corrupt snapshot.
-	_, err = io.Copy(to, from)
+	c.Size, err = io.Copy(to, from)
 	if err != nil {
 		return c, untried("downloading the snapshot", err)
 	}

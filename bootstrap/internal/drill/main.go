@@ -6,7 +6,8 @@
 // the key store and the snapshot store. With auto-unseal, the copy's connections lead to a proxy in this process, which
 // admits only Cloud KMS.
 //
-// The result is stored with the snapshots, where the active pod's sidecar reads it.
+// The result is stored with the snapshots, where the active pod's sidecar reads it. With --from, the drill verifies
+// that snapshot before an operator deletes Vault's data to restore it, and stores no result.
 package drill
 
 import (
@@ -18,17 +19,19 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/vaultproof/vaultproof/bootstrap/connect"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/objectstore"
+	"github.com/vaultproof/vaultproof/bootstrap/restore"
 )
 
 // config is the command line.
 type config struct {
 	connect.Options
-	copyTo            string
+	copyTo, from      string
 	place, endpoint   string
 	interval          time.Duration
 	every             int
@@ -47,7 +50,8 @@ func Main(ctx context.Context, args []string, env func(string) (string, bool), l
 	if c.copyTo != "" {
 		return copySelf(c.copyTo)
 	}
-	store, err := objectstore.Open(objectstore.Options{URL: c.place, Endpoint: c.endpoint})
+	place, name := restore.Locate(c.from, c.place)
+	store, err := objectstore.Open(objectstore.Options{URL: place, Endpoint: c.endpoint})
 	if err != nil {
 		return err
 	}
@@ -63,6 +67,9 @@ func Main(ctx context.Context, args []string, env func(string) (string, bool), l
 	defer release()
 	d := &drill{store: store, key: key, ring: &keys.Ring{Store: keep, Prefix: c.Prefix, Shares: c.shares}, threshold: c.threshold,
 		between: time.Duration(c.every) * c.interval, program: c.vault, dir: filepath.Join(c.dir, "vault"), timeout: c.timeout, log: log}
+	if c.from != "" {
+		return d.verify(ctx, name)
+	}
 	return d.run(ctx)
 }
 
@@ -71,6 +78,7 @@ func parse(args []string, env func(string) (string, bool)) (config, error) {
 	fs := flag.NewFlagSet("bootstrap restore-drill", flag.ContinueOnError)
 	c.Flags(fs)
 	fs.StringVar(&c.copyTo, "copy-to", "", "copy this executable to the given path and exit, so that it can run in the Vault image")
+	fs.StringVar(&c.from, "from", "", "verify this snapshot, even if no drill is due, and store no result: a URL, or a name in --snapshot-url")
 	fs.StringVar(&c.place, "snapshot-url", "", "snapshot location: file:///path or gs://bucket/prefix")
 	fs.StringVar(&c.endpoint, "snapshot-endpoint", "", "address of a Cloud Storage-compatible server, as http://host:port; defaults to Google Cloud Storage")
 	fs.DurationVar(&c.interval, "snapshot-every", time.Hour, "how often the sidecar takes a snapshot")
@@ -90,7 +98,9 @@ func (c config) check() error {
 	switch {
 	case c.copyTo != "":
 		return nil
-	case c.place == "":
+	case c.from == "latest":
+		return errors.New("--from requires the name of a snapshot, because latest can be another one by the time of the restore")
+	case c.place == "" && !strings.Contains(c.from, "://"):
 		return errors.New("--snapshot-url is required and must match the sidecar's")
 	case c.every < 1 || c.interval <= 0:
 		return fmt.Errorf("no drill would ever be due with --snapshot-drill %d and --snapshot-every %s: both must be greater than 0", c.every, c.interval)

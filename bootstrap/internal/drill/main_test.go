@@ -19,6 +19,7 @@ func TestParse(t *testing.T) {
 	}
 	for name, tt := range map[string]struct{ flag, want string }{
 		"nowhere":    {"-snapshot-url=", "-snapshot-url"},
+		"latest":     {"-from=latest", "name of a snapshot"},
 		"never":      {"-snapshot-drill=0", "-snapshot-drill"},
 		"odd seal":   {"-threshold=6", "-threshold"},
 		"no custody": {"-custody-project=", "-custody-project"},

@@ -9,10 +9,10 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/vaultproof/vaultproof/bootstrap/internal/offline"
+	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
 	"github.com/vaultproof/vaultproof/bootstrap/vault"
 	"github.com/vaultproof/vaultproof/pkg/issuer"
 )
@@ -68,7 +68,7 @@ func (d *drill) restore(ctx context.Context, c candidate) (err error) {
 	}
 	// The snapshot's name identifies the cluster that the data must belong to.
 	id, err := t.Cluster(ctx)
-	if err == nil && !strings.HasPrefix(id, c.Cluster) {
+	if err == nil && c.Cluster != "" && !snapshot.SameVault(id, c.Cluster) {
 		err = fmt.Errorf("the snapshot contains data of cluster %s, but its name specifies %s", id, c.Cluster)
 	}
 	if err == nil && d.restored != nil {
