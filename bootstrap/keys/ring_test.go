@@ -212,31 +212,6 @@ func TestCreateMissing(t *testing.T) {
 	}
 }
 
-// An unreadable claim counts as absent only if it can be created.
-func TestFindClaim(t *testing.T) {
-	r, h, c := newRing(t)
-	h.Fault(secretmanager.Fault{Mode: secretmanager.FaultDenyAbsent})
-	for range 2 {
-		if claim, err := r.FindClaim(t.Context()); err != nil || claim.Found() {
-			t.Errorf("claim %+v, error %v; want none", claim, err)
-		}
-	}
-	if v, err := c.Versions(t.Context(), r.ClaimID()); len(v) > 0 || errors.Is(err, custody.ErrDenied) {
-		t.Errorf("versions %v, error %v; want the claim to exist, empty", v, err)
-	}
-	if _, err := r.Take(t.Context(), "vault-0", time.Now()); err != nil {
-		t.Fatal(err)
-	}
-	if claim, err := r.FindClaim(t.Context()); err != nil || claim.Holder != "vault-0" {
-		t.Errorf("claim %+v, error %v; want vault-0's claim", claim, err)
-	}
-	h.Heal()
-	h.Fault(secretmanager.Fault{Mode: secretmanager.FaultDeny, Method: "AccessSecretVersion"})
-	if claim, err := r.FindClaim(t.Context()); Kind(err) != "denied" {
-		t.Errorf("claim %+v, error %v; want denied, because there is a claim", claim, err)
-	}
-}
-
 func TestTakeOnlyOnce(t *testing.T) {
 	r, _, _ := newRing(t)
 	const n = 8

@@ -63,7 +63,7 @@
 //   - and no hold is set.
 //
 // The same applies to storage prepared for a restore, until the snapshot is loaded: its temporary keys were never
-// stored.
+// stored. That wipe does not depend on the claim.
 //
 // The sidecar requests the wipe with the "rebuild" marker. Vault's container performs it before starting Vault if it
 // finds both markers.

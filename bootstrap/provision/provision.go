@@ -124,8 +124,10 @@ func (p *Provisioner) Ensure(ctx context.Context) (Result, error) {
 func (p *Provisioner) Renew(ctx context.Context) (Result, error) { return p.Ensure(ctx) }
 
 func (p *Provisioner) ensure(ctx context.Context, have tokens) (Result, error) {
-	if err := p.join(ctx); err != nil {
-		return Result{}, err
+	// The tokens were just read, so an unavailable claim means that a region is down, which also fails every write.
+	outage := p.join(ctx)
+	if outage != nil && (!errors.Is(outage, custody.ErrUnavailable) || !have.of(provisioner).alive) {
+		return Result{}, outage
 	}
 	root, err := p.root().find(ctx)
 	if err != nil {
@@ -144,17 +146,12 @@ func (p *Provisioner) ensure(ctx context.Context, have tokens) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	if err := p.replace(ctx, root, have, &warn); err != nil {
+	if outage != nil {
+		// Each attempt to replace a token would leave one that is valid, but not stored.
+		warn.add("cannot verify that the initialization claim lists this Vault; until the key store recovers, no token is "+
+			"replaced or revoked, and you must not remove another Vault that has these keys: %s", outage)
+	} else if err := p.updateTokens(ctx, root, have, &warn); err != nil {
 		return Result{}, err
-	}
-	if !p.KeepRoot && root.found {
-		err := p.root().Retire(ctx)
-		if errors.Is(err, custody.ErrDenied) { // retrying does not help
-			warn.add("%s", err)
-			warn.denied = errors.Join(warn.denied, err)
-		} else if err != nil {
-			return Result{}, err
-		}
 	}
 	r := Result{RenewIn: min(have.due(), p.oldest(have)), Reservation: strings.Join(warn.texts, "; "), Denied: warn.denied}
 	switch {
@@ -164,6 +161,23 @@ func (p *Provisioner) ensure(ctx context.Context, have tokens) (Result, error) {
 		r.RenewIn = min(r.RenewIn, recheckInterval)
 	}
 	return r, nil
+}
+
+// updateTokens replaces the tokens that need it, and then retires the root token.
+func (p *Provisioner) updateTokens(ctx context.Context, root rootFound, have tokens, warn *warnings) error {
+	if err := p.replace(ctx, root, have, warn); err != nil {
+		return err
+	}
+	if p.KeepRoot || !root.found {
+		return nil
+	}
+	err := p.root().Retire(ctx)
+	if errors.Is(err, custody.ErrDenied) { // retrying does not help
+		warn.add("%s", err)
+		warn.denied = errors.Join(warn.denied, err)
+		return nil
+	}
+	return err
 }
 
 // join records in the claim that this Vault uses the keys, so that the removal of another deployment keeps them. The

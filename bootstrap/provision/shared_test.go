@@ -1,10 +1,12 @@
 package provision
 
 import (
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
+	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
 )
 
 // A restored Vault and its original store their tokens in the same secrets.
@@ -36,4 +38,29 @@ func TestTokensOfAnotherDeploymentAreKept(t *testing.T) {
 	r.ensure()
 	wantStates(r.Ring.Root(), "destroyed destroyed")
 	wantStates(r.Ring.Provisioner(), "disabled disabled enabled")
+}
+
+func TestTokensAreReplacedOnlyAfterARegionOutage(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	_, err := r.Ring.Take(t.Context(), keys.Holder("vault-0", "vault", "00000001"), time.Now())
+	must(t, err)
+	r.ensure()
+	r.Holder, r.MaxAge = keys.Holder("vault-0", "vault", "00000002"), time.Nanosecond
+
+	// The claim is readable, but this restored Vault cannot add itself.
+	r.custody.Fault(secretmanager.Fault{Mode: secretmanager.FaultRegionDown, Region: "first"})
+	during := r.ensure("until the key store recovers")
+	if strings.Contains(during.Reservation, "could not be rotated") {
+		t.Errorf("a token was created that cannot be stored: %s", during.Reservation)
+	}
+	if during.RenewIn > recheckInterval {
+		t.Errorf("the next pass is in %s, want at most %s", during.RenewIn, recheckInterval)
+	}
+
+	r.custody.Heal()
+	r.ensure()
+	if got := r.states(r.Ring.Provisioner()); got != "enabled enabled" {
+		t.Errorf("the versions of the provisioner token are %q, want the original's and a new one", got)
+	}
 }

@@ -93,7 +93,7 @@ func (r *restore) run(ctx context.Context) error {
 		return err
 	}
 	begin := time.Now()
-	if err := r.mark(ctx); err != nil {
+	if err := r.mark(); err != nil {
 		return err
 	}
 	if err := r.seal().load(ctx, s); err != nil {
@@ -109,8 +109,8 @@ func (r *restore) run(ctx context.Context) error {
 	}
 	r.hit("restore-unsealed")
 	r.log.Info("snapshot restored: Vault is unsealed and active", "snapshot", r.store.URL(s.name), "raftIndex", s.info.Index, "ms", time.Since(begin).Milliseconds())
-	r.own(ctx)
 	r.rejoin(ctx, early)
+	r.own(ctx)
 	return r.prove(ctx)
 }
 
@@ -126,15 +126,12 @@ func (r *restore) own(ctx context.Context) {
 	}
 }
 
-// mark marks the storage for a restore.
-func (r *restore) mark(ctx context.Context) error {
-	claim, err := r.ring.FindClaim(ctx)
-	if err != nil {
-		return fmt.Errorf("reading this Vault's initialization claim: %w", err)
-	}
+// mark marks the storage for a restore. It does not read the initialization claim, whose only replica may be in a region
+// that is down.
+func (r *restore) mark() error {
 	r.progress.now("loading the snapshot into Vault")
 	r.hit("restore-before-mark")
-	if err := r.dir.Begin(storage.Fresh{Purpose: storage.Restore, Claim: claim.ID(), At: time.Now()}); err != nil {
+	if err := r.dir.Begin(storage.Fresh{Purpose: storage.Restore, At: time.Now()}); err != nil {
 		return err
 	}
 	r.hit("restore-before-init")

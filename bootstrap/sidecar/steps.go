@@ -131,6 +131,12 @@ func (s *Sidecar) counts(peer vault.Seal) bool {
 // look reads claim and inventory.
 func (s *Sidecar) look(ctx context.Context) error {
 	c, err := s.o.Ring.ReadClaim(ctx)
+	if errors.Is(err, custody.ErrUnavailable) && s.facts.Initialised && s.facts.Fresh == storage.Restore {
+		// The claim does not affect the wipe of an interrupted restore, which must also work while the claim's region is
+		// down. The empty Vault is inspected again, so it is never initialized without the claim.
+		s.facts.Inspected, s.nextInspection = true, s.now().Add(inspectInterval)
+		return nil
+	}
 	if err != nil {
 		return err
 	}

@@ -39,15 +39,16 @@ func InSeries(source Source, ring keys.Ring, deployment string) Source {
 	if deployment == "" {
 		return source
 	}
+	tokens := ring
 	ring.Used = nil // the claim contains no secret
-	return &seriesSource{Source: source, ring: &ring, deployment: deployment}
+	return &seriesSource{Source: source, ring: &ring, tokens: &tokens, deployment: deployment}
 }
 
 type seriesSource struct {
 	Source
-	ring       *keys.Ring
-	deployment string
-	history    keys.History // cached, because the deployment that initialized Vault never changes
+	ring, tokens *keys.Ring
+	deployment   string
+	history      keys.History // cached, because the deployment that initialized Vault never changes
 }
 
 // Cluster implements Source.
@@ -58,6 +59,9 @@ func (s *seriesSource) Cluster(ctx context.Context) (string, error) {
 	}
 	if s.history == nil {
 		s.history, err = s.ring.ReadHistory(ctx)
+	}
+	if errors.Is(err, custody.ErrUnavailable) && s.tokens.Readable(ctx, s.tokens.Snapshot()) == nil {
+		err = nil // only the claim's region is down
 	}
 	// An unreadable claim must not prevent snapshots. Without a claim, the series is one that no other Vault has.
 	if err != nil && !errors.Is(err, custody.ErrDenied) && !errors.Is(err, custody.ErrCorrupt) {

@@ -72,6 +72,8 @@ func (b *Board) Surround(s Surroundings) {
 func (b *Board) unready(ctx context.Context, wait time.Duration) error {
 	b.mu.Lock()
 	around, restore, initializing := b.around, b.status.Restore, b.status.Initializing
+	// While calls to the key store time out, the sidecar can take seconds to notice that a restore has begun.
+	wasEmpty := b.status.Answers && !b.status.Initialised
 	b.mu.Unlock()
 	if around.Vault == nil {
 		return errors.New("the sidecar has just started")
@@ -85,7 +87,7 @@ func (b *Board) unready(ctx context.Context, wait time.Duration) error {
 	}
 	changesRole := around.Process != nil && (around.Process.Loading() || around.Process.InProgress())
 	switch {
-	case errors.Is(err, context.DeadlineExceeded) && changesRole && !restore && !initializing:
+	case errors.Is(err, context.DeadlineExceeded) && changesRole && !restore && !initializing && !wasEmpty:
 		return nil // Vault queues requests, whereas a Service without a ready pod would refuse them
 	case err != nil:
 		return err
@@ -97,6 +99,8 @@ func (b *Board) unready(ctx context.Context, wait time.Duration) error {
 		return errors.New("Vault is sealed")
 	case restore:
 		return errors.New("Vault is unsealed for a restore in progress and does not have its data yet")
+	case wasEmpty:
+		return errors.New("Vault was empty when the sidecar last checked it")
 	case initializing:
 		return errors.New("Vault has unsealed itself, but its initialization is incomplete")
 	}

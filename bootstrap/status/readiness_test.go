@@ -111,6 +111,7 @@ func testReadinessDependsOnlyOnLocalVault(t *testing.T) {
 		"empty":                     {empty, ca, Status{}, "not initialized"},
 		"removed":                   {expelled, ca, Status{}, "removed"},
 		"open, without its data":    {open, ca, Status{State: "blocked", Restore: true}, "restore"},
+		"open, last seen empty":     {open, ca, Status{State: "uninitialised", Answers: true}, "was empty"},
 		"open, by an unknown CA":    {open, other, Status{State: "serving", Ready: true}, "x509"},
 		"invalid response":          {"junk", ca, Status{State: "serving", Ready: true}, "seal status"},
 	} {

@@ -37,7 +37,7 @@ const (
 // Fresh is the content of the "fresh" marker.
 type Fresh struct {
 	Purpose Purpose   `json:"purpose"`
-	Claim   string    `json:"claim"` // keys.Claim.ID of the claim it was written under
+	Claim   string    `json:"claim"` // keys.Claim.ID of the claim under which an initialization began
 	At      time.Time `json:"at"`
 	// Loaded means that the snapshot is loaded and matches the stored keys. Releases without this field require
 	// loading the snapshot again.
