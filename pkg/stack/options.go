@@ -114,6 +114,9 @@ type Options struct {
 	// Store is the caller's client for the same key store. If it is set, readiness also covers the
 	// provisioner token and the Raft voters; otherwise it covers only the Kubernetes status.
 	Store custody.Store
+	// ForRestore waits only until every pod runs Vault. Use it for a new stack whose key store has the keys of a lost
+	// one: its Vault stays empty until a snapshot is restored.
+	ForRestore bool
 	// Timeout limits the wait for readiness. The default is 90 s.
 	Timeout time.Duration
 	// Gates adds the findings of lint to the decision that precedes the replacement of each pod. Set it to

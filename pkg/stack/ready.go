@@ -112,6 +112,9 @@ func (w *waiter) missing(ctx context.Context) error {
 			w.older++
 		}
 	}
+	if w.opts.ForRestore {
+		return started(pods.Items)
+	}
 	active, err := assess(set, pods.Items)
 	if err != nil {
 		return err
@@ -131,6 +134,20 @@ func (w *waiter) missing(ctx context.Context) error {
 	}
 	if voters != Pods {
 		return fmt.Errorf("Raft has %d voters, want %d", voters, Pods)
+	}
+	return nil
+}
+
+// started returns an error unless Vault has registered in every pod, which it also does while it is empty.
+func started(pods []corev1.Pod) error {
+	running := 0
+	for _, pod := range pods {
+		if pod.DeletionTimestamp == nil && pod.Status.Phase == corev1.PodRunning && pod.Labels[labelInitialized] != "" {
+			running++
+		}
+	}
+	if running < Pods {
+		return fmt.Errorf("Vault runs in %d of %d pods", running, Pods)
 	}
 	return nil
 }

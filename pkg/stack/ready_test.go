@@ -107,6 +107,18 @@ func TestReady(t *testing.T) {
 	}
 }
 
+func TestReadyForARestore(t *testing.T) {
+	for label, want := range map[string]bool{"false": true, "": false} {
+		pods := goodPods()
+		pods[2].Labels[labelInitialized] = label
+		w := waiterFor(goodSet(), pods, nil, 0)
+		w.opts.ForRestore = true
+		if err := w.wait(t.Context()); (err == nil) != want {
+			t.Errorf("with %s=%q: error %v, want ready: %t", labelInitialized, label, err, want)
+		}
+	}
+}
+
 // Replacing three pods in turn takes longer than the timeout for one.
 func TestReadyTimeoutAppliesPerPod(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

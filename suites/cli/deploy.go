@@ -60,6 +60,8 @@ except with --print-objects.`,
 	cmd.Flags().StringVar(&opts.Settings, "config", "", "YAML `FILE` with the settings; see --example")
 	cmd.Flags().BoolVar(&example, "example", false, "print a commented settings file and exit")
 	cmd.Flags().BoolVar(&opts.DryRun, "dry-run", false, "print missing prerequisites and pending changes without deploying; temporary test pods may be started")
+	cmd.Flags().BoolVar(&opts.ForRestore, "for-restore", false,
+		"wait only until the pods run: with the keys of a lost Vault, they stay empty until you restore a snapshot")
 	cmd.Flags().BoolVar(&printObjects, "print-objects", false,
 		"print Vault's objects as YAML, without Secrets, and all other output to standard error; with a cluster, requires --dry-run")
 	addStandardFlags(cmd.Flags(), opts.Flags, environment.AddDeployFlags)
