@@ -31,7 +31,7 @@
 #   spoils    the next row needs a new cluster
 #
 # Cases at the same position run together, so order them to spread the long ones. `go test ./fixtures/internal/ci`
-# verifies that the cases cover the tests, and that the estimates of every seed add up to at most 135 minutes.
+# verifies that the cases cover the tests, and that the estimates of every seed add up to at most 150 minutes.
 #
 # prepare, cleanup and args can use the variables that E2E in the Makefile sets.
 
@@ -430,6 +430,14 @@
     - {estimate: 3, run: TestLibraryOnKind}
     - {estimate: 4, run: TestSuitesWithGoTest}
     - {estimate: 2, run: TestSuitesWithGinkgo}
+
+- name: disaster
+  purpose: The runbooks recover from a lost cluster and region, and delete no PVC for a snapshot that does not open.
+  timeout: 40
+  needs: stack
+  package: ./suites/internal/e2e/disaster
+  cases:
+    - {estimate: 12, run: TestLostCluster}
 
 # These three are the last on the stack, because they replace or fill its data.
 - name: restarts

@@ -1,0 +1,11 @@
+// Package disaster follows the runbooks in bootstrap/README.md, with the commands that it extracts from that page.
+//
+// It deploys a Vault next to the stack, with its own key store, and stops all nodes of the kind cluster. While the key
+// store's first region is down, it recovers that Vault in a second cluster, and logs the recovery time. Its subtests then
+// certify the Vault, restore snapshots in place, and retire the old Vault when the first cluster returns.
+//
+//	make e2e NAME=disaster
+//	make e2e NAME=disaster ARGS="--seal gcpckms --size in-use"
+//
+// The test requires Linux and a local Docker daemon. With gcpckms it also requires root, to listen on port 443.
+package disaster
