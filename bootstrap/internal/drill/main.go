@@ -78,7 +78,8 @@ func parse(args []string, env func(string) (string, bool)) (config, error) {
 	fs := flag.NewFlagSet("bootstrap restore-drill", flag.ContinueOnError)
 	c.Flags(fs)
 	fs.StringVar(&c.copyTo, "copy-to", "", "copy this executable to the given path and exit, so that it can run in the Vault image")
-	fs.StringVar(&c.from, "from", "", "verify this snapshot, even if no drill is due, and store no result: a URL, or a name in --snapshot-url")
+	fs.StringVar(&c.from, "from", "",
+		"verify this snapshot, even if no drill is due, and store no result: a URL, or a name in --snapshot-url")
 	fs.StringVar(&c.place, "snapshot-url", "", "snapshot location: file:///path or gs://bucket/prefix")
 	fs.StringVar(&c.endpoint, "snapshot-endpoint", "", "address of a Cloud Storage-compatible server, as http://host:port; defaults to Google Cloud Storage")
 	fs.DurationVar(&c.interval, "snapshot-every", time.Hour, "how often the sidecar takes a snapshot")
