@@ -184,20 +184,23 @@ func (l *lostRegionTest) recover(t *testing.T) {
 		_, all := history.Users("")
 		return all, err
 	}
-	g.Eventually(users, settle, time.Second).Should(HaveExactElements(HaveField("Restored", false), HaveField("Restored", true)))
+	g.Eventually(users, settle, time.Second).
+		Should(HaveExactElements(HaveField("Restored", false), HaveField("Restored", true)))
 	g.Expect(shares()).To(Equal(before))
 }
 
 // restoreLatest runs the command, and starts Vault again if the sidecar stops it, as the kubelet would.
 func (l *lostRegionTest) restoreLatest(t *testing.T) {
 	args := l.args()
-	args = slices.Concat(args[:slices.Index(args, "-listen")], l.extra, []string{"-storage-dir", l.markers(), "-from", "latest"})
+	args = slices.Concat(args[:slices.Index(args, "-listen")], l.extra,
+		[]string{"-storage-dir", l.markers(), "-from", "latest"})
 	done := make(chan error, 1)
 	go func() {
 		done <- restore.Main(t.Context(), args, os.LookupEnv, slog.New(slog.NewJSONHandler(&l.log, nil)))
 	}()
 	if l.autoUnseal {
-		testutil.Eventually(t, "the sidecar stops the restored Vault", func() bool { return l.Process().Exited() || len(done) > 0 })
+		testutil.Eventually(t, "the sidecar stops the restored Vault",
+			func() bool { return l.Process().Exited() || len(done) > 0 })
 		l.restartVault()
 	}
 	must(t, <-done)

@@ -116,14 +116,16 @@ func (w *workstation) writeSettings(t *testing.T, store *keyStore) {
 	}
 	harness.Must(t, os.Mkdir(w.snapshots(), 0o755))
 	w.write(t, "custody-ca.pem", string(store.ca))
-	w.write(t, "stack.yaml", fmt.Sprintf(settings, project, firstRegion, store.endpoint, secretmanagertest.Audience, seal, w.snapshots()))
+	w.write(t, "stack.yaml",
+		fmt.Sprintf(settings, project, firstRegion, store.endpoint, secretmanagertest.Audience, seal, w.snapshots()))
 }
 
 // deployWithData deploys the Vault that will be lost, and returns a token that its tenant holds.
 func (s *site) deployWithData(ctx context.Context, t *testing.T) (token string) {
 	term := s.terminal(t)
 	s.attachSnapshots(t)
-	term.run(command{text: "vaultproof deploy --kubeconfig ~/.kube/config --config stack.yaml --with '' --namespace " + s.namespace})
+	term.run(command{text: "vaultproof deploy --kubeconfig ~/.kube/config --config stack.yaml --with '' " +
+		"--namespace " + s.namespace})
 	vault := s.find(ctx, t)
 	harness.Must(t, harness.Poll(ctx, time.Second, timeout, func(ctx context.Context) error {
 		_, err := vault.ProvisionerToken(ctx)
@@ -180,7 +182,8 @@ func testRestore(ctx context.Context, t *testing.T, s *site) {
 	s.publishSnapshots(t)
 	steps, before := restorePage.commands(t), s.volumes(ctx, t)
 
-	for bad, reason := range map[string]string{"corrupt.snap": snapshot.ErrBad.Error(), "wrong-keys.snap": "unsealing|key that encrypted"} {
+	reasons := map[string]string{"corrupt.snap": snapshot.ErrBad.Error(), "wrong-keys.snap": "unsealing|key that encrypted"}
+	for bad, reason := range reasons {
 		g, term := NewWithT(t), s.terminal(t, "SNAPSHOT", bad)
 		term.run(steps[:len(steps)-1]...)
 		g.Expect(os.ReadFile(s.path("verify.log"))).To(MatchRegexp("was not verified.*(" + reason + ")"))
@@ -211,8 +214,9 @@ func foreignSnapshot(t *testing.T) string {
 
 // volumes returns the UIDs of Vault's PVCs, none of which may be terminating.
 func (s *site) volumes(ctx context.Context, t *testing.T) (uids []types.UID) {
+	claims := s.client.CoreV1().PersistentVolumeClaims(s.namespace)
 	for i := range stack.Pods {
-		claim, err := s.client.CoreV1().PersistentVolumeClaims(s.namespace).Get(ctx, fmt.Sprint("data-vault-", i), metav1.GetOptions{})
+		claim, err := claims.Get(ctx, fmt.Sprint("data-vault-", i), metav1.GetOptions{})
 		harness.Must(t, err)
 		NewWithT(t).Expect(claim.DeletionTimestamp).To(BeNil())
 		uids = append(uids, claim.UID)
@@ -223,7 +227,8 @@ func (s *site) volumes(ctx context.Context, t *testing.T) (uids []types.UID) {
 // testRetire runs after the lost cluster has returned. restoredFrom is the last snapshot from before the disaster.
 func testRetire(ctx context.Context, t *testing.T, old *site, restoredFrom string) {
 	g, vault := NewWithT(t), old.find(ctx, t)
-	outdated := old.write(t, "snapshots/"+snapshot.Name(time.Now(), 1, snapshot.Named(restoredFrom).Cluster), "of the old Vault")
+	series := snapshot.Named(restoredFrom).Cluster
+	outdated := old.write(t, "snapshots/"+snapshot.Name(time.Now(), 1, series), "of the old Vault")
 
 	old.terminal(t, "--context OLD", "--kubeconfig "+shell.Quote(old.kubeconfig)+" --namespace "+old.namespace,
 		"--confirm vault", "--confirm "+old.namespace).run(retirePage.commands(t)...)

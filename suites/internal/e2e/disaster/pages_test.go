@@ -53,7 +53,8 @@ func (s section) commands(t *testing.T) (all []command) {
 			_, exports := statement.Cmd.(*syntax.DeclClause)
 			call, isCall := statement.Cmd.(*syntax.CallExpr)
 			all = append(all, command{
-				text: code[statement.Pos().Offset():statement.End().Offset()], setsVariables: exports || isCall && len(call.Args) == 0,
+				text:          code[statement.Pos().Offset():statement.End().Offset()],
+				setsVariables: exports || isCall && len(call.Args) == 0,
 			})
 		}
 	}

@@ -131,7 +131,8 @@ func (s *site) nodes(t *testing.T) []string {
 	names := strings.Fields(docker(t, "ps", "--format", "{{.Names}}", "--filter", "label=io.x-k8s.kind.cluster="+s.name))
 	addresses := map[string]netip.Addr{}
 	for _, name := range names {
-		addresses[name] = netip.MustParseAddr(docker(t, "inspect", "--format", "{{.NetworkSettings.Networks.kind.IPAddress}}", name))
+		address := docker(t, "inspect", "--format", "{{.NetworkSettings.Networks.kind.IPAddress}}", name)
+		addresses[name] = netip.MustParseAddr(address)
 	}
 	slices.SortFunc(names, func(a, b string) int { return addresses[a].Compare(addresses[b]) })
 	return names
@@ -248,8 +249,8 @@ func (s *site) removeObjects(t *testing.T) {
 	s.logIfFailed(t)
 	s.terminal(t).run(command{text: "kubectl delete statefulset vault --ignore-not-found --wait=false -n " + s.namespace},
 		command{text: "kubectl delete pod --all --grace-period=1 --wait=false -n " + s.namespace},
-		command{text: "kubectl delete --ignore-not-found --timeout=5m namespace/" + s.namespace + " namespace/" + tenant.Namespace +
-			" clusterrolebinding/disaster-login pv/disaster-snapshots"})
+		command{text: "kubectl delete --ignore-not-found --timeout=5m namespace/" + s.namespace +
+			" namespace/" + tenant.Namespace + " clusterrolebinding/disaster-login pv/disaster-snapshots"})
 	for _, node := range s.vaultNodes(t) {
 		docker(t, "exec", node, "rm", "-rf", nodeSnapshots)
 	}
