@@ -16,11 +16,11 @@ import (
 func Overlap(faults ...Choose) Choose { return combine(overlap, faults) }
 
 // Sequence injects the faults one after another. Each but the last is undone once Vault serves despite it. The next is
-// chosen when Vault is healthy again and has passed the restart gates.
+// chosen when Vault is healthy again and has passed the restart preconditions.
 func Sequence(faults ...Choose) Choose { return combine(sequence, faults) }
 
 // Repeat chooses a fault once, and injects it at a fixed interval, whether or not Vault has recovered. Each injection
-// but the last is undone after half of the interval. The witness and the restart gates of each can delay the next.
+// but the last is undone after half of the interval. The witness and the restart preconditions of each can delay the next.
 func Repeat(f Choose, times int, interval time.Duration) Choose {
 	return func(now State) (fault.Fault, error) {
 		if times < 1 || times > 1000 || interval <= 0 {

@@ -4,7 +4,7 @@
 // [StartLoad] sends load from its own pod until [Load.Stop]. Meanwhile, [Load.Inject] injects faults from package
 // fault, which [Overlap], [Sequence] and [Repeat] combine. [Load.Save] writes the evidence.
 //
-// Before each fault, the restart gates verify that a restarted pod would recover. The promises other than writes
+// Before each fault, the restart preconditions verify that a restarted pod would recover. The promises other than writes
 // require the registered checks: use package vaulttest, or import package suites.
 //
 // Everything is undone when the test ends, even after a panic. If the process is killed, it leaves a

@@ -13,7 +13,7 @@ import (
 	"github.com/vaultproof/vaultproof/suites/gates"
 )
 
-// observe starts the record of the promises, and provides the restart gates.
+// observe starts the record of the promises, and provides the restart preconditions.
 func (l *Load) observe(ctx context.Context, v *Vault) error {
 	l.observer = unchecked{l.log}
 	if v.withoutChecks {

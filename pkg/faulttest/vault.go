@@ -59,7 +59,7 @@ type Vault struct {
 	}
 }
 
-// WithoutChecks returns the Vault without the restart gates, and with only the promise about writes. Use it if you
+// WithoutChecks returns the Vault without the restart preconditions, and with only the promise about writes. Use it if you
 // verify each restart yourself, as an upgrade does. The faults of package fault still refuse to apply a pending change,
 // unless fault.Env.Upgrading is set.
 func (v *Vault) WithoutChecks() *Vault {

@@ -50,7 +50,7 @@ const (
 	// at startup is reported as "not affected" until ColdStart.
 	NotReached Problem = "not reached"
 	// NotTested means that a TTL exceeds 90 s, an observation failed, Vault kept failing, an overloaded machine explains
-	// a delay, or a restart gate refused the fault.
+	// a delay, or a restart precondition refused the fault.
 	NotTested Problem = "not tested"
 )
 

@@ -50,7 +50,7 @@ func (v *Vault) Confirm(t T) {
 // that is part of an outage, and its context ends after another second. If app is nil, the result describes only Vault.
 //
 // The fault lasts until both app and vaultproof's prober are served despite it, or for Options.RecoveryTimeout. Inject
-// fails the test if a restart gate refuses the fault, or Vault does not recover or loses an acknowledged write. Assert
+// fails the test if a restart precondition refuses the fault, or Vault does not recover or loses an acknowledged write. Assert
 // the outage and the promises on its result. Recovering only when the fault's own Duration expires fails the matchers.
 //
 // Inject saves the timeline, the client history, Vault's redacted logs and a report page; see Result.Report.

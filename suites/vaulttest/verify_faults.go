@@ -215,7 +215,7 @@ func (v *Vault) runInVault(t T, s step, apps []*App) map[*App]outcome {
 }
 
 // refused returns the outcomes of a fault that was not injected. It does not apply if Vault's setup rules it out. Any
-// other reason, such as a restart gate that failed, leaves the applications untested.
+// other reason, such as a restart precondition that failed, leaves the applications untested.
 func (v *Vault) refused(step string, apps []*App, m *measurement) map[*App]outcome {
 	var ruledOut bool
 	switch {

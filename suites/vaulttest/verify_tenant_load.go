@@ -14,7 +14,7 @@ import (
 )
 
 // tenantLoad replaces the prober for a fault that affects only the test's tenants. Such a fault cannot harm Vault, so it
-// needs no restart gate, and also applies to a Vault that must not be restarted.
+// needs no restart precondition, and also applies to a Vault that must not be restarted.
 type tenantLoad struct {
 	state faulttest.State
 	// blocks means that Vault does not serve the tenants during the fault.

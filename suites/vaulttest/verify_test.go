@@ -154,7 +154,7 @@ func TestRefusedFaultAppliesUnlessTheSetupRulesItOut(t *testing.T) {
 		want    string
 	}{
 		"manual unsealing": {fmt.Errorf("%w: %w", fault.ErrUnavailable, target.ErrNoUnsealer), "n/a"},
-		"restart gate":     {fmt.Errorf("%w: Vault might not recover", fault.ErrUnavailable), "FAIL not tested"},
+		"restart precondition":     {fmt.Errorf("%w: Vault might not recover", fault.ErrUnavailable), "FAIL not tested"},
 	} {
 		inBubble(t, func(t *testing.T, g Gomega) {
 			a := &App{calls: Apps{"a": succeed}}
