@@ -153,8 +153,8 @@ func TestRefusedFaultAppliesUnlessTheSetupRulesItOut(t *testing.T) {
 		refusal error
 		want    string
 	}{
-		"manual unsealing": {fmt.Errorf("%w: %w", fault.ErrUnavailable, target.ErrNoUnsealer), "n/a"},
-		"restart precondition":     {fmt.Errorf("%w: Vault might not recover", fault.ErrUnavailable), "FAIL not tested"},
+		"manual unsealing":     {fmt.Errorf("%w: %w", fault.ErrUnavailable, target.ErrNoUnsealer), "n/a"},
+		"restart precondition": {fmt.Errorf("%w: Vault might not recover", fault.ErrUnavailable), "FAIL not tested"},
 	} {
 		inBubble(t, func(t *testing.T, g Gomega) {
 			a := &App{calls: Apps{"a": succeed}}
