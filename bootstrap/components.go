@@ -74,7 +74,7 @@ func (c *config) connect(ctx context.Context, board *status.Board, used func(), 
 	}
 	files := handover.Files{Done: c.handoverDone}
 	board.Surround(status.Surroundings{Vault: fresh, CatchUp: gate, StorageDir: c.storageDir, Process: files,
-		AutoUnseal: c.KMSKey != "", Recovering: files.RecoveryRequested})
+		AutoUnseal: c.KMSKey != "", Recovery: files})
 	markers, err := c.markers()
 	if err != nil {
 		return parts{}, err

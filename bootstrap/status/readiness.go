@@ -55,9 +55,12 @@ type Surroundings struct {
 	Process Process
 	// AutoUnseal means that Vault unseals itself.
 	AutoUnseal bool
-	// Recovering, if set, reports whether Vault's container may be copying its data to recover the quorum.
-	Recovering func() bool
+	// Recovery is optional.
+	Recovery Recovery
 }
+
+// Recovery reports whether Vault's container may be copying its data to recover the quorum.
+type Recovery interface{ RecoveryRequested() bool }
 
 // Surround enables the live checks of /readyz and /metrics.
 func (b *Board) Surround(s Surroundings) {

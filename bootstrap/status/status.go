@@ -198,7 +198,7 @@ func (b *Board) started(s Status) bool {
 	hangs := s.State == string(machine.Connecting) && now.Sub(s.Since) >= hungAfter && now.Sub(b.probing) >= hungAfter
 	// With auto-unseal, the container may be waiting for the sidecar, and restarting it would only add a backoff.
 	hasData := s.Initialised && (s.Answers || !b.around.AutoUnseal)
-	copying := b.around.Recovering != nil && b.around.Recovering()
+	copying := b.around.Recovery != nil && b.around.Recovery.RecoveryRequested()
 	return !s.Restore && !copying && (hasData || hangs)
 }
 

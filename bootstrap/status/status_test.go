@@ -97,7 +97,7 @@ func TestStarted(t *testing.T) {
 func TestStartupProbeProtectsTheCopyOfARecovery(t *testing.T) {
 	for copying, want := range map[bool]int{true: http.StatusServiceUnavailable, false: http.StatusOK} {
 		b := NewBoard("vault-0")
-		b.Surround(Surroundings{Recovering: func() bool { return copying }})
+		b.Surround(Surroundings{Recovery: recoveryRequest(copying)})
 		b.Set(Status{State: "connecting", Initialised: true}, false)
 		code, _ := get(t, b, "/status?started")
 		if code != want {
@@ -176,3 +176,7 @@ func serial(t *testing.T, address string, ca []byte) *big.Int {
 	defer conn.Close()
 	return conn.ConnectionState().PeerCertificates[0].SerialNumber
 }
+
+type recoveryRequest bool
+
+func (r recoveryRequest) RecoveryRequested() bool { return bool(r) }

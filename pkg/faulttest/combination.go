@@ -24,7 +24,8 @@ func Sequence(faults ...Choose) Choose { return combine(sequence, faults) }
 func Repeat(f Choose, times int, interval time.Duration) Choose {
 	return func(now State) (fault.Fault, error) {
 		if times < 1 || times > 1000 || interval <= 0 {
-			return nil, errors.New("Repeat requires 1 to 1000 repetitions and a positive interval")
+			return nil, fmt.Errorf("cannot repeat a fault %d times every %s: "+
+				"use 1 to 1000 repetitions and a positive interval", times, interval)
 		}
 		part, err := now.choose(f)
 		if err != nil {

@@ -26,8 +26,9 @@ func Overlap(faults ...Fault) Fault { return faulttest.Overlap(faults...) }
 // [RollingRestart].
 func Sequence(faults ...Fault) Fault { return faulttest.Sequence(faults...) }
 
-// Repeat injects a fault into the same target at a fixed interval, whether or not Vault has recovered. Each injection
-// but the last is undone after half of the interval. The witness and the restart preconditions of each can delay the next.
+// Repeat injects a fault up to 1000 times at a fixed interval, whether or not Vault has recovered. It keeps the pod or
+// node of the first injection, even if another pod becomes active. Each injection but the last is undone after half of
+// the interval. The witness and the restart preconditions of each can delay the next.
 func Repeat(f Fault, times int, interval time.Duration) Fault {
 	return faulttest.Repeat(f, times, interval)
 }

@@ -46,7 +46,8 @@ type Options struct {
 
 	// Yes skips the prompt before the faults in your cluster: see [Vault.Confirm].
 	Yes bool
-	// Keep leaves the kind cluster, or the Stack, for the next test. The first test without Keep deletes it.
+	// Keep leaves the kind cluster, or the Stack, for the next test. The first test without Keep deletes it, unless
+	// the command created the cluster, as in `make up`.
 	Keep bool
 	// SetUpMachine lets a test that runs as root install missing packages and start Docker.
 	SetUpMachine bool
