@@ -433,11 +433,12 @@
 
 - name: disaster
   purpose: The runbooks recover from a lost cluster and region, and delete no PVC for a snapshot that does not open.
+  measured: 8.1 min
   timeout: 40
   needs: stack
   package: ./suites/internal/e2e/disaster
   cases:
-    - {estimate: 12, run: TestLostCluster}
+    - {estimate: 8.5, run: TestLostCluster}
 
 # These three are the last on the stack, because they replace or fill its data.
 - name: restarts
