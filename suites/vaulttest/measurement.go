@@ -255,6 +255,7 @@ func (m *measurement) hold(ctx context.Context, prober faultLoad) error {
 	m.startDuring()
 	defer m.stopDuring()
 	since, expired := time.Now(), false
+	var lastServed time.Time
 	return poll(ctx, since.Add(max(m.Hold, m.timeout)), func() bool {
 		if m.expiry.IsZero() || time.Now().Before(m.expiry) {
 			m.ended = time.Now()
@@ -265,6 +266,9 @@ func (m *measurement) hold(ctx context.Context, prober faultLoad) error {
 			}
 		}
 		m.vaultServed = prober.Served(since)
+		if m.vaultServed {
+			lastServed = time.Now()
+		}
 		// A blocked application is served only by its cache, which must not end the fault.
 		finished := m.vaultServed && (!m.blocksSome || expired) && (m.acted == nil || closed(m.acted))
 		for _, a := range m.apps {
@@ -274,7 +278,8 @@ func (m *measurement) hold(ctx context.Context, prober faultLoad) error {
 		if m.awaitsDuring {
 			return closed(m.acted)
 		}
-		cannotRecover := !m.vaultServed || m.blocksSome
+		// One sample is no proof of an outage, because the prober's results can arrive late.
+		cannotRecover := time.Since(lastServed) > probe.ServedFor || m.blocksSome
 		return time.Since(since) >= m.Hold && (finished || m.Hold > 0 && cannotRecover)
 	})
 }
