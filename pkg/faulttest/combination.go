@@ -23,9 +23,8 @@ func Sequence(faults ...Choose) Choose { return combine(sequence, faults) }
 // but the last is undone after half of the interval. The witness and the restart preconditions of each can delay the next.
 func Repeat(f Choose, times int, interval time.Duration) Choose {
 	return func(now State) (fault.Fault, error) {
-		if times < 1 || times > 1000 || interval <= 0 {
-			return nil, fmt.Errorf("cannot repeat a fault %d times every %s: "+
-				"use 1 to 1000 repetitions and a positive interval", times, interval)
+		if err := CheckRepeat(times, interval); err != nil {
+			return nil, err
 		}
 		part, err := now.choose(f)
 		if err != nil {
@@ -34,6 +33,15 @@ func Repeat(f Choose, times int, interval time.Duration) Choose {
 		parts := slices.Repeat([]fault.Fault{part}, times)
 		return &combination{Duration: fault.DurationOf(part), kind: repetition, state: now, parts: parts, interval: interval}, nil
 	}
+}
+
+// CheckRepeat returns an error if [Repeat] does not accept these values.
+func CheckRepeat(times int, interval time.Duration) error {
+	if times < 1 || times > 1000 || interval <= 0 {
+		return fmt.Errorf("cannot repeat a fault %d times every %s: use 1 to 1000 repetitions and a positive interval",
+			times, interval)
+	}
+	return nil
 }
 
 // Pacing lets a caller with clients of its own follow the parts of an [Overlap] or a [Sequence].

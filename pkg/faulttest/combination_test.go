@@ -171,7 +171,7 @@ func TestRepeatKeepsItsTargetAndItsInterval(t *testing.T) {
 		g.Expect(i.Kind + " of " + i.Target).To(Equal("repetition of a of vault-0, 3 times every 4s"))
 		g.Expect(i.Witness.Evidence).To(Equal("a of vault-0 at 0s: seen; a of vault-0 at 4s: seen; a of vault-0 at 8s: seen"))
 		_, err = l.Inject(t.Context(), Repeat(s.part("a"), 0, time.Second))
-		g.Expect(err).To(MatchError(ContainSubstring("requires 1 to")))
+		g.Expect(err).To(MatchError(ContainSubstring("use 1 to 1000")))
 		did(t, s, "a vault-0", "undo a", "a vault-0", "undo a", "a vault-0", "undo a")
 	})
 }

@@ -19,18 +19,31 @@ import (
 
 // Overlap injects each fault during the earlier ones, and undoes them together. The next one is chosen once Vault serves
 // despite the previous one, or after 20 s. A pod is excused from a promise only while a fault affects it.
-func Overlap(faults ...Fault) Fault { return faulttest.Overlap(faults...) }
+func Overlap(faults ...Fault) Fault { return unlessRefused(faulttest.Overlap(faults...), faults...) }
 
 // Sequence injects the faults one after another. Each lasts as it would in [Vault.Inject], and the next one is chosen
 // when Vault is healthy again. The Hold and During of a [Scenario] apply to the last, except that During starts with a
 // [RollingRestart].
-func Sequence(faults ...Fault) Fault { return faulttest.Sequence(faults...) }
+func Sequence(faults ...Fault) Fault { return unlessRefused(faulttest.Sequence(faults...), faults...) }
 
 // Repeat injects a fault up to 1000 times at a fixed interval, whether or not Vault has recovered. It keeps the pod or
 // node of the first injection, even if another pod becomes active. Each injection but the last is undone after half of
 // the interval. The witness and the restart preconditions of each can delay the next.
 func Repeat(f Fault, times int, interval time.Duration) Fault {
-	return faulttest.Repeat(f, times, interval)
+	if err := faulttest.CheckRepeat(times, interval); err != nil {
+		return refused(err)
+	}
+	return unlessRefused(faulttest.Repeat(f, times, interval), f)
+}
+
+// unlessRefused returns the first part with a known mistake instead of the combination, so that no load is started.
+func unlessRefused(combination Fault, parts ...Fault) Fault {
+	for _, part := range parts {
+		if refusalOf(part) != nil {
+			return part
+		}
+	}
+	return combination
 }
 
 // ChaosObject is a kind of Chaos Mesh object that [Chaos] accepts.

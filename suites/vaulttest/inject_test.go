@@ -31,6 +31,7 @@ type simulated struct {
 	again       time.Duration // after which Vault is down again, for as long
 	every       time.Duration // if set, that outage repeats
 	contention  float64
+	lateAt      time.Duration // if set, the prober's results are missing for a second around that time
 }
 
 func (s *simulated) Inject(ctx context.Context, choose Fault, during ...func(context.Context) error) (faulttest.Injection, error) {
@@ -56,7 +57,10 @@ func (s *simulated) Inject(ctx context.Context, choose Fault, during ...func(con
 	return i, err
 }
 
-func (s *simulated) Served(since time.Time) bool { return time.Since(since) > s.down+probe.ServedFor }
+func (s *simulated) Served(since time.Time) bool {
+	late := s.lateAt > 0 && (time.Since(since)-s.lateAt).Abs() < time.Second/2
+	return !late && time.Since(since) > s.down+probe.ServedFor
+}
 
 func (s *simulated) Outages(time.Time) (outages []Outage) {
 	for at := cmp.Or(s.again, forever); at < s.elapsed(); at += cmp.Or(s.every, forever) {
@@ -409,4 +413,21 @@ func TestKeepPromises(t *testing.T) {
 	g.Expect(Result{}).NotTo(KeepPromises())
 	g.Expect(violated).NotTo(KeepPromises())
 	g.Expect(KeepPromises().FailureMessage(violated)).To(ContainSubstring("re-unseal violated: pod a stayed sealed"))
+}
+
+func TestLateResultsAtTheEndOfAHoldAreNoOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &simulated{lateAt: 15 * time.Second}
+		result := s.run(t, Scenario{Hold: 15 * time.Second}, func(context.Context) error { return nil })
+		NewWithT(t).Expect(result.Vault.LowerBound()).To(BeFalse())
+	})
+}
+
+func TestCombinationsReportAMistakeWithoutACluster(t *testing.T) {
+	g, invalid := NewWithT(t), ChaosYAML("kind: Nothing")
+	g.Expect(refusalOf(Repeat(KillActive, -3, time.Second))).To(MatchError(ContainSubstring("-3 times")))
+	for _, f := range []Fault{Overlap(KillActive, invalid), Sequence(invalid), Repeat(invalid, 2, time.Second)} {
+		g.Expect(refusalOf(f)).To(MatchError(refusalOf(invalid)))
+	}
+	g.Expect(refusalOf(Overlap(KillActive, Repeat(DrainActive, 2, time.Second)))).To(Succeed())
 }
