@@ -73,7 +73,8 @@ func (r *restore) ownEmpty(ctx context.Context) error {
 
 // keepVolumes accompanies advice to delete volume claims. The snapshot is only fetched once the cluster is empty.
 const keepVolumes = "The snapshot has not been verified yet: before you delete a PVC, verify it with the restore " +
-	"drill, as in \"Restore a snapshot\" in bootstrap/README.md"
+	"drill, as in \"Restore a snapshot\" in bootstrap/README.md. If only one pod has kept its volume, follow " +
+	"\"Recover a lost quorum\" instead, which keeps the newer writes"
 
 // peersEmpty queries all other pods concurrently. An unresponsive pod may hold live data, and its return would create
 // a second cluster.
