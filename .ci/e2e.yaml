@@ -317,14 +317,15 @@
 
 - name: recovery
   purpose: The runbooks recover a lost quorum and replace the CA under load. Replaces volumes, but keeps Vault's data.
+  measured: 5.9 min # on a busy machine
   timeout: 30
   needs: stack
   package: ./suites/internal/e2e/recovery
   cases:
-    - {estimate: 2.5, run: (TestQuorumIsNotLost|TestLostQuorum)}
-    - {estimate: 3, run: TestReplaceTheCA}
-    - {estimate: 2, run: TestLostQuorumWithoutNodes}
-    - {estimate: 5, run: TestLostQuorumOfAnOlderStack}
+    - {estimate: 1.5, run: (TestQuorumIsNotLost|TestLostQuorum)}
+    - {estimate: 1.5, run: TestReplaceTheCA}
+    - {estimate: 1, run: TestLostQuorumWithoutNodes}
+    - {estimate: 3.5, run: TestLostQuorumOfAnOlderStack}
 
 - name: gitops
   purpose: cert-manager issues, takes over and renews; the printed manifests pass smoke and sync with a pod down.
