@@ -214,7 +214,7 @@ func TestLostQuorum(t *testing.T) {
 	survivor.requireRefusal(quorum.ErrUnproven)
 	second.replaceVolume()
 	survivor.awaitDiagnosis()
-	first.requireRefusal(quorum.ErrSurvivor)
+	first.requireRefusal(quorum.ErrEmpty)
 	survivor.requireRefusal(quorum.ErrNoConsent, "-lost-pods", first.Listen)
 
 	// The script copies Vault's configuration without -R.

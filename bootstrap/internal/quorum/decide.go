@@ -12,6 +12,7 @@ var (
 	ErrNotLost   = errors.New("the quorum is not lost")
 	ErrUnproven  = errors.New("cannot prove that the other volumes are gone")
 	ErrSurvivor  = errors.New("this pod cannot be the survivor")
+	ErrEmpty     = errors.New("its volume is empty")
 	ErrNoConsent = errors.New("--lost-pods must name exactly the other pods")
 )
 

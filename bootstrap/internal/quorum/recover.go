@@ -63,10 +63,13 @@ func Main(ctx context.Context, args []string, env func(string) (string, bool), l
 }
 
 func (r *recovery) run(ctx context.Context) error {
+	initialized, _, err := r.Vault.InitStatus(ctx)
+	if err == nil && !initialized { // waiting for this pod would not help
+		return fmt.Errorf("the data was not changed: %w", Decide(Facts{Unfit: ErrEmpty}, r.consent))
+	}
 	r.log.Info("checking that the other volumes are gone", "pod", r.Pod, "peerWait", r.peerWait.String())
 	starting, cancel := context.WithTimeout(ctx, r.peerWait)
 	defer cancel()
-	var err error
 	_ = vault.Await(starting, pollEvery, func(context.Context) (bool, error) {
 		err = r.decide(ctx)
 		return !errors.Is(err, ErrUnproven) && !errors.Is(err, ErrSurvivor), nil
