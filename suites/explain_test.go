@@ -31,7 +31,7 @@ func TestExplainKnowsEveryCauseWithATitle(t *testing.T) {
 		}
 	}
 	found := 0
-	for _, pattern := range []string{"*/*.go", "internal/nextstart/*.go", "internal/readiness/*.go"} {
+	for _, pattern := range []string{"*/*.go", "internal/inspect/nextstart/*.go", "internal/inspect/readiness/*.go"} {
 		files, err := filepath.Glob(pattern)
 		if err != nil {
 			t.Fatal(err)

@@ -22,13 +22,13 @@
 package suites
 
 import (
-	_ "github.com/vaultproof/vaultproof/suites/bootstrap"     // BOOT
-	_ "github.com/vaultproof/vaultproof/suites/internal/size" // the size in the report
-	_ "github.com/vaultproof/vaultproof/suites/isolation"     // ISO
-	_ "github.com/vaultproof/vaultproof/suites/ops"           // OPS
-	_ "github.com/vaultproof/vaultproof/suites/rehearsal"     // REH
-	_ "github.com/vaultproof/vaultproof/suites/resilience"    // RES
-	_ "github.com/vaultproof/vaultproof/suites/routing"       // ACT
-	_ "github.com/vaultproof/vaultproof/suites/tenancy"       // TEN
-	_ "github.com/vaultproof/vaultproof/suites/tls"           // TLS
+	_ "github.com/vaultproof/vaultproof/suites/bootstrap"             // BOOT
+	_ "github.com/vaultproof/vaultproof/suites/internal/inspect/size" // the size in the report
+	_ "github.com/vaultproof/vaultproof/suites/isolation"             // ISO
+	_ "github.com/vaultproof/vaultproof/suites/ops"                   // OPS
+	_ "github.com/vaultproof/vaultproof/suites/rehearsal"             // REH
+	_ "github.com/vaultproof/vaultproof/suites/resilience"            // RES
+	_ "github.com/vaultproof/vaultproof/suites/routing"               // ACT
+	_ "github.com/vaultproof/vaultproof/suites/tenancy"               // TEN
+	_ "github.com/vaultproof/vaultproof/suites/tls"                   // TLS
 )

@@ -77,7 +77,7 @@ func TestRolesCoverTheCode(t *testing.T) {
 		"check":    {parts: UpgradeCheck.WithKeyStore(), sources: []string{upgrade, "pkg/target"}, without: []string{"/rehearse/", "/rollout/"}},
 		"rehearse": {parts: UpgradeRehearse.WithKeyStore(), sources: []string{upgrade + "/rehearse", upgrade + "/isolation", upgrade + "/runbook", "pkg/target", "pkg/fault/lease.go", "pkg/fault/rehearsalcopies.go"}},
 		"run": {
-			parts: UpgradeRun.WithKeyStore(), sources: []string{upgrade, "pkg/target", "pkg/faulttest", "pkg/probe", "pkg/kube", "suites/internal/clients"},
+			parts: UpgradeRun.WithKeyStore(), sources: []string{upgrade, "pkg/target", "pkg/faulttest", "pkg/probe", "pkg/kube", "suites/internal/inspect/clients"},
 			without: []string{"/rehearse/", "/eviction.go", "/apiserver.go", "/routing_delay.go"},
 			unused:  []apicalls.Call{"create namespaces", "patch namespaces", "delete namespaces"},
 		},
@@ -85,7 +85,7 @@ func TestRolesCoverTheCode(t *testing.T) {
 			parts: Failover.WithChaosMesh().WithKeyStore(),
 			sources: []string{
 				"pkg/alert", "pkg/conformance", "pkg/fault", "pkg/kube", "pkg/probe", "pkg/target", "pkg/trial",
-				"suites/routing", "suites/resilience", "suites/rehearsal", "suites/internal/standby", "suites/internal/nextstart",
+				"suites/routing", "suites/resilience", "suites/rehearsal", "suites/internal/inspect/standby", "suites/internal/inspect/nextstart",
 			},
 			without: []string{"/patchdenied.go", "/loginrole.go", "/rehearsalcopies.go", "/reh_02_", "/nextstart/jobs.go"},
 			unused: []apicalls.Call{

@@ -22,7 +22,7 @@ const root = "../.."
 // profile cluster, relative to this directory.
 var sourceOfRun = []string{
 	"pkg/alert", "pkg/conformance", "pkg/fault", "pkg/kube", "pkg/probe", "pkg/target",
-	"pkg/trial", "suites/routing", "suites/resilience", "suites/rehearsal", "suites/internal/standby",
+	"pkg/trial", "suites/routing", "suites/resilience", "suites/rehearsal", "suites/internal/inspect/standby",
 }
 
 type call = apicalls.Call

@@ -15,7 +15,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/trial"
-	"github.com/vaultproof/vaultproof/suites/internal/sidecar"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/sidecar"
 )
 
 const (

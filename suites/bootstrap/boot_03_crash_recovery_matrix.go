@@ -13,7 +13,7 @@ import (
 	"github.com/vaultproof/vaultproof/fixtures/lab"
 	"github.com/vaultproof/vaultproof/pkg/bounded"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/suites/internal/sidecar"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/sidecar"
 	"github.com/vaultproof/vaultproof/suites/labpod"
 )
 

@@ -10,7 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/vaultproof/vaultproof/pkg/report"
-	"github.com/vaultproof/vaultproof/suites/internal/walk"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/walk"
 )
 
 // maxSearched limits the lookups for a suspected root token to about eight minutes at walk.Rate.

@@ -12,7 +12,7 @@ import (
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/testvault"
-	"github.com/vaultproof/vaultproof/suites/internal/walk"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/walk"
 )
 
 func TestFindNoRootToken(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/trial"
-	"github.com/vaultproof/vaultproof/suites/internal/sidecar"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/sidecar"
 )
 
 // bogusFirst is the number of invalid keys that reach a held Vault before the hold is removed. With a threshold of

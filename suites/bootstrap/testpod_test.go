@@ -16,7 +16,7 @@ import (
 	"github.com/vaultproof/vaultproof/deploy"
 	"github.com/vaultproof/vaultproof/pkg/stack"
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/suites/internal/testpod"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/testpod"
 )
 
 // rendered returns the StatefulSet and Services of the hardened stack.

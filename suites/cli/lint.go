@@ -15,8 +15,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/helmchart"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/watchdog"
 	"github.com/vaultproof/vaultproof/suites/internal/lint"
-	"github.com/vaultproof/vaultproof/suites/internal/watchdog"
 )
 
 // The formats that only lint has.

@@ -5,7 +5,7 @@ package gates
 
 import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/suites/internal/restart"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/restart"
 )
 
 // BuiltIn returns the gates that can block the fault of a library test.

@@ -25,6 +25,6 @@ func TestBuiltInMatchesTheRegisteredGates(t *testing.T) {
 		}
 	}
 	if len(got) == 0 || !maps.Equal(got, want) {
-		t.Errorf("the library has the gates %v, want %v: update Gates in suites/internal/restart", got, want)
+		t.Errorf("the library has the gates %v, want %v: update Gates in suites/internal/inspect/restart", got, want)
 	}
 }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/podspec"
-	"github.com/vaultproof/vaultproof/suites/internal/walk"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/walk"
 )
 
 // maxSecrets is the number of Secrets above which reviewSecrets samples them. Each takes one access review.

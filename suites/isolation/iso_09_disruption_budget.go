@@ -19,8 +19,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/trial"
-	"github.com/vaultproof/vaultproof/suites/internal/readiness"
-	"github.com/vaultproof/vaultproof/suites/internal/standby"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/readiness"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/standby"
 )
 
 // healthyTimeout is how long Vault may take to become healthy, before and after a standby is restarted.

@@ -3,7 +3,7 @@ package isolation
 import (
 	policyv1 "k8s.io/api/policy/v1"
 
-	"github.com/vaultproof/vaultproof/suites/internal/readiness"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/readiness"
 )
 
 // withUnreadyStandbys returns the finding for a Vault whose standbys fail the readiness probe, and that has at most one

@@ -18,7 +18,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/leak"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
-	"github.com/vaultproof/vaultproof/suites/internal/storedkeys"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/storedkeys"
 )
 
 // mostFindings limits the failures, and the warnings, that ISO-11 describes.

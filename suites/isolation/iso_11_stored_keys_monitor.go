@@ -16,8 +16,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/leak"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
-	"github.com/vaultproof/vaultproof/suites/internal/storedkeys"
-	"github.com/vaultproof/vaultproof/suites/internal/walk"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/storedkeys"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/walk"
 )
 
 // baselineTimeout limits the search of one kind before the first disruption.

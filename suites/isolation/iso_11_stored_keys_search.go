@@ -19,8 +19,8 @@ import (
 	runreport "github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
-	"github.com/vaultproof/vaultproof/suites/internal/storedkeys"
-	"github.com/vaultproof/vaultproof/suites/internal/walk"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/storedkeys"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/walk"
 )
 
 const (

@@ -23,7 +23,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/leak"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/testvault"
-	"github.com/vaultproof/vaultproof/suites/internal/storedkeys"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/storedkeys"
 )
 
 func secretWith(namespace, name, key, value string) *corev1.Secret {

@@ -14,8 +14,8 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	runreport "github.com/vaultproof/vaultproof/pkg/report"
-	"github.com/vaultproof/vaultproof/suites/internal/assess"
-	"github.com/vaultproof/vaultproof/suites/internal/walk"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/assess"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/walk"
 )
 
 var openRootRole = conformance.Cause{ID: "open-root-role", Legacy: true}

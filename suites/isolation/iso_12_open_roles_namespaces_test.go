@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/vault/api"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/suites/internal/assess/assesstest"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/assess/assesstest"
 )
 
 func TestOpenRoleInAChildNamespace(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/issuer"
 	"github.com/vaultproof/vaultproof/pkg/testvault"
-	"github.com/vaultproof/vaultproof/suites/internal/assess/assesstest"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/assess/assesstest"
 )
 
 func allow(path string, capabilities ...string) string {

@@ -9,7 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/suites/internal/assess"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/assess"
 )
 
 // requirePods returns Vault's pods. A Vault without pods fails the check.

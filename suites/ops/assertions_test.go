@@ -10,7 +10,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/suites/internal/assess"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/assess"
 )
 
 // match returns the result of a check that asserts on one value.

@@ -18,8 +18,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/leak"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
-	"github.com/vaultproof/vaultproof/suites/internal/storedkeys"
-	"github.com/vaultproof/vaultproof/suites/internal/walk"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/storedkeys"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/walk"
 )
 
 const (

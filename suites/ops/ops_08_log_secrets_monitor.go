@@ -12,7 +12,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/leak"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
-	"github.com/vaultproof/vaultproof/suites/internal/storedkeys"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/storedkeys"
 )
 
 var _ = conformance.Recorder(ops08, recordLogs)

@@ -17,7 +17,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/leak"
 	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
-	"github.com/vaultproof/vaultproof/suites/internal/storedkeys"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/storedkeys"
 )
 
 // podRole is the relation of a pod to Vault. It determines how much context a value needs to count as a secret.

@@ -15,8 +15,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
-	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
-	"github.com/vaultproof/vaultproof/suites/internal/podports"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/podports"
 )
 
 var probeMissesVault = conformance.Cause{

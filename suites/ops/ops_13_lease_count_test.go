@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/report"
-	"github.com/vaultproof/vaultproof/suites/internal/walk"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/walk"
 )
 
 func TestCheckLeaseCount(t *testing.T) {

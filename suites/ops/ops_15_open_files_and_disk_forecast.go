@@ -14,7 +14,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/suites/internal/assess"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/assess"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/vaultproof/vaultproof/suites/internal/assess/assesstest"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/assess/assesstest"
 )
 
 func TestCapacityForecast(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"github.com/hashicorp/vault/api"
 	. "github.com/onsi/gomega"
 
-	"github.com/vaultproof/vaultproof/suites/internal/assess/assesstest"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/assess/assesstest"
 )
 
 func TestUsageHasGoLimit(t *testing.T) {

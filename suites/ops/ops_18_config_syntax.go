@@ -2,8 +2,8 @@ package ops
 
 import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
-	"github.com/vaultproof/vaultproof/suites/internal/restart"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/restart"
 )
 
 var ops18 = conformance.Check{

@@ -10,7 +10,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
 )
 
 // unsealerLacks returns the first unsealer pod that requires missing objects, and those objects. It ignores

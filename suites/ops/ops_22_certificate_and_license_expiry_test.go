@@ -12,10 +12,10 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/issuer"
-	"github.com/vaultproof/vaultproof/suites/internal/assess"
-	"github.com/vaultproof/vaultproof/suites/internal/assess/assesstest"
-	"github.com/vaultproof/vaultproof/suites/internal/expiry"
-	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/assess"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/assess/assesstest"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/expiry"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
 )
 
 func TestOverdueCertificates(t *testing.T) {

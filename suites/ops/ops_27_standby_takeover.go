@@ -2,7 +2,7 @@ package ops
 
 import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/suites/internal/restart"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/restart"
 )
 
 var ops27 = conformance.Check{

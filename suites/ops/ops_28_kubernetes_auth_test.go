@@ -12,7 +12,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/issuer"
-	"github.com/vaultproof/vaultproof/suites/internal/clients"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/clients"
 )
 
 // expectOutcome verifies the failure and the warnings of an evaluation. An empty expectation means none.

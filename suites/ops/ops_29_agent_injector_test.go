@@ -3,7 +3,7 @@ package ops
 import (
 	"testing"
 
-	"github.com/vaultproof/vaultproof/suites/internal/clients"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/clients"
 )
 
 func TestEvaluateInjection(t *testing.T) {

@@ -10,8 +10,8 @@ import (
 	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/suites/internal/assess"
-	"github.com/vaultproof/vaultproof/suites/internal/clients"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/assess"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/clients"
 )
 
 var (

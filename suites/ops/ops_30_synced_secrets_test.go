@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/vaultproof/vaultproof/suites/internal/clients"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/clients"
 )
 
 func TestEvaluateSync(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/suites/internal/clients"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/clients"
 )
 
 func TestEvaluateProbes(t *testing.T) {

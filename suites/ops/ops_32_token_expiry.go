@@ -11,12 +11,12 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/suites/internal/assess"
-	"github.com/vaultproof/vaultproof/suites/internal/expiry"
-	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
-	"github.com/vaultproof/vaultproof/suites/internal/restart"
-	"github.com/vaultproof/vaultproof/suites/internal/sidecar"
-	"github.com/vaultproof/vaultproof/suites/internal/walk"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/assess"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/expiry"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/restart"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/sidecar"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/walk"
 )
 
 var ops32 = conformance.Check{

@@ -13,10 +13,10 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/ingress"
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/suites/internal/assess"
-	"github.com/vaultproof/vaultproof/suites/internal/expiry"
-	"github.com/vaultproof/vaultproof/suites/internal/vaultaddr"
-	"github.com/vaultproof/vaultproof/suites/internal/walk"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/assess"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/expiry"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/vaultaddr"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/walk"
 )
 
 var ops33 = conformance.Check{

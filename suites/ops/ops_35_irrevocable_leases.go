@@ -16,8 +16,8 @@ import (
 	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/suites/internal/assess"
-	"github.com/vaultproof/vaultproof/suites/internal/walk"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/assess"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/walk"
 )
 
 var revocationFailed = conformance.Cause{ID: "irrevocable-leases", Legacy: true}

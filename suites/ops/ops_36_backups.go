@@ -15,9 +15,9 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/suites/internal/backup"
-	"github.com/vaultproof/vaultproof/suites/internal/sidecar"
-	"github.com/vaultproof/vaultproof/suites/internal/walk"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/backup"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/sidecar"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/walk"
 )
 
 var ops36 = conformance.Check{

@@ -13,9 +13,9 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/podspec"
-	"github.com/vaultproof/vaultproof/suites/internal/clients"
-	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
-	"github.com/vaultproof/vaultproof/suites/internal/walk"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/clients"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/walk"
 )
 
 var ops38 = conformance.Check{

@@ -3,8 +3,8 @@ package ops
 import (
 	"testing"
 
-	"github.com/vaultproof/vaultproof/suites/internal/assess"
-	"github.com/vaultproof/vaultproof/suites/internal/assess/assesstest"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/assess"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/assess/assesstest"
 )
 
 func TestAuditDestinations(t *testing.T) {

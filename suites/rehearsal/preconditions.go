@@ -9,7 +9,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/trial"
-	"github.com/vaultproof/vaultproof/suites/internal/standby"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/standby"
 )
 
 // checkPreconditions returns the pod states if Vault can safely lose a standby. It changes nothing, and its error is

@@ -18,7 +18,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/trial"
-	"github.com/vaultproof/vaultproof/suites/internal/standby"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/standby"
 )
 
 // copiedWithin is how long an empty standby may take to replicate all data over the network.

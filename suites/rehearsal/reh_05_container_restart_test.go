@@ -9,7 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/suites/internal/standby"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/standby"
 )
 
 func TestAVaultThatStaysSealedInItsPod(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
-	"github.com/vaultproof/vaultproof/suites/internal/readiness"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/readiness"
 )
 
 // evictionInterval is how often evictions are tried while a drained pod recovers.

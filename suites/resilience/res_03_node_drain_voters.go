@@ -11,7 +11,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/suites/internal/standby"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/standby"
 )
 
 // raftVoters is the raft configuration before the first drain.

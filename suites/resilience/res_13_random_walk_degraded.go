@@ -11,7 +11,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/trial"
-	"github.com/vaultproof/vaultproof/suites/internal/degraded"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/degraded"
 )
 
 // Parameters of the random walk's faults that degrade Vault without stopping it.

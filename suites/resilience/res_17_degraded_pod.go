@@ -13,7 +13,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/fault/schedule"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/trial"
-	"github.com/vaultproof/vaultproof/suites/internal/degraded"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/degraded"
 )
 
 // Raft's heartbeats bypass the disk and the API port, and tolerate lost packets. A degraded pod therefore stays the

@@ -12,7 +12,7 @@ import (
 	"github.com/prometheus/common/model"
 
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/suites/internal/sidecar"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/sidecar"
 )
 
 // scrapeTimeout bounds one scrape of one pod.

@@ -18,8 +18,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
-	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
-	"github.com/vaultproof/vaultproof/suites/internal/static"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/static"
 )
 
 var tls05 = conformance.Check{

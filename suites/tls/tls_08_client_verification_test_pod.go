@@ -16,7 +16,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/suites/internal/testpod"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/testpod"
 )
 
 const (

@@ -21,8 +21,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/trial"
 	"github.com/vaultproof/vaultproof/pkg/vaultclient"
-	"github.com/vaultproof/vaultproof/suites/internal/sidecar"
-	"github.com/vaultproof/vaultproof/suites/internal/standby"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/sidecar"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/standby"
 )
 
 // Fault chooses a fault for the current state of Vault. Pass one to [Vault.Inject]:

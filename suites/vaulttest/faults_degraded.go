@@ -3,7 +3,7 @@ package vaulttest
 import (
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/faulttest"
-	"github.com/vaultproof/vaultproof/suites/internal/degraded"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/degraded"
 )
 
 // These faults degrade the active pod. They require Chaos Mesh, and stay in effect if Vault's container restarts.

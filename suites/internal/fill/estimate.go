@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/vaultproof/vaultproof/pkg/report"
-	"github.com/vaultproof/vaultproof/suites/internal/size"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/size"
 )
 
 // The peak memory of an active Vault, in bytes. Vault caches what it writes, and Go's heap grows to twice its contents.

@@ -13,7 +13,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/trial"
-	"github.com/vaultproof/vaultproof/suites/internal/size"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/size"
 )
 
 const (

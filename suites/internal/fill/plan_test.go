@@ -8,7 +8,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/report"
-	"github.com/vaultproof/vaultproof/suites/internal/size"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/size"
 )
 
 func reportWith(t *testing.T, size string) string {

@@ -12,8 +12,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/testvault"
-	"github.com/vaultproof/vaultproof/suites/internal/size"
-	"github.com/vaultproof/vaultproof/suites/internal/walk"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/size"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/walk"
 )
 
 func TestFillAddsOnlyWhatIsMissing(t *testing.T) {

@@ -24,7 +24,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/bounded"
 	"github.com/vaultproof/vaultproof/pkg/manifest"
-	"github.com/vaultproof/vaultproof/suites/internal/watchdog"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/watchdog"
 )
 
 // Charts evaluate values as templates, so the input can contain a loop.

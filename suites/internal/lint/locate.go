@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/vaultproof/vaultproof/pkg/manifest"
-	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 

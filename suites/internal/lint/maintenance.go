@@ -2,7 +2,7 @@ package lint
 
 import (
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/suites/internal/maintenance"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/maintenance"
 )
 
 // addMaintenance reports a release without security fixes. It is not a static part of its check, because nothing that

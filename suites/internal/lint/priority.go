@@ -10,8 +10,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/leak"
 	"github.com/vaultproof/vaultproof/pkg/manifest"
 	"github.com/vaultproof/vaultproof/pkg/report"
-	"github.com/vaultproof/vaultproof/suites/internal/readiness"
-	"github.com/vaultproof/vaultproof/suites/internal/storedkeys"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/readiness"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/storedkeys"
 )
 
 // keysCheck reports disclosed root tokens, unseal keys and recovery keys.

@@ -13,7 +13,7 @@ import (
 	"k8s.io/component-helpers/auth/rbac/validation"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
-	"github.com/vaultproof/vaultproof/suites/internal/static"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/static"
 )
 
 // grant is a role together with one of its bindings.

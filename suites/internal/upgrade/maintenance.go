@@ -3,8 +3,8 @@ package upgrade
 import (
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/suites/internal/maintenance"
-	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/maintenance"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
 )
 
 // Maintenance returns what lint and the audit would report about the security fixes of the new version.

@@ -8,8 +8,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/suites/internal/assess"
-	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/assess"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
 )
 
 // NextStartID identifies the check of what a restarted pod would load.

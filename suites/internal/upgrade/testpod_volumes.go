@@ -15,8 +15,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/issuer"
 	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
-	"github.com/vaultproof/vaultproof/suites/internal/testpod"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/testpod"
 )
 
 const (

@@ -15,7 +15,7 @@ import (
 	"github.com/vaultproof/vaultproof/deploy"
 	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
 )
 
 // mounting gives facts the objects that its configuration, and more files that are named in the same way, come from.

@@ -16,8 +16,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/stack"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
-	"github.com/vaultproof/vaultproof/suites/internal/degraded"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/expect"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/degraded"
 	"github.com/vaultproof/vaultproof/suites/vaulttest"
 )
 

@@ -20,7 +20,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/suites/internal/degraded"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/degraded"
 	"github.com/vaultproof/vaultproof/suites/vaulttest"
 )
 

@@ -15,7 +15,7 @@ import (
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/stack"
-	"github.com/vaultproof/vaultproof/suites/internal/sidecar"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/sidecar"
 )
 
 func TestHoldThatArrivesWhileVaultWaits(t *testing.T) {

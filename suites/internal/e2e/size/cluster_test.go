@@ -25,7 +25,7 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/kindenv"
 	"github.com/vaultproof/vaultproof/suites/internal/fill"
 	"github.com/vaultproof/vaultproof/suites/internal/helmchart"
-	"github.com/vaultproof/vaultproof/suites/internal/size"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/size"
 )
 
 const (

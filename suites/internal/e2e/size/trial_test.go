@@ -11,7 +11,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/faulttest"
-	"github.com/vaultproof/vaultproof/suites/internal/degraded"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/degraded"
 )
 
 // maxUnsettled is how often in a row a Vault may fail to settle. After that, the trials no longer wait for it.

@@ -15,7 +15,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/english"
 	"github.com/vaultproof/vaultproof/pkg/manifest"
 	"github.com/vaultproof/vaultproof/pkg/report"
-	"github.com/vaultproof/vaultproof/suites/internal/readiness"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/readiness"
 )
 
 const drainCheckID = "RES-03"

@@ -16,9 +16,9 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/maintenance"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
 	"github.com/vaultproof/vaultproof/suites/internal/lint"
-	"github.com/vaultproof/vaultproof/suites/internal/maintenance"
-	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rehearse"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/runbook"

@@ -19,7 +19,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/portforward"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
-	"github.com/vaultproof/vaultproof/suites/internal/testpod"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/testpod"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/isolation"
 )

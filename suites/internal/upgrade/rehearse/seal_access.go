@@ -15,7 +15,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/probe/egress"
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/suites/internal/testpod"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/testpod"
 )
 
 // sealSecret is the name of the volume with the seal's credentials, and the prefix of each copy's Secret.

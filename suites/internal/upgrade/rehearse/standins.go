@@ -19,7 +19,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/probe/tokenreview"
-	"github.com/vaultproof/vaultproof/suites/internal/testpod"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/testpod"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/behavior"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/isolation"

@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"github.com/vaultproof/vaultproof/pkg/faulttest"
-	"github.com/vaultproof/vaultproof/suites/internal/clients"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/clients"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 

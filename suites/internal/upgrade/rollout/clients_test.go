@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/vaultproof/vaultproof/suites/internal/clients"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/clients"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 

@@ -1,0 +1,136 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
+
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/walk"
+)
+
+// CronJobs finds the CronJobs in all namespaces that back up the Vault.
+func (v Vault) CronJobs(ctx context.Context, client kubernetes.Interface) (search Search) {
+	var found []*batchv1.CronJob
+	visit := func(job *batchv1.CronJob) error {
+		if v.recognize(ctx, client, &search, "CronJob", job.ObjectMeta, job.Spec.JobTemplate.Spec.Template.Spec) {
+			found = append(found, job)
+		}
+		return nil
+	}
+	coverage, err := walk.List(ctx, "CronJobs", client.BatchV1().CronJobs("").List, metav1.ListOptions{}, visit)
+	if apierrors.IsForbidden(err) { // a CronJob in Vault's namespace can still prove a failure
+		search.Unchecked("for backup CronJobs outside namespace "+v.Namespace, err)
+		found = nil
+		coverage, err = walk.List(ctx, "CronJobs", client.BatchV1().CronJobs(v.Namespace).List, metav1.ListOptions{}, visit)
+	}
+	search.Unchecked("for backup CronJobs", err)
+	search.Cover(coverage)
+	for _, cronJob := range found {
+		var jobs []*batchv1.Job
+		coverage, err := walk.List(ctx, "Jobs", client.BatchV1().Jobs(cronJob.Namespace).List, metav1.ListOptions{}, func(job *batchv1.Job) error {
+			if slices.ContainsFunc(job.OwnerReferences, func(owner metav1.OwnerReference) bool { return owner.Kind == "CronJob" && owner.Name == cronJob.Name }) {
+				jobs = append(jobs, job)
+			}
+			return nil
+		})
+		source := cronJobSource(cronJob, jobs)
+		search.Unchecked("the Jobs of "+source.Name, err)
+		search.Cover(coverage)
+		search.Sources = append(search.Sources, source)
+	}
+	return search
+}
+
+// Agents finds snapshot agents that run continuously, in Vault's pods or as a Deployment in its namespace.
+func (v Vault) Agents(ctx context.Context, client kubernetes.Interface) (search Search) {
+	add := func(name string) {
+		search.Sources = append(search.Sources, Source{
+			Name: name, AgeUnknown: true,
+			Caveat: "it appears to take snapshots, but Kubernetes does not record whether they succeed; monitor the age of the newest snapshot",
+		})
+	}
+	pod := v.Pods[0]
+	for _, c := range slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers) {
+		w := workload{namespace: v.Namespace, name: c.Name, spec: corev1.PodSpec{Containers: []corev1.Container{c}}}
+		if !namesUpkeep.MatchString(c.Name) && slices.ContainsFunc(w.names(), namesBackup.MatchString) {
+			add(fmt.Sprintf("container %s of Vault's pods", c.Name))
+		}
+	}
+	_, err := walk.List(ctx, "Deployments", client.AppsV1().Deployments(v.Namespace).List, metav1.ListOptions{}, func(d *appsv1.Deployment) error {
+		running := d.Spec.Replicas == nil || *d.Spec.Replicas > 0
+		if w := (workload{name: d.Name, spec: d.Spec.Template.Spec}); running && slices.ContainsFunc(w.names(), namesBackup.MatchString) &&
+			v.recognize(ctx, client, &search, "Deployment", d.ObjectMeta, w.spec) {
+			add("Deployment " + d.Namespace + "/" + d.Name)
+		}
+		return nil
+	})
+	search.Unchecked("for snapshot agents", err)
+	return search
+}
+
+func (v Vault) recognize(ctx context.Context, client kubernetes.Interface, search *Search, kind string, object metav1.ObjectMeta, spec corev1.PodSpec) bool {
+	w := workload{namespace: object.Namespace, name: object.Name, spec: spec}
+	err := w.load(ctx, client, v.Namespace)
+	ours, otherHost := v.backsUp(w)
+	name := kind + " " + w.namespace + "/" + w.name
+	search.Unchecked("whether "+name+" is a backup of this Vault", err)
+	if otherHost != "" && w.namespace == v.Namespace {
+		search.Unrecognized = append(search.Unrecognized, fmt.Sprintf("%s backs up a Vault at %s: if that is this Vault, add the host to ingress in the target file", name, otherHost))
+	}
+	return ours
+}
+
+// cronJobSource evaluates a CronJob and the Jobs that it still has.
+func cronJobSource(cronJob *batchv1.CronJob, jobs []*batchv1.Job) Source {
+	source := Source{
+		Name: "CronJob " + cronJob.Namespace + "/" + cronJob.Name, Created: cronJob.CreationTimestamp.Time,
+		Suspended: cronJob.Spec.Suspend != nil && *cronJob.Spec.Suspend,
+	}
+	if at := cronJob.Status.LastSuccessfulTime; at != nil {
+		source.Succeeded = at.Time
+	}
+	var failedAt time.Time
+	for _, job := range jobs {
+		if done := condition(job, batchv1.JobComplete); done != nil && done.LastTransitionTime.After(source.Succeeded) {
+			source.Succeeded = done.LastTransitionTime.Time
+		}
+		// FailureTarget precedes Failed until the pods have terminated.
+		switch failed := cmp.Or(condition(job, batchv1.JobFailed), condition(job, batchv1.JobFailureTarget)); {
+		case failed != nil && failed.LastTransitionTime.After(failedAt):
+			failedAt = failed.LastTransitionTime.Time
+			source.Failure = fmt.Sprintf("its last Job, %s, failed at %s (%s); see kubectl logs -n %s job/%s", job.Name, failedAt.UTC().Format(time.RFC3339), failed.Reason, job.Namespace, job.Name)
+		case failed == nil && job.Status.Failed > 0 && job.Status.CompletionTime == nil:
+			source.Caveat = fmt.Sprintf("Job %s is retrying after %d failed pods", job.Name, job.Status.Failed)
+		}
+	}
+	if !failedAt.After(source.Succeeded) {
+		source.Failure = ""
+	}
+	if started := cronJob.Status.LastScheduleTime; source.Failure == "" && started != nil && started.After(source.Succeeded) && len(cronJob.Status.Active) == 0 {
+		source.Caveat = fmt.Sprintf("no success is recorded for the Job of %s, which no longer exists", started.UTC().Format(time.RFC3339))
+	}
+	zone := ""
+	if cronJob.Spec.TimeZone != nil {
+		zone = *cronJob.Spec.TimeZone
+	}
+	source.Overdue = source.overdueBy(cronJob.Spec.Schedule, zone)
+	return source
+}
+
+func condition(job *batchv1.Job, kind batchv1.JobConditionType) *batchv1.JobCondition {
+	for i, c := range job.Status.Conditions {
+		if c.Type == kind && c.Status == corev1.ConditionTrue {
+			return &job.Status.Conditions[i]
+		}
+	}
+	return nil
+}

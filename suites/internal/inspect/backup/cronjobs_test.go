@@ -1,0 +1,141 @@
+package backup
+
+import (
+	"testing"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/client-go/kubernetes/fake"
+	"sigs.k8s.io/yaml"
+
+	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/assess"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/assess/assesstest"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/vaultaddr"
+)
+
+const day = assess.Day
+
+var (
+	now   = time.Date(2026, 6, 1, 12, 0, 0, 0, time.UTC)
+	vault = Vault{
+		Names:   vaultaddr.Names{Namespace: "prod", Services: []string{"vault", "vault-active", "vault-internal"}, Headless: "vault-internal"},
+		Storage: "raft", Claims: []string{"data-vault-0"},
+		Pods: []corev1.Pod{{
+			ObjectMeta: metav1.ObjectMeta{Name: "vault-0", Labels: map[string]string{"app": "vault"}},
+			Spec: corev1.PodSpec{Volumes: []corev1.Volume{
+				{Name: "data", VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "data-vault-0"}}},
+				{Name: "audit", VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "audit-vault-0"}}},
+			}},
+		}},
+	}
+)
+
+const save = `command: [vault, operator, raft, snapshot, save, /tmp/s]`
+
+func ago(d time.Duration) metav1.Time { return metav1.NewTime(now.Add(-d)) }
+
+func cronJob(t *testing.T, namespace, name, container, volumes string) *batchv1.CronJob {
+	t.Helper()
+	job := &batchv1.CronJob{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, CreationTimestamp: ago(100 * day)}}
+	job.Spec.Schedule = "30 3 * * *"
+	if err := yaml.UnmarshalStrict([]byte("{containers: [{"+container+"}], volumes: ["+volumes+"]}"), &job.Spec.JobTemplate.Spec.Template.Spec); err != nil {
+		t.Fatal(err)
+	}
+	return job
+}
+
+func TestOnlyBackupsOfThisVaultAreRecognized(t *testing.T) {
+	address := func(url string) string { return `, env: [{name: VAULT_ADDR, value: "` + url + `"}]` }
+	config := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "prod", Name: "config"}, Data: map[string]string{
+		"BAO_ADDR": "http://vault-active.prod.svc:8200", "nightly.sh": "curl -o s $BAO_ADDR/v1/sys/storage/raft/snapshot", "other.sh": "# vault operator raft snapshot save\ntrue",
+	}}
+	const scripts = "{name: s, configMap: {name: config}}"
+	for name, c := range map[string]struct {
+		namespace, name, container, volumes string
+		want                                bool
+	}{
+		"CLI":                     {"prod", "x", save + address("https://vault-1.vault-internal:8200"), "", true},
+		"address in a Secret":     {"prod", "x", save, "", true},
+		"from another namespace":  {"ops", "x", save + address("https://vault.prod.svc:8200"), "", true},
+		"agent image":             {"prod", "x", "image: ghcr.io/openbao/openbao-snapshot-agent:1, envFrom: [{configMapRef: {name: config}}]", "", true},
+		"script":                  {"prod", "x", "command: [sh, /s/nightly.sh]", scripts, true},
+		"kubectl exec":            {"ops", "x", `args: ["kubectl -n prod exec vault-0 -- vault operator raft snapshot save /tmp/s"]`, "", true},
+		"copy of the volume":      {"prod", "x", "command: [restic, backup, /data]", "{name: d, persistentVolumeClaim: {claimName: data-vault-0}}", true},
+		"another script":          {"prod", "x", "command: [sh, /s/other.sh]", scripts, false},
+		"another Vault":           {"staging", "vault-snapshot", save + address("https://vault:8200"), "", false},
+		"another Vault from here": {"prod", "vault-snapshot", save + address("https://vault.staging:8200"), "", false},
+		"exec in another Vault":   {"prod", "x", `args: ["kubectl exec transit-0 -- vault operator raft snapshot save /tmp/s"]`, "", false},
+		"a client's database":     {"prod", "db-backup", "command: [pg_dump]" + address("https://vault:8200"), "", false},
+		"Vaultwarden":             {"prod", "vaultwarden-backup", "image: vaultwarden-backup:1", "", false},
+		"restore drill":           {"prod", "vault-snapshot-restore", "image: hashicorp/vault:1", "", false},
+	} {
+		search := vault.CronJobs(t.Context(), fake.NewClientset(config, cronJob(t, c.namespace, c.name, c.container, c.volumes)))
+		if got := len(search.Sources) == 1; got != c.want {
+			t.Errorf("%s: got %+v, want a backup: %t", name, search, c.want)
+		}
+	}
+}
+
+func TestCronJobResults(t *testing.T) {
+	job := func(name string, result batchv1.JobConditionType, age time.Duration) runtime.Object {
+		return &batchv1.Job{
+			ObjectMeta: metav1.ObjectMeta{Namespace: "prod", Name: name, OwnerReferences: []metav1.OwnerReference{{Kind: "CronJob", Name: "snapshot"}}},
+			Status:     batchv1.JobStatus{Conditions: []batchv1.JobCondition{{Type: result, Status: corev1.ConditionTrue, LastTransitionTime: ago(age)}}},
+		}
+	}
+	good := func(age time.Duration) []runtime.Object {
+		return []runtime.Object{job("good", batchv1.JobComplete, age)}
+	}
+	suspend := func(c *batchv1.CronJob) { c.Spec.Suspend = new(true) }
+	for name, c := range map[string]struct {
+		jobs            []runtime.Object
+		edit            func(*batchv1.CronJob)
+		settings        target.FileBackup
+		defect, warning string
+	}{
+		"current":             {jobs: good(8 * time.Hour)},
+		"one missed run":      {jobs: good(32 * time.Hour)},
+		"last Job failed":     {jobs: append(good(day), job("bad", batchv1.JobFailed, time.Hour)), defect: "its last Job, bad, failed"},
+		"failed and external": {jobs: append(good(day), job("bad", batchv1.JobFailed, time.Hour)), settings: target.FileBackup{External: "disks"}, defect: "bad"},
+		"recovered":           {jobs: append(good(time.Hour), job("bad", batchv1.JobFailed, day))},
+		"recovered, deleted":  {jobs: []runtime.Object{job("bad", batchv1.JobFailed, day)}, edit: func(c *batchv1.CronJob) { c.Status.LastSuccessfulTime = new(ago(time.Hour)) }},
+		"too old":             {jobs: good(3 * day), defect: "missed its schedule: its newest backup is from 2026-05-29"},
+		"weekly":              {jobs: good(6 * day), edit: func(c *batchv1.CronJob) { c.Spec.Schedule = "CRON_TZ=UTC @weekly" }},
+		"older than maxAge":   {jobs: good(8 * time.Hour), settings: target.FileBackup{MaxAge: "6h"}, defect: "backup.maxAge (6h)"},
+		"within maxAge":       {jobs: good(3 * day), settings: target.FileBackup{MaxAge: "7d"}, warning: "missed its schedule"},
+		"never succeeded":     {defect: "it has never succeeded"},
+		"new":                 {edit: func(c *batchv1.CronJob) { c.CreationTimestamp = ago(time.Hour) }, warning: "has not made a backup yet"},
+		"just suspended":      {jobs: good(time.Hour), edit: suspend, warning: "is suspended"},
+		"long suspended":      {jobs: good(9 * day), edit: suspend, defect: "(suspended) has missed"},
+		"retired":             {jobs: good(9 * day), edit: suspend, settings: target.FileBackup{External: "disks"}, warning: "(suspended) has missed"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			snapshot := cronJob(t, "prod", "snapshot", save, "")
+			if c.edit != nil {
+				c.edit(snapshot)
+			}
+			search := vault.CronJobs(t.Context(), fake.NewClientset(append(c.jobs, snapshot)...))
+			assesstest.Want(t, search.Evaluate(c.settings, now), c.defect, c.warning)
+		})
+	}
+}
+
+func TestNoBackup(t *testing.T) {
+	other := cronJob(t, "prod", "snapshot", save+`, env: [{name: VAULT_ADDR, value: "https://vault.example.com"}]`, "")
+	search := vault.CronJobs(t.Context(), fake.NewClientset(other))
+	assesstest.Want(t, search.Evaluate(target.FileBackup{}, now), "", "no backup of this Vault was found")
+	assesstest.Want(t, search.Evaluate(target.FileBackup{}, now), "", "backs up a Vault at vault.example.com")
+	assesstest.Want(t, search.Evaluate(target.FileBackup{External: "disk snapshots"}, now), "", "")
+}
+
+func TestAgent(t *testing.T) {
+	agent := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "prod", Name: "agent"}}
+	agent.Spec.Template.Spec.Containers = []corev1.Container{{Image: "example.com/vault-raft-snapshot-agent:1"}}
+	search := vault.Agents(t.Context(), fake.NewClientset(agent))
+	assesstest.Want(t, search.Evaluate(target.FileBackup{}, now), "", "Deployment prod/agent: it appears to take snapshots")
+}

@@ -1,0 +1,68 @@
+package restart
+
+import (
+	"time"
+
+	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+
+	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/english"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
+)
+
+// Gates returns the built-in gates that can block the fault of a library test. Package ops registers the same bodies,
+// with the checks' descriptions, except that of OPS-19, which is only a part of that check.
+func Gates() []conformance.LibraryGate {
+	return []conformance.LibraryGate{
+		{ID: "OPS-18", Gate: conformance.GateAlways, Body: ConfigLoads},
+		{ID: "OPS-19", Gate: conformance.GateUnsealer, Body: unsealerWorks},
+		{ID: "OPS-23", Gate: conformance.GateAlways, Body: FilesExist},
+		{ID: "OPS-25", Gate: conformance.GateAlways, Body: PodIsAdmitted},
+		{ID: "OPS-27", Gate: conformance.GateFaults, Needs: conformance.NeedStandby, Body: StandbysCanLead},
+	}
+}
+
+// unsealerWorks fails only for a proven defect. Unlike OPS-19, it accepts a Vault without an unsealer, because a test may
+// unseal the pods itself.
+func unsealerWorks(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	g.Expect(nextstart.UnsealerDefects(ctx, r.Target, r.Traits, r.Log)).To(HaveNoDefects(r))
+	return nil
+}
+
+// FilesExist implements OPS-23.
+func FilesExist(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	defects := Inspect(ctx, r, func(next Next) nextstart.Report {
+		return next.CheckFiles(ctx, next.Cluster, next.Live, next.plugins(ctx, r), time.Now())
+	})
+	g.Expect(defects).To(HaveNoDefects(r))
+	return nil
+}
+
+// PodIsAdmitted implements OPS-25.
+func PodIsAdmitted(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	var found nextstart.Report
+	defects := InspectPart(ctx, r, func(next Next) nextstart.Report {
+		found = next.CheckAdmission(next.Cluster, next.Live)
+		return found
+	})
+	g.Expect(defects).To(HaveNoDefects(r))
+	return UnlessSkipped(r, found, nextstart.Admission)
+}
+
+// StandbysCanLead implements OPS-27.
+func StandbysCanLead(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	var found nextstart.Report
+	defects := Inspect(ctx, r, func(next Next) nextstart.Report {
+		found = next.CheckTakeover(ctx, next.Live, next.plugins(ctx, r), next.read, time.Now())
+		return found
+	})
+	g.Expect(defects).To(HaveNoDefects(r))
+	switch {
+	case len(found.Confirmed) == 0:
+		return r.NotApplicable("no standby is unsealed and eligible to become active")
+	case len(found.Confirmed) < r.Target.Replicas-1:
+		r.PassesAs("nothing keeps %s from becoming active", english.List(found.Confirmed))
+	}
+	return nil
+}
