@@ -15,8 +15,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/english"
 	"github.com/vaultproof/vaultproof/pkg/report"
-	"github.com/vaultproof/vaultproof/suites/internal/gotest"
-	"github.com/vaultproof/vaultproof/suites/internal/switches"
+	"github.com/vaultproof/vaultproof/suites/internal/command/gotest"
+	"github.com/vaultproof/vaultproof/suites/internal/command/switches"
 )
 
 // Main runs the tests and returns the exit code of the verdict, so that the compiled test binary can

@@ -20,8 +20,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/stack"
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/suites/internal/console"
-	"github.com/vaultproof/vaultproof/suites/internal/fill"
+	"github.com/vaultproof/vaultproof/suites/internal/command/console"
+	"github.com/vaultproof/vaultproof/suites/internal/command/fill"
 	"github.com/vaultproof/vaultproof/suites/internal/lint"
 )
 

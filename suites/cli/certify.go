@@ -16,8 +16,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/stack"
 	"github.com/vaultproof/vaultproof/pkg/terraform"
-	"github.com/vaultproof/vaultproof/suites/internal/lifecycle"
-	"github.com/vaultproof/vaultproof/suites/internal/switches"
+	"github.com/vaultproof/vaultproof/suites/internal/command/lifecycle"
+	"github.com/vaultproof/vaultproof/suites/internal/command/switches"
 )
 
 const certifyName = "certify"

@@ -12,7 +12,7 @@ import (
 	"github.com/vaultproof/vaultproof/fixtures/images"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/report"
-	"github.com/vaultproof/vaultproof/suites/internal/lifecycle"
+	"github.com/vaultproof/vaultproof/suites/internal/command/lifecycle"
 )
 
 // planOf returns the plan of certify for a command line, on a kind cluster named vp.

@@ -14,8 +14,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/bounded"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/manifest"
+	"github.com/vaultproof/vaultproof/suites/internal/command/lifecycle"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/watchdog"
-	"github.com/vaultproof/vaultproof/suites/internal/lifecycle"
 )
 
 const manifestsFlag = "manifests"

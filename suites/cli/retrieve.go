@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/vaultproof/vaultproof/pkg/report"
-	"github.com/vaultproof/vaultproof/suites/internal/retrieve"
+	"github.com/vaultproof/vaultproof/suites/internal/command/retrieve"
 )
 
 func (c *Call) retrieveCommand() *cobra.Command {

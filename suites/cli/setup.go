@@ -12,8 +12,8 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/util/validation"
 
-	"github.com/vaultproof/vaultproof/suites/internal/retrieve"
-	"github.com/vaultproof/vaultproof/suites/internal/setup"
+	"github.com/vaultproof/vaultproof/suites/internal/command/retrieve"
+	"github.com/vaultproof/vaultproof/suites/internal/command/setup"
 )
 
 func (c *Call) setupCommand() *cobra.Command {

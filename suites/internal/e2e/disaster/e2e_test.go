@@ -27,7 +27,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/shell"
 	"github.com/vaultproof/vaultproof/pkg/stack"
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/suites/internal/fill"
+	"github.com/vaultproof/vaultproof/suites/internal/command/fill"
 )
 
 const cloudKMS, inUse = "gcpckms", "in-use"

@@ -27,8 +27,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/kustomize"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/command/retrieve"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/kindenv"
-	"github.com/vaultproof/vaultproof/suites/internal/retrieve"
 )
 
 // overlay adds a short profile and the webhook's Secret to the documented overlay. The CronJob is suspended, because the

@@ -22,8 +22,8 @@ import (
 	"github.com/vaultproof/vaultproof/fixtures/sandbox"
 	"github.com/vaultproof/vaultproof/pkg/stack"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/command/fill"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/kindenv"
-	"github.com/vaultproof/vaultproof/suites/internal/fill"
 	"github.com/vaultproof/vaultproof/suites/internal/helmchart"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/size"
 )

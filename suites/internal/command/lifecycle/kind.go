@@ -10,8 +10,8 @@ import (
 	"github.com/vaultproof/vaultproof/fixtures/sandbox"
 	"github.com/vaultproof/vaultproof/fixtures/tenant"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/suites/internal/console"
-	"github.com/vaultproof/vaultproof/suites/internal/fill"
+	"github.com/vaultproof/vaultproof/suites/internal/command/console"
+	"github.com/vaultproof/vaultproof/suites/internal/command/fill"
 )
 
 // Kind is the kind cluster with the Vault under test. The caller holds the lock of Env.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/deploy/nightly"
 	"github.com/vaultproof/vaultproof/pkg/kustomize"
-	"github.com/vaultproof/vaultproof/suites/internal/retrieve"
+	"github.com/vaultproof/vaultproof/suites/internal/command/retrieve"
 )
 
 const unsetRegistry = "set-your-registry.invalid" // the placeholder in deploy/nightly

@@ -10,6 +10,6 @@ import (
 
 func TestStackMemoryLimitMatchesTheManifests(t *testing.T) {
 	limit := resource.NewQuantity(stackMemoryLimit, resource.BinarySI)
-	NewWithT(t).Expect(os.ReadFile("../../../deploy/vault/base/statefulset.yaml")).
+	NewWithT(t).Expect(os.ReadFile("../../../../deploy/vault/base/statefulset.yaml")).
 		To(ContainSubstring("limits:\n              memory: %s\n", limit))
 }

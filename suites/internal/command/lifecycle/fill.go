@@ -7,7 +7,7 @@ import (
 	"github.com/vaultproof/vaultproof/fixtures/cluster"
 	"github.com/vaultproof/vaultproof/pkg/stack"
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/suites/internal/fill"
+	"github.com/vaultproof/vaultproof/suites/internal/command/fill"
 )
 
 // stackMemoryLimit is the limit of Vault's container in the stack's manifests.
