@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/vaultproof/vaultproof/pkg/manifest"
-	"github.com/vaultproof/vaultproof/suites/internal/helmchart"
+	"github.com/vaultproof/vaultproof/suites/internal/lint/helmchart"
 )
 
 // The limits for reading manifests, and for all of lint.

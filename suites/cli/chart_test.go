@@ -8,7 +8,7 @@ import (
 )
 
 func TestLintWithAChart(t *testing.T) {
-	const chart, rendered = "../internal/helmchart/testdata/vault", "../internal/lint/testdata/vault.yaml"
+	const chart, rendered = "../internal/lint/helmchart/testdata/vault", "../internal/lint/testdata/vault.yaml"
 	values := filepath.Join(t.TempDir(), "values.yaml")
 	if err := os.WriteFile(values, []byte("server:\n  config: |\n    storage \"inmem\" {}\n    listener \"tcp\" {\n      address = \"[::]:8200\"\n      tls_disable = true\n    }\n"), 0o600); err != nil {
 		t.Fatal(err)
@@ -44,7 +44,7 @@ func TestLintReportsValuesThatWereNotUsed(t *testing.T) {
 		"vault: {server: {replicas: 2}}":              "2 replicas",
 		"storage \"file\" {\n  path = \"/data\"\n}":   "values.yaml:1: this is a Vault configuration in HCL",
 	} {
-		got := printed(t, "lint", "--chart", "../internal/helmchart/testdata/vault", writeFile(t, t.TempDir(), "values.yaml", text))
+		got := printed(t, "lint", "--chart", "../internal/lint/helmchart/testdata/vault", writeFile(t, t.TempDir(), "values.yaml", text))
 		if !strings.Contains(got, want) || strings.Contains(got, "<output of") {
 			t.Errorf("%q: want %q in:\n%s", text, want, got)
 		}
@@ -52,7 +52,7 @@ func TestLintReportsValuesThatWereNotUsed(t *testing.T) {
 }
 
 func TestLintListsTheVaultsOfARepository(t *testing.T) {
-	const chart = "../internal/helmchart/testdata/vault"
+	const chart = "../internal/lint/helmchart/testdata/vault"
 	const application = "{apiVersion: argoproj.io/v1alpha1, kind: Application, metadata: {name: vault}, spec: {source: {chart: vault}}}"
 	dir := t.TempDir()
 	files := []string{writeFile(t, dir, "a.yaml", application), writeFile(t, dir, "b.yaml", application)}

@@ -14,9 +14,9 @@ import (
 	"github.com/vaultproof/vaultproof/fixtures/images"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/suites/internal/helmchart"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/watchdog"
 	"github.com/vaultproof/vaultproof/suites/internal/lint"
+	"github.com/vaultproof/vaultproof/suites/internal/lint/helmchart"
 )
 
 // The formats that only lint has.

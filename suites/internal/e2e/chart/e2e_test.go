@@ -17,8 +17,8 @@ import (
 
 	_ "github.com/vaultproof/vaultproof/suites" // registers the checks
 	"github.com/vaultproof/vaultproof/suites/cli"
-	"github.com/vaultproof/vaultproof/suites/internal/helmchart"
 	"github.com/vaultproof/vaultproof/suites/internal/lint"
+	"github.com/vaultproof/vaultproof/suites/internal/lint/helmchart"
 )
 
 const hardened = "../../../../deploy/chart/"

@@ -22,8 +22,8 @@ import (
 	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/fixtures/imitation"
 	"github.com/vaultproof/vaultproof/pkg/kube"
-	"github.com/vaultproof/vaultproof/suites/internal/helmchart"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/testpod"
+	"github.com/vaultproof/vaultproof/suites/internal/lint/helmchart"
 )
 
 // renameRelease adapts the files of deploy/chart, which are for the release "vault" in the namespace "vault".

@@ -24,8 +24,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/command/fill"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/kindenv"
-	"github.com/vaultproof/vaultproof/suites/internal/helmchart"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/size"
+	"github.com/vaultproof/vaultproof/suites/internal/lint/helmchart"
 )
 
 const (

@@ -15,7 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/vaultproof/vaultproof/pkg/manifest"
-	"github.com/vaultproof/vaultproof/suites/internal/kustomization"
+	"github.com/vaultproof/vaultproof/suites/internal/lint/kustomization"
 )
 
 var productCharts = []string{"vault", "openbao"}

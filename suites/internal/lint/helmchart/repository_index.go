@@ -14,7 +14,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/bounded"
 	"github.com/vaultproof/vaultproof/pkg/manifest"
-	"github.com/vaultproof/vaultproof/suites/internal/kustomization"
+	"github.com/vaultproof/vaultproof/suites/internal/lint/kustomization"
 )
 
 // repository is an index of the files in a directory that concern Vault. Its paths start with root.

@@ -13,7 +13,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/english"
 	"github.com/vaultproof/vaultproof/pkg/manifest"
 	"github.com/vaultproof/vaultproof/pkg/shell"
-	"github.com/vaultproof/vaultproof/suites/internal/kustomization"
+	"github.com/vaultproof/vaultproof/suites/internal/lint/kustomization"
 )
 
 // maxCommands limits the commands that are listed, because each one is rendered first.
