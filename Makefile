@@ -185,12 +185,12 @@ unit: go ## Run the unit and integration tests, with the race detector where pos
 # the linter compiles, so they run concurrently with it.
 EARLY   := ./bootstrap ./bootstrap/restore ./fixtures/lab ./pkg/terraform ./bootstrap/... ./deploy/terraform
 WAITING := ./suites/internal/upgrade/rehearse ./suites/internal/inspect/expiry ./suites/internal/upgrade/runbook ./pkg/probe \
-  ./suites/internal/failedrequests ./suites/...
+  ./suites/internal/e2e/failedrequests ./suites/...
 # These tests only run other programs, read or compile the sources, render pages, or repeat the checks
 # thousands of times, which the race detector makes several times slower.
 UNRACED := ./deploy/nightly ./deploy/terraform ./fixtures/cmd/lint/... ./fixtures/install/... ./fixtures/setup \
   ./fixtures/internal/ci ./fixtures/internal/compat ./fixtures/internal/host ./fixtures/internal/pages \
-  ./pkg/report ./suites/internal/failedrequests ./suites/internal/lint
+  ./pkg/report ./suites/internal/e2e/failedrequests ./suites/internal/lint
 # In these packages, only some tests omit the race detector.
 PARTLY_RACED := ./pkg/probe ./pkg/probe/internal/load ./pkg/terraform
 # $(call except,A,B) lists the packages of A that are not in B.

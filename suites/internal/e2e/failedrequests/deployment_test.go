@@ -96,7 +96,7 @@ func healthy(t *testing.T) *deployment {
 		connects: map[string]bool{}, plainStatus: http.StatusPermanentRedirect, webStatus: http.StatusOK,
 		file: target.File{Probes: []target.FileProbe{{Name: "web", HTTP: &target.FileHTTP{URL: "http://web.vault.svc:8080/"}}}},
 	}
-	for _, name := range []string{"../lint/testdata/vault.yaml", "testdata/cluster.yaml"} {
+	for _, name := range []string{"../../lint/testdata/vault.yaml", "testdata/cluster.yaml"} {
 		d.add(string(must(os.ReadFile(name))))
 	}
 	d.ca, d.otherCA = issue(nil, 3650*day), issue(nil, 3650*day)
