@@ -18,7 +18,6 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/portforward"
-	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/testpod"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/isolation"
@@ -88,7 +87,7 @@ func (p *rehearsalNamespace) newCopies(ctx context.Context, o *original, job, im
 		p.bypassProxy(ctx, &spec.Containers[0])
 	}
 	testpod.SetEnv(&spec.Containers[0], corev1.EnvVar{Name: mlockVariable, Value: "true"})
-	p.advertisePodIP(&spec.Containers[0], o.pod.Status.PodIP, clusterPort(pod.Files, p.t.Port()))
+	p.advertisePodIP(&spec.Containers[0], o.pod.Status.PodIP, p.t.ClusterPort(nil))
 	if _, err := p.t.Client.CoreV1().ConfigMaps(p.name).Create(ctx, &corev1.ConfigMap{ObjectMeta: p.meta(job), Data: pod.Files}, metav1.CreateOptions{}); err != nil {
 		return nil, fmt.Errorf("%w: creating the configuration of a copy: %w", ErrCluster, err)
 	}
@@ -133,18 +132,6 @@ func (p *rehearsalNamespace) advertisePodIP(vault *corev1.Container, like string
 func removeProxies(vault *corev1.Container) {
 	proxies := []string{"HTTP_PROXY", "HTTPS_PROXY", "VAULT_HTTP_PROXY", "VAULT_PROXY_ADDR", "VAULT_AGENT_ADDR"}
 	vault.Env = slices.DeleteFunc(vault.Env, func(e corev1.EnvVar) bool { return slices.Contains(proxies, strings.ToUpper(e.Name)) })
-}
-
-// clusterPort returns Vault's cluster port: the API port plus one, unless a listener sets cluster_address.
-func clusterPort(files map[string]string, port int) int {
-	for _, text := range files {
-		for _, address := range vaulthcl.Settings(text, "cluster_address") {
-			if _, configured := vaulthcl.SplitAddress(address); configured != 0 {
-				return configured
-			}
-		}
-	}
-	return port + 1
 }
 
 // address returns the URL at which the other pods of the copy reach a pod.
