@@ -42,7 +42,7 @@ func (s *session) isAudit() (bool, error) {
 	}
 	if len(others) > 0 {
 		return true, fmt.Errorf("profile %s only reads, so it cannot run %s: "+
-			"select other checks, or use another profile, such as --profile smoke", s.opts.Profile, strings.Join(others, ", "))
+			"select other checks, or run these with `vaultproof certify --run-checks`", s.opts.Profile, strings.Join(others, ", "))
 	}
 	return true, nil
 }

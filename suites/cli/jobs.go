@@ -22,7 +22,7 @@ func (c *Call) auditCommand() *cobra.Command {
 		Long: `Find what is insecure or about to break in a running Vault. The audit only reads, and does not test failover.
 'vaultproof setup audit' prints the permissions that it requires.
 
-This is 'certify --profile audit', and accepts the same flags.
+This is 'certify --profile audit'. 'vaultproof certify --help' lists the less common flags.
 Without --context or --kubeconfig, it deploys and audits a Vault on a local kind cluster.`,
 		Example: "  vaultproof audit --context production -n vault --token-file audit.token",
 	}, "context kubeconfig namespace token-file token-from-env target accepted write-accepted artifacts output")
@@ -35,7 +35,7 @@ func (c *Call) failoverCommand() *cobra.Command {
 		Long: `Inject faults while clients write, and verify routing, unsealing, key custody and that no write is lost.
 All clients of the Vault see outages. 'vaultproof setup failover' prints the permissions that the test requires.
 
-This is 'certify --profile failover', and accepts the same flags.
+This is 'certify --profile failover'. 'vaultproof certify --help' lists the less common flags.
 Without --context or --kubeconfig, it deploys and tests a Vault on a local kind cluster.`,
 		Example: `  vaultproof failover --context staging -n vault --token-file failover.token --dry-run
   vaultproof failover --manifests new.yaml`,
@@ -49,11 +49,12 @@ func (c *Call) gateCommand() *cobra.Command {
 		Long: `Check an upgrade and rehearse it on a copy, with one verdict. Your Vault keeps running unchanged.
 'vaultproof setup gate' prints the permissions that the gate requires.
 
-This is 'upgrade gate', and accepts the same flags.`,
+This is 'upgrade gate'. 'vaultproof upgrade gate --help' lists the less common flags.`,
 		Example: `  vaultproof gate --context staging --target target.yaml --to 2.0.4
   vaultproof gate --manifests new.yaml --base old.yaml --certify`,
 	}, (&upgradeCall{Call: c}).gateCommand(),
-		"to context kubeconfig namespace token-file target manifests base certify check-only allow-seal-access accepted artifacts")
+		"to context kubeconfig namespace token-file target manifests base kubernetes-version certify check-only "+
+			"allow-seal-access accepted artifacts")
 }
 
 // withProfile makes job call certify with the profile of the job's name.
