@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/kind/pkg/apis/config/v1alpha4"
 
 	"github.com/vaultproof/vaultproof/fixtures/harness"
+	"github.com/vaultproof/vaultproof/pkg/ingress"
 )
 
 // flavor selects which behavior of a managed cluster the kind cluster imitates. Every flavor has DNS records that are
@@ -43,6 +44,17 @@ apiVersion: kubeproxy.config.k8s.io/v1alpha1
 iptables:
   minSyncPeriod: 10s
 `
+
+// waitForIngress returns once the node of the clients routes to the ingress. A slow kube-proxy refuses connections to a
+// new Service for up to 10 seconds after its pods are Ready.
+func (p *place) waitForIngress(t *testing.T) {
+	t.Helper()
+	ip := p.kubectl(t, "get", "service", "traefik", "-n", ingress.Namespace, "-o", "jsonpath={.spec.clusterIP}")
+	connect := func() error {
+		return p.control.CommandContext(p.ctx, "timeout", "2", "bash", "-c", `: <>"/dev/tcp/$0/443"`, ip).Run()
+	}
+	NewWithT(t).Eventually(p.ctx, connect, "30s", "1s").Should(Succeed(), "kube-proxy does not route to the ingress")
+}
 
 // admissionFile is the path of podSecurity in the control plane node.
 const admissionFile = "/etc/admission.yaml"
