@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -34,18 +35,16 @@ const requiredByAudit = "the profile requires this SHOULD check, and a scheduled
 
 // TestAuditReportsWhatLintReports compares the causes, their objects and their severities in both directions.
 func TestAuditReportsWhatLintReports(t *testing.T) {
+	testprogram.Integration(t)
 	required, err := conformance.Options{Profile: "audit"}.Selected()
 	NewWithT(t).Expect(err).NotTo(HaveOccurred())
 	used, compared := map[difference]bool{}, 0
-	for i, d := range defects {
+	for _, d := range defects {
 		t.Run(d.check, func(t *testing.T) {
 			compared++
 			synctest.Test(t, func(t *testing.T) {
 				text := edited(t, d.edits...)
 				linted := run(t, text, Options{})
-				if testing.Short() && i > 0 { // the other checks show that the audit adds no finding
-					linted.Checks = slices.DeleteFunc(linted.Checks, func(c Check) bool { return c.Status != Failed && c.Status != Blocked })
-				}
 				inLint, inAudit := lintSeverities(linted), auditSeverities(required, auditOf(t, text, linted.Checks))
 				NewWithT(t).Expect(inLint).To(HaveKey(HaveField("Check", d.check)))
 				for _, all := range []severities{inLint, inAudit} {

@@ -9,6 +9,7 @@ import (
 
 	. "github.com/onsi/gomega"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
 	"github.com/vaultproof/vaultproof/pkg/manifest"
 )
 
@@ -16,6 +17,7 @@ const fluxSubstitutes = "{apiVersion: kustomize.toolkit.fluxcd.io/v1, kind: Kust
 	"spec: {postBuild: {substituteFrom: [{kind: ConfigMap, name: settings}]}}}"
 
 func TestNoValueThatIsSubstitutedLaterCausesAFinding(t *testing.T) {
+	testprogram.Integration(t)
 	value := regexp.MustCompile(`([\w./-]+)(?:: | += )("[^"\n]*"|[\w/][\w./:-]*)`)
 	for _, at := range value.FindAllStringSubmatchIndex(validManifests, -1) {
 		key, line := validManifests[at[2]:at[3]], 1+strings.Count(validManifests[:at[0]], "\n")
@@ -62,6 +64,7 @@ func TestPlaceholderInEveryName(t *testing.T) {
 }
 
 func TestPlaceholderInTheNamespaceHidesNoDefect(t *testing.T) {
+	testprogram.Integration(t)
 	namespace := []string{"  name: vault\n  labels", "  name: ${prefix}vault\n  labels", "  namespace: vault", "  namespace: ${prefix}vault"}
 	g := NewWithT(t)
 	g.Expect(run(t, edited(t, namespace...), Options{}).Findings).To(BeEmpty())
