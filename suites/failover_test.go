@@ -57,7 +57,7 @@ func TestReleasedProfilesInjectNoNewFault(t *testing.T) {
 			continue
 		}
 		compared[fields[0]] = true
-		options := conformance.Options{Profile: fields[1], ReplaceVolume: true, RenewCertificate: true}
+		options := conformance.Options{Profile: fields[1], ReplaceVolume: true, RenewCertificate: true, RestartOnlyPod: true}
 		if _, got := planOf(t, options, fields[0]); !slices.Equal(got, fields[2:]) {
 			t.Fatalf("shape %s, profile %s disrupts with %v, and the release did with %v: set FailoverOnly on a new check",
 				fields[0], fields[1], got, fields[2:])
@@ -86,7 +86,7 @@ func TestFailoverDisruptsEveryShape(t *testing.T) {
 		"external": "ACT-08 " + rehearsal + "RES-01 RES-02 RES-06 RES-08 RES-11 RES-15",
 		"operator": strings.TrimPrefix(raft, "ACT-05 ACT-07 "),
 	} {
-		if _, got := planOf(t, conformance.Options{Profile: "failover"}, shape); strings.Join(got, " ") != want {
+		if _, got := planOf(t, conformance.Options{Profile: "failover", RestartOnlyPod: true}, shape); strings.Join(got, " ") != want {
 			t.Errorf("%s: %v, want %s; if users of the profile failover should get that, update this test", shape, got, want)
 		}
 	}
@@ -130,7 +130,7 @@ func TestOwnProfilesAndFailover(t *testing.T) {
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		o := conformance.Options{Profile: "failover", Profiles: file}
+		o := conformance.Options{Profile: "failover", Profiles: file, RestartOnlyPod: true}
 		if strings.Contains(text, "mine") {
 			o.Profile = "mine"
 		} else if ids, err := o.Selected(); err != nil || strings.Join(ids, " ") != "RES-01 RES-08" {

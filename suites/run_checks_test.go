@@ -37,7 +37,7 @@ func TestPlanWarnsIfNoStandbyIsRestartedFirst(t *testing.T) {
 		{"external", "RES-01", true}, {"external", "REH-01 RES-01", false}, {"single", "RES-14", false},
 	} {
 		g := NewWithT(t)
-		plan, disruptions := planOf(t, conformance.Options{Profile: "failover", RunChecks: strings.Fields(c.globs)}, c.shape)
+		plan, disruptions := planOf(t, conformance.Options{Profile: "failover", RunChecks: strings.Fields(c.globs), RestartOnlyPod: true}, c.shape)
 		g.Expect(disruptions).To(Equal(strings.Fields(c.globs)))
 		g.Expect(strings.Contains(strings.Join(plan.Notes, " "), "no standby is restarted")).To(Equal(c.warns), "%+v", c)
 	}

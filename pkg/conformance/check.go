@@ -97,6 +97,9 @@ type Check struct {
 	Restarts, Breaks string
 	// Lasting declares the effects that remain after the check, other than restarted pods.
 	Lasting Lasting
+	// KeepsVaultRunning declares that the check's faults stop no Vault process. Any other check that disrupts a Vault
+	// with one pod requires --restart-only-pod.
+	KeepsVaultRunning bool
 	// Untimed declares the changes of the check's faults that no timer undoes.
 	Untimed Untimed
 	// ReplacesVolume marks a check that deletes a pod's data volume. ReplacedVolume in Lasting implies it.

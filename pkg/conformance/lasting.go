@@ -30,6 +30,8 @@ const (
 	TenantEntities
 	// ProbeEntities means that the login probes of the target file run.
 	ProbeEntities
+	// restartedOnlyPod follows from the Vault and the check's disruption; see lastingOf.
+	restartedOnlyPod
 )
 
 // lastingEffect describes one Lasting.
@@ -43,6 +45,7 @@ type lastingEffect struct {
 var lastingEffects = []lastingEffect{
 	{ReplacedVolume, "the data volume of one standby is deleted and replaced", "--replace-volume"},
 	{RenewedCertificate, "Vault's certificate and private key are replaced", "--renew-certificate"},
+	{restartedOnlyPod, "the only pod is restarted and may not return", "--restart-only-pod"},
 	{NewAuditSalt, "audit devices are disabled and get a new salt, so sys/audit-hash no longer matches their earlier records", ""},
 	{AuditGap, "an audit file lacks the records of the requests during the fault", ""},
 	{TenantEntities, "the logins of the test tenants leave entities in Vault", ""},
@@ -57,7 +60,19 @@ func (s *session) permits(effects Lasting) bool {
 	if s.opts.RenewCertificate {
 		effects &^= RenewedCertificate
 	}
-	return s.testVault || effects&(ReplacedVolume|RenewedCertificate|NewAuditSalt) == 0
+	if s.opts.RestartOnlyPod {
+		effects &^= restartedOnlyPod
+	}
+	return s.testVault || effects&(ReplacedVolume|RenewedCertificate|restartedOnlyPod|NewAuditSalt) == 0
+}
+
+// lastingOf returns the effects of a check on this Vault. A custom check can delete a pod with its own client, so
+// fault.Env.Decide alone would not protect the only pod.
+func (s *session) lastingOf(c registered) Lasting {
+	if s.traits.Replicas == 1 && c.disruption(s.traits) != "" && !c.check.KeepsVaultRunning {
+		return c.check.Lasting | restartedOnlyPod
+	}
+	return c.check.Lasting
 }
 
 // Permits reports whether the run may cause the effects. Those that are irreversible require a Vault that vaultproof
@@ -65,11 +80,17 @@ func (s *session) permits(effects Lasting) bool {
 func (r *Case) Permits(effects Lasting) bool { return r.session != nil && r.session.permits(effects) }
 
 // lacksConsent returns why a check is skipped, or "" if the run may cause its effects.
-func (s *session) lacksConsent(c Check) string {
+func (s *session) lacksConsent(c registered) string {
+	if c.check.ID == writesCheck && !c.injectsFault() { // without a fault, its load would prove nothing
+		faults := s.applicableIDs(slices.DeleteFunc(Checks(), func(other Check) bool { return !isLoadedFault(other.ID) }))
+		if len(faults) > 0 && !slices.ContainsFunc(faults, func(id string) bool { return s.lacksConsent(lookup(id)) == "" }) {
+			return s.lacksConsent(lookup(faults[0]))
+		}
+	}
 	for _, e := range lastingEffects {
-		if c.Lasting&e.effect != 0 && e.flag != "" && !s.permits(e.effect) {
-			return fmt.Sprintf("in this check, %s, and vaultproof did not create this Vault for testing: "+
-				"pass %s to allow that, or exclude %s from your profile", e.what, e.flag, c.ID)
+		if s.lastingOf(c)&e.effect != 0 && e.flag != "" && !s.permits(e.effect) {
+			return fmt.Sprintf("%s, and vaultproof did not create this Vault for testing: "+
+				"pass %s to allow that, or exclude the check from your profile", e.what, e.flag)
 		}
 	}
 	return ""
@@ -108,7 +129,7 @@ func (s *session) addLasting(p *Plan, running []registered) {
 	for _, e := range lastingEffects {
 		var ids []string
 		for _, c := range running {
-			if c.check.Lasting&e.effect != 0 {
+			if s.lastingOf(c)&e.effect != 0 {
 				ids = append(ids, c.check.ID)
 			}
 		}

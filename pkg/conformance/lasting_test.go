@@ -111,3 +111,25 @@ func TestThePromptListsTheLastingEffectsOfTheRun(t *testing.T) {
 	s.selected = nil
 	g.Expect(s.plan().Lasting).To(gomega.ConsistOf("Vault's audit devices record the run's requests"))
 }
+
+// Such a check may delete the pod with its own client.
+func TestACustomCheckDoesNotDisruptTheOnlyPodWithoutItsFlag(t *testing.T) {
+	for name, c := range map[string]struct {
+		opts         Options
+		keepsRunning bool
+		want         report.Status
+	}{
+		"with --yes":             {Options{Yes: true}, false, report.Skipped},
+		"with its flag":          {Options{RestartOnlyPod: true}, false, report.Passed},
+		"one that stops nothing": {Options{}, true, report.Passed},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withCatalogue(t)
+			check := checkOf("OWN-01", Disturbs, func(ginkgo.SpecContext, *Case) error { return nil })
+			check.check.Breaks, check.check.KeepsVaultRunning = "deletes a pod", c.keepsRunning
+			s := newTestSession(t)
+			s.opts, s.traits.Replicas = c.opts, 1
+			gomega.NewWithT(t).Expect(s.runUnrecorded(check).Status).To(gomega.Equal(c.want))
+		})
+	}
+}

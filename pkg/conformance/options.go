@@ -98,6 +98,9 @@ type Options struct {
 	// RenewCertificate lets TLS-10 replace Vault's certificate and private key. It is implied for a Vault that vaultproof
 	// created for testing.
 	RenewCertificate bool
+	// RestartOnlyPod lets checks restart a Vault that has one pod. It is implied for a Vault that vaultproof created for
+	// testing.
+	RestartOnlyPod bool
 	// TestNamespace is the UID of the namespace that package vaulttest created for its own stack. It proves that the
 	// Vault in that namespace was created for testing, which permits irreversible steps.
 	TestNamespace types.UID
@@ -196,6 +199,8 @@ func (o *Options) flags() []runFlag {
 			"data from the other pods; always on for a Vault that vaultproof created for testing, unless its volumes are retained"),
 		boolFlag(&o.RenewCertificate, "renew-certificate",
 			"let TLS-10 replace Vault's certificate and private key; always on for a Vault that vaultproof created for testing").unshared(),
+		boolFlag(&o.RestartOnlyPod, "restart-only-pod", "let checks restart a Vault that has one pod, which stays down if "+
+			"that pod does not return; always on for a Vault that vaultproof created for testing").unshared(),
 		boolFlag(&o.Unseal, "unseal",
 			"unseal restarted pods with the keys in sharesFile of the target file, for a Vault that is unsealed manually").unshared(),
 		boolFlag(&o.TestLogins, "test-logins", "log in at each Kubernetes auth mount before and after every disruption, "+

@@ -96,6 +96,7 @@ func (s *session) refusalNote(ctx context.Context, p Plan) string {
 		return ""
 	}
 	env := *s.faults
+	env.RestartOnlyPod = true // the plan has left out the checks that lack this consent
 	env.Gates = (&session{target: s.target, accepted: s.accepted, outsideRun: true}).gatesOfFault
 	pods, err := s.target.Pods(ctx)
 	if err == nil {

@@ -191,7 +191,7 @@ func (s *session) prepareCheck(ctx context.Context, c registered, r *Case) error
 	if err := s.disruptionBlocked(c); err != nil {
 		return err
 	}
-	if why := s.lacksConsent(c.check); why != "" {
+	if why := s.lacksConsent(c); why != "" {
 		return skipped{why}
 	}
 	err := s.stopBlocks(ctx, c)

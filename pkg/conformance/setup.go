@@ -160,6 +160,7 @@ func (s *session) detectTraits(ctx context.Context) (err error) {
 		return fmt.Errorf("detecting Vault's configuration: %w", err)
 	}
 	s.faults.Target = s.target
+	s.faults.RestartOnlyPod = s.permits(restartedOnlyPod)
 	s.faults.DataElsewhere = !s.traits.DataInPods()
 	s.faults.NoStorageLock = !s.traits.HasStorageLock()
 	for _, trait := range s.traits.List() {

@@ -37,6 +37,9 @@ func (s *session) arrangeUnsealing(ctx context.Context) error {
 		}
 		return nil
 	}
+	if s.traits.Replicas == 1 && !s.permits(restartedOnlyPod) {
+		return nil // nothing is restarted, so no root token has to verify the keys
+	}
 	keys, err := s.target.KeyHolder()
 	if err == nil {
 		err = keys.Prepare(ctx)

@@ -48,6 +48,8 @@ func (s *session) stepToInject(c registered) string {
 	case s.lacksUnsealer(c):
 		_, why := s.whyNoUnsealer()
 		return why
+	case s.lastingOf(c)&restartedOnlyPod != 0 && !s.permits(restartedOnlyPod):
+		return "Back up the data and the unseal keys, and pass --restart-only-pod"
 	}
 	return "Their checks were selected, but injected no fault: the page has the reasons"
 }

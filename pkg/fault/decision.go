@@ -28,6 +28,8 @@ type Disruption struct {
 	KeepsPods bool
 	// Others may be replaced as a side effect or later, so they must be able to return too.
 	Others []corev1.Pod
+	// Impaired keep running, but may fail a liveness probe.
+	Impaired []corev1.Pod
 	// InTurn waits until Vault has recovered from the previous disruption, unless a fault is still in effect.
 	InTurn bool
 	// Repair means that the disruption only undoes damage. Neither a halt nor a gate refuses it.
@@ -68,8 +70,11 @@ const stepWithin = 2 * time.Second
 // Decide is the only decision on whether Vault's pods may be disrupted. It reads the current state of the cluster, so
 // call it right before the disruption. The faults of this package do. Its error names the object and the fix.
 func (e *Env) Decide(ctx context.Context, d Disruption) (Permit, error) {
+	err := e.checkOnlyPod(ctx, d)
+	if err != nil {
+		return Permit{}, err
+	}
 	up := slices.DeleteFunc(slices.Clone(d.Pods), e.isDown)
-	var err error
 	if d.Repair || len(up) == 0 && len(d.Pods) > 0 {
 		err = e.checkPods(ctx, d.Pods, d.KeepsPods)
 	} else {
@@ -168,11 +173,13 @@ func (e *Env) losesService(pods []corev1.Pod) bool {
 	if e.Target == nil || len(pods) == 0 {
 		return false
 	}
-	ofVault := func(p corev1.Pod) bool {
-		return e.Target.Selector == nil || e.Target.Selector.Matches(labels.Set(p.Labels))
-	}
-	left := e.Target.Replicas - len(slices.DeleteFunc(slices.Clone(pods), func(p corev1.Pod) bool { return !ofVault(p) }))
+	left := e.Target.Replicas - len(slices.DeleteFunc(slices.Clone(pods), func(p corev1.Pod) bool { return !e.ofVault(p) }))
 	return left < 1 || !e.DataElsewhere && 2*left <= e.Target.Replicas
+}
+
+// ofVault reports whether a pod may belong to the target.
+func (e *Env) ofVault(pod corev1.Pod) bool {
+	return e.Target == nil || e.Target.Selector == nil || e.Target.Selector.Matches(labels.Set(pod.Labels))
 }
 
 // unlessDenied turns a missing permission into a warning, because the roles of earlier releases must keep working.

@@ -113,7 +113,7 @@ func TestGatesLearnTheScope(t *testing.T) {
 		return nil
 	}
 	decide := func(replicas int) GateScope {
-		env.Target = &target.Target{Replicas: replicas}
+		env.Target, env.RestartOnlyPod = &target.Target{Replicas: replicas}, true
 		_, err := env.Decide(t.Context(), Disruption{Pods: []corev1.Pod{s.pod}})
 		g.Expect(err).NotTo(HaveOccurred())
 		return got

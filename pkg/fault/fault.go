@@ -159,6 +159,8 @@ type Env struct {
 	// Upgrading lets faults restart a pod although that applies a pending change, such as another Vault image. Set it
 	// only in a program whose job is to upgrade Vault. See [Env.Decide].
 	Upgrading bool
+	// RestartOnlyPod is the consent to restart a Vault that has one pod. Upgrading implies it.
+	RestartOnlyPod bool
 	// Autoscaled means that the caller relies on a new node for a pod that fits on no existing one.
 	Autoscaled bool
 	// Gates, if set, is the part of [Env.Decide] that evaluates the restart preconditions. Packages conformance and faulttest

@@ -72,6 +72,7 @@ func begin(ctx context.Context, v *Vault) (_ *run, err error) {
 		return nil, fmt.Errorf("detecting Vault's storage: %w", err)
 	}
 	r.faults.Target = v.Target
+	r.faults.RestartOnlyPod = v.opts.RestartOnlyPod || v.opts.Disposable
 	r.faults.DataElsewhere = !r.traits.DataInPods()
 	r.faults.NoStorageLock = !r.traits.HasStorageLock()
 	if r.claim, err = r.faults.Claim(ctx); err != nil {

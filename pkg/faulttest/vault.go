@@ -40,6 +40,9 @@ type Options struct {
 	// Disposable declares that the Vault was created for this test. Faults then continue after it has lost writes or was
 	// not unsealed in time, and a stop condition ends only the current load.
 	Disposable bool
+	// RestartOnlyPod lets faults restart a Vault that has one pod, which stays down if that pod does not return.
+	// Disposable implies it, and Yes does not.
+	RestartOnlyPod bool
 
 	// Yes skips the prompt of [Vault.Confirm].
 	Yes bool

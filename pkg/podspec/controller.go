@@ -56,6 +56,27 @@ func readController(ctx context.Context, client kubernetes.Interface, pod *corev
 	return nil, fmt.Errorf("it belongs to %s %s, and %w", owner.Kind, owner.Name, errUnknownController)
 }
 
+// IsOnlyReplica reports whether a pod runs Vault in a StatefulSet or Deployment that has no other replica.
+func IsOnlyReplica(ctx context.Context, client kubernetes.Interface, container string, pod *corev1.Pod) (bool, error) {
+	if len(vaultContainers(pod, container)) == 0 {
+		return false, nil
+	}
+	c, err := readController(ctx, client, pod)
+	if errors.Is(err, errUnknownController) {
+		return false, nil
+	}
+	if c == nil {
+		return false, err
+	}
+	var replicas *int32
+	if c.set != nil {
+		replicas = c.set.Spec.Replicas
+	} else {
+		replicas = c.deployment.Spec.Replicas
+	}
+	return replicas != nil && *replicas == 1, nil
+}
+
 // siblings returns the pods of the same workload that run or are about to start.
 func (c *controller) siblings(ctx context.Context, pod *corev1.Pod) ([]corev1.Pod, error) {
 	selector, err := metav1.LabelSelectorAsSelector(c.selector)

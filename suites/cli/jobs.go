@@ -39,7 +39,7 @@ This is 'certify --profile failover'. 'vaultproof certify --help' lists the less
 Without --context or --kubeconfig, it deploys and tests a Vault on a local kind cluster.`,
 		Example: `  vaultproof failover --context staging -n vault --token-file failover.token --dry-run
   vaultproof failover --manifests new.yaml`,
-	}, "context kubeconfig namespace token-file target manifests dry-run yes trials run-checks unseal accepted artifacts")
+	}, "context kubeconfig namespace token-file target manifests dry-run yes trials run-checks unseal restart-only-pod accepted artifacts")
 }
 
 func (c *Call) gateCommand() *cobra.Command {

@@ -24,7 +24,7 @@ import (
 var ops01 = conformance.Check{
 	ID: "OPS-01", Area: area, Level: conformance.Must,
 	Title: "one failed audit device fails no request",
-	NotIn: conformance.ProfileAny,
+	NotIn: conformance.ProfileAny, KeepsVaultRunning: true,
 	Assertion: "two audit devices are enabled; if one fails, no request fails and an alert fires; " +
 		"in a Vault that vaultproof created for testing, Vault also refuses requests and another alert fires if all fail",
 	Source: "audit/index.mdx; vault#11949 (sys/health still reports healthy); vault#18943, vault#3725 (full audit device)",

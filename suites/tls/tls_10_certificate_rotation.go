@@ -48,7 +48,7 @@ var tls10 = conformance.Check{
 		Impact:  "Every certificate renewal causes an outage.",
 		Fix:     "Send SIGHUP to Vault when the certificate file changes, so that it reloads the certificate.",
 	},
-	Injections: conformance.Injections{Fixed: 1},
+	Injections: conformance.Injections{Fixed: 1}, KeepsVaultRunning: true,
 }
 
 // No rollback is needed, because the new certificate has the same root and lifetime.

@@ -55,6 +55,9 @@ type Options struct {
 	Artifacts string
 	// RequirePromises makes the verdict of [Vault.Certify] and [Vault.Report] inconclusive if a promise is not verified.
 	RequirePromises bool
+	// RestartOnlyPod lets faults and checks restart your existing Vault although it has only one pod. Yes does not. Tests
+	// that share a Vault use the value of the one that started it.
+	RestartOnlyPod bool
 	// RecoveryTimeout is how long [Vault.Inject] holds a fault while Vault or your application is down, and how long it
 	// waits for the application before and after the fault. The default is one minute.
 	RecoveryTimeout time.Duration

@@ -222,7 +222,7 @@ func (o Options) newSandbox(ctx context.Context) (*sandbox.Sandbox, error) {
 func (v *Vault) onUserCluster(ctx context.Context) error {
 	o := v.opts
 	v.run.Kubeconfig, v.run.Context = o.Kubeconfig, o.Context
-	v.run.Yes = o.Yes
+	v.run.Yes, v.run.RestartOnlyPod = o.Yes, o.RestartOnlyPod
 	if o.Stack == "" {
 		v.run.Namespace, v.run.TargetFile, v.run.Registry = o.Namespace, o.TargetFile, o.Registry
 		v.run.TokenFile, v.run.TokenFromEnv = o.TokenFile, o.TokenFromEnv
@@ -275,6 +275,7 @@ func (v *Vault) discover(ctx context.Context) error {
 			Disposable: v.kind != nil || v.run.TestNamespace != "",
 			Namespace:  v.run.Namespace, File: v.run.TargetFile, Artifacts: v.run.Artifacts, Power: v.run.Power, Image: v.proberImage(),
 			TokenFile: v.run.TokenFile, TokenFromEnv: v.run.TokenFromEnv, Yes: v.run.Yes, ContextName: v.opts.contextName(),
+			RestartOnlyPod: v.run.RestartOnlyPod,
 		})
 	}
 	if err != nil {

@@ -80,6 +80,8 @@ func (s *Sequence) decide(ctx context.Context) (err error) {
 	if _, inSteps := s.Fault.(stepwise); !inSteps {
 		terminates := datasafe.MayTerminate(s.Fault)
 		d.Pods = slices.DeleteFunc(slices.Clone(all), func(p corev1.Pod) bool { return !terminates(p) })
+		impaired, _ := fault.PodsOf(s.Fault)
+		d.Impaired = slices.DeleteFunc(slices.Clone(all), func(p corev1.Pod) bool { return !slices.Contains(impaired, p.Name) })
 	}
 	_, err = s.Decider.Decide(ctx, d)
 	switch {

@@ -48,6 +48,9 @@ func (r row) test(t *testing.T, config *rest.Config) {
 	if r.entire {
 		verdict, flags = report.Certified, nil
 	}
+	if r.setup.Replicas == 1 {
+		flags = append(flags, "--restart-only-pod")
+	}
 	if len(r.findings) > 0 {
 		flags = append(flags, "--accepted", writeAccepted(t, r.findings))
 	}

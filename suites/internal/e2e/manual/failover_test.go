@@ -69,7 +69,9 @@ func TestOnePodWithManualUnsealing(t *testing.T) {
 
 	term := newTerminal(t, admin, token)
 	term.values["KEYS_FILE"] = testutil.WriteFile(t, filepath.Join(t.TempDir(), "keys"), strings.Join(vault.Keys, "\n"))
-	term.run(unsealingSteps(t)...)
+	steps := unsealingSteps(t)
+	steps[len(steps)-1] = strings.Replace(steps[len(steps)-1], "--unseal", "--unseal --restart-only-pod", 1)
+	term.run(steps...)
 	g.Expect(term.report("latest").Checks).To(ContainElement(
 		And(HaveField("ID", "OPS-19"), WithTransform(report.Line, ContainSubstring("unsealed by this run")))))
 	g.Expect(term.report("latest").Checks).To(ContainElement(And(HaveField("ID", "RES-14"), HaveField("Status", report.Passed))))

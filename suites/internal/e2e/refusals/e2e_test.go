@@ -22,6 +22,8 @@ import (
 
 func TestOnePod(t *testing.T) {
 	s := deploy(t, "refusals-one", 1)
+	t.Run("without consent", func(t *testing.T) { s.requireRefusal(t, "RES-08,RES-14,RES-15", "--restart-only-pod") })
+	s.consent = []string{"--restart-only-pod"}
 	t.Run("pending request", func(t *testing.T) { s.pendingRequest(t, "RES-14") })
 	t.Run("renamed port", func(t *testing.T) { s.renamedPort(t, "RES-14", "vault") })
 	t.Run("unknown change", s.unknownChange)

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -19,7 +20,6 @@ import (
 	"github.com/vaultproof/vaultproof/deploy/access"
 	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/fixtures/images"
-	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/granted"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/kindenv"
@@ -31,6 +31,8 @@ type site struct {
 	*shape.Vault
 	client kubernetes.Interface
 	user   granted.Access
+	// consent has the flags that every run gets.
+	consent []string
 }
 
 // deploy creates the site for the duration of the test.
@@ -58,7 +60,7 @@ func (s *site) failover(t *testing.T, checks string, flags ...string) (*harness.
 		"certify", "--profile", "failover", "--run-checks", checks, "--namespace", s.Namespace(), "--yes",
 		"--kubeconfig", s.user.Kubeconfig, "--token-file", s.user.TokenFile, "--artifacts", artifacts,
 	}
-	return harness.Command(t, append(args, flags...)...), artifacts
+	return harness.Command(t, slices.Concat(args, s.consent, flags)...), artifacts
 }
 
 // editTemplate changes the pod template until the end of the scenario.
@@ -105,8 +107,8 @@ func (s *site) requireRefusal(t *testing.T, checks string, words ...string) {
 	run, artifacts := s.failover(t, checks, "--trials", "1")
 	got := run.Run().Report(artifacts)
 	requireOutput(t, run, words...)
-	if got.Verdict == report.Certified {
-		t.Error("the run certified a Vault that it could not test")
+	if run.ExitCode() == 0 {
+		t.Errorf("the run exited with 0 and the verdict %s, although it could not test Vault", got.Verdict)
 	}
 	s.requireNoRestartSince(t, before)
 }

@@ -136,6 +136,9 @@ func (m mutant) wantViolation(t *testing.T, r *report.Report, p report.Promise) 
 // unseal key.
 func (d *deployedMutant) certify(t *testing.T, m mutant, artifacts string, checks []string) *report.Report {
 	args := []string{"--kind-cluster", harness.Cluster(), "--profile", "failover", "--trials", "1"}
+	if m.onePod {
+		args = append(args, "--restart-only-pod")
+	}
 	if len(checks) > 0 {
 		args = append(args, "--run-checks", strings.Join(checks, ","))
 	}

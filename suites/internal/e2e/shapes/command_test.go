@@ -51,6 +51,9 @@ func (r row) prepare(t *testing.T, config *rest.Config, vault *shape.Vault) comm
 	harness.Must(t, err)
 
 	shared := slices.Concat([]string{"certify", "--namespace", vault.Namespace(), "--trials", "1", "--yes"}, strings.Fields(*more))
+	if r.shape.Replicas == 1 {
+		shared = append(shared, "--restart-only-pod")
+	}
 	parts, onKind := access.Failover, []string{"--kind-cluster", harness.Cluster()}
 	c := command{name: r.name, admin: slices.Concat(shared, onKind, []string{"--kubeconfig", kubeconfig, "--token-file", tokenFile})}
 	if r.full {
