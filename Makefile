@@ -84,10 +84,6 @@ checks: suites ## List the checks
 recover: tool ## Undo the faults that an interrupted run left behind
 	$(VP) recover
 
-# Deprecated: `make certify` validates its flags before it creates anything.
-asked: tool
-	@said=$$($(VP) certify --list --profile $(PROFILE) --seed $(SEED) --trials $(TRIALS) $(ARGS) 2>&1) || { echo "$$said" >&2; exit 2; }
-
 ##@ Local kind cluster
 
 up: tool ## Create the cluster, and deploy Secret Manager, Chaos Mesh and the hardened stack
@@ -189,8 +185,8 @@ WAITING := ./suites/internal/upgrade/rehearse ./suites/internal/inspect/expiry .
 # These tests only run other programs, read or compile the sources, render pages, or repeat the checks
 # thousands of times, which the race detector makes several times slower.
 UNRACED := ./deploy/nightly ./deploy/terraform ./fixtures/cmd/lint/... ./fixtures/install/... ./fixtures/setup \
-  ./fixtures/internal/ci ./fixtures/internal/compat ./fixtures/internal/host ./fixtures/internal/pages \
-  ./pkg/report ./suites/internal/e2e/failedrequests ./suites/internal/lint
+  ./fixtures/internal/ci ./fixtures/internal/host ./fixtures/internal/names ./fixtures/internal/pages \
+  ./pkg/report ./suites/cmd/vaultproof ./suites/internal/e2e/failedrequests ./suites/internal/lint
 # In these packages, only some tests omit the race detector.
 PARTLY_RACED := ./pkg/probe ./pkg/probe/internal/load ./pkg/terraform
 # $(call except,A,B) lists the packages of A that are not in B.
@@ -278,7 +274,7 @@ docs: go ## Regenerate the check catalog, the command reference and the list of 
 
 QUESTION ?= matrix
 VAULT    ?= vault
-lab: go ## Crash the sidecar next to real Vaults, without a cluster (QUESTION=matrix|restore|race|pace|idle|scan|admins, VAULT=binary)
+lab: go ## Crash the sidecar next to real Vaults, without a cluster (QUESTION=matrix|restore|race|idle|scan|admins, VAULT=binary)
 	@command -v $(VAULT) >/dev/null || { echo "Vault is missing: set VAULT=/path/to/vault; see https://developer.hashicorp.com/vault/install" >&2; exit 1; }
 	@mkdir -p $(BIN)
 	$(BUILD) -o $(BIN)/lab ./fixtures/cmd/lab
@@ -328,7 +324,7 @@ $(BIN)/modules $(BIN)/modules-tool: go.mod go.sum | machine
 
 # What the goals require on this machine in addition to Go. The check runs once, as the first step,
 # so it covers all goals of the command.
-CLUSTER_GOALS := certify up images cluster smoke tenants tenant-up sabotage %-test
+CLUSTER_GOALS := certify up images cluster smoke tenants tenant-up
 NEEDS = $(strip \
   $(if $(filter $(CLUSTER_GOALS),$(MAKECMDGOALS)),cluster) \
   $(if $(filter test test-changed integration,$(MAKECMDGOALS)),tests-without-race) \
@@ -341,7 +337,7 @@ machine:
 
 NAME    ?=
 SETUPS  ?=
-RELEASE ?= 86b15dfc
+RELEASE ?= fa104aa0
 FLAVOR  ?= standard
 STEP    ?= cluster
 KEEP    ?= no
@@ -358,26 +354,3 @@ e2e: go ## Run an end-to-end test of .ci/e2e.yaml (NAME=its name or all, ARGS=it
 
 figures: ## Measure the README's outages (VAULT_CHART=a checkout of HashiCorp's chart); deletes the stack's data
 	@$(AGAIN) e2e NAME=size E2E_TIMEOUT=3h ARGS='-test.run=NONE -test.bench=Figures $(ARGS)'
-
-# The targets of earlier releases.
-e2e-%: go
-	@$(E2E) $* $(ARGS)
-sabotage: e2e-sabotage+mutants
-foreign-test: e2e-foreign+reports
-audit-test: e2e-audit
-deploy-test: e2e-deploy
-examples-test: e2e-examples
-gateway-test: e2e-gateway
-install-test: e2e-install
-manifests-test: e2e-manifests
-nightly-test: e2e-nightly
-oracle-test: e2e-oracle
-own-cluster-test: e2e-own-cluster
-plain-test: e2e-plain
-pull-test: e2e-pull
-rehearse-test: e2e-rehearse
-restarts-test: e2e-restarts
-shapes-test: e2e-shapes
-takeover-test: e2e-takeover
-upgrade-test: e2e-upgrade
-upgrade-check-test: e2e-upgrade-check

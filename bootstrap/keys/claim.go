@@ -73,19 +73,6 @@ func (r *Ring) ReadClaim(ctx context.Context) (Claim, error) {
 	return history.Initial().Claim, err
 }
 
-// FindClaim is ReadClaim for a key store that denies reads of nonexistent secrets, as Google's does with name-based
-// permissions. After a denial it tries to create the secret: a new secret is empty, and an existing one is really
-// forbidden.
-//
-// Deprecated: Use [Ring.ReadClaim]. A restore no longer reads the claim.
-func (r *Ring) FindClaim(ctx context.Context) (Claim, error) {
-	c, err := r.ReadClaim(ctx)
-	if !errors.Is(err, custody.ErrDenied) || r.create(ctx, r.ClaimID()) != nil {
-		return c, err
-	}
-	return r.ReadClaim(ctx)
-}
-
 // largestClaim is the maximum size of a claim in bytes. Its names take a few hundred at most.
 const largestClaim = 4 << 10
 

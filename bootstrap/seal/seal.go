@@ -26,11 +26,6 @@ const HoldFor = 30 * time.Second
 // of a few milliseconds this many times in a row.
 const attempts = 5
 
-// Door is the former name of UnsealClient.
-//
-// Deprecated: use UnsealClient.
-type Door = UnsealClient
-
 // UnsealClient is the part of Vault's client that unsealing needs.
 type UnsealClient interface {
 	ResetUnseal(ctx context.Context) (vault.Seal, error)

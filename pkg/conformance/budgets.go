@@ -66,9 +66,9 @@ func loadBudgets(path string) (builtIn, own Budgets, err error) {
 	return builtIn, own, nil
 }
 
-// builtInBudgets returns the budgets that the registered checks declare, in addition to releasedBudgets.
+// builtInBudgets returns the budgets that the registered checks declare.
 func builtInBudgets() Budgets {
-	budgets := releasedBudgets()
+	budgets := Budgets{}
 	for _, c := range catalogue {
 		if c.check.Budget != (Budget{}) {
 			budgets[c.check.ID] = c.check.Budget

@@ -1,36 +1,32 @@
 package conformance
 
 import (
-	"fmt"
-	"os"
 	"strings"
 	"testing"
 	"time"
 )
 
-// A program that imports no suite has the same budgets as one that imports all of them.
-func TestBudgetsOfChecksThatAreNotCompiledIn(t *testing.T) {
-	own := good()
-	own.ID, own.Budget = "OWN-01", Budget{P95: time.Minute}
-	withCatalogue(t, own)
-	golden, err := os.ReadFile("../../suites/testdata/budgets.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
-	budgets := builtInBudgets()
-	for id := range releasedBudgets() {
-		b := budgets[id]
-		if line := fmt.Sprintf("%s: p95 %s, median %s, election %s\n", id, b.P95, b.Median, b.Election); !strings.Contains(string(golden), line) {
-			t.Errorf("the fallback %q differs from the budget of the check", line)
+// withBudgets replaces the catalog with checks that declare budgets, and TLS-04, which has none.
+func withBudgets(t *testing.T) {
+	const s = time.Second
+	checks := checksNamed("TLS-04")
+	for budget, ids := range map[Budget]string{
+		{P95: 8 * s, Median: 2 * s, Election: 6 * s}: "RES-01 RES-03",
+		{P95: 7 * s, Election: 6 * s}:                "RES-02",
+		{P95: 8 * s, Election: 6 * s}:                "RES-05",
+		{P95: 20 * s, Election: 6 * s, Unseal: true}: "RES-08",
+		{P95: s}: "ACT-07",
+	} {
+		for _, check := range checksNamed(strings.Fields(ids)...) {
+			check.Budget = budget
+			checks = append(checks, check)
 		}
 	}
-	if len(budgets) != 24 || budgets["OWN-01"] != own.Budget {
-		t.Errorf("got %v, want the 23 released budgets and that of OWN-01", budgets)
-	}
+	withCatalogue(t, checks...)
 }
 
 func TestBudgetsFile(t *testing.T) {
-	withCatalogue(t, checksNamed("TLS-04")...)
+	withBudgets(t)
 	usual := Budget{P95: 8 * time.Second, Median: 2 * time.Second}
 	for text, c := range map[string]struct {
 		id      string

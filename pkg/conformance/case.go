@@ -51,8 +51,8 @@ type Case struct {
 	Walk time.Duration
 	// Budget is the longest allowed outage, or 0 if the check has no budget.
 	Budget time.Duration
-	// Usual stores the value of [Case.MedianBudget], which is the preferred name.
-	Usual time.Duration
+	// MedianBudget is the longest allowed median outage, or 0 if the median is not limited.
+	MedianBudget time.Duration
 	// Noise is [MedianNoise] if the median budget is built in, and 0 if it is from a budgets file and therefore exact.
 	Noise time.Duration
 	// Unsure is the margin above Budget in which an outage is inconclusive instead of a failure. It is 0 unless the
@@ -170,14 +170,11 @@ func (r *Case) BudgetOf(id string) time.Duration {
 	return r.session.budgets[id].P95
 }
 
-// MedianBudget returns the longest allowed median outage, or 0 if the median is not limited.
-func (r *Case) MedianBudget() time.Duration { return r.Usual }
-
 // Limits returns the limits that apply to a number of trials in addition to Budget. A median needs three trials.
 func (r *Case) Limits(trials int) report.Limits {
 	limits := report.Limits{InconclusiveMS: float64(r.Unsure.Milliseconds())}
-	if r.MedianBudget() > 0 && trials >= 3 {
-		limits.MedianBudgetMS = float64(r.MedianBudget().Milliseconds())
+	if r.MedianBudget > 0 && trials >= 3 {
+		limits.MedianBudgetMS = float64(r.MedianBudget.Milliseconds())
 		limits.MedianNoiseMS = float64(r.Noise.Milliseconds())
 	}
 	return limits

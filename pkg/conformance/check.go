@@ -132,11 +132,6 @@ type Check struct {
 	// Remediation is what the report shows if the check fails. It is optional: without it, the report shows only the
 	// check's error.
 	Remediation Remediation
-
-	// Deprecated: use Concurrency. In a registered check, both have the same value.
-	Manner Concurrency
-	// Deprecated: use InjectsFaults. In a registered check, both have the same value.
-	Strikes bool
 }
 
 // DefaultTimeout is the default of Check.Timeout. It is long enough for one pod to restart and unseal on a busy
@@ -172,10 +167,6 @@ func It(check Check, kind string, body Body) bool { return register(check, kind,
 
 // register implements It and Assert. The spec's source location is their call site.
 func register(check Check, kind string, body Body) bool {
-	check.Concurrency = cmp.Or(check.Concurrency, check.Manner)
-	check.Manner = cmp.Or(check.Manner, check.Concurrency)
-	check.InjectsFaults = check.InjectsFaults || check.Strikes
-	check.Strikes = check.InjectsFaults
 	check.ReplacesVolume = check.ReplacesVolume || check.Lasting&ReplacedVolume != 0
 	if err := check.validate(kind); err != nil {
 		panic(err)
@@ -246,8 +237,6 @@ func (c Check) validate(kind string) error {
 		return fmt.Errorf("check %s: MeasuredWithout must be a subset of Needs", c.ID)
 	case c.Remediation.Risk < 0 || c.Remediation.Risk > RiskSafeguard:
 		return fmt.Errorf("check %s: unknown Remediation.Risk %d", c.ID, c.Remediation.Risk)
-	case c.Manner != Disturbs && c.Manner != c.Concurrency:
-		return fmt.Errorf("check %s: Concurrency and its former name Manner differ: remove Manner", c.ID)
 	case c.Concurrency < Disturbs || c.Concurrency > OwnVault:
 		return fmt.Errorf("check %s: unknown Concurrency %d", c.ID, c.Concurrency)
 	case c.Concurrency != Disturbs && (kind == Chaos || c.Last):

@@ -4,11 +4,6 @@ package conformance
 // of different classes never overlap, except for OwnVault.
 type Concurrency int
 
-// Manner is the former name of Concurrency.
-//
-// Deprecated: use [Concurrency].
-type Manner = Concurrency
-
 const (
 	// Disturbs marks a check that restarts a standby, generates a root token or disrupts Vault in any other way,
 	// however briefly. It runs alone. This is the default.
@@ -23,21 +18,6 @@ const (
 	// the first check that runs alone, which leaves most of the CPU idle. It must finish before the first fault,
 	// so that it does not affect the measured outages.
 	OwnVault
-)
-
-const (
-	// Reads is the former name of ReadOnly.
-	//
-	// Deprecated: use ReadOnly.
-	Reads = ReadOnly
-	// Beside is the former name of OwnPods.
-	//
-	// Deprecated: use OwnPods.
-	Beside = OwnPods
-	// Apart is the former name of OwnVault.
-	//
-	// Deprecated: use OwnVault.
-	Apart = OwnVault
 )
 
 // priority orders the phases, highest first. Read-only checks run first, because they evaluate the target as it was

@@ -96,6 +96,7 @@ func TestProfiles(t *testing.T) {
 }
 
 func TestBudgets(t *testing.T) {
+	withBudgets(t)
 	b, err := LoadBudgets("")
 	if err != nil || b["RES-01"] != (Budget{P95: 8 * time.Second, Median: 2 * time.Second, Election: 6 * time.Second}) {
 		t.Fatalf("built-in budget of RES-01: %+v (%v)", b["RES-01"], err)

@@ -10,12 +10,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// RegistryUsage was the help text of --registry.
-//
-// Deprecated: Use the Usage of the flag that RegisterFlags adds.
-const RegistryUsage = "registry, and a folder in it, that has the images under their official names, " +
-	"as the command images push puts them there; default: the official registries"
-
 // ErrNotAsked means that the process received no flag of a run, so it was
 // most likely started to run unit tests.
 var ErrNotAsked = errors.New("no cluster was given: run with -args --kubeconfig FILE --profile PROFILE")

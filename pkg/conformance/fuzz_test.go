@@ -14,7 +14,7 @@ func FuzzBudgets(f *testing.F) {
 	f.Add(strings.Repeat("[", 100))
 	f.Fuzz(func(t *testing.T, text string) {
 		var budgets Budgets
-		_, _, err := budgetsFormat(builtInBudgets(), &budgets).Parse("budgets.yaml", []byte(text))
+		_, _, err := budgetsFormat(Budgets{"RES-01": {}, "RES-02": {}, "RES-05": {}}, &budgets).Parse("budgets.yaml", []byte(text))
 		if err != nil {
 			if strings.Contains(err.Error(), "\n") {
 				t.Errorf("error %q, want one line", err)

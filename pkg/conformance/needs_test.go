@@ -231,6 +231,7 @@ func TestIngressTrait(t *testing.T) {
 }
 
 func TestBudgetsFollowTheVault(t *testing.T) {
+	withBudgets(t)
 	built, err := LoadBudgets("")
 	if err != nil {
 		t.Fatal(err)

@@ -1,13 +1,10 @@
 package conformance
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"strings"
 	"time"
-
-	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
@@ -86,23 +83,3 @@ func (r *Case) Repeat(why error) {
 
 // FaultID returns the ID of the n-th fault that the check injects.
 func (r *Case) FaultID(check string, n int) string { return fmt.Sprintf("%s#%d", check, n) }
-
-// Unrepeated turns an Overloaded error into an ordinary inconclusive one, and returns any other error unchanged.
-//
-// Deprecated: the run never retries a check, so return the error as it is.
-func (r *Case) Unrepeated(err error) error {
-	if !IsOverloaded(err) {
-		return err
-	}
-	return inconclusive{errors.New(err.Error())}
-}
-
-// AwaitCalm waits up to 45 s until the machine has not been overloaded for 5 s.
-//
-// Deprecated: every trial waits for the machine before it injects its fault.
-func (r *Case) AwaitCalm(ctx context.Context) {
-	_ = wait.PollUntilContextTimeout(ctx, time.Second, 45*time.Second, true, func(context.Context) (bool, error) {
-		from := time.Now().Add(-5 * time.Second)
-		return r.Traffic == nil || r.Traffic.Machine(r.Log.Since(from), from, time.Now()).Overload() == "", nil
-	})
-}

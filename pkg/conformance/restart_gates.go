@@ -52,13 +52,6 @@ func (g Gate) harmlessTo(next registered) bool {
 	return g == GateUnlessAccepted || g == GateVolumeReplacement && !next.check.ReplacesVolume || g == GateFaults && !next.injectsFault()
 }
 
-// RestartBlocked returns the result of a check that must not inject a fault, because a gate has not passed.
-//
-// Deprecated: Use [fault.Env.Decide] on Case.Faults. Package trial calls it before each fault.
-func (r *Case) RestartBlocked(context.Context) error {
-	return r.session.restartBlocked(registered{check: r.Check, kind: Chaos})
-}
-
 // faultsFor returns the Env of a check, whose gates depend on what the check disrupts.
 func (s *session) faultsFor(next registered) *fault.Env {
 	if s.faults == nil {

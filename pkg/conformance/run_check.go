@@ -114,7 +114,7 @@ func (s *session) newCase(check Check, later func(func(context.Context) error)) 
 	return &Case{
 		Check: check, Target: s.target, Log: s.log, Trials: cmp.Or(s.opts.Trials, check.Trials, 1), Walk: s.opts.Walk, Faults: s.faults,
 		Traits: s.traits, audit: s.target != nil && s.target.ReadsOnly(),
-		Budget: s.budgets[check.ID].P95, Usual: s.budgets[check.ID].Median, Unsure: s.budgets[check.ID].Unsure,
+		Budget: s.budgets[check.ID].P95, MedianBudget: s.budgets[check.ID].Median, Unsure: s.budgets[check.ID].Unsure,
 		ID: s.runID, Dir: s.dir, session: s, later: later, steps: s.steps[check.ID],
 		CustodySwitch: s.opts.CustodySwitch, Power: s.opts.Power, Tenants: s.opts.Tenants,
 		Proofs: s.opts.Proofs, RoutingDelay: s.routing, Noise: noise, Guard: s.stops,

@@ -208,14 +208,6 @@ func (e *Env) CheckReplacement(ctx context.Context, pods ...corev1.Pod) error {
 	return unavailable(err)
 }
 
-// ReplacementObstacle is like [Env.CheckReplacement] outside of a fault: its error does not wrap ErrUnavailable.
-//
-// Deprecated: Use [Env.Decide].
-func (e *Env) ReplacementObstacle(ctx context.Context, pods ...corev1.Pod) error {
-	_, err := e.Decide(ctx, Disruption{Pods: pods})
-	return err
-}
-
 // checkContainerRestart is like CheckReplacement for a fault that can terminate Vault's container, but keeps its pod.
 func (e *Env) checkContainerRestart(ctx context.Context, pod *corev1.Pod) error {
 	_, err := e.Decide(ctx, Disruption{Pods: []corev1.Pod{*pod}, KeepsPods: true})

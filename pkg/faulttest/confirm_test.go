@@ -53,7 +53,7 @@ func requestFaults(t *testing.T, answer string) {
 			g.Expect(v.Confirm(t.Context())).To(gomega.Succeed())
 			continue
 		}
-		g.Expect(Inject(t.Context(), t, v, DeleteActive)).Error().To(gomega.MatchError(ErrDeclined))
+		g.Expect(v.Confirm(t.Context())).To(gomega.MatchError(ErrDeclined))
 		g.Expect((&Load{confirm: v.Confirm}).Inject(t.Context(), DeleteActive)).Error().To(gomega.MatchError(ErrDeclined))
 	}
 }

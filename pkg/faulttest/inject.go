@@ -22,22 +22,6 @@ const (
 	healthyTimeout = 2 * time.Minute
 )
 
-// Inject calls [StartLoad], [Load.Inject] and [Load.Stop].
-//
-// Deprecated: use Vault.Inject of package suites/vaulttest, or those three functions.
-func Inject(ctx context.Context, t T, v *Vault, choose Choose, during ...func(context.Context) error) (Result, error) {
-	if err := v.Confirm(ctx); err != nil { // before the load changes anything
-		return Result{}, err
-	}
-	l, err := StartLoad(ctx, t, v)
-	if err != nil {
-		return Result{}, err
-	}
-	_, err = l.Inject(ctx, choose, during...)
-	result, stopErr := l.Stop(ctx)
-	return result, errors.Join(err, stopErr)
-}
-
 // Inject injects one fault at a time. It waits for proof that the fault took effect, undoes it, waits until Vault is
 // healthy again, and returns what clients observed. Lost writes are reported when the load is stopped. The during
 // functions run while the fault is in effect. Without any, the fault is undone as soon as its witness is found.
@@ -70,7 +54,7 @@ func (l *Load) Inject(ctx context.Context, choose Choose, during ...func(context
 	_, elected := inject.Elections(o.Events, t.At, o.Active)
 	i := Injection{
 		Kind: t.Fault.Kind(), Target: t.Fault.Target(), Active: o.Active, LeaderChanges: len(elected), Witness: t.Witness,
-		At: t.At, Recovered: o.Span.Recovered, Whole: o.Span.Recovered,
+		At: t.At, Recovered: o.Span.Recovered,
 		Outage: probe.Total(o.Outages), Outages: o.Outages, Operations: o.Requests, Phases: o.Phases,
 		Sealed: podsIn(o.Events, t.Ending, "sealed"),
 	}

@@ -47,8 +47,6 @@ type Injection struct {
 	Sealed []string
 	// At is when the fault was injected. Recovered is when Vault was healthy again.
 	At, Recovered time.Time
-	// Deprecated: use Recovered.
-	Whole time.Time
 	// Witness is the proof that the fault took effect.
 	Witness fault.Witness
 	// Outage is the sum of Outages. Its Length is 0 if there was none.

@@ -108,16 +108,6 @@ func (h Helpers) DeleteCreatedJob(ctx context.Context, job *batchv1.Job, propaga
 	})
 }
 
-// DeleteJob is like [Helpers.DeleteCreatedJob] for a caller that knows only the name.
-//
-// Deprecated: Use [Helpers.DeleteCreatedJob], which does not require the permission to get Jobs.
-func (h Helpers) DeleteJob(ctx context.Context, name string, propagation metav1.DeletionPropagation) error {
-	return deleteHelper(ctx, h.describe("Job", name), func(ctx context.Context) error {
-		_, err := DeleteMarked(ctx, h.Client.BatchV1().Jobs(h.Namespace), name, processMarks, Propagation(propagation))
-		return err
-	})
-}
-
 func deleteHelper(ctx context.Context, what string, request func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), helperDeleteTimeout)
 	defer cancel()

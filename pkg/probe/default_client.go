@@ -2,7 +2,6 @@ package probe
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -27,8 +26,8 @@ const (
 
 // ClientOutages is what the default client observed in a span.
 type ClientOutages struct {
-	// Measured is false if the prober's image has no default client, if that client was not served just before the span,
-	// or if nothing is known about the span yet. The other fields are then empty.
+	// Measured is false if the client was not served just before the span, or if nothing is known about the span yet.
+	// The other fields are then empty.
 	Measured bool
 	// Windows are the outages, as [Outages] defines them.
 	Windows []Window
@@ -42,12 +41,9 @@ type ClientOutages struct {
 // discards connections that fail, whereas this client keeps them and retries, as applications do. Call it
 // before each fault: it replaces the previous client, whose connection may be dead or lead to a standby.
 //
-// Only [Prober.DefaultClient] reports the client's requests. With an older prober image, this method does nothing.
+// Only [Prober.DefaultClient] reports the client's requests.
 func (p *Prober) ResetDefaultClient(ctx context.Context) error {
 	err := p.link.send(ctx, http.MethodPut, wire.PathDefaultClient, struct{}{}, nil)
-	if errors.Is(err, errUnsupported) {
-		return nil
-	}
 	if err != nil {
 		return fmt.Errorf("starting the default client: %w", err)
 	}

@@ -2,7 +2,6 @@ package probe
 
 import (
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"strings"
 	"testing"
@@ -79,15 +78,6 @@ func TestDefaultClientIsSeparateFromTheLoad(t *testing.T) {
 	}
 	if m := Measure(log.Events(), time.Time{}, time.Now().Add(time.Hour)); m.OK != m.Total || m.Total != len(p.Operations()) {
 		t.Errorf("the history has %d operations and the timeline %+v, want only the successes of the load", len(p.Operations()), m)
-	}
-}
-
-func TestOlderProberHasNoDefaultClient(t *testing.T) {
-	server := httptest.NewServer(http.NotFoundHandler())
-	defer server.Close()
-	p := &Prober{link: newLink(reach(server.Listener.Addr().String()), func() {}), collector: newCollector(nil, clock{}, nil, nil)}
-	if err := p.ResetDefaultClient(t.Context()); err != nil || p.DefaultClient(time.Time{}, time.Now()).Measured {
-		t.Errorf("want no error and no measurement, got %v", err)
 	}
 }
 

@@ -78,20 +78,26 @@ func TestLoadWithoutTLS(t *testing.T) {
 }
 
 func TestAnOlderProberIsRefusedWithTheImageToUse(t *testing.T) {
-	old := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case wire.PathClock:
-			_, _ = w.Write([]byte(`{"now":1}`))
-		case wire.PathStart:
-			http.Error(w, `the address "http://vault:8200" is no https URL`, http.StatusBadRequest)
+	for path, status := range map[string]int{
+		wire.PathStart: http.StatusBadRequest, wire.PathDefaultClient: http.StatusNotFound,
+	} {
+		old := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			switch r.URL.Path {
+			case wire.PathClock:
+				_, _ = w.Write([]byte(`{"now":1}`))
+			case path:
+				w.WriteHeader(status)
+			}
+		}))
+		defer old.Close()
+		p := &Prober{
+			opts: Options{Image: "registry.test/prober:v0.1.0", Logger: slog.New(slog.DiscardHandler)},
+			link: newLink(reach(old.Listener.Addr().String()), func() {}),
 		}
-	}))
-	defer old.Close()
-	p := &Prober{opts: Options{Image: "registry.test/prober:v0.1.0", Logger: slog.New(slog.DiscardHandler)}, link: newLink(reach(old.Listener.Addr().String()), func() {})}
-	defer p.link.close()
-	err := p.begin(t.Context(), wire.Config{})
-	if err == nil || !strings.Contains(err.Error(), "registry.test/prober:v0.1.0") || !strings.Contains(err.Error(), "use "+DefaultImage) {
-		t.Errorf("got %v, want both images named", err)
+		defer p.link.close()
+		err := p.begin(t.Context(), wire.Config{})
+		testutil.WantError(t, path, err, "registry.test/prober:v0.1.0")
+		testutil.WantError(t, path, err, "use "+DefaultImage)
 	}
 }
 

@@ -253,8 +253,14 @@ func (p *Prober) begin(ctx context.Context, cfg wire.Config) error {
 	if err != nil {
 		return fmt.Errorf("reading the clock of the prober %s: %w", p.pod, err)
 	}
-	if err := p.link.send(ctx, "POST", wire.PathStart, cfg, nil); err != nil {
-		if errors.Is(err, errRejected) && p.opts.Image != "" { // this program has validated the same configuration
+	// An image without the default client is refused before it sends any load. A current prober has none to stop yet.
+	err = p.StopDefaultClient(ctx)
+	if !errors.Is(err, errUnsupported) {
+		err = p.link.send(ctx, "POST", wire.PathStart, cfg, nil)
+	}
+	if err != nil {
+		// This program has validated the configuration that the prober rejects.
+		if (errors.Is(err, errUnsupported) || errors.Is(err, errRejected)) && p.opts.Image != "" {
 			err = fmt.Errorf("%w; image %s is probably older than this program and does not support this load: "+
 				"use %s (`vaultproof images push` pushes it to your registry), or pass --prober-image none",
 				err, p.opts.Image, DefaultImage)

@@ -3,20 +3,11 @@ package target
 import (
 	"errors"
 	"fmt"
-	"reflect"
 )
-
-// settings prefers the deprecated field, because older callers edit only that in the result of FindOptions.
-func (o Options) settings() File {
-	if reflect.ValueOf(o.Told).IsZero() {
-		return o.Settings
-	}
-	return o.Told
-}
 
 // CheckFiles reads the target file, the files that it refers to and the token, without contacting a cluster.
 func (o Options) CheckFiles() (err error) {
-	file := o.settings()
+	file := o.Settings
 	if o.File != "" {
 		file, err = LoadFile(o.File)
 		if err != nil {

@@ -104,17 +104,6 @@ func dataDirectory(pod *podspec.Pod, vault corev1.Container, trustTemplates bool
 	return at, nil
 }
 
-// DataPath returns the data directory of a Vault container, given the result of [Target.ConfigFiles]. It returns an
-// empty string if the directory is unknown or the storage has none.
-//
-// Deprecated: Use [Target.DataDirectory], which orders the files as Vault does.
-func DataPath(files map[string]string, spec corev1.PodSpec, container string) string {
-	files = maps.Clone(files)
-	maps.DeleteFunc(files, func(name, _ string) bool { return !podspec.HasConfigExtension(name) })
-	storage, _ := vaulthcl.Load(files).Storage.Last()
-	return new(podspec.Pod).StoragePath(kube.Container(spec, container), storage)
-}
-
 // VolumeAt returns the volume that contains a path of a container, or nil if there is none.
 func VolumeAt(spec corev1.PodSpec, container, at string) *corev1.Volume {
 	mount, _ := podspec.MountOf(kube.Container(spec, container), at)

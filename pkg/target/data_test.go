@@ -9,6 +9,10 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/fake"
+
+	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
+	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
 // dataSpec returns a pod whose vault container mounts volumes at the given paths, and which has a second container.
@@ -21,6 +25,12 @@ func dataSpec(env []corev1.EnvVar, mounts ...string) corev1.PodSpec {
 	}
 	spec.Containers = []corev1.Container{{Name: "other", VolumeMounts: []corev1.VolumeMount{{Name: "other", MountPath: "/vault/data"}}}, c}
 	return spec
+}
+
+// storagePath returns the data directory of the container vault with these configuration files.
+func storagePath(files map[string]string, spec corev1.PodSpec) string {
+	storage, _ := vaulthcl.Load(files).Storage.Last()
+	return new(podspec.Pod).StoragePath(kube.Container(spec, "vault"), storage)
 }
 
 func TestDataPath(t *testing.T) {
@@ -41,9 +51,8 @@ func TestDataPath(t *testing.T) {
 		"a duplicate setting":        {"vault.hcl", "ui = true\nui = true\n" + `storage "raft" { path = "/vault/data" }`, nil, "/vault/data"},
 		"external storage":           {"vault.hcl", `storage "consul" { path = "vault/" }`, nil, ""},
 		"a file that cannot be read": {"vault.hcl", `storage "raft" { path = "/vault/data"`, nil, ""},
-		"not a configuration file":   {"README", `storage "raft" { path = "/vault/data" }`, nil, ""},
 	} {
-		if got := DataPath(map[string]string{"vault-config/" + c.file: c.text}, dataSpec(c.env), "vault"); got != c.want {
+		if got := storagePath(map[string]string{"vault-config/" + c.file: c.text}, dataSpec(c.env)); got != c.want {
 			t.Errorf("%s: the data is at %q, want %q", name, got, c.want)
 		}
 	}
@@ -59,7 +68,7 @@ func TestRelativeDataPath(t *testing.T) {
 	} {
 		c.Name = "vault"
 		files := map[string]string{"vault-config/vault.hcl": `storage "raft" { path = "./data" }`}
-		if got := DataPath(files, corev1.PodSpec{Containers: []corev1.Container{c}}, c.Name); got != want {
+		if got := storagePath(files, corev1.PodSpec{Containers: []corev1.Container{c}}); got != want {
 			t.Errorf("the data is at %q, want %q", got, want)
 		}
 	}

@@ -5,7 +5,7 @@ package target
 func (t *Target) FindOptions() (Options, error) {
 	file, err := t.File()
 	file.Probes = nil // their URLs may contain credentials
-	opts := Options{Settings: file, Told: file, CustodyEndpoint: t.options.CustodyEndpoint, TokenFromEnv: t.options.TokenFromEnv}
+	opts := Options{Settings: file, CustodyEndpoint: t.options.CustodyEndpoint, TokenFromEnv: t.options.TokenFromEnv}
 	if t.UsesLogin() {
 		opts.Login = t.options.Login
 	}

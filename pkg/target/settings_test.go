@@ -92,7 +92,7 @@ func TestConfigurationInAVariable(t *testing.T) {
 	}
 	found := s.find(t, File{})
 	files, err := found.ConfigFiles(t.Context())
-	if err != nil || len(files) != 1 || DataPath(files, corev1.PodSpec{}, "vault") != "/vault/file" {
+	if err != nil || len(files) != 1 || storagePath(files, corev1.PodSpec{}) != "/vault/file" {
 		t.Errorf("files %v (%v), want that of the variable, with its path", files, err)
 	}
 	for file, want := range map[string]string{

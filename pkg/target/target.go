@@ -84,8 +84,6 @@ type Options struct {
 	File string
 	// Settings provides those settings directly. It is ignored if File is set.
 	Settings File
-	// Deprecated: use Settings, which is ignored if Told is set.
-	Told File
 	// TokenFile is the path of a file with an admin token. It replaces tokenFile of the target file.
 	TokenFile string
 	// TokenFromEnv reads the admin token from $VAULT_TOKEN, or else from ~/.vault-token, instead of any token file.
@@ -196,7 +194,7 @@ type Target struct {
 // environment variable has a value that would keep Vault's library from creating any client, Find unsets it and logs
 // a warning.
 func Find(ctx context.Context, config *rest.Config, opts Options) (*Target, error) {
-	file := opts.settings()
+	file := opts.Settings
 	if opts.File != "" {
 		var err error
 		file, err = LoadFile(opts.File)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net/http"
 	"strings"
 	"time"
@@ -44,11 +43,6 @@ func MakeToken(ctx context.Context, c *api.Client, name, policy, ttl string) (*a
 	usual, alternative, err := tokenRoles(ctx, c, name)
 	if err != nil {
 		return nil, err
-	}
-	// The first release used the plain name. A failure to remove its leftovers does not stop the run.
-	if err := owned.Warn(tokenRole{name: name}.remove(ctx, c, policy)); err != nil {
-		slog.Debug("cannot delete the policy and token role that an earlier release may have left in Vault",
-			"name", name, "why", err.Error())
 	}
 	role := usual
 	err = usual.remove(ctx, c, policy)

@@ -15,7 +15,7 @@ import (
 // HeldToBudget is like WithinBudget, but the result is inconclusive if the budget is exceeded only because
 // the machine was overloaded. It also checks the median, if the check has a budget for it.
 func HeldToBudget(r *conformance.Case, results []Result, budget time.Duration) error {
-	return heldToBudget(r, results, budget, r.MedianBudget())
+	return heldToBudget(r, results, budget, r.MedianBudget)
 }
 
 func heldToBudget(r *conformance.Case, results []Result, budget, median time.Duration) error {

@@ -21,7 +21,7 @@ func measureDefaultClient(ctx context.Context, r *conformance.Case, n int, res R
 	_ = r.Traffic.StopDefaultClient(ctx) // a client that keeps running affects no result
 	if !seen.Measured {
 		r.NotTested("the outage of a default vault/api client was not measured in every trial: " +
-			"the client was not served before the fault, or the prober's image is from an earlier release")
+			"the client was not served before the fault")
 		return nil
 	}
 	sum := totalUntilUndo(seen.Windows, undo)

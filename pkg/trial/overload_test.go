@@ -131,7 +131,7 @@ func TestFailureOnOverloadedMachineReportsTheFullOutage(t *testing.T) {
 		"lasted 52s (26s after subtracting possible delays from the overloaded machine)":             {6, time.Minute, 2 * time.Second},
 	} {
 		res := Result{ID: "RES-08#1", Contention: c.contention, Outage: probe.Window{Start: time.Unix(0, 0), End: time.Unix(52, 0)}}
-		err := HeldToBudget(&conformance.Case{Usual: c.usual}, []Result{res, res, res}, c.budget)
+		err := HeldToBudget(&conformance.Case{MedianBudget: c.usual}, []Result{res, res, res}, c.budget)
 		if !conformance.IsFailure(err) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want a failure that reports %q", err, want)
 		}

@@ -9,34 +9,11 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
-
-// An unsealer that polls once a minute leaves a pod sealed for that long without causing an outage.
-func TestUnsealedInTime(t *testing.T) {
-	at := time.Date(2026, 5, 1, 12, 0, 0, 0, time.UTC)
-	seal := func(value string, after time.Duration) timeline.Event {
-		return timeline.Event{Kind: timeline.Seal, Subject: "vault-0", Value: value, At: at.Add(after)}
-	}
-	for name, c := range map[string]struct {
-		events []timeline.Event
-		want   string
-	}{
-		"at once":            {[]timeline.Event{seal("unreachable", time.Second), seal("sealed", 3*time.Second), seal("unsealed", 4*time.Second)}, ""},
-		"a minute later":     {[]timeline.Event{seal("sealed", 3*time.Second), seal("unsealed", 58*time.Second)}, "pod vault-0 stayed sealed, for 55s from 12:00:03"},
-		"only slow to start": {[]timeline.Event{seal("unreachable", time.Second), seal("unsealed", time.Minute)}, ""},
-		"it was so before":   {[]timeline.Event{seal("sealed", -time.Hour), seal("unsealed", -time.Minute)}, ""},
-		"never":              {nil, ""},
-	} {
-		events := append([]timeline.Event{{Kind: timeline.Bound, Subject: timeline.BoundSealed, Value: "20s"}}, c.events...)
-		err := UnsealedInTime(simulatedCase(1), Result{At: at, Events: events}, "vault-0")
-		testutil.WantError(t, name, err, c.want)
-	}
-}
 
 // An unsealer that watches only for new pods misses a container restart.
 func TestLeftSealedNamesTheUnsealer(t *testing.T) {

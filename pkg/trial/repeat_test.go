@@ -70,7 +70,7 @@ func TestCheckMedian(t *testing.T) {
 		"too few trials":       {[]Result{slow, slow}, ""},
 		"three, the most slow": {[]Result{fast, slow, slow}, "want at most 2s; after the injection"},
 	} {
-		err := HeldToBudget(&conformance.Case{Usual: usual}, c.results, 7*time.Second)
+		err := HeldToBudget(&conformance.Case{MedianBudget: usual}, c.results, 7*time.Second)
 		testutil.WantError(t, name, err, c.want)
 	}
 	if err := HeldToBudget(&conformance.Case{}, []Result{slow, slow, slow}, 7*time.Second); err != nil {
@@ -100,7 +100,7 @@ func TestBuiltInMedianDecidesOnlyBeyondNoise(t *testing.T) {
 			res.Standby, res.Contention = ms == 0, c.contention
 			results = append(results, res)
 		}
-		err := HeldToBudget(&conformance.Case{Usual: 2 * time.Second, Noise: c.noise}, results, 8*time.Second)
+		err := HeldToBudget(&conformance.Case{MedianBudget: 2 * time.Second, Noise: c.noise}, results, 8*time.Second)
 		got := "pass"
 		if conformance.IsFailure(err) {
 			got = "fail"

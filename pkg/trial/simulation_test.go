@@ -103,7 +103,7 @@ func runFaults(t *testing.T, seed uint64, stack []faultModel, machine machineMod
 	vault, host := rand.New(rand.NewPCG(seed, 1)), rand.New(rand.NewPCG(seed, 2))
 	for _, f := range stack {
 		r := simulatedCase(f.trials)
-		r.Usual, r.Noise = f.median, conformance.MedianNoise
+		r.MedianBudget, r.Noise = f.median, conformance.MedianNoise
 		results, err := simulatedRunner(r, func(ctx context.Context, n int) (Result, error) {
 			var before conformance.Machine
 			a := admission{r: r, id: r.FaultID(f.check, n), overload: func(_, _ time.Time) string {

@@ -19,7 +19,7 @@ var heavy = []string{
 
 func TestMatchersImportLittle(t *testing.T) {
 	const control = "../conformance" // imports most of them
-	list := exec.CommandContext(t.Context(), "go", "list", "-f", `{{.ImportPath}} {{join .Deps " "}}`, ".", "./loadmatch", control)
+	list := exec.CommandContext(t.Context(), "go", "list", "-f", `{{.ImportPath}} {{join .Deps " "}}`, ".", control)
 	list.Env = append(os.Environ(), "GOWORK=off", "GOFLAGS=-mod=readonly -buildvcs=false")
 	var stderr bytes.Buffer
 	list.Stderr = &stderr

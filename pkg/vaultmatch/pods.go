@@ -14,8 +14,6 @@
 //
 // Each call of State queries every pod through the API server, so give Eventually a polling interval of
 // at least half a second, and a context or a timeout.
-//
-// Package loadmatch has matchers for what clients observed.
 package vaultmatch
 
 import (

@@ -15,8 +15,8 @@ type argument struct {
 	hasValue    bool
 }
 
-// normalize rewrites a command line to the form "COMMAND... --flag=value... -- ARG...". Released command lines use
-// the syntax of package flag, and pflag would read -namespace as -n amespace.
+// normalize rewrites a command line to the form "COMMAND... --flag=value... -- ARG...". A flag may take one dash,
+// and pflag would read -namespace as -n amespace.
 func normalize(root *cobra.Command, args []string) ([]string, error) {
 	cmd := root
 	var path, positional []string

@@ -36,8 +36,6 @@ type Call struct {
 	Artifacts string
 	// Engine provisions tenants.
 	Engine images.Engine
-	// Flags are the parsed flags of a Command.
-	Flags *flag.FlagSet
 	// Registry, with an optional path, mirrors the images under their official names. Empty means the
 	// official registries.
 	Registry string
@@ -164,10 +162,7 @@ func (c *Call) readFlags(cmd *cobra.Command, args []string) (err error) {
 	if err := c.selection().Validate(); err != nil && uses(cmd, "kubeconfig") {
 		return coded{err, exitUsage}
 	}
-	if err := c.checkKindFlags(); err != nil {
-		return err
-	}
-	return c.checkIgnoredFlags()
+	return c.checkKindFlags()
 }
 
 // setUp shows the phases of a change to the kind environment instead of its log.

@@ -55,23 +55,22 @@ func usageErrorf(format string, args ...any) error {
 	return coded{fmt.Errorf(format, args...), exitUsage}
 }
 
-// Main runs the command in the program's arguments, prints its error, and returns the exit code.
-// A command in more replaces a built-in command of the same name.
-func Main(more ...Command) int {
+// Main runs the command in args, prints its error, and returns the exit code.
+func Main(args []string, stdout, stderr io.Writer) int {
 	ctx, stop := conformance.NotifyContext(context.Background())
 	defer stop()
-	err := Run(ctx, os.Args[1:], os.Stdout, os.Stderr, more...)
+	err := Run(ctx, args, stdout, stderr)
 	if err != nil && !brokenStdout(err) {
-		printError(os.Stderr, err)
+		printError(stderr, err)
 	}
 	return ExitCode(err)
 }
 
-// Run is Main for the given arguments and streams. It returns the error instead of printing it.
-func Run(ctx context.Context, args []string, stdout, stderr io.Writer, more ...Command) (err error) {
+// Run is like Main, but returns the error instead of printing it.
+func Run(ctx context.Context, args []string, stdout, stderr io.Writer) (err error) {
 	defer func(args []string) { err = withoutSecrets(err, args) }(args)
 	c := newCall(stdout, stderr)
-	root := c.commandTree(args, more)
+	root := c.commandTree()
 	if len(args) == 0 || !strings.HasPrefix(args[0], cobra.ShellCompRequestCmd) {
 		if args, err = normalize(root, args); err != nil {
 			return err

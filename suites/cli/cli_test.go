@@ -2,9 +2,7 @@ package cli
 
 import (
 	"bytes"
-	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"io/fs"
@@ -45,9 +43,9 @@ func TestBadArgumentsAreOneClearSentence(t *testing.T) {
 		"keys without data":     {[]string{"remove", "-kubeconfig", "f", "-keys", "-confirm", "vault"}, "add --data"},
 		"objects of a real run": {[]string{"deploy", "-kubeconfig", "f", "-print-objects"}, "--print-objects requires --dry-run"},
 		"no flag":               {[]string{"deploy", "stack.yaml"}, `unexpected argument "stack.yaml"`},
-		"another cluster":       {[]string{"up", "-kubeconfig", "f"}, "up does not use --kubeconfig"},
-		"another Vault":         {[]string{"-namespace", "a", "clean"}, "clean does not use --namespace"},
-		"an unused target file": {[]string{"deploy", "-kubeconfig", "f", "-target", "t"}, "omit the flag (it applies to audit, certify, describe, failover, gate, leakscan,"},
+		"another cluster":       {[]string{"up", "-kubeconfig", "f"}, `unknown flag --kubeconfig for "vaultproof up"`},
+		"another Vault":         {[]string{"-namespace", "a", "clean"}, `unknown flag --namespace for "vaultproof clean"`},
+		"an unused target file": {[]string{"deploy", "-kubeconfig", "f", "-target", "t"}, "unknown flag --target"},
 		"in any order":          {[]string{"-context", "a", "upgrade", "check", "-to", "2.0.4", "-kubeconfig", "absent"}, "kubeconfig absent cannot be used"},
 		"unknown engine":        {[]string{"-engine", "hand", "terraform"}, "use terraform or tofu"},
 	} {
@@ -61,29 +59,6 @@ func TestBadArgumentsAreOneClearSentence(t *testing.T) {
 				t.Errorf("printed %q on standard output", out.String())
 			}
 		})
-	}
-}
-
-func TestIgnoredFlagsCauseAWarning(t *testing.T) {
-	t.Setenv("XDG_CACHE_HOME", t.TempDir())
-	for args, want := range map[string]string{
-		"upgrade rehearse -to 2.0.4 -changes f":                 "-changes is ignored: upgrade rehearse does not use it (it applies to gate, lint, upgrade check, upgrade gate, upgrade run)",
-		"upgrade check -to 2.0.4 -changes f":                    "",
-		"-junit f kubeconfig":                                   "-junit is ignored",
-		"-namespace a kubeconfig":                               "-namespace is ignored",
-		"-kubeconfig= -disks=true kubeconfig":                   "", // default values
-		"-cluster a -images pull -artifacts b kubeconfig":       "", // the Makefile passes these to every command
-		"kubeconfig -registry registry.example.com/vault -v":    "",
-		"-cluster a verify absent -key absent -disks=false":     "-disks is ignored",
-		"-cluster a verify absent -key absent -profile certify": "",
-	} {
-		var log bytes.Buffer
-		if err := Run(t.Context(), strings.Fields(args), io.Discard, &log); err == nil {
-			t.Errorf("%s: succeeded without a cluster or an input file", args)
-		}
-		if warned := strings.Contains(log.String(), "is ignored"); warned != (want != "") || !strings.Contains(log.String(), want) {
-			t.Errorf("%s: logged %q, want %q", args, log.String(), want)
-		}
 	}
 }
 
@@ -121,30 +96,6 @@ func TestHelpShowsOnlyTheCommandsFlags(t *testing.T) {
 					t.Errorf("%s -h shows %s: %t", command, name, i != 0)
 				}
 			}
-		}
-	}
-}
-
-func TestAddedCommandHasItsOwnFlags(t *testing.T) {
-	t.Setenv("XDG_CACHE_HOME", t.TempDir())
-	seen := ""
-	certify := Command{
-		Name:     "certify",
-		AddFlags: func(set *flag.FlagSet) { set.String("profile", "", "") },
-		Do: func(_ context.Context, c *Call) error {
-			seen = c.Cluster + " " + c.Flags.Lookup("profile").Value.String()
-			return WithExitCode(errors.New("no"), 3)
-		},
-	}
-	for _, args := range [][]string{{"-cluster", "x", "certify", "-profile", "smoke"}, {"certify", "-cluster", "x", "-profile", "smoke"}, {"-profile", "smoke", "-cluster=x", "certify"}} {
-		seen = ""
-		if err := Run(t.Context(), args, io.Discard, io.Discard, certify); ExitCode(err) != 3 || seen != "x smoke" {
-			t.Errorf("%v: saw %q, and ended with %v", args, seen, err)
-		}
-	}
-	for _, args := range [][]string{{"certify", "-context", "a"}, {"up", "-profile", "smoke"}, {"certify", "smoke"}} {
-		if err := Run(t.Context(), args, io.Discard, io.Discard, certify); ExitCode(err) != 2 {
-			t.Errorf("%v: %v, want it refused", args, err)
 		}
 	}
 }

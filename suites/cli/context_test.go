@@ -38,9 +38,9 @@ func TestGuardsRefuseWithContextAlone(t *testing.T) {
 		"certify --profile smoke --cluster other":           `would use the context "staging"`,
 		"upgrade run --to 2.0.4 --fault":                    "allowed only on the kind cluster",
 		"remove --data":                                     "add --confirm vault",
-		"up":                                                "up does not use --context",
-		"cluster-down":                                      "cluster-down does not use --context",
-		"plain-remove":                                      "plain-remove does not use --context",
+		"up":                                                "unknown flag --context",
+		"cluster-down":                                      "unknown flag --context",
+		"plain-remove":                                      "unknown flag --context",
 	} {
 		if _, _, err := execute(t, strings.Fields(line+" --context staging")...); ExitCode(err) != exitUsage || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", line, err, want)
@@ -114,7 +114,7 @@ func TestKubeconfigVariableAloneSelectsNothing(t *testing.T) {
 func callFor(t *testing.T, line string) *Call {
 	t.Helper()
 	c := newCall(io.Discard, io.Discard)
-	root := c.commandTree(nil, nil)
+	root := c.commandTree()
 	args, err := normalize(root, strings.Fields(line))
 	if err != nil {
 		t.Fatal(err)

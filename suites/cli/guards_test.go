@@ -1,8 +1,6 @@
 package cli
 
 import (
-	"context"
-	"flag"
 	"fmt"
 	"io"
 	"net/http"
@@ -46,20 +44,32 @@ contexts: [{name: prod, context: {cluster: eu}}, {name: staging, context: {clust
 	return kubeconfig, requests
 }
 
-// idleCertify replaces certify, so that a command line that passes the guards runs nothing.
-var idleCertify = Command{Name: "certify", AddFlags: func(*flag.FlagSet) {}, Do: func(context.Context, *Call) error { return nil }}
+// applyGuards reads the flags of a command line as its command does, and runs nothing.
+func applyGuards(args []string) error {
+	c := newCall(io.Discard, io.Discard)
+	root := c.commandTree()
+	for _, cmd := range allCommands(root) {
+		cmd.RunE = c.readFlags
+	}
+	args, err := normalize(root, args)
+	if err != nil {
+		return err
+	}
+	root.SetArgs(args)
+	return root.Execute()
+}
 
 func TestClusterDoesNotSelectAContext(t *testing.T) {
 	kubeconfig, requests := mockCluster(t)
 	for _, command := range []string{"certify", "clean", "deploy", "describe", "leakscan", "recover", "remove", "upgrade check -to 2.0.4", "upgrade run -to 2.0.4"} {
 		args := append(strings.Fields(command), "--cluster", "staging", "--kubeconfig", kubeconfig, "--artifacts", t.TempDir())
-		err := Run(t.Context(), args, io.Discard, io.Discard, idleCertify)
+		err := applyGuards(args)
 		if ExitCode(err) != 2 || !strings.Contains(err.Error(), "--context") || !strings.Contains(err.Error(), `"prod"`) || requests.Load() > 0 {
 			t.Errorf("%s: %v after %d requests", command, err, requests.Load())
 		}
 	}
 	for _, flags := range []string{"-cluster vaultproof", "-cluster prod", "-cluster eu", "-cluster staging -context staging", "-cluster ci -context kind-ci"} {
-		if err := Run(t.Context(), append(strings.Fields(flags), "certify", "-kubeconfig", kubeconfig), io.Discard, io.Discard, idleCertify); err != nil {
+		if err := applyGuards(append(strings.Fields(flags), "certify", "-kubeconfig", kubeconfig)); err != nil {
 			t.Errorf("%s: %v", flags, err)
 		}
 	}
@@ -71,11 +81,11 @@ func TestVaultVersionFlag(t *testing.T) {
 		"cannot be used with --kubeconfig": {"certify", "--vault-version", "2.0.1", "--kubeconfig", kubeconfig},
 		"MAJOR.MINOR.PATCH":                {"up", "--vault-version", "latest"},
 	} {
-		if err := Run(t.Context(), args, io.Discard, io.Discard, idleCertify); ExitCode(err) != 2 || !strings.Contains(err.Error(), want) {
+		if err := applyGuards(args); ExitCode(err) != 2 || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v: %v, want %q", args, err, want)
 		}
 	}
-	if err := Run(t.Context(), []string{"certify", "--vault-version", "2.0.1"}, io.Discard, io.Discard, idleCertify); err != nil {
+	if err := applyGuards([]string{"certify", "--vault-version", "2.0.1"}); err != nil {
 		t.Errorf("on the kind cluster: %v", err)
 	}
 }
@@ -111,7 +121,7 @@ func TestKubernetesVersionFlag(t *testing.T) {
 		"--kubernetes-version 1.20":                            "unsupported Kubernetes version",
 		"--kubernetes-version 1.32 --kubeconfig " + kubeconfig: "cannot be used with --kubeconfig",
 	} {
-		err := Run(t.Context(), strings.Fields("certify "+flags), io.Discard, io.Discard, idleCertify)
+		err := applyGuards(strings.Fields("certify " + flags))
 		if (err == nil) != (want == "") || err != nil && (ExitCode(err) != 2 || !strings.Contains(err.Error(), want)) {
 			t.Errorf("%s: %v, want %q", flags, err, want)
 		}

@@ -25,17 +25,13 @@ func (c *Call) imagesCommand() *cobra.Command {
 			return err
 		})),
 	}, "images", "registry", "kubernetes-version")
-	push := c.pushCommand()
-	cmd.AddCommand(push, c.use(&cobra.Command{
+	cmd.AddCommand(c.pushCommand(), c.use(&cobra.Command{
 		Use:     "list",
 		Short:   "List the images that a cluster pulls, and their purpose",
 		Example: "  vaultproof images list --registry registry.example.com/vault",
 		Args:    noArgs,
 		RunE:    c.action(c.listImages),
 	}, "registry"))
-	for _, name := range []string{"arch", "kind", "lock", "only"} { // released as flags of images
-		inheritHidden(cmd, push.Flags().Lookup(name))
-	}
 	return cmd
 }
 

@@ -23,8 +23,8 @@ func TestImagesList(t *testing.T) {
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	for args, want := range map[string]string{
 		"images list": images.DefaultVaultRef + " ",
-		"images list -registry registry.test/vaults":      "registry.test/vaults/hashicorp/vault:" + images.VaultVersion + " ",
-		"-registry registry.test images list -arch arm64": "registry.test/chaos-mesh/chaos-daemon:",
+		"images list -registry registry.test/vaults": "registry.test/vaults/hashicorp/vault:" + images.VaultVersion + " ",
+		"-registry registry.test images list":        "registry.test/chaos-mesh/chaos-daemon:",
 	} {
 		var out strings.Builder
 		if err := Run(t.Context(), strings.Fields(args), &out, io.Discard); err != nil || !strings.Contains(out.String(), want) {

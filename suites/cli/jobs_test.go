@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"context"
 	"io"
 	"strings"
 	"testing"
@@ -59,16 +58,4 @@ func TestJobsListTheChecksOfTheirProfiles(t *testing.T) {
 		g.Expect(got.String()).To(ContainSubstring(`"profile": "` + job + `"`))
 		g.Expect(got.String()).To(Equal(want.String()))
 	}
-}
-
-func TestAddedCommandWithTheNameOfAJobKeepsItsOwnFlags(t *testing.T) {
-	t.Setenv("XDG_CACHE_HOME", t.TempDir())
-	g := NewWithT(t)
-	usesContext := true
-	own := Command{Name: auditName, Do: func(_ context.Context, c *Call) error {
-		usesContext = uses(c.cmd, "context")
-		return nil
-	}}
-	g.Expect(Run(t.Context(), []string{auditName}, io.Discard, io.Discard, own)).To(Succeed())
-	g.Expect(usesContext).To(BeFalse())
 }

@@ -18,7 +18,7 @@ const referenceFile = "../docs/commands.md"
 var updateDocs = flag.Bool("update-docs", false, "write "+referenceFile+" instead of comparing it")
 
 func TestReferenceIsUpToDate(t *testing.T) {
-	want := reference(newCall(io.Discard, io.Discard).commandTree(nil, nil))
+	want := reference(newCall(io.Discard, io.Discard).commandTree())
 	if *updateDocs {
 		if err := os.WriteFile(referenceFile, []byte(want), 0o644); err != nil {
 			t.Fatal(err)
@@ -31,7 +31,7 @@ func TestReferenceIsUpToDate(t *testing.T) {
 
 // TestExamplesAreValid parses the examples of every command.
 func TestExamplesAreValid(t *testing.T) {
-	for _, cmd := range allCommands(newCall(io.Discard, io.Discard).commandTree(nil, nil)) {
+	for _, cmd := range allCommands(newCall(io.Discard, io.Discard).commandTree()) {
 		if name := commandName(cmd); name == "help" || strings.HasPrefix(name, "completion") { // cobra's own
 			continue
 		}

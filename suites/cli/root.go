@@ -2,7 +2,6 @@ package cli
 
 import (
 	"errors"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -17,8 +16,8 @@ local kind cluster that vaultproof creates, regardless of $KUBECONFIG.
 Exit codes: 0 success or certified, 1 failure or not certified, 2 inconclusive or invalid
 arguments, 3 infrastructure failure.`
 
-// commandTree returns the root command. args selects which of the added commands define their flags.
-func (c *Call) commandTree(args []string, more []Command) *cobra.Command {
+// commandTree returns the root command.
+func (c *Call) commandTree() *cobra.Command {
 	var version bool
 	root := &cobra.Command{
 		Use:   "vaultproof",
@@ -44,7 +43,6 @@ func (c *Call) commandTree(args []string, more []Command) *cobra.Command {
 	}
 	root.Flags().BoolVar(&version, "version", false, "print the version and exit")
 	root.PersistentFlags().BoolVarP(&c.verbose, "verbose", "v", false, "print the log and all details, such as passed checks")
-	acceptFormerName(root.PersistentFlags(), "verbose", "v")
 	root.SetOut(c.rawOut) // help and completion scripts contain no input
 	root.SetErr(c.stderr)
 	root.SetUsageTemplate(strings.NewReplacer(
@@ -54,11 +52,7 @@ func (c *Call) commandTree(args []string, more []Command) *cobra.Command {
 	).Replace(root.UsageTemplate()))
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return usageErrorf("%v%s", err, seeHelp(cmd)) })
 
-	// A program may have added a command with a job's name before the job existed. It must not inherit the job's flags.
-	jobs := slices.DeleteFunc(c.jobCommands(), func(job *cobra.Command) bool {
-		return slices.ContainsFunc(more, func(added Command) bool { return added.Name == job.Name() })
-	})
-	addGroup(root, "Test a Vault:", append(jobs, c.lintCommand(), c.certifyCommand())...)
+	addGroup(root, "Test a Vault:", append(c.jobCommands(), c.lintCommand(), c.certifyCommand())...)
 	addGroup(root, "Prepare, inspect and upgrade a Vault:", c.setupCommand(), c.describeCommand(), c.leakscanCommand(),
 		c.upgradeCommand(), c.recoverCommand())
 	addGroup(root, "Work with results:", c.explainCommand(), c.retrieveCommand(), c.rejudgeCommand(), c.verifyCommand())
@@ -69,10 +63,7 @@ func (c *Call) commandTree(args []string, more []Command) *cobra.Command {
 		cmd.Hidden = true
 		root.AddCommand(cmd)
 	}
-	acceptGlobalFlags(root)
-	for _, added := range more {
-		c.addCommand(root, added, slices.Contains(args, added.Name))
-	}
+	c.acceptEnvironmentFlags(root)
 	addHelpAndCompletion(root)
 	return root
 }
@@ -87,23 +78,32 @@ func addGroup(root *cobra.Command, title string, commands ...*cobra.Command) {
 
 // addHelpAndCompletion adds cobra's commands, and makes them fail on a mistake instead of exiting with 0.
 func addHelpAndCompletion(root *cobra.Command) {
-	if own := child(root, "help"); own != nil {
-		root.SetHelpCommand(own)
-	} else {
-		root.InitDefaultHelpCmd()
-		child(root, "help").Args = func(_ *cobra.Command, topic []string) error {
-			_, err := normalize(root, topic)
-			return err
-		}
+	root.InitDefaultHelpCmd()
+	child(root, "help").Args = func(_ *cobra.Command, topic []string) error {
+		_, err := normalize(root, topic)
+		return err
 	}
-	if child(root, "completion") == nil {
-		root.InitDefaultCompletionCmd()
-		completion := child(root, "completion")
-		completion.RunE = requireSubcommand
-		for _, shell := range completion.Commands() {
-			shell.Args = noArgs
-		}
+	root.InitDefaultCompletionCmd()
+	completion := child(root, "completion")
+	completion.RunE = requireSubcommand
+	for _, shell := range completion.Commands() {
+		shell.Args = noArgs
 	}
+}
+
+// acceptEnvironmentFlags makes every command accept the flags that select the local environment, so that the Makefile
+// and scripts can pass them to all commands. The help shows each one only for the commands that use it.
+func (c *Call) acceptEnvironmentFlags(root *cobra.Command) {
+	for _, name := range []string{"artifacts", "cluster", "images", "registry"} {
+		hidden := *c.shared.Lookup(name)
+		hidden.Hidden = true
+		root.PersistentFlags().AddFlag(&hidden)
+	}
+}
+
+// uses reports whether a command reads a flag, rather than only accepting it.
+func uses(cmd *cobra.Command, name string) bool {
+	return cmd.LocalNonPersistentFlags().Lookup(name) != nil
 }
 
 // child returns the subcommand with this name, or nil.

@@ -8,34 +8,18 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// Packages conformance and environment, and added commands, define and read flags with package flag. These
+// Packages conformance and environment define and read flags with package flag. These
 // functions let a flag.FlagSet and a pflag.FlagSet share their values.
 
-// standardFlags returns a set that shares the named flags with from.
+// standardFlags returns a set that shares the named flags, which must take a value, with from.
 func standardFlags(from *pflag.FlagSet, names ...string) *flag.FlagSet {
 	set := flag.NewFlagSet("vaultproof", flag.ContinueOnError)
 	set.SetOutput(io.Discard)
 	for _, name := range names {
 		f := from.Lookup(name)
-		value, ok := f.Value.(flag.Getter)
-		if !ok {
-			value = getter{f.Value}
-		}
-		set.Var(value, name, f.Usage)
+		set.Var(f.Value, name, f.Usage)
 	}
 	return set
-}
-
-// getter gives a string or boolean value the methods that it has in package flag.
-type getter struct{ pflag.Value }
-
-func (g getter) IsBoolFlag() bool { return g.Type() == "bool" }
-
-func (g getter) Get() any {
-	if g.IsBoolFlag() {
-		return g.String() == "true"
-	}
-	return g.String()
 }
 
 // addStandardFlags calls define, and adds the flags that it defines in set to flags.

@@ -31,7 +31,6 @@ func (u *upgradeCall) addCheckFlags(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&u.check.Changes, "changes", "", "YAML `FILE` of Vault changes to check in addition to the built-in ones")
 	cmd.Flags().BoolVar(&u.check.BreakGlass, "break-glass", false, "read policies and audit devices with a root token that is generated from the unseal keys in the key store, and then revoked")
 	cmd.Flags().BoolVar(&u.check.TestPod, "test-pod", true, "start a test pod with the new image and the current configuration")
-	acceptFormerName(cmd.Flags(), "test-pod", "twin")
 }
 
 func (u *upgradeCall) validateCheck() error {

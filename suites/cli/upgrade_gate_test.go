@@ -95,7 +95,7 @@ func TestInvalidGateArguments(t *testing.T) {
 }
 
 func TestGateHasTheFlagsOfItsSteps(t *testing.T) {
-	upgrade := child(newCall(io.Discard, io.Discard).commandTree(nil, nil), "upgrade")
+	upgrade := child(newCall(io.Discard, io.Discard).commandTree(), "upgrade")
 	onlyForKind := map[string]bool{"keep-sandbox": true}
 	for _, step := range []string{"check", "rehearse"} {
 		child(upgrade, step).LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) {

@@ -35,7 +35,6 @@ command then only replaces the pods. If an operator controls the StatefulSet, us
 	flags.BoolVar(&u.dryRun, "dry-run", false, "run the check, verify the preconditions and print the plan; do not change Vault or write any file")
 	flags.BoolVar(&opts.Force, "force", false, "upgrade even if the check fails or is inconclusive; the report records that")
 	durationVar(flags, &opts.PodTimeout, "pod-timeout", 5*time.Minute, "time for a new pod to become healthy before the upgrade stops")
-	acceptFormerName(flags, "pod-timeout", "patience")
 	flags.StringVar(&opts.Snapshot, "snapshot", "", "write a snapshot to this new `FILE` before the upgrade; a rollback requires it")
 	flags.BoolVar(&opts.Fault, "fault", false, "kill a pod while the versions are mixed; only on the kind cluster")
 	flags.Uint64Var(&opts.Seed, "seed", 0, "seed that selects which pod --fault kills, and when (default: from the clock)")

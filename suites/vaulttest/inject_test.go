@@ -143,7 +143,6 @@ func TestApplicationOutage(t *testing.T) {
 		inBubble(t, func(t *testing.T, g Gomega) {
 			s := &simulated{down: failoverTime}
 			result := s.run(t, Scenario{}, s.failing(0, c.outage, 0, c.fail))
-			g.Expect(RecoverWithVault(2*time.Second).Match(result)).To(Equal(c.withVault), "%s: %s", name, result)
 			g.Expect(ResumeWithin(2*time.Second).Match(result)).To(Equal(c.withVault), "%s: %s", name, result)
 			g.Expect(RecoverWithin(time.Minute).Match(result)).To(Equal(c.inTime), "%s: %s", name, result)
 			g.Expect(RecoverWithin(0).FailureMessage(result)).To(ContainSubstring(c.message), name)
@@ -194,7 +193,7 @@ func TestObservationRevealsALateFailure(t *testing.T) {
 			result := s.run(t, Scenario{Observe: 43 * time.Second}, s.failing(40*time.Second, until, forever, refuse))
 			g.Expect(result.Observed).To(BeNumerically(">=", 43*time.Second))
 			g.Expect(result).NotTo(ResumeWithin(10 * time.Second))
-			g.Expect(RecoverWithVault(5 * time.Second).Match(result)).To(Equal(until != forever))
+			g.Expect(RecoverWithin(5 * time.Second).Match(result)).To(Equal(until != forever))
 			g.Expect(result.String()).To(ContainSubstring("\n  40s to "))
 		})
 	}
@@ -236,7 +235,7 @@ func TestTotalOutage(t *testing.T) {
 			g.Expect(results["cached"]).To(RecoverWithin(0))
 			g.Expect(results["correct"]).To(ResumeWithin(2 * time.Second))
 			g.Expect(results["correct"].String()).NotTo(ContainSubstring("without recovering"))
-			g.Expect(results["correct"]).NotTo(RecoverWithVault(time.Minute))
+			g.Expect(results["correct"]).NotTo(RecoverWithin(time.Minute))
 			g.Expect(RecoverWithin(0).FailureMessage(results["correct"])).To(ContainSubstring("use ResumeWithin"))
 			g.Expect(results["slow"].Lag).To(BeNumerically("~", 20*time.Second, time.Second))
 			g.Expect(results["slow"]).NotTo(ResumeWithin(10 * time.Second))

@@ -219,7 +219,12 @@ func length(w Outage, unfinished bool) string {
 // RecoverWithin matches a [Result] if the application recovered during the fault, and was out for at most limit.
 // Without an application, it evaluates Vault's outage.
 func RecoverWithin(limit time.Duration) types.GomegaMatcher {
-	return recovery(fmt.Sprintf("within %s", limit), func(Result) (time.Duration, error) { return limit, nil })
+	return gcustom.MakeMatcher(func(r Result) (bool, error) {
+		return r.Calls > 0 && !r.App.LowerBound() && r.App.Length() <= limit, nil
+	}).WithTemplate("Expected {{if call .Data .Actual}}Vault{{else}}the application{{end}} {{.To}} recover within "+
+		limit.String()+"\n{{.Actual}}{{if .Actual.Vault.CutShort}}\n"+
+		"Vault was out until the fault ended: to allow that, use ResumeWithin{{end}}",
+		func(r Result) bool { return r.noApp })
 }
 
 // requireApplication keeps a comparison with Vault from passing for a result that has only Vault.
@@ -228,16 +233,6 @@ func (r Result) requireApplication() error {
 		return errors.New("this matcher compares an application with Vault: pass one to Inject, or use RecoverWithin")
 	}
 	return nil
-}
-
-// RecoverWithVault matches a [Result] if the application recovered during the fault, and was out for at most margin
-// longer than Vault. Unlike [RecoverWithin], it does not depend on the speed of the cluster.
-//
-// Deprecated: use [ResumeWithin].
-func RecoverWithVault(margin time.Duration) types.GomegaMatcher {
-	return recovery(fmt.Sprintf("within %s of Vault", margin), func(r Result) (time.Duration, error) {
-		return r.Vault.Length() + margin, r.requireApplication()
-	})
 }
 
 // ResumeWithin matches a [Result] if the application resumed within limit after Vault did, and kept working; see
@@ -265,13 +260,4 @@ func KeepPromises(verified ...report.PromiseName) types.GomegaMatcher {
 		}
 		return len(missing) == 0, nil
 	}).WithTemplate("Expected Vault {{.To}} keep its promises, with evidence for {{.Data}}"+promisesTemplate, verified)
-}
-
-func recovery(when string, limitFor func(Result) (time.Duration, error)) types.GomegaMatcher {
-	return gcustom.MakeMatcher(func(r Result) (bool, error) {
-		limit, err := limitFor(r)
-		return r.Calls > 0 && !r.App.LowerBound() && r.App.Length() <= limit, err
-	}).WithTemplate("Expected {{if call .Data .Actual}}Vault{{else}}the application{{end}} {{.To}} recover "+when+
-		"\n{{.Actual}}{{if .Actual.Vault.CutShort}}\nVault was out until the fault ended: to allow that, use ResumeWithin{{end}}",
-		func(r Result) bool { return r.noApp })
 }

@@ -194,9 +194,8 @@ func chaos(files *token.FileSet, found map[Call]string) func(ast.Node) bool {
 	}
 }
 
-// optional are the functions whose calls require no permission. They ignore a denied request, except for DeleteJob,
-// which is deprecated and unused.
-var optional = []string{"listCommonKinds", "provePod", "DeleteJob"}
+// optional are the functions whose calls require no permission. They ignore a denied request.
+var optional = []string{"listCommonKinds", "provePod"}
 
 // In returns the API calls of one file.
 func In(files *token.FileSet, file *ast.File) map[Call]string {

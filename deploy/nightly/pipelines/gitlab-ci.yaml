@@ -23,9 +23,7 @@
 #   PROBER_IMAGE if Vault's image has no shell.
 stages: [prove]
 
-# VAULTPROOF is the deprecated name of VAULTPROOF_REPOSITORY.
 .clone: &clone |
-  VAULTPROOF_REPOSITORY=${VAULTPROOF_REPOSITORY:-${VAULTPROOF:-}}
   git clone --depth 1 ${VAULTPROOF_REF:+"--branch=$VAULTPROOF_REF"} -- "${VAULTPROOF_REPOSITORY:?set it to the Git URL of your copy of vaultproof}" vaultproof
 
 default:

@@ -11,9 +11,9 @@ import (
 
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
 	modules "github.com/vaultproof/vaultproof/deploy/terraform"
-	"github.com/vaultproof/vaultproof/pkg/ceremony/vaulttest"
 	"github.com/vaultproof/vaultproof/pkg/issuer"
 	"github.com/vaultproof/vaultproof/pkg/terraform"
+	"github.com/vaultproof/vaultproof/pkg/testvault"
 )
 
 // Environment variables that locate the binary and its providers. Tests never contact a registry.
@@ -39,7 +39,7 @@ func ToolWithProvider(t testing.TB) terraform.Tool {
 }
 
 // Vault returns the settings that connect a workspace to a test Vault with the given token.
-func Vault(t testing.TB, v *vaulttest.Vault, token string) terraform.Vault {
+func Vault(t testing.TB, v *testvault.Vault, token string) terraform.Vault {
 	t.Helper()
 	ca, err := os.ReadFile(v.CAFile)
 	if err != nil {

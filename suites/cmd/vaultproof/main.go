@@ -9,4 +9,7 @@ import (
 	"github.com/vaultproof/vaultproof/suites/cli"
 )
 
-func main() { os.Exit(cli.Main()) }
+// run lets the tests call the program without importing the package that implements it.
+var run = cli.Main
+
+func main() { os.Exit(run(os.Args[1:], os.Stdout, os.Stderr)) }

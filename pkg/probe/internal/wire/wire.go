@@ -28,7 +28,7 @@ const (
 	PathFinal   = "/final"   // POST: stops the load and reads the final state: history.Final
 	PathHealth  = "/healthz" // GET
 
-	PathDefaultClient = "/default-client" // PUT {} starts or replaces the default client, DELETE {} stops it; 404 from older probers
+	PathDefaultClient = "/default-client" // PUT {} starts or replaces the default client, DELETE {} stops it
 )
 
 // The default client reads a key with the default transport of vault/api.
@@ -40,7 +40,7 @@ const (
 )
 
 // QueryTimeout is an optional parameter of PathFinal: the duration after which the prober responds with the part of
-// the state that it could read. Without it, and with older probers, an incomplete state is an error.
+// the state that it could read. Without it, an incomplete state is an error.
 const QueryTimeout = "timeout"
 
 // Thin reduces the operations of the main stream to one in OneIn.

@@ -115,7 +115,7 @@ func TestLibraryOnKind(t *testing.T) {
 	if r.Verdict != report.Certified {
 		t.Errorf("gate.sh succeeded, but the report has the verdict %s and these checks: %+v", r.Verdict, r.Checks)
 	}
-	run(t, dir, slices.Concat(from.Settings, []string{"CGO_ENABLED=0", "VAULT_TEST_KUBECONFIG=" + kubeconfig}), "go", "test", "-vet=off", "-p", "1", "-count=1", "-v", "./failover", "./e2e")
+	run(t, dir, slices.Concat(from.Settings, []string{"CGO_ENABLED=0", "VAULT_TEST_KUBECONFIG=" + kubeconfig}), "go", "test", "-vet=off", "-p", "1", "-count=1", "-v", "./failover")
 	if left, err := filepath.Glob(filepath.Join(dir, "*", "artifacts")); err != nil || len(left) > 0 {
 		t.Errorf("fault journals were left behind: %v (error: %v)", left, err)
 	}

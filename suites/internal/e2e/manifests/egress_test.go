@@ -13,14 +13,12 @@ import (
 	"testing"
 	"time"
 
-	"sigs.k8s.io/e2e-framework/pkg/envconf"
-
 	"github.com/vaultproof/vaultproof/fixtures/cluster"
 	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/fixtures/sandbox"
 	"github.com/vaultproof/vaultproof/pkg/faulttest"
-	"github.com/vaultproof/vaultproof/pkg/faulttest/vaultenv"
 	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/manifest"
 )
 
 // listener stands for a team's real key service or database. It runs on this machine, outside the cluster.
@@ -81,16 +79,19 @@ nslookup -type=a -timeout=10 %[3]s-control-plane. %[1]s | grep -c ^Name:`, l.add
 func (l *listener) inSandbox(t *testing.T, v values, test func(*faulttest.Vault)) {
 	l.requireReachable(t)
 	v.Namespace, v.Listener = "manifests-egress", &l.address
-	cfg := envconf.New()
-	ctx, err := sandbox.DeployManifests(v.file(t), sandbox.Options{Cluster: harness.Cluster(), AllowPrivileged: v.HostNetwork})(t.Context(), cfg)
+	ctx := t.Context()
+	manifests, err := manifest.Read(nil, v.file(t))
+	harness.Must(t, err)
+	s, err := sandbox.New(ctx, manifests, sandbox.Options{Cluster: harness.Cluster(), AllowPrivileged: v.HostNetwork})
+	harness.Must(t, err)
 	defer func() {
-		_, err := sandbox.RemoveManifests("")(context.WithoutCancel(ctx), cfg)
-		harness.Must(t, err)
+		harness.Must(t, s.Remove(context.WithoutCancel(ctx)))
 		requireRemoved(t, v.Namespace)
 		l.requireReachable(t)
 	}()
+	harness.Must(t, s.Deploy(ctx))
+	vault, err := s.Vault(ctx, "")
 	harness.Must(t, err)
-	vault, _ := vaultenv.GetVaultFromContext(ctx, "")
 	pods, err := vault.Pods(ctx)
 	harness.Must(t, err)
 	if spec := pods[0].Spec; spec.HostNetwork != v.HostNetwork || len(spec.InitContainers) != 1 {
