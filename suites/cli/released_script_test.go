@@ -38,14 +38,10 @@ func TestScriptWritesTheFilesOfEveryRelease(t *testing.T) {
 	g, artifacts := NewWithT(t), t.TempDir()
 	runPullRequestScript(t, "gate", artifacts) // it includes the step lint
 	runPullRequestScript(t, "certify", artifacts)
-	records, err := filepath.Glob("../../fixtures/internal/compat/testdata/*")
-	g.Expect(err).NotTo(HaveOccurred())
 	var released []string
-	for _, record := range records {
-		for line := range strings.Lines(string(readFile(t, record, "names.txt"))) {
-			if file, found := strings.CutPrefix(line, "run.sh writes "); found {
-				released = append(released, strings.TrimSpace(file))
-			}
+	for line := range strings.Lines(string(readFile(t, "../../fixtures/internal/names/testdata", "released.txt"))) {
+		if file, found := strings.CutPrefix(line, "run.sh writes "); found {
+			released = append(released, strings.TrimSpace(file))
 		}
 	}
 	g.Expect(released).To(ContainElement("upgrade-rehearse.xml"))
