@@ -28,6 +28,30 @@ func TestReleasedJournalDetailsLoseNoField(t *testing.T) {
 	}
 }
 
+// The journal has the entries that release fa104aa0 added. Recovery passes their arguments to its scripts.
+func TestReleasedNodeChangesCanBeUndone(t *testing.T) {
+	want := map[string]string{
+		KindDropRule: "! -i lo -p tcp --dport 8200 -m comment --comment vaultproof-blocked-port-20270105t141811-adfd -j DROP",
+		KindCPUQuota: "-1 1000", KindThrottledDisk: "254:0 1",
+	}
+	open, err := OpenIn("testdata/fa104aa0/node-changes.ndjson")
+	testutil.Must(t, err)
+	if len(open) != len(want) {
+		t.Fatalf("the journal has %d open entries, want %d", len(open), len(want))
+	}
+	for _, entry := range open {
+		testutil.Must(t, decodeEveryField[nodeChange](entry.Ref.Detail))
+		var change nodeChange
+		testutil.Must(t, json.Unmarshal([]byte(entry.Ref.Detail), &change))
+		if got := strings.Join(change.Args, " "); got != want[entry.Ref.Kind] {
+			t.Errorf("%s has the arguments %q, want %q", entry.Ref, got, want[entry.Ref.Kind])
+		}
+		if undoers[entry.Ref.Kind] == nil {
+			t.Errorf("%s cannot be undone", entry.Ref)
+		}
+	}
+}
+
 func decodeEveryField[T auditDeviceDetail | loginRoleDetail | unsealDetail | nodeChange](detail string) error {
 	decoder := json.NewDecoder(strings.NewReader(detail))
 	decoder.DisallowUnknownFields()

@@ -40,14 +40,20 @@ func (g grant) objects(t *testing.T) kube.Objects {
 func (g grant) bindingNames(t *testing.T) sets.Set[string] { return sets.New(names(g.objects(t))...) }
 
 func clusterWith(t *testing.T, grants ...grant) *fake.Clientset {
-	bindings := map[string]runtime.Object{}
+	var objects kube.Objects
 	for _, g := range grants {
-		for _, object := range g.objects(t) {
-			typed, err := scheme.Scheme.New(object.GroupVersionKind())
-			NewWithT(t).Expect(err).NotTo(HaveOccurred())
-			NewWithT(t).Expect(runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, typed)).To(Succeed())
-			bindings[kube.String(object)] = typed
-		}
+		objects = append(objects, g.objects(t)...)
+	}
+	return clusterOf(t, objects)
+}
+
+func clusterOf(t *testing.T, objects kube.Objects) *fake.Clientset {
+	bindings := map[string]runtime.Object{}
+	for _, object := range objects {
+		typed, err := scheme.Scheme.New(object.GroupVersionKind())
+		NewWithT(t).Expect(err).NotTo(HaveOccurred())
+		NewWithT(t).Expect(runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, typed)).To(Succeed())
+		bindings[kube.String(object)] = typed
 	}
 	return fake.NewSimpleClientset(slices.Collect(maps.Values(bindings))...)
 }

@@ -1,0 +1,47 @@
+package cli
+
+import (
+	"bytes"
+	"slices"
+	"testing"
+
+	. "github.com/onsi/gomega"
+
+	"github.com/vaultproof/vaultproof/pkg/judge"
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
+	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rehearse"
+)
+
+// filesFa104aa0 contains the report of an interrupted quick run of release fa104aa0. upgrade-rehearse.json is that of
+// files86b15dfc, with a placeholder in each field that the release added.
+const filesFa104aa0 = "testdata/fa104aa0"
+
+func TestReleasedContextAndUntestedChecks(t *testing.T) {
+	g := NewWithT(t)
+	r, err := report.Load(filesFa104aa0)
+	g.Expect(err).NotTo(HaveOccurred())
+	requireFields(t, filesFa104aa0, report.JSONFile, r)
+	g.Expect(r.Target.Context).To(Equal("kind-vaultproof"))
+	g.Expect(r.Untested).To(ContainElement(HaveField("Checks", ConsistOf("RES-17"))))
+}
+
+func TestReleasedReasonsOfTheCoverage(t *testing.T) {
+	coverage := requireOutput[rehearse.Result](t, filesFa104aa0, "upgrade-rehearse.json").Coverage
+	NewWithT(t).Expect(coverage.Mounts.Reasons).NotTo(BeEmpty())
+	NewWithT(t).Expect(coverage.Roles.Reasons).NotTo(BeEmpty())
+}
+
+// unsealer-node.ndjson is the event that the release records for an unsealer on the node that the other run drained.
+func TestReleasedUnsealerNodeStillPreventsAPass(t *testing.T) {
+	g := NewWithT(t)
+	reunseal := func(record []byte) report.PromiseStatus {
+		var events []timeline.Event
+		g.Expect(timeline.Scan(bytes.NewReader(record), func(e timeline.Event) { events = append(events, e) })).To(Succeed())
+		timeline.Sort(events)
+		return judge.Reunseal(events).Status
+	}
+	run, unsealer := readFile(t, files86b15dfc, timeline.File), readFile(t, filesFa104aa0, "unsealer-node.ndjson")
+	g.Expect(reunseal(run)).To(Equal(report.Held))
+	g.Expect(reunseal(slices.Concat(unsealer, run))).NotTo(Equal(report.Held))
+}
