@@ -21,7 +21,6 @@ import (
 	// With these imports, go test compiles the library before the test starts, and repeats the test when it changes.
 	_ "github.com/vaultproof/vaultproof/pkg/vaultmatch"
 	_ "github.com/vaultproof/vaultproof/suites/upgradetest"
-	_ "github.com/vaultproof/vaultproof/suites/vaulttest"
 )
 
 // examples is the module path of the archive's directory with that name.

@@ -10,9 +10,14 @@ import (
 	"testing"
 
 	. "github.com/onsi/gomega"
+
+	"github.com/vaultproof/vaultproof/suites/vaulttest"
 )
 
 const root = "../../.."
+
+// As in ./suites and ./suites/story; see checkGo.
+func init() { vaulttest.RegisterFlags() }
 
 // TestReleasedManual requires that the programs and command lines in the manual of each release in testdata keep
 // working. It uses only what that manual shows, so that it needs no change when a package moves.
