@@ -18,6 +18,10 @@ groups() {
 }
 `
 
+// setLimit calls the shell function limit once for each cgroup, and fails if the kernel rejects the limit.
+const setLimit = `
+for group in $(groups); do limit "$group" || exit; done`
+
 // keepLimit calls the shell function limit for each cgroup, again and again for $5 seconds.
 const keepLimit = `
 end=$(($(date +%s) + $5))
@@ -26,7 +30,8 @@ while [ "$(date +%s)" -lt "$end" ]; do
   sleep 0.2
 done`
 
-// stopKeeper returns a script that ends the process whose command line has the marker, followed by the pod.
+// stopKeeper returns a script that ends the process whose command line has the marker, followed by the pod. That
+// command line must also contain "mates" from processesOf, which distinguishes it from the grep that searches for it.
 func stopKeeper(marker string) string {
 	return `
 for file in $(grep -laF "` + marker + `$pod" /proc/[0-9]*/cmdline 2>/dev/null); do
@@ -37,17 +42,24 @@ done
 `
 }
 
-// startLimit runs the script keep, which applies a limit to each container that starts in the pod during the fault. The
-// kernel drops a limit with its container, but a bad disk or node would remain. change has the two values $2 and $3.
-func (p nodeContainer) startLimit(ctx context.Context, change nodeAction, keep string, lifetime time.Duration) (*nodeAction, error) {
+// startLimit applies a limit to the pod's containers, and to each one that starts in the pod during the fault. The
+// kernel drops a limit with its container, but a bad disk or node would remain. The script defines the shell function
+// limit, and change has its two values $2 and $3.
+func (p nodeContainer) startLimit(
+	ctx context.Context, change nodeAction, script string, lifetime time.Duration,
+) (*nodeAction, error) {
 	err := p.env.checkContainerRestart(ctx, p.pod)
 	if err != nil {
 		return nil, err
 	}
 	change.Args = append(change.Args, p.otherContainers())
 	action, _, err := p.startAction(ctx, change, lifetime, func(ctx context.Context) (string, error) {
-		seconds := strconv.Itoa(int(lifetime.Seconds()))
-		return p.runDetached(ctx, 0, keep, append(change.Args, seconds, change.ref.Kind+"-of-"+p.cgroup())...)
+		_, err := p.run(ctx, script+setLimit, change.Args...) // a detached script cannot report an error
+		if err != nil {
+			return "", unavailable(err)
+		}
+		seconds, marker := strconv.Itoa(int(lifetime.Seconds())), change.ref.Kind+"-of-"+p.cgroup()
+		return p.runDetached(ctx, 0, script+keepLimit, append(change.Args, seconds, marker)...)
 	})
 	return action, err
 }

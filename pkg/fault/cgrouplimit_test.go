@@ -52,7 +52,7 @@ func (c cgroups) run(script string, args ...string) string {
 
 // keep starts the script that keeps a limit, with the arguments that startLimit passes.
 func (c cgroups) keep(kind, script, first, second string) *exec.Cmd {
-	keeper := exec.CommandContext(c.t.Context(), "sh", "-c", c.local(script), "sh",
+	keeper := exec.CommandContext(c.t.Context(), "sh", "-c", c.local(script+keepLimit), "sh",
 		"original", first, second, "sidecar", "300", kind+"-of-"+c.pod)
 	NewWithT(c.t).Expect(keeper.Start()).To(Succeed())
 	return keeper

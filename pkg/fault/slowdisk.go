@@ -32,25 +32,27 @@ group() {
 `
 
 const (
-	// diskScript prints the device numbers of the disk that holds the container's directory $2, and any existing limits.
-	// A partition is limited through its disk. It fails for a directory that is not on a disk.
+	// diskScript prints the device numbers of the disk that holds the container's directory $2, the name of the file
+	// with its limits, and any existing limits. A partition is limited through its disk. It fails for a directory that
+	// is not on a disk.
 	diskScript = groupOf + `
 set -- $(group "$1") "$(processes "$1" | head -n 1)" "$2"
 [ $# = 4 ] || { echo "its cgroup does not support disk write limits" >&2; exit 3; }
 device=$(while read -r _ _ device _ mount _; do [ "$mount" = "$4" ] && echo "$device"; done < "/proc/$3/mountinfo" | tail -n 1)
 [ -e "/sys/dev/block/$device/partition" ] && device=$(cat "/sys/dev/block/$device/../dev")
 [ -n "$device" ] && [ -e "/sys/dev/block/$device" ] || { echo "$4 is not on a disk of the node (device '$device')" >&2; exit 4; }
-echo "$device"
+echo "$device ${1##*/}"
 grep -v 'wiops=max' "$1" || true`
 
-	// throttleScript keeps limiting the writes to device $2 to $3 per second, unless the device has a limit.
+	// throttleScript defines the limit of $3 writes per second to device $2. It keeps an existing limit.
 	throttleScript = containerGroups + `
 disk=$2 writes=$3
 limit() {
   v1=${1}blkio.throttle.write_iops_device v2=${1}io.max
-  if [ -w "$v1" ]; then grep -q "^$disk " "$v1" || echo "$disk $writes" > "$v1"; fi
-  if [ -w "$v2" ]; then grep -q "^$disk .*wiops=[0-9]" "$v2" || echo "$disk wiops=$writes" > "$v2"; fi
-}` + keepLimit
+  if [ -w "$v1" ]; then grep -q "^$disk " "$v1" || echo "$disk $writes" > "$v1"
+  elif [ -w "$v2" ]; then grep -q "^$disk .*wiops=[0-9]" "$v2" || echo "$disk wiops=$writes" > "$v2"
+  fi
+}`
 
 	// countScript prints the limit of the device $2 and how many writes were served.
 	countScript = groupOf + `
@@ -85,6 +87,9 @@ true`
 // slowFor is the interval over which the write rate is measured.
 const slowFor = 3 * time.Second
 
+// lowestLimitV2 is the lowest limit that every kernel accepts with cgroup v2. Linux 5.10 to 6.12 reject 1.
+const lowestLimitV2 = 2
+
 // SlowDisk uses the container's cgroup to limit the writes per second from a Vault pod to the disk that
 // holds Folder. Every sync by Vault is throttled, also after its container restarts.
 type SlowDisk struct {
@@ -92,7 +97,8 @@ type SlowDisk struct {
 	Pod string
 	// Folder is the volume's mount path, such as /vault/data.
 	Folder string
-	// Writes is the limit, in writes per second. The lowest limit, 1, stalls the disk.
+	// Writes is the limit, in writes per second. The lowest limit, 1, stalls the disk. With cgroup v2, it
+	// becomes 2.
 	Writes int
 	// Duration is the time after which the node removes the limit automatically.
 	Duration time.Duration
@@ -122,23 +128,28 @@ func (f *SlowDisk) Inject(ctx context.Context) (Injected, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: cannot throttle the disk of %s in pod %s: %w", ErrUnavailable, f.Folder, f.Pod, err)
 	}
-	device, limits, _ := strings.Cut(strings.TrimSpace(output), "\n")
+	disk, limits, _ := strings.Cut(strings.TrimSpace(output), "\n")
 	if limits != "" {
 		return nil, fmt.Errorf("%w: the writes of pod %s are already limited: %s", ErrUnavailable, f.Pod, limits)
 	}
+	device, limitFile, _ := strings.Cut(disk, " ")
+	limit := f.Writes
+	if limitFile == "io.max" {
+		limit = max(limit, lowestLimitV2)
+	}
 	throttle := nodeAction{ref: Ref{Kind: KindThrottledDisk}, release: unthrottleScript}
-	throttle.Args = []string{device, strconv.Itoa(f.Writes)}
+	throttle.Args = []string{device, strconv.Itoa(limit)}
 	action, err := where.startLimit(ctx, throttle, throttleScript, f.Duration)
 	if err != nil {
 		return nil, fmt.Errorf("throttling the disk of pod %s: %w", f.Pod, err)
 	}
-	return &diskSlowed{nodeAction: action, fault: f, device: device}, nil
+	return &diskSlowed{nodeAction: action, device: device, limit: limit}, nil
 }
 
 type diskSlowed struct {
 	*nodeAction
-	fault  *SlowDisk
 	device string // major:minor
+	limit  int    // writes per second
 }
 
 // Patience allows for several measurements of the write rate.
@@ -162,7 +173,7 @@ func (d *diskSlowed) Witness(ctx context.Context) (Witness, error) {
 		if err != nil {
 			return "", false, err
 		}
-		evidence, slow := atTheLimit(first, now, d.fault.Writes)
+		evidence, slow := atTheLimit(first, now, d.limit)
 		first = now
 		return evidence, slow, nil
 	})
@@ -196,5 +207,6 @@ func atTheLimit(first, now writes, limit int) (evidence string, slow bool) {
 	}
 	rate := float64(now.served-first.served) / now.at.Sub(first.at).Seconds()
 	evidence = fmt.Sprintf("the kernel served %.1f writes per second under a limit of %d", rate, now.limit)
-	return evidence, now.limit == limit && rate >= 0.5*float64(limit) && rate <= 1.5*float64(limit)
+	// Before Linux 6.10, the kernel serves far fewer writes than a very low limit allows.
+	return evidence, now.limit == limit && rate >= 0.25*float64(limit) && rate <= 1.5*float64(limit)
 }

@@ -3,6 +3,7 @@ package fault
 import (
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -39,11 +40,12 @@ func TestAtTheLimit(t *testing.T) {
 		want       bool
 		wantText   string
 	}{
-		"at the limit":   {first, look(3*time.Second, 10, 130), true, "10.0 writes per second under a limit of 10"},
-		"little to do":   {first, look(3*time.Second, 10, 103), false, "1.0 writes per second"},
-		"not held back":  {first, look(3*time.Second, 10, 1000), false, "300.0 writes per second"},
-		"another limit":  {first, look(3*time.Second, 20, 130), false, "under a limit of 20"},
-		"looked at once": {writes{}, first, false, "counted only once"},
+		"at the limit":    {first, look(3*time.Second, 10, 130), true, "10.0 writes per second under a limit of 10"},
+		"an older kernel": {first, look(3*time.Second, 10, 112), true, "4.0 writes per second"},
+		"little to do":    {first, look(3*time.Second, 10, 103), false, "1.0 writes per second"},
+		"not held back":   {first, look(3*time.Second, 10, 1000), false, "300.0 writes per second"},
+		"another limit":   {first, look(3*time.Second, 20, 130), false, "under a limit of 20"},
+		"looked at once":  {writes{}, first, false, "counted only once"},
 	} {
 		evidence, got := atTheLimit(c.first, c.now, 10)
 		if got != c.want || !strings.Contains(evidence, c.wantText) {
@@ -130,4 +132,28 @@ func TestSlowDiskIsWitnessedByTheWriteRate(t *testing.T) {
 			t.Errorf("a volume in memory: %v, want ErrUnavailable with the reason", err)
 		}
 	})
+}
+
+func TestALimitThatTheKernelRejects(t *testing.T) {
+	// lowest is the lowest limit that the node's kernel accepts.
+	inject := func(t *testing.T, lowest int) (Injected, error) {
+		env := aCluster(t, func(script string, c kube.Command) (string, error) {
+			if script == diskScript {
+				return "8:0 io.max\n", nil
+			}
+			if script == throttleScript+setLimit && c.Args[7] < strconv.Itoa(lowest) {
+				return "", errors.New("echo: I/O error")
+			}
+			return "", nil
+		})
+		return (&SlowDisk{Env: env, Pod: "vault-0", Folder: "/vault/data", Writes: 1, Duration: time.Minute}).Inject(t.Context())
+	}
+	g := NewWithT(t)
+	stalled, err := inject(t, 2)
+	g.Expect(err).NotTo(HaveOccurred())
+	g.Expect(stalled.(*diskSlowed).Args).To(ContainElement("2"), "the journal has the limit to undo")
+
+	_, err = inject(t, 3)
+	g.Expect(err).To(MatchError(ErrUnavailable))
+	g.Expect(err).To(MatchError(ContainSubstring("I/O error")))
 }

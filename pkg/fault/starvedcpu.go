@@ -28,10 +28,10 @@ read_quota() {
 for group in $(groups); do read_quota "$group" && echo "$quota $(sed -n 's/^nr_throttled //p' "${group}cpu.stat")"; done
 true`
 
-	// starveScript keeps replacing the quota $2 with $3.
+	// starveScript defines the limit that replaces the quota $2 with $3.
 	starveScript = quotaOf + `
 original=$2 starved=$3
-limit() { read_quota "$1" && [ "$quota" = "$original" ] && echo "$starved" > "$file"; }` + keepLimit
+limit() { if read_quota "$1" && [ "$quota" = "$original" ]; then echo "$starved" > "$file"; fi; }`
 )
 
 // restoreQuotaScript replaces the quota $3 with $2. It keeps any other quota, which an operator has set.
