@@ -10,6 +10,8 @@ import (
 
 	"github.com/chaos-mesh/chaos-mesh/api/v1alpha1"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	ctrl "sigs.k8s.io/controller-runtime/pkg/client"
 )
 
 // ZonePartition partitions the Vault pods of one zone from those of the other zones, and from the External
@@ -71,9 +73,9 @@ func (f *ZonePartition) Obstacles() Obstacle {
 
 func (f *ZonePartition) direction() v1alpha1.Direction { return cmp.Or(f.Direction, v1alpha1.Both) }
 
-// Inject creates a NetworkChaos between the two groups of pods. If External is set, it creates a second
-// one and waits until both are applied, because the witness is a dropped packet and could come from
-// either.
+// Inject creates a NetworkChaos that selects only the pods inside, and names the others by address. Chaos Mesh changes
+// one pod at a time, and waits 20 seconds for an unreachable node. With rules in the pods outside, the loss of one of
+// their nodes would delay the undo, although this partition is then all that prevents a quorum.
 func (f *ZonePartition) Inject(ctx context.Context) (Injected, error) {
 	if len(f.Inside) == 0 || len(f.Outside) == 0 {
 		return nil, fmt.Errorf("%w: a partition needs Vault pods on both sides, there are %d in %s and %d elsewhere",
@@ -83,30 +85,33 @@ func (f *ZonePartition) Inject(ctx context.Context) (Injected, error) {
 	if err != nil {
 		return nil, err
 	}
-	object := f.Env.partitionObject(cmp.Or(f.Zone, f.Inside[0]), f.Inside, nil, f.Duration)
+	outside, err := f.outsideAddresses(ctx)
+	if err != nil {
+		return nil, err
+	}
+	object := f.Env.partitionObject(cmp.Or(f.Zone, f.Inside[0]), f.Inside, append(outside, f.External...), f.Duration)
 	object.Spec.Direction = f.direction()
-	object.Spec.Target = new(podSelector(f.Env.Namespace, f.Outside))
 	created, err := f.Env.create(ctx, object)
 	if err != nil {
 		return nil, err
 	}
-	partition := &partitioned{chaosObject: created, victims: victims, direction: f.direction()}
-	if len(f.External) == 0 {
-		return partition, nil
-	}
-	// This needs a separate object. In the same one, Chaos Mesh would also block these addresses for the outside pods.
-	external := f.Env.partitionObject("external", f.Inside, f.External, f.Duration)
-	external.Spec.Direction = f.direction()
-	partition.also, err = f.Env.create(ctx, external)
-	for _, half := range []*chaosObject{created, partition.also} {
-		if err == nil {
-			err = half.awaitApplied(ctx)
+	return &partitioned{chaosObject: created, victims: victims, direction: f.direction()}, nil
+}
+
+func (f *ZonePartition) outsideAddresses(ctx context.Context) (addresses []string, err error) {
+	for _, name := range f.Outside {
+		pod, err := f.Env.Client.CoreV1().Pods(f.Env.Namespace).Get(ctx, name, metav1.GetOptions{})
+		if ctrl.IgnoreNotFound(err) != nil {
+			return nil, fmt.Errorf("reading the address of pod %s/%s: %w", f.Env.Namespace, name, err)
+		}
+		if err == nil && pod.Status.PodIP != "" { // an earlier part of a combined fault may have deleted the pod
+			addresses = append(addresses, pod.Status.PodIP)
 		}
 	}
-	if err != nil {
-		return nil, errors.Join(err, partition.Recover(context.WithoutCancel(ctx)))
+	if len(addresses) == 0 { // Chaos Mesh would drop all traffic
+		return nil, fmt.Errorf("%w: none of the pods %s has an IP address", ErrUnavailable, strings.Join(f.Outside, ", "))
 	}
-	return partition, nil
+	return addresses, nil
 }
 
 // partitionObject returns an object that partitions pods from addresses, or from everything if none are given, in both
@@ -153,18 +158,8 @@ func asInjected(partition *partitioned, err error) (Injected, error) {
 
 type partitioned struct {
 	*chaosObject
-	also      *chaosObject // the partition from external addresses, or nil
 	victims   []*corev1.Pod
 	direction v1alpha1.Direction // seen from the victims
-}
-
-// Recover reconnects the pods, and waits until that is done.
-func (p *partitioned) Recover(ctx context.Context) error {
-	err := p.chaosObject.Recover(ctx)
-	if p.also != nil {
-		err = errors.Join(err, p.also.Recover(ctx))
-	}
-	return err
 }
 
 // Witness waits until a partitioned pod has dropped packets.

@@ -1,7 +1,6 @@
 package fault
 
 import (
-	"context"
 	"errors"
 	"maps"
 	"slices"
@@ -10,94 +9,56 @@ import (
 	"time"
 
 	"github.com/chaos-mesh/chaos-mesh/api/v1alpha1"
+	. "github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes/fake"
-	ctrl "sigs.k8s.io/controller-runtime/pkg/client"
 	ctrlfake "sigs.k8s.io/controller-runtime/pkg/client/fake"
-	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 )
 
-// Chaos Mesh applies an object's external targets to both sides. The outside pods would also lose the API server, and
-// none of them could update the active label.
-func TestExternalAddressesAreBlockedOnlyForTheZone(t *testing.T) {
-	client := fake.NewClientset(
-		&corev1.Pod{ObjectMeta: labelled("vault-0", nil), Spec: corev1.PodSpec{NodeName: "n"}}, daemonAt("n"),
-	)
-	chaos := ctrlfake.NewClientBuilder().WithScheme(chaosScheme(t)).WithInterceptorFuncs(settling).Build()
-	env := &Env{Client: client, Chaos: chaos, Namespace: "vault", Container: "vault", RunID: "r"}
-	injected, err := (&ZonePartition{
-		Env: env, Zone: "a", Inside: []string{"vault-0"}, Outside: []string{"vault-1", "vault-2"},
-		External: []string{"10.96.0.1"}, Duration: time.Minute,
-	}).Inject(t.Context())
-	if err != nil {
-		t.Fatal(err)
+// threePods returns a client with a daemon, and with the pods vault-0 to vault-2 at 10.0.0.10 to 10.0.0.12.
+func threePods() *fake.Clientset {
+	objects := []runtime.Object{daemonAt("n")}
+	for _, n := range []string{"0", "1", "2"} {
+		objects = append(objects, &corev1.Pod{
+			ObjectMeta: labelled("vault-"+n, nil), Spec: corev1.PodSpec{NodeName: "n"}, Status: corev1.PodStatus{PodIP: "10.0.0.1" + n},
+		})
 	}
-	objects := func() []v1alpha1.NetworkChaos {
-		var list v1alpha1.NetworkChaosList
-		if err := chaos.List(t.Context(), &list); err != nil {
-			t.Fatal(err)
-		}
-		return list.Items
-	}
-	external := 0
-	for _, o := range objects() {
-		if !slices.Equal(o.Spec.Selector.Pods["vault"], []string{"vault-0"}) {
-			t.Errorf("%s is about %v, want vault-0", o.Name, o.Spec.Selector.Pods)
-		}
-		if len(o.Spec.ExternalTargets) > 0 {
-			external++
-			if o.Spec.Target != nil {
-				t.Errorf("%s has pods outside and external addresses at once", o.Name)
-			}
-		}
-	}
-	if external != 1 {
-		t.Errorf("%d objects cut vault-0 off from the API server, want 1", external)
-	}
-	if err := injected.Recover(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	if left := objects(); len(left) > 0 {
-		t.Errorf("%d objects are left behind", len(left))
-	}
+	return fake.NewClientset(objects...)
 }
 
-// Either object alone drops packets, so the witness cannot detect that the other one is missing.
-func TestPartialPartitionIsUndone(t *testing.T) {
-	fastSettling(t)
-	pod := &corev1.Pod{ObjectMeta: labelled("vault-0", nil), Spec: corev1.PodSpec{NodeName: "n"}}
-	for missing, ignored := range map[string]func(v1alpha1.NetworkChaosSpec) bool{
-		"peers":      func(s v1alpha1.NetworkChaosSpec) bool { return s.Target != nil },
-		"API server": func(s v1alpha1.NetworkChaosSpec) bool { return s.ExternalTargets != nil },
-	} {
-		chaos := ctrlfake.NewClientBuilder().WithScheme(chaosScheme(t)).WithInterceptorFuncs(interceptor.Funcs{
-			Create: func(ctx context.Context, client ctrl.WithWatch, object ctrl.Object, options ...ctrl.CreateOption) error {
-				if ignored(object.(*v1alpha1.NetworkChaos).Spec) {
-					return client.Create(ctx, object, options...)
-				}
-				return settling.Create(ctx, client, object, options...)
-			},
-		}).Build()
-		env := &Env{Client: fake.NewClientset(pod, daemonAt("n")), Chaos: chaos, Namespace: "vault", Container: "vault", RunID: "r"}
-		_, err := (&ZonePartition{
-			Env: env, Zone: "a", Inside: []string{"vault-0"}, Outside: []string{"vault-1", "vault-2"},
-			External: []string{"10.96.0.1"}, Duration: time.Minute,
-		}).Inject(t.Context())
-		if err == nil || !strings.Contains(err.Error(), "waiting for Chaos Mesh to apply") {
-			t.Errorf("a partition that is not in force against the %s: %v", missing, err)
-		}
-		var list v1alpha1.NetworkChaosList
-		if err := chaos.List(t.Context(), &list); err != nil || len(list.Items) != 0 {
-			t.Errorf("without the %s %d objects are left (%v)", missing, len(list.Items), err)
-		}
+// The undo must not depend on the nodes outside, and the pods there must keep the API server to update the active label.
+func TestAPartitionChangesOnlyThePodsInside(t *testing.T) {
+	g := NewWithT(t)
+	chaos := ctrlfake.NewClientBuilder().WithScheme(chaosScheme(t)).WithInterceptorFuncs(settling).Build()
+	f := &ZonePartition{
+		Env:  &Env{Client: threePods(), Chaos: chaos, Namespace: "vault", Container: "vault", RunID: "r"},
+		Zone: "a", Inside: []string{"vault-0"}, Outside: []string{"vault-1", "vault-2", "deleted"},
+		External: []string{"10.96.0.1"}, Duration: time.Minute,
 	}
+	injected, err := f.Inject(t.Context())
+	g.Expect(err).NotTo(HaveOccurred())
+	var list v1alpha1.NetworkChaosList
+	g.Expect(chaos.List(t.Context(), &list)).To(Succeed())
+	g.Expect(list.Items).To(HaveLen(1))
+	spec := list.Items[0].Spec
+	g.Expect(spec.Selector.Pods["vault"]).To(ConsistOf("vault-0"))
+	g.Expect(spec.Target).To(BeNil())
+	g.Expect(spec.ExternalTargets).To(ConsistOf("10.0.0.11", "10.0.0.12", "10.96.0.1"))
+
+	g.Expect(injected.Recover(t.Context())).To(Succeed())
+	g.Expect(chaos.List(t.Context(), &list)).To(Succeed())
+	g.Expect(list.Items).To(BeEmpty())
+
+	f.Outside, f.External = []string{"deleted"}, nil
+	_, err = f.Inject(t.Context())
+	g.Expect(err).To(MatchError(ErrUnavailable), "without an address, the partition would also block the clients")
 }
 
 // A one-way partition drops either the zone's outbound or its inbound packets.
 func TestPartitionInOneDirection(t *testing.T) {
 	chaos := ctrlfake.NewClientBuilder().WithScheme(chaosScheme(t)).WithInterceptorFuncs(settling).Build()
-	pod := &corev1.Pod{ObjectMeta: labelled("vault-0", nil), Spec: corev1.PodSpec{NodeName: "n"}}
-	env := &Env{Client: fake.NewClientset(pod, daemonAt("n")), Chaos: chaos, Namespace: "vault", Container: "vault", RunID: "r"}
+	env := &Env{Client: threePods(), Chaos: chaos, Namespace: "vault", Container: "vault", RunID: "r"}
 	f := &ZonePartition{
 		Env: env, Zone: "a", Inside: []string{"vault-0"}, Outside: []string{"vault-1", "vault-2"},
 		External: []string{"10.96.0.1"}, Direction: v1alpha1.To, Duration: time.Minute,
@@ -115,8 +76,8 @@ func TestPartitionInOneDirection(t *testing.T) {
 		t.Fatal(err)
 	}
 	var list v1alpha1.NetworkChaosList
-	if err := chaos.List(t.Context(), &list); err != nil || len(list.Items) != 2 {
-		t.Fatalf("%d objects (%v), want 2", len(list.Items), err)
+	if err := chaos.List(t.Context(), &list); err != nil || len(list.Items) != 1 {
+		t.Fatalf("%d objects (%v), want 1", len(list.Items), err)
 	}
 	for _, o := range list.Items {
 		if o.Spec.Direction != v1alpha1.To {
@@ -145,6 +106,7 @@ func TestPodsWithIPv6AreNotPartitioned(t *testing.T) {
 		client := fake.NewClientset(service, slice, daemonAt("n"))
 		for _, pod := range []string{"vault-0", "vault-1"} {
 			one := &corev1.Pod{ObjectMeta: labelled(pod, nil), Spec: corev1.PodSpec{NodeName: "n"}}
+			one.Status.PodIP = ips[0]
 			for _, ip := range ips {
 				one.Status.PodIPs = append(one.Status.PodIPs, corev1.PodIP{IP: ip})
 			}
@@ -178,9 +140,8 @@ func TestPodsWithIPv6AreNotPartitioned(t *testing.T) {
 // Without a zone, a single pod is partitioned, and Kind reflects that.
 func TestAPartitionWithoutAZone(t *testing.T) {
 	chaos := ctrlfake.NewClientBuilder().WithScheme(chaosScheme(t)).WithInterceptorFuncs(settling).Build()
-	pod := &corev1.Pod{ObjectMeta: labelled("vault-0", nil), Spec: corev1.PodSpec{NodeName: "n"}}
 	f := &ZonePartition{
-		Env:    &Env{Client: fake.NewClientset(pod, daemonAt("n")), Chaos: chaos, Namespace: "vault", Container: "vault", RunID: "r"},
+		Env:    &Env{Client: threePods(), Chaos: chaos, Namespace: "vault", Container: "vault", RunID: "r"},
 		Inside: []string{"vault-0"}, Outside: []string{"vault-1", "vault-2"}, Duration: time.Minute,
 	}
 	if f.Kind() != "pod-partition" || f.Target() != "vault-0" {

@@ -25,6 +25,7 @@ var scenarios = []scenario{
 	{name: "library tenant next to a real one", run: (*site).tenantWithFreeName},
 	{name: "stop after an eviction", run: (*site).evictionDuringPartition, permitted: restart},
 	{name: "stop after a network failure", run: (*site).networkFailureDuringPartition},
+	{name: "stop after a node failure", run: (*site).nodeFailureDuringPartition},
 	{name: "stop after a halt", run: (*site).haltDuringPartition},
 	{name: "stop of a library test", run: (*site).haltDuringLibraryTest},
 	{name: "stop after a rescue", run: (*site).rescueByOperator, permitted: restart},

@@ -21,8 +21,17 @@ import (
 // undoLimit is the documented 10 seconds, with a margin for Chaos Mesh on a busy machine.
 const undoLimit = 15 * time.Second
 
-// disconnect has a pod's node drop all packets that it forwards to or from that pod.
-func disconnect(t *testing.T, pod *corev1.Pod) (reconnect func() error) {
+// The nftables rules with which a node drops the packets of the pod at %[1]s, or all that it receives.
+const (
+	dropPod = `add chain ip bystander cut { type filter hook forward priority -300; }
+add rule ip bystander cut ip saddr %[1]s drop
+add rule ip bystander cut ip daddr %[1]s drop`
+	dropNode = `add chain ip bystander cut { type filter hook prerouting priority -300; }
+add rule ip bystander cut iifname eth0 drop comment "with %[1]s"`
+)
+
+// disconnect applies rules on a pod's node.
+func disconnect(t *testing.T, pod *corev1.Pod, rules string) (reconnect func() error) {
 	nft := func(ctx context.Context, commands string) error {
 		output, err := exec.CommandContext(ctx, "docker", "exec", pod.Spec.NodeName, "nft", commands).CombinedOutput()
 		if err != nil {
@@ -30,25 +39,30 @@ func disconnect(t *testing.T, pod *corev1.Pod) (reconnect func() error) {
 		}
 		return nil
 	}
-	const rules = `add table ip bystander
-add chain ip bystander cut { type filter hook forward priority -300; }
-add rule ip bystander cut ip saddr %[1]s drop
-add rule ip bystander cut ip daddr %[1]s drop`
-	harness.Must(t, nft(t.Context(), fmt.Sprintf(rules, pod.Status.PodIP)))
+	harness.Must(t, nft(t.Context(), "add table ip bystander\n"+fmt.Sprintf(rules, pod.Status.PodIP)))
 	reconnect = sync.OnceValue(func() error { return nft(context.Background(), "delete table ip bystander") })
 	harness.Cleanup(t, func(context.Context) error { return reconnect() })
 	return reconnect
 }
 
-// networkFailureDuringPartition disconnects a standby, so that only the run's partition prevents a quorum.
 func (s *site) networkFailureDuringPartition(t *testing.T) {
+	s.disconnectDuringPartition(t, dropPod, "can no longer reach")
+}
+
+// Chaos Mesh cannot reach its daemon on that node either.
+func (s *site) nodeFailureDuringPartition(t *testing.T) {
+	s.disconnectDuringPartition(t, dropNode, "is not ready")
+}
+
+// disconnectDuringPartition disconnects a standby, so that only the run's partition prevents a quorum.
+func (s *site) disconnectDuringPartition(t *testing.T, rules, reason string) {
 	t.Cleanup(func() { s.unseal(t) }) // waits until the standby has rejoined
 	run := s.partitionThreeTimes(t)
 	var standby string
 	var disconnected time.Time
 	var reconnect func() error
 	s.duringPartition(t, run, func(other *corev1.Pod) {
-		reconnect = disconnect(t, other)
+		reconnect = disconnect(t, other, rules)
 		standby, disconnected = other.Name, time.Now()
 	})
 	took := time.Since(disconnected)
@@ -56,7 +70,7 @@ func (s *site) networkFailureDuringPartition(t *testing.T) {
 	if took > undoLimit {
 		t.Errorf("the partition remained for %s after the network failure, want at most %s", took, undoLimit)
 	}
-	s.requireStop(t, run.Wait(), report.VerdictInconclusive, 1, "can no longer reach")
+	s.requireStop(t, run.Wait(), report.VerdictInconclusive, 1, reason)
 	got := run.Report(s.artifacts)
 	if !strings.Contains(strings.Join(got.Reasons, " "), "pod "+standby) {
 		t.Errorf("no reason names pod %s: %q", standby, got.Reasons)
