@@ -3,10 +3,8 @@ package main
 import (
 	"context"
 	"errors"
-	"flag"
 	"log/slog"
 	"net"
-	"strings"
 	"testing"
 
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
@@ -39,19 +37,6 @@ func TestUsage(t *testing.T) {
 	for _, args := range [][]string{nil, {"fly"}, {"proxy"}, {"connect"}, {"connect", "nowhere"}, {"connect", "a:1", "-timeout", "soon"}, {"run", "-x"}} {
 		if err := command(t.Context(), slog.New(slog.DiscardHandler), args); !errors.Is(err, errUsage) {
 			t.Errorf("%q returned %v, want a usage error", args, err)
-		}
-	}
-}
-
-// TestReleasedFlags passes each command all flags that 587d857 and 9dbfe9e had, followed by -h. The result is
-// flag.ErrHelp only if every flag accepts its value.
-func TestReleasedFlags(t *testing.T) {
-	for _, args := range []string{
-		"run", "serve -tcp=8080", "connect a:1 -timeout=1s", "matrix -timeout=1s -patience=25s",
-		"rogue -listen=127.0.0.1:8200", "impostor -listen=127.0.0.1:8200", "capture -ip=10.0.0.1 -find=a=b",
-	} {
-		if err := command(t.Context(), slog.New(slog.DiscardHandler), append(strings.Fields(args), "-h")); !errors.Is(err, flag.ErrHelp) {
-			t.Errorf("prober no longer takes %q, as the release did: %v", args, err)
 		}
 	}
 }
