@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 	"time"
 
@@ -54,8 +55,27 @@ func readClusterInfo(ctx context.Context, client kubernetes.Interface, opts Opti
 	if err != nil || gap != "" {
 		return f, gap, err
 	}
+	if f.alphaRoute && opts.Overlay != DefaultOverlay {
+		f.alphaRoute, err = servesAlphaRoute(ctx, client)
+		if !f.alphaRoute {
+			return f, "the cluster serves it only as v1alpha2, which no maintained Traefik reads (install the Gateway API 1.5 or later)", err
+		}
+	}
 	f.vault, err = vaultAddress(ctx, client, opts)
 	return f, "", err
+}
+
+// servesAlphaRoute reports whether the ingress already has a TLSRoute v1alpha2, on which clients may depend.
+func servesAlphaRoute(ctx context.Context, client kubernetes.Interface) (bool, error) {
+	live, err := client.AppsV1().Deployments(Namespace).Get(ctx, "traefik", metav1.GetOptions{})
+	if apierrors.IsNotFound(err) {
+		return false, nil
+	}
+	if err != nil {
+		return false, fmt.Errorf("reading Deployment %s/traefik: %w", Namespace, err)
+	}
+	args := kube.Container(live.Spec.Template.Spec, "traefik").Args
+	return slices.Contains(args, "--providers.kubernetesGateway.experimentalChannel=true"), nil
 }
 
 // The resources that Traefik must list before it serves any route, as resource.version.

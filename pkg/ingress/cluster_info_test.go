@@ -7,11 +7,13 @@ import (
 	"testing"
 	"time"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/fake"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
@@ -73,6 +75,27 @@ func TestGatewaySupport(t *testing.T) {
 		}
 		if alpha != c.alpha {
 			t.Errorf("%s: v1alpha2 is used: %v, want %v", name, alpha, c.alpha)
+		}
+	}
+}
+
+func TestOnlyAnExistingIngressKeepsTheUnmaintainedTraefik(t *testing.T) {
+	service := func(namespace, name string) *corev1.Service {
+		return &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}, Spec: corev1.ServiceSpec{
+			ClusterIP: "10.96.0.1", ClusterIPs: []string{"10.96.0.1"}, Ports: []corev1.ServicePort{{Port: 443}},
+		}}
+	}
+	for _, exists := range []bool{false, true} {
+		client := fake.NewClientset(service("default", "kubernetes"), service("vault", "vault-active"))
+		client.Resources = gatewayAPI(strings.Join(alphaResources, " "))
+		if exists {
+			alpha := renderedFor(t, facts{vault: documented.vault, alphaRoute: true})
+			testutil.Must(t, client.Tracker().Add(typed(t, alpha, "Deployment", "traefik", &appsv1.Deployment{})))
+		}
+		f, gap, err := readClusterInfo(t.Context(), client, Options{Overlay: overlayGKE}.withDefaults())
+		testutil.Must(t, err)
+		if f.alphaRoute != exists || f.vault.IsValid() != exists {
+			t.Errorf("with an existing route: %t, got %+v (%s)", exists, f, gap)
 		}
 	}
 }

@@ -2,6 +2,7 @@ package ingress
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net/netip"
@@ -28,17 +29,22 @@ const (
 // sharedSpace is also not routed on the internet (RFC 6598), and GKE uses it for pods.
 var sharedSpace = netip.MustParsePrefix("100.64.0.0/10")
 
-// expose restricts the load balancer to the networks in AllowFrom, if there are any. A public network makes it an
-// external load balancer, which is an error if an internal one exists.
+// expose restricts the load balancer to the networks in AllowFrom. Only GKE's is internal without them. There, a public
+// network makes it an external load balancer, which is an error if an internal one exists.
 func expose(objects kube.Objects, opts Options, f facts) error {
-	if len(opts.AllowFrom) == 0 {
-		return nil
-	}
 	service := objects.Find("Service", loadBalancerService)
 	if service == nil {
 		return fmt.Errorf("the manifests have no Service %s", loadBalancerService)
 	}
-	if kind, _, _ := unstructured.NestedString(service.Object, "spec", "type"); kind != string(corev1.ServiceTypeLoadBalancer) {
+	kind, _, _ := unstructured.NestedString(service.Object, "spec", "type")
+	balanced := kind == string(corev1.ServiceTypeLoadBalancer)
+	switch {
+	case len(opts.AllowFrom) == 0 && balanced && opts.Overlay != overlayGKE:
+		return errors.New("the ingress requires allowFrom, because its load balancer would accept every address: add " +
+			"`allowFrom: [CIDR]` with your clients' networks to the settings, or `allowFrom: [0.0.0.0/0]` to allow everyone")
+	case len(opts.AllowFrom) == 0:
+		return nil
+	case !balanced:
 		return fmt.Errorf("ingress overlay %s has no load balancer on which to allow %s: omit AllowFrom", opts.Overlay, strings.Join(opts.AllowFrom, ", "))
 	}
 	for _, network := range opts.AllowFrom {

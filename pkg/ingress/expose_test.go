@@ -97,3 +97,15 @@ func TestInternalLoadBalancerStaysInternal(t *testing.T) {
 		}
 	}
 }
+
+func TestALoadBalancerOutsideGKERequiresAllowFrom(t *testing.T) {
+	_, err := Render(Options{Overlay: "minimal"})
+	if err == nil || !strings.Contains(err.Error(), "`allowFrom: [CIDR]`") {
+		t.Errorf("got %v, want the line to add", err)
+	}
+	everyone := []string{allAddresses}
+	open := typed(t, rendered(t, Options{Overlay: "minimal", AllowFrom: everyone}), "Service", "traefik", &corev1.Service{})
+	if !slices.Equal(open.Spec.LoadBalancerSourceRanges, everyone) {
+		t.Errorf("the load balancer is open to %v", open.Spec.LoadBalancerSourceRanges)
+	}
+}

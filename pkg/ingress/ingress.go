@@ -42,15 +42,17 @@ type Options struct {
 	Overlay string
 	// Registry is a registry, with an optional path, that mirrors the traefik image; default Docker Hub.
 	Registry string
-	// Digests, if not nil, maps official image names such as traefik:v3.7.1 to their digests in that registry.
+	// Digests, if not nil, maps official image names such as traefik:v3.7.23 to their digests in that registry.
 	Digests map[string]string
+	// Version replaces the tag of the overlay's Traefik, where that one is not available.
+	Version string
 	// Host is the public name of Vault.
 	Host string
 	// VaultNamespace and VaultService identify the backend; default Service vault-active in namespace vault.
 	VaultNamespace, VaultService string
-	// AllowFrom lists the CIDR blocks that the load balancer allows, if the overlay has one; default all that can
-	// reach it. On GKE the load balancer is internal, unless one of these blocks is public. 0.0.0.0/0 allows everyone.
-	// Deploy refuses to make an existing internal load balancer public.
+	// AllowFrom lists the CIDR blocks that the load balancer allows, if the overlay has one. It is required
+	// except on GKE, where the load balancer is internal unless one of these blocks is public. 0.0.0.0/0 allows
+	// everyone. Deploy refuses to make an existing internal load balancer public.
 	AllowFrom []string
 	// CA is the PEM bundle that verifies Vault's certificate. If it is set, readiness also requires that every route
 	// presents Vault's own certificate. Otherwise, readiness depends only on the Kubernetes status.

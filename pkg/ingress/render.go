@@ -70,9 +70,11 @@ func build(opts Options, f facts) (kube.Objects, error) {
 		return nil, fmt.Errorf("unknown ingress overlay %q", opts.Overlay)
 	}
 	choice := fmt.Sprintf(chosen, opts.Overlay, strings.Join(f.components(), ", "))
-	if opts.Registry != "" {
-		choice += fmt.Sprintf("images: [{name: traefik, newName: %q}]\n", path.Join(opts.Registry, "traefik"))
+	tag := opts.Version
+	if f.alphaRoute {
+		tag = "" // the component selects the version that reads such a route
 	}
+	choice += fmt.Sprintf("images: [{name: traefik, newName: %q, newTag: %q}]\n", path.Join(opts.Registry, "traefik"), tag)
 	objects, err := kustomize.Build(deploy.FS, "chosen", []byte(choice))
 	if err != nil {
 		return nil, fmt.Errorf("rendering ingress overlay %s: %w", opts.Overlay, err)

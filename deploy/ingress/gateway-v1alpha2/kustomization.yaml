@@ -1,5 +1,6 @@
 # Add this after the component gateway if the cluster serves TLSRoute only as v1alpha2, as in the
-# experimental channel of Gateway API 1.4. `vaultproof deploy` detects that.
+# experimental channel of Gateway API 1.4. It selects an unmaintained Traefik, so
+# `vaultproof deploy` adds it only on kind, and to an ingress that already has it.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 images:
