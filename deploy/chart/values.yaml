@@ -6,7 +6,7 @@ injector:
   enabled: false
 server:
   image:
-    tag: 2.0.4
+    tag: 2.2.2
   resources:
     requests: {cpu: 250m, memory: 512Mi}
     limits: {memory: 2Gi}
@@ -60,7 +60,7 @@ server:
   # TLS-08: the chart's probes cannot verify Vault's certificate, so this container does.
   extraContainers:
     - name: verify-tls
-      image: hashicorp/vault:2.0.4
+      image: hashicorp/vault:2.2.2
       command: [/bin/sh, -c, "trap 'exit 0' TERM; while true; do sleep 3600 & wait; done"]
       env:
         - {name: VAULT_ADDR, value: "https://127.0.0.1:8200"}

@@ -82,7 +82,7 @@ func newCall(stdout, stderr io.Writer) *Call {
 	flags.Var(parsed(&c.imageMode, images.ParseMode), "images", "`SOURCE` of the images: auto, pull or build")
 	flags.Var(parsed(&c.Engine, images.ParseEngine), "engine", "`TOOL` that provisions tenants: terraform or tofu")
 	flags.Var(optional(&c.vaultVersion, images.CheckVaultVersion), "vault-version",
-		"`VERSION` of the Vault that vaultproof deploys (default: an existing Vault keeps its version, and a new one gets "+images.DefaultVault+")")
+		"`VERSION` of the Vault that vaultproof deploys (default: an existing Vault keeps its version, and a new one gets "+images.KindVault+")")
 	flags.Var(optional(&c.seal, environment.CheckSeal), "seal",
 		"`SEAL` of the Vault that vaultproof deploys: shamir, or gcpckms://KEY for a Cloud KMS key; on kind, gcpckms selects a "+
 			"test key (default: an existing Vault keeps its seal, and a new one gets shamir)")

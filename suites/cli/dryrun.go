@@ -14,7 +14,7 @@ func (c *Call) printStackPlan(opts conformance.Options) error {
 	opts.KindCluster = c.Cluster
 	seal, _, _ := strings.Cut(cmp.Or(c.seal, "shamir"), ":")
 	plan, err := opts.Plan(target.Traits{
-		Product: target.ProductVault, Version: images.DefaultVault, Storage: "raft", PerformanceMultiplier: 1, Replicas: 3, Zones: 3,
+		Product: target.ProductVault, Version: images.KindVault, Storage: "raft", PerformanceMultiplier: 1, Replicas: 3, Zones: 3,
 		Seal: seal, Unsealer: "the bootstrap sidecar", Unsealing: target.UnsealDeclared, Bootstrap: true, ActiveRoute: true, Fence: true, Entrance: true,
 	})
 	if err != nil {

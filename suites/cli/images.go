@@ -56,8 +56,8 @@ func (c *Call) pushCommand() *cobra.Command {
 		Short: "Push the images to your registry and record their digests",
 		Example: `  vaultproof images push registry.example.com/vault --lock images.lock
 
-  # Add another version of Vault, for an upgrade
-  vaultproof images push registry.example.com/vault --lock images.lock --only hashicorp/vault --vault-version 2.2.2`,
+  # Add another version of Vault, for an upgrade or a restore
+  vaultproof images push registry.example.com/vault --lock images.lock --only hashicorp/vault --vault-version 2.0.4`,
 		Args: oneArg("registry", "registry.example.com/vault"),
 		RunE: c.action(func(ctx context.Context) error {
 			opts.Registry, opts.Archs = c.args[0], strings.Split(archs, ",")

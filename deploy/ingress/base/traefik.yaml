@@ -53,7 +53,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: traefik
-          image: traefik:v3.7.1
+          image: traefik:v3.7.23
           imagePullPolicy: IfNotPresent
           command: ["/usr/local/bin/traefik"]
           # There is no dashboard, no API and no metrics port.

@@ -46,7 +46,7 @@ spec:
         # sidecar.
         - name: vault-agent
           restartPolicy: Always
-          image: hashicorp/vault:2.0.4
+          image: hashicorp/vault:2.2.2
           imagePullPolicy: IfNotPresent
           command: ["/bin/vault", "agent", "-config=/etc/vault-agent/agent.hcl"]
           env:

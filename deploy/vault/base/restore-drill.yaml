@@ -88,7 +88,7 @@ spec:
           containers:
             - name: drill
               # Must match the Vault version that took the snapshots.
-              image: hashicorp/vault:2.0.4
+              image: hashicorp/vault:2.2.2
               imagePullPolicy: IfNotPresent
               command: ["/drill/bootstrap", "restore-drill"]
               env:

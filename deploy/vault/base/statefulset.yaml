@@ -111,7 +111,7 @@ spec:
               mountPath: /run/hosts
       containers:
         - name: vault
-          image: hashicorp/vault:2.0.4
+          image: hashicorp/vault:2.2.2
           imagePullPolicy: IfNotPresent
           # Bypass the image's entrypoint, which would change file ownership as root. The sidecar
           # can request that storage be wiped if Vault was initialized but its keys were lost before

@@ -3,6 +3,9 @@ apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:
   - ../../base
+# The version that is also available without a registry.
+images:
+  - {name: traefik, newTag: v3.7.1}
 patches:
   - target:
       kind: Service

@@ -3,6 +3,9 @@ apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:
   - ../../base
+# The minor version that is also available without a registry.
+images:
+  - {name: hashicorp/vault, newTag: 2.0.4}
 patches:
   - target:
       kind: StatefulSet

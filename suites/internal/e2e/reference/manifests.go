@@ -72,7 +72,7 @@ func (i Installation) ingress(t testing.TB) kube.Objects {
 		"vaultproof-traefik", IngressNamespace, ": nginx\n", ": "+IngressNamespace+"\n",
 		"metadata.name: vault", "metadata.name: "+Namespace, "vault-active.vault.", StatefulSet+"-active."+Namespace+".",
 		"vault.vaultproof.test", Host, "192.0.2.1", i.APIServer, "replicas: 2", "replicas: 1",
-		"k8s.io/ingress-nginx", controller,
+		"k8s.io/ingress-nginx", controller, "traefik:"+images.DefaultTraefik, "traefik:"+images.TraefikVersion,
 	)
 	all := kube.Objects{configMap(IngressNamespace, "traefik-config", "routes.toml", read(t, deploy.FS, base+"routes.toml"))}
 	for _, file := range []string{"rbac.yaml", "networkpolicy.yaml", "traefik.yaml", "service.yaml", "vault.yaml"} {

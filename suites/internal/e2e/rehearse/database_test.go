@@ -39,7 +39,7 @@ type database struct {
 func startDatabase(t *testing.T, vault *target.Target, namespace string) *database {
 	t.Helper()
 	builder := kindenv.Environment(t).Builder()
-	builder.Omit = []string{images.ProberRef, images.TenantAppRef, images.DefaultVaultRef} // leaves PostgreSQL
+	builder.Omit = []string{images.ProberRef, images.TenantAppRef, images.KindVaultRef} // leaves PostgreSQL
 	set, err := builder.Tenants(t.Context(), kindenv.Mode(t))
 	harness.Must(t, err)
 	harness.Must(t, kindenv.Nodes(t).LoadOnceBeside(t.Context(), "postgres", set.LoadArchive, set.LoadKey))
