@@ -149,7 +149,8 @@ func (e *Env) checkPods(ctx context.Context, pods []corev1.Pod, keepsPods bool) 
 	}
 	up := slices.DeleteFunc(slices.Clone(pods), e.isDown)
 	err = podspec.CheckScheduling(ctx, e.Client, e.Container, cordonChange(ctx, ours).InEffect, up...)
-	if err != nil && !(e.Autoscaled && errors.Is(err, podspec.ErrUnschedulable)) {
+	needsNode := errors.Is(err, podspec.ErrUnschedulable) && !errors.Is(err, podspec.ErrGated)
+	if err != nil && !(e.Autoscaled && needsNode) {
 		return err
 	}
 	return e.unlessDenied(podspec.CheckVolumes(ctx, e.Client, pods...))

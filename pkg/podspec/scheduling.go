@@ -22,6 +22,9 @@ import (
 // ErrUnschedulable means that a pod's node would not accept its replacement, and that no other node is known to.
 var ErrUnschedulable = errors.New("a deleted pod could stay Pending")
 
+// ErrGated is the [ErrUnschedulable] that a new node would not resolve.
+var ErrGated = fmt.Errorf("%w", ErrUnschedulable)
+
 // errTooLittleMemory means that the replacement would be OOM-killed at its start.
 var errTooLittleMemory = errors.New("a deleted pod could not start again")
 
@@ -77,7 +80,7 @@ func (s *scheduler) check(ctx context.Context, pod *corev1.Pod, container string
 	}
 	if len(next.Spec.SchedulingGates) > 0 || next.Spec.SchedulerName != pod.Spec.SchedulerName {
 		return fmt.Errorf("%w: the replacement of pod %s would wait for a scheduling gate or another scheduler; "+
-			"revert schedulingGates and schedulerName in the pod template, or restart the pod yourself", ErrUnschedulable, pod.Name)
+			"revert schedulingGates and schedulerName in the pod template, or restart the pod yourself", ErrGated, pod.Name)
 	}
 	limit := kube.Container(next.Spec, container).Resources.Limits[corev1.ResourceMemory]
 	if !limit.IsZero() && limit.Value() <= FatalMemoryLimit {
