@@ -2,6 +2,7 @@ package stack
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"net"
 	"strings"
@@ -35,6 +36,11 @@ func Deploy(ctx context.Context, config *rest.Config, opts Options) error {
 		return err
 	}
 	if err := replacePods(ctx, d.decider(config), d.applier, objects, d.opts.Timeout); err != nil {
+		return err
+	}
+	// An operator may have sealed Vault while its pods were being replaced.
+	stopped, err := checkStopped(ctx, d.client, d.opts.Namespace)
+	if err := errors.Join(append(stopped, err)...); err != nil {
 		return err
 	}
 	start := time.Now()
@@ -76,6 +82,9 @@ func newDeployment(ctx context.Context, config *rest.Config, opts Options) (d *d
 	if d.opts, err = opts.withDefaults(); err != nil {
 		return nil, err
 	}
+	if err := d.opts.CheckRequired(); err != nil {
+		return nil, err
+	}
 	if d.applier, err = kube.New(config); err != nil {
 		return nil, err
 	}
@@ -100,7 +109,7 @@ func newDeployment(ctx context.Context, config *rest.Config, opts Options) (d *d
 func (d *deployment) decider(config *rest.Config) *fault.Env {
 	env := &fault.Env{
 		Client: d.client, Namespace: d.opts.Namespace, Container: target.ProductVault,
-		Upgrading: true, Autoscaled: d.opts.Overlay == overlayGKE,
+		Upgrading: true, Autoscaled: d.opts.Autoscaled,
 	}
 	if d.opts.Gates == nil {
 		return env
@@ -119,7 +128,7 @@ func (d *deployment) decider(config *rest.Config) *fault.Env {
 	return env
 }
 
-// render returns the objects for this cluster. An existing Vault keeps its version unless one is requested.
+// render returns the objects for this cluster. An existing Vault keeps its version; see keepRunning.
 func (d *deployment) render(ctx context.Context, tls certificates) (kube.Objects, error) {
 	f := d.facts
 	f.tls = tls

@@ -16,10 +16,15 @@ import (
 // Manifests returns the objects of a stack for a cluster with cert-manager, in the order in which to apply them. They
 // contain no Secret, and depend only on the arguments. apiServer lists the addresses of the Service default/kubernetes
 // and of its endpoints. Options.Custody.CIDRs is required unless the key store's endpoint is an IP address.
+// Options.VaultVersion and Options.Seal are required too, because the manifests may be applied to existing data.
 //
 // The update strategy is OnDelete unless a patch selects another, so applying a change replaces no pod.
 func Manifests(opts Options, apiServer []netip.AddrPort) (kube.Objects, error) {
 	opts, err := opts.withDefaults()
+	if err != nil {
+		return nil, err
+	}
+	err = opts.requireIdentity("without a cluster, the version and the seal of an existing Vault are unknown")
 	if err != nil {
 		return nil, err
 	}

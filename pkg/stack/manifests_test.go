@@ -13,6 +13,7 @@ import (
 
 func printedManifests(t *testing.T, opts Options) kube.Objects {
 	t.Helper()
+	opts.Disposable = true
 	objects, err := Manifests(opts, []netip.AddrPort{netip.MustParseAddrPort("10.96.0.1:443")})
 	NewWithT(t).Expect(err).NotTo(HaveOccurred())
 	return objects

@@ -1,7 +1,7 @@
 // Package stack deploys a hardened Vault and waits until it is ready to be certified:
 //
 //	err := stack.Deploy(ctx, config, stack.Options{
-//		Overlay: "gke", Host: "vault.example.com",
+//		Overlay: "gke", Host: "vault.example.com", Snapshots: "gs://my-bucket/vault",
 //		Custody: stack.Custody{
 //			Project: "my-project", Audience: "https://secretmanager.googleapis.com", CIDRs: []string{"199.36.153.8/30"},
 //		},
@@ -18,6 +18,7 @@ import (
 	"net"
 	"net/netip"
 	"strconv"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -45,6 +46,7 @@ const (
 	caConfigMap     = "vault-ca"
 	custodyMap      = "vault-custody"
 	configMap       = "vault-config"
+	dataClaimPrefix = "data-" + statefulSetName + "-"
 
 	// Pods is the number of Vault servers in the stack, and the number of Raft voters it requires.
 	Pods = 3
@@ -62,6 +64,9 @@ type Options struct {
 	Namespace string
 	// Overlay is the name of a directory in deploy/vault/overlays. The default is "kind".
 	Overlay string
+	// Disposable marks the stack of a test. It needs no Snapshots, and may change to a newer VaultVersion without a
+	// check. The overlay "kind" implies it.
+	Disposable bool
 	// Host is Vault's public host name, which its certificate includes in addition to the Service
 	// names. The default is DefaultHost. Configure the ingress with the same name.
 	Host string
@@ -76,6 +81,9 @@ type Options struct {
 	// Zones is the number of zones that the three pods must span, from 1 (no requirement) to 3. If it
 	// is 0, the overlay's value applies.
 	Zones int
+	// Autoscaled means that an autoscaler adds a node for a pod that fits on no existing one. Deploy then accepts
+	// missing or full nodes, and replaces a pod even if its replacement needs a new node.
+	Autoscaled bool
 	// StorageClass is the storage class of new PVCs. If it is empty, the overlay's value applies.
 	StorageClass string
 	// Registry is a registry host and optional path that mirrors the images under their original
@@ -87,7 +95,8 @@ type Options struct {
 	Digests map[string]string
 	// VaultVersion is the Vault version, such as 1.21.4. If it is empty, an existing Vault keeps its
 	// version, and a new Vault uses the version in the manifests, or the newest in Digests if Digests
-	// lacks that version. A newer version is rolled out; an older one fails with ErrDowngrade.
+	// lacks that version. On existing data, an older version fails with ErrDowngrade, and a newer one with
+	// ErrUpgrade unless the stack is Disposable.
 	VaultVersion string
 	// VaultBuild describes a custom build that the nodes have instead of the official image. Leave it
 	// empty for the official image. Changing it replaces the pods. The build's executable must not
@@ -106,7 +115,7 @@ type Options struct {
 	Seal Seal
 	// Snapshots is the gs://bucket/prefix location for hourly Raft snapshots. The active pod's sidecar
 	// needs permission to read, write and delete objects there. One snapshot per day is restored into
-	// a temporary Vault as a test. If Snapshots is empty, no snapshots are taken.
+	// a temporary Vault as a test. It is required unless the stack is Disposable; [NoSnapshots] declines them.
 	Snapshots string
 	// Patches are applied in order, after all other options, to the objects that come from the manifests, including
 	// cert-manager's. A patch that matches no object is an error.
@@ -115,7 +124,7 @@ type Options struct {
 	// provisioner token and the Raft voters; otherwise it covers only the Kubernetes status.
 	Store custody.Store
 	// ForRestore waits only until every pod runs Vault. Use it for a new stack whose key store has the keys of a lost
-	// one: its Vault stays empty until a snapshot is restored.
+	// one: its Vault stays empty until a snapshot is restored. It requires that Vault's VaultVersion and Seal.
 	ForRestore bool
 	// Timeout limits the wait for readiness. The default is 90 s.
 	Timeout time.Duration
@@ -181,6 +190,34 @@ func (o Options) withDefaults() (Options, error) {
 		}
 	}
 	return o, nil
+}
+
+func (o Options) disposable() bool {
+	return o.Disposable || cmp.Or(o.Overlay, DefaultOverlay) == DefaultOverlay
+}
+
+// CheckRequired returns an error if a setting is missing that has no safe default. It needs no cluster. [Deploy] calls
+// it too.
+func (o Options) CheckRequired() error {
+	if o.ForRestore {
+		return o.requireIdentity("a restore needs the version and the seal of the Vault that took the snapshot")
+	}
+	return o.requireSnapshots()
+}
+
+// requireIdentity is CheckRequired where no cluster shows which Vault the data belongs to.
+func (o Options) requireIdentity(why string) error {
+	var lines []string
+	if o.VaultVersion == "" {
+		lines = append(lines, "`vaultVersion: VERSION`")
+	}
+	if o.Seal == "" {
+		lines = append(lines, "`seal: shamir` (or `seal: gcpckms://KEY`)")
+	}
+	if len(lines) == 0 || o.disposable() {
+		return o.requireSnapshots()
+	}
+	return errors.Join(fmt.Errorf("%s: add %s to the settings", why, strings.Join(lines, " and ")), o.requireSnapshots())
 }
 
 // address is a destination that a network policy allows.

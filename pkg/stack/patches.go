@@ -120,7 +120,7 @@ func checkPatchedSet(before *unstructured.Unstructured, set *appsv1.StatefulSet)
 		return fmt.Errorf("%s must remain the first container", vaultContainer)
 	case slices.ContainsFunc(pod.Containers[0].Env, selectsSeal):
 		return errors.New("VAULT_SEAL_TYPE selects a seal, but " + useSealSetting)
-	case imageOf(pod) != original: // it would bypass the check for a downgrade
+	case imageOf(pod) != original: // it would bypass the check of the version
 		return errors.New("a patch cannot change Vault's image: set the Vault version or the registry instead")
 	case len(set.Spec.VolumeClaimTemplates) == 0 || slices.ContainsFunc(set.Spec.VolumeClaimTemplates, unlabeled):
 		return fmt.Errorf("each of volumeClaimTemplates requires the label %s=%s, and a strategic merge patch replaces "+

@@ -29,6 +29,9 @@ func Lacks(ctx context.Context, config *rest.Config, opts Options) ([]error, err
 	if err != nil {
 		return nil, err
 	}
+	if err := opts.CheckRequired(); err != nil {
+		return []error{err}, nil
+	}
 	cluster, err := kube.New(config)
 	if err != nil {
 		return nil, err
@@ -107,6 +110,7 @@ func preflightProblems(ctx context.Context, client kubernetes.Interface, opts Op
 	for _, check := range []func() ([]error, error){
 		func() ([]error, error) { return kube.Forbidden(ctx, client, append(needed(opts), objects...)) },
 		func() ([]error, error) { return checkNamespace(ctx, client, opts) },
+		func() ([]error, error) { return checkStopped(ctx, client, opts.Namespace) },
 		func() ([]error, error) { return checkUpgrade(ctx, client, opts.Namespace) },
 		func() ([]error, error) { return checkVersion(ctx, client, opts, objects) },
 		func() ([]error, error) { return checkSeal(ctx, client, opts) },
@@ -159,6 +163,24 @@ func checkNamespace(ctx context.Context, client kubernetes.Interface, opts Optio
 			opts.Namespace, kube.ManagedByLabel, kube.ManagedBy)}, nil
 	}
 	return nil, nil
+}
+
+// checkStopped rejects a StatefulSet that was scaled to zero. That is how an operator seals Vault in an emergency, and
+// new pods would unseal themselves.
+func checkStopped(ctx context.Context, client kubernetes.Interface, namespace string) ([]error, error) {
+	live, err := client.AppsV1().StatefulSets(namespace).Get(ctx, statefulSetName, metav1.GetOptions{})
+	if apierrors.IsNotFound(err) || apierrors.IsForbidden(err) { // the permission check reports Forbidden
+		return nil, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("reading StatefulSet %s/%s: %w", namespace, statefulSetName, err)
+	}
+	if live.Spec.Replicas == nil || *live.Spec.Replicas > 0 {
+		return nil, nil
+	}
+	return []error{fmt.Errorf("StatefulSet %s/%s is scaled to zero, which keeps Vault sealed, and a deployment would unseal "+
+		"it: if Vault may serve again, first run `kubectl --context CONTEXT scale -n %[1]s statefulset %[2]s --replicas=%[3]d`",
+		namespace, statefulSetName, Pods)}, nil
 }
 
 const enforceLabel = "pod-security.kubernetes.io/enforce"

@@ -21,6 +21,10 @@ import (
 // checkNodes requires one schedulable node per pod, in the number of zones that opts specifies.
 func checkNodes(ctx context.Context, client kubernetes.Interface, opts Options, set *appsv1.StatefulSet) ([]error, error) {
 	pod := set.Spec.Template.Spec
+	if len(pod.SchedulingGates) > 0 {
+		return []error{fmt.Errorf("the scheduling gate %s would keep each new pod of Vault Pending: "+
+			"remove schedulingGates from the patches", pod.SchedulingGates[0].Name)}, nil
+	}
 	selector := labels.SelectorFromSet(pod.NodeSelector).String()
 	list, err := client.CoreV1().Nodes().List(ctx, metav1.ListOptions{LabelSelector: selector})
 	if apierrors.IsForbidden(err) { // reported by the permission check
@@ -30,21 +34,24 @@ func checkNodes(ctx context.Context, client kubernetes.Interface, opts Options, 
 		return nil, fmt.Errorf("listing the nodes for Vault: %w", err)
 	}
 	all := nodeProblems(list.Items, pod, selector, opts.Zones)
-	// GKE creates nodes for pending pods: in a node pool that was scaled down, and always with Autopilot.
-	warning := "Vault stays pending until GKE creates its nodes; if that takes longer than Options.Timeout, deploy again"
+	warning := "Vault stays pending until the autoscaler adds its nodes; if that takes too long, deploy again"
 	details := []any{"timeout", opts.Timeout}
 	if len(all) == 0 {
 		all, err = checkPreemption(ctx, client, list.Items, set, opts.Zones)
-		warning, details = "Vault's nodes are full, and the scheduler evicts pods of lower priority before GKE adds a node", nil
+		warning, details = "Vault's nodes are full, and the scheduler evicts pods of lower priority before a node is added", nil
 	}
 	if err != nil {
 		return nil, err
 	}
-	if opts.Overlay != overlayGKE {
-		return all, nil
+	if opts.Autoscaled {
+		warnAll(all, warning, details...)
+		return nil, nil
 	}
-	warnAll(all, warning, details...)
-	return nil, nil
+	// The Kubernetes API does not show whether an autoscaler's node pools have a machine type that fits the pod.
+	for i, problem := range all {
+		all[i] = fmt.Errorf("%w; if an autoscaler adds suitable nodes, set `autoscaled: true`", problem)
+	}
+	return all, nil
 }
 
 // nodeProblems returns the reasons why the selected nodes cannot run Vault.

@@ -71,7 +71,7 @@ func TestPreflightRefusesToEvictOtherPods(t *testing.T) {
 	}
 }
 
-func TestPreflightOnGKEWarnsOfEviction(t *testing.T) {
+func TestPreflightWithAnAutoscalerWarnsOfEviction(t *testing.T) {
 	var logged strings.Builder
 	defer log.SetOutput(log.Writer())
 	log.SetOutput(&logged)
@@ -81,7 +81,7 @@ func TestPreflightOnGKEWarnsOfEviction(t *testing.T) {
 		Resources: corev1.ResourceRequirements{Requests: full.Status.Allocatable},
 	}}}}
 	opts := testOptions()
-	opts.Overlay = overlayGKE
+	opts.Overlay, opts.Autoscaled = overlayGKE, true
 	testutil.Must(t, preflight(t.Context(), client("", node(0), node(1), full, pod), opts))
 	if !strings.Contains(logged.String(), "evicts pods of lower priority") {
 		t.Errorf("got %q, want a warning about evictions", &logged)

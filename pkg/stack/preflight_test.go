@@ -70,7 +70,7 @@ func TestPreflight(t *testing.T) {
 // A rollout to an image that cannot start would stop at its first pod.
 func TestPreflightRefusesImagesThatCannotStart(t *testing.T) {
 	opts := testOptions()
-	opts.Overlay = "minimal"
+	opts.Overlay, opts.Disposable = "minimal", true
 	objects, err := build(opts)
 	if err != nil {
 		t.Fatal(err)
@@ -204,10 +204,10 @@ func TestPreflightReportsAllProblems(t *testing.T) {
 	}
 }
 
-// GKE scales up an empty node pool for pending pods.
+// An autoscaler scales up an empty node pool for pending pods.
 func TestPreflightAllowsAnAutoscaledPool(t *testing.T) {
 	opts := testOptions()
-	opts.Overlay = overlayGKE
+	opts.Overlay, opts.Autoscaled = overlayGKE, true
 	for name, c := range map[string]*fake.Clientset{"scaled to nothing": client(""), "scaled down": client("", node(0))} {
 		if err := preflight(t.Context(), c, opts); err != nil {
 			t.Errorf("%s: %v", name, err)

@@ -3,6 +3,7 @@ package stack
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -18,7 +19,7 @@ import (
 //
 // The unseal keys remain in the key store so that snapshots can still be restored. A new stack
 // therefore needs a different Custody.Prefix; otherwise its sidecars wait for an operator to decide
-// what to do with the old keys.
+// what to do with the old keys. Remove never deletes snapshots, so it refuses a stack whose own PVCs hold them.
 func Remove(ctx context.Context, config *rest.Config, namespace string) error {
 	client, err := kube.New(config)
 	if err != nil {
@@ -36,6 +37,15 @@ func Remove(ctx context.Context, config *rest.Config, namespace string) error {
 	}
 	if err := kube.ManagedMarks().Prove(live, kube.EvenIfChanged); err != nil {
 		return owned.Warn(err)
+	}
+	claims, err := SnapshotClaims(ctx, client.Typed(), namespace)
+	if err != nil {
+		return err
+	}
+	if len(claims) > 0 {
+		return fmt.Errorf("namespace %s was not deleted, because the PVCs %s may hold Vault's snapshots: run "+
+			"`vaultproof remove --context CONTEXT -n %[1]s --data --confirm %[1]s`, and add --keys to delete them too",
+			namespace, strings.Join(claims, ", "))
 	}
 	return client.DeleteSparing(ctx, kube.Objects{object})
 }

@@ -198,7 +198,7 @@ func runtimeObjects(opts Options, f facts) (kube.Objects, error) {
 		"prefix":   opts.Custody.Prefix,
 		"region":   opts.Custody.Region,
 		// Not a key store setting, but the same container reads it.
-		"snapshots": opts.Snapshots,
+		snapshotsField: opts.snapshotURL(),
 	}
 	if len(opts.Custody.CAPEM) > 0 {
 		where["ca.crt"] = string(opts.Custody.CAPEM)
@@ -252,7 +252,7 @@ func fillPods(objects kube.Objects, opts Options) error {
 	if err != nil {
 		return err
 	}
-	if err := unstructured.SetNestedField(drill.Object, opts.Snapshots == "", "spec", "suspend"); err != nil {
+	if err := unstructured.SetNestedField(drill.Object, opts.snapshotURL() == "", "spec", "suspend"); err != nil {
 		return fmt.Errorf("setting spec.suspend of CronJob %s: %w", drillName, err)
 	}
 	return nil

@@ -74,7 +74,7 @@ func dataClaims(ctx context.Context, client kubernetes.Interface, namespace stri
 		return nil, err
 	}
 	return slices.DeleteFunc(list.Items, func(claim corev1.PersistentVolumeClaim) bool {
-		return !strings.HasPrefix(claim.Name, "data-"+statefulSetName+"-")
+		return !strings.HasPrefix(claim.Name, dataClaimPrefix)
 	}), nil
 }
 

@@ -81,7 +81,7 @@ func TestSizes(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			opts := withPatches(c.patches...)
-			opts.Overlay = c.overlay
+			opts.Overlay, opts.Disposable = c.overlay, true // some of the PVCs record no version
 			cluster := c.cluster
 			for _, deployment := range []string{"first", "second"} {
 				objects, err := RenderFor(t.Context(), cluster, opts)

@@ -36,8 +36,8 @@ func checkUpgrade(ctx context.Context, client kubernetes.Interface, namespace st
 		if has == next {
 			continue
 		}
-		return []error{fmt.Errorf("a Vault upgrade is in progress or was interrupted (pod %s runs %s, and new pods will run %s): complete it with `vaultproof upgrade run --kubeconfig FILE --namespace %s --to %s`, or roll back with the commands that it prints when it stops",
-			pod.Name, has, next, namespace, newerImage(has, next))}, nil
+		return []error{fmt.Errorf("a Vault upgrade is in progress or was interrupted (pod %s runs %s, and new pods will run %s): complete it with `%s`, or roll back with the commands that it prints when it stops",
+			pod.Name, has, next, upgradeCommand(namespace, newerImage(has, next)))}, nil
 	}
 	return nil, nil
 }

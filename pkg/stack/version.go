@@ -20,6 +20,12 @@ import (
 // ErrDowngrade means that Options.VaultVersion is older than the Vault whose data is in the namespace.
 var ErrDowngrade = errors.New("a downgrade on existing data is not supported")
 
+// ErrUpgrade means that a deployment would start a newer Vault on existing data.
+var ErrUpgrade = errors.New("deploy does not upgrade Vault, because that requires a check and a snapshot")
+
+// errUnknownVersion means that nothing shows which version of Vault last used the data.
+var errUnknownVersion = errors.New("its version of Vault is unknown")
+
 const vaultImage = "hashicorp/vault"
 
 // vaultImageOf returns the Vault server image in the objects.
@@ -58,7 +64,7 @@ func selectVersion(objects kube.Objects, opts Options) error {
 }
 
 // keepRunning keeps the image of an existing Vault whose version differs from the objects', even if only its PVCs
-// remain. An explicitly requested version replaces it, unless that is a downgrade.
+// remain. It refuses a request for another version, except for a newer one on a disposable stack.
 func keepRunning(ctx context.Context, client kubernetes.Interface, objects kube.Objects, opts Options) error {
 	want, err := vaultImageOf(objects)
 	if err != nil {
@@ -69,21 +75,95 @@ func keepRunning(ctx context.Context, client kubernetes.Interface, objects kube.
 		return fmt.Errorf("reading the version of image %s: %w", want, err)
 	}
 	have, ran, err := running(ctx, client, opts.Namespace)
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
+	}
+	if !opts.disposable() {
+		if err := checkOneVersion(ctx, client, opts, want, have, ran); err != nil {
+			return err
+		}
+	}
+	switch {
 	case ran == nil && opts.VaultVersion == "" && opts.Registry == "":
 		return useLoaded(ctx, client, objects, want, wanted)
-	case ran == nil || ran.EqualTo(wanted) && sameEdition(have, want):
-	case opts.VaultVersion == "":
+	case ran == nil || have == want || ran.EqualTo(wanted) && sameEdition(have, want):
+	case opts.VaultVersion == "" || ran.EqualTo(wanted) && !opts.disposable():
 		slog.Debug("the existing Vault keeps its image", "image", have, "default", want)
 		for _, object := range objects {
 			replaceImage(object.Object, want, have)
 		}
-	case wanted.LessThan(ran) && have != want:
-		return fmt.Errorf("namespace %s contains data from Vault %s, but %s was requested: %w", opts.Namespace, ran, wanted, ErrDowngrade)
+	case wanted.LessThan(ran):
+		return fmt.Errorf("namespace %s contains data from Vault %s, but %s was requested: %w; set `vaultVersion: %[2]s`, or omit it",
+			opts.Namespace, ran, wanted, ErrDowngrade)
+	case !opts.disposable():
+		return fmt.Errorf("namespace %s contains data from Vault %s, but %s was requested: %w; deploy with "+
+			"`vaultVersion: %[2]s` or without it, and upgrade the running Vault with `%[5]s`",
+			opts.Namespace, ran, wanted, ErrUpgrade, upgradeCommand(opts.Namespace, want))
 	}
 	return nil
+}
+
+// checkOneVersion returns an error if keeping the existing version would be a guess, or would upgrade some of the pods.
+// have and ran are the results of running.
+func checkOneVersion(ctx context.Context, client kubernetes.Interface, opts Options, want, have string, ran *version.Version) error {
+	if ran == nil {
+		return checkNoData(ctx, client, opts, want)
+	}
+	pods, err := client.CoreV1().Pods(opts.Namespace).List(ctx, metav1.ListOptions{LabelSelector: podSelector})
+	if err != nil {
+		return fmt.Errorf("listing the pods of namespace %s: %w", opts.Namespace, err)
+	}
+	for _, pod := range pods.Items {
+		runs, err := version.ParseGeneric(pod.Labels[labelVersion])
+		if err == nil && runs.LessThan(ran) {
+			return fmt.Errorf("pod %s/%s runs Vault %s, but %s has used the data too: %w; complete the upgrade with `%s`",
+				opts.Namespace, pod.Name, runs, ran, ErrUpgrade, upgradeCommand(opts.Namespace, have))
+		}
+	}
+	return nil
+}
+
+// checkNoData requires an explicit version for PVCs that record none, as after a restore from disk snapshots, and for
+// the snapshots that a removal kept. A StatefulSet that already has the image needs none, so that an interrupted first
+// deployment can resume.
+func checkNoData(ctx context.Context, client kubernetes.Interface, opts Options, want string) error {
+	if opts.VaultVersion != "" {
+		return nil
+	}
+	live, err := client.AppsV1().StatefulSets(opts.Namespace).Get(ctx, statefulSetName, metav1.GetOptions{})
+	if err == nil && imageOf(live.Spec.Template.Spec) == want {
+		return nil
+	}
+	for i := range Pods {
+		name := fmt.Sprint(dataClaimPrefix, i)
+		_, err := client.CoreV1().PersistentVolumeClaims(opts.Namespace).Get(ctx, name, metav1.GetOptions{})
+		switch {
+		case apierrors.IsNotFound(err):
+		case err == nil || apierrors.IsForbidden(err):
+			return fmt.Errorf("PVC %s/%s may contain data, and %w: set `vaultVersion` to the version that last used it",
+				opts.Namespace, name, errUnknownVersion)
+		default:
+			return fmt.Errorf("checking namespace %s for Vault's data: %w", opts.Namespace, err)
+		}
+	}
+	settings, err := client.CoreV1().ConfigMaps(opts.Namespace).Get(ctx, custodyMap, metav1.GetOptions{})
+	if apierrors.IsNotFound(err) {
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("checking namespace %s for the keys of a removed Vault: %w", opts.Namespace, err)
+	}
+	sameKeys := settings.Data["project"] == opts.Custody.Project && settings.Data["prefix"] == opts.Custody.Prefix
+	if sameKeys && settings.Data[ClusterField] != "" {
+		return fmt.Errorf("the keys %s-… belong to the snapshots of a removed Vault, and %w: to restore one, set "+
+			"`vaultVersion` and pass --for-restore; for a new Vault, choose a different custody.prefix",
+			opts.Custody.Prefix, errUnknownVersion)
+	}
+	return nil
+}
+
+func upgradeCommand(namespace, image string) string {
+	return fmt.Sprintf("vaultproof upgrade run --context CONTEXT -n %s --to %s", namespace, image)
 }
 
 // useLoaded selects the newest loaded version, up to the default, for a new stack on the kind cluster, whose nodes
@@ -115,14 +195,14 @@ func useLoaded(ctx context.Context, client kubernetes.Interface, objects kube.Ob
 	return nil
 }
 
-// checkVersion reports a downgrade before anything is changed.
+// checkVersion reports a change of the version before anything is changed.
 func checkVersion(ctx context.Context, client kubernetes.Interface, opts Options, objects kube.Objects) ([]error, error) {
-	if opts.VaultVersion == "" {
+	if opts.VaultVersion == "" && opts.disposable() {
 		return nil, nil
 	}
-	switch err := keepRunning(ctx, client, objects, opts); {
-	case errors.Is(err, ErrDowngrade):
-		return []error{fmt.Errorf("%w; omit the version to keep the existing one", err)}, nil
+	switch err := keepRunning(ctx, client, objects.DeepCopy(), opts); {
+	case errors.Is(err, ErrDowngrade), errors.Is(err, ErrUpgrade), errors.Is(err, errUnknownVersion):
+		return []error{err}, nil
 	case apierrors.IsForbidden(err): // reported by the permission check
 		return nil, nil
 	default:

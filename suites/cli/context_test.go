@@ -55,7 +55,7 @@ func TestGuardsRefuseWithContextAlone(t *testing.T) {
 var contextCommands = []string{
 	"setup nightly -n vault --revoke",
 	"certify --profile smoke", "certify --profile failover --dry-run", "describe", "leakscan", "recover", "clean", "remove",
-	"deploy --host vault.example.com --custody-project p --dry-run", "retrieve nightly",
+	"deploy --host vault.example.com --custody-project p --snapshots none --dry-run", "retrieve nightly",
 	"audit", "failover --dry-run", "gate --to 2.0.4", "upgrade gate --to 2.0.4",
 	"upgrade check --to 2.0.4", "upgrade rehearse --to 2.0.4", "upgrade run --to 2.0.4", "upgrade watch --to 2.0.4",
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/vaultproof/vaultproof/fixtures/environment"
+	"github.com/vaultproof/vaultproof/fixtures/images"
 	"github.com/vaultproof/vaultproof/pkg/stack"
 )
 
@@ -61,11 +62,14 @@ except with --print-objects.`,
 	cmd.Flags().BoolVar(&example, "example", false, "print a commented settings file and exit")
 	cmd.Flags().BoolVar(&opts.DryRun, "dry-run", false, "print missing prerequisites and pending changes without deploying; temporary test pods may be started")
 	cmd.Flags().BoolVar(&opts.ForRestore, "for-restore", false,
-		"wait only until the pods run: with the keys of a lost Vault, they stay empty until you restore a snapshot")
+		"wait only until the pods run: with the keys of a lost Vault, they stay empty until you restore a snapshot; "+
+			"requires that Vault's version and seal")
 	cmd.Flags().BoolVar(&printObjects, "print-objects", false,
-		"print Vault's objects as YAML, without Secrets, and all other output to standard error; with a cluster, requires --dry-run")
+		"print Vault's objects as YAML, without Secrets, and all other output to standard error; "+
+			"requires --dry-run with a cluster, and the version and the seal without one")
 	addStandardFlags(cmd.Flags(), opts.Flags, environment.AddDeployFlags)
 	c.useAs(cmd, "namespace", stackNamespaceUsage)
+	c.useAs(cmd, "vault-version", "`VERSION` of a new Vault (default: "+images.DefaultVault+"); to change that of an existing one, use 'upgrade run'")
 	c.useAs(cmd, "custody-endpoint", "`HOST:PORT` at which the pods reach a server with the Secret Manager API (default: Google's)")
-	return c.use(cmd, "kubeconfig", "context", "registry", "vault-version", "seal")
+	return c.use(cmd, "kubeconfig", "context", "registry", "seal")
 }

@@ -12,6 +12,9 @@ import (
 const offlineSettings = `host: vault.example.com
 custody: {project: p}
 registry: registry.example.com
+snapshots: gs://bucket/vault
+vaultVersion: 2.2.2
+seal: shamir
 platform: gke
 apiServer: ["10.96.0.1:443", "[fd00::2]:6443"]
 `
@@ -46,6 +49,9 @@ func TestManifestsAreReproducibleAndPassLint(t *testing.T) {
 func TestManifestsRequireWhatAClusterWouldSupply(t *testing.T) {
 	for flags, want := range map[string]string{
 		"--platform=":           "set platform",
+		"--vault-version=":      "add `vaultVersion: VERSION`",
+		"--seal=":               "add `seal: shamir`",
+		"--snapshots=":          "`snapshots: none`",
 		"--platform=eks":        "must be gke or other",
 		"--api-server=":         "set apiServer",
 		"--api-server=10.0.0.2": "not an IP address with a port",

@@ -44,7 +44,8 @@ func printObjects(t *testing.T, patch string) (stdout, stderr string, err error)
 		"contexts: [{name: a, context: {cluster: a}}]\nclusters: [{name: a, cluster: {server: '%s'}}]\n", api.URL))
 	settings := writeFile(t, dir, "stack.yaml",
 		"host: vault.example.com\ncustody: {project: p}\nregistry: registry.example.com\npatches:\n- "+patch)
-	return execute(t, "deploy", "--kubeconfig", kubeconfig, "--config", settings, "--dry-run", "--print-objects")
+	return execute(t, "deploy", "--kubeconfig", kubeconfig, "--config", settings, "--dry-run", "--print-objects",
+		"--snapshots", "none", "--autoscaled")
 }
 
 func TestDeployPrintsPatchedObjectsWithoutSecrets(t *testing.T) {
@@ -76,5 +77,19 @@ func TestDeployRejectsAPatchThatMatchesNothing(t *testing.T) {
 	}
 	if ExitCode(err) != exitUsage {
 		t.Errorf("got exit code %d, want %d", ExitCode(err), exitUsage)
+	}
+}
+
+func TestDeployNamesTheMissingSettingBeforeAnyRequest(t *testing.T) {
+	const deploy = "deploy --context staging --host vault.example.com --custody-project p "
+	for flags, want := range map[string]string{
+		"":                               "add `snapshots: gs://BUCKET/PREFIX`",
+		"--snapshots none --for-restore": "add `vaultVersion: VERSION` and `seal: shamir`",
+	} {
+		requests, _ := mockContext(t)
+		_, _, err := execute(t, strings.Fields(deploy+flags)...)
+		if !strings.Contains(fmt.Sprint(err), want) || ExitCode(err) != exitUsage || requests.Load() > 0 {
+			t.Errorf("%q: got %v after %d requests, want %q", flags, err, requests.Load(), want)
+		}
 	}
 }

@@ -83,7 +83,7 @@ func (s *site) deploy(t *testing.T, cpu string) *harness.Process {
 	harness.Must(t, os.WriteFile(ca, server.CAPEM, 0o600))
 	harness.Must(t, os.WriteFile(config, fmt.Appendf(nil, cpuPatch, cpu), 0o600))
 	return command(t, "deploy", "--config", config, "--namespace", stackNamespace, "--host", "bystander.vaultproof.test",
-		"--custody-project", project, "--custody-prefix", "vault",
+		"--custody-project", project, "--custody-prefix", "vault", "--snapshots", "none",
 		"--custody-endpoint", server.Address, "--custody-audience", server.Audience, "--custody-ca-file", ca)
 }
 

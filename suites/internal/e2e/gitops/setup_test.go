@@ -35,6 +35,8 @@ const (
 const settingsFormat = `host: gitops.vaultproof.test
 namespace: %s
 vaultVersion: %s
+seal: shamir
+snapshots: none
 custody: {prefix: %[1]s, project: %[3]q, endpoint: %q, audience: %q, caFile: ca.pem}
 patches:
 - target: {kind: StatefulSet}

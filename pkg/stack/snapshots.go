@@ -1,0 +1,69 @@
+package stack
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"strings"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
+)
+
+// NoSnapshots is the value of Options.Snapshots that runs Vault without backups.
+const NoSnapshots = "none"
+
+// ClusterField is the key in ConfigMap vault-custody in which a removal records the cluster ID of the deleted data.
+const ClusterField = "cluster"
+
+const (
+	// snapshotsField is the key in ConfigMap vault-custody that has the location of the snapshots, if any are taken.
+	snapshotsField = "snapshots"
+	// dataDirectory is where the pods mount their data volume.
+	dataDirectory = "/vault/data"
+)
+
+func (o Options) requireSnapshots() error {
+	if o.Snapshots != "" || o.disposable() {
+		return nil
+	}
+	return errors.New("snapshots is required, because Vault would have no backup: add `snapshots: gs://BUCKET/PREFIX` " +
+		"to the settings, or `snapshots: none` to run without backups")
+}
+
+// snapshotURL returns the location of the snapshots, or "" if none are taken.
+func (o Options) snapshotURL() string {
+	if o.Snapshots == NoSnapshots {
+		return ""
+	}
+	return o.Snapshots
+}
+
+// SnapshotClaims returns the names of the stack's own PVCs that may hold its snapshots, because their location is a
+// directory. It also works after the StatefulSet was deleted.
+func SnapshotClaims(ctx context.Context, client kubernetes.Interface, namespace string) (names []string, err error) {
+	settings, err := client.CoreV1().ConfigMaps(namespace).Get(ctx, custodyMap, metav1.GetOptions{})
+	if apierrors.IsNotFound(err) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("reading the location of the snapshots in ConfigMap %s/%s: %w", namespace, custodyMap, err)
+	}
+	directory, onVolume := strings.CutPrefix(settings.Data[snapshotsField], "file://")
+	if !onVolume {
+		return nil, nil
+	}
+	claims, err := client.CoreV1().PersistentVolumeClaims(namespace).List(ctx, ours)
+	if err != nil {
+		return nil, fmt.Errorf("listing the PVCs in namespace %s: %w", namespace, err)
+	}
+	withData := strings.HasPrefix(path.Clean(directory)+"/", dataDirectory+"/")
+	for _, claim := range claims.Items {
+		if withData || !strings.HasPrefix(claim.Name, dataClaimPrefix) {
+			names = append(names, claim.Name)
+		}
+	}
+	return names, nil
+}
