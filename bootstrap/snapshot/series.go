@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/objectstore"
@@ -73,16 +72,13 @@ func (s *seriesSource) Cluster(ctx context.Context) (string, error) {
 	return Series(cluster, s.deployment, s.history), nil
 }
 
-// DeleteSeries deletes the snapshots of a series that were taken after a time. It tolerates concurrent deletion.
-func DeleteSeries(ctx context.Context, store objectstore.Store, series string, after time.Time) error {
+// DeleteSeries deletes the snapshots of a series. It tolerates concurrent deletion.
+func DeleteSeries(ctx context.Context, store objectstore.Store, series string) error {
 	all, err := list(ctx, store, series)
 	if err != nil && !errors.Is(err, objectstore.ErrNotFound) { // for example, the bucket was deleted
 		return err
 	}
 	for _, one := range all {
-		if !one.at.After(after) {
-			continue
-		}
 		if err := deleteOwned(ctx, store, series, one.Name); err != nil {
 			return err
 		}

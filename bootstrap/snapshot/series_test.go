@@ -29,8 +29,8 @@ func TestDeleteSeriesKeepsOtherSeries(t *testing.T) {
 		name := Name(time.Now().Add(time.Duration(i-9)*time.Hour), 7, series)
 		testutil.Must(t, store.Put(t.Context(), name, strings.NewReader("x")))
 	}
-	testutil.Must(t, DeleteSeries(t.Context(), prunedConcurrently{store}, original, time.Time{}))
-	testutil.WantError(t, "without a series", DeleteSeries(t.Context(), store, "", time.Time{}), "refusing to delete")
+	testutil.Must(t, DeleteSeries(t.Context(), prunedConcurrently{store}, original))
+	testutil.WantError(t, "without a series", DeleteSeries(t.Context(), store, ""), "refusing to delete")
 	left, err := List(t.Context(), store, "")
 	testutil.Must(t, err)
 	if len(left) != 2 {

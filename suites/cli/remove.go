@@ -17,17 +17,22 @@ func (c *Call) removeCommand() *cobra.Command {
 		Use:   "remove",
 		Short: "Remove a Vault that vaultproof deployed from your cluster",
 		Long: `Remove what 'vaultproof deploy' created. Vault's data and keys are kept unless you pass --data and --keys.
-Requires --context or --kubeconfig.`,
+Its snapshots are deleted only together with the keys. Requires --context or --kubeconfig.`,
 		Example: `  # Remove Vault, and keep its data and keys
   vaultproof remove --context staging
 
-  # Also delete the data and the keys, permanently
+  # Also delete the data, the keys and the snapshots, permanently
   vaultproof remove --context staging -n vault --data --keys --confirm vault`,
 		Args: noArgs,
 		RunE: c.action(func(ctx context.Context) error {
 			opts.Namespace, opts.CustodyEndpoint = cmp.Or(c.options.Namespace, stack.DefaultNamespace), c.options.CustodyEndpoint
 			if (opts.Data || opts.Keys) && confirm != opts.Namespace {
-				return usageErrorf("this permanently deletes the data of the Vault in namespace %s: to proceed, add --confirm %[1]s; to select another Vault, pass -n", opts.Namespace)
+				what := "the data"
+				if opts.Keys {
+					what = "the data, the keys and the snapshots"
+				}
+				return usageErrorf("this permanently deletes %s of the Vault in namespace %s: to proceed, add --confirm %[2]s; "+
+					"to select another Vault, pass -n", what, opts.Namespace)
 			}
 			if opts.Keys && !opts.Data {
 				return usageErrorf("--keys without --data would leave data that can never be decrypted: add --data, or keep the keys")
@@ -38,8 +43,8 @@ Requires --context or --kubeconfig.`,
 			return withEnvironmentCode(c.Env.Remove(ctx, opts))
 		}),
 	}
-	cmd.Flags().BoolVar(&opts.Data, "data", false, "also delete Vault's PVCs and snapshots, permanently")
-	cmd.Flags().BoolVar(&opts.Keys, "keys", false, "also delete the keys in the key store, permanently; no snapshot can be restored without them")
+	cmd.Flags().BoolVar(&opts.Data, "data", false, "also delete Vault's PVCs, permanently; its snapshots are kept")
+	cmd.Flags().BoolVar(&opts.Keys, "keys", false, "also delete the keys in the key store and the snapshots, permanently; no copy of a snapshot can be restored without the keys")
 	cmd.Flags().StringVar(&confirm, "confirm", "", "repeat the `NAMESPACE` to confirm --data and --keys")
 	c.useAs(cmd, "namespace", stackNamespaceUsage)
 	return c.use(cmd, "kubeconfig", "context", "custody-endpoint")

@@ -21,6 +21,7 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
 	"github.com/vaultproof/vaultproof/fixtures/harness"
+	"github.com/vaultproof/vaultproof/fixtures/images"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager/secretmanagertest"
 	"github.com/vaultproof/vaultproof/pkg/report"
@@ -28,6 +29,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/stack"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/command/fill"
+	"github.com/vaultproof/vaultproof/suites/internal/e2e/kindenv"
 )
 
 const cloudKMS, inUse = "gcpckms", "in-use"
@@ -43,9 +45,11 @@ const (
 	oldNamespace = "disaster"
 )
 
-// settings is stack.yaml. The requests are low because the first cluster also has the stack.
+// settings is stack.yaml. The requests are low because the first cluster also has the stack. A restore requires
+// an explicit version, and deploy refuses that of the nodes, whose official image needs IPC_LOCK.
 const settings = `host: vault.example.com
 custody: {project: %[1]s, region: %[2]s, endpoint: %[3]q, audience: %[4]q, caFile: custody-ca.pem}
+vaultVersion: ` + images.PortableVault + `
 seal: %[5]s
 snapshots: file://%[6]s
 with: [chaos]
@@ -81,6 +85,7 @@ func TestLostCluster(t *testing.T) {
 	t.Cleanup(stop)
 	w, store := newWorkstation(t), serveKeyStore(t)
 	w.writeSettings(t, store)
+	kindenv.LoadVault(t, images.PortableVault)
 	old := newSite(t, w, harness.Cluster(), harness.Kubeconfig(), oldNamespace)
 	t.Cleanup(func() { old.removeObjects(t) })
 	store.trust(t, old)
@@ -236,5 +241,5 @@ func testRetire(ctx context.Context, t *testing.T, old *site, restoredFrom strin
 	g.Expect(users(ctx, vault)).To(ConsistOf(HaveField("Restored", true)))
 	g.Expect(vault.Secret(ctx, target.ShareSecret+"0")).NotTo(BeEmpty())
 	g.Expect(filepath.Join(old.snapshots(), restoredFrom)).To(BeARegularFile())
-	g.Expect(outdated).NotTo(BeAnExistingFile())
+	g.Expect(outdated).To(BeARegularFile(), "snapshots are deleted only together with their keys")
 }

@@ -84,6 +84,8 @@ func createSite(ctx context.Context, t *testing.T, w *workstation) (_ *site, des
 	env.Omit(images.Lab)
 	_, _, err = env.Cluster(ctx)
 	harness.Must(t, err)
+	_, err = env.Vault(ctx, images.PortableVault)
+	harness.Must(t, err)
 	created = newSite(t, w, name, kind.GetKubeconfig(), stack.DefaultNamespace)
 	// Without a registry, deploy requires that the nodes report the sidecar's image.
 	NewWithT(t).Eventually(ctx, func() (bool, error) {
