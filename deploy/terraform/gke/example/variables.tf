@@ -15,9 +15,9 @@ variable "name" {
 }
 
 variable "nightly" {
-  description = "Whether the checks run in the cluster every night. See the gke module."
+  description = "Whether the checks run in the cluster every night. If true, their service account can read the provisioner token. See the gke module."
   type        = bool
-  default     = true
+  default     = false
 }
 
 variable "protected" {

@@ -22,6 +22,10 @@ variables {
 
 run "made" {
   assert {
+    condition     = !var.nightly
+    error_message = "A nightly job that is not installed can read the provisioner token."
+  }
+  assert {
     condition     = module.gke.custody == { project = "example", prefix = "vault", region = "us-central1" }
     error_message = "The key store is in another project or region."
   }
