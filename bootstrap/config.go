@@ -47,7 +47,7 @@ func parse(args []string, env func(string) (string, bool)) (config, error) {
 	fs.StringVar(&c.listen, "listen", ":8210", "address for /healthz, /readyz and /status, over HTTPS")
 	fs.StringVar(&c.tlsCert, "tls-cert", "/vault/tls/tls.crt", "file with the pod's certificate")
 	fs.StringVar(&c.tlsKey, "tls-key", "/vault/tls/tls.key", "file with the private key of the pod's certificate")
-	fs.DurationVar(&c.period, "provisioner-period", 24*time.Hour, "period of the provisioner token and the other tokens in the key store; tokens are renewed after a third of the period")
+	fs.DurationVar(&c.period, "provisioner-period", 24*time.Hour, "period of the provisioner token and the other tokens in the key store; tokens are renewed after a third of the period, or after 8 hours")
 	fs.DurationVar(&c.handoverPeriod, "handover-period", 30*24*time.Hour, "period of the handover token, if longer than --provisioner-period; on Vault 2.0 and later, break-glass needs this token even after all pods were down for days; limited by max_lease_ttl")
 	fs.DurationVar(&c.maxAge, "provisioner-max-age", 30*24*time.Hour, "age at which the provisioner token is rotated; 0 disables rotation")
 	fs.DurationVar(&c.stopGrace, "stop-grace", 20*time.Second, "how long to keep trying, after SIGTERM, to save keys that are not yet in the key store")

@@ -72,6 +72,9 @@ func TestDefaults(t *testing.T) {
 	if c.keepRoot || !c.fence || c.storageDir != "" || c.maxAge != 720*time.Hour || c.handoverPeriod != 720*time.Hour {
 		t.Errorf("keep root token %t, fence %t, storage folder %q, maximum age %s, handover period %s; want false, true, none, 720h, 720h", c.keepRoot, c.fence, c.storageDir, c.maxAge, c.handoverPeriod)
 	}
+	if c.snapshots.keepDays != 30 {
+		t.Errorf("snapshots reach back %d days, want 30", c.snapshots.keepDays)
+	}
 	c.storageDir = t.TempDir() + "/absent"
 	if _, err := c.markers(); err == nil || !strings.Contains(err.Error(), "-storage-dir") {
 		t.Errorf("error %v; want one that names the flag", err)

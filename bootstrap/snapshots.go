@@ -21,6 +21,7 @@ type snapshots struct {
 	url, endpoint string
 	every         time.Duration
 	keep          int
+	keepDays      int
 	drill         int
 }
 
@@ -28,7 +29,8 @@ func (s *snapshots) flags(fs *flag.FlagSet) {
 	fs.StringVar(&s.url, "snapshot-url", "", "where the active pod stores Raft snapshots: file:///path on a volume shared by all pods, or gs://bucket/prefix; empty disables snapshots")
 	fs.StringVar(&s.endpoint, "snapshot-endpoint", "", "address of a Cloud Storage-compatible server, as http://host:port; defaults to Google Cloud Storage")
 	fs.DurationVar(&s.every, "snapshot-every", time.Hour, "interval between snapshots; 0 disables them, and only \"bootstrap restore\" uses --snapshot-url")
-	fs.IntVar(&s.keep, "snapshot-keep", 24, "number of snapshots to keep; older ones are deleted after a new one is verified")
+	fs.IntVar(&s.keep, "snapshot-keep", 24, "number of recent snapshots to keep; older ones are deleted after a new one is verified")
+	fs.IntVar(&s.keepDays, "snapshot-keep-days", 30, "number of past days whose first snapshot is also kept; 0 keeps only the recent snapshots")
 	fs.IntVar(&s.drill, "snapshot-drill", 0, "number of snapshots after which \"bootstrap restore-drill\" is expected to restore one into a temporary Vault; a missed drill is reported as overdue; 0 means no drills are expected")
 }
 
@@ -45,6 +47,8 @@ func (s *snapshots) check() error {
 		return fmt.Errorf("--snapshot-every %s is too short: use 1s or more, or 0 to disable snapshots", s.every)
 	case s.keep < 1:
 		return errors.New("--snapshot-keep must be at least 1: the newest snapshot is never deleted")
+	case s.keepDays < 0:
+		return fmt.Errorf("invalid --snapshot-keep-days %d: use 1 or more, or 0 to keep no daily snapshots", s.keepDays)
 	case s.drill < 0:
 		return fmt.Errorf("invalid --snapshot-drill %d: use 1 or more, or 0 to disable drills", s.drill)
 	}
@@ -70,7 +74,7 @@ func (s *snapshots) taker(own *vault.Client, ring *keys.Ring, holder string, boa
 	return snapshot.New(snapshot.Options{
 		Source: snapshot.InSeries(snapshot.Of(own), *ring, keys.DeploymentOf(holder)),
 		Tokens: snapshot.CustodyToken{Ring: ring, Secret: ring.Snapshot()}, Store: store,
-		Every: s.every, Keep: s.keep, DrillEvery: s.drill, Log: log,
+		Every: s.every, Keep: s.keep, KeepDays: s.keepDays, DrillEvery: s.drill, Log: log,
 		Report: func(r snapshot.Report) {
 			board.SetSnapshot(status.Snapshot{Name: r.Last.Name, At: r.Last.At, SizeBytes: r.Last.Size, LastError: r.Error, Next: r.Next.UTC(), Due: r.Due.UTC()})
 		},

@@ -20,7 +20,7 @@ func TestSnapshots(t *testing.T) {
 	dir := r.Path("snapshots")
 	must(t, os.Mkdir(dir, 0o700))
 	for _, p := range r.pods {
-		p.extra = []string{"-snapshot-url", "file://" + dir, "-snapshot-every", "1s", "-snapshot-keep", "2"}
+		p.extra = []string{"-snapshot-url", "file://" + dir, "-snapshot-every", "1s", "-snapshot-keep", "2", "-snapshot-keep-days", "0"}
 		p.startVault()
 		p.startSidecar()
 	}

@@ -67,9 +67,15 @@ type token struct {
 	expires     time.Time // unless it is renewed
 }
 
-// due returns how long it is until the token should be renewed: until a third of its period is used
-// up.
-func (t token) due() time.Duration { return max(t.ttl-t.period*2/3, 0) }
+// maxRenewalInterval leaves a token with a long period valid for almost all of it in every snapshot. From Vault 2.0,
+// break-glass needs the handover token after the restore of a snapshot that is weeks old.
+const maxRenewalInterval = 8 * time.Hour
+
+// due returns how long it is until the token should be renewed: until a third of its period is used up, or
+// maxRenewalInterval.
+func (t token) due() time.Duration {
+	return max(t.ttl-t.period+min(t.period/3, maxRenewalInterval), 0)
+}
 
 // withCappedPeriod limits the period of a newly created or renewed token to its TTL. Vault caps the TTL at
 // max_lease_ttl but still reports the longer period.

@@ -50,6 +50,7 @@ func TestDue(t *testing.T) {
 		"fresh":           {24 * time.Hour, 24 * time.Hour, 8 * time.Hour},
 		"a third used up": {16 * time.Hour, 24 * time.Hour, 0},
 		"nearly dead":     {time.Minute, 24 * time.Hour, 0},
+		"long period":     {720 * time.Hour, 720 * time.Hour, 8 * time.Hour},
 		"short period":    {60 * time.Second, 60 * time.Second, 20 * time.Second},
 	}
 	for name, tt := range tests {

@@ -70,8 +70,8 @@ type Taken struct {
 // errNotActive means that Vault is a standby, which takes no snapshots.
 var errNotActive = errors.New("this Vault is no longer active")
 
-// Take stores and verifies one snapshot, and then deletes the oldest ones beyond Keep. If the store is full, it deletes
-// those first.
+// Take stores and verifies one snapshot, and then deletes the expired ones. If the store is full, it makes room
+// first.
 func (t *Taker) Take(ctx context.Context) (Taken, error) {
 	ctx, cancel := context.WithTimeout(ctx, takeTimeout)
 	defer cancel()
@@ -86,11 +86,12 @@ func (t *Taker) Take(ctx context.Context) (Taken, error) {
 	}
 	sent := newDigest()
 	name, err := t.store(ctx, cluster, sent)
-	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
-		if err = t.makeRoom(ctx, cluster, err); err == nil {
-			sent = newDigest()
-			name, err = t.store(ctx, cluster, sent)
+	for errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
+		if err := t.makeRoom(ctx, cluster, err); err != nil {
+			return Taken{}, err
 		}
+		sent = newDigest()
+		name, err = t.store(ctx, cluster, sent)
 	}
 	if err != nil {
 		return Taken{}, err
@@ -99,7 +100,7 @@ func (t *Taker) Take(ctx context.Context) (Taken, error) {
 	if err != nil {
 		return Taken{}, fmt.Errorf("cannot read back the new snapshot, so older snapshots are kept: %w", err)
 	}
-	if _, err := t.prune(ctx, cluster); err != nil {
+	if err := t.prune(ctx, cluster); err != nil {
 		return done, fmt.Errorf("deleting old snapshots after storing %s: %w", name, err)
 	}
 	return done, nil
@@ -137,50 +138,4 @@ func (t *Taker) store(ctx context.Context, cluster string, sent *digest) (name s
 		return "", fmt.Errorf("storing a snapshot: %w", err)
 	}
 	return name, nil
-}
-
-// makeRoom deletes the snapshots beyond Keep when the store is full. It returns the error full if there are none.
-func (t *Taker) makeRoom(ctx context.Context, cluster string, full error) error {
-	const fix = "expand the volume, or lower SNAPSHOT_KEEP"
-	all, err := list(ctx, t.Store, cluster)
-	if err != nil {
-		return errors.Join(full, err)
-	}
-	if len(all) > t.Keep {
-		// An older one may be the last that is good.
-		if valid, err := t.valid(ctx, all[len(all)-1].Name); err != nil || !valid {
-			return errors.Join(fmt.Errorf("%w; %s: the newest snapshot could not be verified, so older snapshots are kept", full, fix), err)
-		}
-	}
-	deleted, err := t.prune(ctx, cluster)
-	if err != nil || deleted == 0 {
-		return errors.Join(fmt.Errorf("%w; %s", full, fix), err)
-	}
-	return nil
-}
-
-// prune deletes a cluster's oldest snapshots beyond Keep, except the last verified and the last restored one. It never
-// deletes other clusters' snapshots, including those of a Vault that was lost in a disaster.
-func (t *Taker) prune(ctx context.Context, cluster string) (deleted int, err error) {
-	all, err := list(ctx, t.Store, cluster)
-	if err != nil {
-		return 0, err
-	}
-	drill, err := ReadDrill(ctx, t.Store, cluster)
-	if err != nil {
-		return 0, err
-	}
-	var errs []error
-	for _, old := range all[:max(len(all)-t.Keep, 0)] {
-		if old.Name == t.checked.Name && t.checked.Whole || old.Name == drill.Restored {
-			continue
-		}
-		if err := deleteOwned(ctx, t.Store, cluster, old.Name); err != nil {
-			errs = append(errs, err)
-			continue
-		}
-		deleted++
-		t.Log.Info("old snapshot deleted", "name", old.Name)
-	}
-	return deleted, errors.Join(errs...)
 }

@@ -49,9 +49,11 @@ type Options struct {
 	Tokens Tokens
 	Store  objectstore.Store
 	Every  time.Duration
-	Keep   int          // how many snapshots stay, at least 1
+	Keep   int          // how many of the newest snapshots stay, at least 1
 	Report func(Report) // called after each attempt, and when the next one is known; may be nil
 	Stored func(Stored) // called every few minutes; may be nil
+	// KeepDays is the number of past days whose first snapshot also stays.
+	KeepDays int
 	// DrillEvery is the number of snapshots between restore drills; 0 disables drills.
 	DrillEvery int
 	// Leaving reports whether Vault is about to be stopped, which cancels a running snapshot. It is called often, and
