@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 
 	"github.com/vaultproof/vaultproof/pkg/evidence"
 	"github.com/vaultproof/vaultproof/pkg/report"
@@ -14,11 +15,24 @@ func (s *session) certifyImages(ctx context.Context, r *report.Report) error {
 	if s.opts.Evidence == "" {
 		return nil
 	}
-	err := evidence.Write(ctx, s.opts.Evidence, s.signer, r)
+	attested := *r
+	attested.Profile = profileInEvidence(r.Profile, s.globs, Checks())
+	err := evidence.Write(ctx, s.opts.Evidence, s.signer, &attested)
 	if errors.Is(err, evidence.ErrNoDigest) && r.Verdict != report.Certified {
 		// The run ended before it saw an image.
 		slog.Warn("no evidence file was written for this run", "reason", err.Error())
 		return nil
 	}
 	return err
+}
+
+// profileInEvidence returns the name of a profile with these globs. A custom profile that replaces a built-in one and
+// omits one of its checks gets another name, so that its evidence does not pass for that of the built-in profile.
+func profileInEvidence(name string, globs []string, checks []Check) string {
+	builtIn, _ := requiredByBuiltIn(name, checks) // none for any other name
+	own, _ := match(globs, checks)                // the run has validated the globs
+	if slices.ContainsFunc(builtIn, func(id string) bool { return !slices.Contains(own, id) }) {
+		return "custom " + name
+	}
+	return name
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -12,8 +13,10 @@ import (
 
 // Demand lists a gate's requirements for evidence, in addition to a passing result. Empty fields are not checked.
 type Demand struct {
-	// Profile is the required profile: certify, smoke, or upgrade check.
+	// Profile is the required profile, such as certify or upgrade check. Only From or To makes it optional.
 	Profile string
+	// Faults are the checks with which that profile injects faults. At least one of them must have a result.
+	Faults []string
 	// From and To are the versions of an upgrade.
 	From, To string
 	// Digest is the digest of an image that the evidence must cover, such as sha256:….
@@ -25,8 +28,12 @@ type Demand struct {
 // maxClockSkew is how far the clock of the evidence's producer may be ahead.
 const maxClockSkew = 5 * time.Minute
 
-// Check returns an error if no evidence could meet the requirements.
+// Check returns an error if no evidence could meet the requirements, or if that of any run would.
 func (d Demand) Check() error {
+	if d.Profile == "" && d.From == "" && d.To == "" {
+		return errors.New("--profile is required, because a run without faults also produces evidence: " +
+			`pass the profile that must have run, such as --profile certify or --profile "upgrade gate"`)
+	}
 	for _, v := range []struct{ flag, value string }{{"from", d.From}, {"to", d.To}} {
 		if _, err := version.ParseGeneric(v.value); v.value != "" && err != nil {
 			return fmt.Errorf("invalid --%s %s: must be a version such as 2.0.4 (use --digest to specify an image)", v.flag, v.value)
@@ -41,6 +48,9 @@ func (d Demand) Check() error {
 // upgradePattern matches the About field of upgrade evidence.
 var upgradePattern = regexp.MustCompile(`^(upgrade [a-z]+) from (.+) to (.+)$`)
 
+// The profiles of two upgrade steps, and the check that only a rehearsal of the new version has.
+const gateProfile, checkProfile, rehearsalCheck = "upgrade gate", "upgrade check", "rehearse-new"
+
 // Profile returns the profile that ran. from and to are empty unless it was an upgrade.
 func (c *Claim) Profile() (profile, from, to string) {
 	profile = strings.TrimPrefix(c.About, "vaultproof ")
@@ -50,17 +60,32 @@ func (c *Claim) Profile() (profile, from, to string) {
 	return profile, "", ""
 }
 
+// tested reports whether a check passed, or has an accepted failure.
+func (c *Claim) tested(check string) bool {
+	return slices.Contains(c.Passed, check) || slices.Contains(c.Warned, check)
+}
+
 // Meets returns an error if the evidence fails a requirement. The message continues a sentence about the evidence.
 func (c *Claim) Meets(d Demand, now time.Time) error {
 	profile, from, to := c.Profile()
 	age := now.Sub(c.Run.Ended)
+	onlyChecked := profile == gateProfile && from != to && !c.tested(rehearsalCheck)
+	if onlyChecked {
+		profile = checkProfile
+	}
 	switch {
 	case !c.Certifies():
 		return fmt.Errorf("does not certify Vault: its result is %s", c.Result)
 	case d.Digest != "" && !c.Covers(d.Digest):
 		return fmt.Errorf("does not cover image %s", d.Digest)
+	case d.Profile == gateProfile && onlyChecked:
+		return fmt.Errorf("is for a gate that did not rehearse the upgrade: run it without --check-only, "+
+			"or require --profile %q", checkProfile)
 	case d.Profile != "" && d.Profile != profile:
 		return fmt.Errorf("is for profile %s, but %s is required", profile, d.Profile)
+	case len(d.Faults) > 0 && c.Run.Scope != "" && !slices.ContainsFunc(d.Faults, c.tested):
+		return fmt.Errorf("is for a run that injected none of the faults of profile %s: "+
+			"repeat it with the built-in profile, on a Vault to which its faults apply", profile)
 	case (d.From != "" || d.To != "") && from == "":
 		return fmt.Errorf("is for profile %s, but evidence of an upgrade is required", profile)
 	case d.From != "" && !sameVersion(d.From, from):

@@ -16,12 +16,24 @@ func TestMeets(t *testing.T) {
 	smoke, certified, upgrade := claim("smoke"), claim("certify"), claim("upgrade check from 1.21.1+ent to 2.0.4")
 	failed, timeless := claim("certify"), claim("certify")
 	failed.Result, timeless.Run.Ended = Failed, time.Time{}
+	checked, gated := claim("upgrade gate from 1.21.1 to 2.0.4"), claim("upgrade gate from 1.21.1 to 2.0.4")
+	gated.Warned = []string{"rehearse-new"}
+	faultless, disrupted := claim("quick"), claim("quick")
+	faultless.Run.Scope, faultless.Passed = "1 of 4 promises verified", []string{"ACT-01"}
+	disrupted.Run.Scope, disrupted.Passed = "4 of 4 promises verified", []string{"ACT-01", "RES-03"}
+	quick := Demand{Profile: "quick", Faults: []string{"RES-02", "RES-03"}}
 	for name, c := range map[string]struct {
 		*Claim
 		Demand
 		want string // in the error
 	}{
-		"nothing":              {smoke, Demand{}, ""},
+		"only a profile":       {smoke, Demand{Profile: "smoke"}, ""},
+		"a fault":              {disrupted, quick, ""},
+		"no fault":             {faultless, quick, "injected none of the faults of profile quick"},
+		"a gate":               {gated, Demand{Profile: "upgrade gate"}, ""},
+		"a gate of manifests":  {claim("upgrade gate from 2.0.4 to 2.0.4"), Demand{Profile: "upgrade gate"}, ""},
+		"no rehearsal":         {checked, Demand{Profile: "upgrade gate"}, "did not rehearse the upgrade"},
+		"a gate as a check":    {checked, Demand{Profile: "upgrade check"}, ""},
 		"all of a run":         {certified, Demand{Profile: "certify", Digest: someDigest, MaxAge: 24 * time.Hour}, ""},
 		"all of an upgrade":    {upgrade, Demand{Profile: "upgrade check", From: "1.21.1", To: "2.0.4", MaxAge: 24 * time.Hour}, ""},
 		"not certified":        {failed, Demand{}, "does not certify Vault: its result is FAILED"},
@@ -48,6 +60,7 @@ func TestMeets(t *testing.T) {
 func TestUnsatisfiableRequirements(t *testing.T) {
 	for want, d := range map[string]Demand{
 		"--to hashicorp/vault:2.0.4: must be a version": {To: "hashicorp/vault:2.0.4"},
+		"--profile is required":                         {Digest: someDigest, MaxAge: time.Hour},
 		"--from latest: must be a version":              {From: "latest"},
 		"--profile certify is not an upgrade":           {Profile: "certify", To: "2.0.4"},
 	} {

@@ -7,24 +7,25 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/evidence"
 )
 
 func (c *Call) verifyCommand() *cobra.Command {
 	var requirement evidence.Demand
 	cmd := &cobra.Command{
-		Use:   "verify FILE --key PUBLIC.pem",
+		Use:   "verify FILE --key PUBLIC.pem --profile NAME",
 		Short: "Verify the signed evidence of a run",
 		Long: `Verify the signature of a file that --evidence wrote, and print what it attests. The command fails unless
 the evidence certifies the images and meets the conditions in the flags. No cluster is required.`,
 		Example: `  # Require a certify run from the last 24 hours
   vaultproof verify evidence.json --key public.pem --profile certify --max-age 24h`,
-		Args: oneArg("evidence file", "evidence.json --key public.pem"),
+		Args: oneArg("evidence file", "evidence.json --key public.pem --profile certify"),
 		RunE: c.action(func(ctx context.Context) error { return c.verify(ctx, c.args[0], requirement) }),
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&requirement.Digest, "digest", "", "require evidence for the image with this `DIGEST`, such as sha256:…")
-	flags.StringVar(&requirement.Profile, "profile", "", "require a profile or upgrade step with this `NAME`, such as certify or \"upgrade check\"")
+	flags.StringVar(&requirement.Profile, "profile", "", "require a profile or upgrade step with this `NAME`, such as certify or \"upgrade check\" (required without --from or --to)")
 	flags.StringVar(&requirement.From, "from", "", "require an upgrade from this `VERSION`, such as 1.21.1")
 	flags.StringVar(&requirement.To, "to", "", "require an upgrade to this `VERSION`, such as 2.0.4")
 	durationVar(flags, &requirement.MaxAge, "max-age", 0, "maximum age of the evidence, such as 24h (default: any age)")
@@ -34,17 +35,19 @@ the evidence certifies the images and meets the conditions in the flags. No clus
 
 func (c *Call) verify(ctx context.Context, path string, requirement evidence.Demand) error {
 	if c.options.Key == "" {
-		return usageErrorf("--key is required: pass the signer's public key, as in vaultproof verify evidence.json --key public.pem")
+		return usageErrorf("--key is required: pass the signer's public key, as in vaultproof verify evidence.json --key public.pem --profile certify")
 	}
 	// An empty value would require nothing, and most likely comes from an unset variable.
 	for _, name := range []string{"digest", "profile", "from", "to"} {
 		if f := c.cmd.Flags().Lookup(name); f.Changed && f.Value.String() == "" {
-			return usageErrorf("--%s is empty: set a value or omit the flag", name)
+			return usageErrorf("--%s is empty: set a value", name)
 		}
 	}
 	if err := requirement.Check(); err != nil {
 		return coded{err, exitUsage}
 	}
+	checks, _ := conformance.Options{Profile: requirement.Profile}.Selected() // none unless the profile is built in
+	requirement.Faults = conformance.Faults(checks)
 	key, err := evidence.PublicKey(c.options.Key)
 	if err != nil {
 		return coded{err, exitUsage}

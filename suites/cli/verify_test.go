@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	. "github.com/onsi/gomega"
+
 	"github.com/vaultproof/vaultproof/pkg/evidence"
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
@@ -87,13 +89,40 @@ func TestVerify(t *testing.T) {
 		"a private key":      {[]string{good, "-key", private}, 2, "only the signer should have"},
 	} {
 		var out bytes.Buffer
-		err := Run(t.Context(), append([]string{"verify"}, c.args...), &out, io.Discard)
+		err := Run(t.Context(), append([]string{"verify", "-profile", "upgrade check"}, c.args...), &out, io.Discard)
 		if ExitCode(err) != c.code || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s: exit code %d (%v), want %d with %q", name, ExitCode(err), err, c.code, c.want)
 		}
 		if c.code == 0 && !strings.Contains(out.String(), "upgrade check from 1.21.1 to 2.0.4") {
 			t.Errorf("%s: the output does not show what was certified:\n%s", name, &out)
 		}
+	}
+}
+
+func TestVerifyRefusesARunWithoutFaults(t *testing.T) {
+	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	g := NewWithT(t)
+	private, public := keyPair(t)
+	signer, err := evidence.PrivateKey(private)
+	g.Expect(err).NotTo(HaveOccurred())
+	verify := func(profile string, flags ...string) error {
+		r := &report.Report{
+			Profile: profile, Target: report.Target{Images: map[string]string{"vault": "sha256:" + strings.Repeat("ab", 32)}},
+			Checks:   []report.Check{{ID: "ACT-01", Level: report.Must, Status: report.Passed}},
+			Promises: []report.Promise{{Name: report.Writes, Status: report.NotVerified}},
+		}
+		report.Judge(r, nil)
+		path := filepath.Join(t.TempDir(), "evidence.json")
+		g.Expect(evidence.Write(t.Context(), path, signer, r)).To(Succeed())
+		return Run(t.Context(), append([]string{"verify", path, "--key", public}, flags...), io.Discard, io.Discard)
+	}
+	err = verify("smoke")
+	g.Expect(err).To(MatchError(ContainSubstring("--profile is required")))
+	g.Expect(ExitCode(err)).To(Equal(exitUsage))
+	g.Expect(verify("smoke", "--to", "2.0.4")).To(MatchError(ContainSubstring("evidence of an upgrade is required")))
+	g.Expect(verify("failover", "--profile", "failover")).To(MatchError(ContainSubstring("injected none of the faults")))
+	for _, profile := range []string{"smoke", "audit", "mine"} {
+		g.Expect(verify(profile, "--profile", profile)).To(Succeed(), profile)
 	}
 }
 
