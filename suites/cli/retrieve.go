@@ -19,7 +19,7 @@ func (c *Call) retrieveCommand() *cobra.Command {
 		Short: "Copy the reports of the nightly CronJob from the cluster",
 		Long: `Copy the reports from the volume of the nightly CronJob to DIR, and build history.html there. Runs that DIR already
 contains are kept. A temporary pod reads the volume. One call copies at most 4 GiB and 50,000 files.
-In vaultproof-system, you need get on CronJobs; get, list, create and delete on pods; and get and create on pods/exec.
+In vaultproof-system, you need get and list on CronJobs; get, list, create and delete on pods; and get and create on pods/exec.
 
 Exit codes: 0 the reports were copied, 2 the volume has none, 3 the copy failed.`,
 		Example: "  vaultproof retrieve --context staging nightly",
@@ -27,7 +27,7 @@ Exit codes: 0 the reports were copied, 2 the volume has none, 3 the copy failed.
 		RunE:    c.action(func(ctx context.Context) error { return c.retrieve(ctx, c.args[0], all) }),
 	}
 	cmd.Flags().BoolVar(&all, "all", false, "also copy each run's timeline, client history and diagnostics bundle")
-	c.useAs(cmd, "namespace", "Vault's `NAMESPACE`, if several Vaults have a nightly run (default: the first Vault's)")
+	c.useAs(cmd, "namespace", "Vault's `NAMESPACE`, if several Vaults have a nightly run")
 	return c.use(cmd, clusterFlags...)
 }
 

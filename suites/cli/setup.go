@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	batchv1 "k8s.io/api/batch/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/util/validation"
 
@@ -67,22 +66,25 @@ The job nightly and --revoke read the cluster, by default that of kubectl's curr
 
 func (c *Call) setupForCluster(ctx context.Context, job setup.Job, opts setup.Options, revoke bool) (string, error) {
 	var cluster retrieve.Source
-	var cronJob *batchv1.CronJob
 	config, err := fastConfig(c.selection())
 	if err == nil {
 		cluster, err = retrieve.From(config)
 	}
 	if err == nil {
-		opts.CronJob, cronJob, err = retrieve.Find(ctx, cluster.Client, opts.Namespace)
+		opts.Installed, err = retrieve.Find(ctx, cluster.Client, opts.Namespace)
+	}
+	if apierrors.IsNotFound(err) && !revoke {
+		opts.CronJobs, err = retrieve.List(ctx, cluster.Client)
 	}
 	unread := err != nil && !apierrors.IsNotFound(err)
 	switch {
 	case unread && (revoke || c.onUserCluster()):
 		return "", coded{fmt.Errorf("cannot read the cluster: %w; pass an administrator's --context", err), exitInfrastructure}
 	case unread:
-		slog.Warn("cannot read the cluster, so this output is only for its first nightly run: for another, pass --context", "reason", err)
+		slog.Warn("cannot read the cluster, so this output is for a new CronJob at 01:30: "+
+			"if the cluster already has a nightly run, pass --context", "reason", err)
 	case revoke:
-		return job.Revocation(ctx, cluster.Client, opts, cronJob)
+		return job.Revocation(ctx, cluster.Client, opts)
 	}
 	return job.Manifests(opts)
 }

@@ -58,13 +58,16 @@ func withoutCluster(t *testing.T) {
 	t.Setenv("KUBERNETES_SERVICE_HOST", "")
 }
 
-func TestSetupWithoutAClusterPrintsTheFirstNightlyRun(t *testing.T) {
+func TestSetupNamesEachNightlyRunAfterItsNamespace(t *testing.T) {
 	g := NewWithT(t)
 	withoutCluster(t)
-	stdout, stderr, err := execute(t, strings.Fields("setup nightly -n keys --registry r.example")...)
-	g.Expect(err).NotTo(HaveOccurred())
-	g.Expect(stdout).To(ContainSubstring("\n  name: vaultproof-nightly\n"))
-	g.Expect(stderr).To(ContainSubstring("cannot read the cluster"))
+	for _, namespace := range []string{"keys", "vault"} {
+		stdout, stderr, err := execute(t, "setup", "nightly", "-n", namespace, "--registry", "r.example")
+		g.Expect(err).NotTo(HaveOccurred())
+		g.Expect(stdout).To(ContainSubstring("\n  name: vaultproof-nightly-" + namespace + "\n"))
+		g.Expect(stdout).NotTo(ContainSubstring("\n  name: vaultproof-nightly\n"))
+		g.Expect(stderr).To(ContainSubstring("cannot read the cluster"))
+	}
 }
 
 func TestSetupRefusesBadInput(t *testing.T) {

@@ -3,15 +3,12 @@ package retrieve
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 	"time"
 
-	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
@@ -23,9 +20,7 @@ import (
 )
 
 const (
-	// CronJob is the name of the CronJob in deploy/nightly.
-	CronJob = "vaultproof-nightly"
-	// runnerName is the name of its container.
+	// runnerName is the name of the CronJob's container.
 	runnerName = "suites"
 	// volumeName is the name of its volume with the runs. It also names the helper's container and mount point.
 	volumeName = "artifacts"
@@ -84,7 +79,7 @@ func (s Source) Copy(ctx context.Context, dir string, allFiles bool) (runs []str
 // helperPod returns a pod that mounts the CronJob's volume read-only. It has the user, the placement and the pull
 // secrets of the CronJob's pods, and none of their tokens or variables.
 func (s Source) helperPod(ctx context.Context) (*corev1.Pod, error) {
-	name, cronJob, err := Find(ctx, s.Client, s.Namespace)
+	cronJob, err := Find(ctx, s.Client, s.Namespace)
 	if err != nil {
 		return nil, fmt.Errorf("reading the CronJob in namespace %s: %w; check --context and -n", target.SystemNamespace, err)
 	}
@@ -94,7 +89,7 @@ func (s Source) helperPod(ctx context.Context) (*corev1.Pod, error) {
 	i := slices.IndexFunc(spec.Volumes, func(v corev1.Volume) bool { return v.Name == volumeName && v.PersistentVolumeClaim != nil })
 	if i < 0 || image == "" {
 		return nil, fmt.Errorf("CronJob %s requires a container %q with -prober-image=IMAGE, and a volume %q with a PVC: "+
-			"compare it with deploy/nightly/base/cronjob.yaml", name, runnerName, volumeName)
+			"compare it with deploy/nightly/base/cronjob.yaml", cronJob.Name, runnerName, volumeName)
 	}
 	spec.NodeName, err = s.nodeUsing(ctx, spec.Volumes[i].PersistentVolumeClaim.ClaimName)
 	if err != nil {
@@ -114,37 +109,6 @@ func (s Source) helperPod(ctx context.Context) (*corev1.Pod, error) {
 		Labels:      map[string]string{kube.ManagedByLabel: kube.ManagedBy, target.RunLabel: "retrieve"},
 		Annotations: kube.NeededFor(podLifetime),
 	}}, nil
-}
-
-// Find returns the CronJob of the Vault in a namespace. If the error is NotFound, name is still the one to create. The
-// first Vault gets the name CronJob, which earlier releases gave to every Vault, and further ones get a suffix.
-func Find(ctx context.Context, client kubernetes.Interface, namespace string) (name string, _ *batchv1.CronJob, _ error) {
-	name = CronJob + "-" + namespace
-	if len(name) > 52 { // the limit for a CronJob
-		name = fmt.Sprintf("%.43s%.4x", name, sha256.Sum256([]byte(namespace)))
-	}
-	own, ownErr := client.BatchV1().CronJobs(target.SystemNamespace).Get(ctx, name, metav1.GetOptions{})
-	first, err := client.BatchV1().CronJobs(target.SystemNamespace).Get(ctx, CronJob, metav1.GetOptions{})
-	takenByAnother := err == nil && namespace != "" && lastFlag(first, "namespace") != namespace
-	if ownErr == nil || takenByAnother {
-		return name, own, ownErr
-	}
-	return CronJob, first, err
-}
-
-// lastFlag returns the runner's last value of a flag, with its variables expanded.
-func lastFlag(cronJob *batchv1.CronJob, name string) (last string) {
-	runner := kube.Container(cronJob.Spec.JobTemplate.Spec.Template.Spec, runnerName)
-	for _, arg := range runner.Args {
-		value, found := strings.CutPrefix(strings.TrimLeft(arg, "-"), name+"=")
-		if found {
-			last = value
-		}
-	}
-	for _, variable := range runner.Env {
-		last = strings.ReplaceAll(last, "$("+variable.Name+")", variable.Value)
-	}
-	return last
 }
 
 // nodeUsing returns the node of a pod that uses the PVC, or "". A ReadWriteOnce volume attaches to only one node.

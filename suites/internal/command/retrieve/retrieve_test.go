@@ -126,15 +126,18 @@ func TestEachVaultHasItsOwnCronJob(t *testing.T) {
 	g.Expect(err).To(MatchError(ContainSubstring(`"vaultproof-nightly-other" not found`)))
 
 	g.Expect(client.BatchV1().CronJobs(first.Namespace).Delete(t.Context(), first.Name, metav1.DeleteOptions{})).To(Succeed())
-	name, _, err := Find(t.Context(), client, "keys")
-	g.Expect(name, err).To(Equal(second.Name), "the second Vault must not move to the free name")
+	g.Expect(Find(t.Context(), client, "")).To(HaveField("Name", second.Name), "the only job needs no namespace")
+
+	third := second.DeepCopy()
+	third.Name = NameFor("other")
+	g.Expect(client.Tracker().Add(third)).To(Succeed())
+	_, err = Source{Client: client}.helperPod(t.Context())
+	g.Expect(err).To(MatchError(MatchRegexp("several Vaults.* -n")))
 }
 
 func TestLongNamespacesGetDistinctValidNames(t *testing.T) {
 	g := NewWithT(t)
-	client, _ := clusterWithCronJob(t)
-	a, _, _ := Find(t.Context(), client, strings.Repeat("a", 62)+"a")
-	b, _, _ := Find(t.Context(), client, strings.Repeat("a", 62)+"b")
+	a, b := NameFor(strings.Repeat("a", 62)+"a"), NameFor(strings.Repeat("a", 62)+"b")
 	g.Expect(len(a)).To(BeNumerically("<=", 52))
 	g.Expect(a).NotTo(Equal(b))
 }

@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"slices"
 
-	batchv1 "k8s.io/api/batch/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
@@ -28,7 +27,7 @@ func (j Job) bindings(opts Options, suffix string) (all []binding) {
 
 // Revocation returns the objects whose deletion ends the job's access: its bindings, and for nightly the Vault's
 // CronJob. It omits the roles, which other jobs may use, and which grant nothing without a binding.
-func (j Job) Revocation(ctx context.Context, c kubernetes.Interface, opts Options, cron *batchv1.CronJob) (text string, _ error) {
+func (j Job) Revocation(ctx context.Context, c kubernetes.Interface, opts Options) (text string, _ error) {
 	namespaced, namespacedErr := c.RbacV1().RoleBindings("").List(ctx, metav1.ListOptions{})
 	clusterWide, clusterWideErr := c.RbacV1().ClusterRoleBindings().List(ctx, metav1.ListOptions{})
 	if err := cmp.Or(namespacedErr, clusterWideErr); err != nil {
@@ -41,7 +40,8 @@ func (j Job) Revocation(ctx context.Context, c kubernetes.Interface, opts Option
 	for _, b := range clusterWide.Items {
 		live[binding{"ClusterRoleBinding", "", b.Name}] = b.Subjects
 	}
-	// The hardened stack's CronJob has the same name, but another service account.
+	cron := opts.Installed
+	// The hardened stack's CronJob can have the same name, but another service account.
 	hasCronJob := cron != nil && cron.Spec.JobTemplate.Spec.Template.Spec.ServiceAccountName == access.Account
 	if j == Nightly && hasCronJob {
 		text = fmt.Sprintf(reference, "batch/v1", "CronJob", cron.Namespace, cron.Name)

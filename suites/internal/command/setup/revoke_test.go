@@ -87,7 +87,7 @@ func TestRevocationLeavesExactlyTheOtherGrant(t *testing.T) {
 				kept := c.other.bindingNames(t)
 				all := c.revoked.bindingNames(t).Union(kept)
 				opts := Options{Namespace: c.revoked.opts.Namespace, User: c.revoked.opts.User}
-				text, err := c.revoked.job.Revocation(t.Context(), clusterWith(t, c.revoked, c.other), opts, nil)
+				text, err := c.revoked.job.Revocation(t.Context(), clusterWith(t, c.revoked, c.other), opts)
 				NewWithT(t).Expect(names(decode(t, text, err))).To(ConsistOf(sets.List(all.Difference(kept))))
 			})
 		}
@@ -95,18 +95,18 @@ func TestRevocationLeavesExactlyTheOtherGrant(t *testing.T) {
 }
 
 func TestOnlyTheNightlyJobRevokesWhatItsCronJobNeeds(t *testing.T) {
-	g, opts, cronJob := NewWithT(t), Options{Namespace: "a"}, cronJobOf("vaultproof")
+	g, opts := NewWithT(t), Options{Namespace: "a", Installed: cronJobOf("vaultproof")}
 	released, reapplied := grant{Nightly, opts, true}, grant{Nightly, opts, false}
-	_, err := Failover.Revocation(t.Context(), clusterWith(t, released), opts, cronJob)
+	_, err := Failover.Revocation(t.Context(), clusterWith(t, released), opts)
 	g.Expect(err).To(MatchError(ContainSubstring("nothing to revoke")))
 
 	want := released.bindingNames(t).Union(reapplied.bindingNames(t)).Insert("CronJob vaultproof-system/vaultproof-nightly")
-	text, err := Nightly.Revocation(t.Context(), clusterWith(t, released, reapplied), opts, cronJob)
+	text, err := Nightly.Revocation(t.Context(), clusterWith(t, released, reapplied), opts)
 	g.Expect(names(decode(t, text, err))).To(ConsistOf(sets.List(want)))
 }
 
 func TestRevocationKeepsTheCronJobOfTheHardenedStack(t *testing.T) {
-	_, err := Nightly.Revocation(t.Context(), clusterWith(t), Options{Namespace: "vault"}, cronJobOf("vaultproof-runner"))
+	_, err := Nightly.Revocation(t.Context(), clusterWith(t), Options{Namespace: "vault", Installed: cronJobOf("vaultproof-runner")})
 	NewWithT(t).Expect(err).To(MatchError(ContainSubstring("nothing to revoke")))
 }
 
@@ -120,6 +120,6 @@ func TestRevocationKeepsABindingWithOtherSubjects(t *testing.T) {
 	_, err = bindings.Update(t.Context(), edited, metav1.UpdateOptions{})
 	g.Expect(err).NotTo(HaveOccurred())
 
-	text, err := Rollback.Revocation(t.Context(), client, opts, nil)
+	text, err := Rollback.Revocation(t.Context(), client, opts)
 	g.Expect(names(decode(t, text, err))).To(ConsistOf("ClusterRoleBinding vaultproof-base", "RoleBinding a/vaultproof-rollback"))
 }

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	batchv1 "k8s.io/api/batch/v1"
+
 	"github.com/vaultproof/vaultproof/deploy/access"
 	"github.com/vaultproof/vaultproof/deploy/audit"
 )
@@ -41,9 +43,12 @@ type Options struct {
 	// NoSecrets omits the audit's access to Secrets.
 	NoSecrets bool
 
-	// CronJob, Registry, ClusterName and Trials name and configure the nightly CronJob.
-	CronJob, Registry, ClusterName string
-	Trials                         int
+	// Registry, ClusterName and Trials configure the nightly CronJob.
+	Registry, ClusterName string
+	Trials                int
+	// Installed is this Vault's CronJob, if it has one. CronJobs are those of all Vaults.
+	Installed *batchv1.CronJob
+	CronJobs  []batchv1.CronJob
 }
 
 // Policy returns the job's Vault policy.

@@ -66,7 +66,8 @@ func TestTheAuditsAccessToSecretsIsOptional(t *testing.T) {
 
 func TestAFurtherVaultSharesOnlyTheWebhook(t *testing.T) {
 	g := NewWithT(t)
-	objects := objectsOf(t, Nightly, Options{Namespace: "123", CronJob: "vaultproof-nightly-123", Registry: "10", ClusterName: "a: b"})
+	first := []batchv1.CronJob{{Spec: batchv1.CronJobSpec{Schedule: "30 1 * * *"}}}
+	objects := objectsOf(t, Nightly, Options{Namespace: "123", CronJobs: first, Registry: "10", ClusterName: "a: b"})
 	g.Expect(slices.DeleteFunc(names(objects), func(name string) bool { return strings.Contains(name, "Role") })).To(ConsistOf(
 		"Namespace vaultproof-system", "ServiceAccount vaultproof-system/vaultproof",
 		"CronJob vaultproof-system/vaultproof-nightly-123", "PersistentVolumeClaim vaultproof-system/vaultproof-artifacts-123",
@@ -94,4 +95,12 @@ func TestAFurtherVaultSharesOnlyTheWebhook(t *testing.T) {
 	g.Expect(runner.Args).To(ContainElements("-namespace=123", "-trials=5"))
 	avoided := pod.Affinity.PodAntiAffinity.PreferredDuringSchedulingIgnoredDuringExecution[0].PodAffinityTerm
 	g.Expect(avoided.Namespaces).To(ConsistOf("123"))
+}
+
+func TestAnInstalledJobIsUpdatedInPlace(t *testing.T) {
+	g, installed := NewWithT(t), cronJobOf("vaultproof")
+	installed.Spec.Schedule = "30 1 * * *"
+	objects := objectsOf(t, Nightly, Options{Namespace: "keys", Installed: installed, CronJobs: []batchv1.CronJob{*installed}})
+	g.Expect(names(objects)).To(ContainElement("PersistentVolumeClaim vaultproof-system/vaultproof-artifacts"))
+	g.Expect(objects.Find("CronJob", "vaultproof-nightly").Object["spec"]).To(HaveKeyWithValue("schedule", "30 1 * * *"))
 }

@@ -41,11 +41,11 @@ func nightly(t *testing.T, term *terminal, vault *reference.Vault) {
 	deleteEntityLater(term)
 	// An unfinished run must undo its fault while it still has its roles.
 	t.Cleanup(func() {
-		term.run(inSystem + "delete --cascade=foreground cronjob/vaultproof-nightly secret/vaultproof-exports")
+		term.run(inSystem + "delete --cascade=foreground cronjob/vaultproof-nightly-NAMESPACE secret/vaultproof-exports")
 	})
 	// The schedule must not start another job during the test. The alert rule needs the optional metrics.
-	term.run(inSystem+`patch cronjob vaultproof-nightly -p '{"spec": {"suspend": true}}'`,
-		inSystem+`patch configmap vaultproof-exports -p '{"data": {"PUSHGATEWAY": "`+sink.URL+`"}}'`)
+	term.run(inSystem+`patch cronjob vaultproof-nightly-NAMESPACE -p '{"spec": {"suspend": true}}'`,
+		inSystem+`patch configmap vaultproof-exports-NAMESPACE -p '{"data": {"PUSHGATEWAY": "`+sink.URL+`"}}'`)
 	loadPushedImages(t, term.values["REGISTRY"])
 	night := func() receiver.Exports {
 		term.run(startJob)
@@ -68,7 +68,7 @@ func nightly(t *testing.T, term *terminal, vault *reference.Vault) {
 	setActiveSelector("null")
 	defer setActiveSelector(`"true"`)
 	// The second night omits the faults, to save time.
-	term.run(inSystem + `patch cronjob vaultproof-nightly --type json -p '[{"op": "add", ` +
+	term.run(inSystem + `patch cronjob vaultproof-nightly-NAMESPACE --type json -p '[{"op": "add", ` +
 		`"path": "/spec/jobTemplate/spec/template/spec/containers/0/args/-", "value": "-run-checks=ACT-02"}]'`)
 	broken := night()
 	g.Expect(broken.Message.Text).To(MatchRegexp("ACT-02 failed: .*corp-vault-active"))

@@ -80,9 +80,11 @@ func (a administrator) apply(manifests string) {
 
 func (a administrator) grant(args string) { a.apply(a.run("vaultproof setup "+args, "")) }
 
-// grantAsReleased applies the names of 86b15dfc, in which a service account's bindings had no suffix.
+// grantAsReleased applies the names of earlier releases, in which a service account's bindings and the objects of the
+// first nightly run had no suffix.
 func (a administrator) grantAsReleased(args string) {
-	a.apply(regexp.MustCompile(`-for-\w+-\w{8}\n`).ReplaceAllString(a.run("vaultproof setup "+args, ""), "\n"))
+	suffixes := regexp.MustCompile(`-for-\w+-\w{8}\n|(vaultproof-(?:nightly|artifacts|exports|settings))-` + firstVault + `\n`)
+	a.apply(suffixes.ReplaceAllString(a.run("vaultproof setup "+args, ""), "${1}\n"))
 }
 
 func (a administrator) revoke(args string) {
