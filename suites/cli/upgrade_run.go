@@ -21,21 +21,21 @@ func (u *upgradeCall) runCommand() *cobra.Command {
 		Use:   "run",
 		Short: "Upgrade a Vault pod by pod, under load (changes your Vault)",
 		Long: `Run 'upgrade check', then replace Vault's pods one at a time while clients read and write, and measure
-the outages. This command changes your Vault. Pass --snapshot to be able to roll back, and --dry-run
-to see the plan first.
+the outages. This command changes your Vault. With Raft storage, it first saves a snapshot for a rollback.
+Pass --dry-run to see the plan.
 
 With self-healing GitOps (Argo CD, Flux), use updateStrategy OnDelete and merge the new image first: the
 command then only replaces the pods. If an operator controls the StatefulSet, use 'upgrade watch'.`,
-		Example: "  vaultproof upgrade run --context staging --token-from-env --to 2.0.4 --snapshot before.snap",
+		Example: "  vaultproof upgrade run --context staging --token-from-env --to 2.0.4",
 	}
 	u.addCheckFlags(cmd)
 	u.use(cmd, "accepted")
 	u.addLoadFlags(cmd, &opts.Outage, &opts.TestLogins)
 	flags := cmd.Flags()
 	flags.BoolVar(&u.dryRun, "dry-run", false, "run the check, verify the preconditions and print the plan; do not change Vault or write any file")
-	flags.BoolVar(&opts.Force, "force", false, "upgrade even if the check fails or is inconclusive; the report records that")
+	flags.BoolVar(&opts.Force, "force", false, "upgrade even if the check fails or is inconclusive, or the default snapshot cannot be saved; the report records that")
 	durationVar(flags, &opts.PodTimeout, "pod-timeout", 5*time.Minute, "time for a new pod to become healthy before the upgrade stops")
-	flags.StringVar(&opts.Snapshot, "snapshot", "", "write a snapshot to this new `FILE` before the upgrade; a rollback requires it")
+	flags.StringVar(&opts.Snapshot, "snapshot", "", "save the snapshot for a rollback to this new `FILE` (default: in ~/.local/state/vaultproof/snapshots, and none on the kind cluster)")
 	flags.BoolVar(&opts.Fault, "fault", false, "kill a pod while the versions are mixed; only on the kind cluster")
 	flags.Uint64Var(&opts.Seed, "seed", 0, "seed that selects which pod --fault kills, and when (default: from the clock)")
 	validate := func() error {
@@ -52,7 +52,8 @@ command then only replaces the pods. If an operator controls the StatefulSet, us
 			opts.Seed = uint64(time.Now().UnixNano()) % 1_000_000
 		}
 		opts.Check, opts.Context, opts.DryRun = u.check, u.options.Context, u.dryRun
-		opts.TestLogins = opts.TestLogins || !u.onUserCluster()
+		opts.Artifacts, opts.Disposable = u.Artifacts, !u.onUserCluster()
+		opts.TestLogins = opts.TestLogins || opts.Disposable
 		result, err := rollout.Run(ctx, u.underLoad(t), opts)
 		return u.finishRollout(ctx, t, result, err)
 	})

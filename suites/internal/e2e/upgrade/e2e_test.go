@@ -57,6 +57,7 @@ func install(t *testing.T) installed {
 
 func installSetup(t *testing.T, setup thirdparty.Setup) installed {
 	t.Helper()
+	t.Setenv("XDG_STATE_HOME", t.TempDir()) // for the default snapshot
 	config := harness.Config(t)
 	kindenv.LoadVault(t, *earlier)
 	kindenv.LoadVault(t, images.PortableVault)
@@ -176,8 +177,7 @@ func (v installed) cannotStart(t *testing.T) {
 // upgradeAndRollBack upgrades under load, kills a pod while versions are mixed, and rolls back from a snapshot.
 func (v installed) upgradeAndRollBack(t *testing.T) {
 	v.write(t, "before")
-	file := filepath.Join(t.TempDir(), "before.snap")
-	r := v.goTo(t, rollout.Options{Check: upgrade.Options{To: images.PortableVault}, PodTimeout: 3 * time.Minute, Fault: true, Seed: *seed, Snapshot: file})
+	r := v.goTo(t, rollout.Options{Check: upgrade.Options{To: images.PortableVault}, PodTimeout: 3 * time.Minute, Fault: true, Seed: *seed})
 	if r.Answer != upgrade.Go {
 		t.Errorf("the answer is %s: %v", r.Answer, r.Reasons)
 	}
@@ -189,7 +189,7 @@ func (v installed) upgradeAndRollBack(t *testing.T) {
 	}
 	v.write(t, "after")
 
-	rollBack(t, r.Back, file)
+	rollBack(t, r.Back, r.Snapshot)
 	if versions, _ := v.waitHealthy(t); !slices.Equal(versions, all(*earlier)) {
 		t.Errorf("after the rollback the versions are %v", versions)
 	}

@@ -3,11 +3,13 @@ package rollout
 import (
 	"context"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 
+	"github.com/hashicorp/vault/api"
+
 	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
 // Plan is what an upgrade would do. Only the cluster and the Vault are set if it would replace no pod.
@@ -39,20 +41,25 @@ type PlannedPod struct {
 	Active  bool   `json:"active"`
 }
 
-// describe completes the plan of a prepared upgrade. It refuses the same snapshot paths as a real run.
+// describe completes the plan of a prepared upgrade.
 func (u *running) describe(ctx context.Context, p *Plan) error {
-	path, err := u.chooseSnapshot(ctx)
+	saved, err := u.withSnapshot(ctx, func(path string) error {
+		if u.opts.Snapshot != "" && !isDir(filepath.Dir(path)) {
+			return fmt.Errorf("cannot write the snapshot to %s: set --snapshot to a path in an existing directory", path)
+		}
+		if !u.vault.HasAdminToken() { // a dry run must not generate a root token
+			return nil
+		}
+		return u.vault.WithRoot(ctx, func(ctx context.Context, client *api.Client) error {
+			return target.Grants(ctx, client, snapshotAPI, "read")
+		})
+	})
 	if err != nil {
 		return err
 	}
-	if path != "" {
-		if dir, err := os.Stat(filepath.Dir(path)); err != nil || !dir.IsDir() {
-			return fmt.Errorf("cannot write the snapshot to %s: set --snapshot to a path in an existing directory", path)
-		}
-	}
 	p.FromImage, p.ToImage, p.PatchesStatefulSet = u.old, u.set.next, !u.set.readOnly
 	p.TestLogins = u.opts.TestLogins
-	p.Snapshot, p.NewSnapshot, p.Pods = u.set.snapshot, path != "", u.roller.order(u.before)
+	p.Snapshot, p.NewSnapshot, p.Pods = u.set.snapshot, saved, u.roller.order(u.before)
 	return nil
 }
 
@@ -81,7 +88,7 @@ func (p *Plan) lists() []report.TextList {
 		plan.Items = append(plan.Items, "No pod would be replaced")
 		return []report.TextList{plan}
 	}
-	template, snapshot := "already in the StatefulSet", "none"
+	template, snapshot := "already in the StatefulSet", "none, so a rollback requires your own backup"
 	if p.PatchesStatefulSet {
 		template = "would be set in the StatefulSet"
 	}

@@ -28,6 +28,9 @@ func (r *Result) Report(of report.Target) *report.Report {
 		evaluated.Remarks = append(evaluated.Remarks, clock(s.Began)+" "+s.String())
 	}
 	evaluated.Remarks = append(evaluated.Remarks, r.Notes...)
+	if r.Snapshot != "" {
+		evaluated.Remarks = append(evaluated.Remarks, "the snapshot for a rollback is "+r.Snapshot)
+	}
 	if r.Answer == upgrade.Go && len(r.Overridden) > 0 {
 		evaluated.Conditions = []string{"The upgrade itself succeeded, but it was started with --force"}
 	}

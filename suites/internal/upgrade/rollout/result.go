@@ -37,6 +37,8 @@ type Result struct {
 	Notes []string `json:"notes,omitempty"`
 	// Next has the shell commands to run after an incomplete upgrade.
 	Next []string `json:"next,omitempty"`
+	// Snapshot is the file that a rollback restores; empty if there is none.
+	Snapshot string `json:"snapshot,omitempty"`
 	// Back has the shell commands for a rollback after the new version has been active.
 	Back []string `json:"back,omitempty"`
 	// Substitutions list how a rehearsal differed from the manifests.

@@ -36,7 +36,7 @@ var ErrCluster = errors.New("the cluster is not working")
 type Options struct {
 	// Check configures the check that runs before any change.
 	Check upgrade.Options
-	// Force proceeds despite objections from the check.
+	// Force proceeds despite objections from the check, and if the default snapshot cannot be saved.
 	Force bool
 	// DryRun stops after the check and the preconditions, and returns the plan in Result.DryRun.
 	DryRun bool
@@ -49,8 +49,11 @@ type Options struct {
 	Seed  uint64
 	// TestLogins logs in at each Kubernetes auth mount before and after the upgrade, with a temporary role.
 	TestLogins bool
-	// Snapshot is the path of a new file for the pre-upgrade snapshot. If empty, no snapshot is saved.
-	Snapshot string
+	// Snapshot is the path of a new file for the pre-upgrade snapshot. The default is a file in the user's state
+	// directory, which must be outside Artifacts.
+	Snapshot, Artifacts string
+	// Disposable omits the default snapshot, for the Vault on the kind cluster.
+	Disposable bool
 	// Kubeconfig and Context select the cluster in printed commands. An empty Context means the current one.
 	Kubeconfig, Context string
 	// Logf prints a line of progress.
@@ -251,9 +254,6 @@ func prepare(ctx context.Context, v *faulttest.Vault, r *Result, s *set, opts Op
 		return nil, err
 	}
 	u.back.Context = opts.Context
-	if opts.Snapshot != "" {
-		u.back.Snapshot = opts.Snapshot
-	}
 	return u, nil
 }
 
@@ -282,6 +282,9 @@ func (u *running) run(ctx context.Context) (*Result, error) {
 		u.plan(load)
 	}
 	rolled := u.begin(ctx)
+	if u.part == "" {
+		u.result.Snapshot = u.set.snapshot
+	}
 	if rolled == nil {
 		rolled = u.roller.roll(ctx)
 	}

@@ -57,6 +57,9 @@ func (r *Result) Summary() *report.Report {
 		listOf("Pod versions and labels", r.Changes, Change.String),
 		listOf("Substitutions", r.Substitutions, report.Substitution.String),
 	)
+	if r.Snapshot != "" {
+		text.Lists = append(text.Lists, report.TextList{Title: "Snapshot for a rollback", Items: []string{r.Snapshot}})
+	}
 	back := r.Back
 	if r.ReportDir != "" {
 		text.Lists = append(text.Lists, report.TextList{Title: "Report", Items: []string{filepath.Join(r.ReportDir, report.HTMLFile)}})
