@@ -46,10 +46,18 @@ deploy the old manifests, store test data, apply the new ones, and replace the p
   # Rehearse a pull request, without your cluster
   vaultproof upgrade rehearse --manifests new.yaml --base old.yaml`,
 	}
-	validate := u.addRehearsalFlags(cmd, &opts)
+	validateRehearsal := u.addRehearsalFlags(cmd, &opts)
+	u.useAs(cmd, "accepted", "YAML `FILE` of accepted findings, of which only "+upgrade.RehearseKeysID+" applies")
 	manifests.addTo(cmd, "rehearse the change to the rendered manifests in `PATH` (a file, a directory or -) on the kind cluster")
 	base := cmd.Flags().String("base", "", "with --manifests, the `PATH` of the manifests that are deployed now")
 	u.onManifests = func(ctx context.Context) error { return u.rehearseManifests(ctx, manifests, *base, opts.Timeout) }
+	validate := func() error {
+		changes, err := upgrade.Changes("")
+		if err == nil {
+			opts.Accepted, err = upgrade.LoadAccepted(u.check.Accepted, changes)
+		}
+		return errors.Join(err, validateRehearsal())
+	}
 	u.step(cmd, validate, func(ctx context.Context, t *target.Target) error { return u.rehearse(ctx, t, opts) })
 	cmd.Flags().Lookup("to").Usage = "`VERSION` or image to upgrade to, such as 2.0.4 (required unless --from-snapshot or --manifests is set)"
 	u.use(cmd, "images")
@@ -64,7 +72,8 @@ func (u *upgradeCall) addRehearsalFlags(cmd *cobra.Command, opts *rehearse.Optio
 	cmd.Flags().BoolVar(&opts.AllowSealAccess, "allow-seal-access", false, "with auto-unseal, give the copies the seal's credentials and network access to the key service")
 	cmd.Flags().StringVar(&opts.SealSecret, "seal-secret", "", "`NAME` of a Secret in Vault's namespace with the seal's environment variables for the copies")
 	addresses := cmd.Flags().StringSlice("seal-address", nil, "`IP` addresses of a key service outside the cluster, separated by commas; they must serve nothing else")
-	cmd.Flags().BoolVar(&opts.RequireKeys, "require-keys", false, "without recovery keys or a root token, answer CANNOT TELL instead of a limited GO")
+	cmd.Flags().Bool("require-keys", false, "")
+	cmd.Flags().Lookup("require-keys").Hidden = true // this is always on, but copies of the pipeline templates pass it
 	readTest := u.testCommand(cmd, opts)
 	u.useAs(cmd, "prober-image", "`IMAGE` of the TokenReview stand-in and the key service proxy (default: the prober is streamed into Vault's image)")
 	return func() error {

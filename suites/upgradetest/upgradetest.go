@@ -53,7 +53,8 @@ type Options struct {
 	Kubeconfig, Context string
 	// Namespace is Vault's namespace. The default is that of the only Vault in the cluster.
 	Namespace string
-	// TargetFile has the settings that cannot be discovered, such as the file with the unseal keys.
+	// TargetFile has the settings that cannot be discovered, such as the file with the unseal keys. Without unseal or
+	// recovery keys, the answer is CannotTell, unless the token is a root token or Accepted has rehearse-without-keys.
 	TargetFile string
 	// TokenFile contains an admin token. TokenFromEnv reads it from $VAULT_TOKEN or ~/.vault-token instead.
 	TokenFile    string
@@ -64,8 +65,6 @@ type Options struct {
 	Registry string
 	// CheckOnly omits the rehearsal, which requires Raft storage.
 	CheckOnly bool
-	// RequireKeys makes the answer CannotTell instead of a limited Go without recovery keys or a root token.
-	RequireKeys bool
 	// AllowSealAccess gives the copies of an auto-unsealed Vault the seal's credentials and access to its key service.
 	AllowSealAccess bool
 	// SealSecret names a Secret with the seal's environment variables for the copies. SealAddresses are those
@@ -135,7 +134,7 @@ func (o Options) run(ctx context.Context, out io.Writer, deadline func() (time.T
 		Find:  func(ctx context.Context) (*target.Target, error) { return target.Find(ctx, kube.Fast(config), find) },
 		Check: check, CheckOnly: o.CheckOnly,
 		Rehearsal: rehearse.Options{
-			Kubeconfig: kubeconfig, Context: o.Context, Test: o.copyTest(), RequireKeys: o.RequireKeys,
+			Kubeconfig: kubeconfig, Context: o.Context, Test: o.copyTest(),
 			AllowSealAccess: o.AllowSealAccess, SealSecret: o.SealSecret, SealAddresses: o.SealAddresses,
 		},
 		RehearsalTimeout: func() time.Duration { return rehearsalTimeout(deadline()) },

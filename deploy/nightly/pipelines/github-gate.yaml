@@ -119,7 +119,7 @@ jobs:
           VAULTPROOF_FLAGS: ${{ vars.VAULTPROOF_FLAGS }}
         run: |
           bash vaultproof/deploy/pull-request/run.sh gate \
-            --kubeconfig "$RUNNER_TEMP/kubeconfig" --namespace vault --cluster-name staging --require-keys $VAULTPROOF_FLAGS
+            --kubeconfig "$RUNNER_TEMP/kubeconfig" --namespace vault --cluster-name staging $VAULTPROOF_FLAGS
 
       - name: Show the report in the job summary
         if: always() && hashFiles('artifacts/summary.md') != ''

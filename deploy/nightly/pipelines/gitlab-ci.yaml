@@ -110,7 +110,7 @@ gate:
       jwt=$(mktemp)
       printf '%s' "$VAULTPROOF_ID_TOKEN" > "$jwt"
       VAULTPROOF_VAULT_JWT_FILE=$jwt VP_UNSEAL_KEYS=$VAULT_UNSEAL_KEYS bash vaultproof/deploy/pull-request/run.sh gate \
-        --kubeconfig "$VAULT_KUBECONFIG" --namespace vault --cluster-name staging --require-keys $VAULTPROOF_FLAGS
+        --kubeconfig "$VAULT_KUBECONFIG" --namespace vault --cluster-name staging $VAULTPROOF_FLAGS
     - |
       if [ -f vault/baseline.json ]; then
         env -u VAULTPROOF_VAULT_ROLE vaultproof/bin/vaultproof certify \

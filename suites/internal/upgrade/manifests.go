@@ -35,7 +35,7 @@ var (
 
 // ManifestIDs returns the IDs that the findings of [CheckManifests], [Check] and a rehearsal can have.
 func ManifestIDs(changes []Change) []string {
-	ids := slices.Concat(reservedIDs, []string{ImmutableID, downgradeID, RehearseNewID, RehearseBackID})
+	ids := slices.Concat(reservedIDs, []string{ImmutableID, downgradeID, RehearseNewID, RehearseBackID, RehearseKeysID})
 	for _, c := range changes {
 		ids = append(ids, c.ID)
 	}

@@ -235,6 +235,7 @@ func (g *gate) runRehearsal(ctx context.Context, vault *target.Target) {
 	opts := g.Rehearsal
 	opts.Kubeconfig = ""            // the rollback script selects it
 	opts.PermissionsVerified = true // by the preflight
+	opts.Accepted = g.report.Accepted
 	if g.RehearsalTimeout != nil {
 		opts.Timeout = g.RehearsalTimeout()
 	}

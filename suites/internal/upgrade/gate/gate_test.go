@@ -29,6 +29,8 @@ type cluster struct {
 	rehearsed                                    *rehearse.Result
 	findErr, preflightErr, checkErr, rehearseErr error
 	ran                                          []string
+	// rootErr is why the copies have no root token.
+	rootErr error
 	// verifications counts the steps that would verify the permissions in Vault.
 	verifications int
 }
@@ -67,6 +69,10 @@ func (c *cluster) gate(ctx context.Context, opts Options) Result {
 		rehearse: func(_ context.Context, _ *target.Target, opts rehearse.Options) (*rehearse.Result, error) {
 			c.ran = append(c.ran, "rehearse "+opts.To)
 			c.countVerification(opts)
+			if c.rootErr != nil {
+				c.rehearsed.Accept(opts.Accepted)
+				c.rehearsed.OmitRootProbes(c.rootErr)
+			}
 			return c.rehearsed, c.rehearseErr
 		},
 	})
@@ -195,11 +201,22 @@ func TestTheVerdictStatesItsCoverageAndItsLimits(t *testing.T) {
 	text := summary(t, vault.gate(t.Context(), Options{}))
 	g.Expect(text).To(ContainSubstring(": GO: 11 of 12 mounts and 40 of 40 roles compared\n"))
 	g.Expect(text).To(ContainSubstring("re-unsealing after a restart were not tested"))
+}
 
-	vault.rehearsed.Limited = true
-	limited := vault.gate(t.Context(), Options{})
-	g.Expect(report.ExitCode(limited.Report.Verdict)).To(BeZero())
-	g.Expect(summary(t, limited)).To(MatchRegexp(`(?s): GO \(limited\): 11 of.*With the recovery keys.*Not checked:`))
+func TestAGateWithoutKeysIsInconclusiveUnlessAccepted(t *testing.T) {
+	g := NewWithT(t)
+	withoutKeys := func(accepted ...report.Acceptance) Result {
+		vault := healthy()
+		vault.rootErr = errors.New("set sharesFile")
+		return vault.gate(t.Context(), Options{Check: upgrade.Options{Acceptances: accepted}})
+	}
+	limited := withoutKeys()
+	g.Expect(report.ExitCode(limited.Report.Verdict)).To(Equal(2))
+	g.Expect(summary(t, limited)).To(MatchRegexp(`(?s)CANNOT TELL.*sharesFile.*--accepted.*With the recovery keys`))
+
+	accepted := withoutKeys(report.Acceptance{Check: upgrade.RehearseKeysID, Until: "2999-01-01"})
+	g.Expect(accepted.Answer()).To(Equal(upgrade.Go))
+	g.Expect(summary(t, accepted)).To(ContainSubstring("with 1 accepted finding"))
 }
 
 func TestOneCauseIsOneFinding(t *testing.T) {

@@ -15,6 +15,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
+	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/behavior"
@@ -40,8 +41,8 @@ type Options struct {
 	// Registry is a mirror of the new image, with an optional path. It defaults to the current image's registry.
 	// The PostgreSQL stand-in comes from there too, or else from Docker Hub.
 	Registry string
-	// RequireKeys makes the result inconclusive instead of limited if the copies get no root token.
-	RequireKeys bool
+	// Accepted are the user's accepted findings. Only that of upgrade.RehearseKeysID changes the answer.
+	Accepted []report.Acceptance
 	// Timeout ends the rehearsal. Its resources are then deleted, even if this process was killed.
 	Timeout time.Duration
 	// Kubeconfig and Context select the cluster in the runbook. An empty Context means the current one.
@@ -67,7 +68,6 @@ type rehearsal struct {
 	// baseline has the responses of the copy on the current version. If it is nil, notRecorded may have the reason.
 	baseline    *behavior.Baseline
 	notRecorded string
-	requireKeys bool
 }
 
 // purpose identifies the role of a copy in the rehearsal, and is also the name of its Job.
@@ -111,8 +111,9 @@ func Rehearse(ctx context.Context, t *target.Target, opts Options) (result *Resu
 			return nil, err
 		}
 	}
-	r := &rehearsal{original: o, tamper: opts.Tamper, test: opts.Test, requireKeys: opts.RequireKeys}
+	r := &rehearsal{original: o, tamper: opts.Tamper, test: opts.Test}
 	r.result = &Result{From: o.version, Drill: opts.To == "", started: time.Now()}
+	r.result.Accept(opts.Accepted)
 	denied, err := r.resultIfDenied(ctx, opts, present, image)
 	if denied != nil || err != nil {
 		return denied, err

@@ -70,12 +70,7 @@ func (r *rehearsal) recordBehavior(ctx context.Context, vault *raftCopy) error {
 		return err
 	}
 	if admin.notRoot != nil {
-		r.result.Unread = append(r.result.Unread, Unread{
-			Part:   "the probes that your token may not send",
-			Why:    "the copies have no root token: " + upgrade.Why(admin.notRoot),
-			Blocks: r.requireKeys,
-		})
-		r.result.Limited = true
+		r.result.OmitRootProbes(admin.notRoot)
 	}
 	err = vault.withClient(admin.pod, admin.token, func(client *api.Client) (err error) {
 		r.baseline, err = behavior.Record(ctx, client, vault.standInsFor(admin.pod), sectionLimit)

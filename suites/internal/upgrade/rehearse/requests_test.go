@@ -216,23 +216,13 @@ func TestWithoutKeysThePolicyLimitsTheRequests(t *testing.T) {
 		return nil
 	}})
 	g := NewWithT(t)
-	g.Expect(result.Answer).To(Equal(upgrade.Go))
+	g.Expect(result.Answer).To(Equal(upgrade.Unsure))
 	g.Expect(result.Compared).To(HaveKey(string(behavior.Capabilities)))
 	g.Expect(result.Limited).To(BeTrue())
 	g.Expect(result.Coverage.Mounts.NotCompared).To(ContainElements("kv/", "pki/", "auth/userpass/"))
 	g.Expect(result.Compared).NotTo(HaveKey(string(behavior.KV)))
 	g.Expect(result.Unread).To(ContainElement(HaveField("Why", ContainSubstring("recovery keys"))))
 	g.Expect(result.Coverage.Mounts.Reasons).To(HaveKeyWithValue("kv/", ContainSubstring("403")))
-}
-
-func TestRequiredKeysMakeALimitedRehearsalInconclusive(t *testing.T) {
-	t.Parallel()
-	o, _ := startOriginal(t, launch{binary: *oldVault})
-	result := exerciseBoth(t, *oldVault, &rehearsal{original: o, requireKeys: true, tamper: func(context.Context, *api.Client) error {
-		o.unseal = nil
-		return nil
-	}})
-	NewWithT(t).Expect(result.Answer).To(Equal(upgrade.Unsure))
 }
 
 func TestMissingPermissionsAreNamedTogether(t *testing.T) {

@@ -91,11 +91,8 @@ type Result struct {
 	Runbook []runbook.Step `json:"runbook"`
 
 	started, ended time.Time
+	accepted       []report.Acceptance
 }
-
-// LimitedNotice explains the verdict of a rehearsal without a root token.
-const LimitedNotice = "The comparison is limited to what your token may do. With the recovery keys, it would also " +
-	"cover reading secrets, decryption, certificates, database credentials, logins and renewals"
 
 // Report converts the result to a report with a verdict.
 func (r *Result) Report(of report.Target) *report.Report {
@@ -130,12 +127,15 @@ func (r *Result) Report(of report.Target) *report.Report {
 		}
 	}
 	for _, u := range r.Unread {
-		if u.Blocks {
+		if u.Part == partRootProbes {
+			checks = append(checks, rootProbesCheck(u))
+		} else if u.Blocks {
 			checks = append(checks, upgrade.Proof("rehearse-"+strings.ReplaceAll(u.Part, " ", "-"), "checked in the copies: "+u.Part, nil, u.Part+": "+u.Why))
 		}
 	}
 	judged := upgrade.Step{
 		Name: "rehearse", From: r.From, To: cmp.Or(r.To, "another version"), Started: r.started, Ended: r.ended, Image: r.New.Image, ImageID: r.New.ImageID, Checks: checks,
+		Accepted: r.accepted,
 	}.Report(of)
 	if r.Drill {
 		// A gate recognizes the evidence of an upgrade by its profile.

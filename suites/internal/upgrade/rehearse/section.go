@@ -93,7 +93,7 @@ func (r *Result) checksOf(trial Trial, c report.Check, advice *report.Advice) []
 // Limits lists what was not checked, in addition to the checks without a result.
 func (r *Result) Limits() (limits []string) {
 	for _, u := range r.Unread {
-		if !u.Blocks {
+		if !u.Blocks && u.Part != partRootProbes {
 			limits = append(limits, u.Part+": "+u.Why)
 		}
 	}

@@ -14,7 +14,7 @@ import (
 
 // Summary returns the result for [report.Summary].
 func (r *Result) Summary() *report.Report {
-	s := &report.Report{Verdict: r.Answer.Verdict(), Upgrade: &report.Upgrade{}}
+	s := &report.Report{Verdict: r.Answer.Verdict(), Upgrade: &report.Upgrade{}, Accepted: r.accepted, Ended: r.started}
 	r.AddTo(s)
 	s.Remarks = append(s.Remarks, r.copyNotes()...)
 	text := &s.Upgrade.Text
