@@ -13,6 +13,8 @@ var (
 	shellBlock = regexp.MustCompile("(?ms)^```sh\n.*?^```")
 	// documentedCall matches the arguments of a call, up to a comment, a redirection or a pipe.
 	documentedCall = regexp.MustCompile(`(?m)^(?:bin/)?vaultproof ([^#>|\n]+)`)
+	// shellWord keeps quoted words together.
+	shellWord = regexp.MustCompile(`(?:"[^"]*"|\S)+`)
 )
 
 // TestManualHasValidCommands parses the commands in the handwritten pages about testing a Vault.
@@ -31,7 +33,7 @@ func TestManualHasValidCommands(t *testing.T) {
 		for _, block := range shellBlock.FindAllString(string(text), -1) {
 			for _, call := range documentedCall.FindAllStringSubmatch(strings.ReplaceAll(block, "\\\n", " "), -1) {
 				calls++
-				if _, _, err := dispatch(strings.Fields(call[1])); err != nil {
+				if _, _, err := dispatch(shellWord.FindAllString(call[1], -1)); err != nil {
 					t.Errorf("%s: %s: %v", page, call[0], err)
 				}
 			}

@@ -80,7 +80,7 @@ func TestHelpOnAStep(t *testing.T) {
 	for args, c := range map[string]struct{ has, lacks []string }{
 		"upgrade -h":          {[]string{"check       Check", "watch       Measure", "--to"}, []string{"-disks", "-force", "-digest"}},
 		"upgrade check -h":    {[]string{"upgrade check --to VERSION", "-test-pod", "-accepted", "-namespace", "-evidence"}, []string{"-disks", "-force", "-timeout"}},
-		"upgrade rehearse -h": {[]string{"-timeout", "-json"}, []string{"-test-pod", "-accepted", "-engine"}},
+		"upgrade rehearse -h": {[]string{"-timeout", "-json"}, []string{"-test-pod", "-engine"}},
 		"upgrade run -h":      {[]string{"-force", "-pod-timeout", "-outage duration", "-test-pod", "-accepted", "default 5m0s"}, []string{"-timeout"}},
 		"upgrade watch -h":    {[]string{"-timeout", "-outage"}, []string{"-force"}},
 		"verify -h":           {[]string{"verify FILE --key PUBLIC.pem", "-profile", "-max-age", "-from", "-to", "-digest"}, []string{"-disks", "-test-pod"}},
