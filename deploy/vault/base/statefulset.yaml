@@ -89,7 +89,7 @@ spec:
         # DNS caches keep the old address of a restarted peer for up to 30 s, so the sidecar lists
         # new addresses in /etc/hosts. It can write only a copy of the kubelet's file.
         - name: copy-hosts
-          image: vaultproof/bootstrap:v0.11.0
+          image: vaultproof/bootstrap:v0.12.0
           imagePullPolicy: IfNotPresent
           args: ["copy-hosts", "/run/hosts/hosts"]
           resources:
@@ -464,7 +464,7 @@ spec:
               mountPath: /var/run/secrets/kubernetes.io/serviceaccount
               readOnly: true
         - name: bootstrap
-          image: vaultproof/bootstrap:v0.11.0
+          image: vaultproof/bootstrap:v0.12.0
           imagePullPolicy: IfNotPresent
           ports:
             - name: status
