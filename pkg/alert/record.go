@@ -48,7 +48,7 @@ func Start(ctx context.Context, t *target.Target, rules Rules, path string) (_ *
 	if r.access, err = grant(ctx, t); err != nil {
 		why = err.Error()
 	}
-	if r.file, err = os.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644); err != nil {
+	if r.file, err = os.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600); err != nil {
 		return nil, errors.Join(fmt.Errorf("creating the file for recorded metrics: %w", err), r.withdraw(ctx))
 	}
 	runCtx, stop := context.WithCancel(context.WithoutCancel(ctx))

@@ -34,7 +34,7 @@ func (s *session) bundle(ctx context.Context, ginkgo []byte) error {
 		return err
 	}
 	b := &bundler{dir: filepath.Join(s.dir, bundleDir), scanner: scanner}
-	if err := os.MkdirAll(b.dir, 0o755); err != nil {
+	if err := os.MkdirAll(b.dir, 0o700); err != nil {
 		return fmt.Errorf("creating the diagnostics directory: %w", err)
 	}
 	pods, err := s.target.Pods(ctx)
@@ -79,7 +79,7 @@ func (b *bundler) write(name string, data []byte) {
 		b.errs = append(b.errs, fmt.Errorf("%s was not saved because it still contains %s after redaction", name, found[0]))
 		return
 	}
-	if err := os.WriteFile(filepath.Join(b.dir, name), clean, 0o644); err != nil {
+	if err := os.WriteFile(filepath.Join(b.dir, name), clean, 0o600); err != nil {
 		b.errs = append(b.errs, fmt.Errorf("writing %s: %w", name, err))
 	}
 }

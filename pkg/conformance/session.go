@@ -141,10 +141,10 @@ func newSession(opts Options) (*session, error) {
 	s.runID = runID(s.started)
 	s.dir = filepath.Join(opts.Artifacts, s.runID)
 	const unwritable = "cannot write to the artifacts directory (%w): free disk space, or choose another directory with --artifacts"
-	if err := os.MkdirAll(s.dir, 0o755); err != nil {
+	if err := os.MkdirAll(s.dir, 0o700); err != nil {
 		return nil, fmt.Errorf(unwritable, err)
 	}
-	file, err := os.Create(filepath.Join(s.dir, TimelineFile))
+	file, err := os.OpenFile(filepath.Join(s.dir, TimelineFile), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return nil, fmt.Errorf(unwritable, err)
 	}

@@ -48,7 +48,7 @@ func Write(ctx context.Context, path string, signer dsse.Signer, r *report.Repor
 		text, err = sign(ctx, signer, text)
 	}
 	if err == nil {
-		err = atomicfile.Write(path, func(w io.Writer) error { _, err := w.Write(append(text, '\n')); return err })
+		err = atomicfile.Publish(path, func(w io.Writer) error { _, err := w.Write(append(text, '\n')); return err })
 	}
 	if err != nil {
 		return fmt.Errorf("writing the evidence %s: %w", path, err)

@@ -69,7 +69,7 @@ type Journal struct {
 
 // OpenJournal opens the journal at path for appending, and creates it if necessary.
 func OpenJournal(path, run string) (*Journal, error) {
-	file, err := os.OpenFile(path, os.O_CREATE|os.O_APPEND|os.O_RDWR, 0o644)
+	file, err := os.OpenFile(path, os.O_CREATE|os.O_APPEND|os.O_RDWR, 0o600)
 	if err != nil {
 		return nil, fmt.Errorf("opening the fault journal: %w", err)
 	}

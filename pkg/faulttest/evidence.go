@@ -113,7 +113,7 @@ func (e *Evidence) save(test Test, title string, partErr error) (*Evidence, erro
 		r.Remarks = append(r.Remarks, e.redact(note))
 	}
 	for name, log := range test.Logs {
-		partErr = errors.Join(partErr, os.WriteFile(filepath.Join(e.dir, fileName(name)+".log"), []byte(e.redact(log)), 0o644))
+		partErr = errors.Join(partErr, os.WriteFile(filepath.Join(e.dir, fileName(name)+".log"), []byte(e.redact(log)), 0o600))
 	}
 	if err := errors.Join(e.writeTimeline(), e.writeReport()); err != nil {
 		return nil, err
@@ -136,7 +136,7 @@ func fileName(text string) string {
 func createDirectory(artifacts, runID, test string) (string, error) {
 	dir, err := filepath.Abs(filepath.Join(artifacts, evidenceDir, fileName(strings.TrimPrefix(runID, "test-")+"-"+test)))
 	if err == nil {
-		err = os.MkdirAll(dir, 0o755)
+		err = os.MkdirAll(dir, 0o700)
 	}
 	if err != nil {
 		return "", fmt.Errorf("cannot create the directory for the evidence (%w): set Options.Artifacts", err)
@@ -145,7 +145,7 @@ func createDirectory(artifacts, runID, test string) (string, error) {
 }
 
 func (e *Evidence) writeTimeline() error {
-	file, err := os.Create(filepath.Join(e.dir, timeline.File))
+	file, err := os.OpenFile(filepath.Join(e.dir, timeline.File), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return err
 	}

@@ -86,7 +86,7 @@ func openRun(artifacts, id string) (*run, error) {
 	r := &run{id: id, dir: filepath.Join(artifacts, id)}
 	_, err := os.Stat(artifacts)
 	r.createdArtifacts = errors.Is(err, fs.ErrNotExist)
-	if err := os.MkdirAll(r.dir, 0o755); err != nil {
+	if err := os.MkdirAll(r.dir, 0o700); err != nil {
 		return nil, fmt.Errorf("cannot create the directory for the fault journal (%w): set Options.Artifacts", err)
 	}
 	if r.journal, err = fault.OpenJournal(r.path(), id); err != nil {

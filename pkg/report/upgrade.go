@@ -84,7 +84,7 @@ func (v Verdict) upgradeAnswer() string {
 // directory. rollback is the text of the rollback script, and may be empty.
 func WriteUpgrade(artifacts string, r *Report, rollback string) error {
 	dir := filepath.Join(artifacts, r.RunID)
-	if err := os.MkdirAll(dir, 0o755); err != nil {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return fmt.Errorf("creating the report directory: %w", err)
 	}
 	var scriptErr error

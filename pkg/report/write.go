@@ -27,7 +27,7 @@ const (
 // Write creates dir and writes report.json, junit.xml, report.html and report.md into it. Each file is written
 // atomically, and is attempted even if another fails. Write does not change the results in r; call Judge first.
 func Write(dir string, r *Report, events []timeline.Event) error {
-	if err := os.MkdirAll(dir, 0o755); err != nil {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return fmt.Errorf("creating the report directory: %w", err)
 	}
 	r.dir = dir

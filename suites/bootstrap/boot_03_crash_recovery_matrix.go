@@ -62,7 +62,7 @@ func saveMatrix(r *conformance.Case, m lab.Matrix) error {
 	if err != nil {
 		return fmt.Errorf("encoding the crash matrix: %w", err)
 	}
-	if err := os.WriteFile(filepath.Join(r.Dir, matrixFile), raw, 0o644); err != nil {
+	if err := os.WriteFile(filepath.Join(r.Dir, matrixFile), raw, 0o600); err != nil {
 		return fmt.Errorf("saving the crash matrix: %w", err)
 	}
 	return nil

@@ -41,7 +41,7 @@ var ten10 = conformance.Check{
 var _ = conformance.Assert(ten10, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	r.By("logging in to a Vault with GCP auth in a lab pod")
 	raw := conformance.Observe(labpod.Run(ctx, r, google.Question))
-	conformance.Prepare(withPrefix("saving the login results", os.WriteFile(filepath.Join(r.Dir, adminsFile), raw, 0o644)))
+	conformance.Prepare(withPrefix("saving the login results", os.WriteFile(filepath.Join(r.Dir, adminsFile), raw, 0o600)))
 	var results google.Trial
 	conformance.Prepare(withPrefix("decoding the login results", json.Unmarshal(raw, &results)))
 

@@ -23,7 +23,7 @@ const maxClockSkew = time.Second
 
 // keepRecord opens the log of tenant operations.
 func (f *tenantLoad) keepRecord() error {
-	file, err := os.OpenFile(filepath.Join(f.r.Dir, tenantsFile), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
+	file, err := os.OpenFile(filepath.Join(f.r.Dir, tenantsFile), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return fmt.Errorf("opening the log of tenant operations: %w", err)
 	}

@@ -119,7 +119,7 @@ func writeMetrics(path string, r *report.Report) error {
 	if err != nil {
 		return fmt.Errorf("gathering the metrics: %w", err)
 	}
-	return atomicfile.Write(path, func(w io.Writer) error {
+	return atomicfile.Publish(path, func(w io.Writer) error {
 		for _, family := range families {
 			if _, err := expfmt.MetricFamilyToText(w, family); err != nil {
 				return err

@@ -24,8 +24,8 @@ func TestWrite(t *testing.T) {
 			t.Fatalf("%d bytes (%v), want %d", len(got), err, len(text))
 		}
 	}
-	if about, err := os.Stat(path); err != nil || about.Mode().Perm() != 0o644 {
-		t.Errorf("%v (%v), want a world-readable file", about, err)
+	if about, err := os.Stat(path); err != nil || about.Mode().Perm() != 0o600 {
+		t.Errorf("%v (%v), want a private file", about, err)
 	}
 	broken := errors.New("no more")
 	half := func(w io.Writer) error { return errors.Join(content(long)(w), broken) }

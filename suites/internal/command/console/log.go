@@ -17,10 +17,10 @@ import (
 
 // openLog replaces the log of the previous setup. It does not follow a link, which a checkout could contain.
 func (c *Console) openLog() {
-	err := os.MkdirAll(filepath.Dir(c.path), 0o755)
+	err := os.MkdirAll(filepath.Dir(c.path), 0o700)
 	if err == nil {
 		_ = os.Remove(c.path) // OpenFile reports a file that remains
-		c.file, err = os.OpenFile(c.path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
+		c.file, err = os.OpenFile(c.path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	}
 	if err != nil {
 		c.print(fmt.Sprintf("warning: printing the setup's log, because it cannot be saved: %v\n", err))

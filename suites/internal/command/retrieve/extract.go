@@ -29,7 +29,7 @@ var runFile = regexp.MustCompile(`^(\d{8}t\d{6}-[0-9a-f]+)/`)
 // extract writes the files of runs in a tar stream to dir, and returns the IDs of the runs in order. It ignores other
 // files, so it replaces only what an earlier retrieval wrote.
 func extract(stream io.Reader, dir string, limit limits) (runs []string, err error) {
-	if err := os.MkdirAll(dir, 0o755); err != nil {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
 	root, err := os.OpenRoot(dir) // a Root follows no symbolic link out of dir
@@ -68,11 +68,11 @@ func extract(stream io.Reader, dir string, limit limits) (runs []string, err err
 
 // writeFile replaces a file only when its content is complete, so that a broken connection keeps the earlier copy.
 func writeFile(root *os.Root, name string, content io.Reader) error {
-	if err := root.MkdirAll(path.Dir(name), 0o755); err != nil {
+	if err := root.MkdirAll(path.Dir(name), 0o700); err != nil {
 		return err
 	}
 	partial := name + ".partial"
-	file, err := root.Create(partial)
+	file, err := root.OpenFile(partial, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return err
 	}

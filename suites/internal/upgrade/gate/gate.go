@@ -73,7 +73,7 @@ func (r Result) copyFailoverPage(artifacts string) error {
 	if err != nil {
 		return fmt.Errorf("copying the page of the failover checks: %w", err)
 	}
-	return os.WriteFile(filepath.Join(artifacts, r.Report.RunID, report.FailoverFile), page, 0o644)
+	return os.WriteFile(filepath.Join(artifacts, r.Report.RunID, report.FailoverFile), page, 0o600)
 }
 
 // steps are the operations that need a cluster.
