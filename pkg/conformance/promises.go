@@ -60,6 +60,7 @@ func (s *session) evaluatePromises() []report.Promise {
 			for i, v := range p.Violations {
 				v.Object = r.objectName(v.Object)
 				p.Violations[i] = v
+				before = withoutWarningsOf(before, v.Cause)
 				if !slices.ContainsFunc(before.Findings, func(f report.Finding) bool { return sameCause(f, v.Finding) }) {
 					unreported.Violations = append(unreported.Violations, v)
 				}
@@ -70,4 +71,16 @@ func (s *session) evaluatePromises() []report.Promise {
 	byID := func(a, b report.Check) int { return cmp.Compare(a.ID, b.ID) }
 	judge.AgreeWith(promises, slices.SortedFunc(maps.Values(s.results), byID))
 	return promises
+}
+
+// withoutWarningsOf removes the warnings that a finding with the same cause replaces.
+func withoutWarningsOf(result report.Check, cause string) report.Check {
+	warnings := result.TypedWarnings()
+	result.Warnings, result.WarningDetails = nil, nil
+	for _, w := range warnings {
+		if w.Cause != cause {
+			addWarning(&result, w)
+		}
+	}
+	return result
 }

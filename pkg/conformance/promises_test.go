@@ -62,3 +62,33 @@ func TestAViolationIsNeverCertifiedUnlessAccepted(t *testing.T) {
 		})
 	}
 }
+
+func TestAnUnsealerThatADrainRemovesIsNotCertifiedUnlessAccepted(t *testing.T) {
+	const cause = "drain-removes-unsealer"
+	accepted := []report.Acceptance{{Check: "OPS-19", Cause: cause, Object: "Pod unsealer", Owner: "sre", Until: "2999-01-01"}}
+	for want, acceptances := range map[report.Verdict][]report.Acceptance{report.NotCertified: nil, report.Certified: accepted} {
+		withCatalogue(t)
+		catalogue = append(catalogue, checkOf("OWN-01", ReadOnly, passes), checkOf("OPS-19", ReadOnly, passes))
+		s := newTestSession(t)
+		s.target, s.accepted = &target.Target{Namespace: "vault", StatefulSet: "vault"}, acceptances
+		s.required = []string{"OPS-19", "OWN-01"}
+		s.selected = s.required
+		warned := report.Check{ID: "OPS-19", Status: report.Passed}
+		addWarning(&warned, report.Warning{Text: "it has no controller", Cause: cause})
+		s.store(warned)
+		s.store(report.Check{ID: "OWN-01", Status: report.Passed})
+		s.log.Append(timeline.Event{Kind: timeline.Setting, Subject: timeline.SettingUnsealerNode, Detail: "Pod vault/unsealer"})
+
+		s.endRecord(t.Context())
+		promises := s.evaluatePromises()
+		r := s.report(time.Now())
+		r.Promises = promises
+		report.Judge(r, s.required)
+		if r.Verdict != want {
+			t.Errorf("the verdict is %s, want %s: %q", r.Verdict, want, r.Reasons)
+		}
+		if len(r.Warnings()) > 0 {
+			t.Errorf("the finding did not replace the warning: %v", r.Warnings())
+		}
+	}
+}

@@ -21,7 +21,7 @@ func Promises(events []timeline.Event, j *Judgement) []report.Promise {
 		events = events[:end+1]
 	}
 	routing, _ := Routing(events)
-	all := []report.Promise{routing, Reunseal(events), Custody(events), durability}
+	all := []report.Promise{routing, withUnsealerDefects(Reunseal(events), events), Custody(events), durability}
 	for i, p := range all {
 		if p.Status == report.Held && !complete {
 			all[i].Status, all[i].Text = report.NotVerified, "the run did not finish"

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/english"
@@ -94,7 +93,6 @@ func reunseal(events []timeline.Event) (_ report.Promise, pending bool) {
 			pending = pending || verifiable && u.hasTime(pod)
 		}
 	}
-	unverified = cmp.Or(unverified, u.sparedUnsealer())
 	// Auto-unseal can finish between two samples, and a supervisor can restart Vault within its container.
 	restarts := max(u.starts, u.unseals)
 	if restarts == 0 {
@@ -112,19 +110,6 @@ func (u *unsealing) hasTime(pod string) bool {
 	}
 	rec := u.recoveries[pod]
 	return rec == nil || rec.lapse == nil || rec.lapse.unknown <= rec.lapse.bound && rec.lapse.undecided(u.events)
-}
-
-// sparedUnsealer describes a fault that the unsealer survived only because it was simulated or brief, or returns "".
-func (u *unsealing) sparedUnsealer() string {
-	unsealer, atRisk := u.latest[timeline.Setting][timeline.SettingUnsealerNode]
-	for _, f := range injectedFaultsIn(u.events) {
-		kind, node, _ := strings.Cut(f.what, " of ")
-		onItsNode := (kind == "node-drain" || kind == "node-power-off") && cmp.Or(unsealer.Value, node) == node
-		if atRisk && (onItsNode || kind == "zone-loss") { // the record does not have the unsealer's zone
-			return fmt.Sprintf("a real %s can remove the unsealer (%s), and nothing replaces it", f.what, unsealer.Detail)
-		}
-	}
-	return ""
 }
 
 // standing defines the good state of a pod, and lists the exemptions.

@@ -57,29 +57,16 @@ func TestReunseal(t *testing.T) {
 	}
 }
 
-func TestReunsealIsNotHeldIfARealFaultRemovesTheUnsealer(t *testing.T) {
-	healthy := newRecord().restart(10, "b", 1.5)
-	unsealerOn := func(node string) record {
-		return healthy.at(1, timeline.Setting, timeline.SettingUnsealerNode, node).detail("Pod vault/unsealer")
-	}
-	for name, c := range map[string]struct {
-		record record
-		fault  string
-		want   report.PromiseStatus
-	}{
-		"its node is drained":     {unsealerOn("n1"), "node-drain of n1", report.NotVerified},
-		"its node is lost":        {unsealerOn("n1"), "node-power-off of n1", report.NotVerified},
-		"a zone is lost":          {unsealerOn("n1"), "zone-loss of z1", report.NotVerified},
-		"its node is unknown":     {unsealerOn(""), "node-drain of n1", report.NotVerified},
-		"another node is drained": {unsealerOn("n2"), "node-drain of n1", report.Held},
-		"a pod is deleted":        {unsealerOn(""), "pod-delete of b", report.Held},
-		"it would be recreated":   {healthy, "node-drain of n1", report.Held},
+func TestAKnownDefectOfTheUnsealerViolatesReunseal(t *testing.T) {
+	healthy := func() record { return newRecord().restart(10, "b", 1.5) }
+	for text, r := range map[string]record{
+		"removes the unsealer (Pod vault/unsealer)": healthy().
+			at(11, timeline.Setting, timeline.SettingUnsealerNode, "n1").detail("Pod vault/unsealer"),
+		"it is suspended": healthy().
+			at(11, timeline.Setting, SettingUnsealerDefect, "unsealer-cannot-start").detail("it is suspended"),
 	} {
-		t.Run(name, func(t *testing.T) {
-			got := Reunseal(c.record.at(9, timeline.Fault, "RES-15#1", "injected").detail(c.fault).until(200))
-			text := map[report.PromiseStatus]string{report.NotVerified: c.fault + " can remove the unsealer (Pod vault/unsealer)"}
-			wantPromise(t, got, c.want, text[c.want])
-		})
+		wantPromise(t, Promises(r.until(200), nil)[1], report.Violated, text)
+		wantPromise(t, Reunseal(r.until(200)), report.Held, "") // so the faults continue
 	}
 }
 

@@ -39,9 +39,9 @@ func TestReleasedUnsealerNodeStillPreventsAPass(t *testing.T) {
 		var events []timeline.Event
 		g.Expect(timeline.Scan(bytes.NewReader(record), func(e timeline.Event) { events = append(events, e) })).To(Succeed())
 		timeline.Sort(events)
-		return judge.Reunseal(events).Status
+		return judge.Promises(events, nil)[1].Status
 	}
 	run, unsealer := readFile(t, files86b15dfc, timeline.File), readFile(t, filesFa104aa0, "unsealer-node.ndjson")
 	g.Expect(reunseal(run)).To(Equal(report.Held))
-	g.Expect(reunseal(slices.Concat(unsealer, run))).NotTo(Equal(report.Held))
+	g.Expect(reunseal(slices.Concat(unsealer, run))).To(Equal(report.Violated))
 }

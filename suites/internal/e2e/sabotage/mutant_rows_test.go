@@ -40,8 +40,6 @@ type mutant struct {
 	checks []string
 	// violates is the only promise that must be violated. Without one, the Vault is a control that keeps them all.
 	violates report.PromiseName
-	// unverified is a promise that must not be verified, although the run passes.
-	unverified report.PromiseName
 	// cause is that of a violation, and object is its object, if the promise names one.
 	cause, object string
 	// guarantee is the measurement of RES-10 that counts the violations of writes, which all have the same cause.
@@ -155,8 +153,8 @@ var mutants = []mutant{
 	},
 	{
 		name: "bare-unsealer", onePod: true, sidecar: `may_unseal() { false; }`,
-		prepare: (*deployedMutant).startBareUnsealer, unsealerKind: "Pod",
-		checks: []string{"OPS-19", "RES-15"}, unverified: report.Reunseal, explains: "it has no controller",
+		prepare: (*deployedMutant).startBareUnsealer, unsealerKind: "Pod", failsAtRest: true,
+		checks: []string{"RES-15"}, violates: report.Reunseal, cause: "drain-removes-unsealer", explains: "removes the unsealer",
 	},
 
 	// Custody

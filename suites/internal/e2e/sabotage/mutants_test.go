@@ -98,13 +98,6 @@ func (s *mutationTest) test(t *testing.T, m mutant) {
 			if !regexp.MustCompile(`(?m)^` + string(p.Name) + ` +violated`).MatchString(rejudged) {
 				t.Errorf("rejudge does not report the violation of %s:\n%s", p.Name, rejudged)
 			}
-		case p.Name == m.unverified:
-			if p.Status != report.NotVerified || !strings.Contains(p.Text, "can remove the unsealer") {
-				t.Errorf("%s is %s, want it not verified because of the unsealer", p.Name, p)
-			}
-			if !strings.Contains(rejudged, p.Text) {
-				t.Errorf("rejudge does not report %q:\n%s", p.Text, rejudged)
-			}
 		case p.Status == report.Violated:
 			t.Errorf("%s is violated too", p.Name)
 		case m.violates == "" && p.Status != report.Held && !(m.onePod && p.Name == report.Routing):

@@ -1,6 +1,7 @@
 package nextstart
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -65,6 +66,8 @@ type Unsealer struct {
 	state []obstacle
 	// notRecreated is why the unsealer does not survive the drain or loss of its node, or "". node may be unknown.
 	notRecreated, node string
+	// returnsWithNode means that its controller starts it again when node is back.
+	returnsWithNode bool
 }
 
 // obstacle is a reason why an unsealer fails. One that is not certain is only a warning.
@@ -198,7 +201,7 @@ func (all *Unsealers) Check(ctx context.Context) Report {
 			r.WarnOf(uncertain(f.cause), "%s: %s, so it may not unseal a restarted pod", f.unsealer, f.text)
 		}
 	}
-	if u := all.lostWithNode(); u != nil { // only a warning, because a GitOps tool may recreate it
+	if u := all.lostWithNode(); u != nil { // a defect would block the faults, which spare it; see Record
 		r.WarnOf(unsealerNotRecreated, "%s: %s, so restarted pods stay sealed after its node is drained or lost",
 			u.Name, u.notRecreated)
 	}
@@ -207,13 +210,18 @@ func (all *Unsealers) Check(ctx context.Context) Report {
 
 // lostWithNode returns the only unsealer if it does not survive the drain or loss of its node, and otherwise nil.
 func (all *Unsealers) lostWithNode() *Unsealer {
-	if len(all.All) != 1 || all.All[0].notRecreated == "" {
+	if len(all.All) != 1 || len(all.traits.UnsealerWorkloads) > 1 || all.All[0].notRecreated == "" {
 		return nil
 	}
-	return all.All[0]
+	u, vault := all.All[0], all.start.Spec
+	if u.returnsWithNode && u.node == cmp.Or(vault.NodeName, vault.NodeSelector[corev1.LabelHostname]) {
+		return nil // no Vault pod starts while that node is gone
+	}
+	return u
 }
 
-// Record adds an unsealer that is lost with its node to the record of a run, because the run's faults spare it.
+// Record adds an unsealer that is lost with its node to the record of a run, because the run's faults spare it. The
+// run then reports the re-unseal promise as violated.
 func (all *Unsealers) Record(log *timeline.Log) {
 	if u := all.lostWithNode(); u != nil {
 		log.Append(timeline.Event{Kind: timeline.Setting, Subject: timeline.SettingUnsealerNode, Value: u.node, Detail: u.Name})

@@ -38,7 +38,7 @@ func readUnsealer(ctx context.Context, t *target.Target, name target.WorkloadNam
 			found = &Unsealer{Name: kind + " " + name.Namespace + "/" + name.Name, Template: template, state: state}
 			found.node = cmp.Or(template.Spec.NodeName, template.Spec.NodeSelector[corev1.LabelHostname])
 			if found.node != "" && kind != "Pod" {
-				found.notRecreated = "it can run only on node " + found.node
+				found.notRecreated, found.returnsWithNode = "it can run only on node "+found.node, true
 			}
 		}
 	}
@@ -85,7 +85,7 @@ func readUnsealer(ctx context.Context, t *target.Target, name target.WorkloadNam
 			}
 			add("Job", job.ObjectMeta, job.Spec.Template, state...)
 			if job.Name == name.Name && job.Spec.BackoffLimit != nil && *job.Spec.BackoffLimit == 0 {
-				found.notRecreated = "its backoffLimit is 0"
+				found.notRecreated, found.returnsWithNode = "its backoffLimit is 0", false
 			}
 		}
 	}

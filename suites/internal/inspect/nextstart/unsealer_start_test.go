@@ -21,6 +21,7 @@ func TestAnUnsealerThatIsLostWithItsNodeIsRecorded(t *testing.T) {
 	owned.OwnerReferences = []metav1.OwnerReference{{Kind: "ReplicaSet", Controller: new(true)}}
 	scheduled := corev1.PodSpec{NodeName: "n1"}
 	pinned := corev1.PodTemplateSpec{Spec: corev1.PodSpec{NodeSelector: map[string]string{corev1.LabelHostname: "n2"}}}
+	withVault := corev1.PodTemplateSpec{Spec: corev1.PodSpec{NodeName: "vault-node"}}
 	for name, c := range map[string]struct {
 		kind   string
 		object runtime.Object
@@ -31,6 +32,7 @@ func TestAnUnsealerThatIsLostWithItsNodeIsRecorded(t *testing.T) {
 		"a controlled pod":      {"Pod", &corev1.Pod{ObjectMeta: owned, Spec: scheduled}, nil},
 		"a Deployment":          {"Deployment", &appsv1.Deployment{ObjectMeta: meta}, nil},
 		"a pinned Deployment":   {"", &appsv1.Deployment{ObjectMeta: meta, Spec: appsv1.DeploymentSpec{Template: pinned}}, []string{"n2"}},
+		"pinned with Vault":     {"", &appsv1.Deployment{ObjectMeta: meta, Spec: appsv1.DeploymentSpec{Template: withVault}}, nil},
 		"a Job":                 {"Job", &batchv1.Job{ObjectMeta: meta}, nil},
 		"a Job without retries": {"Job", &batchv1.Job{ObjectMeta: meta, Spec: batchv1.JobSpec{BackoffLimit: new(int32(0))}}, []string{""}},
 	} {
@@ -39,7 +41,9 @@ func TestAnUnsealerThatIsLostWithItsNodeIsRecorded(t *testing.T) {
 			vault := &target.Target{Client: fake.NewClientset(c.object)}
 			u, err := readUnsealer(t.Context(), vault, target.WorkloadName{Kind: c.kind, Namespace: "vault", Name: "unsealer"}, 0)
 			g.Expect(err).NotTo(HaveOccurred())
-			(&Unsealers{All: []*Unsealer{u}}).Record(log)
+			start := &Start{}
+			start.Spec.NodeSelector = map[string]string{corev1.LabelHostname: "vault-node"}
+			(&Unsealers{All: []*Unsealer{u}, start: start}).Record(log)
 			var nodes []string
 			for _, e := range log.Events() {
 				nodes = append(nodes, e.Value)
