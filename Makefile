@@ -21,6 +21,9 @@ TARGET    ?=
 VAULT_VERSION ?=
 KUBERNETES    ?=
 SEAL          ?=
+# An unset shell variable must not select another Vault.
+$(foreach name,CLUSTER NAMESPACE PROFILE TARGET,$(if $(filter command,$(origin $(name))),\
+  $(if $(strip $($(name))),,$(error $(name) is empty: give it a value, or omit it))))
 
 # The default location of the official Go archive. It is often missing from PATH, for example under sudo.
 export PATH := $(PATH):/usr/local/go/bin
@@ -47,6 +50,8 @@ PROGRESS := fixtures/setup/progress
 WHICH = $(if $(TARGET),--target $(abspath $(TARGET)),--namespace $(NAMESPACE))
 # CI jobs often export VAULT_VERSION for other tools, which must not stop a run on their own cluster.
 INHERITED_VERSION = $(and $(filter environment,$(origin VAULT_VERSION)),$(findstring -kubeconfig,$(ARGS))$(findstring -context,$(ARGS)))
+# The default profile is only for kind. The program requires a choice in any other cluster.
+WITH_PROFILE = $(if $(filter file,$(origin PROFILE)),,--profile $(PROFILE))
 WITH_SEAL = $(if $(SEAL),--seal $(SEAL))
 WITH_VERSION = $(if $(VAULT_VERSION),$(if $(INHERITED_VERSION),,--vault-version $(VAULT_VERSION)))
 WITH_KUBERNETES = $(if $(KUBERNETES),--kubernetes-version $(KUBERNETES))
@@ -67,7 +72,7 @@ install: tool ## Install the program in PREFIX/bin and its sources in PREFIX/sha
 	install -m 755 $(TOOL) "$(PREFIX)/bin/vaultproof"
 
 certify: tool ## Create the kind cluster and the hardened stack, run the checks, and print the verdict
-	@$(VP) certify $(WHICH) $(WITH_SEAL) $(WITH_VERSION) $(WITH_KUBERNETES) --profile $(PROFILE) --engine $(ENGINE) --seed $(SEED) --trials $(TRIALS) $(ARGS)
+	@$(VP) certify $(WHICH) $(WITH_SEAL) $(WITH_VERSION) $(WITH_KUBERNETES) $(WITH_PROFILE) --engine $(ENGINE) --seed $(SEED) --trials $(TRIALS) $(ARGS)
 
 tenants: ## Create the tenant cluster and run only the tenancy checks (ENGINE=terraform|tofu)
 	$(MAKE) certify PROFILE=tenancy
@@ -82,7 +87,7 @@ checks: suites ## List the checks
 	$(BIN)/suites.test --list
 
 recover: tool ## Undo the faults that an interrupted run left behind
-	$(VP) recover
+	$(VP) recover $(ARGS)
 
 ##@ Local kind cluster
 

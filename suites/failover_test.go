@@ -44,9 +44,9 @@ func planOf(t *testing.T, o conformance.Options, shape string) (plan conformance
 	return plan, ids
 }
 
-// A nightly job must not get a fault from an update of vaultproof.
-func TestReleasedProfilesInjectNoNewFault(t *testing.T) {
-	recorded, err := os.ReadFile("testdata/disruptions-9dbfe9e.txt")
+// A fault that a profile gains reaches scheduled runs, so it must be deliberate.
+func TestDisruptionsOfEachProfile(t *testing.T) {
+	recorded, err := os.ReadFile("testdata/disruptions.txt")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -59,7 +59,7 @@ func TestReleasedProfilesInjectNoNewFault(t *testing.T) {
 		compared[fields[0]] = true
 		options := conformance.Options{Profile: fields[1], ReplaceVolume: true, RenewCertificate: true, RestartOnlyPod: true}
 		if _, got := planOf(t, options, fields[0]); !slices.Equal(got, fields[2:]) {
-			t.Fatalf("shape %s, profile %s disrupts with %v, and the release did with %v: set FailoverOnly on a new check",
+			t.Errorf("shape %s, profile %s disrupts with %v, want %v: list the change in the changelog, and update the file",
 				fields[0], fields[1], got, fields[2:])
 		}
 	}
@@ -68,10 +68,24 @@ func TestReleasedProfilesInjectNoNewFault(t *testing.T) {
 	}
 }
 
-func TestReleasedProfilesPointToFailover(t *testing.T) {
-	plan, _ := planOf(t, conformance.Options{Profile: "any"}, "chart-kms")
-	if len(plan.LeftOut) == 0 || !strings.Contains(plan.LeftOut[0].Reason, "-profile failover") {
-		t.Errorf("left out: %v", plan.LeftOut)
+func TestAProfileInjectsTheSameFaultsInEveryCluster(t *testing.T) {
+	profiles, err := conformance.Profiles()
+	gomega.NewWithT(t).Expect(err).NotTo(gomega.HaveOccurred())
+	var exceptions []string
+	for _, c := range conformance.Checks() {
+		if c.ExactIDOnly || c.Uses&conformance.KindCluster != 0 {
+			exceptions = append(exceptions, c.ID)
+		}
+	}
+	for profile := range profiles {
+		for shape := range shapes {
+			_, outside := planOf(t, conformance.Options{Profile: profile, TestNamespace: "uid"}, shape)
+			_, onKind := planOf(t, conformance.Options{Profile: profile, KindCluster: "vaultproof"}, shape)
+			onKind = slices.DeleteFunc(onKind, func(id string) bool { return slices.Contains(exceptions, id) })
+			if !slices.Equal(outside, onKind) {
+				t.Errorf("shape %s, profile %s: %v outside kind, and %v on it", shape, profile, outside, onKind)
+			}
+		}
 	}
 }
 
@@ -121,8 +135,8 @@ func TestOnlyItsIDSelectsTheDegradedPodOutsideKind(t *testing.T) {
 
 func TestOwnProfilesAndFailover(t *testing.T) {
 	for text, want := range map[string]string{
-		`failover: [RES-01, RES-08]`:                       "", // written before the name was built in: it wins, and gets no new fault
-		`mine: ["*"]`:                                      "",
+		`failover: [RES-01, RES-08]`:                       "RES-08", // written before the name was built in: it wins
+		`mine: ["RES-0*", RES-14]`:                         "RES-08 RES-14",
 		`mine: [failover, "!RES-08", "!RES-15"]`:           "RES-14",
 		"failover: [TLS-*]\nmine: [failover, \"!RES-1*\"]": "RES-08",
 	} {

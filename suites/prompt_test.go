@@ -24,9 +24,9 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 )
 
-func TestGoTestPromptsForTheClusterOfKubeconfig(t *testing.T) {
-	g, home := NewWithT(t), t.TempDir()
-	server := readOnlyCluster(t)
+// deleteActivePod returns a test process for which only $KUBECONFIG selects the cluster.
+func deleteActivePod(t *testing.T, server string) *exec.Cmd {
+	home := t.TempDir()
 	kubeconfig := testutil.WriteFile(t, filepath.Join(home, "config"), fmt.Sprintf(`
 clusters: [{name: a, cluster: {server: %q}}]
 contexts: [{name: production, context: {cluster: a}}]
@@ -37,6 +37,21 @@ current-context: production`, server))
 	test := exec.CommandContext(t.Context(), os.Args[0],
 		"--target", targetFile, "--artifacts", home, "--profile", "failover", "--ginkgo.label-filter=RES-01")
 	test.Env = []string{"HOME=" + home, "KUBECONFIG=" + kubeconfig}
+	return test
+}
+
+func TestCIIsNoConsentForTheClusterOfKubeconfig(t *testing.T) {
+	g, test := NewWithT(t), deleteActivePod(t, readOnlyCluster(t))
+	test.Env = append(test.Env, "CI=true")
+	out, err := test.CombinedOutput()
+	g.Expect(string(out)).To(ContainSubstring("only the environment selected this cluster"))
+	g.Expect(string(out)).To(ContainSubstring("pass --yes"))
+	g.Expect(err).To(MatchError("exit status 2"))
+}
+
+func TestGoTestPromptsForTheClusterOfKubeconfig(t *testing.T) {
+	g, server := NewWithT(t), readOnlyCluster(t)
+	test := deleteActivePod(t, server)
 	screen := testterminal.Attach(t, test, "n\n")
 	out, err := test.CombinedOutput()
 	g.Expect(string(out)).To(ContainSubstring(conformance.ErrDeclined.Error()))

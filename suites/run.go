@@ -3,7 +3,6 @@ package suites
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"log/slog"
 	"testing"
@@ -13,7 +12,6 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/bounded"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/pkg/english"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/command/gotest"
 	"github.com/vaultproof/vaultproof/suites/internal/command/switches"
@@ -41,9 +39,11 @@ func Main(m *testing.M) int {
 //	go test . -v -timeout 0 -args --kubeconfig FILE --profile smoke
 //
 // The test accepts the flags of `vaultproof certify`, except -n, --output and those that set up kind. If your program
-// defines one of them, the suites use its value. Without --kubeconfig or --context, the test uses $KUBECONFIG, or in a
-// pod its ServiceAccount. Pass absolute paths, because a test runs in its package's directory, and -v, or go test
-// hides the output.
+// defines one of them, the suites use its value. Pass absolute paths, because a test runs in its package's directory,
+// and -v, or go test hides the output.
+//
+// Outside the kind cluster, the test requires --profile. Without --kubeconfig or --context, it uses $KUBECONFIG, or in a
+// pod its ServiceAccount, and disrupts that cluster only with --yes or after a prompt.
 func Run(t *testing.T) {
 	t.Helper()
 	opts, err := conformance.OptionsFromFlags()
@@ -72,9 +72,6 @@ func Run(t *testing.T) {
 		if warning := deadlineWarning(t.Deadline()); warning != "" {
 			slog.Warn(warning)
 		}
-		if warning := defaultProfileWarning(flag.CommandLine, opts); warning != "" {
-			slog.Warn(warning)
-		}
 	}
 	gotest.StartFailed = false
 	conformance.Run(t, opts)
@@ -90,7 +87,7 @@ func filtersSelectChecks(opts conformance.Options) bool {
 }
 
 // Specs adds all registered checks to your Ginkgo suite. It is [conformance.Specs], and also calls [Connect].
-// Outside the kind cluster, it warns if the options keep the default profile, which injects every fault, unless Yes is set.
+// As with [Run], a cluster other than kind requires a Profile, and one that the options do not name requires consent.
 // A Ginkgo filter on the labels or the description of your RunSpecs makes the checks run one at a time.
 //
 // Each check is one It. Inconclusive checks and accepted findings appear as skipped. Loggers and signals are left to
@@ -112,9 +109,6 @@ func Specs(options func() conformance.Options) bool {
 		if err := Connect(ctx, &opts); err != nil {
 			ginkgo.Fail(bounded.Printable(err.Error()))
 		}
-		if warning := defaultOptionsWarning(opts); warning != "" {
-			slog.Warn(warning)
-		}
 		return opts
 	})
 }
@@ -123,45 +117,6 @@ func Specs(options func() conformance.Options) bool {
 // require a missing switch report that themselves, but it is an error if the options name one that does not exist.
 // Run and Specs call Connect. Call it yourself if you create the options and call conformance.Run.
 func Connect(ctx context.Context, o *conformance.Options) error { return switches.Connect(ctx, o) }
-
-// defaultProfileWarning warns about the effect of the default profile on a Vault that has clients.
-func defaultProfileWarning(set *flag.FlagSet, opts conformance.Options) string {
-	chosen := needsNoProfile(opts)
-	set.Visit(func(f *flag.Flag) { chosen = chosen || f.Name == "profile" })
-	if chosen {
-		return ""
-	}
-	if len(gotest.Filters()) > 0 {
-		return filteredWarning(opts)
-	}
-	return "--profile is not set, so this run injects every fault, and all clients of this Vault will see outages: to avoid that, press Ctrl-C now and use --profile smoke"
-}
-
-// filteredWarning is defaultProfileWarning for a run that Ginkgo's filters narrow.
-func filteredWarning(opts conformance.Options) string {
-	selected, _ := opts.SelectedByFilters() // the run reports the error
-	faults := conformance.Faults(selected)
-	if len(faults) == 0 {
-		return ""
-	}
-	return "the selected checks inject faults (" + english.ListFirst(faults, 3) + "), " +
-		"and all clients of this Vault will see outages: to avoid that, press Ctrl-C now"
-}
-
-// defaultOptionsWarning is defaultProfileWarning for options from code, where a choice of the default profile looks
-// the same as no choice.
-func defaultOptionsWarning(opts conformance.Options) string {
-	if needsNoProfile(opts) || opts.Yes || opts.List || opts.Profile != conformance.DefaultOptions().Profile {
-		return ""
-	}
-	return `Options.Profile has its default, so this run injects every fault, and all clients of this Vault will see outages: ` +
-		`to avoid that, press Ctrl-C now and set it to "smoke"; to confirm it, set Options.Yes`
-}
-
-// needsNoProfile reports whether the default profile cannot cause an unexpected outage.
-func needsNoProfile(opts conformance.Options) bool {
-	return opts.Power != nil || opts.DryRun || len(opts.RunChecks) > 0 // the kind cluster has no real clients
-}
 
 // deadlineWarning warns about a deadline, which a run that injects faults is likely to miss.
 func deadlineWarning(deadline time.Time, limited bool) string {

@@ -85,7 +85,22 @@ func TestSelection(t *testing.T) {
 			entry: "RunSuites", args: []string{"--profile=smoke"}, kubeconfig: "absent", code: 3, want: "absent",
 		},
 		"a context": {
-			entry: "RunSuites", args: []string{"--kubeconfig=absent", "--context=staging"}, code: 3, want: "absent",
+			entry: "RunSuites", args: []string{"--kubeconfig=absent", "--context=staging", "--profile=smoke"}, code: 3, want: "absent",
+		},
+		"a context without a profile": {
+			entry: "RunSuites", args: []string{"--context=staging", "--yes"}, code: 3, want: "choose what to test",
+		},
+		"$KUBECONFIG without a profile": {
+			entry: "Run", args: []string{"--trials=1"}, kubeconfig: "absent", code: 3, want: "choose what to test",
+		},
+		"a fault without a profile": {
+			entry: "Run", args: []string{"--context=staging", "--ginkgo.focus=RES-01"}, code: 3, want: "--profile or --yes",
+		},
+		"an empty context": {
+			entry: "RunSuites", args: []string{"--context=", "--profile=smoke"}, kubeconfig: "absent", code: 3, want: "--context is empty",
+		},
+		"kind and an empty kubeconfig": {
+			entry: "OptionsFromFlags", args: []string{"--kind", "--kubeconfig= "}, code: 1, want: "--kubeconfig is empty",
 		},
 		"kind": {entry: "RunSuites", args: []string{"--kind"}, kubeconfig: "absent", code: 3, want: "starting Vault"},
 		"kind and a context": {

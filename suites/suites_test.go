@@ -1,7 +1,6 @@
 package suites
 
 import (
-	"flag"
 	"os"
 	"os/exec"
 	"strings"
@@ -9,7 +8,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/vaultproof/vaultproof/fixtures/cluster"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 )
 
@@ -38,44 +36,6 @@ func TestGinkgoDryRunPrintsTheCatalog(t *testing.T) {
 	for _, c := range conformance.Checks() {
 		if want := "vaultproof " + c.Area + " " + c.ID; strings.Count(string(out), want) != 1 {
 			t.Errorf("the output does not contain %q exactly once", want)
-		}
-	}
-}
-
-func TestDefaultProfileWarning(t *testing.T) {
-	for name, c := range map[string]struct {
-		args  []string
-		opts  conformance.Options
-		warns bool
-	}{
-		"a user's Vault":   {nil, conformance.Options{}, true},
-		"a profile":        {[]string{"-profile", "certify"}, conformance.Options{}, false},
-		"some checks":      {nil, conformance.Options{RunChecks: []string{"RES-01"}}, false},
-		"the kind cluster": {nil, conformance.Options{Power: &cluster.Power{}}, false},
-	} {
-		set := flag.NewFlagSet("", flag.ContinueOnError)
-		set.String("profile", "certify", "")
-		if err := set.Parse(c.args); err != nil {
-			t.Fatal(err)
-		}
-		if got := defaultProfileWarning(set, c.opts); strings.Contains(got, "-profile smoke") != c.warns {
-			t.Errorf("%s: got %q", name, got)
-		}
-	}
-}
-
-func TestDefaultOptionsWarning(t *testing.T) {
-	for name, c := range map[string]struct {
-		opts  conformance.Options
-		warns bool
-	}{
-		"the defaults":     {conformance.DefaultOptions(), true},
-		"a profile":        {conformance.Options{Profile: "smoke"}, false},
-		"confirmed":        {conformance.Options{Profile: "certify", Yes: true}, false},
-		"the kind cluster": {conformance.Options{Profile: "certify", Power: &cluster.Power{}}, false},
-	} {
-		if got := defaultOptionsWarning(c.opts); strings.Contains(got, "injects every fault") != c.warns {
-			t.Errorf("%s: got %q", name, got)
 		}
 	}
 }

@@ -184,7 +184,7 @@ func TestPermissionsMatchTheCode(t *testing.T) {
 	}
 	missing, needless := gaps(granted, called, atStartup)
 	for _, m := range missing {
-		t.Errorf("base/rbac.yaml does not grant: %s; if only a FailoverOnly check needs it, add it to elsewhere", m)
+		t.Errorf("base/rbac.yaml does not grant: %s; if no check of its profile needs it, add it to elsewhere", m)
 	}
 	for _, n := range needless {
 		t.Errorf("base/rbac.yaml grants what nothing needs: %s", n)

@@ -64,7 +64,7 @@ func (s *session) dropInapplicable(checks []Check) error {
 		if err != nil {
 			return err
 		}
-		needed := slices.Contains(s.required, c.ID) && isChaos(c.ID)
+		needed := slices.Contains(s.required, c.ID) && isLoadedFault(c.ID)
 		if needed {
 			faults++
 		}

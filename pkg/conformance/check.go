@@ -110,13 +110,10 @@ type Check struct {
 	DisruptsWith Need
 	// Uses lists the cluster capabilities that the fault requires. The profile failover omits the check without them.
 	Uses Capabilities
-	// MeasuredWithout is the subset of Needs that only the check's budget depends on. In the profile failover and on the
-	// kind cluster, a Vault that lacks them still gets the fault, and its times are reported: see Case.MeasuresOnly.
+	// MeasuredWithout is the subset of Needs that only the check's budget depends on. A Vault that lacks them still gets
+	// the fault, and its times are reported: see Case.MeasuresOnly.
 	MeasuredWithout Need
-	// FailoverOnly keeps a fault out of every other profile, except on the kind cluster, so that an update of vaultproof
-	// adds no fault to a scheduled run. Every new built-in check that disrupts Vault sets it, or ExactIDOnly.
-	FailoverOnly bool
-	// ExactIDOnly is stricter: outside the kind cluster, the check runs only if --run-checks or a custom profile has its
+	// ExactIDOnly means that outside the kind cluster, the check runs only if --run-checks or a custom profile has its
 	// ID. No pattern selects it there, and certification does not require it.
 	ExactIDOnly bool
 	// Duration is the typical run time on the hardened stack. For built-in checks it is the median of five runs on

@@ -3,38 +3,35 @@ package conformance
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"strings"
 	"testing"
 
+	"github.com/vaultproof/vaultproof/pkg/english"
 	"github.com/vaultproof/vaultproof/pkg/internal/prompt"
 )
 
 // ErrDeclined means that the user did not confirm a run that disrupts Vault. Nothing was changed.
-var ErrDeclined = errors.New("the run was not confirmed, and nothing was changed: answer yes, or pass --yes")
+var ErrDeclined = prompt.ErrDeclined
 
-// consent prompts before a run disrupts a cluster other than vaultproof's own.
+// consent returns nil if the run disrupts nothing, runs on vaultproof's own cluster, or has the user's consent.
 func (u *suite) consent(ctx context.Context, opts Options) error {
-	findPrompt := prompt.ForCommand
 	if testing.Testing() && !u.command {
-		findPrompt = prompt.ForTest
 		logCluster(opts)
 	}
-	if opts.Yes {
-		return nil
-	}
-	ask := findPrompt()
-	if ask == nil {
-		return nil
-	}
-	p, onKind, err := u.inspect(ctx, opts)
-	if err != nil {
-		return err // without a plan there is nothing to consent to
-	}
-	if onKind {
-		return nil
-	}
-	return confirm(ctx, p, ask)
+	return prompt.Consent(ctx, prompt.Request{
+		Yes: opts.Yes, Named: opts.selection().IsUserCluster(), Command: u.command,
+		Describe: func() (string, error) {
+			p, onKind, err := u.inspect(ctx, opts)
+			if err != nil || onKind || len(p.Disruptions) == 0 {
+				return "", err // without a plan there is nothing to consent to
+			}
+			var description strings.Builder
+			err = p.Print(&description)
+			return description.String(), err
+		},
+	})
 }
 
 // logCluster names the cluster of a test, which $KUBECONFIG can select without any flag.
@@ -45,17 +42,41 @@ func logCluster(opts Options) {
 	}
 }
 
-// confirm returns nil if the plan disrupts nothing, or the user answers yes.
-func confirm(ctx context.Context, p Plan, ask prompt.Prompt) error {
-	if len(p.Disruptions) == 0 {
+// RequireProfile guards a cluster other than vaultproof's own against the default profile, which injects every fault. It
+// returns an error unless the options have a profile, or select checks that inject no fault or are confirmed. A run
+// calls it; call it yourself to report the error before a long setup.
+func (o Options) RequireProfile() error { return o.requireProfile(o.SelectedByFilters) }
+
+// requireProfile gets the checks that would run from running.
+func (o Options) requireProfile(running func() ([]string, error)) error {
+	if o.Profile != "" || o.List {
 		return nil
 	}
-	var description strings.Builder
-	if err := p.Print(&description); err != nil {
+	selected, err := o.Selected()
+	if err != nil {
 		return err
 	}
-	if !ask(ctx, description.String()) {
-		return ErrDeclined
+	ids, err := running()
+	if err != nil {
+		return err
 	}
-	return nil
+	if len(o.RunChecks) == 0 && o.Tenants.Kubeconfig == "" && len(ids) == len(selected) {
+		return errors.New("choose what to test on your Vault: run `vaultproof audit` (read-only) or `vaultproof failover` " +
+			"(faults: all clients of this Vault see outages), or set --profile (Options.Profile in Go) to smoke (no faults) " +
+			"or any (faults and hardening)")
+	}
+	faults := Faults(ids)
+	if len(faults) == 0 || o.Yes || o.DryRun {
+		return nil
+	}
+	return fmt.Errorf("the selected checks inject faults (%s), so all clients of this Vault see outages: "+
+		"confirm that with --profile or --yes, or see the plan with --dry-run", english.ListFirst(faults, 1))
+}
+
+// missingProfile is [Options.RequireProfile] for this suite. Only the filters of a suite that it starts are predictable.
+func (u *suite) missingProfile(opts Options) error {
+	if u.description == "" {
+		return opts.requireProfile(opts.Selected)
+	}
+	return opts.RequireProfile()
 }

@@ -120,7 +120,7 @@ func (s *session) forecast(checks []registered) map[string]time.Duration {
 	}
 	takes := durations(s.opts.Artifacts, trials)
 	for _, c := range checks {
-		if why, _ := s.inapplicable(c.check); why != "" || s.lacksUnsealer(c) || s.withheld(c) != "" {
+		if why, _ := s.inapplicable(c.check); why != "" || s.lacksUnsealer(c) {
 			takes[c.check.ID] = time.Millisecond
 		} else if takes[c.check.ID] == 0 || c.check.Estimate.Walk {
 			takes[c.check.ID] = s.estimate(c)

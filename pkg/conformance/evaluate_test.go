@@ -35,6 +35,7 @@ func TestEvaluateRunsSeveralTimesWithoutGinkgo(t *testing.T) {
 		{func(ctx context.Context) error { cancel(); <-ctx.Done(); return nil }, "undo", report.VerdictInconclusive},
 	} {
 		opts := DefaultOptions()
+		opts.Profile = DefaultProfile
 		opts.Artifacts, opts.Out, opts.Yes = t.TempDir(), io.Discard, true
 		result, steps = c.result, nil
 		u := &suite{limit: ctx, setUp: func(s *session, _ context.Context) error { s.bundleOnce.Do(func() {}); return nil }}

@@ -65,7 +65,7 @@ func (s *session) finish(ctx context.Context) (report.Verdict, error) {
 	r.Trend = s.trend(r)
 	advise(r.Checks, s.fitFixes(r, Checks()))
 	linkCauses(r.Checks, r.Chosen)
-	report.Judge(r, stillRequired(s.required, r.Checks))
+	report.Judge(r, s.requiredOf(r.Checks))
 	revokeIfUnsaved(r, errors.Join(errs...))
 	save := func() error {
 		return errors.Join(report.Write(s.dir, r, s.log.Events()), report.Link(s.opts.Artifacts, s.runID))
@@ -186,13 +186,6 @@ func (s *session) report(ended time.Time) *report.Report {
 	}
 	slices.SortStableFunc(r.Checks, func(a, b report.Check) int { return cmp.Compare(a.ID, b.ID) })
 	return r
-}
-
-// stillRequired returns the required checks, except those that turned out not to be applicable.
-func stillRequired(required []string, results []report.Check) []string {
-	return slices.DeleteFunc(slices.Clone(required), func(id string) bool {
-		return slices.ContainsFunc(results, func(c report.Check) bool { return c.ID == id && c.Inapplicable })
-	})
 }
 
 // whyNoResult returns the reason why a check has no result.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/vaultproof/vaultproof/pkg/bounded"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -27,6 +28,7 @@ func RegisterFlags(set *flag.FlagSet) {
 }
 
 func registerFlags(set *flag.FlagSet, defaults Options) {
+	defaults.Profile = defaults.profile()
 	for _, f := range defaults.flags() {
 		// Another library may have defined the name: controller-runtime registers -kubeconfig.
 		if set.Lookup(f.name) == nil {
@@ -59,6 +61,9 @@ func OptionsFrom(set *flag.FlagSet) (Options, error) {
 		return o, fmt.Errorf("unexpected argument %q, after which no flag was read: "+
 			"remove it, or check the value of the flag before it", set.Arg(0))
 	}
+	if err := refuseEmpty(set); err != nil {
+		return o, err
+	}
 	for _, f := range o.flags() {
 		given := set.Lookup(f.name)
 		if given == nil || f.ownOnly && !definedHere(given) {
@@ -68,9 +73,29 @@ func OptionsFrom(set *flag.FlagSet) (Options, error) {
 			return o, fmt.Errorf("invalid --%s %q: %w", f.name, given.Value, err)
 		}
 	}
-	set.Visit(func(f *flag.Flag) { o.listProfile = o.listProfile || o.List && f.Name == "profile" })
+	hasProfile := false
+	set.Visit(func(f *flag.Flag) { hasProfile = hasProfile || f.Name == "profile" })
+	o.listProfile = o.List && hasProfile
+	if !hasProfile && o.Profile == DefaultProfile {
+		o.Profile = ""
+	}
 	o.Login = target.LoginFromEnv()
 	return o, o.validate()
+}
+
+// selectingFlags select the cluster, the Vault, the checks or what a pass requires. Omitting one has a meaning of its own.
+var selectingFlags = strings.Fields(
+	"kubeconfig context namespace target tenant-kubeconfig profile profiles run-checks baseline budgets evidence key")
+
+// refuseEmpty keeps an unset variable in a script from silently changing what is tested.
+func refuseEmpty(set *flag.FlagSet) (err error) {
+	set.Visit(func(f *flag.Flag) {
+		value := strings.ReplaceAll(f.Value.String(), ",", "") // a list can consist of several variables
+		if err == nil && slices.Contains(selectingFlags, f.Name) && bounded.Trim(value) == "" {
+			err = fmt.Errorf("--%s is empty, perhaps because a variable is not set: give it a value, or omit the flag", f.Name)
+		}
+	})
+	return err
 }
 
 // commonFlags are flags that other libraries for Kubernetes have as well, with the same meaning.

@@ -39,7 +39,7 @@ func TestAProgramKeepsItsFlags(t *testing.T) {
 		want string
 	}{
 		"no flag of a run":      {nil, "no cluster was given"},
-		"its own":               {[]string{"-namespace=vault", "-list"}, "its own namespace is vault, that of Vault vault, the profile certify"},
+		"its own":               {[]string{"-namespace=vault", "-list"}, "its own namespace is vault, that of Vault vault, the profile \n"},
 		"after two dashes":      {[]string{"--profile", "smoke", "--list"}, "its own namespace is none, that of Vault none, the profile smoke"},
 		"a typo":                {[]string{"-profile=smoke", "-kubeconfi=k"}, "flag provided but not defined: -kubeconfi"},
 		"help":                  {[]string{"-help"}, "set of checks that the verdict requires"},

@@ -32,7 +32,8 @@ type Options struct {
 	TargetFile string
 	// ClusterName is the name of the cluster in the report.
 	ClusterName string
-	// Profile selects the checks that the verdict requires.
+	// Profile selects the checks that the verdict requires. Empty means DefaultProfile on vaultproof's kind cluster, and
+	// is refused elsewhere.
 	Profile string
 	// Profiles is the path of a file of additional profiles, each a list of globs over check IDs.
 	Profiles string
@@ -123,8 +124,8 @@ type Options struct {
 	TestLogins bool
 	// WriteAccepted is the path of a new file for the findings of this run, in the format of Accepted.
 	WriteAccepted string
-	// DryRun prints the Plan instead of running it. Yes skips the prompt that a terminal gets before a run disrupts a
-	// cluster other than vaultproof's own.
+	// DryRun prints the Plan instead of running it. Yes confirms the disruptions in a cluster other than vaultproof's own.
+	// Without it, a terminal gets a prompt, and an unattended run requires Kubeconfig or Context.
 	DryRun, Yes bool
 	// List prints the checks instead of running them.
 	List bool
@@ -157,7 +158,7 @@ type Tenants struct {
 
 // DefaultOptions returns the options of a run without flags.
 func DefaultOptions() Options {
-	return Options{Profile: "certify", Artifacts: "artifacts", Walk: 10 * time.Minute, Out: os.Stdout}
+	return Options{Artifacts: "artifacts", Walk: 10 * time.Minute, Out: os.Stdout}
 }
 
 // longestWalk leaves time for the other checks of a run.
@@ -187,7 +188,7 @@ func (o *Options) flags() []runFlag {
 		boolFlag(&o.List, "list", "list the checks and their effect on Vault, then exit; --profile and --run-checks filter the list"),
 		boolFlag(&o.DryRun, "dry-run",
 			"print the context, the Vault, each disruption, each lasting effect and the expected duration, and change nothing"),
-		boolFlag(&o.Yes, "yes", "do not prompt before disrupting your cluster; the prompt appears only on a terminal").unshared(),
+		boolFlag(&o.Yes, "yes", "confirm the disruptions in your cluster, without a prompt").unshared(),
 
 		countFlag(&o.Seed, "seed", "seed for the order, targets and timing of faults (default or 0: from the clock)"),
 		countFlag(&o.Trials, "trials", "number of times to inject each fault "+

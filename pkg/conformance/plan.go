@@ -128,7 +128,7 @@ func (s *session) plan() Plan {
 	for _, id := range s.applicableIDs(Checks()) {
 		c := lookup(id)
 		what := c.disruption(t)
-		why := cmp.Or(s.withheld(c), s.lacksConsent(c))
+		why := s.lacksConsent(c)
 		if s.lacksUnsealer(c) {
 			_, why = s.whyNoUnsealer()
 		}

@@ -1,6 +1,7 @@
 package conformance
 
 import (
+	"cmp"
 	_ "embed"
 	"errors"
 	"fmt"
@@ -69,6 +70,11 @@ func Profiles() (map[string][]string, error) {
 	}
 	return profiles, nil
 }
+
+// DefaultProfile injects every fault, so it applies only on the kind cluster; see [Options.RequireProfile].
+const DefaultProfile = "certify"
+
+func (o Options) profile() string { return cmp.Or(o.Profile, DefaultProfile) }
 
 // includable are the built-in profiles that a custom profile can include by name, and thereby inherit their behavior.
 var includable = []string{failoverProfile, auditProfile, quickProfile}

@@ -25,9 +25,6 @@ func (s *session) disruptionBlocked(next registered) error {
 		by, why := s.whyNoUnsealer()
 		return report.BlockedError{By: by, NotRun: true, Reason: "nothing was restarted, because " + why}
 	}
-	if why := s.withheld(next); why != "" {
-		return skipped{why}
-	}
 	if err := s.restartBlocked(next); err != nil {
 		return err
 	}

@@ -61,7 +61,7 @@ type limit interface {
 
 func run(ctx context.Context, limit limit, opts Options) (report.Verdict, error) {
 	_, inTest := limit.(*testing.T)
-	u := &suite{description: suiteDescription(opts.Profile), command: !inTest, limit: limit, setUp: (*session).setUp}
+	u := &suite{description: suiteDescription(opts.profile()), command: !inTest, limit: limit, setUp: (*session).setUp}
 	u.run(ctx, opts)
 	return u.verdict, u.err
 }
@@ -86,6 +86,7 @@ func (u *suite) run(ctx context.Context, opts Options) {
 	if u.session == nil {
 		return
 	}
+	u.session.filters = selectingFilters()
 	ctx, stop := NotifyContext(ctx)
 	defer stop()
 	defer u.finish() // after a third interrupt, Ginkgo runs no further nodes

@@ -9,15 +9,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// A scheduled run must not get a new fault from an update of vaultproof. So the faults for Vaults without TLS, without a
-// label fence, with an inferred unsealer or in a Deployment are only injected on the kind cluster, or where the user
-// selects the profile failover. This file decides that.
-
-// failoverProfile is the profile that opts in to those faults.
+// failoverProfile adapts to the cluster: it omits the faults whose capabilities are missing, and the verdict names them.
 const failoverProfile = "failover"
-
-// extended reports whether the run injects every fault that it can.
-func (s *session) extended() bool { return s.failover || s.onKind }
 
 // requested reports whether the user has selected a check with ExactIDOnly by its ID.
 func (s *session) requested(c Check) bool {
@@ -32,17 +25,11 @@ func (s *session) outOfScope(c Check) string {
 	if why := measured.Lacks(s.traits); why != "" {
 		return why
 	}
-	switch {
-	case c.ExactIDOnly && !s.onKind && !s.requested(c):
-		return "outside the kind cluster, only --profile failover --run-checks " + c.ID + " injects these faults"
-	case s.failover:
+	if c.ExactIDOnly && !s.onKind && !s.requested(c) {
+		return "outside the kind cluster, only --run-checks " + c.ID + " injects these faults"
+	}
+	if s.failover {
 		return s.lacking.reason(c.Uses)
-	case s.onKind, s.requested(c):
-		return ""
-	case c.FailoverOnly:
-		return "outside the kind cluster, only --profile failover injects this fault"
-	case c.Lacks(s.traits) != "":
-		return c.Lacks(s.traits) + ". With --profile failover, the fault is injected anyway and the outage is reported"
 	}
 	return ""
 }
@@ -50,7 +37,7 @@ func (s *session) outOfScope(c Check) string {
 // measuresOnly reports whether a check runs although the target lacks what its budget depends on.
 func (s *session) measuresOnly(c Check) bool {
 	_, own := s.ownBudgets[c.ID]
-	return !own && (s.extended() || s.requested(c)) && Check{Needs: c.MeasuredWithout}.Lacks(s.traits) != ""
+	return !own && Check{Needs: c.MeasuredWithout}.Lacks(s.traits) != ""
 }
 
 // disruption describes how a check disrupts a Vault with these traits. It returns "" if the check does not.
@@ -79,24 +66,6 @@ func (c registered) needsUnsealer() bool {
 // rehearsalArea is the area of the checks that restart standbys before any fault.
 const rehearsalArea = "rehearsal"
 
-// withheld returns why an applicable check must not run outside the profile failover, or "" if it may run.
-func (s *session) withheld(c registered) string {
-	var kind string
-	switch t := s.traits; {
-	case s.extended(), c.kind != Chaos && !c.needsUnsealer():
-		return ""
-	case t.Deployment:
-		kind = "that runs as a Deployment"
-	case t.Plaintext && (c.kind == Chaos || t.Mesh != "" && c.check.Rehearsal && slices.ContainsFunc(s.selected, isChaos)):
-		kind = "without TLS"
-	case t.Unsealing == target.UnsealInferred && !s.opts.Unseal && c.needsUnsealer():
-		kind = "whose unsealer (" + t.Unsealer + ") was only inferred"
-	default:
-		return ""
-	}
-	return "profile " + s.opts.Profile + " does not disrupt a Vault " + kind + ": use --profile failover to test its failover"
-}
-
 // lacksUnsealer reports whether a check must not run because nothing would unseal a restarted pod.
 func (s *session) lacksUnsealer(c registered) bool {
 	none := s.traits.Unsealing == target.UnsealManual || s.traits.Unsealing == target.UnsealUnverified
@@ -115,3 +84,9 @@ func (s *session) whyNoUnsealer() (check, reason string) {
 // MeasuresOnly reports whether the check has no budget for this Vault. Such a check reports its timings, and fails
 // only for problems that do not depend on duration.
 func (r *Case) MeasuresOnly() bool { return r.Budget == 0 }
+
+// OnKind reports whether Vault runs on the kind cluster that vaultproof created.
+func (r *Case) OnKind() bool { return r.session != nil && r.session.onKind }
+
+// InSandbox reports whether Vault was deployed from adapted manifests, without the user's keys and services.
+func (r *Case) InSandbox() bool { return r.session != nil && len(r.session.opts.Substitutions) > 0 }

@@ -40,6 +40,7 @@ type session struct {
 	started              time.Time
 	required, selected   []string
 	globs                []string // of the profile
+	filters              string   // see selectingFilters
 	accepted             []report.Acceptance
 	signer               dsse.Signer // signs the evidence; nil if it is unsigned
 	budgets, baseBudgets Budgets
@@ -68,6 +69,9 @@ type session struct {
 	singleTrial   bool // the profile is, or includes, quickProfile, and the options set no number of trials
 	onKind        bool // the cluster is vaultproof's own
 	testVault     bool // see createdForTesting
+
+	// refusedOutsideKind ends the setup if the options name the kind cluster, but the target is in another one.
+	refusedOutsideKind error
 
 	defaultProber string // the prober image if the user specified none
 
@@ -162,6 +166,7 @@ func (s *session) readOptions() (err error) {
 	if err != nil {
 		return err
 	}
+	s.opts.Profile = s.opts.profile()
 	s.required, err = requiredByProfile(profiles, s.opts.Profile, Checks())
 	if err != nil {
 		return err

@@ -114,9 +114,7 @@ func (s *session) setUp(ctx context.Context) error {
 	if err := s.allowForRouting(ctx); err != nil {
 		return err
 	}
-	if s.extended() {
-		s.target.TrustTemplates()
-	}
+	s.target.TrustTemplates()
 	if len(s.plan().Disruptions) > 0 {
 		s.startRecord(ctx)
 	}
@@ -131,6 +129,9 @@ func (s *session) inspectTarget(ctx context.Context) (err error) {
 	}
 	if err := s.detectCapabilities(ctx); err != nil {
 		return fmt.Errorf("detecting which faults the cluster supports: %w", err)
+	}
+	if !s.onKind && s.refusedOutsideKind != nil {
+		return s.refusedOutsideKind
 	}
 	if err := s.detectTraits(ctx); err != nil {
 		return err
@@ -182,8 +183,7 @@ func (s *session) fitBudgets() {
 			delete(s.budgets, c.ID)
 		}
 	}
-	reliesOnUnsealer := s.extended() || s.traits.Unsealing == target.UnsealDeclared
-	if s.traits.UnsealEvery > 0 && reliesOnUnsealer && !s.unsealsItself() {
+	if s.traits.UnsealEvery > 0 && !s.unsealsItself() {
 		s.remarks = append(s.remarks, s.budgets.extendForUnsealer(s.traits))
 	}
 	var remark string

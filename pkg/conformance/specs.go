@@ -111,7 +111,7 @@ func (o Options) SelectedByFilters() ([]string, error) {
 	}
 	return slices.DeleteFunc(slices.Clone(selected), func(id string) bool {
 		c := lookup(id)
-		text := strings.Join([]string{suiteDescription(o.Profile), container, c.check.Area, c.specText()}, " ")
+		text := strings.Join([]string{suiteDescription(o.profile()), container, c.check.Area, c.specText()}, " ")
 		return !included(spec{c, text, append(c.labels(profiles), container), []types.CodeLocation{c.location}})
 	}), nil
 }

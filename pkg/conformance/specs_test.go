@@ -105,8 +105,10 @@ func TestSpecsProcess(t *testing.T) {
 		}
 		return nil
 	}}
+	opts := DefaultOptions()
+	opts.Profile = DefaultProfile
 	if mode == "standalone" {
-		u.run(t.Context(), DefaultOptions())
+		u.run(t.Context(), opts)
 		if u.ready {
 			gomega.NewWithT(t).Expect(DefaultOptions().SelectedByFilters()).To(gomega.ConsistOf(u.session.selected))
 		}
@@ -115,7 +117,7 @@ func TestSpecsProcess(t *testing.T) {
 		}
 		return
 	}
-	u.options = DefaultOptions
+	u.options = func() Options { return opts }
 	ginkgo.Describe("staging", ginkgo.Label("host"), func() {
 		ginkgo.It("has its own spec", func() {})
 		u.describe()

@@ -92,7 +92,7 @@ func (s *session) evaluateStatic(ctx context.Context, c registered) (*Case, erro
 	r := s.newCase(c.check, func(func(context.Context) error) {}) // nothing can be created, so nothing is cleaned up
 	applicable := c.check
 	applicable.Needs &^= applicable.MeasuredWithout
-	applicable.FailoverOnly, applicable.ExactIDOnly = false, false
+	applicable.ExactIDOnly = false
 	why, versionErr := s.inapplicable(applicable)
 	switch {
 	case versionErr != nil:

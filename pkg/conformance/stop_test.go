@@ -83,6 +83,7 @@ func TestVerdictAfterAStop(t *testing.T) {
 				return ctx.Err()
 			})
 			opts := DefaultOptions()
+			opts.Profile = DefaultProfile
 			opts.Artifacts, opts.Out, opts.Yes = t.TempDir(), io.Discard, true
 			u := &suite{limit: t.Context(), setUp: func(s *session, ctx context.Context) error {
 				s.bundleOnce.Do(func() {})

@@ -47,6 +47,11 @@ func (u *suite) open(ctx context.Context, opts Options) {
 		u.err = opts.list()
 		return
 	}
+	noProfile := u.missingProfile(opts)
+	if noProfile != nil && opts.Power == nil {
+		u.verdict, u.err = report.Infrastructure, noProfile
+		return
+	}
 	if opts.DryRun {
 		var p Plan
 		p, _, u.err = u.inspect(ctx, opts)
@@ -57,6 +62,9 @@ func (u *suite) open(ctx context.Context, opts Options) {
 		u.err = u.consent(ctx, opts)
 		if u.err == nil {
 			u.session, u.err = newSession(opts)
+		}
+		if u.session != nil {
+			u.session.refusedOutsideKind = noProfile
 		}
 	}
 	if errors.Is(u.err, ErrDeclined) {
@@ -105,6 +113,7 @@ func (u *suite) start(ctx ginkgo.SpecContext) {
 		opts.Seed = cmp.Or(opts.Seed, ginkgo.GinkgoRandomSeed())
 		u.open(ctx, opts)
 		if u.session != nil {
+			u.session.filters = selectingFilters()
 			u.prepare(ctx)
 		}
 	}

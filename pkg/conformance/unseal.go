@@ -32,7 +32,7 @@ func (s *session) arrangeUnsealing(ctx context.Context) error {
 		if s.opts.Unseal {
 			s.remark("--unseal had no effect, because " + s.traits.Unsealer + " unseals restarted pods.")
 		}
-		if s.traits.Unsealing == target.UnsealInferred && s.extended() {
+		if s.traits.Unsealing == target.UnsealInferred {
 			s.target.RelyOn(s.traits.Unsealer)
 		}
 		return nil

@@ -43,7 +43,7 @@ func (s *session) stepToInject(c registered) string {
 		return "Install Chaos Mesh, and apply the roles that `vaultproof setup failover --chaos-mesh` prints"
 	case !slices.Contains(s.selected, id) && len(s.opts.RunChecks) > 0:
 		return "Run " + failover + "` without --run-checks"
-	case !slices.Contains(s.selected, id), s.outOfScope(c.check) != "", s.withheld(c) != "":
+	case !slices.Contains(s.selected, id), s.outOfScope(c.check) != "":
 		return "Run " + failover + "`"
 	case s.lacksUnsealer(c):
 		_, why := s.whyNoUnsealer()

@@ -3,25 +3,31 @@ package faulttest
 import (
 	"cmp"
 	"context"
-	"errors"
 	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
-	"testing"
 
 	"k8s.io/client-go/tools/clientcmd"
+	"k8s.io/client-go/util/homedir"
 
 	"github.com/vaultproof/vaultproof/pkg/bounded"
 	"github.com/vaultproof/vaultproof/pkg/internal/prompt"
+	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
 // ErrDeclined means that the user did not confirm the faults of a test.
-var ErrDeclined = errors.New("the faults were not confirmed, so none was injected: answer yes, or set " +
-	prompt.YesEnv + "=true")
+var ErrDeclined = prompt.ErrDeclined
 
 // vaultID identifies a Vault across the handles of several tests.
-type vaultID struct{ server, namespace, workload string }
+type vaultID struct {
+	server, namespace, workload string
+	// named keeps the consent of a handle for a named cluster from covering another handle.
+	named bool
+}
 
 // answers has the result of Confirm for each Vault.
 var answers = struct {
@@ -29,16 +35,17 @@ var answers = struct {
 	byVault map[vaultID]error
 }{byVault: map[vaultID]error{}}
 
-// Confirm names the cluster and the Vault on the controlling terminal, and returns [ErrDeclined] unless the user agrees
-// to faults. A test process asks once for each Vault. [Load.Inject] calls it; call it yourself before you
+// Confirm returns [ErrDeclined] unless the user consents to faults. [Load.Inject] calls it; call it yourself before you
 // inject a fault with package fault.
 //
-// Only a test in the foreground of a terminal prompts, and only without Options.Yes, --yes, $VAULTPROOF_YES and $CI.
+// Options.Yes, --yes and $VAULTPROOF_YES are consent. Otherwise, a test in the foreground of a terminal names the cluster
+// and prompts, once for each Vault. An unattended test is refused if its cluster is that of the current context or of
+// its pod, unless Options.ClusterNamed is set.
 func (v *Vault) Confirm(ctx context.Context) error {
-	if v.opts.Yes || !testing.Testing() {
+	if v.opts.Yes {
 		return nil
 	}
-	id := vaultID{v.Config.Host, v.Namespace, v.Workload()}
+	id := vaultID{v.Config.Host, v.Namespace, v.Workload(), v.opts.ClusterNamed}
 	answers.Lock()
 	defer answers.Unlock()
 	if _, asked := answers.byVault[id]; !asked {
@@ -55,12 +62,30 @@ func confirm(ctx context.Context, id vaultID, contextName string) error {
 	bounded.Fprintf(&description, "Context:  %s\nServer:   %s\nVault:    %s in namespace %s\n",
 		contextName, id.server, id.workload, id.namespace)
 	description.WriteString("\nThe tests of this package inject faults into this Vault.\n")
-	ask := prompt.ForTest()
-	if ask != nil && !ask(ctx, description.String()) {
-		return ErrDeclined
+	err := prompt.Consent(ctx, prompt.Request{
+		Named:    id.named || !slices.Contains(serversOfEnvironment(), id.server),
+		Describe: func() (string, error) { return description.String(), nil },
+	})
+	if err == nil {
+		slog.Info("this test injects faults into Vault", "context", contextName, "server", id.server, "namespace", id.namespace)
 	}
-	slog.Info("this test injects faults into Vault", "context", contextName, "server", id.server, "namespace", id.namespace)
-	return nil
+	return err
+}
+
+// serversOfEnvironment returns the API servers that client libraries select by default. A rest.Config does not show how
+// it was selected, so one for any other server must have been named.
+func serversOfEnvironment() (servers []string) {
+	for _, file := range []string{"", filepath.Join(homedir.HomeDir(), clientcmd.RecommendedHomeDir, clientcmd.RecommendedFileName)} {
+		config, err := target.ClusterSelection{Kubeconfig: file}.Loader().RawConfig()
+		current := config.Contexts[config.CurrentContext]
+		if err == nil && current != nil && config.Clusters[current.Cluster] != nil {
+			servers = append(servers, config.Clusters[current.Cluster].Server)
+		}
+	}
+	if host := os.Getenv("KUBERNETES_SERVICE_HOST"); host != "" {
+		servers = append(servers, "https://"+net.JoinHostPort(host, os.Getenv("KUBERNETES_SERVICE_PORT")))
+	}
+	return servers
 }
 
 // contextsOf lists the contexts of the default kubeconfig that use an API server, whose address is often only an IP.

@@ -44,8 +44,11 @@ type Options struct {
 	// Disposable implies it, and Yes does not.
 	RestartOnlyPod bool
 
-	// Yes skips the prompt of [Vault.Confirm].
+	// Yes confirms the faults in advance; see [Vault.Confirm].
 	Yes bool
+	// ClusterNamed declares that the user named the cluster, as with --context, and that it is not merely the current
+	// context. An unattended test then needs no Yes.
+	ClusterNamed bool
 	// ContextName is the kubeconfig context that the prompt and the report show. It selects nothing. By default, the
 	// prompt shows the contexts of the default kubeconfig that have the same API server.
 	ContextName string

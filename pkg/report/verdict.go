@@ -78,7 +78,7 @@ func (r *Report) judged() *Report {
 			continue
 		}
 		some.Checks = append(some.Checks, c)
-		if c.applicable() {
+		if c.applicable() || slices.Contains(r.Required, c.ID) {
 			some.Required = append(some.Required, c.ID)
 		}
 	}

@@ -105,6 +105,12 @@ func (c *Call) certify(ctx context.Context) error {
 		if cmp.Or(opts.Webhook, opts.Pushgateway, opts.MetricsFile) == "" && opts.ReportOut == nil {
 			err = c.selection().CheckContext()
 		}
+	case c.cmd.Name() == auditName:
+		opts.Kubeconfig, err = c.Env.Kubeconfig()
+		if err != nil {
+			return usageErrorf("audit requires --context NAME or --kubeconfig FILE, because the kind cluster %s does not exist "+
+				"(`vaultproof up` creates it)", c.Cluster)
+		}
 	case opts.DryRun && opts.TargetFile == "" && opts.Namespace == stack.DefaultNamespace:
 		return c.printStackPlan(opts)
 	case opts.DryRun:
@@ -165,8 +171,9 @@ func (c *Call) plan() (opts conformance.Options, n lifecycle.Needs, err error) {
 		return opts, n, err
 	}
 	if c.onUserCluster() {
-		return opts, n, c.requireProfile(opts, selected)
+		return opts, n, opts.RequireProfile()
 	}
+	opts.Profile = cmp.Or(opts.Profile, conformance.DefaultProfile)
 	opts.Login.Role = "" // the role is in the user's Vault
 	if opts.TargetFile == "" {
 		opts.Namespace = cmp.Or(opts.Namespace, stack.DefaultNamespace)

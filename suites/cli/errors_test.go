@@ -78,9 +78,6 @@ func TestFaultsOnAUserClusterRequireProfileOrYes(t *testing.T) {
 			t.Errorf("%s: got %v, want %q", args, err, want)
 		}
 	}
-	if _, _, err := planOf(t, "--context a --profile="); err == nil {
-		t.Error("an empty --profile, as from an unset variable, selects the default profile")
-	}
 }
 
 func TestUnsealKeyOnTheCommandLineIsNotEchoed(t *testing.T) {

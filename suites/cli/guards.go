@@ -2,14 +2,10 @@ package cli
 
 import (
 	"cmp"
-	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/vaultproof/vaultproof/fixtures/cluster"
-	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/pkg/english"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -28,27 +24,22 @@ func (c *Call) requireUserCluster(forKind string) error {
 	return usageErrorf("%s requires --context NAME or --kubeconfig FILE (for the kind cluster, use `vaultproof %s`)", commandName(c.cmd), forKind)
 }
 
-// requireProfile guards the user's cluster against the default profile, which injects every fault and is meant for the
-// kind cluster. The prompt is no substitute, because a run in CI is not prompted.
-func (c *Call) requireProfile(opts conformance.Options, selected []string) error {
-	if c.cmd.Flags().Lookup("profile").Value.String() != "" && c.cmd.Flags().Changed("profile") || opts.List {
+// deployingFlags describe a Vault or a cluster that the command would have to create.
+var deployingFlags = []string{manifestsFlag, "fill", "patches", "vault-version", "seal", "kubernetes-version"}
+
+// checkAuditFlags refuses the flags with which an audit would deploy something.
+func (c *Call) checkAuditFlags() error {
+	i := slices.IndexFunc(deployingFlags, c.cmd.Flags().Changed)
+	if c.cmd.Name() != auditName || i < 0 {
 		return nil
 	}
-	if len(opts.RunChecks) == 0 && opts.Tenants.Kubeconfig == "" {
-		return errors.New("choose what to test on your Vault: run `vaultproof audit` (read-only) or `vaultproof failover` " +
-			"(faults: all clients of this Vault see outages), or add --profile smoke (no faults) or any (faults and hardening)")
-	}
-	faults := conformance.Faults(selected)
-	if len(faults) == 0 || opts.Yes || opts.DryRun {
-		return nil
-	}
-	what := english.ListFirst(faults, 1)
-	return fmt.Errorf("the selected checks inject faults (%s), so all clients of this Vault see outages: confirm that with --profile or --yes, or see the plan with --dry-run", what)
+	return usageErrorf("audit deploys nothing, so it cannot use --%s: omit the flag, or run `vaultproof certify --profile audit`",
+		deployingFlags[i])
 }
 
 // checkKindFlags refuses flags for the kind cluster if the command works on the user's cluster.
 func (c *Call) checkKindFlags() error {
-	if err := c.checkManifestFlags(); err != nil {
+	if err := cmp.Or(c.checkAuditFlags(), c.checkManifestFlags()); err != nil {
 		return err
 	}
 	if !uses(c.cmd, "kubeconfig") || !c.onUserCluster() {

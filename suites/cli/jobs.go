@@ -23,7 +23,7 @@ func (c *Call) auditCommand() *cobra.Command {
 'vaultproof setup audit' prints the permissions that it requires.
 
 This is 'certify --profile audit'. 'vaultproof certify --help' lists the less common flags.
-Without --context or --kubeconfig, it deploys and audits a Vault on a local kind cluster.`,
+Without --context or --kubeconfig, it audits the Vault of 'vaultproof up'. It never deploys one.`,
 		Example: "  vaultproof audit --context production -n vault --token-file audit.token",
 	}, "context kubeconfig namespace token-file token-from-env target accepted write-accepted artifacts output")
 }
@@ -39,7 +39,7 @@ This is 'certify --profile failover'. 'vaultproof certify --help' lists the less
 Without --context or --kubeconfig, it deploys and tests a Vault on a local kind cluster.`,
 		Example: `  vaultproof failover --context staging -n vault --token-file failover.token --dry-run
   vaultproof failover --manifests new.yaml`,
-	}, "context kubeconfig namespace token-file target manifests dry-run yes trials run-checks unseal restart-only-pod accepted artifacts")
+	}, "context kubeconfig namespace token-file target manifests dry-run yes trials run-checks unseal restart-only-pod accepted")
 }
 
 func (c *Call) gateCommand() *cobra.Command {

@@ -40,7 +40,8 @@ func addStandardFlags(flags *pflag.FlagSet, set *flag.FlagSet, define func(*flag
 // markGiven makes set.Visit report the flags that the command line changed, without setting their values again.
 func markGiven(set *flag.FlagSet, parsed *pflag.FlagSet) {
 	parsed.Visit(func(given *pflag.Flag) {
-		if f := set.Lookup(given.Name); f != nil {
+		f := set.Lookup(given.Name)
+		if f != nil && f.Value.String() == given.Value.String() { // a command may have its own flag of that name
 			value := f.Value
 			f.Value = discardValue{value}
 			_ = set.Set(f.Name, "") // discardValue cannot fail

@@ -84,7 +84,8 @@ func (u *upgradeCall) addLoadFlags(cmd *cobra.Command, outage *time.Duration, te
 }
 
 func (u *upgradeCall) underLoad(t *target.Target) *faulttest.Vault {
-	return faulttest.On(t, faulttest.Options{Image: u.options.ProberImage, Artifacts: u.Artifacts})
+	// The command never uses the cluster of the environment, and is itself the consent to its restarts.
+	return faulttest.On(t, faulttest.Options{Image: u.options.ProberImage, Artifacts: u.Artifacts, Yes: true})
 }
 
 func logProgress(format string, args ...any) { slog.Info(fmt.Sprintf(format, args...)) }

@@ -46,8 +46,10 @@ func (c *Call) verify(ctx context.Context, path string, requirement evidence.Dem
 	if err := requirement.Check(); err != nil {
 		return coded{err, exitUsage}
 	}
-	checks, _ := conformance.Options{Profile: requirement.Profile}.Selected() // none unless the profile is built in
-	requirement.Faults = conformance.Faults(checks)
+	if requirement.Profile != "" {
+		checks, _ := conformance.Options{Profile: requirement.Profile}.Selected() // none unless the profile is built in
+		requirement.Faults = conformance.Faults(checks)
+	}
 	key, err := evidence.PublicKey(c.options.Key)
 	if err != nil {
 		return coded{err, exitUsage}

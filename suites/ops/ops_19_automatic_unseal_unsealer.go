@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,7 +10,10 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/english"
+	"github.com/vaultproof/vaultproof/pkg/judge"
+	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
 )
 
@@ -24,9 +28,15 @@ func checkUnsealers(ctx context.Context, r *conformance.Case, seal *api.SealStat
 	found := unsealers.Check(ctx)
 	keys, enough := unsealers.CheckKeys(seal)
 	found.Add(keys.Result)
-	if r.UnsealsItself() { // the run does not depend on them, and its sandbox lacks their keys
+	if r.UnsealsItself() { // the run does not depend on them, so they must not block its faults
 		for _, d := range found.Defects {
 			r.WarnOf(d.Cause, "%s", d)
+			if !r.InSandbox() { // a sandbox lacks their keys
+				r.Log.Append(timeline.Event{
+					Kind: timeline.Setting, Subject: judge.SettingUnsealerDefect,
+					Value: cmp.Or(d.Cause.ID, report.OtherCause), Detail: d.String(),
+				})
+			}
 		}
 		found.Defects = nil
 	}

@@ -28,8 +28,7 @@ var res14 = conformance.Check{
 	Needs:   conformance.NeedOnePod,
 	Breaks:  "deletes the only pod",
 
-	FailoverOnly: true,
-	Duration:     45 * time.Second,
+	Duration: 45 * time.Second,
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskOutage,
 		Problem: "The only pod does not recover from a restart",

@@ -42,7 +42,6 @@ var res15 = conformance.Check{
 	Breaks:  "cordons the node of the active pod, and evicts the Vault pod",
 
 	MeasuredWithout: conformance.NeedStandby,
-	FailoverOnly:    true,
 	Duration:        45 * time.Second,
 	// The same eviction as in RES-03, for storage other than raft. With one pod, the outage is only measured.
 	Budget: conformance.Budget{P95: 8 * time.Second, Median: 2 * time.Second, Election: 6 * time.Second},

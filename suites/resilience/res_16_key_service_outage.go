@@ -43,8 +43,7 @@ var res16 = conformance.Check{
 		"then blocks all pods and restarts the active one",
 	Uses: conformance.KindCluster | conformance.ChaosMesh,
 
-	FailoverOnly: true,
-	Duration:     time.Minute,
+	Duration: time.Minute,
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskOutage,
 		Problem: "A pod does not recover from an outage of its key service",
@@ -56,6 +55,10 @@ var res16 = conformance.Check{
 }
 
 var _ = conformance.Assert(res16, conformance.Chaos, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	if !r.OnKind() {
+		return r.NotApplicable("this fault requires the substitute key service of the kind cluster: " +
+			"run `vaultproof failover --manifests FILE`")
+	}
 	host, addresses, err := r.Target.KeyService(ctx, r.Traits.Seal)
 	if errors.Is(err, target.ErrKeyServiceUnknown) {
 		return r.NotApplicable("%v", err)

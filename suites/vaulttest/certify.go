@@ -27,6 +27,9 @@ func (v *Vault) Certify(t T, profile string, adjust ...func(*conformance.Options
 // Report is like Certify, but leaves the verdict to the caller.
 func (v *Vault) Report(t T, profile string, adjust ...func(*conformance.Options)) (r *report.Report) {
 	t.Helper()
+	if strings.TrimSpace(profile) == "" {
+		t.Fatalf("the profile is empty: pass one such as smoke, quick or failover")
+	}
 	opts := v.run
 	opts.Profile, opts.RequirePromises = profile, v.opts.RequirePromises
 	for _, change := range adjust {

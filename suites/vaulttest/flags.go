@@ -126,6 +126,7 @@ func runOnKind(t *testing.T, run conformance.Options) {
 	if run.DryRun {
 		t.Fatal("--dry-run needs a running Vault: use `vaultproof certify --dry-run`, or --ginkgo.dry-run --ginkgo.v")
 	}
+	run.Profile = cmp.Or(run.Profile, conformance.DefaultProfile)
 	selected, err := run.SelectedByFilters()
 	if err != nil {
 		t.Fatal(err)

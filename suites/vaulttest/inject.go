@@ -38,8 +38,8 @@ type Apps map[string]func(context.Context) error
 // Confirm names your cluster on the controlling terminal, and stops the test unless the user agrees to faults. The first
 // fault of a test process calls it; call it yourself to ask before a long setup. [Vault.Certify] asks with its own plan.
 //
-// There is no prompt on the kind cluster, outside the foreground of a terminal, or with Options.Yes, --yes,
-// $VAULTPROOF_YES or $CI.
+// There is no prompt on the kind cluster, or with Options.Yes, --yes or $VAULTPROOF_YES. Neither is there one in CI or
+// outside the foreground of a terminal, because the options name the cluster.
 func (v *Vault) Confirm(t T) {
 	t.Helper()
 	v.must(t, "asking for confirmation", func(ctx context.Context) error { return v.faults.Confirm(ctx) })

@@ -272,8 +272,9 @@ func (v *Vault) discover(ctx context.Context) error {
 		v.faults, err = v.kind.Sandbox.Vault(ctx, v.run.Artifacts)
 	} else {
 		v.faults, err = faulttest.Find(ctx, config, faulttest.Options{
-			Disposable: v.kind != nil || v.run.TestNamespace != "",
-			Namespace:  v.run.Namespace, File: v.run.TargetFile, Artifacts: v.run.Artifacts, Power: v.run.Power, Image: v.proberImage(),
+			ClusterNamed: true, // Options never select a cluster implicitly
+			Disposable:   v.kind != nil || v.run.TestNamespace != "",
+			Namespace:    v.run.Namespace, File: v.run.TargetFile, Artifacts: v.run.Artifacts, Power: v.run.Power, Image: v.proberImage(),
 			TokenFile: v.run.TokenFile, TokenFromEnv: v.run.TokenFromEnv, Yes: v.run.Yes, ContextName: v.opts.contextName(),
 			RestartOnlyPod: v.run.RestartOnlyPod,
 		})

@@ -55,6 +55,8 @@ spec:
                 - -cluster-name=$(CLUSTER_NAME)
                 - -pushgateway=$(PUSHGATEWAY)
                 - -webhook=$(WEBHOOK)
+                # Confirms the faults in the cluster of this pod.
+                - -yes
               # The optional Secret overrides the ConfigMap. Use it for a URL that contains a credential.
               envFrom:
                 - configMapRef: {name: vaultproof-exports}

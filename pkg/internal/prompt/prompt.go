@@ -1,4 +1,4 @@
-// Package prompt asks the user to confirm a disruption, if a user is present.
+// Package prompt decides whether the user has consented to a disruption, and asks if a user is present.
 package prompt
 
 import (
@@ -16,8 +16,8 @@ const timeout = 10 * time.Minute
 // Prompt prints a description, asks whether to continue, and reports whether the user answered yes.
 type Prompt func(ctx context.Context, description string) bool
 
-// New returns a prompt that uses two streams.
-func New(in io.Reader, out io.Writer) Prompt {
+// onStreams returns a prompt that uses two streams.
+func onStreams(in io.Reader, out io.Writer) Prompt {
 	return func(ctx context.Context, description string) bool {
 		_, err := fmt.Fprint(out, description, "\nThese disruptions affect every client of this Vault. Continue? [y/N] ")
 		if err != nil {

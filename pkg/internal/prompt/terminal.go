@@ -8,7 +8,6 @@ import (
 	"os/signal"
 	"strconv"
 	"sync"
-	"testing"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -18,7 +17,7 @@ import (
 )
 
 const (
-	// YesEnv skips the prompts of Go tests. Unlike a flag, it also works with `go test ./...`.
+	// YesEnv confirms the faults of Go tests. Unlike a flag, it also works with `go test ./...`.
 	YesEnv = "VAULTPROOF_YES"
 	// controllingTerminal is the terminal of the process, whatever its standard streams are.
 	controllingTerminal = "/dev/tty"
@@ -27,18 +26,18 @@ const (
 	lockInterval = 100 * time.Millisecond
 )
 
-// ForCommand returns a prompt on the standard streams, or nil if the process runs unattended.
-func ForCommand() Prompt {
+// forCommand returns a prompt on the standard streams, or nil if the process runs unattended.
+func forCommand() Prompt {
 	if !attended(os.Stdin) || !term.IsTerminal(int(os.Stderr.Fd())) {
 		return nil
 	}
-	return New(os.Stdin, os.Stderr)
+	return onStreams(os.Stdin, os.Stderr)
 }
 
-// ForTest returns a prompt on the controlling terminal, because go test and ginkgo connect standard input to /dev/null
-// and capture the output. It returns nil if the process is not a test, runs unattended, or has consent already.
-func ForTest() Prompt {
-	if !testing.Testing() || confirmedInAdvance() || scripted() {
+// forTest returns a prompt on the controlling terminal, because go test and ginkgo connect standard input to /dev/null
+// and capture the output. It returns nil if the process runs unattended.
+func forTest() Prompt {
+	if scripted() {
 		return nil
 	}
 	asking.Lock() // closing the terminal would release the lock of a prompt in progress
@@ -98,7 +97,7 @@ func askOnControllingTerminal(ctx context.Context, description string) bool {
 			return false
 		}
 	}
-	return New(terminal, terminal)(ctx, "\n"+description)
+	return onStreams(terminal, terminal)(ctx, "\n"+description)
 }
 
 // lockTerminal returns false while another process prompts on the terminal. go test runs packages concurrently, and the

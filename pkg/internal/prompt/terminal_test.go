@@ -24,24 +24,19 @@ var (
 
 func TestMain(m *testing.M) {
 	flag.Parse()
-	var ask Prompt
 	switch *role {
 	case "":
 		os.Exit(m.Run())
-	case "command":
-		ask = ForCommand()
 	case "background":
 		if err := syscall.Setpgid(0, 0); err != nil {
 			panic(err)
 		}
-		ask = ForTest()
-	default:
-		ask = ForTest()
 	}
-	if ask == nil {
+	err := Consent(context.Background(), Request{Command: *role == "command", Describe: describing("Context: staging\n", nil)})
+	if err != nil && strings.Contains(err.Error(), "no user can answer") {
 		fmt.Println("unattended")
 	} else {
-		fmt.Println(ask(context.Background(), "Context: staging\n"))
+		fmt.Println(err == nil)
 	}
 }
 
@@ -53,8 +48,8 @@ func TestPromptOnATerminal(t *testing.T) {
 		"Enter":                   {test, "\n", "false"},
 		"Ctrl-D":                  {test, "\x04", "false"},
 		"a false variable":        {"VAULTPROOF_YES=false " + test, "n\n", "false"},
-		"the variable":            {"VAULTPROOF_YES=true " + test, "n\n", "unattended"},
-		"the flag":                {test + " --yes", "n\n", "unattended"},
+		"the variable":            {"VAULTPROOF_YES=true " + test, "", "true"},
+		"the flag":                {test + " --yes", "", "true"},
 		"CI":                      {"CI=true " + test, "n\n", "unattended"},
 		"nohup":                   {"trap '' HUP; " + test, "n\n", "unattended"},
 		"piped input":             {"echo | " + test, "n\n", "unattended"},
@@ -68,7 +63,7 @@ func TestPromptOnATerminal(t *testing.T) {
 			cmd := exec.CommandContext(t.Context(), "sh", "-c", c.script, os.Args[0])
 			screen := testterminal.Attach(t, cmd, c.answer)
 			g.Expect(cmd.Output()).To(BeEquivalentTo(c.want + "\n"))
-			g.Expect(strings.Contains(screen(), "Context: staging")).To(Equal(c.want != "unattended"))
+			g.Expect(strings.Contains(screen(), "Context: staging")).To(Equal(c.want != "unattended" && c.answer != ""))
 		})
 	}
 }
@@ -84,6 +79,6 @@ func TestUnansweredPromptIsDeclined(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		silent, user := io.Pipe()
 		defer user.Close()
-		NewWithT(t).Expect(New(silent, io.Discard)(t.Context(), "")).To(BeFalse())
+		NewWithT(t).Expect(onStreams(silent, io.Discard)(t.Context(), "")).To(BeFalse())
 	})
 }

@@ -44,9 +44,9 @@ func (r row) test(t *testing.T, config *rest.Config) {
 	_, targetFile := r.setup.ForTest(t, config)
 	want := slices.Concat(r.findings, expect.Each(expect.Passes, r.passing), expect.Each(expect.Quiet, r.quiet),
 		expect.Each(expect.NotApplicable, r.inapplicable))
-	verdict, flags := report.VerdictPassed, []string{"--run-checks", strings.Join(expect.Checks(want), ",")}
+	flags := []string{"--run-checks", strings.Join(expect.Checks(want), ",")}
 	if r.entire {
-		verdict, flags = report.Certified, nil
+		flags = nil
 	}
 	if r.setup.Replicas == 1 {
 		flags = append(flags, "--restart-only-pod")
@@ -59,6 +59,10 @@ func (r row) test(t *testing.T, config *rest.Config) {
 	got := certify(t, artifacts, targetFile, flags...).Run().Report(artifacts)
 	if err := expect.VerifyOnly(got, want...); err != nil {
 		t.Error(err)
+	}
+	verdict := report.Certified
+	if !r.entire {
+		verdict = expect.VerdictOfSelection(got)
 	}
 	if got.Verdict != verdict {
 		t.Errorf("the verdict is %s, want %s: %q", got.Verdict, verdict, got.Reasons)

@@ -25,7 +25,8 @@ func (r row) verify(got *report.Report, exitCode int) error {
 	if len(r.findings) > 0 || r.routing == report.Violated {
 		verdict, code = report.NotCertified, 1
 	} else if r.checks != "" {
-		verdict = report.VerdictPassed
+		verdict = expect.VerdictOfSelection(got)
+		code = report.ExitCode(verdict)
 	}
 	if got.Verdict != verdict {
 		problem("verdict %s, want %s: %s", got.Verdict, verdict, strings.Join(got.Reasons, "; "))

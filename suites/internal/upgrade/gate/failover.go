@@ -43,6 +43,10 @@ type KindRun struct {
 // drainChecks drain the nodes of a Vault with a Raft quorum, and of any other.
 var drainChecks = []string{drainCheckID, "RES-15"}
 
+// eitherDrain selects drainChecks with one pattern. Only one of them applies to a Vault, and a run is inconclusive if a
+// check that it selects by ID does not.
+var eitherDrain = []string{"RES-[01][35]", "!RES-05", "!RES-13"}
+
 // writesCheckID verifies the writes that Vault acknowledged during the faults.
 const writesCheckID = "RES-10"
 
@@ -69,7 +73,7 @@ func (g *gate) testOnKind(ctx context.Context) {
 	}
 	var request KindRun
 	if !g.Kind.Certify {
-		request.Checks = append(slices.Clone(drainChecks), writesCheckID)
+		request.Checks = append(slices.Clone(eitherDrain), writesCheckID)
 		g.notChecked("faults other than node drains: add --certify")
 	}
 	tested, err := g.runOnKind(ctx, request)

@@ -113,7 +113,7 @@ func TestANodePoolUpgradeRequiresADrain(t *testing.T) {
 	g, kind, deployed := NewWithT(t), healthyKind(), chart(t, "latest")
 	result := kind.gate(t, Kind{Kubernetes: "1.33"}, deployed, deployed, upgrade.Options{})
 	g.Expect(summary(t, result)).To(ContainSubstring("Upgrade of Kubernetes to 1.33: GO"))
-	g.Expect(kind.requests).To(Equal([]KindRun{{Checks: []string{"RES-03", "RES-15", "RES-10"}}}))
+	g.Expect(kind.requests).To(Equal([]KindRun{{Checks: []string{"RES-[01][35]", "!RES-05", "!RES-13", "RES-10"}}}))
 
 	result = kind.gate(t, Kind{Kubernetes: "1.33"}, deployed, chart(t, "edge"), upgrade.Options{})
 	g.Expect(result.Answer()).To(Equal(upgrade.Unsure), "Vault's image changes too")
