@@ -29,7 +29,7 @@ func (s *session) find(ctx context.Context, readOnly bool) error {
 		Namespace: s.opts.Namespace, ClusterName: s.opts.ClusterName, CustodyEndpoint: s.opts.CustodyEndpoint,
 		Outside: s.opts.Outside, File: s.opts.TargetFile, TokenFile: s.opts.TokenFile,
 		TokenFromEnv: s.opts.TokenFromEnv, Login: s.opts.Login, ReadOnly: readOnly,
-		RefuseWrites: s.audit,
+		RefuseWrites: s.audit, Cluster: target.ClusterSelection{Kubeconfig: s.opts.Kubeconfig, Context: s.opts.contextName()},
 	})
 	if err != nil {
 		return err

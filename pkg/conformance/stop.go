@@ -15,7 +15,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/internal/inject"
 	"github.com/vaultproof/vaultproof/pkg/judge"
 	"github.com/vaultproof/vaultproof/pkg/report"
-	"github.com/vaultproof/vaultproof/pkg/shell"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
@@ -27,21 +26,16 @@ var otherPodFailed = Cause{
 		"active pod, and that its liveness probe tolerates an election.",
 }
 
-// haltNote returns the command that halts this run.
-func (s *session) haltNote() string {
-	return fault.HaltNote(shell.Kubectl(s.opts.Kubeconfig, s.opts.contextName(), s.target.Namespace))
-}
-
 // haltNotes tells the user in advance how to halt the plan's disruptions, or that they are halted already.
 func (s *session) haltNotes(ctx context.Context, p Plan) []string {
 	if len(p.Disruptions) == 0 {
 		return nil
 	}
-	err := fault.CheckHalt(ctx, s.target.Client, s.target.Namespace)
+	err := fault.CheckHalt(ctx, s.target.Client, s.target.Cluster, s.target.Namespace)
 	if err != nil {
 		return []string{"The run would end before its first check: " + err.Error()}
 	}
-	return []string{s.haltNote()}
+	return []string{fault.HaltNote(s.target)}
 }
 
 // startGuard starts to evaluate the stop conditions of a run that disrupts Vault. It fails if runs are halted.
@@ -56,7 +50,7 @@ func (s *session) startGuard(ctx context.Context) error {
 	s.stops = inject.StartGuard(ctx, opts)
 	err := s.stops.Check(ctx)
 	if err == nil {
-		fmt.Fprintln(s.opts.Out, bounded.Printable(s.haltNote()))
+		fmt.Fprintln(s.opts.Out, bounded.Printable(fault.HaltNote(s.target)))
 	}
 	return err
 }

@@ -118,7 +118,11 @@ func (e *Env) checkDisruption(ctx context.Context, d Disruption, up []corev1.Pod
 		}
 	}
 	if e.Namespace != "" {
-		if err := e.unlessDenied(CheckHalt(ctx, e.Client, e.Namespace)); err != nil {
+		var cluster target.ClusterSelection
+		if e.Target != nil {
+			cluster = e.Target.Cluster
+		}
+		if err := e.unlessDenied(CheckHalt(ctx, e.Client, cluster, e.Namespace)); err != nil {
 			return err
 		}
 	}

@@ -7,6 +7,8 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
+
+	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
 // haltName names the ConfigMap in Vault's namespace with which an operator halts runs. It is a ConfigMap because every
@@ -24,14 +26,14 @@ var ErrOtherPodFailed = errors.New("another pod failed")
 // ErrPodLost accompanies ErrStopped if another actor deleted or evicted a Vault pod, or if its node or network failed.
 var ErrPodLost = errors.New("Vault lost a pod")
 
-// HaltNote tells an operator how to halt the runs on a Vault. kubectl is that command with the flags that select the
-// cluster and Vault's namespace.
-func HaltNote(kubectl string) string {
-	return "To halt this run and block new ones: " + kubectl + " create configmap " + haltName
+// HaltNote tells an operator how to halt the runs on a Vault.
+func HaltNote(vault *target.Target) string {
+	return "To halt this run and block new ones: " + vault.Cluster.Kubectl(vault.Namespace) + " create configmap " + haltName
 }
 
-// CheckHalt returns ErrStopped while an operator has halted the runs on the Vault in a namespace.
-func CheckHalt(ctx context.Context, client kubernetes.Interface, namespace string) error {
+// CheckHalt returns ErrStopped while an operator has halted the runs on the Vault in a namespace. The error's command
+// names the cluster.
+func CheckHalt(ctx context.Context, client kubernetes.Interface, cluster target.ClusterSelection, namespace string) error {
 	list, err := client.CoreV1().ConfigMaps(namespace).List(ctx, metav1.ListOptions{FieldSelector: "metadata.name=" + haltName})
 	if err != nil {
 		return fmt.Errorf("cannot determine whether an operator has halted the runs in namespace %s: %w", namespace, err)
@@ -44,8 +46,8 @@ func CheckHalt(ctx context.Context, client kubernetes.Interface, namespace strin
 		if reason != "" {
 			reason = fmt.Sprintf(" (%.200q)", reason)
 		}
-		return fmt.Errorf("%w, because an operator halted it%s; to permit runs again: kubectl -n %s delete configmap %s",
-			ErrStopped, reason, namespace, haltName)
+		return fmt.Errorf("%w, because an operator halted it%s; to permit runs again: %s delete configmap %s",
+			ErrStopped, reason, cluster.Kubectl(namespace), haltName)
 	}
 	return nil
 }

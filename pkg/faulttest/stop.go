@@ -1,7 +1,6 @@
 package faulttest
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -11,7 +10,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/history"
 	"github.com/vaultproof/vaultproof/pkg/internal/inject"
 	"github.com/vaultproof/vaultproof/pkg/report"
-	"github.com/vaultproof/vaultproof/pkg/shell"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
@@ -59,10 +57,7 @@ func (v *Vault) permitFault() error {
 		return stop
 	}
 	v.stops.announce.Do(func() {
-		// The current context may be that of another cluster, so an unknown one gets a placeholder.
-		contextName := cmp.Or(v.opts.ContextName, cmp.Or(contextsOf(v.Config.Host)...), "CONTEXT")
-		note := fault.HaltNote(shell.Kubectl("", contextName, v.Namespace))
-		fmt.Fprintln(os.Stderr, bounded.Printable("Injecting faults in cluster "+v.ClusterName+". "+note))
+		fmt.Fprintln(os.Stderr, bounded.Printable("Injecting faults in cluster "+v.ClusterName+". "+fault.HaltNote(v.Target)))
 	})
 	return nil
 }

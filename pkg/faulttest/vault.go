@@ -1,6 +1,7 @@
 package faulttest
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"sync/atomic"
@@ -76,6 +77,7 @@ func (v *Vault) WithoutChecks() *Vault {
 // nothing.
 func Find(ctx context.Context, config *rest.Config, opts Options) (*Vault, error) {
 	found, err := target.Find(ctx, kube.Fast(config), target.Options{
+		Cluster:   target.ClusterSelection{Context: cmp.Or(opts.ContextName, cmp.Or(contextsOf(config.Host)...))},
 		Namespace: opts.Namespace, File: opts.File, CustodyEndpoint: opts.CustodyEndpoint,
 		TokenFile: opts.TokenFile, TokenFromEnv: opts.TokenFromEnv,
 	})

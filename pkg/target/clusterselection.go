@@ -15,6 +15,7 @@ import (
 	"k8s.io/client-go/util/homedir"
 
 	"github.com/vaultproof/vaultproof/pkg/bounded"
+	"github.com/vaultproof/vaultproof/pkg/shell"
 )
 
 // ClusterSelection is the cluster that --kubeconfig and --context select.
@@ -45,6 +46,19 @@ func (s ClusterSelection) Files() []string {
 // String returns the files in the format of $KUBECONFIG.
 func (s ClusterSelection) String() string {
 	return strings.Join(s.Files(), string(os.PathListSeparator))
+}
+
+// Kubectl returns the start of a command for a namespace. It always names a context, because the current one may be
+// another cluster's when the user runs it. An unknown context becomes a placeholder.
+func (s ClusterSelection) Kubectl(namespace string) string {
+	command, name := "kubectl", s.Context
+	if files := filepath.SplitList(s.Kubeconfig); len(files) > 1 { // only the variable accepts a list
+		command = "KUBECONFIG=" + shell.Quote(s.Kubeconfig) + " kubectl"
+	} else if len(files) == 1 {
+		config, _ := s.Loader().RawConfig() // connecting to the cluster reports the error
+		command, name = "kubectl --kubeconfig "+shell.Quote(s.Kubeconfig), cmp.Or(name, config.CurrentContext)
+	}
+	return command + " --context " + shell.Quote(cmp.Or(name, "CONTEXT")) + " -n " + namespace
 }
 
 // Loader reads the files. Unlike kubectl, it does not fall back to localhost:8080 if they define no cluster.

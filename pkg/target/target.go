@@ -75,6 +75,8 @@ type Options struct {
 	Namespace string
 	// ClusterName is the cluster's name in the report. It defaults to the API server's address.
 	ClusterName string
+	// Cluster names the cluster in the commands that are printed for the user. It selects nothing.
+	Cluster ClusterSelection
 	// CustodyEndpoint overrides the host:port in ConfigMap vault-custody, for callers that cannot reach the address
 	// that the pods use.
 	CustodyEndpoint string
@@ -107,6 +109,7 @@ type Target struct {
 	Config      *rest.Config
 	Client      kubernetes.Interface
 	ClusterName string
+	Cluster     ClusterSelection // as in the options
 	Kubernetes  version.Info
 
 	Namespace string
@@ -221,7 +224,10 @@ func Find(ctx context.Context, config *rest.Config, opts Options) (*Target, erro
 	if err != nil {
 		return nil, fmt.Errorf("cannot use the kubeconfig (%w): check its server, certificate and credentials", err)
 	}
-	t := &Target{Config: config, Client: client, ClusterName: cmp.Or(opts.ClusterName, config.Host), readsOnly: opts.RefuseWrites}
+	t := &Target{
+		Config: config, Client: client, ClusterName: cmp.Or(opts.ClusterName, config.Host), Cluster: opts.Cluster,
+		readsOnly: opts.RefuseWrites,
+	}
 	if err := t.readCredentials(file); err != nil {
 		return nil, err
 	}

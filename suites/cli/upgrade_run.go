@@ -52,6 +52,7 @@ command then only replaces the pods. If an operator controls the StatefulSet, us
 			opts.Seed = uint64(time.Now().UnixNano()) % 1_000_000
 		}
 		opts.Check, opts.Context, opts.DryRun = u.check, u.options.Context, u.dryRun
+		t.Cluster = target.ClusterSelection{Kubeconfig: opts.Kubeconfig, Context: opts.Context}
 		opts.Artifacts, opts.Disposable = u.Artifacts, !u.onUserCluster()
 		opts.TestLogins = opts.TestLogins || opts.Disposable
 		result, err := rollout.Run(ctx, u.underLoad(t), opts)

@@ -194,7 +194,7 @@ func (g *Guard) find(ctx context.Context, beforeFault bool) (*Stop, error) {
 	if g.opts.Claim.Lost() {
 		return newStop(LeaseLost, errors.New("its Lease was deleted or taken over")), nil
 	}
-	haltErr := fault.CheckHalt(ctx, g.opts.Vault.Client, g.opts.Vault.Namespace)
+	haltErr := fault.CheckHalt(ctx, g.opts.Vault.Client, g.opts.Vault.Cluster, g.opts.Vault.Namespace)
 	if errors.Is(haltErr, fault.ErrStopped) {
 		return &Stop{error: haltErr, Condition: Halted}, nil
 	}

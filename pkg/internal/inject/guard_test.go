@@ -179,7 +179,7 @@ func TestStopUndoesTheFaultAndRefusesTheNext(t *testing.T) {
 			halt := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: "vaultproof-halt"}}
 			halt.Data = map[string]string{"reason": "incident\n42"}
 			v.Expect(v.client.Tracker().Add(halt)).To(Succeed())
-		}, Halted, `("incident\n42"); to permit runs again: kubectl -n vault delete configmap vaultproof-halt`},
+		}, Halted, `("incident\n42"); to permit runs again: kubectl --context CONTEXT -n vault delete configmap vaultproof-halt`},
 		"deleted Lease": {func(v *guarded) {
 			v.Expect(v.client.CoordinationV1().Leases("vault").Delete(v.ctx, "vaultproof-run", metav1.DeleteOptions{})).To(Succeed())
 		}, LeaseLost, "Lease"},

@@ -120,7 +120,7 @@ func (u *running) haltAfterTakeover(pod string, reverted bool) {
 	}
 	if pod != "" {
 		// This command changes nothing, so it need not verify its target like those of u.back.
-		r.Next = append(r.Next, shell.Kubectl(u.opts.Kubeconfig, u.opts.Context, u.vault.Namespace)+" describe pod "+pod)
+		r.Next = append(r.Next, u.vault.Cluster.Kubectl(u.vault.Namespace)+" describe pod "+pod)
 	}
 	if u.set.readOnly {
 		u.offerRollback()

@@ -16,7 +16,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/pkg/report"
-	"github.com/vaultproof/vaultproof/pkg/shell"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/runbook"
@@ -81,7 +80,7 @@ func Run(ctx context.Context, v *faulttest.Vault, opts Options) (*Result, error)
 	if err := unused(opts.Snapshot); err != nil && !s.begun() { // fail before the check, which takes about a minute
 		return nil, err
 	}
-	err = fault.CheckHalt(ctx, v.Client, v.Namespace)
+	err = fault.CheckHalt(ctx, v.Client, v.Cluster, v.Namespace)
 	if err != nil {
 		return nil, err
 	}
@@ -272,12 +271,12 @@ func (u *running) run(ctx context.Context) (*Result, error) {
 		return nil, err
 	}
 	verifyClients := u.result.watchClients(ctx, u.vault, load, u.opts.TestLogins, u.opts.Logf)
-	err = fault.CheckHalt(ctx, u.vault.Client, u.vault.Namespace) // the preparation can take minutes
+	err = fault.CheckHalt(ctx, u.vault.Client, u.vault.Cluster, u.vault.Namespace) // the preparation can take minutes
 	if err != nil {
 		return nil, err
 	}
 	u.roller.guard = load
-	u.opts.Logf("%s", fault.HaltNote(shell.Kubectl(u.opts.Kubeconfig, u.opts.Context, u.vault.Namespace)))
+	u.opts.Logf("%s", fault.HaltNote(u.vault.Target))
 	if u.opts.Fault {
 		u.plan(load)
 	}
