@@ -14,7 +14,7 @@ func TestReleasedBindingsAreRevoked(t *testing.T) {
 		applied, err := os.ReadFile("testdata/fa104aa0/" + string(job) + ".yaml")
 		bindings := decode(t, string(applied), err)
 		NewWithT(t).Expect(bindings).NotTo(BeEmpty())
-		text, err := job.Revocation(t.Context(), clusterOf(t, bindings), Options{Namespace: "vault", User: "alice@example.com"}, nil)
+		text, err := job.Revocation(t.Context(), clusterOf(t, bindings), Options{Namespace: "vault", User: "alice@example.com"})
 		NewWithT(t).Expect(names(decode(t, text, err))).To(ConsistOf(names(bindings)))
 	}
 }
