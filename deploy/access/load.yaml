@@ -10,6 +10,8 @@ rules:
   - {apiGroups: [""], resources: [pods], verbs: [list]}
   - {apiGroups: [coordination.k8s.io], resources: [leases], verbs: [list]}
   - {apiGroups: [rbac.authorization.k8s.io], resources: [roles], verbs: [list]}
+  # Verify before each restart that the new pod could not start on a node without its data.
+  - {apiGroups: [""], resources: [persistentvolumes], verbs: [get]}
   # Verify before each restart that Vault may still label its pods. An access review stores nothing.
   - {apiGroups: [authorization.k8s.io], resources: [subjectaccessreviews], verbs: [create]}
 ---

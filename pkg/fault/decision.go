@@ -26,6 +26,8 @@ type Disruption struct {
 	// Pods are deleted or evicted. With KeepsPods, only their Vault may be stopped.
 	Pods      []corev1.Pod
 	KeepsPods bool
+	// Cordons means that the replacements of Pods cannot start on their nodes for a while.
+	Cordons bool
 	// Others may be replaced as a side effect or later, so they must be able to return too.
 	Others []corev1.Pod
 	// Impaired keep running, but may fail a liveness probe.
@@ -112,6 +114,16 @@ func (e *Env) checkDisruption(ctx context.Context, d Disruption, up []corev1.Pod
 	if err := e.checkPods(ctx, d.Pods, d.KeepsPods); err != nil {
 		return err
 	}
+	if len(d.Pods) > 1 && !d.KeepsPods { // together, they can also swap their nodes
+		if err := podspec.CheckLocalData(ctx, e.Client, e.Container, e.ownCordon(ctx), d.Pods...); err != nil {
+			return err
+		}
+	}
+	if d.Cordons {
+		if err := e.unlessDenied(podspec.CheckDrain(ctx, e.Client, e.Container, d.Pods...)); err != nil {
+			return err
+		}
+	}
 	if scope.Outage && !d.KeepsPods && !e.Upgrading {
 		if err := podspec.CheckHarmless(ctx, e.Client, e.Container, up...); err != nil {
 			return err
@@ -147,17 +159,26 @@ func (e *Env) checkPods(ctx context.Context, pods []corev1.Pod, keepsPods bool) 
 	if err != nil || keepsPods {
 		return err
 	}
-	ours := e.ofThisRun
-	if e.RunID == "" { // a plan precedes the recovery, which removes the cordons of earlier runs
-		ours = ofRun
+	for _, pod := range pods {
+		if err := podspec.CheckLocalData(ctx, e.Client, e.Container, e.ownCordon(ctx), pod); err != nil {
+			return err
+		}
 	}
 	up := slices.DeleteFunc(slices.Clone(pods), e.isDown)
-	err = podspec.CheckScheduling(ctx, e.Client, e.Container, cordonChange(ctx, ours).InEffect, up...)
+	err = podspec.CheckScheduling(ctx, e.Client, e.Container, e.ownCordon(ctx), up...)
 	needsNode := errors.Is(err, podspec.ErrUnschedulable) && !errors.Is(err, podspec.ErrGated)
 	if err != nil && !(e.Autoscaled && needsNode) {
 		return err
 	}
 	return e.unlessDenied(podspec.CheckVolumes(ctx, e.Client, pods...))
+}
+
+// ownCordon returns a function that reports whether vaultproof will remove a node's cordon.
+func (e *Env) ownCordon(ctx context.Context) func(*corev1.Node) bool {
+	if e.RunID == "" { // a plan precedes the recovery, which removes the cordons of earlier runs
+		return cordonChange(ctx, ofRun).InEffect
+	}
+	return cordonChange(ctx, e.ofThisRun).InEffect
 }
 
 // isDown reports whether Kubernetes shows that a pod neither serves nor votes.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	. "github.com/onsi/gomega"
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -91,6 +92,26 @@ func TestDecide(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestDecideKeepsAPodWithItsHostPath(t *testing.T) {
+	g, s := NewWithT(t), healthySituation()
+	s.pod.OwnerReferences = []metav1.OwnerReference{{Kind: "StatefulSet", Name: "vault", Controller: new(true)}}
+	s.pod.Spec.NodeName, s.pod.Spec.Volumes[0].Name, s.claim.Spec.VolumeName = "first", "data", "directory"
+	s.pod.Spec.Containers[0].VolumeMounts = []corev1.VolumeMount{{Name: "data", MountPath: "/vault/data"}}
+	env := s.env()
+	volume := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "directory"}}
+	volume.Spec.HostPath = &corev1.HostPathVolumeSource{Path: "/srv/vault"}
+	set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: "vault"}}
+	set.Spec.Template.Spec.Containers = s.pod.Spec.Containers
+	for _, object := range []runtime.Object{volume, set, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "first"}},
+		&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "second"}}} {
+		g.Expect(env.Client.(*fake.Clientset).Tracker().Add(object)).To(Succeed())
+	}
+	_, err := env.Decide(t.Context(), Disruption{Pods: []corev1.Pod{s.pod}})
+	g.Expect(err).To(MatchError(ContainSubstring("could start on node second")))
+	_, err = env.Decide(t.Context(), Disruption{Pods: []corev1.Pod{s.pod}, KeepsPods: true})
+	g.Expect(err).NotTo(HaveOccurred())
 }
 
 func TestPermitCoversOnlyItsPods(t *testing.T) {

@@ -69,7 +69,7 @@ func (f *NodeDrain) Inject(ctx context.Context) (Injected, error) {
 		stop()
 		return nil, err
 	}
-	permit, err := f.Env.Decide(ctx, Disruption{Pods: pods})
+	permit, err := f.Env.Decide(ctx, Disruption{Pods: pods, Cordons: true})
 	if err != nil {
 		stop()
 		return nil, unavailable(err)
@@ -110,7 +110,7 @@ func (f *NodeDrain) evict(ctx context.Context, permit Permit, pod *corev1.Pod, o
 	var refusal string
 	err := wait.PollUntilContextTimeout(ctx, evictEvery, evictTimeout, true, func(ctx context.Context) (_ bool, err error) {
 		if refusal != "" { // the cluster may have changed during the wait
-			permit, err = f.Env.Decide(ctx, Disruption{Pods: []corev1.Pod{*pod}})
+			permit, err = f.Env.Decide(ctx, Disruption{Pods: []corev1.Pod{*pod}, Cordons: true})
 		}
 		switch {
 		case err != nil:

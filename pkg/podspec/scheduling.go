@@ -14,8 +14,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/client-go/kubernetes"
-	corev1helpers "k8s.io/component-helpers/scheduling/corev1"
 
+	"github.com/vaultproof/vaultproof/pkg/english"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
@@ -43,7 +43,7 @@ func CheckScheduling(
 			continue
 		}
 		err := s.check(ctx, &pod, container)
-		if errors.Is(err, ErrUnschedulable) || errors.Is(err, errTooLittleMemory) {
+		if errors.Is(err, ErrUnschedulable) || errors.Is(err, errTooLittleMemory) || errors.Is(err, errPreempts) {
 			return err
 		}
 		if err != nil {
@@ -63,12 +63,8 @@ type scheduler struct {
 }
 
 func (s *scheduler) check(ctx context.Context, pod *corev1.Pod, container string) error {
-	if s.nodes == nil {
-		nodes, err := s.client.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
-		if err != nil {
-			return err
-		}
-		s.nodes = nodes.Items
+	if err := s.readNodes(ctx); err != nil {
+		return err
 	}
 	node := nodeNamed(s.nodes, pod.Spec.NodeName)
 	if node == nil {
@@ -87,6 +83,7 @@ func (s *scheduler) check(ctx context.Context, pod *corev1.Pod, container string
 		return fmt.Errorf("%w: the replacement of pod %s would get a memory limit of %s; "+
 			"raise it in the pod template, or in the LimitRange of namespace %s", errTooLittleMemory, pod.Name, &limit, pod.Namespace)
 	}
+	var preemption error
 	refusal, fix := s.refusal(node, next.Spec)
 	if refusal == "" {
 		cluster, err := s.around(ctx, pod, next)
@@ -94,50 +91,82 @@ func (s *scheduler) check(ctx context.Context, pod *corev1.Pod, container string
 			return err
 		}
 		refusal, fix = cluster.refusal(next, node), "correct the pod template, or make room on the node"
+		preemption = cluster.checkPreemption(next, []corev1.Node{*node})
+		cluster, waiting, err := s.withWaiting(ctx, cluster, pod, next, node)
+		if err != nil {
+			return err
+		}
+		if refusal == "" && cluster.refusal(next, node) != "" {
+			refusal = "would give the pod's room to Pending pods (" + english.ListFirst(waiting, 3) + ")"
+			fix = "wait until they are scheduled, add a node, or give Vault a PriorityClass with a higher priority"
+		}
 	}
 	if refusal == "" {
 		return nil
 	}
 	err = s.move(ctx, next, node)
-	if err != nil {
-		// The cause is not wrapped, because a missing permission must not make this result acceptable.
-		return fmt.Errorf("%w: node %s of pod %s %s, and %v; %s", ErrUnschedulable, node.Name, pod.Name, refusal, err, fix)
+	if err == nil {
+		return nil
 	}
-	return nil
+	if preemption != nil {
+		return preemption
+	}
+	if elsewhere := s.checkPreemptionElsewhere(ctx, pod); errors.Is(elsewhere, errPreempts) {
+		return elsewhere
+	}
+	// The cause is not wrapped, because a missing permission must not make this result acceptable.
+	return fmt.Errorf("%w: node %s of pod %s %s, and %v; %s", ErrUnschedulable, node.Name, pod.Name, refusal, err, fix)
 }
 
-// around returns what decides whether a pod's own node takes its replacement: the pods on that node and in its
-// namespace. It omits the pods that the scheduler would preempt.
+func (s *scheduler) readNodes(ctx context.Context) error {
+	if s.nodes != nil {
+		return nil
+	}
+	nodes, err := s.client.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
+	if err == nil {
+		s.nodes = nodes.Items
+	}
+	return err
+}
+
+// around returns what decides whether a pod's own node takes its replacement: the pods on that node, those that wait
+// for a node, and those in its namespace.
 func (s *scheduler) around(ctx context.Context, pod, next *corev1.Pod) (cluster topology, err error) {
 	pods, err := s.client.CoreV1().Pods(pod.Namespace).List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return cluster, err
 	}
-	onNode, err := s.client.CoreV1().Pods("").List(ctx, metav1.ListOptions{FieldSelector: "spec.nodeName=" + pod.Spec.NodeName})
-	switch {
-	case err == nil:
-		listed := func(p corev1.Pod) bool { return p.Namespace == pod.Namespace }
-		pods.Items = append(pods.Items, slices.DeleteFunc(onNode.Items, listed)...)
-	case !apierrors.IsForbidden(err):
-		return cluster, err
-	case needsMoreThan(next, pod):
-		slog.Warn("cannot verify that the node has room for the pending requests of Vault's pod", "pod", pod.Name, "reason", err.Error())
+	for _, node := range []string{pod.Spec.NodeName, ""} {
+		others, err := s.client.CoreV1().Pods("").List(ctx, metav1.ListOptions{FieldSelector: "spec.nodeName=" + node})
+		if apierrors.IsForbidden(err) && !needsMoreThan(next, pod) {
+			slog.Warn("cannot verify that no Pending pod takes the room of Vault's pod", "pod", pod.Name, "reason", err.Error())
+			break
+		}
+		if err != nil {
+			return cluster, err
+		}
+		listed := func(p corev1.Pod) bool { return p.Namespace == pod.Namespace || p.Spec.NodeName != node }
+		pods.Items = append(pods.Items, slices.DeleteFunc(others.Items, listed)...)
 	}
-	preempts := next.Spec.PreemptionPolicy == nil || *next.Spec.PreemptionPolicy != corev1.PreemptNever
-	others := slices.DeleteFunc(pods.Items, func(p corev1.Pod) bool {
-		return preempts && corev1helpers.PodPriority(&p) < corev1helpers.PodPriority(next)
-	})
-	return s.without(pod, others), nil
+	return s.without(next, pods.Items), nil
 }
 
-// without returns the cluster as it will be once a pod is gone, and the earlier pods have moved.
-func (s *scheduler) without(pod *corev1.Pod, pods []corev1.Pod) topology {
+// without returns the cluster as a replacement finds it: its pod is gone, the earlier pods have moved, and the
+// scheduler has reserved room for the nominated pods.
+func (s *scheduler) without(next *corev1.Pod, pods []corev1.Pod) topology {
 	pods = slices.DeleteFunc(pods, func(p corev1.Pod) bool {
-		same := func(other corev1.Pod) bool { return p.Namespace == other.Namespace && p.Name == other.Name }
-		return kube.PodEnded(&p) || p.DeletionTimestamp != nil || same(*pod) || slices.ContainsFunc(s.moved, same)
+		same := func(other corev1.Pod) bool { return samePod(&p, &other) }
+		return kube.PodEnded(&p) || p.DeletionTimestamp != nil || same(*next) || slices.ContainsFunc(s.moved, same)
 	})
+	for i, p := range pods {
+		if !outranks(next, &p) {
+			pods[i].Spec.NodeName = cmp.Or(p.Spec.NodeName, p.Status.NominatedNodeName)
+		}
+	}
 	return topology{nodes: s.nodes, pods: append(pods, s.moved...)}
 }
+
+func samePod(a, b *corev1.Pod) bool { return a.Namespace == b.Namespace && a.Name == b.Name }
 
 func nodeNamed(nodes []corev1.Node, name string) *corev1.Node {
 	i := slices.IndexFunc(nodes, func(n corev1.Node) bool { return n.Name == name })

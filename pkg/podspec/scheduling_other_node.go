@@ -7,7 +7,9 @@ import (
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	volumehelpers "k8s.io/component-helpers/storage/volume"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
@@ -50,15 +52,14 @@ func (s *scheduler) nodesWithVolumes(ctx context.Context, pod *corev1.Pod, nodes
 			continue
 		}
 		name := v.PersistentVolumeClaim.ClaimName
-		claim, err := s.client.CoreV1().PersistentVolumeClaims(pod.Namespace).Get(ctx, name, metav1.GetOptions{})
-		var volume *corev1.PersistentVolume
-		if err == nil {
-			volume, err = s.client.CoreV1().PersistentVolumes().Get(ctx, claim.Spec.VolumeName, metav1.GetOptions{})
+		_, volume, err := s.volumeOf(ctx, pod, v)
+		if err == nil && volume == nil {
+			err = errors.New("it is not bound")
 		}
 		if err != nil {
 			return nil, fmt.Errorf("the volume of PVC %s may be bound to that node (%w)", name, err)
 		}
-		nodes = slices.DeleteFunc(nodes, func(n corev1.Node) bool { return !canMount(n, volume) })
+		nodes = slices.DeleteFunc(nodes, func(n corev1.Node) bool { return volume.Spec.HostPath != nil || !canMount(n, volume) })
 		if len(nodes) == 0 {
 			return nil, fmt.Errorf("no other available node can mount the volume of PVC %s", name)
 		}
@@ -66,11 +67,64 @@ func (s *scheduler) nodesWithVolumes(ctx context.Context, pod *corev1.Pod, nodes
 	return nodes, nil
 }
 
+// mountingNodes returns the other nodes to which a pod's volumes let the scheduler assign it.
+func (s *scheduler) mountingNodes(ctx context.Context, pod *corev1.Pod) ([]corev1.Node, error) {
+	if err := s.readNodes(ctx); err != nil {
+		return nil, err
+	}
+	others := slices.DeleteFunc(slices.Clone(s.nodes), func(n corev1.Node) bool { return n.Name == pod.Spec.NodeName })
+	return s.mayMount(ctx, pod, others)
+}
+
+// mayMount is the counterpart of nodesWithVolumes: it removes only the nodes that a volume is known to exclude.
+func (s *scheduler) mayMount(ctx context.Context, pod *corev1.Pod, nodes []corev1.Node) ([]corev1.Node, error) {
+	for _, v := range pod.Spec.Volumes {
+		claim, volume, err := s.volumeOf(ctx, pod, v)
+		switch {
+		case apierrors.IsNotFound(err):
+			return nil, nil
+		case err != nil && !apierrors.IsForbidden(err):
+			return nil, err
+		case volume != nil:
+			nodes = slices.DeleteFunc(nodes, func(n corev1.Node) bool { return !canMount(n, volume) })
+		case claim != nil: // a volume that is provisioned for a node is in the zone of that node
+			first := nodeNamed(s.nodes, claim.Annotations[volumehelpers.AnnSelectedNode])
+			nodes = slices.DeleteFunc(nodes, func(n corev1.Node) bool {
+				return first != nil && first.Labels[corev1.LabelTopologyZone] != n.Labels[corev1.LabelTopologyZone]
+			})
+		}
+	}
+	return nodes, nil
+}
+
+// volumeOf returns the PVC of a pod's volume and its PersistentVolume, as far as they exist and can be read.
+func (s *scheduler) volumeOf(
+	ctx context.Context, pod *corev1.Pod, v corev1.Volume,
+) (*corev1.PersistentVolumeClaim, *corev1.PersistentVolume, error) {
+	if v.PersistentVolumeClaim == nil {
+		return nil, nil, nil
+	}
+	core := s.client.CoreV1()
+	claim, err := core.PersistentVolumeClaims(pod.Namespace).Get(ctx, v.PersistentVolumeClaim.ClaimName, metav1.GetOptions{})
+	if err != nil {
+		return nil, nil, err
+	}
+	if claim.Spec.VolumeName == "" {
+		return claim, nil, nil
+	}
+	volume, err := core.PersistentVolumes().Get(ctx, claim.Spec.VolumeName, metav1.GetOptions{})
+	if err != nil {
+		return claim, nil, err
+	}
+	return claim, volume, nil
+}
+
+// canMount reports whether the scheduler lets a node mount a volume.
 func canMount(node corev1.Node, volume *corev1.PersistentVolume) bool {
 	if affinity := volume.Spec.NodeAffinity; affinity != nil && affinity.Required != nil {
 		admitted, err := kube.Admits(*affinity.Required, node)
 		return admitted && err == nil
 	}
 	zone := volume.Labels[corev1.LabelTopologyZone]
-	return volume.Spec.HostPath == nil && (zone == "" || zone == node.Labels[corev1.LabelTopologyZone])
+	return zone == "" || zone == node.Labels[corev1.LabelTopologyZone]
 }

@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/client-go/kubernetes/fake"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
@@ -20,6 +21,8 @@ type nodePool struct {
 	nodes     [4]corev1.Node
 	volume    corev1.PersistentVolume
 	neighbors []runtime.Object
+
+	claimAnnotations map[string]string
 }
 
 func newNodePool() *nodePool {
@@ -45,13 +48,17 @@ func newNodePool() *nodePool {
 }
 
 func (p *nodePool) check(t *testing.T) error {
+	return CheckScheduling(t.Context(), p.clientOfAll(t), "vault", nil, p.pods...)
+}
+
+func (p *nodePool) clientOfAll(t *testing.T) *fake.Clientset {
 	objects := append(p.neighbors, &p.volume)
 	for i := range p.nodes {
 		objects = append(objects, &p.nodes[i])
 	}
 	for _, pod := range p.pods {
 		objects = append(objects, &corev1.PersistentVolumeClaim{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: "data-" + pod.Name},
+			ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: "data-" + pod.Name, Annotations: p.claimAnnotations},
 			Spec:       corev1.PersistentVolumeClaimSpec{VolumeName: p.volume.Name},
 		})
 	}
@@ -61,7 +68,7 @@ func (p *nodePool) check(t *testing.T) error {
 			t.Fatal(err)
 		}
 	}
-	return CheckScheduling(t.Context(), client, "vault", nil, p.pods...)
+	return client
 }
 
 func TestCheckScheduling(t *testing.T) {

@@ -24,7 +24,8 @@ type topology struct {
 
 // refusal returns why the other pods keep a pod from a node, or "".
 func (t topology) refusal(pod *corev1.Pod, node *corev1.Node) string {
-	return cmp.Or(Shortage(pod, node, t.pods), t.affinityConflict(pod, node), t.spreadConflict(pod, node))
+	return cmp.Or(Shortage(pod, node, t.pods), t.antiAffinityConflict(pod, node), t.affinityConflict(pod, node),
+		t.spreadConflict(pod, node))
 }
 
 // Shortage describes the resource or the host port that a node lacks for a pod next to the others, or returns "".
@@ -85,29 +86,38 @@ func hostPorts(pod *corev1.Pod) (ports []int32) {
 	return ports
 }
 
-// affinityConflict describes the required affinity or anti-affinity between pods that a node violates.
-func (t topology) affinityConflict(pod *corev1.Pod, node *corev1.Node) string {
-	near := func(term corev1.PodAffinityTerm, other *corev1.Pod) bool {
-		return sameDomain(term.TopologyKey, nodeNamed(t.nodes, other.Spec.NodeName), node)
-	}
+// near reports whether a pod runs in the same topology domain of a term as a node.
+func (t topology) near(term corev1.PodAffinityTerm, pod *corev1.Pod, node *corev1.Node) bool {
+	return sameDomain(term.TopologyKey, nodeNamed(t.nodes, pod.Spec.NodeName), node)
+}
+
+// antiAffinityConflict describes the required anti-affinity between pods that a node violates.
+func (t topology) antiAffinityConflict(pod *corev1.Pod, node *corev1.Node) string {
 	for _, other := range t.pods {
 		repels := func(owner, selected *corev1.Pod) bool {
 			return slices.ContainsFunc(antiAffinity(owner), func(term corev1.PodAffinityTerm) bool {
-				return maySelect(term, owner, selected) && near(term, &other)
+				return maySelect(term, owner, selected) && t.near(term, &other, node)
 			})
 		}
 		if repels(pod, &other) || repels(&other, pod) {
 			return fmt.Sprintf("violates the required anti-affinity with pod %s/%s", other.Namespace, other.Name)
 		}
 	}
+	return ""
+}
+
+// affinityConflict describes the required affinity between pods that a node violates.
+func (t topology) affinityConflict(pod *corev1.Pod, node *corev1.Node) string {
 	if a := pod.Spec.Affinity; a != nil && a.PodAffinity != nil {
 		for _, term := range a.PodAffinity.RequiredDuringSchedulingIgnoredDuringExecution {
-			matching := slices.DeleteFunc(slices.Clone(t.pods), func(p corev1.Pod) bool { return !maySelect(term, pod, &p) })
+			matching := slices.DeleteFunc(slices.Clone(t.pods), func(p corev1.Pod) bool {
+				return p.Spec.NodeName == "" || !maySelect(term, pod, &p)
+			})
 			first := len(matching) == 0 && maySelect(term, pod, pod) // the scheduler accepts the first pod of a group
 			// The pods of other namespaces may be unknown, so such a term keeps the pod in its topology domain.
 			elsewhere := term.NamespaceSelector != nil || len(term.Namespaces) > 0
-			if !first && !(elsewhere && near(term, pod)) &&
-				!slices.ContainsFunc(matching, func(p corev1.Pod) bool { return near(term, &p) }) {
+			if !first && !(elsewhere && t.near(term, pod, node)) &&
+				!slices.ContainsFunc(matching, func(p corev1.Pod) bool { return t.near(term, &p, node) }) {
 				return "has no pod in its " + term.TopologyKey + " that the required podAffinity selects"
 			}
 		}

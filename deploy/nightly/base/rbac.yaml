@@ -45,6 +45,10 @@ rules:
   - apiGroups: ["storage.k8s.io"]
     resources: ["storageclasses"]
     verbs: ["list"]
+  # Verify before each restart that the new pod could not start on a node without its data.
+  - apiGroups: [""]
+    resources: ["persistentvolumes"]
+    verbs: ["get"]
   # Find Vault's clients, which must work again after a fault.
   - apiGroups: ["admissionregistration.k8s.io"]
     resources: ["mutatingwebhookconfigurations"]
