@@ -98,6 +98,15 @@ func (s *session) restartFindings(ctx context.Context, scope findingScope) ([]re
 	return results, nil
 }
 
+// onlyLintFindings reports whether the gate of the unsealer has failed only for causes that set Blocks. Like any such
+// finding, they can be accepted.
+func onlyLintFindings(gate registered, result report.Check) bool {
+	mustBeFixed := func(f report.Finding) bool {
+		return !slices.ContainsFunc(otherProblems[result.ID], func(c Cause) bool { return c.Blocks != 0 && c.ID == f.Cause })
+	}
+	return gate.check.Gate == GateUnsealer && len(result.Findings) > 0 && !slices.ContainsFunc(result.Findings, mustBeFixed)
+}
+
 // WithPossibleCauses implements inject.Observer.
 func (s *session) WithPossibleCauses(ctx context.Context, failure error) error {
 	findings, _ := s.restartFindings(ctx, findingScope{suspected: true}) // the failure stands without them

@@ -24,7 +24,10 @@ var (
 	// CredentialCauses are reported by [Start.CheckCredentials].
 	CredentialCauses = conformance.Causes{plainCredential, unverified, unencrypted, forgedCertificate}
 	// UnsealerCauses are reported by [Unsealers.Check] and [Unsealers.CheckKeys].
-	UnsealerCauses = conformance.Causes{unsealerDown, unsealerMissesPods, unsealerBlocked, unsealerDenied, keysDenied, TooFewKeys, cannotConnect}
+	UnsealerCauses = conformance.Causes{
+		unsealerDown, unsealerMissesPods, unsealerBlocked, unsealerDenied, keysDenied, TooFewKeys, volatileKeys,
+		cannotConnect,
+	}
 	// ClientCauses are reported by [Start.CheckClients].
 	ClientCauses = conformance.Causes{cannotConnect}
 )

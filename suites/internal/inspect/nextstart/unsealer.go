@@ -156,6 +156,7 @@ func (r *Report) optional(what, request string, err error) {
 // Check verifies that the unsealers can start, and together reach every pod while it is sealed.
 func (all *Unsealers) Check(ctx context.Context) Report {
 	r := all.unread
+	all.checkVolatileKeys(ctx, &r)
 	type finding struct {
 		obstacle
 		unsealer string

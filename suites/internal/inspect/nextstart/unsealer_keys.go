@@ -53,6 +53,9 @@ func (all *Unsealers) CheckKeys(seal *api.SealStatusResponse) (r Report, enough 
 	case submitted < seal.T:
 		r.failFor(TooFewKeys, Seal, name, "it submits %s, "+rest, english.Count(submitted, "unseal key"), seal.T)
 	case keys.Total() == 0: // they are encrypted, or stored elsewhere
+	case keys.Total() < seal.T && all.keyOrigin(all.All[0]).volatile != "":
+		r.failFor(volatileKeys, Seal, name, "it has %s of the %d that are required, and the others are only in %s",
+			english.Count(keys.Total(), "unseal key"), seal.T, all.keyOrigin(all.All[0]).volatile)
 	case keys.Total() < seal.T:
 		r.WarnOf(uncertain(TooFewKeys), "%s: it has %s, "+rest+" unless more come from elsewhere", name, english.Count(keys.Total(), "unseal key"), seal.T)
 	case certain && (seal.N > 1 && keys.Shares == 0 || seal.N == 1 && keys.Whole == 0):
