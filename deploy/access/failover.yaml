@@ -63,6 +63,8 @@ rules:
   - {apiGroups: [""], resources: [pods/eviction, configmaps], verbs: [create]}
   - {apiGroups: [""], resources: [resourcequotas], verbs: [list]}
   - {apiGroups: [policy], resources: [poddisruptionbudgets], verbs: [list]}
+  # Search the earlier pod templates for unseal keys.
+  - {apiGroups: [apps], resources: [controllerrevisions, replicasets], verbs: [list]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

@@ -11,7 +11,7 @@ rules:
     resources: [configmaps, events, namespaces, nodes, persistentvolumeclaims, persistentvolumes, pods, resourcequotas, serviceaccounts, services]
     verbs: [get, list]
   - apiGroups: [apps]
-    resources: [daemonsets, deployments, replicasets, statefulsets]
+    resources: [controllerrevisions, daemonsets, deployments, replicasets, statefulsets]
     verbs: [get, list]
   - apiGroups: [batch]
     resources: [cronjobs, jobs]

@@ -30,7 +30,7 @@ var iso11 = conformance.Check{
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "No Kubernetes object or volume of Vault contains Vault's unseal keys, recovery keys or a root token, except for the unseal keys in the Secret of an unsealer, and no workload prints them to its log",
 	Source:    "HashiCorp's production hardening guide; the output of vault operator init is often saved in a Secret in Vault's namespace",
-	Observe: "searches Secrets, Helm releases, ConfigMaps, the Events in Vault's namespace, and the annotations, labels, environment variables, commands and termination messages of pods and workloads; with pods/exec, also the files on Vault's volumes: " +
+	Observe: "searches Secrets, Helm releases, ConfigMaps, the Events in Vault's namespace, and the annotations, labels, environment variables, commands and termination messages of pods, workloads and their earlier revisions; with pods/exec, also the files on Vault's volumes: " +
 		"by value for the keys and tokens that the run has, and by shape for others. It never prints, stores or uses what it finds. " +
 		"It only warns about a key that may belong to another Vault or has a vague name, a root token by shape (it may be revoked), a known token that is not a root token, and the Secrets of vaultproof's own runs. " +
 		"Unseal keys in the Secret of an unsealer are a warning too, but complete init output fails, because no unsealer needs the root token. " +
@@ -39,7 +39,7 @@ var iso11 = conformance.Check{
 		Risk:    conformance.RiskData,
 		Problem: "Vault's keys or a root token are stored in the cluster",
 		Impact:  "Anyone who can read the object, an etcd backup or, for a Secret, create a pod in its namespace can take control of Vault.",
-		Fix:     "Move the keys out of the cluster and delete them from the object. Then rekey Vault and revoke the root token, because backups of the cluster keep the old values.",
+		Fix:     "Move the keys out of the cluster and delete them from the object and from its old ControllerRevisions or ReplicaSets. Then rekey Vault and revoke the root token, because backups of the cluster keep the old values.",
 		Example: `vault operator rekey -init -key-shares=5 -key-threshold=3   # with auto-unseal, add -target=recovery
 vault token revoke -self                                    # with the root token
 `,

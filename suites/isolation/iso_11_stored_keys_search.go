@@ -26,6 +26,8 @@ import (
 const (
 	secretKind = "Secret"
 	eventKind  = "Event"
+	// revisionKind has the earlier pod templates of a StatefulSet or a DaemonSet.
+	revisionKind = "ControllerRevision"
 	// largePage is the page size for Secrets and ConfigMaps, each of which may have 1 MiB.
 	largePage = 32
 )
@@ -133,6 +135,8 @@ func (s *keySearch) run(ctx context.Context) {
 	searchKind(ctx, s, searchedKind{"ReplicaSet", "apps", 0, time.Second}, apps.ReplicaSets(s.namespace).List, apps.ReplicaSets("").List)
 	searchKind(ctx, s, searchedKind{"Job", "batch", 0, time.Second}, batch.Jobs(s.namespace).List, batch.Jobs("").List)
 	searchKind(ctx, s, searchedKind{"Pod", "", 0, 4 * time.Second}, core.Pods(s.namespace).List, core.Pods("").List)
+	searchKind(ctx, s, searchedKind{revisionKind, "apps", 0, time.Second},
+		apps.ControllerRevisions(s.namespace).List, apps.ControllerRevisions("").List)
 	searchKind(ctx, s, searchedKind{kind: eventKind}, core.Events(s.namespace).List, nil)
 }
 
@@ -156,7 +160,7 @@ func searchKind[L runtime.Object](ctx context.Context, s *keySearch, k searchedK
 		}
 	}
 	coverage, err := walk.List(ctx, resource+" in namespace "+s.namespace, here, options, visit(true))
-	s.missedWorkloads = s.missedWorkloads || err != nil && !slices.Contains([]string{secretKind, "ConfigMap", eventKind}, k.kind)
+	s.missedWorkloads = s.missedWorkloads || err != nil && !slices.Contains([]string{secretKind, "ConfigMap", revisionKind, eventKind}, k.kind)
 	if record(coverage, err); walk.Denied(err) || everywhere == nil {
 		return
 	}
@@ -188,6 +192,12 @@ func (s *keySearch) visit(id objectID, metadata metav1.Object, object runtime.Ob
 		s.findPrintedKeys(id, metav1.GetControllerOf(metadata), template.Spec)
 		s.inspectWorkload(id, template.Spec)
 		hits = slices.DeleteFunc(hits, func(hit storedkeys.Hit) bool { return s.repeats(id, metav1.GetControllerOf(metadata), hit) })
+	}
+	if controller := metav1.GetControllerOf(metadata); id.kind == revisionKind && controller != nil {
+		// Each revision has to be deleted, so one does not hide another.
+		hits = slices.DeleteFunc(hits, func(hit storedkeys.Hit) bool {
+			return s.reported[reportedHit{id.namespace, controller.Kind + " " + controller.Name, hit.Needle + hit.String()}]
+		})
 	}
 	if len(hits) == 0 {
 		return

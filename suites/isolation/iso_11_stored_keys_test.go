@@ -58,6 +58,15 @@ func TestStoredKeys(t *testing.T) {
 	controlled := func(name, kind, controller string) metav1.ObjectMeta {
 		return metav1.ObjectMeta{Namespace: "vault", Name: name, OwnerReferences: []metav1.OwnerReference{{Kind: kind, Name: controller, Controller: new(true)}}}
 	}
+	former := deploymentWith("vault", "app", literal)
+	former.APIVersion, former.Kind = "apps/v1", "Deployment"
+	formerJSON, err := json.Marshal(former)
+	if err != nil {
+		t.Fatal(err)
+	}
+	revision := &appsv1.ControllerRevision{ObjectMeta: controlled("vault-1", "StatefulSet", "vault"), Data: runtime.RawExtension{Raw: formerJSON}}
+	edited := deploymentWith("vault", "app", corev1.Container{Name: "c"})
+	edited.Annotations = map[string]string{corev1.LastAppliedConfigAnnotation: string(formerJSON)}
 	type objects = []runtime.Object
 	for name, c := range map[string]struct {
 		objects     objects
@@ -65,7 +74,14 @@ func TestStoredKeys(t *testing.T) {
 		owner       keyOwner
 		fails, warn string
 	}{
-		"nothing": {objects: objects{secretWith("vault", "tls", "tls.key", base64.StdEncoding.EncodeToString(stale[:32])), deploymentWith("vault", "app", using("app", "tls"))}, needles: share},
+		"nothing":                   {objects: objects{secretWith("vault", "tls", "tls.key", base64.StdEncoding.EncodeToString(stale[:32])), deploymentWith("vault", "app", using("app", "tls"))}, needles: share},
+		"an old revision":           {objects: objects{revision}, fails: "ControllerRevision vault/vault-1 contains an unseal key (env UNSEAL_KEY"},
+		"an old revision, by value": {objects: objects{revision}, needles: share, fails: "an unseal key of this Vault (env UNSEAL_KEY"},
+		"an old ReplicaSet": {
+			objects: objects{&appsv1.ReplicaSet{ObjectMeta: controlled("app-1", "Deployment", "app"), Spec: appsv1.ReplicaSetSpec{Template: former.Spec.Template}}},
+			fails:   "ReplicaSet vault/app-1 contains an unseal key",
+		},
+		"the last applied configuration": {objects: objects{edited}, fails: corev1.LastAppliedConfigAnnotation},
 		"init output": {
 			objects: objects{secretWith("vault", "init", "out", output)},
 			fails:   "Secret vault/init contains the unseal keys from `vault operator init` (key out) and a root token (key out)",

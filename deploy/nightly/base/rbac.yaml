@@ -108,7 +108,7 @@ rules:
     verbs: ["list"]
   - apiGroups: ["apps"]
     resources: ["controllerrevisions"]
-    verbs: ["get"]
+    verbs: ["get", "list"]
   - apiGroups: ["networking.k8s.io"]
     resources: ["networkpolicies"]
     verbs: ["list"]

@@ -49,6 +49,8 @@ func fieldsOf(object runtime.Object, metadata metav1.Object) []field {
 		fields = []field{{label: "its message", path: []string{"message"}, value: []byte(o.Reason + "\n" + o.Message), message: true}}
 	case *corev1.Pod:
 		fields = terminationMessages(o)
+	case *appsv1.ControllerRevision:
+		fields = revisionFields(o)
 	}
 	if template, path := PodTemplate(object); template != nil {
 		fields = append(fields, podFields(template, path)...)

@@ -110,8 +110,8 @@ func (f *Finder) KnowsKeys() bool {
 }
 
 // Find searches the annotations and labels of any object, the data of a Secret or a ConfigMap, the message of an Event,
-// and the annotations, literal environment variables, commands and termination messages of a pod or a workload. The
-// object may be typed or unstructured.
+// and the annotations, literal environment variables, commands and termination messages of a pod or a workload, also
+// in a ControllerRevision and in the last applied configuration. The object may be typed or unstructured.
 func (f *Finder) Find(object runtime.Object) []Hit {
 	object = typed(object)
 	metadata, err := meta.Accessor(object)
@@ -128,7 +128,7 @@ func (f *Finder) Find(object runtime.Object) []Hit {
 		}
 		hits = append(hits, found...)
 	}
-	return hits
+	return append(hits, f.findInLastApplied(metadata, hits)...)
 }
 
 // FindInFile searches the start of a file. It ignores what cannot be decoded, such as the rest of an archive.
