@@ -26,6 +26,8 @@ func TestOnePod(t *testing.T) {
 	s.consent = []string{"--restart-only-pod"}
 	t.Run("pending request", func(t *testing.T) { s.pendingRequest(t, "RES-14") })
 	t.Run("renamed port", func(t *testing.T) { s.renamedPort(t, "RES-14", "vault") })
+	t.Run("waiting pod", s.waitingPod)
+	t.Run("preemption", s.preemption)
 	t.Run("unknown change", s.unknownChange)
 	// This one is last, because the PVC cannot be kept.
 	t.Run("deleted PVC", s.deletedClaim)
