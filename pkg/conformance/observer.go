@@ -36,6 +36,7 @@ type observer struct {
 // those of builtIn that are not registered. Not intended for use outside vaultproof.
 func StartObserver(
 	ctx context.Context, t *target.Target, faults *fault.Env, log *timeline.Log, builtIn []LibraryGate,
+	accepted ...report.Acceptance,
 ) (inject.Observer, error) {
 	if lookup("ACT-04").kind == "" {
 		slog.Warn("only Vault's writes are verified: import vaultproof's package suites for the other promises and gates")
@@ -43,7 +44,7 @@ func StartObserver(
 	s := &session{
 		target: t, faults: faults, runID: faults.RunID, log: log, stopTimeout: stopTimeout, results: map[string]report.Check{},
 		failover: true, required: idsOf(Checks()), selected: []string{"ACT-04"}, // for the bounds of the promises
-		started: time.Now(), outsideRun: true, libraryGates: libraryGates(builtIn),
+		started: time.Now(), outsideRun: true, libraryGates: libraryGates(builtIn), accepted: accepted,
 		opts: Options{Unseal: true}, // without a declared unsealer, the test or its sandbox unseals the pods
 	}
 	traits, err := t.Traits(ctx)
@@ -70,8 +71,8 @@ func StartObserver(
 // libraryFault stands for the fault of a library test.
 var libraryFault = registered{kind: Chaos}
 
-// libraryGates returns the gates that can block libraryFault. A test has no accepted findings, so it omits those that a
-// user could accept.
+// libraryGates returns the gates that can block libraryFault. Of those that a user could accept, it has only
+// those of builtIn.
 func libraryGates(builtIn []LibraryGate) []registered {
 	checks := slices.DeleteFunc(slices.Clone(catalogue), func(c registered) bool { return c.check.Gate > GateFaults })
 	for _, g := range builtIn {
@@ -83,7 +84,8 @@ func libraryGates(builtIn []LibraryGate) []registered {
 		}
 	}
 	return slices.DeleteFunc(checks, func(c registered) bool {
-		return c.check.Gate < GateAlways || c.check.Gate.harmlessTo(libraryFault)
+		named := slices.ContainsFunc(builtIn, func(g LibraryGate) bool { return g.ID == c.check.ID && g.Gate == c.check.Gate })
+		return c.check.Gate < GateAlways || c.check.Gate.harmlessTo(libraryFault) && !named
 	})
 }
 

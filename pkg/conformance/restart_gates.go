@@ -121,7 +121,7 @@ func (s *session) gates(ctx context.Context, next registered, scope fault.GateSc
 	gates := s.gateChecks()
 	for _, gate := range gates { // what the run has reported keeps blocking
 		if result, ran := s.result(gate.check.ID); ran && !s.outsideRun && result.Status != report.Skipped {
-			refusal = cmp.Or(refusal, s.blockedBy(result, gate.check.Gate.harmlessTo(next)))
+			refusal = cmp.Or(refusal, s.blockedBy(result, gate.check.Gate.harmlessTo(next) || onlyLintFindings(gate, result)))
 		}
 	}
 	if refusal != nil {
@@ -141,7 +141,7 @@ func (s *session) gates(ctx context.Context, next registered, scope fault.GateSc
 	for i, result := range results {
 		gate := gates[i].check.Gate
 		if gate != GateUnsealer || result.Status == report.Failed { // an unsealer's gate can only prove a defect
-			refusal = cmp.Or(refusal, s.blockedBy(result, gate.harmlessTo(next)))
+			refusal = cmp.Or(refusal, s.blockedBy(result, gate.harmlessTo(next) || onlyLintFindings(gates[i], result)))
 		}
 		for _, w := range result.TypedWarnings() {
 			if scope.Outage && w.Cause == UntestedChange.ID {
@@ -201,7 +201,7 @@ func (s *session) gateResults(ctx context.Context, gates []registered, keep bool
 			}
 			running.Go(func() {
 				s.runDetached(current, gate, func(result report.Check) { results[i] = result })
-				if results[i].Status == report.Inconclusive && !results[i].Denied && earlier.Status == report.Passed {
+				if results[i].Status == report.Inconclusive && !results[i].Denied && (earlier.Status == report.Passed || earlier.Inapplicable) {
 					again.Store(true)
 				}
 			})

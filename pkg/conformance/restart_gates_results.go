@@ -20,7 +20,7 @@ func (s *session) blockedBy(gate report.Check, harmless bool) error {
 		return nil
 	case gate.Status == report.Passed, gate.Inapplicable:
 		return nil
-	case gate.Denied && s.outsideRun: // a test has no accepted findings
+	case gate.Denied && s.outsideRun: // the roles of a test may be narrower than those of a run
 		s.warnOfDenied(gate)
 		return nil
 	case acceptable && s.accepts(gate) && gate.Status == report.Failed:
@@ -32,7 +32,11 @@ func (s *session) blockedBy(gate report.Check, harmless bool) error {
 	}
 	s.storeGate(gate)
 	if s.outsideRun {
-		return fmt.Errorf("Vault might not recover (restart precondition %s %s): %s", gate.ID, gate.Status, s.describe(gate))
+		var hint string
+		if harmless && len(s.libraryGates) > 0 && len(gate.Findings) > 0 {
+			hint = fmt.Sprintf(". To accept it, add the check %s with the cause %s to Options.Acceptances", gate.ID, gate.Findings[0].Cause)
+		}
+		return fmt.Errorf("Vault might not recover (restart precondition %s %s): %s%s", gate.ID, gate.Status, s.describe(gate), hint)
 	}
 	reason := gate.ID + " failed, so " + s.notDisrupted() + ": fix that finding first"
 	if gate.Status != report.Failed {

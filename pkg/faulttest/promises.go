@@ -2,6 +2,7 @@ package faulttest
 
 import (
 	"context"
+	"slices"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/history"
@@ -20,7 +21,10 @@ func (l *Load) observe(ctx context.Context, v *Vault) error {
 		return nil
 	}
 	l.decider = l.faults
-	observer, err := conformance.StartObserver(ctx, v.Target, l.faults, l.log, gates.BuiltIn())
+	builtIn := slices.DeleteFunc(gates.BuiltIn(), func(g conformance.LibraryGate) bool {
+		return v.opts.Disposable && g.Gate == conformance.GateUnlessAccepted // it protects clients, and this Vault has none
+	})
+	observer, err := conformance.StartObserver(ctx, v.Target, l.faults, l.log, builtIn, v.opts.Acceptances...)
 	if err != nil {
 		return err
 	}

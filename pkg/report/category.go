@@ -34,6 +34,7 @@ var (
 		"OPS-25":  Resilience, // a replacement pod is admitted
 		"OPS-26":  Resilience, // an empty pod can join
 		"OPS-27":  Resilience, // standbys can lead
+		"OPS-39":  Resilience, // logins survive a restart
 		"OPS-02":  Hardening,  // audit log
 		"OPS-03":  Hardening,  // reads of unseal keys are logged
 		"OPS-05":  Hardening,  // unauthenticated endpoints

@@ -71,7 +71,7 @@ var _ = conformance.Assert(ops28, conformance.Conformance, func(ctx ginkgo.SpecC
 		result.Add(checkAudiences(ctx, r, own, roles, signer.issuer))
 	}
 	r.Unchecked("the namespace selectors of the roles", err)
-	var stored, remote []string
+	var remote []string
 	matching := 0
 	var candidates []clients.Mount
 	for _, m := range mounts.All {
@@ -92,11 +92,9 @@ var _ = conformance.Assert(ops28, conformance.Conformance, func(ctx ginkgo.SpecC
 			}
 		}
 		if m.Reviewer && m.Location != clients.Elsewhere {
-			stored = append(stored, "auth/"+m.Path)
+			r.Warn("%s, and so does the token's expiry; configure the mount without token_reviewer_jwt, "+
+				"so that Vault uses the token of its own pod", m.ReviewerRisk())
 		}
-	}
-	if len(stored) > 0 {
-		r.Warn("%s", clients.StoredReviewerWarning(stored))
 	}
 	_ = r.Proven(result.Err()) // the logins may use up the check's time
 	if r.MayLogIn() {

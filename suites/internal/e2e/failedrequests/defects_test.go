@@ -184,6 +184,7 @@ var defects = []defect{
 	{check: "OPS-26", name: "retry_join names no Service", introduce: func(d *deployment) { d.replace("vault-0.vault-internal:8200", "vault-0.other:8200") }},
 	{check: "OPS-27", name: "a non-voter", introduce: demote},
 	{check: "OPS-27", name: "a standby cannot write the audit log", introduce: func(d *deployment) { d.pods[2].output["/proc/mounts"] = "/vault/data\n" }},
+	{check: "OPS-39", name: "a stored reviewer token", introduce: func(d *deployment) { d.replaceData(authConfig, "false", "true") }},
 	{check: "OPS-28", name: "the CA of another cluster", introduce: func(d *deployment) { authCA(d, d.otherCA) }},
 	{check: "OPS-28", name: "Vault cannot read the namespaces that a role selects", introduce: selectNamespacesByLabel},
 	{check: "OPS-29", name: "the injector is down", introduce: func(d *deployment) {

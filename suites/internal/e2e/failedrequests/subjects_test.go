@@ -53,7 +53,7 @@ var absences = []absence{
 		name: "client Service", failed: "ACT-02 ACT-03",
 		remove: func(d *deployment) { d.replace(`app: vault, vault-active: "true"}`, "app: other}") },
 	},
-	{name: "auth mounts", remove: withoutAuthMounts, inapplicable: "ISO-12 OPS-14 OPS-16 OPS-28"},
+	{name: "auth mounts", remove: withoutAuthMounts, inapplicable: "ISO-12 OPS-14 OPS-16 OPS-28 OPS-39"},
 	{
 		name: "auth mounts for this cluster", inapplicable: "OPS-16 OPS-28",
 		remove: func(d *deployment) { d.replaceData(authConfig, "kubernetes.default.svc", "other.example.com") },

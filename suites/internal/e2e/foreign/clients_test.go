@@ -5,6 +5,7 @@ package e2e
 import (
 	"context"
 	"fmt"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -15,6 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/expect"
@@ -102,7 +104,10 @@ func testLoginCleanup(t *testing.T, config *rest.Config, l clientLab) {
 	l.verify(t, expect.Passes("OPS-28"), expect.Warns("OPS-28", "token_reviewer_jwt"))
 	expectClean("after a complete run")
 
-	process := certify(t, l.artifacts, l.targetFile, "--run-checks", "REH-01").Start()
+	accepted := testutil.WriteFile(t, filepath.Join(t.TempDir(), "accepted.yaml"), `[{check: OPS-39, `+
+		`cause: stored-reviewer-token/auth/kubernetes/, reason: it is bound to no pod, owner: the test, until: "`+
+		time.Now().AddDate(0, 0, 7).Format(time.DateOnly)+`"}]`)
+	process := certify(t, l.artifacts, l.targetFile, "--run-checks", "REH-01", "--accepted", accepted).Start()
 	harness.Must(t, harness.Poll(t.Context(), 500*time.Millisecond, 3*time.Minute, func(ctx context.Context) error {
 		left, err := l.leftovers(ctx)
 		if len(left) != 4 {

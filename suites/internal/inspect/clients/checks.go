@@ -59,11 +59,7 @@ func guard(ctx context.Context, r *conformance.Case) func(context.Context, bool)
 	}
 	warn := func() {
 		for _, warning := range w.Warnings() {
-			if warning == w.risk {
-				r.Warn("%s", warning)
-			} else {
-				r.NotTested("%s", warning)
-			}
+			r.NotTested("%s", warning)
 		}
 	}
 	defer warn()

@@ -63,8 +63,6 @@ type Watch struct {
 	partial  bool
 	warnings []string
 	warned   map[string]bool
-	// risk is the only warning that does not describe clients that were not tested.
-	risk string
 }
 
 // Warnings returns the warnings since the last call. Each one is returned only once.

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/hashicorp/vault/api"
-
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
@@ -21,7 +19,7 @@ func NewWatch(ctx context.Context, t *target.Target, faults *fault.Env, logIn bo
 	if err != nil {
 		return nil, err
 	}
-	mounts, err := v.mountsWith(ctx, func(do func(*api.Client) error) error { return t.WithProvisioner(ctx, do) }, logIn)
+	mounts, err := v.provisionerMounts(ctx, logIn)
 	var logins func() (*Logins, error)
 	if logIn {
 		logins = func() (*Logins, error) { return v.createLogins(ctx, faults, mounts.All) }
@@ -74,7 +72,7 @@ func (v *Vault) newWatch(ctx context.Context, faults *fault.Env, mounts []Mount,
 }
 
 func (w *Watch) addLogins(mounts []Mount, create func() (*Logins, error)) (failed searchErrors) {
-	var local, unreadable, selfReviewed, stored []string
+	var local, unreadable, selfReviewed []string
 	for _, m := range mounts {
 		switch path := "auth/" + m.Path; {
 		case m.Denied != nil:
@@ -82,16 +80,9 @@ func (w *Watch) addLogins(mounts []Mount, create func() (*Logins, error)) (faile
 		case m.Location == Elsewhere:
 		case m.ReviewsWithClientToken():
 			selfReviewed = append(selfReviewed, path)
-		case m.Reviewer:
-			stored = append(stored, path)
-			fallthrough
 		default:
 			local = append(local, path)
 		}
-	}
-	if len(stored) > 0 {
-		w.risk = StoredReviewerWarning(stored)
-		w.warn("%s", w.risk)
 	}
 	const prefix = "logins at %s are not verified after disruptions"
 	if len(unreadable) > 0 {
@@ -114,12 +105,6 @@ func (w *Watch) addLogins(mounts []Mount, create func() (*Logins, error)) (faile
 	}
 	w.groups = append(w.groups, &group{what: "logins", logsIn: true, source: stateless(logins.Test)})
 	return failed
-}
-
-// StoredReviewerWarning is the warning for mounts that have a token_reviewer_jwt.
-func StoredReviewerWarning(mounts []string) string {
-	return "token_reviewer_jwt is set at " + List(mounts, ", ") + ", and cannot be read back: if that token is bound to a pod, restarting the pod ends all logins there, " +
-		"and so does the token's expiry; configure the mount without token_reviewer_jwt, so that Vault uses the token of its own pod"
 }
 
 // stateless is a source whose every test is new evidence.

@@ -106,7 +106,7 @@ func TestUnverifiedLoginsCauseAWarning(t *testing.T) {
 		{Path: "self/", Location: Internal, ReviewerKnown: true, NoLocalCredentials: true},
 	}, nil)
 	got := strings.Join(w.Warnings(), "\n")
-	for _, want := range []string{"token_reviewer_jwt is set at auth/stored/,", "auth/stored/ are not verified after disruptions: pass --test-logins", "auth/self/ are not verified"} {
+	for _, want := range []string{"auth/stored/ are not verified after disruptions: pass --test-logins", "auth/self/ are not verified"} {
 		if !strings.Contains(got, want) || strings.Contains(got, "tenant") || len(w.groups) > 0 {
 			t.Errorf("got %q and %d groups, want %q", got, len(w.groups), want)
 		}

@@ -8,7 +8,10 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/english"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/assess"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/clients"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/walk"
 )
 
 // Gates returns the built-in gates that can block the fault of a library test. Package ops registers the same bodies,
@@ -20,6 +23,7 @@ func Gates() []conformance.LibraryGate {
 		{ID: "OPS-23", Gate: conformance.GateAlways, Body: FilesExist},
 		{ID: "OPS-25", Gate: conformance.GateAlways, Body: PodIsAdmitted},
 		{ID: "OPS-27", Gate: conformance.GateFaults, Needs: conformance.NeedStandby, Body: StandbysCanLead},
+		{ID: clients.ReviewerCheck, Gate: conformance.GateUnlessAccepted, Body: LoginsSurvive},
 	}
 }
 
@@ -64,5 +68,28 @@ func StandbysCanLead(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) erro
 	case len(found.Confirmed) < r.Target.Replicas-1:
 		r.PassesAs("nothing keeps %s from becoming active", english.List(found.Confirmed))
 	}
+	return nil
+}
+
+// LoginsSurvive implements OPS-39.
+func LoginsSurvive(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	walk.RootNamespaceOnly(ctx, r, "Kubernetes auth mounts")
+	mounts, err := clients.ReadMounts(ctx, r)
+	if err != nil {
+		r.Unchecked("the Kubernetes auth mounts", err)
+		return nil
+	}
+	if len(mounts.All) == 0 {
+		return r.NotApplicable("no Kubernetes auth mount is configured")
+	}
+	r.Cover(mounts.Coverage)
+	r.Unchecked("the Kubernetes auth mounts", mounts.Unseen())
+	var result assess.Result
+	for _, m := range mounts.All {
+		if risk := m.ReviewerRisk(); risk != "" {
+			result.Fail(clients.StoredReviewer.Of("auth/"+m.Path), "%s", risk)
+		}
+	}
+	g.Expect(result.Defects).To(HaveNoDefects(r))
 	return nil
 }

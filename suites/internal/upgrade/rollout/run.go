@@ -228,6 +228,12 @@ func prepare(ctx context.Context, v *faulttest.Vault, r *Result, s *set, opts Op
 	if err := u.requireDurableData(ctx, traits); err != nil {
 		return nil, err
 	}
+	resumed := slices.ContainsFunc(members, func(m member) bool { return m.image == s.next })
+	if !resumed {
+		if err := u.requireLastingLogins(ctx); err != nil {
+			return nil, err
+		}
+	}
 	l.gate, err = newRestartGate(v.Target, s.next)
 	if err != nil {
 		return nil, err
