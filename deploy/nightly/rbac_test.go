@@ -58,6 +58,8 @@ var unseen = map[call]string{
 	"list storage.k8s.io storageclasses *":   "the restart precondition OPS-26",
 	"get apps controllerrevisions":           "the comparison of a pod with its template",
 	"list networking.k8s.io networkpolicies": "the findings of lint that block a restart",
+	"get persistentvolumes *":                "the search for data that is local to a node",
+	"list apps controllerrevisions":          "the search for stored keys",
 	"list resourcequotas":                    "the restart precondition OPS-25",
 	"list admissionregistration.k8s.io mutatingwebhookconfigurations *": "the discovery of clients",
 	"list external-secrets.io clustersecretstores *":                    "likewise",

@@ -36,7 +36,7 @@ type observer struct {
 // those of builtIn that are not registered. Not intended for use outside vaultproof.
 func StartObserver(
 	ctx context.Context, t *target.Target, faults *fault.Env, log *timeline.Log, builtIn []LibraryGate,
-	accepted ...report.Acceptance,
+	acceptedFile string,
 ) (inject.Observer, error) {
 	if lookup("ACT-04").kind == "" {
 		slog.Warn("only Vault's writes are verified: import vaultproof's package suites for the other promises and gates")
@@ -44,8 +44,17 @@ func StartObserver(
 	s := &session{
 		target: t, faults: faults, runID: faults.RunID, log: log, stopTimeout: stopTimeout, results: map[string]report.Check{},
 		failover: true, required: idsOf(Checks()), selected: []string{"ACT-04"}, // for the bounds of the promises
-		started: time.Now(), outsideRun: true, libraryGates: libraryGates(builtIn), accepted: accepted,
+		started: time.Now(), outsideRun: true, libraryGates: libraryGates(builtIn),
 		opts: Options{Unseal: true}, // without a declared unsealer, the test or its sandbox unseals the pods
+	}
+	known := append(idsOf(Checks()), ManifestsID)
+	for _, g := range builtIn {
+		known = append(known, g.ID)
+	}
+	var err error
+	s.accepted, err = report.LoadAccepted(acceptedFile, known, listHint)
+	if err != nil {
+		return nil, err
 	}
 	traits, err := t.Traits(ctx)
 	if err != nil {

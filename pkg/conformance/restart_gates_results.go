@@ -34,7 +34,7 @@ func (s *session) blockedBy(gate report.Check, harmless bool) error {
 	if s.outsideRun {
 		var hint string
 		if harmless && len(s.libraryGates) > 0 && len(gate.Findings) > 0 {
-			hint = fmt.Sprintf(". To accept it, add the check %s with the cause %s to Options.Acceptances", gate.ID, gate.Findings[0].Cause)
+			hint = fmt.Sprintf(". To accept it, add the check %s with the cause %s to the file of Options.Accepted", gate.ID, gate.Findings[0].Cause)
 		}
 		return fmt.Errorf("Vault might not recover (restart precondition %s %s): %s%s", gate.ID, gate.Status, s.describe(gate), hint)
 	}

@@ -103,7 +103,7 @@ func TestDecideKeepsAPodWithItsHostPath(t *testing.T) {
 	volume := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "directory"}}
 	volume.Spec.HostPath = &corev1.HostPathVolumeSource{Path: "/srv/vault"}
 	set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: "vault"}}
-	set.Spec.Template.Spec.Containers = s.pod.Spec.Containers
+	set.Spec.Template.Spec = corev1.PodSpec{Containers: s.pod.Spec.Containers, Volumes: s.pod.Spec.Volumes}
 	for _, object := range []runtime.Object{volume, set, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "first"}},
 		&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "second"}}} {
 		g.Expect(env.Client.(*fake.Clientset).Tracker().Add(object)).To(Succeed())

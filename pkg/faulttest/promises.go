@@ -24,7 +24,7 @@ func (l *Load) observe(ctx context.Context, v *Vault) error {
 	builtIn := slices.DeleteFunc(gates.BuiltIn(), func(g conformance.LibraryGate) bool {
 		return v.opts.Disposable && g.Gate == conformance.GateUnlessAccepted // it protects clients, and this Vault has none
 	})
-	observer, err := conformance.StartObserver(ctx, v.Target, l.faults, l.log, builtIn, v.opts.Acceptances...)
+	observer, err := conformance.StartObserver(ctx, v.Target, l.faults, l.log, builtIn, v.opts.Accepted)
 	if err != nil {
 		return err
 	}

@@ -11,7 +11,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/internal/inject"
 	"github.com/vaultproof/vaultproof/pkg/kube"
-	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -45,8 +44,8 @@ type Options struct {
 	// RestartOnlyPod lets faults restart a Vault that has one pod, which stays down if that pod does not return.
 	// Disposable implies it, and Yes does not.
 	RestartOnlyPod bool
-	// Acceptances are the findings of restart preconditions that do not block faults. Each needs Until.
-	Acceptances []report.Acceptance
+	// Accepted is the path of a file of accepted findings, for the restart preconditions; see report.Acceptance.
+	Accepted string
 
 	// Yes confirms the faults in advance; see [Vault.Confirm].
 	Yes bool

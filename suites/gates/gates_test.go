@@ -20,7 +20,8 @@ func TestBuiltInMatchesTheRegisteredGates(t *testing.T) {
 		got[g.ID] = conditions{gate: g.Gate, needs: g.Needs}
 	}
 	for _, c := range conformance.Checks() {
-		if c.Gate == conformance.GateAlways || c.Gate == conformance.GateFaults || c.Gate == conformance.GateUnsealer {
+		if c.Gate == conformance.GateAlways || c.Gate == conformance.GateFaults || c.Gate == conformance.GateUnsealer ||
+			c.ID == "OPS-39" { // unlike the other findings that can be accepted, it predicts harm
 			want[c.ID] = conditions{c.Gate, c.Needs, c.Since}
 		}
 	}

@@ -105,7 +105,7 @@ func optionsOf(run conformance.Options) Options {
 	return Options{
 		Kubeconfig: run.Kubeconfig, Context: run.Context, Namespace: run.Namespace, TargetFile: run.TargetFile,
 		TokenFile: run.TokenFile, TokenFromEnv: run.TokenFromEnv, Registry: run.Registry, Artifacts: run.Artifacts,
-		Yes: run.Yes, RestartOnlyPod: run.RestartOnlyPod,
+		Yes: run.Yes, RestartOnlyPod: run.RestartOnlyPod, Accepted: run.Accepted,
 	}.withFlags()
 }
 

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/stack"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
@@ -59,8 +58,8 @@ type Options struct {
 	// RestartOnlyPod lets faults and checks restart your existing Vault although it has only one pod. Yes does not. Tests
 	// that share a Vault use the value of the one that started it.
 	RestartOnlyPod bool
-	// Acceptances are accepted findings, for the checks and for the restart preconditions of faults. Each needs Until.
-	Acceptances []report.Acceptance
+	// Accepted is the path of a file of accepted findings, for the checks and for the restart preconditions of faults.
+	Accepted string
 	// RecoveryTimeout is how long [Vault.Inject] holds a fault while Vault or your application is down, and how long it
 	// waits for the application before and after the fault. The default is one minute.
 	RecoveryTimeout time.Duration

@@ -111,7 +111,7 @@ func start(ctx context.Context, opts Options) (*Vault, error) {
 
 func (v *Vault) setUp(ctx context.Context) (err error) {
 	o := v.opts
-	v.run.Acceptances = o.Acceptances
+	v.run.Accepted = o.Accepted
 	v.run.Artifacts, err = filepath.Abs(cmp.Or(o.Artifacts, v.run.Artifacts))
 	if err != nil {
 		return err
@@ -277,7 +277,7 @@ func (v *Vault) discover(ctx context.Context) error {
 			Disposable:   v.kind != nil || v.run.TestNamespace != "",
 			Namespace:    v.run.Namespace, File: v.run.TargetFile, Artifacts: v.run.Artifacts, Power: v.run.Power, Image: v.proberImage(),
 			TokenFile: v.run.TokenFile, TokenFromEnv: v.run.TokenFromEnv, Yes: v.run.Yes, ContextName: v.opts.contextName(),
-			RestartOnlyPod: v.run.RestartOnlyPod, Acceptances: v.run.Acceptances,
+			RestartOnlyPod: v.run.RestartOnlyPod, Accepted: v.run.Accepted,
 		})
 	}
 	if err != nil {

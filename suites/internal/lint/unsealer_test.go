@@ -105,7 +105,7 @@ func TestUnsealerReachesSealedPods(t *testing.T) {
 		"sealed pods are Ready": {edits: and(ready, unsealsAt("https://vault:8200"), []string{"exec: {command: [vault, status]}", "tcpSocket: {port: 8200}"})},
 
 		"a Service of Ready pods": {and(ready, unsealsAt("https://vault:8200")), "error routes only to Ready pods"},
-		"the same with curl":      {and(ready, unsealsBy("A=https://vault.vault.svc:8200; curl -d @/key $A/v1/sys/unseal")), "error routes only to Ready pods"},
+		"the same with curl":      {and(ready, unsealsBy("A=https://vault.vault.svc:8200; curl -d $KEY $A/v1/sys/unseal")), "error routes only to Ready pods"},
 		"the active Service":      {unsealsAt("https://vault-active:8200"), "error vault-active=true"},
 		"the Ingress":             {unsealsAt("https://vault.example.com"), "error vault-active=true"},
 		"unpublished pod names": {

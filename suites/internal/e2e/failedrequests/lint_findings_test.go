@@ -126,7 +126,7 @@ func TestFindingsOfLintExplainAPodThatDoesNotReturn(t *testing.T) {
 			}
 			v := vault.start().mustSetUp(false).target
 			faults := must(fault.NewEnv(v.Config, namespace, v.Container, "test", nil))
-			observer := must(conformance.StartObserver(t.Context(), v, faults, timeline.New(nil), nil))
+			observer := must(conformance.StartObserver(t.Context(), v, faults, timeline.New(nil), nil, ""))
 			defer func() { g.Expect(observer.Stop(t.Context())).To(Succeed()) }()
 			failure := errors.New("pod vault-2 is sealed")
 			got := observer.WithPossibleCauses(t.Context(), failure)

@@ -79,7 +79,7 @@ func TestNightlyRoleOpensTheRestartGates(t *testing.T) {
 		c.file.Namespace = namespace
 		c.user = boundTo(t, must(nightly.FS.ReadFile("base/rbac.yaml")), nil)
 		r := c.mustSetUp(false)
-		for id := range strings.FieldsSeq("OPS-18 OPS-23 OPS-24 OPS-25 OPS-26 OPS-27") {
+		for id := range strings.FieldsSeq("OPS-18 OPS-23 OPS-24 OPS-25 OPS-26 OPS-27 OPS-39") {
 			if result := r.evaluate(id, injection{}); result.Status != report.Passed {
 				t.Errorf("%s is %s: %s", id, result.Outcome(), result.Reason)
 			}

@@ -187,6 +187,9 @@ func (u *Unsealer) volatilePlace(c corev1.Container, file string) string {
 	if mount == nil && injectedFile.MatchString(file) && strings.Contains(file, "/secrets/") { // Vault Agent renders it in each pod
 		return ""
 	}
+	if mount == nil && u.pod.ReadOnly(c, file) != "" { // it is part of the image
+		return ""
+	}
 	if mount == nil {
 		return "which is on no volume, so a restart of container " + c.Name + " deletes it"
 	}

@@ -1,0 +1,74 @@
+package failedrequests
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+
+	. "github.com/onsi/gomega"
+
+	"github.com/vaultproof/vaultproof/deploy/audit"
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
+	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
+	"github.com/vaultproof/vaultproof/suites/gates"
+)
+
+// evaluateGates returns why the library would refuse a fault, given the content of a file of accepted findings.
+func evaluateGates(d *deployment, accepted string) error {
+	v := d.start().mustSetUp(false).target
+	faults := must(fault.NewEnv(v.Config, namespace, v.Container, "test", nil))
+	file := testutil.WriteFile(d.t, filepath.Join(d.t.TempDir(), "accepted.yaml"), accepted)
+	observer := must(conformance.StartObserver(d.t.Context(), v, faults, timeline.New(nil), gates.BuiltIn(), file))
+	defer func() { testutil.Must(d.t, observer.Stop(d.t.Context())) }()
+	return faults.Gates(d.t.Context(), fault.GateScope{})
+}
+
+func TestFindingsThatBlockRestartsUntilTheyAreAccepted(t *testing.T) {
+	for name, c := range map[string]struct {
+		introduce          func(*deployment)
+		check, cause, want string
+	}{
+		"a stored reviewer token": {
+			func(d *deployment) { d.replaceData(authConfig, "false", "true") },
+			"OPS-39", "stored-reviewer-token/auth/kubernetes/", "token_reviewer_jwt is set at auth/kubernetes/",
+		},
+		"unseal keys in a sidecar": {
+			func(d *deployment) {
+				d.replace(`seal "awskms" {}`, "")
+				for i := range d.pods {
+					d.pods[i].public["sys/seal-status"] = `{"type":"shamir","initialized":true,"t":1,"n":1,"version":"2.0.4","storage_type":"raft"}`
+				}
+				d.replace("      containers:\n        - name: vault\n", `      containers:
+        - {name: keeper, image: "hashicorp/vault:2.0.4", command: [sh, -c, "vault operator unseal $(cat /tmp/key)"]}
+        - name: vault
+`)
+			},
+			"OPS-19", "unsealer-keys-lost-on-restart", "its unseal keys are only in /tmp/key",
+		},
+	} {
+		for _, accepted := range []bool{false, true} {
+			t.Run(name, func(t *testing.T) { // concurrent gates wait for a mutex, which would stop the clock of a bubble
+				t.Parallel()
+				g, vault := NewWithT(t), healthy(t)
+				c.introduce(vault)
+				if accepted {
+					entry := "[{check: " + c.check + ", cause: " + c.cause + ", reason: known, owner: platform, until: 2999-01-01}]"
+					g.Expect(evaluateGates(vault, entry)).To(Succeed(), name)
+				} else {
+					g.Expect(evaluateGates(vault, "[]")).To(MatchError(ContainSubstring(c.want)), name)
+				}
+			})
+		}
+	}
+}
+
+func TestRevisionsThatARoleHidesAreNotTested(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		earlierRole := []byte(strings.Replace(string(audit.RBAC), "controllerrevisions, ", "", 1))
+		got := auditCheck(healthy(t), earlierRole, "ISO-11")
+		NewWithT(t).Expect(report.Line(got)).To(ContainSubstring("controllerrevisions"))
+	})
+}
