@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	. "github.com/onsi/gomega"
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/deploy/audit"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
@@ -38,6 +39,7 @@ func TestFindingsThatBlockRestartsUntilTheyAreAccepted(t *testing.T) {
 		"unseal keys in a sidecar": {
 			func(d *deployment) {
 				d.replace(`seal "awskms" {}`, "")
+				d.admits = func(*corev1.Pod) bool { return true }
 				for i := range d.pods {
 					d.pods[i].public["sys/seal-status"] = `{"type":"shamir","initialized":true,"t":1,"n":1,"version":"2.0.4","storage_type":"raft"}`
 				}

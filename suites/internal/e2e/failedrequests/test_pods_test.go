@@ -43,6 +43,9 @@ func (c *cluster) testPod(name string) *corev1.Pod {
 // proberLog returns what the prober prints for a packet capture or for its connection attempts.
 func (c *cluster) proberLog(p *corev1.Pod) []byte {
 	args := p.Spec.Containers[0].Args
+	if len(args) == 0 { // the dry run of a Vault pod
+		return nil
+	}
 	if args[0] == "capture" {
 		return fmt.Appendf(nil, `{"found":{"hello0":%d}}`, c.passedThrough.Load())
 	}
