@@ -113,6 +113,7 @@ func preflightProblems(ctx context.Context, client kubernetes.Interface, opts Op
 		func() ([]error, error) { return checkStopped(ctx, client, opts.Namespace) },
 		func() ([]error, error) { return checkUpgrade(ctx, client, opts.Namespace) },
 		func() ([]error, error) { return checkVersion(ctx, client, opts, objects) },
+		func() ([]error, error) { return checkKeyLocation(ctx, client, opts) },
 		func() ([]error, error) { return checkSeal(ctx, client, opts) },
 		func() ([]error, error) { return checkNodes(ctx, client, opts, set) },
 		func() ([]error, error) { return checkStorage(ctx, client, set) },

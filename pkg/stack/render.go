@@ -79,7 +79,10 @@ func assemble(opts Options, f facts) (objects, certManager kube.Objects, err err
 	if certManager, err = certManagerManifests(opts); err != nil {
 		return nil, nil, err
 	}
-	return objects, certManager, patchAndResize(slices.Concat(objects, certManager), opts.Patches)
+	if err := patchAndResize(slices.Concat(objects, certManager), opts.Patches); err != nil {
+		return objects, certManager, err
+	}
+	return objects, certManager, checkSnapshotVolume(objects, opts.Snapshots)
 }
 
 // build runs kustomize over the embedded manifests, in the namespace of opts.

@@ -152,3 +152,29 @@ func TestSnapshotClaims(t *testing.T) {
 		NewWithT(t).Expect(SnapshotClaims(t.Context(), cluster, "vault")).To(ConsistOf(want), location)
 	}
 }
+
+func TestDeployKeepsTheLocationOfTheKeys(t *testing.T) {
+	g, opts, pod := NewWithT(t), production(), vaultPod("vault-0", true)
+	settings := &corev1.ConfigMap{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: custodyMap},
+		Data:       map[string]string{"project": opts.Custody.Project, "prefix": "production"},
+	}
+	pod.Labels[labelInitialized] = "false"
+	g.Expect(checkKeyLocation(t.Context(), withNodes(settings, pod), opts)).To(BeEmpty(), "a typo in the first deployment")
+
+	pod.Labels[labelInitialized] = "true"
+	g.Expect(preflight(t.Context(), withNodes(settings, pod), opts)).To(MatchError(ContainSubstring("custody.prefix: production")))
+	opts.Custody.Prefix = "production"
+	g.Expect(checkKeyLocation(t.Context(), withNodes(settings, pod), opts)).To(BeEmpty())
+}
+
+func TestSnapshotsRequireAVolumeThatOutlastsThePod(t *testing.T) {
+	for location, valid := range map[string]bool{
+		"file:///snapshots": false, "file:///tmp": false, "file:///vault/tls": false, "file:///vault/data/bootstrap/s": true,
+	} {
+		opts := production()
+		opts.Snapshots = location
+		_, err := render(opts, testFacts(t))
+		NewWithT(t).Expect(err == nil).To(Equal(valid), "%s: %v", location, err)
+	}
+}

@@ -7,9 +7,14 @@ import (
 	"path"
 	"strings"
 
+	appsv1 "k8s.io/api/apps/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes"
+
+	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 )
 
 // NoSnapshots is the value of Options.Snapshots that runs Vault without backups.
@@ -39,6 +44,30 @@ func (o Options) snapshotURL() string {
 		return ""
 	}
 	return o.Snapshots
+}
+
+// checkSnapshotVolume returns an error if the location is a directory that does not outlast the pod, or that the sidecar
+// cannot write. It expects the patched objects.
+func checkSnapshotVolume(objects kube.Objects, location string) error {
+	directory, onVolume := strings.CutPrefix(location, "file://")
+	if !onVolume {
+		return nil
+	}
+	var set appsv1.StatefulSet
+	err := runtime.DefaultUnstructuredConverter.FromUnstructured(objects.Find("StatefulSet", statefulSetName).Object, &set)
+	if err != nil {
+		return err
+	}
+	pod := set.Spec.Template.Spec
+	mount, _ := podspec.MountOf(kube.Container(pod, "bootstrap"), directory)
+	if mount != nil && !mount.ReadOnly {
+		volume := podspec.VolumeNamed(pod, mount.Name)
+		if volume.EmptyDir == nil && volume.Ephemeral == nil {
+			return nil
+		}
+	}
+	return fmt.Errorf("snapshots is %s, but the container bootstrap has no writable volume there that outlasts its pod: "+
+		"mount one with a patch, or set `snapshots: gs://BUCKET/PREFIX` or `snapshots: none`", location)
 }
 
 // SnapshotClaims returns the names of the stack's own PVCs that may hold its snapshots, because their location is a

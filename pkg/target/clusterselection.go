@@ -30,6 +30,12 @@ type ClusterSelection struct {
 // kind cluster. Every guard that protects the user's cluster must use this predicate.
 func (s ClusterSelection) IsUserCluster() bool { return s.Kubeconfig != "" || s.Context != "" }
 
+// IsAmbiguous reports whether only the current context chooses among several in the kubeconfig.
+func (s ClusterSelection) IsAmbiguous() bool {
+	config, _ := s.Loader().RawConfig() // connecting to the cluster reports the error
+	return s.Context == "" && len(config.Contexts) > 1
+}
+
 // Files returns the kubeconfig files in order of precedence, as kubectl selects them.
 func (s ClusterSelection) Files() []string {
 	if s.Kubeconfig != "" {

@@ -32,7 +32,7 @@ except with --print-objects.`,
   vaultproof deploy --context staging --config stack.yaml --dry-run --print-objects > objects.yaml
 
   # Print manifests for Argo CD or Flux, without a cluster
-  vaultproof deploy --config stack.yaml --print-objects > vault.yaml
+  vaultproof deploy --config stack.yaml --print-objects > new.yaml && mv new.yaml vault.yaml
 
   # Deploy; this changes the cluster
   vaultproof deploy --context staging --config stack.yaml`,

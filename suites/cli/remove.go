@@ -40,11 +40,15 @@ Its snapshots are deleted only together with the keys. Requires --context or --k
 			if err := c.requireUserCluster("cluster-down"); err != nil {
 				return err
 			}
+			if opts.Data && c.selection().IsAmbiguous() {
+				return usageErrorf("kubeconfig %s has several contexts, and the current one may have changed: "+
+					"to delete data, add --context NAME", c.selection())
+			}
 			return withEnvironmentCode(c.Env.Remove(ctx, opts))
 		}),
 	}
 	cmd.Flags().BoolVar(&opts.Data, "data", false, "also delete Vault's PVCs, permanently; its snapshots are kept")
-	cmd.Flags().BoolVar(&opts.Keys, "keys", false, "also delete the keys in the key store and the snapshots, permanently; no copy of a snapshot can be restored without the keys")
+	cmd.Flags().BoolVar(&opts.Keys, "keys", false, "also delete the keys in the key store and the snapshots, permanently; with a Shamir seal, no copy of a snapshot can be restored afterward")
 	cmd.Flags().StringVar(&confirm, "confirm", "", "repeat the `NAMESPACE` to confirm --data and --keys")
 	c.useAs(cmd, "namespace", stackNamespaceUsage)
 	return c.use(cmd, "kubeconfig", "context", "custody-endpoint")

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -48,4 +49,21 @@ func TestAuditDeploysNothing(t *testing.T) {
 	}
 	g.Expect(dockerCalls).NotTo(BeAnExistingFile())
 	g.Expect(os.ReadDir(artifacts)).To(BeEmpty())
+}
+
+func TestDataIsDeletedOnlyInANamedContext(t *testing.T) {
+	isolate(t)
+	g, kubeconfig := NewWithT(t), filepath.Join(t.TempDir(), "config")
+	const contexts = "current-context: production\ncontexts: [{name: staging, context: {}}, {name: production, context: {}}]"
+	g.Expect(os.WriteFile(kubeconfig, []byte(contexts), 0o600)).To(Succeed())
+	_, _, err := execute(t, "remove", "--kubeconfig", kubeconfig, "--data", "--confirm", "vault")
+	g.Expect(err).To(MatchError(ContainSubstring("add --context NAME")))
+}
+
+func TestAnEmptyFlagDoesNotDiscardASetting(t *testing.T) {
+	isolate(t)
+	for _, name := range strings.Fields("custody-prefix digests snapshots") {
+		_, _, err := execute(t, "deploy", "--print-objects", "--"+name+"=")
+		NewWithT(t).Expect(err).To(MatchError(ContainSubstring("--" + name + " is empty")))
+	}
 }

@@ -31,6 +31,6 @@ func (c *Call) printVersion() error {
 	if c.output == formatJSON {
 		return printJSON(c.Out, v)
 	}
-	_, err := fmt.Fprintf(c.Out, "vaultproof %s (%s, %s)\nDeploys Vault %s and Kubernetes %s by default.\n", v.Version, v.GoVersion, v.Platform, v.DefaultVault, v.DefaultKubernetes)
+	_, err := fmt.Fprintf(c.Out, "vaultproof %s (%s, %s)\nBy default, deploys Vault %s in your cluster, and Kubernetes %s on kind.\n", v.Version, v.GoVersion, v.Platform, v.DefaultVault, v.DefaultKubernetes)
 	return err
 }
