@@ -46,12 +46,17 @@ func TestManifestsAreReproducibleAndPassLint(t *testing.T) {
 	}
 }
 
+func TestManifestsRequireAChoiceOfSnapshots(t *testing.T) {
+	settings := strings.Replace(offlineSettings, "snapshots: gs://bucket/vault\n", "", 1)
+	_, _, err := execute(t, "deploy", "--config", writeFile(t, t.TempDir(), "stack.yaml", settings), "--print-objects")
+	NewWithT(t).Expect(err).To(MatchError(ContainSubstring("`snapshots: none`")))
+}
+
 func TestManifestsRequireWhatAClusterWouldSupply(t *testing.T) {
 	for flags, want := range map[string]string{
 		"--platform=":           "set platform",
 		"--vault-version=":      "add `vaultVersion: VERSION`",
 		"--seal=":               "add `seal: shamir`",
-		"--snapshots=":          "`snapshots: none`",
 		"--platform=eks":        "must be gke or other",
 		"--api-server=":         "set apiServer",
 		"--api-server=10.0.0.2": "not an IP address with a port",
