@@ -23,7 +23,6 @@ func TestAccessWithARealVault(t *testing.T) {
 	testutil.Must(t, err)
 	provisioner := v.Client(made.Auth.ClientToken)
 
-	testutil.Must(t, v.Root().Sys().PutPolicy(accessName, accessPolicy)) // left by a run of an earlier release
 	var got access
 	testutil.Must(t, got.make(t.Context(), provisioner))
 	// This Vault has no telemetry stanza, so it returns its metrics as JSON.

@@ -33,7 +33,9 @@ func (v *manualVault) startRun() *unsealingRun {
 	t.Cleanup(func() { journal.Close() })
 	vault, err := target.Find(t.Context(), v.config, target.Options{File: v.targetFile, ReadOnly: true})
 	testutil.Must(t, err)
-	run := &unsealingRun{manualVault: v, env: &Env{Client: v.client, Namespace: "vault", Container: "vault", RunID: "r1", Journal: journal}}
+	run := &unsealingRun{manualVault: v, env: &Env{
+		Client: v.client, Namespace: "vault", Container: "vault", RunID: "r1", Journal: journal, RestartOnlyPod: true,
+	}}
 	run.keys, err = vault.KeyHolder()
 	testutil.Must(t, err)
 	testutil.Must(t, run.keys.Prepare(t.Context()))

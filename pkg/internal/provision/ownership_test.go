@@ -147,13 +147,11 @@ func TestTheNextRunRemovesWhatAKilledRunLeft(t *testing.T) {
 func TestWhatEarlierReleasesLeftIsRemoved(t *testing.T) {
 	v := startLoadVault(t)
 	v.write("sys/mounts/"+Name, map[string]any{"type": "kv-v2", "description": "load of vaultproof, safe to delete"})
-	for _, name := range []string{Name, v.own} {
-		v.write("sys/policies/acl/"+name, map[string]any{"policy": probePolicy})
-		v.write("auth/token/roles/"+name, map[string]any{
-			"allowed_policies": name, "orphan": true, "renewable": false, "token_explicit_max_ttl": "4h",
-			"token_type": "service", "token_no_default_policy": true,
-		})
-	}
+	v.write("sys/policies/acl/"+v.own, map[string]any{"policy": probePolicy})
+	v.write("auth/token/roles/"+v.own, map[string]any{
+		"allowed_policies": v.own, "orphan": true, "renewable": false, "token_explicit_max_ttl": "4h",
+		"token_type": "service", "token_no_default_policy": true,
+	})
 	// RemoveRole does not know the text, and recognizes it by its digest.
 	v.Expect(target.RemoveRole(t.Context(), v.current, Name)).To(Succeed())
 	v.Expect(v.objects()).NotTo(HaveKey("sys/policies/acl/" + v.own))

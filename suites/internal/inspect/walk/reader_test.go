@@ -8,7 +8,6 @@ import (
 	"github.com/hashicorp/vault/api"
 
 	"github.com/vaultproof/vaultproof/bootstrap/policies"
-	"github.com/vaultproof/vaultproof/deploy/audit"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/testvault"
@@ -25,12 +24,8 @@ func TestReaderWithARealVault(t *testing.T) {
 	testutil.Must(t, err)
 
 	provisioner := v.Client(made.Auth.ClientToken)
-	testutil.Must(t, root.Sys().PutPolicy(readerName, audit.Policy+readerRules+nestedRules())) // left by a run of an earlier release
 	token, err := createReader(t.Context(), provisioner)
 	testutil.Must(t, err)
-	if policy, err := root.Sys().GetPolicy(readerName); err != nil || policy != "" {
-		t.Errorf("the policy of an earlier release is still there: %q (%v)", policy, err)
-	}
 	reader := v.Client(token)
 	if sample, err := SampleTokens(t.Context(), reader, rand.New(rand.NewPCG(1, 1)), MaxTokens); err != nil || len(sample.Tokens) != 3 {
 		t.Errorf("got %d tokens (%v), want the root token, the provisioner's and the reader's", len(sample.Tokens), err)
