@@ -9,7 +9,6 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/vaultproof/vaultproof/bootstrap/handover"
 	"github.com/vaultproof/vaultproof/bootstrap/sidecar"
 	"github.com/vaultproof/vaultproof/bootstrap/storage"
 	"github.com/vaultproof/vaultproof/pkg/probe/egress"
@@ -31,7 +30,7 @@ func (c *config) checkAutoUnseal() error {
 }
 
 // autoUnseal adds the components for --kms-key.
-func (c *config) autoUnseal(ctx context.Context, p *parts, files handover.Files) error {
+func (c *config) autoUnseal(ctx context.Context, p *parts) error {
 	key, release, err := c.Seal(ctx)
 	if err != nil || key == nil {
 		return err
@@ -41,11 +40,11 @@ func (c *config) autoUnseal(ctx context.Context, p *parts, files handover.Files)
 		release()
 		closeOthers()
 	}
-	p.sidecar.AutoUnseal = &sidecar.AutoUnseal{Key: key, Container: files}
+	p.sidecar.AutoUnseal = &sidecar.AutoUnseal{Key: key, Container: c.control}
 	if c.tokenListen != "" {
 		p.tokens, err = key.Metadata(ctx, "")
 	}
-	return errors.Join(err, files.PrepareReload())
+	return err
 }
 
 // serveTokens serves Vault's access token until ctx is done. Google's library supports only HTTP for that.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/bootstrap/catchup"
 	"github.com/vaultproof/vaultproof/bootstrap/connect"
+	"github.com/vaultproof/vaultproof/bootstrap/control"
 	"github.com/vaultproof/vaultproof/bootstrap/fence"
 	"github.com/vaultproof/vaultproof/bootstrap/handover"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/degraded"
@@ -72,9 +73,8 @@ func (c *config) connect(ctx context.Context, board *status.Board, used func(), 
 	for _, peer := range peers {
 		gate.Peers = append(gate.Peers, peer)
 	}
-	files := handover.Files{Done: c.handoverDone}
-	board.Surround(status.Surroundings{Vault: fresh, CatchUp: gate, StorageDir: c.storageDir, Process: files,
-		AutoUnseal: c.KMSKey != "", Recovery: files})
+	board.Surround(status.Surroundings{Vault: fresh, CatchUp: gate, StorageDir: c.storageDir, Process: c.control,
+		AutoUnseal: c.KMSKey != "", Recovery: c.control})
 	markers, err := c.markers()
 	if err != nil {
 		return parts{}, err
@@ -95,7 +95,7 @@ func (c *config) connect(ctx context.Context, board *status.Board, used func(), 
 		return parts{}, err
 	}
 	if taker != nil {
-		taker.Leaving = files.StopBegun
+		taker.Leaving = c.control.StopBegun
 	}
 	n, _ := ordinal(c.pod) // checked by parse
 	p := parts{gate: gate, taker: taker, close: func() { _ = store.Close() }, sidecar: sidecar.Options{
@@ -120,24 +120,22 @@ func (c *config) connect(ctx context.Context, board *status.Board, used func(), 
 		logNoKubernetes(ctx, log, c.pod, kubeErr)
 	}
 	if err == nil {
-		err = c.autoUnseal(ctx, &p, files)
+		err = c.autoUnseal(ctx, &p)
 	}
 	if err == nil {
-		err = c.watchLeader(&p, fresh, files, board)
+		err = c.watchLeader(&p, fresh, board)
 	}
 	if err != nil {
 		p.close()
 		return parts{}, err
 	}
 	if p.registrar != nil {
-		role := &handover.Role{Files: files, Log: log.With("pod", c.pod)}
+		role := &handover.Role{Control: c.control, Log: log.With("pod", c.pod)}
 		for _, peer := range peers {
 			role.Peers = append(role.Peers, peer)
 		}
 		p.registrar.Role = role
-		// Vault's script waits for the registrar's certificate, so it finds the pipe. Reload reports a missing one.
-		_ = files.PrepareReload()
-		p.sidecar.Reload = files.Reload
+		p.sidecar.Reload = c.control.Reload
 	}
 	return p, nil
 }
@@ -162,8 +160,7 @@ func (c *config) labels(p *parts, client *kube.Client, o fence.Options) (err err
 	if c.registrar != "" {
 		o.Registration = registrar.NewMemory()
 		p.registrar = &registrar.Server{Namespace: client.Namespace(), Pod: c.pod, Memory: o.Registration, Log: o.Log}
-		files := handover.Files{Done: c.handoverDone}
-		p.sidecar.Teardown = &sidecar.Teardown{InactiveSince: o.Registration.InactiveSince, End: files.Hung, RoleChange: files}
+		p.sidecar.Teardown = &sidecar.Teardown{InactiveSince: o.Registration.InactiveSince, End: c.control.QuitHung, RoleChange: c.control}
 	}
 	switch {
 	case !c.fence && p.registrar == nil:
@@ -187,7 +184,7 @@ func (c *config) listenToVault(ctx context.Context, s *registrar.Server) error {
 // awaitSealed keeps the registrar up until a stopping Vault has announced that it is sealed. Vault does not exit until
 // that announcement is acknowledged.
 func (c *config) awaitSealed(ctx context.Context, s *registrar.Server) {
-	if files := (handover.Files{Done: c.handoverDone}); !files.Stopping(ctx) || files.Killed() {
+	if !c.control.Stopping(ctx) || c.control.State().Handover == control.HandoverStuck {
 		return // only the sidecar is being stopped, or Vault was killed
 	}
 	bounded, cancel := context.WithTimeout(ctx, awaitSealedFor)

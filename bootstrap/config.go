@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/bootstrap/connect"
+	"github.com/vaultproof/vaultproof/bootstrap/control"
 	"github.com/vaultproof/vaultproof/bootstrap/failpoint"
-	"github.com/vaultproof/vaultproof/bootstrap/handover"
 	"github.com/vaultproof/vaultproof/bootstrap/kube"
 	"github.com/vaultproof/vaultproof/bootstrap/registrar"
 )
@@ -25,7 +25,8 @@ type config struct {
 	handoverPeriod            time.Duration
 	shedAfter                 time.Duration
 	auditFiles, policyDir     string
-	handoverDone, hostsFile   string
+	control                   control.Dir
+	hostsFile                 string
 	storageDir, kubeTokenFile string
 	fence, keepRoot           bool
 	moveLeader                bool
@@ -54,7 +55,7 @@ func parse(args []string, env func(string) (string, bool)) (config, error) {
 	fs.DurationVar(&c.shedAfter, "shed-after", 5*time.Second, "time after the last use of a secret at which the process re-executes itself to clear copies from memory; 0 disables this")
 	fs.StringVar(&c.auditFiles, "audit-files", "", "comma-separated paths in the Vault container, or stdout, for which to enable an audit device")
 	fs.StringVar(&c.policyDir, "policy-dir", "", "directory with admin.hcl, provisioner.hcl, handover.hcl and snapshot.hcl to use instead of the built-in policies")
-	fs.StringVar(&c.handoverDone, "handover-done", handover.DefaultDone, "file that signals to Vault's preStop hook that the leadership handover is complete; must be on a volume that both containers mount")
+	c.control.Flag(fs)
 	fs.StringVar(&c.storageDir, "storage-dir", "", "directory on Vault's data volume for two marker files; if set, a Vault whose keys were lost before its first unseal is wiped and initialized again")
 	fs.StringVar(&c.kubeTokenFile, "kube-token-file", kube.DefaultTokenFile, "file with the Kubernetes API token, in the same directory as ca.crt and namespace; without it, the sidecar ignores hold annotations and does not correct labels")
 	fs.StringVar(&c.hostsFile, "hosts-file", "", "hosts file that both containers mount, in which the sidecar lists the addresses of restarted peers until DNS caches have expired; empty disables this")

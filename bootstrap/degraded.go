@@ -6,7 +6,6 @@ import (
 	"net"
 	"time"
 
-	"github.com/vaultproof/vaultproof/bootstrap/handover"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/degraded"
 	"github.com/vaultproof/vaultproof/bootstrap/machine"
 	"github.com/vaultproof/vaultproof/bootstrap/seal"
@@ -16,13 +15,13 @@ import (
 )
 
 // watchLeader adds the watcher for --move-leader. Only the registrar learns when Vault is loading.
-func (c *config) watchLeader(p *parts, fresh *vault.Client, files handover.Files, board *status.Board) error {
+func (c *config) watchLeader(p *parts, fresh *vault.Client, board *status.Board) error {
 	o := p.sidecar
 	if !c.moveLeader || p.registrar == nil || len(o.Peers) != degraded.Peers {
 		return nil
 	}
 	_, port, _ := net.SplitHostPort(c.listen) // the status server reports an invalid address
-	w := &degraded.Watcher{Pod: c.pod, Vault: fresh, Peers: o.Peers, Files: files, Ring: o.Ring,
+	w := &degraded.Watcher{Pod: c.pod, Vault: fresh, Peers: o.Peers, Control: c.control, Ring: o.Ring,
 		Board: board, Log: o.Log.With("pod", c.pod)}
 	for _, peer := range o.Peers {
 		client, err := peer.Sidecar(port)
@@ -31,8 +30,6 @@ func (c *config) watchLeader(p *parts, fresh *vault.Client, files handover.Files
 		}
 		w.Sidecars = append(w.Sidecars, client)
 	}
-	// Vault's script waits for the registrar's certificate, so it finds the pipe. Without one, no Vault is stopped.
-	_ = files.PrepareDisk()
 	w.Threshold.Store(int64(o.Threshold))
 	w.CanUnseal = func(ctx context.Context) error { return canUnseal(ctx, o, int(w.Threshold.Load())) }
 	w.TakesSnapshot = func() bool { return p.taker != nil && p.taker.Busy() }

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 
+	"github.com/vaultproof/vaultproof/bootstrap/control"
 	"github.com/vaultproof/vaultproof/bootstrap/handover"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 )
@@ -16,13 +17,14 @@ import (
 func handOver(ctx context.Context, args []string, out io.Writer) (err error) {
 	c, err := parse(args, os.LookupEnv)
 	log := slog.New(slog.NewJSONHandler(out, &slog.HandlerOptions{Level: c.logLevel}))
-	files := handover.Files{Done: c.handoverDone}
 	result := ""
 	defer func() {
+		outcome := control.HandoverDone
 		if errors.Is(err, handover.ErrStuck) {
-			err = errors.Join(err, files.Stuck())
+			outcome = control.HandoverStuck
 		}
-		if err = errors.Join(err, files.End()); err != nil {
+		err = errors.Join(err, c.control.SetHandover(outcome))
+		if err != nil {
 			log.Error("leadership handover before shutdown failed; Vault gives up leadership as it stops, which can take a few seconds", "pod", c.pod, "error", err.Error())
 			return
 		}
@@ -31,7 +33,8 @@ func handOver(ctx context.Context, args []string, out io.Writer) (err error) {
 	if err != nil {
 		return err
 	}
-	if err = files.Begin(); err != nil {
+	err = c.control.SetHandover(control.HandoverBegun)
+	if err != nil {
 		return err
 	}
 	own, err := c.Vault()
@@ -41,7 +44,7 @@ func handOver(ctx context.Context, args []string, out io.Writer) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, handover.Budget+handover.Settle)
 	defer cancel()
 	secret := (&keys.Ring{Prefix: c.Prefix}).Handover()
-	result, err = (&handover.Handover{Vault: own, Secret: secret, Stopping: files.Stopping, Settle: handover.Settle,
+	result, err = (&handover.Handover{Vault: own, Secret: secret, Stopping: c.control.Stopping, Settle: handover.Settle,
 		LongestRequest: own.LongestRequest,
 		// Only the active pod contacts the key store.
 		Token: func(ctx context.Context) ([]byte, error) {

@@ -16,8 +16,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/vaultproof/vaultproof/bootstrap/control"
 	"github.com/vaultproof/vaultproof/bootstrap/handover"
 	"github.com/vaultproof/vaultproof/bootstrap/status"
+	"github.com/vaultproof/vaultproof/bootstrap/supervisortest"
 	"github.com/vaultproof/vaultproof/bootstrap/vault"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
@@ -25,21 +27,19 @@ import (
 
 // hook runs a pod's preStop hook, optionally with Vault's hook, and returns its log.
 func (p *pod) hook(withVault bool, extra ...string) (log string, err error) {
-	stopping := p.rig.Path(p.Name + ".d/stopping")
-	must(p.rig.T, handover.Files{Done: p.done()}.Clear())
+	dir := p.container.Control()
+	must(p.rig.T, dir.Update(func(s *control.State) { s.Handover, s.StoppingSince = control.NoHandover, time.Time{} }))
 	if withVault {
-		p.rig.File(p.Name+".d/stopping", nil)
-		defer os.Remove(stopping)
+		supervisortest.BeginStop(p.rig.T, dir)
+		defer func() { must(p.rig.T, dir.Update(func(s *control.State) { s.StoppingSince = time.Time{} })) }()
 	}
 	var out testutil.Buffer
 	err = handOver(p.rig.T.Context(), append(p.args(), extra...), &out)
-	if _, statErr := os.Stat(p.done()); statErr != nil {
-		p.rig.T.Errorf("completion was not signaled: %v", statErr)
+	if dir.State().Handover < control.HandoverDone {
+		p.rig.T.Error("completion was not signaled")
 	}
 	return out.String(), err
 }
-
-func (p *pod) done() string { return p.rig.Path(p.Name + ".d/done") }
 
 // heldAddress returns an address of the pod's Vault at which sys/leader does not respond between a step-down and the
 // election of a successor. In a pod, the registrar blocks Vault for that time (see handover.Role), so the election does
@@ -149,8 +149,8 @@ func stops(t *testing.T, old, next *pod) {
 
 // Even a misconfigured hook releases Vault's hook, and reports its error to the kubelet.
 func TestCompletionIsAlwaysSignaled(t *testing.T) {
-	done := filepath.Join(t.TempDir(), "done")
-	good := []string{"-custody-project=p", "-pod-name=vault-0", "-handover-done=" + done, "-vault-addr=https://127.0.0.1:1"}
+	dir := control.Dir(t.TempDir())
+	good := []string{"-custody-project=p", "-pod-name=vault-0", "-control-dir=" + string(dir), "-vault-addr=https://127.0.0.1:1"}
 	for name, tt := range map[string]struct {
 		extra []string
 		want  string // in the error; none if empty
@@ -160,20 +160,20 @@ func TestCompletionIsAlwaysSignaled(t *testing.T) {
 		"vault out of reach": {[]string{"-vault-addr=https://10.1.2.3:8200"}, "-vault-addr"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			must(t, handover.Files{Done: done}.Clear())
+			must(t, dir.SetHandover(control.NoHandover))
 			var out testutil.Buffer
 			err := handOver(t.Context(), append(slices.Clone(good), tt.extra...), &out)
 			testutil.WantError(t, t.Name(), err, tt.want)
-			if _, err := os.Stat(done); err != nil {
-				t.Errorf("completion was not signaled: %v", err)
+			if dir.State().Handover != control.HandoverDone {
+				t.Error("completion was not signaled")
 			}
 			if line := out.String(); strings.Count(line, "\n") != 1 || !json.Valid([]byte(line)) {
 				t.Errorf("logged %q, want one line", line)
 			}
 		})
 	}
-	err := handOver(t.Context(), []string{"-custody-project=p", "-pod-name=vault-0", "-handover-done=" + filepath.Join(t.TempDir(), "none", "done")}, io.Discard)
-	if err == nil || !strings.Contains(err.Error(), "-handover-done") {
+	err := handOver(t.Context(), []string{"-custody-project=p", "-pod-name=vault-0", "-control-dir=" + filepath.Join(t.TempDir(), "none")}, io.Discard)
+	if err == nil || !strings.Contains(err.Error(), "-control-dir") {
 		t.Errorf("no shared volume: error %v, want one that names the flag", err)
 	}
 }

@@ -4,7 +4,8 @@
 //
 // Subcommands:
 //
-//   - copy-hosts is the init container, which copies /etc/hosts to a file that the sidecar can write.
+//   - copy-files is the init container. It copies /etc/hosts to a file that the sidecar can write, and the supervisor
+//     to a volume of Vault's container.
 //   - handover is the preStop hook, which makes an active Vault transfer leadership before it stops.
 //   - break-glass generates a root token from the unseal keys.
 //   - restore restores a snapshot into an empty cluster.
@@ -28,9 +29,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/vaultproof/vaultproof/bootstrap/breakglass"
-	"github.com/vaultproof/vaultproof/bootstrap/handover"
+	"github.com/vaultproof/vaultproof/bootstrap/control"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/copyfile"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/drill"
-	"github.com/vaultproof/vaultproof/bootstrap/internal/hosts"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/quorum"
 	"github.com/vaultproof/vaultproof/bootstrap/restore"
 	"github.com/vaultproof/vaultproof/bootstrap/sidecar"
@@ -65,13 +66,13 @@ func main() {
 // dispatch runs the subcommand that the arguments begin with, or the sidecar.
 func dispatch(ctx context.Context, args []string) error {
 	switch subcommand(args) {
-	case "copy-hosts":
-		if len(args) != 2 {
-			return errors.New("usage: bootstrap copy-hosts FILE")
+	case "copy-files":
+		if len(args) != 3 {
+			return errors.New("usage: bootstrap copy-files HOSTS SUPERVISOR")
 		}
-		return hosts.Copy("/etc/hosts", args[1])
+		return errors.Join(copyfile.To(args[1], "/etc/hosts", 0o644), copyfile.To(args[2], "/usr/local/bin/supervisor", 0o755))
 	case "handover":
-		log := handover.PodLog()
+		log := restore.PodLog()
 		defer log.Close()
 		return handOver(ctx, args[1:], log)
 	case "break-glass":
@@ -112,10 +113,10 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	// Clear handover files left by a previous container, but not after a re-exec: a handover may be in progress.
+	// Clear the handover of a previous container, but not after a re-exec: a handover may be in progress.
 	if again {
 		log.Debug("resumed after re-executing to clear memory", "pod", c.pod)
-	} else if err := (handover.Files{Done: c.handoverDone}).Clear(); err != nil {
+	} else if err := c.control.SetHandover(control.NoHandover); err != nil {
 		log.Warn("shutdown of this pod might not wait for the leadership handover", "pod", c.pod, "error", err.Error())
 	}
 	board := status.NewBoard(c.pod)

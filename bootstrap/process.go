@@ -9,7 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/vaultproof/vaultproof/bootstrap/handover"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/degraded"
 	"github.com/vaultproof/vaultproof/bootstrap/machine"
 	"github.com/vaultproof/vaultproof/bootstrap/sidecar"
@@ -117,7 +116,7 @@ func (p *process) done(t machine.Turn) (shed bool) {
 		return false
 	}
 	busy := p.board.Pending() || (p.taker != nil && p.taker.Busy()) || (p.watcher != nil && p.watcher.Busy())
-	return !busy && !(handover.Files{Done: p.c.handoverDone}).StopBegun()
+	return !busy && !p.c.control.StopBegun()
 }
 
 func (p *process) show(t machine.Turn) { p.board.Set(show(p.actor, p.c.pod, t), p.actor.Holding()) }

@@ -18,7 +18,7 @@ import (
 
 	"github.com/hashicorp/vault/api"
 
-	"github.com/vaultproof/vaultproof/bootstrap/handover"
+	"github.com/vaultproof/vaultproof/bootstrap/control"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/quorum"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testnet"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
@@ -49,7 +49,6 @@ func newPeers(t *testing.T, n int, autoUnseal bool) *rig {
 			"VAULT_ADDR="+p.URL(), "VAULT_CACERT="+r.Path("ca.crt"))
 		p.extra = append([]string{"-peers", strings.Join(slices.DeleteFunc(slices.Clone(urls),
 			func(url string) bool { return url == p.URL() }), ",")}, flags...)
-		must(t, handover.Files{Done: r.Path(p.Name + ".d/done")}.PrepareReload())
 	}
 	return r
 }
@@ -106,7 +105,7 @@ func (p *pod) replaceVolume() {
 func (p *pod) recoverArgs() []string {
 	r, others := p.rig, p.others()
 	return []string{"-vault-addr", p.URL(), "-vault-ca", r.Path("ca.crt"), "-pod-name", p.Name, "-storage-dir", p.markers(),
-		"-handover-done", r.Path(p.Name + ".d/done"), "-peers", others[0].URL() + "," + others[1].URL(),
+		"-control-dir", string(p.container.Control()), "-peers", others[0].URL() + "," + others[1].URL(),
 		"-lost-pods", others[0].Listen + "," + others[1].Listen, "-timeout", "2m"}
 }
 
@@ -130,8 +129,7 @@ func (p *pod) requireRefusal(want error, more ...string) {
 		t.Fatalf("%s: got %v, want %v", p.Name, err, want)
 	}
 	t.Log(err)
-	_, err = os.Stat(p.rig.Path(p.Name + ".d/recover"))
-	if !errors.Is(err, os.ErrNotExist) || p.Process().Exited() || len(p.copies()) > 0 {
+	if p.container.Control().RecoveryRequested() || p.Process().Exited() || len(p.copies()) > 0 {
 		t.Fatalf("%s was changed despite the refusal", p.Name)
 	}
 }
@@ -268,13 +266,13 @@ func TestInterruptedQuorumRecovery(t *testing.T) {
 	acknowledged := survivor.killOthersUnderLoad()
 	survivor.replaceOtherVolumes()
 	killAt(survivor, "quorum-requested")
-	must(t, os.Chtimes(r.Path(survivor.Name+".d/recover"), time.Time{}, time.Now().Add(-61*time.Second)))
+	must(t, survivor.container.Control().Update(func(s *control.State) { s.Recovery.Renewed = time.Now().Add(-61 * time.Second) }))
 	survivor.Kill()
 	survivor.await("silent", settle, explains("connecting"))
 	survivor.startVault()
 	survivor.awaitDiagnosis()
 	if len(survivor.copies()) > 0 {
-		t.Fatal("the script accepted an expired request")
+		t.Fatal("the supervisor accepted an expired request")
 	}
 	// The recovery continues without the command, and a second run does no harm.
 	restarted := survivor.restartOnce()

@@ -19,9 +19,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/vaultproof/vaultproof/bootstrap/handover"
+	"github.com/vaultproof/vaultproof/bootstrap/control"
 	"github.com/vaultproof/vaultproof/bootstrap/kube"
 	"github.com/vaultproof/vaultproof/bootstrap/registrar"
+	"github.com/vaultproof/vaultproof/bootstrap/supervisortest"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 )
@@ -93,23 +94,22 @@ func TestRegistrarWithoutKubernetes(t *testing.T) {
 func TestWaitsForFinalAnnouncement(t *testing.T) { synctest.Test(t, testWaitsForFinalAnnouncement) }
 
 func testWaitsForFinalAnnouncement(t *testing.T) {
-	dir := t.TempDir()
-	c := config{handoverDone: filepath.Join(dir, "done")}
+	c := config{control: control.Dir(t.TempDir())}
 	s := &registrar.Server{Memory: registrar.NewMemory()}
 	s.Memory.Announce(map[string]string{registrar.Sealed: "false"})
 	began := time.Now()
 	c.awaitSealed(t.Context(), s)
-	if took := time.Since(began); took > handover.Company+time.Second {
+	if took := time.Since(began); took > control.HookSkew+time.Second {
 		t.Errorf("waited %s for a Vault that stays", took)
 	}
 	received := make(chan struct{})
 	go func() { c.awaitSealed(t.Context(), s); close(received) }()
 	time.Sleep(100 * time.Millisecond) // the kubelet starts Vault's hook a moment later
-	must(t, os.WriteFile(filepath.Join(dir, "stopping"), nil, 0o600))
+	supervisortest.BeginStop(t, c.control)
 	select {
 	case <-received:
 		t.Error("gave up on a Vault that is not sealed yet")
-	case <-time.After(handover.Company + 100*time.Millisecond):
+	case <-time.After(control.HookSkew + 100*time.Millisecond):
 	}
 	s.Memory.Announce(map[string]string{registrar.Sealed: "true"})
 	s.Memory.Carried(2)
@@ -119,7 +119,7 @@ func testWaitsForFinalAnnouncement(t *testing.T) {
 		t.Error("still waiting after Vault's final announcement")
 	}
 	s.Memory.Announce(map[string]string{registrar.Sealed: "false"})
-	must(t, (handover.Files{Done: c.handoverDone}).Stuck())
+	must(t, c.control.SetHandover(control.HandoverStuck))
 	began = time.Now()
 	c.awaitSealed(t.Context(), s)
 	if took := time.Since(began); took > time.Second {

@@ -9,19 +9,14 @@ import (
 	"fmt"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
-	appsv1 "k8s.io/api/apps/v1"
-	"sigs.k8s.io/yaml"
-
 	"github.com/vaultproof/vaultproof/bootstrap/internal/realvault"
 	"github.com/vaultproof/vaultproof/bootstrap/status"
-	"github.com/vaultproof/vaultproof/deploy"
+	"github.com/vaultproof/vaultproof/bootstrap/supervisortest"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager/secretmanagertest"
@@ -57,6 +52,7 @@ type rig struct {
 type pod struct {
 	*realvault.Vault
 	rig        *rig
+	container  supervisortest.Container
 	statusPort int
 	stop       func() error    // the sidecar
 	log        testutil.Buffer // the sidecar's log, across restarts
@@ -70,11 +66,18 @@ func newRig(t *testing.T, n int) *rig {
 	env := realvault.New(t)
 	r := &rig{Environment: env, Custody: env.Custody(), http: &http.Client{Timeout: 3 * time.Second,
 		Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: env.Roots, ServerName: "localhost"}}}}
+	r.File("extra.hcl", nil)
 	for _, v := range r.Vaults(n) {
 		p := &pod{Vault: v, rig: r, statusPort: testprogram.Port(t)}
 		must(t, os.MkdirAll(p.markers(), 0o700))
 		must(t, os.MkdirAll(r.Path(p.Name+".d"), 0o700))
 		must(t, os.MkdirAll(r.Path("audit"), 0o700))
+		p.container = supervisortest.New(t, map[string]string{
+			"/bin/vault": p.Binary, "/vault/data": p.Data(), "/vault/tls": r.Dir, "/vault/audit": r.Path("audit"),
+			"/vault/config/vault.hcl": p.Config(), "/vault/config/extra.hcl": r.Path("extra.hcl"),
+			// The sidecar puts its certificate there, where it plays the API server for Vault.
+			"/var/run/secrets/kubernetes.io/serviceaccount": r.Dir,
+		})
 		r.pods = append(r.pods, p)
 	}
 	t.Cleanup(func() {
@@ -101,38 +104,7 @@ func (p *pod) markers() string { return filepath.Join(p.Data(), "bootstrap") }
 // startVault runs what the StatefulSet runs in Vault's container.
 func (p *pod) startVault() {
 	p.rig.T.Helper()
-	command := exec.Command("/bin/sh", "-c", p.startCommand())
-	command.Env = append(os.Environ(), p.env...)
-	must(p.rig.T, p.Run(command))
-}
-
-// startCommand is the shell command of Vault's container in the StatefulSet,
-// with the paths of this rig.
-func (p *pod) startCommand() string {
-	r := p.rig
-	r.T.Helper()
-	raw, err := deploy.FS.ReadFile("vault/base/statefulset.yaml")
-	must(r.T, err)
-	var set appsv1.StatefulSet
-	must(r.T, yaml.Unmarshal(raw, &set))
-	command := set.Spec.Template.Spec.Containers[0].Command
-	if len(command) != 3 || command[0] != "/bin/sh" || command[1] != "-c" {
-		r.T.Fatalf("Vault's container is started by %q, want a shell command", command)
-	}
-	r.File("extra.hcl", nil)
-	for path, here := range map[string]string{"/vault/data": p.Data(), "/vault/tls": r.Dir, "/vault/audit": r.Path("audit"),
-		"/bin/vault ": p.Binary + " ", "/vault/config/vault.hcl": p.Config(), "/vault/config/extra.hcl": r.Path("extra.hcl"),
-		"/tmp/vault.hcl": r.Path(p.Name + ".d/vault.hcl"), "/run/handover": r.Path(p.Name + ".d"),
-		// The script would otherwise end Vault after another test on this machine has closed port 8200.
-		"/proc/net": r.Dir,
-		// The sidecar puts its certificate there, where it plays the API server for Vault.
-		"/var/run/secrets/kubernetes.io/serviceaccount": r.Dir} {
-		if !strings.Contains(command[2], path) {
-			r.T.Fatalf("the start command of Vault's container has no %s", path)
-		}
-		command[2] = strings.ReplaceAll(command[2], path, here)
-	}
-	return command[2]
+	must(p.rig.T, p.Run(p.container.Command(p.env...)))
 }
 
 // kubelet restarts Vault's container whenever the storage is to be emptied, as
@@ -169,7 +141,7 @@ func (p *pod) args() []string {
 		"-custody-endpoint", r.Custody.Endpoint, "-custody-project", secretmanagertest.Project,
 		"-custody-audience", secretmanagertest.Audience, "-custody-ca", r.Path("custody-ca.crt"), "-custody-token-file", r.Path("token"),
 		"-listen", fmt.Sprintf("127.0.0.1:%d", p.statusPort), "-tls-cert", r.Path("tls.crt"), "-tls-key", r.Path("tls.key"),
-		"-handover-done", r.Path(p.Name + ".d/done"), "-storage-dir", p.markers(), "-keep-root-token", "-log-level", "debug", "-shed-after", "0s"}, p.extra...)
+		"-control-dir", string(p.container.Control()), "-storage-dir", p.markers(), "-keep-root-token", "-log-level", "debug", "-shed-after", "0s"}, p.extra...)
 }
 
 // startSidecar runs the sidecar in the test's process, as main would.

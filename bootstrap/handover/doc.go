@@ -20,8 +20,8 @@
 // Vault takes that lock only after its running requests have completed, so one slow request would delay all new ones.
 // The hook therefore steps down when no request has been running for 200 ms, or after 15 s.
 //
-// Clients that see no error keep their connections, on which Vault would return 503 once it stops. The script in Vault's
-// container therefore makes every former leader close each connection after its next response. That also removes the
+// Clients that see no error keep their connections, on which Vault would return 503 once it stops. The supervisor in
+// Vault's container therefore makes every former leader close each connection after its next response. That also removes the
 // forwarded requests that would delay this pod's next takeover from a silent leader by up to 30 s.
 //
 // # Failed transfers
@@ -32,29 +32,5 @@
 // killed with SIGQUIT, the one signal that it does not handle. As a standby it has nothing to lose, and the other pods
 // elect a leader as soon as they notice.
 //
-// # Files
-//
-// The pod's two containers coordinate through files in a shared directory. The kubelet runs their preStop hooks
-// concurrently, and sends SIGTERM to each container when its hook ends:
-//
-//	stopping  written by Vault's hook: Vault is about to be stopped
-//	begun     written by this hook: a handover is in progress, wait for it
-//	stuck     written by this hook before done: kill Vault immediately
-//	done      written by this hook, whatever the outcome: Vault may be stopped
-//
-// Without stopping, only the sidecar is restarting and leadership stays. Without begun, only Vault is restarting and
-// its hook does not wait.
-//
-// The sidecar writes six more files for the script in Vault's container:
-//
-//	reload   a named pipe: send SIGHUP to Vault for each line
-//	disk     a named pipe: write that many blocks to the data volume, create "disk-written", and remove "disk-pending"
-//	active   Vault is active: stop it if the sidecar stays down, because the pod is then not in the Service
-//	former   Vault has stepped down: close its connections
-//	hung     Vault hangs without loading: kill it
-//	recover  the quorum is lost: copy the data and write peers.json before Vault starts
-//
-// It keeps "loading" from Vault's announcement that it becomes active until its next response, so that a restarted
-// sidecar does not mistake a loading Vault for a hung one. The script writes Vault's memory usage to "memory", because
-// the sidecar cannot see Vault's process.
+// Package control describes how the preStop hooks of the pod's two containers coordinate.
 package handover

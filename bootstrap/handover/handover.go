@@ -12,7 +12,7 @@ import (
 
 const (
 	// Budget limits a handover that keeps making progress. Vault cancels a request after 90 s (max_request_duration), so
-	// a much longer wait would not save it. Vault's hook waits slightly longer than Budget plus Settle.
+	// a much longer wait would not save it. control.HandoverLimit is slightly longer than Budget plus Settle.
 	Budget = 83 * time.Second
 	// Settle is how long Vault stays up after a handover so that clients can follow. Traffic arrives here until every
 	// kube-proxy has synced, on GKE up to ten seconds after the successor is labeled; this Vault, now a standby, forwards
@@ -26,10 +26,7 @@ const (
 	pollEvery = 50 * time.Millisecond
 	// leaderTimeout bounds one sys/leader request. Vault delays responses while it changes role.
 	leaderTimeout = time.Second
-	// Company is how much later Vault's preStop hook may start than this one; the kubelet starts
-	// them together.
-	Company      = 2 * time.Second
-	tokenTimeout = 5 * time.Second
+	tokenTimeout  = 5 * time.Second
 	// roleTimeout is how long a busy Vault may take to report whether it is active.
 	roleTimeout = 5 * time.Second
 	// usualHandover is the longest handover whose waiting requests Settle covers.
@@ -65,7 +62,7 @@ type Handover struct {
 	// Secret is the name of the token's secret, for messages. Token reads it.
 	Secret string
 	Token  func(ctx context.Context) ([]byte, error)
-	// Stopping reports whether Vault is being stopped too; see Files.
+	// Stopping reports whether Vault is being stopped too.
 	Stopping func(ctx context.Context) bool
 	// LongestRequest, if set, returns the age of the oldest request that Vault is serving.
 	LongestRequest func(ctx context.Context, token []byte) (time.Duration, error)

@@ -242,32 +242,6 @@ func testVaultHangs(t *testing.T) {
 	}
 }
 
-func TestFiles(t *testing.T) { synctest.Test(t, testFiles) }
-
-func testFiles(t *testing.T) {
-	f := Files{Done: filepath.Join(t.TempDir(), "done")}
-	exists := func(path string) bool { _, err := os.Stat(path); return err == nil }
-	if err := errors.Join(f.Clear(), f.Begin(), f.Stuck(), f.End()); err != nil || !exists(f.begun()) || !exists(f.stuck()) || !exists(f.Done) {
-		t.Fatalf("begun %t, stuck %t, done %t, error %v", exists(f.begun()), exists(f.stuck()), exists(f.Done), err)
-	}
-	if err := f.Clear(); err != nil || exists(f.begun()) || exists(f.stuck()) || exists(f.Done) {
-		t.Errorf("stale files were left, error %v", err)
-	}
-	late, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
-	defer cancel()
-	if f.Stopping(late) {
-		t.Error("Stopping is true, but Vault is not stopping")
-	}
-	time.AfterFunc(50*time.Millisecond, func() { _ = os.WriteFile(f.stopping(), nil, 0o600) })
-	if !f.Stopping(t.Context()) {
-		t.Error("the stop of Vault was not noticed")
-	}
-	old := time.Now().Add(-2 * maxStopAge)
-	if err := os.Chtimes(f.stopping(), old, old); err != nil || f.StopBegun() {
-		t.Errorf("what a stop long ago left behind is taken for one (error %v)", err)
-	}
-}
-
 // After the handover Vault stays up for as long as traffic may still come, and
 // no longer than the hook may take; where nothing moved there is no wait.
 func TestStaysUntilClientsHaveFollowed(t *testing.T) {

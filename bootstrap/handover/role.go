@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/vaultproof/vaultproof/bootstrap/control"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/delay"
 )
 
@@ -21,19 +22,19 @@ const (
 
 // Role follows the roles that the local Vault announces; see the package documentation.
 type Role struct {
-	Files Files
-	Peers []Vault
-	Log   *slog.Logger
+	Control control.Dir
+	Peers   []Vault
+	Log     *slog.Logger
 }
 
-// Announced records Vault's new role for the script in Vault's container. During a handover, it returns from a
+// Announced records Vault's new role for the supervisor. During a handover, it returns from a
 // step-down only when a peer is active, or when no peer makes progress.
 func (r *Role) Announced(ctx context.Context, active bool) {
-	steppedDown, err := r.Files.setRole(active)
+	steppedDown, err := r.Control.SetRole(active)
 	if err != nil {
 		r.Log.Warn("cannot record Vault's role, so Vault will not close its connections after a step-down", "error", err.Error())
 	}
-	if !steppedDown || !r.Files.InProgress() || len(r.Peers) == 0 {
+	if !steppedDown || !r.Control.InProgress() || len(r.Peers) == 0 {
 		return
 	}
 	began := time.Now()
@@ -46,7 +47,7 @@ func (r *Role) Announced(ctx context.Context, active bool) {
 
 // awaitSuccessor reports whether a peer became active in time. It cannot query the local Vault, which is blocked.
 func (r *Role) awaitSuccessor(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, Budget-r.Files.stopAge())
+	ctx, cancel := context.WithDeadline(ctx, r.Control.State().StoppingSince.Add(Budget))
 	defer cancel()
 	stalled := time.NewTimer(holdTimeout)
 	defer stalled.Stop()

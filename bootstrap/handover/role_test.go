@@ -5,14 +5,15 @@ import (
 	"crypto/x509"
 	"errors"
 	"log/slog"
-	"os"
-	"path/filepath"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/vaultproof/vaultproof/bootstrap/control"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/delay"
+	"github.com/vaultproof/vaultproof/bootstrap/supervisortest"
 	"github.com/vaultproof/vaultproof/bootstrap/vault"
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 )
 
 // silentPeer never responds.
@@ -26,24 +27,23 @@ func (silentPeer) Leader(ctx context.Context) (vault.Leader, error) {
 func TestOnlyAPlannedStepDownIsHeldUntilAPeerIsActive(t *testing.T) {
 	const never = time.Hour
 	for name, c := range map[string]struct {
-		files            []string
+		active, stopping bool
+		handover         control.Handover
 		election, wanted time.Duration
 	}{
-		"a handover":                       {[]string{"active", "stopping"}, 310 * time.Millisecond, 325*time.Millisecond + replicationDelay},
-		"a handover without a successor":   {[]string{"active", "stopping"}, never, holdTimeout},
-		"a lost lease":                     {[]string{"active"}, never, 0},
-		"a standby that stops":             {[]string{"stopping"}, never, 0},
-		"SIGTERM after a handover failure": {[]string{"active", "stopping", "done"}, never, 0},
+		"a handover":                       {true, true, control.HandoverBegun, 310 * time.Millisecond, 325*time.Millisecond + replicationDelay},
+		"a handover without a successor":   {true, true, control.HandoverBegun, never, holdTimeout},
+		"a lost lease":                     {true, false, control.NoHandover, never, 0},
+		"a standby that stops":             {false, true, control.HandoverBegun, never, 0},
+		"SIGTERM after a handover failure": {true, true, control.HandoverDone, never, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			dir := t.TempDir()
+			dir := control.Dir(t.TempDir())
 			synctest.Test(t, func(t *testing.T) {
-				files := Files{Done: filepath.Join(dir, "done")}
-				for _, file := range c.files {
-					err := files.touch(filepath.Join(dir, file))
-					if err != nil {
-						t.Fatal(err)
-					}
+				_, err := dir.SetRole(c.active)
+				testutil.Must(t, errors.Join(err, dir.SetHandover(c.handover)))
+				if c.stopping {
+					supervisortest.BeginStop(t, dir)
 				}
 				successor := &standIn{}
 				elected := time.AfterFunc(c.election, func() {
@@ -52,7 +52,7 @@ func TestOnlyAPlannedStepDownIsHeldUntilAPeerIsActive(t *testing.T) {
 					successor.active = true
 				})
 				defer elected.Stop()
-				role := Role{Files: files, Peers: []Vault{silentPeer{}, successor}, Log: slog.New(slog.DiscardHandler)}
+				role := Role{Control: dir, Peers: []Vault{silentPeer{}, successor}, Log: slog.New(slog.DiscardHandler)}
 				began := time.Now()
 				role.Announced(t.Context(), false)
 				if held := time.Since(began); held != c.wanted {
@@ -63,28 +63,17 @@ func TestOnlyAPlannedStepDownIsHeldUntilAPeerIsActive(t *testing.T) {
 	}
 }
 
-func TestRoleIsRecordedForVaultsScript(t *testing.T) {
-	dir := t.TempDir()
-	role := Role{Files: Files{Done: filepath.Join(dir, "done")}, Log: slog.New(slog.DiscardHandler)}
-	for i, step := range []struct {
-		active bool
-		want   string
-	}{{false, ""}, {true, "active"}, {false, "former"}, {false, "former"}} {
+func TestRoleIsRecordedForTheSupervisor(t *testing.T) {
+	role := Role{Control: control.Dir(t.TempDir()), Log: slog.New(slog.DiscardHandler)}
+	for i, step := range []struct{ active, former bool }{{false, false}, {true, false}, {false, true}, {false, true}} {
 		role.Announced(t.Context(), step.active)
-		if role.Files.Loading() != step.active {
+		if role.Control.Loading() != step.active {
 			t.Errorf("after announcement %d, Loading is %t", i, !step.active)
 		}
-		role.Files.Loaded()
-		entries, err := os.ReadDir(dir)
-		if err != nil {
-			t.Fatal(err)
-		}
-		got := ""
-		for _, entry := range entries {
-			got += entry.Name()
-		}
-		if got != step.want {
-			t.Errorf("after announcement %d the directory has %q, want %q", i, got, step.want)
+		role.Control.Loaded()
+		process := role.Control.State().Process
+		if process.ActiveSince.IsZero() == step.active || process.SteppedDown.IsZero() == step.former {
+			t.Errorf("after announcement %d the state is %+v, want %+v", i, process, step)
 		}
 	}
 }
@@ -117,17 +106,23 @@ func TestStepDownIsHeldWhileASuccessorLoads(t *testing.T) {
 		"llls":             2*time.Second + holdTimeout,
 		"l":                Budget,
 	} {
-		files := Files{Done: filepath.Join(t.TempDir(), "done")}
-		if err := errors.Join(files.touch(files.active()), files.touch(files.stopping())); err != nil {
-			t.Fatal(err)
-		}
+		dir := control.Dir(t.TempDir())
 		synctest.Test(t, func(t *testing.T) {
+			_, err := dir.SetRole(true)
+			testutil.Must(t, err)
+			supervisortest.BeginStop(t, dir)
 			peer := scriptedPeer{start: time.Now(), states: states}
-			role := Role{Files: files, Peers: []Vault{silentPeer{}, peer}, Log: slog.New(slog.DiscardHandler)}
+			role := Role{Control: dir, Peers: []Vault{silentPeer{}, peer}, Log: slog.New(slog.DiscardHandler)}
 			role.Announced(t.Context(), false)
 			if held := time.Since(peer.start).Round(time.Second); held != want {
 				t.Errorf("%s: held for %s, want %s", states, held, want)
 			}
 		})
+	}
+}
+
+func TestVaultsHookOutlastsTheHandover(t *testing.T) {
+	if control.HandoverLimit <= Budget+Settle {
+		t.Errorf("Vault's hook waits for %s, but a handover can take %s", control.HandoverLimit, Budget+Settle)
 	}
 }

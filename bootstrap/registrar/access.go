@@ -14,6 +14,8 @@ import (
 	"os"
 	"path/filepath"
 	"time"
+
+	"github.com/vaultproof/vaultproof/bootstrap/control"
 )
 
 // Access provides the dedicated certificate by which Vault trusts the registrar.
@@ -36,15 +38,15 @@ func (a Access) Prepare() error {
 		if pair, err = newPair(); err != nil {
 			return fmt.Errorf("creating the registrar's certificate: %w", err)
 		}
-		if err := replace(a.Pair, pair); err != nil {
+		if err := control.Replace(a.Pair, pair); err != nil {
 			return fmt.Errorf("saving the registrar's certificate (set --registrar-pair to a writable file): %w", err)
 		}
 	}
 	cert, _ := pem.Decode(pair) // comes before the key
 	// Vault's container waits for the certificate, so that comes last.
-	err = replace(filepath.Join(a.Dir, "token"), []byte("none"))
+	err = control.Replace(filepath.Join(a.Dir, "token"), []byte("none"))
 	if err == nil {
-		err = replace(filepath.Join(a.Dir, "ca.crt"), pem.EncodeToMemory(cert))
+		err = control.Replace(filepath.Join(a.Dir, "ca.crt"), pem.EncodeToMemory(cert))
 	}
 	if err != nil {
 		return fmt.Errorf("publishing the registrar's certificate to Vault (set --registrar-access to a directory that both containers mount): %w", err)
@@ -77,14 +79,4 @@ func newPair() ([]byte, error) {
 	}
 	return append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert}),
 		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: secret})...), nil
-}
-
-// replace writes a file atomically. Unlike google/renameio it does not fsync: Vault's start waits for this, and files
-// lost in a power failure are recreated.
-func replace(path string, content []byte) error {
-	fresh := path + ".new"
-	if err := os.WriteFile(fresh, content, 0o640); err != nil {
-		return err
-	}
-	return os.Rename(fresh, path)
 }

@@ -6,8 +6,6 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
-
-	"github.com/vaultproof/vaultproof/bootstrap/handover"
 )
 
 // Log returns a logger that writes to out and to the pod's log. The `kubectl exec` connection may end long before a
@@ -18,7 +16,7 @@ func Log(out io.Writer) *slog.Logger {
 	if !inPod() {
 		return slog.New(own)
 	}
-	return slog.New(slog.NewMultiHandler(own, slog.NewJSONHandler(handover.PodLog(), nil)))
+	return slog.New(slog.NewMultiHandler(own, slog.NewJSONHandler(PodLog(), nil)))
 }
 
 // inPod reports whether the container's first process is the sidecar, and not this process.
@@ -29,4 +27,13 @@ func inPod() bool {
 	}
 	self, err := os.Executable()
 	return err == nil && self == first
+}
+
+// PodLog returns the output of the container's first process. That of a hook or an exec does not appear in the pod's log.
+func PodLog() io.WriteCloser {
+	log, err := os.OpenFile("/proc/1/fd/1", os.O_WRONLY|os.O_APPEND, 0)
+	if err != nil {
+		return os.Stdout
+	}
+	return log
 }

@@ -37,7 +37,7 @@ type SealKey interface {
 	Disabled(ctx context.Context) ([]string, error)
 }
 
-// Container controls Vault's process. handover.Files implements it.
+// Container controls Vault's process. control.Dir implements it.
 type Container interface {
 	AwaitsStart() bool
 	Start() error

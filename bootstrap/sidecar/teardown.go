@@ -20,7 +20,7 @@ const teardownFor = 10 * time.Second
 // it could not distinguish a deadlock from a leader that is loading.
 const blockedFor = 3 * time.Minute
 
-// RoleChange reports the states in which a healthy Vault does not respond. handover.Files implements it.
+// RoleChange reports the states in which a healthy Vault does not respond. control.Dir implements it.
 type RoleChange interface {
 	Loading() bool
 	Loaded()

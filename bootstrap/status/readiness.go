@@ -36,7 +36,7 @@ type CatchUp interface {
 	Shut()
 }
 
-// Process describes Vault's process without querying it. handover.Files implements it.
+// Process describes Vault's process without querying it. control.Dir implements it.
 type Process interface {
 	// Loading reports whether Vault is becoming active, and InProgress whether it is handing leadership over.
 	Loading() bool

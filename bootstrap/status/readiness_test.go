@@ -17,7 +17,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
-	"github.com/vaultproof/vaultproof/bootstrap/handover"
+	"github.com/vaultproof/vaultproof/bootstrap/control"
 	"github.com/vaultproof/vaultproof/bootstrap/vault"
 	"github.com/vaultproof/vaultproof/pkg/issuer"
 )
@@ -238,15 +238,17 @@ func (blockedVault) SealStatus(context.Context) (vault.Seal, error) {
 }
 
 func TestBlockedVaultIsReadyOnlyWhileItChangesRole(t *testing.T) {
-	for file, want := range map[string]bool{"loading": true, "stopping": true, "active": false} {
-		dir := t.TempDir()
-		if err := os.WriteFile(filepath.Join(dir, file), nil, 0o600); err != nil {
+	for state, want := range map[control.State]bool{
+		{Loading: true}: true, {StoppingSince: time.Now()}: true, {Process: control.Process{ActiveSince: time.Now()}}: false,
+	} {
+		dir := control.Dir(t.TempDir())
+		if err := dir.Update(func(s *control.State) { *s = state }); err != nil {
 			t.Fatal(err)
 		}
 		b := NewBoard("vault-0")
-		b.Surround(Surroundings{Vault: blockedVault{}, Process: handover.Files{Done: filepath.Join(dir, "done")}})
+		b.Surround(Surroundings{Vault: blockedVault{}, Process: dir})
 		if err := b.unready(t.Context(), 0); (err == nil) != want {
-			t.Errorf("with the file %s: %v, want ready: %t", file, err, want)
+			t.Errorf("in the state %+v: %v, want ready: %t", state, err, want)
 		}
 	}
 }

@@ -151,14 +151,23 @@ func (d *Dir) AskRebuild() error {
 
 // RebuildAsked reports whether the next start of Vault empties the storage.
 func (d *Dir) RebuildAsked() (bool, error) {
-	_, err := os.Stat(d.file(rebuild))
-	if errors.Is(err, fs.ErrNotExist) {
-		return false, nil
-	} else if err != nil {
-		return false, fmt.Errorf("checking for a request to wipe the storage: %w", err)
-	}
-	return true, nil
+	at, err := d.RebuildAskedAt()
+	return !at.IsZero(), err
 }
+
+// RebuildAskedAt returns the time of that request, or the zero time without one.
+func (d *Dir) RebuildAskedAt() (time.Time, error) {
+	request, err := os.Stat(d.file(rebuild))
+	if errors.Is(err, fs.ErrNotExist) {
+		return time.Time{}, nil
+	} else if err != nil {
+		return time.Time{}, fmt.Errorf("checking for a request to wipe the storage: %w", err)
+	}
+	return request.ModTime(), nil
+}
+
+// Rebuilt removes the request, once the storage is empty.
+func (d *Dir) Rebuilt() error { return d.remove(rebuild) }
 
 // Settle removes both markers, the wipe request first, so that the storage is kept from now on. It first removes any
 // snapshot left by a killed restore, because nothing looks for that file once the markers are gone.

@@ -21,11 +21,11 @@ const (
 	// Vault logs sealingMessage and sealedMessage at the start and at the end of every seal.
 	sealingMessage = "marked as sealed"
 	sealedMessage  = "vault is sealed"
-	// The stack's script logs endedMessage when it terminates a Vault that hangs between the two.
+	// The stack's supervisor logs endedMessage when it terminates a Vault that hangs between the two.
 	endedMessage = "Vault hangs as it seals itself, and is ended"
 	// Vault logs startedMessage once it is listening.
 	startedMessage = "Vault server started! Log data will stream in below:"
-	// With auto-unseal, the script logs waitingMessage first, and a held Vault does not start.
+	// With auto-unseal, the supervisor logs waitingMessage first, and a held Vault does not start.
 	waitingMessage = "Vault waits for its sidecar before it starts"
 )
 

@@ -158,14 +158,14 @@ func testAVaultThatHangsAsItSeals(t *testing.T) {
 	}
 }
 
-// The witness of a hanging seal is a line that the script in the manifests prints.
+// The witness of a hanging seal is a line that the stack's supervisor prints.
 func TestStackLogsWhenItTerminatesVault(t *testing.T) {
-	manifest, err := os.ReadFile("../../deploy/vault/base/statefulset.yaml")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, message := range []string{endedMessage, waitingMessage} {
-		if !strings.Contains(string(manifest), `echo "`+message+`"`) {
+	for file, message := range map[string]string{"requests.go": endedMessage, "prepare.go": waitingMessage} {
+		source, err := os.ReadFile("../../bootstrap/internal/supervisor/" + file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !strings.Contains(string(source), `logf("`+message+`")`) {
 			t.Errorf("Vault's container does not log %q", message)
 		}
 	}

@@ -213,6 +213,20 @@ func (p *Pod) writerOf(paths []string) (corev1.Container, bool) {
 	return corev1.Container{}, false
 }
 
+// Installers returns the init containers that provide a program which Vault's container always runs.
+func (p *Pod) Installers() (all []corev1.Container) {
+	for _, command := range p.CommandsOf(p.Vault(), Main) {
+		if len(command.Words) == 0 || !path.IsAbs(command.Words[0]) {
+			continue
+		}
+		installer, found := p.writerOf(command.Words[:1])
+		if found && installer.RestartPolicy == nil {
+			all = append(all, installer)
+		}
+	}
+	return all
+}
+
 // WithScripts returns a text followed by the files that it names, also indirectly.
 func WithScripts(text string, files []File) string {
 	i := slices.IndexFunc(files, func(f File) bool { return strings.Contains(text, path.Base(f.Path)) })

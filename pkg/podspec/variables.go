@@ -91,9 +91,12 @@ func (p *Pod) Expand(c corev1.Container, text string) string {
 	})
 }
 
-// AutoUnsealVariable is set in the hardened stack's Vault container if the stack has a Cloud KMS seal. The start script
+// AutoUnsealVariable is set in the hardened stack's Vault container if the stack has a Cloud KMS seal. The supervisor
 // then waits for the sidecar before it starts Vault.
 const AutoUnsealVariable = "VAULTPROOF_AUTO_UNSEAL"
+
+// Supervisor is the program that signals Vault in the hardened stack's container, for example to load a new certificate.
+const Supervisor = "/run/supervisor/supervisor"
 
 // LiteralVariable returns the value that the spec of a container gives a variable. The last definition applies.
 func LiteralVariable(c corev1.Container, name string) string {

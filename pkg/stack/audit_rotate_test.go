@@ -17,7 +17,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 )
 
@@ -137,7 +136,7 @@ func TestContainerStopsPromptly(t *testing.T) {
 	}
 	command, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", p.process.Pid))
 	testutil.Must(t, err)
-	if !strings.HasPrefix(string(command), testprogram.Vault(t)+"\x00server\x00") {
+	if !strings.HasPrefix(string(command), p.Path("/bin/vault")+"\x00server\x00") {
 		t.Fatalf("PID 1 is %.80q, so Vault does not receive SIGTERM", command)
 	}
 	testutil.Must(t, syscall.Kill(-p.process.Pid, syscall.SIGSTOP))
@@ -163,9 +162,6 @@ func TestContainerStopsPromptly(t *testing.T) {
 // The test checks that the sizes in the manifests are consistent.
 func TestAuditVolumeFitsTheRotatedFiles(t *testing.T) {
 	pod := typed(t, rendered(t), "StatefulSet", statefulSetName, &appsv1.StatefulSet{}).Spec.Template.Spec
-	if script := vaultCommand(t, pod)[2]; !strings.Contains(script, strconv.Itoa(fullAudit)) {
-		t.Errorf("the container does not rotate its audit file at %d bytes", fullAudit)
-	}
 	volume := pod.Volumes[slices.IndexFunc(pod.Volumes, func(v corev1.Volume) bool { return v.Name == "audit" })].EmptyDir
 	if volume == nil || volume.SizeLimit == nil || volume.SizeLimit.Value() < 2*(1+keptAudits)*fullAudit {
 		t.Errorf("the audit volume is %+v, want a limit of twice what is kept", volume)

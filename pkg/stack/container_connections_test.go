@@ -4,7 +4,6 @@ import (
 	"errors"
 	"net/http"
 	"net/http/httptrace"
-	"path/filepath"
 	"testing"
 	"time"
 
@@ -51,14 +50,12 @@ func TestVaultClosesConnectionsWhenItCannotServe(t *testing.T) {
 	expect("missing/secret", http.StatusNotFound, false)
 	expect("sys/health", http.StatusInternalServerError, true)
 
-	// The script follows the role that the sidecar records.
-	for _, role := range []struct {
-		file   string
-		closes bool
-	}{{"former", true}, {"active", false}} {
-		write(t, filepath.Join(p.dir, role.file), "")
-		gomega.NewWithT(t).Eventually(p.closesConnections, time.Minute, 50*time.Millisecond).Should(gomega.Equal(role.closes))
-		expect("sys/mounts", http.StatusOK, role.closes)
+	// The supervisor follows the role that the sidecar records.
+	for _, active := range []bool{true, false, true} {
+		_, err := p.Control().SetRole(active)
+		gomega.NewWithT(t).Expect(err).NotTo(gomega.HaveOccurred())
+		gomega.NewWithT(t).Eventually(p.closesConnections, time.Minute, 50*time.Millisecond).Should(gomega.Equal(!active))
+		expect("sys/mounts", http.StatusOK, !active)
 	}
 
 	if err := client.Sys().Seal(); err != nil {

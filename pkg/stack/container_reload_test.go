@@ -1,7 +1,6 @@
 package stack
 
 import (
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -18,11 +17,11 @@ func TestSidecarCanReloadRaftsTimeouts(t *testing.T) {
 	g.Expect(p.awaitServedAny(time.Minute)).To(gomega.BeTrue(), "Vault does not listen")
 	p.open()
 	reloads := func() int {
-		return strings.Count(child.Tail(filepath.Join(p.dir, "log"), 1<<20), "reloaded raft config")
+		return strings.Count(child.Tail(p.Path("log"), 1<<20), "reloaded raft config")
 	}
 	for range 2 { // Vault can be sealed and unsealed without a restart
 		before := reloads()
-		g.Expect(p.sidecar.Reload()).To(gomega.Succeed())
+		g.Expect(p.Control().Reload()).To(gomega.Succeed())
 		g.Eventually(reloads, time.Minute, 50*time.Millisecond).Should(gomega.BeNumerically(">", before))
 	}
 }

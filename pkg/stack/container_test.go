@@ -11,17 +11,15 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/vault/api"
-	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/vaultproof/vaultproof/bootstrap/handover"
+	"github.com/vaultproof/vaultproof/bootstrap/supervisortest"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/child"
@@ -53,33 +51,25 @@ func (v *volume) write(files map[string][]byte) {
 
 // podVault runs the Vault container locally, with the command and configuration from the manifests.
 type podVault struct {
-	t       *testing.T
-	dir     string // replaces the container's directories; see movedTo
+	t *testing.T
+	supervisortest.Container
 	address string
 	ca      *issuer.CA
 	tls     *volume
 	process *child.Process
-	sidecar handover.Files
 }
 
 // startPodVault applies change to the command, starts it, and kills it when the test ends.
 func startPodVault(t *testing.T, change ...func(*exec.Cmd)) *podVault {
 	t.Helper()
-	binary := testprogram.Vault(t)
-	dir := t.TempDir()
+	container := supervisortest.New(t, map[string]string{"/bin/vault": testprogram.Vault(t)})
+	dir := container.Path("/vault")
 	ca, err := issuer.NewCA("test", day)
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &podVault{t: t, dir: dir, ca: ca, tls: &volume{t: t, dir: filepath.Join(dir, "tls")}}
+	p := &podVault{t: t, Container: container, ca: ca, tls: &volume{t: t, dir: filepath.Join(dir, "tls")}}
 	p.rotate()
-	p.sidecar.Done = filepath.Join(dir, "done")
-	testutil.Must(t, p.sidecar.PrepareReload())
-	for _, name := range []string{"data", "config", "audit"} {
-		if err := os.MkdirAll(filepath.Join(dir, name), 0o700); err != nil {
-			t.Fatal(err)
-		}
-	}
 	p.address = testprogram.Address(t)
 	objects := rendered(t)
 	files := typed(t, objects, "ConfigMap", configMap, &corev1.ConfigMap{}).Data
@@ -91,16 +81,13 @@ func startPodVault(t *testing.T, change ...func(*exec.Cmd)) *podVault {
 	if err := os.WriteFile(filepath.Join(dir, "config", "vault.hcl"), []byte(config), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	command := vaultCommand(t, typed(t, objects, "StatefulSet", statefulSetName, &appsv1.StatefulSet{}).Spec.Template.Spec)
-	script := movedTo(dir, binary).Replace(command[2])
-	cmd := exec.Command(command[0], command[1], script)
-	cmd.Env = append(os.Environ(), "VAULT_RAFT_NODE_ID=vault-0", "VAULT_API_ADDR=https://"+p.address, "VAULT_CLUSTER_ADDR=https://"+testprogram.Address(t))
+	cmd := p.Command("VAULT_RAFT_NODE_ID=vault-0", "VAULT_API_ADDR=https://"+p.address, "VAULT_CLUSTER_ADDR=https://"+testprogram.Address(t))
 	// Use a separate process group, so that all processes can be killed together, as in a container.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	for _, c := range change {
 		c(cmd)
 	}
-	log := filepath.Join(dir, "log")
+	log := p.Path("log")
 	p.process, err = child.Start(cmd, log)
 	if errors.Is(err, syscall.EPERM) && cmd.SysProcAttr.Cloneflags != 0 {
 		t.Skipf("no namespaces on this machine: %v", err)
@@ -128,29 +115,6 @@ func asPID1(c *exec.Cmd) {
 // audit returns the path of Vault's audit file.
 func (p *podVault) audit() string {
 	return filepath.Join(filepath.Dir(p.tls.dir), "audit", "audit.log")
-}
-
-// vaultCommand returns the Vault container's command as the kubelet runs it, with "$$" unescaped to "$".
-func vaultCommand(t *testing.T, pod corev1.PodSpec) []string {
-	t.Helper()
-	for _, c := range pod.Containers {
-		if c.Name == "vault" && len(c.Command) == 3 && c.Command[1] == "-c" {
-			command := slices.Clone(c.Command)
-			for i := range command {
-				command[i] = strings.ReplaceAll(command[i], "$$", "$")
-			}
-			return command
-		}
-	}
-	t.Fatal("Vault's container does not start with a script")
-	return nil
-}
-
-// movedTo replaces the paths of Vault's container with paths in dir, and its program with binary, so that
-// its script touches nothing else on this machine.
-func movedTo(dir, binary string) *strings.Replacer {
-	return strings.NewReplacer("/vault/", dir+"/", "/bin/vault", binary, "/etc/hosts", dir+"/hosts",
-		"/tmp/vault.hcl", dir+"/copy.hcl", handoverDir, dir, "/proc/net", dir, "/var/run/secrets/kubernetes.io/serviceaccount", dir)
 }
 
 // rotate replaces the certificate, as a renewed Secret does, and returns its serial number.

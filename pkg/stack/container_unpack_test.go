@@ -2,7 +2,6 @@ package stack
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -10,6 +9,8 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/vaultproof/vaultproof/bootstrap/supervisortest"
 )
 
 // Vault unpacks a snapshot of any size in $TMPDIR. The leftovers of an interrupted restore must not use the space that
@@ -21,12 +22,10 @@ func TestSnapshotIsUnpackedOnTheDataVolume(t *testing.T) {
 	if at < 0 || !strings.HasPrefix(vault.Env[at].Value, "/vault/data/") {
 		t.Fatalf("Vault's temporary files are not on the volume of its data: %+v", vault.Env)
 	}
-	dir := t.TempDir()
-	here := movedTo(dir, filepath.Join(dir, "vault"))
-	unpacked := here.Replace(vault.Env[at].Value)
+	container := supervisortest.New(t, nil)
+	dir, unpacked := container.Path("/vault"), container.Path(vault.Env[at].Value)
 	for name, content := range map[string]string{
-		"vault":            "#!/bin/sh\nls -A \"$TMPDIR\" > " + filepath.Join(dir, "seen") + "\n", // the fake Vault
-		"tls/tls.crt":      "a certificate",
+		"../bin/vault":     "#!/bin/sh\nls -A \"$TMPDIR\" > " + filepath.Join(dir, "seen") + "\n",
 		"config/vault.hcl": "",
 		"data/vault.db":    "data",
 		"data/raft/logs":   "more",
@@ -34,9 +33,7 @@ func TestSnapshotIsUnpackedOnTheDataVolume(t *testing.T) {
 		write(t, filepath.Join(dir, name), content)
 	}
 	write(t, filepath.Join(unpacked, "snapshot123"), "of a restore that was cut short")
-	command := vaultCommand(t, pod)
-	cmd := exec.Command(command[0], command[1], here.Replace(command[2]))
-	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "TMPDIR=" + unpacked}
+	cmd := container.Command("TMPDIR=" + unpacked)
 	if err := cmd.Run(); err != nil {
 		t.Fatal(err)
 	}

@@ -3,40 +3,22 @@ package stack
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"syscall"
 	"testing"
 	"time"
 
-	appsv1 "k8s.io/api/apps/v1"
-
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
+	"github.com/vaultproof/vaultproof/bootstrap/supervisortest"
 )
 
 // Without the registrar's certificate, Vault would exit on startup. The container must still stop normally while it
 // waits.
 func TestVaultWaitsForTheRegistrar(t *testing.T) {
-	pod := typed(t, rendered(t), "StatefulSet", statefulSetName, &appsv1.StatefulSet{}).Spec.Template.Spec
 	for _, comes := range []bool{true, false} {
-		dir := t.TempDir()
-		polls := filepath.Join(dir, "polls") // grows by one byte each time that the script sleeps
-		for name, content := range map[string]string{"data/.keep": "", "tls/tls.crt": "pem", "config/vault.hcl": "",
-			"bin/sleep": fmt.Sprintf("#!/bin/sh\necho >>'%s'\nexec '%s' \"$@\"\n", polls, testprogram.System(t, "sleep")),
-			"bin/nc":    "#!/bin/sh\nexit 0\n", "bin/vault": "#!/bin/sh\necho Vault runs\n"} {
-			if err := os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o700); err != nil {
-				t.Fatal(err)
-			}
-			if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o700); err != nil {
-				t.Fatal(err)
-			}
-		}
-		command := vaultCommand(t, pod)
-		script := movedTo(dir, dir+"/bin/vault").Replace(command[2])
-		c := exec.Command(command[0], command[1], script)
-		c.Env = []string{"PATH=" + dir + "/bin:" + os.Getenv("PATH"), "KUBERNETES_SERVICE_HOST=127.0.0.1", "KUBERNETES_SERVICE_PORT=8211"}
+		container := supervisortest.New(t, nil)
+		write(t, container.Path("/vault/config/vault.hcl"), "")
+		write(t, container.Path("/bin/vault"), "#!/bin/sh\necho Vault runs\n")
+		c := container.Command("KUBERNETES_SERVICE_HOST=127.0.0.1", "KUBERNETES_SERVICE_PORT=8211")
 		c.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 		asPID1(c)
 		var out bytes.Buffer
@@ -48,8 +30,8 @@ func TestVaultWaitsForTheRegistrar(t *testing.T) {
 		}
 		ended := make(chan struct{})
 		go func() { _ = c.Wait(); close(ended) }()
-		// The script sets its trap before it polls. Until then it would miss SIGTERM.
-		waiting := func() bool { info, err := os.Stat(polls); return err == nil && info.Size() >= 10 }
+		// The shell sets its trap before it starts the supervisor, which creates this directory and then waits.
+		waiting := func() bool { _, err := os.Stat(container.Path("/vault/data/tmp")); return err == nil }
 		for timeout := time.After(2 * time.Minute); !waiting(); {
 			select {
 			case <-ended:
@@ -63,9 +45,7 @@ func TestVaultWaitsForTheRegistrar(t *testing.T) {
 		want := ""
 		if comes {
 			want = "Vault runs\n"
-			if err := os.WriteFile(filepath.Join(dir, "ca.crt"), []byte("pem"), 0o600); err != nil {
-				t.Fatal(err)
-			}
+			write(t, container.Path("/var/run/secrets/kubernetes.io/serviceaccount/ca.crt"), "pem")
 		} else if err := c.Process.Signal(syscall.SIGTERM); err != nil {
 			t.Fatal(err)
 		}

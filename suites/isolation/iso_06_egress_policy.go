@@ -317,7 +317,7 @@ func unproved(all []found) []found {
 	})
 }
 
-// needsAnyHTTPS reports whether a seal's key service may have any address. The hardened stack, whose start script has
+// needsAnyHTTPS reports whether a seal's key service may have any address. The hardened stack, whose container has
 // this variable, reaches Cloud KMS at the addresses of its key store.
 func needsAnyHTTPS(seal string, pod corev1.PodSpec) bool {
 	return slices.Contains(cloudSeals, seal) && !slices.ContainsFunc(pod.Containers, func(c corev1.Container) bool {

@@ -48,10 +48,10 @@ func (w *Watcher) examine(ctx context.Context, thorough, commit bool) (e examina
 	if thorough {
 		count, timeout = blocks, slow
 	}
-	err := w.Files.WriteDisk(ctx, count, timeout)
+	err := w.Control.WriteDisk(ctx, count, timeout)
 	tests.Wait()
 	e.slowDisk = errors.Is(err, context.DeadlineExceeded)
-	e.conclusive = e.leader.Self && (err == nil || e.slowDisk) && !w.Files.Loading() && !w.Files.StopBegun()
+	e.conclusive = e.leader.Self && (err == nil || e.slowDisk) && !w.Control.Loading() && !w.Control.StopBegun()
 	return e
 }
 

@@ -54,10 +54,10 @@ func (w *Watcher) stopVault(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("this pod might not unseal after a restart: %w", err)
 	}
-	if w.Files.StopBegun() {
+	if w.Control.StopBegun() {
 		return errors.New("this pod is already being stopped")
 	}
-	return w.Files.Quit()
+	return w.Control.Quit()
 }
 
 // followUp stops Vault if its step-down was not enough. before is its last response as the leader.

@@ -9,6 +9,8 @@ import (
 
 	. "github.com/onsi/gomega"
 
+	"github.com/vaultproof/vaultproof/bootstrap/control"
+	"github.com/vaultproof/vaultproof/bootstrap/supervisortest"
 	"github.com/vaultproof/vaultproof/bootstrap/vault"
 	"github.com/vaultproof/vaultproof/pkg/custody"
 )
@@ -38,7 +40,7 @@ func TestAStopIsReportedAndSurvivesAReExec(t *testing.T) {
 	g.Expect(r.get("/metrics")).To(ContainSubstring("\nvaultproof_leader_moves_total 0\n"))
 
 	g.Expect(r.moveDespiteDelays(t, decision{action: stop, cause: slowCommits})).To(Succeed())
-	g.Expect(r.signals(t)).To(Equal("QUIT"))
+	g.Expect(r.actions(t)).To(ConsistOf(control.Quit))
 
 	next := newRig(t)
 	next.Board.Resume(r.Board.Past())
@@ -53,7 +55,7 @@ func TestAStopNeverCostsTheQuorum(t *testing.T) {
 		"they are [vault-0 vault-1] instead": func(r *rig) { r.servers = []string{"vault-0", "vault-1", "-vault-2"} },
 		"vault-2 vault-3] instead":           func(r *rig) { r.servers = append(r.servers, "vault-3") },
 		custody.ErrUnavailable.Error():       func(r *rig) { r.Ring.Store = store{err: custody.ErrUnavailable} },
-		"already being stopped":              func(r *rig) { r.create(t, "stopping") },
+		"already being stopped":              func(r *rig) { supervisortest.BeginStop(t, r.Control) },
 		"might not unseal": func(r *rig) {
 			r.CanUnseal = func(context.Context) error { return errors.New("the keys are disabled") }
 		},
@@ -62,7 +64,7 @@ func TestAStopNeverCostsTheQuorum(t *testing.T) {
 		spoil(r)
 		err := r.moveDespiteDelays(t, decision{action: stop, cause: slowCommits})
 		g.Expect(err).To(MatchError(ContainSubstring(want)))
-		g.Expect(r.signals(t)).To(BeEmpty(), want)
+		g.Expect(r.actions(t)).To(BeEmpty(), want)
 		g.Expect(r.Board.Leadership().MovedAt).To(BeZero(), want)
 	}
 }
@@ -74,11 +76,11 @@ func TestAStopFollowsAStepDownOnlyIfNeededAndSafe(t *testing.T) {
 		lost       int
 		sealedPeer bool
 		unsealing  error
-		want       string
+		want       []control.Action
 	}{
 		"a peer took over":    {leader: successor, lost: 2},
-		"no peer took over":   {leader: ownAddress, lost: 2, want: "QUIT"},
-		"the port is blocked": {leader: successor, lost: burst, want: "QUIT"},
+		"no peer took over":   {leader: ownAddress, lost: 2, want: []control.Action{control.Quit}},
+		"the port is blocked": {leader: successor, lost: burst, want: []control.Action{control.Quit}},
 		"a peer is sealed":    {leader: successor, lost: burst, sealedPeer: true},
 		"it could not unseal": {leader: ownAddress, lost: burst, unsealing: errors.New("the keys are disabled")},
 	} {
@@ -93,7 +95,7 @@ func TestAStopFollowsAStepDownOnlyIfNeededAndSafe(t *testing.T) {
 
 			g.Expect(r.moveDespiteDelays(t, decision{action: stepDown, cause: unreachable})).To(Succeed())
 			g.Expect(r.stepDowns.Load()).To(BeEquivalentTo(1))
-			g.Expect(r.signals(t)).To(Equal(c.want))
+			g.Expect(r.actions(t)).To(ConsistOf(c.want))
 		})
 	}
 }

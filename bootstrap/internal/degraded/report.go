@@ -60,9 +60,9 @@ func (w *Watcher) ServeReport(out http.ResponseWriter, request *http.Request) {
 	r := report{Pod: w.Pod, MovedAgo: time.Since(w.Board.Leadership().MovedAt), ServingFor: w.Board.ServingFor()}
 	connections := 1
 	if thorough {
-		r.FastDisk = w.Files.WriteDisk(ctx, blocks, fast) == nil
+		r.FastDisk = w.Control.WriteDisk(ctx, blocks, fast) == nil
 		leader, err := w.queryLeader(ctx, slow)
-		r.Available, r.Leader, r.Stored = err == nil && !w.Files.StopBegun(), leader.Address, leader.Stored
+		r.Available, r.Leader, r.Stored = err == nil && !w.Control.StopBegun(), leader.Address, leader.Stored
 		connections = burst
 	}
 	source, _, _ := net.SplitHostPort(request.RemoteAddr) // set by net/http

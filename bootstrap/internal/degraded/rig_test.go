@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"encoding/pem"
 	"log/slog"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -15,9 +16,10 @@ import (
 
 	. "github.com/onsi/gomega"
 
-	"github.com/vaultproof/vaultproof/bootstrap/handover"
+	"github.com/vaultproof/vaultproof/bootstrap/control"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/status"
+	"github.com/vaultproof/vaultproof/bootstrap/supervisortest"
 	"github.com/vaultproof/vaultproof/bootstrap/vault"
 	"github.com/vaultproof/vaultproof/pkg/custody"
 )
@@ -45,10 +47,10 @@ func (s store) Read(_ context.Context, id string) (custody.Secret, error) {
 	return custody.Secret{Payload: []byte(id), Version: "1"}, s.err
 }
 
-// rig is the watcher of vault-0, with a fake Vault. A regular file replaces the pipe for signals.
+// rig is the watcher of vault-0, with a fake Vault and a fake supervisor.
 type rig struct {
 	*Watcher
-	dir string
+	requests net.Listener
 	// servers are Raft's node IDs. The prefix "-" marks a non-voter.
 	servers   []string
 	renew     http.HandlerFunc
@@ -58,15 +60,18 @@ type rig struct {
 
 func newRig(t *testing.T) *rig {
 	t.Helper()
-	r := &rig{dir: t.TempDir(), servers: []string{"vault-2", "vault-0", "vault-1"}}
+	r := &rig{servers: []string{"vault-2", "vault-0", "vault-1"}}
 	local, _ := serve(t, r.serveVault)
 	r.Watcher = &Watcher{
 		Pod: "vault-0", Vault: local, Peers: map[string]*vault.Client{"vault-1": nil, "vault-2": nil},
-		Files: handover.Files{Done: filepath.Join(r.dir, "done")}, Ring: &keys.Ring{Store: store{}, Prefix: "vault"},
+		Control: supervisortest.ControlDir(t), Ring: &keys.Ring{Store: store{}, Prefix: "vault"},
 		CanUnseal: func(context.Context) error { return nil }, TakesSnapshot: func() bool { return false },
 		Board: status.NewBoard("vault-0"), Log: slog.New(slog.DiscardHandler),
 	}
-	r.create(t, "reload")
+	var err error
+	r.requests, err = net.Listen("unix", filepath.Join(string(r.Control), "socket"))
+	NewWithT(t).Expect(err).NotTo(HaveOccurred())
+	t.Cleanup(func() { _ = r.requests.Close() })
 	return r
 }
 
@@ -93,11 +98,6 @@ func (r *rig) serveVault(out http.ResponseWriter, request *http.Request) {
 	}
 }
 
-func (r *rig) create(t *testing.T, name string) {
-	t.Helper()
-	NewWithT(t).Expect(os.WriteFile(filepath.Join(r.dir, name), nil, 0o600)).To(Succeed())
-}
-
 // reportWith adds peers whose sidecars always respond with these reports.
 func (r *rig) reportWith(t *testing.T, reports ...report) {
 	t.Helper()
@@ -107,10 +107,20 @@ func (r *rig) reportWith(t *testing.T, reports ...report) {
 	}
 }
 
-// signals returns what Vault's container was told to send.
-func (r *rig) signals(t *testing.T) string {
+// actions returns what the supervisor was asked to do so far.
+func (r *rig) actions(t *testing.T) (all []control.Action) {
 	t.Helper()
-	sent, err := os.ReadFile(filepath.Join(r.dir, "reload"))
-	NewWithT(t).Expect(err).NotTo(HaveOccurred())
-	return strings.TrimSpace(string(sent))
+	g := NewWithT(t)
+	g.Expect(r.Control.Reload()).To(Succeed()) // marks the end of the queue
+	for {
+		conn, err := r.requests.Accept()
+		g.Expect(err).NotTo(HaveOccurred())
+		var request control.Request
+		g.Expect(json.NewDecoder(conn).Decode(&request)).To(Succeed())
+		g.Expect(conn.Close()).To(Succeed())
+		if request.Action == control.Reload {
+			return all
+		}
+		all = append(all, request.Action)
+	}
 }

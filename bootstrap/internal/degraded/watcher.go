@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/vaultproof/vaultproof/bootstrap/handover"
+	"github.com/vaultproof/vaultproof/bootstrap/control"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/delay"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/status"
@@ -29,7 +29,7 @@ type Watcher struct {
 	Vault    *vault.Client
 	Peers    map[string]*vault.Client // by pod name
 	Sidecars []*vault.Client          // of the peers
-	Files    handover.Files
+	Control  control.Dir
 	Ring     *keys.Ring
 	// CanUnseal returns an error unless Vault would be unsealed after a restart.
 	CanUnseal func(context.Context) error
@@ -52,7 +52,7 @@ func (w *Watcher) Run(ctx context.Context) {
 	// healthy counts the consecutive examinations without a suspicion, and steady those at which applied had grown.
 	var healthy, steady int
 	for ; ctx.Err() == nil; delay.Sleep(ctx, time.Second) {
-		if w.Files.ActiveSince().IsZero() {
+		if w.Control.ActiveSince().IsZero() {
 			healthy, steady = 0, 0
 			w.Board.UpdateLeadership(func(l *status.Leadership) { l.Degraded = "" })
 			continue
@@ -84,7 +84,7 @@ func (w *Watcher) Run(ctx context.Context) {
 func (w *Watcher) investigate(ctx context.Context, testCommit bool) time.Duration {
 	w.busy.Store(true)
 	defer w.busy.Store(false)
-	f := facts{Leadership: w.Board.Leadership(), activeSince: w.Files.ActiveSince()}
+	f := facts{Leadership: w.Board.Leadership(), activeSince: w.Control.ActiveSince()}
 	for range maxSeries {
 		e := w.examine(ctx, true, testCommit)
 		if !e.conclusive || !e.suspicious() {

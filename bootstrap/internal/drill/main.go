@@ -15,14 +15,13 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/vaultproof/vaultproof/bootstrap/connect"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/copyfile"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/objectstore"
 	"github.com/vaultproof/vaultproof/bootstrap/restore"
@@ -48,7 +47,7 @@ func Main(ctx context.Context, args []string, env func(string) (string, bool), l
 		return err
 	}
 	if c.copyTo != "" {
-		return copySelf(c.copyTo)
+		return copyfile.To(c.copyTo, "/proc/self/exe", 0o755)
 	}
 	place, name := restore.Locate(c.from, c.place)
 	store, err := objectstore.Open(objectstore.Options{URL: place, Endpoint: c.endpoint})
@@ -110,22 +109,4 @@ func (c config) check() error {
 		return err
 	}
 	return c.Check()
-}
-
-// copySelf copies this executable so that a container with another image can run it.
-func copySelf(path string) error {
-	from, err := os.Open("/proc/self/exe")
-	if err != nil {
-		return fmt.Errorf("opening this executable: %w", err)
-	}
-	defer from.Close()
-	to, err := os.OpenFile(path, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o755)
-	if err != nil {
-		return fmt.Errorf("creating a copy of this executable: %w", err)
-	}
-	_, err = io.Copy(to, from)
-	if err := errors.Join(err, to.Close()); err != nil {
-		return fmt.Errorf("copying this executable to %s: %w", path, err)
-	}
-	return nil
 }

@@ -7,12 +7,11 @@
 // The kubelet's hosts file belongs to root. An init container copies it to a volume, from which both containers mount it.
 //
 // Entries override DNS, so they must not outlive the sidecar. It removes them when it exits. In case it is killed or
-// frozen, it also touches the file every second, and the script in Vault's container removes them once that stops.
+// frozen, it also touches the file every second, and the supervisor in Vault's container removes them once that stops.
 package hosts
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"maps"
 	"net/netip"
@@ -24,7 +23,7 @@ import (
 )
 
 const (
-	// marker separates the kubelet's entries from the sidecar's. The script in Vault's container searches for it.
+	// marker separates the kubelet's entries from the sidecar's.
 	marker = "# Vault peers, maintained by the bootstrap sidecar\n"
 	// overrideFor is how long an address overrides DNS: 30 s in the node's cache, after 30 s in the cluster's. DNS then
 	// applies again, so that a sidecar that loses the API server leaves no outdated entry.
@@ -35,16 +34,15 @@ const (
 	heartbeatEvery = time.Second
 )
 
-// Copy creates the pod's hosts file at path from the kubelet's.
-func Copy(kubelet, path string) error {
-	content, err := os.ReadFile(kubelet)
-	if err == nil {
-		err = os.WriteFile(path, content, 0o644)
+// Abandon removes the entries of a sidecar that is not running, and reports whether the file had any.
+func Abandon(path string) (bool, error) {
+	content, err := os.ReadFile(path)
+	kubelet, _, found := strings.Cut(string(content), marker)
+	if err != nil || !found {
+		return false, err
 	}
-	if err != nil {
-		return fmt.Errorf("creating the pod's hosts file: %w", err)
-	}
-	return nil
+	err = os.Truncate(path, int64(len(kubelet)))
+	return err == nil, err
 }
 
 // Updater maintains the entries of the peers in a hosts file.

@@ -39,8 +39,8 @@ func (p *peer) address(context.Context, string) (netip.Addr, error) {
 
 func TestNewAddressesOverrideDNSForAMinute(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		kubelet, path := filepath.Join(t.TempDir(), "kubelet"), filepath.Join(t.TempDir(), "hosts")
-		if err := errors.Join(os.WriteFile(kubelet, []byte(kubeletFile), 0o444), Copy(kubelet, path)); err != nil {
+		path := filepath.Join(t.TempDir(), "hosts")
+		if err := os.WriteFile(path, []byte(kubeletFile), 0o644); err != nil {
 			t.Fatal(err)
 		}
 		var p peer

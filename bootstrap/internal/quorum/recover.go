@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/bootstrap/connect"
+	"github.com/vaultproof/vaultproof/bootstrap/control"
 	"github.com/vaultproof/vaultproof/bootstrap/failpoint"
-	"github.com/vaultproof/vaultproof/bootstrap/handover"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/delay"
 	"github.com/vaultproof/vaultproof/bootstrap/kube"
 	"github.com/vaultproof/vaultproof/bootstrap/storage"
@@ -19,12 +19,14 @@ import (
 
 const pollEvery = 250 * time.Millisecond
 
+var errUndecided = errors.New("cannot withdraw the request, so the recovery may still take place: see the log of the container vault")
+
 type recovery struct {
 	Observer
 	consent  []string
 	peerWait time.Duration
 	dir      *storage.Dir
-	files    handover.Files
+	control  control.Dir
 	log      *slog.Logger
 }
 
@@ -38,7 +40,7 @@ func Main(ctx context.Context, args []string, env func(string) (string, bool), l
 	fs.StringVar(&r.Pod, "pod-name", "", "name of this pod, which must have the data")
 	peers := fs.String("peers", "", "comma-separated HTTPS addresses of all Vault pods, by host name")
 	dir := fs.String("storage-dir", "", "the sidecar's directory on Vault's data volume")
-	fs.StringVar(&r.files.Done, "handover-done", handover.DefaultDone, "the same as for the sidecar")
+	r.control.Flag(fs)
 	token := fs.String("kube-token-file", kube.DefaultTokenFile, "file with the Kubernetes API token")
 	fs.DurationVar(&r.peerWait, "peer-wait", time.Minute, "how long to wait for pods that are starting")
 	timeout := fs.Duration("timeout", 30*time.Minute, "timeout for the entire recovery, including the copy of the data")
@@ -77,7 +79,9 @@ func (r *recovery) run(ctx context.Context) error {
 	if err == nil {
 		err = r.request(ctx)
 	}
-	if err != nil {
+	if errors.Is(err, errUndecided) {
+		return err
+	} else if err != nil {
 		return fmt.Errorf("the data was not changed: %w", err)
 	}
 	failpoint.Hit("quorum-accepted")
@@ -101,7 +105,7 @@ func (r *recovery) decide(ctx context.Context) error {
 	return Decide(f, r.consent)
 }
 
-// request returns nil once the script in Vault's container has copied the data and accepted the request.
+// request returns nil once the supervisor has copied the data and accepted the request.
 func (r *recovery) request(ctx context.Context) error {
 	release, err := r.dir.Lock()
 	if err != nil {
@@ -109,34 +113,36 @@ func (r *recovery) request(ctx context.Context) error {
 	}
 	defer func() { _ = release() }()
 	r.log.Info("the other volumes are gone; restarting Vault to copy its data", "pod", r.Pod, "lostPods", r.consent)
-	err = r.files.RequestRecovery()
+	err = r.control.RequestRecovery()
 	if err != nil {
 		return err
 	}
 	failpoint.Hit("quorum-requested")
-	err = r.files.Restart()
+	err = r.control.Restart()
 	failpoint.Hit("quorum-restarting")
 	if err == nil {
 		err = r.renew(ctx)
 	}
-	if r.files.WithdrawRecovery() {
-		return err
+	accepted, withdrawErr := r.control.WithdrawRecovery()
+	if withdrawErr != nil {
+		return fmt.Errorf("%w: %w", errUndecided, withdrawErr)
+	} else if accepted {
+		return nil
 	}
-	return nil
+	return err
 }
 
-// renew keeps the request valid. It returns the reason for ending that, which may be that the script has accepted it.
+// renew keeps the request valid. It returns the reason for ending that, which may be that the supervisor has accepted it.
 func (r *recovery) renew(ctx context.Context) error {
 	for {
 		err := proveGone(r.peers(ctx))
 		if ctx.Err() != nil {
-			return fmt.Errorf("waiting for the copy: %w. Increase --timeout for a large Vault. If the log of the container "+
-				"vault mentions no copy, update the stack and delete this pod", ctx.Err())
+			return fmt.Errorf("waiting for the copy: %w. Increase --timeout for a large Vault", ctx.Err())
 		}
 		switch {
 		case err == nil:
-			err = r.files.RenewRecovery()
-		case errors.Is(err, ErrUnproven) && r.files.RecoveryRequested():
+			err = r.control.RenewRecovery()
+		case errors.Is(err, ErrUnproven) && r.control.RecoveryRequested():
 			err = nil // a pod does not respond while it starts with its new volume, so the last proof stands until it expires
 		}
 		if err != nil {

@@ -87,11 +87,12 @@ spec:
           type: RuntimeDefault
       initContainers:
         # DNS caches keep the old address of a restarted peer for up to 30 s, so the sidecar lists
-        # new addresses in /etc/hosts. It can write only a copy of the kubelet's file.
+        # new addresses in /etc/hosts. It can write only a copy of the kubelet's file. This container
+        # also copies the supervisor, because a second one would delay each start.
         - name: copy-hosts
           image: vaultproof/bootstrap:v0.12.0
           imagePullPolicy: IfNotPresent
-          args: ["copy-hosts", "/run/hosts/hosts"]
+          args: ["copy-files", "/run/hosts/hosts", "/run/supervisor/supervisor"]
           resources:
             requests:
               cpu: 100m
@@ -109,202 +110,34 @@ spec:
           volumeMounts:
             - name: hosts
               mountPath: /run/hosts
+            - name: supervisor
+              mountPath: /run/supervisor
       containers:
         - name: vault
           image: hashicorp/vault:2.2.2
           imagePullPolicy: IfNotPresent
-          # Bypass the image's entrypoint, which would change file ownership as root. The sidecar
-          # can request that storage be wiped if Vault was initialized but its keys were lost before
-          # the first unseal. That requires two marker files: "fresh" means that the storage was
-          # never unsealed and is removed before the first unseal, and "rebuild" is the request. The
-          # request is removed last, so that the wipe is repeated after a crash. With auto-unseal,
-          # "fresh" means that no client can have logged in.
+          # Bypass the image's entrypoint, which would change file ownership as root. This shell
+          # becomes Vault, so that Vault receives SIGTERM.
+          # - A core dump would hold the keys.
+          # - A shell that is PID 1 ignores SIGTERM without a trap.
+          # - The supervisor changes the copy of the configuration, and reloads it with SIGHUP, which
+          #   must not end Vault while it starts. SIGXFSZ would end the loop under a file size limit.
+          # - A new leader's heap grows tenfold while it loads its mounts and leases. With fewer garbage
+          #   collections, loading takes a quarter less time. The memory alert fires when the live heap
+          #   reaches 70% of GOMEMLIMIT.
           command:
             - /bin/sh
             - -c
             - |
-              cd /vault/data || exit 1
-              if [ -e bootstrap/rebuild ]; then
-                # With auto-unseal, another client could have called sys/init first and written data.
-                if [ -n "$VAULTPROOF_AUTO_UNSEAL" ] && grep -qs '"purpose":"init"' bootstrap/fresh; then
-                  aside=abandoned-$(stat -c %Y bootstrap/rebuild)
-                  echo "moving storage whose keys were lost to $aside, as the bootstrap sidecar asked"
-                  mkdir -p "$aside" || exit 1
-                  for file in vault.db raft; do [ ! -e $file ] || mv $file "$aside" || exit 1; done
-                  sync || exit 1
-                elif [ -e bootstrap/fresh ]; then
-                  echo "emptying storage that was never opened, as the bootstrap sidecar asked"
-                  rm -rf vault.db raft && sync || exit 1
-                fi
-                rm -f bootstrap/rebuild && sync || exit 1
-              fi
-              # Vault unpacks uploaded snapshots here, and an interrupted upload leaves a file.
-              # Errors are ignored, because Vault must start even on a full disk.
-              rm -rf tmp; mkdir tmp
-              # `bootstrap recover-quorum` renews this request while it can prove that the other
-              # volumes are gone. peers.json makes this pod the only voter, which cannot be undone,
-              # so the data is copied first. After a failure, Vault starts with its data unchanged.
-              request=/run/handover/recover
-              requested() { [ -e $request ] && [ ! -s $request ] && [ -n "$(find $request -mmin -1)" ]; }
-              if requested; then
-                copy=before-recovery-$(date +%s)
-                echo "copying the data to $copy, to recover the quorum"
-                if mkdir tmp/copy && cp -R vault.db raft tmp/copy && sync && mv tmp/copy "$copy" &&
-                  printf '[{"id":"%s","address":"%s"}]' "$VAULT_RAFT_NODE_ID" "${VAULT_CLUSTER_ADDR#https://}" > tmp/peers.json &&
-                  sync && requested && rm $request && mv tmp/peers.json raft; then
-                  sync; echo "this pod becomes the only voter when Vault is unsealed"
-                else
-                  rm -rf tmp/copy tmp/peers.json
-                  echo "the copy failed or the request has ended, so the quorum is not recovered" | tee $request
-                fi
-              fi
-              # Vault registers before it listens, so wait for the sidecar's listener. Vault exits
-              # without the sidecar's certificate, so wait for that until the pod stops. The trap is
-              # required because a shell that is PID 1 ignores SIGTERM.
-              if [ "$KUBERNETES_SERVICE_HOST" = 127.0.0.1 ]; then
-                trap 'exit 143' TERM
-                until [ -s /var/run/secrets/kubernetes.io/serviceaccount/ca.crt ]; do sleep 0.1; done
-                n=0
-                until [ $n -ge 50 ] || nc -w 1 127.0.0.1 "$KUBERNETES_SERVICE_PORT" </dev/null >/dev/null 2>&1; do
-                  n=$((n+1)); sleep 0.1
-                done
-                trap - TERM
-              fi
-              # A core dump would hold the keys.
               ulimit -c 0 || exit 1
-              # A new leader's heap grows tenfold while it loads its mounts and leases. With fewer
-              # garbage collections, loading takes a quarter less time.
-              export GOGC="${GOGC:-400}"
-              # Garbage may fill this much. The memory alert fires when the live heap reaches 70% of it.
-              if [ -n "$MEMORY_LIMIT" ] && [ -z "$GOMEMLIMIT" ]; then
-                export GOMEMLIMIT=$((MEMORY_LIMIT / 100 * 75))
-              fi
-              # This shell becomes Vault, and a background loop supervises it. Only SIGHUP makes
-              # Vault reload its certificate and reopen its audit file, and only a process in this
-              # container can send it. Vault ignores an early SIGHUP, which is harmless.
-              # - The certificate is read before Vault starts, so no change is missed. The kubelet
-              #   replaces the certificate and the key atomically.
-              # - Vault reads the CA for retry_join only when it starts, so an empty Vault is restarted
-              #   when the CA changes. It could otherwise never join.
-              # - The audit file is rotated at 64 MiB, and four old files are kept. Vault writes to
-              #   the renamed file until the signal, so no record is lost.
-              # - A leader that was once partitioned can hang while Raft shuts down
-              #   (hashicorp/raft#612). After sys/seal, the sidecar detects that and writes "hung".
-              #   It does the same after any deadlock of three minutes.
-              #   After SIGTERM, Vault gets ten seconds once it has closed port 8200 (2008 in
-              #   hexadecimal). SIGQUIT logs Vault's goroutines.
-              # - The sidecar touches the hosts file every second. If it is killed or frozen, its
-              #   entries are removed, because they would override DNS with outdated addresses.
-              # - After a step-down ("former"), Vault closes each connection after a response, so
-              #   that clients move to the active pod. That lasts 100 s, longer than Go clients keep
-              #   an idle connection.
-              # - A pod whose sidecar is down is not in the Service, for as long as the restart
-              #   backoff lasts. An active Vault is therefore stopped after about 5 s without its
-              #   sidecar. It transfers leadership, and is then killed because it would block its
-              #   clients while it waits for the registrar. It cannot be unsealed again without the
-              #   sidecar, so all pods must be unsealed.
-              # - The sidecar exports Vault's memory usage, but cannot see its process.
-              # Kubernetes would replace two consecutive dollar signs with one.
-              vault=${$}
-              # Under a file size limit, such as that of the fault disk-full, SIGXFSZ would end the loop.
-              trap '' HUP XFSZ
-              served=$(cat /vault/tls/tls.crt) || exit 1
-              trusted=$(cat /vault/tls/ca.crt)
-              audit=/vault/audit/audit.log
-              rm -f /run/handover/hung /run/handover/active /run/handover/former
-              # A Vault with auto-unseal would ignore a hold, and exits if it cannot reach its key. It
-              # therefore starts only after the sidecar has checked both, and removed this file.
-              if [ -n "$VAULTPROOF_AUTO_UNSEAL" ]; then
-                trap 'exit 143' TERM
-                echo "Vault waits for its sidecar before it starts"
-                echo > /run/handover/waiting || exit 1
-                while [ -e /run/handover/waiting ]; do sleep 0.05; done
-                trap - TERM
-              fi
-              closed=
-              touched=
-              draining=0
-              alone=0
-              all_unsealed() {
-                for peer in ${VAULT_PODS:-$(awk -F'"' '/^ *leader_api_addr/ {print $2}' /tmp/vault.hcl)}; do
-                  VAULT_CLIENT_TIMEOUT=2 VAULT_MAX_RETRIES=0 /bin/vault status -address="$peer" >/dev/null 2>&1 || return 1
-                done
-              }
-              while sleep 2 && kill -0 $vault; do
-                if [ -e /run/handover/hung ]; then
-                  echo "Vault hangs as it seals itself, and is ended"; kill -QUIT $vault; break
-                fi
-                grep -qs ':2008 00000000:0000 0A' /proc/net/tcp
-                case $? in
-                  0) closed=0 ;;
-                  1) [ -z "$closed" ] || closed=$((closed+1)) ;;
-                esac
-                if [ "$closed" = 6 ]; then
-                  echo "Vault hangs as it stops, and is ended"; kill -QUIT $vault; break
-                fi
-                if [ -e /run/handover/former ] && rm /run/handover/former; then
-                  [ $draining != 0 ] || { sed -i '/# draining$/s/#"/"/' /tmp/vault.hcl && kill -HUP $vault; }
-                  draining=50
-                fi
-                if [ $draining = 1 ] || { [ $draining != 0 ] && [ -e /run/handover/active ]; }; then
-                  sed -i '/# draining$/s/"/#"/' /tmp/vault.hcl && kill -HUP $vault
-                  draining=0
-                fi
-                [ $draining = 0 ] || draining=$((draining-1))
-                listening=0
-                if [ -e /run/handover/active ]; then
-                  grep -qs ":$(printf %04X "$KUBERNETES_SERVICE_PORT") 00000000:0000 0A" /proc/net/tcp; listening=$?
-                fi
-                if [ $listening = 1 ]; then alone=$((alone+1)); else alone=0; fi
-                if [ $alone -ge 3 ] && all_unsealed && rm /run/handover/active; then
-                  echo "the sidecar is not running, so Vault stops and another pod takes over"
-                  kill -TERM $vault; sleep 1; kill -QUIT $vault; break
-                fi
-                if [ -n "$MEMORY_LIMIT" ] && kib=$(awk '/^RssAnon:/ {print $2}' /proc/$vault/status); then
-                  echo "$((${kib:-0} * 1024)) $MEMORY_LIMIT" > /run/handover/memory
-                fi
-                before=$touched; touched=$(stat -c %Y /etc/hosts)
-                if [ "$touched" = "$before" ] && grep -qs '^# Vault peers' /etc/hosts && hosts=$(cat /etc/hosts); then
-                  printf %s "${hosts%%# Vault peers*}" > /etc/hosts && echo "the sidecar is not running, so Vault resolves its peers through DNS"
-                fi
-                if now=$(cat /vault/tls/tls.crt) && [ "$now" != "$served" ]; then
-                  kill -HUP $vault && served=$now && echo "the certificate is a new one, Vault reads it again"
-                fi
-                if now=$(cat /vault/tls/ca.crt) && [ "$now" != "$trusted" ]; then
-                  case $(VAULT_CLIENT_TIMEOUT=2 VAULT_MAX_RETRIES=0 /bin/vault status -format=json 2>/dev/null) in
-                    *'"initialized": true'*) trusted=$now ;;
-                    *'"initialized": false'*)
-                      kill -TERM $vault && trusted=$now && echo "the CA has changed, so this empty Vault restarts" ;;
-                  esac
-                fi
-                if [ -f $audit ] && [ "$(stat -c %s $audit)" -ge 67108864 ]; then
-                  for n in 3 2 1; do [ ! -f $audit.$n ] || mv $audit.$n $audit.$((n+1)); done
-                  mv $audit $audit.1 && kill -HUP $vault && echo "the audit file is full, Vault begins a new one"
-                fi
-              done &
-              # The sidecar requests a reload after an unseal, which lets Raft elect a leader at once.
-              # With auto-unseal, it also stops a sealed Vault, which unseals itself only when it starts.
-              # It ends a degraded Vault in the same way.
-              if [ -p /run/handover/reload ]; then
-                while read -r signal && kill -"${signal:-HUP}" $vault; do :; done <> /run/handover/reload &
-              fi
-              # The sidecar times these writes, which are subject to the same I/O limits as Vault's.
-              # Direct I/O does not wait for the file system's journal, which other processes share.
-              # An upload of a snapshot can saturate a healthy disk, so nothing is tested meanwhile.
-              # The result is an empty file, which a file size limit does not prevent.
-              if [ -p /run/handover/disk ]; then
-                rm -f /run/handover/disk-pending
-                write() { dd if=/dev/zero of=tmp/disk-test bs=4096 count="$blocks" "$@" 2>/dev/null; }
-                while read -r blocks; do
-                  set -- tmp/snapshot*
-                  if [ ! -e "$1" ] || [ -z "$(find "$@" -mmin -10)" ]; then
-                    { write conv=notrunc oflag=direct || write conv=notrunc,fsync; } && true > /run/handover/disk-written
-                  fi
-                  rm -f /run/handover/disk-pending
-                done <> /run/handover/disk &
-              fi
-              # The loop and the preStop hook change this copy.
+              cd /vault/data || exit 1
+              trap 'exit 143' TERM
+              /run/supervisor/supervisor prepare & wait $! || exit 1
+              trap - TERM; trap '' HUP XFSZ
               cp /vault/config/vault.hcl /tmp/vault.hcl || exit 1
+              until /run/supervisor/supervisor run; do sleep 1; done &
+              export GOGC="${GOGC:-400}"
+              [ -z "$MEMORY_LIMIT" ] || export GOMEMLIMIT="${GOMEMLIMIT:-$((MEMORY_LIMIT / 100 * 75))}"
               exec /bin/vault server -config=/tmp/vault.hcl -config=/vault/config/extra.hcl
           ports:
             - name: https
@@ -369,37 +202,10 @@ spec:
           # Vault receives SIGTERM only after the sidecar's concurrent hook has made another pod
           # active. While this Vault can still vote, an election takes well under a second; after
           # SIGTERM it closes its Raft listener, and an election can take three.
-          # If the sidecar is not stopping (the kubelet restarts only this container because Vault
-          # hangs), no handover starts within 2 s and Vault is stopped immediately. The file
-          # "stopping" signals to the sidecar that Vault is stopping. The sidecar writes "stuck" if
-          # Vault stepped down and no pod took over: Vault would lead Raft for ten more seconds
-          # without serving, so it is killed. Longer Raft timeouts keep it from winning an election
-          # meanwhile. Vault starts to close its connections before it steps down: an HTTP/1.1 client
-          # opens one for each waiting request, and would keep them in its pool until Vault stops.
-          # The hook never fails, so Vault always stops.
           lifecycle:
             preStop:
               exec:
-                command:
-                  - /bin/sh
-                  - -c
-                  - |
-                    cd /run/handover || exit 0
-                    if [ -e active ]; then
-                      sed -i '/^ *performance_multiplier/s/"1"/"3"/; /# draining$/s/#"/"/' /tmp/vault.hcl && kill -HUP 1
-                      sleep 0.3
-                    fi
-                    echo > stopping
-                    n=0
-                    until [ -e begun ]; do
-                      if [ $n -ge 20 ]; then rm -f stopping; exit 0; fi
-                      n=$((n+1)); sleep 0.1
-                    done
-                    n=0
-                    until [ -e done ] || [ $n -ge 965 ]; do
-                      n=$((n+1)); sleep 0.1
-                    done
-                    if [ -e stuck ]; then kill -QUIT 1; fi
+                command: ["/run/supervisor/supervisor", "stop"]
           # Ready means unsealed, whether active or standby; the label selects the active pod. A
           # standby without heartbeats (474) stays ready so that it can serve immediately if
           # elected, and receives no traffic without the label. The kubelet does not verify the
@@ -455,8 +261,11 @@ spec:
               readOnly: true
             - name: vault-tmp
               mountPath: /tmp
-            - name: handover
-              mountPath: /run/handover
+            - name: control
+              mountPath: /run/control
+            - name: supervisor
+              mountPath: /run/supervisor
+              readOnly: true
             - name: hosts
               mountPath: /etc/hosts
               subPath: hosts
@@ -495,8 +304,6 @@ spec:
             # write to one of them, and refuses every request when it can to none.
             - name: AUDIT_FILES
               value: /vault/audit/audit.log,stdout
-            - name: HANDOVER_DONE
-              value: /run/handover/done
             # The sidecar's two marker files, which must be on the same volume as Vault's data.
             - name: STORAGE_DIR
               value: /vault/data/bootstrap
@@ -570,7 +377,7 @@ spec:
           # writes.
           # Each probe queries Vault directly, so key store or provisioning errors do not remove the
           # pod from the Services. A crash-looping sidecar does, like any stopped container, and
-          # Vault's script then gives up leadership. Ten consecutive failures allow ample time for the
+          # the supervisor then stops an active Vault. Ten consecutive failures allow ample time for the
           # sidecar to re-exec (0.1 s) or for a busy node; the probe above detects a sealed Vault
           # sooner. The period is one second so that it does not delay startup.
           readinessProbe:
@@ -603,8 +410,8 @@ spec:
               readOnly: true
             - name: bootstrap-tmp
               mountPath: /tmp
-            - name: handover
-              mountPath: /run/handover
+            - name: control
+              mountPath: /run/control
             - name: hosts
               mountPath: /etc/hosts
               subPath: hosts
@@ -654,11 +461,16 @@ spec:
           emptyDir:
             medium: Memory
             sizeLimit: 1Mi
-        # The two containers synchronize through empty files here.
-        - name: handover
+        # The sidecar and the supervisor communicate here.
+        - name: control
           emptyDir:
             medium: Memory
             sizeLimit: 1Mi
+        # In memory, so that a stalled disk does not affect the program. The sidecar cannot replace it.
+        - name: supervisor
+          emptyDir:
+            medium: Memory
+            sizeLimit: 16Mi
         # Vault's service registration reads a CA and a token from a fixed path. The sidecar writes
         # its own certificate and a dummy token here at startup, so Vault has no Kubernetes
         # credentials. The certificate is generated locally because a running Vault would not trust

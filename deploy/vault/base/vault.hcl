@@ -50,7 +50,7 @@ listener "tcp" {
 
   custom_response_headers {
     # HSTS: browsers do not fall back to plain HTTP for one year.
-    # After a step-down, the container's script enables the second header, so that clients reconnect.
+    # After a step-down, the supervisor enables the second header, so that clients reconnect.
     "default" = {
       "Strict-Transport-Security" = ["max-age=31536000; includeSubDomains"]
       #"Connection" = ["close"] # draining

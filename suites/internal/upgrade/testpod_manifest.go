@@ -39,9 +39,9 @@ func manifest(t *target.Target, found *facts, image string) (*Pod, error) {
 	}
 	m := &Pod{Spec: *found.pod.DeepCopy(), Files: map[string]string{}, sameConfig: true}
 	m.Spec.Containers, m.Spec.InitContainers, m.Spec.EphemeralContainers = nil, nil, nil
-	generators := next.Generators()
+	required := slices.Concat(next.Generators(), next.Installers())
 	for _, c := range found.pod.InitContainers {
-		if !slices.ContainsFunc(generators, func(g corev1.Container) bool { return g.Name == c.Name }) {
+		if !slices.ContainsFunc(required, func(g corev1.Container) bool { return g.Name == c.Name }) {
 			m.replace("init container %s: not started", c.Name)
 			m.sameConfig = false
 			continue

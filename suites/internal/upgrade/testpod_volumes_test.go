@@ -223,6 +223,9 @@ func TestTestPodOfTheHardenedStack(t *testing.T) {
 	if ca, _ := fileIn(made, made.Spec.Containers[0], "/vault/tls/ca.crt"); ca != string(made.CA) || !made.sameConfig {
 		t.Errorf("the CA is %q, and sameConfig is %t", ca, made.sameConfig)
 	}
+	if len(made.Spec.InitContainers) != 1 {
+		t.Errorf("the init containers are %v, want the one that copies the supervisor", made.Spec.InitContainers)
+	}
 	wantReplaced(t, made, "removed retry_join, service_registration", "container bootstrap: not started", "container vault: the kubelet's /etc/hosts")
 }
 

@@ -17,6 +17,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/fixtures/harness"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 	"github.com/vaultproof/vaultproof/pkg/stack"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/sidecar"
 	"github.com/vaultproof/vaultproof/suites/vaulttest"
@@ -185,13 +186,13 @@ func TestLostQuorumOfAnOlderStack(t *testing.T) {
 	s.requireRecovered(book, w)
 }
 
-// removeRecoveryFromScript makes Vault's container ignore a request, as that of an older release does.
+// removeRecoveryFromScript makes Vault's container unable to copy its data, so that only an update permits a recovery.
 func (s *site) removeRecoveryFromScript() {
 	sets := s.vault.Client.AppsV1().StatefulSets(stack.DefaultNamespace)
 	set, err := sets.Get(s.t.Context(), s.vault.StatefulSet, metav1.GetOptions{})
 	harness.Must(s.t, err)
 	script := &set.Spec.Template.Spec.Containers[0].Command[2]
-	*script = strings.ReplaceAll(*script, "/run/handover/recover", "/absent")
+	*script = strings.ReplaceAll(*script, podspec.Supervisor+" prepare", "PATH=/absent "+podspec.Supervisor+" prepare")
 	_, err = sets.Update(s.t.Context(), set, metav1.UpdateOptions{})
 	harness.Must(s.t, err)
 	s.run("kubectl rollout status -n vault statefulset/vault --timeout=5m")

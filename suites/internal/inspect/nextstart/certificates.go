@@ -244,7 +244,7 @@ func (s *Start) howToReload(l vaulthcl.Listener, pod *running) string {
 }
 
 var (
-	sendsHangup = regexp.MustCompile(`(?i)\b(sig)?hup\b|kill\s+-(s\s+)?1\s`)
+	sendsHangup = regexp.MustCompile(`(?i)\b(sig)?hup\b|kill\s+-(s\s+)?1\s|` + podspec.Supervisor + ` run`)
 	// reloadAnnotation matches the annotations of Stakater Reloader, Wave and similar controllers.
 	reloadAnnotation = regexp.MustCompile(`reload|wave\.pusher\.com/`)
 )

@@ -1,0 +1,52 @@
+package supervisor
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	. "github.com/onsi/gomega"
+	"golang.org/x/sys/unix"
+
+	"github.com/vaultproof/vaultproof/bootstrap/control"
+	"github.com/vaultproof/vaultproof/deploy"
+)
+
+// fake is a container whose Vault only records its signals.
+type fake struct {
+	container
+	*WithT
+	env     map[string]string
+	signals []unix.Signal
+	log     strings.Builder
+}
+
+func newFake(t *testing.T) *fake {
+	f := &fake{WithT: NewWithT(t), env: map[string]string{"KUBERNETES_SERVICE_PORT": "8211"}}
+	f.container = container{
+		root: t.TempDir(), control: control.Dir(t.TempDir()), out: &f.log,
+		getenv: func(name string) string { return f.env[name] },
+		kill:   func(_ int, signal unix.Signal) error { f.signals = append(f.signals, signal); return nil },
+	}
+	config, err := deploy.FS.ReadFile("vault/base/vault.hcl")
+	f.Expect(err).NotTo(HaveOccurred())
+	f.write(configFile, string(config))
+	f.write(dataDir+"/vault.db", "data")
+	f.write(certificateFile, "first")
+	f.write(caFile, "first")
+	f.Expect(f.prepare(t.Context())).To(Succeed())
+	return f
+}
+
+func (f *fake) write(file, content string) {
+	f.Expect(os.MkdirAll(filepath.Dir(f.path(file)), 0o700)).To(Succeed())
+	f.Expect(os.WriteFile(f.path(file), []byte(content), 0o700)).To(Succeed())
+}
+
+func (f *fake) update(change func(*control.State)) { f.Expect(f.control.Update(change)).To(Succeed()) }
+
+func (f *fake) setRole(active bool) {
+	_, err := f.control.SetRole(active)
+	f.Expect(err).NotTo(HaveOccurred())
+}

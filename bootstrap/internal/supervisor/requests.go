@@ -1,0 +1,35 @@
+package supervisor
+
+import (
+	"fmt"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/vaultproof/vaultproof/bootstrap/control"
+)
+
+// handle serves a request of the sidecar.
+func (w *watcher) handle(request control.Request) (response control.Response) {
+	var err error
+	switch request.Action {
+	case control.Reload:
+		err = w.signal(unix.SIGHUP)
+	case control.Restart:
+		err = w.signal(unix.SIGTERM)
+	case control.Quit:
+		err = w.signal(unix.SIGQUIT)
+	case control.QuitHung:
+		w.logf("Vault hangs as it seals itself, and is ended")
+		err = w.signal(unix.SIGQUIT)
+	case control.WriteDisk:
+		err = w.testDisk(request)
+	case control.ReadMemory:
+		response.MemoryUsed, response.MemoryLimit, err = w.memory()
+	default:
+		err = fmt.Errorf("the supervisor has no action %q", request.Action)
+	}
+	if err != nil {
+		response.Error = err.Error()
+	}
+	return response
+}

@@ -1,0 +1,161 @@
+package supervisor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/vaultproof/vaultproof/bootstrap/control"
+)
+
+const (
+	// roundInterval is the time between two rounds of the watcher.
+	roundInterval = 2 * time.Second
+	// shutdownRounds gives Vault ten seconds to exit after it has closed its port.
+	shutdownRounds = 6
+	// drainFor is longer than Go clients keep an idle connection.
+	drainFor = 100 * time.Second
+	// The audit file is rotated at auditFileSize, and oldAuditFiles are kept.
+	auditFileSize, oldAuditFiles = 64 << 20, 4
+)
+
+// watcher is the state of the command run.
+type watcher struct {
+	container
+	diskTurn chan struct{}
+
+	// certificate and ca are the files that Vault has loaded.
+	certificate, ca string
+	// listened means that Vault has opened its port, and closedRounds counts the rounds since it closed it.
+	listened     bool
+	closedRounds int
+	draining     bool
+	// aloneRounds counts the rounds in which Vault was active without its sidecar.
+	aloneRounds  int
+	hostsTouched time.Time
+}
+
+func (c container) newWatcher() *watcher {
+	process := c.control.State().Process
+	return &watcher{container: c, diskTurn: make(chan struct{}, 1), certificate: process.Certificate, ca: process.CA}
+}
+
+// run serves the sidecar's requests and supervises Vault, until Vault has exited.
+func (c container) run(ctx context.Context) error {
+	w := c.newWatcher()
+	listener, err := c.control.Serve(w.handle)
+	if err != nil {
+		return err
+	}
+	defer listener.Close()
+	for time.Sleep(roundInterval); !errors.Is(c.signal(0), unix.ESRCH); time.Sleep(roundInterval) {
+		err := w.round(ctx)
+		if err != nil {
+			c.logf("supervisor: %v", err)
+		}
+	}
+	return nil
+}
+
+// round runs every duty, even if an earlier one fails.
+func (w *watcher) round(ctx context.Context) error {
+	process := w.control.State().Process
+	return errors.Join(
+		w.endHungShutdown(),
+		w.drain(process),
+		w.yieldWithoutSidecar(ctx, process),
+		w.removeStaleHosts(),
+		w.reloadCertificate(),
+		w.restartForNewCA(ctx),
+		w.rotateAuditFile(),
+	)
+}
+
+// endHungShutdown is required because a leader that was once partitioned can hang while Raft shuts down
+// (hashicorp/raft#612).
+func (w *watcher) endHungShutdown() error {
+	switch state := w.port(apiPort); {
+	case state == listening:
+		w.listened, w.closedRounds = true, 0
+	case state == closed && w.listened:
+		w.closedRounds++
+	}
+	if w.closedRounds < shutdownRounds {
+		return nil
+	}
+	w.logf("Vault hangs as it stops, and is ended")
+	return w.signal(unix.SIGQUIT)
+}
+
+// drain makes a former leader close each connection after a response, so that its clients move to the active pod.
+func (w *watcher) drain(process control.Process) error {
+	draining := time.Since(process.SteppedDown) < drainFor
+	if draining == w.draining {
+		return nil
+	}
+	change := keepConnections
+	if draining {
+		change = closeConnections
+	}
+	err := w.reconfigure(change)
+	if err == nil {
+		w.draining = draining
+	}
+	return err
+}
+
+// reloadCertificate relies on the kubelet, which replaces the certificate and its key atomically.
+func (w *watcher) reloadCertificate() error {
+	current := w.read(certificateFile)
+	if current == "" || current == w.certificate {
+		return nil
+	}
+	w.logf("the certificate is a new one, Vault reads it again")
+	w.certificate = current
+	return w.signal(unix.SIGHUP)
+}
+
+// restartForNewCA restarts an empty Vault, which could otherwise never join: it reads the CA for retry_join only when it
+// starts.
+func (w *watcher) restartForNewCA(ctx context.Context) error {
+	current := w.read(caFile)
+	if current == "" || current == w.ca {
+		return nil
+	}
+	status := w.status(ctx, w.getenv("VAULT_ADDR"))
+	if status == nil {
+		return nil
+	}
+	w.ca = current
+	if status.Initialized {
+		return nil
+	}
+	w.logf("the CA has changed, so this empty Vault restarts")
+	return w.signal(unix.SIGTERM)
+}
+
+// rotateAuditFile loses no record, because Vault writes to the renamed file until the signal.
+func (w *watcher) rotateAuditFile() error {
+	file := w.path(auditFile)
+	info, err := os.Stat(file)
+	if err != nil || !info.Mode().IsRegular() || info.Size() < auditFileSize {
+		return nil // Vault reports a file that it cannot use
+	}
+	for n := oldAuditFiles - 1; n > 0; n-- {
+		err := os.Rename(fmt.Sprint(file, ".", n), fmt.Sprint(file, ".", n+1))
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	err = os.Rename(file, file+".1")
+	if err != nil {
+		return err
+	}
+	w.logf("the audit file is full, Vault begins a new one")
+	return w.signal(unix.SIGHUP)
+}
