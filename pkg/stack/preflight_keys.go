@@ -9,26 +9,41 @@ import (
 	"k8s.io/client-go/kubernetes"
 )
 
-// checkKeyLocation rejects another project or prefix for the keys of an initialized Vault, because its pods would stay
-// sealed after their next restart. An omitted prefix is such a change too.
+// checkKeyLocation rejects another project or prefix for the keys of a Vault that has data, because its pods would stay
+// sealed after their next restart. An omitted prefix is such a change too. On kind, vaultproof chooses both.
 func checkKeyLocation(ctx context.Context, client kubernetes.Interface, opts Options) ([]error, error) {
-	live, err := client.CoreV1().ConfigMaps(opts.Namespace).Get(ctx, custodyMap, metav1.GetOptions{})
-	if apierrors.IsNotFound(err) || apierrors.IsForbidden(err) { // the permission check reports Forbidden
+	settings, err := deployedSettings(ctx, client, opts.Namespace)
+	if apierrors.IsForbidden(err) { // the permission check reports it
 		return nil, nil
 	}
-	if err != nil {
-		return nil, fmt.Errorf("reading the location of the keys in ConfigMap %s/%s: %w", opts.Namespace, custodyMap, err)
-	}
-	project, prefix := live.Data["project"], live.Data["prefix"]
-	if opts.disposable() || project == opts.Custody.Project && prefix == opts.Custody.Prefix {
-		return nil, nil
-	}
-	initialized := metav1.ListOptions{LabelSelector: podSelector + "," + labelInitialized + "=true"}
-	pods, err := client.CoreV1().Pods(opts.Namespace).List(ctx, initialized)
-	if err != nil || len(pods.Items) == 0 {
+	if settings == nil || opts.Overlay == DefaultOverlay || opts.Custody.sameKeys(settings) {
 		return nil, err
+	}
+	claims, err := client.CoreV1().PersistentVolumeClaims(opts.Namespace).List(ctx, ours)
+	if err != nil && !apierrors.IsForbidden(err) {
+		return nil, fmt.Errorf("checking whether this Vault has data: %w", err)
+	}
+	if err == nil && len(claims.Items) == 0 {
+		return nil, nil
 	}
 	return []error{fmt.Errorf("the Vault in namespace %s has its keys in project %s with the prefix %s, so it would stay "+
 		"sealed with other ones: set `custody.project: %[2]s` and `custody.prefix: %[3]s`. If you have copied the keys, "+
-		"first set their new location in ConfigMap %s", opts.Namespace, project, prefix, custodyMap)}, nil
+		"first set their new location in ConfigMap %s", opts.Namespace, settings["project"], settings["prefix"], custodyMap)}, nil
+}
+
+// deployedSettings returns the data of ConfigMap vault-custody, or nil if it does not exist.
+func deployedSettings(ctx context.Context, client kubernetes.Interface, namespace string) (map[string]string, error) {
+	live, err := client.CoreV1().ConfigMaps(namespace).Get(ctx, custodyMap, metav1.GetOptions{})
+	if apierrors.IsNotFound(err) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("reading ConfigMap %s/%s: %w", namespace, custodyMap, err)
+	}
+	return live.Data, nil
+}
+
+// sameKeys reports whether the result of deployedSettings names the same keys.
+func (c Custody) sameKeys(settings map[string]string) bool {
+	return settings["project"] == c.Project && settings["prefix"] == c.Prefix
 }

@@ -153,19 +153,33 @@ func TestSnapshotClaims(t *testing.T) {
 	}
 }
 
+// A deployment that omits the prefix would leave every restarted pod sealed.
 func TestDeployKeepsTheLocationOfTheKeys(t *testing.T) {
-	g, opts, pod := NewWithT(t), production(), vaultPod("vault-0", true)
 	settings := &corev1.ConfigMap{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: custodyMap},
-		Data:       map[string]string{"project": opts.Custody.Project, "prefix": "production"},
+		Data:       map[string]string{"project": "p", "prefix": "production"},
 	}
-	pod.Labels[labelInitialized] = "false"
-	g.Expect(checkKeyLocation(t.Context(), withNodes(settings, pod), opts)).To(BeEmpty(), "a typo in the first deployment")
-
-	pod.Labels[labelInitialized] = "true"
-	g.Expect(preflight(t.Context(), withNodes(settings, pod), opts)).To(MatchError(ContainSubstring("custody.prefix: production")))
-	opts.Custody.Prefix = "production"
-	g.Expect(checkKeyLocation(t.Context(), withNodes(settings, pod), opts)).To(BeEmpty())
+	withData := []runtime.Object{settings, managedClaim("data-vault-0", nil)}
+	for name, c := range map[string]struct {
+		there           []runtime.Object
+		project, prefix string
+		refused         bool
+	}{
+		"the same":         {withData, "p", "production", false},
+		"forgotten":        {withData, "p", DefaultPrefix, true},
+		"another project":  {withData, "q", "production", true},
+		"no data":          {[]runtime.Object{settings}, "p", DefaultPrefix, false},
+		"a new deployment": {nil, "p", DefaultPrefix, false},
+	} {
+		g, opts := NewWithT(t), production()
+		opts.Custody.Project, opts.Custody.Prefix = c.project, c.prefix
+		if c.refused {
+			err := preflight(t.Context(), withNodes(c.there...), opts)
+			g.Expect(err).To(MatchError(ContainSubstring("custody.prefix: production")), name)
+		} else {
+			g.Expect(checkKeyLocation(t.Context(), withNodes(c.there...), opts)).To(BeEmpty(), name)
+		}
+	}
 }
 
 func TestSnapshotsRequireAVolumeThatOutlastsThePod(t *testing.T) {

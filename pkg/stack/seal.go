@@ -71,12 +71,11 @@ func DeployedSeal(ctx context.Context, client kubernetes.Interface, namespace st
 		seal = cmp.Or(seal, Seal(claim.Annotations[sealAnnotation]))
 	}
 	if seal == "" && !deployed { // PVCs that were restored from disk snapshots have no annotation
-		settings, err := client.CoreV1().ConfigMaps(namespace).Get(ctx, custodyMap, metav1.GetOptions{})
-		if err == nil {
-			seal = Seal(settings.Data[SealField])
-		} else if !apierrors.IsNotFound(err) {
-			return "", false, fmt.Errorf("reading the seal in ConfigMap %s/%s: %w", namespace, custodyMap, err)
+		settings, err := deployedSettings(ctx, client, namespace)
+		if err != nil {
+			return "", false, err
 		}
+		seal = Seal(settings[SealField])
 	}
 	return cmp.Or(seal, Shamir), deployed || len(claims) > 0, seal.Check()
 }

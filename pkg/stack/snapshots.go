@@ -8,8 +8,6 @@ import (
 	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes"
 
@@ -73,14 +71,11 @@ func checkSnapshotVolume(objects kube.Objects, location string) error {
 // SnapshotClaims returns the names of the stack's own PVCs that may hold its snapshots, because their location is a
 // directory. It also works after the StatefulSet was deleted.
 func SnapshotClaims(ctx context.Context, client kubernetes.Interface, namespace string) (names []string, err error) {
-	settings, err := client.CoreV1().ConfigMaps(namespace).Get(ctx, custodyMap, metav1.GetOptions{})
-	if apierrors.IsNotFound(err) {
-		return nil, nil
-	}
+	settings, err := deployedSettings(ctx, client, namespace)
 	if err != nil {
-		return nil, fmt.Errorf("reading the location of the snapshots in ConfigMap %s/%s: %w", namespace, custodyMap, err)
+		return nil, err
 	}
-	directory, onVolume := strings.CutPrefix(settings.Data[snapshotsField], "file://")
+	directory, onVolume := strings.CutPrefix(settings[snapshotsField], "file://")
 	if !onVolume {
 		return nil, nil
 	}

@@ -146,15 +146,11 @@ func checkNoData(ctx context.Context, client kubernetes.Interface, opts Options,
 			return fmt.Errorf("checking namespace %s for Vault's data: %w", opts.Namespace, err)
 		}
 	}
-	settings, err := client.CoreV1().ConfigMaps(opts.Namespace).Get(ctx, custodyMap, metav1.GetOptions{})
-	if apierrors.IsNotFound(err) {
-		return nil
-	}
+	settings, err := deployedSettings(ctx, client, opts.Namespace)
 	if err != nil {
 		return fmt.Errorf("checking namespace %s for the keys of a removed Vault: %w", opts.Namespace, err)
 	}
-	sameKeys := settings.Data["project"] == opts.Custody.Project && settings.Data["prefix"] == opts.Custody.Prefix
-	if sameKeys && settings.Data[ClusterField] != "" {
+	if opts.Custody.sameKeys(settings) && settings[ClusterField] != "" {
 		return fmt.Errorf("the keys %s-… belong to the snapshots of a removed Vault, and %w: to restore one, set "+
 			"`vaultVersion` and pass --for-restore; for a new Vault, choose a different custody.prefix",
 			opts.Custody.Prefix, errUnknownVersion)
