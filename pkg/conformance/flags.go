@@ -61,7 +61,8 @@ func OptionsFrom(set *flag.FlagSet) (Options, error) {
 		return o, fmt.Errorf("unexpected argument %q, after which no flag was read: "+
 			"remove it, or check the value of the flag before it", set.Arg(0))
 	}
-	if err := refuseEmpty(set); err != nil {
+	err := bounded.RefuseEmptyFlags(set, selectingFlags...)
+	if err != nil {
 		return o, err
 	}
 	for _, f := range o.flags() {
@@ -86,17 +87,6 @@ func OptionsFrom(set *flag.FlagSet) (Options, error) {
 // selectingFlags select the cluster, the Vault, the checks or what a pass requires. Omitting one has a meaning of its own.
 var selectingFlags = strings.Fields(
 	"kubeconfig context namespace target tenant-kubeconfig profile profiles run-checks baseline budgets evidence key")
-
-// refuseEmpty keeps an unset variable in a script from silently changing what is tested.
-func refuseEmpty(set *flag.FlagSet) (err error) {
-	set.Visit(func(f *flag.Flag) {
-		value := strings.ReplaceAll(f.Value.String(), ",", "") // a list can consist of several variables
-		if err == nil && slices.Contains(selectingFlags, f.Name) && bounded.Trim(value) == "" {
-			err = fmt.Errorf("--%s is empty, perhaps because a variable is not set: give it a value, or omit the flag", f.Name)
-		}
-	})
-	return err
-}
 
 // commonFlags are flags that other libraries for Kubernetes have as well, with the same meaning.
 var commonFlags = []string{"kubeconfig", "context", "namespace"}
