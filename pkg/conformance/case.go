@@ -180,9 +180,6 @@ func (r *Case) Limits(trials int) report.Limits {
 	return limits
 }
 
-// BaseBudgetOf is like BudgetOf, but excludes the extra time allowed for this Vault's elections.
-func (r *Case) BaseBudgetOf(id string) time.Duration { return r.session.baseBudgets[id].P95 }
-
 // Note adds a message to the timeline.
 func (r *Case) Note(format string, args ...any) {
 	r.Log.Append(timeline.Event{Kind: timeline.Note, Subject: r.Check.ID, Value: r.session.redact(fmt.Sprintf(format, args...))})
