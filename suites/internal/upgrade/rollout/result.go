@@ -37,7 +37,7 @@ type Result struct {
 	Notes []string `json:"notes,omitempty"`
 	// Next has the shell commands to run after an incomplete upgrade.
 	Next []string `json:"next,omitempty"`
-	// Snapshot is the file that a rollback restores; empty if there is none.
+	// Snapshot is the file that a rollback restores. It is empty if the upgrade has no snapshot.
 	Snapshot string `json:"snapshot,omitempty"`
 	// Back has the shell commands for a rollback after the new version has been active.
 	Back []string `json:"back,omitempty"`

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// defaultSnapshot returns the path that takes the place of Options.Snapshot, or "" if there is none.
+// defaultSnapshot returns the default for Options.Snapshot, or "" if the upgrade uses no snapshot.
 func (u *running) defaultSnapshot() (string, error) {
 	dir, err := snapshotDir()
 	recorded := u.set.snapshot
