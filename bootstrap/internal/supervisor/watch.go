@@ -3,9 +3,6 @@ package supervisor
 import (
 	"context"
 	"errors"
-	"fmt"
-	"io/fs"
-	"os"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -20,8 +17,6 @@ const (
 	shutdownRounds = 6
 	// drainFor is longer than Go clients keep an idle connection.
 	drainFor = 100 * time.Second
-	// The audit file is rotated at auditFileSize, and oldAuditFiles are kept.
-	auditFileSize, oldAuditFiles = 64 << 20, 4
 )
 
 // watcher is the state of the command run.
@@ -53,6 +48,7 @@ func (c container) run(ctx context.Context) error {
 		return err
 	}
 	defer listener.Close()
+	go c.limitAuditFiles()
 	for time.Sleep(roundInterval); !errors.Is(c.signal(0), unix.ESRCH); time.Sleep(roundInterval) {
 		err := w.round(ctx)
 		if err != nil {
@@ -72,7 +68,6 @@ func (w *watcher) round(ctx context.Context) error {
 		w.removeStaleHosts(),
 		w.reloadCertificate(),
 		w.restartForNewCA(ctx),
-		w.rotateAuditFile(),
 	)
 }
 
@@ -137,25 +132,4 @@ func (w *watcher) restartForNewCA(ctx context.Context) error {
 	}
 	w.logf("the CA has changed, so this empty Vault restarts")
 	return w.signal(unix.SIGTERM)
-}
-
-// rotateAuditFile loses no record, because Vault writes to the renamed file until the signal.
-func (w *watcher) rotateAuditFile() error {
-	file := w.path(auditFile)
-	info, err := os.Stat(file)
-	if err != nil || !info.Mode().IsRegular() || info.Size() < auditFileSize {
-		return nil // Vault reports a file that it cannot use
-	}
-	for n := oldAuditFiles - 1; n > 0; n-- {
-		err := os.Rename(fmt.Sprint(file, ".", n), fmt.Sprint(file, ".", n+1))
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
-	}
-	err = os.Rename(file, file+".1")
-	if err != nil {
-		return err
-	}
-	w.logf("the audit file is full, Vault begins a new one")
-	return w.signal(unix.SIGHUP)
 }
