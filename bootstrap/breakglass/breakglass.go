@@ -21,15 +21,12 @@
 package breakglass
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"log/slog"
 	"net/url"
-	"os"
 	"os/signal"
 	"strings"
 	"syscall"
@@ -42,14 +39,11 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/vault"
 	"github.com/vaultproof/vaultproof/pkg/ceremony"
 	"github.com/vaultproof/vaultproof/pkg/custody"
+	"github.com/vaultproof/vaultproof/pkg/secretfile"
 )
 
-const (
-	// timeout bounds the whole command.
-	timeout = 2 * time.Minute
-	// tokenLimit exceeds the size of any Vault token, in bytes.
-	tokenLimit = 8 << 10
-)
+// timeout bounds the whole command.
+const timeout = 2 * time.Minute
 
 // config is the command line.
 type config struct {
@@ -85,7 +79,7 @@ func Main(ctx context.Context, args []string, env func(string) (string, bool), l
 		return b.revoke(ctx)
 	}
 	if c.keysFile != "" {
-		b.given, err = readKeys(c.keysFile)
+		b.given, err = secretfile.ReadKeys("--keys-file", c.keysFile)
 		if err != nil {
 			return err
 		}
@@ -101,7 +95,7 @@ func parse(args []string, env func(string) (string, bool)) (config, error) {
 	fs.IntVar(&c.shares, "shares", 5, "number of unseal keys")
 	fs.StringVar(&c.adminToken, "admin-token-file", "", "file with a token that can update sys/generate-root/*, as Vault 2.0 and later require; defaults to the handover token in the key store")
 	fs.StringVar(&c.keysFile, "keys-file", "",
-		"file with one unseal key or recovery key per line, such as /dev/stdin; defaults to the keys in the key store")
+		"file with the unseal keys or recovery keys, such as /dev/stdin; defaults to the keys in the key store")
 	fs.BoolVar(&c.revoke, "revoke", false, "revoke the root token in the key store and destroy its secret version")
 	failpoint.Flags(fs)
 	if err := connect.Parse(fs, args, env); err != nil {
@@ -237,17 +231,5 @@ func (b *breakGlass) token(ctx context.Context) ([]byte, error) {
 		}
 		return token, err
 	}
-	f, err := os.Open(b.adminToken)
-	if err != nil {
-		return nil, fmt.Errorf("opening --admin-token-file: %w", err)
-	}
-	defer f.Close()
-	raw, err := io.ReadAll(io.LimitReader(f, tokenLimit))
-	if err != nil {
-		return nil, fmt.Errorf("reading --admin-token-file: %w", err)
-	}
-	if token := bytes.TrimSpace(raw); len(token) > 0 {
-		return token, nil
-	}
-	return nil, fmt.Errorf("--admin-token-file %s is empty", b.adminToken)
+	return secretfile.ReadToken("--admin-token-file", b.adminToken)
 }

@@ -6,28 +6,12 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/vaultproof/vaultproof/pkg/bounded"
 	"github.com/vaultproof/vaultproof/pkg/ceremony"
 	"github.com/vaultproof/vaultproof/pkg/custody"
 )
 
-// keysLimit exceeds the size of 255 keys, in bytes.
-const keysLimit = 32 << 10
-
 // givenKeys are the keys that the operator passed.
 type givenKeys [][]byte
-
-func readKeys(path string) (givenKeys, error) {
-	text, err := bounded.ReadFile(path, keysLimit)
-	if err != nil {
-		return nil, fmt.Errorf("reading --keys-file: %w", err)
-	}
-	keys := bytes.Fields(text)
-	if len(keys) == 0 {
-		return nil, fmt.Errorf("--keys-file %s must contain one key per line; with /dev/stdin, use kubectl exec -i", path)
-	}
-	return keys, nil
-}
 
 func (g givenKeys) wipe() {
 	for _, key := range g {

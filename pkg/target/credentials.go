@@ -4,13 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"net/http"
 	"path/filepath"
 	"slices"
 
 	"github.com/vaultproof/vaultproof/pkg/bounded"
+	"github.com/vaultproof/vaultproof/pkg/secretfile"
 )
+
+// createToken is the fix for every problem with a token file.
+const createToken = "create it with `vault print token > FILE`"
 
 // adminToken is the key of the token file in [Target.Found] and [Target.Unseen], and unsealKeys that of the key file.
 const (
@@ -18,29 +21,16 @@ const (
 	unsealKeys = "shares of the seal"
 )
 
-// readSecretFile reads a file with a token or unseal keys. Its errors do not repeat the path, which may be the secret itself.
-func readSecretFile(path string) ([]byte, error) {
-	content, err := bounded.ReadFile(path, bounded.LargestText)
-	if pathErr, ok := errors.AsType[*fs.PathError](err); ok {
-		err = pathErr.Err
-	}
-	return content, err
-}
-
 // CheckTokenFile verifies that the file given with --token-file contains a token, and returns its absolute path. The file
 // may contain only the token, or the output of vault token create, vault login or vault operator init in any format.
 // Errors do not repeat a path that does not exist, because that may be the token itself.
 func CheckTokenFile(path string) (string, error) {
-	path = bounded.ExpandHome(path)
-	content, err := readSecretFile(path)
-	defer clear(content)
+	token, err := secretfile.ReadToken("--token-file", path)
 	if err != nil {
-		return "", fmt.Errorf("cannot read --token-file (%w): pass the path of a file, not a token; %s", err, createToken)
+		return "", fmt.Errorf("%w: %s", err, createToken)
 	}
-	if _, err := parseToken(content); err != nil {
-		return "", fmt.Errorf("--token-file %s %w: %s", path, err, createToken)
-	}
-	return filepath.Abs(path)
+	clear(token)
+	return filepath.Abs(bounded.ExpandHome(path))
 }
 
 // readCredentials reads tokenFile and sharesFile. A file without a usable secret is a warning, because most checks need
@@ -52,7 +42,7 @@ func (t *Target) readCredentials(file File) error {
 			return err
 		}
 		defer clear(content)
-		t.admin, err = parseToken(content)
+		t.admin, err = secretfile.ParseToken(content)
 		if err != nil {
 			t.adminErr = fmt.Errorf("tokenFile %s %w: %s", file.path(file.TokenFile), err, createToken)
 			bounded.Warn(t.adminErr.Error())
@@ -70,7 +60,7 @@ func (t *Target) readCredentials(file File) error {
 	}
 	defer clear(content)
 	var ignored []string
-	t.fileKeys, ignored, err = parseUnsealKeys(content)
+	t.fileKeys, ignored, err = secretfile.ParseKeys(content)
 	name := "sharesFile " + file.path(file.SharesFile)
 	for _, line := range ignored {
 		bounded.Warn(name + ": " + line)
@@ -80,7 +70,7 @@ func (t *Target) readCredentials(file File) error {
 		return nil
 	}
 	t.fileKeysErr = fmt.Errorf("%s %w: write one unseal key on each line, or save the output of `vault operator init`", name, err)
-	if errors.Is(err, errEmpty) {
+	if errors.Is(err, secretfile.ErrEmpty) {
 		return t.fileKeysErr
 	}
 	bounded.Warn(t.fileKeysErr.Error())
@@ -91,7 +81,7 @@ func (t *Target) readCredentials(file File) error {
 // unusableToken returns an error if tokenFile contains something other than a token, or the login failed. The user
 // chose that token, so a more privileged one must not replace it. An empty file means that there is no token.
 func (t *Target) unusableToken() error {
-	if t.adminErr == nil || errors.Is(t.adminErr, errEmpty) {
+	if t.adminErr == nil || errors.Is(t.adminErr, secretfile.ErrEmpty) {
 		return nil
 	}
 	return fmt.Errorf("%w: %w", ErrNoPrivilege, t.adminErr)

@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/vaultproof/vaultproof/pkg/bounded"
+	"github.com/vaultproof/vaultproof/pkg/secretfile"
 )
 
 // File is a target file: the settings of a Vault that cannot be discovered from the labels of the common
@@ -219,7 +220,7 @@ func (f File) path(name string) string { return bounded.Resolve(f.dir, name) }
 
 // read reads the CA file that a field names.
 func (f File) read(field, name string) ([]byte, error) {
-	content, err := readSecretFile(f.path(name)) // the value may be a pasted PEM bundle with a private key
+	content, err := secretfile.Read(f.path(name)) // the value may be a pasted PEM bundle with a private key
 	if err != nil && !strings.Contains(name, "-----BEGIN") && bounded.Redact(name) == name {
 		return nil, fmt.Errorf("cannot read %s %s of the target file (%w): check the path, which is relative to the target file",
 			field, f.path(name), err)
@@ -232,7 +233,7 @@ func (f File) read(field, name string) ([]byte, error) {
 
 // readSecret reads the token or key file that a field names.
 func (f File) readSecret(field, name string) ([]byte, error) {
-	content, err := readSecretFile(f.path(name))
+	content, err := secretfile.Read(f.path(name))
 	if err != nil {
 		return nil, fmt.Errorf("cannot read %s of the target file (%w): set it to the path of a file, "+
 			"not to the secret itself; a relative path starts at %s", field, err, cmp.Or(f.dir, "."))

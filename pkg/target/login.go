@@ -16,6 +16,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/bounded"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/leak"
+	"github.com/vaultproof/vaultproof/pkg/secretfile"
 )
 
 // The environment variables of a [Login].
@@ -63,7 +64,7 @@ func (l Login) mount() (string, error) {
 
 // readJWT does not repeat the path in its errors, because that may be the JWT itself.
 func (l Login) readJWT() (string, error) {
-	content, err := readSecretFile(bounded.ExpandHome(cmp.Or(l.JWTFile, serviceAccountToken)))
+	content, err := secretfile.Read(bounded.ExpandHome(cmp.Or(l.JWTFile, serviceAccountToken)))
 	defer clear(content)
 	switch {
 	case err != nil && l.JWTFile == "":

@@ -11,6 +11,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/custody"
 	"github.com/vaultproof/vaultproof/pkg/leak"
+	"github.com/vaultproof/vaultproof/pkg/secretfile"
 )
 
 // AdminTokenNeedle is the name of the admin token among [Target.Needles].
@@ -26,7 +27,7 @@ func (t *Target) Needles(ctx context.Context) ([]leak.Needle, error) {
 	}
 	for i, key := range t.fileKeys {
 		needles = append(needles, leak.Needle{
-			Name: fmt.Sprintf("key %d of sharesFile", i+1), Value: decodeKey(string(key)), Kind: leak.UnsealKey,
+			Name: fmt.Sprintf("key %d of sharesFile", i+1), Value: secretfile.DecodeKey(string(key)), Kind: leak.UnsealKey,
 		})
 	}
 	names, err := t.CustodySecrets(ctx)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/custody"
 	"github.com/vaultproof/vaultproof/pkg/leak"
+	"github.com/vaultproof/vaultproof/pkg/secretfile"
 )
 
 // keysDenied is a key store whose unseal keys are not readable.
@@ -38,7 +39,7 @@ func TestADeniedSecretKeepsTheOtherNeedles(t *testing.T) {
 
 func TestNeedlesIncludeSharesFile(t *testing.T) {
 	first, second := bytes.Repeat([]byte{1, 2, 250}, 11), bytes.Repeat([]byte{3, 251}, 16)
-	given, _, err := parseUnsealKeys([]byte(base64.StdEncoding.EncodeToString(first) + "\n" + hex.EncodeToString(second)))
+	given, _, err := secretfile.ParseKeys([]byte(base64.StdEncoding.EncodeToString(first) + "\n" + hex.EncodeToString(second)))
 	if err != nil {
 		t.Fatal(err)
 	}

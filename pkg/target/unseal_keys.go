@@ -55,32 +55,3 @@ func (t *Target) copyFileKeys(_ context.Context, n int) ([][]byte, error) {
 
 // FileKeys returns the number of distinct keys in sharesFile of the target file, or 0 without that file.
 func (t *Target) FileKeys() int { return len(t.fileKeys) }
-
-// KeyCount counts distinct unseal keys by their format.
-type KeyCount struct {
-	// Shares are from a Vault with several keys, and Whole from one with a single key, which is a byte shorter.
-	Shares, Whole int
-}
-
-// Total returns the number of keys.
-func (c KeyCount) Total() int { return c.Shares + c.Whole }
-
-// CountKeys counts the distinct unseal keys in texts of any format that sharesFile accepts.
-func CountKeys(texts ...[]byte) (count KeyCount) {
-	seen := map[string]bool{}
-	for _, text := range texts {
-		keys, _, _ := parseUnsealKeys(text) // a text may be something else
-		for _, encoded := range keys {
-			key := decodeKey(string(encoded))
-			switch {
-			case seen[string(key)]:
-			case len(key) == longestKey:
-				count.Shares++
-			case len(key) == longestKey-1:
-				count.Whole++
-			}
-			seen[string(key)] = true
-		}
-	}
-	return count
-}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/english"
 	"github.com/vaultproof/vaultproof/pkg/podspec"
+	"github.com/vaultproof/vaultproof/pkg/secretfile"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -45,7 +46,7 @@ func (all *Unsealers) CheckKeys(seal *api.SealStatusResponse) (r Report, enough 
 	if len(all.All) == 0 {
 		return r, false
 	}
-	name, keys := all.All[0].Name, target.CountKeys(texts...)
+	name, keys := all.All[0].Name, secretfile.CountKeys(texts...)
 	const rest = "but the unseal threshold is %d, so a restarted pod stays sealed"
 	switch {
 	case keys.Total() > 0 && keys.Total() < seal.T && certain:

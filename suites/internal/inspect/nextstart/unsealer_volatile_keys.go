@@ -12,6 +12,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/podspec"
+	"github.com/vaultproof/vaultproof/pkg/secretfile"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/storedkeys"
 )
@@ -80,7 +81,7 @@ func (all *Unsealers) keyOrigin(u *Unsealer) (origin keyOrigin) {
 		statements, traced := keyStatements(script, u.pod.Environment(c))
 		text := strings.Join(statements, "\n")
 		origin.generated = origin.generated || runsInit(script)
-		origin.durable = origin.durable || fetches(text) || u.hasKeyVariable(c, text) || target.CountKeys([]byte(text)).Total() > 0
+		origin.durable = origin.durable || fetches(text) || u.hasKeyVariable(c, text) || secretfile.CountKeys([]byte(text)).Total() > 0
 		if traced && runsInit(text) {
 			origin.volatile = "the memory of container " + c.Name
 		}
@@ -177,7 +178,7 @@ func fetches(text string) bool {
 // hasKeyVariable reports whether commands use a variable that has a key, or that could not be read.
 func (u *Unsealer) hasKeyVariable(c corev1.Container, text string) bool {
 	return slices.ContainsFunc(u.pod.Variables(c), func(v podspec.Variable) bool {
-		return strings.Contains(text, v.Name) && (v.Err != nil || target.CountKeys([]byte(v.Value)).Total() > 0)
+		return strings.Contains(text, v.Name) && (v.Err != nil || secretfile.CountKeys([]byte(v.Value)).Total() > 0)
 	})
 }
 

@@ -1,4 +1,4 @@
-package target
+package secretfile
 
 import (
 	"cmp"
@@ -12,11 +12,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/bounded"
 )
 
-// createToken is the fix for every problem with a token file.
-const createToken = "create it with `vault print token > FILE`"
-
-// errEmpty, like the other errors of parseToken and parseUnsealKeys, continues a sentence that starts with the file.
-var errEmpty = errors.New("is empty")
+// ErrEmpty, like the other errors of ParseToken and ParseKeys, continues a sentence that starts with the file.
+var ErrEmpty = errors.New("is empty")
 
 var (
 	// colorCodes are in output that was captured from a terminal, as with kubectl exec -t.
@@ -40,7 +37,7 @@ func secretText(content []byte) (string, error) {
 	}
 	text = colorCodes.ReplaceAllString(text, "")
 	if bounded.Trim(text) == "" {
-		return "", errEmpty
+		return "", ErrEmpty
 	}
 	return annotation.ReplaceAllString(text, ""), nil
 }
@@ -63,8 +60,8 @@ func decodeJSON[T any](text string, into *T) error {
 // unquoted removes the white space and quotes around a value.
 func unquoted(text string) string { return strings.Trim(bounded.Trim(text), "\"'`“”‘’") }
 
-// parseToken extracts the token from the content of a token file. Its errors repeat nothing of the content.
-func parseToken(content []byte) ([]byte, error) {
+// ParseToken extracts the token from the content of a token file. Its errors repeat nothing of the content.
+func ParseToken(content []byte) ([]byte, error) {
 	text, err := secretText(content)
 	if err != nil {
 		return nil, err
@@ -78,7 +75,7 @@ func parseToken(content []byte) ([]byte, error) {
 	case err != nil:
 		return nil, err
 	case token == "":
-		return nil, errEmpty
+		return nil, ErrEmpty
 	case token == "null":
 		return nil, errors.New(`contains "null", which jq prints for a missing field`)
 	case !anyToken.MatchString(token):
@@ -126,7 +123,7 @@ func tokenInLines(text string) (string, error) {
 		candidates = bare
 	}
 	if len(candidates) == 0 {
-		return "", errEmpty
+		return "", ErrEmpty
 	}
 	token := unquoted(lines[candidates[0]])
 	if len(strings.Fields(token)) > 1 {

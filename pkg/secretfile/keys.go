@@ -1,4 +1,4 @@
-package target
+package secretfile
 
 import (
 	"encoding/base64"
@@ -35,10 +35,10 @@ type keyFile struct {
 	ignored []string
 }
 
-// parseUnsealKeys extracts the unseal or recovery keys from the content of a key file: keys in hex or base64, or the
+// ParseKeys extracts the unseal or recovery keys from the content of a key file: keys in hex or base64, or the
 // output of vault operator init in any format. ignored describes the input that is not used. Neither it nor the error
 // repeats any of the content.
-func parseUnsealKeys(content []byte) (keys [][]byte, ignored []string, err error) {
+func ParseKeys(content []byte) (keys [][]byte, ignored []string, err error) {
 	text, err := secretText(content)
 	if err != nil {
 		return nil, nil, err
@@ -104,7 +104,7 @@ func (f *keyFile) readLines(text string) {
 		line, _, _ = strings.Cut(" "+line, " #")
 		for _, word := range strings.FieldsFunc(line, func(r rune) bool { return r == ' ' || r == ',' }) {
 			word = unquoted(word)
-			key := decodeKey(word)
+			key := DecodeKey(word)
 			isNew := isKey(key) && f.seen[string(key)] == ""
 			if isNew || (!printed && word != "-") {
 				f.add(where, word)
@@ -116,10 +116,10 @@ func (f *keyFile) readLines(text string) {
 // add records a key, or why the text is ignored.
 func (f *keyFile) add(where, text string) {
 	var problem string
-	switch key := decodeKey(text); {
+	switch key := DecodeKey(text); {
 	case len(key) >= shortestEncryptedKey:
 		problem = "ignoring a key that appears to be encrypted: decrypt it with `base64 -d | gpg -dq`"
-	case isKey(decodeKey(bounded.Trim(string(key)))) && !isKey(key):
+	case isKey(DecodeKey(bounded.Trim(string(key)))) && !isKey(key):
 		problem = "ignoring a key that is encoded twice, as in a Kubernetes Secret: decode it with `base64 -d`"
 	case !isKey(key):
 		problem = "ignoring text that is not an unseal key in hex or base64"
@@ -139,8 +139,8 @@ func (f *keyFile) add(where, text string) {
 	}
 }
 
-// decodeKey decodes hex or base64, in the order that Vault tries them. It returns nil for any other text.
-func decodeKey(text string) []byte {
+// DecodeKey decodes hex or base64, in the order that Vault tries them. It returns nil for any other text.
+func DecodeKey(text string) []byte {
 	if key, err := hex.DecodeString(text); err == nil && isKey(key) {
 		return key
 	}
@@ -151,3 +151,32 @@ func decodeKey(text string) []byte {
 }
 
 func isKey(key []byte) bool { return len(key) >= shortestKey && len(key) <= longestKey }
+
+// KeyCount counts distinct unseal keys by their format.
+type KeyCount struct {
+	// Shares are from a Vault with several keys, and Whole from one with a single key, which is a byte shorter.
+	Shares, Whole int
+}
+
+// Total returns the number of keys.
+func (c KeyCount) Total() int { return c.Shares + c.Whole }
+
+// CountKeys counts the distinct unseal keys in texts of any format that ParseKeys accepts.
+func CountKeys(texts ...[]byte) (count KeyCount) {
+	seen := map[string]bool{}
+	for _, text := range texts {
+		keys, _, _ := ParseKeys(text) // a text may be something else
+		for _, encoded := range keys {
+			key := DecodeKey(string(encoded))
+			switch {
+			case seen[string(key)]:
+			case len(key) == longestKey:
+				count.Shares++
+			case len(key) == longestKey-1:
+				count.Whole++
+			}
+			seen[string(key)] = true
+		}
+	}
+	return count
+}
