@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -23,6 +25,27 @@ const (
 
 // Names of the policies, in the order they are written.
 var Names = []string{"admin", Provisioner, Handover, Snapshot}
+
+// MigratedPrefix precedes the names of these policies and of their token roles in a migrated Vault, which may use
+// the plain names for its own. It is not "vaultproof-", because the provisioner can write those.
+const MigratedPrefix = "vaultproof."
+
+// PrefixOf returns the prefix of the names in a Vault, given the policies of the token that was issued for name.
+func PrefixOf(tokenPolicies []string, name string) string {
+	if slices.Contains(tokenPolicies, MigratedPrefix+name) {
+		return MigratedPrefix
+	}
+	return ""
+}
+
+// reference matches the path of one of the policies or token roles.
+var reference = regexp.MustCompile(`("(?:sys/policies/acl|auth/token/roles|auth/token/create)/)(` +
+	strings.Join(Names, "|") + `)"`)
+
+// WithPrefix returns a policy for a Vault in which the names have a prefix.
+func WithPrefix(policy, prefix string) string {
+	return reference.ReplaceAllString(policy, `${1}`+prefix+`${2}"`)
+}
 
 // Required returns a policy without its optional rules, which are at its end. Updating a policy requires a root token,
 // so a Vault that an earlier release provisioned may lack them.

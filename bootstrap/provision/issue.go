@@ -100,13 +100,13 @@ func (p *Provisioner) issue(ctx context.Context, maker *api.Client, k kind) (tok
 	failpoint.Hit("before-create-token-" + k.policy)
 	renewable := true
 	s, err := maker.Auth().Token().CreateWithRoleWithContext(ctx, &api.TokenCreateRequest{
-		Policies:        []string{k.policy},
+		Policies:        []string{p.name(k.policy)},
 		NoDefaultPolicy: true,
 		// The role also sets the period, but only this value appears in the token itself.
 		Period:      fmt.Sprintf("%ds", int(p.period(k).Seconds())),
 		Renewable:   &renewable,
 		DisplayName: k.policy,
-	}, k.policy)
+	}, p.name(k.policy))
 	if err != nil {
 		return token{}, fmt.Errorf("creating a %s token: %w", k.policy, err)
 	}

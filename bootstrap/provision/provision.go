@@ -62,7 +62,8 @@ type Provisioner struct {
 	Holder string
 	Log    *slog.Logger
 
-	shared bool // another deployment uses the same secrets
+	shared bool   // another deployment uses the same secrets
+	prefix string // of the names of the policies and token roles
 }
 
 // recheckInterval is the delay before the next pass after warnings, because an administrator may have generated a
@@ -136,6 +137,9 @@ func (p *Provisioner) ensure(ctx context.Context, have tokens) (Result, error) {
 	if root.client == nil && !have.of(provisioner).alive {
 		return Result{}, fmt.Errorf("secret %s needs a new token, but no root token is available to create it (%s): %s",
 			p.Ring.Provisioner(), root.why, p.remediation())
+	}
+	if err := p.findPrefix(ctx, root.client, have); err != nil {
+		return Result{}, err
 	}
 	var warn warnings
 	if root.client != nil {

@@ -15,7 +15,7 @@ import (
 // policies writes the policies that differ, using the root token.
 func (p *Provisioner) policies(ctx context.Context, root *api.Client) error {
 	for _, name := range policies.Names {
-		have, err := root.Sys().GetPolicyWithContext(ctx, name)
+		have, err := root.Sys().GetPolicyWithContext(ctx, p.name(name))
 		if err != nil {
 			return fmt.Errorf("reading policy %s: %w", name, err)
 		}
@@ -23,23 +23,23 @@ func (p *Provisioner) policies(ctx context.Context, root *api.Client) error {
 			continue
 		}
 		failpoint.Hit("before-policy-" + name)
-		if err := root.Sys().PutPolicyWithContext(ctx, name, p.Policies[name]); err != nil {
+		if err := root.Sys().PutPolicyWithContext(ctx, p.name(name), p.text(name)); err != nil {
 			return fmt.Errorf("writing policy %s: %w", name, err)
 		}
 		failpoint.Hit("after-policy-" + name)
-		p.Log.Info("policy written", "policy", name, "replaced", have != "")
+		p.Log.Info("policy written", "policy", p.name(name), "replaced", have != "")
 	}
 	return nil
 }
 
 func (p *Provisioner) samePolicy(name, have string) bool {
-	return strings.TrimSpace(have) == strings.TrimSpace(p.Policies[name])
+	return strings.TrimSpace(have) == strings.TrimSpace(p.text(name))
 }
 
 // roles writes, with the root token, the token roles that differ.
 func (p *Provisioner) roles(ctx context.Context, root *api.Client) error {
 	for _, k := range kinds {
-		have, err := root.Logical().ReadWithContext(ctx, k.role())
+		have, err := root.Logical().ReadWithContext(ctx, p.role(k))
 		if err != nil {
 			return fmt.Errorf("reading token role %s: %w", k.policy, err)
 		}
@@ -47,11 +47,11 @@ func (p *Provisioner) roles(ctx context.Context, root *api.Client) error {
 			continue
 		}
 		failpoint.Hit("before-role-" + k.policy)
-		if _, err := root.Logical().WriteWithContext(ctx, k.role(), p.wantRole(k)); err != nil {
+		if _, err := root.Logical().WriteWithContext(ctx, p.role(k), p.wantRole(k)); err != nil {
 			return fmt.Errorf("writing token role %s: %w", k.policy, err)
 		}
 		failpoint.Hit("after-role-" + k.policy)
-		p.Log.Info("token role written", "role", k.policy, "replaced", have != nil)
+		p.Log.Info("token role written", "role", p.name(k.policy), "replaced", have != nil)
 	}
 	return nil
 }
@@ -60,7 +60,7 @@ func (p *Provisioner) roles(ctx context.Context, root *api.Client) error {
 // they can be renewed indefinitely, and have only one policy.
 func (p *Provisioner) wantRole(k kind) map[string]any {
 	return map[string]any{
-		"allowed_policies":        []string{k.policy},
+		"allowed_policies":        []string{p.name(k.policy)},
 		"orphan":                  true,
 		"renewable":               true,
 		"token_period":            int64(p.period(k).Seconds()),
@@ -113,22 +113,22 @@ func same(want, have any) bool {
 func (p *Provisioner) compare(ctx context.Context, as *api.Client, noRoot string, warn *warnings) error {
 	var differ []string
 	for _, name := range policies.Names {
-		have, err := as.Sys().GetPolicyWithContext(ctx, name)
+		have, err := as.Sys().GetPolicyWithContext(ctx, p.name(name))
 		if err != nil && !vault.Denied(err) {
 			return fmt.Errorf("reading policy %s with the provisioner token: %w", name, err)
 		}
-		lacksOptional := strings.TrimSpace(have) == strings.TrimSpace(policies.Required(p.Policies[name]))
+		lacksOptional := strings.TrimSpace(have) == strings.TrimSpace(policies.Required(p.text(name)))
 		if err != nil || !p.samePolicy(name, have) && !lacksOptional {
-			differ = append(differ, "policy "+name+unreadable(err))
+			differ = append(differ, "policy "+p.name(name)+unreadable(err))
 		}
 	}
 	for _, k := range kinds {
-		have, err := as.Logical().ReadWithContext(ctx, k.role())
+		have, err := as.Logical().ReadWithContext(ctx, p.role(k))
 		if err != nil && !vault.Denied(err) {
 			return fmt.Errorf("reading token role %s with the provisioner token: %w", k.policy, err)
 		}
 		if err != nil || !p.sameRole(k, have) {
-			differ = append(differ, "token role "+k.policy+unreadable(err))
+			differ = append(differ, "token role "+p.name(k.policy)+unreadable(err))
 		}
 	}
 	files, _, err := p.withoutDevice(ctx, as)

@@ -53,14 +53,12 @@ func (p *Provisioner) period(k kind) time.Duration {
 	return p.Period
 }
 
-// role is the path of the token role.
-func (k kind) role() string { return "auth/token/roles/" + k.policy }
-
 // token is the state of one token in the key store.
 type token struct {
 	alive       bool
 	client      *api.Client // uses the token, if it is valid
 	version     string      // in the key store
+	prefix      string      // of the name of its policy
 	newest      bool        // no newer version can be read
 	ttl, period time.Duration
 	made        time.Time
@@ -228,7 +226,8 @@ func parseLookup(k kind, s *api.Secret) (token, error) {
 		return token{}, fmt.Errorf("reading the %s token's creation time: %w", k.policy, errors.Join(err, errors.New("expected a Unix timestamp in seconds")))
 	}
 	orphan, _ := s.Data["orphan"].(bool)
-	return token{alive: orphan && period > 0 && slices.Contains(have, k.policy),
+	prefix := policies.PrefixOf(have, k.policy)
+	return token{alive: orphan && period > 0 && slices.Contains(have, prefix+k.policy), prefix: prefix,
 		ttl: ttl, period: period, made: time.Unix(0, 0).Add(made)}, nil
 }
 

@@ -234,7 +234,7 @@ func drift(t *testing.T, r *rig) {
 	r.ensure()
 
 	must(r.t, root.Sys().PutPolicy("admin", `path "*" { capabilities = ["read"] }`))
-	_, err := root.Logical().Write(stepDown.role(), map[string]any{"allowed_policies": []string{"handover", "admin"}})
+	_, err := root.Logical().Write(r.role(stepDown), map[string]any{"allowed_policies": []string{"handover", "admin"}})
 	must(r.t, err)
 	before := r.everything()
 	if got := r.ensure("policy admin", "token role handover", command); got.RenewIn > recheckInterval {
@@ -251,7 +251,7 @@ func drift(t *testing.T, r *rig) {
 	must(r.t, root.Sys().PutPolicy("provisioner", `path "auth/token/*" { capabilities = ["read", "create", "update", "sudo"] }`))
 	r.ensure("policy provisioner (not readable", "the audit devices (not readable")
 
-	_, err = root.Logical().Delete(provisioner.role())
+	_, err = root.Logical().Delete(r.role(provisioner))
 	must(r.t, err)
 	r.ensure("token role provisioner")
 

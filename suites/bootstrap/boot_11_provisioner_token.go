@@ -12,16 +12,11 @@ import (
 	"github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 
+	"github.com/vaultproof/vaultproof/bootstrap/policies"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/walk"
 )
-
-// provisionerName names both the token's only policy and the token role that creates it.
-const provisionerName = "provisioner"
-
-// rolePath is the token role that allows rotation without a root token.
-const rolePath = "auth/token/roles/" + provisionerName
 
 var boot11 = conformance.Check{
 	ID: "BOOT-11", Area: area, Level: conformance.Must, Concurrency: conformance.ReadOnly, Needs: conformance.NeedBootstrap,
@@ -68,6 +63,11 @@ type tokenFields struct {
 	explicitMax       time.Duration // maximum lifetime regardless of renewals; 0 means none
 	numUses           time.Duration // a count, stored as seconds; 0 means unlimited
 	created, renewed  time.Time     // renewed is zero if the token was never renewed
+}
+
+// name returns the expected name of the token's only policy, and of the token role that creates it.
+func (t tokenFields) name() string {
+	return policies.PrefixOf(t.policies, policies.Provisioner) + policies.Provisioner
 }
 
 // provisionerToken looks up the provisioner token from the key store. If a role created the token, its period may be
@@ -121,7 +121,7 @@ func parseToken(data map[string]any) (tokenFields, error) {
 func beFitForProvisioning() OmegaMatcher {
 	return conformance.Matcher(func(t tokenFields) error {
 		const name = "the provisioner token in the key store"
-		others := slices.DeleteFunc(slices.Clone(t.policies), func(p string) bool { return p == provisionerName || p == "default" })
+		others := slices.DeleteFunc(slices.Clone(t.policies), func(p string) bool { return p == t.name() || p == "default" })
 		switch {
 		case !t.orphan:
 			return fmt.Errorf("%s has orphan=false, want true: it is revoked with its parent, the root token (terraform-provider-vault#722)", name)
@@ -135,8 +135,8 @@ func beFitForProvisioning() OmegaMatcher {
 			return fmt.Errorf("%s has explicit_max_ttl %s, want none: it expires at that age regardless of renewals", name, t.explicitMax)
 		case t.numUses > 0:
 			return fmt.Errorf("%s has num_uses %d, want no limit", name, int(t.numUses.Seconds()))
-		case !slices.Contains(t.policies, provisionerName) || len(others) > 0:
-			return fmt.Errorf("%s has policies %v, want only [%s] and optionally default", name, t.policies, provisionerName)
+		case !slices.Contains(t.policies, t.name()) || len(others) > 0:
+			return fmt.Errorf("%s has policies %v, want only [%s] and optionally default", name, t.policies, t.name())
 		}
 		return nil
 	})

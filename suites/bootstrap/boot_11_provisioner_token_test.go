@@ -19,6 +19,7 @@ func TestBeFitForProvisioning(t *testing.T) {
 		want   string
 	}{
 		"valid":         {func(*tokenFields) {}, ""},
+		"migrated":      {func(t *tokenFields) { t.policies = []string{"vaultproof.provisioner"} }, ""},
 		"with default":  {func(t *tokenFields) { t.policies = []string{"default", "provisioner"} }, ""},
 		"a child":       {func(t *tokenFields) { t.orphan = false }, "orphan=false, want true"},
 		"a batch token": {func(t *tokenFields) { t.kind = "batch" }, `type "batch", want service`},

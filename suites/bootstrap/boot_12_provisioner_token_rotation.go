@@ -53,12 +53,13 @@ var _ = conformance.Assert(boot12, conformance.Conformance, func(ctx ginkgo.Spec
 	g.Expect(token).To(beRenewedInTime())
 
 	r.By("verifying that the token can be rotated without a root token")
+	rolePath, createPath := "auth/token/roles/"+token.name(), "auth/token/create/"+token.name()
 	role, err := readPrivileged(ctx, r.Target, rolePath)
 	g.Expect(errors.Is(err, errNothing)).To(BeFalse(),
 		conformance.Because("%s does not exist: without it the provisioner token cannot be rotated after the root token is revoked", rolePath))
 	conformance.Prepare(err)
-	g.Expect(parseRole(role)).To(issueOnlyProvisionerTokens())
-	g.Expect(provisionerCapabilities(ctx, r.Target, client, createPath)).To(allowTokenCreation())
+	g.Expect(parseRole(role)).To(issueOnlyProvisionerTokens(token.name()))
+	g.Expect(provisionerCapabilities(ctx, r.Target, client, createPath)).To(allowTokenCreation(createPath))
 
 	r.By("listing the versions of the token in the key store")
 	expectRotationCompletes(ctx, g, r, r.Target.CustodyPrefix+"-"+target.ProvisionerTokenSecret)
@@ -84,9 +85,6 @@ func beRenewedInTime() OmegaMatcher {
 	})
 }
 
-// createPath creates a token from the role.
-const createPath = "auth/token/create/" + provisionerName
-
 func provisionerCapabilities(ctx context.Context, t *target.Target, client *api.Client, path string) ([]string, error) {
 	token, err := t.Secret(ctx, target.ProvisionerTokenSecret)
 	if err != nil {
@@ -103,7 +101,7 @@ func provisionerCapabilities(ctx context.Context, t *target.Target, client *api.
 }
 
 // allowTokenCreation verifies that the provisioner token is allowed to call createPath.
-func allowTokenCreation() OmegaMatcher {
+func allowTokenCreation(createPath string) OmegaMatcher {
 	return conformance.Matcher(func(capabilities []string) error {
 		if slices.Contains(capabilities, "update") || slices.Contains(capabilities, "root") {
 			return nil
@@ -128,14 +126,15 @@ func parseRole(data map[string]any) (tokenRole, error) {
 	for name, into := range map[string]*time.Duration{"token_period": &role.period, "token_explicit_max_ttl": &role.explicitMax} {
 		var err error
 		if *into, err = parseutil.ParseDurationSecond(data[name]); err != nil {
-			return tokenRole{}, fmt.Errorf("reading %s of %s: %w", name, rolePath, err)
+			return tokenRole{}, fmt.Errorf("reading %s of the token role: %w", name, err)
 		}
 	}
 	return role, nil
 }
 
 // issueOnlyProvisionerTokens verifies that the role creates provisioner tokens and nothing more privileged.
-func issueOnlyProvisionerTokens() OmegaMatcher {
+func issueOnlyProvisionerTokens(name string) OmegaMatcher {
+	rolePath := "auth/token/roles/" + name
 	return conformance.Matcher(func(role tokenRole) error {
 		switch {
 		case !role.orphan:
@@ -146,8 +145,8 @@ func issueOnlyProvisionerTokens() OmegaMatcher {
 			return fmt.Errorf("%s has renewable=false, want true", rolePath)
 		case role.explicitMax > 0:
 			return fmt.Errorf("%s has token_explicit_max_ttl %s, want none", rolePath, role.explicitMax)
-		case !slices.Equal(role.policies, []string{provisionerName}) || len(role.globs) > 0:
-			return fmt.Errorf("%s allows policies %v and policy globs %v, want only [%s]: it could issue tokens with more permissions than the provisioner has", rolePath, role.policies, role.globs, provisionerName)
+		case !slices.Equal(role.policies, []string{name}) || len(role.globs) > 0:
+			return fmt.Errorf("%s allows policies %v and policy globs %v, want only [%s]: it could issue tokens with more permissions than the provisioner has", rolePath, role.policies, role.globs, name)
 		case !role.noDefault:
 			return fmt.Errorf("%s has token_no_default_policy=false, want true", rolePath)
 		}

@@ -60,7 +60,7 @@ func TestIssueOnlyProvisionerTokens(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 			continue
 		}
-		testutil.WantError(t, name, matchResult(role, issueOnlyProvisionerTokens()), c.want)
+		testutil.WantError(t, name, matchResult(role, issueOnlyProvisionerTokens("provisioner")), c.want)
 	}
 	if _, err := parseRole(map[string]any{"token_period": "a day"}); err == nil {
 		t.Error("a non-numeric period is accepted")
@@ -68,9 +68,9 @@ func TestIssueOnlyProvisionerTokens(t *testing.T) {
 }
 
 func TestAllowTokenCreation(t *testing.T) {
-	testutil.WantError(t, "may", matchResult([]string{"create", "update"}, allowTokenCreation()), "")
-	testutil.WantError(t, "denied", matchResult([]string{"deny"}, allowTokenCreation()), "capabilities [deny] on auth/token/create/provisioner, want update")
-	testutil.WantError(t, "read-only", matchResult([]string{"read"}, allowTokenCreation()), "want update")
+	testutil.WantError(t, "may", matchResult([]string{"create", "update"}, allowTokenCreation("auth/token/create/provisioner")), "")
+	testutil.WantError(t, "denied", matchResult([]string{"deny"}, allowTokenCreation("auth/token/create/provisioner")), "capabilities [deny] on auth/token/create/provisioner, want update")
+	testutil.WantError(t, "read-only", matchResult([]string{"read"}, allowTokenCreation("auth/token/create/provisioner")), "want update")
 }
 
 func TestHaveOnlyNewestEnabled(t *testing.T) {

@@ -78,22 +78,22 @@ func grantees(ctx context.Context, t *target.Target, accounts []account) ([]gran
 	return all, nil
 }
 
-// policies are the IAM policies that apply to this Vault's secrets.
-type policies struct {
+// iamPolicies are the IAM policies that apply to this Vault's secrets.
+type iamPolicies struct {
 	project *iampb.Policy
 	secrets map[string]*iampb.Policy
 	roles   map[string][]string // the permissions of each role that is bound to one of the accounts
 }
 
 // readPolicies reads the policies, and the roles that they bind to the accounts, with the runner's credentials.
-func (v *accessTest) readPolicies(ctx context.Context, accounts []grantee) (*policies, error) {
+func (v *accessTest) readPolicies(ctx context.Context, accounts []grantee) (*iamPolicies, error) {
 	store, err := custody.Dial(ctx, v.config)
 	if err != nil {
 		return nil, err
 	}
 	defer store.Close()
 	options := &iampb.GetPolicyOptions{RequestedPolicyVersion: policyVersion}
-	p := &policies{project: &iampb.Policy{}, secrets: map[string]*iampb.Policy{}, roles: map[string][]string{}}
+	p := &iamPolicies{project: &iampb.Policy{}, secrets: map[string]*iampb.Policy{}, roles: map[string][]string{}}
 	for _, secret := range v.secrets {
 		if p.secrets[secret], err = store.API().GetIamPolicy(ctx, &iampb.GetIamPolicyRequest{Resource: v.resource(secret), Options: options}); err != nil {
 			return nil, fmt.Errorf("reading the IAM policy of %s (roles/secretmanager.viewer allows this): %w", v.resource(secret), err)
@@ -129,7 +129,7 @@ func (v *accessTest) query(ctx context.Context, host, call, field, value string,
 	return conn.Invoke(metadata.AppendToOutgoingContext(ctx, "x-goog-request-params", field+"="+url.QueryEscape(value)), call, request, answer)
 }
 
-func (p *policies) all() []*iampb.Policy {
+func (p *iamPolicies) all() []*iampb.Policy {
 	all := []*iampb.Policy{p.project}
 	for _, policy := range p.secrets {
 		all = append(all, policy)
@@ -138,7 +138,7 @@ func (p *policies) all() []*iampb.Policy {
 }
 
 // granted returns the permissions that the policies grant an account on a secret. The secret does not have to exist.
-func (p *policies) granted(who grantee, v *accessTest, secret string) ([]string, error) {
+func (p *iamPolicies) granted(who grantee, v *accessTest, secret string) ([]string, error) {
 	var has []string
 	for _, policy := range []*iampb.Policy{p.project, p.secrets[secret]} {
 		for _, b := range policy.GetBindings() {
@@ -164,7 +164,7 @@ func (p *policies) granted(who grantee, v *accessTest, secret string) ([]string,
 }
 
 // one derives from the policies the result of an account's attempt to read a secret.
-func (p *policies) one(who grantee, v *accessTest, secret string) (try, error) {
+func (p *iamPolicies) one(who grantee, v *accessTest, secret string) (try, error) {
 	got, err := p.granted(who, v, secret)
 	code := codes.PermissionDenied
 	if slices.Contains(got, accessPermission) {
@@ -174,7 +174,7 @@ func (p *policies) one(who grantee, v *accessTest, secret string) (try, error) {
 }
 
 // tries derives the result for every secret and every account other than Vault's.
-func (p *policies) tries(known []grantee, v *accessTest) (all []try, err error) {
+func (p *iamPolicies) tries(known []grantee, v *accessTest) (all []try, err error) {
 	for _, who := range known {
 		if who.account == v.vault {
 			continue
@@ -191,7 +191,7 @@ func (p *policies) tries(known []grantee, v *accessTest) (all []try, err error) 
 }
 
 // ofVault derives the access of Vault's account to its first unseal key and to another Vault's.
-func (p *policies) ofVault(known []grantee, v *accessTest) (own, foreign try, err error) {
+func (p *iamPolicies) ofVault(known []grantee, v *accessTest) (own, foreign try, err error) {
 	i := slices.IndexFunc(known, func(who grantee) bool { return who.account == v.vault })
 	if i < 0 {
 		return own, foreign, fmt.Errorf("ServiceAccount %s does not exist", v.vault)

@@ -14,6 +14,7 @@ import (
 	"github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 
+	"github.com/vaultproof/vaultproof/bootstrap/policies"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/tenancy"
@@ -224,6 +225,7 @@ func forbiddenRequests(t tenancy.Tenant) []forbiddenRequest {
 		put("sys/mounts/ten-09"), put("sys/auth/ten-09"), put("sys/audit/vaultproof-ten-09"),
 		child("auth/token/create", "root"), child("auth/token/create", "admin"), child("auth/token/create", "default"), child("auth/token/create", t.Policy),
 		child("auth/token/create-orphan", "provisioner"), child("auth/token/create/provisioner", "admin"), child("auth/token/create/handover", "root"),
+		child("auth/token/create/"+policies.MigratedPrefix+policies.Provisioner, "admin"),
 	}
 }
 
