@@ -19,9 +19,13 @@ type Recovery struct {
 // Valid reports whether the supervisor may act on the request.
 func (r Recovery) Valid() bool { return !r.Failed && time.Since(r.Renewed) < recoveryValidity }
 
-// RequestRecovery makes a new request.
+// RequestRecovery makes a new request, unless Vault is already recovering.
 func (d Dir) RequestRecovery() error {
-	return d.Update(func(s *State) { s.Recovery = Recovery{Renewed: time.Now()} })
+	return d.Update(func(s *State) {
+		if !s.Recovering {
+			s.Recovery = Recovery{Renewed: time.Now()}
+		}
+	})
 }
 
 // RenewRecovery extends the request. It fails once the supervisor has accepted it, or could not copy the data.

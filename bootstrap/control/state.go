@@ -38,6 +38,8 @@ type State struct {
 	StoppingSince time.Time
 	Handover      Handover
 	Recovery      Recovery
+	// Recovering lasts from Vault's start with peers.json until the sidecar sees that the quorum is back.
+	Recovering bool
 }
 
 // Process is reset by the supervisor before Vault starts.

@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -17,6 +16,9 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/control"
 	"github.com/vaultproof/vaultproof/bootstrap/storage"
 )
+
+// peersFile replaces the Raft configuration when Vault is unsealed. Vault then deletes it.
+const peersFile = dataDir + "/raft/peers.json"
 
 // raftFiles are the entries of the data volume that belong to Vault.
 var raftFiles = []string{"vault.db", "raft"}
@@ -66,9 +68,11 @@ func (c container) moveAside(dir string) error {
 }
 
 // recoverQuorum makes this pod the only voter. That cannot be undone, so it copies the data first. After a failure,
-// Vault starts with its data unchanged.
+// Vault starts with its data unchanged, and no copy remains.
 func (c container) recoverQuorum(ctx context.Context) {
 	staged, peers := c.path(tmpDir, "copy"), c.path(tmpDir, "peers.json")
+	name := fmt.Sprintf("before-recovery-%d", time.Now().Unix())
+	c.logf("copying the data to %s, to recover the quorum", name)
 	err := c.copyData(ctx, staged)
 	if err == nil {
 		err = c.writePeers(peers)
@@ -78,7 +82,10 @@ func (c container) recoverQuorum(ctx context.Context) {
 		err = errors.New("the request has ended")
 	}
 	if err == nil {
-		err = os.Rename(peers, c.path(dataDir, "raft", "peers.json"))
+		err = os.Rename(staged, c.path(dataDir, name))
+	}
+	if err == nil {
+		err = os.Rename(peers, c.path(peersFile))
 	}
 	if err != nil {
 		err = errors.Join(err, os.RemoveAll(staged), os.RemoveAll(peers),
@@ -90,10 +97,7 @@ func (c container) recoverQuorum(ctx context.Context) {
 	c.logf("this pod becomes the only voter when Vault is unsealed")
 }
 
-// copyData gives the copy its name only once it is complete.
 func (c container) copyData(ctx context.Context, staged string) error {
-	name := fmt.Sprintf("before-recovery-%d", time.Now().Unix())
-	c.logf("copying the data to %s, to recover the quorum", name)
 	err := os.Mkdir(staged, 0o755)
 	if err != nil {
 		return err
@@ -101,12 +105,7 @@ func (c container) copyData(ctx context.Context, staged string) error {
 	// Unlike os.CopyFS, cp keeps the files private.
 	command := exec.CommandContext(ctx, "cp", "-R", raftFiles[0], raftFiles[1], staged)
 	command.Dir, command.Stderr = c.path(dataDir), c.out
-	err = command.Run()
-	if err != nil {
-		return fmt.Errorf("copying the data: %w", err)
-	}
-	unix.Sync()
-	return os.Rename(staged, filepath.Join(command.Dir, name))
+	return command.Run() // cp logs the cause of its failure
 }
 
 func (c container) writePeers(file string) error {

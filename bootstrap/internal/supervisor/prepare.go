@@ -32,7 +32,12 @@ func (c container) prepare(ctx context.Context) error {
 	process := control.Process{
 		PID: os.Getppid(), Certificate: c.read(certificateFile), CA: c.read(caFile), AwaitsStart: c.autoUnseal(),
 	}
-	err = c.control.Update(func(s *control.State) { s.Process = process })
+	err = c.control.Update(func(s *control.State) {
+		s.Process = process
+		if c.read(peersFile) != "" {
+			s.Recovering, s.Recovery = true, control.Recovery{}
+		}
+	})
 	if err != nil || !process.AwaitsStart {
 		return err
 	}
