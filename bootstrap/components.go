@@ -104,7 +104,7 @@ func (c *config) connect(ctx context.Context, board *status.Board, used func(), 
 		Provisioner: &provision.Provisioner{Vault: own, Ring: ring, Custody: store, Policies: hcl, Period: c.period, HandoverPeriod: c.handoverPeriod, MaxAge: c.maxAge,
 			AuditFiles: connect.List(c.auditFiles), KeepRoot: c.keepRoot, Snapshots: c.snapshots.on(), Pod: c.pod, Holder: holder, Log: log},
 	}}
-	p.quorum = &quorum.Observer{Pod: c.pod, Vault: own, Peers: peers, Kube: client}
+	p.quorum = &quorum.Observer{Pod: c.pod, Vault: own, Peers: peers, Kube: client, Control: c.control}
 	p.sidecar.LostPeers = p.quorum.LostPeers
 	switch {
 	case kubeErr == nil:

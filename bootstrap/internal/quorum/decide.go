@@ -16,6 +16,12 @@ var (
 	ErrNoConsent = errors.New("--lost-pods must name exactly the other pods")
 )
 
+// The reasons to wait for this pod's Vault.
+var (
+	errRecovering = errors.New("an earlier recovery is under way")
+	errElecting   = errors.New("Vault may still elect itself")
+)
+
 // Volume is the evidence about another pod's volume.
 type Volume int
 
@@ -35,11 +41,15 @@ type Peer struct {
 	Err    error  // why the volume is Unknown
 }
 
+func (p Peer) inUse() bool { return p.Volume == InUse }
+
 // Facts is the input of Decide.
 type Facts struct {
-	Active bool   // this pod's Vault is the leader
-	Unfit  error  // why this pod is not known to have usable data
-	Peers  []Peer // sorted by name
+	Active     bool   // this pod's Vault is the leader
+	Recovering bool   // it has started as the only voter
+	Electing   bool   // it has not been a standby for electionTime
+	Unfit      error  // why this pod is not known to have usable data
+	Peers      []Peer // sorted by name
 }
 
 func (f Facts) pods() (names []string) {
@@ -54,6 +64,8 @@ func Decide(f Facts, consent []string) error {
 	switch {
 	case f.Active:
 		return fmt.Errorf("%w: this Vault is active. If an earlier recovery was interrupted, it has completed", ErrNotLost)
+	case f.Recovering && !slices.ContainsFunc(f.Peers, Peer.inUse):
+		return errRecovering
 	case f.Unfit != nil:
 		return fmt.Errorf("%w: %w. Run the command in the pod that has the data, once its Vault is unsealed; see /status",
 			ErrSurvivor, f.Unfit)
@@ -61,18 +73,20 @@ func Decide(f Facts, consent []string) error {
 		return fmt.Errorf("%w: --peers lists no other pod", ErrUnproven)
 	}
 	err := proveGone(f.Peers)
-	if err != nil {
+	switch {
+	case err != nil:
 		return err
-	}
-	if !slices.Equal(slices.Sorted(slices.Values(consent)), f.pods()) {
+	case !slices.Equal(slices.Sorted(slices.Values(consent)), f.pods()):
 		return fmt.Errorf("%w: pass --lost-pods %s to accept the loss of any writes that only they had",
 			ErrNoConsent, strings.Join(f.pods(), ","))
+	case f.Electing:
+		return errElecting
 	}
 	return nil
 }
 
 func proveGone(peers []Peer) error {
-	i := slices.IndexFunc(peers, func(peer Peer) bool { return peer.Volume == InUse })
+	i := slices.IndexFunc(peers, Peer.inUse)
 	if i >= 0 {
 		return fmt.Errorf("%w: %s has data or has begun to join, and two pods can elect a leader. If it has a new "+
 			"volume and its join hangs, delete only the pod, and run the command again", ErrNotLost, peers[i].Pod)

@@ -37,14 +37,19 @@ func TestRefusalsDespiteEmptyPeers(t *testing.T) {
 		consent []string
 		want    error
 	}{
-		"active":           {func(f *Facts) { f.Active = true }, both, ErrNotLost},
-		"sealed":           {func(f *Facts) { f.Unfit = errors.New("sealed") }, both, ErrSurvivor},
-		"no peers":         {func(f *Facts) { f.Peers = nil }, nil, ErrUnproven},
-		"one pod twice":    {func(f *Facts) { f.Peers[0].Node, f.Peers[1].Node = "vault-2", "vault-2" }, both, ErrUnproven},
-		"no consent":       {func(*Facts) {}, nil, ErrNoConsent},
-		"partial consent":  {func(*Facts) {}, []string{"vault-1"}, ErrNoConsent},
-		"repeated consent": {func(*Facts) {}, []string{"vault-1", "vault-1"}, ErrNoConsent},
-		"names this pod":   {func(*Facts) {}, []string{"vault-0", "vault-1", "vault-2"}, ErrNoConsent},
+		"active":                {func(f *Facts) { f.Active = true }, both, ErrNotLost},
+		"sealed":                {func(f *Facts) { f.Unfit = errors.New("sealed") }, both, ErrSurvivor},
+		"just unsealed":         {func(f *Facts) { f.Electing = true }, both, errElecting},
+		"recovering":            {func(f *Facts) { f.Recovering = true }, both, errRecovering},
+		"recovering and sealed": {func(f *Facts) { *f = Facts{Recovering: true, Unfit: errors.New("sealed")} }, both, errRecovering},
+		"recovered":             {func(f *Facts) { f.Recovering, f.Active = true, true }, both, ErrNotLost},
+		"recovered, a standby":  {func(f *Facts) { f.Recovering, f.Peers[0].Volume = true, InUse }, both, ErrNotLost},
+		"no peers":              {func(f *Facts) { f.Peers = nil }, nil, ErrUnproven},
+		"one pod twice":         {func(f *Facts) { f.Peers[0].Node, f.Peers[1].Node = "vault-2", "vault-2" }, both, ErrUnproven},
+		"no consent":            {func(*Facts) {}, nil, ErrNoConsent},
+		"partial consent":       {func(*Facts) {}, []string{"vault-1"}, ErrNoConsent},
+		"repeated consent":      {func(*Facts) {}, []string{"vault-1", "vault-1"}, ErrNoConsent},
+		"names this pod":        {func(*Facts) {}, []string{"vault-0", "vault-1", "vault-2"}, ErrNoConsent},
 	} {
 		f := facts(Replaced, Replaced)
 		c.change(&f)

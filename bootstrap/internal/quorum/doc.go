@@ -5,4 +5,5 @@
 // restarts that container, and renews the request while the proof holds. A request expires after a minute, so that an
 // interrupted command cannot cause a recovery later. Until the supervisor has copied the data and accepted the request, the
 // data is unchanged. After that, the recovery no longer depends on the command, and survives a restart of the pod.
+// A repeated command takes over a pending request, and only waits after an accepted one.
 package quorum

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/vaultproof/vaultproof/bootstrap/control"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/delay"
 	"github.com/vaultproof/vaultproof/bootstrap/kube"
 	"github.com/vaultproof/vaultproof/bootstrap/vault"
@@ -19,20 +20,31 @@ import (
 // claimPrefix precedes a pod's name in the name of its PVC.
 const claimPrefix = "data-"
 
-// Observer gathers the facts. It changes nothing.
+// electionTime is ample for the only voter to elect itself. Until then, a new, restored or restarted Vault without
+// other members is also a standby with empty peers.
+const electionTime = 5 * time.Second
+
+// Observer gathers the facts.
 type Observer struct {
-	Pod   string
-	Vault *vault.Client
-	Peers map[string]*vault.Client // by pod, without this one
-	Kube  *kube.Client             // nil without the Kubernetes API
-	lost  atomic.Value
+	Pod          string
+	Vault        *vault.Client
+	Peers        map[string]*vault.Client // by pod, without this one
+	Kube         *kube.Client             // nil without the Kubernetes API
+	Control      control.Dir
+	lost         atomic.Value
+	standbySince time.Time
 }
 
 func (o *Observer) observe(ctx context.Context) (f Facts) {
 	f.Active, f.Unfit = o.Vault.Active(ctx) // fails unless Vault is unsealed
-	if !f.Active && f.Unfit == nil {
-		f.Peers = o.peers(ctx)
+	f.Recovering = o.Control.State().Recovering
+	if f.Active || f.Unfit != nil {
+		o.standbySince = time.Time{}
+		return f
 	}
+	o.standbySince = cmp.Or(o.standbySince, time.Now())
+	f.Electing = time.Since(o.standbySince) < electionTime
+	f.Peers = o.peers(ctx)
 	return f
 }
 
@@ -83,18 +95,18 @@ func (o *Observer) proveDeleted(ctx context.Context, pod string) error {
 	return err
 }
 
-// Watch updates LostPeers until ctx is done. It requires two observations in a row, because a new or restored Vault is
-// also a standby with empty peers, until it has elected itself.
+// Watch updates LostPeers until ctx is done. It also ends a recovery, so that a later loss permits another.
 func (o *Observer) Watch(ctx context.Context) {
-	for before := false; ctx.Err() == nil; {
-		delay.Sleep(ctx, 5*time.Second)
+	for ctx.Err() == nil {
+		delay.Sleep(ctx, electionTime)
 		f, pods := o.observe(ctx), ""
-		lost := Decide(f, f.pods()) == nil
-		if lost && before {
+		err := Decide(f, f.pods())
+		if err == nil {
 			pods = strings.Join(f.pods(), ",")
+		} else if f.Recovering && errors.Is(err, ErrNotLost) {
+			_ = o.Control.Update(func(s *control.State) { s.Recovering = false }) // repeated after a failure
 		}
 		o.lost.Store(pods)
-		before = lost
 	}
 }
 

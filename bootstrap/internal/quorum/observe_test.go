@@ -12,6 +12,9 @@ import (
 	"strings"
 	"testing"
 
+	. "github.com/onsi/gomega"
+
+	"github.com/vaultproof/vaultproof/bootstrap/control"
 	"github.com/vaultproof/vaultproof/bootstrap/kube"
 	"github.com/vaultproof/vaultproof/bootstrap/vault"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
@@ -50,6 +53,22 @@ func TestEvidenceAboutAVolume(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestVaultGetsTimeToElectItselfAfterEachUnsealing(t *testing.T) {
+	const leader, standby = "/v1/sys/leader", `{"is_self":false}`
+	responses := map[string]string{leader: standby, "/v1/sys/init": `{"initialized":false}`}
+	g, o := NewWithT(t), observerOf(t, responses)
+	o.Vault, o.Control = o.Peers["vault-1"], control.Dir(t.TempDir())
+	decide := func() error { return Decide(o.observe(t.Context()), []string{"vault-1"}) }
+
+	g.Expect(decide()).To(MatchError(errElecting))
+	o.standbySince = o.standbySince.Add(-electionTime)
+	g.Expect(decide()).To(Succeed())
+	responses[leader] = "503"
+	g.Expect(decide()).To(MatchError(ErrSurvivor))
+	responses[leader] = standby
+	g.Expect(decide()).To(MatchError(errElecting))
 }
 
 // observerOf returns an observer for which one server is both the peer and the API server.

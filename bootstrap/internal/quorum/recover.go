@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/bootstrap/connect"
-	"github.com/vaultproof/vaultproof/bootstrap/control"
 	"github.com/vaultproof/vaultproof/bootstrap/failpoint"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/delay"
 	"github.com/vaultproof/vaultproof/bootstrap/kube"
@@ -26,7 +25,7 @@ type recovery struct {
 	consent  []string
 	peerWait time.Duration
 	dir      *storage.Dir
-	control  control.Dir
+	resumed  bool // an interrupted command has left its request
 	log      *slog.Logger
 }
 
@@ -40,7 +39,7 @@ func Main(ctx context.Context, args []string, env func(string) (string, bool), l
 	fs.StringVar(&r.Pod, "pod-name", "", "name of this pod, which must have the data")
 	peers := fs.String("peers", "", "comma-separated HTTPS addresses of all Vault pods, by host name")
 	dir := fs.String("storage-dir", "", "the sidecar's directory on Vault's data volume")
-	r.control.Flag(fs)
+	r.Control.Flag(fs)
 	token := fs.String("kube-token-file", kube.DefaultTokenFile, "file with the Kubernetes API token")
 	fs.DurationVar(&r.peerWait, "peer-wait", time.Minute, "how long to wait for pods that are starting")
 	timeout := fs.Duration("timeout", 30*time.Minute, "timeout for the entire recovery, including the copy of the data")
@@ -67,22 +66,22 @@ func Main(ctx context.Context, args []string, env func(string) (string, bool), l
 func (r *recovery) run(ctx context.Context) error {
 	initialized, _, err := r.Vault.InitStatus(ctx)
 	if err == nil && !initialized { // waiting for this pod would not help
-		return fmt.Errorf("the data was not changed: %w", Decide(Facts{Unfit: ErrEmpty}, r.consent))
+		return fmt.Errorf("this command did not change the data: %w", Decide(Facts{Unfit: ErrEmpty}, r.consent))
 	}
 	r.log.Info("checking that the other volumes are gone", "pod", r.Pod, "peerWait", r.peerWait.String())
-	starting, cancel := context.WithTimeout(ctx, r.peerWait)
-	defer cancel()
-	_ = vault.Await(starting, pollEvery, func(context.Context) (bool, error) {
+	start := time.Now()
+	_ = vault.Await(ctx, pollEvery, func(context.Context) (bool, error) {
 		err = r.decide(ctx)
-		return !errors.Is(err, ErrUnproven) && !errors.Is(err, ErrSurvivor), nil
+		starting := time.Since(start) < r.peerWait && (errors.Is(err, ErrUnproven) || errors.Is(err, ErrSurvivor))
+		return !starting && !errors.Is(err, errElecting), nil
 	})
 	if err == nil {
 		err = r.request(ctx)
 	}
 	if errors.Is(err, errUndecided) {
 		return err
-	} else if err != nil {
-		return fmt.Errorf("the data was not changed: %w", err)
+	} else if err != nil && !errors.Is(err, errRecovering) {
+		return fmt.Errorf("this command did not change the data: %w", err)
 	}
 	failpoint.Hit("quorum-accepted")
 	r.log.Info("the data is copied to /vault/data/before-recovery-*; waiting for Vault to become active")
@@ -97,6 +96,10 @@ func (r *recovery) run(ctx context.Context) error {
 
 func (r *recovery) decide(ctx context.Context) error {
 	f := r.observe(ctx)
+	r.resumed = r.Control.RecoveryRequested()
+	if r.resumed && !f.Active { // Vault was fit, and may now be down for the copy
+		f = Facts{Peers: r.peers(ctx)}
+	}
 	_, marked, err := r.dir.Fresh()
 	if marked {
 		err = errors.New("its initialization or restore is incomplete")
@@ -109,21 +112,23 @@ func (r *recovery) decide(ctx context.Context) error {
 func (r *recovery) request(ctx context.Context) error {
 	release, err := r.dir.Lock()
 	if err != nil {
-		return fmt.Errorf("checking for another recovery or a restore: %w", err)
+		return fmt.Errorf("another recovery or a restore may be running, see this pod's log: %w", err)
 	}
 	defer func() { _ = release() }()
 	r.log.Info("the other volumes are gone; restarting Vault to copy its data", "pod", r.Pod, "lostPods", r.consent)
-	err = r.control.RequestRecovery()
+	err = r.Control.RequestRecovery()
 	if err != nil {
 		return err
 	}
 	failpoint.Hit("quorum-requested")
-	err = r.control.Restart()
+	if r.Control.RecoveryRequested() {
+		err = r.Control.Restart()
+	}
 	failpoint.Hit("quorum-restarting")
-	if err == nil {
+	if err == nil || r.resumed { // the supervisor does not listen while it copies
 		err = r.renew(ctx)
 	}
-	accepted, withdrawErr := r.control.WithdrawRecovery()
+	accepted, withdrawErr := r.Control.WithdrawRecovery()
 	if withdrawErr != nil {
 		return fmt.Errorf("%w: %w", errUndecided, withdrawErr)
 	} else if accepted {
@@ -141,8 +146,8 @@ func (r *recovery) renew(ctx context.Context) error {
 		}
 		switch {
 		case err == nil:
-			err = r.control.RenewRecovery()
-		case errors.Is(err, ErrUnproven) && r.control.RecoveryRequested():
+			err = r.Control.RenewRecovery()
+		case errors.Is(err, ErrUnproven) && r.Control.RecoveryRequested():
 			err = nil // a pod does not respond while it starts with its new volume, so the last proof stands until it expires
 		}
 		if err != nil {
