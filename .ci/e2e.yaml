@@ -325,7 +325,6 @@
     - {estimate: 1.5, run: (TestQuorumIsNotLost|TestLostQuorum)}
     - {estimate: 1.5, run: TestReplaceTheCA}
     - {estimate: 1, run: TestLostQuorumWithoutNodes}
-    - {estimate: 3.5, run: TestLostQuorumOfAnOlderStack}
 
 - name: gitops
   purpose: cert-manager issues, takes over and renews; the printed manifests pass smoke and sync with a pod down.

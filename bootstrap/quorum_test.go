@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -20,6 +21,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/bootstrap/control"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/quorum"
+	"github.com/vaultproof/vaultproof/bootstrap/storage"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testnet"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
@@ -120,6 +122,25 @@ func (p *pod) copies() []string {
 	return found
 }
 
+// beforeCopy runs a shell command before each later copy of the data. The copy of the configuration has no -R.
+func (p *pod) beforeCopy(command string) {
+	r := p.rig
+	script := "#!/bin/sh\n[ $1 != -R ] || " + command + "\nexec /bin/cp \"$@\"\n"
+	must(r.T, os.Chmod(testutil.WriteFile(r.T, r.Path("bin/cp"), script), 0o700))
+	p.env = append(p.env, "PATH="+r.Path("bin")+":"+os.Getenv("PATH"))
+}
+
+// printsIndex runs what the runbook runs in each pod to identify the survivor.
+func (p *pod) printsIndex() bool {
+	page, err := os.ReadFile("README.md")
+	must(p.rig.T, err)
+	script := regexp.MustCompile(`'([^'\n]*raft_applied_index[^'\n]*)'`).FindStringSubmatch(string(page))[1]
+	command := exec.Command("sh", "-c", strings.NewReplacer("/vault/data", p.Data(), "vault ", p.Binary+" ").Replace(script))
+	command.Env = append(slices.Clone(p.env), "HOME="+p.rig.Dir)
+	output, _ := command.Output() // only the survivor succeeds
+	return regexp.MustCompile(`^[1-9]\d*$`).Match(output)
+}
+
 // requireRefusal also requires that Vault keeps running, and that no request is left.
 func (p *pod) requireRefusal(want error, more ...string) {
 	t := p.rig.T
@@ -170,14 +191,20 @@ func (p *pod) awaitDiagnosis() {
 	p.await("naming the command", settle, explains("blocked", "recover-quorum --lost-pods"))
 }
 
-// requireRecovered requires three voters that have the writes, by reading them without the survivor.
+// requireRecovered requires one copy, which it deletes, and three voters that have the writes, by reading them without
+// the survivor.
 func (p *pod) requireRecovered(acknowledged []string) {
 	r, t := p.rig, p.rig.T
 	t.Helper()
+	if len(p.copies()) != 1 {
+		t.Fatalf("the copies are %v, want one", p.copies())
+	}
+	must(t, os.Remove(p.copies()[0]))
 	for _, each := range r.pods {
 		each.await("ready", settle, ready)
 	}
 	oneCluster(t, r)
+	testutil.Eventually(t, "the sidecar ends the recovery", func() bool { return !p.container.Control().State().Recovering })
 	p.Kill()
 	client := r.active().admin()
 	for _, path := range acknowledged {
@@ -203,22 +230,26 @@ func TestLostQuorum(t *testing.T) {
 		p.requireRefusal(quorum.ErrNotLost)
 	}
 	survivor := r.active()
+	first, second := survivor.others()[0], survivor.others()[1]
+	must(t, os.Remove(filepath.Join(first.Data(), "vault.db")))
+	if first.printsIndex() {
+		t.Error("the runbook mistakes a running Vault without its data for the survivor")
+	}
 	acknowledged := survivor.killOthersUnderLoad()
 	testutil.Eventually(t, "the leader steps down", func() bool { return !survivor.Active() })
 	survivor.requireRefusal(quorum.ErrUnproven)
-	first, second := survivor.others()[0], survivor.others()[1]
 	first.replaceVolume()
 	first.await("waiting", settle, explains("waiting"))
 	survivor.requireRefusal(quorum.ErrUnproven)
 	second.replaceVolume()
 	survivor.awaitDiagnosis()
 	first.requireRefusal(quorum.ErrEmpty)
+	if !survivor.printsIndex() || first.printsIndex() {
+		t.Error("the runbook does not distinguish the survivor from an empty pod")
+	}
 	survivor.requireRefusal(quorum.ErrNoConsent, "-lost-pods", first.Listen)
 
-	// The script copies Vault's configuration without -R.
-	fullDisk := "#!/bin/sh\n[ $1 != -R ] && exec /bin/cp \"$@\"\n"
-	must(t, os.Chmod(testutil.WriteFile(t, r.Path("bin/cp"), fullDisk), 0o700))
-	survivor.env = append(survivor.env, "PATH="+r.Path("bin")+":"+os.Getenv("PATH"))
+	survivor.beforeCopy("exit 1")
 	restarted := survivor.restartOnce()
 	testutil.WantError(t, "a recovery on a full disk", survivor.recoverQuorum(), "the copy failed")
 	restarted()
@@ -229,9 +260,6 @@ func TestLostQuorum(t *testing.T) {
 	start := time.Now()
 	must(t, survivor.recoverQuorum())
 	t.Logf("active after %s", time.Since(start).Round(time.Millisecond))
-	if len(survivor.copies()) != 1 {
-		t.Errorf("the copies are %v, want one", survivor.copies())
-	}
 	survivor.requireRecovered(acknowledged)
 }
 
@@ -241,7 +269,15 @@ func TestLostQuorumWithAutoUnseal(t *testing.T) {
 		acknowledged := survivor.killOthersUnderLoad()
 		survivor.replaceOtherVolumes()
 		survivor.restartOnce()
-		must(t, survivor.recoverQuorum())
+		results := make(chan error, 2)
+		for range 2 {
+			go func() { results <- survivor.recoverQuorum() }()
+		}
+		err := <-results
+		if !errors.Is(err, storage.ErrLocked) { // a run that comes late only waits
+			must(t, err)
+		}
+		must(t, <-results)
 		survivor.requireRecovered(acknowledged)
 	})
 }
@@ -266,7 +302,8 @@ func TestInterruptedQuorumRecovery(t *testing.T) {
 	acknowledged := survivor.killOthersUnderLoad()
 	survivor.replaceOtherVolumes()
 	killAt(survivor, "quorum-requested")
-	must(t, survivor.container.Control().Update(func(s *control.State) { s.Recovery.Renewed = time.Now().Add(-61 * time.Second) }))
+	state := survivor.container.Control()
+	must(t, state.Update(func(s *control.State) { s.Recovery.Renewed = time.Now().Add(-61 * time.Second) }))
 	survivor.Kill()
 	survivor.await("silent", settle, explains("connecting"))
 	survivor.startVault()
@@ -274,30 +311,42 @@ func TestInterruptedQuorumRecovery(t *testing.T) {
 	if len(survivor.copies()) > 0 {
 		t.Fatal("the supervisor accepted an expired request")
 	}
-	// The recovery continues without the command, and a second run does no harm.
+	// A second run keeps the request valid during a slow copy.
+	copying := r.Path("copying")
+	survivor.beforeCopy(fmt.Sprintf("{ touch %[1]s; while [ -e %[1]s ]; do sleep 0.1; done; }", copying))
 	restarted := survivor.restartOnce()
 	killAt(survivor, "quorum-restarting")
 	restarted()
-	testutil.Eventually(t, "the survivor becomes active", survivor.Active)
+	testutil.Eventually(t, "the copy begins", func() bool { _, err := os.Stat(copying); return err == nil })
+	must(t, os.Remove(r.Path("bin/cp")))
+	killed, second := time.Now(), make(chan error, 1)
+	go func() { second <- survivor.recoverQuorum() }()
+	testutil.Eventually(t, "a renewal", func() bool { return state.State().Recovery.Renewed.After(killed.Add(time.Second)) })
+	must(t, os.Remove(copying))
+	must(t, <-second)
 	err := survivor.recoverQuorum()
 	if !errors.Is(err, quorum.ErrNotLost) {
-		t.Errorf("the second run returned %v, want %v", err, quorum.ErrNotLost)
+		t.Errorf("a run after the recovery returned %v, want %v", err, quorum.ErrNotLost)
 	}
 	survivor.requireRecovered(acknowledged)
 
-	// The survivor is a standby, and its Vault is killed too.
+	// The survivor is a standby. Its pod is replaced after the copy, and a second run only waits.
 	survivor = r.active().others()[0]
 	for _, other := range survivor.others() {
 		other.Kill()
 	}
 	survivor.replaceOtherVolumes()
+	must(t, survivor.stop()) // so that Vault stays sealed
+	state = survivor.container.Control()
 	restarted = survivor.restartOnce()
 	killAt(survivor, "quorum-accepted")
 	restarted()
-	testutil.Eventually(t, "peers.json", func() bool {
-		log, err := os.ReadFile(survivor.Log())
-		return err == nil && strings.Count(string(log), "becomes the only voter") == len(survivor.copies())
-	})
-	survivor.restartVault()
+	testutil.Eventually(t, "peers.json", func() bool { return state.State().Recovering })
+	survivor.Kill()
+	must(t, state.Update(func(s *control.State) { *s = control.State{} }))
+	survivor.startVault()
+	testutil.Eventually(t, "the supervisor finds peers.json", func() bool { return state.State().Recovering })
+	testutil.WantError(t, "a second run", survivor.recoverQuorum("-timeout", "1s"), "recovers as soon as it is unsealed")
+	survivor.startSidecar()
 	survivor.requireRecovered(acknowledged)
 }

@@ -22,6 +22,8 @@ const timeout = 3 * time.Minute
 
 var pods = []string{"vault-0", "vault-1", "vault-2"}
 
+var threeVoters = And(HaveLen(3), HaveEach(HaveField("Voter", true)))
+
 // commands returns the lines of the shell blocks between a heading and the next one.
 func commands(t *testing.T, page, heading string) (all []string) {
 	t.Helper()
@@ -97,5 +99,5 @@ func (s *site) requireThreeVoters() {
 	defer cancel()
 	_, err := s.vault.WaitHealthy(ctx)
 	harness.Must(s.t, err)
-	s.Eventually(ctx, s.vault.RaftServers).WithPolling(time.Second).Should(And(HaveLen(3), HaveEach(HaveField("Voter", true))))
+	s.Eventually(ctx, s.vault.RaftServers).WithPolling(time.Second).Should(threeVoters)
 }

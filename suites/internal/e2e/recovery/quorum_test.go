@@ -5,6 +5,7 @@ package recovery
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -17,7 +18,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/fixtures/harness"
-	"github.com/vaultproof/vaultproof/pkg/podspec"
+	"github.com/vaultproof/vaultproof/pkg/shell"
 	"github.com/vaultproof/vaultproof/pkg/stack"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/sidecar"
 	"github.com/vaultproof/vaultproof/suites/vaulttest"
@@ -27,27 +28,33 @@ const operations = "bootstrap/README.md"
 
 // runbook has the page's commands for one survivor.
 type runbook struct {
-	survivor                  string
-	lost                      []string
-	deleteVolumes             []string
-	recover, wait, deleteCopy string
-	// deploy, deletePods and getPod update an older stack.
-	deploy, deletePods, getPod string
+	survivor                            string
+	lost                                []string
+	deleteVolumes                       []string
+	identify, recover, wait, deleteCopy string
 }
 
 func runbookFor(t *testing.T, survivor string) runbook {
 	lost := slices.DeleteFunc(slices.Clone(pods), func(pod string) bool { return pod == survivor })
 	names := strings.NewReplacer("vault-0", survivor, "vault-1", lost[0], "vault-2", lost[1])
-	all := slices.Concat(commands(t, operations, "Recover a lost quorum"), commands(t, operations, "With an older sidecar"))
-	NewWithT(t).Expect(all).To(HaveLen(8))
+	all := commands(t, operations, "Recover a lost quorum")
+	NewWithT(t).Expect(all).To(HaveLen(6))
 	for i := range all {
 		all[i] = names.Replace(all[i])
 	}
-	return runbook{survivor, lost, all[:2], all[2], all[3], all[4], all[5], all[6], all[7]}
+	return runbook{survivor, lost, all[1:3], all[0], all[3], all[4], all[5]}
 }
 
 func (s *site) copies(pod string) []string {
 	return strings.Fields(s.run("kubectl exec -n vault " + pod + " -c vault -- find /vault/data -maxdepth 1 -name 'before-recovery-*'"))
+}
+
+// survivors returns the pods for which the runbook's first command prints an index.
+func (s *site) survivors(book runbook) (found []string) {
+	for _, match := range regexp.MustCompile(`(?m)^(vault-\d): \d+$`).FindAllStringSubmatch(s.run(book.identify), -1) {
+		found = append(found, match[1])
+	}
+	return found
 }
 
 func TestQuorumIsNotLost(t *testing.T) {
@@ -56,6 +63,7 @@ func TestQuorumIsNotLost(t *testing.T) {
 		Kubeconfig: harness.Kubeconfig(), Namespace: stack.DefaultNamespace, Artifacts: harness.Reports(t), Yes: true,
 	})
 	before := s.containers()
+	s.Expect(s.survivors(runbookFor(t, pods[0]))).To(Equal(pods))
 	for _, pod := range pods {
 		refused := s.command(runbookFor(t, pod).recover).Run()
 		s.Expect(refused.ExitCode()).To(Equal(1))
@@ -82,7 +90,7 @@ type writes struct {
 	acknowledged []string
 }
 
-// loseVolumes deletes the volumes while a client writes to the leader.
+// loseVolumes destroys the data of running pods, and deletes their volumes, while a client writes to the leader.
 func (s *site) loseVolumes(book runbook) (w writes) {
 	t := s.t
 	harness.Must(t, s.vault.WithRoot(t.Context(), func(ctx context.Context, root *api.Client) error {
@@ -109,7 +117,11 @@ func (s *site) loseVolumes(book runbook) (w writes) {
 			time.Sleep(10 * time.Millisecond)
 		}
 	})
-	time.Sleep(2 * time.Second)
+	for _, pod := range book.lost {
+		s.run("kubectl exec -n vault " + pod + " -c vault -- rm -r /vault/data/vault.db /vault/data/raft")
+	}
+	s.Expect(strings.Fields(s.run("kubectl get pod -n vault -l vault-initialized=true -o name"))).To(HaveLen(3))
+	s.Expect(s.survivors(book)).To(ConsistOf(book.survivor))
 	s.run(book.deleteVolumes...)
 	stop()
 	writer.Wait()
@@ -141,12 +153,23 @@ func (s *site) requireRecovered(book runbook, w writes) {
 	s.Expect(s.copies(book.survivor)).To(BeEmpty())
 }
 
-// The command follows the deletion immediately, while the other pods start.
+// killRecovery starts the command, and kills it as it restarts Vault. It would survive the end of kubectl.
+func (s *site) killRecovery(book runbook) {
+	onNode := "docker exec " + s.run("kubectl get pod -n vault "+book.survivor+" -o 'jsonpath={.spec.nodeName}'")
+	_, command, _ := strings.Cut(book.recover, " -- ")
+	s.run("grep -q 'restarting Vault' <(" + book.recover + " 2>&1)")
+	process := strings.Fields(s.run(onNode + " pgrep -fx " + shell.Quote(command)))
+	s.Expect(process).To(HaveLen(1))
+	s.run(onNode + " kill -KILL " + process[0])
+}
+
+// The command follows the deletion immediately, while the other pods start. It is killed, and repeated at once.
 func TestLostQuorum(t *testing.T) {
 	s := newSite(t)
 	book := runbookFor(t, s.active())
 	w := s.loseVolumes(book)
 	start := time.Now()
+	s.killRecovery(book)
 	s.run(book.recover)
 	t.Logf("RESULT active after %s", time.Since(start).Round(time.Second))
 	s.requireRecovered(book, w)
@@ -169,32 +192,4 @@ func TestLostQuorumWithoutNodes(t *testing.T) {
 	}
 	s.run("kubectl uncordon " + nodes)
 	s.requireRecovered(book, w)
-}
-
-func TestLostQuorumOfAnOlderStack(t *testing.T) {
-	s := newSite(t)
-	s.removeRecoveryFromScript()
-	book := runbookFor(t, s.active())
-	w := s.loseVolumes(book)
-	s.Expect(book.deploy).To(HavePrefix("vaultproof deploy "))
-	deploy := harness.Command(t, "up", "--cluster", harness.Cluster(), "--images", harness.Images()).Run()
-	s.Expect(deploy.ExitCode()).NotTo(BeZero())
-	s.run(book.deletePods)
-	s.Eventually(func() string { return s.command(book.getPod).Run().Stdout() }, timeout, 2*time.Second).Should(ContainSubstring("Running"))
-	s.requireDiagnosis(book)
-	s.run(book.recover)
-	s.requireRecovered(book, w)
-}
-
-// removeRecoveryFromScript makes Vault's container unable to copy its data, so that only an update permits a recovery.
-func (s *site) removeRecoveryFromScript() {
-	sets := s.vault.Client.AppsV1().StatefulSets(stack.DefaultNamespace)
-	set, err := sets.Get(s.t.Context(), s.vault.StatefulSet, metav1.GetOptions{})
-	harness.Must(s.t, err)
-	script := &set.Spec.Template.Spec.Containers[0].Command[2]
-	*script = strings.ReplaceAll(*script, podspec.Supervisor+" prepare", "PATH=/absent "+podspec.Supervisor+" prepare")
-	_, err = sets.Update(s.t.Context(), set, metav1.UpdateOptions{})
-	harness.Must(s.t, err)
-	s.run("kubectl rollout status -n vault statefulset/vault --timeout=5m")
-	s.requireThreeVoters()
 }
