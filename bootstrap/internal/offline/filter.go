@@ -27,8 +27,8 @@ var architectures = map[string]uint32{"amd64": unix.AUDIT_ARCH_X86_64, "arm64": 
 
 // refuseConnections returns a filter that blocks outbound traffic: connect, TCP Fast Open, connectionless sockets,
 // and io_uring, whose connect bypasses seccomp. Listening, accepting and responding are allowed. onConnect is the
-// result for connect, which must not let the kernel run it.
-func refuseConnections(onConnect uint32) ([]unix.SockFilter, error) {
+// result for connect, which must not let the kernel run it. Without strict, it allows the sockets that DNS needs.
+func refuseConnections(onConnect uint32, strict bool) ([]unix.SockFilter, error) {
 	arch, known := architectures[runtime.GOARCH]
 	if !known {
 		return nil, errArchitecture
@@ -44,6 +44,9 @@ func refuseConnections(onConnect uint32) ([]unix.SockFilter, error) {
 		filter = append(filter, equal(send.call, 0, 4),
 			load(offArgument(send.flags)), unix.SockFilter{Code: unix.BPF_JMP | unix.BPF_JSET | unix.BPF_K, Jf: 1, K: unix.MSG_FASTOPEN},
 			result(refuse), result(allow))
+	}
+	if !strict {
+		return append(filter, result(allow)), nil
 	}
 	return append(filter,
 		equal(unix.SYS_SOCKET, 1, 0), result(allow),

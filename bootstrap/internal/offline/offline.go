@@ -1,10 +1,12 @@
-// Package offline starts a program that can accept connections but cannot open any. It needs no privileges: it
-// applies a seccomp filter, and a Landlock ruleset if the kernel supports TCP rules. Both are permanent and inherited.
+// Package offline starts a program that can accept connections, but cannot open any or only some. It needs no
+// privileges: it applies a seccomp filter, and a Landlock ruleset if the kernel supports TCP rules. Both are permanent
+// and inherited.
 package offline
 
 import (
 	"errors"
 	"fmt"
+	"net/netip"
 	"os"
 	"os/exec"
 	"runtime"
@@ -20,15 +22,29 @@ import (
 // If proxy is not empty, every connection that the command opens leads to that HOST:PORT, whatever its destination.
 // A proxy requires Linux 5.9.
 func Start(command *exec.Cmd, proxy string) (ended <-chan error, err error) {
+	if proxy == "" {
+		return start(command, true, nil)
+	}
+	return start(command, true, redirectTo(proxy))
+}
+
+// StartLimited is like Start, but lets the command connect to the IP addresses and ports that allowed accepts. It
+// restrains a program that does not try to evade it, and requires Linux 5.5.
+func StartLimited(command *exec.Cmd, allowed func(netip.AddrPort) bool) (ended <-chan error, err error) {
+	return start(command, false, limitTo(allowed))
+}
+
+// start passes each connect call to handle, unless that is nil. With strict, the kernel itself sends nothing.
+func start(command *exec.Cmd, strict bool, handle handler) (ended <-chan error, err error) {
 	started, end := make(chan error, 1), make(chan error, 1)
 	go func() {
 		// Both restrictions apply to a thread and its children. The thread is never unlocked, so it exits with this
 		// goroutine and runs no others.
 		runtime.LockOSThread()
-		listener, err := restrict(proxy != "")
+		listener, err := restrict(strict, handle != nil)
 		if listener != nil {
 			defer listener.Close()
-			go redirect(listener, proxy) // on another thread, which is not restricted
+			go handle.serve(listener) // on another thread, which is not restricted
 		}
 		if err == nil {
 			if command.SysProcAttr == nil {
@@ -50,19 +66,21 @@ func Start(command *exec.Cmd, proxy string) (ended <-chan error, err error) {
 }
 
 // restrict blocks outbound connections for the calling thread. With notify, the returned file receives each attempt.
-func restrict(notify bool) (listener *os.File, err error) {
+func restrict(strict, notify bool) (listener *os.File, err error) {
 	// An unprivileged process must set no_new_privs before it can restrict itself.
 	if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
 		return nil, fmt.Errorf("setting no_new_privs: %w", err)
 	}
-	if err := landlock(); err != nil {
-		return nil, err
+	if strict {
+		if err := landlock(); err != nil {
+			return nil, err
+		}
 	}
 	onConnect, flags := uint32(refuse), uintptr(0)
 	if notify {
 		onConnect, flags = unix.SECCOMP_RET_USER_NOTIF, unix.SECCOMP_FILTER_FLAG_NEW_LISTENER
 	}
-	filter, err := refuseConnections(onConnect)
+	filter, err := refuseConnections(onConnect, strict)
 	if err != nil {
 		return nil, err
 	}

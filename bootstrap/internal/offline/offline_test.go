@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -197,6 +198,21 @@ func TestEveryConnectionLeadsToTheProxy(t *testing.T) {
 	testutil.Eventually(t, "a connection at the proxy", func() bool { return atProxy.Load() > 0 })
 	if elsewhere.Load() != 0 {
 		t.Error("the program reached the destination that it named")
+	}
+}
+
+func TestOnlyAllowedDestinationsAreReached(t *testing.T) {
+	peer, backend := testutil.Serve(t, func(net.Conn) {}), testutil.Serve(t, func(net.Conn) {})
+	for destination, want := range map[string]string{peer: "tcp: allowed\n", backend: "tcp: refused\n"} {
+		var out strings.Builder
+		command := exec.Command(os.Args[0])
+		command.Env, command.Stdout = append(os.Environ(), childEnv+"="+destination, nestedEnv+"=1"), &out
+		ended, err := StartLimited(command, func(to netip.AddrPort) bool { return to.String() == peer })
+		testutil.Must(t, err)
+		testutil.Must(t, <-ended)
+		if out.String() != want {
+			t.Errorf("the result is %q, want %q", out.String(), want)
+		}
 	}
 }
 

@@ -1,11 +1,12 @@
 // Package supervisor does the work in Vault's container that the sidecar cannot do from its own: it changes Vault's data
 // before Vault starts, signals Vault, and takes over if the sidecar is down. Package control is their protocol.
 //
-// An init container copies the program into the pod, so that it runs in the unmodified Vault image. It has three commands:
+// An init container copies the program into the pod, so that it runs in the unmodified Vault image. Its commands are:
 //
 //   - prepare runs before Vault. If it fails, Vault does not start.
 //   - run works concurrently with Vault, which remains the container's first process. If it fails, it is started again.
 //   - stop is the preStop hook. It never fails, so that Vault always stops.
+//   - isolate starts the Vault of a copy, without access to other systems. It is then the container's first process.
 package supervisor
 
 import (
@@ -51,9 +52,11 @@ func Main(args []string) int {
 	c := container{root: os.Getenv(RootVariable), getenv: os.Getenv, kill: unix.Kill, out: os.Stdout}
 	c.control = control.Dir(c.path(string(control.DefaultDir)))
 	commands := map[string]func(context.Context) error{"prepare": c.prepare, "run": c.run, "stop": c.stop}
-	err := errors.New("usage: supervisor prepare|run|stop")
+	err := errors.New("usage: supervisor prepare|run|stop|isolate COMMAND")
 	if len(args) == 1 && commands[args[0]] != nil {
 		err = commands[args[0]](context.Background())
+	} else if len(args) > 1 && args[0] == "isolate" {
+		err = c.isolate(args[1:])
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "supervisor:", err)

@@ -1,8 +1,11 @@
 package offline
 
 import (
+	"encoding/binary"
 	"errors"
+	"fmt"
 	"net"
+	"net/netip"
 	"os"
 	"syscall"
 	"unsafe"
@@ -32,10 +35,55 @@ type (
 	}
 )
 
-// redirect handles the connect calls of a command until listener is closed. The kernel never runs them: redirect
-// replaces the command's socket with one that is connected to the proxy. It does not read the destination, so the
-// command cannot influence the result.
-func redirect(listener *os.File, proxy string) {
+// handler decides the result of a connect call.
+type handler func(listener uintptr, call notification) response
+
+// redirectTo replaces the command's socket with one that is connected to the proxy. The kernel never runs the call, and
+// the destination is not read, so the command cannot influence the result.
+func redirectTo(proxy string) handler {
+	return func(listener uintptr, call notification) response {
+		if replaceSocket(listener, call, proxy) != nil {
+			return response{errno: -int32(unix.ECONNREFUSED)}
+		}
+		return response{}
+	}
+}
+
+// limitTo lets the kernel run a call whose destination is allowed.
+func limitTo(allowed func(netip.AddrPort) bool) handler {
+	return func(_ uintptr, call notification) response {
+		to := destination(call)
+		if to.IsValid() && allowed(to) {
+			return response{flags: unix.SECCOMP_USER_NOTIF_FLAG_CONTINUE}
+		}
+		return response{errno: -int32(unix.EPERM)}
+	}
+}
+
+// destination reads a call's address from the caller's memory. It is invalid if that fails, or if it is no IP address.
+func destination(call notification) netip.AddrPort {
+	memory, err := os.Open(fmt.Sprintf("/proc/%d/mem", call.pid))
+	if err != nil {
+		return netip.AddrPort{}
+	}
+	defer memory.Close()
+	var raw [unix.SizeofSockaddrInet6]byte
+	_, err = memory.ReadAt(raw[:min(call.arguments[2], uint64(len(raw)))], int64(call.arguments[1]))
+	if err != nil {
+		return netip.AddrPort{}
+	}
+	var address netip.Addr
+	switch binary.NativeEndian.Uint16(raw[:]) {
+	case unix.AF_INET:
+		address = netip.AddrFrom4([4]byte(raw[4:8]))
+	case unix.AF_INET6:
+		address = netip.AddrFrom16([16]byte(raw[8:24])).Unmap()
+	}
+	return netip.AddrPortFrom(address, binary.BigEndian.Uint16(raw[2:]))
+}
+
+// serve handles the connect calls of a command until listener is closed.
+func (handle handler) serve(listener *os.File) {
 	raw, err := listener.SyscallConn()
 	if err != nil {
 		return
@@ -46,10 +94,8 @@ func redirect(listener *os.File, proxy string) {
 			if ioctl(fd, unix.SECCOMP_IOCTL_NOTIF_RECV, unsafe.Pointer(&call)) != nil {
 				continue // a signal interrupted the call, and the kernel repeats it
 			}
-			result := response{id: call.id}
-			if replaceSocket(fd, call, proxy) != nil {
-				result.errno = -int32(unix.ECONNREFUSED)
-			}
+			result := handle(fd, call)
+			result.id = call.id
 			_ = ioctl(fd, unix.SECCOMP_IOCTL_NOTIF_SEND, unsafe.Pointer(&result)) // as above
 		}
 		return false

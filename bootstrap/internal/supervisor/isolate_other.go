@@ -1,0 +1,7 @@
+//go:build !linux
+
+package supervisor
+
+import "errors"
+
+func (container) isolate([]string) error { return errors.ErrUnsupported }
