@@ -18,6 +18,7 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/internal/degraded"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/hosts"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/quorum"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/takeover"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/kube"
 	"github.com/vaultproof/vaultproof/bootstrap/podtls"
@@ -85,11 +86,9 @@ func (c *config) connect(ctx context.Context, board *status.Board, used func(), 
 	}
 	ring := &keys.Ring{Store: store, Prefix: c.Prefix, Shares: c.shares, Used: used}
 	client, kubeErr := kube.New(kube.FromEnv(c.kubeTokenFile, os.LookupEnv))
-	holder := ""
-	if kubeErr == nil {
-		holder = keys.FirstHolder(c.pod, client.Namespace(), client.Cluster())
-	}
-	taker, err := c.snapshots.taker(own, ring, holder, board, log)
+	// The claim contains no secret, so reading it is no reason to re-execute.
+	user := c.User(&keys.Ring{Store: store, Prefix: c.Prefix}, c.pod, client)
+	taker, err := c.snapshots.taker(own, ring, user.Holder, board, log)
 	if err != nil {
 		_ = store.Close()
 		return parts{}, err
@@ -102,7 +101,8 @@ func (c *config) connect(ctx context.Context, board *status.Board, used func(), 
 		Pod: c.pod, Ordinal: n, Shares: c.shares, Threshold: c.threshold,
 		Vault: own, Peers: peers, Ring: ring, Markers: markers, Log: log, CustodyFailed: board.CustodyFailed, TokensLast: board.TokensLast,
 		Provisioner: &provision.Provisioner{Vault: own, Ring: ring, Custody: store, Policies: hcl, Period: c.period, HandoverPeriod: c.handoverPeriod, MaxAge: c.maxAge,
-			AuditFiles: connect.List(c.auditFiles), KeepRoot: c.keepRoot, Snapshots: c.snapshots.on(), Pod: c.pod, Holder: holder, Log: log},
+			AuditFiles: connect.List(c.auditFiles), KeepRoot: c.keepRoot, Snapshots: c.snapshots.on(), Pod: c.pod, Holder: user.Holder, Copy: c.Copy, Log: log},
+		Claim: &takeover.Watcher{User: user, Dir: markers, Log: log.With("pod", c.pod)}, Stop: c.control.Restart,
 	}}
 	p.quorum = &quorum.Observer{Pod: c.pod, Vault: own, Peers: peers, Kube: client, Control: c.control}
 	p.sidecar.LostPeers = p.quorum.LostPeers

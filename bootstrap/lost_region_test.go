@@ -9,13 +9,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/hashicorp/vault/api"
 	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/restore"
+	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
 	"github.com/vaultproof/vaultproof/bootstrap/status"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testnet"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
@@ -165,7 +165,7 @@ func (l *lostRegionTest) recover(t *testing.T) {
 	empty := l.await("unable to read the claim", settle, explains("uninitialised", r.Ring.ClaimID(), "unavailable"))
 	g.Expect(empty.Initialised).To(BeFalse())
 
-	l.restoreLatest(t)
+	must(t, l.restoreLatest(t))
 	l.requireServing(t)
 	l.restartVault()
 	l.requireServing(t)
@@ -176,34 +176,45 @@ func (l *lostRegionTest) recover(t *testing.T) {
 
 	r.Heal()
 	l.restartVault() // the sidecar would otherwise check again only after a minute
-	l.await("provisioned without a warning", settle, func(s status.Status) bool {
-		return provisioned(s) && !strings.Contains(s.Why, "warning")
-	})
-	users := func() ([]keys.Claim, error) {
-		history, err := r.Ring.ReadHistory(t.Context())
-		_, all := history.Users("")
-		return all, err
+	if !l.liveTokens {
+		l.await("unable to ask the earlier release", settle, explains("blocked", "take-over", "--supersede"))
+		must(t, l.takeOver(l.kube.token, snapshot.Named(l.firstSnapshot()).Cluster))
 	}
-	g.Eventually(users, settle, time.Second).
-		Should(HaveExactElements(HaveField("Restored", false), HaveField("Restored", true)))
+	history := func() (keys.History, error) { return r.Ring.ReadHistory(t.Context()) }
+	g.Eventually(history, settle).Should(Satisfy(func(h keys.History) bool { return h.Outdated(h.Initial().Deployment()) }))
+	l.await("provisioned without a warning", settle, func(s status.Status) bool {
+		return provisioned(s) && serves(s) && !strings.Contains(s.Why, "warning")
+	})
 	g.Expect(shares()).To(Equal(before))
 }
 
+func (l *lostRegionTest) firstSnapshot() string {
+	all, err := filepath.Glob(l.rig.Path("snapshots/vault-*-????????.snap"))
+	must(l.rig.T, err)
+	return filepath.Base(all[0])
+}
+
+// commandArgs returns the flags that the sidecar's subcommands share with it.
+func (p *pod) commandArgs(more ...string) []string {
+	args := p.args()
+	return slices.Concat(args[:slices.Index(args, "-listen")], []string{"-storage-dir", p.markers()}, more)
+}
+
 // restoreLatest runs the command, and starts Vault again if the sidecar stops it, as the kubelet would.
-func (l *lostRegionTest) restoreLatest(t *testing.T) {
-	args := l.args()
-	args = slices.Concat(args[:slices.Index(args, "-listen")], l.extra,
-		[]string{"-storage-dir", l.markers(), "-from", "latest"})
+func (p *pod) restoreLatest(t *testing.T, more ...string) error {
+	args := p.commandArgs(slices.Concat(p.extra, []string{"-from", "latest"}, more)...)
 	done := make(chan error, 1)
 	go func() {
-		done <- restore.Main(t.Context(), args, os.LookupEnv, slog.New(slog.NewJSONHandler(&l.log, nil)))
+		done <- restore.Main(t.Context(), args, os.LookupEnv, slog.New(slog.NewJSONHandler(&p.log, nil)))
 	}()
-	if l.autoUnseal {
+	if slices.Contains(args, "-kms-key") {
 		testutil.Eventually(t, "the sidecar stops the restored Vault",
-			func() bool { return l.Process().Exited() || len(done) > 0 })
-		l.restartVault()
+			func() bool { return p.Process().Exited() || len(done) > 0 })
+		if p.Process().Exited() {
+			p.startVault()
+		}
 	}
-	must(t, <-done)
+	return <-done
 }
 
 func (l *lostRegionTest) requireServing(t *testing.T) {

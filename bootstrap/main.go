@@ -9,6 +9,7 @@
 //   - handover is the preStop hook, which makes an active Vault transfer leadership before it stops.
 //   - break-glass generates a root token from the unseal keys.
 //   - restore restores a snapshot into an empty cluster.
+//   - take-over makes this Vault the only one that serves from its keys, which reverses a restore elsewhere.
 //   - recover-quorum makes this pod the only Raft voter, after the other pods have lost their volumes.
 //   - restore-drill verifies, in a separate pod, that the newest snapshot can be restored.
 //   - version prints a hash of the sources.
@@ -33,6 +34,7 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/internal/copyfile"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/drill"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/quorum"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/takeover"
 	"github.com/vaultproof/vaultproof/bootstrap/restore"
 	"github.com/vaultproof/vaultproof/bootstrap/sidecar"
 	"github.com/vaultproof/vaultproof/bootstrap/status"
@@ -79,6 +81,8 @@ func dispatch(ctx context.Context, args []string) error {
 		return breakglass.Main(ctx, args[1:], os.LookupEnv, slog.New(slog.NewJSONHandler(os.Stdout, nil)))
 	case "restore":
 		return restore.Main(ctx, args[1:], os.LookupEnv, restore.Log(os.Stdout))
+	case "take-over":
+		return takeover.Main(ctx, args[1:], os.LookupEnv, restore.Log(os.Stdout))
 	case "recover-quorum":
 		return quorum.Main(ctx, args[1:], os.LookupEnv, restore.Log(os.Stdout))
 	case "restore-drill":

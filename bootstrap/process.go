@@ -84,6 +84,7 @@ func (p *process) startBackground(ctx, serving context.Context, end context.Canc
 	if p.hosts != nil {
 		wg.Go(func() { p.hosts.Run(serving) })
 	}
+	wg.Go(func() { p.sidecar.Claim.Run(ctx) })
 	wg.Go(func() { p.quorum.Watch(ctx) })
 	if p.taker != nil {
 		wg.Go(func() { p.taker.Run(ctx) })

@@ -2,7 +2,6 @@ package main
 
 import (
 	"os"
-	"strings"
 	"testing"
 	"time"
 
@@ -44,7 +43,7 @@ func TestSidecarRecordsAnEarlierRestore(t *testing.T) {
 	if _, err := os.Stat(theirs); err != nil {
 		t.Errorf("the original's snapshot was deleted: %v", err)
 	}
-	if !strings.Contains(p.log.String(), "the Vault of "+original.Holder+" also uses these keys") {
-		t.Error("the sidecar does not log how to retire the original")
+	if history.Outdated(original.Deployment()) {
+		t.Error("the sidecar superseded the original, which only a restore may do")
 	}
 }

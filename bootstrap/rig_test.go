@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/bootstrap/internal/realvault"
+	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/status"
 	"github.com/vaultproof/vaultproof/bootstrap/supervisortest"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
@@ -30,6 +31,7 @@ func TestMain(m *testing.M) {
 	if err := flag.Set("test.parallel", "4"); err != nil {
 		panic(err)
 	}
+	keys.WatchInterval = time.Second
 	m.Run()
 }
 

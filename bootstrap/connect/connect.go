@@ -15,6 +15,8 @@ import (
 	"strings"
 
 	"github.com/vaultproof/vaultproof/bootstrap/internal/kms"
+	"github.com/vaultproof/vaultproof/bootstrap/keys"
+	"github.com/vaultproof/vaultproof/bootstrap/kube"
 	"github.com/vaultproof/vaultproof/bootstrap/vault"
 	"github.com/vaultproof/vaultproof/pkg/custody"
 )
@@ -27,6 +29,7 @@ type Options struct {
 	Prefix                              string // of all secret names
 	Region                              string // for new secrets
 	KMSKey                              string // with which Vault unseals itself; empty for a Shamir seal
+	Copy                                bool   // see keys.User
 }
 
 // Flags adds a flag for each of the options.
@@ -42,6 +45,7 @@ func (o *Options) Flags(fs *flag.FlagSet) {
 	fs.StringVar(&o.Prefix, "custody-prefix", "vault", "prefix of all secret names")
 	fs.StringVar(&o.Region, "custody-region", "", "region in which to store new secrets; if empty, Google chooses, which an organization policy might forbid")
 	fs.StringVar(&o.KMSKey, "kms-key", "", "resource name of the Cloud KMS key in Vault's gcpckms seal; empty for a Shamir seal")
+	fs.BoolVar(&o.Copy, "copy", false, "this deployment is a copy, and changes no keys, tokens or snapshots of another Vault; set by \"vaultproof deploy --copy\"")
 }
 
 // Parse reads args into fs. A flag that is not given falls back to the
@@ -136,6 +140,15 @@ func List(s string) []string {
 // Custody connects to the key store. The caller must close the client.
 func (o Options) Custody(ctx context.Context) (*custody.Client, error) {
 	return custody.Dial(ctx, o.custody())
+}
+
+// User returns the access of a pod's deployment to the keys. client is nil without the Kubernetes API.
+func (o Options) User(ring *keys.Ring, pod string, client *kube.Client) keys.User {
+	user := keys.User{Ring: ring, Copy: o.Copy}
+	if client != nil {
+		user.Holder = keys.FirstHolder(pod, client.Namespace(), client.Cluster())
+	}
+	return user
 }
 
 // Seal connects to the Cloud KMS key. The key is nil for a Shamir seal. The caller must call release.

@@ -31,7 +31,24 @@ type Claim struct {
 	// Restored and Retired mark later signatures, with which a deployment starts or stops using the keys. See History.
 	Restored bool `json:"restored,omitempty"`
 	Retired  bool `json:"retired,omitempty"`
+	// Event is ignored by earlier releases, which see only the fields above.
+	Event Event `json:"event,omitempty"`
 }
+
+// Event is the reason for a signature.
+type Event string
+
+// The events.
+const (
+	// Serving means that the holder's sidecars watch the claim, and that its Vault was unsealed or initialized just now.
+	Serving Event = "serving"
+	// Asking requires every other unsealed Vault to sign as Serving. It changes nothing else.
+	Asking Event = "asking"
+	// Superseding makes the holder's Vault the only one that may serve.
+	Superseding Event = "superseding"
+	// Removed means that the holder's data is deleted, so that an empty Vault can start in its place.
+	Removed Event = "removed"
+)
 
 // Holder returns a pod's identity as POD.NAMESPACE@CLUSTER. Every deployment has a vault-0, and two deployments may
 // share a key store.

@@ -43,7 +43,7 @@ func DeleteClaimed(ctx context.Context, store *custody.Client, prefix string, hi
 		}
 	}
 	// Deployments that share the keys do not disable each other's tokens.
-	wasShared := slices.ContainsFunc(history, func(s Signature) bool { return s.Restored })
+	wasShared := slices.ContainsFunc(history, func(s Signature) bool { return s.Restored && s.Deployment() != initial.Deployment() })
 	var kept error
 	for _, id := range ring.Secrets() {
 		proof := custody.Proof{From: claimed, Until: stored, Module: prefix}

@@ -1,8 +1,8 @@
 package keys
 
 import (
-	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"slices"
@@ -11,12 +11,11 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/custody"
-	"github.com/vaultproof/vaultproof/pkg/shell"
 )
 
 // A Vault that is restored into another namespace or cluster has the original's keys and cluster ID. The claim
 // therefore records every deployment that uses the keys: the one that initialized Vault and each restored one, until
-// it is retired. The keys are deleted only with the last of them.
+// it is retired. A superseded one still counts, because that can be reversed. The keys are deleted only with the last.
 
 // Signature is one version of the claim.
 type Signature struct {
@@ -41,10 +40,19 @@ func FirstHolder(pod, namespace, cluster string) string {
 	return Holder(strings.TrimRight(pod, "0123456789")+"0", namespace, cluster)
 }
 
+// Deployment returns the NAMESPACE@CLUSTER of the holder.
+func (c Claim) Deployment() string { return DeploymentOf(c.Holder) }
+
 // ReadHistory reads all versions of the claim. Reading by number gives every reader the same result immediately.
-func (r *Ring) ReadHistory(ctx context.Context) (History, error) {
-	var history History
-	for number := 1; ; number++ {
+func (r *Ring) ReadHistory(ctx context.Context) (History, error) { return r.extend(ctx, nil) }
+
+// extend returns known with the versions that follow it.
+func (r *Ring) extend(ctx context.Context, known History) (History, error) {
+	history, last := slices.Clip(known), 0
+	if len(known) > 0 {
+		last, _ = strconv.Atoi(known[len(known)-1].Version) // set below
+	}
+	for number := last + 1; ; number++ {
 		version := strconv.Itoa(number)
 		s, err := r.readVersion(ctx, r.ClaimID(), version)
 		switch {
@@ -79,60 +87,101 @@ func (h History) Initialized(deployment string) bool {
 	return deployment != "" && DeploymentOf(h.Initial().Holder) == deployment
 }
 
-// Users returns the signature of the deployment, which is zero unless it uses the keys, and those of the other users.
-func (h History) Users(deployment string) (own Claim, others []Claim) {
-	if len(h) == 0 {
-		return Claim{}, nil
+// SeriesSuffix returns what follows the cluster ID in the names of a deployment's snapshots.
+func (h History) SeriesSuffix(deployment string) string {
+	if h.Initialized(deployment) {
+		return ""
 	}
-	users := []Claim{h.Initial().Claim}
+	sum := sha256.Sum256([]byte(deployment))
+	return fmt.Sprintf(".%x", sum[:4])
+}
+
+// Author returns the deployment that took the snapshots of a series, or "" if it never signed the claim.
+func (h History) Author(series string) string {
+	if !strings.Contains(series, ".") {
+		return h.Initial().Deployment()
+	}
 	for _, s := range h {
-		same := func(c Claim) bool { return DeploymentOf(c.Holder) == DeploymentOf(s.Holder) }
-		switch {
-		case s.Retired:
-			users = slices.DeleteFunc(users, same)
-		case s.Restored && !slices.ContainsFunc(users, same):
-			users = append(users, s.Claim)
+		// While the claim is unreadable, the deployment that initialized Vault also uses a suffix.
+		if strings.HasSuffix(series, History(nil).SeriesSuffix(s.Deployment())) {
+			return s.Deployment()
 		}
 	}
-	for _, user := range users {
-		if DeploymentOf(user.Holder) == deployment {
-			own = user
+	return ""
+}
+
+// member is a deployment that uses or once used the keys.
+type member struct {
+	Claim               // with which it last started to use them
+	watches      bool   // its sidecars respond to Asking
+	retired      bool   // it no longer needs the keys
+	removed      bool   // its data is known to be deleted
+	supersededBy string // a deployment
+}
+
+// mayServe reports whether the deployment is listed, and neither retired nor superseded.
+func (m member) mayServe() bool { return m.Found() && !m.retired && m.supersededBy == "" }
+
+// members replays the history. own is zero if the deployment never used the keys.
+func (h History) members(deployment string) (own member, others []member) {
+	if len(h) == 0 {
+		return own, nil
+	}
+	all := []member{{Claim: h.Initial().Claim}}
+	for _, s := range h {
+		i := slices.IndexFunc(all, func(m member) bool { return m.Deployment() == s.Deployment() })
+		if s.Event == Asking || i < 0 && !s.Restored {
+			continue
+		}
+		if i < 0 {
+			i, all = len(all), append(all, member{Claim: s.Claim})
+		}
+		switch {
+		case s.Event == Superseding:
+			for other := range all {
+				all[other].supersededBy = s.Deployment()
+			}
+			all[i] = member{Claim: s.Claim, watches: true}
+		case s.Event == Serving:
+			all[i].watches = true
+		case s.Retired:
+			all[i].retired, all[i].removed = true, s.Event == Removed
+		case s.Restored: // by an earlier release
+			all[i].retired, all[i].removed = false, false
+		}
+	}
+	for _, m := range all {
+		if m.Deployment() == deployment {
+			own = m
 		} else {
-			others = append(others, user)
+			others = append(others, m)
 		}
 	}
 	return own, others
 }
 
-// Join records that the unsealed Vault of holder uses the keys, and returns the other users, also with an error. It
-// writes nothing if there is no claim, because the keys are then not vaultproof's, or if a holder has no deployment.
-func (r *Ring) Join(ctx context.Context, holder string, now time.Time) (others []Claim, err error) {
-	deployment := DeploymentOf(holder)
-	if deployment == "" {
-		return nil, nil
+// Users returns the signature of the deployment, which is zero unless it uses the keys, and those of the other users.
+func (h History) Users(deployment string) (own Claim, others []Claim) {
+	self, members := h.members(deployment)
+	if !self.retired {
+		own = self.Claim
 	}
-	history, err := r.ReadHistory(ctx)
-	if err != nil || DeploymentOf(history.Initial().Holder) == "" {
-		return nil, err
+	for _, m := range members {
+		if !m.retired {
+			others = append(others, m.Claim)
+		}
 	}
-	own, others := history.Users(deployment)
-	if !own.Found() {
-		_, err = r.Sign(ctx, Claim{Holder: holder, Phase: Stored, At: now, Restored: true})
-	}
-	return others, err
+	return own, others
 }
 
-// Leave records that the Vault of holder no longer needs the keys.
+// Outdated reports whether a deployment was superseded or retired.
+func (h History) Outdated(deployment string) bool {
+	own, _ := h.members(deployment)
+	return own.Found() && !own.mayServe()
+}
+
+// Leave records that the Vault of holder has no data, and no longer needs the keys.
 func (r *Ring) Leave(ctx context.Context, holder string, now time.Time) error {
-	_, err := r.Sign(ctx, Claim{Holder: holder, Phase: Stored, At: now, Retired: true})
+	_, err := r.Sign(ctx, Claim{Holder: holder, Phase: Stored, At: now, Retired: true, Event: Removed})
 	return err
-}
-
-// SharedWith names another user of the keys, and explains how to retire it.
-func (r *Ring) SharedWith(other Claim) string {
-	record := fmt.Sprintf(`{"holder":%q,"phase":%q,"retired":true}`, other.Holder, Stored)
-	namespace, _, _ := strings.Cut(DeploymentOf(other.Holder), "@")
-	return fmt.Sprintf("the Vault of %s also uses these keys (retire it with `vaultproof remove --context ITS_CONTEXT -n %s --data`, "+
-		"or if it no longer exists, with `printf %%s %s | gcloud secrets versions add %s --data-file=-`)",
-		other.Holder, cmp.Or(namespace, "ITS_NAMESPACE"), shell.Quote(record), shell.Quote(r.ClaimID()))
 }

@@ -2,7 +2,6 @@ package keys
 
 import (
 	"slices"
-	"strings"
 	"testing"
 )
 
@@ -47,15 +46,6 @@ func TestHoldersOfOneDeployment(t *testing.T) {
 	for holder, want := range map[string]string{"my.vault-0.safe@0a": "safe@0a", "vault-0": "", "": ""} {
 		if got := DeploymentOf(holder); got != want {
 			t.Errorf("the deployment of %q is %q, want %q", holder, got, want)
-		}
-	}
-}
-
-func TestTheRetirementCommandNamesTheOtherVault(t *testing.T) {
-	ring, _, _ := newRing(t)
-	for holder, want := range map[string]string{Holder("vault-0", "old", "eu"): "-n old --data", "vault-0": "-n ITS_NAMESPACE --data"} {
-		if advice := ring.SharedWith(Claim{Holder: holder}); !strings.Contains(advice, want) {
-			t.Errorf("the advice for %s lacks %q: %s", holder, want, advice)
 		}
 	}
 }

@@ -49,8 +49,8 @@
 // to blocked when the other pods have lost their volumes. A rebuilt Vault starts over at connecting.
 //
 // Invariants: a Vault that has data is never initialized; only ordinal 0 calls sys/init; and while memory holds keys
-// that the key store lacks, nothing else is done. A restore never changes who holds the claim: a deployment whose Vault
-// is active with another one's keys adds itself to the claim's users (keys.History).
+// that the key store lacks, nothing else is done. A restore never changes who holds the claim, but it supersedes the
+// other deployments with the same keys (package takeover), which stay blocked.
 //
 // From the sys/init response until the last key is stored, this process has the only copy of the keys. If it dies
 // then, that Vault can never be unsealed, and never has been. The "fresh" marker proves the latter: it is written to

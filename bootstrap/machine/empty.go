@@ -11,6 +11,8 @@ import (
 var emptyRows = []Row{
 	{Name: "empty-not-first", State: Waiting, Pace: Fast, When: func(f Facts) bool { return !f.Initialised && f.Ordinal != 0 },
 		Why: fixedText("this Vault is empty and is not ordinal 0, so it is waiting to join the cluster: Raft's retry_join joins it as soon as an active pod is reachable")},
+	{Name: "empty-copy", State: Waiting, Pace: Slow, When: func(f Facts) bool { return !f.Initialised && f.Copy },
+		Why: fixedText("this Vault is an empty copy, so it is never initialized: it waits for a snapshot, or joins a pod that has one")},
 	{Name: "empty-uninspected", State: Uninitialised, Step: Inspect, Pace: Now, When: func(f Facts) bool { return !f.Initialised && !f.Inspected },
 		Trouble: custody, Why: withCustody("this Vault is empty; checking the key store to determine whether it can be initialized")},
 	{Name: "empty-peer-has-data", State: Waiting, Step: Inspect, Pace: Slow, When: func(f Facts) bool { return !f.Initialised && f.PeerData != "" },

@@ -3,6 +3,7 @@ package machine
 import (
 	"time"
 
+	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/storage"
 )
 
@@ -46,8 +47,9 @@ const (
 	Provision Step = "provision"
 	Renew     Step = "renew"
 	EndVault  Step = "end Vault's process"
-	Start     Step = "start Vault"     // with auto-unseal
-	Stop      Step = "stop Vault"      // with auto-unseal
+	Start     Step = "start Vault" // with auto-unseal
+	Stop      Step = "stop Vault"  // with auto-unseal
+	StopOld   Step = "stop the superseded Vault"
 	LoadKeys  Step = "load saved keys" // with auto-unseal
 )
 
@@ -109,6 +111,11 @@ type Facts struct {
 	RootKey   bool      // the key store has ever held the root token
 	Tokens    bool      // there is no claim, but a secret for the sidecar's tokens has a value
 	LiveKeys  int       // enabled keys, including the root token
+
+	// Standing is what the claim allowed when it was last read. Refusal is why this Vault could not supersede another.
+	Standing keys.Standing
+	Refusal  string
+	Copy     bool // the deployment holds a copy of another Vault's data
 
 	// Read from the markers in Vault's data volume (package storage).
 	Markers    bool            // a marker directory is configured

@@ -19,8 +19,8 @@ type Row struct {
 }
 
 // Table holds the rows in order of precedence: the first that fits decides.
-var Table = slices.Concat(firstRows, startRows, responseRows, holdRows, emptyRows, initializingRows, autoUnsealRows, sealedRows,
-	openRows)
+var Table = slices.Concat(firstRows, supersededRows, startRows, responseRows, holdRows, emptyRows, initializingRows,
+	autoUnsealRows, sealedRows, openRows)
 
 var firstRows = []Row{
 	// Keys that exist only in memory take precedence over everything, even an unresponsive Vault.

@@ -28,6 +28,8 @@ var openRows = []Row{
 		Why: fixedText("Vault is unsealed; checking whether it is active")},
 	{Name: "open-quorum-lost", State: Blocked, Pace: Watch,
 		When: func(f Facts) bool { return f.Role == Standby && f.LostPeers != "" }, Why: quorumLost},
+	{Name: "open-contested", State: Blocked, Pace: Watch, Why: contested,
+		When: func(f Facts) bool { return f.Refusal != "" && (f.Role == Standby || f.Provisioned && !f.RenewDue) }},
 	{Name: "open-standby", State: Serving, Pace: Watch, When: func(f Facts) bool { return f.Role == Standby },
 		Why: fixedText("Vault is unsealed and is a standby")},
 	{Name: "open-unprovisioned", State: Unsealed, Step: Provision, Pace: Now, When: func(f Facts) bool { return !f.Provisioned },
@@ -55,6 +57,6 @@ var openRows = []Row{
 
 func quorumLost(f Facts) string {
 	return "Raft has lost its quorum, because the other pods' volumes are gone. This pod has the only data, so keep its " +
-		"PVC. If it was a standby, it can lack the newest writes. To recover from it, run: " + kubectlInNamespace(f) +
-		" exec " + f.Pod + " -c bootstrap -- /usr/local/bin/bootstrap recover-quorum --lost-pods " + f.LostPeers
+		"PVC. If it was a standby, it can lack the newest writes. To recover from it, run: " +
+		bootstrapCommand(f) + " recover-quorum --lost-pods " + f.LostPeers
 }

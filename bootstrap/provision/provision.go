@@ -60,6 +60,7 @@ type Provisioner struct {
 	Pod, Namespace string
 	// Holder identifies this deployment in the claim (see keys.FirstHolder). It is empty without Kubernetes.
 	Holder string
+	Copy   bool // see keys.User
 	Log    *slog.Logger
 
 	shared bool   // another deployment uses the same secrets
@@ -126,7 +127,10 @@ func (p *Provisioner) Renew(ctx context.Context) (Result, error) { return p.Ensu
 
 func (p *Provisioner) ensure(ctx context.Context, have tokens) (Result, error) {
 	// The tokens were just read, so an unavailable claim means that a region is down, which also fails every write.
-	outage := p.join(ctx)
+	standing, outage := p.announce(ctx)
+	if !standing.MayWrite() {
+		return Result{RenewIn: min(have.due(), recheckInterval), Reservation: standing.Err().Error()}, nil
+	}
 	if outage != nil && (!errors.Is(outage, custody.ErrUnavailable) || !have.of(provisioner).alive) {
 		return Result{}, outage
 	}
@@ -153,7 +157,7 @@ func (p *Provisioner) ensure(ctx context.Context, have tokens) (Result, error) {
 	if outage != nil {
 		// Each attempt to replace a token would leave one that is valid, but not stored.
 		warn.add("cannot verify that the initialization claim lists this Vault; until the key store recovers, no token is "+
-			"replaced or revoked, and you must not remove another Vault that has these keys: %s", outage)
+			"replaced or revoked, and no other Vault is superseded: %s", outage)
 	} else if err := p.updateTokens(ctx, root, have, &warn); err != nil {
 		return Result{}, err
 	}
@@ -184,20 +188,19 @@ func (p *Provisioner) updateTokens(ctx context.Context, root rootFound, have tok
 	return err
 }
 
-// join records in the claim that this Vault uses the keys, so that the removal of another deployment keeps them. The
-// sidecar repeats this in every pass, because a restore may have been interrupted or made by an earlier release.
-func (p *Provisioner) join(ctx context.Context) error {
-	others, err := p.Ring.Join(ctx, p.Holder, time.Now())
-	if errors.Is(err, custody.ErrDenied) || errors.Is(err, custody.ErrCorrupt) { // retrying does not help
-		p.Log.Warn("cannot record in the initialization claim that this Vault uses the keys", "error", err.Error())
-	} else if err != nil {
-		return err
+// announce evaluates the claim, and lists this Vault there before it writes to the key store.
+func (p *Provisioner) announce(ctx context.Context) (keys.Standing, error) {
+	user := keys.User{Ring: p.Ring, Holder: p.Holder, Copy: p.Copy}
+	history, err := user.Read(ctx, nil)
+	if err == nil {
+		_, others := history.Users(keys.DeploymentOf(p.Holder))
+		p.shared = len(others) > 0
+		err = user.Announce(ctx, history)
 	}
-	if len(others) > 0 && !p.shared {
-		p.Log.Warn(p.Ring.SharedWith(others[0]))
+	if errors.Is(err, custody.ErrDenied) || errors.Is(err, custody.ErrCorrupt) {
+		err = nil // retrying does not help, and the sidecar logs it
 	}
-	p.shared = len(others) > 0
-	return nil
+	return user.Standing(history), err
 }
 
 func (p *Provisioner) root() *RootToken {

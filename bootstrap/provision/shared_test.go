@@ -18,7 +18,7 @@ func TestTokensOfAnotherDeploymentAreKept(t *testing.T) {
 	_, err := r.Ring.Take(t.Context(), r.Holder, time.Now())
 	must(t, err)
 	r.ensure()
-	_, err = r.Ring.Join(t.Context(), restored, time.Now())
+	_, err = r.Ring.Sign(t.Context(), keys.Claim{Holder: restored, Phase: keys.Stored, Restored: true})
 	must(t, err)
 	for _, id := range []string{r.Ring.Root(), r.Ring.Provisioner()} {
 		must(t, r.Ring.Put(t.Context(), id, []byte("hvs.valid-in-the-restored-vault")))

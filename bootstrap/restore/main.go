@@ -5,24 +5,23 @@
 //
 //  1. Lock the storage against the sidecar, and verify that no pod has data. An unresponsive pod might.
 //  2. Download the snapshot to the volume, verify it, and match it against the unseal keys. Nothing has changed yet.
-//  3. Mark the storage for a restore, and initialize Vault with temporary in-memory keys. Their number matches the
+//  3. Supersede any other Vault with these keys, or refuse if it is running (package takeover).
+//  4. Mark the storage for a restore, and initialize Vault with temporary in-memory keys. Their number matches the
 //     snapshot's, because Vault caches it until it restarts.
-//  4. Load the snapshot. Vault lacks its keys and seals itself.
-//  5. Record that in the marker, unseal Vault with the keys in the key store, and remove the marker.
-//  6. Record in the initialization claim that this deployment uses the keys, unless it already does. If the key
-//     store refuses writes, the sidecar does so later.
+//  5. Load the snapshot. Vault lacks its keys and seals itself.
+//  6. Record that in the marker, unseal Vault with the keys in the key store, and remove the marker.
 //
 // The new Raft configuration contains only ordinal 0. The other pods are empty and join automatically. A pod that tried
-// to join before step 5 would not retry for a minute or more, so it is restarted.
+// to join before step 6 would not retry for a minute or more, so it is restarted.
 //
-// With auto-unseal, the Cloud KMS key takes the place of the unseal keys. Vault does not seal itself in step 4, so the
-// marker of step 5 is written before it, and the sidecar keeps any snapshot that was loaded. The sidecar
+// With auto-unseal, the Cloud KMS key takes the place of the unseal keys. Vault does not seal itself in step 5, so the
+// marker of step 6 is written before it, and the sidecar keeps any snapshot that was loaded. The sidecar
 // restarts Vault instead of unsealing it.
 //
 // The restore survives the end of the connection that started it (see Log).
 //
-// If this process dies before step 5, the marker makes the sidecar wipe the storage, and the restore can be rerun. If
-// it dies during step 5, the sidecar completes the restore, and a rerun leaves the data unchanged.
+// If this process dies before step 6, the marker makes the sidecar wipe the storage, and the restore can be rerun. If
+// it dies during step 6, the sidecar completes the restore, and a rerun leaves the data unchanged.
 package restore
 
 import (
@@ -39,6 +38,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/bootstrap/connect"
 	"github.com/vaultproof/vaultproof/bootstrap/failpoint"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/takeover"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/kube"
 	"github.com/vaultproof/vaultproof/bootstrap/objectstore"
@@ -54,6 +54,7 @@ type config struct {
 	connect.Options
 	from, place, endpoint string
 	pod, peers, gone      string
+	supersede             string
 	storageDir, kubeToken string
 	shares, threshold     int
 	peerWait, timeout     time.Duration
@@ -107,21 +108,28 @@ func Main(ctx context.Context, args []string, env func(string) (string, bool), l
 		return err
 	}
 	defer release()
-	names := []string{name}
-	if name == latest {
-		if names, err = newest(ctx, store); err != nil {
-			return err
-		}
-	}
-	r := &restore{vault: own, peers: peers, gone: gone, peerWait: c.peerWait, dir: dir, store: store, names: names, discard: c.discard, log: log,
-		ring: &keys.Ring{Store: keep, Prefix: c.Prefix, Shares: c.shares}, key: key, threshold: c.threshold, hit: failpoint.Hit}
+	r := &restore{vault: own, peers: peers, gone: gone, peerWait: c.peerWait, dir: dir, store: store, names: []string{name}, discard: c.discard, log: log,
+		ring: &keys.Ring{Store: keep, Prefix: c.Prefix, Shares: c.shares}, key: key, threshold: c.threshold, named: connect.List(c.supersede), hit: failpoint.Hit}
 	r.useKubernetes(c, env)
+	if name == latest {
+		r.names, err = r.newest(ctx)
+	}
+	if err != nil {
+		return err
+	}
 	return r.run(ctx)
 }
 
-// newest returns the name of each cluster's newest snapshot, newest first.
-func newest(ctx context.Context, store objectstore.Store) (names []string, err error) {
-	found, err := snapshot.Newest(ctx, store)
+// newest returns the name of each deployment's newest snapshot, newest first, without the outdated ones.
+func (r *restore) newest(ctx context.Context) (names []string, err error) {
+	found, err := snapshot.Newest(ctx, r.store)
+	if len(found) > 1 {
+		history, err := r.ring.ReadHistory(ctx)
+		if err != nil {
+			r.log.Warn("cannot exclude the snapshots of superseded Vaults", "error", err.Error())
+		}
+		found = snapshot.Current(found, history)
+	}
 	for _, one := range found {
 		names = append(names, one.Name)
 	}
@@ -145,6 +153,7 @@ func parse(args []string, env func(string) (string, bool)) (config, error) {
 	fs.IntVar(&c.threshold, "threshold", 3, "number of unseal keys required to unseal Vault, if the snapshot does not specify it")
 	fs.DurationVar(&c.peerWait, "peer-wait", peerWait, "how long to wait for each of the other pods to respond")
 	fs.DurationVar(&c.timeout, "timeout", 30*time.Minute, "timeout for the entire restore")
+	takeover.Flag(fs, &c.supersede)
 	failpoint.Flags(fs)
 	if err := connect.Parse(fs, args, env); err != nil {
 		return c, err
@@ -160,6 +169,8 @@ func (c config) check() error {
 		return fmt.Errorf("--from %s is not a URL, so --snapshot-url is required", c.from)
 	case !strings.HasSuffix(c.pod, "-0"):
 		return fmt.Errorf("this is pod %q, but a restore must run in the pod with ordinal 0, which the others then join: run it there, or set --pod-name", c.pod)
+	case c.Copy && c.supersede != "":
+		return errors.New("this deployment is a copy, which supersedes no Vault: omit --supersede")
 	case c.storageDir == "":
 		return errors.New("--storage-dir is required and must match the sidecar's: without the storage markers, an interrupted restore cannot be distinguished from a Vault with data")
 	}

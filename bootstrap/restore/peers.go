@@ -3,18 +3,18 @@ package restore
 import (
 	"context"
 
-	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/kube"
 )
 
 // useKubernetes enables the steps that require the Kubernetes API, if it is available.
 func (r *restore) useKubernetes(c config, env func(string) (string, bool)) {
 	client, err := kube.New(kube.FromEnv(c.kubeToken, env))
+	r.user = c.User(r.ring, c.pod, client)
 	if err != nil {
 		r.log.Warn("not using the Kubernetes API: a pod that tries to join too early can take several minutes to join", "reason", err.Error())
 		return
 	}
-	r.restart, r.holder = client.Restart, keys.Holder(c.pod, client.Namespace(), client.Cluster())
+	r.restart = client.Restart
 }
 
 // joinedEarly returns the pods that tried to join before the data was restored. Such a pod holds a join challenge that

@@ -10,8 +10,10 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/bootstrap/internal/kms"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/takeover"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/objectstore"
+	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
 	"github.com/vaultproof/vaultproof/bootstrap/storage"
 	"github.com/vaultproof/vaultproof/bootstrap/vault"
 )
@@ -41,7 +43,8 @@ type restore struct {
 	restart   func(ctx context.Context, pod string) error // nil without the Kubernetes API
 	ring      *keys.Ring
 	key       *kms.Key // nil for a Shamir seal
-	holder    string   // of the claim; empty without the Kubernetes API
+	user      keys.User
+	named     []string // Vaults to supersede even if they are running
 	threshold int      // used if the snapshot does not specify one
 	dir       *storage.Dir
 	store     objectstore.Store
@@ -92,6 +95,9 @@ func (r *restore) run(ctx context.Context) error {
 	if err := r.empty(ctx); err != nil {
 		return err
 	}
+	if err := r.supersede(ctx, s); err != nil {
+		return err
+	}
 	begin := time.Now()
 	if err := r.mark(); err != nil {
 		return err
@@ -110,20 +116,26 @@ func (r *restore) run(ctx context.Context) error {
 	r.hit("restore-unsealed")
 	r.log.Info("snapshot restored: Vault is unsealed and active", "snapshot", r.store.URL(s.name), "raftIndex", s.info.Index, "ms", time.Since(begin).Milliseconds())
 	r.rejoin(ctx, early)
-	r.own(ctx)
 	return r.prove(ctx)
 }
 
-// own records that this deployment uses the keys, so that the removal of the original Vault keeps them.
-func (r *restore) own(ctx context.Context) {
-	others, err := r.ring.Join(ctx, r.holder, time.Now())
+// supersede stops the Vault that this one replaces, before both could serve.
+func (r *restore) supersede(ctx context.Context, s *staged) error {
+	if r.user.Copy {
+		return nil
+	}
+	r.progress.now("checking whether another Vault with these keys is running")
+	deferred, err := takeover.Begin(ctx, r.user, r.dir, keys.Request{Restored: time.Now(), Named: r.named}, r.log)
 	if err != nil {
-		r.log.Warn("cannot record that this Vault uses the keys; do not remove the original Vault until the sidecar has done so",
-			"error", err.Error())
+		return fmt.Errorf("nothing was restored: %w. To restore next to a running Vault, deploy a copy with "+
+			"`vaultproof deploy --for-restore --copy`", err)
 	}
-	for _, other := range others {
-		r.log.Warn(r.ring.SharedWith(other))
+	series := snapshot.Named(s.name).Cluster
+	if deferred && len(r.named) == 0 && series != "" {
+		r.log.Warn("if this Vault replaces a lost one, stop that one even if it returns first: after the restore, run " +
+			"`bootstrap take-over --supersede " + series + "` in this container")
 	}
+	return nil
 }
 
 // mark marks the storage for a restore. It does not read the initialization claim, whose only replica may be in a region

@@ -67,6 +67,8 @@ type Opener struct {
 	Older func(ctx context.Context, id string) ([][]byte, error)
 	// UsedOlder, if set, is called after Vault has accepted older versions.
 	UsedOlder func()
+	// Allow, if set, can prevent the submission of keys that were fetched.
+	Allow func(context.Context) error
 
 	mu      sync.Mutex
 	held    map[int][]byte // share number to share
@@ -207,6 +209,11 @@ func (o *Opener) Open(ctx context.Context, t int, at vault.Seal, now time.Time) 
 		return false, err
 	}
 	defer o.wipe()
+	if o.Allow != nil {
+		if err := o.Allow(ctx); err != nil {
+			return false, err
+		}
+	}
 	numbers := o.numbers()[:t]
 	order := make([][]byte, t)
 	for at, i := range numbers {

@@ -91,6 +91,9 @@ func (a *autoUnseal) start(ctx context.Context) error {
 		a.delayed, a.heldAt = false, time.Time{}
 		return nil
 	}
+	if err := a.mayUnseal(ctx); err != nil {
+		return err
+	}
 	a.startedAt, a.restartAt, a.heldAt = a.now(), time.Time{}, time.Time{}
 	a.facts.StartedLoaded = a.facts.Loaded
 	return a.signaled(a.Container.Start())

@@ -11,6 +11,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/vaultproof/vaultproof/bootstrap/internal/takeover"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/machine"
 	"github.com/vaultproof/vaultproof/bootstrap/provision"
@@ -50,6 +51,9 @@ type Options struct {
 	HoldFile          string       // persists a hold across container restarts within the pod; optional
 	Teardown          *Teardown    // if nil, a Vault that hangs while sealing is left to its liveness probe
 	AutoUnseal        *AutoUnseal  // nil for a Shamir seal; requires Markers
+	// Claim, if set, keeps a superseded Vault sealed. Stop then restarts one that is running.
+	Claim *takeover.Watcher
+	Stop  func() error
 	// Reload, if set, makes Vault reload its configuration.
 	Reload func() error
 	// LostPeers, if set, returns the other pods if their volumes are gone. It must not block.
@@ -76,6 +80,7 @@ type Resume struct {
 	Held        bool                 `json:"held"` // a hold was on the pod
 	Hold        string               `json:"hold,omitempty"`
 	Answers     bool                 `json:"answers,omitempty"` // Vault was responding
+	Claim       *takeover.State      `json:"claim,omitempty"`
 }
 
 // Sidecar is the machine's actor. It is not safe for concurrent use: the
@@ -141,6 +146,10 @@ func New(o Options) *Sidecar {
 		s.holder = &holder{self: o.Self, file: o.HoldFile}
 		s.holder.loadPersisted()
 	}
+	if o.Claim != nil {
+		o.Claim.Start(o.Resume.Claim)
+		s.facts.Copy, s.unsealer.Allow = o.Claim.User.Copy, s.mayUnseal
+	}
 	s.resume(o.Resume)
 	return s
 }
@@ -165,7 +174,8 @@ func (s *Sidecar) resume(r Resume) {
 // Resume returns the state for the next process.
 func (s *Sidecar) Resume() Resume {
 	return Resume{Provisioned: s.facts.Provisioned, RenewAt: s.renewAt, RenewIn: s.renewAt.Sub(s.now()), Tokens: s.tokens,
-		Reservation: s.facts.Provision.Text, LastUnseal: s.lastUnseal, Held: s.facts.Held, Hold: s.facts.Hold, Answers: s.facts.Answers}
+		Reservation: s.facts.Provision.Text, LastUnseal: s.lastUnseal, Held: s.facts.Held, Hold: s.facts.Hold, Answers: s.facts.Answers,
+		Claim: &takeover.State{Standing: s.facts.Standing, Refusal: s.facts.Refusal}}
 }
 
 // Holding implements machine.Actor.
@@ -209,6 +219,7 @@ func (s *Sidecar) Observe(ctx context.Context) machine.Facts {
 	}
 	s.markers()
 	s.hold(ctx, now)
+	s.observeClaim()
 	if s.tokens != nil && s.facts.Role != machine.Active {
 		s.tokensLast(nil)
 	}

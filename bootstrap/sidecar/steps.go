@@ -39,6 +39,8 @@ func (s *Sidecar) try(ctx context.Context, step machine.Step) error {
 	switch step {
 	case machine.EndVault:
 		return s.endVault()
+	case machine.StopOld:
+		return s.stopOld(ctx)
 	case machine.Inspect:
 		return s.custody(s.inspectIfStale(ctx))
 	case machine.Prove:
@@ -185,7 +187,7 @@ func (s *Sidecar) keep(ctx context.Context) error {
 	if err := s.o.Ring.Keep(ctx, s.manualKeys); err != nil {
 		return err
 	}
-	c, err := s.o.Ring.Sign(ctx, keys.Claim{Holder: s.o.Holder, Phase: keys.Stored, At: s.now()})
+	c, err := s.o.Ring.Sign(ctx, keys.Claim{Holder: s.o.Holder, Phase: keys.Stored, At: s.now(), Event: keys.Serving})
 	if err != nil {
 		return err
 	}

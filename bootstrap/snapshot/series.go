@@ -2,9 +2,9 @@ package snapshot
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
@@ -19,11 +19,17 @@ import (
 // Series returns the series of a deployment (see keys.DeploymentOf). The functions of this package accept it in place
 // of a cluster ID.
 func Series(cluster, deployment string, history keys.History) string {
-	if history.Initialized(deployment) {
-		return short(cluster)
-	}
-	sum := sha256.Sum256([]byte(deployment))
-	return fmt.Sprintf("%s.%x", short(cluster), sum[:4])
+	return short(cluster) + history.SeriesSuffix(deployment)
+}
+
+// Current removes the snapshots of superseded and retired deployments, unless their Vault has no other ones.
+func Current(all []Found, history keys.History) []Found {
+	outdated := func(one Found) bool { return history.Outdated(history.Author(one.Cluster)) }
+	return slices.DeleteFunc(slices.Clone(all), func(one Found) bool {
+		return outdated(one) && slices.ContainsFunc(all, func(other Found) bool {
+			return SameVault(one.Cluster, other.Cluster) && !outdated(other)
+		})
+	})
 }
 
 // SameVault reports whether two series have the same cluster ID.

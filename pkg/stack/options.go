@@ -126,6 +126,12 @@ type Options struct {
 	// ForRestore waits only until every pod runs Vault. Use it for a new stack whose key store has the keys of a lost
 	// one: its Vault stays empty until a snapshot is restored. It requires that Vault's VaultVersion and Seal.
 	ForRestore bool
+	// Copy is for the data of a Vault that may still be running. Vault cannot connect to its backends, so it revokes
+	// none of that Vault's leases. It writes no keys, tokens or snapshots, unless the keys are its own.
+	Copy bool
+	// SourceStopped confirms that the source of a copy is permanently stopped. A deployment without Copy requires it
+	// to replace a copy.
+	SourceStopped bool
 	// Timeout limits the wait for readiness. The default is 90 s.
 	Timeout time.Duration
 	// Gates adds the findings of lint to the decision that precedes the replacement of each pod. Set it to

@@ -114,6 +114,7 @@ func preflightProblems(ctx context.Context, client kubernetes.Interface, opts Op
 		func() ([]error, error) { return checkUpgrade(ctx, client, opts.Namespace) },
 		func() ([]error, error) { return checkVersion(ctx, client, opts, objects) },
 		func() ([]error, error) { return checkKeyLocation(ctx, client, opts) },
+		func() ([]error, error) { return checkCopy(ctx, client, opts) },
 		func() ([]error, error) { return checkSeal(ctx, client, opts) },
 		func() ([]error, error) { return checkNodes(ctx, client, opts, set) },
 		func() ([]error, error) { return checkStorage(ctx, client, set) },

@@ -12,23 +12,37 @@ import (
 // checkKeyLocation rejects another project or prefix for the keys of a Vault that has data, because its pods would stay
 // sealed after their next restart. An omitted prefix is such a change too. On kind, vaultproof chooses both.
 func checkKeyLocation(ctx context.Context, client kubernetes.Interface, opts Options) ([]error, error) {
-	settings, err := deployedSettings(ctx, client, opts.Namespace)
+	changes := func(settings map[string]string) bool {
+		return opts.Overlay != DefaultOverlay && !opts.Custody.sameKeys(settings)
+	}
+	settings, err := settingsOfData(ctx, client, opts.Namespace, changes)
+	if settings == nil {
+		return nil, err
+	}
+	return []error{fmt.Errorf("the Vault in namespace %s has its keys in project %s with the prefix %s, so it would stay "+
+		"sealed with other ones: set `custody.project: %[2]s` and `custody.prefix: %[3]s`. If you have copied the keys, "+
+		"first set their new location in ConfigMap %s", opts.Namespace, settings["project"], settings["prefix"], custodyMap)}, nil
+}
+
+// settingsOfData returns the deployed settings if a deployment changes them, and Vault may have data. Otherwise it
+// returns nil.
+func settingsOfData(ctx context.Context, client kubernetes.Interface, namespace string,
+	changes func(settings map[string]string) bool) (map[string]string, error) {
+	settings, err := deployedSettings(ctx, client, namespace)
 	if apierrors.IsForbidden(err) { // the permission check reports it
 		return nil, nil
 	}
-	if settings == nil || opts.Overlay == DefaultOverlay || opts.Custody.sameKeys(settings) {
+	if settings == nil || !changes(settings) {
 		return nil, err
 	}
-	claims, err := client.CoreV1().PersistentVolumeClaims(opts.Namespace).List(ctx, ours)
+	claims, err := client.CoreV1().PersistentVolumeClaims(namespace).List(ctx, ours)
 	if err != nil && !apierrors.IsForbidden(err) {
 		return nil, fmt.Errorf("checking whether this Vault has data: %w", err)
 	}
 	if err == nil && len(claims.Items) == 0 {
 		return nil, nil
 	}
-	return []error{fmt.Errorf("the Vault in namespace %s has its keys in project %s with the prefix %s, so it would stay "+
-		"sealed with other ones: set `custody.project: %[2]s` and `custody.prefix: %[3]s`. If you have copied the keys, "+
-		"first set their new location in ConfigMap %s", opts.Namespace, settings["project"], settings["prefix"], custodyMap)}, nil
+	return settings, nil
 }
 
 // deployedSettings returns the data of ConfigMap vault-custody, or nil if it does not exist.

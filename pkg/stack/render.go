@@ -54,6 +54,9 @@ func complete(objects kube.Objects, opts Options, f facts) (kube.Objects, error)
 	if err := applySeal(objects, opts); err != nil {
 		return nil, err
 	}
+	if err := applyCopy(objects, opts); err != nil {
+		return nil, err
+	}
 	objects.Manage()
 	sum, err := checksum(objects, opts.Sidecar+opts.VaultBuild)
 	if err != nil {

@@ -182,6 +182,47 @@ func TestDeployKeepsTheLocationOfTheKeys(t *testing.T) {
 	}
 }
 
+func TestOnlyAConfirmationEndsTheIsolationOfACopy(t *testing.T) {
+	deployed := func(isCopy string) []runtime.Object {
+		return []runtime.Object{managedClaim("data-vault-0", nil), &corev1.ConfigMap{
+			ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: custodyMap}, Data: map[string]string{copyField: isCopy},
+		}}
+	}
+	for name, c := range map[string]struct {
+		there           []runtime.Object
+		isCopy, stopped bool
+		refusal         string
+	}{
+		"a new copy":    {nil, true, false, ""},
+		"an update":     {deployed("true"), true, false, ""},
+		"forgotten":     {deployed("true"), false, false, "--source-stopped"},
+		"confirmed":     {deployed("true"), false, true, ""},
+		"on production": {deployed(""), true, false, "is not a copy"},
+		"both":          {deployed(""), true, true, "omit --copy"},
+	} {
+		g, opts := NewWithT(t), production()
+		opts.Copy, opts.SourceStopped = c.isCopy, c.stopped
+		if c.refusal == "" {
+			g.Expect(checkCopy(t.Context(), withNodes(c.there...), opts)).To(BeEmpty(), name)
+		} else {
+			g.Expect(preflight(t.Context(), withNodes(c.there...), opts)).To(MatchError(ContainSubstring(c.refusal)), name)
+		}
+	}
+}
+
+func TestACopyIsIsolated(t *testing.T) {
+	g, opts := NewWithT(t), testOptions()
+	opts.Copy, opts.Snapshots = true, "gs://bucket/vault"
+	objects, err := Render(opts)
+	g.Expect(err).NotTo(HaveOccurred())
+	set, err := statefulSetOf(objects)
+	g.Expect(err).NotTo(HaveOccurred())
+	containers := set.Spec.Template.Spec.Containers
+	g.Expect(containers[0].Command[2]).To(ContainSubstring("\nexec /run/supervisor/supervisor isolate /bin/vault server "))
+	g.Expect(containers[1].Env).To(ContainElement(corev1.EnvVar{Name: "COPY", Value: "true"}))
+	g.Expect(objects.Find("CronJob", drillName).Object["spec"]).To(HaveKeyWithValue("suspend", true))
+}
+
 func TestSnapshotsRequireAVolumeThatOutlastsThePod(t *testing.T) {
 	for location, valid := range map[string]bool{
 		"file:///snapshots": false, "file:///tmp": false, "file:///vault/tls": false, "file:///vault/data/bootstrap/s": true,

@@ -64,6 +64,8 @@ except with --print-objects.`,
 	cmd.Flags().BoolVar(&opts.ForRestore, "for-restore", false,
 		"wait only until the pods run: with the keys of a lost Vault, they stay empty until you restore a snapshot; "+
 			"requires that Vault's version and seal")
+	cmd.Flags().BoolVar(&opts.SourceStopped, "source-stopped", false,
+		"confirm that the source of a copy is permanently stopped, so that the copy can connect to its backends")
 	cmd.Flags().BoolVar(&printObjects, "print-objects", false,
 		"print Vault's objects as YAML, without Secrets, and all other output to standard error; "+
 			"requires --dry-run with a cluster, and the version and the seal without one")

@@ -1,0 +1,94 @@
+package takeover
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"log/slog"
+
+	"github.com/vaultproof/vaultproof/bootstrap/connect"
+	"github.com/vaultproof/vaultproof/bootstrap/control"
+	"github.com/vaultproof/vaultproof/bootstrap/keys"
+	"github.com/vaultproof/vaultproof/bootstrap/kube"
+	"github.com/vaultproof/vaultproof/bootstrap/storage"
+)
+
+// Flag registers the flag that names the Vaults to supersede.
+func Flag(fs *flag.FlagSet, named *string) {
+	fs.StringVar(named, "supersede", "", "comma-separated Vaults with the same keys to stop even if they are running, "+
+		"each as NAMESPACE@CLUSTER, or as the last part of its snapshots' names")
+}
+
+type config struct {
+	connect.Options
+	control                           control.Dir
+	named, pod, storageDir, kubeToken string
+}
+
+// Main makes this pod's Vault the only one that serves. It accepts the sidecar's flags and variables.
+func Main(ctx context.Context, args []string, env func(string) (string, bool), log *slog.Logger) error {
+	c, err := parse(args, env)
+	if err != nil {
+		return err
+	}
+	err = c.requireData(ctx)
+	if err != nil {
+		return err
+	}
+	client, err := kube.New(kube.FromEnv(c.kubeToken, env))
+	if err != nil {
+		return fmt.Errorf("identifying this deployment: %w", err)
+	}
+	dir, err := storage.Open(c.storageDir)
+	if err != nil {
+		return err
+	}
+	store, err := c.Custody(ctx)
+	if err != nil {
+		return err
+	}
+	defer store.Close()
+	user := c.User(&keys.Ring{Store: store, Prefix: c.Prefix}, c.pod, client)
+	deferred, err := Begin(ctx, user, dir, keys.Request{Named: connect.List(c.named)}, log)
+	if err == nil && !deferred {
+		log.Info("this is the only Vault that may serve from these keys; its sidecars unseal it automatically")
+	}
+	return err
+}
+
+func parse(args []string, env func(string) (string, bool)) (config, error) {
+	var c config
+	fs := flag.NewFlagSet("bootstrap take-over", flag.ContinueOnError)
+	c.Flags(fs)
+	c.control.Flag(fs)
+	Flag(fs, &c.named)
+	fs.StringVar(&c.pod, "pod-name", "", "name of this pod")
+	fs.StringVar(&c.storageDir, "storage-dir", "", "the sidecar's directory on Vault's data volume")
+	fs.StringVar(&c.kubeToken, "kube-token-file", kube.DefaultTokenFile,
+		"file with the Kubernetes API token, in the same directory as ca.crt and namespace")
+	err := connect.Parse(fs, args, env)
+	if err != nil {
+		return c, err
+	}
+	if c.Copy {
+		return c, errors.New("a copy cannot replace another Vault: first run `vaultproof deploy --source-stopped`")
+	}
+	return c, c.Check()
+}
+
+// requireData rejects an empty Vault, which could not serve in place of the one that it stops.
+func (c config) requireData(ctx context.Context) error {
+	if c.control.State().Process.AwaitsStart { // a superseded Vault with auto-unseal
+		return nil
+	}
+	own, err := c.Vault()
+	if err != nil {
+		return err
+	}
+	has, err := own.HasData(ctx)
+	if err == nil && !has {
+		err = errors.New("this Vault is empty, so it cannot replace another one: restore a snapshot instead")
+	}
+	return err
+}
