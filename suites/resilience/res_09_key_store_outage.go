@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
@@ -210,7 +211,8 @@ func observeOutage(
 		return w, err
 	}
 	for _, c := range calls {
-		if c.Principal == principal(&pod) {
+		// The other pods have the same principal, and all of them read the claim at a fixed interval.
+		if c.Principal == principal(&pod) && !strings.HasSuffix(c.Secret, "-init-claim") {
 			w.calls++
 		}
 	}
