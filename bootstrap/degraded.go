@@ -14,15 +14,15 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/vault"
 )
 
-// watchLeader adds the watcher for --move-leader. Only the registrar learns when Vault is loading.
+// watchLeader adds the watcher for a degraded Vault. Only the registrar learns when Vault is loading.
 func (c *config) watchLeader(p *parts, fresh *vault.Client, board *status.Board) error {
 	o := p.sidecar
-	if !c.moveLeader || p.registrar == nil || len(o.Peers) != degraded.Peers {
+	if p.registrar == nil || len(o.Peers) != degraded.Peers {
 		return nil
 	}
 	_, port, _ := net.SplitHostPort(c.listen) // the status server reports an invalid address
 	w := &degraded.Watcher{Pod: c.pod, Vault: fresh, Peers: o.Peers, Control: c.control, Ring: o.Ring,
-		Board: board, Log: o.Log.With("pod", c.pod)}
+		Gate: p.gate, Board: board, Log: o.Log.With("pod", c.pod)}
 	for _, peer := range o.Peers {
 		client, err := peer.Sidecar(port)
 		if err != nil {
@@ -33,7 +33,13 @@ func (c *config) watchLeader(p *parts, fresh *vault.Client, board *status.Board)
 	w.Threshold.Store(int64(o.Threshold))
 	w.CanUnseal = func(ctx context.Context) error { return canUnseal(ctx, o, int(w.Threshold.Load())) }
 	w.TakesSnapshot = func() bool { return p.taker != nil && p.taker.Busy() }
-	p.watcher = w
+	w.MayMove = func() error {
+		if !c.moveLeader {
+			return errors.New("MOVE_LEADER is false")
+		}
+		return nil
+	}
+	p.watcher, p.gate.Examined = w, true
 	return nil
 }
 

@@ -4,8 +4,7 @@
 // A standby serves as soon as it is unsealed, but the Raft leader retries an unreachable follower with exponential
 // backoff of up to ten seconds. Until then the standby responds and counts as a voter, but lacks all recent writes.
 // If its pod were ready, Kubernetes would allow the next eviction, and the remaining pods could not commit a write.
-// The pod is therefore not ready until it has caught up once. Later lag is ignored, because removing a lagging pod
-// from service does not help.
+// The pod is therefore not ready until it has caught up. After a defect, it must catch up again.
 //
 // If there were no writes, the standby lacks nothing, but the leader may still be backing off. Vault does not report
 // this: the committed index in sys/leader is just the last index in the on-disk log. The applied index, however,
@@ -13,6 +12,7 @@
 package catchup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -42,7 +42,9 @@ type Asker interface {
 type Gate struct {
 	Own   Asker
 	Peers []Asker
-	Log   *slog.Logger
+	// Examined means that a standby must also wait for SetDefect.
+	Examined bool
+	Log      *slog.Logger
 
 	mu sync.Mutex
 	at Progress
@@ -54,6 +56,9 @@ type Progress struct {
 	Since time.Time `json:"since"` // time of the first query
 	Goal  uint64    `json:"goal"`  // the active Vault's applied index at that time; 0 if unknown
 	Began uint64    `json:"began"` // the local Vault's first reported applied index; 0 if unknown
+	// Fit means that the standby passed its last examination. Otherwise, Defect has the reason, once there is one.
+	Fit    bool   `json:"fit"`
+	Defect string `json:"defect"`
 }
 
 // Progress returns the state to pass to Resume after the process restarts.
@@ -77,8 +82,21 @@ func (g *Gate) Shut() {
 	g.at = Progress{}
 }
 
-// Behind returns an error describing how the unsealed local Vault lags. Once Vault has caught up, Behind returns nil
-// until Shut is called.
+// SetDefect records why the cluster cannot rely on the standby. An empty reason means that it can.
+func (g *Gate) SetDefect(reason string) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	switch {
+	case reason != "" && g.at.Open:
+		g.at = Progress{}
+	case reason == "" && g.at.Defect != "":
+		g.at.Goal = 0 // the leader has moved on meanwhile
+	}
+	g.at.Fit, g.at.Defect = reason == "", reason
+}
+
+// Behind returns an error describing how the unsealed local Vault lags, or its defect. Once Vault has caught up, Behind
+// returns nil until Shut is called or a defect is set.
 func (g *Gate) Behind(ctx context.Context) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -91,7 +109,20 @@ func (g *Gate) Behind(ctx context.Context) error {
 	if g.at.Goal == 0 {
 		g.at.Goal = g.active(ctx)
 	}
-	behind := g.behind(ctx)
+	own, err := queryLeader(ctx, g.Own)
+	switch {
+	case err != nil:
+		return err
+	case own.Self:
+		g.at = Progress{Open: true}
+		return nil
+	case g.at.Began == 0:
+		g.at.Began = own.Applied
+	}
+	if g.Examined && !g.at.Fit {
+		return errors.New(cmp.Or(g.at.Defect, "the sidecar has not examined this standby yet"))
+	}
+	behind := g.behind(own)
 	if behind != nil && g.at.Goal == 0 && time.Since(g.at.Since) > leaderWait {
 		g.Log.Warn("cannot determine whether Vault has caught up with the leader; reporting the pod as ready anyway", "after", leaderWait.String(), "behind", behind.Error())
 		behind = nil
@@ -101,17 +132,8 @@ func (g *Gate) Behind(ctx context.Context) error {
 }
 
 // behind compares the local Vault with the goal. It must be called after the goal is set.
-func (g *Gate) behind(ctx context.Context) error {
-	own, err := queryLeader(ctx, g.Own)
-	if err != nil {
-		return err
-	}
-	if g.at.Began == 0 {
-		g.at.Began = own.Applied
-	}
+func (g *Gate) behind(own vault.Leader) error {
 	switch {
-	case own.Self:
-		return nil
 	case g.at.Goal == 0:
 		return errors.New("no Vault pod reports itself as active, so the replication lag is unknown")
 	case own.Applied >= g.at.Goal && (own.Applied > g.at.Began || time.Since(g.at.Since) >= pause):

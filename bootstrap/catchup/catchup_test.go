@@ -128,3 +128,24 @@ func TestTimeoutAppliesOnlyWithoutLeader(t *testing.T) {
 		})
 	}
 }
+
+func TestAStandbyWithADefectMustCatchUpAgain(t *testing.T) {
+	own, other := standby(100), active(100)
+	g := gate(own, other)
+	g.Examined = true
+	want := func(text string) { testutil.WantError(t, text, g.Behind(t.Context()), text) }
+	want("has not examined")
+	own.leader.Applied = 101
+	g.SetDefect("")
+	want("")
+
+	g.SetDefect("a slow disk")
+	want("a slow disk")
+	own.leader.Applied, other.leader.Applied = 150, 200
+	g.SetDefect("")
+	want("must reach 200")
+
+	g.SetDefect("a slow disk")
+	own.leader.Self = true
+	want("") // an active pod stays in the Service
+}

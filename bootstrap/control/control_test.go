@@ -1,7 +1,6 @@
 package control_test
 
 import (
-	"context"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -56,21 +55,21 @@ func TestARecoveryIsEitherAcceptedOrWithdrawn(t *testing.T) {
 	})
 }
 
-func TestOnlyASlowSupervisorIsATimeout(t *testing.T) {
+func TestOnlyASlowSupervisorIsADefect(t *testing.T) {
 	g, dir := NewWithT(t), supervisortest.ControlDir(t)
 	g.Expect(dir.Reload()).To(MatchError(ContainSubstring("contacting the supervisor")))
-	g.Expect(dir.WriteDisk(t.Context(), 1, time.Minute)).To(MatchError(ContainSubstring("contacting the supervisor")))
+	g.Expect(dir.Examine(t.Context(), 1, time.Minute)).Error().To(MatchError(ContainSubstring("contacting the supervisor")))
 
 	listener, err := dir.Serve(func(r control.Request) control.Response {
 		if r.Blocks == 1 {
-			return control.Response{Error: "no space left"}
+			return control.Response{Error: "an upload is in progress"}
 		}
 		<-t.Context().Done()
 		return control.Response{}
 	})
 	g.Expect(err).NotTo(HaveOccurred())
 	defer listener.Close()
-	g.Expect(dir.WriteDisk(t.Context(), 1, time.Minute)).To(MatchError("no space left"))
-	g.Expect(dir.WriteDisk(t.Context(), 4, time.Millisecond)).To(MatchError(context.DeadlineExceeded))
+	g.Expect(dir.Examine(t.Context(), 1, time.Minute)).Error().To(MatchError("an upload is in progress"))
+	g.Expect(dir.Examine(t.Context(), 4, time.Millisecond)).To(Equal(control.BadDisk))
 	g.Expect(dir.Quit()).To(Succeed(), "a signal does not wait for the response")
 }

@@ -25,16 +25,25 @@ const (
 	Quit Action = "quit"
 	// QuitHung is Quit for a Vault that hangs. The log then says so.
 	QuitHung Action = "quit-hung"
-	// WriteDisk writes blocks to Vault's data volume, one after the other.
-	WriteDisk Action = "write-disk"
+	// Examine tests Vault's log, and writes blocks to its data volume, one after the other.
+	Examine Action = "examine"
 	// ReadMemory returns Vault's memory usage.
 	ReadMemory Action = "read-memory"
+)
+
+// Defect is what Examine found, phrased for the log and /status. It is empty for a healthy container.
+type Defect string
+
+// The defects.
+const (
+	BadDisk    Defect = "Vault's container cannot write to its data volume in time"
+	BlockedLog Defect = "the container runtime does not read Vault's log"
 )
 
 // Request is the only message on its connection.
 type Request struct {
 	Action Action
-	// Blocks is the size of WriteDisk.
+	// Blocks is the size of Examine.
 	Blocks int
 	// Deadline is when the sidecar stops waiting for the response.
 	Deadline time.Time
@@ -42,7 +51,8 @@ type Request struct {
 
 // Response is the result of a request.
 type Response struct {
-	Error string
+	Error  string
+	Defect Defect
 	// MemoryUsed is Vault's anonymous memory, and MemoryLimit the limit of its container, in bytes.
 	MemoryUsed, MemoryLimit float64
 }
@@ -64,11 +74,13 @@ func (d Dir) Quit() error { return d.notify(Quit) }
 // QuitHung requests the action of that name.
 func (d Dir) QuitHung() error { return d.notify(QuitHung) }
 
-// WriteDisk returns context.DeadlineExceeded if the writes take longer than timeout. An earlier test that is still
-// running uses up that time.
-func (d Dir) WriteDisk(ctx context.Context, blocks int, timeout time.Duration) error {
-	_, err := d.call(ctx, Request{Action: WriteDisk, Blocks: blocks, Deadline: time.Now().Add(timeout)})
-	return err
+// Examine returns BadDisk if the writes take longer than timeout. An earlier test that is still running uses up that time.
+func (d Dir) Examine(ctx context.Context, blocks int, timeout time.Duration) (Defect, error) {
+	r, err := d.call(ctx, Request{Action: Examine, Blocks: blocks, Deadline: time.Now().Add(timeout)})
+	if errors.Is(err, context.DeadlineExceeded) {
+		return BadDisk, nil
+	}
+	return r.Defect, err
 }
 
 // Memory returns Vault's anonymous memory and its container's limit, in bytes.

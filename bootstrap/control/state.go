@@ -52,6 +52,8 @@ type Process struct {
 	// ActiveSince is when Vault announced that it becomes active, and SteppedDown when it last gave that up. At most
 	// one of them is set.
 	ActiveSince, SteppedDown time.Time
+	// LeaderlessSince is set while Vault is a standby that receives nothing from a Raft leader.
+	LeaderlessSince time.Time
 }
 
 // Handover is the progress of the sidecar's preStop hook.

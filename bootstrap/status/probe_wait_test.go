@@ -64,3 +64,28 @@ func TestKubeletProbesWaitForAChange(t *testing.T) {
 		}
 	}
 }
+
+// The kubelet needs ten failures to notice that the sidecar is unready, and Vault restarts faster than that.
+func TestARestartedVaultDoesNotStartWhileThePodWouldBeWronglyReady(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := NewBoard("vault-0")
+		b.Set(Status{Answers: true, Initialised: true}, false)
+		expect := func(path string, want int) {
+			t.Helper()
+			response := httptest.NewRecorder()
+			b.Handler().ServeHTTP(response, httptest.NewRequest(http.MethodGet, path, nil))
+			if response.Code != want {
+				t.Errorf("%s returned %d, want %d", path, response.Code, want)
+			}
+		}
+		b.around = Surroundings{Vault: unsealedVault{}, CatchUp: caughtUpAt(time.Now())}
+		expect("/readyz", http.StatusOK)
+		expect("/status?started", http.StatusOK)
+
+		b.around.CatchUp = caughtUpAt(time.Now().Add(time.Hour))
+		b.Resume(b.Past())
+		expect("/status?started", http.StatusServiceUnavailable)
+		time.Sleep(readyFor)
+		expect("/status?started", http.StatusOK)
+	})
+}

@@ -72,8 +72,8 @@ func (b *Board) Surround(s Surroundings) {
 }
 
 // unready returns why this pod must not receive traffic: its Vault does not respond over verified TLS, is not unsealed,
-// is being initialized or restored, or has not caught up. Nothing else counts. In particular, a key store outage must
-// not take pods out of service.
+// is being initialized or restored, or is a standby that the cluster cannot rely on. Nothing else counts.
+// In particular, a key store outage must not take pods out of service.
 func (b *Board) unready(ctx context.Context, wait time.Duration) error {
 	b.mu.Lock()
 	around, restore, initializing := b.around, b.status.Restore, b.status.Initializing
@@ -114,6 +114,24 @@ func (b *Board) unready(ctx context.Context, wait time.Duration) error {
 		return err == nil
 	})
 	return err
+}
+
+// readyFor is the longest time in which the sidecar's readiness probe fails ten times, unless the sidecar hangs.
+const readyFor = 20 * time.Second
+
+func (b *Board) wasReady() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.readyAt = b.now()
+}
+
+// wronglyReady reports whether the kubelet may still count the sidecar as ready, although it is not. Vault's startup
+// probe then fails, because Vault's container can restart before the kubelet notices.
+func (b *Board) wronglyReady(ctx context.Context) bool {
+	b.mu.Lock()
+	recently := b.now().Sub(b.readyAt) < readyFor
+	b.mu.Unlock()
+	return recently && b.unready(ctx, 0) != nil
 }
 
 // Describe implements prometheus.Collector.

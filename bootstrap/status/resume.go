@@ -12,6 +12,7 @@ type Past struct {
 	Snapshot *Snapshot `json:"snapshot,omitempty"`
 	// Leadership has the last move, from which the backoff of all pods is measured.
 	Leadership Leadership `json:"leadership,omitzero"`
+	ReadyAt    time.Time  `json:"readyAt,omitzero"`
 	// Counts holds the counters by name and label, because the process may be replaced between two scrapes.
 	Counts map[string]map[string]int `json:"counts,omitempty"`
 }
@@ -24,14 +25,16 @@ func (b *Board) Past() Past {
 	for name, by := range b.counts {
 		counts[name] = maps.Clone(by)
 	}
-	return Past{State: b.status.State, Since: b.status.Since, Snapshot: b.snapshot, Leadership: b.leader, Counts: counts}
+	return Past{
+		State: b.status.State, Since: b.status.Since, Snapshot: b.snapshot, Leadership: b.leader, ReadyAt: b.readyAt, Counts: counts,
+	}
 }
 
 // Resume restores the state of the previous process. If the first Set reports the same state, its start time is kept.
 func (b *Board) Resume(p Past) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.past, b.snapshot, b.leader = p, p.Snapshot, p.Leadership
+	b.past, b.snapshot, b.leader, b.readyAt = p, p.Snapshot, p.Leadership, p.ReadyAt
 	for name, by := range p.Counts {
 		if b.metrics.counters[name] == nil {
 			continue // from another version of the sidecar

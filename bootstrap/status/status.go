@@ -117,6 +117,8 @@ type Board struct {
 
 	// probed is the time of Vault's last startup probe, and probing the start of the current series of probes.
 	probing, probed time.Time
+	// readyAt is when /readyz last succeeded.
+	readyAt time.Time
 
 	past     Past // from the previous process; cleared by the first Set
 	labels   *Labels
@@ -165,7 +167,9 @@ func (b *Board) Handler() http.Handler {
 		s := b.get()
 		body := map[string]any{"ready": true, "state": s.State, "why": s.Why}
 		err := b.unready(r.Context(), probeWait(r))
-		if err != nil {
+		if err == nil {
+			b.wasReady()
+		} else {
 			body["ready"], body["because"] = false, err.Error()
 		}
 		answer(w, err == nil, body)
@@ -176,7 +180,7 @@ func (b *Board) Handler() http.Handler {
 		var s Status
 		ok := poll(r.Context(), recheckStatus, probeWait(r), func() bool {
 			s = b.get()
-			return !r.URL.Query().Has("started") || b.started(s)
+			return !r.URL.Query().Has("started") || b.started(s) && !b.wronglyReady(r.Context())
 		})
 		answer(w, ok, s)
 	})

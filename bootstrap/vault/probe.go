@@ -2,7 +2,11 @@ package vault
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
 	"net"
+	"net/netip"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -18,21 +22,17 @@ func (c *Client) Sidecar(port string) (*Client, error) {
 // time. The kernel establishes a connection, so the result does not depend on how busy Vault is. If the peer's name
 // cannot be resolved, the address is empty and all connections count as lost.
 func (c *Client) LostConnections(ctx context.Context, n int, timeout time.Duration) (string, int) {
-	address, _ := c.at.hostPort() // checked by NewPeer
-	host, port, _ := net.SplitHostPort(address)
-	lookup, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	ips, err := net.DefaultResolver.LookupIP(lookup, "ip4", host)
+	address, err := c.resolve(ctx, timeout)
 	if err != nil {
 		return "", n
 	}
-	ctx, cancel = context.WithTimeout(ctx, timeout)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var lost atomic.Int64
 	var attempts sync.WaitGroup
 	for range n {
 		attempts.Go(func() {
-			raw, err := new(net.Dialer).DialContext(ctx, "tcp", net.JoinHostPort(ips[0].String(), port))
+			raw, err := new(net.Dialer).DialContext(ctx, "tcp", address.String())
 			if err != nil {
 				lost.Add(1)
 				return
@@ -42,7 +42,33 @@ func (c *Client) LostConnections(ctx context.Context, n int, timeout time.Durati
 		})
 	}
 	attempts.Wait()
-	return ips[0].String(), int(lost.Load())
+	return address.Addr().String(), int(lost.Load())
+}
+
+// ServesRaft reports whether a peer begins a TLS handshake for Raft on its cluster port, which follows the API port.
+func (c *Client) ServesRaft(ctx context.Context, timeout time.Duration) bool {
+	address, err := c.resolve(ctx, timeout)
+	if err != nil {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	dialer := tls.Dialer{Config: &tls.Config{NextProtos: []string{"raft_storage_v1"}, RootCAs: x509.NewCertPool()}}
+	_, err = dialer.DialContext(ctx, "tcp", netip.AddrPortFrom(address.Addr(), address.Port()+1).String())
+	// Only Raft's members have its certificates, so the best result is that the peer presents one.
+	return errors.As(err, new(*tls.CertificateVerificationError))
+}
+
+func (c *Client) resolve(ctx context.Context, timeout time.Duration) (netip.AddrPort, error) {
+	address, _ := c.at.hostPort() // checked by NewPeer
+	host, port, _ := net.SplitHostPort(address)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	ips, err := net.DefaultResolver.LookupIP(ctx, "ip4", host)
+	if err != nil {
+		return netip.AddrPort{}, err
+	}
+	return netip.ParseAddrPort(net.JoinHostPort(ips[0].String(), port))
 }
 
 // RenewSelf renews a token, for which Vault commits one Raft entry.

@@ -6,7 +6,6 @@ import (
 	"net/netip"
 	"regexp"
 	"slices"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -30,12 +29,12 @@ const joinThroughService = `  # Vault unseals itself before its keys are stored.
 
 // The strategic merge patches for a Cloud KMS key. The values are validated, so they need no escaping.
 const (
-	// kmsPatch takes the key and the addresses of the pods.
+	// kmsPatch takes the key.
 	kmsPatch = `kind: StatefulSet
 metadata: {name: vault}
 spec: {template: {spec: {containers: [
-  {name: vault, env: [{name: ` + podspec.AutoUnsealVariable + `, value: "true"}, {name: VAULT_PODS, value: %[2]q}]},
-  {name: bootstrap, env: [{name: KMS_KEY, value: %[1]q}]}]}}}`
+  {name: vault, env: [{name: ` + podspec.AutoUnsealVariable + `, value: "true"}]},
+  {name: bootstrap, env: [{name: KMS_KEY, value: %q}]}]}}}`
 
 	kmsDrillPatch = `kind: CronJob
 metadata: {name: vault-restore-drill}
@@ -72,11 +71,7 @@ func applySeal(objects kube.Objects, opts Options) error {
 	if err != nil {
 		return err
 	}
-	var pods []string
-	for i := range Pods {
-		pods = append(pods, fmt.Sprintf("https://%s-%d.%s:8200", statefulSetName, i, headlessService))
-	}
-	for _, text := range []string{fmt.Sprintf(kmsPatch, key, strings.Join(pods, " ")), fmt.Sprintf(kmsDrillPatch, key), access} {
+	for _, text := range []string{fmt.Sprintf(kmsPatch, key), fmt.Sprintf(kmsDrillPatch, key), access} {
 		if text == "" {
 			continue
 		}

@@ -12,23 +12,25 @@ import (
 const Peers = 2
 
 const (
-	// confirmations is how many consecutive examinations must show a symptom. A Vault that applies nothing although its
-	// disk is fast needs more, because the evidence against this pod is weaker.
-	confirmations, stallConfirmations = 3, 8
-	// ownBackoff is longer than the 10 s for which Vault declines leadership after a step-down.
-	ownBackoff, peerBackoff = 15 * time.Second, 5 * time.Minute
+	// confirmations is how many consecutive examinations must show a symptom.
+	confirmations = 3
+	// shortBackoff is longer than the 10 s for which Vault declines leadership after a step-down.
+	shortBackoff, longBackoff = 12 * time.Second, 5 * time.Minute
+	// After maxMoves of all pods together, longBackoff applies. A pod's count ends after streakPause without a move, like
+	// the kubelet's restart backoff.
+	maxMoves, streakPause = 6, 10 * time.Minute
 	// leaseRestore is an allowance, because Vault has no API that shows whether it still restores leases.
 	leaseRestore = time.Minute
 )
 
-// symptom and action are phrased for the log and /status.
+// symptom and action are phrased for the log and /status. A control.Defect is a symptom too.
 type (
 	symptom string
 	action  string
 )
 
 const (
-	slowCommits symptom = "Vault does not commit writes in time"
+	lateCommits symptom = "Vault does not commit writes in time"
 	unreachable symptom = "connections from other pods to Vault's client port fail"
 
 	stay     action = "it stays active"
@@ -41,6 +43,8 @@ type facts struct {
 	status.Leadership
 	now, activeSince time.Time
 	examinations     []examination // consecutive, the newest last
+	// unprepared is empty if the checks of a move had passed before the newest examination began.
+	unprepared string
 }
 
 // decision has a cause if Vault is degraded, and an obstacle if it stays active nevertheless.
@@ -52,44 +56,70 @@ type decision struct {
 
 // decide implements the table in the package documentation.
 func decide(f facts) decision {
-	cause := f.diagnose()
+	cause := f.diagnose(confirmations)
 	if cause == "" {
 		return decision{action: stay}
 	}
 	relapsed := f.MovedAt.After(f.ServedAt)
-	needed := Peers
-	if relapsed && cause == unreachable {
+	move, needed := stop, Peers
+	if cause == unreachable {
+		move = stepDown
+	}
+	if relapsed && move == stepDown {
 		needed = 1
 	}
 	previous, newest := f.last(2)[0], f.last(2)[1]
-	unfit := cmp.Or(newest.unfit(needed), previous.unfit(needed)) // a single test can be fast on a disk that is slow
-	sinceServed, sinceTakeover := f.now.Sub(f.ServedAt), f.now.Sub(f.activeSince)
-	peerMoved := func(r report) bool { return r.MovedAgo < min(peerBackoff, sinceServed) }
-	switch {
-	case f.now.Sub(f.MovedAt) < ownBackoff:
-		return decision{stay, cause, "this pod has just given up leadership"}
-	case slices.ContainsFunc(newest.peers, peerMoved):
-		return decision{stay, cause, "a peer recently gave up leadership, and that did not help"}
-	case cause == slowCommits && !relapsed && sinceTakeover < min(leaseRestore, sinceServed):
-		return decision{stay, cause, "Vault has just become active, and may be restoring leases"}
-	case unfit != "":
-		return decision{stay, cause, unfit}
-	case newest.hasSuccessor():
-		return decision{stay, cause, "a peer already follows another leader"}
-	case cause == unreachable:
-		return decision{action: stepDown, cause: cause}
+	sinceServed := f.now.Sub(f.ServedAt)
+	obstacle := cmp.Or(
+		when(cause == lateCommits, "this pod's disk and log work, so the cause may be elsewhere, such as an audit device"),
+		when(f.backsOff(newest.peers), "leadership has moved too recently or too often"),
+		when(slices.ContainsFunc(newest.peers, func(r report) bool { return r.MovedAgo < min(longBackoff, sinceServed) }),
+			"a peer recently gave up leadership, and that did not help"),
+		when(move == stop && !relapsed && f.now.Sub(f.activeSince) < min(leaseRestore, sinceServed),
+			"Vault has just become active, and may be restoring leases"),
+		newest.unfit(needed, previous.leader.Applied),
+		previous.unfit(needed, 0), // a single test can be fast on a disk that is slow
+		when(newest.hasSuccessor(), "a peer already follows another leader"),
+		f.unprepared,
+	)
+	if obstacle != "" {
+		return decision{stay, cause, obstacle}
 	}
-	return decision{action: stop, cause: cause}
+	return decision{action: move, cause: cause}
 }
 
-// diagnose returns an empty symptom unless Vault is degraded.
-func (f facts) diagnose() symptom {
-	stalled := func(e examination) bool { return e.late && e.leader.Applied == f.last(1)[0].leader.Applied }
+func when(condition bool, obstacle string) string {
+	if condition {
+		return obstacle
+	}
+	return ""
+}
+
+// backsOff limits the rate of moves across all pods.
+func (f facts) backsOff(peers []report) bool {
+	moves, ago := recentMoves(f.Leadership, f.now), f.now.Sub(f.MovedAt)
+	for _, peer := range peers {
+		moves, ago = moves+peer.Moves, min(ago, peer.MovedAgo)
+	}
+	return ago < shortBackoff || moves >= maxMoves && ago < longBackoff
+}
+
+func recentMoves(l status.Leadership, now time.Time) int {
+	if now.Sub(l.MovedAt) > streakPause {
+		return 0
+	}
+	return l.Moves
+}
+
+// diagnose returns the symptom that the last n examinations share, if any.
+func (f facts) diagnose(n int) symptom {
 	switch {
-	case f.always(confirmations, func(e examination) bool { return e.late && e.slowDisk }), f.always(stallConfirmations, stalled):
-		return slowCommits
-	case f.always(confirmations, func(e examination) bool { return e.lostByAll(1) }):
+	case f.always(n, func(e examination) bool { return e.late && e.defect != "" }):
+		return symptom(f.last(1)[0].defect)
+	case f.always(n, func(e examination) bool { return e.lostByAll(1) }):
 		return unreachable
+	case f.always(n, func(e examination) bool { return e.late }):
+		return lateCommits
 	}
 	return ""
 }

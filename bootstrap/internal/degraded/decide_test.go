@@ -6,22 +6,27 @@ import (
 	"testing"
 	"time"
 
+	"github.com/vaultproof/vaultproof/bootstrap/control"
 	"github.com/vaultproof/vaultproof/bootstrap/status"
 	"github.com/vaultproof/vaultproof/bootstrap/vault"
 )
 
-const ownAddress = "https://vault-0:8200"
+const (
+	ownAddress  = "https://vault-0:8200"
+	slowCommits = symptom(control.BadDisk)
+)
 
 func fitPeer(pod string) report {
 	return report{
-		Pod: pod, Connected: true, Available: true, FastDisk: true, Leader: ownAddress, Stored: 5000, MovedAgo: math.MaxInt64,
+		Pod: pod, Connected: true, ReachesRaft: true, Available: true, FastDisk: true, Leader: ownAddress, Stored: 5000,
+		MovedAgo: math.MaxInt64,
 	}
 }
 
 // edit changes an examination of a healthy leader. i counts from the oldest.
 type edit func(i int, e *examination)
 
-func slowDisk(_ int, e *examination)   { e.slowDisk, e.late = true, true }
+func slowDisk(_ int, e *examination)   { e.defect, e.late = control.BadDisk, true }
 func onlyLate(_ int, e *examination)   { e.late = true }
 func lossy(_ int, e *examination)      { e.peers[0].Lost, e.peers[1].Lost = 1, 3 }
 func silentPeer(_ int, e *examination) { e.peers = e.peers[:1] }
@@ -57,11 +62,15 @@ func (f facts) moved(ago time.Duration) facts   { f.MovedAt = f.now.Add(-ago); r
 func (f facts) served(ago time.Duration) facts  { f.ServedAt = f.now.Add(-ago); return f }
 func (f facts) elected(ago time.Duration) facts { f.activeSince = f.now.Add(-ago); return f }
 
+func (f facts) unless(reason string) facts { f.unprepared = reason; return f }
+func (f facts) streak(moves int) facts     { f.Moves = moves; return f }
+
 func TestDecide(t *testing.T) {
 	healthy := decision{action: stay}
 	stopped, steppedDown := decision{action: stop, cause: slowCommits}, decision{action: stepDown, cause: unreachable}
 	kept := func(cause symptom, obstacle string) decision { return decision{stay, cause, obstacle} }
 	peerMoved := func(ago time.Duration) edit { return peer(func(r *report) { r.MovedAgo = ago }) }
+	peerStreak := func(moves int) edit { return peer(func(r *report) { r.Moves, r.MovedAgo = moves, time.Minute }) }
 	inconclusive := func(_ int, e *examination) { e.conclusive = false }
 	slowPeer := peer(func(r *report) { r.FastDisk = false })
 	sealedPeer := peer(func(r *report) { r.Available = false })
@@ -78,11 +87,15 @@ func TestDecide(t *testing.T) {
 		"slow disk":                    {series(3, slowDisk), stopped},
 		"slow disk, twice":             {series(2, slowDisk), healthy},
 		"slow disk, one timely commit": {series(4, slowDisk, only(2, func(_ int, e *examination) { e.late = false })), healthy},
-		"slow disk, but a 403 or 429":  {series(8, func(_ int, e *examination) { e.slowDisk = true }), healthy},
+		"slow disk, but a 403 or 429":  {series(8, func(_ int, e *examination) { e.defect = control.BadDisk }), healthy},
 		"slow disk while Vault loads":  {series(3, slowDisk, only(0, inconclusive)), healthy},
-		"stalled on a fast disk":       {series(8, onlyLate), stopped},
-		"briefly stalled":              {series(7, onlyLate), healthy},
-		"overloaded by clients":        {series(20, onlyLate, func(i int, e *examination) { e.leader.Applied += uint64(i) }), healthy},
+		"blocked log": {
+			series(3, onlyLate, func(_ int, e *examination) { e.defect = control.BlockedLog }),
+			decision{action: stop, cause: symptom(control.BlockedLog)},
+		},
+		"a blocked audit device":      {series(40, onlyLate), kept(lateCommits, "may be elsewhere")},
+		"late, once with a slow disk": {series(3, onlyLate, only(2, slowDisk)), kept(lateCommits, "may be elsewhere")},
+		"briefly late":                {series(2, onlyLate), healthy},
 
 		"unreachable":                {series(3, lossy), steppedDown},
 		"unreachable, twice":         {series(2, lossy), healthy},
@@ -91,26 +104,35 @@ func TestDecide(t *testing.T) {
 		"no peer responds":           {series(3, func(_ int, e *examination) { e.peers = nil }), healthy},
 		"unreachable and slow":       {series(3, lossy, slowDisk), stopped},
 
-		"a silent peer":               {series(3, slowDisk, silentPeer), kept(slowCommits, "sidecar of a peer is unreachable")},
-		"a sealed peer":               {series(3, slowDisk, sealedPeer), kept(slowCommits, "vault-2 is sealed")},
-		"a peer with a slow disk":     {series(3, slowDisk, slowPeer), kept(slowCommits, "vault-2 is not fast")},
-		"a peer that was just slow":   {series(3, slowDisk, only(1, slowPeer)), kept(slowCommits, "vault-2 is not fast")},
-		"a peer that has recovered":   {series(3, slowDisk, only(0, slowPeer)), stopped},
-		"a peer that trails a little": {series(3, slowDisk, peer(func(r *report) { r.Stored -= maxLag })), stopped},
-		"a peer that is behind":       {series(3, slowDisk, peer(func(r *report) { r.Stored -= maxLag + 1 })), kept(slowCommits, "behind")},
-		"partitioned peers":           {series(3, slowDisk, cutOffPeer), kept(slowCommits, "loses connections")},
-		"every network is bad":        {series(3, lossy, cutOffPeer), kept(unreachable, "loses connections")},
-		"unreachable, a silent peer":  {series(3, lossy, silentPeer), kept(unreachable, "sidecar of a peer")},
+		"a silent peer":             {series(3, slowDisk, silentPeer), kept(slowCommits, "sidecar of a peer is unreachable")},
+		"a sealed peer":             {series(3, slowDisk, sealedPeer), kept(slowCommits, "vault-2 is sealed")},
+		"a peer with a slow disk":   {series(3, slowDisk, slowPeer), kept(slowCommits, "vault-2 is not fast")},
+		"a peer that was just slow": {series(3, slowDisk, only(1, slowPeer)), kept(slowCommits, "vault-2 is not fast")},
+		"a peer that has recovered": {series(3, slowDisk, only(0, slowPeer)), stopped},
+		"a peer that is behind":     {series(3, slowDisk, peer(func(r *report) { r.Stored-- })), kept(slowCommits, "behind")},
+		"a peer that lacks the newest entries": {
+			series(3, slowDisk, only(2, func(_ int, e *examination) { e.leader.Applied++ })), stopped,
+		},
+		"a blocked Raft port":        {series(3, slowDisk, peer(func(r *report) { r.ReachesRaft = false })), kept(slowCommits, "Raft port")},
+		"the keys are disabled":      {series(3, slowDisk).unless("no keys"), kept(slowCommits, "no keys")},
+		"partitioned peers":          {series(3, slowDisk, cutOffPeer), kept(slowCommits, "loses connections")},
+		"every network is bad":       {series(3, lossy, cutOffPeer), kept(unreachable, "loses connections")},
+		"unreachable, a silent peer": {series(3, lossy, silentPeer), kept(unreachable, "sidecar of a peer")},
 		"already replaced": {
 			series(3, slowDisk, peer(func(r *report) { r.Leader = "https://vault-1:8200" })), kept(slowCommits, "another leader"),
 		},
 
-		"right after its own move":      {series(3, lossy).served(minute).moved(14 * second), kept(unreachable, "just given up")},
+		"right after its own move":      {series(3, lossy).served(minute).moved(11 * second), kept(unreachable, "too recently")},
 		"elected again, one peer":       {series(3, lossy, silentPeer).served(minute).moved(20 * second), steppedDown},
 		"elected again, slow, one peer": {series(3, slowDisk, silentPeer).served(minute).moved(20 * second), kept(slowCommits, "a peer")},
 		"served since its move":         {series(3, lossy, silentPeer).moved(minute), kept(unreachable, "a peer")},
 		"a peer's move did not help":    {series(3, lossy, peerMoved(4*minute)).served(hour), kept(unreachable, "did not help")},
 		"a peer's move helped":          {series(3, slowDisk, peerMoved(20*second)), stopped},
+		"right after a peer's move":     {series(3, slowDisk, peerMoved(11*second)), kept(slowCommits, "too recently")},
+		"the sixth move":                {series(3, slowDisk, peerStreak(3)).moved(minute).streak(2), stopped},
+		"the seventh move":              {series(3, slowDisk, peerStreak(3)).moved(minute).streak(3), kept(slowCommits, "too often")},
+		"after a pause":                 {series(3, slowDisk).moved(5 * minute).streak(6), stopped},
+		"a streak that has ended":       {series(3, slowDisk, peerStreak(3)).moved(11 * minute).streak(3), stopped},
 		"a peer's move is long ago":     {series(3, slowDisk, peerMoved(5*minute)).served(hour), stopped},
 		"all pods have moved": {
 			series(3, slowDisk, peerMoved(minute)).served(hour).moved(2 * minute), kept(slowCommits, "did not help"),
@@ -144,6 +166,7 @@ func TestAStopAlwaysNeedsBothPeers(t *testing.T) {
 		peer(func(r *report) { r.Available = false }),
 		peer(func(r *report) { r.FastDisk = false }),
 		peer(func(r *report) { r.Connected = false }),
+		peer(func(r *report) { r.ReachesRaft = false }),
 		peer(func(r *report) { r.Stored = 0 }),
 	}
 	ages := []time.Duration{time.Second, 30 * time.Second, time.Hour}

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/vaultproof/vaultproof/bootstrap/control"
 	"github.com/vaultproof/vaultproof/bootstrap/vault"
 )
 
@@ -17,11 +18,19 @@ const (
 	// fast is well below slow, so that pods whose disks are about equally slow do not swap roles. It also separates a
 	// Vault that waits for its disk from one that lacks the CPU time to report its role.
 	fast = 200 * time.Millisecond
-	// blocks and burst are the sizes of the thorough tests. One block could slip through a limit on writes per second.
-	blocks, burst = 4, 12
-	// maxLag is the number of Raft entries by which a healthy voter may trail, as in autopilot's max_trailing_logs.
-	maxLag = 1000
+	// burst is the number of connections in a thorough test.
+	burst = 12
 )
+
+// depth selects the tests of an examination.
+type depth struct {
+	blocks int
+	// peers makes the peers test themselves and each other, and commit tests a commit.
+	peers, commit bool
+}
+
+// One block could slip through a limit on writes per second.
+var routine, thorough = depth{blocks: 1}, depth{blocks: 4, peers: true}
 
 // examination is what one round of tests found.
 type examination struct {
@@ -29,35 +38,35 @@ type examination struct {
 	leader vault.Leader // the local Vault's response before the tests
 	// conclusive means that Vault promptly reported that it is active, and had no good reason to be slow.
 	conclusive     bool
-	slowDisk, late bool
+	thorough, late bool
+	defect         control.Defect
 	peers          []report // only of those that responded
 }
 
 // examine runs the tests concurrently.
-func (w *Watcher) examine(ctx context.Context, thorough, commit bool) (e examination) {
-	w.testing.Lock()
-	defer w.testing.Unlock()
-	e.began = time.Now()
+func (w *Watcher) examine(ctx context.Context, d depth) examination {
+	e := examination{began: time.Now(), thorough: d.peers}
 	e.leader, _ = w.queryLeader(ctx, fast) // a Vault that does not respond does not count as active
 	var tests sync.WaitGroup
-	tests.Go(func() { e.peers = w.fetchReports(ctx, thorough) })
-	if commit && !w.TakesSnapshot() {
+	tests.Go(func() { e.peers = w.fetchReports(ctx, d.peers) })
+	if d.commit && !w.TakesSnapshot() {
 		tests.Go(func() { e.late = w.commitsLate(ctx) })
 	}
-	count, timeout := 1, fast
-	if thorough {
-		count, timeout = blocks, slow
+	timeout := slow
+	if d == routine {
+		timeout = fast
 	}
-	err := w.Control.WriteDisk(ctx, count, timeout)
+	defect, err := w.Control.Examine(ctx, d.blocks, timeout)
 	tests.Wait()
-	e.slowDisk = errors.Is(err, context.DeadlineExceeded)
-	e.conclusive = e.leader.Self && (err == nil || e.slowDisk) && !w.Control.Loading() && !w.Control.StopBegun()
+	e.defect, e.conclusive = defect, e.leader.Self && err == nil && !w.Control.Loading() && !w.Control.StopBegun()
 	return e
 }
 
 // commitsLate returns false if the key store fails. A stopped Vault might then stay sealed anyway.
 func (w *Watcher) commitsLate(ctx context.Context) (late bool) {
-	err := w.withToken(ctx, w.Ring.Handover(), func(ctx context.Context, token []byte) error {
+	bounded, cancel := context.WithTimeout(ctx, moveTimeout)
+	defer cancel()
+	err := w.withToken(bounded, w.Ring.Handover(), func(ctx context.Context, token []byte) error {
 		late = errors.Is(w.Vault.RenewSelf(ctx, token), context.DeadlineExceeded)
 		return nil
 	})
@@ -86,7 +95,7 @@ func (w *Watcher) queryLeader(ctx context.Context, timeout time.Duration) (vault
 }
 
 func (e examination) suspicious() bool {
-	return e.slowDisk || e.late || slices.ContainsFunc(e.peers, func(r report) bool { return r.Lost > 0 })
+	return e.defect != "" || e.late || slices.ContainsFunc(e.peers, func(r report) bool { return r.Lost > 0 })
 }
 
 // lostByAll reports whether each peer that responded lost at least n connections.
@@ -99,20 +108,22 @@ func (e examination) hasSuccessor() bool {
 	return slices.ContainsFunc(e.peers, func(r report) bool { return r.Leader != "" && r.Leader != e.leader.Address })
 }
 
-// unfit returns a reason unless the needed number of peers could serve without this pod.
-func (e examination) unfit(needed int) string {
-	why := "the sidecar of a peer is unreachable, is of an earlier release, or has MOVE_LEADER=false"
+// unfit returns a reason unless the needed number of peers could serve without this pod, and have stored an index.
+func (e examination) unfit(needed int, index uint64) string {
+	why := "the sidecar of a peer is unreachable"
 	fit := 0
 	for _, peer := range e.peers {
 		switch {
 		case !peer.Available:
 			why = "Vault in " + peer.Pod + " is sealed, stopping or unresponsive"
 		case !peer.FastDisk:
-			why = "the data volume of " + peer.Pod + " is not fast"
-		case peer.Stored+maxLag < e.leader.Applied:
+			why = "the data volume or the log of " + peer.Pod + " is not fast"
+		case peer.Stored < index:
 			why = "the Raft log of " + peer.Pod + " is behind"
 		case needed == Peers && !peer.Connected:
 			why = peer.Pod + " loses connections to the other peer"
+		case needed == Peers && !peer.ReachesRaft:
+			why = peer.Pod + " cannot reach the Raft port of the other peer, or its sidecar is of an earlier release"
 		default:
 			fit++
 		}

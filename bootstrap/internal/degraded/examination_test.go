@@ -33,23 +33,23 @@ func TestOnlyATimeoutIsALateCommit(t *testing.T) {
 func TestNoCommitIsTestedWithoutTheKeyStoreOrDuringASnapshot(t *testing.T) {
 	g, r := NewWithT(t), newRig(t)
 	r.renew = neverRespond
-	g.Expect(r.examine(t.Context(), true, true).late).To(BeTrue())
+	g.Expect(r.examine(t.Context(), depth{commit: true}).late).To(BeTrue())
 
 	r.TakesSnapshot = func() bool { return true }
-	g.Expect(r.examine(t.Context(), true, true).late).To(BeFalse())
+	g.Expect(r.examine(t.Context(), depth{commit: true}).late).To(BeFalse())
 
 	r.Ring.Store = store{err: custody.ErrUnavailable}
 	g.Expect(r.commitsLate(t.Context())).To(BeFalse())
 	g.Expect(r.Board.Leadership().Degraded).To(ContainSubstring("the test needs a token"))
 }
 
-func TestASidecarOfAnEarlierReleaseIsUnfit(t *testing.T) {
+func TestASidecarWithoutAReportIsUnfit(t *testing.T) {
 	g, r := NewWithT(t), newRig(t)
 	earlier, _ := serve(t, r.Board.Handler().ServeHTTP)
 	r.Sidecars = append(r.Sidecars, earlier)
-	e := r.examine(t.Context(), true, false)
+	e := r.examine(t.Context(), thorough)
 	g.Expect(e.peers).To(BeEmpty())
-	g.Expect(e.unfit(1)).To(ContainSubstring("earlier release"))
+	g.Expect(e.unfit(1, 0)).To(ContainSubstring("unreachable"))
 }
 
 func TestReportOfASealedPodWithUnreachablePeers(t *testing.T) {
@@ -66,15 +66,17 @@ func TestReportOfASealedPodWithUnreachablePeers(t *testing.T) {
 		return got
 	}
 	got := request("127.0.0.1:40000")
-	g.Expect(got.MovedAgo).To(BeNumerically(">", peerBackoff), "a pod that has never moved")
+	g.Expect(got.MovedAgo).To(BeNumerically(">", longBackoff), "a pod that has never moved")
 	g.Expect(got).To(Equal(report{Pod: "vault-0", Lost: burst, MovedAgo: got.MovedAgo}))
 	g.Expect(request("127.0.0.2:40000").Lost).To(BeZero(), "the caller's name resolves to its previous address")
 }
 
-func TestOnlyOneReportIsServedAtATime(t *testing.T) {
-	r, response := newRig(t), httptest.NewRecorder()
-	r.testing.Lock()
-	defer r.testing.Unlock()
-	r.ServeReport(response, httptest.NewRequest(http.MethodGet, "/v1/peer-report", nil))
-	NewWithT(t).Expect(response.Code).To(Equal(http.StatusTooManyRequests))
+func TestEachPeerGetsOneReportAtATime(t *testing.T) {
+	r := newRig(t)
+	r.callers.Store("vault-1", true)
+	for caller, want := range map[string]int{"vault-1": http.StatusTooManyRequests, "other": http.StatusBadRequest} {
+		response := httptest.NewRecorder()
+		r.ServeReport(response, httptest.NewRequest(http.MethodGet, "/v1/peer-report?pod="+caller, nil))
+		NewWithT(t).Expect(response.Code).To(Equal(want), caller)
+	}
 }

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// moveTimeout bounds the checks before an action, so that the examination is still recent.
+	// moveTimeout bounds each step that needs the key store.
 	moveTimeout = 3 * time.Second
 	// stepDownWait is how long a step-down may take. A healthy Vault needs well under a second.
 	stepDownWait = 1500 * time.Millisecond
@@ -20,40 +20,81 @@ const (
 	followUpTimeout = 10 * time.Second
 )
 
-// move carries out a decision, unless that could cost the quorum. e is the newest examination.
-func (w *Watcher) move(ctx context.Context, d decision, e examination) error {
-	bounded, cancel := context.WithTimeout(ctx, moveTimeout)
-	defer cancel()
-	err := w.checkVoters(bounded, e)
-	switch {
-	case err != nil:
-		return fmt.Errorf("verifying Raft's voters: %w", err)
-	case d.action == stepDown:
-		err = w.withToken(bounded, w.Ring.Handover(), func(_ context.Context, token []byte) error {
-			return w.Vault.StepDown(bounded, token) // a request that timed out could still take effect
-		})
-	default:
-		err = w.stopVault(bounded)
-	}
-	if err != nil {
-		return err
-	}
-	why := fmt.Sprintf("%s; %s", d.cause, d.action)
-	w.Board.UpdateLeadership(func(l *status.Leadership) { l.Degraded, l.MovedAt, l.Why = "", time.Now(), why })
-	w.Log.Warn("moving leadership away from this pod", "why", why)
-	if d.action == stepDown {
-		w.followUp(ctx, e.leader)
-	}
-	return nil
+// preparation is the result of the checks that a move needs in addition to the examinations.
+type preparation struct {
+	cause symptom
+	at    time.Time
+	err   error
 }
 
-func (w *Watcher) stopVault(ctx context.Context) error {
+// prepare checks that the move for a cause would not cost the quorum. e is the newest examination.
+func (w *Watcher) prepare(ctx context.Context, cause symptom, e examination) preparation {
+	ctx, cancel := context.WithTimeout(ctx, moveTimeout)
+	defer cancel()
+	err := w.MayMove()
+	if err == nil {
+		err = w.checkVoters(ctx, e)
+	}
+	if err == nil && cause != unreachable {
+		err = w.checkUnseal(ctx)
+	}
+	return preparation{cause, time.Now(), err}
+}
+
+func (p preparation) obstacle(cause symptom) string {
+	if p.err != nil {
+		return p.err.Error()
+	}
+	return when(p.cause != cause, "the sidecar is checking whether a move is safe")
+}
+
+func (w *Watcher) checkUnseal(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, moveTimeout)
 	defer cancel()
 	err := w.CanUnseal(ctx)
 	if err != nil {
 		return fmt.Errorf("this pod might not unseal after a restart: %w", err)
 	}
+	return nil
+}
+
+// move carries out a decision. e is the newest examination.
+func (w *Watcher) move(ctx context.Context, d decision, e examination) error {
+	err := w.MayMove()
+	switch {
+	case err != nil:
+	case d.action == stepDown:
+		err = w.stepDown(ctx)
+	default:
+		err = w.stopVault()
+	}
+	if err != nil {
+		return err
+	}
+	why, now := fmt.Sprintf("%s; %s", d.cause, d.action), time.Now()
+	w.Board.UpdateLeadership(func(l *status.Leadership) {
+		l.Degraded, l.Moves, l.MovedAt, l.Why = "", recentMoves(*l, now)+1, now, why
+	})
+	w.Log.Warn("moving leadership away from this pod", "why", why)
+	if d.action == stepDown {
+		w.followUp(ctx, e.leader)
+		w.Gate.SetDefect(string(d.cause))
+	}
+	return nil
+}
+
+// stepDown does not wait long for the token, so that the examination is still recent.
+func (w *Watcher) stepDown(ctx context.Context) error {
+	reading, cancel := context.WithTimeout(ctx, slow)
+	defer cancel()
+	return w.withToken(reading, w.Ring.Handover(), func(_ context.Context, token []byte) error {
+		request, cancel := context.WithTimeout(ctx, moveTimeout) // one that timed out could still take effect
+		defer cancel()
+		return w.Vault.StepDown(request, token)
+	})
+}
+
+func (w *Watcher) stopVault() error {
 	if w.Control.StopBegun() {
 		return errors.New("this pod is already being stopped")
 	}
@@ -65,13 +106,16 @@ func (w *Watcher) followUp(ctx context.Context, before vault.Leader) {
 	delay.Sleep(ctx, stepDownWait)
 	ctx, cancel := context.WithTimeout(ctx, followUpTimeout)
 	defer cancel()
+	err := w.checkUnseal(ctx)
 	for ; ctx.Err() == nil; delay.Sleep(ctx, slow) {
 		e := examination{leader: before, peers: w.fetchReports(ctx, true)}
 		if e.hasSuccessor() && !e.lostByAll(burst) {
 			return
 		}
-		if e.unfit(Peers) == "" {
-			err := w.stopVault(ctx)
+		if e.unfit(Peers, before.Applied) == "" {
+			if err == nil {
+				err = w.stopVault()
+			}
 			w.Log.Warn("Vault must stop, because no peer has taken over or its port is blocked", "stopped", err == nil, "error", err)
 			return
 		}

@@ -18,7 +18,11 @@ import (
 // moveDespiteDelays repeats a move that timed out on a busy machine, as the watcher does.
 func (r *rig) moveDespiteDelays(t *testing.T, d decision) (err error) {
 	for range 20 {
-		err = r.move(t.Context(), d, examination{leader: vault.Leader{Self: true, Address: ownAddress}})
+		e := examination{leader: vault.Leader{Self: true, Address: ownAddress}}
+		err = r.prepare(t.Context(), d.cause, e).err
+		if err == nil {
+			err = r.move(t.Context(), d, e)
+		}
 		if !errors.Is(err, context.DeadlineExceeded) {
 			break
 		}
@@ -45,7 +49,7 @@ func TestAStopIsReportedAndSurvivesAReExec(t *testing.T) {
 	next := newRig(t)
 	next.Board.Resume(r.Board.Past())
 	g.Expect(next.Board.Leadership().MovedAt).NotTo(BeZero())
-	g.Expect(next.get("/status")).To(ContainSubstring("does not commit writes in time; the sidecar stopped Vault"))
+	g.Expect(next.get("/status")).To(ContainSubstring("data volume in time; the sidecar stopped Vault"))
 	g.Expect(next.get("/metrics")).To(ContainSubstring("\nvaultproof_degraded 0\n"))
 	g.Expect(next.get("/metrics")).To(ContainSubstring("\nvaultproof_leader_moves_total 1\n"))
 }
@@ -56,6 +60,7 @@ func TestAStopNeverCostsTheQuorum(t *testing.T) {
 		"vault-2 vault-3] instead":           func(r *rig) { r.servers = append(r.servers, "vault-3") },
 		custody.ErrUnavailable.Error():       func(r *rig) { r.Ring.Store = store{err: custody.ErrUnavailable} },
 		"already being stopped":              func(r *rig) { supervisortest.BeginStop(t, r.Control) },
+		"a rotation is running":              func(r *rig) { r.MayMove = func() error { return errors.New("a rotation is running") } },
 		"might not unseal": func(r *rig) {
 			r.CanUnseal = func(context.Context) error { return errors.New("the keys are disabled") }
 		},
@@ -96,6 +101,7 @@ func TestAStopFollowsAStepDownOnlyIfNeededAndSafe(t *testing.T) {
 			g.Expect(r.moveDespiteDelays(t, decision{action: stepDown, cause: unreachable})).To(Succeed())
 			g.Expect(r.stepDowns.Load()).To(BeEquivalentTo(1))
 			g.Expect(r.actions(t)).To(ConsistOf(c.want))
+			g.Expect(r.Gate.Progress().Defect).To(BeEquivalentTo(unreachable))
 		})
 	}
 }

@@ -16,6 +16,7 @@ import (
 
 	. "github.com/onsi/gomega"
 
+	"github.com/vaultproof/vaultproof/bootstrap/catchup"
 	"github.com/vaultproof/vaultproof/bootstrap/control"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/status"
@@ -63,9 +64,10 @@ func newRig(t *testing.T) *rig {
 	r := &rig{servers: []string{"vault-2", "vault-0", "vault-1"}}
 	local, _ := serve(t, r.serveVault)
 	r.Watcher = &Watcher{
-		Pod: "vault-0", Vault: local, Peers: map[string]*vault.Client{"vault-1": nil, "vault-2": nil},
+		Pod: "vault-0", Vault: local, Peers: map[string]*vault.Client{"vault-1": local, "vault-2": local},
 		Control: supervisortest.ControlDir(t), Ring: &keys.Ring{Store: store{}, Prefix: "vault"},
 		CanUnseal: func(context.Context) error { return nil }, TakesSnapshot: func() bool { return false },
+		MayMove: func() error { return nil }, Gate: &catchup.Gate{},
 		Board: status.NewBoard("vault-0"), Log: slog.New(slog.DiscardHandler),
 	}
 	var err error

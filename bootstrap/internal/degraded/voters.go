@@ -30,21 +30,28 @@ func (w *Watcher) checkVoters(ctx context.Context, e examination) error {
 	last := w.Board.Leadership()
 	if errors.Is(err, context.DeadlineExceeded) && last.VotersOK && e.votersUnchangedSince(last.VotersAt) {
 		return nil
+	} else if err != nil {
+		return fmt.Errorf("verifying Raft's voters: %w", err)
 	}
-	return err
+	return nil
+}
+
+func (w *Watcher) voters(ctx context.Context) (voters []string, err error) {
+	err = w.withToken(ctx, w.Ring.Provisioner(), func(ctx context.Context, token []byte) (err error) {
+		voters, err = w.Vault.Voters(ctx, token)
+		return err
+	})
+	return voters, err
 }
 
 // readVoters also rejects an additional voter, with which two pods would not be a majority.
 func (w *Watcher) readVoters(ctx context.Context) error {
 	pods := append(slices.Collect(maps.Keys(w.Peers)), w.Pod)
 	slices.Sort(pods)
-	err := w.withToken(ctx, w.Ring.Provisioner(), func(ctx context.Context, token []byte) error {
-		voters, err := w.Vault.Voters(ctx, token)
-		if err == nil && !slices.Equal(voters, pods) {
-			return fmt.Errorf("they are %v instead of %v", voters, pods)
-		}
-		return err
-	})
+	voters, err := w.voters(ctx)
+	if err == nil && !slices.Equal(voters, pods) {
+		err = fmt.Errorf("they are %v instead of %v", voters, pods)
+	}
 	if !errors.Is(err, context.DeadlineExceeded) {
 		w.Board.UpdateLeadership(func(l *status.Leadership) { l.VotersAt, l.VotersOK = time.Now(), err == nil })
 	}

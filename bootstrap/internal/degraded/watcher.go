@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/vaultproof/vaultproof/bootstrap/catchup"
 	"github.com/vaultproof/vaultproof/bootstrap/control"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/delay"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
@@ -16,13 +17,20 @@ import (
 )
 
 const (
-	// Of the routine examinations, healthyRounds show that a leader serves well, and steadyRounds that its clients write.
-	healthyRounds, steadyRounds = 3, 10
+	// healthyRounds of the routine examinations show that a leader serves well.
+	healthyRounds = 3
+	// When Vault has applied nothing for quietRounds, either its clients have stopped writing, or it is blocked by
+	// something that the routine tests do not show. A commit tells which. It is tested at most once in commitEvery.
+	quietRounds, commitEvery = 5, time.Minute
+	// minWrites distinguishes clients from the sidecar's own requests.
+	minWrites = 3
 	// After maxSeries thorough examinations without a move, the sidecar rests, because they add load to slow disks.
 	maxSeries, rest = 40, 5 * time.Second
+	// preparedFor is how long the checks of a move are valid.
+	preparedFor = 10 * time.Second
 )
 
-// Watcher examines the local Vault while it is active, and reports to the active pod's sidecar otherwise.
+// Watcher examines the local Vault, and reports to the sidecars of its peers.
 type Watcher struct {
 	Pod string
 	// Vault must use a new connection for each request, so that a full queue of connections shows as a busy Vault.
@@ -31,16 +39,21 @@ type Watcher struct {
 	Sidecars []*vault.Client          // of the peers
 	Control  control.Dir
 	Ring     *keys.Ring
+	// MayMove returns an error while leadership must stay.
+	MayMove func() error
 	// CanUnseal returns an error unless Vault would be unsealed after a restart.
 	CanUnseal func(context.Context) error
 	// Threshold is the number of unseal keys that Vault last required. On a stalled disk, it cannot report that.
 	Threshold     atomic.Int64
 	TakesSnapshot func() bool
-	Board         *status.Board
-	Log           *slog.Logger
+	// Gate receives the result for a standby.
+	Gate  *catchup.Gate
+	Board *status.Board
+	Log   *slog.Logger
 
-	busy    atomic.Bool
-	testing sync.Mutex
+	busy atomic.Bool
+	// callers has the pods whose report is being prepared.
+	callers sync.Map
 }
 
 // Busy reports whether a re-exec would interrupt an investigation or a move.
@@ -48,34 +61,40 @@ func (w *Watcher) Busy() bool { return w.busy.Load() }
 
 // Run watches Vault until ctx is done.
 func (w *Watcher) Run(ctx context.Context) {
+	for ctx.Err() == nil {
+		w.watchStandby(ctx)
+		w.watchLeader(ctx)
+	}
+}
+
+func (w *Watcher) active() bool { return !w.Control.ActiveSince().IsZero() }
+
+// watchLeader returns when Vault is no longer active.
+func (w *Watcher) watchLeader(ctx context.Context) {
+	defer w.Board.UpdateLeadership(func(l *status.Leadership) { l.Degraded = "" })
 	var applied uint64
-	// healthy counts the consecutive examinations without a suspicion, and steady those at which applied had grown.
-	var healthy, steady int
-	for ; ctx.Err() == nil; delay.Sleep(ctx, time.Second) {
-		if w.Control.ActiveSince().IsZero() {
-			healthy, steady = 0, 0
-			w.Board.UpdateLeadership(func(l *status.Leadership) { l.Degraded = "" })
-			continue
+	var testedAt time.Time
+	// healthy counts the consecutive examinations without a suspicion, and quiet those with the same index. writes counts
+	// those with a new index since the last investigation.
+	var healthy, quiet, writes int
+	for ; ctx.Err() == nil && w.active(); delay.Sleep(ctx, time.Second) {
+		e := w.examine(ctx, routine)
+		healthy, quiet = healthy+1, quiet+1
+		if e.leader.Applied != applied {
+			applied, quiet, writes = e.leader.Applied, 0, writes+1
 		}
-		e := w.examine(ctx, false, false)
-		healthy, steady = healthy+1, steady+1
-		stopped := false
-		if e.leader.Applied == applied {
-			// Either the clients have stopped writing, or Vault is blocked by something that the disk test does not show.
-			stopped, steady = steady > steadyRounds, 0
-		}
-		applied = e.leader.Applied
+		stopped := writes >= minWrites && quiet >= quietRounds && time.Since(testedAt) > commitEvery
 		switch {
 		case !e.conclusive:
 			healthy = 0
-		case e.suspicious() || stopped:
-			healthy = 0
-			delay.Sleep(ctx, w.investigate(ctx, stopped))
+		case e.suspicious() || stopped || w.Board.Leadership().Degraded != "":
+			delay.Sleep(ctx, w.investigate(ctx, e.defect != "" || !e.suspicious()))
+			healthy, writes, testedAt = 0, 0, time.Now()
 		default:
 			w.refreshVoters(ctx, e)
 		}
 		if healthy >= healthyRounds {
-			w.Board.UpdateLeadership(func(l *status.Leadership) { l.Degraded, l.ServedAt = "", time.Now() })
+			w.Board.UpdateLeadership(func(l *status.Leadership) { l.ServedAt = time.Now() })
 		}
 	}
 }
@@ -85,13 +104,27 @@ func (w *Watcher) investigate(ctx context.Context, testCommit bool) time.Duratio
 	w.busy.Store(true)
 	defer w.busy.Store(false)
 	f := facts{Leadership: w.Board.Leadership(), activeSince: w.Control.ActiveSince()}
+	var p preparation
 	for range maxSeries {
-		e := w.examine(ctx, true, testCommit)
-		if !e.conclusive || !e.suspicious() {
+		// The checks can take seconds. A move therefore rests on an examination that began after them.
+		before, cause := p, f.diagnose(1)
+		var checks sync.WaitGroup
+		due := p.cause != cause || p.err != nil || time.Since(p.at) > preparedFor
+		if due && cause != "" && cause != lateCommits && f.last(1)[0].unfit(1, 0) == "" {
+			checks.Go(func() { p = w.prepare(ctx, cause, f.last(1)[0]) })
+		}
+		e := w.examine(ctx, depth{blocks: thorough.blocks, peers: true, commit: testCommit})
+		checks.Wait()
+		if !e.conclusive {
 			return 0
 		}
-		testCommit = e.slowDisk || e.late
+		if !e.suspicious() {
+			w.Board.UpdateLeadership(func(l *status.Leadership) { l.Degraded = "" })
+			return 0
+		}
+		testCommit = e.defect != "" || e.late
 		f.now, f.examinations = time.Now(), append(f.examinations, e)
+		f.unprepared = before.obstacle(f.diagnose(confirmations))
 		d := decide(f)
 		if d.action == stay {
 			w.reportDegraded(d)

@@ -20,14 +20,24 @@ type fake struct {
 	env     map[string]string
 	signals []unix.Signal
 	log     strings.Builder
+	// connections are the pod's IPv4 sockets.
+	connections []socket
 }
 
 func newFake(t *testing.T) *fake {
-	f := &fake{WithT: NewWithT(t), env: map[string]string{"KUBERNETES_SERVICE_PORT": "8211"}}
+	f := &fake{WithT: NewWithT(t), env: map[string]string{
+		"KUBERNETES_SERVICE_PORT": "8211", "VAULT_CLUSTER_ADDR": "https://vault-1:8201", "VAULT_K8S_POD_NAME": "vault-1",
+	}}
 	f.container = container{
 		root: t.TempDir(), control: control.Dir(t.TempDir()), out: &f.log,
 		getenv: func(name string) string { return f.env[name] },
 		kill:   func(_ int, signal unix.Signal) error { f.signals = append(f.signals, signal); return nil },
+		sockets: func(family uint8) ([]socket, error) {
+			if family != unix.AF_INET {
+				return nil, unix.ENOENT
+			}
+			return f.connections, nil
+		},
 	}
 	config, err := deploy.FS.ReadFile("vault/base/vault.hcl")
 	f.Expect(err).NotTo(HaveOccurred())

@@ -21,8 +21,8 @@ func (w *watcher) handle(request control.Request) (response control.Response) {
 	case control.QuitHung:
 		w.logf("Vault hangs as it seals itself, and is ended")
 		err = w.signal(unix.SIGQUIT)
-	case control.WriteDisk:
-		err = w.testDisk(request)
+	case control.Examine:
+		response.Defect, err = w.examine(request)
 	case control.ReadMemory:
 		response.MemoryUsed, response.MemoryLimit, err = w.memory()
 	default:

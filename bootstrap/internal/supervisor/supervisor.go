@@ -1,5 +1,6 @@
 // Package supervisor does the work in Vault's container that the sidecar cannot do from its own: it changes Vault's data
-// before Vault starts, signals Vault, and takes over if the sidecar is down. Package control is their protocol.
+// before Vault starts, signals Vault, hastens an election, and takes over if the sidecar is down. Package control is
+// their protocol.
 //
 // An init container copies the program into the pod, so that it runs in the unmodified Vault image. Its commands are:
 //
@@ -44,12 +45,13 @@ type container struct {
 	control control.Dir
 	getenv  func(string) string
 	kill    func(pid int, signal unix.Signal) error
+	sockets func(family uint8) ([]socket, error)
 	out     io.Writer
 }
 
 // Main runs a command, and returns the exit code.
 func Main(args []string) int {
-	c := container{root: os.Getenv(RootVariable), getenv: os.Getenv, kill: unix.Kill, out: os.Stdout}
+	c := container{root: os.Getenv(RootVariable), getenv: os.Getenv, kill: unix.Kill, sockets: readSockets, out: os.Stdout}
 	c.control = control.Dir(c.path(string(control.DefaultDir)))
 	commands := map[string]func(context.Context) error{"prepare": c.prepare, "run": c.run, "stop": c.stop}
 	err := errors.New("usage: supervisor prepare|run|stop|isolate COMMAND")

@@ -2,7 +2,10 @@ package supervisor
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
+	"os"
+	"os/exec"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -31,8 +34,11 @@ type watcher struct {
 	closedRounds int
 	draining     bool
 	// aloneRounds counts the rounds in which Vault was active without its sidecar.
-	aloneRounds  int
-	hostsTouched time.Time
+	aloneRounds int
+	// hostsTouched is the sidecar's last heartbeat.
+	hostsTouched     time.Time
+	hasHeartbeat     bool
+	missedHeartbeats int
 }
 
 func (c container) newWatcher() *watcher {
@@ -49,6 +55,7 @@ func (c container) run(ctx context.Context) error {
 	}
 	defer listener.Close()
 	go c.limitAuditFiles()
+	go c.followLeader()
 	for time.Sleep(roundInterval); !errors.Is(c.signal(0), unix.ESRCH); time.Sleep(roundInterval) {
 		err := w.round(ctx)
 		if err != nil {
@@ -60,12 +67,11 @@ func (c container) run(ctx context.Context) error {
 
 // round runs every duty, even if an earlier one fails.
 func (w *watcher) round(ctx context.Context) error {
-	process := w.control.State().Process
 	return errors.Join(
 		w.endHungShutdown(),
-		w.drain(process),
-		w.yieldWithoutSidecar(ctx, process),
-		w.removeStaleHosts(),
+		w.drain(w.control.State().Process),
+		w.watchHeartbeat(),
+		w.yieldWithoutSidecar(),
 		w.reloadCertificate(),
 		w.restartForNewCA(ctx),
 	)
@@ -122,9 +128,14 @@ func (w *watcher) restartForNewCA(ctx context.Context) error {
 	if current == "" || current == w.ca {
 		return nil
 	}
-	status := w.status(ctx, w.getenv("VAULT_ADDR"))
-	if status == nil {
-		return nil
+	// Vault's own client keeps TLS out of this program.
+	command := exec.CommandContext(ctx, w.path(vaultProgram), "status", "-address="+w.getenv("VAULT_ADDR"), "-format=json")
+	command.Env = append(os.Environ(), "VAULT_CLIENT_TIMEOUT=2", "VAULT_MAX_RETRIES=0")
+	output, _ := command.Output() // the command also fails for a sealed Vault
+	var status struct{ Initialized bool }
+	err := json.Unmarshal(output, &status)
+	if err != nil {
+		return nil // Vault does not respond yet
 	}
 	w.ca = current
 	if status.Initialized {

@@ -30,7 +30,16 @@ func TestWhenTheWatcherSignalsVault(t *testing.T) {
 	const never = 0
 	dropSidecar := func(f *fake) { f.write(sockets, vaultListens+servesAClient) }
 	closePort := func(f *fake) { f.write(sockets, servesAClient+sidecarListens) }
-	activate := func(f *fake) { f.setRole(true) }
+	lead := func(followers ...socket) func(*fake) { return func(f *fake) { f.connections = followers } }
+	first, second := socket{remotePort: 8201, remoteIP: "10.0.0.1"}, socket{remotePort: 8201, remoteIP: "10.0.0.2"}
+	silent := socket{remotePort: 8201, remoteIP: "10.0.0.2", idle: time.Second}
+	activate := lead(first, second)
+	// The sidecar's heartbeat is the time of the hosts file.
+	touch := func(f *fake) {
+		f.write("/etc/hosts", "")
+		f.Expect(os.Chtimes(f.path("/etc/hosts"), time.Time{}, time.Now())).To(Succeed())
+		time.Sleep(time.Second)
+	}
 	writes := func(file, content string) func(*fake) { return func(f *fake) { f.write(file, content) } }
 	for name, c := range map[string]struct {
 		before, inRound2 []func(*fake)
@@ -41,18 +50,20 @@ func TestWhenTheWatcherSignalsVault(t *testing.T) {
 		"Vault has closed its port":       {inRound2: steps(closePort), want: signals(unix.SIGQUIT), inRound: 7},
 		"Vault has not listened yet":      {before: steps(closePort), inRound: never},
 		"an active Vault has its sidecar": {inRound2: steps(activate), inRound: never},
-		"a standby has no sidecar":        {inRound2: steps(dropSidecar), inRound: never},
+		"a standby has no sidecar":        {inRound2: steps(dropSidecar, lead(first)), inRound: never},
 		"the sockets cannot be read": {
 			inRound2: steps(activate, func(f *fake) { f.Expect(os.Remove(f.path(sockets))).To(Succeed()) }), inRound: never,
 		},
 		"an active Vault has no sidecar": {
 			inRound2: steps(activate, dropSidecar), want: signals(unix.SIGTERM, unix.SIGQUIT), inRound: 4,
 		},
-		"stopping Vault could lose the quorum": {
-			inRound2: steps(activate, dropSidecar, writes("/bin/vault-2", `{"sealed": true}`)), inRound: never,
+		"a follower does not respond":     {inRound2: steps(dropSidecar, lead(first, silent)), inRound: never},
+		"two connections to one follower": {inRound2: steps(dropSidecar, lead(first, first)), inRound: never},
+		"the sidecar of an active Vault hangs": {
+			before: steps(activate, touch), inRound2: steps(touch), want: signals(unix.SIGTERM, unix.SIGQUIT), inRound: 9,
 		},
-		"a peer does not respond": {inRound2: steps(activate, dropSidecar, writes("/bin/vault-2", "")), inRound: never},
-		"a new certificate":       {inRound2: steps(writes(certificateFile, "next")), want: signals(unix.SIGHUP), inRound: 2},
+		"a sidecar without a heartbeat": {before: steps(activate, touch), inRound: never},
+		"a new certificate":             {inRound2: steps(writes(certificateFile, "next")), want: signals(unix.SIGHUP), inRound: 2},
 		"a certificate that changed while Vault started": {
 			before: steps(writes(certificateFile, "next")), want: signals(unix.SIGHUP), inRound: 1,
 		},
@@ -151,4 +162,24 @@ func TestTheDiskIsTestedExceptDuringAnUpload(t *testing.T) {
 
 	w.diskTurn <- struct{}{} // a write that does not return
 	f.Expect(w.testDisk(control.Request{Deadline: time.Now()})).To(MatchError(os.ErrDeadlineExceeded))
+}
+
+func TestDefectsOfTheContainer(t *testing.T) {
+	f := newFake(t)
+	reader, writer, err := os.Pipe()
+	f.Expect(err).NotTo(HaveOccurred())
+	defer reader.Close()
+	defer writer.Close()
+	f.out = writer
+	w := f.newWatcher()
+	examine := func() (control.Defect, error) {
+		return w.examine(control.Request{Blocks: 1, Deadline: time.Now().Add(time.Second)})
+	}
+	f.Expect(examine()).To(BeEmpty())
+
+	f.Expect(os.RemoveAll(f.path(tmpDir))).To(Succeed())
+	f.Expect(examine()).To(Equal(control.BadDisk))
+
+	go func() { _, _ = writer.Write(make([]byte, 2<<20)) }() // ends with the pipe
+	f.Eventually(examine, "1m").Should(Equal(control.BlockedLog))
 }

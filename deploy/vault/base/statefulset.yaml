@@ -207,7 +207,7 @@ spec:
               exec:
                 command: ["/run/supervisor/supervisor", "stop"]
           # Ready means unsealed, whether active or standby; the label selects the active pod. A
-          # standby without heartbeats (474) stays ready so that it can serve immediately if
+          # standby without heartbeats (474) passes, so that it can serve immediately if
           # elected, and receives no traffic without the label. The kubelet does not verify the
           # certificate. Vault delays its response while it changes role, and must stay in the
           # Service meanwhile, so the timeout covers a handover. The sidecar's probe detects a Vault
@@ -225,7 +225,8 @@ spec:
           # restart loses the restore. This probe therefore holds off the liveness probe, with no
           # failure limit, until the sidecar reports that Vault has data, or that it has been
           # unresponsive for three minutes with no restore in progress. After that it runs again
-          # only if the kubelet restarts, so Vault does not depend on its sidecar.
+          # only if the kubelet restarts, so Vault does not depend on its sidecar. After a quick
+          # restart, it also keeps the pod unready until the sidecar's own probe has noticed.
           startupProbe:
             httpGet:
               scheme: HTTPS
@@ -372,9 +373,8 @@ spec:
               exec:
                 command: ["/usr/local/bin/bootstrap", "handover"]
           # Ready means that this pod's Vault has a certificate from the right CA (which the kubelet
-          # does not verify), is unsealed, and has caught up with the leader. Raft can take ten
-          # seconds to contact a returning pod, and evicting the next pod before then would block
-          # writes.
+          # does not verify) and is unsealed. A standby must also vote, have caught up with the leader,
+          # and not be degraded, because evicting another pod would otherwise block writes.
           # Each probe queries Vault directly, so key store or provisioning errors do not remove the
           # pod from the Services. A crash-looping sidecar does, like any stopped container, and
           # the supervisor then stops an active Vault. Ten consecutive failures allow ample time for the

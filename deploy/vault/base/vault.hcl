@@ -67,7 +67,8 @@ storage "raft" {
   path = "/vault/data"
 
   # The default multiplies Raft's timeouts (1 s for heartbeat and election) by five. With 1, a
-  # failed active pod is detected in 1 to 2 s. The preStop hook raises it on a pod that is stopping.
+  # failed active pod is detected after 1 s. The supervisor raises it for a moment when the leader
+  # is silent, which makes Raft check its timer, and on a pod that is stopping.
   performance_multiplier = "1"
 
   # Every pod lists all three, so they can start in any order. The certificate is verified for the

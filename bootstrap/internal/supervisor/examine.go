@@ -20,6 +20,28 @@ const (
 
 var errUpload = errors.New("the disk is not tested during the upload of a snapshot, which can saturate a healthy one")
 
+// examine tests the two outputs for which every request of a client waits.
+func (w *watcher) examine(request control.Request) (control.Defect, error) {
+	if w.logBlocked(time.Until(request.Deadline) / 2) {
+		return control.BlockedLog, nil
+	}
+	err := w.testDisk(request)
+	if err == nil || errors.Is(err, errUpload) {
+		return "", err
+	}
+	return control.BadDisk, nil
+}
+
+// logBlocked reports whether standard output, which is also Vault's, stays full. It writes nothing.
+func (c container) logBlocked(timeout time.Duration) bool {
+	out, isFile := c.out.(*os.File)
+	if !isFile {
+		return false
+	}
+	ready, err := unix.Poll([]unix.PollFd{{Fd: int32(out.Fd()), Events: unix.POLLOUT}}, max(0, int(timeout.Milliseconds())))
+	return err == nil && ready == 0
+}
+
 // testDisk writes under the same I/O limits as Vault. One test runs at a time, and a request that is still waiting at
 // its deadline is dropped, so that writes do not accumulate on a stalled disk.
 func (w *watcher) testDisk(request control.Request) error {
@@ -42,10 +64,7 @@ func (w *watcher) testDisk(request control.Request) error {
 	return err
 }
 
-func isRecent(file string) bool {
-	info, err := os.Stat(file)
-	return err == nil && time.Since(info.ModTime()) < uploadAbandoned
-}
+func isRecent(file string) bool { return time.Since(modified(file)) < uploadAbandoned }
 
 // writeBlocks syncs the file unless flag selects direct I/O.
 func writeBlocks(name string, flag, blocks int) error {

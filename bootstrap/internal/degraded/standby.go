@@ -1,0 +1,115 @@
+package degraded
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/vaultproof/vaultproof/bootstrap/internal/delay"
+)
+
+const (
+	// standbyEvery is the interval at which a standby is examined, except while it waits to become ready.
+	standbyEvery = 3 * time.Second
+	// election is how long a ready standby may lack a leader.
+	election = 5 * time.Second
+	// voteWait is how long a standby waits if it cannot read the voters, as during an outage of the key store. Autopilot
+	// promotes a new member after 10 s.
+	voteWait = 15 * time.Second
+
+	leaderless symptom = "Vault receives nothing from a Raft leader"
+	nonVoter   symptom = "Vault has joined Raft, but is not a voter yet"
+)
+
+// watchStandby returns when Vault becomes active.
+func (w *Watcher) watchStandby(ctx context.Context) {
+	// next is the time of the next examination, and unreadSince that of the first failure to read the voters.
+	var next, unreadSince time.Time
+	for ; ctx.Err() == nil && !w.active(); delay.Sleep(ctx, slow) {
+		at := w.Gate.Progress()
+		ready := at.Open || at.Fit
+		if (ready || at.Defect != "") && time.Now().Before(next) {
+			continue
+		}
+		_, err := w.queryLeader(ctx, slow)
+		if err != nil && !errors.Is(err, context.DeadlineExceeded) {
+			continue // Vault is sealed or down
+		}
+		cause := w.examineStandby(ctx, ready, symptom(at.Defect))
+		next = time.Now().Add(standbyEvery)
+		if cause == leaderless {
+			next = time.Time{}
+		}
+		if cause == "" && !ready {
+			cause, next = w.checkVote(ctx, &unreadSince), time.Now().Add(time.Second)
+		}
+		if w.active() || ready && cause == "" {
+			continue
+		}
+		if ready {
+			w.Log.Warn("this standby is degraded, so the pod becomes unready", "why", cause)
+		}
+		w.Gate.SetDefect(string(cause))
+	}
+}
+
+// examineStandby returns why the cluster cannot rely on this pod. Changing the result takes several examinations, except
+// for the first result after a start.
+func (w *Watcher) examineStandby(ctx context.Context, ready bool, known symptom) symptom {
+	since := w.Control.State().Process.LeaderlessSince
+	if !since.IsZero() && (!ready || time.Since(since) > election) {
+		return leaderless
+	}
+	// Some connections succeed on a lossy network, so a pod that had one needs more than the routine test.
+	suspect := !ready && (known == unreachable || time.Since(w.Board.Leadership().MovedAt) < longBackoff)
+	if !suspect {
+		cause := w.examine(ctx, depth{blocks: thorough.blocks}).standbySymptom()
+		if cause == "" {
+			return ""
+		}
+	}
+	var cause symptom
+	for range confirmations {
+		e := w.examine(ctx, thorough)
+		cause = e.standbySymptom()
+		switch {
+		case ready && (cause == "" || e.unfit(Peers, 0) != ""):
+			return ""
+		case !ready && known == unreachable && len(e.peers) == 0:
+			return unreachable
+		case !ready && cause != "":
+			return cause
+		}
+	}
+	return cause
+}
+
+// standbySymptom does not blame this pod for a port that is also closed between its peers.
+func (e examination) standbySymptom() symptom {
+	closedEverywhere := e.thorough && !slices.ContainsFunc(e.peers, func(r report) bool { return r.Connected })
+	if e.defect == "" && e.lostByAll(1) && !closedEverywhere {
+		return unreachable
+	}
+	return symptom(e.defect)
+}
+
+// checkVote is needed once after each start, because a voter keeps its vote.
+func (w *Watcher) checkVote(ctx context.Context, unreadSince *time.Time) symptom {
+	ctx, cancel := context.WithTimeout(ctx, moveTimeout)
+	defer cancel()
+	voters, err := w.voters(ctx)
+	if err != nil && unreadSince.IsZero() {
+		*unreadSince = time.Now()
+	}
+	if err != nil && time.Since(*unreadSince) < voteWait {
+		return symptom("cannot read Raft's voters: " + err.Error())
+	}
+	*unreadSince = time.Time{}
+	if err != nil {
+		w.Log.Warn("cannot determine whether Vault is a voter; reporting the pod as ready anyway", "error", err.Error())
+	} else if !slices.Contains(voters, w.Pod) {
+		return nonVoter
+	}
+	return ""
+}
