@@ -383,17 +383,17 @@
   package: ./suites/internal/e2e/degraded
   cases:
     - {estimate: 5, run: TestDegradedActivePod/stalled-disk}
-    - &peer {estimate: 3, run: TestLossOfAPeerAfterAMove}
+    - {estimate: 3, run: TestLossOfAPeerAfterAMove}
     - {estimate: 6, run: TestCheckFailsWithTheSettingOff}
     - {estimate: 5, run: TestNoNeedlessFailover}
-    - &keystore {estimate: 1, run: TestStalledDiskDuringAKeyStoreOutage}
+    - {estimate: 1, run: TestStalledDiskDuringAKeyStoreOutage}
     - {estimate: 1, run: TestLeadershipDoesNotCircle.*}
-    - *peer
+    - {estimate: 3, run: (TestSlowDiskWhileAStandbyIsCutOffFromRaft|TestAuditCollectorOutage|TestBlockedLogOfAQuietVault)}
     - {estimate: 5, run: TestDegradedActivePod/blocked-port}
     - {estimate: 5, run: TestDegradedActivePod/packet-loss}
     - {estimate: 5, run: TestDegradedActivePod/starved-cpu}
     - {estimate: 5, run: TestDegradedActivePod/slow-disk}
-    - *keystore # the short case repeats in a seed that has no time for a longer one
+    - {estimate: 2.5, run: (TestFrozenSidecarOfTheActivePod|TestFullConnectionTable|TestEvictionAfterAMove)}
 
 # These use the running stack, and would otherwise create their own.
 - name: examples

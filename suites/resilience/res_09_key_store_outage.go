@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
@@ -211,8 +210,7 @@ func observeOutage(
 		return w, err
 	}
 	for _, c := range calls {
-		// The other pods have the same principal, and all of them read the claim at a fixed interval.
-		if c.Principal == principal(&pod) && !strings.HasSuffix(c.Secret, "-init-claim") {
+		if c.Principal == principal(&pod) {
 			w.calls++
 		}
 	}

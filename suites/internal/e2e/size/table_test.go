@@ -10,10 +10,12 @@ import (
 
 // The limits of the stack's median outage, as multiples of the chart's or of the floor.
 const (
-	emptyCrashLimit = 0.9
-	inUseCrashLimit = 1.0
-	otherLimit      = 1.1
-	floorLimit      = 1.5
+	emptyCrashLimit    = 0.9
+	inUseCrashLimit    = 1.0
+	emptyElectionLimit = 0.7
+	inUseElectionLimit = 1.0
+	otherLimit         = 1.1
+	floorLimit         = 1.5
 )
 
 var rowTitles = map[faultName]string{
@@ -134,6 +136,10 @@ func (t *table) ratios() (rows []string) {
 
 func chartLimit(size sizeName, f faultName) float64 {
 	switch {
+	case hasFloor(f) && size == empty:
+		return emptyElectionLimit
+	case hasFloor(f):
+		return inUseElectionLimit
 	case f != crash:
 		return otherLimit
 	case size == empty:

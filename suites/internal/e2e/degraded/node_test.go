@@ -1,0 +1,64 @@
+//go:build e2e
+
+package degraded
+
+import (
+	"context"
+	"fmt"
+	"os/exec"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/vaultproof/vaultproof/pkg/fault"
+)
+
+// firstProcesses sets $vault and $sidecar to the first processes of the containers $1 and $2, and $shim to their parent.
+const firstProcesses = `
+first() {
+  for file in $(grep -ls "$1" /proc/[0-9]*/cgroup); do
+    grep -qs '^NSpid:.*[[:space:]]1$' "${file%/*}/status" && basename "${file%/*}"
+  done
+  true
+}
+vault=$(first "$1") sidecar=$(first "$2")
+shim=$(sed -n 's/^PPid:[[:space:]]*//p' "/proc/$sidecar/status")
+network() { nsenter -t "$sidecar" -n "$@"; }
+`
+
+// onNode runs a script on the kind node of a Vault pod, and returns its output.
+func onNode(ctx context.Context, pod corev1.Pod, script string) (string, error) {
+	ids := map[string]string{}
+	for _, c := range pod.Status.ContainerStatuses {
+		_, ids[c.Name], _ = strings.Cut(c.ContainerID, "://")
+	}
+	command := exec.CommandContext(ctx, "docker", "exec", pod.Spec.NodeName,
+		"sh", "-ec", firstProcesses+script, "sh", ids["vault"], ids["bootstrap"])
+	output, err := command.CombinedOutput()
+	if err != nil {
+		return "", fmt.Errorf("running %q for %s: %w: %s", script, pod.Name, err, output)
+	}
+	return strings.TrimSpace(string(output)), nil
+}
+
+// nodeFault is a fault that the product does not offer. The output of do is its witness.
+func nodeFault(name string, do, undo string, pods ...corev1.Pod) fault.Fault {
+	each := func(ctx context.Context, script string) (all string, err error) {
+		for _, pod := range pods {
+			output, err := onNode(ctx, pod, script)
+			if err != nil {
+				return "", err
+			}
+			all += output
+		}
+		return all, nil
+	}
+	return &fault.Func{
+		Name: name, Of: pods[0].Name, Restarts: []string{pods[0].Name}, Obstacle: fault.StaleLabel | fault.NoUnseal,
+		Do: func(ctx context.Context) (string, error) { return each(ctx, do) },
+		Undo: func(ctx context.Context) error {
+			_, err := each(ctx, undo)
+			return err
+		},
+	}
+}
