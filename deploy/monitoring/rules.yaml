@@ -108,7 +108,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "Pod {{ $labels.namespace }}/{{ $labels.pod }} cannot reach the API server, so its labels would not be updated after a failover."
-          action: "Check the API server. If its addresses changed, run vaultproof deploy before you drain a node: NetworkPolicy vault-api-server still has the old ones."
+          action: "Check the API server. If NetworkPolicy vault-api-server no longer covers its addresses, run vaultproof deploy before you drain a node."
 
       # Upgrading a single-node control plane takes the API server down for a few minutes. A longer
       # outage means that the pod is blocked, and clients will not find it if it becomes active.
@@ -118,7 +118,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "Pod {{ $labels.namespace }}/{{ $labels.pod }} has been unable to reach the API server for ten minutes. The next failover may cause an outage."
-          action: "Do not drain nodes. If the control plane's addresses changed, run vaultproof deploy: NetworkPolicy vault-api-server still has the old ones. Otherwise, check the API server."
+          action: "Do not drain nodes. If NetworkPolicy vault-api-server no longer covers the control plane's addresses, run vaultproof deploy. Otherwise, check the API server."
 
       # A label is corrected at most once per failover, and a rolling update causes up to three
       # failovers. More corrections mean that something is reverting the label.

@@ -26,9 +26,6 @@ const (
 	overlayGKE          = "gke"
 )
 
-// sharedSpace is also not routed on the internet (RFC 6598), and GKE uses it for pods.
-var sharedSpace = netip.MustParsePrefix("100.64.0.0/10")
-
 // expose restricts the load balancer to the networks in AllowFrom. Only GKE's is internal without them. There, a public
 // network makes it an external load balancer, which is an error if an internal one exists.
 func expose(objects kube.Objects, opts Options, f facts) error {
@@ -52,7 +49,7 @@ func expose(objects kube.Objects, opts Options, f facts) error {
 		if err != nil {
 			return fmt.Errorf("invalid ingress AllowFrom entry %q: must be a CIDR block such as 198.51.100.0/24", network)
 		}
-		if parsed.Addr().IsPrivate() || sharedSpace.Contains(parsed.Addr()) {
+		if kube.IsPrivate(parsed.Addr()) {
 			continue
 		}
 		if f.internal && opts.Overlay == overlayGKE {

@@ -37,7 +37,7 @@ func render(opts Options, f facts) (kube.Objects, error) {
 	err = cmp.Or(
 		objects.Set("Service", "vault", opts.VaultService+"."+opts.VaultNamespace+".svc.cluster.local", "spec", "externalName"),
 		objects.Set("NetworkPolicy", "vault", toVault(opts), "spec", "egress"),
-		objects.Set("NetworkPolicy", "api-server", toServers(f.servers), "spec", "egress"),
+		objects.Set("NetworkPolicy", "api-server", kube.APIServerEgress(f.servers), "spec", "egress"),
 	)
 	if f.vault.IsValid() {
 		err = cmp.Or(err,
@@ -123,16 +123,6 @@ func toVault(opts Options) []any {
 		}},
 		"ports": []any{map[string]any{"protocol": "TCP", "port": int64(8200)}},
 	}}
-}
-
-// toServers returns the egress rules for the API servers.
-func toServers(servers []netip.AddrPort) []any {
-	var rules []any
-	for _, s := range servers {
-		block := netip.PrefixFrom(s.Addr(), s.Addr().BitLen()).String()
-		rules = append(rules, kube.TCPEgress(block, s.Port()))
-	}
-	return rules
 }
 
 // toAddress returns the single endpoint of the Service that the routes use as their backend.

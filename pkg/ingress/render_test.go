@@ -154,7 +154,7 @@ func TestClusterValuesAreFilledIn(t *testing.T) {
 		t.Errorf("the route is for %v", hosts)
 	}
 	api := typed(t, objects, "NetworkPolicy", "api-server", &networkingv1.NetworkPolicy{}).Spec.Egress
-	if len(api) != 2 || api[1].To[0].IPBlock.CIDR != "172.18.0.2/32" || api[1].Ports[0].Port.IntValue() != 6443 {
+	if len(api) != 2 || api[1].To[0].IPBlock.CIDR != "172.18.0.0/16" || api[1].Ports[0].Port.IntValue() != 6443 {
 		t.Errorf("the egress to the API server is %+v", api)
 	}
 }

@@ -39,3 +39,33 @@ func APIServers(ctx context.Context, client kubernetes.Interface) ([]netip.AddrP
 	}
 	return out, nil
 }
+
+// APIServerEgress returns the NetworkPolicy rules that allow the API server's ports. A replaced control plane gets new
+// addresses from the same network, so a private address stands for its /16, or its /48 with IPv6. A public address is
+// allowed by itself, because its neighbors belong to strangers.
+func APIServerEgress(servers []netip.AddrPort) (rules []any) {
+	seen := map[netip.AddrPort]bool{}
+	for _, server := range servers {
+		addr := server.Addr().Unmap()
+		bits := addr.BitLen()
+		switch {
+		case IsPrivate(addr) && addr.Is4():
+			bits = 16
+		case IsPrivate(addr):
+			bits = 48
+		}
+		network := netip.PrefixFrom(addr, bits).Masked()
+		key := netip.AddrPortFrom(network.Addr(), server.Port())
+		if !seen[key] {
+			rules = append(rules, TCPEgress(network.String(), server.Port()))
+		}
+		seen[key] = true
+	}
+	return rules
+}
+
+// sharedAddressSpace (RFC 6598) is allowed in the networks of Google Cloud and AWS.
+var sharedAddressSpace = netip.MustParsePrefix("100.64.0.0/10")
+
+// IsPrivate reports whether an address is from a range that is not routed on the internet.
+func IsPrivate(addr netip.Addr) bool { return addr.IsPrivate() || sharedAddressSpace.Contains(addr) }

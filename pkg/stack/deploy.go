@@ -96,7 +96,7 @@ func newDeployment(ctx context.Context, config *rest.Config, opts Options) (d *d
 	if err := preflight(ctx, d.client, d.opts); err != nil {
 		return nil, err
 	}
-	if d.facts.apiServer, err = apiServer(ctx, d.client); err != nil {
+	if d.facts.apiServer, err = kube.APIServers(ctx, d.client); err != nil {
 		return nil, err
 	}
 	if d.facts.custody, err = d.opts.Custody.resolve(net.LookupIP); err != nil {

@@ -28,7 +28,7 @@ func Manifests(opts Options, apiServer []netip.AddrPort) (kube.Objects, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := facts{apiServer: hostAddresses(apiServer), tls: certificates{managed: true}}
+	f := facts{apiServer: apiServer, tls: certificates{managed: true}}
 	f.custody, err = opts.Custody.resolve(literalIP)
 	if err != nil {
 		return nil, err

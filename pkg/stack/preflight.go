@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net/netip"
 	"slices"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -203,20 +202,6 @@ func checkGivenNamespace(ctx context.Context, client kubernetes.Interface, given
 		all = append(all, fmt.Errorf("namespace %s contains other pods, such as %s, that Vault's network policies would isolate: use a dedicated namespace for Vault", given.Name, pods.Items[0].Name))
 	}
 	return all, nil
-}
-
-// apiServer returns the addresses at which pods reach the Kubernetes API, for the network policy.
-func apiServer(ctx context.Context, client kubernetes.Interface) ([]address, error) {
-	servers, err := kube.APIServers(ctx, client)
-	return hostAddresses(servers), err
-}
-
-func hostAddresses(servers []netip.AddrPort) []address {
-	var out []address
-	for _, s := range servers {
-		out = append(out, address{hostCIDR(s.Addr().String()), int32(s.Port())})
-	}
-	return out
 }
 
 // warnAll logs a warning for each problem that may resolve itself.

@@ -10,7 +10,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	authorizationv1 "k8s.io/api/authorization/v1"
 	corev1 "k8s.io/api/core/v1"
-	discoveryv1 "k8s.io/api/discovery/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -217,19 +216,5 @@ func TestPreflightAllowsAnAutoscaledPool(t *testing.T) {
 	blind.PrependReactor("list", "nodes", func(clienttesting.Action) (bool, runtime.Object, error) { return true, nil, errors.New("no answer") })
 	if err := preflight(t.Context(), blind, opts); err == nil || !strings.Contains(err.Error(), "no answer") {
 		t.Errorf("got %v, want an error about listing the nodes", err)
-	}
-}
-
-func TestAPIServerAddresses(t *testing.T) {
-	service := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: "kubernetes", Namespace: "default"},
-		Spec: corev1.ServiceSpec{ClusterIPs: []string{"10.96.0.1"}, Ports: []corev1.ServicePort{{Port: 443}}}}
-	slice := &discoveryv1.EndpointSlice{ObjectMeta: metav1.ObjectMeta{Name: "kubernetes", Namespace: "default", Labels: map[string]string{discoveryv1.LabelServiceName: "kubernetes"}},
-		Endpoints: []discoveryv1.Endpoint{{Addresses: []string{"172.18.0.2"}}}, Ports: []discoveryv1.EndpointPort{{Port: new(int32(6443))}}}
-	got, err := apiServer(t.Context(), client("", service, slice))
-	if want := []address{{"10.96.0.1/32", 443}, {"172.18.0.2/32", 6443}}; err != nil || !slices.Equal(got, want) {
-		t.Errorf("got %v, %v; want %v", got, err, want)
-	}
-	if _, err := apiServer(t.Context(), client("")); err == nil {
-		t.Error("got no error for a cluster without the kubernetes Service")
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"net/netip"
 	"path"
 	"slices"
 	"strings"
@@ -24,13 +25,16 @@ import (
 
 // facts holds the values that depend on the cluster or on the time of the deployment.
 type facts struct {
-	apiServer []address
+	apiServer []netip.AddrPort
 	custody   []address
 	tls       certificates
 }
 
 // placeholders stand in for the addresses where the objects are only inspected.
-var placeholders = facts{apiServer: []address{{"192.0.2.1/32", 6443}}, custody: []address{{"192.0.2.2/32", custodyPort}}}
+var placeholders = facts{
+	apiServer: []netip.AddrPort{netip.MustParseAddrPort("192.0.2.1:6443")},
+	custody:   []address{{"192.0.2.2/32", custodyPort}},
+}
 
 // checksumAnnotation on the pod template rolls the pods when their configuration changes.
 const checksumAnnotation = "vaultproof.dev/config-checksum"
@@ -71,10 +75,8 @@ func assemble(opts Options, f facts) (objects, certManager kube.Objects, err err
 	if objects, err = build(opts); err != nil {
 		return nil, nil, err
 	}
-	for name, addresses := range map[string][]address{"vault-api-server": f.apiServer, "vault-custody": f.custody} {
-		if err := allow(objects, name, addresses); err != nil {
-			return nil, nil, err
-		}
+	if err := allowEgress(objects, f); err != nil {
+		return nil, nil, err
 	}
 	if err := fillPods(objects, opts); err != nil {
 		return nil, nil, err
@@ -236,16 +238,21 @@ func runtimeObjects(opts Options, f facts) (kube.Objects, error) {
 	return objects, nil
 }
 
-// allow replaces the egress rules of a network policy with one rule per address.
-func allow(objects kube.Objects, name string, addresses []address) error {
-	var rules []any
-	for _, a := range addresses {
-		rules = append(rules, kube.TCPEgress(a.cidr, uint16(a.port)))
+// allowEgress replaces the placeholders in the network policies for the API server and the key store.
+func allowEgress(objects kube.Objects, f facts) error {
+	var custody []any
+	for _, a := range f.custody {
+		custody = append(custody, kube.TCPEgress(a.cidr, uint16(a.port)))
 	}
-	if len(rules) == 0 {
-		return fmt.Errorf("network policy %s would allow no traffic: no destination address is known", name)
+	for name, rules := range map[string][]any{"vault-api-server": kube.APIServerEgress(f.apiServer), "vault-custody": custody} {
+		if len(rules) == 0 {
+			return fmt.Errorf("network policy %s would allow no traffic: no destination address is known", name)
+		}
+		if err := objects.Set("NetworkPolicy", name, rules, "spec", "egress"); err != nil {
+			return err
+		}
 	}
-	return objects.Set("NetworkPolicy", name, rules, "spec", "egress")
+	return nil
 }
 
 // fillPods sets the key store audience on all pods. It enables the restore drill only if snapshots are configured.

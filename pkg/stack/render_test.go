@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/netip"
 	"path"
 	"slices"
 	"strings"
@@ -43,7 +44,7 @@ func testFacts(t *testing.T) facts {
 		t.Fatal(err)
 	}
 	return facts{
-		apiServer: []address{{"10.96.0.1/32", 443}, {"172.18.0.2/32", 6443}},
+		apiServer: []netip.AddrPort{netip.MustParseAddrPort("10.96.0.1:443"), netip.MustParseAddrPort("172.18.0.2:6443")},
 		custody:   []address{{"10.9.8.7/32", 443}},
 		tls:       made,
 	}
@@ -423,7 +424,7 @@ func TestNetworkPolicies(t *testing.T) {
 		t.Errorf("default-deny is %+v", deny.Spec)
 	}
 	api := typed(t, objects, "NetworkPolicy", "vault-api-server", &networkingv1.NetworkPolicy{})
-	if len(api.Spec.Egress) != 2 || api.Spec.Egress[1].To[0].IPBlock.CIDR != "172.18.0.2/32" || api.Spec.Egress[1].Ports[0].Port.IntValue() != 6443 {
+	if len(api.Spec.Egress) != 2 || api.Spec.Egress[1].To[0].IPBlock.CIDR != "172.18.0.0/16" || api.Spec.Egress[1].Ports[0].Port.IntValue() != 6443 {
 		t.Errorf("vault-api-server is %+v", api.Spec.Egress)
 	}
 	for _, object := range objects {

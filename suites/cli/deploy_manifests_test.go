@@ -33,7 +33,7 @@ func TestManifestsAreReproducibleAndPassLint(t *testing.T) {
 		g.Expect(err).NotTo(HaveOccurred())
 		g.Expect(printManifests(t, "", "--platform", platform, "--dry-run")).To(Equal(text))
 		g.Expect(text).NotTo(MatchRegexp(`kind: Secret|BEGIN|192\.0\.2\.`))
-		g.Expect(text).To(ContainSubstring("cidr: fd00::2/128"))
+		g.Expect(text).To(ContainSubstring("cidr: fd00::/48"))
 		g.Expect(strings.Count(text, "Prune=false")).To(Equal(3), "the namespace, the PriorityClass and the PVCs")
 		g.Expect(strings.Contains(text, "premium-rwo")).To(Equal(platform == "gke"))
 

@@ -56,7 +56,7 @@ func TestDeployPrintsPatchedObjectsWithoutSecrets(t *testing.T) {
 	if _, err := kube.Decode([]byte(stdout)); err != nil {
 		t.Errorf("standard output is not a list of objects: %v", err)
 	}
-	for _, want := range []string{"kind: StatefulSet", "extra.hcl: ui = true", "cidr: 10.96.0.1/32"} {
+	for _, want := range []string{"kind: StatefulSet", "extra.hcl: ui = true", "cidr: 10.96.0.0/16"} {
 		if !strings.Contains(stdout, want) {
 			t.Errorf("the objects lack %q", want)
 		}

@@ -69,7 +69,7 @@ spec:
         - protocol: TCP
           port: 53
 ---
-# An unroutable placeholder. `vaultproof deploy` replaces it with the API server's addresses.
+# An unroutable placeholder. `vaultproof deploy` replaces it with the API server's network.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

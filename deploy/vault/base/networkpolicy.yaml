@@ -124,7 +124,7 @@ spec:
           port: 53
 ---
 # The sidecar patches pod labels through the API server. `vaultproof deploy` replaces this
-# unroutable placeholder with the API server's addresses.
+# unroutable placeholder with the API server's network.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

@@ -19,6 +19,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -159,9 +160,6 @@ func (k *keyService) allowService(ctx context.Context, t *target.Target, service
 	return nil
 }
 
-// sharedAddressSpace is private too: AWS allows it in a VPC.
-var sharedAddressSpace = netip.MustParsePrefix("100.64.0.0/10")
-
 // allowAddresses allows one port of single addresses outside the cluster.
 func (k *keyService) allowAddresses(ips []netip.Addr) error {
 	port := intstr.FromInt32(k.port)
@@ -170,7 +168,7 @@ func (k *keyService) allowAddresses(ips []netip.Addr) error {
 		switch ip = ip.Unmap(); {
 		case !ip.IsGlobalUnicast():
 			return fmt.Errorf("the seal connects to %s, which is local to Vault's pod or node: %s", ip, dedicatedAddress(k.kind))
-		case k.kind == awsSeal && !ip.IsPrivate() && !sharedAddressSpace.Contains(ip):
+		case k.kind == awsSeal && !kube.IsPrivate(ip):
 			return k.shared("%s is a public address, which AWS can use for any service", ip)
 		}
 		k.ips = append(k.ips, ip)
