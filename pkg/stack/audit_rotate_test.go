@@ -159,12 +159,10 @@ func TestContainerStopsPromptly(t *testing.T) {
 	}
 }
 
-// The test checks that the sizes in the manifests are consistent.
-func TestAuditVolumeFitsTheRotatedFiles(t *testing.T) {
+func TestTheAuditFileIsOnTheDataVolume(t *testing.T) {
 	pod := typed(t, rendered(t), "StatefulSet", statefulSetName, &appsv1.StatefulSet{}).Spec.Template.Spec
-	volume := pod.Volumes[slices.IndexFunc(pod.Volumes, func(v corev1.Volume) bool { return v.Name == "audit" })].EmptyDir
-	if volume == nil || volume.SizeLimit == nil || volume.SizeLimit.Value() < 2*(1+keptAudits)*fullAudit {
-		t.Errorf("the audit volume is %+v, want a limit of twice what is kept", volume)
+	if !slices.Contains(pod.Containers[0].VolumeMounts, corev1.VolumeMount{Name: "data", MountPath: "/vault/audit", SubPath: "audit"}) {
+		t.Errorf("Vault mounts %+v, want /vault/audit on the data volume", pod.Containers[0].VolumeMounts)
 	}
 	sidecar := pod.Containers[slices.IndexFunc(pod.Containers, func(c corev1.Container) bool { return c.Name == "bootstrap" })]
 	at := slices.IndexFunc(sidecar.Env, func(e corev1.EnvVar) bool { return e.Name == "AUDIT_FILES" })

@@ -54,7 +54,7 @@ var res12 = conformance.Check{
 		Risk:    conformance.RiskOutage,
 		Problem: "A full disk takes Vault down",
 		Impact:  "A single full volume causes an outage.",
-		Fix:     "Alert on free disk space, and keep audit logs and data on separate volumes.",
+		Fix:     "Alert on free disk space, and limit the audit logs or give them their own volume.",
 	},
 	Injections: conformance.Injections{Fixed: 1},
 }

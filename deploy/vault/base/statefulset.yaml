@@ -252,8 +252,10 @@ spec:
           volumeMounts:
             - name: data
               mountPath: /vault/data
-            - name: audit
+            # The records outlive the pod. The supervisor limits their share of the volume.
+            - name: data
               mountPath: /vault/audit
+              subPath: audit
             - name: config
               mountPath: /vault/config
               readOnly: true
@@ -442,12 +444,6 @@ spec:
                 path: ca.crt
             # Absent where the endpoint's certificate is publicly trusted.
             optional: true
-        # File audit logs are deleted with the pod, so ship them elsewhere. The limit covers five 64
-        # MiB files plus 2 s of writes. Well beyond that, the kubelet evicts the pod to protect the
-        # node.
-        - name: audit
-          emptyDir:
-            sizeLimit: 1Gi
         # In memory, so that nothing is written to disk.
         - name: vault-tmp
           emptyDir:

@@ -47,8 +47,10 @@ func measureData(ctx context.Context, t *target.Target, pod string) (int64, erro
 	if err != nil {
 		return 0, err
 	}
-	// du fails for an unreadable lost+found, but still prints the total.
-	args := []string{"sh", "-c", `du -skH "$1" 2> /dev/null || true`, "sh", dir}
+	// With Raft, the volume can also hold audit files, which the copies do not get. du fails for an unreadable
+	// lost+found, but still prints the total.
+	const script = `cd "$1" || exit; data=.; [ -f vault.db ] && data="vault.db raft"; du -skcH $data 2> /dev/null | tail -n 1`
+	args := []string{"sh", "-c", script, "sh", dir}
 	out, err := kube.Command{Namespace: t.Namespace, Pod: pod, Container: t.Container, Args: args}.Output(ctx, t.Config, t.Client)
 	if err != nil {
 		return 0, err
