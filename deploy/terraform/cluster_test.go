@@ -34,6 +34,7 @@ esac`,
 	"terraform": `case $* in
 "output -raw region") if [[ -e $DESK/region ]]; then cat "$DESK/region"; else echo "Warning: No outputs found"; fi ;;
 "output -raw registry") echo r-docker.pkg.dev/p/vault ;;
+"output -raw replica_registries") printf r2-docker.pkg.dev/p/vault ;;
 "output -raw stack") printf '"custody":\n  "project": "%s"\n"with":\n- "ingress"\n"zones": 3\n' "$(cat "$DESK/project")"
   [[ ! -e $DESK/seal ]] || cat "$DESK/seal" ;;
 "output -raw test_stack") printf '"namespace": "vault-test"\n"patches":\n- "patch": "priorityClassName: null"\n' ;;
@@ -145,6 +146,8 @@ var (
 		reaches,
 		"gcloud auth configure-docker r-docker.pkg.dev --quiet",
 		"vaultproof images push -arch amd64 -lock DIR/out/my-project/images.yaml r-docker.pkg.dev/p/vault",
+		"gcloud auth configure-docker r2-docker.pkg.dev --quiet",
+		"vaultproof images push -arch amd64 -lock DIR/out/my-project/images-r2.yaml r2-docker.pkg.dev/p/vault",
 		"vaultproof deploy -kubeconfig DIR/out/my-project/kubeconfig -config DIR/out/my-project/stack.yaml",
 	}
 )

@@ -85,3 +85,14 @@ resource "google_artifact_registry_repository" "images" {
   format        = "DOCKER"
   description   = "Images for cluster ${var.name}"
 }
+
+# A restore in another region must not need the first region's registry.
+resource "google_artifact_registry_repository" "replica" {
+  for_each = setsubtract(var.secret_replica_regions, [var.region])
+
+  project       = local.project
+  location      = each.value
+  repository_id = var.name
+  format        = "DOCKER"
+  description   = "Images for a restore of cluster ${var.name}"
+}

@@ -12,6 +12,11 @@ output "registry" {
   value       = local.registry
 }
 
+output "replica_registries" {
+  description = "Registries in secret_replica_regions, separated by spaces."
+  value       = join(" ", [for r in google_artifact_registry_repository.replica : "${r.location}-docker.pkg.dev/${var.project}/${r.repository_id}"])
+}
+
 output "credentials" {
   description = "Command that adds the cluster to the kubeconfig."
   value       = "gcloud container clusters get-credentials ${var.name} --location ${var.region} --project ${var.project} --dns-endpoint"

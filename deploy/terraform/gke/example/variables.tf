@@ -57,7 +57,7 @@ variable "revoke_recovery_key_access" {
 }
 
 variable "secret_replica_regions" {
-  description = "Additional regions that store the keys and tokens. They cannot change later. See the gke module."
+  description = "Additional regions that store the keys, the tokens and the images. They cannot change later. See the gke module."
   type        = set(string)
   default     = []
 }

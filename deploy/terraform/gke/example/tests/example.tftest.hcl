@@ -20,6 +20,18 @@ variables {
   region  = "us-central1"
 }
 
+run "a_second_region_has_a_registry" {
+  command = plan
+  variables {
+    secret_replica_regions = ["us-central1", "us-east1"]
+  }
+
+  assert {
+    condition     = output.replica_registries == "us-east1-docker.pkg.dev/example/vault"
+    error_message = "A restore in us-east1 would need the registry in us-central1."
+  }
+}
+
 run "made" {
   assert {
     condition     = !var.nightly
