@@ -316,14 +316,15 @@
     - {estimate: 2, run: TestASecondVault.*}
 
 - name: recovery
-  purpose: The runbooks recover a lost quorum and replace the CA under load. Replaces volumes, but keeps Vault's data.
-  measured: 5.9 min # on a busy machine
+  purpose: A lost quorum is recovered, the CA replaced, and the certificate renews itself. Replaces volumes, not data.
+  measured: 5.9 min # on a busy machine, and 4.8 min for the renewal and the audit records
   timeout: 30
   needs: stack
   package: ./suites/internal/e2e/recovery
   cases:
     - {estimate: 1.5, run: (TestQuorumIsNotLost|TestLostQuorum)}
-    - {estimate: 1.5, run: TestReplaceTheCA}
+    - {estimate: 2, run: (TestReplaceTheCA|TestAuditRecordsSurviveTheirPod)}
+    - {estimate: 5, run: TestCertificateRenewsItself}
     - {estimate: 1, run: TestLostQuorumWithoutNodes}
 
 - name: gitops

@@ -76,6 +76,7 @@ func (c *config) connect(ctx context.Context, board *status.Board, used func(), 
 	}
 	board.Surround(status.Surroundings{Vault: fresh, CatchUp: gate, StorageDir: c.storageDir, Process: c.control,
 		AutoUnseal: c.KMSKey != "", Recovery: c.control})
+	board.WatchCA(c.VaultCA, c.publishedCA)
 	markers, err := c.markers()
 	if err != nil {
 		return parts{}, err

@@ -26,7 +26,7 @@ type config struct {
 	shedAfter                 time.Duration
 	auditFiles, policyDir     string
 	control                   control.Dir
-	hostsFile                 string
+	hostsFile, publishedCA    string
 	storageDir, kubeTokenFile string
 	fence, keepRoot           bool
 	moveLeader                bool
@@ -48,6 +48,7 @@ func parse(args []string, env func(string) (string, bool)) (config, error) {
 	fs.StringVar(&c.listen, "listen", ":8210", "address for /healthz, /readyz and /status, over HTTPS")
 	fs.StringVar(&c.tlsCert, "tls-cert", "/vault/tls/tls.crt", "file with the pod's certificate")
 	fs.StringVar(&c.tlsKey, "tls-key", "/vault/tls/tls.key", "file with the private key of the pod's certificate")
+	fs.StringVar(&c.publishedCA, "published-ca", "/etc/published-ca/ca.crt", "file with the CA that clients get, for the metric of its expiry")
 	fs.DurationVar(&c.period, "provisioner-period", 24*time.Hour, "period of the provisioner token and the other tokens in the key store; tokens are renewed after a third of the period, or after 8 hours")
 	fs.DurationVar(&c.handoverPeriod, "handover-period", 30*24*time.Hour, "period of the handover token, if longer than --provisioner-period; on Vault 2.0 and later, break-glass needs this token even after all pods were down for days; limited by max_lease_ttl")
 	fs.DurationVar(&c.maxAge, "provisioner-max-age", 30*24*time.Hour, "age at which the provisioner token is rotated; 0 disables rotation")

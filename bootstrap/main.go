@@ -12,6 +12,7 @@
 //   - take-over makes this Vault the only one that serves from its keys, which reverses a restore elsewhere.
 //   - recover-quorum makes this pod the only Raft voter, after the other pods have lost their volumes.
 //   - restore-drill verifies, in a separate pod, that the newest snapshot can be restored.
+//   - renew-certificate renews the server certificate, in a separate pod.
 //   - version prints a hash of the sources.
 package main
 
@@ -34,6 +35,7 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/internal/copyfile"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/drill"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/quorum"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/renewal"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/takeover"
 	"github.com/vaultproof/vaultproof/bootstrap/restore"
 	"github.com/vaultproof/vaultproof/bootstrap/sidecar"
@@ -87,6 +89,8 @@ func dispatch(ctx context.Context, args []string) error {
 		return quorum.Main(ctx, args[1:], os.LookupEnv, restore.Log(os.Stdout))
 	case "restore-drill":
 		return drill.Main(ctx, args[1:], os.LookupEnv, slog.New(slog.NewJSONHandler(os.Stdout, nil)))
+	case "renew-certificate":
+		return renewal.Main(ctx, args[1:], os.LookupEnv, slog.New(slog.NewJSONHandler(os.Stdout, nil)))
 	case "version":
 		_, err := fmt.Println(buildID)
 		return err

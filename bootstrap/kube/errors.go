@@ -14,10 +14,10 @@ var (
 	ErrAbsent = errors.New("no access to the Kubernetes API")
 	// ErrForbidden: authentication or authorization failed.
 	ErrForbidden = errors.New("the API server denied the request")
-	// ErrConflict: the pod was replaced or modified since it was read.
-	ErrConflict = errors.New("the pod has changed since it was read")
-	// ErrNotFound: there is no such pod.
-	ErrNotFound = errors.New("pod not found")
+	// ErrConflict: the object was replaced or modified since it was read.
+	ErrConflict = errors.New("the object has changed since it was read")
+	// ErrNotFound: there is no such object.
+	ErrNotFound = errors.New("not found")
 	// ErrInvalid: the API server or an admission webhook does not accept the change.
 	ErrInvalid = errors.New("the API server rejected the change")
 	// ErrUnavailable: no response, or a retryable error.

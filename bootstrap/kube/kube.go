@@ -1,5 +1,5 @@
-// Package kube is a minimal Kubernetes client that reads, labels and deletes pods, and reads their PVCs. It uses plain
-// REST, because client-go would be larger than the rest of the sidecar.
+// Package kube is a minimal Kubernetes client that reads, labels and deletes pods, reads their PVCs, and updates Secrets.
+// It uses plain REST, because client-go would be larger than the rest of the sidecar.
 // Not intended for use outside vaultproof.
 //
 // Every write is conditional on the resource version (labels) or UID (deletion) that was read, so that a decision is

@@ -346,6 +346,13 @@ cases:
   - name: a certificate is renewed in time
     alert: VaultCertificateExpiring
     series: {'vaultproof_certificate_ttl_seconds{namespace="vault",pod="vault-0"}': 2592000-15x30}
+  - name: the CA expires in 90 days
+    alert: VaultCAExpiring
+    series: {'vaultproof_ca_ttl_seconds{namespace="vault",pod="vault-0"}': 7776000-15x30}
+    fires: 5m15s
+  - name: cert-manager is about to renew the CA
+    alert: VaultCAExpiring
+    series: {'vaultproof_ca_ttl_seconds{namespace="vault",pod="vault-0"}': 15552000-15x30}
 
   - name: a volume fills
     alert: VaultDiskFilling

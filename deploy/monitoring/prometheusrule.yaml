@@ -102,9 +102,8 @@ spec:
         severity: page
     - alert: VaultLabelAPIUnavailable
       annotations:
-        action: 'Check the API server. If its addresses changed, run vaultproof deploy
-          before you drain a node: NetworkPolicy vault-api-server still has the old
-          ones.'
+        action: Check the API server. If NetworkPolicy vault-api-server no longer
+          covers its addresses, run vaultproof deploy before you drain a node.
         summary: Pod {{ $labels.namespace }}/{{ $labels.pod }} cannot reach the API
           server, so its labels would not be updated after a failover.
       expr: sum by (namespace, pod) (increase(vaultproof_label_errors_total{kind=~"unavailable|other"}[1m]))
@@ -114,9 +113,9 @@ spec:
         severity: ticket
     - alert: VaultLabelAPICutOff
       annotations:
-        action: 'Do not drain nodes. If the control plane''s addresses changed, run
-          vaultproof deploy: NetworkPolicy vault-api-server still has the old ones.
-          Otherwise, check the API server.'
+        action: Do not drain nodes. If NetworkPolicy vault-api-server no longer covers
+          the control plane's addresses, run vaultproof deploy. Otherwise, check the
+          API server.
         summary: Pod {{ $labels.namespace }}/{{ $labels.pod }} has been unable to
           reach the API server for ten minutes. The next failover may cause an outage.
       expr: sum by (namespace, pod) (increase(vaultproof_label_errors_total{kind=~"unavailable|other"}[1m]))
@@ -280,14 +279,24 @@ spec:
         severity: ticket
     - alert: VaultCertificateExpiring
       annotations:
-        action: Renew Secret vault-server-tls. If it is already renewed, Vault has
-          not reloaded it.
+        action: Read the logs of CronJob vault-certificate-renewal, or of cert-manager.
+          If Secret vault-server-tls is already renewed, Vault has not reloaded it.
         summary: The TLS certificate that pod {{ $labels.namespace }}/{{ $labels.pod
           }} serves expires in {{ humanizeDuration $value }}.
       expr: vaultproof_certificate_ttl_seconds < 7 * 86400
       for: 5m
       labels:
         severity: page
+    - alert: VaultCAExpiring
+      annotations:
+        action: Run vaultproof deploy, or with Argo CD or Flux create ConfigMap vault-ca
+          again. Then give it to the clients that have a copy.
+        summary: The CA of the Vault in {{ $labels.namespace }} expires in {{ humanizeDuration
+          $value }}.
+      expr: min by (namespace) (vaultproof_ca_ttl_seconds) < 90 * 86400
+      for: 5m
+      labels:
+        severity: ticket
     - alert: VaultDiskFilling
       annotations:
         action: Expand the PVC, or find out what is filling it.

@@ -279,7 +279,16 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "The TLS certificate that pod {{ $labels.namespace }}/{{ $labels.pod }} serves expires in {{ humanizeDuration $value }}."
-          action: "Renew Secret vault-server-tls. If it is already renewed, Vault has not reloaded it."
+          action: "Read the logs of CronJob vault-certificate-renewal, or of cert-manager. If Secret vault-server-tls is already renewed, Vault has not reloaded it."
+
+      # cert-manager has renewed its CA by then, but only a deployment publishes it.
+      - alert: VaultCAExpiring
+        expr: min by (namespace) (vaultproof_ca_ttl_seconds) < 90 * 86400
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The CA of the Vault in {{ $labels.namespace }} expires in {{ humanizeDuration $value }}."
+          action: "Run vaultproof deploy, or with Argo CD or Flux create ConfigMap vault-ca again. Then give it to the clients that have a copy."
 
       # Raft stops when it cannot write. On a large disk 20% is plenty, so the free space must also
       # be below 2 GiB.

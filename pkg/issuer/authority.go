@@ -41,23 +41,40 @@ func LoadCA(pair Keypair) (*CA, error) {
 // NotAfter returns the root's expiry time.
 func (c *CA) NotAfter() time.Time { return c.cert.NotAfter }
 
-// Trusted reports whether a PEM bundle contains the root.
+// Trusted reports whether a PEM bundle contains the root, with any validity.
 func (c *CA) Trusted(bundle []byte) bool {
-	return slices.ContainsFunc(certificates(bundle), func(cert *x509.Certificate) bool { return cert.Equal(c.cert) })
+	return slices.ContainsFunc(certificates(bundle), func(cert *x509.Certificate) bool { return identity(cert) == identity(c.cert) })
 }
 
-// Renew issues a certificate with a new key and the same names and lifetime as the current one.
+// Signed reports whether the root signed the first certificate of a PEM chain.
+func (c *CA) Signed(chain []byte) bool {
+	leaf, err := Leaf(chain)
+	return err == nil && leaf.CheckSignatureFrom(c.cert) == nil
+}
+
+// ErrOtherCA means that a renewal would change the CA that clients must trust.
+var ErrOtherCA = errors.New("the root CA did not sign the current certificate, or is not in its ca.crt")
+
+// Renew issues a certificate with a new key and the same root, names and lifetime as the current one.
 func (c *CA) Renew(current Keypair) (Keypair, error) {
 	leaf, err := Leaf(current.Cert)
 	if err != nil {
 		return Keypair{}, err
 	}
+	if !c.Signed(current.Cert) || !c.Trusted(current.CA) {
+		return Keypair{}, ErrOtherCA
+	}
 	names := append([]string(nil), leaf.DNSNames...)
 	for _, ip := range leaf.IPAddresses {
 		names = append(names, ip.String())
 	}
-	return c.Server(leaf.Subject.CommonName, names, leaf.NotAfter.Sub(leaf.NotBefore)-skew)
+	return c.Server(leaf.Subject.CommonName, names, lifetime(leaf))
 }
+
+// RenewAt returns when a certificate is due for renewal: after half of its lifetime.
+func RenewAt(leaf *x509.Certificate) time.Time { return leaf.NotAfter.Add(-lifetime(leaf) / 2) }
+
+func lifetime(leaf *x509.Certificate) time.Duration { return leaf.NotAfter.Sub(leaf.NotBefore) - skew }
 
 // Announce publishes the root that will sign the next certificate. current stays in use, and the new root is added
 // to its CA bundle. The root is also appended to the served chain, so that a client can see which servers have it.

@@ -40,9 +40,20 @@ func NewCA(name string, validFor time.Duration) (*CA, error) {
 	if err != nil {
 		return nil, fmt.Errorf("generating the key of root CA %q: %w", name, err)
 	}
-	now := time.Now()
+	return selfSigned(&x509.Certificate{Subject: pkix.Name{CommonName: name}}, key, validFor)
+}
+
+// Extend returns the root with a new validity. Its name and key stay the same, so a client that has either of the two
+// certificates accepts everything that the root signs.
+func (c *CA) Extend(validFor time.Duration) (*CA, error) { return selfSigned(c.cert, c.key, validFor) }
+
+// selfSigned issues a root with the subject and the key ID of like.
+func selfSigned(like *x509.Certificate, key crypto.Signer, validFor time.Duration) (*CA, error) {
+	name, now := like.Subject.CommonName, time.Now()
 	template := &x509.Certificate{
-		Subject:               pkix.Name{CommonName: name},
+		Subject:               like.Subject,
+		RawSubject:            like.RawSubject,
+		SubjectKeyId:          like.SubjectKeyId,
 		NotBefore:             now.Add(-skew),
 		NotAfter:              now.Add(validFor),
 		IsCA:                  true,
@@ -51,7 +62,7 @@ func NewCA(name string, validFor time.Duration) (*CA, error) {
 		MaxPathLenZero: true,
 		KeyUsage:       x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 	}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
+	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
 		return nil, fmt.Errorf("signing root CA %q: %w", name, err)
 	}

@@ -41,22 +41,36 @@ func Verify(pair Keypair, names []string, at time.Time) error {
 	return nil
 }
 
-// Bundle joins the certificates of several PEM bundles, each once, in order, and
-// leaves out those that have expired at the given time. Clients that trust the
-// bundle accept servers on both sides of a rotation.
+// Bundle joins the certificates of several PEM bundles in order. It keeps the first one of each CA, and leaves out those
+// that have expired at the given time. Clients that trust the bundle accept servers on both sides of a rotation.
 func Bundle(at time.Time, bundles ...[]byte) []byte {
 	var joined []byte
 	seen := map[string]bool{}
 	for _, bundle := range bundles {
 		for _, cert := range certificates(bundle) {
-			if at.After(cert.NotAfter) || seen[string(cert.Raw)] {
+			if at.After(cert.NotAfter) || seen[identity(cert)] {
 				continue
 			}
-			seen[string(cert.Raw)] = true
+			seen[identity(cert)] = true
 			joined = append(joined, encode("CERTIFICATE", cert.Raw)...)
 		}
 	}
 	return joined
+}
+
+// LastExpiry returns when the last certificate of a PEM bundle expires, or the zero time if it has none.
+func LastExpiry(bundle []byte) (last time.Time) {
+	for _, cert := range certificates(bundle) {
+		if cert.NotAfter.After(last) {
+			last = cert.NotAfter
+		}
+	}
+	return last
+}
+
+// identity is the same for all certificates of one CA.
+func identity(cert *x509.Certificate) string {
+	return string(cert.RawSubject) + string(cert.RawSubjectPublicKeyInfo)
 }
 
 // certificates parses a PEM bundle and skips anything that is not a certificate.

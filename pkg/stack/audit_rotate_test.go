@@ -18,10 +18,11 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
+	"github.com/vaultproof/vaultproof/pkg/podspec"
 )
 
 const (
-	// fullAudit is the size in bytes at which the container rotates the audit file.
+	// fullAudit is the size in bytes at which the container rotates the audit file on a large volume.
 	fullAudit = 64 << 20
 	// keptAudits is the number of rotated files that it keeps.
 	keptAudits = 4
@@ -161,8 +162,9 @@ func TestContainerStopsPromptly(t *testing.T) {
 
 func TestTheAuditFileIsOnTheDataVolume(t *testing.T) {
 	pod := typed(t, rendered(t), "StatefulSet", statefulSetName, &appsv1.StatefulSet{}).Spec.Template.Spec
-	if !slices.Contains(pod.Containers[0].VolumeMounts, corev1.VolumeMount{Name: "data", MountPath: "/vault/audit", SubPath: "audit"}) {
-		t.Errorf("Vault mounts %+v, want /vault/audit on the data volume", pod.Containers[0].VolumeMounts)
+	mount, _ := podspec.MountOf(pod.Containers[0], "/vault/audit/audit.log")
+	if mount == nil || mount.Name != "data" || mount.SubPath != "audit" {
+		t.Errorf("the audit file is in %+v, want a directory of the data volume", mount)
 	}
 	sidecar := pod.Containers[slices.IndexFunc(pod.Containers, func(c corev1.Container) bool { return c.Name == "bootstrap" })]
 	at := slices.IndexFunc(sidecar.Env, func(e corev1.EnvVar) bool { return e.Name == "AUDIT_FILES" })

@@ -15,18 +15,17 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
-// authoritySecret stores the root CA and its key in the format that cert-manager's CA issuers read. No pod mounts
-// it and no service account may read it. A user who can read Secrets in this namespace already has the server key.
-// Without the stored root, each renewal would use a new CA, which every client would have to trust in advance.
+// authoritySecret stores the root CA and its key in the format that cert-manager's CA issuers read. No pod mounts it,
+// and only the service account of the renewal job may read it. A user who can read Secrets in this namespace already
+// has the server key.
 const authoritySecret = "vault-ca-key"
 
 const (
 	day = 24 * time.Hour
-	// Only the next deployment renews the leaf, so it is valid for 13 months, the maximum that clients accept.
-	// The root outlives several leaves.
+	// The leaf is valid for 13 months, the maximum that clients accept. The root outlives several leaves.
 	rootLifetime = 5 * 365 * day
 	leafLifetime = 397 * day
-	// reuseFor is the minimum remaining validity for a certificate to be reused.
+	// reuseFor is the minimum remaining validity for a certificate to be reused. The renewal job replaces it sooner.
 	reuseFor = 90 * day
 )
 
@@ -36,6 +35,8 @@ type certificates struct {
 	server issuer.Keypair
 	// trust is the CA bundle for clients: the signing root and, during a root rotation, the previous or next root.
 	trust []byte
+	// settled replaces trust once all pods serve the certificate. It lacks the previous root.
+	settled []byte
 	// authority is the root CA and its key. It is empty if the root is managed elsewhere.
 	authority issuer.Keypair
 	// managed means that cert-manager writes the Secrets, so vaultproof must not.
@@ -70,12 +71,7 @@ func ownCertificates(ctx context.Context, client kubernetes.Interface, opts Opti
 	if err != nil {
 		return certificates{}, err
 	}
-	p := plan{namespace: opts.Namespace, host: opts.Host, now: time.Now()}
-	c, err := p.certificates(server, authority)
-	if err != nil {
-		return certificates{}, err
-	}
-	return c, p.logExpiry(c.server)
+	return plan{namespace: opts.Namespace, host: opts.Host, now: time.Now()}.certificates(server, authority)
 }
 
 // publishedTrust returns the clients' CA bundle if it contains the stored root. After the server's Secret was deleted,
@@ -132,67 +128,51 @@ type plan struct {
 //
 // A certificate from a root that clients already trust replaces the old one immediately. A new root is first
 // published alongside the old certificate while that is still valid: pods and clients see Secret updates at
-// different times, and those with the old Secret would reject those with the new one. The next deployment or
-// renewal then finds the root trusted. That may be a year later, so the old root signs once more if renewal is due.
+// different times, and those with the old Secret would reject those with the new one.
 func (p plan) certificates(server, authority issuer.Keypair) (certificates, error) {
 	root, err := p.root(authority)
 	if err != nil {
 		return certificates{}, err
 	}
-	c := certificates{server: server}
+	c := certificates{server: server, settled: root.PEM()}
 	if c.authority, err = root.Keypair(); err != nil {
 		return certificates{}, err
-	}
-	signer := root
-	if last, err := issuer.LoadCA(authority); err == nil && !root.Trusted(server.CA) && last.Trusted(server.CA) && last.NotAfter().After(p.now.Add(leafLifetime)) {
-		signer = last
 	}
 	names := serverNames(p.namespace, p.host)
 	due := issuer.Verify(server, names, p.now.Add(reuseFor))
 	usable := issuer.Verify(server, names, p.now) == nil
-	if due != nil && (!usable || signer.Trusted(server.CA)) {
+	if due != nil && (!usable || root.Trusted(server.CA)) {
 		if len(server.Cert) > 0 {
 			slog.Info("replacing the server certificate", "secret", p.namespace+"/"+tlsSecret, "because", due)
 		}
-		if c.server, err = signer.Server(activeService+"."+p.namespace+".svc", names, leafLifetime); err != nil {
+		if c.server, err = root.Server(activeService+"."+p.namespace+".svc", names, leafLifetime); err != nil {
 			return certificates{}, err
 		}
-		c.server.CA = issuer.Bundle(p.now, signer.PEM(), server.CA)
 	}
-	if !root.Trusted(c.server.CA) {
-		slog.Info("publishing the next root CA; it will sign the server certificate at the next renewal", "secret", p.namespace+"/"+tlsSecret)
-		c.server = root.Announce(c.server, p.now)
+	c.trust = issuer.Bundle(p.now, root.PEM(), server.CA)
+	c.server.CA = c.trust
+	if !root.Signed(c.server.Cert) {
+		slog.Warn("a new root CA is published, and the server certificate is not renewed until you switch to it: "+
+			"when all clients have loaded ConfigMap "+caConfigMap+", delete the Secret and deploy again", "secret", p.namespace+"/"+tlsSecret)
+		c.server, c.settled = root.Announce(c.server, p.now), c.trust
 	}
-	c.trust = issuer.Bundle(p.now, c.server.CA)
 	return c, nil
 }
 
-// logExpiry logs when the server certificate expires, because only the next deployment renews it.
-func (p plan) logExpiry(server issuer.Keypair) error {
-	leaf, err := issuer.Leaf(server.Cert)
-	if err != nil {
-		return fmt.Errorf("reading the certificate for Secret %s/%s: %w", p.namespace, tlsSecret, err)
-	}
-	about := []any{"secret", p.namespace + "/" + tlsSecret, "until", leaf.NotAfter.UTC().Format(time.DateOnly)}
-	if leaf.NotAfter.Before(p.now.Add(reuseFor)) {
-		slog.Warn("the server certificate expires soon but was not renewed, because clients must receive the new root CA first: deploy again in a few minutes, before it expires", about...)
-		return nil
-	}
-	slog.Info("the server certificate is valid; to renew it, deploy again in the 90 days before it expires", about...)
-	return nil
-}
-
-// root returns the existing root CA if it is valid for two more leaf lifetimes, and a new one otherwise.
+// root returns the existing root CA, which it extends unless it is valid for two more leaf lifetimes. It creates one
+// only if there is no usable key.
 func (p plan) root(authority issuer.Keypair) (*issuer.CA, error) {
-	if len(authority.Cert) > 0 {
-		ca, err := issuer.LoadCA(authority)
-		if err == nil && ca.NotAfter().After(p.now.Add(2*leafLifetime)) {
-			return ca, nil
+	ca, err := issuer.LoadCA(authority)
+	if err != nil {
+		if len(authority.Cert) > 0 {
+			slog.Info("replacing the root CA", "secret", p.namespace+"/"+authoritySecret, "because", err)
 		}
-		if err == nil {
-			err = fmt.Errorf("the root CA is only valid until %s", ca.NotAfter().UTC().Format(time.RFC3339))
-		}
-		slog.Info("replacing the root CA", "secret", p.namespace+"/"+authoritySecret, "because", err)
+		return issuer.NewCA(builtinRoot(p.namespace), rootLifetime)
 	}
-	return issuer.NewCA(builtinRoot(p.namespace), rootLifetime)
+	if ca.NotAfter().After(p.now.Add(2 * leafLifetime)) {
+		return ca, nil
+	}
+	slog.Warn("extending the root CA: clients that have a copy of ConfigMap "+caConfigMap+" need a new one before theirs expires",
+		"namespace", p.namespace, "expires", ca.NotAfter().UTC().Format(time.DateOnly))
+	return ca.Extend(rootLifetime)
 }

@@ -74,7 +74,13 @@ func deployCertificates(ctx context.Context, applier *kube.Client, client kubern
 		return certificates{}, err
 	}
 	slog.Info("cert-manager issues Vault's certificates", "secret", opts.Namespace+"/"+tlsSecret)
-	return certificates{server: server, trust: issuer.Bundle(time.Now(), server.CA, before.CA), managed: true}, nil
+	return managedCertificates(server, before.CA), nil
+}
+
+// managedCertificates publishes the CA of cert-manager's certificate, and at first also the previous one.
+func managedCertificates(server issuer.Keypair, previous []byte) certificates {
+	settled := issuer.Bundle(time.Now(), server.CA)
+	return certificates{server: server, trust: issuer.Bundle(time.Now(), settled, previous), settled: settled, managed: true}
 }
 
 // expectedCertificates returns the certificates that deployCertificates would return for the current cluster state,
@@ -97,7 +103,7 @@ func expectedCertificates(ctx context.Context, client kubernetes.Interface, opts
 		err = keepRootName(ctx, client, objects, opts.Namespace)
 	}
 	objects = slices.DeleteFunc(objects, func(o *unstructured.Unstructured) bool { return o.GetKind() == "Namespace" })
-	return certificates{server: server, trust: issuer.Bundle(time.Now(), server.CA), managed: true}, objects, err
+	return managedCertificates(server, nil), objects, err
 }
 
 // certManagerObjects returns the cert-manager objects and the namespace, which they need before the rest of the

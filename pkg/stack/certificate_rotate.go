@@ -50,11 +50,10 @@ func RenewCertificate(ctx context.Context, t *target.Target) (*x509.Certificate,
 	if err != nil {
 		return nil, fmt.Errorf("loading the root CA from Secret %s/%s: %w", t.Namespace, authoritySecret, err)
 	}
-	current := keypairOf(secret)
-	if !root.Trusted(current.CA) {
-		return nil, fmt.Errorf("%w: clients do not trust the root CA in Secret %s/%s (it is not in ca.crt of Secret %s)", ErrNoRenewal, t.Namespace, authoritySecret, secret.Name)
+	next, err := root.Renew(keypairOf(secret))
+	if errors.Is(err, issuer.ErrOtherCA) {
+		return nil, fmt.Errorf("%w with Secret %s/%s: %w", ErrNoRenewal, t.Namespace, authoritySecret, err)
 	}
-	next, err := root.Renew(current)
 	if err != nil {
 		return nil, fmt.Errorf("renewing the certificate in Secret %s/%s: %w", t.Namespace, secret.Name, err)
 	}

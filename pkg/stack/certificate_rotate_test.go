@@ -62,7 +62,7 @@ func TestRenewCertificateErrors(t *testing.T) {
 		want    string
 	}{
 		"no root":         {[]runtime.Object{stored(tlsSecret, first.server)}, authoritySecret},
-		"another root":    {[]runtime.Object{stored(tlsSecret, first.server), stored(authoritySecret, unrelated.authority)}, "clients do not trust the root CA"},
+		"another root":    {[]runtime.Object{stored(tlsSecret, first.server), stored(authoritySecret, unrelated.authority)}, "did not sign the current certificate"},
 		"no certificate":  {nil, "container vault mounts no Secret"},
 		"an empty Secret": {[]runtime.Object{stored(tlsSecret, issuer.Keypair{})}, "container vault mounts no Secret"},
 		"not a CA":        {[]runtime.Object{stored(tlsSecret, first.server), stored(authoritySecret, first.server)}, "not a CA certificate"},

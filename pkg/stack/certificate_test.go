@@ -3,12 +3,12 @@ package stack
 import (
 	"bytes"
 	"errors"
-	"log/slog"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	. "github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -69,7 +69,7 @@ func TestValidCertificatesAreKept(t *testing.T) {
 	}
 }
 
-// Only a deployment renews the certificate, and there may be just one per year.
+// A deployment renews the certificate if the job has not.
 func TestACertificateIsRenewedInTime(t *testing.T) {
 	for left, kept := range map[time.Duration]bool{89 * day: false, 91 * day: true} {
 		first := deployed(t, left, rootLifetime)
@@ -141,6 +141,10 @@ func TestDeletingTheSecretsReplacesTheRoot(t *testing.T) {
 		"the announced root signs":             {replaced.server, announced.trust, true},
 		"clients accept a pod before its sync": {first.server, replaced.trust, true},
 		"peers accept a pod before its sync":   {first.server, replaced.server.CA, true},
+		"the old root outlives the switch":     {first.server, replaced.withoutPreviousCA().trust, false},
+		"peers keep the old root":              {first.server, replaced.withoutPreviousCA().server.CA, false},
+		"the new root outlives the switch":     {replaced.server, replaced.withoutPreviousCA().trust, true},
+		"an announcement keeps the old root":   {first.server, announced.withoutPreviousCA().trust, true},
 		"the old root outlives the ConfigMap":  {first.server, deploy(stored(authoritySecret, replaced.authority)).trust, false},
 		"the old root outlives both Secrets":   {first.server, deploy(published(first)).trust, false},
 	} {
@@ -151,7 +155,7 @@ func TestDeletingTheSecretsReplacesTheRoot(t *testing.T) {
 	}
 }
 
-// The deployment in the third year also replaces the root.
+// The deployment in the third year also extends the root.
 func TestOneDeploymentAYearIsEnough(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := redeploy(t, now(), issuer.Keypair{}, issuer.Keypair{})
@@ -169,35 +173,9 @@ func TestOneDeploymentAYearIsEnough(t *testing.T) {
 			}
 		}
 		if bytes.Equal(c.authority.Cert, first.Cert) {
-			t.Error("the root was never replaced; the test proves nothing")
+			t.Error("the root was never extended; the test proves nothing")
 		}
 	})
-}
-
-// The expiry date is logged, as a warning if a certificate that is due for renewal had to be kept.
-func TestCertificateExpiryIsLogged(t *testing.T) {
-	for name, one := range map[string]struct {
-		left    time.Duration
-		without bool // the root's key
-		want    string
-	}{
-		"good":                            {100 * day, false, "deploy again in the 90 days before"},
-		"due, and the root's key is lost": {30 * day, true, "level=WARN"},
-	} {
-		first := deployed(t, one.left, rootLifetime)
-		secrets := []runtime.Object{stored(tlsSecret, first.server)}
-		if !one.without {
-			secrets = append(secrets, stored(authoritySecret, first.authority))
-		}
-		var log bytes.Buffer
-		before := slog.Default()
-		slog.SetDefault(slog.New(slog.NewTextHandler(&log, nil)))
-		_, err := ownCertificates(t.Context(), client("", secrets...), testOptions())
-		slog.SetDefault(before)
-		if day := time.Now().Add(one.left).UTC().Format(time.DateOnly); err != nil || !strings.Contains(log.String(), one.want) || !strings.Contains(log.String(), "until="+day) {
-			t.Errorf("%s: error %v, log %s; want %q and %s", name, err, log.String(), one.want, day)
-		}
-	}
 }
 
 func TestInvalidCertificateIsReplacedImmediately(t *testing.T) {
@@ -239,15 +217,20 @@ func TestCertificatesAreReadFromTheCluster(t *testing.T) {
 	}
 }
 
-func TestExpiringRootIsReplaced(t *testing.T) {
+func TestExpiringRootIsExtended(t *testing.T) {
+	g := NewWithT(t)
 	first := deployed(t, leafLifetime, 2*leafLifetime-time.Hour)
 	c := redeploy(t, now(), first.server, first.authority)
-	if bytes.Equal(c.authority.Cert, first.authority.Cert) {
-		t.Error("a root that is valid for less than two leaf lifetimes was kept")
-	}
-	if !verifies(c.server, first.trust, time.Now()) {
-		t.Error("clients that trust only the old root are locked out")
-	}
+	g.Expect(issuer.LastExpiry(c.trust)).To(BeTemporally("~", time.Now().Add(rootLifetime), time.Minute))
+	g.Expect(c.trust).To(Equal(c.authority.Cert), "the bundle has only the new certificate of the root")
+	g.Expect(c.server.Cert).To(Equal(first.server.Cert))
+
+	root, err := issuer.LoadCA(c.authority)
+	g.Expect(err).NotTo(HaveOccurred())
+	renewed, err := root.Renew(c.server)
+	g.Expect(err).NotTo(HaveOccurred())
+	g.Expect(verifies(renewed, first.trust, time.Now())).To(BeTrue(), "a client that has the root's old certificate")
+
 	broken := issuer.Keypair{Cert: first.authority.Cert, Key: []byte("x")}
 	if c := redeploy(t, now(), first.server, broken); bytes.Equal(c.authority.Key, broken.Key) {
 		t.Error("a root without a usable key was kept")

@@ -48,7 +48,10 @@ func Deploy(ctx context.Context, config *rest.Config, opts Options) error {
 		return err
 	}
 	slog.Info("stack applied", "namespace", d.opts.Namespace, "objects", len(objects), "took", time.Since(start).Round(time.Millisecond))
-	return Ready(ctx, config, d.opts)
+	if err := Ready(ctx, config, d.opts); err != nil {
+		return err
+	}
+	return d.dropPreviousCA(ctx, config, tls)
 }
 
 // Changes returns the change that Deploy would make to each object, without modifying the cluster.
@@ -61,7 +64,7 @@ func Changes(ctx context.Context, config *rest.Config, opts Options) (kube.Chang
 	if err != nil {
 		return nil, err
 	}
-	objects, err := d.render(ctx, tls)
+	objects, err := d.render(ctx, tls.withoutPreviousCA())
 	if err != nil {
 		return nil, err
 	}

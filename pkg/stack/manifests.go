@@ -47,9 +47,9 @@ func Manifests(opts Options, apiServer []netip.AddrPort) (kube.Objects, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The CA does not exist until cert-manager creates it.
+	// cert-manager renews the certificate, and the CA does not exist until it creates it.
 	ca := objects.Find("ConfigMap", caConfigMap)
-	objects = slices.DeleteFunc(objects, func(o *unstructured.Unstructured) bool { return o == ca })
+	objects = slices.DeleteFunc(objects, func(o *unstructured.Unstructured) bool { return o == ca || o.GetName() == renewalName })
 	preventPruning(objects)
 	addAnnotations(objects.Find("StatefulSet", statefulSetName), noSubstitution)
 	return objects.Sorted(), nil

@@ -40,6 +40,7 @@ const (
 
 	statefulSetName = "vault"
 	drillName       = "vault-restore-drill"
+	renewalName     = "vault-certificate-renewal"
 	headlessService = "vault-internal"
 	activeService   = "vault-active"
 	tlsSecret       = "vault-server-tls"

@@ -3,7 +3,6 @@ package stack
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 

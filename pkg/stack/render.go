@@ -61,6 +61,9 @@ func complete(objects kube.Objects, opts Options, f facts) (kube.Objects, error)
 	if err := applyCopy(objects, opts); err != nil {
 		return nil, err
 	}
+	if err := completeRenewal(objects, f.tls.managed); err != nil {
+		return nil, err
+	}
 	objects.Manage()
 	sum, err := checksum(objects, opts.Sidecar+opts.VaultBuild)
 	if err != nil {
@@ -224,7 +227,8 @@ func runtimeObjects(opts Options, f facts) (kube.Objects, error) {
 		},
 	}
 	if !f.tls.managed {
-		typed = append(typed, tlsObject(meta(tlsSecret), f.tls.server), tlsObject(meta(authoritySecret), f.tls.authority))
+		// The root is first, so that an interrupted deployment leaves no certificate that nothing can renew.
+		typed = append(typed, tlsObject(meta(authoritySecret), f.tls.authority), tlsObject(meta(tlsSecret), f.tls.server))
 	}
 	var objects kube.Objects
 	for _, object := range typed {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/vault/api"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
@@ -28,19 +29,21 @@ func voterCount(config *rest.Config, client kubernetes.Interface, opts Options) 
 		if err != nil {
 			return 0, fmt.Errorf("reading ConfigMap %s/%s: %w", opts.Namespace, caConfigMap, err)
 		}
-		vault := &target.Target{
-			Config:     config,
-			Client:     client,
-			Namespace:  opts.Namespace,
-			CA:         []byte(ca.Data["ca.crt"]),
-			ServerName: activeService + "." + opts.Namespace + ".svc",
-		}
-		at, done, err := vault.Pod(ctx, pod)
+		at, done, err := ownTarget(config, client, opts.Namespace, []byte(ca.Data["ca.crt"])).Pod(ctx, pod)
 		if err != nil {
 			return 0, err
 		}
 		defer done()
 		return countWith(ctx, at, opts.Store, opts.Custody.Prefix)
+	}
+}
+
+// ownTarget returns enough of a target to list the stack's pods and connect to them.
+func ownTarget(config *rest.Config, client kubernetes.Interface, namespace string, ca []byte) *target.Target {
+	selector, _ := labels.Parse(podSelector) // a constant
+	return &target.Target{
+		Config: config, Client: client, Namespace: namespace, Selector: selector,
+		CA: ca, ServerName: activeService + "." + namespace + ".svc",
 	}
 }
 

@@ -42,7 +42,9 @@ const (
 	// DrillComponent is the component label of pods that test a snapshot restore. They are not part of the target, but
 	// read its key store.
 	DrillComponent = "restore-drill"
-	NameValue      = "vault"
+	// RenewalComponent is the component label of pods that renew the stack's certificate.
+	RenewalComponent = "certificate-renewal"
+	NameValue        = "vault"
 	// ActiveLabel is set by Vault's Kubernetes service registration. Target.ActiveLabel is the label of a specific
 	// target.
 	ActiveLabel = "vault-active"

@@ -221,7 +221,7 @@ func runOnPool(pool map[string]bool) OmegaMatcher {
 }
 
 // haveNoOtherWorkloads succeeds if no unrelated pod runs on the pool. It allows DaemonSet pods, static pods, terminated
-// pods, other Vault servers, and their restore drills, which hold the same data.
+// pods, other Vault servers, and their restore drills and certificate renewals, which handle the same secrets.
 func haveNoOtherWorkloads(vault []corev1.Pod, pool map[string]bool) OmegaMatcher {
 	return conformance.Matcher(func(all []corev1.Pod) error {
 		homes := map[string]bool{} // namespaces that have a Vault on the pool
@@ -237,8 +237,8 @@ func haveNoOtherWorkloads(vault []corev1.Pod, pool map[string]bool) OmegaMatcher
 		var foreign []string
 		for _, p := range all {
 			name := p.Namespace + "/" + p.Name
-			drill := homes[p.Namespace] && p.Labels["component"] == target.DrillComponent
-			if !pool[p.Spec.NodeName] || kube.PodEnded(&p) || ours[name] || drill || ofNode(p) || volumeHelper(p) {
+			job := homes[p.Namespace] && slices.Contains([]string{target.DrillComponent, target.RenewalComponent}, p.Labels["component"])
+			if !pool[p.Spec.NodeName] || kube.PodEnded(&p) || ours[name] || job || ofNode(p) || volumeHelper(p) {
 				continue
 			}
 			foreign = append(foreign, name+" on "+p.Spec.NodeName)

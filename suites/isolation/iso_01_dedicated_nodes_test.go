@@ -84,7 +84,9 @@ func TestNoOtherWorkloads(t *testing.T) {
 	for _, namespace := range []string{"vault", "web"} {
 		drill := pod(namespace, "drill", "a", "Job")
 		drill.Labels = map[string]string{"component": "restore-drill"}
-		if err := resultOf([]corev1.Pod{vault[0], drill}, haveNoOtherWorkloads(vault, pool)); (err == nil) != (namespace == "vault") {
+		renewal := pod(namespace, "renewal", "a", "Job")
+		renewal.Labels = map[string]string{"component": "certificate-renewal"}
+		if err := resultOf([]corev1.Pod{vault[0], drill, renewal}, haveNoOtherWorkloads(vault, pool)); (err == nil) != (namespace == "vault") {
 			t.Errorf("a restore drill in namespace %s: %v", namespace, err)
 		}
 	}

@@ -11,6 +11,7 @@ resources:
   - pdb.yaml
   - statefulset.yaml
   - restore-drill.yaml
+  - certificate-renewal.yaml
 configMapGenerator:
   - name: vault-config
     files:

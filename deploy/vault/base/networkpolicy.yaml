@@ -123,8 +123,8 @@ spec:
         - protocol: TCP
           port: 53
 ---
-# The sidecar patches pod labels through the API server. `vaultproof deploy` replaces this
-# unroutable placeholder with the API server's network.
+# The sidecar patches pod labels through the API server, and the renewal job a Secret.
+# `vaultproof deploy` replaces this unroutable placeholder with the API server's network.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -133,7 +133,8 @@ spec:
   podSelector:
     matchLabels:
       app.kubernetes.io/name: vault
-      component: server
+    matchExpressions:
+      - {key: component, operator: In, values: [server, certificate-renewal]}
   policyTypes: [Egress]
   egress:
     - to:

@@ -404,6 +404,9 @@ spec:
             - name: tls
               mountPath: /vault/tls
               readOnly: true
+            - name: published-ca
+              mountPath: /etc/published-ca
+              readOnly: true
             - name: custody
               mountPath: /etc/custody
               readOnly: true
@@ -436,6 +439,11 @@ spec:
             secretName: vault-server-tls
             # Readable only by the pod's group.
             defaultMode: 0o440
+        # The clients' copy of the CA, whose expiry the sidecar reports.
+        - name: published-ca
+          configMap:
+            name: vault-ca
+            optional: true
         - name: custody
           configMap:
             name: vault-custody

@@ -44,11 +44,10 @@ func TestReplaceTheCA(t *testing.T) {
 			return err == nil
 		})
 		s.find()
-		s.Expect(s.handshakes(s.vault.CA)).To(HaveEach(Succeed()), "a client that loads the CA before the pods have synced")
-		s.awaitSync()
-		s.Eventually(s.handshakes, timeout, time.Second).WithArguments(oldCA).
-			Should(HaveEach(MatchError(ContainSubstring("unknown authority"))))
+		s.Expect(s.handshakes(oldCA)).To(HaveEach(MatchError(ContainSubstring("unknown authority"))))
 		s.Expect(s.handshakes(s.vault.CA)).To(HaveEach(Succeed()))
+		s.Expect(string(s.vault.CA)).NotTo(ContainSubstring(string(oldCA)))
+		s.Expect(s.keypair("vault-server-tls").CA).To(Equal(s.vault.CA))
 	})
 	s.Expect(s.containers()).To(Equal(containers))
 
@@ -102,14 +101,23 @@ func (s *site) awaitSync() {
 
 // handshakes opens a new connection to each pod, whereas the load reuses its connections.
 func (s *site) handshakes(ca []byte) (results []error) {
-	roots := x509.NewCertPool()
-	s.Expect(roots.AppendCertsFromPEM(ca)).To(BeTrue())
 	for _, pod := range pods {
-		conn, err := s.vault.DialPod(s.t.Context(), pod, s.vault.Port())
-		harness.Must(s.t, err)
-		client := tls.Client(conn, &tls.Config{RootCAs: roots, ServerName: s.vault.ServerName})
-		results = append(results, client.HandshakeContext(s.t.Context()))
-		_ = client.Close()
+		_, err := s.handshake(pod, ca)
+		results = append(results, err)
 	}
 	return results
+}
+
+// handshake returns the certificate that a pod serves.
+func (s *site) handshake(pod string, ca []byte) (*x509.Certificate, error) {
+	roots := x509.NewCertPool()
+	s.Expect(roots.AppendCertsFromPEM(ca)).To(BeTrue())
+	conn, err := s.vault.DialPod(s.t.Context(), pod, s.vault.Port())
+	harness.Must(s.t, err)
+	client := tls.Client(conn, &tls.Config{RootCAs: roots, ServerName: s.vault.ServerName})
+	defer client.Close()
+	if err := client.HandshakeContext(s.t.Context()); err != nil {
+		return nil, err
+	}
+	return client.ConnectionState().PeerCertificates[0], nil
 }
