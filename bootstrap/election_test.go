@@ -1,6 +1,8 @@
 package main
 
 import (
+	"fmt"
+	"net/netip"
 	"os"
 	"strings"
 	"syscall"
@@ -9,10 +11,12 @@ import (
 
 	. "github.com/onsi/gomega"
 
+	"github.com/vaultproof/vaultproof/bootstrap/vault"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
 )
 
-// The supervisor's reloads must reach Raft in each release of Vault. `make figures` measures what they save.
+// The supervisor's reloads must reach Raft in each release of Vault, and the sidecar's test must reach its port.
+// `make figures` measures what they save.
 func TestFollowersOfASilentLeaderCheckTheirTimers(t *testing.T) {
 	for name, binary := range map[string]func(testing.TB) string{"new": testprogram.Vault, "old": testprogram.OldVault} {
 		t.Run(name, func(t *testing.T) {
@@ -39,6 +43,9 @@ func TestFollowersOfASilentLeaderCheckTheirTimers(t *testing.T) {
 			}
 			before := []int{reloads(survivors[0]), reloads(survivors[1])}
 
+			servesRaft := func() bool { return raftPeer(t, leader).ServesRaft(t.Context(), time.Second) }
+			g.Eventually(servesRaft, settle).Should(BeTrue())
+
 			frozen := time.Now()
 			must(t, leader.Process().Signal(syscall.SIGSTOP))
 			g.Eventually(func() bool { return survivors[0].Active() || survivors[1].Active() }, settle, "20ms").Should(BeTrue())
@@ -46,6 +53,15 @@ func TestFollowersOfASilentLeaderCheckTheirTimers(t *testing.T) {
 			for i, p := range survivors {
 				g.Eventually(reloads, settle).WithArguments(p).Should(BeNumerically(">", before[i]), p.Name)
 			}
+			g.Expect(servesRaft()).To(BeFalse(), "the kernel still accepts connections for a frozen Vault")
 		})
 	}
+}
+
+// raftPeer returns a client for the port that precedes the pod's cluster port, as Vault's API port does in a pod.
+func raftPeer(t *testing.T, p *pod) *vault.Client {
+	cluster := netip.MustParseAddrPort(p.ClusterAddr)
+	peer, err := vault.NewPeer(fmt.Sprintf("https://%s:%d", cluster.Addr(), cluster.Port()-1), p.rig.Path("ca.crt"))
+	must(t, err)
+	return peer
 }

@@ -3,7 +3,6 @@ package vault
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"net"
 	"net/netip"
@@ -45,7 +44,8 @@ func (c *Client) LostConnections(ctx context.Context, n int, timeout time.Durati
 	return address.Addr().String(), int(lost.Load())
 }
 
-// ServesRaft reports whether a peer begins a TLS handshake for Raft on its cluster port, which follows the API port.
+// ServesRaft reports whether a peer responds on its cluster port, which follows the API port. Only Raft's members can
+// complete a TLS handshake there, so the response is an alert.
 func (c *Client) ServesRaft(ctx context.Context, timeout time.Duration) bool {
 	address, err := c.resolve(ctx, timeout)
 	if err != nil {
@@ -53,10 +53,10 @@ func (c *Client) ServesRaft(ctx context.Context, timeout time.Duration) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	dialer := tls.Dialer{Config: &tls.Config{NextProtos: []string{"raft_storage_v1"}, RootCAs: x509.NewCertPool()}}
+	dialer := tls.Dialer{Config: &tls.Config{NextProtos: []string{"raft_storage_v1"}}}
 	_, err = dialer.DialContext(ctx, "tcp", netip.AddrPortFrom(address.Addr(), address.Port()+1).String())
-	// Only Raft's members have its certificates, so the best result is that the peer presents one.
-	return errors.As(err, new(*tls.CertificateVerificationError))
+	failure, found := errors.AsType[*net.OpError](err)
+	return found && failure.Op == "remote error" // crypto/tls has no type for a received alert
 }
 
 func (c *Client) resolve(ctx context.Context, timeout time.Duration) (netip.AddrPort, error) {

@@ -22,9 +22,13 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/degraded"
 )
 
-const raftPort = 8201
+const (
+	raftPort = 8201
+	// betweenMoves is the sidecar's backoff after the move of an earlier test.
+	betweenMoves = 12 * time.Second
+)
 
-// loaded is the stack under load.
+// loaded is the stack, and its load unless it is quiet.
 type loaded struct {
 	*WithT
 	t     *testing.T
@@ -32,20 +36,27 @@ type loaded struct {
 	load  *faulttest.Load
 }
 
-// startLoad sends rate requests per second, or the default for 0. The test fails if Vault loses a write.
-func startLoad(t *testing.T, rate float64) loaded {
+func quiet(t *testing.T) loaded {
 	t.Helper()
 	vault, err := target.Find(t.Context(), harness.Config(t), target.Options{Namespace: stack.DefaultNamespace})
 	harness.Must(t, err)
-	options := faulttest.Options{Rate: rate, Artifacts: harness.Reports(t), Yes: true, Disposable: true}
-	load, err := faulttest.StartLoad(t.Context(), t, faulttest.On(vault, options).WithoutChecks())
+	return loaded{WithT: NewWithT(t), t: t, vault: vault}
+}
+
+// startLoad fails the test if Vault loses a write.
+func startLoad(t *testing.T) loaded {
+	t.Helper()
+	l := quiet(t)
+	options := faulttest.Options{Artifacts: harness.Reports(t), Yes: true, Disposable: true}
+	load, err := faulttest.StartLoad(t.Context(), t, faulttest.On(l.vault, options).WithoutChecks())
 	harness.Must(t, err)
 	harness.Cleanup(t, func(ctx context.Context) error {
 		result, err := load.Stop(ctx)
 		NewWithT(t).Expect(result.Lost).To(BeEmpty())
 		return err
 	})
-	return loaded{NewWithT(t), t, vault, load}
+	l.load = load
+	return l
 }
 
 // hold injects a fault for a time, and then calls the assertions while it is still in effect.
@@ -71,7 +82,7 @@ func (l loaded) active() string {
 
 func (l loaded) mayEvict(pod string) bool {
 	err := l.vault.Client.PolicyV1().Evictions(l.vault.Namespace).Evict(l.t.Context(), &policyv1.Eviction{
-		ObjectMeta:    metav1.ObjectMeta{Name: pod},
+		ObjectMeta:    metav1.ObjectMeta{Namespace: l.vault.Namespace, Name: pod},
 		DeleteOptions: &metav1.DeleteOptions{DryRun: []string{metav1.DryRunAll}},
 	})
 	if !apierrors.IsTooManyRequests(err) {
@@ -82,7 +93,7 @@ func (l loaded) mayEvict(pod string) bool {
 
 // Stopping the leader would cost the quorum, although the standby responds on every other port.
 func TestSlowDiskWhileAStandbyIsCutOffFromRaft(t *testing.T) {
-	l := startLoad(t, 0)
+	l := startLoad(t)
 	var healthy string
 	cutOff := func(now faulttest.State) (fault.Fault, error) {
 		both := standbys(now, "")
@@ -105,7 +116,7 @@ func TestAuditCollectorOutage(t *testing.T) {
 		collector = "socat -u TCP-LISTEN:9090,bind=127.0.0.1,reuseaddr,fork OPEN:/dev/null"
 		rule      = "INPUT -i lo -p tcp --syn --dport 9090 -j DROP"
 	)
-	l := startLoad(t, 0)
+	l := startLoad(t)
 	pods, err := l.vault.Pods(t.Context())
 	harness.Must(t, err)
 	for _, pod := range pods {
@@ -141,13 +152,16 @@ func TestAuditCollectorOutage(t *testing.T) {
 
 func TestBlockedLogOfAQuietVault(t *testing.T) {
 	const block = `kill -STOP "$shim"; timeout 1 yes "" >"/proc/$vault/fd/1" || [ $? = 124 ]; echo "the pipe is full"`
-	l := startLoad(t, 0.5)
-	first := l.active()
-	l.hold(func(now faulttest.State) (fault.Fault, error) {
-		return nodeFault("blocked-log", block, `kill -CONT "$shim"`, now.Active.Pod), nil
-	}, 8*time.Second, func() {
-		l.Expect(l.endpoints()).To(ConsistOf(Not(Equal(first))))
-	})
+	l := quiet(t)
+	pods, err := l.vault.WaitHealthy(t.Context())
+	harness.Must(t, err)
+	first, err := target.OnlyActive(pods)
+	harness.Must(t, err)
+	time.Sleep(betweenMoves)
+	blocked, err := nodeFault("blocked-log", block, `kill -CONT "$shim"`, first.Pod).Inject(t.Context())
+	harness.Must(t, err)
+	harness.Cleanup(t, blocked.Recover)
+	l.Eventually(l.endpoints, medianLimit, "200ms").Should(ConsistOf(Not(Equal(first.Pod.Name))))
 }
 
 func (l loaded) endpoints() (pods []string) {
@@ -161,13 +175,12 @@ func (l loaded) endpoints() (pods []string) {
 
 // The kubelet removes the pod from the Service after 20 s.
 func TestFrozenSidecarOfTheActivePod(t *testing.T) {
-	l := startLoad(t, 0)
+	l := startLoad(t)
 	first := l.active()
 	injection := l.hold(func(now faulttest.State) (fault.Fault, error) {
-		sidecar := *now.Faults
-		sidecar.Container = now.Vault.SidecarContainer
-		return &fault.ProcessStop{Env: &sidecar, Pod: first, Duration: fault.LongestDuration}, nil
-	}, 25*time.Second, func() {
+		const freeze = `kill -STOP "$sidecar"; sleep 0.2; grep stopped "/proc/$sidecar/status"`
+		return nodeFault("frozen-sidecar", freeze, `kill -CONT "$sidecar"`, now.Active.Pod), nil
+	}, 22*time.Second, func() {
 		l.Expect(l.endpoints()).To(ConsistOf(Not(Equal(first))))
 	})
 	l.Expect(injection.Outage.Length()).To(BeNumerically("<", medianLimit/2))
@@ -176,7 +189,7 @@ func TestFrozenSidecarOfTheActivePod(t *testing.T) {
 // The sidecar cannot reach the key store either. It may move leadership during the fault, but not after it.
 func TestFullConnectionTable(t *testing.T) {
 	const rules = `for chain in "INPUT ! -i" "OUTPUT ! -o"; do network iptables $action $chain lo -p tcp --syn -j DROP; done`
-	l := startLoad(t, 0)
+	l := startLoad(t)
 	time.Sleep(10 * time.Second) // the sidecar closes its connection to the key store
 	var during []string
 	l.hold(func(now faulttest.State) (fault.Fault, error) {
@@ -188,7 +201,7 @@ func TestFullConnectionTable(t *testing.T) {
 }
 
 func TestEvictionAfterAMove(t *testing.T) {
-	l := startLoad(t, 0)
+	l := startLoad(t)
 	first := l.active()
 	l.hold(func(now faulttest.State) (fault.Fault, error) {
 		return &fault.SlowDisk{Env: now.Faults, Pod: first, Folder: "/vault/data", Writes: 5, Duration: fault.LongestDuration}, nil
