@@ -18,6 +18,15 @@ const (
 	minAuditBudget, maxAuditBudget = auditFiles << 20, auditFiles * 64 << 20
 )
 
+// repairAuditFile undoes the fault of the check OPS-01, which cannot do that itself if the container is killed.
+func (c container) repairAuditFile() {
+	file := c.path(auditFile)
+	target, _ := os.Readlink(file) // empty for a regular file
+	if target == "vaultproof-missing-directory/audit.log" {
+		_ = os.Rename(file+".vaultproof", file) // Vault reports a file that it cannot use
+	}
+}
+
 // limitAuditFiles never returns. It is not one of the watcher's duties, because a stalled disk can block it.
 func (c container) limitAuditFiles() {
 	for range time.Tick(roundInterval) {

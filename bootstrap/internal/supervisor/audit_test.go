@@ -45,3 +45,13 @@ func TestAuditFilesLeaveRoomForTheData(t *testing.T) {
 		})
 	}
 }
+
+func TestAStartRestoresOnlyTheAuditFileThatACheckReplaced(t *testing.T) {
+	for target, want := range map[string]string{"vaultproof-missing-directory/audit.log": "records", "of-an-operator": ""} {
+		f := newFake(t)
+		f.write(auditFile+".vaultproof", "records")
+		f.Expect(os.Symlink(target, f.path(auditFile))).To(Succeed())
+		f.Expect(f.prepare(t.Context())).To(Succeed())
+		f.Expect(f.read(auditFile)).To(Equal(want), target)
+	}
+}

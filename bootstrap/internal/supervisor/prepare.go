@@ -25,6 +25,7 @@ func (c container) prepare(ctx context.Context) error {
 	// An interrupted upload leaves a file here. Errors are ignored, because Vault must start even on a full disk.
 	_ = os.RemoveAll(c.path(tmpDir))
 	_ = os.Mkdir(c.path(tmpDir), 0o755)
+	c.repairAuditFile()
 	if c.control.RecoveryRequested() {
 		c.recoverQuorum(ctx)
 	}
