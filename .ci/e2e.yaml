@@ -43,6 +43,20 @@
   variable: VAULT_CHART # a checkout of hashicorp/vault-helm
   package: ./suites/internal/e2e/chart
 
+- name: rotation
+  purpose: A key rotation and its repeat survive a kill at every step, with both seals and both versions of Vault.
+  timeout: 50
+  needs: nothing
+  package: ./bootstrap
+  run: TestRotationCrash
+  prepare: eval "$(go run ./fixtures/images/cmd/images -test-programs bin/programs)"
+  args: --rotation-sweep 3 "$@"
+  cases:
+    - {estimate: 5, run: TestRotationCrash/new-shamir}
+    - {estimate: 5, run: TestRotationCrash/old-kms}
+    - {estimate: 5, run: TestRotationCrash/old-shamir}
+    - {estimate: 5, run: TestRotationCrash/new-kms}
+
 # The first cluster.
 - name: takeover
   purpose: The command up keeps the data of the stack of commit RELEASE.
@@ -316,7 +330,7 @@
     - {estimate: 2, run: TestASecondVault.*}
 
 - name: recovery
-  purpose: A lost quorum is recovered, the CA replaced, and the certificate renews itself. Replaces volumes, not data.
+  purpose: A lost quorum is recovered, the CA and keys replaced, and the certificate renews itself. Replaces volumes, not data.
   measured: 5.9 min # on a busy machine, and 4.8 min for the renewal and the audit records
   timeout: 30
   needs: stack
@@ -326,6 +340,7 @@
     - {estimate: 2, run: (TestReplaceTheCA|TestAuditRecordsSurviveTheirPod)}
     - {estimate: 5, run: TestCertificateRenewsItself}
     - {estimate: 1, run: TestLostQuorumWithoutNodes}
+    - {estimate: 4, run: TestRotateTheKeys}
 
 - name: gitops
   purpose: cert-manager issues, takes over and renews; the printed manifests pass smoke and sync with a pod down.

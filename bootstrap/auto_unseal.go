@@ -40,6 +40,7 @@ func (c *config) autoUnseal(ctx context.Context, p *parts) error {
 		release()
 		closeOthers()
 	}
+	p.keyCheck.KMS = key
 	p.sidecar.AutoUnseal = &sidecar.AutoUnseal{Key: key, Container: c.control}
 	if c.tokenListen != "" {
 		p.tokens, err = key.Metadata(ctx, "")

@@ -52,7 +52,10 @@ func TestAutoUnsealLifeCycle(t *testing.T) {
 		p.await("provisioned", settle, provisioned)
 		root := p.Client(r.secret(r.Ring.Root()))
 		must(t, root.Sys().Mount("kv", &api.MountInput{Type: "kv"}))
-		recoveryKeys := r.rekeyRecovery(p)
+		recoveryKeys := r.rekey(p, true)
+		p.wantKeys(status.KeysInvalid, "neither generate a root token")
+		r.store(recoveryKeys)
+		p.wantKeys(status.KeysVerified, "")
 
 		for mode, diagnosis := range map[secretmanager.FaultMode]func(status.Status) bool{
 			secretmanager.FaultUnavailable: explains("waiting", "Cloud KMS is unreachable"),
@@ -83,6 +86,18 @@ func TestAutoUnsealLifeCycle(t *testing.T) {
 		p.restartVault()
 		p.await("unsealed after its restart", settle, provisioned)
 
+		p.wantKeys(status.KeysNotVerified, "denied")
+		versions, err := r.Store.Versions(t.Context(), r.Ring.Root())
+		must(t, err)
+		testutil.WantError(t, "a rotation without the keys", p.rotate(), "grant it")
+		key, err := root.Sys().KeyStatus()
+		must(t, err)
+		after, err := r.Store.Versions(t.Context(), r.Ring.Root())
+		must(t, err)
+		if key.Term != 1 || len(after) != len(versions) {
+			t.Error("the refused rotation changed the encryption key or generated a root token")
+		}
+
 		must(t, root.Auth().Token().RevokeOrphan(root.Token()))
 		args := p.args()
 		breakGlass := func(more ...string) error {
@@ -94,30 +109,6 @@ func TestAutoUnsealLifeCycle(t *testing.T) {
 		_, err = p.Client(r.secret(r.Ring.Root())).Sys().GetMount("kv")
 		must(t, err)
 	})
-}
-
-// rekeyRecovery follows the procedure in the README, and returns the new keys.
-func (r *rig) rekeyRecovery(active *pod) []string {
-	t := r.T
-	admin, err := active.Client(r.secret(r.Ring.Root())).Auth().Token().Create(
-		&api.TokenCreateRequest{NoParent: true, Policies: []string{"admin"}, TTL: "1h"})
-	must(t, err)
-	sys := active.Client(admin.Auth.ClientToken).Sys()
-	started, err := sys.RekeyRecoveryKeyInit(&api.RekeyInitRequest{SecretShares: 5, SecretThreshold: 3, RequireVerification: true})
-	must(t, err)
-	var update *api.RekeyUpdateResponse
-	for i := range 3 {
-		update, err = sys.RekeyRecoveryKeyUpdate(r.secret(r.Ring.Share(i)), started.Nonce)
-		must(t, err)
-	}
-	for i, key := range update.KeysB64 {
-		must(t, r.Ring.Put(t.Context(), r.Ring.Share(i), []byte(key)))
-	}
-	for _, key := range update.KeysB64[:3] {
-		_, err = sys.RekeyRecoveryKeyVerificationUpdate(key, update.VerificationNonce)
-		must(t, err)
-	}
-	return update.KeysB64
 }
 
 func TestAutoUnsealInitializationContinuesFromSavedKeys(t *testing.T) {

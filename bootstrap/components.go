@@ -17,7 +17,9 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/handover"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/degraded"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/hosts"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/keycheck"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/quorum"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/rotate"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/takeover"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/kube"
@@ -30,6 +32,7 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/status"
 	"github.com/vaultproof/vaultproof/bootstrap/storage"
 	"github.com/vaultproof/vaultproof/bootstrap/vault"
+	"github.com/vaultproof/vaultproof/pkg/custody"
 	"github.com/vaultproof/vaultproof/pkg/probe/egress"
 )
 
@@ -49,6 +52,9 @@ type parts struct {
 	tokens    *egress.Metadata  // nil unless Vault gets its token for Cloud KMS from the sidecar
 	watcher   *degraded.Watcher // nil if leadership is not moved
 	quorum    *quorum.Observer
+	keyCheck  *keycheck.Checker
+	rotation  rotate.Lock
+	store     *custody.Client
 	close     func()
 }
 
@@ -94,9 +100,6 @@ func (c *config) connect(ctx context.Context, board *status.Board, used func(), 
 		_ = store.Close()
 		return parts{}, err
 	}
-	if taker != nil {
-		taker.Leaving = c.control.StopBegun
-	}
 	n, _ := ordinal(c.pod) // checked by parse
 	p := parts{gate: gate, taker: taker, close: func() { _ = store.Close() }, sidecar: sidecar.Options{
 		Pod: c.pod, Ordinal: n, Shares: c.shares, Threshold: c.threshold,
@@ -105,6 +108,9 @@ func (c *config) connect(ctx context.Context, board *status.Board, used func(), 
 			AuditFiles: connect.List(c.auditFiles), KeepRoot: c.keepRoot, Snapshots: c.snapshots.on(), Pod: c.pod, Holder: user.Holder, Copy: c.Copy, Log: log},
 		Claim: &takeover.Watcher{User: user, Dir: markers, Log: log.With("pod", c.pod)}, Stop: c.control.Restart,
 	}}
+	p.store, p.rotation = store, rotate.LockIn(c.control)
+	p.sidecar.Rotation = p.rotation
+	p.keyCheck = &keycheck.Checker{Vault: own, Ring: ring, Board: board, Log: log.With("pod", c.pod)}
 	p.quorum = &quorum.Observer{Pod: c.pod, Vault: own, Peers: peers, Kube: client, Control: c.control}
 	p.sidecar.LostPeers = p.quorum.LostPeers
 	switch {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/bootstrap/internal/degraded"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/rotate"
 	"github.com/vaultproof/vaultproof/bootstrap/machine"
 	"github.com/vaultproof/vaultproof/bootstrap/seal"
 	"github.com/vaultproof/vaultproof/bootstrap/sidecar"
@@ -31,11 +32,19 @@ func (c *config) watchLeader(p *parts, fresh *vault.Client, board *status.Board)
 		w.Sidecars = append(w.Sidecars, client)
 	}
 	w.Threshold.Store(int64(o.Threshold))
-	w.CanUnseal = func(ctx context.Context) error { return canUnseal(ctx, o, int(w.Threshold.Load())) }
+	w.CanUnseal = func(ctx context.Context) error {
+		if o.AutoUnseal == nil && board.Keys().Result == status.KeysInvalid {
+			return errors.New("the unseal keys in the key store do not match it")
+		}
+		return canUnseal(ctx, o, int(w.Threshold.Load()))
+	}
 	w.TakesSnapshot = func() bool { return p.taker != nil && p.taker.Busy() }
 	w.MayMove = func() error {
 		if !c.moveLeader {
 			return errors.New("MOVE_LEADER is false")
+		}
+		if p.rotation.Running() {
+			return rotate.ErrRunning
 		}
 		return nil
 	}

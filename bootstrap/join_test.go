@@ -2,13 +2,10 @@ package main
 
 import (
 	"encoding/base64"
-	"strings"
 	"testing"
-
-	"github.com/vaultproof/vaultproof/bootstrap/status"
 )
 
-// A wrong unseal key hangs a joining Vault only once. It joins after the restart that follows three minutes later.
+// A joining Vault hangs on a wrong unseal key, so the sidecar must not submit one.
 func TestJoinDespiteAWrongKey(t *testing.T) {
 	parallel(t)
 	r := newRig(t, 2)
@@ -22,13 +19,8 @@ func TestJoinDespiteAWrongKey(t *testing.T) {
 	wrong[0] ^= 1
 	must(t, r.Ring.Put(t.Context(), id, []byte(base64.StdEncoding.EncodeToString(wrong))))
 
+	second.extra = []string{"-peers", first.URL()}
 	second.startVault()
 	second.startSidecar()
-	s := second.await("hanging on a share", settle, func(s status.Status) bool {
-		return strings.Contains(s.Why, "Vault is hung on unseal keys that do not belong to the same set as the others in the key store ("+id+")")
-	})
-	t.Logf("state %s: %s", s.State, s.Why)
-	second.Kill()
-	second.startVault()
 	second.await("ready", settle, ready)
 }

@@ -8,6 +8,7 @@
 //     to a volume of Vault's container.
 //   - handover is the preStop hook, which makes an active Vault transfer leadership before it stops.
 //   - break-glass generates a root token from the unseal keys.
+//   - rotate replaces the encryption key, the unseal keys or recovery keys, and the tokens.
 //   - restore restores a snapshot into an empty cluster.
 //   - take-over makes this Vault the only one that serves from its keys, which reverses a restore elsewhere.
 //   - recover-quorum makes this pod the only Raft voter, after the other pods have lost their volumes.
@@ -81,6 +82,8 @@ func dispatch(ctx context.Context, args []string) error {
 		return handOver(ctx, args[1:], log)
 	case "break-glass":
 		return breakglass.Main(ctx, args[1:], os.LookupEnv, slog.New(slog.NewJSONHandler(os.Stdout, nil)))
+	case "rotate":
+		return rotateKeys(ctx, args[1:], restore.Log(os.Stdout))
 	case "restore":
 		return restore.Main(ctx, args[1:], os.LookupEnv, restore.Log(os.Stdout))
 	case "take-over":

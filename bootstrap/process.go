@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/bootstrap/internal/degraded"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/keycheck"
 	"github.com/vaultproof/vaultproof/bootstrap/machine"
 	"github.com/vaultproof/vaultproof/bootstrap/sidecar"
 	"github.com/vaultproof/vaultproof/bootstrap/status"
@@ -65,6 +66,8 @@ func (p *process) startBackground(ctx, serving context.Context, end context.Canc
 	}
 	handler := http.NewServeMux()
 	handler.Handle("/", p.board.Handler())
+	handler.Handle(keycheck.Route, p.keyCheck)
+	wg.Go(func() { p.keyCheck.Run(ctx) })
 	if p.watcher != nil {
 		handler.HandleFunc(degraded.Route, p.watcher.ServeReport)
 		wg.Go(func() { p.watcher.Run(ctx) })
@@ -87,6 +90,7 @@ func (p *process) startBackground(ctx, serving context.Context, end context.Canc
 	wg.Go(func() { p.sidecar.Claim.Run(ctx) })
 	wg.Go(func() { p.quorum.Watch(ctx) })
 	if p.taker != nil {
+		p.taker.Leaving = func() bool { return p.c.control.StopBegun() || p.rotation.Running() }
 		wg.Go(func() { p.taker.Run(ctx) })
 	}
 	return &wg
@@ -100,6 +104,7 @@ func (p *process) decided(ctx context.Context, t machine.Turn) {
 	if p.fence != nil {
 		p.fence.Role(t.Facts.Role == machine.Active)
 	}
+	p.keyCheck.Role(worthTaking(t.Facts))
 	if p.taker != nil {
 		p.taker.Role(worthTaking(t.Facts))
 	}
@@ -117,7 +122,7 @@ func (p *process) done(t machine.Turn) (shed bool) {
 		return false
 	}
 	busy := p.board.Pending() || (p.taker != nil && p.taker.Busy()) || (p.watcher != nil && p.watcher.Busy())
-	return !busy && !p.c.control.StopBegun()
+	return !busy && !p.keyCheck.Busy() && !p.c.control.StopBegun()
 }
 
 func (p *process) show(t machine.Turn) { p.board.Set(show(p.actor, p.c.pod, t), p.actor.Holding()) }

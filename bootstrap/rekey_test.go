@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/vault/api"
 
+	"github.com/vaultproof/vaultproof/bootstrap/status"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 )
 
@@ -38,13 +39,16 @@ func TestPodThatMissedARekey(t *testing.T) {
 	}
 
 	stop()
-	r.rekey(active)
+	rekeyedTo := r.rekey(active, false)
+	active.wantKeys(status.KeysInvalid, "a pod that restarts stays sealed")
+	r.store(rekeyedTo)
+	active.wantKeys(status.KeysVerified, "")
 	rekeyed, err := active.Client("").Sys().Leader()
 	must(t, err)
 	p.startVault()
 	p.startSidecar()
 	p.await("ready", settle, ready)
-	if !strings.Contains(p.log.String(), "accepted older versions") {
+	if !strings.Contains(p.log.String(), "other unseal keys than the newest") {
 		t.Error("the sidecar did not log that it used older keys")
 	}
 	caughtUp := testutil.Within(settle, func() bool {
@@ -64,29 +68,25 @@ func TestPodThatMissedARekey(t *testing.T) {
 	p.await("ready with only the new keys", settle, ready)
 }
 
-// rekey follows the procedure in the README.
-func (r *rig) rekey(active *pod) {
-	t, root := r.T, active.Client(r.secret(r.Ring.Root())).Auth().Token()
-	admin, err := root.Create(&api.TokenCreateRequest{NoParent: true, Policies: []string{"admin"}, TTL: "1h"})
-	must(t, err)
-	must(t, root.RevokeSelf("")) // as the stack's sidecar does
-	sys := active.Client(admin.Auth.ClientToken).Sys()
-	started, err := sys.RekeyInit(&api.RekeyInitRequest{SecretShares: 5, SecretThreshold: 3, RequireVerification: true})
-	must(t, err)
+// rekey replaces the keys manually, and returns the new ones.
+func (r *rig) rekey(active *pod, recoveryKeys bool) []string {
+	sys := active.Client(r.secret(r.Ring.Root())).Sys()
+	start, submit := sys.RekeyInit, sys.RekeyUpdate
+	if recoveryKeys {
+		start, submit = sys.RekeyRecoveryKeyInit, sys.RekeyRecoveryKeyUpdate
+	}
+	started, err := start(&api.RekeyInitRequest{SecretShares: 5, SecretThreshold: 3})
+	must(r.T, err)
 	var update *api.RekeyUpdateResponse
 	for i := range 3 {
-		update, err = sys.RekeyUpdate(r.secret(r.Ring.Share(i)), started.Nonce)
-		must(t, err)
+		update, err = submit(r.secret(r.Ring.Share(i)), started.Nonce)
+		must(r.T, err)
 	}
-	for i, key := range update.KeysB64 {
-		must(t, r.Ring.Put(t.Context(), r.Ring.Share(i), []byte(key)))
-	}
-	var verified *api.RekeyVerificationUpdateResponse
-	for i := range 3 {
-		verified, err = sys.RekeyVerificationUpdate(r.secret(r.Ring.Share(i)), update.VerificationNonce)
-		must(t, err)
-	}
-	if !verified.Complete {
-		t.Fatal("the rekey is incomplete")
+	return update.KeysB64
+}
+
+func (r *rig) store(keys []string) {
+	for i, key := range keys {
+		must(r.T, r.Ring.Put(r.T.Context(), r.Ring.Share(i), []byte(key)))
 	}
 }

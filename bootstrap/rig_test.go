@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/json"
@@ -63,13 +64,17 @@ type pod struct {
 	rebuilds   atomic.Int32    // times that the storage was emptied
 }
 
-func newRig(t *testing.T, n int) *rig {
+func newRig(t *testing.T, n int) *rig { return newRigOf(t, n, "") }
+
+// newRigOf uses the given program, if any, instead of the default Vault.
+func newRigOf(t *testing.T, n int, vault string) *rig {
 	t.Helper()
 	env := realvault.New(t)
 	r := &rig{Environment: env, Custody: env.Custody(), http: &http.Client{Timeout: 3 * time.Second,
 		Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: env.Roots, ServerName: "localhost"}}}}
 	r.File("extra.hcl", nil)
 	for _, v := range r.Vaults(n) {
+		v.Binary = cmp.Or(vault, v.Binary)
 		p := &pod{Vault: v, rig: r, statusPort: testprogram.Port(t)}
 		must(t, os.MkdirAll(p.markers(), 0o700))
 		must(t, os.MkdirAll(r.Path(p.Name+".d"), 0o700))

@@ -89,7 +89,9 @@ func (s *snapshots) taker(own *vault.Client, ring *keys.Ring, holder string, boa
 }
 
 // worthTaking reports whether this pod's Vault has something to take a snapshot of: it is active,
-// no restore into its storage is under way, its tokens were checked once, or could not be, and the claim allows it.
+// neither a restore nor a key rotation is under way, its tokens were checked once, or could not be, and the claim
+// allows it.
 func worthTaking(f machine.Facts) bool {
-	return f.Role == machine.Active && f.Fresh == "" && (f.Provisioned || f.Provision.Kind != "") && f.Standing.MayWrite()
+	return f.Role == machine.Active && f.Fresh == "" && !f.Rotating && (f.Provisioned || f.Provision.Kind != "") &&
+		f.Standing.MayWrite()
 }

@@ -36,9 +36,9 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/failpoint"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/provision"
+	"github.com/vaultproof/vaultproof/bootstrap/seal"
 	"github.com/vaultproof/vaultproof/bootstrap/vault"
 	"github.com/vaultproof/vaultproof/pkg/ceremony"
-	"github.com/vaultproof/vaultproof/pkg/custody"
 	"github.com/vaultproof/vaultproof/pkg/secretfile"
 )
 
@@ -73,19 +73,61 @@ func Main(ctx context.Context, args []string, env func(string) (string, bool), l
 	}
 	defer store.Close()
 	ring := &keys.Ring{Store: store, Prefix: c.Prefix, Shares: c.shares}
-	b := &breakGlass{vault: own, store: store, ring: ring, adminToken: c.adminToken, log: log,
-		root: &provision.RootToken{Vault: own, Custody: store, Secret: ring.Root(), Log: log}}
+	root := &provision.RootToken{Vault: own, Custody: store, Secret: ring.Root(), Log: log}
 	if c.revoke {
-		return b.revoke(ctx)
-	}
-	if c.keysFile != "" {
-		b.given, err = secretfile.ReadKeys("--keys-file", c.keysFile)
-		if err != nil {
-			return err
+		err := root.Retire(ctx)
+		if err == nil {
+			log.Info("no root token remains in the key store", "secret", ring.Root())
 		}
-		defer b.given.wipe()
+		return err
 	}
-	return b.make(ctx)
+	err = requireActive(ctx, own)
+	if err != nil {
+		return err
+	}
+	// This also verifies that the key store responds before there is a token to store.
+	version, err := root.Alive(ctx)
+	what := "the key store already contains a valid root token"
+	if err == nil && version == "" {
+		what = "generated a root token from the unseal keys and stored it"
+		version, err = c.generate(ctx, &Generator{Vault: own, Store: store, Ring: ring, Log: log})
+	}
+	if err != nil {
+		return err
+	}
+	log.Info(what, "secret", ring.Root(), "version", version,
+		"next", "read the token from the key store; when you are done, run this command with --revoke, or the sidecar revokes the token at its next check")
+	return nil
+}
+
+// generate returns the version of a new root token.
+func (c config) generate(ctx context.Context, g *Generator) (version string, err error) {
+	if c.adminToken != "" {
+		g.Token, err = secretfile.ReadToken("--admin-token-file", c.adminToken)
+		if err != nil {
+			return "", err
+		}
+		defer clear(g.Token)
+	}
+	var candidates seal.Keys
+	var unread error
+	if c.keysFile == "" {
+		candidates, unread = g.Ring.AllShares(ctx)
+	} else {
+		candidates, err = secretfile.ReadKeys("--keys-file", c.keysFile)
+	}
+	if err != nil {
+		return "", err
+	}
+	defer candidates.Wipe()
+	// Logging to a closed `kubectl exec` connection would kill this process.
+	signal.Ignore(syscall.SIGPIPE, syscall.SIGHUP)
+	root, err := g.Generate(ctx, candidates)
+	clear(root.Token)
+	if errors.Is(err, ceremony.ErrShares) && unread != nil {
+		err = fmt.Errorf("%w: %w; if this pod's access to the keys was revoked, pass them in --keys-file", err, unread)
+	}
+	return root.Version, err
 }
 
 func parse(args []string, env func(string) (string, bool)) (config, error) {
@@ -95,7 +137,7 @@ func parse(args []string, env func(string) (string, bool)) (config, error) {
 	fs.IntVar(&c.shares, "shares", 5, "number of unseal keys")
 	fs.StringVar(&c.adminToken, "admin-token-file", "", "file with a token that can update sys/generate-root/*, as Vault 2.0 and later require; defaults to the handover token in the key store")
 	fs.StringVar(&c.keysFile, "keys-file", "",
-		"file with the unseal keys or recovery keys, such as /dev/stdin; defaults to the keys in the key store")
+		"file with one unseal key or recovery key per line, such as /dev/stdin; defaults to the keys in the key store")
 	fs.BoolVar(&c.revoke, "revoke", false, "revoke the root token in the key store and destroy its secret version")
 	failpoint.Flags(fs)
 	if err := connect.Parse(fs, args, env); err != nil {
@@ -110,93 +152,9 @@ func parse(args []string, env func(string) (string, bool)) (config, error) {
 	return c, c.Check()
 }
 
-type breakGlass struct {
-	vault      *vault.Client
-	store      *custody.Client // the same as ring's
-	ring       *keys.Ring
-	root       *provision.RootToken
-	adminToken string
-	given      givenKeys // nil without --keys-file
-	log        *slog.Logger
-}
-
-func (b *breakGlass) make(ctx context.Context) error {
-	if err := b.active(ctx); err != nil {
-		return err
-	}
-	// This also verifies that the key store responds before there is a token to store.
-	version, err := b.root.Alive(ctx)
-	if err != nil {
-		return err
-	}
-	if version != "" {
-		b.logToken("the key store already contains a valid root token", version)
-		return nil
-	}
-	admin, err := b.token(ctx)
-	if err != nil {
-		return err
-	}
-	defer clear(admin)
-	client, err := b.vault.As(nil)
-	if err != nil {
-		return err
-	}
-	// Ignore cancellation from here on: a root token that was not stored could never be revoked. Also ignore a closed
-	// `kubectl exec` connection, because logging to it would kill this process.
-	signal.Ignore(syscall.SIGPIPE, syscall.SIGHUP)
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
-	defer cancel()
-	root, err := b.begin(ctx, client, admin)
-	if err != nil {
-		return err
-	}
-	defer clear(root)
-	failpoint.Hit("after-ceremony")
-	version, err = b.keep(ctx, root)
-	if err != nil {
-		return err
-	}
-	b.logToken("generated a root token from the unseal keys and stored it", version)
-	return nil
-}
-
-// keep stores the root token, or revokes it if that fails.
-func (b *breakGlass) keep(ctx context.Context, root []byte) (version string, err error) {
-	err = b.ring.Put(ctx, b.ring.Root(), root)
-	if err == nil {
-		version, err = b.root.Alive(ctx)
-		if err == nil && version == "" {
-			err = errors.New("the token read back from the key store is not valid")
-		}
-	}
-	if err == nil {
-		return version, nil
-	}
-	err = fmt.Errorf("cannot store the new root token, so it is being revoked: %w", err)
-	client, asErr := b.vault.As(root)
-	if asErr != nil {
-		return "", errors.Join(err, asErr)
-	}
-	return "", errors.Join(err, ceremony.Revoke(ctx, client))
-}
-
-func (b *breakGlass) revoke(ctx context.Context) error {
-	if err := b.root.Retire(ctx); err != nil {
-		return err
-	}
-	b.log.Info("no root token remains in the key store", "secret", b.ring.Root())
-	return nil
-}
-
-func (b *breakGlass) logToken(what, version string) {
-	b.log.Info(what, "secret", b.ring.Root(), "version", version,
-		"next", "read the token from the key store; when you are done, run this command with --revoke, or the sidecar revokes the token at its next check")
-}
-
-// active verifies that the local Vault is active. A standby would forward the unseal keys to another pod.
-func (b *breakGlass) active(ctx context.Context) error {
-	leader, err := b.vault.Leader(ctx)
+// requireActive verifies that the local Vault is active. A standby would forward the unseal keys to another pod.
+func requireActive(ctx context.Context, own *vault.Client) error {
+	leader, err := own.Leader(ctx)
 	if err != nil {
 		return fmt.Errorf("generating a root token requires an unsealed, active Vault: %w", err)
 	}
@@ -220,16 +178,4 @@ func podOf(address string) (namespace, pod string) {
 		namespace = labels[2]
 	}
 	return namespace, labels[0]
-}
-
-// token returns the token used to start root generation, or nil if there is none.
-func (b *breakGlass) token(ctx context.Context) ([]byte, error) {
-	if b.adminToken == "" {
-		token, err := b.ring.Get(ctx, b.ring.Handover())
-		if errors.Is(err, custody.ErrNotFound) {
-			return nil, nil
-		}
-		return token, err
-	}
-	return secretfile.ReadToken("--admin-token-file", b.adminToken)
 }

@@ -145,7 +145,7 @@ func TestBreakGlass(t *testing.T) {
 		}
 		defer r.custody.Heal()
 		_, err := r.run()
-		if err == nil || !strings.Contains(err.Error(), r.ring.Share(2)) || !strings.Contains(err.Error(), "2 of the 3 required unseal keys") {
+		if err == nil || !strings.Contains(err.Error(), r.ring.Share(0)) || !strings.Contains(err.Error(), "2 are available, but Vault requires 3") {
 			t.Errorf("error %v, want one that counts and names what is missing", err)
 		}
 		r.idle()

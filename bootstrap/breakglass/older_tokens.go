@@ -6,9 +6,8 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/hashicorp/vault/api"
-
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
+	"github.com/vaultproof/vaultproof/bootstrap/seal"
 	"github.com/vaultproof/vaultproof/pkg/ceremony"
 	"github.com/vaultproof/vaultproof/pkg/custody"
 )
@@ -19,79 +18,87 @@ const maxOlderVersions = 5
 
 // begin generates the root token. It falls back to older handover tokens if Vault rejects the newest, which may
 // postdate the snapshot that Vault was restored from.
-func (b *breakGlass) begin(ctx context.Context, client *api.Client, token []byte) ([]byte, error) {
-	root, err := ceremony.Root(ctx, client, b.shares, token)
+func (g *Generator) begin(ctx context.Context, candidates seal.Keys) (root Root, err error) {
+	token := g.Token
+	if token == nil {
+		token, err = g.Ring.Get(ctx, g.Ring.Handover())
+		if err != nil && !errors.Is(err, custody.ErrNotFound) {
+			return root, err
+		}
+		defer clear(token)
+	}
+	root, err = g.withToken(ctx, candidates, token)
 	if !errors.Is(err, ceremony.ErrDenied) {
 		return root, err
 	}
 	var disabled []string
-	if b.adminToken == "" {
+	if g.Token == nil {
 		var olderErr error
-		root, disabled, olderErr = b.older(ctx, client)
-		if root != nil || olderErr != nil {
+		root, disabled, olderErr = g.older(ctx, candidates)
+		if root.Token != nil || olderErr != nil {
 			return root, olderErr
 		}
 	}
-	return nil, fmt.Errorf("%w; %s", err, b.remediation(disabled))
+	return root, fmt.Errorf("%w; %s", err, g.remediation(disabled))
 }
 
 // older tries the handover token versions, newest first. It also returns the disabled versions that this account
 // cannot enable or cannot read yet. The sidecar disables re-enabled versions again once it has stored a new token.
 // An error means that root generation failed with a token that Vault accepts.
-func (b *breakGlass) older(ctx context.Context, client *api.Client) (root []byte, disabled []string, err error) {
-	id := b.ring.Handover()
-	versions, err := b.versions(ctx, id)
+func (g *Generator) older(ctx context.Context, candidates seal.Keys) (root Root, disabled []string, err error) {
+	id := g.Ring.Handover()
+	versions, err := g.versions(ctx, id)
 	if err != nil && !errors.Is(err, custody.ErrNotFound) {
-		b.log.Warn("cannot list older handover tokens in the key store", "secret", id, "error", err)
+		g.Log.Warn("cannot list older handover tokens in the key store", "secret", id, "error", err)
 	}
 	for _, v := range versions[:min(len(versions), maxOlderVersions)] {
 		if v.State == custody.Destroyed {
 			continue
 		}
-		token, err := b.readVersion(ctx, id, v)
+		token, err := g.readVersion(ctx, id, v)
 		switch {
 		case errors.Is(err, custody.ErrDenied), errors.Is(err, custody.ErrState):
 			disabled = append(disabled, v.Name)
 			continue
 		case err != nil:
-			b.log.Warn("cannot read an older handover token", "secret", id, "version", v.Name, "error", err)
+			g.Log.Warn("cannot read an older handover token", "secret", id, "version", v.Name, "error", err)
 			continue
 		}
-		root, err = ceremony.Root(ctx, client, b.shares, token)
+		root, err = g.withToken(ctx, candidates, token)
 		token.Wipe()
 		if !errors.Is(err, ceremony.ErrDenied) {
-			b.log.Info("Vault accepts an older handover token, which is expected after a restore", "secret", id, "version", v.Name)
+			g.Log.Info("Vault accepts an older handover token, which is expected after a restore", "secret", id, "version", v.Name)
 			return root, disabled, err
 		}
 	}
-	return nil, disabled, nil
+	return Root{}, disabled, nil
 }
 
-func (b *breakGlass) versions(ctx context.Context, id string) ([]custody.Version, error) {
+func (g *Generator) versions(ctx context.Context, id string) ([]custody.Version, error) {
 	ctx, cancel := context.WithTimeout(ctx, keys.CallTimeout)
 	defer cancel()
-	return b.store.Versions(ctx, id)
+	return g.Store.Versions(ctx, id)
 }
 
 // readVersion reads a version, enabling it first if necessary.
-func (b *breakGlass) readVersion(ctx context.Context, id string, v custody.Version) (custody.Payload, error) {
+func (g *Generator) readVersion(ctx context.Context, id string, v custody.Version) (custody.Payload, error) {
 	ctx, cancel := context.WithTimeout(ctx, keys.CallTimeout)
 	defer cancel()
 	if v.State == custody.Disabled {
-		if err := b.store.Enable(ctx, id, v.Name); err != nil {
+		if err := g.Store.Enable(ctx, id, v.Name); err != nil {
 			return nil, err
 		}
 	}
-	s, err := b.store.ReadVersion(ctx, id, v.Name)
+	s, err := g.Store.ReadVersion(ctx, id, v.Name)
 	return s.Payload, err
 }
 
 // remediation describes the administrator's options when Vault accepts none of the available tokens.
-func (b *breakGlass) remediation(disabled []string) string {
+func (g *Generator) remediation(disabled []string) string {
 	options := []string{"pass a token with the admin policy in --admin-token-file"}
 	if len(disabled) > 0 {
 		options = append(options, fmt.Sprintf("if Vault was restored from a snapshot, enable the versions of secret %s that it might accept (%s) and run this command again",
-			b.ring.Handover(), strings.Join(disabled, ", ")))
+			g.Ring.Handover(), strings.Join(disabled, ", ")))
 	}
 	options = append(options, `if no administrator can log in, add enable_unauthenticated_access = ["generate-root"] to Vault's configuration, restart this pod, run this command again, and then remove the setting`)
 	return strings.Join(options, "; or, ")

@@ -27,7 +27,7 @@ func (r *Ring) Secrets() []string {
 func (r *Ring) tokens() []string { return []string{r.Provisioner(), r.Handover(), r.Snapshot()} }
 
 // DeleteClaimed deletes the secrets that were written under a claim, whose only user the caller must be. It returns an
-// [owned.Kept] for each secret with other content, such as the unseal keys that an operator stored after a rekey.
+// [owned.Kept] for each secret with other content, such as the unseal keys that an operator stored manually.
 func DeleteClaimed(ctx context.Context, store *custody.Client, prefix string, history History) error {
 	ring := Ring{Prefix: prefix}
 	claim, err := store.Inspect(ctx, ring.ClaimID())
@@ -44,9 +44,13 @@ func DeleteClaimed(ctx context.Context, store *custody.Client, prefix string, hi
 	}
 	// Deployments that share the keys do not disable each other's tokens.
 	wasShared := slices.ContainsFunc(history, func(s Signature) bool { return s.Restored && s.Deployment() != initial.Deployment() })
+	rotations, err := ring.rotations(ctx, store)
+	if err != nil {
+		return err
+	}
 	var kept error
 	for _, id := range ring.Secrets() {
-		proof := custody.Proof{From: claimed, Until: stored, Module: prefix}
+		proof := custody.Proof{From: claimed, Until: stored, Also: rotations, Module: prefix}
 		switch {
 		case id == ring.ClaimID():
 			proof.Until = claim.Versions[0].Created

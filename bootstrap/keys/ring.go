@@ -8,7 +8,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strconv"
 	"time"
 
 	"github.com/vaultproof/vaultproof/bootstrap/failpoint"
@@ -57,34 +56,6 @@ func (r *Ring) Snapshot() string { return r.Prefix + "-snapshot-token" }
 func (r *Ring) Get(ctx context.Context, id string) ([]byte, error) {
 	s, err := r.read(ctx, id)
 	return s.Payload, err
-}
-
-// Older reads the enabled versions of a secret that precede the one that Get returns, newest first. It reads them by
-// number, because list requests have a small quota. The caller overwrites the payloads.
-func (r *Ring) Older(ctx context.Context, id string) ([][]byte, error) {
-	newest, err := r.read(ctx, id)
-	if err != nil {
-		return nil, err
-	}
-	newest.Payload.Wipe()
-	number, err := strconv.Atoi(newest.Version)
-	if err != nil {
-		return nil, &Failure{ID: id, Err: fmt.Errorf("parsing the number of its newest version: %w", err)}
-	}
-	var older [][]byte
-	for number--; number > 0; number-- {
-		s, err := r.readVersion(ctx, id, strconv.Itoa(number))
-		switch {
-		case err == nil:
-			older = append(older, s.Payload)
-		case !errors.Is(err, custody.ErrState) && !errors.Is(err, custody.ErrCorrupt):
-			for _, payload := range older {
-				clear(payload)
-			}
-			return nil, err
-		}
-	}
-	return older, nil
 }
 
 // Readable returns an error if the newest version of a secret cannot be read, regardless of older versions. It makes

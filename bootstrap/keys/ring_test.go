@@ -363,11 +363,13 @@ func TestErrorsHoldNoPayload(t *testing.T) {
 	}
 }
 
-func TestOlderOmitsTheNewestAndDisabledVersions(t *testing.T) {
+func TestAllSharesReturnsEnabledVersionsNewestFirst(t *testing.T) {
 	r, _, _ := newRing(t)
-	for _, payload := range []string{"1", "2", "3", "4", "5"} {
-		if err := r.Put(t.Context(), r.Share(0), []byte(payload)); err != nil {
-			t.Fatal(err)
+	for i, payloads := range [][]string{{"a1", "a2", "a3", "a4", "a5"}, {"b1", "b2"}} {
+		for _, payload := range payloads {
+			if err := r.Put(t.Context(), r.Share(i), []byte(payload)); err != nil {
+				t.Fatal(err)
+			}
 		}
 	}
 	for _, version := range []string{"2", "5"} {
@@ -375,11 +377,11 @@ func TestOlderOmitsTheNewestAndDisabledVersions(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	older, err := r.Older(t.Context(), r.Share(0))
+	shares, err := r.AllShares(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := fmt.Sprintf("%s", older); got != "[3 1]" {
-		t.Errorf("older versions %s, want [3 1]", got)
+	if got, want := fmt.Sprintf("%s", shares), "[a4 b2 a3 b1 a1]"; got != want {
+		t.Errorf("got %s, want %s", got, want)
 	}
 }

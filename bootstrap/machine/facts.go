@@ -159,6 +159,7 @@ type Facts struct {
 	Provisioned bool
 	Provision   Trouble
 	RenewDue    bool
+	Rotating    bool // another process rotates the keys and tokens
 }
 
 // AwaitsSnapshot reports whether Vault may be loading a snapshot, during which it does not respond.

@@ -93,6 +93,9 @@ func TestDecide(t *testing.T) {
 		"renewal due": {func(f *Facts) {
 			f.Initialised, f.Sealed, f.Role, f.Provisioned, f.RenewDue = true, false, Active, true, true
 		}, "open-renew", Provisioned, Renew, nil},
+		"a rotation delays provisioning": {func(f *Facts) {
+			f.Initialised, f.Sealed, f.Role, f.Rotating = true, false, Active, true
+		}, "open-rotating", Serving, None, nil},
 		"serving": {func(f *Facts) { f.Initialised, f.Sealed, f.Role, f.Provisioned = true, false, Active, true }, "open-active", Serving, None, nil},
 	}
 	for name, tt := range markerTests {

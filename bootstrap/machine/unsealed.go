@@ -32,6 +32,8 @@ var openRows = []Row{
 		When: func(f Facts) bool { return f.Refusal != "" && (f.Role == Standby || f.Provisioned && !f.RenewDue) }},
 	{Name: "open-standby", State: Serving, Pace: Watch, When: func(f Facts) bool { return f.Role == Standby },
 		Why: fixedText("Vault is unsealed and is a standby")},
+	{Name: "open-rotating", State: Serving, Pace: Watch, When: func(f Facts) bool { return f.Rotating },
+		Why: fixedText("Vault is unsealed and active, and its keys are being rotated")},
 	{Name: "open-unprovisioned", State: Unsealed, Step: Provision, Pace: Now, When: func(f Facts) bool { return !f.Provisioned },
 		Trouble: func(f Facts) Trouble { return f.Provision }, Why: func(f Facts) string {
 			if f.Provision.Is() {

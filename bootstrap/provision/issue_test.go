@@ -30,7 +30,7 @@ func TestRenewReportsSecretUse(t *testing.T) {
 	store := h.Client(h.Config("vault", "vault"))
 	used := 0
 	p := &Provisioner{Ring: &keys.Ring{Store: store, Prefix: "vault", Used: func() { used++ }}, Custody: store, Log: slog.New(slog.DiscardHandler)}
-	if _, err := p.Renew(t.Context()); err == nil {
+	if _, err := p.Ensure(t.Context()); err == nil {
 		t.Fatal("no error, although the key store has no token")
 	}
 	if used == 0 {

@@ -77,7 +77,7 @@ const deniedRetryInterval = time.Hour
 
 // Result of a pass.
 type Result struct {
-	RenewIn time.Duration // until Renew is due
+	RenewIn time.Duration // until the next pass is due
 	// Reservation describes what could not be checked or fixed although the provisioner token is valid.
 	Reservation string
 	// Denied is the key store's permission error, if any, while the provisioner token is valid.
@@ -121,9 +121,6 @@ func (p *Provisioner) Ensure(ctx context.Context) (Result, error) {
 	}
 	return r, err
 }
-
-// Renew is due after Result.RenewIn. It is the same as Ensure, so that it also detects drift.
-func (p *Provisioner) Renew(ctx context.Context) (Result, error) { return p.Ensure(ctx) }
 
 func (p *Provisioner) ensure(ctx context.Context, have tokens) (Result, error) {
 	// The tokens were just read, so an unavailable claim means that a region is down, which also fails every write.

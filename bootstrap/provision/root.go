@@ -81,7 +81,9 @@ func (r *RootToken) as(ctx context.Context, token []byte) (client *api.Client, a
 
 // Retire revokes every readable root token in the key store, verifies the revocation, and destroys its version.
 // Manually disabled versions are left unchanged.
-func (r *RootToken) Retire(ctx context.Context) error {
+func (r *RootToken) Retire(ctx context.Context) error { return r.retireExcept(ctx, "") }
+
+func (r *RootToken) retireExcept(ctx context.Context, version string) error {
 	versions, err := list(ctx, r.Custody, r.Secret)
 	if errors.Is(err, custody.ErrNotFound) {
 		return nil
@@ -90,7 +92,7 @@ func (r *RootToken) Retire(ctx context.Context) error {
 	}
 	var errs []error
 	for _, v := range versions {
-		if v.State == custody.Enabled {
+		if v.State == custody.Enabled && v.Name != version {
 			errs = append(errs, r.retire(ctx, v.Name))
 		}
 	}

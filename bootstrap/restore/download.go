@@ -1,7 +1,6 @@
 package restore
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,9 +8,9 @@ import (
 	"os"
 	"time"
 
+	"github.com/vaultproof/vaultproof/bootstrap/seal"
 	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
 	"github.com/vaultproof/vaultproof/bootstrap/vault"
-	"github.com/vaultproof/vaultproof/pkg/ceremony"
 	"github.com/vaultproof/vaultproof/pkg/custody"
 )
 
@@ -20,17 +19,15 @@ import (
 type staged struct {
 	name, path       string
 	info             snapshot.Info
-	total, threshold int      // of the snapshot's seal
-	kept             [][]byte // all readable keys in the key store
-	shares           [][]byte // the subset used to unseal
-	fits             bool     // the keys are known to match
+	total, threshold int       // of the snapshot's seal
+	kept             seal.Keys // all readable keys in the key store
+	shares           seal.Keys // the subset used to unseal
+	fits             bool      // the keys are known to match
 	manualKeys       *vault.Keys
 }
 
 func (s *staged) close() {
-	for _, share := range s.kept {
-		clear(share)
-	}
+	s.kept.Wipe()
 	if s.manualKeys != nil {
 		s.manualKeys.Wipe()
 	}
@@ -112,47 +109,4 @@ func (d *disk) Write(p []byte) (int, error) {
 		d.err = err
 	}
 	return n, err
-}
-
-// maxKeySets bounds the search for matching keys. It covers all sets of six out of twelve.
-const maxKeySets = 1000
-
-// choose finds keys that match the snapshot, and falls back to the first ones.
-func (s *staged) choose() (chooseErr error) {
-	s.shares, chooseErr = Opening(s.info, s.kept, s.threshold)
-	s.fits = s.shares != nil
-	if !s.fits {
-		s.shares = s.kept[:s.threshold]
-	}
-	return chooseErr
-}
-
-// Opening returns threshold keys (base64) that are known to match the snapshot, or nil. It tries several sets, because
-// a wrong key in the key store goes unnoticed while others unseal Vault. The error describes a malformed key, or why a
-// match cannot be determined.
-func Opening(info snapshot.Info, shares [][]byte, threshold int) ([][]byte, error) {
-	if len(shares) < threshold {
-		return nil, nil
-	}
-	var chooseErr error
-	tried := 0
-	for set := range ceremony.Sets(len(shares), threshold) {
-		var chosen [][]byte
-		for _, i := range set {
-			chosen = append(chosen, shares[i])
-		}
-		fits, err := Fits(info, chosen)
-		if errors.Is(err, errUnknown) {
-			return nil, err
-		}
-		if fits {
-			return chosen, nil
-		}
-		chooseErr = cmp.Or(chooseErr, err)
-		tried++
-		if tried == maxKeySets {
-			break
-		}
-	}
-	return nil, chooseErr
 }

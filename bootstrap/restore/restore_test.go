@@ -227,7 +227,7 @@ func TestMainRestoresTheLatest(t *testing.T) {
 	p := r.pods[0]
 	theirs := snapshot.Name(taken.At.Add(time.Minute), taken.Index, "ffffffff-0000-4000-8000-000000000000")
 	must(t, store.Put(t.Context(), theirs, bytes.NewReader(resealed(t, contents(t, store, taken.Name), func(sealed []byte) []byte {
-		sealed[len(sealed)-1] ^= 1 // as with another key
+		sealed[len(sealed)/2] ^= 1 // as with another key
 		return sealed
 	}))))
 	must(t, r.Ring.Put(t.Context(), r.Ring.Share(0), wrongKey([]byte(r.secret(r.Ring.Share(0))))))

@@ -1,15 +1,16 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"time"
 
+	"github.com/vaultproof/vaultproof/bootstrap/internal/blob"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/delay"
 	"github.com/vaultproof/vaultproof/bootstrap/seal"
 	"github.com/vaultproof/vaultproof/bootstrap/storage"
-	"github.com/vaultproof/vaultproof/pkg/custody"
 	"github.com/vaultproof/vaultproof/pkg/vaultclient"
 )
 
@@ -22,42 +23,27 @@ func (r shamir) match(ctx context.Context, s *staged) error {
 		return fmt.Errorf("nothing was changed, %w: it is from a Vault with the seal %.40q; restore it into a stack with "+
 			"the same seal", ErrForeign, s.info.SealType)
 	}
-	if err := r.readShares(ctx, s); err != nil {
-		return err
-	}
-	chooseErr := s.choose()
-	switch {
-	case errors.Is(chooseErr, errUnknown):
-		r.log.Warn("cannot verify that the unseal keys in the key store match the snapshot; continuing", "reason", chooseErr.Error())
-	case !s.fits:
-		err := fmt.Errorf("nothing was changed, %w: the snapshot is from a different Vault, or Vault was rekeyed after it was taken; after a rekey, disable the newer versions of %s and the other unseal keys so that the earlier keys are read, or restore a different snapshot", ErrForeign, r.ring.Share(0))
-		if chooseErr != nil {
-			err = fmt.Errorf("%w. In addition, %w", err, chooseErr)
-		}
-		return err
-	}
-	return nil
-}
-
-// readShares reads every available unseal key. Missing or denied keys are tolerated if enough others remain.
-func (r shamir) readShares(ctx context.Context, s *staged) error {
 	if s.threshold > r.ring.Shares {
 		return fmt.Errorf("nothing was changed, %w: the snapshot requires %d unseal keys, but only %d are configured: set --shares to the number of unseal keys of the Vault that took it", ErrForeign, s.threshold, r.ring.Shares)
 	}
-	var errs []error
-	for i := range r.ring.Shares {
-		share, err := r.ring.Get(ctx, r.ring.Share(i))
-		if err != nil {
-			errs = append(errs, err)
-			if errors.Is(err, custody.ErrUnavailable) {
-				break // the remaining reads would fail too
-			}
-			continue
-		}
-		s.kept = append(s.kept, share)
-	}
+	var unread error
+	s.kept, unread = r.ring.AllShares(ctx)
 	if len(s.kept) < s.threshold {
-		return fmt.Errorf("nothing was changed, %w: the key store returned %d of the %d required unseal keys: %w", ErrForeign, len(s.kept), s.threshold, errors.Join(errs...))
+		return fmt.Errorf("nothing was changed, %w: the key store returned %d of the %d required unseal keys: %w", ErrForeign,
+			len(s.kept), s.threshold, cmp.Or(unread, fmt.Errorf("enable the versions of %s and the others", r.ring.Share(0))))
+	}
+	s.shares = s.kept.Find(s.threshold, s.info.Fits)
+	s.fits = s.shares != nil
+	switch {
+	case s.fits:
+	case len(blob.Parse(s.info.Sealed).Sealed) == 0:
+		r.log.Warn("cannot verify that the unseal keys in the key store match the snapshot, whose format is unknown; continuing")
+		s.shares = s.kept[:s.threshold]
+	case unread != nil:
+		return fmt.Errorf("nothing was changed, %w: some unseal keys cannot be read: %w", ErrForeign, unread)
+	default:
+		return fmt.Errorf("nothing was changed, %w: the snapshot is from a different Vault, or its versions of %s and the "+
+			"other unseal keys are not enabled", ErrForeign, r.ring.Share(0))
 	}
 	return nil
 }
@@ -133,13 +119,8 @@ func (r shamir) closed(ctx context.Context, s *staged) error {
 
 // unseal submits shares and waits until Vault is active.
 func (r shamir) unseal(ctx context.Context, shares [][]byte, threshold int) error {
-	st, err := r.vault.SealStatus(ctx)
+	_, err := seal.Submit(ctx, r.vault, shares[:threshold], true)
 	if err != nil {
-		return err
-	}
-	unsealer := &seal.Opener{Vault: r.vault, Shares: inMemory(shares), N: len(shares)}
-	defer unsealer.Wipe()
-	if _, err := unsealer.Open(ctx, threshold, st, time.Now()); err != nil {
 		return err
 	}
 	err = r.await(ctx, r.vault.Active)
@@ -147,18 +128,4 @@ func (r shamir) unseal(ctx context.Context, shares [][]byte, threshold int) erro
 		return fmt.Errorf("waiting for Vault to become active: %w", err)
 	}
 	return nil
-}
-
-// inMemory is a seal.Source that returns copies, because the opener overwrites the keys that it uses.
-type inMemory [][]byte
-
-func (m inMemory) Share(i int) string { return fmt.Sprint("unseal key ", i) }
-
-func (m inMemory) Get(_ context.Context, id string) ([]byte, error) {
-	for i, share := range m {
-		if m.Share(i) == id {
-			return append([]byte(nil), share...), nil
-		}
-	}
-	return nil, fmt.Errorf("%s does not exist", id)
 }

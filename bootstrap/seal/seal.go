@@ -8,13 +8,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
+	"github.com/vaultproof/vaultproof/bootstrap/internal/blob"
 	"github.com/vaultproof/vaultproof/bootstrap/vault"
-	"github.com/vaultproof/vaultproof/pkg/ceremony"
 	"github.com/vaultproof/vaultproof/pkg/custody"
 )
 
@@ -22,20 +23,11 @@ import (
 // responds.
 const HoldFor = 30 * time.Second
 
-// attempts is how often Open tries a submission that another client disturbs. That client would have to hit a window
-// of a few milliseconds this many times in a row.
-const attempts = 5
-
-// UnsealClient is the part of Vault's client that unsealing needs.
-type UnsealClient interface {
-	ResetUnseal(ctx context.Context) (vault.Seal, error)
-	Submit(ctx context.Context, share []byte) (vault.Seal, error)
-}
-
 // Source provides the unseal keys. *keys.Ring implements it.
 type Source interface {
 	Share(i int) string
 	Get(ctx context.Context, id string) ([]byte, error)
+	AllShares(ctx context.Context) (shares [][]byte, unread error)
 }
 
 // TooFewError means that the key store has too few readable unseal keys.
@@ -52,28 +44,21 @@ func (e *TooFewError) Error() string {
 // Unwrap returns the key store's error.
 func (e *TooFewError) Unwrap() error { return e.Causes }
 
-// ErrWrong means that Vault received a full, undisturbed set of keys and stayed sealed.
-var ErrWrong = errors.New("the unseal keys in the key store do not match this Vault")
-
-// ErrDisturbed means that another client is submitting unseal keys concurrently.
-var ErrDisturbed = errors.New("another client is submitting unseal keys to this Vault, which disrupted the unseal; retrying")
-
 // Opener unseals one Vault.
 type Opener struct {
 	Vault  UnsealClient
 	Shares Source
 	N      int // number of unseal keys in the key store
-	// Older, if set, returns a key's older enabled versions, newest first. Open tries them if Vault rejects the newest.
-	Older func(ctx context.Context, id string) ([][]byte, error)
-	// UsedOlder, if set, is called after Vault has accepted older versions.
-	UsedOlder func()
 	// Allow, if set, can prevent the submission of keys that were fetched.
 	Allow func(context.Context) error
+	// Challenge, if set, returns the active pod's challenge if Vault is joining its Raft cluster, and otherwise nil.
+	Challenge func(ctx context.Context) (*blob.Blob, error)
+	// UsedOthers, if set, is called if Vault needs other keys than the newest.
+	UsedOthers func()
 
 	mu      sync.Mutex
 	held    map[int][]byte // share number to share
 	fetched time.Time
-	set     []int     // sorted indexes of the keys to try; advances after a wrong set
 	short   *shortage // nil unless the last attempt fetched too few keys
 }
 
@@ -122,10 +107,10 @@ func (o *Opener) get(ctx context.Context, t int, now time.Time) (failed map[int]
 	}
 	o.held, o.fetched = map[int][]byte{}, now
 	failed = map[int]error{}
-	for wanted := o.wanted(t); len(wanted) > 0 && len(o.held) < t && !exhausted(failed); {
-		batch := min(t-len(o.held), len(wanted))
-		o.fetch(ctx, wanted[:batch], failed)
-		wanted = wanted[batch:]
+	for next := 0; next < o.N && len(o.held) < t && !exhausted(failed); {
+		end := min(next+t-len(o.held), o.N)
+		o.fetch(ctx, next, end, failed)
+		next = end
 	}
 	if len(o.held) >= t {
 		return failed, nil
@@ -144,19 +129,11 @@ func exhausted(failed map[int]error) bool {
 	return false
 }
 
-// wanted returns the indexes of all keys: the current set, then the substitutes.
-func (o *Opener) wanted(t int) []int {
-	if len(o.set) != t {
-		o.set = upTo(t)
-	}
-	return append(slices.Clone(o.set), slices.DeleteFunc(upTo(o.N), func(i int) bool { return slices.Contains(o.set, i) })...)
-}
-
-// fetch fetches the keys with the given indexes.
-func (o *Opener) fetch(ctx context.Context, numbers []int, failed map[int]error) {
+// fetch fetches the keys from index start up to end.
+func (o *Opener) fetch(ctx context.Context, start, end int, failed map[int]error) {
 	var wg sync.WaitGroup
 	var mu sync.Mutex
-	for _, i := range numbers {
+	for i := start; i < end; i++ {
 		wg.Go(func() {
 			s, err := o.Shares.Get(ctx, o.Shares.Share(i))
 			mu.Lock()
@@ -195,7 +172,7 @@ func shortOf(src Source, n, t int, failed map[int]error) error {
 }
 
 // Open submits t keys and overwrites them. at is Vault's last seal status. Open returns false and no error if Vault
-// accepted the keys but must first replicate from the active pod, and a SilentError if Vault does not respond.
+// accepted the keys but must first replicate from the active pod.
 //
 // After a shortage of keys or quota, Open polls a single key every few seconds and returns the last error meanwhile.
 func (o *Opener) Open(ctx context.Context, t int, at vault.Seal, now time.Time) (opened bool, err error) {
@@ -214,67 +191,61 @@ func (o *Opener) Open(ctx context.Context, t int, at vault.Seal, now time.Time) 
 			return false, err
 		}
 	}
-	numbers := o.numbers()[:t]
-	order := make([][]byte, t)
-	for at, i := range numbers {
-		order[at] = o.held[i]
+	var newest Keys
+	for _, i := range slices.Sorted(maps.Keys(o.held)) {
+		newest = append(newest, o.held[i])
 	}
-	opened, err = o.submitUndisturbed(ctx, order, at.Progress != 0)
-	// A malformed key is no sign of a rekey, and older keys would hang a Vault that is joining its cluster.
-	if errors.Is(err, ErrWrong) && !vault.NoShare(err) && o.Older != nil {
-		opened, err = o.submitOlder(ctx, numbers, err)
+	try := func(set Keys) (bool, error) { return Submit(ctx, o.Vault, set, at.Progress != 0) }
+	if o.Challenge != nil {
+		challenge, err := o.Challenge(ctx)
+		if err != nil {
+			return false, err
+		}
+		if challenge != nil {
+			return o.join(ctx, newest, *challenge, try)
+		}
 	}
-	var silent *SilentError
-	switch {
-	case errors.Is(err, ErrWrong):
-		ceremony.NextSet(o.set, o.N)
-	case errors.As(err, &silent):
-		err = o.diagnose(ctx, t, silent.Err)
+	opened, err = try(newest)
+	if errors.Is(err, ErrWrong) {
+		return o.search(ctx, t, err)
 	}
 	return opened, err
 }
 
-// submitUndisturbed repeats a submission that another client disturbs.
-func (o *Opener) submitUndisturbed(ctx context.Context, shares [][]byte, reset bool) (opened bool, err error) {
-	for range attempts {
-		opened, err = o.submit(ctx, shares, reset)
-		if !errors.Is(err, ErrDisturbed) {
-			break
+// search submits each set among all stored versions. It returns rejected if Vault accepts none.
+func (o *Opener) search(ctx context.Context, t int, rejected error) (opened bool, err error) {
+	all, unread := o.Shares.AllShares(ctx)
+	defer Keys(all).Wipe()
+	for set := range Keys(all).Sets(t) {
+		opened, err = Submit(ctx, o.Vault, set, true)
+		if opened && o.UsedOthers != nil {
+			o.UsedOthers()
 		}
-		reset = true // Vault's progress is unknown
+		if !errors.Is(err, ErrWrong) {
+			return opened, err
+		}
 	}
-	return opened, err
+	if unread != nil {
+		return false, fmt.Errorf("%w, and their other versions cannot be read: %w", rejected, unread)
+	}
+	return false, rejected
 }
 
-// submit makes one unseal attempt. Vault counts keys from all clients, so an unexpected progress count or nonce means
-// that another client interfered.
-func (o *Opener) submit(ctx context.Context, shares [][]byte, reset bool) (opened bool, err error) {
-	if reset {
-		if _, err := o.Vault.ResetUnseal(ctx); err != nil {
-			return false, err
-		}
+// join submits only keys that decrypt the challenge, because a joining Vault hangs on others until it is restarted.
+func (o *Opener) join(ctx context.Context, newest Keys, challenge blob.Blob, try func(Keys) (bool, error)) (bool, error) {
+	set := newest.Find(len(newest), challenge.Fits)
+	if set != nil {
+		return try(set)
 	}
-	var nonce string
-	for i, share := range shares {
-		last := i == len(shares)-1
-		s, err := o.Vault.Submit(ctx, share)
-		switch {
-		case err != nil && (last && vault.Invalid(err) || vault.NoShare(err)):
-			return false, fmt.Errorf("%w (%w)", ErrWrong, err)
-		case err != nil && vault.Invalid(err):
-			return false, ErrDisturbed // our keys cannot have completed an attempt yet
-		case last && unanswered(ctx, err):
-			return false, &SilentError{Err: err}
-		case err != nil:
-			return false, err
-		case !s.Sealed:
-			return true, nil
-		case last && s.Progress == 0:
-			return false, nil // all taken; joining raft
-		case s.Progress != i+1 || (nonce != "" && s.Nonce != nonce):
-			return false, ErrDisturbed
-		}
-		nonce = s.Nonce
+	all, unread := o.Shares.AllShares(ctx)
+	defer Keys(all).Wipe()
+	set = Keys(all).Find(len(newest), challenge.Fits)
+	if set == nil {
+		// This is not ErrWrong, because the active pod has temporary keys during a restore.
+		return false, cmp.Or(unread, errors.New("no unseal keys in the key store match the active pod, which this Vault must join"))
 	}
-	return false, ErrDisturbed
+	if o.UsedOthers != nil {
+		o.UsedOthers()
+	}
+	return try(set)
 }

@@ -98,6 +98,15 @@ func (s *source) Get(_ context.Context, id string) ([]byte, error) {
 	return []byte(id), nil
 }
 
+func (s *source) AllShares(ctx context.Context) (shares [][]byte, _ error) {
+	for i := range 5 {
+		if share, err := s.Get(ctx, s.Share(i)); err == nil {
+			shares = append(shares, share)
+		}
+	}
+	return shares, nil
+}
+
 func newSealedVault() *sealedVault {
 	d := &sealedVault{threshold: 3, good: map[string]bool{}}
 	for i := range 5 {
@@ -141,16 +150,9 @@ func TestOpenWithTwoSharesGone(t *testing.T) {
 // Vault rejects a malformed key before the set is complete. That must not be mistaken for interference.
 func TestOpenWithAMalformedKey(t *testing.T) {
 	for at := range 5 {
-		o := &Opener{Vault: newSealedVault(), Shares: lockedSource{make(chan struct{}, 1), &source{paste: map[int]bool{at: true}}}, N: 5}
-		opened := false
-		for tries := 0; tries < 10 && !opened; tries++ { // as many sets as there are
-			var err error
-			if opened, err = o.Open(t.Context(), 3, vault.Seal{}, time.Now()); err != nil && !errors.Is(err, ErrWrong) {
-				t.Errorf("share %d is malformed: error %v, want ErrWrong", at, err)
-			}
-		}
+		opened, _, err := open(t, newSealedVault(), &source{paste: map[int]bool{at: true}}, vault.Seal{})
 		if !opened {
-			t.Errorf("share %d is malformed, and the others do not unseal Vault", at)
+			t.Errorf("share %d is malformed, and the others do not unseal Vault: %v", at, err)
 		}
 	}
 }
@@ -223,49 +225,12 @@ func TestOpenAgainstFlood(t *testing.T) {
 	}
 }
 
-// One key belongs to another Vault. Trying other sets avoids it.
-func TestOpenDespiteOneWrongKey(t *testing.T) {
-	d, s := newSealedVault(), &source{bad: map[int]bool{1: true}}
-	opened, o, err := open(t, d, s, vault.Seal{})
-	if opened || !errors.Is(err, ErrWrong) {
-		t.Fatalf("unsealed %t, error %v; want the keys reported as wrong", opened, err)
-	}
-	for try := 1; !opened; try++ {
-		if try == 5 {
-			t.Fatal("no set of shares was tried that leaves the wrong one out")
-		}
-		opened, _ = o.Open(t.Context(), 3, vault.Seal{}, time.Now())
-	}
-}
-
 // Two shares of five belong to another Vault: whichever they are, the other three are found.
 func TestOpenDespiteTwoWrongKeys(t *testing.T) {
-	for a := range 5 {
-		for b := range a {
-			o := &Opener{Vault: newSealedVault(), Shares: lockedSource{make(chan struct{}, 1), &source{bad: map[int]bool{a: true, b: true}}}, N: 5}
-			opened := false
-			for try := 0; try < 10 && !opened; try++ {
-				opened, _ = o.Open(t.Context(), 3, vault.Seal{}, time.Now())
-			}
-			if !opened {
-				t.Errorf("shares %d and %d are wrong, and 10 sets of the five do not unseal Vault", b, a)
-			}
-		}
-	}
-}
-
-func TestNextSetVisitsEverySet(t *testing.T) {
-	for _, c := range []struct{ size, of, want int }{{3, 5, 10}, {1, 1, 1}, {5, 5, 1}, {2, 3, 3}, {4, 7, 35}} {
-		set, seen := upTo(c.size), map[string]bool{}
-		for !seen[fmt.Sprint(set)] {
-			seen[fmt.Sprint(set)] = true
-			if !slices.IsSorted(set) || len(slices.Compact(slices.Clone(set))) != c.size || set[c.size-1] >= c.of {
-				t.Fatalf("%v is no set of %d out of %d", set, c.size, c.of)
-			}
-			ceremony.NextSet(set, c.of)
-		}
-		if len(seen) != c.want || !slices.Equal(set, upTo(c.size)) {
-			t.Errorf("%d sets of %d out of %d, then %v; want %d, and the first again", len(seen), c.size, c.of, set, c.want)
+	for wrong := range ceremony.Sets(5, 2) {
+		opened, _, err := open(t, newSealedVault(), &source{bad: map[int]bool{wrong[0]: true, wrong[1]: true}}, vault.Seal{})
+		if !opened {
+			t.Errorf("shares %v are wrong, and the others do not unseal Vault: %v", wrong, err)
 		}
 	}
 }

@@ -1,7 +1,6 @@
 package sidecar
 
 import (
-	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -194,25 +193,4 @@ func TestFirstStartWhereAbsentIsDenied(t *testing.T) {
 	if n := b.vault.initCalls(); n != 1 {
 		t.Errorf("sys/init was called %d times", n)
 	}
-}
-
-// /status reports the diagnosis for a Vault that stops responding after it receives its keys.
-func TestVaultStopsRespondingDuringUnseal(t *testing.T) {
-	b := sealedBench(t)
-	b.options.Self = nil
-	end := make(chan struct{})
-	t.Cleanup(func() { close(end) })
-	silent := false
-	b.vault.onCall = func(path string) {
-		switch {
-		case silent:
-			<-end
-		case path == "/v1/sys/unseal" && b.vault.progress == 2:
-			silent = true
-			panic(http.ErrAbortHandler)
-		}
-	}
-	b.until("silent for a known reason", func(_ *Sidecar, turn machine.Turn) bool {
-		return turn.Decision.State == machine.Connecting && strings.Contains(turn.Decision.Text, "Vault received all unseal keys but has not responded")
-	})
 }

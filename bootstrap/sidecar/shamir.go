@@ -3,8 +3,10 @@ package sidecar
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
+	"github.com/vaultproof/vaultproof/bootstrap/internal/blob"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/machine"
 	"github.com/vaultproof/vaultproof/bootstrap/seal"
@@ -45,7 +47,6 @@ func (s shamir) unseal(ctx context.Context) error {
 	f.Missing, f.TooFew, f.BadShares, f.Unsealing, f.Custody = nil, false, machine.Trouble{}, machine.Trouble{}, machine.Trouble{}
 	var few *seal.TooFewError
 	var failed *keys.Failure
-	s.took = nil
 	switch {
 	case err == nil && !opened:
 		s.joinUntil = s.now().Add(joinFor)
@@ -56,9 +57,6 @@ func (s shamir) unseal(ctx context.Context) error {
 		f.Missing, f.TooFew = few.Missing, true
 		_ = s.custody(few.Causes)
 		s.explain(ctx, few)
-	case errors.As(err, &s.took):
-		f.Unsealing = machine.Trouble{Kind: string(s.took.Verdict), Text: err.Error()}
-		s.silences = silentAfter - 1 // it does not answer now
 	case errors.Is(err, seal.ErrWrong):
 		f.BadShares = machine.Trouble{Kind: "wrong", Text: err.Error()}
 	case errors.As(err, &failed):
@@ -67,6 +65,25 @@ func (s shamir) unseal(ctx context.Context) error {
 		f.Unsealing = machine.Trouble{Kind: "refused", Text: err.Error()}
 	}
 	return err
+}
+
+// challenge implements seal.Opener.Challenge.
+func (s shamir) challenge(ctx context.Context) (*blob.Blob, error) {
+	if len(s.o.Peers) == 0 {
+		return nil, nil
+	}
+	hasData, err := s.o.Vault.HasData(ctx)
+	if hasData || err != nil { // the doubt must not keep a Vault with data sealed
+		return nil, nil
+	}
+	for _, peer := range s.o.Peers {
+		var challenge blob.Blob
+		challenge, err = peer.Challenge(ctx)
+		if err == nil {
+			return &challenge, nil
+		}
+	}
+	return nil, fmt.Errorf("this Vault is empty, and waits for an active pod to join: %w", err)
 }
 
 // finish completes a claim whose holder died after storing the last key but before signing.

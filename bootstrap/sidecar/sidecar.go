@@ -11,6 +11,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/vaultproof/vaultproof/bootstrap/internal/rotate"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/takeover"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/machine"
@@ -52,8 +53,9 @@ type Options struct {
 	Teardown          *Teardown    // if nil, a Vault that hangs while sealing is left to its liveness probe
 	AutoUnseal        *AutoUnseal  // nil for a Shamir seal; requires Markers
 	// Claim, if set, keeps a superseded Vault sealed. Stop then restarts one that is running.
-	Claim *takeover.Watcher
-	Stop  func() error
+	Claim    *takeover.Watcher
+	Stop     func() error
+	Rotation rotate.Lock // optional
 	// Reload, if set, makes Vault reload its configuration.
 	Reload func() error
 	// LostPeers, if set, returns the other pods if their volumes are gone. It must not block.
@@ -103,7 +105,6 @@ type Sidecar struct {
 	prefetched bool      // since Vault stopped responding; keys are prefetched only once per outage
 	// prefetchPause is the last prefetch backoff in this outage.
 	prefetchPause  time.Duration
-	took           *seal.SilentError // set if Vault stopped responding after receiving its keys
 	few            *seal.TooFewError // the last failed unseal for which the claim was read
 	explained      bool              // reading that claim succeeded
 	nextInspection time.Time         // next key store inspection for a waiting Vault
@@ -126,19 +127,19 @@ type Sidecar struct {
 // New returns a Sidecar.
 func New(o Options) *Sidecar {
 	o.Holder = cmp.Or(o.Holder, o.Pod)
-	usedOlder := func() {
-		o.Log.Warn("Vault rejected the newest unseal keys and accepted older versions. This is expected if a rekey is in "+
-			"progress, or if this pod missed one. After a canceled rekey, disable the versions that it added", "pod", o.Pod)
+	usedOthers := func() {
+		o.Log.Warn("Vault needs other unseal keys than the newest. This is expected after the restore of an earlier "+
+			"snapshot, or after an interrupted rotation", "pod", o.Pod)
 	}
 	s := &Sidecar{
 		o:        o,
-		unsealer: &seal.Opener{Vault: o.Vault, Shares: o.Ring, N: o.Shares, Older: o.Ring.Older, UsedOlder: usedOlder},
+		unsealer: &seal.Opener{Vault: o.Vault, Shares: o.Ring, N: o.Shares, UsedOthers: usedOthers},
 		facts: machine.Facts{Pod: o.Pod, Holder: o.Holder, Namespace: o.Namespace, Ordinal: o.Ordinal, Shares: o.Shares,
 			Threshold: o.Threshold, Prefix: o.Ring.Prefix, Markers: o.Markers != nil, CanRestart: o.Self != nil},
 		silences: silentAfter, // until the first answer
 		now:      time.Now,
 	}
-	s.method = shamir{s}
+	s.method, s.unsealer.Challenge = shamir{s}, shamir{s}.challenge
 	if o.AutoUnseal != nil {
 		s.method, s.facts.AutoUnseal = &autoUnseal{Sidecar: s, AutoUnseal: *o.AutoUnseal}, true
 	}
@@ -229,6 +230,10 @@ func (s *Sidecar) Observe(ctx context.Context) machine.Facts {
 	s.facts.KeysInHand = s.manualKeys != nil
 	s.facts.Warm = s.facts.AutoUnseal || s.unsealer.Warm(now) || s.prefetched || now.Before(s.prefetchAt)
 	s.facts.Joining = now.Before(s.joinUntil)
+	s.facts.Rotating = s.facts.Role == machine.Active && s.o.Rotation.Running()
+	if s.facts.Rotating {
+		s.renewAt = now // an interrupted rotation leaves a root token, and may have revoked the other tokens
+	}
 	s.facts.RenewDue = s.facts.Provisioned && !now.Before(s.renewAt)
 	return s.facts
 }
@@ -266,8 +271,6 @@ func (s *Sidecar) silent(err error, now time.Time) {
 	var op *net.OpError
 	kind := "failing"
 	switch {
-	case errors.Is(err, context.DeadlineExceeded) && s.took != nil:
-		kind, err = string(s.took.Verdict), s.took
 	case errors.Is(err, context.DeadlineExceeded):
 		kind, err = "slow", fmt.Errorf("%w (Vault delays its responses while it joins the Raft cluster)", err)
 	case errors.As(err, &op) && op.Op == "dial":
@@ -277,7 +280,7 @@ func (s *Sidecar) silent(err error, now time.Time) {
 }
 
 func (s *Sidecar) onResponse(ctx context.Context, st vault.Seal, now time.Time) {
-	s.silences, s.last, s.prefetched, s.prefetchPause, s.took = 0, st, false, 0, nil
+	s.silences, s.last, s.prefetched, s.prefetchPause = 0, st, false, 0
 	f := &s.facts
 	f.Answers, f.Silence = true, machine.Trouble{}
 	if st.Initialised != f.Initialised {

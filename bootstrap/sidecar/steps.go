@@ -67,13 +67,15 @@ func (s *Sidecar) try(ctx context.Context, step machine.Step) error {
 		return s.marked(s.o.Markers.Settle())
 	case machine.Unseal:
 		return s.method.unseal(ctx)
-	case machine.Provision:
+	case machine.Provision, machine.Renew:
+		release, ok := s.o.Rotation.Share()
+		defer release()
+		if !ok {
+			return nil // a rotation has just begun
+		}
 		r, err := s.o.Provisioner.Ensure(ctx)
-		return s.provisioned(r, err)
-	case machine.Renew:
-		r, err := s.o.Provisioner.Renew(ctx)
 		if errors.Is(err, provision.ErrDead) {
-			s.facts.Provisioned = false // Ensure makes a new one
+			s.facts.Provisioned = false
 		}
 		return s.provisioned(r, err)
 	}

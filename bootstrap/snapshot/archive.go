@@ -13,6 +13,8 @@ import (
 	"hash"
 	"io"
 	"strings"
+
+	"github.com/vaultproof/vaultproof/bootstrap/internal/blob"
 )
 
 // ErrBad means that a file is not a complete Vault snapshot.
@@ -48,8 +50,11 @@ type Info struct {
 	Shares, Threshold int
 	// SealType is "shamir" or the type of an auto-unseal, or empty if it was not found.
 	SealType string
-	// RootKey is set with auto-unseal.
-	RootKey WrappedKey
+	// RootKey is encrypted by the seal, and so is RecoveryKey, which exists only with auto-unseal.
+	RootKey, RecoveryKey blob.Blob
+	// UpgradeKey means that the previous encryption key decrypts the current one. Vault keeps that entry for the
+	// standbys, for two minutes after a rotation.
+	UpgradeKey bool
 	// Sums is the archive's verified checksum list, and Sealed is the same list encrypted with the seal key.
 	Sums, Sealed []byte
 }

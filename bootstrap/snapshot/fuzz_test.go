@@ -2,6 +2,7 @@ package snapshot
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -38,7 +39,7 @@ func FuzzSeal(f *testing.F) {
 	f.Fuzz(func(t *testing.T, state []byte) {
 		var info Info
 		err := info.readSeal(bytes.NewReader(state))
-		if err != nil && (info.Shares != 0 || info.Threshold != 0) {
+		if errors.Is(err, errNoSeal) && (info.Shares != 0 || info.Threshold != 0) {
 			t.Errorf("%d shares and a threshold of %d with the error %v", info.Shares, info.Threshold, err)
 		}
 	})

@@ -1,30 +1,31 @@
 package snapshot
 
 import (
+	"archive/tar"
 	"bufio"
-	"bytes"
+	"compress/gzip"
+	"context"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
+	"slices"
+	"strings"
 
-	"google.golang.org/protobuf/encoding/protowire"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/blob"
 )
 
-// The storage keys that Vault reads while it is sealed, in the order in which a snapshot has them.
+// Storage keys, in the order in which a snapshot has them.
 const (
-	storedKeysKey = "core/hsm/barrier-unseal-keys"
-	recoveryKey   = "core/recovery-config"
-	sealKey       = "core/seal-config"
+	storedKeysKey     = "core/hsm/barrier-unseal-keys"
+	recoveryConfigKey = "core/recovery-config"
+	recoveryKey       = "core/recovery-key"
+	sealKey           = "core/seal-config"
+	upgradePrefix     = "core/upgrade/"
 )
 
 var errNoSeal = errors.New("no seal configuration found")
-
-// WrappedKey is the key that protects Vault's root key, as a key service encrypted it.
-type WrappedKey struct {
-	Version    string // the name of the key version in the key service
-	Ciphertext []byte
-}
 
 // sealConfig is Vault's plaintext configuration of unseal keys or recovery keys.
 type sealConfig struct {
@@ -39,10 +40,11 @@ func (i *Info) readSeal(r io.Reader) error {
 	in := bufio.NewReader(r)
 	room := make([]byte, small)
 	var recovery sealConfig
+	result := errNoSeal
 	for {
 		size, err := binary.ReadUvarint(in)
 		if errors.Is(err, io.EOF) {
-			return errNoSeal
+			return result
 		} else if err != nil {
 			return err
 		}
@@ -56,14 +58,17 @@ func (i *Info) readSeal(r io.Reader) error {
 		if _, err := io.ReadFull(in, message); err != nil {
 			return err
 		}
-		switch string(field(message, 1)) {
-		case storedKeysKey:
-			i.RootKey = wrappedKey(field(message, 2))
-		case recoveryKey:
-			_ = json.Unmarshal(field(message, 2), &recovery) // zero means unknown
-		case sealKey:
+		key, value := string(blob.Field(message, 1)), blob.Field(message, 2)
+		switch {
+		case key == storedKeysKey:
+			i.RootKey = blob.Parse(value)
+		case key == recoveryConfigKey:
+			_ = json.Unmarshal(value, &recovery) // zero means unknown
+		case key == recoveryKey:
+			i.RecoveryKey = blob.Parse(value)
+		case key == sealKey:
 			var config sealConfig
-			if json.Unmarshal(field(message, 2), &config) != nil {
+			if json.Unmarshal(value, &config) != nil {
 				continue
 			}
 			i.SealType = config.Type
@@ -71,6 +76,9 @@ func (i *Info) readSeal(r io.Reader) error {
 				config = recovery
 			}
 			i.Shares, i.Threshold = config.Shares, config.Threshold
+			result = nil
+		case key >= upgradePrefix && result == nil:
+			i.UpgradeKey = strings.HasPrefix(key, upgradePrefix)
 			return nil
 		}
 	}
@@ -79,29 +87,35 @@ func (i *Info) readSeal(r io.Reader) error {
 // AutoUnseal reports whether the snapshot is known to require a key service instead of unseal keys.
 func (i *Info) AutoUnseal() bool { return i.SealType != "" && i.SealType != "shamir" }
 
-// wrappedKey decodes the message BlobInfo of hashicorp/go-kms-wrapping.
-func wrappedKey(blob []byte) WrappedKey {
-	const keyInfoField, keyIDField, wrappedKeyField = 5, 3, 5
-	keyInfo := field(blob, keyInfoField)
-	return WrappedKey{Version: string(field(keyInfo, keyIDField)), Ciphertext: bytes.Clone(field(keyInfo, wrappedKeyField))}
+// Fits reports whether key is the snapshot's combined unseal key, by decrypting the checksum list with it.
+func (i *Info) Fits(key []byte) bool {
+	// Vault writes the lines in any order.
+	sorted := func(list []byte) []string { return slices.Sorted(strings.Lines(string(list))) }
+	sums := blob.Parse(i.Sealed).Decrypt(key)
+	return sums != nil && slices.Equal(sorted(sums), sorted(i.Sums))
 }
 
-// field returns a length-delimited field of a protobuf message, or nil if it is absent or the message is malformed.
-func field(message []byte, wanted protowire.Number) (value []byte) {
-	for len(message) > 0 {
-		number, kind, n := protowire.ConsumeTag(message)
-		if n < 0 {
-			return nil
-		}
-		message = message[n:]
-		n = protowire.ConsumeFieldValue(number, kind, message)
-		if n < 0 {
-			return nil
-		}
-		if number == wanted && kind == protowire.BytesType {
-			value, _ = protowire.ConsumeBytes(message)
-		}
-		message = message[n:]
+// Peek returns the seal's part of the Info of a new snapshot. It reads only the start of a large one.
+func Peek(ctx context.Context, source Source, token []byte) (info Info, err error) {
+	body, err := source.Snapshot(ctx, token)
+	if err != nil {
+		return info, err
 	}
-	return value
+	defer body.Close()
+	packed, err := gzip.NewReader(body)
+	if err == nil {
+		archive := tar.NewReader(packed)
+		header := &tar.Header{}
+		for err == nil && header.Name != stateFile {
+			header, err = archive.Next()
+		}
+		if err == nil {
+			err = info.readSeal(archive)
+		}
+	}
+	if err != nil {
+		return info, fmt.Errorf("reading Vault's snapshot: %w", err)
+	}
+	_, _ = io.CopyN(io.Discard, body, 1<<20) // Vault logs an error unless its client reads to the end
+	return info, nil
 }

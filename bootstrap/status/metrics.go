@@ -36,6 +36,7 @@ var (
 	readyDesc    = describe("ready", "1 if Vault is unsealed and provisioning is not known to be incomplete.")
 	heldDesc     = describe("held", "1 if a hold annotation prevents the sidecar from unsealing Vault.")
 	degradedDesc = describe("degraded", "1 if Vault stays active although it commits late or is unreachable.")
+	keysDesc     = describe("keys_invalid", "1 if the unseal keys or recovery keys in the key store are known not to match the active Vault.")
 	unsealDesc   = describe("last_unseal_seconds", "Duration of the last unseal in seconds, measured from Vault's first sealed response.")
 	stateDesc    = describe("state", "1 for the sidecar's current state.", "state")
 	stateAtDesc  = describe("state_since_seconds", "Unix time at which the sidecar entered its current state.")
@@ -84,7 +85,7 @@ func (m *metrics) handler() http.Handler {
 // Describe implements prometheus.Collector.
 func (m *metrics) Describe(out chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{sealedDesc, upDesc, activeDesc, readyDesc, heldDesc, unsealDesc, stateDesc, stateAtDesc, pendingDesc, pendingAge,
-		tokenTTLDesc, snapAtDesc, snapLateDesc, snapSizeDesc, futureDesc, drillBadDesc, drillDueDesc, drillLenDesc, degradedDesc} {
+		tokenTTLDesc, snapAtDesc, snapLateDesc, snapSizeDesc, futureDesc, drillBadDesc, drillDueDesc, drillLenDesc, degradedDesc, keysDesc} {
 		out <- d
 	}
 }
@@ -101,6 +102,7 @@ func (m *metrics) Collect(out chan<- prometheus.Metric) {
 	gauge(readyDesc, flag(s.Ready))
 	gauge(heldDesc, flag(s.Hold != ""))
 	gauge(degradedDesc, flag(s.Leadership.Degraded != ""))
+	gauge(keysDesc, flag(s.Keys.Result == KeysInvalid))
 	if s.LastUnsealSeconds > 0 {
 		gauge(unsealDesc, s.LastUnsealSeconds)
 	}

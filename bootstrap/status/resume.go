@@ -13,6 +13,7 @@ type Past struct {
 	// Leadership has the last move, from which the backoff of all pods is measured.
 	Leadership Leadership `json:"leadership,omitzero"`
 	ReadyAt    time.Time  `json:"readyAt,omitzero"`
+	Keys       Keys       `json:"keys,omitzero"`
 	// Counts holds the counters by name and label, because the process may be replaced between two scrapes.
 	Counts map[string]map[string]int `json:"counts,omitempty"`
 }
@@ -27,6 +28,7 @@ func (b *Board) Past() Past {
 	}
 	return Past{
 		State: b.status.State, Since: b.status.Since, Snapshot: b.snapshot, Leadership: b.leader, ReadyAt: b.readyAt, Counts: counts,
+		Keys: b.keys,
 	}
 }
 
@@ -35,6 +37,7 @@ func (b *Board) Resume(p Past) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.past, b.snapshot, b.leader, b.readyAt = p, p.Snapshot, p.Leadership, p.ReadyAt
+	b.keys = p.Keys
 	for name, by := range p.Counts {
 		if b.metrics.counters[name] == nil {
 			continue // from another version of the sidecar

@@ -57,6 +57,8 @@ type Status struct {
 	Snapshot *Snapshot `json:"snapshot,omitempty"`
 	// Leadership is omitted until this pod has been active.
 	Leadership Leadership `json:"leadership,omitzero"`
+	// Keys is omitted unless this pod is active.
+	Keys Keys `json:"keys,omitzero"`
 	// TokenTTLSeconds is the current TTL of each token by name; negative after expiry.
 	TokenTTLSeconds map[string]float64 `json:"tokenTTLSeconds,omitempty"`
 }
@@ -124,6 +126,7 @@ type Board struct {
 	labels   *Labels
 	snapshot *Snapshot
 	leader   Leadership
+	keys     Keys
 	expiries map[string]time.Time // of tokens, by name
 	metrics  *metrics
 	counts   map[string]map[string]int // totals across re-execs, by counter and label
@@ -212,6 +215,7 @@ func (b *Board) get() Status {
 	s := b.status
 	s.Labels, s.TokenTTLSeconds = b.labels.copy(), nil
 	s.Leadership = b.leader
+	s.Keys = b.keys
 	s.Snapshot = b.snapshot.forRole(s.Role)
 	if len(b.expiries) > 0 {
 		s.TokenTTLSeconds = map[string]float64{}

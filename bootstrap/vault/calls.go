@@ -24,6 +24,8 @@ type Seal struct {
 	PreVote bool
 	// Migrating means that the configured seal is not the one that encrypted the data.
 	Migrating bool
+	// RecoveryKeys means that Vault unseals itself, so that Threshold refers to recovery keys.
+	RecoveryKeys bool
 	// Cluster is the cluster ID. It is empty while Vault is sealed.
 	Cluster string
 }
@@ -56,15 +58,16 @@ func (c *Client) SealStatus(ctx context.Context) (Seal, error) {
 
 func sealOf(s *api.SealStatusResponse) Seal {
 	return Seal{
-		Initialised: s.Initialized,
-		Sealed:      s.Sealed,
-		Removed:     s.RemovedFromCluster != nil && *s.RemovedFromCluster,
-		Threshold:   s.T,
-		Progress:    s.Progress,
-		Nonce:       s.Nonce,
-		PreVote:     semver.Compare("v"+s.Version, "v1.18.0") >= 0,
-		Migrating:   s.Migration,
-		Cluster:     s.ClusterID,
+		Initialised:  s.Initialized,
+		Sealed:       s.Sealed,
+		Removed:      s.RemovedFromCluster != nil && *s.RemovedFromCluster,
+		Threshold:    s.T,
+		Progress:     s.Progress,
+		Nonce:        s.Nonce,
+		PreVote:      semver.Compare("v"+s.Version, "v1.18.0") >= 0,
+		Migrating:    s.Migration,
+		Cluster:      s.ClusterID,
+		RecoveryKeys: s.RecoverySeal,
 	}
 }
 

@@ -35,7 +35,7 @@ func (s *secret) UnmarshalJSON(raw []byte) error {
 	return nil
 }
 
-// attempt is Vault's status of a generate-root attempt.
+// attempt is Vault's status of a root token generation or a rekey.
 type attempt struct {
 	Started  bool   `json:"started"`
 	Nonce    string `json:"nonce"`
@@ -46,6 +46,9 @@ type attempt struct {
 	Token    secret `json:"encoded_token"` // only when complete
 	// Root is the older name of Token.
 	Root secret `json:"encoded_root_token"`
+	// Keys and VerificationNonce are set when a rekey has received the current keys.
+	Keys              []secret `json:"keys_base64"`
+	VerificationNonce string   `json:"verification_nonce"`
 }
 
 func (a *attempt) encoded() []byte {
@@ -112,7 +115,7 @@ func (c *caller) attempt(ctx context.Context, method, path string, body []byte) 
 }
 
 // share submits one unseal key.
-func (c *caller) share(ctx context.Context, share []byte, nonce string) (*attempt, error) {
+func (c *caller) share(ctx context.Context, path string, share []byte, nonce string) (*attempt, error) {
 	key := bytes.TrimSpace(share)
 	if bytes.ContainsAny(key, "\"\\") {
 		return nil, fmt.Errorf("%w: one key is neither base64 nor hex", ErrShares)
@@ -128,7 +131,7 @@ func (c *caller) share(ctx context.Context, share []byte, nonce string) (*attemp
 	body = append(body, key...)
 	body = append(body, `"}`...)
 	defer clear(body)
-	return c.attempt(ctx, http.MethodPut, updatePath, body)
+	return c.attempt(ctx, http.MethodPut, path, body)
 }
 
 // hasStatus reports whether err is a Vault response with the given HTTP status.

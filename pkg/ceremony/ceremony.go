@@ -1,5 +1,5 @@
 // Package ceremony generates a root token from unseal keys through sys/generate-root, like
-// "vault operator generate-root".
+// "vault operator generate-root", and replaces those keys (see [Rekey]).
 // Not intended for use outside vaultproof.
 //
 // Up to Vault 1.21, starting an attempt needs no authentication; Vault 2.0 and later require a token. Completing it
@@ -154,7 +154,7 @@ func (c *caller) anyOf(ctx context.Context, begun *attempt, shares [][]byte, lef
 // submitSet submits one set of unseal keys.
 func (c *caller) submitSet(ctx context.Context, nonce string, shares [][]byte) (*attempt, error) {
 	for _, share := range shares {
-		now, err := c.share(ctx, share, nonce)
+		now, err := c.share(ctx, updatePath, share, nonce)
 		if hasStatus(err, http.StatusBadRequest) {
 			return nil, fmt.Errorf("%w: Vault rejected them: %w", ErrShares, err)
 		} else if err != nil {

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// Sets yields every combination of size numbers below n, in the order of NextSet. It reuses the yielded slice.
+// Sets yields every combination of size numbers below n, in the order of nextSet. It reuses the yielded slice.
 func Sets(n, size int) iter.Seq[[]int] {
 	return func(yield func([]int) bool) {
 		set := make([]int, size)
@@ -13,17 +13,17 @@ func Sets(n, size int) iter.Seq[[]int] {
 			set[i] = i
 		}
 		for first := slices.Clone(set); yield(set); {
-			if NextSet(set, n); slices.Equal(set, first) {
+			if nextSet(set, n); slices.Equal(set, first) {
 				return
 			}
 		}
 	}
 }
 
-// NextSet advances an ascending set of numbers below n to the next combination, and wraps around after the last. Each
+// nextSet advances an ascending set of numbers below n to the next combination, and wraps around after the last. Each
 // combination occurs once per cycle. The highest number increases last, so that a single wrong unseal key, which is
 // more likely than two, is excluded early.
-func NextSet(set []int, n int) {
+func nextSet(set []int, n int) {
 	for i := range set {
 		limit := n
 		if i+1 < len(set) {

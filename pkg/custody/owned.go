@@ -32,12 +32,23 @@ type Metadata struct {
 type Proof struct {
 	// From and Until are the period in which vaultproof added versions. A zero time leaves that end open.
 	From, Until time.Time
+	// Also lists further such periods.
+	Also []Period
 	// Empty means that vaultproof added no version.
 	Empty bool
 	// Rotated means that vaultproof disabled the earlier versions whenever it added one.
 	Rotated bool
 	// Module is the name that deploy/terraform/gke puts on the secrets that it creates for this Vault.
 	Module string
+}
+
+// Period includes both of its ends. A zero time leaves that end open.
+type Period struct{ From, Until time.Time }
+
+func (p Proof) covers(t time.Time) bool {
+	return slices.ContainsFunc(append([]Period{{p.From, p.Until}}, p.Also...), func(p Period) bool {
+		return !t.Before(p.From) && (p.Until.IsZero() || !t.After(p.Until))
+	})
 }
 
 // Inspect returns the metadata of a secret, or ErrNotFound.
@@ -110,7 +121,7 @@ func (p Proof) obstacle(secret Metadata) string {
 	for _, v := range secret.Versions {
 		switch {
 		case v.State == Destroyed:
-		case p.Empty || v.Created.Before(p.From) || !p.Until.IsZero() && v.Created.After(p.Until):
+		case p.Empty || !p.covers(v.Created):
 			return fmt.Sprintf("nothing shows that vaultproof added its version %s of %s", v.Name, v.Created.UTC().Format(time.RFC3339))
 		case v.State == Enabled:
 			enabled++

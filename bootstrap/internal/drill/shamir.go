@@ -2,11 +2,9 @@ package drill
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
-	"github.com/vaultproof/vaultproof/bootstrap/restore"
 	"github.com/vaultproof/vaultproof/bootstrap/seal"
 	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
 )
@@ -19,19 +17,9 @@ func (d shamir) keys() string {
 }
 
 func (d shamir) fits(ctx context.Context, info snapshot.Info) bool {
-	var shares [][]byte
-	defer func() {
-		for _, s := range shares {
-			clear(s)
-		}
-	}()
-	for i := range d.ring.Shares {
-		if share, err := d.ring.Get(ctx, d.ring.Share(i)); err == nil {
-			shares = append(shares, share)
-		}
-	}
-	opening, err := restore.Opening(info, shares, info.Threshold)
-	return err == nil && opening != nil
+	shares, _ := d.ring.AllShares(ctx) // the drill reports a key store that fails
+	defer seal.Keys(shares).Wipe()
+	return seal.Keys(shares).Find(info.Threshold, info.Fits) != nil
 }
 
 func (d shamir) restore(ctx context.Context, t *trial, c candidate) error {
@@ -65,9 +53,6 @@ func (d shamir) restore(ctx context.Context, t *trial, c candidate) error {
 	return d.open(ctx, t)
 }
 
-// maxKeySets is the number of key combinations to try: all sets of three out of five.
-const maxKeySets = 10
-
 // open unseals Vault with the keys in the key store.
 func (d shamir) open(ctx context.Context, t *trial) error {
 	unsealer := &seal.Opener{Vault: t.Client, Shares: d.ring, N: d.ring.Shares}
@@ -76,11 +61,7 @@ func (d shamir) open(ctx context.Context, t *trial) error {
 	if err != nil {
 		return fmt.Errorf("reading the seal status of the restored Vault: %w", err)
 	}
-	for range maxKeySets {
-		if _, err = unsealer.Open(ctx, t.threshold, st, time.Now()); !errors.Is(err, seal.ErrWrong) {
-			break // after ErrWrong try the next set; the sidecar tolerates a wrong key too
-		}
-	}
+	_, err = unsealer.Open(ctx, t.threshold, st, time.Now())
 	switch {
 	case keyStoreFailed(err):
 		return untried("reading the unseal keys from the key store", err)

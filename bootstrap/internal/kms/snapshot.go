@@ -18,14 +18,14 @@ func (k *Key) Opens(ctx context.Context, info snapshot.Info) error {
 		return fmt.Errorf("the snapshot is from a Vault with the seal %.40q, but this Vault uses Cloud KMS: "+
 			"restore it into a stack with the same seal", info.SealType)
 	}
-	if len(info.RootKey.Ciphertext) == 0 {
+	if len(info.RootKey.WrappedKey) == 0 {
 		return ErrUnknown
 	}
-	plaintext, err := k.Decrypt(ctx, info.RootKey.Ciphertext)
+	plaintext, err := k.Decrypt(ctx, info.RootKey.WrappedKey)
 	clear(plaintext)
 	if err != nil {
-		err = k.withRescue(ctx, err, info.RootKey.Version)
-		return fmt.Errorf("the snapshot requires the key version %.300q: %w", info.RootKey.Version, err)
+		err = k.withRescue(ctx, err, info.RootKey.KeyVersion)
+		return fmt.Errorf("the snapshot requires the key version %.300q: %w", info.RootKey.KeyVersion, err)
 	}
 	return nil
 }

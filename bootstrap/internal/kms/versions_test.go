@@ -27,8 +27,8 @@ func TestVersionThatIsScheduledForDestruction(t *testing.T) {
 	g.Expect(err).NotTo(HaveOccurred())
 	defer key.Close()
 	var info snapshot.Info
-	info.RootKey.Version = secretmanager.KeyVersionName(name, 1)
-	info.RootKey.Ciphertext, err = key.Encrypt(t.Context(), []byte("root key"))
+	info.RootKey.KeyVersion = secretmanager.KeyVersionName(name, 1)
+	info.RootKey.WrappedKey, err = key.Encrypt(t.Context(), []byte("root key"))
 	g.Expect(err).NotTo(HaveOccurred())
 
 	server.ApplyKey(secretmanager.Key{Name: name, DestroyAt: scheduled})

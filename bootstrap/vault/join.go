@@ -2,11 +2,15 @@ package vault
 
 import (
 	"context"
+	"crypto/rand"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"strings"
 
 	"github.com/hashicorp/vault/api"
+
+	"github.com/vaultproof/vaultproof/bootstrap/internal/blob"
 )
 
 // HasData reports whether Vault's Raft storage holds data. The seal status is not sufficient, because an empty Vault
@@ -43,4 +47,27 @@ func (c *Client) InitStatus(ctx context.Context) (initialized bool, node string,
 		return false, "", fmt.Errorf("reading sys/init: %w", err)
 	}
 	return body.Initialized, response.Header.Get("X-Vault-Raft-Node-ID"), nil
+}
+
+// Challenge returns a random value that the active Vault has encrypted with its seal, as it does for a pod that joins.
+// A standby forwards the request, which needs no token.
+func (c *Client) Challenge(ctx context.Context) (blob.Blob, error) {
+	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
+	defer cancel()
+	// Vault caches the challenge of each ID, even across a rekey.
+	request := map[string]any{"server_id": "vaultproof-key-check-" + rand.Text()}
+	response, err := c.api.Logical().WriteWithContext(ctx, "sys/storage/raft/bootstrap/challenge", request)
+	if err != nil {
+		return blob.Blob{}, fmt.Errorf("requesting a Raft challenge: %w", err)
+	}
+	var message []byte
+	if response != nil {
+		encoded, _ := response.Data["challenge"].(string)
+		message, _ = base64.StdEncoding.DecodeString(encoded)
+	}
+	challenge := blob.Parse(message)
+	if len(challenge.Sealed) == 0 {
+		return challenge, errors.New("the format of Vault's Raft challenge is not recognized")
+	}
+	return challenge, nil
 }
