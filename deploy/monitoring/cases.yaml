@@ -315,6 +315,14 @@ cases:
     alert: VaultSnapshotOverdue
     series: {'vaultproof_snapshot_overdue_seconds{namespace="vault",pod="vault-0"}': '0x36'}
 
+  - name: the keys of a manual rekey were not stored
+    alert: VaultStoredKeysInvalid
+    series: {'vaultproof_keys_invalid{namespace="vault",pod="vault-0"}': 0x3 1x34}
+    fires: 7m
+  - name: the keys were disabled for a test, and the next check passes
+    alert: VaultStoredKeysInvalid
+    series: {'vaultproof_keys_invalid{namespace="vault",pod="vault-0"}': 0x3 1x20 0x20}
+
   - name: the newest snapshot does not restore
     alert: VaultSnapshotDoesNotRestore
     series: {'vaultproof_snapshot_drill_failed{namespace="vault",pod="vault-0"}': 0x3 1x30}

@@ -22,6 +22,17 @@ spec:
       for: 1m
       labels:
         severity: page
+    - alert: VaultStoredKeysInvalid
+      annotations:
+        action: Do not restart any pod. Store the keys of a manual rekey, or enable
+          their versions. /status on port 8210 of pod {{ $labels.pod }} names the
+          secrets.
+        summary: The keys in the key store do not match Vault in {{ $labels.namespace
+          }}. With a Shamir seal, a pod that restarts stays sealed.
+      expr: vaultproof_keys_invalid == 1
+      for: 6m
+      labels:
+        severity: page
     - alert: VaultHeld
       annotations:
         action: To unseal it, remove the vaultproof.dev/hold annotation from the pod.

@@ -24,6 +24,16 @@ groups:
           summary: "Vault in pod {{ $labels.namespace }}/{{ $labels.pod }} is sealed and its sidecar cannot unseal it."
           action: "Check the sidecar's log or /status for the cause. Most often the key store is unavailable."
 
+      # The sidecar checks hourly, and every five minutes while the keys are invalid. Keys that it may not read do not
+      # count.
+      - alert: VaultStoredKeysInvalid
+        expr: vaultproof_keys_invalid == 1
+        for: 6m
+        labels: {severity: page}
+        annotations:
+          summary: "The keys in the key store do not match Vault in {{ $labels.namespace }}. With a Shamir seal, a pod that restarts stays sealed."
+          action: "Do not restart any pod. Store the keys of a manual rekey, or enable their versions. /status on port 8210 of pod {{ $labels.pod }} names the secrets."
+
       # An admin sealed the pod deliberately. This is a reminder to release it.
       - alert: VaultHeld
         expr: vaultproof_held == 1

@@ -24,17 +24,17 @@ var ops03 = conformance.Check{
 	Title:     "the last hour has no unexpected read of an unseal key",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	NotIn:     conformance.ProfileAny,
-	Assertion: "the key store logs every read of an unseal key, and each read matches the unsealing or the failover of a Vault pod, a restore drill or the test runner",
+	Assertion: "the key store logs every read of an unseal key, and each read matches the unsealing or the failover of a Vault pod, the sidecar's check or rotation of the keys, a restore drill or the test runner",
 	Source:    "Secret Manager audit logging (AccessSecretVersion is DATA_READ); Vault does not audit sys/unseal",
 	Observe: "correlates the last hour of the key store's access log with the periods in the sidecar logs from when Vault was found sealed until \"vault unsealed\"; the runner reads a key itself as a positive control. " +
-		"With a Cloud KMS seal, only initialization explains a read of a recovery key. " +
+		"With a Cloud KMS seal, unsealing explains no read of a recovery key. " +
 		"Reads by deleted pods cannot be correlated, so only the principal is checked for reads older than the newest pod's log. It applies only to the test Secret Manager, because vaultproof does not read Cloud Audit Logs",
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskData,
 		Problem: "Access to the unseal keys cannot be accounted for",
 		Impact:  "An unauthorized party may have the unseal keys.",
-		Fix:     "Compare the reported reads with known operator activity. If a read remains unexplained, rekey Vault.",
-		Example: "vault operator rekey\n",
+		Fix:     "Compare the reported reads with known operator activity. If a read remains unexplained, rotate the keys.",
+		Example: "kubectl exec -n vault service/vault-active -c bootstrap -- /usr/local/bin/bootstrap rotate\n",
 	},
 }
 
@@ -60,11 +60,12 @@ var _ = conformance.Assert(ops03, conformance.Conformance, func(ctx ginkgo.SpecC
 	requested := time.Now()
 	clear(conformance.Observe(r.Target.Secret(ctx, target.ShareSecret+"0")))
 	r.By("correlating the key store's access log with the sidecar logs")
-	j := conformance.Observe(readKeyAccessLogs(ctx, r.Target, sidecar.SealOf(r.Target, r.Traits), requested))
+	// The access log is read first, so that the sidecar logs also explain a read that another check causes meanwhile.
 	calls, err := r.CustodySwitch.Calls(ctx, requested.Add(-reach))
 	if err != nil {
 		return r.ObservationError(fmt.Errorf("reading the key store's access log: %w", err))
 	}
+	j := conformance.Observe(readKeyAccessLogs(ctx, r.Target, sidecar.SealOf(r.Target, r.Traits), requested))
 	var seen keyReads
 	defer func() { // also after a failed assertion
 		r.Measure("share_reads_total", float64(seen.reads))

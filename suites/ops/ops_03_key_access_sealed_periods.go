@@ -66,13 +66,14 @@ func (c *sealedPeriods) line(at time.Time, message string) {
 	}
 	state, transition := strings.CutPrefix(message, "state ")
 	switch {
+	case message == "tested the unseal keys", // before the sidecar stops a degraded Vault
+		message == "accessing the keys in the key store": // to check or to rotate them
+		c.spans = slices.Insert(c.spans, 0, span{at, at}) // the last span may be ongoing
 	case c.keyless && state == "initialised":
 		c.begin(at)
 	case c.keyless && transition:
 		c.end(at)
 	case c.keyless:
-	case message == "tested the unseal keys": // before the sidecar stops a degraded Vault
-		c.spans = slices.Insert(c.spans, 0, span{at, at}) // the last span may be ongoing
 	case message == "vault unsealed", transition && slices.Contains(keylessStates, state):
 		c.end(at)
 	case transition, message == "bootstrap sidecar started":

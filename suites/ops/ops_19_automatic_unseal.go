@@ -18,6 +18,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/english"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/sidecar"
 )
 
 var ops19 = conformance.Check{
@@ -27,7 +28,7 @@ var ops19 = conformance.Check{
 	Gate:      conformance.GateUnsealer,
 	Assertion: "a restarted pod can start and is unsealed without an operator: there is auto-unseal, or an unsealer that runs and reaches sealed pods; its keys are available, and so is everything that the pods mount",
 	Source:    "bank-vaults#852 and #1760: the Secret with the unseal keys was deleted or belonged to another Vault, which went unnoticed until a restart; hashicorp/vault#14833",
-	Observe:   "reads sys/seal-status; looks for sidecars, postStart hooks, CronJobs and Deployments that unseal Vault; follows their addresses through Services and NetworkPolicies to a sealed pod; compares the threshold with the keys in the key store, the unsealer's Secrets and sharesFile, or reads sys/seal-backend-status with auto-unseal; checks that the objects of Vault's and the unsealer's pods exist",
+	Observe:   "reads sys/seal-status; looks for sidecars, postStart hooks, CronJobs and Deployments that unseal Vault; follows their addresses through Services and NetworkPolicies to a sealed pod; compares the threshold with the keys in the key store, the unsealer's Secrets and sharesFile, or reads sys/seal-backend-status with auto-unseal; has the stack's sidecar test the stored keys; checks that the objects of Vault's and the unsealer's pods exist",
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskOutage,
 		Problem: "A restarted pod is not unsealed automatically",
@@ -69,9 +70,21 @@ var _ = conformance.Assert(ops19, conformance.Conformance, func(ctx ginkgo.SpecC
 		conformance.Prepare(err)
 		r.Measure("shares_readable_total", float64(readable))
 		g.Expect(readable).To(meetUnsealThreshold(seal, unread))
-		if !seal.RecoverySeal {
-			return checkSharesFile(r, seal, true)
+	}
+	var stored sidecar.Keys
+	if r.Target.SidecarContainer != "" {
+		const what = "whether the keys in the key store match Vault"
+		stored, err = sidecar.CheckKeys(ctx, r.Target)
+		r.Unchecked(what, err)
+		if stored.Result == sidecar.KeysInvalid {
+			return keysUnavailable.Errorf("", "%s", stored.Why)
 		}
+		if err == nil && stored.Result != sidecar.KeysVerified {
+			r.Omit("%s (%s)", what, cmp.Or(stored.Why, "the sidecar has not checked them yet"))
+		}
+	}
+	if !seal.RecoverySeal && (r.Target.Custody != nil || stored.Result == sidecar.KeysVerified) {
+		return checkSharesFile(r, seal, true)
 	}
 	if seal.RecoverySeal {
 		conformance.Prepare(checkSharesFile(r, seal, true))

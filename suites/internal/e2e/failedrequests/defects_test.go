@@ -167,6 +167,9 @@ var defects = []defect{
 		d.replace("        - {name: tls, secret", "        - {name: extra, secret: {secretName: extra}}\n        - {name: tls, secret")
 		d.replace("- {name: tls, mountPath", "- {name: extra, mountPath: /extra}\n            - {name: tls, mountPath")
 	}},
+	{check: "OPS-19", name: "the stored keys do not match", tls: true, sidecar: true, introduce: func(d *deployment) {
+		d.pods[0].public["keys"] = `{"result":"invalid","why":"the keys in the key store do not match Vault"}`
+	}},
 	{check: "OPS-19", name: "the key store has no unseal key", sidecar: true, introduce: func(d *deployment) { delete(d.keyStore, "vault-unseal-share-0") }},
 	{check: "OPS-20", name: "a disconnected standby", introduce: func(d *deployment) { d.pods[2].disconnected = true }},
 	{check: "OPS-21", name: "data outside the volume", introduce: func(d *deployment) { d.replace(`path = "/vault/data"`, `path = "/tmp"`) }},

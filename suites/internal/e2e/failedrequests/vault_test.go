@@ -99,6 +99,9 @@ func (c *cluster) status(p *pod, path string) string {
 // sidecar serves the status port of the vaultproof sidecar.
 func (c *cluster) sidecar(p *pod) handler {
 	return func(r *http.Request, _ []byte) (int, string) {
+		if r.URL.Path == "/keys" {
+			return http.StatusOK, cmp.Or(p.public["keys"], `{"result":"verified"}`)
+		}
 		if r.URL.Path == "/metrics" {
 			return http.StatusOK, cmp.Or(p.public["metrics"], fmt.Sprintf("vaultproof_certificate_ttl_seconds %.0f\n", time.Until(c.certificate.Leaf.NotAfter).Seconds()))
 		}

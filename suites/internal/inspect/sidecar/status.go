@@ -4,10 +4,12 @@ package sidecar
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
+	"net/url"
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -15,8 +17,11 @@ import (
 
 const (
 	requestTimeout  = 10 * time.Second
+	reexecDuration  = time.Second
 	maxResponseSize = 4 << 20
 )
+
+var errNotFound = errors.New("HTTP 404")
 
 // Status is the part of /status that the checks use.
 type Status struct {
@@ -41,33 +46,86 @@ type Status struct {
 	} `json:"snapshot"`
 }
 
-// Read requests the status from the sidecar of the active pod.
-func Read(ctx context.Context, t *target.Target) (status Status, err error) {
-	active, err := t.Active(ctx)
-	if err != nil {
-		return status, err
-	}
-	return ReadPod(ctx, t, active.Pod.Name)
+// Keys is the sidecar's check of whether the key store has Vault's current unseal keys or recovery keys.
+type Keys struct {
+	// Result is KeysVerified or KeysInvalid, or anything else if the sidecar does not know.
+	Result string `json:"result"`
+	Why    string `json:"why"`
 }
 
-// ReadPod requests the status from the sidecar of a pod.
+// The results that are known.
+const KeysVerified, KeysInvalid = "verified", "invalid"
+
+// Read requests the status from the sidecar of the active pod.
+func Read(ctx context.Context, t *target.Target) (status Status, err error) {
+	err = readActive(ctx, t, "/status", &status)
+	return status, err
+}
+
+// CheckKeys makes the sidecar of the active pod check the stored keys now.
+func CheckKeys(ctx context.Context, t *target.Target) (keys Keys, err error) {
+	err = readActive(ctx, t, "/keys", &keys)
+	if errors.Is(err, errNotFound) {
+		return Keys{Why: "the sidecar is too old to check them: update the stack"}, nil
+	}
+	return keys, err
+}
+
+func readActive(ctx context.Context, t *target.Target, path string, into any) error {
+	active, err := t.Active(ctx)
+	if err != nil {
+		return err
+	}
+	return despiteReexec(ctx, func() error { return readJSON(ctx, t, active.Pod.Name, path, into) })
+}
+
+// ReadPod requests the status from the sidecar of a pod, once.
 func ReadPod(ctx context.Context, t *target.Target, pod string) (status Status, err error) {
+	err = readJSON(ctx, t, pod, "/status", &status)
+	return status, err
+}
+
+func readJSON(ctx context.Context, t *target.Target, pod, path string, into any) error {
 	port, err := t.SidecarPort(ctx)
 	if err != nil {
-		return status, err
+		return err
 	}
-	body, err := Get(ctx, t, pod, port, "/status")
+	body, err := get(ctx, t, pod, port, path)
 	if err != nil {
-		return status, err
+		return err
 	}
-	if err := json.Unmarshal(body, &status); err != nil {
-		return status, fmt.Errorf("decoding /status of pod %s: %w", pod, err)
+	if err := json.Unmarshal(body, into); err != nil {
+		return fmt.Errorf("decoding %s of pod %s: %w", path, pod, err)
 	}
-	return status, nil
+	return nil
 }
 
 // Get requests a path from the sidecar of a pod, over verified TLS, and returns the body of the response.
-func Get(ctx context.Context, t *target.Target, pod string, port int, path string) ([]byte, error) {
+func Get(ctx context.Context, t *target.Target, pod string, port int, path string) (body []byte, err error) {
+	err = despiteReexec(ctx, func() error {
+		body, err = get(ctx, t, pod, port, path)
+		return err
+	})
+	return body, err
+}
+
+// despiteReexec repeats a request once if its connection failed. The sidecar briefly closes its port when it
+// re-executes itself to clear keys from its memory, as it does after CheckKeys.
+func despiteReexec(ctx context.Context, request func() error) error {
+	err := request()
+	var failed *url.Error
+	if !errors.As(err, &failed) || failed.Timeout() {
+		return err
+	}
+	select {
+	case <-ctx.Done():
+		return err
+	case <-time.After(reexecDuration):
+		return request()
+	}
+}
+
+func get(ctx context.Context, t *target.Target, pod string, port int, path string) ([]byte, error) {
 	config, err := t.TLS()
 	if err != nil {
 		return nil, err
@@ -85,6 +143,9 @@ func Get(ctx context.Context, t *target.Target, pod string, port int, path strin
 		return nil, fmt.Errorf("requesting %s of pod %s: %w", path, pod, err)
 	}
 	defer response.Body.Close()
+	if response.StatusCode == http.StatusNotFound {
+		return nil, fmt.Errorf("requesting %s of pod %s: %w", path, pod, errNotFound)
+	}
 	if response.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("requesting %s of pod %s: HTTP %d", path, pod, response.StatusCode)
 	}
