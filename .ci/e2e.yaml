@@ -48,14 +48,13 @@
   timeout: 50
   needs: nothing
   package: ./bootstrap
-  run: TestRotationCrash
+  run: TestSweep
   prepare: eval "$(go run ./fixtures/images/cmd/images -test-programs bin/programs)"
-  args: --rotation-sweep 3 "$@"
   cases:
-    - {estimate: 5, run: TestRotationCrash/new-shamir}
-    - {estimate: 5, run: TestRotationCrash/old-kms}
-    - {estimate: 5, run: TestRotationCrash/old-shamir}
-    - {estimate: 5, run: TestRotationCrash/new-kms}
+    - {estimate: 5, run: TestSweepShamir}
+    - {estimate: 5, run: TestSweepOldVaultKMS}
+    - {estimate: 5, run: TestSweepOldVaultShamir}
+    - {estimate: 5, run: TestSweepKMS}
 
 # The first cluster.
 - name: takeover

@@ -2,72 +2,22 @@ package main
 
 import (
 	"errors"
-	"flag"
-	"os"
 	"os/exec"
 	"slices"
-	"strings"
 	"syscall"
 	"testing"
 
 	"github.com/vaultproof/vaultproof/bootstrap/status"
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testnet"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 )
 
-var rotationPods = flag.Int("rotation-sweep", 0, "number of pods with which TestRotationCrash kills the rotation at "+
-	"every step, with both seals and both versions of Vault; 0 tests one step")
-
-// TestRotationCrash kills a rotation and its repeat at each failpoint that a real run passes. All cases of a seal share
-// one stack, so the versions of earlier and of interrupted rotations accumulate.
+// TestRotationCrash leaves enough new keys for a set, but not all. rotate_sweep_test.go has the other steps.
 func TestRotationCrash(t *testing.T) {
 	parallel(t)
-	testprogram.Vault(t)
-	if *rotationPods == 0 {
-		r := newRotationRig(t, 1, "", false)
-		r.crashAt(t, testprogram.Build(t, ".", "failpoints"), "after-add-vault-unseal-share-2")
-		return
-	}
-	testnet.Isolated(t, func(t *testing.T) {
-		binary := testprogram.Build(t, ".", "failpoints")
-		for version, vault := range map[string]string{"old": testprogram.OldVault(t), "new": testprogram.Vault(t)} {
-			if vault == "" {
-				t.Fatal("set OLD_VAULT_BINARY")
-			}
-			for _, seal := range []string{"shamir", "kms"} {
-				t.Run(version+"-"+seal, func(t *testing.T) {
-					t.Parallel()
-					newRotationRig(t, *rotationPods, vault, seal == "kms").sweep(t, binary)
-				})
-			}
-		}
-	})
+	newRotationRig(t, 1, "", false).crashAt(t, testprogram.Build(t, ".", "failpoints"), "after-add-vault-unseal-share-2")
 }
 
-func (r *rotationRig) sweep(t *testing.T, binary string) {
-	for _, p := range r.pods[1:] {
-		p.startVault()
-		p.startSidecar()
-	}
-	testutil.Eventually(t, "all pods vote", func() bool {
-		_, voters, _ := r.active().Raft(r.operator)
-		return len(voters) == len(r.pods)
-	})
-	must(t, r.run(binary, "-failpoints-record", r.Path("moments")))
-	recorded, err := os.ReadFile(r.Path("moments"))
-	must(t, err)
-	// The state before a call is the state after the previous one.
-	moments := slices.DeleteFunc(strings.Fields(string(recorded)), func(m string) bool { return strings.HasPrefix(m, "before-") })
-	if !slices.Contains(moments, "rotate-committed") {
-		t.Fatalf("the recorded steps lack the commit: %q", moments)
-	}
-	for _, moment := range moments {
-		r.crashAt(t, binary, moment)
-		t.Log("survived", moment)
-	}
-}
-
+// crashAt kills a rotation and two repeats at a failpoint, and then completes one.
 func (r *rotationRig) crashAt(t *testing.T, binary, moment string) {
 	old := r.copy(r.active())
 	// A restart discards Vault's part of the rotation, so the last repeat follows without one.
