@@ -138,6 +138,7 @@ func (s *site) requireDiagnosis(book runbook) {
 func (s *site) requireRecovered(book runbook, w writes) {
 	t := s.t
 	s.run(book.wait)
+	s.Expect(s.vault.RaftServers(t.Context())).To(threeVoters, "as soon as the runbook's wait returns")
 	s.requireThreeVoters()
 	client, done, err := s.vault.ActiveClient(t.Context())
 	harness.Must(t, err)
