@@ -398,17 +398,17 @@
   package: ./suites/internal/e2e/degraded
   cases:
     - {estimate: 5, run: TestDegradedActivePod/stalled-disk}
-    - {estimate: 3, run: TestLossOfAPeerAfterAMove}
+    - {estimate: 3, run: TestLossOfAPeerAfterAMove|TestEvictionAfterAMove}
     - {estimate: 6, run: TestCheckFailsWithTheSettingOff}
     - {estimate: 5, run: TestNoNeedlessFailover}
     - {estimate: 1, run: TestStalledDiskDuringAKeyStoreOutage}
-    - {estimate: 1, run: TestLeadershipDoesNotCircle.*}
+    - {estimate: 1, run: TestLeadershipDoesNotCircle.*|TestStandbyThatLosesLargePackets}
     - {estimate: 3, run: (TestSlowDiskWhileAStandbyIsCutOffFromRaft|TestAuditCollectorOutage|TestBlockedLogOfAQuietVault)}
     - {estimate: 5, run: TestDegradedActivePod/blocked-port}
     - {estimate: 5, run: TestDegradedActivePod/packet-loss}
     - {estimate: 5, run: TestDegradedActivePod/starved-cpu}
     - {estimate: 5, run: TestDegradedActivePod/slow-disk}
-    - {estimate: 2.5, run: (TestFrozenSidecarOfTheActivePod|TestFullConnectionTable|TestEvictionAfterAMove)}
+    - {estimate: 2.5, run: (TestFrozenSidecar.*|TestFullConnectionTable)}
 
 # These use the running stack, and would otherwise create their own.
 - name: examples

@@ -18,14 +18,15 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/vaultproof/vaultproof/bootstrap/vault"
 )
 
 const (
-	// leaderWait is how long a pod waits for an active Vault to compare with. The absence of one must not keep the
-	// pod from being elected. Known lag has no timeout: stopping the next pod would lose the up-to-date majority.
+	// leaderWait is how long a pod waits for an active Vault to compare with, whose client port may be closed to its
+	// peers. Known lag has no timeout: stopping the next pod would lose the up-to-date majority.
 	leaderWait = time.Minute
 	// pause is the Raft leader's maximum retry backoff (10 ms, doubled ten times), plus time for the attempt.
 	pause = 11 * time.Second
@@ -48,6 +49,8 @@ type Gate struct {
 
 	mu sync.Mutex
 	at Progress
+	// seen is the active Vault's index at the last call of Trails.
+	seen atomic.Uint64
 }
 
 // Progress is the catch-up state since Vault was unsealed.
@@ -90,7 +93,7 @@ func (g *Gate) SetDefect(reason string) {
 	case reason != "" && g.at.Open:
 		g.at = Progress{}
 	case reason == "" && g.at.Defect != "":
-		g.at.Goal = 0 // the leader has moved on meanwhile
+		g.at.Goal, g.at.Since = 0, time.Time{} // the leader has moved on meanwhile
 	}
 	g.at.Fit, g.at.Defect = reason == "", reason
 }
@@ -141,7 +144,12 @@ func (g *Gate) behind(own vault.Leader) error {
 	case own.Applied >= g.at.Goal:
 		return fmt.Errorf("Vault is up to date but has not heard from the Raft leader since it was unsealed, which can take %s", pause)
 	}
-	return fmt.Errorf("Vault has applied the Raft log up to index %d and must reach %d, the active pod's index when this pod was unsealed", own.Applied, g.at.Goal)
+	return fmt.Errorf("Vault has applied the Raft log up to index %d and must reach %d, which the active pod has applied", own.Applied, g.at.Goal)
+}
+
+// Trails reports whether the standby has not even stored what the active Vault had applied at the previous call.
+func (g *Gate) Trails(ctx context.Context, own vault.Leader) bool {
+	return own.Stored < g.seen.Swap(g.active(ctx))
 }
 
 // active returns the active Vault's applied index, or 0 if no peer reports being active.

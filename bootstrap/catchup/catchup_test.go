@@ -149,3 +149,17 @@ func TestAStandbyWithADefectMustCatchUpAgain(t *testing.T) {
 	own.leader.Self = true
 	want("") // an active pod stays in the Service
 }
+
+func TestAStandbyTrailsOnlyIfItLacksEarlierEntries(t *testing.T) {
+	other := active(100)
+	g := gate(standby(0), other)
+	for _, step := range []struct {
+		stored, leader uint64
+		want           bool
+	}{{90, 100, false}, {100, 200, false}, {199, 200, true}} {
+		other.leader.Applied = step.leader
+		if g.Trails(t.Context(), vault.Leader{Stored: step.stored}) != step.want {
+			t.Errorf("%+v: got the opposite", step)
+		}
+	}
+}

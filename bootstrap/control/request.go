@@ -57,8 +57,12 @@ type Response struct {
 	MemoryUsed, MemoryLimit float64
 }
 
-// memoryTimeout leaves time for the other metrics of a scrape.
-const memoryTimeout = time.Second
+const (
+	// memoryTimeout leaves time for the other metrics of a scrape.
+	memoryTimeout = time.Second
+	// quitWithin is how long the reasons for a Quit hold. A supervisor that was frozen for longer ignores it.
+	quitWithin = 5 * time.Second
+)
 
 func (d Dir) socket() string { return filepath.Join(string(d), "socket") }
 
@@ -91,7 +95,7 @@ func (d Dir) Memory() (used, limit float64, err error) {
 
 // notify does not wait for the response, because Vault's container may have hardly any CPU time.
 func (d Dir) notify(action Action) error {
-	conn, err := d.send(Request{Action: action})
+	conn, err := d.send(Request{Action: action, Deadline: time.Now().Add(quitWithin)})
 	if err != nil {
 		return err
 	}

@@ -39,5 +39,6 @@
 //
 // A standby becomes ready only if it is a voter, hears from a Raft leader, and passes the same tests of its disk, log and
 // client port. It repeats them every three seconds. A ready standby that fails them stays ready unless both peers are
-// fit, because the PodDisruptionBudget does not protect an unready pod, and the quorum may depend on this one.
+// fit, because the PodDisruptionBudget does not protect an unready pod, and the quorum may depend on this one. No quorum
+// depends on a standby that has no leader or trails it, so that one always becomes unready.
 package degraded

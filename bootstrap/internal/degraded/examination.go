@@ -48,9 +48,10 @@ func (w *Watcher) examine(ctx context.Context, d depth) examination {
 	e := examination{began: time.Now(), thorough: d.peers}
 	e.leader, _ = w.queryLeader(ctx, fast) // a Vault that does not respond does not count as active
 	var tests sync.WaitGroup
+	var untested error
 	tests.Go(func() { e.peers = w.fetchReports(ctx, d.peers) })
 	if d.commit && !w.TakesSnapshot() {
-		tests.Go(func() { e.late = w.commitsLate(ctx) })
+		tests.Go(func() { e.late, untested = w.commitsLate(ctx) })
 	}
 	timeout := slow
 	if d == routine {
@@ -58,22 +59,22 @@ func (w *Watcher) examine(ctx context.Context, d depth) examination {
 	}
 	defect, err := w.Control.Examine(ctx, d.blocks, timeout)
 	tests.Wait()
+	if untested != nil && defect != "" {
+		w.reportDegraded(decision{stay, symptom(defect), "the test of a commit needs a token: " + untested.Error()})
+	}
 	e.defect, e.conclusive = defect, e.leader.Self && err == nil && !w.Control.Loading() && !w.Control.StopBegun()
 	return e
 }
 
 // commitsLate returns false if the key store fails. A stopped Vault might then stay sealed anyway.
-func (w *Watcher) commitsLate(ctx context.Context) (late bool) {
+func (w *Watcher) commitsLate(ctx context.Context) (late bool, err error) {
 	bounded, cancel := context.WithTimeout(ctx, moveTimeout)
 	defer cancel()
-	err := w.withToken(bounded, w.Ring.Handover(), func(ctx context.Context, token []byte) error {
+	err = w.withToken(bounded, w.Ring.Handover(), func(ctx context.Context, token []byte) error {
 		late = errors.Is(w.Vault.RenewSelf(ctx, token), context.DeadlineExceeded)
 		return nil
 	})
-	if err != nil {
-		w.reportDegraded(decision{stay, "Vault may be slow to commit writes", "the test needs a token: " + err.Error()})
-	}
-	return late
+	return late, err
 }
 
 // withToken reads a token from the key store, and makes a request that must not be slow.

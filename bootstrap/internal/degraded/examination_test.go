@@ -39,8 +39,9 @@ func TestNoCommitIsTestedWithoutTheKeyStoreOrDuringASnapshot(t *testing.T) {
 	g.Expect(r.examine(t.Context(), depth{commit: true}).late).To(BeFalse())
 
 	r.Ring.Store = store{err: custody.ErrUnavailable}
-	g.Expect(r.commitsLate(t.Context())).To(BeFalse())
-	g.Expect(r.Board.Leadership().Degraded).To(ContainSubstring("the test needs a token"))
+	r.TakesSnapshot = func() bool { return false }
+	g.Expect(r.examine(t.Context(), depth{commit: true}).late).To(BeFalse())
+	g.Expect(r.Board.Leadership().Degraded).To(ContainSubstring("needs a token")) // the rig's supervisor never responds
 }
 
 func TestASidecarWithoutAReportIsUnfit(t *testing.T) {

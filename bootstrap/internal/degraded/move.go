@@ -41,11 +41,11 @@ func (w *Watcher) prepare(ctx context.Context, cause symptom, e examination) pre
 	return preparation{cause, time.Now(), err}
 }
 
-func (p preparation) obstacle(cause symptom) string {
+func (p preparation) obstacle(outdated bool) string {
 	if p.err != nil {
 		return p.err.Error()
 	}
-	return when(p.cause != cause, "the sidecar is checking whether a move is safe")
+	return when(outdated, "the sidecar is checking whether a move is safe")
 }
 
 func (w *Watcher) checkUnseal(ctx context.Context) error {
@@ -78,6 +78,8 @@ func (w *Watcher) move(ctx context.Context, d decision, e examination) error {
 	w.Log.Warn("moving leadership away from this pod", "why", why)
 	if d.action == stepDown {
 		w.followUp(ctx, e.leader)
+	}
+	if d.action == stepDown && e.unfit(Peers, 0) == "" {
 		w.Gate.SetDefect(string(d.cause))
 	}
 	return nil

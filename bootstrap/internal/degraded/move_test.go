@@ -18,7 +18,7 @@ import (
 // moveDespiteDelays repeats a move that timed out on a busy machine, as the watcher does.
 func (r *rig) moveDespiteDelays(t *testing.T, d decision) (err error) {
 	for range 20 {
-		e := examination{leader: vault.Leader{Self: true, Address: ownAddress}}
+		e := examination{leader: vault.Leader{Self: true, Address: ownAddress}, peers: []report{fitPeer("a"), fitPeer("b")}}
 		err = r.prepare(t.Context(), d.cause, e).err
 		if err == nil {
 			err = r.move(t.Context(), d, e)

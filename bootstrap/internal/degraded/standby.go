@@ -1,11 +1,13 @@
 package degraded
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
 	"time"
 
+	"github.com/vaultproof/vaultproof/bootstrap/control"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/delay"
 )
 
@@ -19,6 +21,7 @@ const (
 	voteWait = 15 * time.Second
 
 	leaderless symptom = "Vault receives nothing from a Raft leader"
+	trailing   symptom = "Vault does not store the leader's Raft log in time"
 	nonVoter   symptom = "Vault has joined Raft, but is not a voter yet"
 )
 
@@ -26,22 +29,28 @@ const (
 func (w *Watcher) watchStandby(ctx context.Context) {
 	// next is the time of the next examination, and unreadSince that of the first failure to read the voters.
 	var next, unreadSince time.Time
+	// recovering means that the last examination was the first good one after a defect, which may come and go.
+	recovering := false
 	for ; ctx.Err() == nil && !w.active(); delay.Sleep(ctx, slow) {
 		at := w.Gate.Progress()
-		ready := at.Open || at.Fit
-		if (ready || at.Defect != "") && time.Now().Before(next) {
+		ready, known := at.Open || at.Fit, symptom(at.Defect)
+		if (ready || known != "") && time.Now().Before(next) {
 			continue
 		}
-		_, err := w.queryLeader(ctx, slow)
+		own, err := w.queryLeader(ctx, slow)
 		if err != nil && !errors.Is(err, context.DeadlineExceeded) {
+			unreadSince = time.Time{}
 			continue // Vault is sealed or down
 		}
-		cause := w.examineStandby(ctx, ready, symptom(at.Defect))
-		next = time.Now().Add(standbyEvery)
-		if cause == leaderless {
+		trails := err == nil && at.Open && w.Gate.Trails(ctx, own)
+		cause := cmp.Or(w.examineStandby(ctx, ready, known), symptom(when(trails, string(trailing))))
+		next, recovering = time.Now().Add(standbyEvery), cause == "" && known.isDefect() && !recovering
+		switch {
+		case recovering:
+			continue
+		case cause == leaderless:
 			next = time.Time{}
-		}
-		if cause == "" && !ready {
+		case cause == "" && !ready:
 			cause, next = w.checkVote(ctx, &unreadSince), time.Now().Add(time.Second)
 		}
 		if w.active() || ready && cause == "" {
@@ -54,8 +63,11 @@ func (w *Watcher) watchStandby(ctx context.Context) {
 	}
 }
 
-// examineStandby returns why the cluster cannot rely on this pod. Changing the result takes several examinations, except
-// for the first result after a start.
+func (s symptom) isDefect() bool {
+	return s == unreachable || s == symptom(control.BadDisk) || s == symptom(control.BlockedLog)
+}
+
+// examineStandby returns why the cluster cannot rely on this pod. A ready pod must fail several examinations.
 func (w *Watcher) examineStandby(ctx context.Context, ready bool, known symptom) symptom {
 	since := w.Control.State().Process.LeaderlessSince
 	if !since.IsZero() && (!ready || time.Since(since) > election) {

@@ -22,8 +22,8 @@ const (
 	// When Vault has applied nothing for quietRounds, either its clients have stopped writing, or it is blocked by
 	// something that the routine tests do not show. A commit tells which. It is tested at most once in commitEvery.
 	quietRounds, commitEvery = 5, time.Minute
-	// minWrites distinguishes clients from the sidecar's own requests.
-	minWrites = 3
+	// Clients cause minWrites with less than idleRounds between them. The sidecar's own requests are rarer.
+	minWrites, idleRounds = 3, 120
 	// After maxSeries thorough examinations without a move, the sidecar rests, because they add load to slow disks.
 	maxSeries, rest = 40, 5 * time.Second
 	// preparedFor is how long the checks of a move are valid.
@@ -83,6 +83,9 @@ func (w *Watcher) watchLeader(ctx context.Context) {
 		if e.leader.Applied != applied {
 			applied, quiet, writes = e.leader.Applied, 0, writes+1
 		}
+		if quiet > idleRounds {
+			writes = 0
+		}
 		stopped := writes >= minWrites && quiet >= quietRounds && time.Since(testedAt) > commitEvery
 		switch {
 		case !e.conclusive:
@@ -107,7 +110,7 @@ func (w *Watcher) investigate(ctx context.Context, testCommit bool) time.Duratio
 	var p preparation
 	for range maxSeries {
 		// The checks can take seconds. A move therefore rests on an examination that began after them.
-		before, cause := p, f.diagnose(1)
+		cause := f.diagnose(1)
 		var checks sync.WaitGroup
 		due := p.cause != cause || p.err != nil || time.Since(p.at) > preparedFor
 		if due && cause != "" && cause != lateCommits && f.last(1)[0].unfit(1, 0) == "" {
@@ -124,7 +127,7 @@ func (w *Watcher) investigate(ctx context.Context, testCommit bool) time.Duratio
 		}
 		testCommit = e.defect != "" || e.late
 		f.now, f.examinations = time.Now(), append(f.examinations, e)
-		f.unprepared = before.obstacle(f.diagnose(confirmations))
+		f.unprepared = p.obstacle(due || f.diagnose(confirmations) != cause)
 		d := decide(f)
 		if d.action == stay {
 			w.reportDegraded(d)

@@ -40,12 +40,16 @@ type follower struct {
 // followLeader never returns.
 func (c container) followLeader() {
 	f := follower{container: c, contact: time.Now()}
-	err := c.reconfigure(restoreTimeout) // in case the previous supervisor ended between its reloads
-	for ; ; err = f.poll() {
-		if err != nil {
+	// A failure, or the end of the previous supervisor, may have left the timeout raised.
+	for restore := true; ; time.Sleep(contactPoll) {
+		err := f.poll()
+		if restore {
+			err = errors.Join(err, c.reconfigure(restoreTimeout))
+		}
+		restore = err != nil
+		if restore {
 			c.logf("supervisor: %v", err)
 		}
-		time.Sleep(contactPoll)
 	}
 }
 
@@ -73,12 +77,12 @@ func (f *follower) poll() error {
 	if time.Until(timeout) > notice {
 		return nil
 	}
-	var err error
+	err := f.setLeaderless(state, true)
 	if f.hadLeader {
 		f.hadLeader = false
-		err = f.checkTimerAt(timeout, multiplier)
+		err = errors.Join(err, f.checkTimerAt(timeout, multiplier))
 	}
-	return errors.Join(err, f.setLeaderless(state, true))
+	return err
 }
 
 func (f *follower) setLeaderless(state control.State, leaderless bool) error {

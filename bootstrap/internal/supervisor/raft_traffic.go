@@ -58,13 +58,12 @@ func (c container) lastContact() (contact time.Time, unsealed bool) {
 	return contact, unsealed
 }
 
-// followers returns how many pods respond to this Vault on their Raft port. A standby has at most one, the leader.
-func (c container) followers() (int, error) {
-	var addresses []string
+// followers returns the IP addresses that respond to this Vault on their Raft port. A standby has at most one.
+func (c container) followers() (addresses []string, err error) {
 	for _, family := range families {
 		sockets, err := c.sockets(family)
 		if err != nil && family == unix.AF_INET { // the kernel may lack IPv6
-			return 0, err
+			return nil, err
 		}
 		for _, s := range sockets {
 			if !s.listening && s.remotePort == c.raftPort() && s.idle < inContact && !slices.Contains(addresses, s.remoteIP) {
@@ -72,5 +71,5 @@ func (c container) followers() (int, error) {
 			}
 		}
 	}
-	return len(addresses), nil
+	return addresses, nil
 }

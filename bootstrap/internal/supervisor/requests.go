@@ -2,6 +2,7 @@ package supervisor
 
 import (
 	"fmt"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -17,7 +18,9 @@ func (w *watcher) handle(request control.Request) (response control.Response) {
 	case control.Restart:
 		err = w.signal(unix.SIGTERM)
 	case control.Quit:
-		err = w.signal(unix.SIGQUIT)
+		if time.Now().Before(request.Deadline) {
+			err = w.signal(unix.SIGQUIT)
+		}
 	case control.QuitHung:
 		w.logf("Vault hangs as it seals itself, and is ended")
 		err = w.signal(unix.SIGQUIT)

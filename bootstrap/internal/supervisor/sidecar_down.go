@@ -1,9 +1,12 @@
 package supervisor
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
+	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -15,8 +18,10 @@ const (
 	// maxAloneRounds lets an active Vault run for about five seconds without its sidecar.
 	maxAloneRounds = 3
 	// hungRounds is how long a sidecar may miss its heartbeat, for example on a busy node. With maxAloneRounds, that is
-	// at most 16 s. The kubelet removes the pod from the Service after 20 s.
-	hungRounds = 5
+	// at most 14 s. The kubelet removes the pod from the Service after 20 s.
+	hungRounds = 4
+	// statusPort is where a peer's sidecar serves its report; see package degraded.
+	statusPort = "8210"
 	// peers is the number of followers without which a stop would cost the quorum.
 	peers = 2
 	// transferTime is how long Vault takes to transfer leadership after SIGTERM.
@@ -24,8 +29,8 @@ const (
 )
 
 // yieldWithoutSidecar stops a Raft leader whose sidecar is down or hangs. Such a pod leaves the Service, and a newly elected
-// Vault does not even become active. It cannot be unsealed again without the sidecar, so both peers must respond.
-func (w *watcher) yieldWithoutSidecar() error {
+// Vault does not even become active. It cannot be unsealed again without the sidecar, so both peers must be fit.
+func (w *watcher) yieldWithoutSidecar(ctx context.Context) error {
 	if w.sidecarPort() != closed && w.missedHeartbeats < hungRounds {
 		w.aloneRounds = 0
 		return nil
@@ -35,18 +40,28 @@ func (w *watcher) yieldWithoutSidecar() error {
 		return fmt.Errorf("the sidecar is not running, and Vault's Raft connections cannot be read: %w", err)
 	}
 	w.aloneRounds++
-	if followers < peers {
+	if len(followers) < peers {
 		w.aloneRounds = 0
 	}
-	if w.aloneRounds < maxAloneRounds {
+	unfit := func(address string) bool { return !w.isFit(ctx, address) }
+	if w.aloneRounds < maxAloneRounds || slices.ContainsFunc(followers, unfit) {
 		return nil
 	}
-	w.logf("the sidecar is not running, so Vault stops and another pod takes over")
 	_, err = w.control.SetRole(false)
 	err = errors.Join(err, w.signal(unix.SIGTERM))
+	w.logf("the sidecar is not running, so Vault stops and another pod takes over")
 	time.Sleep(transferTime)
 	// Vault would block its clients while it waits for the registrar.
 	return errors.Join(err, w.signal(unix.SIGQUIT))
+}
+
+// isFit reports whether a peer's sidecar confirms that its Vault could serve, and could reach the third pod.
+func (c container) isFit(ctx context.Context, address string) bool {
+	var report struct{ Available, FastDisk, ReachesRaft bool }
+	// All pods share one certificate, which does not name their IP addresses.
+	err := c.askVault(ctx, &report, "read", "-format=raw", "-address=https://"+net.JoinHostPort(address, statusPort),
+		"-tls-server-name=127.0.0.1", "peer-report", "thorough=true", "pod="+c.getenv("VAULT_K8S_POD_NAME"))
+	return err == nil && report.Available && report.FastDisk && report.ReachesRaft
 }
 
 // watchHeartbeat counts the rounds since the sidecar last touched the hosts file. It also removes the entries of a sidecar

@@ -12,10 +12,12 @@ package supervisor
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 
 	"golang.org/x/sys/unix"
@@ -86,6 +88,14 @@ func (c container) signal(signal unix.Signal) error {
 		return errors.New("Vault's process is unknown, because the command prepare has not run")
 	}
 	return c.kill(pid, signal)
+}
+
+// askVault decodes the output of Vault's own client, which keeps TLS out of this program.
+func (c container) askVault(ctx context.Context, into any, args ...string) error {
+	command := exec.CommandContext(ctx, c.path(vaultProgram), args...)
+	command.Env = append(os.Environ(), "VAULT_CLIENT_TIMEOUT=2", "VAULT_MAX_RETRIES=0")
+	output, _ := command.Output() // the command status also fails for a sealed Vault
+	return json.Unmarshal(output, into)
 }
 
 func (c container) autoUnseal() bool { return c.getenv("VAULTPROOF_AUTO_UNSEAL") != "" }

@@ -2,10 +2,7 @@ package supervisor
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
-	"os"
-	"os/exec"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -71,7 +68,7 @@ func (w *watcher) round(ctx context.Context) error {
 		w.endHungShutdown(),
 		w.drain(w.control.State().Process),
 		w.watchHeartbeat(),
-		w.yieldWithoutSidecar(),
+		w.yieldWithoutSidecar(ctx),
 		w.reloadCertificate(),
 		w.restartForNewCA(ctx),
 	)
@@ -128,12 +125,8 @@ func (w *watcher) restartForNewCA(ctx context.Context) error {
 	if current == "" || current == w.ca {
 		return nil
 	}
-	// Vault's own client keeps TLS out of this program.
-	command := exec.CommandContext(ctx, w.path(vaultProgram), "status", "-address="+w.getenv("VAULT_ADDR"), "-format=json")
-	command.Env = append(os.Environ(), "VAULT_CLIENT_TIMEOUT=2", "VAULT_MAX_RETRIES=0")
-	output, _ := command.Output() // the command also fails for a sealed Vault
 	var status struct{ Initialized bool }
-	err := json.Unmarshal(output, &status)
+	err := w.askVault(ctx, &status, "status", "-address="+w.getenv("VAULT_ADDR"), "-format=json")
 	if err != nil {
 		return nil // Vault does not respond yet
 	}

@@ -20,10 +20,10 @@ const (
 	servesAClient  = "   2: 0100007F:2008 0100007F:C001 01 00000000:00000000 00:00000000 00000000   100\n"
 )
 
-// fakeStatus is a Vault client that prints the file named after the pod, or the default.
+// fakeStatus is a Vault client that prints the file named after the host, or the response of a healthy pod.
 const fakeStatus = `#!/bin/sh
-cd "${0%/*}"; pod=${2#*//}
-cat "${pod%%.*}" 2>/dev/null || echo '{"initialized": true, "sealed": false}'
+cd "${0%/*}"; host="$*"; host=${host#*//}
+cat "${host%%[: ]*}" 2>/dev/null || echo '{"initialized": true, "available": true, "fastDisk": true, "reachesRaft": true}'
 `
 
 func TestWhenTheWatcherSignalsVault(t *testing.T) {
@@ -57,10 +57,14 @@ func TestWhenTheWatcherSignalsVault(t *testing.T) {
 		"an active Vault has no sidecar": {
 			inRound2: steps(activate, dropSidecar), want: signals(unix.SIGTERM, unix.SIGQUIT), inRound: 4,
 		},
-		"a follower does not respond":     {inRound2: steps(dropSidecar, lead(first, silent)), inRound: never},
-		"two connections to one follower": {inRound2: steps(dropSidecar, lead(first, first)), inRound: never},
+		"a follower does not respond": {inRound2: steps(dropSidecar, lead(first, silent)), inRound: never},
+		"the followers cannot reach each other": {
+			inRound2: steps(activate, dropSidecar, writes("/bin/10.0.0.2", `{"available": true, "fastDisk": true}`)), inRound: never,
+		},
+		"a follower has no sidecar either": {inRound2: steps(activate, dropSidecar, writes("/bin/10.0.0.1", "")), inRound: never},
+		"two connections to one follower":  {inRound2: steps(dropSidecar, lead(first, first)), inRound: never},
 		"the sidecar of an active Vault hangs": {
-			before: steps(activate, touch), inRound2: steps(touch), want: signals(unix.SIGTERM, unix.SIGQUIT), inRound: 9,
+			before: steps(activate, touch), inRound2: steps(touch), want: signals(unix.SIGTERM, unix.SIGQUIT), inRound: 8,
 		},
 		"a sidecar without a heartbeat": {before: steps(activate, touch), inRound: never},
 		"a new certificate":             {inRound2: steps(writes(certificateFile, "next")), want: signals(unix.SIGHUP), inRound: 2},
@@ -137,8 +141,9 @@ func TestRequestsOfTheSidecar(t *testing.T) {
 	f := newFake(t)
 	w := f.newWatcher()
 	for _, action := range []control.Action{control.Reload, control.Restart, control.Quit, control.QuitHung} {
-		f.Expect(w.handle(control.Request{Action: action})).To(BeZero())
+		f.Expect(w.handle(control.Request{Action: action, Deadline: time.Now().Add(time.Minute)})).To(BeZero())
 	}
+	f.Expect(w.handle(control.Request{Action: control.Quit, Deadline: time.Now()})).To(BeZero(), "an outdated request")
 	f.Expect(f.signals).To(HaveExactElements(unix.SIGHUP, unix.SIGTERM, unix.SIGQUIT, unix.SIGQUIT))
 	f.Expect(w.handle(control.Request{Action: "newer"}).Error).To(ContainSubstring("no action"))
 

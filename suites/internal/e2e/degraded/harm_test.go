@@ -4,6 +4,7 @@ package degraded
 
 import (
 	"context"
+	"fmt"
 	"testing"
 	"time"
 
@@ -173,17 +174,44 @@ func (l loaded) endpoints() (pods []string) {
 	return pods
 }
 
+func freezeSidecar(now faulttest.State) (fault.Fault, error) {
+	const freeze = `kill -STOP "$sidecar"; sleep 0.2; grep stopped "/proc/$sidecar/status"`
+	return nodeFault("frozen-sidecar", freeze, `kill -CONT "$sidecar"`, now.Active.Pod), nil
+}
+
 // The kubelet removes the pod from the Service after 20 s.
 func TestFrozenSidecarOfTheActivePod(t *testing.T) {
 	l := startLoad(t)
 	first := l.active()
-	injection := l.hold(func(now faulttest.State) (fault.Fault, error) {
-		const freeze = `kill -STOP "$sidecar"; sleep 0.2; grep stopped "/proc/$sidecar/status"`
-		return nodeFault("frozen-sidecar", freeze, `kill -CONT "$sidecar"`, now.Active.Pod), nil
-	}, 22*time.Second, func() {
+	injection := l.hold(freezeSidecar, 20*time.Second, func() {
 		l.Expect(l.endpoints()).To(ConsistOf(Not(Equal(first))))
 	})
 	l.Expect(injection.Outage.Length()).To(BeNumerically("<", medianLimit/2))
+}
+
+// The stopped Vault would stay sealed, and the other two could not elect a leader.
+func TestFrozenSidecarWhileTheStandbysAreCutOff(t *testing.T) {
+	l := startLoad(t)
+	cutOff := func(now faulttest.State) (fault.Fault, error) {
+		both := standbys(now, "")
+		rule := fmt.Sprintf("INPUT -s %s -p tcp --dport %d -j DROP", both[1].Pod.Status.PodIP, raftPort)
+		return nodeFault("one-way", "network iptables -I "+rule+"; network iptables -S", "network iptables -D "+rule, both[0].Pod), nil
+	}
+	l.Expect(l.hold(faulttest.Overlap(cutOff, freezeSidecar), 18*time.Second).LeaderChanges).To(BeZero())
+}
+
+// Heartbeats arrive, but no entry does.
+func TestStandbyThatLosesLargePackets(t *testing.T) {
+	l := startLoad(t)
+	var healthy string
+	l.hold(func(now faulttest.State) (fault.Fault, error) {
+		both := standbys(now, "")
+		healthy = both[1].Pod.Name
+		rule := fmt.Sprintf("INPUT -p tcp --dport %d -m length --length 600:65535 -j DROP", raftPort)
+		return nodeFault("large-packets", "network iptables -I "+rule+"; network iptables -S", "network iptables -D "+rule, both[0].Pod), nil
+	}, 0, func() {
+		l.Eventually(l.mayEvict, "30s", "1s").WithArguments(healthy).Should(BeFalse())
+	})
 }
 
 // The sidecar cannot reach the key store either. It may move leadership during the fault, but not after it.
