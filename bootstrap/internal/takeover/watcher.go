@@ -125,14 +125,17 @@ func (w *Watcher) read(ctx context.Context) (keys.History, error) {
 
 // note keeps the data superseded if the claim stops listing this deployment, as after a change of the cluster's CA.
 func (w *Watcher) note() error {
-	w.mu.Lock()
-	before, after := w.noted, w.state.SupersededBy
-	w.noted = after
-	w.mu.Unlock()
-	if before == after {
+	_, state := w.current()
+	if state.SupersededBy == w.noted { // only this goroutine changes it
 		return nil
 	}
-	return w.Dir.WriteNote(storage.Superseded, []byte(after))
+	err := w.Dir.WriteNote(storage.Superseded, []byte(state.SupersededBy))
+	if err == nil {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.noted = state.SupersededBy
+	}
+	return err
 }
 
 // resume completes what Begin has left to the sidecar.
