@@ -50,6 +50,9 @@ func render(opts Options, f facts) (kube.Objects, error) {
 
 // complete adds the generated objects, the seal, the managed-by label and the checksum to assembled objects.
 func complete(objects kube.Objects, opts Options, f facts) (kube.Objects, error) {
+	if err := checkSnapshotVolume(objects, opts.Snapshots); err != nil {
+		return nil, err
+	}
 	added, err := runtimeObjects(opts, f)
 	if err != nil {
 		return nil, err
@@ -87,10 +90,7 @@ func assemble(opts Options, f facts) (objects, certManager kube.Objects, err err
 	if certManager, err = certManagerManifests(opts); err != nil {
 		return nil, nil, err
 	}
-	if err := patchAndResize(slices.Concat(objects, certManager), opts.Patches); err != nil {
-		return objects, certManager, err
-	}
-	return objects, certManager, checkSnapshotVolume(objects, opts.Snapshots)
+	return objects, certManager, patchAndResize(slices.Concat(objects, certManager), opts.Patches)
 }
 
 // build runs kustomize over the embedded manifests, in the namespace of opts.

@@ -223,6 +223,17 @@ func TestACopyIsIsolated(t *testing.T) {
 	g.Expect(objects.Find("CronJob", drillName).Object["spec"]).To(HaveKeyWithValue("suspend", true))
 }
 
+func TestManifestsAcceptASnapshotVolumeFromAPatch(t *testing.T) {
+	opts := production()
+	opts.Snapshots, opts.VaultVersion, opts.Seal = "file:///snapshots", "2.2.2", Shamir
+	opts.Custody.CIDRs = []string{"192.0.2.2/32"}
+	opts.Patches = []Patch{{Text: `{kind: StatefulSet, metadata: {name: vault}, spec: {template: {spec: {
+  containers: [{name: bootstrap, volumeMounts: [{name: snapshots, mountPath: /snapshots}]}],
+  volumes: [{name: snapshots, persistentVolumeClaim: {claimName: snapshots}}]}}}}`}}
+	_, err := Manifests(opts, []netip.AddrPort{netip.MustParseAddrPort("192.0.2.1:443")})
+	NewWithT(t).Expect(err).NotTo(HaveOccurred())
+}
+
 func TestSnapshotsRequireAVolumeThatOutlastsThePod(t *testing.T) {
 	for location, valid := range map[string]bool{
 		"file:///snapshots": false, "file:///tmp": false, "file:///vault/tls": false, "file:///vault/data/bootstrap/s": true,
