@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/vault/api"
 	. "github.com/onsi/gomega"
 
+	"github.com/vaultproof/vaultproof/bootstrap/breakglass"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/takeover"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/kube"
@@ -24,6 +25,7 @@ import (
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager/secretmanagertest"
 	"github.com/vaultproof/vaultproof/pkg/podspec"
+	"github.com/vaultproof/vaultproof/pkg/testvault"
 )
 
 // site is a deployment of one pod in a Kubernetes cluster of its own.
@@ -205,6 +207,14 @@ func TestACopyChangesNothingOfTheOriginal(t *testing.T) {
 	}
 	g.Expect(revoke(copied)).To(MatchError(ContainSubstring("operation not permitted")))
 	g.Expect(revocations.Load()).To(BeZero())
+	breakGlass := func(more ...string) error {
+		args := copied.args()
+		args = slices.Concat(args[:slices.Index(args, "-pod-name")], args[slices.Index(args, "-custody-endpoint"):slices.Index(args, "-listen")])
+		return breakglass.Main(t.Context(), slices.Concat(args, []string{"-copy"}, more), os.LookupEnv, slog.New(slog.DiscardHandler))
+	}
+	g.Expect(breakGlass()).To(Succeed())
+	g.Expect(testvault.RootTokens(t, copied.Client(rootToken))).To(Equal(2))
+	g.Expect(breakGlass("-revoke")).To(MatchError(keys.ErrReadOnly))
 	g.Consistently(snapshots, 2*keys.WatchInterval).Should(Equal(snapshotsBefore))
 	g.Expect(r.versions()).To(Equal(secretsBefore))
 	g.Expect(r.secret(r.Ring.Root())).To(Equal(rootToken))

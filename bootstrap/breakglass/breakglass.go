@@ -18,6 +18,8 @@
 //	kubectl exec -i -n NAMESPACE POD -c bootstrap -- /usr/local/bin/bootstrap break-glass -admin-token-file /dev/stdin < token
 //
 // If the pod cannot read the recovery keys, the operator passes them in -keys-file in the same way.
+//
+// In a copy, the secrets belong to the original. The command changes none of them there, and prints the token instead.
 package breakglass
 
 import (
@@ -27,6 +29,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/url"
+	"os"
 	"os/signal"
 	"strings"
 	"syscall"
@@ -35,6 +38,7 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/connect"
 	"github.com/vaultproof/vaultproof/bootstrap/failpoint"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
+	"github.com/vaultproof/vaultproof/bootstrap/kube"
 	"github.com/vaultproof/vaultproof/bootstrap/provision"
 	"github.com/vaultproof/vaultproof/bootstrap/seal"
 	"github.com/vaultproof/vaultproof/bootstrap/vault"
@@ -74,6 +78,13 @@ func Main(ctx context.Context, args []string, env func(string) (string, bool), l
 	defer store.Close()
 	ring := &keys.Ring{Store: store, Prefix: c.Prefix, Shares: c.shares}
 	root := &provision.RootToken{Vault: own, Custody: store, Secret: ring.Root(), Log: log}
+	client, _ := kube.New(kube.FromEnv(kube.DefaultTokenFile, env)) // without it, only --copy applies
+	user := c.User(ring, "", client)
+	history, _ := user.Read(ctx, nil) // an unreadable claim must not prevent a root token
+	readOnly := user.Standing(history).Err()
+	if c.revoke && readOnly != nil {
+		return fmt.Errorf("%w: revoke its root token with `vault token revoke -self`", readOnly)
+	}
 	if c.revoke {
 		err := root.Retire(ctx)
 		if err == nil {
@@ -83,6 +94,11 @@ func Main(ctx context.Context, args []string, env func(string) (string, bool), l
 	}
 	err = requireActive(ctx, own)
 	if err != nil {
+		return err
+	}
+	if readOnly != nil {
+		// Only the token goes to standard output.
+		_, err = c.generate(ctx, &Generator{Vault: own, Store: store, Ring: ring, PrintTo: os.Stdout, Log: slog.Default()})
 		return err
 	}
 	// This also verifies that the key store responds before there is a token to store.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 
 	"github.com/vaultproof/vaultproof/bootstrap/failpoint"
@@ -24,6 +25,8 @@ type Generator struct {
 	Token []byte
 	// Preempt cancels a generation that is in progress, such as that of a process which was killed.
 	Preempt bool
+	// PrintTo, if set, receives the token, and the key store is not changed.
+	PrintTo io.Writer
 	Log     *slog.Logger
 }
 
@@ -45,7 +48,11 @@ func (g *Generator) Generate(ctx context.Context, candidates seal.Keys) (Root, e
 		return Root{}, err
 	}
 	failpoint.Hit("after-ceremony")
-	root.Version, err = g.Ring.PutVersion(ctx, g.Ring.Root(), root.Token)
+	if g.PrintTo != nil {
+		_, err = fmt.Fprintf(g.PrintTo, "%s\n", root.Token)
+	} else {
+		root.Version, err = g.Ring.PutVersion(ctx, g.Ring.Root(), root.Token)
+	}
 	if err == nil {
 		return root, nil
 	}

@@ -84,7 +84,7 @@ func (g *Generator) versions(ctx context.Context, id string) ([]custody.Version,
 func (g *Generator) readVersion(ctx context.Context, id string, v custody.Version) (custody.Payload, error) {
 	ctx, cancel := context.WithTimeout(ctx, keys.CallTimeout)
 	defer cancel()
-	if v.State == custody.Disabled {
+	if v.State == custody.Disabled && g.PrintTo == nil {
 		if err := g.Store.Enable(ctx, id, v.Name); err != nil {
 			return nil, err
 		}
