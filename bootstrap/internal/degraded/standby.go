@@ -56,7 +56,7 @@ func (w *Watcher) watchStandby(ctx context.Context) {
 		if w.active() || ready && cause == "" {
 			continue
 		}
-		if ready {
+		if at.Open {
 			w.Log.Warn("this standby is degraded, so the pod becomes unready", "why", cause)
 		}
 		w.Gate.SetDefect(string(cause))
