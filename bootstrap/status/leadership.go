@@ -15,7 +15,7 @@ type Leadership struct {
 	// MovedAt and Why describe the last move of leadership away from this pod.
 	MovedAt time.Time `json:"movedAt,omitzero"`
 	Why     string    `json:"why,omitempty"`
-	// Moves counts the moves up to that one which closely followed each other.
+	// Moves counts the moves of all pods, up to that one, which closely followed each other.
 	Moves int `json:"moves,omitempty"`
 	// VotersOK means that Raft's voters were exactly the three pods at VotersAt.
 	VotersOK bool      `json:"votersOK,omitempty"`

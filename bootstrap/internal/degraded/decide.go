@@ -16,9 +16,8 @@ const (
 	confirmations = 3
 	// shortBackoff is longer than the 10 s for which Vault declines leadership after a step-down.
 	shortBackoff, longBackoff = 12 * time.Second, 5 * time.Minute
-	// After maxMoves of all pods together, longBackoff applies. A pod's count ends after streakPause without a move, like
-	// the kubelet's restart backoff.
-	maxMoves, streakPause = 6, 10 * time.Minute
+	// maxMoves of any pods, each within streakPause of the last, suggest a cause that follows the leader. RES-17 causes five.
+	maxMoves, streakPause = 6, 35 * time.Second
 	// leaseRestore is an allowance, because Vault has no API that shows whether it still restores leases.
 	leaseRestore = time.Minute
 )
@@ -70,11 +69,15 @@ func decide(f facts) decision {
 	}
 	previous, newest := f.last(2)[0], f.last(2)[1]
 	sinceServed := f.now.Sub(f.ServedAt)
+	backsOff := func(r report) bool {
+		return r.MovedAgo < shortBackoff || r.Moves >= maxMoves && r.MovedAgo < longBackoff
+	}
+	inVain := func(r report) bool { return r.MovedAgo < min(longBackoff, sinceServed) }
 	obstacle := cmp.Or(
 		when(cause == lateCommits, "this pod's disk and log work, so the cause may be elsewhere, such as an audit device"),
-		when(f.backsOff(newest.peers), "leadership has moved too recently or too often"),
-		when(slices.ContainsFunc(newest.peers, func(r report) bool { return r.MovedAgo < min(longBackoff, sinceServed) }),
-			"a peer recently gave up leadership, and that did not help"),
+		when(backsOff(report{MovedAgo: f.now.Sub(f.MovedAt), Moves: f.Moves}) || slices.ContainsFunc(newest.peers, backsOff),
+			"leadership has moved too recently or too often"),
+		when(slices.ContainsFunc(newest.peers, inVain), "a peer recently gave up leadership, and that did not help"),
 		when(move == stop && !relapsed && f.now.Sub(f.activeSince) < min(leaseRestore, sinceServed),
 			"Vault has just become active, and may be restoring leases"),
 		newest.unfit(needed, previous.leader.Applied),
@@ -93,22 +96,6 @@ func when(condition bool, obstacle string) string {
 		return obstacle
 	}
 	return ""
-}
-
-// backsOff limits the rate of moves across all pods.
-func (f facts) backsOff(peers []report) bool {
-	moves, ago := recentMoves(f.Leadership, f.now), f.now.Sub(f.MovedAt)
-	for _, peer := range peers {
-		moves, ago = moves+peer.Moves, min(ago, peer.MovedAgo)
-	}
-	return ago < shortBackoff || moves >= maxMoves && ago < longBackoff
-}
-
-func recentMoves(l status.Leadership, now time.Time) int {
-	if now.Sub(l.MovedAt) > streakPause {
-		return 0
-	}
-	return l.Moves
 }
 
 // diagnose returns the symptom that the last n examinations share, if any.

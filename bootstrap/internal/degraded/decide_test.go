@@ -129,10 +129,10 @@ func TestDecide(t *testing.T) {
 		"a peer's move did not help":    {series(3, lossy, peerMoved(4*minute)).served(hour), kept(unreachable, "did not help")},
 		"a peer's move helped":          {series(3, slowDisk, peerMoved(20*second)), stopped},
 		"right after a peer's move":     {series(3, slowDisk, peerMoved(11*second)), kept(slowCommits, "too recently")},
-		"the sixth move":                {series(3, slowDisk, peerStreak(3)).moved(minute).streak(2), stopped},
-		"the seventh move":              {series(3, slowDisk, peerStreak(3)).moved(minute).streak(3), kept(slowCommits, "too often")},
+		"the sixth move":                {series(3, slowDisk, peerStreak(5)), stopped},
+		"the seventh move":              {series(3, slowDisk, peerStreak(6)), kept(slowCommits, "too often")},
+		"its own was the sixth":         {series(3, slowDisk).moved(minute).streak(6), kept(slowCommits, "too often")},
 		"after a pause":                 {series(3, slowDisk).moved(5 * minute).streak(6), stopped},
-		"a streak that has ended":       {series(3, slowDisk, peerStreak(3)).moved(11 * minute).streak(3), stopped},
 		"a peer's move is long ago":     {series(3, slowDisk, peerMoved(5*minute)).served(hour), stopped},
 		"all pods have moved": {
 			series(3, slowDisk, peerMoved(minute)).served(hour).moved(2 * minute), kept(slowCommits, "did not help"),

@@ -15,7 +15,7 @@
 //	peer lost no connection
 //	commits are late, but this pod's disk and log work               report
 //	any pod moved in the last 12 s, or in the last 5 min if the      report
-//	pods have moved 6 times in a row
+//	pods have moved 6 times in quick succession
 //	a peer moved in the last 5 min, and this pod has not served      report
 //	well since, so the cause may follow the leader
 //	commits are late since a takeover in the last minute, so         report

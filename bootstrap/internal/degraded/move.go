@@ -71,9 +71,9 @@ func (w *Watcher) move(ctx context.Context, d decision, e examination) error {
 	if err != nil {
 		return err
 	}
-	why, now := fmt.Sprintf("%s; %s", d.cause, d.action), time.Now()
+	why := fmt.Sprintf("%s; %s", d.cause, d.action)
 	w.Board.UpdateLeadership(func(l *status.Leadership) {
-		l.Degraded, l.Moves, l.MovedAt, l.Why = "", recentMoves(*l, now)+1, now, why
+		l.Degraded, l.Moves, l.MovedAt, l.Why = "", streak(e.peers)+1, time.Now(), why
 	})
 	w.Log.Warn("moving leadership away from this pod", "why", why)
 	if d.action == stepDown {
@@ -83,6 +83,16 @@ func (w *Watcher) move(ctx context.Context, d decision, e examination) error {
 		w.Gate.SetDefect(string(d.cause))
 	}
 	return nil
+}
+
+// streak returns the number of moves that closely preceded this one. The last of them was a peer's.
+func streak(peers []report) (moves int) {
+	for _, peer := range peers {
+		if peer.MovedAgo < streakPause {
+			moves = max(moves, peer.Moves)
+		}
+	}
+	return moves
 }
 
 // stepDown does not wait long for the token, so that the examination is still recent.

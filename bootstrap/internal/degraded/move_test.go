@@ -105,3 +105,9 @@ func TestAStopFollowsAStepDownOnlyIfNeededAndSafe(t *testing.T) {
 		})
 	}
 }
+
+func TestAStreakOfMovesContinuesAcrossPods(t *testing.T) {
+	g := NewWithT(t)
+	g.Expect(streak([]report{{Moves: 2, MovedAgo: streakPause / 2}, {Moves: 3, MovedAgo: streakPause / 3}})).To(Equal(3))
+	g.Expect(streak([]report{{Moves: 5, MovedAgo: streakPause}})).To(BeZero())
+}

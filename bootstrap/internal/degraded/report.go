@@ -33,7 +33,7 @@ type report struct {
 	Stored      uint64 `json:"stored"` // the last index in the Raft log
 	// MovedAgo is the time since this pod last gave up leadership. It does not depend on synchronized clocks.
 	MovedAgo   time.Duration `json:"movedAgo"`
-	Moves      int           `json:"moves"`      // see recentMoves
+	Moves      int           `json:"moves"`      // see status.Leadership
 	ServingFor time.Duration `json:"servingFor"` // without an interruption
 }
 
@@ -65,7 +65,7 @@ func (w *Watcher) ServeReport(out http.ResponseWriter, request *http.Request) {
 	}
 	defer w.callers.Delete(caller)
 	own := w.Board.Leadership()
-	r := report{Pod: w.Pod, MovedAgo: time.Since(own.MovedAt), Moves: recentMoves(own, time.Now()), ServingFor: w.Board.ServingFor()}
+	r := report{Pod: w.Pod, MovedAgo: time.Since(own.MovedAt), Moves: own.Moves, ServingFor: w.Board.ServingFor()}
 	connections := 1
 	if inDepth {
 		r.FastDisk, connections = w.isFast(ctx), burst
