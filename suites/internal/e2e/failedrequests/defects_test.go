@@ -170,7 +170,7 @@ var defects = []defect{
 	{check: "OPS-19", name: "the stored keys do not match", tls: true, sidecar: true, introduce: func(d *deployment) {
 		d.pods[0].public["keys"] = `{"result":"invalid","why":"the keys in the key store do not match Vault"}`
 	}},
-	{check: "OPS-19", name: "the key store has no unseal key", sidecar: true, introduce: func(d *deployment) { delete(d.keyStore, "vault-unseal-share-0") }},
+	{check: "OPS-19", name: "the key store has no unseal key", tls: true, sidecar: true, introduce: func(d *deployment) { delete(d.keyStore, "vault-unseal-share-0") }},
 	{check: "OPS-20", name: "a disconnected standby", introduce: func(d *deployment) { d.pods[2].disconnected = true }},
 	{check: "OPS-21", name: "data outside the volume", introduce: func(d *deployment) { d.replace(`path = "/vault/data"`, `path = "/tmp"`) }},
 	{check: "OPS-21", name: "the PVCs are deleted with the StatefulSet", introduce: func(d *deployment) {
