@@ -45,6 +45,7 @@
 
 - name: rotation
   purpose: A key rotation and its repeat survive a kill at every step, with both seals and both versions of Vault.
+  measured: 11.4 min # two of the four tests, which run in parallel, on a busy machine
   timeout: 50
   needs: nothing
   package: ./bootstrap

@@ -99,9 +99,8 @@ func TestAutoUnsealLifeCycle(t *testing.T) {
 		}
 
 		must(t, root.Auth().Token().RevokeOrphan(root.Token()))
-		args := p.args()
 		breakGlass := func(more ...string) error {
-			flags := slices.Concat(args[:4], args[6:slices.Index(args, "-listen")], more) // without -pod-name
+			flags := append(p.connectArgs(), more...)
 			return breakglass.Main(t.Context(), flags, func(string) (string, bool) { return "", false }, slog.New(slog.DiscardHandler))
 		}
 		testutil.WantError(t, "break-glass without the keys", breakGlass(), "--keys-file")

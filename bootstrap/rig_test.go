@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -149,6 +150,12 @@ func (p *pod) args() []string {
 		"-custody-audience", secretmanagertest.Audience, "-custody-ca", r.Path("custody-ca.crt"), "-custody-token-file", r.Path("token"),
 		"-listen", fmt.Sprintf("127.0.0.1:%d", p.statusPort), "-tls-cert", r.Path("tls.crt"), "-tls-key", r.Path("tls.key"),
 		"-control-dir", string(p.container.Control()), "-storage-dir", p.markers(), "-keep-root-token", "-log-level", "debug", "-shed-after", "0s"}, p.extra...)
+}
+
+// connectArgs are the flags that locate Vault and the key store.
+func (p *pod) connectArgs() []string {
+	args := p.args()
+	return slices.Concat(args[:4], args[6:slices.Index(args, "-listen")]) // without -pod-name
 }
 
 // startSidecar runs the sidecar in the test's process, as main would.

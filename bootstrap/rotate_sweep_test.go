@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testnet"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
@@ -40,6 +41,7 @@ func (r *rotationRig) sweep(t *testing.T, binary string) {
 		_, voters, _ := r.active().Raft(r.operator)
 		return len(voters) == len(r.pods)
 	})
+	r.refusals(t)
 	must(t, r.run(binary, "-failpoints-record", r.Path("moments")))
 	recorded, err := os.ReadFile(r.Path("moments"))
 	must(t, err)
@@ -52,4 +54,34 @@ func (r *rotationRig) sweep(t *testing.T, binary string) {
 		r.crashAt(t, binary, moment)
 		t.Log("survived", moment)
 	}
+	if !r.kms {
+		// The newest keys before the last rotation were valid until then.
+		old := r.copy(r.active())
+		must(t, r.run(binary))
+		time.Sleep(time.Second) // for the standbys to apply the last write
+		for _, p := range r.pods {
+			p.wantSealedAgainst(old.keys[:3])
+		}
+	}
+}
+
+// refusals verifies that no key is replaced while a pod is down, or after a failover.
+func (r *rotationRig) refusals(t *testing.T) {
+	active := r.active()
+	standby := r.pods[(indexOf(r.rig, active)+1)%len(r.pods)]
+	testutil.WantError(t, "a rotation in a standby", standby.rotate(), "service/vault-active")
+	standby.Kill()
+	testutil.WantError(t, "a rotation without a standby", active.rotate(), "all pods must be ready")
+	standby.startVault()
+	standby.await("ready", settle, ready)
+
+	done := make(chan error, 1)
+	go func() { done <- active.rotate() }()
+	testutil.Eventually(t, "the encryption key is rotated", func() bool { return strings.Contains(active.log.String(), "encryption key rotated") })
+	must(t, active.Client(r.operator).Sys().StepDown())
+	testutil.WantError(t, "a rotation during a failover", <-done, "run it again")
+	if n := r.versions()[r.Ring.Share(0)]; n != 1 {
+		t.Errorf("the first key has %d versions, want 1", n)
+	}
+	r.restartAll()
 }

@@ -21,12 +21,14 @@ import (
 
 	"github.com/hashicorp/vault/api"
 
+	"github.com/vaultproof/vaultproof/bootstrap/breakglass"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/rotate"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/restore"
 	"github.com/vaultproof/vaultproof/bootstrap/seal"
 	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
 	"github.com/vaultproof/vaultproof/bootstrap/status"
+	"github.com/vaultproof/vaultproof/bootstrap/vault"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager/secretmanagertest"
 	"github.com/vaultproof/vaultproof/pkg/ceremony"
@@ -41,8 +43,8 @@ type rotationRig struct {
 }
 
 // newRotationRig starts the first pod. With kms, the test must run in testnet.Isolated.
-func newRotationRig(t *testing.T, pods int, vault string, kms bool) *rotationRig {
-	r := &rotationRig{rig: newRigOf(t, pods, vault), kms: kms}
+func newRotationRig(t *testing.T, pods int, program string, kms bool) *rotationRig {
+	r := &rotationRig{rig: newRigOf(t, pods, program), kms: kms}
 	must(t, os.Mkdir(r.Path("snapshots"), 0o700))
 	var servers []*testvault.Server
 	var peers []string
@@ -198,6 +200,21 @@ func (r *rotationRig) wantLockedOut(t *testing.T, active *pod, old copied) {
 	}
 }
 
+// wantSealedAgainst restarts Vault without its sidecar, verifies that keys do not unseal it, and leaves it stopped.
+func (p *pod) wantSealedAgainst(keys seal.Keys) {
+	t := p.rig.T
+	must(t, p.stop())
+	p.restartVault()
+	defer p.Kill()
+	client, err := vault.New(p.URL(), p.rig.Path("ca.crt"), "localhost")
+	must(t, err)
+	testutil.Retry(t, "starting Vault", func() error { _, err := client.SealStatus(t.Context()); return err })
+	_, err = seal.Submit(t.Context(), client, keys, true)
+	if !errors.Is(err, seal.ErrWrong) {
+		t.Errorf("unsealing %s with the old keys: %v, want their rejection", p.Name, err)
+	}
+}
+
 func (r *rotationRig) snapshots() []string {
 	names, err := filepath.Glob(r.Path("snapshots/*.snap"))
 	must(r.T, err)
@@ -237,6 +254,9 @@ func TestRotate(t *testing.T) {
 	_, err = p.Client(r.operator).Sys().RekeyInit(&api.RekeyInitRequest{SecretShares: 1, SecretThreshold: 1})
 	must(t, err)
 
+	if err := p.rotate("-copy"); !errors.Is(err, keys.ErrReadOnly) {
+		t.Errorf("a rotation in a copy: %v", err)
+	}
 	before := r.versions()
 	done := make(chan error, 1)
 	go func() { done <- p.rotate("-peers=") }()
@@ -263,9 +283,9 @@ func TestRotate(t *testing.T) {
 	}
 	p.wantKeys(status.KeysVerified, "")
 
+	p.wantSealedAgainst(old.keys[:3])
+
 	// The snapshot from before the rotation is restored, and an empty pod joins it.
-	must(t, p.stop())
-	p.Kill()
 	for _, data := range []string{"vault.db", "raft"} {
 		must(t, os.RemoveAll(filepath.Join(p.Data(), data)))
 	}
@@ -274,13 +294,16 @@ func TestRotate(t *testing.T) {
 	second.startVault()
 	second.startSidecar()
 	p.await("empty", settle, explains("waiting", "will not be initialized"))
-	args := p.args()
-	args = append(args[:slices.Index(args, "-listen")], "-storage-dir", p.markers(), "-from", "file://"+earlier[len(earlier)-1])
-	must(t, restore.Main(t.Context(), args, func(string) (string, bool) { return "", false }, slog.New(slog.DiscardHandler)))
+	args, noEnv, log := p.args(), func(string) (string, bool) { return "", false }, slog.New(slog.DiscardHandler)
+	from := []string{"-storage-dir", p.markers(), "-from", "file://" + earlier[len(earlier)-1]}
+	must(t, restore.Main(t.Context(), slices.Concat(args[:slices.Index(args, "-listen")], from), noEnv, log))
 	second.await("joined", settle, ready)
 	if !strings.Contains(second.log.String(), "other unseal keys than the newest") {
 		t.Error("the second pod joined with the new keys, so the snapshot is not from before the rotation")
 	}
+
+	must(t, breakglass.Main(t.Context(), p.connectArgs(), noEnv, log))
+	p.await("provisioned", settle, provisioned)
 
 	// The rotation's versions count as vaultproof's own.
 	must(t, p.stop())
