@@ -2,10 +2,8 @@ package snapshot
 
 import (
 	"archive/tar"
-	"bufio"
 	"compress/gzip"
 	"context"
-	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -34,31 +32,15 @@ type sealConfig struct {
 	Threshold int    `json:"secret_threshold"`
 }
 
-// readSeal finds the seal configuration in state.bin, a sequence of length-prefixed protobuf messages with the key in
-// field 1 and the value in field 2.
-func (i *Info) readSeal(r io.Reader) error {
-	in := bufio.NewReader(r)
-	room := make([]byte, small)
+// readSeal finds the seal configuration in state.bin.
+func (i *Info) readSeal(state io.Reader) error {
 	var recovery sealConfig
 	result := errNoSeal
-	for {
-		size, err := binary.ReadUvarint(in)
-		if errors.Is(err, io.EOF) {
-			return result
-		} else if err != nil {
+	for e, err := range entries(state, small) {
+		if err != nil {
 			return err
 		}
-		if size > small {
-			if _, err := io.CopyN(io.Discard, in, int64(size)); err != nil {
-				return err
-			}
-			continue
-		}
-		message := room[:size]
-		if _, err := io.ReadFull(in, message); err != nil {
-			return err
-		}
-		key, value := string(blob.Field(message, 1)), blob.Field(message, 2)
+		key, value := e.Key(), e.Value()
 		switch {
 		case key == storedKeysKey:
 			i.RootKey = blob.Parse(value)
@@ -82,6 +64,7 @@ func (i *Info) readSeal(r io.Reader) error {
 			return nil
 		}
 	}
+	return result
 }
 
 // AutoUnseal reports whether the snapshot is known to require a key service instead of unseal keys.
