@@ -459,13 +459,14 @@
     - {estimate: 2, run: TestSuitesWithGinkgo}
 
 - name: disaster
-  purpose: The runbooks recover from a lost cluster and region, and delete no PVC for a snapshot that does not open.
-  measured: 8.1 min
+  purpose: The runbooks recover from a lost cluster and region, verify a snapshot first, and migrate an existing Vault.
+  measured: 8.1 min # without the migration
   timeout: 40
   needs: stack
   package: ./suites/internal/e2e/disaster
   cases:
     - {estimate: 8.5, run: TestLostCluster}
+    - {estimate: 8, run: TestMigration}
 
 # These three are the last on the stack, because they replace or fill its data.
 - name: restarts

@@ -11,6 +11,7 @@
 //   - rotate replaces the encryption key, the unseal keys or recovery keys, and the tokens.
 //   - restore restores a snapshot into an empty cluster.
 //   - take-over makes this Vault the only one that serves from its keys, which reverses a restore elsewhere.
+//   - migrate restores the snapshot of another Vault and replaces its keys, for "vaultproof migrate".
 //   - recover-quorum makes this pod the only Raft voter, after the other pods have lost their volumes.
 //   - restore-drill verifies, in a separate pod, that the newest snapshot can be restored.
 //   - renew-certificate renews the server certificate, in a separate pod.
@@ -88,6 +89,8 @@ func dispatch(ctx context.Context, args []string) error {
 		return restore.Main(ctx, args[1:], os.LookupEnv, restore.Log(os.Stdout))
 	case "take-over":
 		return takeover.Main(ctx, args[1:], os.LookupEnv, restore.Log(os.Stdout))
+	case "migrate":
+		return restore.Migrate(ctx, args[1:], os.LookupEnv, os.Stdin, restore.Log(os.Stdout))
 	case "recover-quorum":
 		return quorum.Main(ctx, args[1:], os.LookupEnv, restore.Log(os.Stdout))
 	case "restore-drill":

@@ -74,13 +74,17 @@ func (r *restore) fetchOne(ctx context.Context, name string) (*staged, error) {
 	return s, nil
 }
 
-// copy streams the snapshot to the volume while verifying it.
 func (r *restore) copy(ctx context.Context, s *staged) error {
 	from, err := r.store.Get(ctx, s.name)
 	if err != nil {
 		return err
 	}
 	defer from.Close()
+	return r.stage(from, r.store.URL(s.name), s)
+}
+
+// stage streams a snapshot to the volume while verifying it. origin names it in errors.
+func (r *restore) stage(from io.Reader, origin string, s *staged) error {
 	r.progress.now("downloading the snapshot")
 	to, err := os.OpenFile(s.path, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
 	if err != nil {
@@ -92,7 +96,7 @@ func (r *restore) copy(ctx context.Context, s *staged) error {
 	case disk.err != nil:
 		err = fmt.Errorf("writing the snapshot to Vault's data volume: %w", disk.err)
 	case err != nil:
-		err = fmt.Errorf("%s: %w", r.store.URL(s.name), err)
+		err = fmt.Errorf("%s: %w", origin, err)
 	}
 	return errors.Join(err, to.Close())
 }

@@ -49,6 +49,9 @@ import (
 // latest selects the newest snapshot that matches the unseal keys.
 const latest = "latest"
 
+// stdin is the location of the snapshot in a migration.
+const stdin = "-"
+
 // config is the command line.
 type config struct {
 	connect.Options
@@ -63,11 +66,32 @@ type config struct {
 
 // Main restores one snapshot. It accepts the sidecar's flags and variables that locate Vault, the key store and the
 // snapshots.
-func Main(ctx context.Context, args []string, env func(string) (string, bool), log *slog.Logger) (err error) {
+func Main(ctx context.Context, args []string, env func(string) (string, bool), log *slog.Logger) error {
 	c, err := parse(args, env)
 	if err != nil {
 		return err
 	}
+	place, name := Locate(c.from, c.place)
+	store, err := objectstore.Open(objectstore.Options{URL: place, Endpoint: c.endpoint})
+	if err != nil {
+		return err
+	}
+	return c.run(ctx, env, log, func(ctx context.Context, r *restore) (err error) {
+		r.store, r.names = store, []string{name}
+		if name == latest {
+			r.names, err = r.newest(ctx)
+		}
+		if err != nil {
+			return err
+		}
+		return r.run(ctx)
+	})
+}
+
+// run connects to the pods and the key store, and calls do with the timeout.
+func (c config) run(ctx context.Context, env func(string) (string, bool), log *slog.Logger,
+	do func(context.Context, *restore) error,
+) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
 	defer func() {
@@ -75,11 +99,6 @@ func Main(ctx context.Context, args []string, env func(string) (string, bool), l
 			err = fmt.Errorf("the restore did not finish within %s: increase --timeout for a large snapshot (%w)", c.timeout, err)
 		}
 	}()
-	place, name := Locate(c.from, c.place)
-	store, err := objectstore.Open(objectstore.Options{URL: place, Endpoint: c.endpoint})
-	if err != nil {
-		return err
-	}
 	own, err := c.Vault()
 	if err != nil {
 		return err
@@ -108,16 +127,10 @@ func Main(ctx context.Context, args []string, env func(string) (string, bool), l
 		return err
 	}
 	defer release()
-	r := &restore{vault: own, peers: peers, gone: gone, peerWait: c.peerWait, dir: dir, store: store, names: []string{name}, discard: c.discard, log: log,
+	r := &restore{vault: own, peers: peers, gone: gone, peerWait: c.peerWait, dir: dir, keyStore: keep, discard: c.discard, log: log,
 		ring: &keys.Ring{Store: keep, Prefix: c.Prefix, Shares: c.shares}, key: key, threshold: c.threshold, named: connect.List(c.supersede), hit: failpoint.Hit}
 	r.useKubernetes(c, env)
-	if name == latest {
-		r.names, err = r.newest(ctx)
-	}
-	if err != nil {
-		return err
-	}
-	return r.run(ctx)
+	return do(ctx, r)
 }
 
 // newest returns the name of each deployment's newest snapshot, newest first, without the outdated ones.
@@ -165,7 +178,7 @@ func (c config) check() error {
 	switch {
 	case c.from == "":
 		return errors.New("no snapshot specified: set --from to a snapshot URL, a snapshot name, or latest")
-	case c.place == "" && !strings.Contains(c.from, "://"):
+	case c.place == "" && c.from != stdin && !strings.Contains(c.from, "://"):
 		return fmt.Errorf("--from %s is not a URL, so --snapshot-url is required", c.from)
 	case !strings.HasSuffix(c.pod, "-0"):
 		return fmt.Errorf("this is pod %q, but a restore must run in the pod with ordinal 0, which the others then join: run it there, or set --pod-name", c.pod)

@@ -16,6 +16,7 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
 	"github.com/vaultproof/vaultproof/bootstrap/storage"
 	"github.com/vaultproof/vaultproof/bootstrap/vault"
+	"github.com/vaultproof/vaultproof/pkg/custody"
 )
 
 // Errors that say why a restore was refused or failed.
@@ -42,7 +43,8 @@ type restore struct {
 	answered  []string                                    // peers that reported being empty
 	restart   func(ctx context.Context, pod string) error // nil without the Kubernetes API
 	ring      *keys.Ring
-	key       *kms.Key // nil for a Shamir seal
+	keyStore  *custody.Client // the same as ring's
+	key       *kms.Key        // nil for a Shamir seal
 	user      keys.User
 	named     []string // Vaults to supersede even if they are running
 	threshold int      // used if the snapshot does not specify one
@@ -73,7 +75,10 @@ func (r *restore) seal() sealMethod {
 	return shamir{r}
 }
 
-func (r *restore) run(ctx context.Context) error {
+func (r *restore) run(ctx context.Context) error { return r.whileEmpty(ctx, r.restoreSnapshot) }
+
+// whileEmpty locks the storage, verifies that no pod has data, and calls do.
+func (r *restore) whileEmpty(ctx context.Context, do func(context.Context) error) error {
 	release, err := r.dir.Lock()
 	if errors.Is(err, storage.ErrLocked) {
 		return errors.New("another restore is in progress in this pod")
@@ -86,6 +91,10 @@ func (r *restore) run(ctx context.Context) error {
 	if err := r.empty(ctx); err != nil {
 		return err
 	}
+	return do(ctx)
+}
+
+func (r *restore) restoreSnapshot(ctx context.Context) error {
 	s, err := r.fetch(ctx)
 	if err != nil {
 		return err

@@ -13,6 +13,8 @@ import (
 
 	"github.com/vaultproof/vaultproof/bootstrap/internal/kms"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/realvault"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/takeover"
+	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/machine"
 	"github.com/vaultproof/vaultproof/bootstrap/policies"
 	"github.com/vaultproof/vaultproof/bootstrap/provision"
@@ -32,6 +34,7 @@ type rig struct {
 	// With auto-unseal, key is the seal's key and sealEnv the variables for Vault.
 	key     *kms.Key
 	sealEnv []string
+	copy    keys.User // zero unless the deployment is a copy
 }
 
 type pod struct {
@@ -140,9 +143,14 @@ func (p *pod) startSidecar() {
 	if r.key != nil {
 		auto = &sidecar.AutoUnseal{Key: r.key, Container: &container{pod: p}}
 	}
-	s := sidecar.New(sidecar.Options{AutoUnseal: auto, Pod: p.Name, Ordinal: ordinal, Shares: 5, Threshold: 3, Vault: own, Peers: p.peers(), Ring: r.Ring,
+	var claim *takeover.Watcher
+	if r.copy.Copy {
+		claim = &takeover.Watcher{User: r.copy, Dir: dir, Log: log}
+	}
+	s := sidecar.New(sidecar.Options{Claim: claim, AutoUnseal: auto, Pod: p.Name, Ordinal: ordinal, Shares: 5, Threshold: 3, Vault: own, Peers: p.peers(), Ring: r.Ring,
 		Markers: dir, Self: p, Log: log,
-		Provisioner: &provision.Provisioner{Vault: own, Ring: r.Ring, Custody: r.Store, Policies: hcl, Period: time.Hour, KeepRoot: true, Pod: p.Name, Log: log}})
+		Provisioner: &provision.Provisioner{Vault: own, Ring: r.Ring, Custody: r.Store, Policies: hcl, Period: time.Hour, KeepRoot: true, Pod: p.Name, Log: log,
+			Holder: r.copy.Holder, Copy: r.copy.Copy}})
 	ctx, cancel := context.WithCancel(context.WithoutCancel(r.T.Context()))
 	p.cancel, p.ended = cancel, make(chan struct{})
 	go func() {

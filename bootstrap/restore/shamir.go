@@ -86,10 +86,7 @@ func (r shamir) open(ctx context.Context, s *staged) error {
 		return err
 	}
 	r.hit("restore-before-unseal")
-	// Vault reports that it is sealed before it has finished sealing, and responds to the next request after that.
-	_, _ = r.vault.SealStatus(ctx) // unseal repeats the request, and reports an error
-	delay.Sleep(ctx, vaultclient.PortRelease)
-	err := r.unseal(ctx, s.shares, s.threshold)
+	err := r.unsealLoaded(ctx, s)
 	switch {
 	case errors.Is(err, seal.ErrWrong):
 		// The stored keys never unsealed this storage, so it is still safe to wipe.
@@ -98,6 +95,14 @@ func (r shamir) open(ctx context.Context, s *staged) error {
 		return fmt.Errorf("the snapshot is loaded, but unsealing failed; the sidecar will retry: %w", err)
 	}
 	return nil
+}
+
+// unsealLoaded unseals Vault with the snapshot's keys, after load.
+func (r shamir) unsealLoaded(ctx context.Context, s *staged) error {
+	// Vault reports that it is sealed before it has finished sealing, and responds to the next request after that.
+	_, _ = r.vault.SealStatus(ctx) // unseal reports an error
+	delay.Sleep(ctx, vaultclient.PortRelease)
+	return r.unseal(ctx, s.shares, s.threshold)
 }
 
 // closed explains why the stored keys do not unseal Vault: they belong to another Vault, or loading failed. In the

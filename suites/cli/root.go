@@ -56,7 +56,7 @@ func (c *Call) commandTree() *cobra.Command {
 	addGroup(root, "Prepare, inspect and upgrade a Vault:", c.setupCommand(), c.describeCommand(), c.leakscanCommand(),
 		c.upgradeCommand(), c.recoverCommand())
 	addGroup(root, "Work with results:", c.explainCommand(), c.retrieveCommand(), c.rejudgeCommand(), c.verifyCommand())
-	addGroup(root, "Deploy the hardened Vault to your cluster:", c.deployCommand(), c.removeCommand(), c.imagesCommand())
+	addGroup(root, "Deploy the hardened Vault to your cluster:", c.deployCommand(), c.migrateCommand(), c.removeCommand(), c.imagesCommand())
 	addGroup(root, "Manage the local kind cluster:", append(c.kindCommands(), c.plainCommands()...)...)
 	root.AddCommand(c.versionCommand())
 	for _, cmd := range c.developerCommands() {

@@ -4,6 +4,8 @@
 // store's first region is down, it recovers that Vault in a second cluster, and logs the recovery time. Its subtests then
 // certify the Vault, restore snapshots in place, and retire the old Vault when the first cluster returns.
 //
+// TestMigration migrates a Vault like that of HashiCorp's chart to a stack in another namespace.
+//
 //	make e2e NAME=disaster
 //	make e2e NAME=disaster ARGS="--seal gcpckms --size in-use"
 //

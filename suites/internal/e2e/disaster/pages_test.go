@@ -22,6 +22,7 @@ var (
 	tenantPage      = section{"deploy/terraform/README.md", "Add a tenant"}
 	restorePage     = section{"bootstrap/README.md", "Restore a snapshot"}
 	lostClusterPage = section{"bootstrap/README.md", "Recover from a lost cluster"}
+	migrationPage   = section{"bootstrap/README.md", "Migrate an existing Vault"}
 	retirePage      = section{"bootstrap/README.md", "Retire the old Vault"}
 )
 
@@ -62,11 +63,13 @@ func (s section) commands(t *testing.T) (all []command) {
 	return all
 }
 
-func TestALostClusterTakesAtMostEightCommands(t *testing.T) {
-	g, commands := NewWithT(t), lostClusterPage.commands(t)
-	g.Expect(len(commands)).To(BeNumerically("<=", 8))
-	for _, c := range commands {
-		g.Expect(c.text).NotTo(MatchRegexp(`&&|;|\|\|`), "joined commands count separately")
+func TestTheRunbooksAreShort(t *testing.T) {
+	for runbook, limit := range map[section]int{lostClusterPage: 8, migrationPage: 5} {
+		g, commands := NewWithT(t), runbook.commands(t)
+		g.Expect(len(commands)).To(BeNumerically("<=", limit), runbook.heading)
+		for _, c := range commands {
+			g.Expect(c.text).NotTo(MatchRegexp(`&&|;|\|\|`), "joined commands count separately")
+		}
 	}
 }
 

@@ -1,0 +1,149 @@
+// Package migration reads the snapshot of an existing Vault, the source, and prepares its migration to a new stack.
+// Not intended for use outside vaultproof.
+//
+// It runs on the operator's machine, before anything is created, and never contacts the source. It decrypts the few
+// entries that it needs, because Vault's API cannot replace them: a Vault whose audit devices all fail does not become
+// active, and a token that is revoked by its accessor takes its child tokens with it.
+//
+// restore.Migrate receives the result in the stack's first pod.
+package migration
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/util/version"
+
+	"github.com/vaultproof/vaultproof/bootstrap/seal"
+	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
+)
+
+// Keys and key prefixes in Vault's storage.
+const (
+	auditTable, localAuditTable = "core/audit", "core/local-audit"
+	authTable, localAuthTable   = "core/auth", "core/local-auth"
+	keyringKey                  = "core/keyring"
+	versionPrefix               = "core/versions/"
+	tokenPrefix                 = "sys/token/id/"
+)
+
+// otherProducts names the products whose version numbers resemble Vault's, by an entry that only they have.
+var otherProducts = map[string]string{"core/root-key": "OpenBao", "core/autoloaded-license": "Vault Enterprise"}
+
+// Source is the Vault that took a snapshot.
+type Source struct {
+	// Version is the newest that has used the data.
+	Version *version.Version
+
+	archive      io.ReaderAt
+	keys         seal.Keys // a set that unseals it
+	rootTokens   []token
+	auditDevices []mount
+	authMethods  []mount
+}
+
+// token is an entry of the token store.
+type token struct {
+	ID       string   `json:"id"`
+	Accessor string   `json:"accessor"`
+	Name     string   `json:"display_name"`
+	Created  int64    `json:"creation_time"`
+	Policies []string `json:"policies"`
+	Uses     int      `json:"num_uses"` // negative once it is being revoked
+}
+
+// mount is an audit device or an auth method.
+type mount struct {
+	Path    string            `json:"path"`
+	Type    string            `json:"type"`
+	Options map[string]string `json:"options"`
+}
+
+// Inspect verifies a snapshot and its unseal keys, and reads what the operator must decide on.
+func Inspect(archive io.ReaderAt, keys seal.Keys) (*Source, error) {
+	info, err := snapshot.Check(io.NewSectionReader(archive, 0, math.MaxInt64))
+	if err != nil {
+		return nil, fmt.Errorf("%w: save one with `vault operator raft snapshot save`", err)
+	}
+	switch {
+	case info.AutoUnseal():
+		return nil, fmt.Errorf("the snapshot is from a Vault with the seal %.40q, but only a Shamir seal can be migrated: "+
+			"first change its seal with `vault operator unseal -migrate`", info.SealType)
+	case info.Threshold == 0:
+		return nil, errors.New("the snapshot has no seal configuration: save one from an initialized Vault")
+	case len(keys) < info.Threshold:
+		return nil, fmt.Errorf("the snapshot requires %d unseal keys, but --keys-file has %d", info.Threshold, len(keys))
+	}
+	var rootKeys [][]byte
+	s := &Source{archive: archive, keys: keys.Find(info.Threshold, func(key []byte) bool {
+		return json.Unmarshal(info.RootKey.Decrypt(key), &rootKeys) == nil && len(rootKeys) > 0
+	})}
+	if s.keys == nil {
+		return nil, errors.New("the keys in --keys-file do not unseal the snapshot: they are from another Vault, " +
+			"or from before or after a rekey")
+	}
+	if err := s.read(rootKeys[0]); err != nil {
+		return nil, err
+	}
+	if s.Version == nil {
+		return nil, errors.New("the snapshot does not record a version of Vault: upgrade the source, and save another")
+	}
+	return s, nil
+}
+
+// read relies on the order of the entries, in which the keyring precedes the tokens.
+func (s *Source) read(rootKey []byte) error {
+	var b barrier
+	core := map[string][]byte{}
+	err := snapshot.Entries(s.archive, func(e snapshot.Entry) (err error) {
+		switch key := e.Key(); {
+		case otherProducts[key] != "":
+			return fmt.Errorf("the snapshot is from %s, which the stack does not run", otherProducts[key])
+		case key == keyringKey:
+			b, err = openBarrier(rootKey, e.Value())
+		case strings.HasPrefix(key, versionPrefix):
+			v, invalid := version.ParseGeneric(strings.TrimPrefix(key, versionPrefix))
+			if invalid == nil && (s.Version == nil || s.Version.LessThan(v)) {
+				s.Version = v
+			}
+		case strings.HasPrefix(key, "core/"):
+			core[key] = slices.Clone(e.Value())
+		case strings.HasPrefix(key, tokenPrefix):
+			var t token
+			t, err = decode[token](b, key, e.Value())
+			if slices.Contains(t.Policies, "root") && t.Uses >= 0 {
+				s.rootTokens = append(s.rootTokens, t)
+			}
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	s.auditDevices, err = mounts(b, core, auditTable, localAuditTable)
+	if err != nil {
+		return err
+	}
+	s.authMethods, err = mounts(b, core, authTable, localAuthTable)
+	return err
+}
+
+// mounts returns the entries of those tables that exist.
+func mounts(b barrier, core map[string][]byte, tables ...string) (all []mount, err error) {
+	for _, key := range tables {
+		if core[key] == nil {
+			continue
+		}
+		table, err := decode[struct{ Entries []mount }](b, key, core[key])
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, table.Entries...)
+	}
+	return all, nil
+}

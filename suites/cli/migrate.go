@@ -1,0 +1,49 @@
+package cli
+
+import (
+	"context"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/vaultproof/vaultproof/fixtures/environment"
+)
+
+func (c *Call) migrateCommand() *cobra.Command {
+	var opts environment.MigrateOptions
+	opts.Out, opts.Flags = c.Out, standardFlags(c.shared, "namespace", "registry")
+	cmd := &cobra.Command{
+		Use:   "migrate",
+		Short: "Deploy the hardened Vault with the data of an existing Vault",
+		Long: `Deploy a new hardened Vault, restore the Raft snapshot of an existing Shamir Vault into it, and replace its keys.
+The source is not contacted. The new Vault reaches no backend until you run 'deploy --source-stopped'.
+After an interruption, run the command again. Requires --context or --kubeconfig.`,
+		Example: `  # Verify the snapshot and the keys, and list the source's root tokens and audit devices
+  vaultproof migrate --context staging --config stack.yaml --from-snapshot old.snap --keys-file old.keys --dry-run`,
+		Args: noArgs,
+		RunE: c.action(func(ctx context.Context) error {
+			if opts.Snapshot == "" || opts.KeysFile == "" {
+				return usageErrorf("--from-snapshot and --keys-file are required")
+			}
+			if !c.onUserCluster() {
+				return usageErrorf("migrate requires --context NAME or --kubeconfig FILE for the cluster of the new Vault")
+			}
+			markGiven(opts.Flags, c.cmd.Flags())
+			return withEnvironmentCode(c.Env.Migrate(ctx, opts))
+		}),
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&opts.Settings, "config", "", "YAML `FILE` with the settings; see 'deploy --example'")
+	flags.StringVar(&opts.Snapshot, "from-snapshot", "", "`FILE` from 'vault operator raft snapshot save' (required)")
+	flags.StringVar(&opts.KeysFile, "keys-file", "",
+		"`FILE` with the source's unseal keys: one on each line, or the output of 'vault operator init' (required)")
+	flags.StringVar(&opts.TokenFile, "admin-token-file", "",
+		"`FILE` with a token of the source that can update sys/generate-root/*; required from Vault 2.0")
+	flags.BoolVar(&opts.RevokeRootTokens, "revoke-root-tokens", false,
+		"in the new Vault, revoke the source's root tokens and their leases, but not their child tokens")
+	flags.BoolVar(&opts.RemoveAuditDevices, "remove-audit-devices", false, "in the new Vault, remove the source's audit devices")
+	flags.DurationVar(&opts.Timeout, "timeout", 30*time.Minute, "`DURATION` allowed for uploading and restoring the snapshot")
+	flags.BoolVar(&opts.DryRun, "dry-run", false, "verify the files and the prerequisites without deploying; temporary test pods may be started")
+	c.useAs(cmd, "namespace", stackNamespaceUsage)
+	return c.use(cmd, "kubeconfig", "context", "registry")
+}

@@ -1,0 +1,3 @@
+host: vault.example.com
+custody: {project: p}
+snapshots: none
