@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -27,7 +28,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/shell"
 	"github.com/vaultproof/vaultproof/pkg/stack"
-	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/command/fill"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/kindenv"
 )
@@ -90,8 +90,14 @@ func TestLostCluster(t *testing.T) {
 	t.Cleanup(func() { old.removeObjects(t) })
 	store.trust(t, old)
 	oldToken := old.deployWithData(ctx, t)
+	store.connect(t, old)
 	lastSnapshot := old.takeSnapshot(ctx, t)
+	t.Run("serving", func(t *testing.T) { testNextToAServingVault(ctx, t, old, store, lastSnapshot) })
+	t.Run("lost", func(t *testing.T) { testLoss(ctx, t, old, store, oldToken, lastSnapshot) })
+}
 
+func testLoss(ctx context.Context, t *testing.T, old *site, store *keyStore, oldToken, lastSnapshot string) {
+	g, w := NewWithT(t), old.workstation
 	powerOn := old.powerOff(t)
 	harness.Must(t, store.admin.SetFaults(ctx, secretmanager.Fault{Mode: secretmanager.FaultRegionDown, Region: firstRegion}))
 	recovered, destroy := createSite(ctx, t, w)
@@ -101,8 +107,8 @@ func TestLostCluster(t *testing.T) {
 	certify := recovered.recoverVault(ctx, t, oldToken)
 
 	harness.Must(t, store.admin.ClearFaults(ctx))
-	g.Eventually(ctx, func() ([]keys.Claim, error) { return users(ctx, recovered.vault.Load()) }, timeout, time.Second).
-		Should(HaveLen(2), "the restored Vault must add itself to the claim")
+	g.Eventually(ctx, store.history, timeout, time.Second).
+		Should(Satisfy(func(h keys.History) bool { return h.Outdated(h.Initial().Deployment()) }))
 
 	t.Run("quick", func(t *testing.T) {
 		r := recovered.terminal(t).prepare(certify.text).Run().Report(w.path("artifacts"))
@@ -110,8 +116,10 @@ func TestLostCluster(t *testing.T) {
 	})
 	t.Run("restore", func(t *testing.T) { testRestore(ctx, t, recovered) })
 	destroy()
+	returned := time.Now()
 	powerOn()
-	t.Run("retire", func(t *testing.T) { testRetire(ctx, t, old, lastSnapshot) })
+	t.Run("superseded", func(t *testing.T) { testSuperseded(ctx, t, old, returned) })
+	t.Run("retire", func(t *testing.T) { testRetire(ctx, t, old, store, lastSnapshot) })
 }
 
 func (w *workstation) writeSettings(t *testing.T, store *keyStore) {
@@ -121,8 +129,9 @@ func (w *workstation) writeSettings(t *testing.T, store *keyStore) {
 	}
 	harness.Must(t, os.Mkdir(w.snapshots(), 0o755))
 	w.write(t, "custody-ca.pem", string(store.ca))
-	w.write(t, "stack.yaml",
-		fmt.Sprintf(settings, project, firstRegion, store.endpoint, secretmanagertest.Audience, seal, w.snapshots()))
+	text := fmt.Sprintf(settings, project, firstRegion, store.endpoint, secretmanagertest.Audience, seal, w.snapshots())
+	w.write(t, "stack.yaml", text)
+	w.write(t, "third.yaml", strings.Replace(text, "cpu: 500m", "cpu: 50m", 1)) // for a third Vault on the same nodes
 }
 
 // deployWithData deploys the Vault that will be lost, and returns a token that its tenant holds.
@@ -230,16 +239,19 @@ func (s *site) volumes(ctx context.Context, t *testing.T) (uids []types.UID) {
 }
 
 // testRetire runs after the lost cluster has returned. restoredFrom is the last snapshot from before the disaster.
-func testRetire(ctx context.Context, t *testing.T, old *site, restoredFrom string) {
-	g, vault := NewWithT(t), old.find(ctx, t)
+func testRetire(ctx context.Context, t *testing.T, old *site, store *keyStore, restoredFrom string) {
+	g := NewWithT(t)
 	series := snapshot.Named(restoredFrom).Cluster
 	outdated := old.write(t, "snapshots/"+snapshot.Name(time.Now(), 1, series), "of the old Vault")
 
 	old.terminal(t, "--context OLD", "--kubeconfig "+shell.Quote(old.kubeconfig)+" --namespace "+old.namespace,
 		"--confirm vault", "--confirm "+old.namespace).run(retirePage.commands(t)...)
 
-	g.Expect(users(ctx, vault)).To(ConsistOf(HaveField("Restored", true)))
-	g.Expect(vault.Secret(ctx, target.ShareSecret+"0")).NotTo(BeEmpty())
+	history, err := store.history(ctx)
+	harness.Must(t, err)
+	_, users := history.Users("")
+	g.Expect(users).To(ConsistOf(HaveField("Restored", true)))
+	g.Expect(store.ring.Get(ctx, store.ring.Share(0))).NotTo(BeEmpty())
 	g.Expect(filepath.Join(old.snapshots(), restoredFrom)).To(BeARegularFile())
 	g.Expect(outdated).To(BeARegularFile(), "snapshots are deleted only together with their keys")
 }

@@ -10,11 +10,17 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
+
+	"golang.org/x/oauth2"
+	authenticationv1 "k8s.io/api/authentication/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager/secretmanagertest"
+	"github.com/vaultproof/vaultproof/pkg/custody"
 	"github.com/vaultproof/vaultproof/pkg/stack"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
@@ -33,6 +39,7 @@ type keyStore struct {
 	endpoint string
 	ca       []byte
 	trusted  secretmanager.JWKS
+	ring     *keys.Ring // the operator's access
 }
 
 func serveKeyStore(t *testing.T) *keyStore {
@@ -97,10 +104,21 @@ func (k *keyStore) trust(t *testing.T, s *site) {
 	harness.Must(t, k.admin.AddGrants(t.Context(), secretmanager.SealGrants(pods, secretmanagertest.SealKey)...))
 }
 
-// users returns the deployments that the initialization claim lists as users of the keys.
-func users(ctx context.Context, vault *target.Target) ([]keys.Claim, error) {
-	store, _ := vault.Custody.(keys.Store)
-	history, err := (&keys.Ring{Store: store, Prefix: stack.DefaultPrefix}).ReadHistory(ctx)
-	_, all := history.Users("")
-	return all, err
+// connect gives the operator the access of a site's pods, with a token that outlasts the site.
+func (k *keyStore) connect(t *testing.T, s *site) {
+	seconds := int64(2 * time.Hour / time.Second)
+	request := &authenticationv1.TokenRequest{
+		Spec: authenticationv1.TokenRequestSpec{Audiences: []string{secretmanagertest.Audience}, ExpirationSeconds: &seconds},
+	}
+	request, err := s.client.CoreV1().ServiceAccounts(s.namespace).CreateToken(t.Context(), "vault", request, metav1.CreateOptions{})
+	harness.Must(t, err)
+	client, err := custody.Dial(t.Context(), custody.Config{
+		Project: project, Endpoint: k.endpoint, CAPEM: k.ca, Audience: secretmanagertest.Audience,
+		TokenSource: oauth2.StaticTokenSource(&oauth2.Token{AccessToken: request.Status.Token, TokenType: "Bearer"}),
+	})
+	harness.Must(t, err)
+	t.Cleanup(func() { _ = client.Close() })
+	k.ring = &keys.Ring{Store: client, Prefix: stack.DefaultPrefix, Shares: shares}
 }
+
+func (k *keyStore) history(ctx context.Context) (keys.History, error) { return k.ring.ReadHistory(ctx) }

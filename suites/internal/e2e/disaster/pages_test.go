@@ -24,6 +24,7 @@ var (
 	lostClusterPage = section{"bootstrap/README.md", "Recover from a lost cluster"}
 	migrationPage   = section{"bootstrap/README.md", "Migrate an existing Vault"}
 	retirePage      = section{"bootstrap/README.md", "Retire the old Vault"}
+	copyPage        = section{"bootstrap/README.md", "Restore a copy"}
 )
 
 var blockOrHeading = regexp.MustCompile("(?ms)^ *```(\\w*)\n(.*?)^ *```|^#+ ([^\n]+)")
@@ -74,7 +75,7 @@ func TestTheRunbooksAreShort(t *testing.T) {
 }
 
 func TestTheOtherSectionsHaveCommands(t *testing.T) {
-	for _, s := range []section{tenantPage, restorePage, retirePage} {
+	for _, s := range []section{tenantPage, restorePage, retirePage, copyPage} {
 		s.commands(t)
 	}
 }

@@ -99,7 +99,7 @@ func createSite(ctx context.Context, t *testing.T, w *workstation) (_ *site, des
 func (s *site) logIfFailed(t *testing.T) {
 	if t.Failed() {
 		s.terminal(t).prepare("kubectl get pod -A -o wide; " +
-			"kubectl logs -n vault -l component=server -c bootstrap --tail=30 --prefix").Run()
+			"kubectl logs -n vault -l component=server --all-containers --tail=30 --prefix").Run()
 	}
 }
 
@@ -180,7 +180,7 @@ metadata:
 ---
 apiVersion: v1
 kind: PersistentVolume
-metadata: {name: disaster-snapshots}
+metadata: {name: "%[1]s-snapshots"}
 spec:
   accessModes: [ReadWriteMany]
   capacity: {storage: 10Gi}
@@ -194,7 +194,7 @@ spec:
   accessModes: [ReadWriteMany]
   resources: {requests: {storage: 10Gi}}
   storageClassName: ""
-  volumeName: disaster-snapshots
+  volumeName: "%[1]s-snapshots"
 `
 
 func (w *workstation) snapshots() string { return w.path("snapshots") }
@@ -246,13 +246,18 @@ func (s *site) takeSnapshot(ctx context.Context, t *testing.T) (name string) {
 	return name
 }
 
-// removeObjects deletes what the test created in a cluster that it does not delete.
-func (s *site) removeObjects(t *testing.T) {
+// removeNamespace deletes a site's Vault without a handover, and then the other objects.
+func (s *site) removeNamespace(t *testing.T, others string) {
 	s.logIfFailed(t)
 	s.terminal(t).run(command{text: "kubectl delete statefulset vault --ignore-not-found --wait=false -n " + s.namespace},
 		command{text: "kubectl delete pod --all --grace-period=1 --wait=false -n " + s.namespace},
-		command{text: "kubectl delete --ignore-not-found --timeout=5m namespace/" + s.namespace +
-			" namespace/" + tenant.Namespace + " clusterrolebinding/disaster-login pv/disaster-snapshots"})
+		command{text: fmt.Sprintf("kubectl delete --ignore-not-found --timeout=5m namespace/%s pv/%[1]s-snapshots %s",
+			s.namespace, others)})
+}
+
+// removeObjects deletes what the test created in a cluster that it does not delete.
+func (s *site) removeObjects(t *testing.T) {
+	s.removeNamespace(t, "namespace/"+tenant.Namespace+" clusterrolebinding/disaster-login")
 	for _, node := range s.vaultNodes(t) {
 		docker(t, "exec", node, "rm", "-rf", nodeSnapshots)
 	}
