@@ -94,7 +94,8 @@ func (c *config) connect(ctx context.Context, board *status.Board, used func(), 
 	ring := &keys.Ring{Store: store, Prefix: c.Prefix, Shares: c.shares, Used: used}
 	client, kubeErr := kube.New(kube.FromEnv(c.kubeTokenFile, os.LookupEnv))
 	// The claim contains no secret, so reading it is no reason to re-execute.
-	user := c.User(&keys.Ring{Store: store, Prefix: c.Prefix}, c.pod, client)
+	currentUser := func() keys.User { return c.User(&keys.Ring{Store: store, Prefix: c.Prefix}, c.pod, client) }
+	user := currentUser()
 	taker, err := c.snapshots.taker(own, ring, user.Holder, board, log)
 	if err != nil {
 		_ = store.Close()
@@ -106,7 +107,7 @@ func (c *config) connect(ctx context.Context, board *status.Board, used func(), 
 		Vault: own, Peers: peers, Ring: ring, Markers: markers, Log: log, CustodyFailed: board.CustodyFailed, TokensLast: board.TokensLast,
 		Provisioner: &provision.Provisioner{Vault: own, Ring: ring, Custody: store, Policies: hcl, Period: c.period, HandoverPeriod: c.handoverPeriod, MaxAge: c.maxAge,
 			AuditFiles: connect.List(c.auditFiles), KeepRoot: c.keepRoot, Snapshots: c.snapshots.on(), Pod: c.pod, Holder: user.Holder, Copy: c.Copy, Log: log},
-		Claim: &takeover.Watcher{User: user, Dir: markers, Log: log.With("pod", c.pod)}, Stop: c.control.Restart,
+		Claim: &takeover.Watcher{User: currentUser, Dir: markers, Log: log.With("pod", c.pod)}, Stop: c.control.Restart,
 	}}
 	p.store, p.rotation = store, rotate.LockIn(c.control)
 	p.sidecar.Rotation = p.rotation

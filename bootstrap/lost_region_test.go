@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/vault/api"
 	. "github.com/onsi/gomega"
@@ -181,7 +182,7 @@ func (l *lostRegionTest) recover(t *testing.T) {
 		must(t, l.takeOver(l.kube.token, snapshot.Named(l.firstSnapshot()).Cluster))
 	}
 	history := func() (keys.History, error) { return r.Ring.ReadHistory(t.Context()) }
-	g.Eventually(history, settle).Should(Satisfy(func(h keys.History) bool { return h.Outdated(h.Initial().Deployment()) }))
+	g.Eventually(history, settle).Should(Satisfy(func(h keys.History) bool { return h.Outdated(h.Initial().Deployment(), time.Now()) }))
 	l.await("provisioned without a warning", settle, func(s status.Status) bool {
 		return provisioned(s) && serves(s) && !strings.Contains(s.Why, "warning")
 	})

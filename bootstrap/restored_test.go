@@ -43,7 +43,7 @@ func TestSidecarRecordsAnEarlierRestore(t *testing.T) {
 	if _, err := os.Stat(theirs); err != nil {
 		t.Errorf("the original's snapshot was deleted: %v", err)
 	}
-	if history.Outdated(original.Deployment()) {
+	if history.Outdated(original.Deployment(), time.Now()) {
 		t.Error("the sidecar superseded the original, which only a restore may do")
 	}
 }

@@ -116,17 +116,15 @@ func testOnlyOneVaultServes(t *testing.T, autoUnseal bool) {
 	g.Expect(old.Active()).To(BeTrue())
 
 	// A lost cluster returns, and later gets a new CA.
+	g.Eventually(filepath.Join(old.markers(), "served"), settle).Should(BeARegularFile())
 	old.powerOff()
 	must(t, restored.restoreLatest(t))
 	restored.await("serving", settle, serves)
 	unseals := strings.Count(old.log.String(), "vault unsealed")
 	old.start()
 	old.awaitSuperseded(restored, false)
-	g.Eventually(filepath.Join(old.markers(), "superseded"), settle).Should(BeARegularFile())
-	old.powerOff()
 	old.changeCA()
-	old.start()
-	old.awaitSuperseded(restored, false)
+	g.Consistently(old.Active, 2*keys.WatchInterval).Should(BeFalse())
 	g.Expect(strings.Count(old.log.String(), "vault unsealed")).To(Equal(unseals))
 	g.Expect(old.log.String()).NotTo(ContainSubstring("remove"))
 

@@ -33,6 +33,8 @@ type Claim struct {
 	Retired  bool `json:"retired,omitempty"`
 	// Event is ignored by earlier releases, which see only the fields above.
 	Event Event `json:"event,omitempty"`
+	// FromSnapshot marks the Superseding of a restore, which replaced the holder's own data at the time At.
+	FromSnapshot bool `json:"fromSnapshot,omitempty"`
 }
 
 // Event is the reason for a signature.
@@ -40,9 +42,9 @@ type Event string
 
 // The events.
 const (
-	// Serving means that the holder's sidecars watch the claim, and that its Vault was unsealed or initialized just now.
+	// Serving means that the holder's sidecars watch the claim, and that its Vault is running now.
 	Serving Event = "serving"
-	// Asking requires every other unsealed Vault to sign as Serving. It changes nothing else.
+	// Asking requires every other running Vault to sign as Serving. It changes nothing else.
 	Asking Event = "asking"
 	// Superseding makes the holder's Vault the only one that may serve.
 	Superseding Event = "superseding"

@@ -44,10 +44,10 @@ func FirstHolder(pod, namespace, cluster string) string {
 func (c Claim) Deployment() string { return DeploymentOf(c.Holder) }
 
 // ReadHistory reads all versions of the claim. Reading by number gives every reader the same result immediately.
-func (r *Ring) ReadHistory(ctx context.Context) (History, error) { return r.extend(ctx, nil) }
+func (r *Ring) ReadHistory(ctx context.Context) (History, error) { return r.extend(ctx, nil, true) }
 
-// extend returns known with the versions that follow it.
-func (r *Ring) extend(ctx context.Context, known History) (History, error) {
+// extend returns known with the versions that follow it. Unless it is strict, it skips one that it cannot parse.
+func (r *Ring) extend(ctx context.Context, known History, strict bool) (History, error) {
 	history, last := slices.Clip(known), 0
 	if len(known) > 0 {
 		last, _ = strconv.Atoi(known[len(known)-1].Version) // set below
@@ -64,6 +64,9 @@ func (r *Ring) extend(ctx context.Context, known History) (History, error) {
 			return nil, err
 		}
 		c, ok := parseClaim(s.Payload)
+		if !ok && !strict {
+			continue
+		}
 		if !ok {
 			return nil, &Failure{ID: r.ClaimID(), Err: fmt.Errorf("version %d is not an initialization claim that this sidecar can parse: %w", number, custody.ErrCorrupt)}
 		}
@@ -174,10 +177,10 @@ func (h History) Users(deployment string) (own Claim, others []Claim) {
 	return own, others
 }
 
-// Outdated reports whether a deployment was superseded or retired.
-func (h History) Outdated(deployment string) bool {
+// Outdated reports whether a deployment was superseded or retired, or has restored a snapshot since a time.
+func (h History) Outdated(deployment string, at time.Time) bool {
 	own, _ := h.members(deployment)
-	return own.Found() && !own.mayServe()
+	return own.Found() && (!own.mayServe() || own.FromSnapshot && at.Before(own.At))
 }
 
 // Leave records that the Vault of holder has no data, and no longer needs the keys.

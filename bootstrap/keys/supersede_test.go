@@ -89,7 +89,11 @@ func TestSupersede(t *testing.T) {
 				ring = &Ring{Store: answering{ring.Store, original}, Prefix: ring.Prefix}
 			}
 
-			_, err = User{Ring: ring, Holder: "vault-0." + c.into}.Supersede(t.Context(), Request{Restored: time.Now(), Named: c.named})
+			user, request := User{Ring: ring, Holder: "vault-0." + c.into}, Request{At: time.Now(), Restore: true, Named: c.named}
+			err = user.Clear(t.Context(), &request)
+			if err == nil {
+				_, err = user.Supersede(t.Context(), request)
+			}
 			if c.refusal == "" {
 				g.Expect(err).NotTo(HaveOccurred())
 			} else {
@@ -102,6 +106,46 @@ func TestSupersede(t *testing.T) {
 			g.Expect(len(others) > 0).To(Equal(c.stops), "only a completed restore uses the keys")
 		})
 	}
+}
+
+func TestWhatHappensDuringARestoreRefusesIt(t *testing.T) {
+	takeOver := signature(old, Superseding)
+	takeOver.At = time.Now().Add(-time.Minute)
+	for name, c := range map[string]struct {
+		named     []string
+		meanwhile Claim
+	}{
+		"the old Vault returns":    {nil, signature(old, Serving)},
+		"another restore finishes": {[]string{old}, signature("vault@0000000c", Superseding)},
+		"the operator goes back":   {[]string{old}, takeOver},
+	} {
+		g := NewWithT(t)
+		ring, _, _ := newRing(t)
+		g.Expect(ring.Sign(t.Context(), Claim{Holder: "vault-0." + old, Phase: Stored, Event: Serving})).Error().To(Succeed())
+		g.Expect(ring.Put(t.Context(), ring.ClaimID(), []byte("mistyped"))).To(Succeed())
+		user := User{Ring: ring, Holder: "vault-0." + restored}
+		request := Request{At: time.Now().Add(-time.Hour), Restore: true, Named: c.named}
+		g.Expect(user.Clear(t.Context(), &request)).To(Succeed(), name)
+		g.Expect(ring.Sign(t.Context(), c.meanwhile)).Error().To(Succeed())
+		_, err := user.Supersede(t.Context(), request)
+		g.Expect(err).To(MatchError(ErrRefused), name)
+	}
+}
+
+func TestAChainOfRestoresIsReversed(t *testing.T) {
+	g, now := NewWithT(t), time.Now()
+	history := History{{Claim: Claim{Holder: "vault-0." + old, Phase: Stored}}}
+	const third = "vault@0000000c"
+	for _, deployment := range []string{restored, third, old} {
+		history = append(history, Signature{Claim: signature(deployment, Superseding)})
+	}
+	for deployment, outdated := range map[string]bool{old: false, restored: true, third: true} {
+		g.Expect(history.Outdated(deployment, now.Add(-time.Hour))).To(Equal(outdated), deployment)
+	}
+	// After a restore, the deployment's own earlier snapshots have older data than the one that it restored.
+	history[3].FromSnapshot, history[3].At = true, now
+	g.Expect(history.Outdated(old, now.Add(-time.Hour))).To(BeTrue())
+	g.Expect(history.Outdated(old, now)).To(BeFalse())
 }
 
 // answering is a key store whose claim a running Vault reads after every change.

@@ -1,6 +1,7 @@
 package keys
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,9 @@ type User struct {
 	Holder string // see FirstHolder; empty without Kubernetes
 	// Copy means that the deployment holds a copy of the data of a Vault that may be running.
 	Copy bool
+	// Served is the deployment under whose name the data last served, if that is known. The data stays superseded with
+	// it, also after a change of the cluster's CA.
+	Served string
 }
 
 // ErrReadOnly means that a Vault must not change the key store or the snapshots.
@@ -48,7 +52,7 @@ func (u User) Read(ctx context.Context, known History) (History, error) {
 	if u.deployment() == "" {
 		return nil, nil
 	}
-	return u.Ring.extend(ctx, known)
+	return u.Ring.extend(ctx, known, false)
 }
 
 func (u User) deployment() string { return DeploymentOf(u.Holder) }
@@ -60,6 +64,7 @@ func (u User) governs(h History) bool { return u.deployment() != "" && h.Initial
 // Standing evaluates a history, which is empty if the claim is unreadable.
 func (u User) Standing(h History) Standing {
 	own, _ := h.members(u.deployment())
+	served, _ := h.members(u.Served)
 	switch {
 	case u.Copy && !h.Initialized(u.deployment()):
 		return Standing{ReadOnly: "it is a copy"}
@@ -67,16 +72,18 @@ func (u User) Standing(h History) Standing {
 		return Standing{}
 	case own.supersededBy != "" && !own.removed:
 		return Superseded(own.supersededBy)
+	case !own.mayServe() && served.supersededBy != "":
+		return Superseded(served.supersededBy)
 	case own.retired:
 		return Standing{ReadOnly: "secret " + u.Ring.ClaimID() + " lists it as retired (`bootstrap take-over` reverses that)"}
 	}
 	return Standing{}
 }
 
-// Unlisted reports whether a claim applies that does not list the user, as after a change of the cluster's CA.
-func (u User) Unlisted(h History) bool {
+// Listed reports whether the claim lists the user. It does not after a change of the cluster's CA.
+func (u User) Listed(h History) bool {
 	own, _ := h.Users(u.deployment())
-	return u.governs(h) && !own.Found()
+	return own.Found()
 }
 
 // HasRival reports whether both the user and another deployment may serve.
@@ -94,7 +101,7 @@ func (u User) MayWrite(ctx context.Context) error {
 	return u.Standing(history).Err()
 }
 
-// Announce signs as Serving for an unsealed Vault, unless it has signed since another deployment last asked. That also
+// Announce signs as Serving for a Vault with data, unless it has signed since another deployment last asked. That also
 // lists a Vault whose cluster has a new CA, so that the removal of another deployment keeps the keys.
 func (u User) Announce(ctx context.Context, h History) error {
 	due := u.governs(h) && u.Standing(h).MayWrite()
@@ -115,7 +122,7 @@ func (u User) Announce(ctx context.Context, h History) error {
 }
 
 func (u User) sign(ctx context.Context, c Claim) error {
-	c.Holder, c.Phase, c.At = u.Holder, Stored, time.Now()
+	c.Holder, c.Phase, c.At = u.Holder, Stored, cmp.Or(c.At, time.Now())
 	_, err := u.Ring.Sign(ctx, c)
 	return err
 }

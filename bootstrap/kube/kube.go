@@ -65,7 +65,13 @@ func (c *Client) Namespace() string { return c.namespace }
 
 // Cluster identifies the cluster by the first 8 hex digits of the SHA-256 of the API server's CA. It changes when the
 // CA is replaced.
-func (c *Client) Cluster() string { return c.cluster }
+func (c *Client) Cluster() string {
+	ca, err := os.ReadFile(filepath.Join(filepath.Dir(c.tokenFile), "ca.crt"))
+	if err != nil {
+		return c.cluster
+	}
+	return ClusterOf(ca)
+}
 
 // New returns a client for the pod's namespace. It returns ErrAbsent outside a pod or if no token is mounted.
 func New(c Config) (*Client, error) {

@@ -18,8 +18,8 @@ var supersededRows = []Row{
 }
 
 func contested(f Facts) string {
-	return "this Vault serves, but two Vaults may be serving from the same data, because the key store was unavailable " +
-		"during the restore. Resolve that with `" + bootstrapCommand(f) + " take-over`: " + f.Refusal
+	return "this Vault serves, but two Vaults may be serving from the same data. " +
+		"Resolve that with `" + bootstrapCommand(f) + " take-over`: " + f.Refusal
 }
 
 // bootstrapCommand returns the start of a command that runs in this pod's sidecar.

@@ -5,11 +5,12 @@
 //
 //  1. Lock the storage against the sidecar, and verify that no pod has data. An unresponsive pod might.
 //  2. Download the snapshot to the volume, verify it, and match it against the unseal keys. Nothing has changed yet.
-//  3. Supersede any other Vault with these keys, or refuse if it is running (package takeover).
+//  3. Refuse if another Vault with these keys is running (package takeover).
 //  4. Mark the storage for a restore, and initialize Vault with temporary in-memory keys. Their number matches the
 //     snapshot's, because Vault caches it until it restarts.
 //  5. Load the snapshot. Vault lacks its keys and seals itself.
 //  6. Record that in the marker, unseal Vault with the keys in the key store, and remove the marker.
+//  7. Supersede the other Vaults. If that fails, the sidecar does so later.
 //
 // The new Raft configuration contains only ordinal 0. The other pods are empty and join automatically. A pod that tried
 // to join before step 6 would not retry for a minute or more, so it is restarted.

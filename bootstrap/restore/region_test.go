@@ -2,7 +2,9 @@ package restore
 
 import (
 	"testing"
+	"time"
 
+	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
 )
 
@@ -22,4 +24,33 @@ func TestInterruptedRestoreIsRepeatedWhileARegionIsDown(t *testing.T) {
 	p.await("open-active")
 	holds(t, p, r.secret(r.Ring.Root()))
 	clean(t, r)
+}
+
+func TestAFailedRestoreSupersedesNothing(t *testing.T) {
+	t.Parallel()
+	r, store, taken := disaster(t, 1)
+	const original = "vault@0000000a"
+	must(t, r.Operator().Delete(t.Context(), r.Ring.ClaimID()))
+	_, err := r.Ring.Sign(t.Context(), keys.Claim{Holder: "vault-0." + original, Phase: keys.Stored})
+	must(t, err)
+	named := func() *restore {
+		a := attempt(r, store, taken.Name)
+		a.user, a.named = keys.User{Ring: r.Ring, Holder: "vault-0.vault@0000000b"}, []string{original}
+		return a
+	}
+	superseded := func() bool {
+		history, err := r.Ring.ReadHistory(t.Context())
+		must(t, err)
+		return history.Outdated(original, time.Now())
+	}
+
+	crashAt(t, named(), "restore-after-upload")
+	r.pods[0].await("empty-keys-exist")
+	if superseded() {
+		t.Fatal("a restore that failed has superseded the original")
+	}
+	must(t, named().run(t.Context()))
+	if !superseded() {
+		t.Error("the repeated restore has not superseded the original")
+	}
 }

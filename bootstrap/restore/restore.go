@@ -104,7 +104,8 @@ func (r *restore) restoreSnapshot(ctx context.Context) error {
 	if err := r.empty(ctx); err != nil {
 		return err
 	}
-	if err := r.supersede(ctx, s); err != nil {
+	supersede, err := r.beginTakeOver(ctx, s)
+	if err != nil {
 		return err
 	}
 	begin := time.Now()
@@ -125,18 +126,24 @@ func (r *restore) restoreSnapshot(ctx context.Context) error {
 	r.hit("restore-unsealed")
 	r.log.Info("snapshot restored: Vault is unsealed and active", "snapshot", r.store.URL(s.name), "raftIndex", s.info.Index, "ms", time.Since(begin).Milliseconds())
 	r.rejoin(ctx, early)
+	if supersede { // only now, so that a restore that fails stops no Vault
+		err = takeover.Finish(ctx, r.user, r.dir, r.log)
+	}
+	if err != nil {
+		return fmt.Errorf("the snapshot is restored, but another Vault can still serve (see /status): %w", err)
+	}
 	return r.prove(ctx)
 }
 
-// supersede stops the Vault that this one replaces, before both could serve.
-func (r *restore) supersede(ctx context.Context, s *staged) error {
+// beginTakeOver reports whether this process can supersede the other Vaults after the restore.
+func (r *restore) beginTakeOver(ctx context.Context, s *staged) (bool, error) {
 	if r.user.Copy {
-		return nil
+		return false, nil
 	}
 	r.progress.now("checking whether another Vault with these keys is running")
-	deferred, err := takeover.Begin(ctx, r.user, r.dir, keys.Request{Restored: time.Now(), Named: r.named}, r.log)
+	deferred, err := takeover.Begin(ctx, r.user, r.dir, keys.Request{At: time.Now(), Restore: true, Named: r.named}, r.log)
 	if err != nil {
-		return fmt.Errorf("nothing was restored: %w. To restore next to a running Vault, deploy a copy with "+
+		return false, fmt.Errorf("nothing was restored: %w. To restore next to a running Vault, deploy a copy with "+
 			"`vaultproof deploy --for-restore --copy`", err)
 	}
 	series := snapshot.Named(s.name).Cluster
@@ -144,7 +151,7 @@ func (r *restore) supersede(ctx context.Context, s *staged) error {
 		r.log.Warn("if this Vault replaces a lost one, stop that one even if it returns first: after the restore, run " +
 			"`bootstrap take-over --supersede " + series + "` in this container")
 	}
-	return nil
+	return !deferred, nil
 }
 
 // mark marks the storage for a restore. It does not read the initialization claim, whose only replica may be in a region

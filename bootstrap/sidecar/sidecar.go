@@ -149,7 +149,7 @@ func New(o Options) *Sidecar {
 	}
 	if o.Claim != nil {
 		o.Claim.Start(o.Resume.Claim)
-		s.facts.Copy, s.unsealer.Allow = o.Claim.User.Copy, s.mayUnseal
+		s.facts.Copy, s.unsealer.Allow = o.Claim.User().Copy, s.mayUnseal
 	}
 	s.resume(o.Resume)
 	return s

@@ -12,7 +12,9 @@ func (s *Sidecar) observeClaim() {
 		return
 	}
 	f := &s.facts
-	hasData := (f.Initialised || f.AwaitsStart) && f.Fresh == "" && !f.Restoring
+	// A restore is proven only once Vault is unsealed, which a superseded one is not until it has signed the claim.
+	restoring := f.Restoring || f.Loaded && f.Standing.SupersededBy == ""
+	hasData := (f.Initialised || f.AwaitsStart) && f.Fresh == "" && !restoring
 	state := s.o.Claim.Observe(takeover.Vault{HasData: hasData, Unsealed: hasData && f.Answers && !f.Sealed})
 	f.Standing, f.Refusal = state.Standing, state.Refusal
 	if f.Standing.SupersededBy != "" {

@@ -22,9 +22,9 @@ func Series(cluster, deployment string, history keys.History) string {
 	return short(cluster) + history.SeriesSuffix(deployment)
 }
 
-// Current removes the snapshots of superseded and retired deployments, unless their Vault has no other ones.
+// Current removes the snapshots of data that was replaced, unless their Vault has no other ones.
 func Current(all []Found, history keys.History) []Found {
-	outdated := func(one Found) bool { return history.Outdated(history.Author(one.Cluster)) }
+	outdated := func(one Found) bool { return history.Outdated(history.Author(one.Cluster), one.At) }
 	return slices.DeleteFunc(slices.Clone(all), func(one Found) bool {
 		return outdated(one) && slices.ContainsFunc(all, func(other Found) bool {
 			return SameVault(one.Cluster, other.Cluster) && !outdated(other)

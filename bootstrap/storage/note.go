@@ -12,8 +12,8 @@ type Note string
 
 // The notes.
 const (
-	Superseded Note = "superseded" // another Vault has replaced this data
-	TakeOver   Note = "take-over"  // this Vault could not record yet that it replaces another
+	Served   Note = "served"    // the deployment under whose name this data last served
+	TakeOver Note = "take-over" // this Vault has not recorded yet that it replaces another
 )
 
 // ReadNote returns nil if the note does not exist.

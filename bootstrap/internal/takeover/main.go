@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"log/slog"
+	"time"
 
 	"github.com/vaultproof/vaultproof/bootstrap/connect"
 	"github.com/vaultproof/vaultproof/bootstrap/control"
@@ -50,8 +51,12 @@ func Main(ctx context.Context, args []string, env func(string) (string, bool), l
 	}
 	defer store.Close()
 	user := c.User(&keys.Ring{Store: store, Prefix: c.Prefix}, c.pod, client)
-	deferred, err := Begin(ctx, user, dir, keys.Request{Named: connect.List(c.named)}, log)
-	if err == nil && !deferred {
+	deferred, err := Begin(ctx, user, dir, keys.Request{At: time.Now(), Named: connect.List(c.named)}, log)
+	if err != nil || deferred {
+		return err
+	}
+	err = Finish(ctx, user, dir, log)
+	if err == nil {
 		log.Info("this is the only Vault that may serve from these keys; its sidecars unseal it automatically")
 	}
 	return err

@@ -2,7 +2,6 @@ package takeover
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"log/slog"
 	"sync"
@@ -28,27 +27,28 @@ type State struct {
 
 // Watcher watches the claim for a sidecar. It is safe for concurrent use.
 type Watcher struct {
-	User keys.User
+	// User is called for each read, so that a new CA of the cluster gives the sidecar the same name as a command.
+	User func() keys.User
 	Dir  *storage.Dir // nil without storage markers
 	Log  *slog.Logger
 
 	mu      sync.Mutex
 	vault   Vault
 	state   State
-	history keys.History // cached only for a Vault that serves, because an operator may otherwise replace the claim
+	history keys.History // cached only for a Vault with data, because an operator may otherwise replace the claim
 	readAt  time.Time    // start of the read that state reflects
-	noted   string       // the note storage.Superseded
+	served  string       // the note storage.Served
 }
 
 // Start sets the state that applies until the claim has been read. past is that of the previous process, if any.
 func (w *Watcher) Start(past *State) {
-	w.state = State{Standing: w.User.Standing(nil)}
+	w.state = State{Standing: w.User().Standing(nil)}
 	if past != nil {
 		w.state = *past
 	}
 	if w.Dir != nil {
-		note, _ := w.Dir.ReadNote(storage.Superseded) // the claim decides without it
-		w.noted = string(note)
+		note, _ := w.Dir.ReadNote(storage.Served) // the claim decides without it
+		w.served = string(note)
 	}
 }
 
@@ -64,7 +64,7 @@ func (w *Watcher) Observe(vault Vault) State {
 func (w *Watcher) Refresh(ctx context.Context) keys.Standing {
 	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
 	defer cancel()
-	_, _ = w.read(ctx) // Run logs the error
+	_, _, _ = w.read(ctx) // Run logs the error
 	_, state := w.current()
 	return state.Standing
 }
@@ -89,72 +89,70 @@ func (w *Watcher) Run(ctx context.Context) {
 }
 
 func (w *Watcher) round(ctx context.Context) error {
-	history, err := w.read(ctx)
-	vault, state := w.current()
+	user, history, err := w.read(ctx)
+	vault, _ := w.current()
 	if !vault.HasData {
 		return nil // an empty Vault reports its own errors
 	}
-	if err == nil && vault.Unsealed && state.MayWrite() {
-		err = w.User.Announce(ctx, history)
+	// Only an unsealed Vault proves that the keys are its own.
+	if err == nil && (vault.Unsealed || user.Listed(history)) {
+		err = user.Announce(ctx, history)
 	}
 	if err != nil || w.Dir == nil {
 		return err
 	}
-	return errors.Join(w.note(), w.resume(ctx, history))
+	if vault.Unsealed && user.Listed(history) && user.Standing(history).MayWrite() {
+		err = w.noteServed(user)
+	}
+	return errors.Join(err, w.resume(ctx, user))
 }
 
-func (w *Watcher) read(ctx context.Context) (keys.History, error) {
+func (w *Watcher) read(ctx context.Context) (keys.User, keys.History, error) {
+	user := w.User()
 	w.mu.Lock()
 	began, vault, known := time.Now(), w.vault, w.history
+	user.Served = w.served
 	w.mu.Unlock()
-	history, err := w.User.Read(ctx, known)
+	history, err := user.Read(ctx, known)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if err != nil || began.Before(w.readAt) {
-		return history, err
+		return user, history, err
 	}
-	w.readAt, w.state.Standing, w.history = began, w.User.Standing(history), nil
-	if w.noted != "" && w.User.Unlisted(history) {
-		w.state.Standing = keys.Superseded(w.noted)
-	}
-	if vault.HasData && w.state.MayWrite() {
+	w.readAt, w.state.Standing, w.history = began, user.Standing(history), nil
+	if vault.HasData {
 		w.history = history
 	}
-	return history, nil
+	return user, history, nil
 }
 
-// note keeps the data superseded if the claim stops listing this deployment, as after a change of the cluster's CA.
-func (w *Watcher) note() error {
-	_, state := w.current()
-	if state.SupersededBy == w.noted { // only this goroutine changes it
+func (w *Watcher) noteServed(user keys.User) error {
+	deployment := keys.DeploymentOf(user.Holder)
+	if deployment == user.Served {
 		return nil
 	}
-	err := w.Dir.WriteNote(storage.Superseded, []byte(state.SupersededBy))
+	err := w.Dir.WriteNote(storage.Served, []byte(deployment))
 	if err == nil {
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		w.noted = state.SupersededBy
+		w.served = deployment
 	}
 	return err
 }
 
-// resume completes what Begin has left to the sidecar.
-func (w *Watcher) resume(ctx context.Context, history keys.History) error {
-	content, err := w.Dir.ReadNote(storage.TakeOver)
-	var p pending
-	if content != nil {
-		err = json.Unmarshal(content, &p)
-	}
-	switch {
-	case err != nil || content == nil:
-	case p.Refusal == "":
-		err = attempt(ctx, w.User, w.Dir, p.Request, w.Log)
-	case !w.User.HasRival(history):
-		p.Refusal, err = "", w.Dir.WriteNote(storage.TakeOver, nil)
-	}
+// resume completes a request that its command could not, and reports a refusal for as long as two Vaults may serve.
+func (w *Watcher) resume(ctx context.Context, user keys.User) error {
+	err := Finish(ctx, user, w.Dir, w.Log)
 	if errors.Is(err, keys.ErrRefused) {
-		p.Refusal = err.Error()
-		err = p.save(w.Dir)
+		err = nil
+	}
+	p, _, _ := load(w.Dir) // Finish has returned its error
+	if p.Refusal != "" && err == nil {
+		var history keys.History
+		_, history, err = w.read(ctx)
+		if err == nil && user.Listed(history) && !user.HasRival(history) {
+			p.Refusal, err = "", w.Dir.WriteNote(storage.TakeOver, nil)
+		}
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()

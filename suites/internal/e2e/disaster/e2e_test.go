@@ -108,7 +108,7 @@ func testLoss(ctx context.Context, t *testing.T, old *site, store *keyStore, old
 
 	harness.Must(t, store.admin.ClearFaults(ctx))
 	g.Eventually(ctx, store.history, timeout, time.Second).
-		Should(Satisfy(func(h keys.History) bool { return h.Outdated(h.Initial().Deployment()) }))
+		Should(Satisfy(func(h keys.History) bool { return h.Outdated(h.Initial().Deployment(), time.Now()) }))
 
 	t.Run("quick", func(t *testing.T) {
 		r := recovered.terminal(t).prepare(certify.text).Run().Report(w.path("artifacts"))
