@@ -57,6 +57,15 @@
     - {estimate: 5, run: TestSweepOldVaultShamir}
     - {estimate: 5, run: TestSweepKMS}
 
+- name: two-vaults
+  purpose: A restore supersedes a Vault with Cloud KMS, and stops no running Vault after an outage of the key store.
+  measured: 0.6 min
+  timeout: 10
+  needs: nothing
+  package: ./bootstrap
+  run: TestTwoVaults
+  prepare: eval "$(go run ./fixtures/images/cmd/images -test-programs bin/programs)"
+
 # The first cluster.
 - name: takeover
   purpose: The command up keeps the data of the stack of commit RELEASE.
@@ -460,12 +469,12 @@
 
 - name: disaster
   purpose: The runbooks recover from a lost cluster and region, verify a snapshot first, and migrate an existing Vault.
-  measured: 8.1 min # without the migration
+  measured: 9.8 min # on a busy machine, without the subtest serving and the migration
   timeout: 40
   needs: stack
   package: ./suites/internal/e2e/disaster
   cases:
-    - {estimate: 8.5, run: TestLostCluster}
+    - {estimate: 11, run: TestLostCluster}
     - {estimate: 8, run: TestMigration}
 
 # These three are the last on the stack, because they replace or fill its data.

@@ -19,7 +19,6 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/internal/takeover"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/kube"
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testnet"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
@@ -98,8 +97,7 @@ func (p *pod) takeOver(token, named string) error {
 
 func TestOnlyOneVaultServes(t *testing.T) {
 	testprogram.Vault(t)
-	t.Run("shamir", func(t *testing.T) { testOnlyOneVaultServes(t, false) })
-	t.Run("gcpckms", func(t *testing.T) { testnet.Isolated(t, func(t *testing.T) { testOnlyOneVaultServes(t, true) }) })
+	testOnlyOneVaultServes(t, false)
 }
 
 func testOnlyOneVaultServes(t *testing.T, autoUnseal bool) {
@@ -139,24 +137,6 @@ func testOnlyOneVaultServes(t *testing.T, autoUnseal bool) {
 	r.Fault(secretmanager.Fault{Mode: secretmanager.FaultDeny, Method: "AccessSecretVersion", Secret: r.Ring.ClaimID()})
 	old.start()
 	old.await("serving", settle, serves)
-}
-
-func TestARestoreDuringAnOutageStopsNoRunningVault(t *testing.T) {
-	testprogram.Vault(t)
-	r, old, restored := newSites(t, false)
-	old.start()
-	old.await("having taken a snapshot", settle, tookSnapshot)
-	restored.start()
-	restored.await("empty", settle, explains("waiting", "restore a snapshot"))
-	r.Fault(secretmanager.Fault{Mode: secretmanager.FaultUnavailable, Method: "AddSecretVersion"})
-	must(t, restored.restoreLatest(t))
-
-	r.Heal()
-	restored.await("reporting both Vaults", settle, explains("blocked", "is running", "--supersede "+old.name()))
-	NewWithT(t).Expect(old.Active()).To(BeTrue())
-	must(t, restored.takeOver(restored.token, old.name()))
-	old.awaitSuperseded(restored, true)
-	restored.await("serving", settle, serves)
 }
 
 func TestACopyChangesNothingOfTheOriginal(t *testing.T) {
@@ -213,6 +193,7 @@ func TestACopyChangesNothingOfTheOriginal(t *testing.T) {
 	g.Expect(breakGlass()).To(Succeed())
 	g.Expect(testvault.RootTokens(t, copied.Client(rootToken))).To(Equal(2))
 	g.Expect(breakGlass("-revoke")).To(MatchError(keys.ErrReadOnly))
+	g.Expect(takeover.Main(t.Context(), []string{"-copy"}, os.LookupEnv, nil)).To(MatchError(ContainSubstring("a copy cannot")))
 	g.Consistently(snapshots, 2*keys.WatchInterval).Should(Equal(snapshotsBefore))
 	g.Expect(r.versions()).To(Equal(secretsBefore))
 	g.Expect(r.secret(r.Ring.Root())).To(Equal(rootToken))
