@@ -145,7 +145,7 @@ func (p *pod) startSidecar() {
 	}
 	var claim *takeover.Watcher
 	if r.copy.Copy {
-		claim = &takeover.Watcher{User: r.copy, Dir: dir, Log: log}
+		claim = &takeover.Watcher{User: func() keys.User { return r.copy }, Dir: dir, Log: log}
 	}
 	s := sidecar.New(sidecar.Options{Claim: claim, AutoUnseal: auto, Pod: p.Name, Ordinal: ordinal, Shares: 5, Threshold: 3, Vault: own, Peers: p.peers(), Ring: r.Ring,
 		Markers: dir, Self: p, Log: log,
