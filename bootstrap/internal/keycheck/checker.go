@@ -57,13 +57,16 @@ func (c *Checker) Busy() bool { return c.checking.Load() || c.requested.Load() }
 // Run checks until ctx ends.
 func (c *Checker) Run(ctx context.Context) {
 	_ = vault.Await(ctx, pollInterval, func(ctx context.Context) (bool, error) {
-		last := c.Board.Keys()
-		age := time.Since(last.At).Abs() // the clock may have been set back
-		if c.active.Load() && (age >= last.Next.Sub(last.At) || c.requested.Load() && age >= requestInterval) {
+		if c.active.Load() && due(c.Board.Keys(), c.requested.Load(), time.Now()) {
 			c.check(ctx)
 		}
 		return false, nil
 	})
+}
+
+func due(last status.Keys, requested bool, now time.Time) bool {
+	age := now.Sub(last.At).Abs() // the clock may have been set back
+	return age >= last.Next.Sub(last.At) || requested && age >= requestInterval
 }
 
 func (c *Checker) check(ctx context.Context) {
