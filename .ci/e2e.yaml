@@ -52,10 +52,10 @@
   run: TestSweep
   prepare: eval "$(go run ./fixtures/images/cmd/images -test-programs bin/programs)"
   cases:
-    - {estimate: 5, run: TestSweepShamir}
-    - {estimate: 5, run: TestSweepOldVaultKMS}
-    - {estimate: 5, run: TestSweepOldVaultShamir}
-    - {estimate: 5, run: TestSweepKMS}
+    - {estimate: 9, run: TestSweepShamir}
+    - {estimate: 9, run: TestSweepOldVaultKMS}
+    - {estimate: 9, run: TestSweepOldVaultShamir}
+    - {estimate: 9, run: TestSweepKMS}
 
 - name: two-vaults
   purpose: A restore supersedes a Vault with Cloud KMS, and stops no running Vault after an outage of the key store.

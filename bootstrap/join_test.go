@@ -3,6 +3,9 @@ package main
 import (
 	"encoding/base64"
 	"testing"
+
+	"github.com/vaultproof/vaultproof/bootstrap/vault"
+	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 )
 
 // A joining Vault hangs on a wrong unseal key, so the sidecar must not submit one.
@@ -21,6 +24,16 @@ func TestJoinDespiteAWrongKey(t *testing.T) {
 
 	second.extra = []string{"-peers", first.URL()}
 	second.startVault()
+	// Checks of the keys evict the challenge that the second pod has got.
+	testutil.Eventually(t, "the second pod has a challenge", func() bool {
+		initialized, _ := second.Client("").Sys().InitStatus()
+		return initialized
+	})
+	active, err := vault.New(first.URL(), r.Path("ca.crt"), "localhost")
+	must(t, err)
+	for range 25 {
+		testutil.Retry(t, "requesting a challenge", func() error { _, err := active.Challenge(t.Context()); return err })
+	}
 	second.startSidecar()
 	second.await("ready", settle, ready)
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/bootstrap/status"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
+	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
 )
 
 // A pod that was down during a rekey unseals with the old keys, catches up, and then unseals with only the new ones.
@@ -41,6 +42,10 @@ func TestPodThatMissedARekey(t *testing.T) {
 	stop()
 	rekeyedTo := r.rekey(active, false)
 	active.wantKeys(status.KeysInvalid, "a pod that restarts stays sealed")
+	r.Fault(secretmanager.Fault{Mode: secretmanager.FaultUnavailable, Secret: r.Ring.Share(4)})
+	active.wantKeys(status.KeysInvalid, "a pod that restarts stays sealed")
+	r.Heal()
+	testutil.WantError(t, "a rotation without the keys", active.rotate(), "Restart no pod")
 	r.store(rekeyedTo)
 	active.wantKeys(status.KeysVerified, "")
 	rekeyed, err := active.Client("").Sys().Leader()

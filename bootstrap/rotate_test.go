@@ -11,6 +11,7 @@ import (
 	"io"
 	"log/slog"
 	"maps"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -30,6 +31,7 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/status"
 	"github.com/vaultproof/vaultproof/bootstrap/vault"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
+	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager/secretmanagertest"
 	"github.com/vaultproof/vaultproof/pkg/ceremony"
 	"github.com/vaultproof/vaultproof/pkg/testvault"
@@ -115,7 +117,7 @@ func (p *pod) rotate(more ...string) error {
 func (p *pod) checkKeys() (result status.Keys) {
 	begin := time.Now()
 	testutil.Retry(p.rig.T, "checking the keys", func() error {
-		response, err := p.rig.http.Get(fmt.Sprintf("https://127.0.0.1:%d/keys", p.statusPort))
+		response, err := (&http.Client{Transport: p.rig.http.Transport}).Get(fmt.Sprintf("https://127.0.0.1:%d/keys", p.statusPort))
 		if err != nil {
 			return err
 		}
@@ -257,6 +259,10 @@ func TestRotate(t *testing.T) {
 	if err := p.rotate("-copy"); !errors.Is(err, keys.ErrReadOnly) {
 		t.Errorf("a rotation in a copy: %v", err)
 	}
+	r.Grant("vault", "reader", secretmanager.RoleAccessor, "")
+	r.File("reader-token", []byte(r.Token("vault", "reader")))
+	testutil.WantError(t, "a rotation with read access", p.rotate("-peers=", "-custody-token-file", r.Path("reader-token")),
+		"may not add versions")
 	before := r.versions()
 	done := make(chan error, 1)
 	go func() { done <- p.rotate("-peers=") }()
@@ -304,6 +310,11 @@ func TestRotate(t *testing.T) {
 
 	must(t, breakglass.Main(t.Context(), p.connectArgs(), noEnv, log))
 	p.await("provisioned", settle, provisioned)
+	p.wantKeys(status.KeysVerified, "")
+	stop = r.skipTheWait(p)
+	must(t, p.rotate())
+	stop()
+	p.wantKeys(status.KeysVerified, "")
 
 	// The rotation's versions count as vaultproof's own.
 	must(t, p.stop())

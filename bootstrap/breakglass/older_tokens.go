@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/seal"
@@ -12,9 +13,12 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/custody"
 )
 
-// maxOlderVersions is the number of handover token versions to try. The token in a snapshot is among the last few,
-// because it expires a month after the snapshot.
-const maxOlderVersions = 5
+// The token in a snapshot expires a month after it. Each rotation adds a version, so that token is among those which
+// were replaced within maxOlderAge, or among the last few if the handover period is longer.
+const (
+	maxOlderAge      = 32 * 24 * time.Hour
+	maxOlderVersions = 5
+)
 
 // begin generates the root token. It falls back to older handover tokens if Vault rejects the newest, which may
 // postdate the snapshot that Vault was restored from.
@@ -51,7 +55,10 @@ func (g *Generator) older(ctx context.Context, candidates seal.Keys) (root Root,
 	if err != nil && !errors.Is(err, custody.ErrNotFound) {
 		g.Log.Warn("cannot list older handover tokens in the key store", "secret", id, "error", err)
 	}
-	for _, v := range versions[:min(len(versions), maxOlderVersions)] {
+	for i, v := range versions {
+		if i >= maxOlderVersions && time.Since(versions[i-1].Created) > maxOlderAge {
+			break
+		}
 		if v.State == custody.Destroyed {
 			continue
 		}

@@ -65,7 +65,10 @@ const (
 func (r *Ring) AddShares(ctx context.Context, shares [][]byte) error {
 	ctx, cancel := context.WithTimeout(ctx, rotationPeriod)
 	defer cancel()
-	_, err := r.write(ctx, r.ProofID(), []byte(rotationMark))
+	_, err := r.ensure(ctx, r.ProofID())
+	if err == nil {
+		_, err = r.write(ctx, r.ProofID(), []byte(rotationMark))
+	}
 	if err != nil {
 		return err
 	}

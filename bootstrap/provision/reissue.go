@@ -2,7 +2,11 @@ package provision
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
+
+	"github.com/hashicorp/vault/api"
 
 	"github.com/vaultproof/vaultproof/bootstrap/failpoint"
 )
@@ -26,9 +30,8 @@ func (p *Provisioner) Reissue(ctx context.Context, rootVersion string) error {
 	if err != nil {
 		return err
 	}
-	for _, k := range kinds {
-		//lint:ignore ownership the sidecar wrote this role, whose tokens have only the sidecar's policy
-		err := root.client.Sys().RevokePrefixWithContext(ctx, "auth/token/create/"+p.name(k.policy)+"/")
+	for _, k := range slices.Backward(kinds) { // the provisioner first, because it can create the others
+		err := revokeRole(ctx, root.client, p.name(k.policy))
 		stored := have.of(k)
 		if err == nil && stored != nil && stored.alive { // a root token may have created it without the role
 			//lint:ignore ownership this is the token in the sidecar's secret
@@ -48,4 +51,21 @@ func (p *Provisioner) Reissue(ctx context.Context, rootVersion string) error {
 		return err
 	}
 	return result.asError()
+}
+
+// revokeRole revokes the tokens of a role until there are none, because one may create its successor meanwhile.
+func revokeRole(ctx context.Context, root *api.Client, role string) error {
+	prefix := "auth/token/create/" + role + "/"
+	for range 10 {
+		//lint:ignore ownership the sidecar wrote this role, whose tokens have only the sidecar's policy
+		err := root.Sys().RevokePrefixWithContext(ctx, prefix)
+		if err != nil {
+			return err
+		}
+		left, err := root.Logical().ListWithContext(ctx, "sys/leases/lookup/"+prefix)
+		if err != nil || left == nil {
+			return err
+		}
+	}
+	return errors.New("a client keeps creating them: find it in the audit log")
 }

@@ -50,6 +50,12 @@ func (k Keys) Sets(threshold int) iter.Seq[Keys] {
 			remaining = slices.DeleteFunc(remaining, set.contains)
 		}
 		slices.Reverse(remaining)
+		// If all keys are required, none confirms a set. Keys of equal age are then the best guess.
+		for set := range slices.Chunk(remaining, max(threshold, 1)) {
+			if len(set) == threshold && len(remaining) > threshold && !yield(set) {
+				return
+			}
+		}
 		remaining.combinations(threshold)(yield)
 	}
 }

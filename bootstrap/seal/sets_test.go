@@ -102,6 +102,19 @@ func TestFindAmongPartlyStoredRekeys(t *testing.T) {
 	}
 }
 
+func TestFindWhenAllKeysAreRequired(t *testing.T) {
+	var all Keys
+	var oldest []byte
+	for range 6 {
+		var shares Keys
+		oldest, shares = split(5, 5)
+		all = append(all, shares...)
+	}
+	if all.Find(5, is(oldest)) == nil {
+		t.Error("the oldest rekey was not found")
+	}
+}
+
 // Vault gets each set, so there must be few.
 func TestSetsYieldsEachRekeyOnce(t *testing.T) {
 	newest, first := split(5, 3)

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"time"
 
 	"github.com/hashicorp/vault/api"
 )
@@ -66,7 +67,8 @@ func (a *attempt) wipe() {
 
 // caller calls Vault with one token.
 type caller struct {
-	client *api.Client
+	client  *api.Client
+	timeout time.Duration // of one call
 }
 
 func newCaller(client *api.Client, token []byte) (*caller, error) {
@@ -75,13 +77,13 @@ func newCaller(client *api.Client, token []byte) (*caller, error) {
 		return nil, fmt.Errorf("cloning the Vault client: %w", err)
 	}
 	clone.SetToken(string(bytes.TrimSpace(token)))
-	return &caller{client: clone}, nil
+	return &caller{client: clone, timeout: callTimeout}, nil
 }
 
 // call sends body and decodes the response into out, unless out is nil. It avoids the client's typed methods, which
 // keep unseal keys and one-time passwords in strings that cannot be wiped.
 func (c *caller) call(ctx context.Context, method, path string, body []byte, out any) error {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
 	req := c.client.NewRequest(method, path)
 	req.BodyBytes = body

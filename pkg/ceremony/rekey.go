@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"time"
 
 	"github.com/hashicorp/vault/api"
 )
@@ -62,9 +63,16 @@ func (r *Rekey) Generate(ctx context.Context, current [][]byte) (keys [][]byte, 
 	return keys, nil
 }
 
-// Commit makes the new keys take effect. After an error, either the old or the new ones are valid.
+// commitTimeout exceeds Vault's default limit for a request.
+const commitTimeout = 2 * time.Minute
+
+// Commit makes the new keys take effect. It ignores cancellation: Vault 2.0 stops between two of its writes if the
+// client disconnects, which leaves storage that neither set of keys unseals.
 func (r *Rekey) Commit(ctx context.Context, keys [][]byte) error {
-	_, err := r.complete(ctx, "verify", r.verification, keys)
+	r.client.SetClientTimeout(commitTimeout)
+	r.timeout = commitTimeout
+	_, err := r.complete(context.WithoutCancel(ctx), "verify", r.verification, keys)
+	r.timeout = callTimeout
 	if err != nil {
 		return fmt.Errorf("submitting the new keys to the rekey: %w", err)
 	}

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"cloud.google.com/go/iam/apiv1/iampb"
 	secretmanager "cloud.google.com/go/secretmanager/apiv1"
 	"cloud.google.com/go/secretmanager/apiv1/secretmanagerpb"
 )
@@ -354,6 +355,18 @@ func (c *Client) Delete(ctx context.Context, id string) error {
 	return attempt(ctx, "delete", c.secret(id), nil, func(ctx context.Context) error {
 		return c.api.DeleteSecret(ctx, &secretmanagerpb.DeleteSecretRequest{Name: c.secret(id)})
 	})
+}
+
+// ReadOnly reports whether the caller may read a secret, but not add versions to it.
+func (c *Client) ReadOnly(ctx context.Context, id string) (readOnly bool, err error) {
+	const read, add = "secretmanager.versions.access", "secretmanager.versions.add"
+	request := &iampb.TestIamPermissionsRequest{Resource: c.secret(id), Permissions: []string{read, add}}
+	err = attempt(ctx, "test the permissions on", c.secret(id), nil, func(ctx context.Context) error {
+		granted, err := c.api.TestIamPermissions(ctx, request, retried(ctx))
+		readOnly = slices.Equal(granted.GetPermissions(), []string{read})
+		return err
+	})
+	return readOnly, err
 }
 
 // API returns the underlying Secret Manager client, for calls that Store does not cover, such as

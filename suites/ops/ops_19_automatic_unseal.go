@@ -80,7 +80,7 @@ var _ = conformance.Assert(ops19, conformance.Conformance, func(ctx ginkgo.SpecC
 			return keysUnavailable.Errorf("", "%s", stored.Why)
 		}
 		if err == nil && stored.Result != sidecar.KeysVerified {
-			r.Omit("%s (%s)", what, cmp.Or(stored.Why, "the sidecar has not checked them yet"))
+			r.Omit("%s (%s)", what, stored.Why)
 		}
 	}
 	if !seal.RecoverySeal && (r.Target.Custody != nil || stored.Result == sidecar.KeysVerified) {

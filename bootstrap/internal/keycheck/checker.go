@@ -26,7 +26,7 @@ const (
 	retryInterval = 5 * time.Minute
 	// requestInterval limits the reads of the keys that requests can cause.
 	requestInterval = 2 * time.Second
-	// responseTimeout is the time after which a request gets the previous result.
+	// responseTimeout is how long a request waits for its check.
 	responseTimeout = 8 * time.Second
 	pollInterval    = 250 * time.Millisecond
 )
@@ -77,6 +77,7 @@ func (c *Checker) check(ctx context.Context) {
 	bounded, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	err := c.verify(bounded)
+	last := c.Board.Keys()
 	result := status.Keys{Result: status.KeysVerified, At: now, Next: now.Add(interval)}
 	switch {
 	case ctx.Err() != nil:
@@ -84,6 +85,8 @@ func (c *Checker) check(ctx context.Context) {
 	case errors.Is(err, errInvalid):
 		result.Result, result.Why, result.Next = status.KeysInvalid, err.Error(), now.Add(retryInterval)
 		c.Log.Error(result.Why)
+	case err != nil && last.Result == status.KeysInvalid && !errors.Is(err, custody.ErrDenied):
+		result.Result, result.Why, result.Next = last.Result, last.Why, now.Add(retryInterval) // the alert must not resolve
 	case err != nil:
 		result.Result, result.Why = status.KeysNotVerified, err.Error()
 		if !errors.Is(err, custody.ErrDenied) { // the pods' access to recovery keys is usually revoked
@@ -99,7 +102,14 @@ func (c *Checker) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer cancel()
 	begin := time.Now()
 	c.requested.Store(true)
-	_ = vault.Await(ctx, pollInterval, func(context.Context) (bool, error) { return c.Board.Keys().At.After(begin), nil })
+	var result status.Keys
+	err := vault.Await(ctx, pollInterval, func(context.Context) (bool, error) {
+		result = c.Board.Keys()
+		return result.At.After(begin), nil
+	})
+	if err != nil && result.Result != status.KeysInvalid {
+		result.Result, result.Why = status.KeysNotVerified, "the sidecar did not complete a check within "+responseTimeout.String()
+	}
 	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(c.Board.Keys()) // the caller may be gone
+	_ = json.NewEncoder(w).Encode(result) // the caller may be gone
 }

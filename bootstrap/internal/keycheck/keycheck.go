@@ -7,6 +7,7 @@ import (
 	"crypto/subtle"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/hashicorp/vault/api"
 
@@ -30,7 +31,7 @@ func (c *Checker) verify(ctx context.Context) error {
 	defer stored.Wipe()
 	var found seal.Keys
 	switch {
-	case len(stored) < status.Threshold:
+	case len(stored) < status.Threshold, c.KMS == nil && c.tooFewSecrets(ctx, status.Threshold):
 	case c.KMS == nil:
 		challenge, err := c.Vault.Challenge(ctx)
 		if err != nil {
@@ -55,8 +56,17 @@ func (c *Checker) verify(ctx context.Context) error {
 	if c.KMS != nil {
 		harm = "they can neither generate a root token nor be rotated"
 	}
-	return fmt.Errorf("%w, so %s. If Vault was rekeyed manually, add its new keys as versions of the secrets %s to -%d. "+
+	return fmt.Errorf("%w, so %s. If Vault was rekeyed manually, add one of its new keys to each of the secrets %s to -%d. "+
 		"Otherwise, enable or restore their versions", errInvalid, harm, c.Ring.Share(0), c.Ring.Shares-1)
+}
+
+// tooFewSecrets reports whether unsealing would stop before it searches the versions, as it does if all keys are in one
+// secret.
+func (c *Checker) tooFewSecrets(ctx context.Context, threshold int) bool {
+	opener := &seal.Opener{Shares: c.Ring, N: c.Ring.Shares}
+	defer opener.Wipe()
+	var few *seal.TooFewError
+	return errors.As(opener.Fetch(ctx, threshold, time.Now()), &few)
 }
 
 // recoveryKey returns the combined recovery key, which Vault stores encrypted with Cloud KMS.

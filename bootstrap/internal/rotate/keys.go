@@ -55,13 +55,9 @@ func (r *Rotation) ReplaceKeys(ctx context.Context, token []byte, current seal.K
 	}
 	failpoint.Hit("rotate-encryption-key")
 	r.Log.Info("encryption key rotated; waiting two minutes until the previous one no longer decrypts it")
-	err = r.awaitPeers(ctx)
+	err = r.awaitUpgrade(ctx, token)
 	if err != nil {
-		return fmt.Errorf("%w. That pod may lack the new encryption key, so restart it once it is ready", err)
-	}
-	err = r.awaitUpgradeKey(ctx, token)
-	if err != nil {
-		return fmt.Errorf("waiting for Vault to delete the upgrade key: %w", err)
+		return err
 	}
 	failpoint.Hit("rotate-waited")
 
@@ -79,10 +75,27 @@ func (r *Rotation) ReplaceKeys(ctx context.Context, token []byte, current seal.K
 	failpoint.Hit("rotate-stored")
 	err = rekey.Commit(ctx, next)
 	if err != nil {
-		return err
+		return fmt.Errorf("%w. Restart no pod until a repeat succeeds. If it rejects all stored keys, Vault wrote only part "+
+			"of the rekey: restore the snapshot from before this rotation", err)
 	}
 	failpoint.Hit("rotate-committed")
 	r.Log.Info("new keys stored and in effect", "shares", len(next), "threshold", r.Threshold)
+	return nil
+}
+
+// awaitUpgrade waits for the deletion of the upgrade key, which the standbys must be running to read.
+func (r *Rotation) awaitUpgrade(ctx context.Context, token []byte) error {
+	err := r.awaitPeers(ctx)
+	if err == nil {
+		err = r.awaitUpgradeKey(ctx, token)
+		if err != nil {
+			return fmt.Errorf("waiting for Vault to delete the upgrade key: %w", err)
+		}
+		err = r.awaitPeers(ctx)
+	}
+	if err != nil {
+		return fmt.Errorf("%w. That pod may lack the new encryption key, so restart it once it is ready", err)
+	}
 	return nil
 }
 

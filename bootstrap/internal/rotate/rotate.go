@@ -11,6 +11,7 @@ package rotate
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 
@@ -21,6 +22,7 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/seal"
 	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
 	"github.com/vaultproof/vaultproof/bootstrap/vault"
+	"github.com/vaultproof/vaultproof/pkg/ceremony"
 	"github.com/vaultproof/vaultproof/pkg/custody"
 )
 
@@ -53,9 +55,19 @@ func (r *Rotation) Run(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("no key was changed: %w", err)
 	}
-	err = r.rotate(ctx, stored)
+	failpoint.Hit("rotate-prepared")
+	generator := breakglass.Generator{Vault: r.Vault, Store: r.Store, Ring: r.Ring, Preempt: true, Log: r.Log}
+	root, err := generator.Generate(ctx, stored)
+	if errors.Is(err, ceremony.ErrShares) {
+		err = fmt.Errorf("%w. Restart no pod until the key store has Vault's current keys", err)
+	}
 	if err != nil {
-		return fmt.Errorf("the rotation is incomplete, so run it again; the key store has the keys that Vault needs: %w", err)
+		return fmt.Errorf("no key was changed: %w", err)
+	}
+	defer clear(root.Token)
+	err = r.rotate(ctx, root)
+	if err != nil {
+		return fmt.Errorf("the rotation is incomplete, so run it again: %w", err)
 	}
 	r.Log.Info("rotation complete; the old keys open only earlier snapshots and copies of volumes")
 	return nil
@@ -80,6 +92,9 @@ func (r *Rotation) prepare(ctx context.Context) (stored seal.Keys, err error) {
 	}
 	r.Log.Info(keys.Reading)
 	stored, err = r.Ring.AllShares(ctx)
+	if err == nil {
+		err = r.checkWriteAccess(ctx)
+	}
 	if err != nil {
 		return stored, fmt.Errorf("a rotation must read and write the keys; if this pod's access to them was revoked, "+
 			"grant it until the rotation is complete: %w", err)
@@ -92,15 +107,21 @@ func (r *Rotation) prepare(ctx context.Context) (stored seal.Keys, err error) {
 	return stored, r.snapshot(ctx)
 }
 
-func (r *Rotation) rotate(ctx context.Context, stored seal.Keys) error {
-	failpoint.Hit("rotate-prepared")
-	generator := breakglass.Generator{Vault: r.Vault, Store: r.Store, Ring: r.Ring, Preempt: true, Log: r.Log}
-	root, err := generator.Generate(ctx, stored)
-	if err != nil {
-		return err
+func (r *Rotation) checkWriteAccess(ctx context.Context) error {
+	for i := range r.Ring.Shares {
+		readOnly, err := r.Store.ReadOnly(ctx, r.Ring.Share(i))
+		if err != nil {
+			return err
+		}
+		if readOnly {
+			return fmt.Errorf("this pod may not add versions to secret %s", r.Ring.Share(i))
+		}
 	}
-	defer clear(root.Token)
-	err = r.ReplaceKeys(ctx, root.Token, root.Keys)
+	return r.Ring.AddShares(ctx, nil) // fails while a region of the key store is down
+}
+
+func (r *Rotation) rotate(ctx context.Context, root breakglass.Root) error {
+	err := r.ReplaceKeys(ctx, root.Token, root.Keys)
 	if err != nil {
 		return err
 	}
