@@ -39,6 +39,7 @@ exit 0`
 	// login", a shell history, a snapshot. Each file is preceded by its size, a space, its name and a zero byte.
 	// UBI-based images have neither find nor tar. The kubelet creates /etc/hostname when it creates the pod. A file that
 	// the container's user cannot read was not written by that user. A file that shrinks meanwhile is padded with zeros.
+	// Some shells compare whole seconds, so a file of the same age counts.
 	filesScript = `[ -e /etc/hostname ] || { echo "there is no /etc/hostname, which is as old as the pod" >&2; exit 1; }
 mounts=:$(while read -r _ _ _ _ at _; do printf '%s:' "$at"; done </proc/self/mountinfo) || exit 1
 show() {
@@ -48,7 +49,7 @@ show() {
       continue
     elif [ -d "$f" ]; then
       show "$f"
-    elif [ -f "$f" ] && [ -r "$f" ] && [ "$f" -nt /etc/hostname ] && size=$(wc -c <"$f"); then
+    elif [ -f "$f" ] && [ -r "$f" ] && ! [ /etc/hostname -nt "$f" ] && size=$(wc -c <"$f"); then
       printf '%s %s\0' "$size" "$f"
       { cat "$f"; cat /dev/zero; } 2>/dev/null | head -c "$size" || exit 1
     fi

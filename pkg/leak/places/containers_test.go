@@ -64,7 +64,8 @@ func TestFilesScript(t *testing.T) {
 	}
 	write("of the image", "old", 3*time.Hour)
 	began := write("hostname", "vault-0", 2*time.Hour)
-	mounts := write("mountinfo", "36 35 98:0 / "+dir+"/data rw,noatime - ext4 /dev/sda rw\n", 3*time.Hour)
+	mounts := write("mountinfo", "36 35 98:0 / "+dir+"/data rw,noatime - ext4 /dev/sda rw\n"+
+		"37 35 98:0 / "+began+" rw - ext4 /dev/sda rw\n", 3*time.Hour)
 	write("data/raft.db", "a volume of its own", time.Hour)
 	mine := strings.NewReplacer("/etc/hostname", "'"+began+"'", "/proc/self/mountinfo", "'"+mounts+"'", `/dev/shm /tmp ""`, "'"+dir+"'").Replace(filesScript)
 	run := func() map[string]string {
@@ -91,6 +92,13 @@ func TestFilesScript(t *testing.T) {
 	}
 	want := map[string]string{
 		write("home/.vault-token", token, time.Hour): token, write("a b/..c/d\n1 e", "5 f\x00\n", time.Hour): "5 f\x00\n", write("empty", "", time.Hour): "",
+	}
+	sameAge, now := write("same age", "early", 0), time.Now().Add(-2*time.Hour)
+	want[sameAge] = "early"
+	for _, path := range []string{began, sameAge} {
+		if err := os.Chtimes(path, time.Time{}, now); err != nil {
+			t.Fatal(err)
+		}
 	}
 	if err := os.Symlink("/", filepath.Join(dir, "root")); err != nil {
 		t.Fatal(err)
