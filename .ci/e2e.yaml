@@ -348,8 +348,8 @@
     - {estimate: 1.5, run: (TestQuorumIsNotLost|TestLostQuorum)}
     - {estimate: 2, run: (TestReplaceTheCA|TestAuditRecordsSurviveTheirPod)}
     - {estimate: 5, run: TestCertificateRenewsItself}
-    - {estimate: 1, run: TestLostQuorumWithoutNodes}
     - {estimate: 4, run: TestRotateTheKeys}
+    - {estimate: 1, run: TestLostQuorumWithoutNodes}
 
 - name: gitops
   purpose: cert-manager issues, takes over and renews; the printed manifests pass smoke and sync with a pod down.
