@@ -13,6 +13,7 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/migration"
 	"github.com/vaultproof/vaultproof/bootstrap/migration/migrationtest"
 	"github.com/vaultproof/vaultproof/bootstrap/seal"
+	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 )
@@ -50,6 +51,24 @@ func TestPlan(t *testing.T) {
 	g.Expect(plan.Check()).To(MatchError(ContainSubstring("--admin-token-file")))
 	plan.Token = []byte(source.Token)
 	g.Expect(plan.Check()).To(Succeed())
+}
+
+func TestTheNewVaultDoesNotLearnTheSourcesLeader(t *testing.T) {
+	t.Parallel()
+	g, source := NewWithT(t), migrationtest.Start(t, testprogram.Vault(t), 1, 1)
+	keysOf := func(archive []byte) (keys []string) {
+		testutil.Must(t, snapshot.Entries(bytes.NewReader(archive), func(e snapshot.Entry) error {
+			keys = append(keys, e.Key())
+			return nil
+		}))
+		return keys
+	}
+	var sent bytes.Buffer
+	testutil.Must(t, source.Plan().Send(&sent))
+	_, archive, _ := bytes.Cut(sent.Bytes(), []byte("\n"))
+	g.Expect(keysOf(source.Snapshot())).To(ContainElement("core/lock"))
+	g.Expect(keysOf(archive)).To(ContainElement("core/keyring"))
+	g.Expect(keysOf(archive)).NotTo(ContainElement("core/lock"))
 }
 
 func TestInspectRefuses(t *testing.T) {

@@ -96,9 +96,11 @@ func (p Plan) Send(w io.Writer) error {
 	if err := json.NewEncoder(w).Encode(request); err != nil {
 		return err
 	}
-	var without []string
+	// The lock names the source's active node. Until the new Vault has won its election, it would connect to that node,
+	// learn that it is not a member of that cluster, and shut down permanently.
+	without := []string{leaderLock}
 	if p.RemoveAuditDevices {
-		without = []string{auditTable, localAuditTable}
+		without = append(without, auditTable, localAuditTable)
 	}
 	return snapshot.CopyWithout(w, p.archive, without...)
 }

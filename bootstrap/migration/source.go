@@ -28,6 +28,7 @@ const (
 	auditTable, localAuditTable = "core/audit", "core/local-audit"
 	authTable, localAuthTable   = "core/auth", "core/local-auth"
 	keyringKey                  = "core/keyring"
+	leaderLock                  = "core/lock"
 	versionPrefix               = "core/versions/"
 	tokenPrefix                 = "sys/token/id/"
 )
