@@ -64,7 +64,7 @@ func checkForeignObjects(ctx context.Context, cluster *kube.Client, client kuber
 	}
 	foreign, err := cluster.Foreign(ctx, objects)
 	for i, lack := range foreign {
-		foreign[i] = fmt.Errorf("%w: delete it, or add that label to let vaultproof manage it", lack)
+		foreign[i] = fmt.Errorf("%w: choose another namespace; if no other Vault uses it, delete it or add that label", lack)
 	}
 	return foreign, err
 }
