@@ -93,8 +93,8 @@
   cases:
     - {estimate: 3, run: TestUpgrade/a_version_that_cannot_start}
     - {estimate: 2, run: TestGitOpsWithOnePod}
-    - {estimate: 3, run: TestUpgrade/watch}
     - {estimate: 5, run: TestUpgrade/upgrade_and_rollback}
+    - {estimate: 3, run: TestUpgrade/watch}
 
 - name: oracle
   purpose: After GO, a real upgrade serves its clients. After NO, it fails as predicted.
@@ -475,7 +475,7 @@
   package: ./suites/internal/e2e/disaster
   cases:
     - {estimate: 11, run: TestLostCluster}
-    - {estimate: 8, run: TestMigration}
+    - {estimate: 9.5, run: TestMigration}
 
 # These three are the last on the stack, because they replace or fill its data.
 - name: restarts
