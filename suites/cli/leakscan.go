@@ -163,7 +163,7 @@ func evaluateScan(report leak.Report, failed error, disks bool) error {
 		}
 	}
 	if leaks > 0 {
-		return coded{fmt.Errorf("secrets were found (locations: %d): rekey Vault or revoke the tokens, and fix the source of the leak", leaks), exitFailed}
+		return coded{fmt.Errorf("secrets were found (locations: %d): rotate the keys or revoke the tokens, and fix the source of the leak", leaks), exitFailed}
 	}
 	if failed != nil {
 		return coded{fmt.Errorf("the scan is inconclusive: %w", failed), exitInconclusive}

@@ -39,8 +39,9 @@ var iso11 = conformance.Check{
 		Risk:    conformance.RiskData,
 		Problem: "Vault's keys or a root token are stored in the cluster",
 		Impact:  "Anyone who can read the object, an etcd backup or, for a Secret, create a pod in its namespace can take control of Vault.",
-		Fix:     "Move the keys out of the cluster and delete them from the object and from its old ControllerRevisions or ReplicaSets. Then rekey Vault and revoke the root token, because backups of the cluster keep the old values.",
-		Example: `vault operator rekey -init -key-shares=5 -key-threshold=3   # with auto-unseal, add -target=recovery
+		Fix:     "Move the keys out of the cluster and delete them from the object and from its old ControllerRevisions or ReplicaSets. Then rotate the encryption key, rekey Vault two minutes later, and revoke the root token, because backups of the cluster keep the old values.",
+		Example: `vault operator rotate && sleep 130                          # until Vault has deleted the upgrade key
+vault operator rekey -init -key-shares=5 -key-threshold=3   # with auto-unseal, add -target=recovery
 vault token revoke -self                                    # with the root token
 `,
 	},

@@ -15,7 +15,7 @@ import (
 var keysInLog = conformance.Cause{
 	ID: "keys-printed-to-log", Risk: conformance.RiskData,
 	Problem: "A workload prints Vault's keys and root token to its log",
-	Fix:     "Send the output of vault operator init only to a key store, or encrypt it with -recovery-pgp-keys or -pgp-keys and -root-token-pgp-key. If the workload has run, rekey Vault and revoke the root token.",
+	Fix:     "Send the output of vault operator init only to a key store, or encrypt it with -recovery-pgp-keys or -pgp-keys and -root-token-pgp-key. If the workload has run, rotate the encryption key, rekey Vault two minutes later, and revoke the root token.",
 }
 
 var keysOnVolume = conformance.Cause{
