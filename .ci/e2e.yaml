@@ -68,7 +68,7 @@
 
 # The first cluster.
 - name: takeover
-  purpose: The command up keeps the data of the stack of commit RELEASE.
+  purpose: The stack of commit RELEASE is updated without a failed request, and keeps its data.
   measured: 2.9 min # and 2 min for the cluster
   timeout: 20
   needs: empty-cluster
