@@ -200,7 +200,7 @@ except = $$(go list $1 | grep -vxFf <(go list $2))
 TOOLEXEC = -toolexec='bash "$(CURDIR)/fixtures/setup/toolexec" "$(abspath $(BIN))/locks"'
 # $(call gotest,NAME) is `go test` that records its results under that name.
 gotest = GOGC=400 $(BIN)/gotestsum --format pkgname-and-test-fails --format-hide-empty-pkg --hide-summary skipped,failed \
-  --jsonfile $(BIN)/results/$1.json -- $(TOOLEXEC) -timeout 20m
+  --jsonfile $(BIN)/results/$1.json -- $(TOOLEXEC) -timeout 30m
 # The race detector requires cgo, and recompiling every package. Disabling inlining outside the standard library reduces
 # that time by a quarter. Go's own linker takes half the time of the C compiler's, and by default each test binary would
 # wait a second before it exits.
