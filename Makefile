@@ -184,7 +184,7 @@ unit: go ## Run the unit and integration tests, with the race detector where pos
 # These packages mostly wait for real Vaults. They start first, and more packages run at a time than
 # there are CPUs, so that compiling the others fills the waits. The EARLY ones need no library that
 # the linter compiles, so they run concurrently with it.
-EARLY   := ./bootstrap ./bootstrap/restore ./fixtures/lab ./pkg/terraform ./bootstrap/... ./deploy/terraform
+EARLY   := ./bootstrap ./bootstrap/internal/restore ./fixtures/lab ./pkg/terraform ./bootstrap/... ./deploy/terraform
 WAITING := ./suites/internal/upgrade/rehearse ./suites/internal/inspect/expiry ./suites/internal/upgrade/runbook ./pkg/probe \
   ./suites/internal/e2e/failedrequests ./suites/...
 # These tests only run other programs, read or compile the sources, render pages, or repeat the checks
@@ -265,7 +265,7 @@ ifeq ($(PACKAGES),./...)
 	@# In a workspace, this module has no version, so it is not compiled again for the examples.
 	export GOWORK="$(abspath $(BIN))/examples.work"; : >"$$GOWORK"; go work use . suites/examples; $(VET) ./suites/examples/...
 	@# The files that other build tags select.
-	$(VET) -tags failpoints ./bootstrap/failpoint
+	$(VET) -tags failpoints ./bootstrap/internal/failpoint
 	$(VET) -tags race ./pkg/probe/internal/raced
 endif
 

@@ -9,8 +9,8 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/vaultproof/vaultproof/bootstrap/sidecar"
-	"github.com/vaultproof/vaultproof/bootstrap/storage"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/sidecar"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/storage"
 	"github.com/vaultproof/vaultproof/pkg/probe/egress"
 )
 

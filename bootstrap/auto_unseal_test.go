@@ -11,7 +11,7 @@ import (
 
 	"github.com/hashicorp/vault/api"
 
-	"github.com/vaultproof/vaultproof/bootstrap/breakglass"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/breakglass"
 	"github.com/vaultproof/vaultproof/bootstrap/status"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testnet"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"

@@ -8,11 +8,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/vaultproof/vaultproof/bootstrap/connect"
-	"github.com/vaultproof/vaultproof/bootstrap/control"
-	"github.com/vaultproof/vaultproof/bootstrap/failpoint"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/connect"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/control"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/failpoint"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/registrar"
 	"github.com/vaultproof/vaultproof/bootstrap/kube"
-	"github.com/vaultproof/vaultproof/bootstrap/registrar"
 )
 
 // config is the command line.

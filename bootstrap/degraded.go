@@ -7,12 +7,12 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/bootstrap/internal/degraded"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/machine"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/rotate"
-	"github.com/vaultproof/vaultproof/bootstrap/machine"
-	"github.com/vaultproof/vaultproof/bootstrap/seal"
-	"github.com/vaultproof/vaultproof/bootstrap/sidecar"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/seal"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/sidecar"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/vault"
 	"github.com/vaultproof/vaultproof/bootstrap/status"
-	"github.com/vaultproof/vaultproof/bootstrap/vault"
 )
 
 // watchLeader adds the watcher for a degraded Vault. Only the registrar learns when Vault is loading.

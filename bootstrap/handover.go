@@ -7,8 +7,8 @@ import (
 	"log/slog"
 	"os"
 
-	"github.com/vaultproof/vaultproof/bootstrap/control"
-	"github.com/vaultproof/vaultproof/bootstrap/handover"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/control"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/handover"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 )
 

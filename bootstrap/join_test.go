@@ -4,7 +4,7 @@ import (
 	"encoding/base64"
 	"testing"
 
-	"github.com/vaultproof/vaultproof/bootstrap/vault"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/vault"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 )
 

@@ -14,7 +14,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/vaultproof/vaultproof/bootstrap/machine"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/machine"
 )
 
 // kubeAPI is a fake API server that serves only a rig's pods.

@@ -14,8 +14,8 @@ import (
 	"github.com/hashicorp/vault/api"
 	. "github.com/onsi/gomega"
 
+	"github.com/vaultproof/vaultproof/bootstrap/internal/restore"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
-	"github.com/vaultproof/vaultproof/bootstrap/restore"
 	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
 	"github.com/vaultproof/vaultproof/bootstrap/status"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testnet"

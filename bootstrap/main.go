@@ -32,15 +32,15 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/vaultproof/vaultproof/bootstrap/breakglass"
-	"github.com/vaultproof/vaultproof/bootstrap/control"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/breakglass"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/control"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/copyfile"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/drill"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/quorum"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/renewal"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/restore"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/sidecar"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/takeover"
-	"github.com/vaultproof/vaultproof/bootstrap/restore"
-	"github.com/vaultproof/vaultproof/bootstrap/sidecar"
 	"github.com/vaultproof/vaultproof/bootstrap/status"
 )
 

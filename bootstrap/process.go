@@ -11,8 +11,8 @@ import (
 
 	"github.com/vaultproof/vaultproof/bootstrap/internal/degraded"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/keycheck"
-	"github.com/vaultproof/vaultproof/bootstrap/machine"
-	"github.com/vaultproof/vaultproof/bootstrap/sidecar"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/machine"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/sidecar"
 	"github.com/vaultproof/vaultproof/bootstrap/status"
 )
 

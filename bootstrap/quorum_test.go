@@ -19,9 +19,9 @@ import (
 
 	"github.com/hashicorp/vault/api"
 
-	"github.com/vaultproof/vaultproof/bootstrap/control"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/control"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/quorum"
-	"github.com/vaultproof/vaultproof/bootstrap/storage"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/storage"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testnet"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"

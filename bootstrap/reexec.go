@@ -11,9 +11,9 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/vaultproof/vaultproof/bootstrap/catchup"
-	"github.com/vaultproof/vaultproof/bootstrap/machine"
-	"github.com/vaultproof/vaultproof/bootstrap/sidecar"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/catchup"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/machine"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/sidecar"
 	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
 	"github.com/vaultproof/vaultproof/bootstrap/status"
 )

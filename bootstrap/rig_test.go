@@ -16,12 +16,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/vaultproof/vaultproof/bootstrap/internal/realvault"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/status"
 	"github.com/vaultproof/vaultproof/bootstrap/supervisortest"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
+	"github.com/vaultproof/vaultproof/fixtures/realvault"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager/secretmanagertest"
 )
 

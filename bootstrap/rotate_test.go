@@ -22,14 +22,14 @@ import (
 
 	"github.com/hashicorp/vault/api"
 
-	"github.com/vaultproof/vaultproof/bootstrap/breakglass"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/breakglass"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/restore"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/rotate"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/seal"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/vault"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
-	"github.com/vaultproof/vaultproof/bootstrap/restore"
-	"github.com/vaultproof/vaultproof/bootstrap/seal"
 	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
 	"github.com/vaultproof/vaultproof/bootstrap/status"
-	"github.com/vaultproof/vaultproof/bootstrap/vault"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager/secretmanagertest"

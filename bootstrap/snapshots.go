@@ -8,12 +8,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/vaultproof/vaultproof/bootstrap/internal/machine"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/vault"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
-	"github.com/vaultproof/vaultproof/bootstrap/machine"
 	"github.com/vaultproof/vaultproof/bootstrap/objectstore"
 	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
 	"github.com/vaultproof/vaultproof/bootstrap/status"
-	"github.com/vaultproof/vaultproof/bootstrap/vault"
 )
 
 // snapshots holds the snapshot flags. The snapshot token exists only if snapshots are enabled.

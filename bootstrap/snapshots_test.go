@@ -6,10 +6,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/vaultproof/vaultproof/bootstrap/machine"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/machine"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/storage"
 	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
 	"github.com/vaultproof/vaultproof/bootstrap/status"
-	"github.com/vaultproof/vaultproof/bootstrap/storage"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager/secretmanagertest"
 )
 

@@ -15,7 +15,7 @@ import (
 	"github.com/hashicorp/vault/api"
 	. "github.com/onsi/gomega"
 
-	"github.com/vaultproof/vaultproof/bootstrap/breakglass"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/breakglass"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/takeover"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/kube"

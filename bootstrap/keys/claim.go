@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/vaultproof/vaultproof/bootstrap/failpoint"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/failpoint"
 	"github.com/vaultproof/vaultproof/pkg/custody"
 )
 

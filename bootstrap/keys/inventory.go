@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/vaultproof/vaultproof/bootstrap/failpoint"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/failpoint"
 	"github.com/vaultproof/vaultproof/pkg/custody"
 	"golang.org/x/sync/errgroup"
 )

@@ -10,8 +10,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/vaultproof/vaultproof/bootstrap/failpoint"
-	"github.com/vaultproof/vaultproof/bootstrap/vault"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/failpoint"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/vault"
 	"github.com/vaultproof/vaultproof/pkg/custody"
 )
 

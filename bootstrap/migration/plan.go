@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/vaultproof/vaultproof/bootstrap/seal"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/seal"
 	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
 )
 

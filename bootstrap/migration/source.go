@@ -19,7 +19,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/version"
 
-	"github.com/vaultproof/vaultproof/bootstrap/seal"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/seal"
 	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
 )
 

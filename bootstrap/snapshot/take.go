@@ -9,9 +9,9 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/vaultproof/vaultproof/bootstrap/internal/vault"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/objectstore"
-	"github.com/vaultproof/vaultproof/bootstrap/vault"
 )
 
 // Source is the local Vault.

@@ -3,7 +3,7 @@ package status
 import (
 	"time"
 
-	"github.com/vaultproof/vaultproof/bootstrap/machine"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/machine"
 )
 
 // Leadership reports what the sidecar did about a degraded active Vault.

@@ -10,7 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sys/unix"
 
-	"github.com/vaultproof/vaultproof/bootstrap/vault"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/vault"
 )
 
 // probeTimeout bounds the checks for one request. It is shorter than the kubelet's two-second timeout for /readyz.

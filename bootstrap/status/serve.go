@@ -5,7 +5,7 @@ import (
 	"log/slog"
 	"net/http"
 
-	"github.com/vaultproof/vaultproof/bootstrap/podtls"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/podtls"
 )
 
 // Serve answers on address until ctx ends. The certificate is read again when

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/vaultproof/vaultproof/bootstrap/machine"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/machine"
 )
 
 // stuckAfter is how long a turn of the machine may take before the sidecar no

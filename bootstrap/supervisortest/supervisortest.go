@@ -13,7 +13,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	"sigs.k8s.io/yaml"
 
-	"github.com/vaultproof/vaultproof/bootstrap/control"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/control"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/supervisor"
 	"github.com/vaultproof/vaultproof/deploy"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"

@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/vaultproof/vaultproof/bootstrap/control"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/control"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/vault"
 	"github.com/vaultproof/vaultproof/bootstrap/status"
-	"github.com/vaultproof/vaultproof/bootstrap/vault"
 )
 
 const (

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/vaultproof/vaultproof/bootstrap/control"
-	"github.com/vaultproof/vaultproof/bootstrap/vault"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/control"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/vault"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/vaultproof/vaultproof/bootstrap/control"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/control"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/delay"
 )
 

@@ -10,12 +10,12 @@ import (
 	"github.com/hashicorp/vault/api"
 
 	"github.com/vaultproof/vaultproof/bootstrap/internal/kms"
-	"github.com/vaultproof/vaultproof/bootstrap/internal/realvault"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/vault"
 	"github.com/vaultproof/vaultproof/bootstrap/objectstore"
 	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
-	"github.com/vaultproof/vaultproof/bootstrap/vault"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testnet"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
+	"github.com/vaultproof/vaultproof/fixtures/realvault"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager/secretmanagertest"
 )

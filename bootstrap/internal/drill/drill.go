@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/bootstrap/internal/kms"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/vault"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/objectstore"
 	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
-	"github.com/vaultproof/vaultproof/bootstrap/vault"
 	"github.com/vaultproof/vaultproof/pkg/custody"
 )
 

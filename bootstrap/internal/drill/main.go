@@ -20,11 +20,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/vaultproof/vaultproof/bootstrap/connect"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/connect"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/copyfile"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/restore"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/objectstore"
-	"github.com/vaultproof/vaultproof/bootstrap/restore"
 )
 
 // config is the command line.

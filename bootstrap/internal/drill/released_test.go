@@ -6,12 +6,12 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/vaultproof/vaultproof/bootstrap/internal/realvault"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/storage"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/vault"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/objectstore"
 	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
-	"github.com/vaultproof/vaultproof/bootstrap/storage"
-	"github.com/vaultproof/vaultproof/bootstrap/vault"
+	"github.com/vaultproof/vaultproof/fixtures/realvault"
 )
 
 // forEachRelease runs a test with each directory of testdata that is named after a release. It contains what the

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/vaultproof/vaultproof/bootstrap/seal"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/seal"
 	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
 )
 

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/bootstrap/internal/offline"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/vault"
 	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
-	"github.com/vaultproof/vaultproof/bootstrap/vault"
 	"github.com/vaultproof/vaultproof/pkg/issuer"
 )
 

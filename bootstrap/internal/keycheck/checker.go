@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/bootstrap/internal/kms"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/vault"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/status"
-	"github.com/vaultproof/vaultproof/bootstrap/vault"
 	"github.com/vaultproof/vaultproof/pkg/custody"
 )
 

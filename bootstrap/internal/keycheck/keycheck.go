@@ -11,9 +11,9 @@ import (
 
 	"github.com/hashicorp/vault/api"
 
+	"github.com/vaultproof/vaultproof/bootstrap/internal/seal"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/policies"
-	"github.com/vaultproof/vaultproof/bootstrap/seal"
 	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
 )
 

@@ -8,12 +8,12 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/vaultproof/vaultproof/bootstrap/connect"
-	"github.com/vaultproof/vaultproof/bootstrap/failpoint"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/connect"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/delay"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/failpoint"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/storage"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/vault"
 	"github.com/vaultproof/vaultproof/bootstrap/kube"
-	"github.com/vaultproof/vaultproof/bootstrap/storage"
-	"github.com/vaultproof/vaultproof/bootstrap/vault"
 )
 
 const pollEvery = 250 * time.Millisecond

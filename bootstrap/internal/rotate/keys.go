@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/vaultproof/vaultproof/bootstrap/failpoint"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/delay"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/failpoint"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/seal"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/vault"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
-	"github.com/vaultproof/vaultproof/bootstrap/seal"
 	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
-	"github.com/vaultproof/vaultproof/bootstrap/vault"
 	"github.com/vaultproof/vaultproof/pkg/ceremony"
 )
 

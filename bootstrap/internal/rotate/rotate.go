@@ -15,13 +15,13 @@ import (
 	"fmt"
 	"log/slog"
 
-	"github.com/vaultproof/vaultproof/bootstrap/breakglass"
-	"github.com/vaultproof/vaultproof/bootstrap/failpoint"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/breakglass"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/failpoint"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/provision"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/seal"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/vault"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
-	"github.com/vaultproof/vaultproof/bootstrap/provision"
-	"github.com/vaultproof/vaultproof/bootstrap/seal"
 	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
-	"github.com/vaultproof/vaultproof/bootstrap/vault"
 	"github.com/vaultproof/vaultproof/pkg/ceremony"
 	"github.com/vaultproof/vaultproof/pkg/custody"
 )

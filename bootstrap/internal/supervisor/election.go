@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/vaultproof/vaultproof/bootstrap/control"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/control"
 )
 
 // A Raft follower compares its last contact with the heartbeat timeout only when a random timer fires, after once to

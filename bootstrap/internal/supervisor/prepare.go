@@ -6,7 +6,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/vaultproof/vaultproof/bootstrap/control"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/control"
 )
 
 const (

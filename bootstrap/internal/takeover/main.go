@@ -8,11 +8,11 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/vaultproof/vaultproof/bootstrap/connect"
-	"github.com/vaultproof/vaultproof/bootstrap/control"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/connect"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/control"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/storage"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/kube"
-	"github.com/vaultproof/vaultproof/bootstrap/storage"
 )
 
 // Flag registers the flag that names the Vaults to supersede.

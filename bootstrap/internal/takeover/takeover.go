@@ -13,8 +13,8 @@ import (
 	"fmt"
 	"log/slog"
 
+	"github.com/vaultproof/vaultproof/bootstrap/internal/storage"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
-	"github.com/vaultproof/vaultproof/bootstrap/storage"
 )
 
 // pending is the content of the note storage.TakeOver.

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/bootstrap/internal/delay"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/storage"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
-	"github.com/vaultproof/vaultproof/bootstrap/storage"
 )
 
 // refreshTimeout is how long an unreadable claim delays an unseal.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/hashicorp/vault/api"
 
+	"github.com/vaultproof/vaultproof/bootstrap/internal/seal"
 	"github.com/vaultproof/vaultproof/bootstrap/migration"
-	"github.com/vaultproof/vaultproof/bootstrap/seal"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/testvault"
 	"github.com/vaultproof/vaultproof/pkg/vaultclient"
