@@ -60,7 +60,7 @@ WITH_KUBERNETES = $(if $(KUBERNETES),--kubernetes-version $(KUBERNETES))
 
 RUN    ?= $(ARTIFACTS)/latest
 PREFIX ?= $(HOME)/.local
-# The program builds images from its sources, and looks for them in this directory (pkg/released).
+# The program builds images from its sources, and looks for them in this directory (pkg/base/released).
 INSTALLED_SOURCE = $(PREFIX)/share/vaultproof/source
 
 install: tool ## Install the program in PREFIX/bin and its sources in PREFIX/share/vaultproof (PREFIX=~/.local)

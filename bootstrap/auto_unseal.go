@@ -11,7 +11,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/bootstrap/internal/sidecar"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/storage"
-	"github.com/vaultproof/vaultproof/pkg/probe/egress"
+	"github.com/vaultproof/vaultproof/pkg/base/egress"
 )
 
 func (c *config) checkAutoUnseal() error {

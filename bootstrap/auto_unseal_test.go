@@ -13,10 +13,10 @@ import (
 
 	"github.com/vaultproof/vaultproof/bootstrap/internal/breakglass"
 	"github.com/vaultproof/vaultproof/bootstrap/status"
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testnet"
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager/secretmanagertest"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testnet"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 )
 
 // newAutoUnsealPod returns a pod with a gcpckms seal that has not started. The test must run in testnet.Isolated.

@@ -32,8 +32,8 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/policies"
 	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
 	"github.com/vaultproof/vaultproof/bootstrap/status"
-	"github.com/vaultproof/vaultproof/pkg/custody"
-	"github.com/vaultproof/vaultproof/pkg/probe/egress"
+	"github.com/vaultproof/vaultproof/pkg/base/egress"
+	"github.com/vaultproof/vaultproof/pkg/vault/custody"
 )
 
 // awaitSealedFor bounds the wait during shutdown for Vault's announcement that it is sealed. After a step-down, Vault

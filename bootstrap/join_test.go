@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/vaultproof/vaultproof/bootstrap/internal/vault"
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 )
 
 // A joining Vault hangs on a wrong unseal key, so the sidecar must not submit one.

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
 	"github.com/vaultproof/vaultproof/fixtures/lab"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testprogram"
 )
 
 // newLab is a lab with this tree's sidecar.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/vault/api"
 	"github.com/vaultproof/vaultproof/bootstrap/policies"
-	"github.com/vaultproof/vaultproof/pkg/ceremony"
+	"github.com/vaultproof/vaultproof/pkg/vault/ceremony"
 )
 
 // root generates a root token from the unseal keys, for the rest of the test.

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testprogram"
 )
 
 // maxProgram is the size limit in bytes of the sidecar's image, which contains little more than this binary.

@@ -8,7 +8,7 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
 	"github.com/vaultproof/vaultproof/bootstrap/status"
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testprogram"
 )
 
 // Release 2a22b93b records no restore, so its Vault has data and another deployment's claim.

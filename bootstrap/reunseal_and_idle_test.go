@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/bootstrap/status"
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testprogram"
 )
 
 // measure is an environment variable. If it is set, the measurements below are

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/vaultproof/vaultproof/bootstrap/status"
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testprogram"
 )
 
 // TestRotationCrash leaves enough new keys for a set, but not all. rotate_sweep_test.go has the other steps.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testprogram"
 )
 
 // TestStop sends SIGTERM at failpoints throughout a first start. The sidecar must store its pending keys and exit

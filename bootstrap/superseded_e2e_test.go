@@ -7,9 +7,9 @@ import (
 
 	. "github.com/onsi/gomega"
 
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testnet"
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testnet"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testprogram"
 )
 
 func TestTwoVaultsWithCloudKMS(t *testing.T) {

@@ -19,9 +19,9 @@ import (
 	"k8s.io/streaming/pkg/httpstream"
 	"k8s.io/streaming/pkg/httpstream/spdy"
 
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testterminal"
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testterminal"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 )
 
 // deleteActivePod returns a test process for which only $KUBECONFIG selects the cluster.

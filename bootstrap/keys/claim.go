@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/bootstrap/internal/failpoint"
-	"github.com/vaultproof/vaultproof/pkg/custody"
+	"github.com/vaultproof/vaultproof/pkg/vault/custody"
 )
 
 // Phase is the progress of a claim's holder.

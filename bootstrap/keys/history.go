@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/vaultproof/vaultproof/pkg/custody"
+	"github.com/vaultproof/vaultproof/pkg/vault/custody"
 )
 
 // A Vault that is restored into another namespace or cluster has the original's keys and cluster ID. The claim

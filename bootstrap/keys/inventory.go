@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"github.com/vaultproof/vaultproof/bootstrap/internal/failpoint"
-	"github.com/vaultproof/vaultproof/pkg/custody"
+	"github.com/vaultproof/vaultproof/pkg/vault/custody"
 	"golang.org/x/sync/errgroup"
 )
 

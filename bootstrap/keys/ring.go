@@ -12,7 +12,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/bootstrap/internal/failpoint"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/vault"
-	"github.com/vaultproof/vaultproof/pkg/custody"
+	"github.com/vaultproof/vaultproof/pkg/vault/custody"
 )
 
 // CallTimeout bounds one call to the key store, including the client's retries.

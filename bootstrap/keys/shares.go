@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/vaultproof/vaultproof/pkg/custody"
+	"github.com/vaultproof/vaultproof/pkg/vault/custody"
 )
 
 // Reading is logged before the keys are read while Vault is unsealed. It explains the reads to the check OPS-03.

@@ -21,8 +21,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
-	"github.com/vaultproof/vaultproof/pkg/issuer"
+	"github.com/vaultproof/vaultproof/pkg/base/issuer"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 )
 
 // apiServer serves the pods of one namespace as Kubernetes does: its own

@@ -14,8 +14,8 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/migration"
 	"github.com/vaultproof/vaultproof/bootstrap/migration/migrationtest"
 	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testprogram"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 )
 
 func TestPlan(t *testing.T) {

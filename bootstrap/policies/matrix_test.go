@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/hashicorp/vault/api"
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
-	"github.com/vaultproof/vaultproof/pkg/testvault"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testvault"
 )
 
 // attempt is something to try with a token.

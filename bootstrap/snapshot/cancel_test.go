@@ -18,8 +18,8 @@ import (
 
 	"github.com/vaultproof/vaultproof/bootstrap/internal/vault"
 	"github.com/vaultproof/vaultproof/bootstrap/objectstore"
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/fixtures/realvault"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 )
 
 // stalling is a store that, while on, stalls after the start of a snapshot.

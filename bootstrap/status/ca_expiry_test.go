@@ -9,8 +9,8 @@ import (
 
 	. "github.com/onsi/gomega"
 
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
-	"github.com/vaultproof/vaultproof/pkg/issuer"
+	"github.com/vaultproof/vaultproof/pkg/base/issuer"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 )
 
 func TestTheCAThatRunsOutFirstIsReported(t *testing.T) {

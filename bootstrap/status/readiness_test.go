@@ -19,7 +19,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/bootstrap/internal/control"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/vault"
-	"github.com/vaultproof/vaultproof/pkg/issuer"
+	"github.com/vaultproof/vaultproof/pkg/base/issuer"
 )
 
 // listener is a fake Vault with a fixed seal status and a replaceable certificate. In a synctest bubble, it

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testprogram"
 )
 
 // secretVersions is a fake gcloud. VERSIONS has the state of each version, and LATEST the number that the alias returns.

@@ -6,8 +6,8 @@ import (
 
 	. "github.com/onsi/gomega"
 
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/deploy/monitoring"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 )
 
 func TestEveryStockRuleIsProved(t *testing.T) {

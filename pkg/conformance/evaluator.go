@@ -5,9 +5,9 @@ import (
 	"fmt"
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
 // Evaluator runs single checks without Ginkgo, a lock or a report, so that a test can run them repeatedly against a

@@ -3,7 +3,7 @@ package conformance
 import (
 	"time"
 
-	"github.com/vaultproof/vaultproof/pkg/internal/inject"
+	"github.com/vaultproof/vaultproof/pkg/fault/inject"
 )
 
 // Injections describes how often a check disrupts Vault, so that the plan can state the largest number. The zero value

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
-	"github.com/vaultproof/vaultproof/pkg/internal/watchdog"
+	"github.com/vaultproof/vaultproof/pkg/fault/watchdog"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 

@@ -3,7 +3,7 @@ package conformance
 import (
 	"fmt"
 
-	"github.com/vaultproof/vaultproof/pkg/english"
+	"github.com/vaultproof/vaultproof/pkg/base/english"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/probe"
-	"github.com/vaultproof/vaultproof/pkg/timeline"
+	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 )
 
 // The limits above which a machine is overloaded.

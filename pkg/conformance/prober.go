@@ -9,9 +9,9 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/vaultproof/vaultproof/pkg/base/released"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/probe"
-	"github.com/vaultproof/vaultproof/pkg/released"
 )
 
 // HelperPods returns a launcher for helper pods in a namespace, with the tolerations and pull secrets that they

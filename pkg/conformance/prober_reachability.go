@@ -8,7 +8,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/internal/preflight"
 	"github.com/vaultproof/vaultproof/pkg/probe"
-	"github.com/vaultproof/vaultproof/pkg/timeline"
+	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 )
 
 // reachTimeout is how long the load may take to reach Vault: long enough for an election that happens to be under way.

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/vaultproof/vaultproof/pkg/judge"
+	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
-	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
 // KeepHistoryResult makes the evaluation of the client history the evidence for the promise about writes.

@@ -11,8 +11,8 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/internal/diagnose"
 	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
-	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
 // This file records the evidence from which fixes are derived. It changes no result, so a request that fails only

@@ -21,7 +21,7 @@ import (
 	"github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/internal/prompt"
-	"github.com/vaultproof/vaultproof/pkg/leak"
+	"github.com/vaultproof/vaultproof/pkg/record/leak"
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 

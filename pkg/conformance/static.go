@@ -6,9 +6,9 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
 // ManifestsID is the ID of findings about the input of vaultproof lint. A run ignores its acceptances, so that both can

@@ -6,9 +6,9 @@ import (
 	"maps"
 	"strings"
 
-	"github.com/vaultproof/vaultproof/pkg/bounded"
-	"github.com/vaultproof/vaultproof/pkg/ingress"
+	"github.com/vaultproof/vaultproof/pkg/base/bounded"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/target/ingress"
 )
 
 // TraitsOf detects the traits of a target, including its ingress. Target.Traits finds only the Ingresses in Vault's

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 )
 
 func TestTheStatementHasTheScopeOfTheVerdict(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	ctrlfake "sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/pkg/testvault"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testvault"
 )
 
 func vaultNamespace(uid types.UID) *corev1.Namespace {

@@ -12,7 +12,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/util/retry"
 
-	"github.com/vaultproof/vaultproof/pkg/internal/watchdog"
+	"github.com/vaultproof/vaultproof/pkg/fault/watchdog"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 

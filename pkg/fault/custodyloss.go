@@ -10,8 +10,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/vaultproof/vaultproof/pkg/custody"
-	"github.com/vaultproof/vaultproof/pkg/owned"
+	"github.com/vaultproof/vaultproof/pkg/base/owned"
+	"github.com/vaultproof/vaultproof/pkg/vault/custody"
 )
 
 // KindSecretVersion is the journal kind of a secret version that was disabled and must be enabled again.

@@ -10,8 +10,8 @@ import (
 
 	"k8s.io/apimachinery/pkg/labels"
 
-	"github.com/vaultproof/vaultproof/pkg/internal/watchdog"
-	"github.com/vaultproof/vaultproof/pkg/owned"
+	"github.com/vaultproof/vaultproof/pkg/base/owned"
+	"github.com/vaultproof/vaultproof/pkg/fault/watchdog"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 

@@ -17,7 +17,7 @@ import (
 	k8stesting "k8s.io/client-go/testing"
 	ctrlfake "sigs.k8s.io/controller-runtime/pkg/client/fake"
 
-	"github.com/vaultproof/vaultproof/pkg/internal/watchdog"
+	"github.com/vaultproof/vaultproof/pkg/fault/watchdog"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 

@@ -11,8 +11,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/vaultproof/vaultproof/pkg/bounded"
-	"github.com/vaultproof/vaultproof/pkg/owned"
+	"github.com/vaultproof/vaultproof/pkg/base/bounded"
+	"github.com/vaultproof/vaultproof/pkg/base/owned"
 )
 
 // JournalFile is the name of the journal in a run's directory.

@@ -3,7 +3,7 @@ package fault
 import (
 	"strings"
 
-	quoting "github.com/vaultproof/vaultproof/pkg/shell"
+	quoting "github.com/vaultproof/vaultproof/pkg/base/shell"
 )
 
 // manualCommand returns a command that an operator can paste into a shell.

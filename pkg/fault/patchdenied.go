@@ -16,7 +16,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/component-helpers/auth/rbac/validation"
 
-	"github.com/vaultproof/vaultproof/pkg/internal/watchdog"
+	"github.com/vaultproof/vaultproof/pkg/fault/watchdog"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 

@@ -24,8 +24,8 @@ import (
 	"k8s.io/client-go/rest"
 	ctrlfake "sigs.k8s.io/controller-runtime/pkg/client/fake"
 
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
-	"github.com/vaultproof/vaultproof/pkg/testvault"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testvault"
 )
 
 // manualVault is a real Vault with a Shamir seal, in the pod vault-0 of an in-memory API server.

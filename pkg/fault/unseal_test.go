@@ -12,9 +12,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
-	"github.com/vaultproof/vaultproof/pkg/owned"
+	"github.com/vaultproof/vaultproof/pkg/base/owned"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 )
 
 // unsealingRun is a run with --unseal. It unseals only when the test calls unseal, so it is otherwise like a killed run.

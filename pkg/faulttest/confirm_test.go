@@ -10,9 +10,9 @@ import (
 	"github.com/onsi/gomega"
 	"k8s.io/client-go/rest"
 
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testterminal"
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testterminal"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 )
 
 // answerEnv tells the child process what the user will answer.

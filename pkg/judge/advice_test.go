@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
-	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
 // wantFix checks the fix of a promise's first violation. An empty want means that the check's own fix applies.

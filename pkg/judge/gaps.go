@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/internal/loadstats"
-	"github.com/vaultproof/vaultproof/pkg/timeline"
+	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 )
 
 const (

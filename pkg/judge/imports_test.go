@@ -17,7 +17,7 @@ func TestJudgeImportsNoKubernetesClient(t *testing.T) {
 		t.Fatal(err)
 	}
 	imported := strings.Fields(string(out))
-	if !slices.Contains(imported, "github.com/vaultproof/vaultproof/pkg/timeline") {
+	if !slices.Contains(imported, "github.com/vaultproof/vaultproof/pkg/record/timeline") {
 		t.Fatalf("go list omits package timeline: %v", imported)
 	}
 	i := slices.IndexFunc(imported, func(pkg string) bool { return strings.HasPrefix(pkg, "k8s.io/") })

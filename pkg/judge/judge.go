@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/vaultproof/vaultproof/pkg/history"
+	"github.com/vaultproof/vaultproof/pkg/record/history"
+	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
-	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
 // Judgement is the result of evaluating a run.

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/internal/loadstats"
+	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
-	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
 // standing is how a state counts toward a promise. A state that no rule names is wrong.

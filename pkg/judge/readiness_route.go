@@ -3,8 +3,8 @@ package judge
 import (
 	"fmt"
 
+	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
-	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
 // ByReadiness is the detail of a [timeline.Service] event for a Service that selects all pods, of which only the active

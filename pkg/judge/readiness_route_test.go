@@ -3,8 +3,8 @@ package judge
 import (
 	"testing"
 
+	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
-	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
 func TestRoutingByReadiness(t *testing.T) {

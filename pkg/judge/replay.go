@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
-	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
 // unreachable is the role and the seal state of a pod that does not respond, and the process of one that does not exist.

@@ -10,10 +10,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/vaultproof/vaultproof/pkg/english"
-	"github.com/vaultproof/vaultproof/pkg/history"
+	"github.com/vaultproof/vaultproof/pkg/base/english"
+	"github.com/vaultproof/vaultproof/pkg/record/history"
+	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
-	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
 // RoutingLost is the finding of a Service that does not follow the active pod.

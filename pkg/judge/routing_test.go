@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
-	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
 func wantPromise(t *testing.T, got report.Promise, status report.PromiseStatus, text string) {

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
-	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
 // circumstances apply from 30 s to 80 s, which is longer than every bound. An empty status leaves the result to the state.

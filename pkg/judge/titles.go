@@ -4,8 +4,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
-	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
 // The titles of findings whose fix depends on the record.

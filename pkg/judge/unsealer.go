@@ -3,8 +3,8 @@ package judge
 import (
 	"slices"
 
+	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
-	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
 // SettingUnsealerDefect is the subject of a [timeline.Setting] for a proven defect of an unsealer whose work the run does

@@ -6,7 +6,7 @@ import (
 	. "github.com/onsi/gomega"
 	"k8s.io/client-go/kubernetes/fake"
 
-	"github.com/vaultproof/vaultproof/pkg/owned"
+	"github.com/vaultproof/vaultproof/pkg/base/owned"
 )
 
 func TestNoTestClaimsAReleasedNamespace(t *testing.T) {

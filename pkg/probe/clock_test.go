@@ -14,7 +14,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/load"
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/raced"
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/wire"
-	"github.com/vaultproof/vaultproof/pkg/timeline"
+	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 )
 
 // clockError is the allowed difference between a reported outage and the actual one on an idle machine:

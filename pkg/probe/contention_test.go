@@ -3,7 +3,7 @@ package probe
 import (
 	"testing"
 
-	"github.com/vaultproof/vaultproof/pkg/timeline"
+	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 )
 
 func TestContention(t *testing.T) {

@@ -17,7 +17,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
-	"github.com/vaultproof/vaultproof/pkg/portforward"
+	"github.com/vaultproof/vaultproof/pkg/kube/portforward"
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/wire"
 )
 

@@ -4,8 +4,8 @@ import (
 	"strings"
 
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/wire"
+	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
-	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
 // FirstFailures divides the first n failed operations by how they failed.

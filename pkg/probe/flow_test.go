@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/wire"
-	"github.com/vaultproof/vaultproof/pkg/timeline"
+	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 )
 
 // emptyLists is a prober without results. It counts requests, and does not respond while it is blocked.

@@ -1,6 +1,6 @@
 package probe
 
-import "github.com/vaultproof/vaultproof/pkg/history"
+import "github.com/vaultproof/vaultproof/pkg/record/history"
 
 // names interns the strings that operations have in common. Decoded from JSON, every operation has its own copies,
 // which would double the memory use of a long run.

@@ -4,7 +4,7 @@ import (
 	"math"
 	"testing"
 
-	"github.com/vaultproof/vaultproof/pkg/history"
+	"github.com/vaultproof/vaultproof/pkg/record/history"
 )
 
 // took returns an operation with the given due time and latency, in ms.

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/internal/loadstats"
-	"github.com/vaultproof/vaultproof/pkg/timeline"
+	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 )
 
 // Span divides the evaluation of a fault into the time before, during and after it. Start < Fault < Recovered < End.

@@ -5,10 +5,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/vaultproof/vaultproof/pkg/history"
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/load"
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/wire"
-	"github.com/vaultproof/vaultproof/pkg/timeline"
+	"github.com/vaultproof/vaultproof/pkg/record/history"
+	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 )
 
 // RouteService is the route through the Service of the active pod.

@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
-	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
 func event(ms float64, kind timeline.Kind, subject, value string, detail ...string) timeline.Event {

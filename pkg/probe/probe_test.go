@@ -19,11 +19,11 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/fake"
 
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
-	"github.com/vaultproof/vaultproof/pkg/history"
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/agent"
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/fakevault"
-	"github.com/vaultproof/vaultproof/pkg/timeline"
+	"github.com/vaultproof/vaultproof/pkg/record/history"
+	"github.com/vaultproof/vaultproof/pkg/record/timeline"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 )
 
 // local runs a prober in this process instead of a pod. Only the pod and the port-forward are faked.

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/vaultproof/vaultproof/pkg/timeline"
+	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 )
 
 // rateChanges keeps a prober's own rate events, so that a trial does not have to search the entire timeline.

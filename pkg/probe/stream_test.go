@@ -29,8 +29,8 @@ import (
 	"k8s.io/client-go/rest"
 	clienttesting "k8s.io/client-go/testing"
 
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
 	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testprogram"
 )
 
 // localNode runs one pod's container, and the commands that are executed in it, as local processes. It serves the

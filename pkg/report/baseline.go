@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/vaultproof/vaultproof/pkg/english"
+	"github.com/vaultproof/vaultproof/pkg/base/english"
 )
 
 // Baseline is the result of a comparison with an earlier run, created by package baseline. Judge treats its

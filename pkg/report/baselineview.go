@@ -3,7 +3,7 @@ package report
 import (
 	"math"
 
-	"github.com/vaultproof/vaultproof/pkg/english"
+	"github.com/vaultproof/vaultproof/pkg/base/english"
 )
 
 // baselineView is the page's section on the comparison with an earlier run.

@@ -11,7 +11,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/vaultproof/vaultproof/pkg/timeline"
+	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 )
 
 // buckets aggregates the operations over equal time slices, so that the page stays small even for a long run. The first

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/vaultproof/vaultproof/pkg/english"
+	"github.com/vaultproof/vaultproof/pkg/base/english"
 )
 
 // Category is a group of checks that has its own result in addition to the overall verdict.

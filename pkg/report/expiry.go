@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/vaultproof/vaultproof/pkg/english"
+	"github.com/vaultproof/vaultproof/pkg/base/english"
 )
 
 // Expiry is something with an end date or a capacity that Vault or its clients depend on.

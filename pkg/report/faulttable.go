@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/vaultproof/vaultproof/pkg/english"
+	"github.com/vaultproof/vaultproof/pkg/base/english"
 )
 
 const faultColumns = "%-21s %9s %9s %6s %9s %6s  %s"

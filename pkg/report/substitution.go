@@ -1,7 +1,7 @@
 package report
 
 import (
-	"github.com/vaultproof/vaultproof/pkg/bounded"
+	"github.com/vaultproof/vaultproof/pkg/base/bounded"
 )
 
 // Substitution is one difference between a user's manifests and the Vault that was tested.

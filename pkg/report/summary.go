@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/vaultproof/vaultproof/pkg/english"
+	"github.com/vaultproof/vaultproof/pkg/base/english"
 )
 
 // screenLines is the height of the summary. With a run's progress line and its error, the output has 50 lines.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/vaultproof/vaultproof/pkg/english"
+	"github.com/vaultproof/vaultproof/pkg/base/english"
 )
 
 // Trend is the result of a comparison with the earlier runs of the same profile on the same Vault, created by package

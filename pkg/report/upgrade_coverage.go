@@ -3,7 +3,7 @@ package report
 import (
 	"fmt"
 
-	"github.com/vaultproof/vaultproof/pkg/english"
+	"github.com/vaultproof/vaultproof/pkg/base/english"
 )
 
 // UpgradeCoverage states which mounts and roles a rehearsal used on both versions.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/vaultproof/vaultproof/pkg/english"
+	"github.com/vaultproof/vaultproof/pkg/base/english"
 )
 
 // FailoverFile is a copy of the page of the gate's run on kind, in the directory of the gate's report.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/onsi/gomega"
 
-	"github.com/vaultproof/vaultproof/pkg/child"
+	"github.com/vaultproof/vaultproof/pkg/base/child"
 )
 
 func TestSidecarCanReloadRaftsTimeouts(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 )
 
 // Release 86b15dfc rendered the objects for a Cloud KMS seal. Each of them may be all that remains of the stack, and

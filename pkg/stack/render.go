@@ -20,7 +20,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/deploy"
 	"github.com/vaultproof/vaultproof/pkg/kube"
-	"github.com/vaultproof/vaultproof/pkg/kustomize"
+	"github.com/vaultproof/vaultproof/pkg/kube/kustomize"
 )
 
 // facts holds the values that depend on the cluster or on the time of the deployment.

@@ -1,6 +1,6 @@
 package target
 
-import "github.com/vaultproof/vaultproof/pkg/vaulthcl"
+import "github.com/vaultproof/vaultproof/pkg/vault/vaulthcl"
 
 // ClusterPort returns the port for Raft and request forwarding: the one in Vault's configuration, otherwise the one
 // in the addresses of the Raft servers, otherwise the API port plus one.

@@ -15,7 +15,7 @@ import (
 	"github.com/hashicorp/vault/api"
 	"k8s.io/client-go/rest"
 
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 )
 
 const sampleToken = "hvs.CAESIJ0123456789abcdefghijklmnop"

@@ -19,9 +19,9 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
-	"github.com/vaultproof/vaultproof/pkg/custody"
-	"github.com/vaultproof/vaultproof/pkg/internal/dialguard"
 	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/target/internal/dialguard"
+	"github.com/vaultproof/vaultproof/pkg/vault/custody"
 )
 
 // custodyName is the ConfigMap that locates the key store.

@@ -19,7 +19,7 @@ import (
 	"k8s.io/client-go/rest"
 	kubetesting "k8s.io/client-go/testing"
 
-	"github.com/vaultproof/vaultproof/pkg/internal/dialguard"
+	"github.com/vaultproof/vaultproof/pkg/target/internal/dialguard"
 )
 
 func clusterWithKeyStore(namespaceLabels map[string]string, endpoint string) *fake.Clientset {

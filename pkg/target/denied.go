@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/vault/api"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
-	"github.com/vaultproof/vaultproof/pkg/custody"
+	"github.com/vaultproof/vaultproof/pkg/vault/custody"
 )
 
 // Denied reports whether err means that the run lacks a permission in Kubernetes, Vault or the key store, has no Vault

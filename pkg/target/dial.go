@@ -4,7 +4,7 @@ import (
 	"context"
 	"net"
 
-	"github.com/vaultproof/vaultproof/pkg/portforward"
+	"github.com/vaultproof/vaultproof/pkg/kube/portforward"
 )
 
 // DialPod opens a connection to a port of a pod through the API server's port-forward, so it works from outside the

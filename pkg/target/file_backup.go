@@ -1,6 +1,6 @@
 package target
 
-import "github.com/vaultproof/vaultproof/pkg/bounded"
+import "github.com/vaultproof/vaultproof/pkg/base/bounded"
 
 // FileBackup describes the backups of the Vault.
 type FileBackup struct {

@@ -8,9 +8,9 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/vaultproof/vaultproof/pkg/custody"
-	"github.com/vaultproof/vaultproof/pkg/leak"
-	"github.com/vaultproof/vaultproof/pkg/secretfile"
+	"github.com/vaultproof/vaultproof/pkg/record/leak"
+	"github.com/vaultproof/vaultproof/pkg/vault/custody"
+	"github.com/vaultproof/vaultproof/pkg/vault/secretfile"
 )
 
 // keysDenied is a key store whose unseal keys are not readable.

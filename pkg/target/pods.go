@@ -16,7 +16,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/internal/paged"
 	"github.com/vaultproof/vaultproof/pkg/kube"
-	"github.com/vaultproof/vaultproof/pkg/timeline"
+	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 )
 
 // stateTimeout limits the queries to one pod, so that a dead pod does not delay the state of the others.

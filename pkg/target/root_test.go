@@ -10,9 +10,9 @@ import (
 
 	"github.com/hashicorp/vault/api"
 
-	"github.com/vaultproof/vaultproof/pkg/ceremony"
-	"github.com/vaultproof/vaultproof/pkg/custody"
-	"github.com/vaultproof/vaultproof/pkg/testvault"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testvault"
+	"github.com/vaultproof/vaultproof/pkg/vault/ceremony"
+	"github.com/vaultproof/vaultproof/pkg/vault/custody"
 )
 
 // readOnlyStore is a fake key store that supports only reads.

@@ -19,7 +19,7 @@ import (
 	"k8s.io/apimachinery/pkg/version"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
-	"github.com/vaultproof/vaultproof/pkg/podspec"
+	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
 )
 
 // findServices determines the role of each Service. If none selects the active pod, the first client Service is used

@@ -11,9 +11,9 @@ import (
 	"github.com/hashicorp/go-secure-stdlib/parseutil"
 	"github.com/hashicorp/vault/api"
 
-	"github.com/vaultproof/vaultproof/pkg/owned"
-	"github.com/vaultproof/vaultproof/pkg/shell"
-	"github.com/vaultproof/vaultproof/pkg/vaultclient"
+	"github.com/vaultproof/vaultproof/pkg/base/owned"
+	"github.com/vaultproof/vaultproof/pkg/base/shell"
+	"github.com/vaultproof/vaultproof/pkg/vault/vaultclient"
 )
 
 // clusterTag is the length of the cluster ID prefix that distinguishes a cluster from its replication peers.

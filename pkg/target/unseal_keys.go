@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/vaultproof/vaultproof/pkg/ceremony"
+	"github.com/vaultproof/vaultproof/pkg/vault/ceremony"
 )
 
 // SealShares returns n distinct unseal keys, from the target file or otherwise from the key store. It returns

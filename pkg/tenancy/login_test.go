@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/vaultproof/vaultproof/pkg/ingress"
+	"github.com/vaultproof/vaultproof/pkg/target/ingress"
 )
 
 // ingressClientFor returns an IngressClient to a fake Vault.

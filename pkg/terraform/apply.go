@@ -12,7 +12,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/vaultproof/vaultproof/pkg/internal/atomicfile"
+	"github.com/vaultproof/vaultproof/pkg/base/atomicfile"
 )
 
 // pathInUse is Vault's error message for a path that already has a mount.

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/vaultproof/vaultproof/pkg/vaultclient"
+	"github.com/vaultproof/vaultproof/pkg/vault/vaultclient"
 )
 
 // prefixes maps each resource type that Vault refuses to create twice to its path prefix. If Vault creates such a

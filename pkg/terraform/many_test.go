@@ -16,7 +16,7 @@ import (
 	modules "github.com/vaultproof/vaultproof/deploy/terraform"
 	"github.com/vaultproof/vaultproof/pkg/terraform"
 	"github.com/vaultproof/vaultproof/pkg/terraform/terraformtest"
-	"github.com/vaultproof/vaultproof/pkg/testvault"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testvault"
 )
 
 // tenants is the number of tenants to create and destroy; 0 skips the test:

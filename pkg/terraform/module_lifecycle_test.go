@@ -20,7 +20,7 @@ import (
 	modules "github.com/vaultproof/vaultproof/deploy/terraform"
 	"github.com/vaultproof/vaultproof/pkg/terraform"
 	"github.com/vaultproof/vaultproof/pkg/terraform/terraformtest"
-	"github.com/vaultproof/vaultproof/pkg/testvault"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testvault"
 )
 
 // TestDriftIsFoundAndRepaired changes Vault outside Terraform, in every way that would widen a tenant's permissions or

@@ -11,8 +11,8 @@ import (
 	"github.com/hashicorp/vault/api"
 	. "github.com/onsi/gomega"
 
-	"github.com/vaultproof/vaultproof/pkg/owned"
-	"github.com/vaultproof/vaultproof/pkg/testvault"
+	"github.com/vaultproof/vaultproof/pkg/base/owned"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testvault"
 )
 
 const operatorsPolicy = `path "secret/*" { capabilities = ["read"] }`

@@ -18,8 +18,8 @@ import (
 	"github.com/hashicorp/terraform-exec/tfexec"
 	"github.com/hashicorp/vault/api"
 
-	"github.com/vaultproof/vaultproof/pkg/internal/atomicfile"
-	"github.com/vaultproof/vaultproof/pkg/portforward"
+	"github.com/vaultproof/vaultproof/pkg/base/atomicfile"
+	"github.com/vaultproof/vaultproof/pkg/kube/portforward"
 )
 
 // Files and directories in a workspace, in addition to those that the tool creates.

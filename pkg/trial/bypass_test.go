@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/probe"
-	"github.com/vaultproof/vaultproof/pkg/timeline"
+	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 )
 
 // Ending a fault before service resumes would shorten the measured outage.

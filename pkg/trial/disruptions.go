@@ -9,8 +9,8 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
-	"github.com/vaultproof/vaultproof/pkg/internal/inject"
-	"github.com/vaultproof/vaultproof/pkg/timeline"
+	"github.com/vaultproof/vaultproof/pkg/fault/inject"
+	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 )
 
 // Timeline notes from which Lulls learns what a check did to Vault, in addition to the steps of its

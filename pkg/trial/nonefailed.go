@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/pkg/history"
+	"github.com/vaultproof/vaultproof/pkg/record/history"
 )
 
 // NoneFailed returns an error if any of the operations failed. A timeout is inconclusive if the machine

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/pkg/internal/inject"
+	"github.com/vaultproof/vaultproof/pkg/fault/inject"
 	"github.com/vaultproof/vaultproof/pkg/probe"
-	"github.com/vaultproof/vaultproof/pkg/timeline"
+	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 )
 
 // This file limits what an overloaded machine can explain. Within those limits a timing failure is inconclusive, so

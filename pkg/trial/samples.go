@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/vaultproof/vaultproof/pkg/base/english"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/pkg/english"
 )
 
 // This file is for the checks that apply a limit to every failover of a run. On two cores, the machine is overloaded

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 )
 
 const sidecarLog = `2026-01-02T03:04:05.678Z {"time":"2026-01-02T03:04:05Z","level":"INFO","msg":"bootstrap sidecar started","pod":"vault-0"}

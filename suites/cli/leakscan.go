@@ -17,10 +17,10 @@ import (
 	"github.com/vaultproof/vaultproof/fixtures/cluster"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager/container"
-	"github.com/vaultproof/vaultproof/pkg/bounded"
-	"github.com/vaultproof/vaultproof/pkg/leak"
-	"github.com/vaultproof/vaultproof/pkg/leak/places"
+	"github.com/vaultproof/vaultproof/pkg/base/bounded"
+	"github.com/vaultproof/vaultproof/pkg/record/leak"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/target/places"
 )
 
 func (c *Call) leakscanCommand() *cobra.Command {

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager/secretmanagertest"
-	"github.com/vaultproof/vaultproof/pkg/leak"
-	"github.com/vaultproof/vaultproof/pkg/leak/places"
+	"github.com/vaultproof/vaultproof/pkg/record/leak"
+	"github.com/vaultproof/vaultproof/pkg/target/places"
 )
 
 func TestEvaluateScan(t *testing.T) {

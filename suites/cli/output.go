@@ -7,7 +7,7 @@ import (
 	"io"
 	"strings"
 
-	"github.com/vaultproof/vaultproof/pkg/bounded"
+	"github.com/vaultproof/vaultproof/pkg/base/bounded"
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 

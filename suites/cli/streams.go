@@ -6,7 +6,7 @@ import (
 
 	"golang.org/x/term"
 
-	"github.com/vaultproof/vaultproof/pkg/bounded"
+	"github.com/vaultproof/vaultproof/pkg/base/bounded"
 )
 
 // terminalSequences are the colors of [report.Painter], and the sequence that redraws the progress line.

@@ -9,10 +9,10 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/util/exec"
 
-	"github.com/vaultproof/vaultproof/pkg/bounded"
+	"github.com/vaultproof/vaultproof/pkg/base/bounded"
 	"github.com/vaultproof/vaultproof/pkg/kube"
-	leakplaces "github.com/vaultproof/vaultproof/pkg/leak/places"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	leakplaces "github.com/vaultproof/vaultproof/pkg/target/places"
 )
 
 // filesKind is the kind of a keyHolder for the files in a pod.

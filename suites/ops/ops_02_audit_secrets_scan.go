@@ -14,8 +14,8 @@ import (
 	"k8s.io/client-go/util/exec"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/pkg/leak"
-	"github.com/vaultproof/vaultproof/pkg/vaultclient"
+	"github.com/vaultproof/vaultproof/pkg/record/leak"
+	"github.com/vaultproof/vaultproof/pkg/vault/vaultclient"
 )
 
 // mark is the canary request that the check looks for in the audit log.

@@ -9,9 +9,9 @@ import (
 
 	"k8s.io/client-go/util/exec"
 
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/pkg/leak"
+	"github.com/vaultproof/vaultproof/pkg/record/leak"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 )
 
 func TestDevicesMustHashSecrets(t *testing.T) {

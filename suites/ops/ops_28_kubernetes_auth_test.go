@@ -10,8 +10,8 @@ import (
 	"github.com/go-jose/go-jose/v4"
 	certutil "k8s.io/client-go/util/cert"
 
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
-	"github.com/vaultproof/vaultproof/pkg/issuer"
+	"github.com/vaultproof/vaultproof/pkg/base/issuer"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/clients"
 )
 

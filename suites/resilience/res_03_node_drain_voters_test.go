@@ -3,8 +3,8 @@ package resilience
 import (
 	"testing"
 
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 )
 
 // servers returns the given numbers of voters and non-voters.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/hashicorp/vault/api"
 
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 )
 
 func TestCheckOutageBehavior(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 
 	"github.com/hashicorp/vault/api"
 
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 )
 
 // A Service that routes to all pods is acceptable as long as every pod serves requests.

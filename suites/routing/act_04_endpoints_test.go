@@ -3,7 +3,7 @@ package routing
 import (
 	"testing"
 
-	"github.com/vaultproof/vaultproof/pkg/timeline"
+	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 )
 
 func TestOnlyEndpointsThatSwitchFollowTheActivePod(t *testing.T) {

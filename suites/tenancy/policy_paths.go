@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
+	"github.com/vaultproof/vaultproof/pkg/vault/vaulthcl"
 )
 
 // pathsOf returns the paths on which a Vault policy grants capabilities, in order. It omits denied paths.

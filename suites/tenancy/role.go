@@ -11,10 +11,10 @@ import (
 	"github.com/hashicorp/vault/api"
 	. "github.com/onsi/gomega"
 
+	"github.com/vaultproof/vaultproof/pkg/base/owned"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/pkg/owned"
 	"github.com/vaultproof/vaultproof/pkg/tenancy"
-	"github.com/vaultproof/vaultproof/pkg/vaultclient"
+	"github.com/vaultproof/vaultproof/pkg/vault/vaultclient"
 )
 
 // boundRole holds the bindings of a Kubernetes auth role.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/fixtures/tenant/journal"
 	"github.com/vaultproof/vaultproof/pkg/probe"
-	"github.com/vaultproof/vaultproof/pkg/timeline"
+	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/trial"
 )
 

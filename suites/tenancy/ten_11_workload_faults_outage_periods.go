@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/fault/schedule"
-	"github.com/vaultproof/vaultproof/pkg/timeline"
+	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/trial"
 )
 

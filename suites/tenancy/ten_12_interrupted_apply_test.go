@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/terraform"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 )
 
 func TestApplyOverlapsOutage(t *testing.T) {

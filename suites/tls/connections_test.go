@@ -6,10 +6,10 @@ import (
 	"net"
 	"testing"
 
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/pkg/ingress"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/target/ingress"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 )
 
 var errLoopback = fmt.Errorf("localhost was %w, because it is a loopback address", ingress.ErrNotDialed)

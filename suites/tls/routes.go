@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/pkg/ingress"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/target/ingress"
 )
 
 // routesTo discovers the external routes to Vault, and records the resource types that could not be searched.

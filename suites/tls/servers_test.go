@@ -14,9 +14,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
-	"github.com/vaultproof/vaultproof/pkg/ingress"
-	"github.com/vaultproof/vaultproof/pkg/issuer"
+	"github.com/vaultproof/vaultproof/pkg/base/issuer"
+	"github.com/vaultproof/vaultproof/pkg/target/ingress"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 )
 
 const publicHost = "vault.example.org"

@@ -8,7 +8,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/deploy"
 	"github.com/vaultproof/vaultproof/deploy/deploytest"
-	"github.com/vaultproof/vaultproof/pkg/podspec"
+	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
 )
 
 // The commands of the stack's containers can be parsed, and they verify Vault's certificate.

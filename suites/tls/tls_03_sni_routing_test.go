@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
-	"github.com/vaultproof/vaultproof/pkg/ingress"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/target/ingress"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 )
 
 func TestVaultIsNotExposedForOtherNames(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"mvdan.cc/sh/v3/expand"
 	"mvdan.cc/sh/v3/syntax"
 
-	"github.com/vaultproof/vaultproof/pkg/shell"
+	"github.com/vaultproof/vaultproof/pkg/base/shell"
 )
 
 // script is a container command, parsed as a shell script.

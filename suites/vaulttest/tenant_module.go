@@ -18,7 +18,7 @@ import (
 	modules "github.com/vaultproof/vaultproof/deploy/terraform"
 	"github.com/vaultproof/vaultproof/fixtures/images"
 	"github.com/vaultproof/vaultproof/pkg/terraform"
-	"github.com/vaultproof/vaultproof/pkg/vaultclient"
+	"github.com/vaultproof/vaultproof/pkg/vault/vaultclient"
 )
 
 // roleCopySuffix ends the name of the role with which Tenant.Client logs in.

@@ -16,7 +16,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/pkg/kube"
-	"github.com/vaultproof/vaultproof/pkg/portforward"
+	"github.com/vaultproof/vaultproof/pkg/kube/portforward"
 )
 
 // The defaults of Verify. Tokens and leases outlast an election, but not the longer faults.

@@ -13,11 +13,11 @@ import (
 
 	"github.com/hashicorp/vault/api"
 
+	"github.com/vaultproof/vaultproof/pkg/base/owned"
+	"github.com/vaultproof/vaultproof/pkg/base/shell"
 	"github.com/vaultproof/vaultproof/pkg/kube"
-	"github.com/vaultproof/vaultproof/pkg/owned"
-	"github.com/vaultproof/vaultproof/pkg/shell"
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/pkg/vaultclient"
+	"github.com/vaultproof/vaultproof/pkg/vault/vaultclient"
 )
 
 // kvStore is the KV secrets engine that the test created for a tenant.

@@ -6,7 +6,7 @@ import (
 
 	. "github.com/onsi/gomega"
 
-	"github.com/vaultproof/vaultproof/pkg/owned"
+	"github.com/vaultproof/vaultproof/pkg/base/owned"
 )
 
 func TestRotationChangesOnlyWhatVerifyOwns(t *testing.T) {

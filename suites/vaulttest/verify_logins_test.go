@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/vault/api"
 	. "github.com/onsi/gomega"
 
-	"github.com/vaultproof/vaultproof/pkg/testvault"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testvault"
 )
 
 func TestLoginsPerRequestAreCounted(t *testing.T) {

@@ -10,8 +10,8 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/pkg/tenancy"
-	"github.com/vaultproof/vaultproof/pkg/testvault"
-	"github.com/vaultproof/vaultproof/pkg/vaultclient"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testvault"
+	"github.com/vaultproof/vaultproof/pkg/vault/vaultclient"
 )
 
 // AppRole replaces Kubernetes auth, which needs an API server. Vault limits the tokens of both in the same way.

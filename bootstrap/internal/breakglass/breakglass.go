@@ -42,8 +42,8 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/internal/vault"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/kube"
-	"github.com/vaultproof/vaultproof/pkg/ceremony"
-	"github.com/vaultproof/vaultproof/pkg/secretfile"
+	"github.com/vaultproof/vaultproof/pkg/vault/ceremony"
+	"github.com/vaultproof/vaultproof/pkg/vault/secretfile"
 )
 
 // timeout bounds the whole command.

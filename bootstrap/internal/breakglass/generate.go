@@ -12,8 +12,8 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/internal/seal"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/vault"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
-	"github.com/vaultproof/vaultproof/pkg/ceremony"
-	"github.com/vaultproof/vaultproof/pkg/custody"
+	"github.com/vaultproof/vaultproof/pkg/vault/ceremony"
+	"github.com/vaultproof/vaultproof/pkg/vault/custody"
 )
 
 // Generator generates root tokens in the local Vault, which must be active.

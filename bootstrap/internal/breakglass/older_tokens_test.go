@@ -17,8 +17,8 @@ import (
 	"github.com/hashicorp/vault/api"
 
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
-	"github.com/vaultproof/vaultproof/pkg/issuer"
-	"github.com/vaultproof/vaultproof/pkg/testvault"
+	"github.com/vaultproof/vaultproof/pkg/base/issuer"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testvault"
 )
 
 // guarded puts a proxy in front of Vault that requires a valid token on sys/generate-root, as Vault 2.0 does.

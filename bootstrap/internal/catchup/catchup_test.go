@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/bootstrap/internal/vault"
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 )
 
 // fakeVault returns a fixed response.

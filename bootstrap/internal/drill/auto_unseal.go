@@ -11,7 +11,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/bootstrap/internal/kms"
 	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
-	"github.com/vaultproof/vaultproof/pkg/custody"
+	"github.com/vaultproof/vaultproof/pkg/vault/custody"
 )
 
 // autoUnseal lets the temporary Vault unseal itself with the Cloud KMS key. It reads no recovery key.

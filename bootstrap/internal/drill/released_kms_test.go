@@ -8,10 +8,10 @@ import (
 	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/bootstrap/internal/kms"
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testnet"
 	"github.com/vaultproof/vaultproof/fixtures/realvault"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager/secretmanagertest"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testnet"
 )
 
 // releasedKMS contains what the packages of release 86b15dfc stored for a temporary Vault with a Cloud KMS seal: a

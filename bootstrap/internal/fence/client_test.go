@@ -11,7 +11,7 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/internal/registrar"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/vault"
 	"github.com/vaultproof/vaultproof/bootstrap/status"
-	"github.com/vaultproof/vaultproof/pkg/issuer"
+	"github.com/vaultproof/vaultproof/pkg/base/issuer"
 )
 
 // A refused connection is evidence that Vault is not active; an unresponsive listener is not.

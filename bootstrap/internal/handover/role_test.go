@@ -13,7 +13,7 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/internal/delay"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/vault"
 	"github.com/vaultproof/vaultproof/bootstrap/supervisortest"
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 )
 
 // silentPeer never responds.

@@ -7,8 +7,8 @@ import (
 	"net"
 	"time"
 
-	"github.com/vaultproof/vaultproof/pkg/custody"
-	"github.com/vaultproof/vaultproof/pkg/probe/egress"
+	"github.com/vaultproof/vaultproof/pkg/base/egress"
+	"github.com/vaultproof/vaultproof/pkg/vault/custody"
 )
 
 // fileTokenTTL is reported for a token from a file. The kubelet replaces a projected token of one hour twelve minutes

@@ -13,7 +13,7 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/internal/vault"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager/secretmanagertest"
-	"github.com/vaultproof/vaultproof/pkg/custody"
+	"github.com/vaultproof/vaultproof/pkg/vault/custody"
 )
 
 // stale is a key store that does not return its newest secrets yet.

@@ -28,7 +28,7 @@ import (
 	"github.com/hashicorp/vault/api"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/vault"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
-	"github.com/vaultproof/vaultproof/pkg/custody"
+	"github.com/vaultproof/vaultproof/pkg/vault/custody"
 )
 
 // Custody is the part of the key store API that handles secret versions.

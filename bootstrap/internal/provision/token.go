@@ -13,7 +13,7 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/internal/vault"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/policies"
-	"github.com/vaultproof/vaultproof/pkg/custody"
+	"github.com/vaultproof/vaultproof/pkg/vault/custody"
 )
 
 // kind is a kind of token that the sidecar keeps valid in the key store.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/vaultproof/vaultproof/bootstrap/policies"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
-	"github.com/vaultproof/vaultproof/pkg/ceremony"
-	"github.com/vaultproof/vaultproof/pkg/custody"
+	"github.com/vaultproof/vaultproof/pkg/vault/ceremony"
+	"github.com/vaultproof/vaultproof/pkg/vault/custody"
 )
 
 // command is the command that warnings suggest.

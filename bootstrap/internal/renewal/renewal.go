@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/bootstrap/kube"
-	"github.com/vaultproof/vaultproof/pkg/issuer"
+	"github.com/vaultproof/vaultproof/pkg/base/issuer"
 )
 
 const serverSecret, authoritySecret = "vault-server-tls", "vault-ca-key"

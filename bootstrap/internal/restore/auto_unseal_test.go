@@ -5,10 +5,10 @@ import (
 	"testing"
 
 	"github.com/vaultproof/vaultproof/bootstrap/internal/kms"
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testnet"
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager/secretmanagertest"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testnet"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 )
 
 // The snapshot precedes a key rotation, and the pod cannot read the recovery keys.

@@ -20,8 +20,8 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/internal/vault"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/policies"
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/fixtures/realvault"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 )
 
 var must = testutil.Must

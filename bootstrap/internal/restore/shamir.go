@@ -11,7 +11,7 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/internal/delay"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/seal"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/storage"
-	"github.com/vaultproof/vaultproof/pkg/vaultclient"
+	"github.com/vaultproof/vaultproof/pkg/vault/vaultclient"
 )
 
 // shamir restores a snapshot with the unseal keys in the key store.

@@ -22,8 +22,8 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/internal/vault"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
-	"github.com/vaultproof/vaultproof/pkg/ceremony"
-	"github.com/vaultproof/vaultproof/pkg/custody"
+	"github.com/vaultproof/vaultproof/pkg/vault/ceremony"
+	"github.com/vaultproof/vaultproof/pkg/vault/custody"
 )
 
 // Rotation rotates the keys of the Vault in this pod.

@@ -16,7 +16,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/bootstrap/internal/blob"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/vault"
-	"github.com/vaultproof/vaultproof/pkg/custody"
+	"github.com/vaultproof/vaultproof/pkg/vault/custody"
 )
 
 // HoldFor is how long prefetched keys are kept for a Vault that does not start. They are then fetched again when it

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/vaultproof/vaultproof/bootstrap/internal/gf256"
-	"github.com/vaultproof/vaultproof/pkg/ceremony"
+	"github.com/vaultproof/vaultproof/pkg/vault/ceremony"
 )
 
 // maxCombinations bounds each search. It covers all sets of six out of twelve keys, and of three out of forty.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/bootstrap/internal/blob"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/vault"
-	"github.com/vaultproof/vaultproof/pkg/custody"
+	"github.com/vaultproof/vaultproof/pkg/vault/custody"
 )
 
 // versioned is a key store whose first five keys are the newest.

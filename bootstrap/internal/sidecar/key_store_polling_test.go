@@ -8,7 +8,7 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/internal/machine"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
-	"github.com/vaultproof/vaultproof/pkg/custody"
+	"github.com/vaultproof/vaultproof/pkg/vault/custody"
 )
 
 // allowed is a tenth of the read requests that Secret Manager allows a project in a minute.

@@ -8,7 +8,7 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/internal/machine"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/storage"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
-	"github.com/vaultproof/vaultproof/pkg/custody"
+	"github.com/vaultproof/vaultproof/pkg/vault/custody"
 )
 
 // deleteAgain is the delay before deleting this pod again if it still exists. It allows for the grace period.

@@ -14,8 +14,8 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/internal/storage"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/vault"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 )
 
 // fakePod is the own pod in Kubernetes.

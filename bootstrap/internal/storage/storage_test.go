@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 )
 
 var begun = Fresh{Purpose: Init, Claim: "vault-0@2026-01-02T03:04:05Z", At: time.Date(2026, 1, 2, 3, 4, 6, 0, time.UTC)}

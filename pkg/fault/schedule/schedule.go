@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/vaultproof/vaultproof/pkg/timeline"
+	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 )
 
 // Step is one fault of a schedule.

@@ -10,7 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/push"
 	"github.com/prometheus/common/expfmt"
 
-	"github.com/vaultproof/vaultproof/pkg/internal/atomicfile"
+	"github.com/vaultproof/vaultproof/pkg/base/atomicfile"
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 

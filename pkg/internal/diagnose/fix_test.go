@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
 func TestNoFixAdvisesWhatIsInPlace(t *testing.T) {

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
-	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
 func msAfter(start, at time.Time) float64 { return float64(at.Sub(start).Milliseconds()) }

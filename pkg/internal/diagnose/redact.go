@@ -3,8 +3,8 @@ package diagnose
 import (
 	"strings"
 
-	"github.com/vaultproof/vaultproof/pkg/bounded"
-	"github.com/vaultproof/vaultproof/pkg/leak"
+	"github.com/vaultproof/vaultproof/pkg/base/bounded"
+	"github.com/vaultproof/vaultproof/pkg/record/leak"
 )
 
 // Redactor removes the secrets that the run knows or recognizes from a text, as it does for the bundle. ok is false if

@@ -4,7 +4,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/vaultproof/vaultproof/pkg/timeline"
+	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 )
 
 // Contention returns the average slowdown on the prober's node in [from, to), relative to an idle machine. It is

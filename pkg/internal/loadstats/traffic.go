@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/vaultproof/vaultproof/pkg/timeline"
+	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 )
 
 // Span divides the evaluation of a fault into the time before, during and after it. Start < Fault < Recovered < End.

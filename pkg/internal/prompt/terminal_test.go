@@ -14,7 +14,7 @@ import (
 
 	. "github.com/onsi/gomega"
 
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testterminal"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testterminal"
 )
 
 var (

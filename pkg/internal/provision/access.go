@@ -10,11 +10,11 @@ import (
 
 	"github.com/hashicorp/vault/api"
 
+	"github.com/vaultproof/vaultproof/pkg/base/owned"
 	"github.com/vaultproof/vaultproof/pkg/kube"
-	"github.com/vaultproof/vaultproof/pkg/owned"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/pkg/vaultclient"
+	"github.com/vaultproof/vaultproof/pkg/vault/vaultclient"
 )
 
 // Name is the path of the load's kv mount and the name prefix of its policy and token role. The stack's provisioner

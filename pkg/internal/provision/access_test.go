@@ -17,7 +17,7 @@ import (
 	"github.com/vaultproof/vaultproof/deploy/access/accesstest"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/pkg/testvault"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testvault"
 )
 
 func withToken(t *testing.T, c *api.Client, token string) *api.Client {

@@ -13,7 +13,7 @@ import (
 	"github.com/vaultproof/vaultproof/deploy/access"
 	"github.com/vaultproof/vaultproof/deploy/access/accesstest"
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/pkg/testvault"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testvault"
 )
 
 // loadVault is a real Vault with a client for the current shipped policy, and one for that of 2a22b93b, which may not

@@ -21,7 +21,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/vaultproof/vaultproof/pkg/issuer"
+	"github.com/vaultproof/vaultproof/pkg/base/issuer"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 
 	modules "github.com/vaultproof/vaultproof/deploy/terraform"
 
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testprogram"
 )
 
 // The role under test must match the one that the module writes.

@@ -17,8 +17,8 @@ import (
 	"github.com/hashicorp/vault/api"
 	"k8s.io/apimachinery/pkg/util/wait"
 
-	"github.com/vaultproof/vaultproof/pkg/child"
-	"github.com/vaultproof/vaultproof/pkg/vaultclient"
+	"github.com/vaultproof/vaultproof/pkg/base/child"
+	"github.com/vaultproof/vaultproof/pkg/vault/vaultclient"
 )
 
 // Question is the name of this trial in the lab command.

@@ -7,7 +7,7 @@ import (
 
 	. "github.com/onsi/gomega"
 
-	"github.com/vaultproof/vaultproof/pkg/manifest"
+	"github.com/vaultproof/vaultproof/pkg/kube/manifest"
 )
 
 // asChart returns edited manifests that lint takes for HashiCorp's chart. Package e2e/chart uses the real one.

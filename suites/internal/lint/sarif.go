@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/vaultproof/vaultproof/pkg/manifest"
+	"github.com/vaultproof/vaultproof/pkg/kube/manifest"
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 

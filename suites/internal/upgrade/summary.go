@@ -3,7 +3,7 @@ package upgrade
 import (
 	"fmt"
 
-	"github.com/vaultproof/vaultproof/pkg/english"
+	"github.com/vaultproof/vaultproof/pkg/base/english"
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 

@@ -6,7 +6,7 @@ import (
 	"github.com/hashicorp/vault/api"
 	. "github.com/onsi/gomega"
 
-	"github.com/vaultproof/vaultproof/pkg/testvault"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testvault"
 )
 
 // No catalog lists the mounts of a new Vault, so taking one for a plugin would block every upgrade.

@@ -3,7 +3,7 @@ package upgrade
 import (
 	"slices"
 
-	"github.com/vaultproof/vaultproof/pkg/podspec"
+	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
 )
 
 // env returns the variables of Vault's container at its next start, with the values from ConfigMaps and Secrets and

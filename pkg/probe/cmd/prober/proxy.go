@@ -9,7 +9,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/vaultproof/vaultproof/pkg/probe/egress"
+	"github.com/vaultproof/vaultproof/pkg/base/egress"
 )
 
 // proxyAttempts is how often the hosts are tried at startup. The network of a new pod may not be ready at once.

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testnet"
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
-	"github.com/vaultproof/vaultproof/pkg/probe/egress"
+	"github.com/vaultproof/vaultproof/pkg/base/egress"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testnet"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 )
 
 func TestTheProxyAcceptsTokensOnlyOnLoopback(t *testing.T) {

@@ -14,9 +14,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/vaultproof/vaultproof/pkg/history"
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/transport"
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/wire"
+	"github.com/vaultproof/vaultproof/pkg/record/history"
 )
 
 // client is a Vault client with its own connection pool.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"strconv"
 
-	"github.com/vaultproof/vaultproof/pkg/history"
+	"github.com/vaultproof/vaultproof/pkg/record/history"
 )
 
 // journalLength is the maximum number of entries in a journal, which keeps its LIST response small.

@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/vaultproof/vaultproof/pkg/history"
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/fakevault"
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/wire"
+	"github.com/vaultproof/vaultproof/pkg/record/history"
 )
 
 // mixed configures a stream of each kind, and registers on a separate route.

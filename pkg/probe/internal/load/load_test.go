@@ -12,11 +12,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/vaultproof/vaultproof/pkg/history"
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/fakevault"
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/raced"
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/wire"
-	"github.com/vaultproof/vaultproof/pkg/timeline"
+	"github.com/vaultproof/vaultproof/pkg/record/history"
+	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 )
 
 // bubble runs a test with the fake clock of testing/synctest.

@@ -11,8 +11,8 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/vaultproof/vaultproof/pkg/history"
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/wire"
+	"github.com/vaultproof/vaultproof/pkg/record/history"
 )
 
 // reply is the result of a request.

@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/vaultproof/vaultproof/pkg/history"
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/wire"
+	"github.com/vaultproof/vaultproof/pkg/record/history"
 )
 
 // stream runs one schedule.

@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/fakevault"
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/wire"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 )
 
 // bench is a sampler of one server that poses as vault-0.

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/vaultproof/vaultproof/pkg/history"
+	"github.com/vaultproof/vaultproof/pkg/record/history"
 )
 
 // Port is where the prober listens, on loopback only. Only a port-forward can reach it, so the traffic crosses only TLS

@@ -13,8 +13,8 @@ import (
 
 	"github.com/onsi/ginkgo/v2"
 
+	"github.com/vaultproof/vaultproof/pkg/base/shell"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/pkg/shell"
 )
 
 // StartFailed is true if a requested run could not start. suites.Main turns it into an exit code.

@@ -11,7 +11,7 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/vaultproof/vaultproof/pkg/bounded"
+	"github.com/vaultproof/vaultproof/pkg/base/bounded"
 	"github.com/vaultproof/vaultproof/pkg/fault"
 )
 

@@ -11,7 +11,7 @@ import (
 	batchv1 "k8s.io/api/batch/v1"
 
 	"github.com/vaultproof/vaultproof/deploy/nightly"
-	"github.com/vaultproof/vaultproof/pkg/kustomize"
+	"github.com/vaultproof/vaultproof/pkg/kube/kustomize"
 	"github.com/vaultproof/vaultproof/suites/internal/command/retrieve"
 )
 

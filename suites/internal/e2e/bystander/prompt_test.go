@@ -9,10 +9,10 @@ import (
 
 	"k8s.io/client-go/tools/clientcmd"
 
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testterminal"
 	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/faulttest"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testterminal"
 )
 
 // suitesCall is the value of --library-call that runs the suites, as `go test ./suites` does.

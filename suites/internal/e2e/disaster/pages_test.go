@@ -10,7 +10,7 @@ import (
 	. "github.com/onsi/gomega"
 	"mvdan.cc/sh/v3/syntax"
 
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 )
 
 const root = "../../../.."

@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/vaultproof/vaultproof/pkg/custody"
 	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/vault/custody"
 )
 
 // keyStore implements the methods of the key store and of its access log that only read.

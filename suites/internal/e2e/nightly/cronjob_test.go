@@ -25,7 +25,7 @@ import (
 	"github.com/vaultproof/vaultproof/deploy/nightly"
 	"github.com/vaultproof/vaultproof/fixtures/images"
 	"github.com/vaultproof/vaultproof/pkg/kube"
-	"github.com/vaultproof/vaultproof/pkg/kustomize"
+	"github.com/vaultproof/vaultproof/pkg/kube/kustomize"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/command/retrieve"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/kindenv"

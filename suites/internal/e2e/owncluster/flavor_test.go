@@ -14,7 +14,7 @@ import (
 	"sigs.k8s.io/kind/pkg/apis/config/v1alpha4"
 
 	"github.com/vaultproof/vaultproof/fixtures/harness"
-	"github.com/vaultproof/vaultproof/pkg/ingress"
+	"github.com/vaultproof/vaultproof/pkg/target/ingress"
 )
 
 // flavor selects which behavior of a managed cluster the kind cluster imitates. Every flavor has DNS records that are

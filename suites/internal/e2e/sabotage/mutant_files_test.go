@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/vaultproof/vaultproof/fixtures/harness"
-	"github.com/vaultproof/vaultproof/pkg/leak"
+	"github.com/vaultproof/vaultproof/pkg/record/leak"
 )
 
 // verifyFiles requires that the page explains the defect, and that no file of the run has a key, although the run does

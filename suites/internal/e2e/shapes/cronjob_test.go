@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/fixtures/harness"
+	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
-	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
 // unscheduledBound is the bound of the re-unseal promise for an unsealer that runs continuously.

@@ -10,8 +10,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/fake"
 
-	"github.com/vaultproof/vaultproof/pkg/ingress"
-	certificates "github.com/vaultproof/vaultproof/pkg/issuer"
+	certificates "github.com/vaultproof/vaultproof/pkg/base/issuer"
+	"github.com/vaultproof/vaultproof/pkg/target/ingress"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/assess/assesstest"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/vaultaddr"
 )

@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/vault/api"
 
 	"github.com/vaultproof/vaultproof/deploy/audit"
-	"github.com/vaultproof/vaultproof/pkg/testvault"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testvault"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/assess/assesstest"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/sidecar"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/walk"

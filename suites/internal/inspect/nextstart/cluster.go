@@ -15,7 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 
-	"github.com/vaultproof/vaultproof/pkg/podspec"
+	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
 )
 
 // Cluster looks up the objects, other than Secrets and ConfigMaps, that a start depends on. The functions return the

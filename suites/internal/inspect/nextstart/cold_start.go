@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/pkg/podspec"
+	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
 )
 
 // This file has the rules for the time when no Vault pod runs, or several start with empty volumes.

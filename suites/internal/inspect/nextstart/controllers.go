@@ -15,8 +15,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 
-	"github.com/vaultproof/vaultproof/pkg/podspec"
-	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
+	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
+	"github.com/vaultproof/vaultproof/pkg/vault/vaulthcl"
 )
 
 // certificateRequest is a Certificate of cert-manager. Its zero value is an unknown one.

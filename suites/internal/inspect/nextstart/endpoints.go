@@ -11,8 +11,8 @@ import (
 	"golang.org/x/net/http/httpproxy"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/vaultproof/vaultproof/pkg/podspec"
-	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
+	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
+	"github.com/vaultproof/vaultproof/pkg/vault/vaulthcl"
 )
 
 // endpoints are the settings with the address of a storage or a seal, by its kind. Their values may contain a password.

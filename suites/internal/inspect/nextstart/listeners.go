@@ -3,8 +3,8 @@ package nextstart
 import (
 	"slices"
 
-	"github.com/vaultproof/vaultproof/pkg/podspec"
-	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
+	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
+	"github.com/vaultproof/vaultproof/pkg/vault/vaulthcl"
 )
 
 // tcpListeners returns false if the port or the TLS mode of a listener is filled in at startup.

@@ -15,8 +15,8 @@ import (
 	"github.com/hashicorp/vault/api"
 	"k8s.io/apimachinery/pkg/util/version"
 
-	"github.com/vaultproof/vaultproof/pkg/podspec"
-	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
+	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
+	"github.com/vaultproof/vaultproof/pkg/vault/vaulthcl"
 )
 
 // promotedWithin is how long after its start a pod may be a non-voter: it has to copy the data, and to stay healthy for

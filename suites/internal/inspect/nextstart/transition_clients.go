@@ -11,7 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 
-	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
+	"github.com/vaultproof/vaultproof/pkg/vault/vaulthcl"
 )
 
 func (v Revision) listener(port int) (vaulthcl.Listener, bool) {

@@ -4,7 +4,7 @@ package readiness
 import (
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/vaultproof/vaultproof/pkg/podspec"
+	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
 )
 
 // ErrUnclear means that a probe's result for a sealed Vault cannot be determined.

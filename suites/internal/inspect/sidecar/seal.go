@@ -10,7 +10,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/fault/switches"
 	"github.com/vaultproof/vaultproof/pkg/kube"
-	"github.com/vaultproof/vaultproof/pkg/podspec"
+	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"mvdan.cc/sh/v3/syntax"
 
-	"github.com/vaultproof/vaultproof/pkg/podspec"
-	"github.com/vaultproof/vaultproof/pkg/shell"
+	"github.com/vaultproof/vaultproof/pkg/base/shell"
+	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
 )
 
 var (

@@ -9,8 +9,8 @@ import (
 	"github.com/hashicorp/vault/api"
 	"k8s.io/apimachinery/pkg/util/version"
 
+	"github.com/vaultproof/vaultproof/pkg/base/english"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/pkg/english"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )

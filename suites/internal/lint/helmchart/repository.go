@@ -9,10 +9,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/vaultproof/vaultproof/pkg/bounded"
-	"github.com/vaultproof/vaultproof/pkg/english"
-	"github.com/vaultproof/vaultproof/pkg/manifest"
-	"github.com/vaultproof/vaultproof/pkg/shell"
+	"github.com/vaultproof/vaultproof/pkg/base/bounded"
+	"github.com/vaultproof/vaultproof/pkg/base/english"
+	"github.com/vaultproof/vaultproof/pkg/base/shell"
+	"github.com/vaultproof/vaultproof/pkg/kube/manifest"
 	"github.com/vaultproof/vaultproof/suites/internal/lint/kustomization"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"helm.sh/helm/v3/pkg/strvals"
 
-	"github.com/vaultproof/vaultproof/pkg/manifest"
+	"github.com/vaultproof/vaultproof/pkg/kube/manifest"
 )
 
 // One reference can repeat most of the input, and one parameter can create a list of 65,536 items.

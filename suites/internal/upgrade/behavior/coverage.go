@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/vaultproof/vaultproof/pkg/english"
+	"github.com/vaultproof/vaultproof/pkg/base/english"
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 

@@ -12,7 +12,7 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/vaultproof/vaultproof/pkg/english"
+	"github.com/vaultproof/vaultproof/pkg/base/english"
 )
 
 // recorder selects probes from the contents of the copy on the current version, and runs them there.

@@ -18,8 +18,8 @@ import (
 
 	"github.com/hashicorp/vault/api"
 
-	"github.com/vaultproof/vaultproof/pkg/leak"
-	"github.com/vaultproof/vaultproof/pkg/timeline"
+	"github.com/vaultproof/vaultproof/pkg/record/leak"
+	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"net/url"
 	"time"
 
-	"github.com/vaultproof/vaultproof/pkg/probe/egress"
+	"github.com/vaultproof/vaultproof/pkg/base/egress"
 )
 
 // MetadataHost is the variable that names Google's metadata server.

@@ -13,7 +13,7 @@ import (
 
 	"k8s.io/client-go/util/exec"
 
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testprogram"
 )
 
 func TestProbingServersThatAreNotVault(t *testing.T) {

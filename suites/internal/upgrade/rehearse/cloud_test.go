@@ -25,10 +25,10 @@ import (
 	"github.com/go-jose/go-jose/v4"
 	"github.com/hashicorp/vault/api"
 
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testnet"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager/secretmanagertest"
-	"github.com/vaultproof/vaultproof/pkg/issuer"
-	"github.com/vaultproof/vaultproof/pkg/probe/egress"
+	"github.com/vaultproof/vaultproof/pkg/base/egress"
+	"github.com/vaultproof/vaultproof/pkg/base/issuer"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testnet"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/cloudlogin/cloudlogintest"
 )
 

@@ -18,10 +18,10 @@ import (
 
 	"github.com/vaultproof/vaultproof/deploy/access"
 	"github.com/vaultproof/vaultproof/deploy/access/accesstest"
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testutil"
-	"github.com/vaultproof/vaultproof/pkg/child"
-	"github.com/vaultproof/vaultproof/pkg/testvault"
+	"github.com/vaultproof/vaultproof/pkg/base/child"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testprogram"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testvault"
 )
 
 var (

@@ -12,8 +12,8 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/wait"
 
+	"github.com/vaultproof/vaultproof/pkg/base/egress"
 	"github.com/vaultproof/vaultproof/pkg/kube"
-	"github.com/vaultproof/vaultproof/pkg/probe/egress"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/cloudlogin"
 )
 

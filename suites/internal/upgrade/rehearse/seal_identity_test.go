@@ -13,10 +13,10 @@ import (
 	"github.com/hashicorp/vault/api"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testnet"
-	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager/secretmanagertest"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testnet"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testprogram"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/cloudlogin"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/cloudlogin/cloudlogintest"

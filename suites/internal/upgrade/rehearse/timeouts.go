@@ -3,7 +3,7 @@ package rehearse
 import (
 	"fmt"
 
-	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
+	"github.com/vaultproof/vaultproof/pkg/vault/vaulthcl"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
+	"github.com/vaultproof/vaultproof/pkg/vault/vaulthcl"
 )
 
 func TestTheTimeoutsOfACopy(t *testing.T) {

@@ -15,8 +15,8 @@ import (
 
 	"github.com/hashicorp/vault/api"
 
-	"github.com/vaultproof/vaultproof/pkg/leak"
-	"github.com/vaultproof/vaultproof/pkg/portforward"
+	"github.com/vaultproof/vaultproof/pkg/kube/portforward"
+	"github.com/vaultproof/vaultproof/pkg/record/leak"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/vaultproof/vaultproof/pkg/shell"
+	"github.com/vaultproof/vaultproof/pkg/base/shell"
 )
 
 // OriginSuffix is appended to a snapshot's name for the file with its checksum and origin. Both `upgrade run` and the

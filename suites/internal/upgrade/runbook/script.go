@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/vaultproof/vaultproof/pkg/bounded"
-	"github.com/vaultproof/vaultproof/pkg/shell"
+	"github.com/vaultproof/vaultproof/pkg/base/bounded"
+	"github.com/vaultproof/vaultproof/pkg/base/shell"
 )
 
 // Script is a runbook as a bash script. The snapshot and the restore are separate subcommands, because a snapshot that

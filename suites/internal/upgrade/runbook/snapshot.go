@@ -1,6 +1,6 @@
 package runbook
 
-import "github.com/vaultproof/vaultproof/pkg/shell"
+import "github.com/vaultproof/vaultproof/pkg/base/shell"
 
 // defineChecksum defines a function that prints the SHA-256 of its input, or fails. macOS may have only shasum.
 const defineChecksum = `checksum() { { sha256sum 2> /dev/null || shasum -a 256; } | grep -Eo '^[0-9a-f]{64}'; }`

@@ -1,0 +1,46 @@
+package inject
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/fault/inject/datasafe"
+	"github.com/vaultproof/vaultproof/pkg/target"
+)
+
+// autopilot is the part of target.Target that reads autopilot's configuration.
+type autopilot interface {
+	CheckPeerRemoval(ctx context.Context, traits target.Traits, absence time.Duration) error
+}
+
+var _ autopilot = (*target.Target)(nil)
+
+// checkDuration refuses a fault that lasts until autopilot removes the pod, and warns about one that expires late.
+func checkDuration(ctx context.Context, v datasafe.Vault, traits target.Traits, f fault.Fault) error {
+	if duration := fault.DurationOf(f); duration > fault.LongestDuration {
+		slog.Warn("if this run is killed, its next fault lasts until it expires or you run `vaultproof recover`",
+			"fault", f.Kind(), "duration", duration.String())
+	}
+	vault, ok := v.(autopilot)
+	if !ok {
+		return nil
+	}
+	err := vault.CheckPeerRemoval(ctx, traits, fault.AbsenceOf(f))
+	switch {
+	case errors.Is(err, target.ErrPeerRemoval):
+		return fmt.Errorf("%w: %w", fault.ErrUnavailable, err)
+	case errors.Is(err, target.ErrNoPrivilege): // the policies of earlier releases must keep working
+		warnDenied.Do(func() {
+			slog.Warn("injecting faults without the evidence of a restart precondition", "reason", err.Error())
+		})
+		return nil
+	}
+	return err
+}
+
+var warnDenied sync.Once

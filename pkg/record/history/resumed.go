@@ -1,0 +1,56 @@
+package history
+
+import (
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/vaultproof/vaultproof/pkg/record/timeline"
+)
+
+// StepDownGrace is how long a frozen leader may still serve reads after it resumes. Vault reads without contacting the
+// other servers, and relies on stepping down before they elect a successor. A frozen process cannot, so even a correct
+// Vault serves old data until it checks its leader lease, which lasts 2.5 s by default.
+const StepDownGrace = 3 * time.Second
+
+// freezePrefix precedes the pod's name in the detail of the fault that freezes it.
+const freezePrefix = "process-stop of "
+
+// freeze is a period in which a pod was frozen, in history timestamps.
+type freeze struct {
+	pod           string
+	from, resumed int64
+}
+
+func freezesIn(events []timeline.Event) []freeze {
+	var all []freeze
+	for _, e := range inOrder(events, timeline.Fault) {
+		switch pod, frozen := strings.CutPrefix(e.Detail, freezePrefix); {
+		case frozen && e.Value == "injected":
+			all = append(all, freeze{pod, e.At.UnixNano(), math.MaxInt64})
+		case frozen && e.Value == "recovered" && len(all) > 0:
+			all[len(all)-1].resumed = e.At.UnixNano()
+		}
+	}
+	return all
+}
+
+// WithoutResumed removes the reads and lookups that a frozen pod may have served within StepDownGrace of resuming.
+func WithoutResumed(ops []Op, events []timeline.Event) []Op {
+	freezes := freezesIn(events)
+	if len(freezes) == 0 {
+		return ops
+	}
+	roles := rolesIn(events)
+	return slices.DeleteFunc(slices.Clone(ops), func(op Op) bool {
+		return op.observes() && slices.ContainsFunc(freezes, func(f freeze) bool {
+			if op.Return < f.from || op.Call-int64(StepDownGrace) > f.resumed {
+				return false
+			}
+			// The end of a fault is recorded a moment after the process resumed.
+			pod := roles.podOf(op)
+			return pod == f.pod || pod == "" && op.Return+int64(StepDownGrace) > f.resumed
+		})
+	})
+}

@@ -1,0 +1,58 @@
+// Package secretfile reads unseal keys and tokens from files as people save them, such as the output of the Vault CLI.
+// No error or warning repeats a file's content.
+// Not intended for use outside vaultproof.
+package secretfile
+
+import (
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io/fs"
+
+	"github.com/vaultproof/vaultproof/pkg/base/bounded"
+)
+
+// Read returns the content of a file. Its errors do not repeat the path, which may be the secret itself.
+func Read(path string) ([]byte, error) {
+	content, err := bounded.ReadFile(path, bounded.LargestText)
+	if pathErr, ok := errors.AsType[*fs.PathError](err); ok {
+		err = pathErr.Err
+	}
+	return content, err
+}
+
+// ReadToken returns the token in the file that a flag names.
+func ReadToken(flag, path string) ([]byte, error) {
+	content, err := Read(bounded.ExpandHome(path))
+	if err != nil {
+		return nil, fmt.Errorf("cannot read %s (%w): pass the path of a file, not a token", flag, err)
+	}
+	defer clear(content)
+	token, err := ParseToken(content)
+	if err != nil {
+		return nil, fmt.Errorf("%s %s %w", flag, path, err)
+	}
+	return token, nil
+}
+
+// ReadKeys returns the keys, in base64, of the file that a flag names. It logs a warning for each line that it ignores.
+func ReadKeys(flag, path string) ([][]byte, error) {
+	content, err := Read(bounded.ExpandHome(path))
+	if err != nil {
+		return nil, fmt.Errorf("cannot read %s (%w): pass the path of a file, not a key", flag, err)
+	}
+	defer clear(content)
+	keys, ignored, err := ParseKeys(content)
+	for _, line := range ignored {
+		bounded.Warn(flag + " " + path + ": " + line)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s %s %w: write one key on each line, or save the output of `vault operator init`",
+			flag, path, err)
+	}
+	for i, key := range keys {
+		keys[i] = base64.StdEncoding.AppendEncode(nil, DecodeKey(string(key)))
+		clear(key)
+	}
+	return keys, nil
+}
