@@ -27,7 +27,7 @@ $(foreach name,CLUSTER NAMESPACE PROFILE TARGET,$(if $(filter command,$(origin $
 
 # The default location of the official Go archive. It is often missing from PATH, for example under sudo.
 export PATH := $(PATH):/usr/local/go/bin
-# Use the same settings as the image builds (fixtures/images/go_flags.go), so that they share
+# Use the same settings as the image builds (deploy/images/go_flags.go), so that they share
 # compiled libraries in the build cache.
 export CGO_ENABLED := 0
 OPTIMIZED   := -mod=readonly -trimpath -buildvcs=false -pgo=off -gcflags=all=-dwarf=false
@@ -184,16 +184,16 @@ unit: go ## Run the unit and integration tests, with the race detector where pos
 # These packages mostly wait for real Vaults. They start first, and more packages run at a time than
 # there are CPUs, so that compiling the others fills the waits. The EARLY ones need no library that
 # the linter compiles, so they run concurrently with it.
-EARLY   := ./bootstrap ./bootstrap/internal/restore ./fixtures/lab ./pkg/terraform ./bootstrap/... ./deploy/terraform
+EARLY   := ./bootstrap ./bootstrap/internal/restore ./fixtures/lab ./deploy/terraform/runner ./bootstrap/... ./deploy/terraform
 WAITING := ./suites/internal/upgrade/rehearse ./suites/internal/inspect/expiry ./suites/internal/upgrade/runbook ./pkg/probe \
   ./suites/internal/e2e/failedrequests ./suites/...
 # These tests only run other programs, read or compile the sources, render pages, or repeat the checks
 # thousands of times, which the race detector makes several times slower.
 UNRACED := ./deploy/nightly ./deploy/terraform ./fixtures/cmd/lint/... ./fixtures/install/... ./fixtures/setup \
-  ./fixtures/internal/ci ./fixtures/internal/host ./fixtures/internal/names ./fixtures/internal/pages \
+  ./fixtures/internal/ci ./pkg/base/host ./fixtures/internal/names ./fixtures/internal/pages \
   ./pkg/report ./suites/cmd/vaultproof ./suites/internal/e2e/failedrequests ./suites/internal/lint
 # In these packages, only some tests omit the race detector.
-PARTLY_RACED := ./pkg/probe ./pkg/probe/internal/load ./pkg/terraform
+PARTLY_RACED := ./pkg/probe ./pkg/probe/internal/load ./deploy/terraform/runner
 # $(call except,A,B) lists the packages of A that are not in B.
 except = $$(go list $1 | grep -vxFf <(go list $2))
 
@@ -245,7 +245,7 @@ test-runner: go
 	$(BUILD) -ldflags='-s -w' -o $(BIN)/ gotest.tools/gotestsum
 
 test-programs: test-runner
-	$(COMPILE) run -ldflags='-s -w' ./fixtures/images/cmd/images --mode $(IMAGES) --test-programs $(BIN)/programs >$(BIN)/programs.env
+	$(COMPILE) run -ldflags='-s -w' ./fixtures/cmd/images --mode $(IMAGES) --test-programs $(BIN)/programs >$(BIN)/programs.env
 
 # With the race detector, for which `make unit` has compiled the libraries. `make e2e NAME=deploy` runs the skipped tests.
 smoke: up ## Test the fixtures end to end on the kind cluster

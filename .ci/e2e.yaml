@@ -50,7 +50,7 @@
   needs: nothing
   package: ./bootstrap
   run: TestSweep
-  prepare: eval "$(go run ./fixtures/images/cmd/images -test-programs bin/programs)"
+  prepare: eval "$(go run ./fixtures/cmd/images -test-programs bin/programs)"
   cases:
     - {estimate: 9, run: TestSweepShamir}
     - {estimate: 9, run: TestSweepOldVaultKMS}
@@ -64,7 +64,7 @@
   needs: nothing
   package: ./bootstrap
   run: TestTwoVaults
-  prepare: eval "$(go run ./fixtures/images/cmd/images -test-programs bin/programs)"
+  prepare: eval "$(go run ./fixtures/cmd/images -test-programs bin/programs)"
 
 # The first cluster.
 - name: takeover
@@ -524,7 +524,7 @@
   measured: 6.5 min
   timeout: 40
   needs: docker # Debian 13's docker.io is new enough, and Debian 12's is not
-  package: ./fixtures/images
+  package: ./deploy/images
   run: TestFirstRun
   pause: true
 

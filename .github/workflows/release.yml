@@ -1,5 +1,5 @@
 # Publishes a release for a version tag: static archives of the program. Users push the images to
-# their own registry with `vaultproof images push`. The tag must match the version in fixtures/images/versions.go.
+# their own registry with `vaultproof images push`. The tag must match the version in deploy/images/versions.go.
 name: release
 
 on:
@@ -19,7 +19,7 @@ jobs:
     steps:
       - uses: actions/checkout@v7
       - name: Verify that the tag matches the image version
-        run: grep -q "OwnVersion *= \"$GITHUB_REF_NAME\"" fixtures/images/versions.go
+        run: grep -q "OwnVersion *= \"$GITHUB_REF_NAME\"" deploy/images/versions.go
 
   test:
     needs: version

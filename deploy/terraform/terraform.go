@@ -1,5 +1,5 @@
 // Package terraform embeds the Terraform modules for a Vault tenant, administrator login, and the GKE cluster. Package
-// pkg/terraform applies them; they also work with Terraform, OpenTofu and Atlantis.
+// deploy/terraform/runner applies them; they also work with Terraform, OpenTofu and Atlantis.
 // Not intended for use outside vaultproof.
 package terraform
 

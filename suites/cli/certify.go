@@ -11,11 +11,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/vaultproof/vaultproof/deploy/stack"
+	"github.com/vaultproof/vaultproof/deploy/terraform/runner"
 	"github.com/vaultproof/vaultproof/fixtures/sandbox"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/report"
-	"github.com/vaultproof/vaultproof/pkg/stack"
-	"github.com/vaultproof/vaultproof/pkg/terraform"
 	"github.com/vaultproof/vaultproof/suites/internal/command/lifecycle"
 	"github.com/vaultproof/vaultproof/suites/internal/command/switches"
 )

@@ -6,9 +6,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/vaultproof/vaultproof/deploy/images"
+	"github.com/vaultproof/vaultproof/deploy/stack"
 	"github.com/vaultproof/vaultproof/fixtures/environment"
-	"github.com/vaultproof/vaultproof/fixtures/images"
-	"github.com/vaultproof/vaultproof/pkg/stack"
 )
 
 const stackNamespaceUsage = "Vault's `NAMESPACE` (default: " + stack.DefaultNamespace + ")"

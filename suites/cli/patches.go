@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/vaultproof/vaultproof/pkg/stack"
+	"github.com/vaultproof/vaultproof/deploy/stack"
 )
 
 func addPatchesFlag(cmd *cobra.Command) *cobra.Command {

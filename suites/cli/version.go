@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/vaultproof/vaultproof/fixtures/images"
+	"github.com/vaultproof/vaultproof/deploy/images"
 )
 
 func (c *Call) versionCommand() *cobra.Command {

@@ -16,10 +16,10 @@ import (
 	"github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 
+	"github.com/vaultproof/vaultproof/deploy/terraform/runner"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/record/leak"
 	"github.com/vaultproof/vaultproof/pkg/tenancy"
-	"github.com/vaultproof/vaultproof/pkg/terraform"
 )
 
 //go:embed ten_05_leaky.tf

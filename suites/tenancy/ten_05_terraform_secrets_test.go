@@ -13,10 +13,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/vaultproof/vaultproof/deploy/terraform/runner"
+	"github.com/vaultproof/vaultproof/deploy/terraform/terraformtest"
 	"github.com/vaultproof/vaultproof/pkg/record/leak"
 	"github.com/vaultproof/vaultproof/pkg/tenancy"
-	"github.com/vaultproof/vaultproof/pkg/terraform"
-	"github.com/vaultproof/vaultproof/pkg/terraform/terraformtest"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 )
 

@@ -13,9 +13,9 @@ import (
 	"github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 
+	"github.com/vaultproof/vaultproof/deploy/terraform/runner"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/tenancy"
-	"github.com/vaultproof/vaultproof/pkg/terraform"
 	"github.com/vaultproof/vaultproof/pkg/trial"
 )
 

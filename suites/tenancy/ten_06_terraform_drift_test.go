@@ -10,9 +10,9 @@ import (
 	"github.com/hashicorp/vault/api"
 
 	modules "github.com/vaultproof/vaultproof/deploy/terraform"
+	"github.com/vaultproof/vaultproof/deploy/terraform/runner"
+	"github.com/vaultproof/vaultproof/deploy/terraform/terraformtest"
 	"github.com/vaultproof/vaultproof/pkg/tenancy"
-	"github.com/vaultproof/vaultproof/pkg/terraform"
-	"github.com/vaultproof/vaultproof/pkg/terraform/terraformtest"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testvault"
 )

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/vaultproof/vaultproof/deploy/terraform/runner"
 	"github.com/vaultproof/vaultproof/pkg/probe"
-	"github.com/vaultproof/vaultproof/pkg/terraform"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 )
 

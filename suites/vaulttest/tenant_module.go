@@ -15,9 +15,9 @@ import (
 	"github.com/hashicorp/vault/api"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/vaultproof/vaultproof/deploy/images"
 	modules "github.com/vaultproof/vaultproof/deploy/terraform"
-	"github.com/vaultproof/vaultproof/fixtures/images"
-	"github.com/vaultproof/vaultproof/pkg/terraform"
+	"github.com/vaultproof/vaultproof/deploy/terraform/runner"
 	"github.com/vaultproof/vaultproof/pkg/vault/vaultclient"
 )
 

@@ -17,10 +17,10 @@ import (
 
 	"github.com/vaultproof/vaultproof/bootstrap/policies"
 	modules "github.com/vaultproof/vaultproof/deploy/terraform"
+	"github.com/vaultproof/vaultproof/deploy/terraform/runner"
+	"github.com/vaultproof/vaultproof/deploy/terraform/terraformtest"
 	"github.com/vaultproof/vaultproof/pkg/base/owned"
 	"github.com/vaultproof/vaultproof/pkg/tenancy"
-	"github.com/vaultproof/vaultproof/pkg/terraform"
-	"github.com/vaultproof/vaultproof/pkg/terraform/terraformtest"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testprogram"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testvault"
 )
@@ -156,7 +156,7 @@ func TestARealTenantKeepsItsDatabaseAccounts(t *testing.T) {
 func TestAKilledTestsStateDoesNotAdoptARealTenant(t *testing.T) {
 	t.Parallel()
 	s := startShopVault(t)
-	s.killTest(os.DirFS("../../pkg/terraform/testdata/2a22b93b"))
+	s.killTest(os.DirFS("../../deploy/terraform/runner/testdata/2a22b93b"))
 	for _, path := range []string{
 		"sys/auth/tenant-shop", "sys/mounts/tenant-shop-kv", "sys/mounts/tenant-shop-transit", "sys/mounts/tenant-database/shop",
 		shopPolicy, policiesPath + "tenant-shop-database-owner",
@@ -178,7 +178,7 @@ func TestAKilledTestsStateDoesNotAdoptARealTenant(t *testing.T) {
 
 func TestTheNextTestDeletesAKilledTestsTenant(t *testing.T) {
 	for release, module := range map[string]fs.FS{
-		"2a22b93b": os.DirFS("../../pkg/terraform/testdata/2a22b93b"), "current": terraformtest.Module(t, modules.Tenant),
+		"2a22b93b": os.DirFS("../../deploy/terraform/runner/testdata/2a22b93b"), "current": terraformtest.Module(t, modules.Tenant),
 	} {
 		t.Run(release, func(t *testing.T) {
 			t.Parallel()

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/vaultproof/vaultproof/fixtures/images"
+	"github.com/vaultproof/vaultproof/deploy/images"
+	"github.com/vaultproof/vaultproof/deploy/stack"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/pkg/stack"
 )
 
 // Needs lists what a run requires in addition to the kind cluster and its Vault.

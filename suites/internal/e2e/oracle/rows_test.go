@@ -5,7 +5,7 @@ package oracle
 import (
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/vaultproof/vaultproof/fixtures/images"
+	"github.com/vaultproof/vaultproof/deploy/images"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 

@@ -12,10 +12,10 @@ import (
 
 	. "github.com/onsi/gomega"
 
+	"github.com/vaultproof/vaultproof/deploy/stack"
 	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/pkg/base/shell"
 	"github.com/vaultproof/vaultproof/pkg/faulttest"
-	"github.com/vaultproof/vaultproof/pkg/stack"
 )
 
 const timeout = 3 * time.Minute

@@ -10,10 +10,10 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/version"
 
+	"github.com/vaultproof/vaultproof/deploy/images"
+	"github.com/vaultproof/vaultproof/deploy/stack"
 	"github.com/vaultproof/vaultproof/fixtures/environment"
 	"github.com/vaultproof/vaultproof/fixtures/harness"
-	"github.com/vaultproof/vaultproof/fixtures/images"
-	"github.com/vaultproof/vaultproof/pkg/stack"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/kindenv"
 )
 

@@ -3,9 +3,9 @@ package shape
 import (
 	"context"
 
+	"github.com/vaultproof/vaultproof/deploy/images"
 	"github.com/vaultproof/vaultproof/fixtures/cluster"
 	"github.com/vaultproof/vaultproof/fixtures/environment"
-	"github.com/vaultproof/vaultproof/fixtures/images"
 )
 
 // LoadVault loads a version of Vault that starts in a shape's pods into the nodes, and returns its image. The official

@@ -13,7 +13,7 @@ import (
 	podsecurity "k8s.io/pod-security-admission/api"
 	"k8s.io/pod-security-admission/policy"
 
-	fixtureimages "github.com/vaultproof/vaultproof/fixtures/images"
+	fixtureimages "github.com/vaultproof/vaultproof/deploy/images"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/behavior"
 )
