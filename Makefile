@@ -189,8 +189,8 @@ WAITING := ./suites/internal/upgrade/rehearse ./suites/internal/inspect/expiry .
   ./suites/internal/e2e/failedrequests ./suites/...
 # These tests only run other programs, read or compile the sources, render pages, or repeat the checks
 # thousands of times, which the race detector makes several times slower.
-UNRACED := ./deploy/nightly ./deploy/terraform ./fixtures/cmd/lint/... ./fixtures/install/... ./fixtures/setup \
-  ./fixtures/internal/ci ./pkg/base/host ./fixtures/internal/names ./fixtures/internal/pages \
+UNRACED := ./deploy/nightly ./deploy/terraform ./fixtures/cmd/lint/... ./fixtures/e2e/install/... ./fixtures/setup \
+  ./fixtures/cmd/ci ./pkg/base/host ./fixtures/internal/names ./fixtures/internal/pages \
   ./pkg/report ./suites/cmd/vaultproof ./suites/internal/e2e/failedrequests ./suites/internal/lint
 # In these packages, only some tests omit the race detector.
 PARTLY_RACED := ./pkg/probe ./pkg/probe/internal/load ./deploy/terraform/runner
@@ -250,7 +250,7 @@ test-programs: test-runner
 # With the race detector, for which `make unit` has compiled the libraries. `make e2e NAME=deploy` runs the skipped tests.
 smoke: up ## Test the fixtures end to end on the kind cluster
 	$(RACE_ENV) $(COMPILE) test $(TOOLEXEC) $(RACE) -timeout 20m -count=1 -v -tags e2e -skip 'TestASecondVault|TestEveryDrift|TestPatches' \
-	  ./fixtures/environment/e2e -args --kubeconfig "$$($(VP) kubeconfig)" --cluster $(CLUSTER)
+	  ./suites/internal/e2e/stack -args --kubeconfig "$$($(VP) kubeconfig)" --cluster $(CLUSTER)
 
 VET = GOGC=800 nice -n 19 go vet -vettool=$(BIN)/lint
 
@@ -274,7 +274,7 @@ vulnerabilities: go ## Check the code for calls of functions with known vulnerab
 
 docs: go ## Regenerate the check catalog, the command reference and the list of Vault's changes
 	go test ./suites -count=1 -run '^TestCatalogueIsUpToDate$$' -args --update-docs
-	go test ./suites/cli -count=1 -run '^TestReferenceIsUpToDate$$' -args --update-docs
+	go test ./suites/internal/cli -count=1 -run '^TestReferenceIsUpToDate$$' -args --update-docs
 	go test ./suites/internal/upgrade -count=1 -run '^TestPageIsUpToDate$$' -args --update-docs
 
 QUESTION ?= matrix
@@ -352,7 +352,7 @@ E2E_TIMEOUT ?=
 # Runs a row of .ci/e2e.yaml, which can use these variables. The tests treat kind as a user's cluster, and must not prompt.
 E2E = VAULTPROOF_YES=true $(foreach name,VP CLUSTER IMAGES SEED SETUPS RELEASE FLAVOR STEP EXAMPLE E2E_TIMEOUT,$(name)='$($(name))') \
   $(foreach name,BIN TOOL ARTIFACTS,$(name)='$(abspath $($(name)))') \
-  KEEP_CLUSTER=$(if $(filter yes,$(KEEP)),true,false) PAUSED="$(PAUSED)" go run ./fixtures/internal/ci
+  KEEP_CLUSTER=$(if $(filter yes,$(KEEP)),true,false) PAUSED="$(PAUSED)" go run ./fixtures/cmd/ci
 
 e2e: go ## Run an end-to-end test of .ci/e2e.yaml (NAME=its name or all, ARGS=its flags); without NAME, list them
 	@$(E2E) '$(NAME)' $(ARGS)

@@ -19,7 +19,7 @@
 #   pause     pauses a running kind cluster during the test
 #   prepare   shell commands that run after the setup
 #   args      the test's own flags, as shell words. "$@" is ARGS, and is the default. A test that needs a cluster or
-#             the stack also gets the flags of fixtures/harness.
+#             the stack also gets the flags of fixtures/e2e/harness.
 #
 # Only for NAME=all:
 #
@@ -30,7 +30,7 @@
 #   cleanup   shell commands that remove what the test leaves running
 #   spoils    the next row needs a new cluster
 #
-# Cases at the same position run together, so order them to spread the long ones. `go test ./fixtures/internal/ci`
+# Cases at the same position run together, so order them to spread the long ones. `go test ./fixtures/cmd/ci`
 # verifies that the cases cover the tests, and that the estimates of every seed add up to at most 155 minutes.
 #
 # prepare, cleanup and args can use the variables that E2E in the Makefile sets.
@@ -78,7 +78,7 @@
     rm -rf "$release"
     mkdir -p "$release/fixtures/cmd/deploy"
     git archive "$RELEASE" | tar -x -C "$release"
-    cp fixtures/takeover/testdata/deploy.go "$release/fixtures/cmd/deploy/main.go"
+    cp suites/internal/e2e/takeover/testdata/deploy.go "$release/fixtures/cmd/deploy/main.go"
     GOGC=400 go build -C "$release" -o bin/ ./fixtures/cmd/deploy ./bootstrap
   args: --released "$release/bin" "$@"
   spoils: true # the stack keeps the version of Vault that the release deployed
@@ -332,7 +332,7 @@
   measured: 4.1 min # on a busy machine
   timeout: 20
   needs: stack
-  package: ./fixtures/environment/e2e
+  package: ./suites/internal/e2e/stack
   run: TestASecondVault|TestEveryDrift|TestPatches # `make smoke` runs the others
   cases:
     - {estimate: 2.5, run: (TestEveryDriftIsCorrected|TestPatchesOnKind)}

@@ -13,8 +13,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/base/bounded"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/report"
-	"github.com/vaultproof/vaultproof/suites/internal/command/gotest"
-	"github.com/vaultproof/vaultproof/suites/internal/command/switches"
+	"github.com/vaultproof/vaultproof/suites/internal/cli/gotest"
+	"github.com/vaultproof/vaultproof/suites/internal/run/switches"
 )
 
 // Main runs the tests and returns the exit code of the verdict, so that the compiled test binary can

@@ -22,7 +22,7 @@ jobs:
         with: {go-version: "1.26.x", cache: false} # compiling takes less time than restoring a cache
       - id: read
         run: |
-          rows=$(go run ./fixtures/internal/ci --matrix)
+          rows=$(go run ./fixtures/cmd/ci --matrix)
           echo "rows=$rows" >>"$GITHUB_OUTPUT"
 
   e2e:

@@ -34,7 +34,7 @@ var (
 	gkeDeployments = capacity{450, 600}
 )
 
-// The pods that checks create: the prober (pkg/probe), a lab (suites/labpod), and a copy of a Vault pod with capped
+// The pods that checks create: the prober (pkg/probe), a lab (suites/internal/inspect/labpod), and a copy of a Vault pod with capped
 // requests (suites/bootstrap).
 var (
 	prober    = capacity{250, 64}

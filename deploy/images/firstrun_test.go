@@ -19,7 +19,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/deploy/chaosmesh"
 	"github.com/vaultproof/vaultproof/fixtures/cluster"
-	"github.com/vaultproof/vaultproof/fixtures/harness"
+	"github.com/vaultproof/vaultproof/fixtures/e2e/harness"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 

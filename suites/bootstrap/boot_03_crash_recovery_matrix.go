@@ -13,8 +13,8 @@ import (
 	"github.com/vaultproof/vaultproof/fixtures/lab"
 	"github.com/vaultproof/vaultproof/pkg/base/bounded"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/labpod"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/sidecar"
-	"github.com/vaultproof/vaultproof/suites/labpod"
 )
 
 // matrixWorkers is the number of cells tested concurrently: enough to keep two CPUs busy without starving Vault.

@@ -10,9 +10,9 @@ import (
 	"github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 
+	"github.com/vaultproof/vaultproof/fixtures/lab/google"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/pkg/tenancy/google"
-	"github.com/vaultproof/vaultproof/suites/labpod"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/labpod"
 )
 
 // adminsFile is the file in the run's directory that holds the result of each login.

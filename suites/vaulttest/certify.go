@@ -6,7 +6,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/report"
-	"github.com/vaultproof/vaultproof/suites/internal/command/lifecycle"
+	"github.com/vaultproof/vaultproof/suites/internal/cli/lifecycle"
 )
 
 // Certify runs the checks of a profile, such as "smoke", "quick" or "failover", and fails the test unless the verdict

@@ -11,7 +11,7 @@ import (
 	"github.com/vaultproof/vaultproof/deploy/stack"
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/faulttest"
-	"github.com/vaultproof/vaultproof/suites/internal/command/switches"
+	"github.com/vaultproof/vaultproof/suites/internal/run/switches"
 )
 
 // KeyStoreOutage makes Secret Manager unavailable to the hardened stack on kind, or Cloud KMS if that is its seal.

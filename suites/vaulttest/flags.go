@@ -12,7 +12,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/suites"
-	"github.com/vaultproof/vaultproof/suites/internal/command/gotest"
+	"github.com/vaultproof/vaultproof/suites/internal/cli/gotest"
 )
 
 // kindFlag is nil until RegisterFlags is called.

@@ -15,7 +15,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/suites/internal/command/lifecycle"
+	"github.com/vaultproof/vaultproof/suites/internal/cli/lifecycle"
 )
 
 // Scenario is a fault with its timing.

@@ -26,8 +26,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites"
-	"github.com/vaultproof/vaultproof/suites/internal/command/console"
-	"github.com/vaultproof/vaultproof/suites/internal/command/lifecycle"
+	"github.com/vaultproof/vaultproof/suites/internal/cli/console"
+	"github.com/vaultproof/vaultproof/suites/internal/cli/lifecycle"
 	"github.com/vaultproof/vaultproof/suites/internal/lint"
 )
 

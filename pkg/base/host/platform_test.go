@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/vaultproof/vaultproof/pkg/base/host"
-	"github.com/vaultproof/vaultproof/suites/cli"
+	"github.com/vaultproof/vaultproof/suites/internal/cli"
 )
 
 func TestKindCommandsRequireOnlyDockerOnMacOS(t *testing.T) {

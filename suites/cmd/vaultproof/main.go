@@ -6,7 +6,7 @@ import (
 	"os"
 
 	_ "github.com/vaultproof/vaultproof/suites" // all checks
-	"github.com/vaultproof/vaultproof/suites/cli"
+	"github.com/vaultproof/vaultproof/suites/internal/cli"
 )
 
 // run lets the tests call the program without importing the package that implements it.

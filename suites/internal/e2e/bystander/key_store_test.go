@@ -17,7 +17,7 @@ import (
 	"golang.org/x/oauth2"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/vaultproof/vaultproof/fixtures/harness"
+	"github.com/vaultproof/vaultproof/fixtures/e2e/harness"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager/container"
 	"github.com/vaultproof/vaultproof/pkg/vault/custody"

@@ -16,7 +16,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	_ "github.com/vaultproof/vaultproof/suites" // registers the checks
-	"github.com/vaultproof/vaultproof/suites/cli"
+	"github.com/vaultproof/vaultproof/suites/internal/cli"
 	"github.com/vaultproof/vaultproof/suites/internal/lint"
 	"github.com/vaultproof/vaultproof/suites/internal/lint/helmchart"
 )

@@ -23,12 +23,12 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
 	"github.com/vaultproof/vaultproof/deploy/images"
 	"github.com/vaultproof/vaultproof/deploy/stack"
-	"github.com/vaultproof/vaultproof/fixtures/harness"
+	"github.com/vaultproof/vaultproof/fixtures/e2e/harness"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager/secretmanagertest"
 	"github.com/vaultproof/vaultproof/pkg/base/shell"
 	"github.com/vaultproof/vaultproof/pkg/report"
-	"github.com/vaultproof/vaultproof/suites/internal/command/fill"
+	"github.com/vaultproof/vaultproof/suites/internal/cli/fill"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/kindenv"
 )
 

@@ -18,7 +18,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/deploy/stack"
-	"github.com/vaultproof/vaultproof/fixtures/harness"
+	"github.com/vaultproof/vaultproof/fixtures/e2e/harness"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager/secretmanagertest"
 	"github.com/vaultproof/vaultproof/pkg/target"

@@ -18,7 +18,7 @@ import (
 	"github.com/hashicorp/vault/api"
 	. "github.com/onsi/gomega"
 
-	"github.com/vaultproof/vaultproof/fixtures/harness"
+	"github.com/vaultproof/vaultproof/fixtures/e2e/harness"
 	"github.com/vaultproof/vaultproof/pkg/tenancy"
 	"github.com/vaultproof/vaultproof/pkg/vault/vaultclient"
 )

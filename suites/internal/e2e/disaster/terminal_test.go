@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/deploy/images"
-	"github.com/vaultproof/vaultproof/fixtures/harness"
+	"github.com/vaultproof/vaultproof/fixtures/e2e/harness"
 	"github.com/vaultproof/vaultproof/pkg/base/shell"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/kindenv"

@@ -17,7 +17,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/vaultproof/vaultproof/deploy/images"
-	"github.com/vaultproof/vaultproof/fixtures/harness"
+	"github.com/vaultproof/vaultproof/fixtures/e2e/harness"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/expect"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/kindenv"

@@ -19,7 +19,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/deploy/access"
 	"github.com/vaultproof/vaultproof/deploy/access/accesstest"
-	"github.com/vaultproof/vaultproof/fixtures/harness"
+	"github.com/vaultproof/vaultproof/fixtures/e2e/harness"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )

@@ -17,9 +17,9 @@ import (
 	"text/template"
 
 	"github.com/vaultproof/vaultproof/deploy/images"
+	"github.com/vaultproof/vaultproof/fixtures/e2e/harness"
+	"github.com/vaultproof/vaultproof/fixtures/e2e/install"
 	"github.com/vaultproof/vaultproof/fixtures/environment"
-	"github.com/vaultproof/vaultproof/fixtures/harness"
-	"github.com/vaultproof/vaultproof/fixtures/install"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/expect"
 )

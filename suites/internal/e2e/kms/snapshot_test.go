@@ -16,8 +16,8 @@ import (
 
 	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
 	"github.com/vaultproof/vaultproof/deploy/stack"
+	"github.com/vaultproof/vaultproof/fixtures/e2e/harness"
 	"github.com/vaultproof/vaultproof/fixtures/environment"
-	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/sidecar"

@@ -16,7 +16,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/deploy/images"
 	"github.com/vaultproof/vaultproof/deploy/stack"
-	"github.com/vaultproof/vaultproof/fixtures/harness"
+	"github.com/vaultproof/vaultproof/fixtures/e2e/harness"
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/pkg/report"

@@ -16,7 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
 
-	"github.com/vaultproof/vaultproof/fixtures/harness"
+	"github.com/vaultproof/vaultproof/fixtures/e2e/harness"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager/container"
 	"github.com/vaultproof/vaultproof/pkg/vaultmatch"
 )

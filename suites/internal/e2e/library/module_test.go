@@ -12,8 +12,8 @@ import (
 	"golang.org/x/mod/modfile"
 
 	"github.com/vaultproof/vaultproof/deploy/stack"
-	"github.com/vaultproof/vaultproof/fixtures/harness"
-	"github.com/vaultproof/vaultproof/fixtures/install"
+	"github.com/vaultproof/vaultproof/fixtures/e2e/harness"
+	"github.com/vaultproof/vaultproof/fixtures/e2e/install"
 	"github.com/vaultproof/vaultproof/pkg/record/history"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/fixtures/cluster"
-	"github.com/vaultproof/vaultproof/fixtures/harness"
+	"github.com/vaultproof/vaultproof/fixtures/e2e/harness"
 	"github.com/vaultproof/vaultproof/fixtures/sandbox"
 	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/pkg/kube"

@@ -12,7 +12,7 @@ import (
 	. "github.com/onsi/gomega"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/vaultproof/vaultproof/fixtures/harness"
+	"github.com/vaultproof/vaultproof/fixtures/e2e/harness"
 	"github.com/vaultproof/vaultproof/pkg/vault/vaultclient"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/reference"
 )

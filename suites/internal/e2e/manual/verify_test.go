@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/vaultproof/vaultproof/deploy/images"
-	"github.com/vaultproof/vaultproof/fixtures/harness"
+	"github.com/vaultproof/vaultproof/fixtures/e2e/harness"
 	"github.com/vaultproof/vaultproof/pkg/base/shell"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/kindenv"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/reference"

@@ -27,7 +27,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/kube/kustomize"
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/suites/internal/command/retrieve"
+	"github.com/vaultproof/vaultproof/suites/internal/cli/retrieve"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/kindenv"
 )
 

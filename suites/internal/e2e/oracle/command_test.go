@@ -7,7 +7,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/vaultproof/vaultproof/fixtures/harness"
+	"github.com/vaultproof/vaultproof/fixtures/e2e/harness"
 )
 
 // The exit codes of the answers.

@@ -13,8 +13,8 @@ import (
 
 	. "github.com/onsi/gomega"
 
-	"github.com/vaultproof/vaultproof/fixtures/harness"
-	"github.com/vaultproof/vaultproof/fixtures/install"
+	"github.com/vaultproof/vaultproof/fixtures/e2e/harness"
+	"github.com/vaultproof/vaultproof/fixtures/e2e/install"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )

@@ -8,7 +8,7 @@ import (
 	"net/http"
 	"testing"
 
-	"github.com/vaultproof/vaultproof/fixtures/harness"
+	"github.com/vaultproof/vaultproof/fixtures/e2e/harness"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
 )
 

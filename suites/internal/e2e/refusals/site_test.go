@@ -19,7 +19,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/deploy/access"
 	"github.com/vaultproof/vaultproof/deploy/images"
-	"github.com/vaultproof/vaultproof/fixtures/harness"
+	"github.com/vaultproof/vaultproof/fixtures/e2e/harness"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/granted"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/kindenv"

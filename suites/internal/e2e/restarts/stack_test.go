@@ -12,8 +12,8 @@ import (
 
 	"github.com/vaultproof/vaultproof/deploy/images"
 	"github.com/vaultproof/vaultproof/deploy/stack"
+	"github.com/vaultproof/vaultproof/fixtures/e2e/harness"
 	"github.com/vaultproof/vaultproof/fixtures/environment"
-	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/kindenv"
 )
 

@@ -15,8 +15,8 @@ import (
 	"github.com/hashicorp/vault/api"
 
 	"github.com/vaultproof/vaultproof/deploy/stack"
-	"github.com/vaultproof/vaultproof/fixtures/harness"
-	"github.com/vaultproof/vaultproof/fixtures/sabotage"
+	"github.com/vaultproof/vaultproof/fixtures/e2e/harness"
+	"github.com/vaultproof/vaultproof/fixtures/e2e/sabotage"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 

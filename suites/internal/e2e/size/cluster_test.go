@@ -18,11 +18,11 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/vaultproof/vaultproof/deploy/stack"
+	"github.com/vaultproof/vaultproof/fixtures/e2e/harness"
 	"github.com/vaultproof/vaultproof/fixtures/environment"
-	"github.com/vaultproof/vaultproof/fixtures/harness"
 	"github.com/vaultproof/vaultproof/fixtures/sandbox"
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/suites/internal/command/fill"
+	"github.com/vaultproof/vaultproof/suites/internal/cli/fill"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/kindenv"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/size"
 	"github.com/vaultproof/vaultproof/suites/internal/lint/helmchart"

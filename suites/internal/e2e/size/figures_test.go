@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/vaultproof/vaultproof/fixtures/harness"
+	"github.com/vaultproof/vaultproof/fixtures/e2e/harness"
 )
 
 type (

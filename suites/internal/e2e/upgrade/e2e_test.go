@@ -22,7 +22,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/deploy/access"
 	"github.com/vaultproof/vaultproof/deploy/images"
-	"github.com/vaultproof/vaultproof/fixtures/harness"
+	"github.com/vaultproof/vaultproof/fixtures/e2e/harness"
 	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"

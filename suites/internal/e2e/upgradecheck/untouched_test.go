@@ -18,8 +18,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/vaultproof/vaultproof/deploy/images"
-	"github.com/vaultproof/vaultproof/fixtures/harness"
-	"github.com/vaultproof/vaultproof/fixtures/sabotage"
+	"github.com/vaultproof/vaultproof/fixtures/e2e/harness"
+	"github.com/vaultproof/vaultproof/fixtures/e2e/sabotage"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/thirdparty"
 )

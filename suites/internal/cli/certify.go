@@ -1,0 +1,206 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/vaultproof/vaultproof/deploy/stack"
+	"github.com/vaultproof/vaultproof/deploy/terraform/runner"
+	"github.com/vaultproof/vaultproof/fixtures/sandbox"
+	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/suites/internal/cli/lifecycle"
+	"github.com/vaultproof/vaultproof/suites/internal/run/switches"
+)
+
+const certifyName = "certify"
+
+func (c *Call) certifyCommand() *cobra.Command {
+	var manifests manifestFlags
+	var size string
+	cmd := &cobra.Command{
+		Use:   certifyName,
+		Short: "Run checks against a Vault and give a verdict",
+		Long: `Run the checks of a profile against a Vault, print the verdict, and write a report to --artifacts.
+
+Without --context or --kubeconfig, certify creates a local kind cluster, deploys the hardened Vault and
+tests that. This requires Docker.
+
+With --manifests, certify runs your rendered manifests on the kind cluster instead of the hardened Vault,
+without access to anything outside it. The default profile is then 'any'. The report lists what was substituted.
+
+In your own cluster you must choose a profile. 'audit' only reads. 'smoke' injects no faults, but it creates
+test pods and may restart a standby. 'failover' and 'any' inject faults, so all clients of the Vault see outages.
+--run-checks with a fault requires --profile or --yes. Use --dry-run to see the disruptions first.
+
+Ginkgo's flags, such as --ginkgo.label-filter, are accepted too.
+
+Exit codes: 0 certified, 1 not certified, 2 inconclusive or invalid arguments, 3 infrastructure failure.`,
+		Example: `  # Test the hardened Vault on a local kind cluster, with three faults
+  vaultproof certify --profile quick
+
+  # Test the hardening and the failover of your Helm values on a local kind cluster
+  helm template vault hashicorp/vault -f values.yaml | vaultproof certify --manifests -
+
+  # Check the hardening of your own Vault, without faults
+  vaultproof certify --context staging -n vault --token-from-env --profile smoke
+
+  # Show what a run with faults would disrupt; changes nothing
+  vaultproof certify --context staging --token-from-env --profile any --dry-run
+
+  # List the checks of a profile and their effect on Vault
+  vaultproof certify --list --profile failover`,
+		Args: func(cmd *cobra.Command, args []string) error {
+			if len(args) > 0 && slices.Contains(profileNames(), args[0]) {
+				return usageErrorf("unexpected argument %q: did you mean --profile %[1]s?", args[0])
+			}
+			return noArgs(cmd, args)
+		},
+		RunE: c.action(func(ctx context.Context) error {
+			err := c.planFill(ctx, size)
+			if err != nil {
+				return err
+			}
+			if c.usesManifests() {
+				return c.certifyManifests(ctx, manifests)
+			}
+			return c.certify(ctx)
+		}),
+	}
+	manifests.addTo(cmd, "deploy the rendered manifests in `PATH` (a file, a directory or -) on the kind cluster, and test that Vault")
+	cmd.Flags().StringVar(&size, "fill", "", "first fill the Vault on the kind cluster with synthetic data to `SIZE`: the report.json of an audit, counts such as mounts=100,entities=200,leases=2000,data=30MB, or both")
+	addPatchesFlag(cmd)
+	c.useAs(cmd, "namespace", "Vault's `NAMESPACE` (default: "+stack.DefaultNamespace+" on the kind cluster; in your cluster, search for the only Vault)")
+	c.useAs(cmd, "output", "output `FORMAT`: text or json; json prints the report or the list, and moves the progress to standard error")
+	cmd.Flags().AddFlagSet(c.shared)
+	// This fails only for a flag that does not exist.
+	_ = cmd.RegisterFlagCompletionFunc("profile", cobra.FixedCompletions(profileNames(), cobra.ShellCompDirectiveNoFileComp))
+	return cmd
+}
+
+func profileNames() []string {
+	profiles, _ := conformance.Profiles() // a run reports the error
+	return slices.Sorted(maps.Keys(profiles))
+}
+
+// certify runs the suites and returns the exit code of the verdict. On the kind cluster it first sets up what they need.
+func (c *Call) certify(ctx context.Context) error {
+	opts, n, err := c.plan()
+	if err != nil {
+		return coded{err, exitUsage}
+	}
+	if opts.List {
+		return c.list(ctx, opts)
+	}
+	switch {
+	case c.onUserCluster():
+		// A scheduled run and a program that reads the report still get a result.
+		if cmp.Or(opts.Webhook, opts.Pushgateway, opts.MetricsFile) == "" && opts.ReportOut == nil {
+			err = c.selection().CheckContext()
+		}
+	case c.cmd.Name() == auditName:
+		opts.Kubeconfig, err = c.Env.Kubeconfig()
+		if err != nil {
+			return usageErrorf("audit requires --context NAME or --kubeconfig FILE, because the kind cluster %s does not exist "+
+				"(`vaultproof up` creates it)", c.Cluster)
+		}
+	case opts.DryRun && opts.TargetFile == "" && opts.Namespace == stack.DefaultNamespace:
+		return c.printStackPlan(opts)
+	case opts.DryRun:
+		opts.Kubeconfig, err = c.Env.Kubeconfig()
+	default:
+		// The lock is held until the run ends, so that a waiting process sees the run's claim and reports it.
+		var unlock func()
+		if unlock, err = c.Env.Lock(ctx); err == nil {
+			defer unlock()
+			err = c.localKind(nil).Prepare(ctx, &opts, n)
+		}
+	}
+	if err != nil {
+		return coded{err, exitInfrastructure}
+	}
+	return c.runSuites(ctx, opts)
+}
+
+// runSuites runs the checks on a Vault that is ready, and returns the exit code of the verdict.
+func (c *Call) runSuites(ctx context.Context, opts conformance.Options) error {
+	defer c.console.HideLog()()
+	if err := switches.Connect(ctx, &opts); err != nil {
+		return coded{err, exitInfrastructure}
+	}
+	verdict, err := conformance.RunContext(ctx, opts)
+	if err != nil && (opts.DryRun || errors.Is(err, conformance.ErrDeclined)) && verdict != "" { // nothing ran
+		return WithExitCode(err, report.ExitCode(verdict))
+	}
+	if err != nil && (verdict == "" || report.ExitCode(verdict) == 0) {
+		return err // a run that was not saved certifies nothing
+	}
+	if verdict != "" && report.ExitCode(verdict) != 0 {
+		return WithExitCode(errors.Join(err, fmt.Errorf("verdict: %s", verdict)), report.ExitCode(verdict))
+	}
+	return nil
+}
+
+// plan validates the options and their files, and returns what the run requires.
+func (c *Call) plan() (opts conformance.Options, n lifecycle.Needs, err error) {
+	opts = c.options
+	opts.Out, opts.Artifacts, opts.Verbose = c.Out, c.Artifacts, c.verbose
+	if c.output == formatJSON && !opts.List {
+		if opts.DryRun {
+			return opts, n, errors.New("--dry-run prints only text: omit --output json, or use --list")
+		}
+		opts.Out, opts.ReportOut = c.stderr, c.Out
+	}
+	selected, err := opts.Selected()
+	if err != nil {
+		return opts, n, err
+	}
+	for name, path := range map[string]string{"kubeconfig": opts.Kubeconfig, "tenant-kubeconfig": opts.Tenants.Kubeconfig} {
+		if _, err := os.Stat(path); path != "" && err != nil {
+			return opts, n, fmt.Errorf("cannot read --%s: %w", name, err)
+		}
+	}
+	if _, err := terraform.Find(opts.Tenants.Terraform, opts.Tenants.Mirror); err != nil && !errors.Is(err, terraform.ErrNoTool) {
+		return opts, n, err
+	}
+	if c.onUserCluster() {
+		return opts, n, opts.RequireProfile()
+	}
+	opts.Profile = cmp.Or(opts.Profile, conformance.DefaultProfile)
+	opts.Login.Role = "" // the role is in the user's Vault
+	if opts.TargetFile == "" {
+		opts.Namespace = cmp.Or(opts.Namespace, stack.DefaultNamespace)
+	}
+	opts.ClusterName = cmp.Or(opts.ClusterName, c.Cluster)
+	opts.Registry = "" // the images are in the kind cluster's nodes, under their official names
+	return opts, lifecycle.NeedsOf(opts, selected), nil
+}
+
+// planFill reads --fill, and refuses it for a Vault that this command does not deploy.
+func (c *Call) planFill(ctx context.Context, size string) (err error) {
+	if !c.cmd.Flags().Changed("fill") {
+		return nil
+	}
+	otherNamespace := !c.usesManifests() && cmp.Or(c.options.Namespace, stack.DefaultNamespace) != stack.DefaultNamespace
+	if c.onUserCluster() || c.options.TargetFile != "" || otherNamespace {
+		return usageErrorf("--fill writes only to the test Vault that vaultproof deploys on its kind cluster: " +
+			"omit --kubeconfig, --context, --target and --namespace")
+	}
+	c.fill, err = lifecycle.PlanFill(ctx, size, c.usesManifests())
+	if err != nil {
+		return usageErrorf("--fill: %w", err)
+	}
+	return nil
+}
+
+// localKind returns the kind cluster with the hardened stack or, if it is set, with a sandbox.
+func (c *Call) localKind(s *sandbox.Sandbox) *lifecycle.Kind {
+	return &lifecycle.Kind{Env: c.Env, Cluster: c.Cluster, Engine: c.Engine, Console: c.console, Sandbox: s, Fill: c.fill}
+}

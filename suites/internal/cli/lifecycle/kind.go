@@ -1,0 +1,128 @@
+package lifecycle
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/vaultproof/vaultproof/deploy/images"
+	"github.com/vaultproof/vaultproof/fixtures/environment"
+	"github.com/vaultproof/vaultproof/fixtures/sandbox"
+	"github.com/vaultproof/vaultproof/fixtures/tenant"
+	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/suites/internal/cli/console"
+	"github.com/vaultproof/vaultproof/suites/internal/cli/fill"
+)
+
+// Kind is the kind cluster with the Vault under test. The caller holds the lock of Env.
+type Kind struct {
+	Env     *environment.Environment
+	Cluster string
+	Engine  images.Engine
+	// Console shows the phases, including those of Env.
+	Console *console.Console
+	// Sandbox, if set, is deployed instead of the hardened stack.
+	Sandbox *sandbox.Sandbox
+	// Fill, if set, is the size that Vault is filled to after its deployment.
+	Fill *fill.Plan
+
+	deployed bool
+	omitted  images.Parts
+}
+
+// Prepare creates what a run needs, and points opts at it. Only the first call deploys Vault, so that a later one does
+// not revert what a test has changed.
+func (k *Kind) Prepare(ctx context.Context, opts *conformance.Options, n Needs) error {
+	return k.Console.Track(func() error { return k.prepare(ctx, opts, n) })
+}
+
+func (k *Kind) prepare(ctx context.Context, opts *conformance.Options, n Needs) (err error) {
+	if !k.deployed {
+		k.Env.Omit(n.Unused)
+	}
+	k.Env.Include(^n.Unused)
+	if n.Proofs && k.Sandbox == nil { // first, while nothing is being measured
+		if opts.Proofs, err = k.Env.Proofs(ctx); err != nil {
+			return err
+		}
+	}
+	if err := k.deploy(ctx, n); err != nil {
+		return err
+	}
+	if opts.Kubeconfig, err = k.Env.Kubeconfig(); err != nil {
+		return err
+	}
+	if k.Fill != nil {
+		err := k.fill(ctx, opts.Kubeconfig)
+		if err != nil {
+			return fmt.Errorf("filling Vault: %w", err)
+		}
+		k.Fill = nil
+	}
+	opts.Yes = true      // the kind cluster has no real clients
+	opts.Login.Role = "" // the role is in the user's Vault
+	if s := k.Sandbox; s != nil {
+		opts.Namespace, opts.TargetFile, opts.Substitutions = s.Namespace(), s.TargetFile(), s.Substitutions()
+		opts.KindCluster = k.Cluster
+	} else if n.Tenants {
+		return k.startTenants(ctx, opts)
+	}
+	// A tenant cluster left by an earlier run must not use CPU time while faults are measured.
+	awake, err := k.Env.Tenants().Awake(ctx)
+	if awake {
+		opts.Tenants.Sleeper = unusedTenants{k.Env.Tenants()}
+	}
+	return err
+}
+
+func (k *Kind) deploy(ctx context.Context, n Needs) (err error) {
+	unused := n.Unused
+	switch {
+	case k.deployed:
+		if unused &= k.omitted; unused != k.omitted {
+			err = k.Env.UpWithoutStack(ctx)
+		}
+	case k.Sandbox == nil && n.Tenants:
+		err = k.Env.UpForTenants(ctx)
+	case k.Sandbox == nil:
+		err = k.Env.Up(ctx)
+	default:
+		if err = k.Env.UpWithoutStack(ctx); err == nil {
+			k.Console.Phase("Deploy manifests")
+			err = k.Sandbox.Deploy(ctx)
+		}
+	}
+	if err == nil {
+		k.deployed, k.omitted = true, unused
+	}
+	return err
+}
+
+func (k *Kind) startTenants(ctx context.Context, opts *conformance.Options) error {
+	k.Console.Phase("Start tenants")
+	kept, err := k.Env.ReopenEgress(ctx)
+	if err != nil {
+		return err
+	}
+	if len(kept) > 0 {
+		return fmt.Errorf("the tenancy checks need the cluster's egress, which is closed for the sandbox of an earlier "+
+			"--manifests run: run `kubectl --kubeconfig %s delete namespace %s`", opts.Kubeconfig, strings.Join(kept, " "))
+	}
+	if err := k.Env.Tenants().Up(ctx); err != nil {
+		return err
+	}
+	opts.Tenants.Sleeper = k.Env.Tenants()
+	opts.Tenants.Kubeconfig, err = k.Env.Tenants().Kubeconfig()
+	if err != nil || opts.Tenants.Terraform != "" {
+		return err
+	}
+	found, err := k.Env.TerraformWith(ctx, k.Engine, opts.Tenants.Mirror)
+	opts.Tenants.Terraform, opts.Tenants.Mirror = found.Path, found.Mirror
+	return err
+}
+
+// unusedTenants is the tenant cluster during a run that does not need it. Whether it responds afterward does not affect
+// that run.
+type unusedTenants struct{ *tenant.Cluster }
+
+func (u unusedTenants) Wake(ctx context.Context) error { return u.Resume(ctx) }

@@ -1,0 +1,166 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+
+	"github.com/spf13/cobra"
+
+	"github.com/vaultproof/vaultproof/fixtures/cluster"
+	"github.com/vaultproof/vaultproof/fixtures/sandbox"
+	"github.com/vaultproof/vaultproof/pkg/base/bounded"
+	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/kube/manifest"
+	"github.com/vaultproof/vaultproof/suites/internal/cli/lifecycle"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/watchdog"
+)
+
+const manifestsFlag = "manifests"
+
+// manifestFlags are the flags of the commands that run a user's manifests on the kind cluster.
+type manifestFlags struct {
+	path                  string
+	allowPrivileged, keep bool
+	chart                 chartFlags
+}
+
+func (m *manifestFlags) addTo(cmd *cobra.Command, usage string) {
+	cmd.Flags().StringVar(&m.path, manifestsFlag, "", usage)
+	m.addPrivilegedFlag(cmd)
+	cmd.Flags().BoolVar(&m.keep, "keep-sandbox", false, "with --manifests, leave Vault running afterward")
+	m.chart.addTo(cmd)
+}
+
+func (m *manifestFlags) addPrivilegedFlag(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&m.allowPrivileged, "allow-privileged", false, "with --manifests, also apply hostNetwork, hostPath, privileged containers and cluster-wide permissions; such pods can take over this machine")
+}
+
+// usesManifests reports whether --manifests was given, even with an empty value.
+func (c *Call) usesManifests() bool { return c.cmd.Flags().Changed(manifestsFlag) }
+
+// readManifests reads the value of a flag.
+func (c *Call) readManifests(m manifestFlags, flag, path string) (*manifest.Set, error) {
+	if path == "" {
+		return nil, usageErrorf("--%s is empty: set a file, a directory, or - for standard input", flag)
+	}
+	set, err := watchdog.Run(c.cmd.Context(), inputTimeout, inputMemory, func() (*manifest.Set, error) { return c.read(m.chart, flag != manifestsFlag, path) })
+	if err != nil {
+		return nil, usageErrorf("--%s: %w", flag, asOneLine(err))
+	}
+	for _, skipped := range set.Skipped {
+		slog.Warn("skipped: " + skipped)
+	}
+	for _, note := range set.Notes {
+		slog.Info(bounded.Printable(note))
+	}
+	for _, w := range set.Warnings {
+		slog.Warn(w.String())
+	}
+	namespace := c.options.Namespace
+	if vault, err := set.SelectVault(namespace, ""); err == nil { // the sandbox reports the error
+		namespace = cmp.Or(vault.GetNamespace(), namespace)
+	}
+	for _, d := range set.Duplicates(namespace) {
+		slog.Warn(fmt.Sprintf("%s:%d: %s", d.Object.File, d.Line, d.Message))
+	}
+	return set, nil
+}
+
+// newSandbox plans a sandbox. If vaultVersion is empty, the manifests select the version.
+func (c *Call) newSandbox(ctx context.Context, set *manifest.Set, m manifestFlags, vaultVersion string) (*sandbox.Sandbox, error) {
+	s, err := sandbox.New(ctx, set, sandbox.Options{
+		Cluster: c.Cluster, Namespace: c.options.Namespace, AllowPrivileged: m.allowPrivileged,
+		Images: c.imageMode, Registry: c.Registry, VaultVersion: vaultVersion,
+	})
+	return s, withSandboxCode(err)
+}
+
+// inSandbox locks the kind cluster, calls do, which deploys the sandbox, and removes the sandbox unless it is to be kept.
+func (c *Call) inSandbox(ctx context.Context, s *sandbox.Sandbox, m manifestFlags, do func() error) error {
+	unlock, err := c.Env.Lock(ctx)
+	if err != nil {
+		return coded{err, exitInfrastructure}
+	}
+	defer unlock()
+	err = do()
+	c.console.Close() // the user must see what remains of the sandbox
+	if _, missing := c.Env.Kubeconfig(); missing != nil {
+		return err // the cluster was not created
+	}
+	remove := fmt.Sprintf("kubectl --kubeconfig %s delete namespace -l %s=%s", s.Kubeconfig(), cluster.SandboxLabel, s.Namespace())
+	if m.keep {
+		slog.Info("the sandbox is kept, and the cluster's egress stays closed", "target", s.TargetFile(), "remove", remove)
+		return err
+	}
+	slog.Info("removing the sandbox", "namespace", s.Namespace())
+	if err := s.Remove(context.WithoutCancel(ctx)); err != nil { // does not affect the verdict
+		slog.Warn("cannot remove the sandbox, so the cluster's egress stays closed", "reason", err.Error(), "remove", remove)
+	}
+	return err
+}
+
+// withSandboxCode gives an error of package sandbox the exit code of its class.
+func withSandboxCode(err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, sandbox.ErrManifests):
+		return coded{err, exitUsage}
+	}
+	return coded{err, exitInfrastructure}
+}
+
+// certifyManifests runs the suites on a Vault that it deploys from --manifests.
+func (c *Call) certifyManifests(ctx context.Context, m manifestFlags) error {
+	if !c.cmd.Flags().Changed("profile") {
+		c.options.Profile = "any" // the default profile is for the hardened stack
+	}
+	plan, err := c.planSandbox()
+	if err != nil {
+		return coded{err, exitUsage}
+	}
+	if plan.opts.List {
+		return c.list(ctx, plan.opts)
+	}
+	set, err := c.readManifests(m, manifestsFlag, m.path)
+	if err != nil {
+		return err
+	}
+	s, err := c.newSandbox(ctx, set, m, c.vaultVersion)
+	if err != nil {
+		return err
+	}
+	if plan.opts.DryRun {
+		return s.PrintPlan(c.Out)
+	}
+	return c.runInSandbox(ctx, s, m, plan)
+}
+
+// sandboxPlan is a run of checks on a Vault that does not exist yet.
+type sandboxPlan struct {
+	opts  conformance.Options
+	needs lifecycle.Needs
+	// unseal is not in opts, where it would require a target file.
+	unseal bool
+}
+
+func (c *Call) planSandbox() (plan sandboxPlan, err error) {
+	plan.unseal = c.options.Unseal || !c.cmd.Flags().Changed("unseal")
+	c.options.Unseal = false
+	plan.opts, plan.needs, err = c.plan()
+	return plan, err
+}
+
+// runInSandbox deploys a sandbox, runs the checks on it, and returns the exit code of the verdict.
+func (c *Call) runInSandbox(ctx context.Context, s *sandbox.Sandbox, m manifestFlags, plan sandboxPlan) error {
+	return c.inSandbox(ctx, s, m, func() error {
+		if err := c.localKind(s).Prepare(ctx, &plan.opts, plan.needs); err != nil {
+			return withSandboxCode(err)
+		}
+		plan.opts.Unseal = plan.unseal && s.NeedsUnsealing()
+		return c.runSuites(ctx, plan.opts)
+	})
+}

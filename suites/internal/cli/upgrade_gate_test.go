@@ -1,0 +1,107 @@
+package cli
+
+import (
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	. "github.com/onsi/gomega"
+	"github.com/spf13/pflag"
+
+	"github.com/vaultproof/vaultproof/pkg/report"
+)
+
+const deployedManifests = "../lint/testdata/vault.yaml"
+
+func changedManifests(t *testing.T, old, replacement string) string {
+	t.Helper()
+	deployed, err := os.ReadFile(deployedManifests)
+	NewWithT(t).Expect(err).NotTo(HaveOccurred())
+	return writeFile(t, t.TempDir(), "new.yaml", strings.Replace(string(deployed), old, replacement, 1))
+}
+
+func TestGateWritesOneReportForEveryExitCode(t *testing.T) {
+	isolate(t)
+	newTag, immutable := changedManifests(t, "vault:2.0.4", "vault:2.0.5"), changedManifests(t, "Parallel", "OrderedReady")
+	accepted := writeFile(t, t.TempDir(), "a.yaml", "- {check: immutable-fields, reason: planned, owner: me, until: 2099-01-01}")
+	ofLint := writeFile(t, t.TempDir(), "b.yaml", "- {check: OPS-18, reason: planned, owner: me, until: 2099-01-01}")
+	missing := filepath.Join(t.TempDir(), "kubeconfig")
+	for name, c := range map[string]struct {
+		args   []string
+		code   int
+		answer string
+	}{
+		"no change":      {[]string{deployedManifests, "--kubeconfig", missing}, 0, "GO"},
+		"a new error":    {[]string{immutable}, 1, "NO"},
+		"accepted":       {[]string{immutable, "--accepted", accepted, "--accepted", ofLint}, 0, "GO with 1 accepted finding"},
+		"no cluster":     {[]string{newTag, "--test-command", "true"}, 2, "CANNOT TELL"},
+		"bad kubeconfig": {[]string{newTag, "--kubeconfig", missing}, 3, "CANNOT TELL"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			g, artifacts := NewWithT(t), t.TempDir()
+			junit := filepath.Join(artifacts, "gate.xml")
+			args := []string{"upgrade", "gate", "--artifacts", artifacts, "--junit", junit, "--base", deployedManifests, "--manifests"}
+			out, _, err := execute(t, append(args, c.args...)...)
+			g.Expect(ExitCode(err)).To(Equal(c.code), "%v\n%s", err, out)
+			g.Expect(out).To(ContainSubstring(": " + c.answer + "\n"))
+			g.Expect(os.ReadFile(filepath.Join(artifacts, report.LatestUpgrade, report.MarkdownFile))).To(ContainSubstring(": " + c.answer + "\n"))
+			g.Expect(os.ReadFile(junit)).To(ContainSubstring(`name="answer" value="` + c.answer + `"`))
+		})
+	}
+}
+
+func TestAKubernetesVersionThatKindLacksCannotTell(t *testing.T) {
+	isolate(t)
+	g := NewWithT(t)
+	out, _, err := execute(t, "upgrade", "gate", "--artifacts", t.TempDir(), "--manifests", deployedManifests,
+		"--kubernetes-version", "1.99.2-gke.100")
+	g.Expect(ExitCode(err)).To(Equal(exitInconclusive), "%v\n%s", err, out)
+	g.Expect(out).To(ContainSubstring("Upgrade of Kubernetes to 1.99: CANNOT TELL\n"))
+	g.Expect(out).To(ContainSubstring("unsupported Kubernetes version"))
+}
+
+func TestGatePrintsItsReportAsJSON(t *testing.T) {
+	isolate(t)
+	r := executeJSON[report.Report](t, "upgrade", "gate", "-o", "json", "--artifacts", t.TempDir(), "--base", deployedManifests, "--manifests", deployedManifests)
+	NewWithT(t).Expect(r.Upgrade.Answer).To(Equal("go"))
+}
+
+func TestInvalidGateArguments(t *testing.T) {
+	isolate(t)
+	for args, want := range map[string]string{
+		"":                           "--to is required",
+		"--to 2.0.4":                 "requires --context NAME",
+		"--from-snapshot a.snap":     "--to or --manifests is required",
+		"--manifests new.yaml":       "--manifests requires --base",
+		"--to 2.0.4 --base old.yaml": "require --manifests",
+		"--manifests new.yaml --base nowhere.yaml":       "--base: ",
+		"--to 2.0.4 --accepted nowhere.yaml":             "nowhere.yaml",
+		"--to 2.0.4 --check-only --test-command true":    "which --check-only omits",
+		"--to 2.0.4 --certify":                           "--certify requires --manifests",
+		"--kubernetes-version 1.34":                      "--kubernetes-version requires --manifests",
+		"--to 2.0.4 --trials 1":                          "--trials requires --certify or",
+		"--manifests new.yaml --certify":                 "--manifests requires --base",
+		"--manifests new.yaml --kubernetes-version next": `"next" is not a version`,
+		"--to 2.0.4 --seal-secret kms":                   "require --allow-seal-access",
+	} {
+		g := NewWithT(t)
+		out, _, err := execute(t, strings.Fields("upgrade gate "+args)...)
+		g.Expect(err).To(MatchError(ContainSubstring(want)), args)
+		g.Expect(ExitCode(err)).To(Equal(exitUsage), args)
+		g.Expect(out).To(BeEmpty(), args)
+	}
+}
+
+func TestGateHasTheFlagsOfItsSteps(t *testing.T) {
+	upgrade := child(newCall(io.Discard, io.Discard).commandTree(), "upgrade")
+	onlyForKind := map[string]bool{"keep-sandbox": true}
+	for _, step := range []string{"check", "rehearse"} {
+		child(upgrade, step).LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) {
+			if !onlyForKind[f.Name] && !uses(child(upgrade, gateName), f.Name) {
+				t.Errorf("the gate lacks --%s of upgrade %s", f.Name, step)
+			}
+		})
+	}
+}

@@ -1,0 +1,7 @@
+// Package e2e tests the fixtures on a running cluster.
+// Not intended for use outside vaultproof.
+//
+// Its tests carry the build tag e2e and take -kubeconfig:
+//
+//	go test -tags e2e ./suites/internal/e2e/stack -args -kubeconfig FILE -cluster NAME
+package e2e
