@@ -8,5 +8,6 @@ import "embed"
 // ingress exposes Vault outside the cluster, and certificates has the resources for clusters with cert-manager.
 // chart has the hardened values for HashiCorp's chart.
 //
-//go:embed all:vault all:ingress all:certificates chart/values.yaml chart/objects.yaml
+//go:embed all:vault all:certificates chart/values.yaml chart/objects.yaml
+//go:embed ingress/base ingress/gateway ingress/gateway-v1alpha2 ingress/overlays ingress/own-class
 var FS embed.FS

@@ -15,10 +15,10 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	podresource "k8s.io/component-helpers/resource"
 
+	"github.com/vaultproof/vaultproof/deploy/ingress/traefik"
 	"github.com/vaultproof/vaultproof/deploy/stack"
 	"github.com/vaultproof/vaultproof/deploy/terraform"
 	"github.com/vaultproof/vaultproof/pkg/kube"
-	"github.com/vaultproof/vaultproof/pkg/target/ingress"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 )
 
@@ -147,7 +147,7 @@ func TestProductionAndTestVaultFitTheGKEVaultNodes(t *testing.T) {
 func TestAddOnsFitTheGKEServiceNodes(t *testing.T) {
 	g := NewWithT(t)
 	chaos := withoutCRDs(t, Options{}.withDefaults())
-	traefik, err := ingress.Render(ingress.Options{Overlay: "gke"})
+	traefik, err := traefik.Render(traefik.Options{Overlay: "gke"})
 	g.Expect(err).NotTo(HaveOccurred())
 	g.Expect(checkFit(allocatable(t, "cluster.tf", `services = \{\s*machine`),
 		gkeDaemonSets, gkeDeployments, prober, labPod,

@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/vaultproof/vaultproof/pkg/base/host"
+	"github.com/vaultproof/vaultproof/pkg/base/child"
 )
 
 // Mode selects the source of images.
@@ -91,7 +91,7 @@ func (b *Builder) Ensure(ctx context.Context, mode Mode) (Set, error) {
 
 // ensure executes the plan for the mode.
 func (b *Builder) ensure(ctx context.Context, mode Mode, planned func(*run, Mode) (*plan, error)) (Set, error) {
-	if mode == Build && !host.IsLinux() {
+	if mode == Build && !child.HostIsLinux() {
 		return Set{}, errors.New("building the images of the kind cluster requires Linux: use --images pull")
 	}
 	if err := dockerUp(ctx); err != nil {
@@ -185,7 +185,7 @@ func (b *Builder) start(ctx context.Context) (*run, error) {
 // startWithoutSource begins a call that needs those only if it has to compile something.
 func (b *Builder) startWithoutSource(ctx context.Context) (*run, error) {
 	r := &run{root: b.Source, omit: b.Omit, registry: b.Registry, log: b.Log, kubernetes: b.Kubernetes, running: b.RunningKubernetes}
-	r.pullOnly = effectiveUser() != 0 || !host.IsLinux()
+	r.pullOnly = effectiveUser() != 0 || !child.HostIsLinux()
 	r.log = cmp.Or(r.log, slog.Default())
 	r.progress = &progress{w: b.Progress}
 	var err error

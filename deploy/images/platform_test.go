@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/vaultproof/vaultproof/pkg/base/host"
+	"github.com/vaultproof/vaultproof/pkg/base/child"
 	"github.com/vaultproof/vaultproof/pkg/base/released"
 )
 
@@ -26,8 +26,8 @@ func TestProgramsInImagesAreForLinux(t *testing.T) {
 }
 
 func TestMacOSPublishesWhatGoCompiles(t *testing.T) {
-	defer func(system string) { host.OS = system }(host.OS)
-	host.OS = "darwin"
+	defer func(system string) { child.HostOS = system }(child.HostOS)
+	child.HostOS = "darwin"
 	for _, arch := range Architectures {
 		for _, ref := range []string{BootstrapRef, ProberRef, LabRef, TenantAppRef, SuitesRef, TraefikRef} {
 			if _, err := toArch(t, ref, arch); err != nil {
@@ -43,8 +43,8 @@ func TestMacOSPublishesWhatGoCompiles(t *testing.T) {
 }
 
 func TestMacOSDoesNotBuildTheNode(t *testing.T) {
-	defer func(system string) { host.OS = system }(host.OS)
-	host.OS = "darwin"
+	defer func(system string) { child.HostOS = system }(child.HostOS)
+	child.HostOS = "darwin"
 	if _, err := new(Builder).Ensure(t.Context(), Build); err == nil || !strings.Contains(err.Error(), "--images pull") {
 		t.Errorf("error %v, want one that suggests pulling", err)
 	}

@@ -13,7 +13,7 @@ import (
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
-	"github.com/vaultproof/vaultproof/pkg/base/host"
+	"github.com/vaultproof/vaultproof/pkg/base/child"
 )
 
 // Architectures are the architectures that images can be built for.
@@ -88,7 +88,7 @@ func (b *Builder) Publish(ctx context.Context, mode Mode, refs, archs []string, 
 	if c := r.catalogue(); slices.Contains(refs, TraefikRef) && c.releasedTraefik != nil && r.download(ctx, c.releasedTraefik) == nil {
 		specs[TraefikRef] = c.traefikImage()
 	}
-	if i := slices.Index(refs, DefaultVaultRef); i >= 0 && mode != Pull && host.IsLinux() {
+	if i := slices.Index(refs, DefaultVaultRef); i >= 0 && mode != Pull && child.HostIsLinux() {
 		refs[i] = VaultRef
 		if auto && r.canPublishConda(ctx, archs) {
 			refs[i] = PortableVaultRef
@@ -190,7 +190,7 @@ func (s spec) forArch(r *run, arch string, shared map[string]*component) (spec, 
 		case arch != runtime.GOARCH:
 			return s, fmt.Errorf("%s can only be built on a machine of that architecture", c)
 		}
-		if !host.IsLinux() && slices.ContainsFunc(closure(c), (*component).requiresLinux) {
+		if !child.HostIsLinux() && slices.ContainsFunc(closure(c), (*component).requiresLinux) {
 			return s, fmt.Errorf("building %s requires Linux: copy the image from a registry with --images pull, or push it from a Linux machine", c)
 		}
 		if other := shared[c.name]; other != nil {

@@ -19,7 +19,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 
-	"github.com/vaultproof/vaultproof/pkg/base/host"
+	"github.com/vaultproof/vaultproof/pkg/base/child"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
@@ -33,7 +33,7 @@ var registries = []string{"https://registry-1.docker.io/v2/", "https://ghcr.io/v
 // a machine with a slow network does not wait for the registries every time. A user who cannot build has no
 // alternative to pulling, however slowly the registries respond.
 func (r *run) choose(ctx context.Context) Mode {
-	if host.IsLinux() && dockerKey(ctx, NodeRef) != "" {
+	if child.HostIsLinux() && dockerKey(ctx, NodeRef) != "" {
 		if _, _, err := r.localKubernetes(); err != nil {
 			return r.probeRegistries(ctx, http.DefaultClient, r.registries(), time.Now())
 		}

@@ -13,7 +13,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/version"
 
-	"github.com/vaultproof/vaultproof/pkg/base/host"
+	"github.com/vaultproof/vaultproof/pkg/base/child"
 )
 
 // Engine is a program that runs Terraform modules, by the name of its command.
@@ -114,7 +114,7 @@ func (r *run) terraform(ctx context.Context, mode Mode, name Engine, registry bo
 func (r *run) engine(ctx context.Context, mode Mode, name Engine) (*component, error) {
 	e := engines[name]
 	conda, fallback := e.condaComponent(name), e.component(r.root, name)
-	if host.IsLinux() && (mode != Auto || r.released(ctx, conda) != nil) {
+	if child.HostIsLinux() && (mode != Auto || r.released(ctx, conda) != nil) {
 		image := pulledFrom(r.registry, e.image)
 		if pulled, err := r.tryPull(ctx, mode, image); err != nil {
 			return nil, err

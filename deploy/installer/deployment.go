@@ -1,4 +1,4 @@
-package deployment
+package installer
 
 import (
 	"context"
@@ -10,9 +10,9 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/vaultproof/vaultproof/deploy/chaosmesh"
+	"github.com/vaultproof/vaultproof/deploy/ingress/traefik"
 	"github.com/vaultproof/vaultproof/deploy/stack"
 	"github.com/vaultproof/vaultproof/pkg/kube"
-	"github.com/vaultproof/vaultproof/pkg/target/ingress"
 )
 
 // Deployment is Vault and its add-ons.
@@ -23,7 +23,7 @@ type Deployment struct {
 	// its address to the options, and returns a function that releases the local connection to it.
 	Custody func(context.Context, *stack.Options) (done func(), err error)
 	// Ingress, Chaos and Monitoring are not deployed if they are nil or false.
-	Ingress    *ingress.Options
+	Ingress    *traefik.Options
 	Chaos      *chaosmesh.Options
 	Monitoring bool
 	// Concurrently, if set, runs concurrently with the deployment.
@@ -49,7 +49,7 @@ func (d Deployment) Apply(ctx context.Context, config *rest.Config) error {
 	if d.Ingress != nil {
 		// The ingress starts concurrently with Vault. Its route is verified once Vault is up.
 		g.Go(func() error {
-			if err := ingress.Deploy(gctx, config, *d.Ingress); err != nil {
+			if err := traefik.Deploy(gctx, config, *d.Ingress); err != nil {
 				return fmt.Errorf("deploying the ingress: %w", err)
 			}
 			return nil
@@ -68,13 +68,13 @@ func (d Deployment) Apply(ctx context.Context, config *rest.Config) error {
 	}
 	ingressOpts := *d.Ingress
 	if d.Stack.ForRestore { // the route has no endpoint yet
-		return ingress.Ready(ctx, config, ingressOpts)
+		return traefik.Ready(ctx, config, ingressOpts)
 	}
 	var err error
 	if ingressOpts.CA, err = publishedCA(ctx, config, d.Stack.Namespace); err != nil {
 		return err
 	}
-	return ingress.Ready(ctx, config, ingressOpts)
+	return traefik.Ready(ctx, config, ingressOpts)
 }
 
 func (d Deployment) vault(ctx context.Context, config *rest.Config) error {
@@ -116,7 +116,7 @@ func (d Deployment) Changes(ctx context.Context, config *rest.Config) (kube.Chan
 		all = append(all, more...)
 	}
 	if d.Ingress != nil {
-		more, err := ingress.Changes(ctx, config, *d.Ingress)
+		more, err := traefik.Changes(ctx, config, *d.Ingress)
 		if err != nil {
 			return nil, fmt.Errorf("comparing the ingress: %w", err)
 		}

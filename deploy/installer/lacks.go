@@ -1,4 +1,4 @@
-package deployment
+package installer
 
 import (
 	"cmp"
@@ -14,9 +14,9 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/vaultproof/vaultproof/deploy/chaosmesh"
+	"github.com/vaultproof/vaultproof/deploy/ingress/traefik"
 	"github.com/vaultproof/vaultproof/deploy/stack"
 	"github.com/vaultproof/vaultproof/pkg/kube"
-	"github.com/vaultproof/vaultproof/pkg/target/ingress"
 )
 
 // Lacks returns the unmet prerequisites of Apply, one sentence each. It only queries the API server, and returns an
@@ -92,14 +92,14 @@ func (d Deployment) sharesKeys(ctx context.Context, client kubernetes.Interface)
 // addOns returns the objects of the add-ons and their unmet prerequisites.
 func (d Deployment) addOns(ctx context.Context, config *rest.Config, client kubernetes.Interface) (objects kube.Objects, problems []error, err error) {
 	if d.Ingress != nil {
-		to, err := ingress.LeadsTo(ctx, client)
+		to, err := traefik.LeadsTo(ctx, client)
 		if err != nil {
 			return nil, nil, err
 		}
 		if to != "" && to != d.Stack.Namespace {
 			problems = append(problems, fmt.Errorf("the ingress already routes to the Vault in namespace %s, and a cluster has only one: remove ingress from --with", to))
 		}
-		rendered, err := ingress.Render(*d.Ingress)
+		rendered, err := traefik.Render(*d.Ingress)
 		if err != nil {
 			return nil, nil, err
 		}

@@ -1,4 +1,4 @@
-package deployment
+package installer
 
 import (
 	"cmp"
@@ -16,10 +16,10 @@ import (
 	"github.com/vaultproof/vaultproof/deploy/chaosmesh"
 	"github.com/vaultproof/vaultproof/deploy/images"
 	"github.com/vaultproof/vaultproof/deploy/images/publish"
+	"github.com/vaultproof/vaultproof/deploy/ingress/traefik"
 	"github.com/vaultproof/vaultproof/deploy/stack"
 	"github.com/vaultproof/vaultproof/pkg/base/bounded"
 	"github.com/vaultproof/vaultproof/pkg/kube"
-	"github.com/vaultproof/vaultproof/pkg/target/ingress"
 )
 
 // startTimeout is the time allowed for Vault, and for each replaced pod, to become ready. Nodes and volumes may have to
@@ -135,7 +135,7 @@ func (s Settings) fit(ctx context.Context, client kubernetes.Interface, d *Deplo
 	}
 	d.selectOverlay(err == nil && len(nodes.Items) > 0)
 	if slices.Contains(s.With, WithIngress) {
-		d.Ingress = &ingress.Options{
+		d.Ingress = &traefik.Options{
 			Overlay: d.Stack.Overlay, Registry: s.Registry, Host: s.Host, VaultNamespace: d.Stack.Namespace, AllowFrom: s.AllowFrom, Timeout: startTimeout,
 		}
 		if s.Registry == "" && s.Digests == "" { // RequireRegistry accepts that only for the nodes of the kind cluster

@@ -1,4 +1,4 @@
-package deployment
+package installer
 
 import (
 	"os"

@@ -1,4 +1,4 @@
-package deployment
+package installer
 
 import (
 	"context"
@@ -15,9 +15,9 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/vaultproof/vaultproof/deploy/chaosmesh"
+	"github.com/vaultproof/vaultproof/deploy/ingress/traefik"
 	"github.com/vaultproof/vaultproof/deploy/stack"
 	"github.com/vaultproof/vaultproof/pkg/kube"
-	"github.com/vaultproof/vaultproof/pkg/target/ingress"
 )
 
 // templates has the path of the pod spec in each kind of workload.
@@ -73,7 +73,7 @@ func (d Deployment) pods(ctx context.Context, config *rest.Config, client kubern
 		return nil, err
 	}
 	if d.Ingress != nil {
-		more, err := ingress.Render(*d.Ingress)
+		more, err := traefik.Render(*d.Ingress)
 		if err != nil {
 			return nil, err
 		}

@@ -1,4 +1,4 @@
-package deployment
+package installer
 
 import (
 	"context"
@@ -12,10 +12,10 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/vaultproof/vaultproof/deploy/chaosmesh"
+	"github.com/vaultproof/vaultproof/deploy/ingress/traefik"
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/pkg/target/ingress"
 )
 
 // shared wraps a step that removes something shared by all Vaults in the cluster. If the user lacks permission, the
@@ -37,7 +37,7 @@ func (r *remover) ingress(ctx context.Context) error {
 	if err != nil || !own {
 		return err
 	}
-	if err := ingress.Remove(ctx, r.config, ingress.Options{}); err != nil {
+	if err := traefik.Remove(ctx, r.config, traefik.Options{}); err != nil {
 		return fmt.Errorf("removing the ingress: %w", err)
 	}
 	return nil
@@ -46,7 +46,7 @@ func (r *remover) ingress(ctx context.Context) error {
 // ownsIngress reports whether the ingress routes to this Vault. One without a route was partially deployed or removed,
 // and is removed with the last managed Vault.
 func (r *remover) ownsIngress(ctx context.Context) (bool, error) {
-	to, err := ingress.LeadsTo(ctx, r.client)
+	to, err := traefik.LeadsTo(ctx, r.client)
 	if err != nil || to != "" {
 		return to == r.Namespace, err
 	}
@@ -54,7 +54,7 @@ func (r *remover) ownsIngress(ctx context.Context) (bool, error) {
 	if err != nil || len(otherVaults) > 0 {
 		return false, err
 	}
-	return kube.HasNamespace(ctx, r.client, ingress.Namespace)
+	return kube.HasNamespace(ctx, r.client, traefik.Namespace)
 }
 
 // chaos removes Chaos Mesh with the last managed Vault.

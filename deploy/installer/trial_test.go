@@ -1,4 +1,4 @@
-package deployment
+package installer
 
 import (
 	"reflect"
@@ -10,14 +10,14 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/fake"
 
+	"github.com/vaultproof/vaultproof/deploy/ingress/traefik"
 	"github.com/vaultproof/vaultproof/deploy/stack"
-	"github.com/vaultproof/vaultproof/pkg/target/ingress"
 )
 
 func TestProgramsSelectsEachImagesBinary(t *testing.T) {
 	d := Deployment{
 		Stack:   stack.Options{Registry: "mirror", Custody: stack.Custody{Project: "p", Audience: "a"}},
-		Ingress: &ingress.Options{Registry: "mirror"},
+		Ingress: &traefik.Options{Registry: "mirror"},
 	}
 	pods, err := d.pods(t.Context(), nil, fake.NewClientset())
 	if err != nil {

@@ -178,7 +178,7 @@ func topKustomization(opts Options, overlay string) ([]byte, error) {
 		}
 	}
 	top, err := yaml.Marshal(map[string]any{
-		"resources":    []string{"../../pkg/" + overlay},
+		"resources":    []string{"../" + overlay},
 		"transformers": []string{string(transformer)},
 		"images":       moved,
 	})

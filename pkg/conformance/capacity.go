@@ -8,7 +8,6 @@ import (
 	"runtime"
 	"time"
 
-	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
@@ -59,7 +58,7 @@ func (t *Traffic) fit(ctx context.Context, log *timeline.Log) (report.Capacity, 
 		if err := t.Flow(ctx, capacitySampleTime); err != nil {
 			return 0, err
 		}
-		return probe.Contention(log.Since(began), began, time.Now()), nil
+		return timeline.MeanContention(log.Since(began), began, time.Now()), nil
 	})
 	if err == nil {
 		err = t.setLoadDivisor(ctx, loadDivisor)

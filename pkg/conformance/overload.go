@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 )
 
@@ -14,7 +13,7 @@ import (
 const (
 	// MaxContention leaves room for two cores, which show 1.3 to 2.5 between faults, and about 3 with the tenant
 	// cluster. Up to 10, a graceful failover still took less than 1 s.
-	MaxContention = probe.MaxContention
+	MaxContention = timeline.MaxContention
 	// MaxLateness is well above the tens of milliseconds by which a prober on a busy node is late.
 	MaxLateness = 250 * time.Millisecond
 )

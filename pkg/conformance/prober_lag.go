@@ -9,7 +9,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 )
 
@@ -27,7 +26,7 @@ func (t *Traffic) Contention(events []timeline.Event, from, to time.Time) float6
 	if t != nil && t.Apart {
 		return 1
 	}
-	return probe.Contention(events, from, to)
+	return timeline.MeanContention(events, from, to)
 }
 
 // compareMachines sets t.Apart.

@@ -17,6 +17,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/record/history"
 	"github.com/vaultproof/vaultproof/pkg/record/leak"
+	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -136,7 +137,7 @@ const podRate = 0.5
 func (t *Traffic) Rate() float64 { return t.prober.Rate() }
 
 // RateDuring returns the lowest value that Rate had during a span.
-func (t *Traffic) RateDuring(span probe.Span) float64 { return t.prober.RateDuring(span) }
+func (t *Traffic) RateDuring(span timeline.Span) float64 { return t.prober.RateDuring(span) }
 
 // ReduceRate lowers that load to one in n operations; 1 restores the rate that fits the machine. Use it in a check
 // that generates so much load of its own that a small machine cannot sustain both.
@@ -174,7 +175,7 @@ func (t *Traffic) Operations() []probe.Operation {
 }
 
 // Latencies returns the latencies before, during and after a fault, for every kind of operation and route.
-func (t *Traffic) Latencies(span probe.Span) []probe.Around {
+func (t *Traffic) Latencies(span timeline.Span) []probe.Around {
 	ops := t.prober.Between(span.Start, span.End)
 	if t.outside != nil {
 		ops = append(ops, t.outside.Between(span.Start, span.End)...)

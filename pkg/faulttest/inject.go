@@ -28,7 +28,7 @@ const (
 //
 // The result is not valid if there is an error, for example if the fault cannot be injected
 // (fault.ErrUnavailable), has no witness (fault.ErrNoWitness), or there was too little load to detect an
-// outage (probe.ErrTraffic). A restart precondition that has not passed makes every fault unavailable. After a stop
+// outage (timeline.ErrTraffic). A restart precondition that has not passed makes every fault unavailable. After a stop
 // condition (fault.ErrStopped), the fault is undone, and further ones are refused.
 func (l *Load) Inject(ctx context.Context, choose Choose, during ...func(context.Context) error) (Injection, error) {
 	if l.confirm != nil {

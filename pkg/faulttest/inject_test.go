@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
-	"github.com/vaultproof/vaultproof/pkg/probe"
+	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -132,11 +132,11 @@ func TestNothingIsInjectedIntoAVaultThatMayNotRecover(t *testing.T) {
 func TestTooLittleLoadProvesNothing(t *testing.T) {
 	under(t, func(t *testing.T, l *Load, s *simulated) {
 		s.rate = 2
-		if _, err := l.Inject(t.Context(), (&downtime{simulated: s}).choose); !errors.Is(err, probe.ErrTraffic) {
-			t.Errorf("a fault: %v, want %v", err, probe.ErrTraffic)
+		if _, err := l.Inject(t.Context(), (&downtime{simulated: s}).choose); !errors.Is(err, timeline.ErrTraffic) {
+			t.Errorf("a fault: %v, want %v", err, timeline.ErrTraffic)
 		}
-		if _, err := l.Stop(t.Context()); !errors.Is(err, probe.ErrTraffic) {
-			t.Errorf("the load: %v, want %v", err, probe.ErrTraffic)
+		if _, err := l.Stop(t.Context()); !errors.Is(err, timeline.ErrTraffic) {
+			t.Errorf("the load: %v, want %v", err, timeline.ErrTraffic)
 		}
 	})
 }

@@ -212,9 +212,9 @@ func (l *Load) Outages(since time.Time) []probe.Window {
 	return probe.Outages(l.log.Since(since), since, time.Now())
 }
 
-// Contention returns the average slowdown of the prober's machine in a period. See [probe.Contention].
+// Contention returns the average slowdown of the prober's machine in a period. See [timeline.MeanContention].
 func (l *Load) Contention(from, to time.Time) float64 {
-	return probe.Contention(l.log.Since(from), from, to)
+	return timeline.MeanContention(l.log.Since(from), from, to)
 }
 
 // Settle waits until clients are served, for at most 30 seconds. Call it before Stop if Vault has only just

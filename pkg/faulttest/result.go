@@ -140,12 +140,12 @@ func (r *Result) judge(ops []history.Op, final history.Final) {
 	r.Lost = history.Lost(ops, final)
 }
 
-// enough returns probe.ErrTraffic if the load was too low to detect every outage.
+// enough returns timeline.ErrTraffic if the load was too low to detect every outage.
 func (r *Result) enough(rate float64) error {
 	const floor = 0.9 // of the operations that were due
 	length := r.To.Sub(r.From)
 	if want := max(1, int(floor*rate*length.Seconds())); r.Operations.Total < want {
-		return fmt.Errorf("%w: %d reads and writes in %s, want at least %d", probe.ErrTraffic, r.Operations.Total, round(length), want)
+		return fmt.Errorf("%w: %d reads and writes in %s, want at least %d", timeline.ErrTraffic, r.Operations.Total, round(length), want)
 	}
 	return nil
 }

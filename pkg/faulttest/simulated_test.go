@@ -56,7 +56,7 @@ func (s *simulated) served(at time.Time) bool {
 
 func (s *simulated) Rate() float64 { return defaultRate }
 
-func (s *simulated) RateDuring(probe.Span) float64 { return defaultRate }
+func (s *simulated) RateDuring(timeline.Span) float64 { return defaultRate }
 
 func (s *simulated) Flow(ctx context.Context, d time.Duration) error {
 	select {

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/vaultproof/vaultproof/pkg/internal/loadstats"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 )
 
@@ -36,15 +35,15 @@ func gaps(run Run) []string {
 		if !f.witnessed {
 			out = append(out, fmt.Sprintf("%s (%s) has no witness: nothing confirms that it took effect", f.id, f.what))
 		}
-		span := loadstats.Span{
+		span := timeline.Span{
 			Start: timeline.Later(first, f.from.Add(-loadMargin)), Fault: f.from,
 			Recovered: f.to, End: timeline.Earlier(last, f.to.Add(loadMargin)),
 		}
 		if run.Final == nil {
 			continue // already reported as a gap, and the rate of the load is unknown
 		}
-		rate := min(run.Final.Rate, loadstats.LowestRate(run.Events, span))
-		if err := loadstats.CheckTraffic(dueOperations(run.Due, span), span, rate); err != nil {
+		rate := min(run.Final.Rate, timeline.LowestRate(run.Events, span))
+		if err := timeline.CheckTraffic(dueOperations(run.Due, span), span, rate); err != nil {
 			out = append(out, fmt.Sprintf("%s: %s", f.id, strings.ReplaceAll(err.Error(), "\n", "; ")))
 		}
 	}
@@ -54,7 +53,7 @@ func gaps(run Run) []string {
 // dueOperations returns the operations due in a span, all marked as successful: the history covers the failed ones, and an
 // earlier fault may only just have ended. A check that attributes an outage to a fault verifies for itself that clients
 // were served before it.
-func dueOperations(due []int64, span loadstats.Span) []timeline.Event {
+func dueOperations(due []int64, span timeline.Span) []timeline.Event {
 	begin, _ := slices.BinarySearch(due, span.Start.UnixNano())
 	end, _ := slices.BinarySearch(due, span.End.UnixNano())
 	ops := make([]timeline.Event, 0, end-begin)

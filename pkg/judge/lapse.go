@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/vaultproof/vaultproof/pkg/internal/loadstats"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
@@ -52,13 +51,13 @@ func (l *lapse) extend(r *replay, s standing, elapsed time.Duration) {
 
 // explainedBy reports whether the lapse might be within its bound on a machine without this contention.
 func (l *lapse) explainedBy(contention float64) bool {
-	return float64(l.length) <= float64(l.bound)*loadstats.Slowdown(contention)
+	return float64(l.length) <= float64(l.bound)*timeline.Slowdown(contention)
 }
 
 // undecided reports whether the lapse is too short to prove a violation. The margin on the contention keeps later
 // samples from casting doubt on one.
 func (l *lapse) undecided(events []timeline.Event) bool {
-	return l.explainedBy(1.5 * loadstats.Contention(events, l.from, l.to))
+	return l.explainedBy(1.5 * timeline.MeanContention(events, l.from, l.to))
 }
 
 // result reports the lapses that exceed their bounds as findings of a check. bound names the main one. unverified is why
@@ -85,7 +84,7 @@ func (r *replay) result(lapses []*lapse, bound, check string) (p report.Promise,
 		if l.evidence != "" {
 			v.Observed[0] += "; " + l.evidence
 		}
-		contention := loadstats.Contention(r.events, l.from, l.to)
+		contention := timeline.MeanContention(r.events, l.from, l.to)
 		if l.explainedBy(contention) {
 			v.Unjudged = fmt.Sprintf("the machine was overloaded (contention %.1f): run again with less load on it", contention)
 		}

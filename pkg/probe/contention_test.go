@@ -12,10 +12,10 @@ func TestContention(t *testing.T) {
 		events = append(events, timeline.Event{At: at(float64(i) * 500), Kind: timeline.Contention, Value: value},
 			timeline.Event{At: at(float64(i) * 500), Kind: timeline.Term, Value: "7"})
 	}
-	if got := Contention(events, at(500), at(2000)); got != 2 {
+	if got := timeline.MeanContention(events, at(500), at(2000)); got != 2 {
 		t.Errorf("between 500 and 2000 ms it is %v, want 2", got)
 	}
-	if got := Contention(events, at(5000), at(6000)); got != 1 {
+	if got := timeline.MeanContention(events, at(5000), at(6000)); got != 1 {
 		t.Errorf("without samples it is %v, want 1", got)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 
 	"github.com/vaultproof/vaultproof/pkg/record/history"
+	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 )
 
 // The histogram covers one microsecond up to more than any client timeout, with three significant digits.
@@ -86,7 +87,7 @@ type Around struct {
 }
 
 // Latencies measures every series before, during and after a fault, sorted by route and kind.
-func Latencies(ops []Operation, span Span) []Around {
+func Latencies(ops []Operation, span timeline.Span) []Around {
 	before := Latency(ops, span.Start, span.Fault)
 	during := Latency(ops, span.Fault, span.Recovered)
 	after := Latency(ops, span.Recovered, span.End)

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/vaultproof/vaultproof/pkg/record/history"
+	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 )
 
 // took returns an operation with the given due time and latency, in ms.
@@ -64,7 +65,7 @@ func TestLatencyKeepsSeriesApart(t *testing.T) {
 }
 
 func TestLatenciesAroundAFault(t *testing.T) {
-	span := Span{Start: at(0), Fault: at(10), Recovered: at(20), End: at(30)}
+	span := timeline.Span{Start: at(0), Fault: at(10), Recovered: at(20), End: at(30)}
 	got := Latencies([]Operation{
 		took(1, 1, nil), took(11, 100, nil), took(21, 2, nil),
 		took(12, 1, func(o *Operation) { o.Route, o.Outcome = "ingress", history.Unknown }),

@@ -26,7 +26,6 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
-	"github.com/vaultproof/vaultproof/pkg/internal/paged"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/wire"
 	"github.com/vaultproof/vaultproof/pkg/record/history"
@@ -140,7 +139,7 @@ type Options struct {
 func (o Options) forCluster(ctx context.Context, config *rest.Config, client kubernetes.Interface) (Options, error) {
 	var nodes []corev1.Node
 	if o.Image == "" {
-		list, err := paged.List(ctx, client.CoreV1().Nodes().List, metav1.ListOptions{})
+		list, err := kube.ListPaged(ctx, client.CoreV1().Nodes().List, metav1.ListOptions{})
 		if err != nil {
 			return o, fmt.Errorf("listing the nodes for the prober: %w", err)
 		}

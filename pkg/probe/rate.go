@@ -25,8 +25,8 @@ func (c *rateChanges) add(at time.Time, rate float64) timeline.Event {
 
 // RateDuring returns the rate that the prober kept up throughout a span. It is lower than [Prober.Rate] if the load
 // was raised during the span.
-func (p *Prober) RateDuring(span Span) float64 {
+func (p *Prober) RateDuring(span timeline.Span) float64 {
 	p.rateChanges.mu.Lock()
 	defer p.rateChanges.mu.Unlock()
-	return min(p.Rate(), LowestRate(p.rateChanges.events, span))
+	return min(p.Rate(), timeline.LowestRate(p.rateChanges.events, span))
 }

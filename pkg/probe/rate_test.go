@@ -3,6 +3,8 @@ package probe
 import (
 	"testing"
 	"time"
+
+	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 )
 
 func TestRateDuringASpanInWhichTheLoadWasRaised(t *testing.T) {
@@ -12,7 +14,7 @@ func TestRateDuringASpanInWhichTheLoadWasRaised(t *testing.T) {
 	p.rateChanges.add(at(3), 50)
 	p.rateChanges.add(at(7), 100)
 	for start, want := range map[int]float64{1: 25, 5: 50, 8: 100} {
-		if got := p.RateDuring(Span{Start: at(start), End: at(30)}); got != want {
+		if got := p.RateDuring(timeline.Span{Start: at(start), End: at(30)}); got != want {
 			t.Errorf("from second %d: rate %g, want %g", start, got, want)
 		}
 	}

@@ -175,14 +175,14 @@ func TestMeasure(t *testing.T) {
 }
 
 func TestCheckTraffic(t *testing.T) {
-	span := Span{Start: at(0), Fault: at(3000), Recovered: at(5000), End: at(8000)}
+	span := timeline.Span{Start: at(0), Fault: at(3000), Recovered: at(5000), End: at(8000)}
 	outage := func(ms float64) (bool, float64) { return !between(ms, 3000, 4000), 3 }
-	if err := CheckTraffic(traffic(0, 8000, outage), span, 100); err != nil {
+	if err := timeline.CheckTraffic(traffic(0, 8000, outage), span, 100); err != nil {
 		t.Errorf("enough traffic is refused: %v", err)
 	}
 	// Operations that were due just before the fault were still in flight when it hit.
 	inFlight := func(ms float64) (bool, float64) { return !between(ms, 2600, 4000), 1000 }
-	if err := CheckTraffic(traffic(0, 8000, inFlight), span, 100); err != nil {
+	if err := timeline.CheckTraffic(traffic(0, 8000, inFlight), span, 100); err != nil {
 		t.Errorf("operations that the fault interrupted are held against the time before it: %v", err)
 	}
 	for name, test := range map[string]struct {
@@ -198,12 +198,12 @@ func TestCheckTraffic(t *testing.T) {
 		"half the rate":        {traffic(0, 8000, outage), span, 200, "want at least 540"},
 		"unhealthy before": {traffic(0, 8000, func(ms float64) (bool, float64) { return int(ms)%100 != 0, 3 }), span, 100,
 			"only 90.0 %"},
-		"an empty part": {traffic(0, 8000, outage), Span{at(0), at(3000), at(3000), at(8000)}, 100, "during the fault is empty"},
+		"an empty part": {traffic(0, 8000, outage), timeline.Span{at(0), at(3000), at(3000), at(8000)}, 100, "during the fault is empty"},
 		"no rate":       {traffic(0, 8000, outage), span, 0, "invalid rate"},
-		"a short part":  {traffic(0, 8000, outage), Span{at(0), at(50), at(5000), at(8000)}, 100, "want at least 10"},
+		"a short part":  {traffic(0, 8000, outage), timeline.Span{at(0), at(50), at(5000), at(8000)}, 100, "want at least 10"},
 	} {
-		err := CheckTraffic(test.events, test.span, test.rate)
-		if !errors.Is(err, ErrTraffic) || !strings.Contains(err.Error(), test.want) {
+		err := timeline.CheckTraffic(test.events, test.span, test.rate)
+		if !errors.Is(err, timeline.ErrTraffic) || !strings.Contains(err.Error(), test.want) {
 			t.Errorf("%s: CheckTraffic returned %v, want %q", name, err, test.want)
 		}
 	}

@@ -14,7 +14,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/vaultproof/vaultproof/pkg/internal/paged"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 )
@@ -74,7 +73,7 @@ func (t *Target) Pods(ctx context.Context) ([]corev1.Pod, error) {
 
 // Nodes lists the nodes of the cluster.
 func (t *Target) Nodes(ctx context.Context) ([]corev1.Node, error) {
-	nodes, err := paged.List(ctx, t.Client.CoreV1().Nodes().List, metav1.ListOptions{})
+	nodes, err := kube.ListPaged(ctx, t.Client.CoreV1().Nodes().List, metav1.ListOptions{})
 	if err != nil {
 		return nil, fmt.Errorf("listing the nodes of the cluster: %w", err)
 	}

@@ -13,7 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/base/bounded"
-	"github.com/vaultproof/vaultproof/pkg/internal/paged"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
 )
 
@@ -134,7 +134,7 @@ func (t *Target) workloads(ctx context.Context, s *unsealerSearch) (all []worklo
 	}
 	for _, list := range []func(namespace string) error{
 		func(namespace string) error {
-			list, err := paged.List(ctx, apps.Deployments(namespace).List, everything)
+			list, err := kube.ListPaged(ctx, apps.Deployments(namespace).List, everything)
 			for i := 0; err == nil && i < len(list.Items); i++ {
 				d := &list.Items[i]
 				scaled(deploymentKind, d.ObjectMeta, d.Spec.Template.Spec, d.Spec.Replicas)
@@ -151,7 +151,7 @@ func (t *Target) workloads(ctx context.Context, s *unsealerSearch) (all []worklo
 			return err
 		},
 		func(namespace string) error {
-			list, err := paged.List(ctx, t.Client.BatchV1().CronJobs(namespace).List, everything)
+			list, err := kube.ListPaged(ctx, t.Client.BatchV1().CronJobs(namespace).List, everything)
 			for i := 0; err == nil && i < len(list.Items); i++ {
 				c := &list.Items[i]
 				w := workload{

@@ -14,7 +14,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 
-	"github.com/vaultproof/vaultproof/pkg/internal/paged"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
@@ -44,7 +43,7 @@ func (t *Target) owns(pod *corev1.Pod) bool {
 
 // deployments lists the candidate Deployments, converted to StatefulSets. Discovery needs only their common fields.
 func (t *Target) deployments(ctx context.Context, namespace string, file File) ([]appsv1.StatefulSet, error) {
-	list, err := paged.List(ctx, t.Client.AppsV1().Deployments(namespace).List, metav1.ListOptions{})
+	list, err := kube.ListPaged(ctx, t.Client.AppsV1().Deployments(namespace).List, metav1.ListOptions{})
 	if apierrors.IsForbidden(err) && file.Deployment == "" {
 		return nil, nil
 	}
@@ -78,7 +77,7 @@ func runsServer(set *appsv1.StatefulSet, container string) bool {
 // the common charts label as Vault or OpenBao, the only one with a container of that name, or the only Deployment that
 // runs a Vault server.
 func (t *Target) findStatefulSet(ctx context.Context, namespace string, file File) (*appsv1.StatefulSet, error) {
-	list, err := paged.List(ctx, t.Client.AppsV1().StatefulSets(namespace).List, metav1.ListOptions{})
+	list, err := kube.ListPaged(ctx, t.Client.AppsV1().StatefulSets(namespace).List, metav1.ListOptions{})
 	if apierrors.IsForbidden(err) && namespace == "" {
 		return nil, fmt.Errorf("searching all namespaces for Vault: %w; specify its namespace with --namespace", err)
 	}

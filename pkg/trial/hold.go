@@ -8,6 +8,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault/inject"
 	"github.com/vaultproof/vaultproof/pkg/probe"
+	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 )
 
 // Overtime returns how much longer than its Plan.Hold a fault with the check's budget can be held while clients are
@@ -16,7 +17,7 @@ func Overtime(r *conformance.Case) time.Duration { return overtime(r.Budget + r.
 
 // overtime leaves room for the delay that an overloaded machine can explain at least.
 func overtime(budget time.Duration) time.Duration {
-	return probe.LeastSlowdown*budget + 2*probe.ServedFor
+	return timeline.LeastSlowdown*budget + 2*probe.ServedFor
 }
 
 // holding keeps a fault in place until clients are served despite it.

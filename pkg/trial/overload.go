@@ -23,7 +23,7 @@ const (
 )
 
 // slowdown is the factor by which an overloaded machine may have lengthened the times of a trial.
-func (r Result) slowdown() float64 { return probe.Slowdown(r.Contention) }
+func (r Result) slowdown() float64 { return timeline.Slowdown(r.Contention) }
 
 // pause returns the delay that a stall of the machine can explain: the length of the stall, plus one election if it
 // outlasted the raft leader's lease. If Vault runs on another machine (Apart), only the prober stalled.

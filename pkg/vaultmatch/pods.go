@@ -23,7 +23,6 @@ import (
 	"github.com/onsi/gomega/types"
 
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/pkg/vaultmatch/internal/matcher"
 )
 
 // HaveOneActive succeeds if exactly one pod reports that it is active. Pods that do not respond are not
@@ -87,7 +86,7 @@ func BeHealthy(vault *target.Target) types.GomegaMatcher {
 
 // podsMatcher returns a matcher for the state of all pods. A Vault without pods never matches.
 func podsMatcher(name string, wrong, right func([]target.PodState) string) types.GomegaMatcher {
-	return matcher.Matcher[[]target.PodState]{
+	return matcher[[]target.PodState]{
 		Name: name, From: "Target.State", Right: right,
 		Wrong: func(states []target.PodState) string {
 			if len(states) == 0 {

@@ -7,12 +7,11 @@ import (
 	"github.com/onsi/gomega/types"
 
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/pkg/vaultmatch/internal/matcher"
 )
 
 // HaveVoters succeeds if exactly n raft servers are voters. There may be additional non-voters.
 func HaveVoters(n int) types.GomegaMatcher {
-	return matcher.Matcher[[]target.RaftServer]{
+	return matcher[[]target.RaftServer]{
 		Name: "HaveVoters", From: "Target.RaftServers",
 		Wrong: func(servers []target.RaftServer) string {
 			voters, others := byVote(servers)

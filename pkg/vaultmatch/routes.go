@@ -8,12 +8,11 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/pkg/vaultmatch/internal/matcher"
 )
 
 // RouteOnlyTo succeeds if a Service has ready endpoints and each is a current address of the named pod.
 func RouteOnlyTo(pod string) types.GomegaMatcher {
-	return matcher.Matcher[[]target.Endpoint]{
+	return matcher[[]target.Endpoint]{
 		Name: "RouteOnlyTo", From: "Target.ActiveEndpoints",
 		Wrong: func(endpoints []target.Endpoint) string {
 			if len(endpoints) == 0 {

@@ -13,7 +13,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/standby"
-	"github.com/vaultproof/vaultproof/suites/internal/inspect/static"
 )
 
 var boot01 = conformance.Check{
@@ -71,7 +70,7 @@ var _ = conformance.Assert(boot01, conformance.Conformance, func(ctx ginkgo.Spec
 })
 
 var _ = conformance.Lint(boot01, conformance.Static{
-	Body: static.OfConfig(func(r *conformance.Case, _ *nextstart.Start) error { return electOneActive(r.Traits) }),
+	Body: nextstart.OfConfig(func(r *conformance.Case, _ *nextstart.Start) error { return electOneActive(r.Traits) }),
 
 	Remaining: "the cluster IDs and the Raft servers", Settings: []string{"storage", "replicas"},
 })

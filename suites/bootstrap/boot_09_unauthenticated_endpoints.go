@@ -19,7 +19,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/vault/vaulthcl"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
-	"github.com/vaultproof/vaultproof/suites/internal/inspect/static"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/walk"
 )
 
@@ -67,7 +66,7 @@ var _ = conformance.Assert(boot09, conformance.Conformance, func(ctx ginkgo.Spec
 // The part of BOOT-09 that vaultproof lint runs.
 var _ = conformance.Lint(boot09, conformance.Static{
 	Remaining: "the responses to requests without a token", Settings: []string{"enable_unauthenticated_access"},
-	Body: static.OfConfig(func(r *conformance.Case, start *nextstart.Start) error {
+	Body: nextstart.OfConfig(func(r *conformance.Case, start *nextstart.Start) error {
 		open, err := openIn(start.ConfigTexts())
 		if err != nil {
 			return r.ObservationError(err)

@@ -18,7 +18,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/vault/vaulthcl"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
-	"github.com/vaultproof/vaultproof/suites/internal/inspect/static"
 )
 
 var (
@@ -145,7 +144,7 @@ func declaredPodRole(ctx context.Context, t *target.Target, account string) (str
 		}
 	}
 	for ref := range ofVault {
-		if _, declared := rules[ref]; !declared && static.MayBeShared(ref) {
+		if _, declared := rules[ref]; !declared && nextstart.MayBeShared(ref) {
 			return "", false // a shared role may grant the rest
 		}
 	}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
-	"github.com/vaultproof/vaultproof/suites/internal/inspect/static"
 )
 
 var iso13 = conformance.Check{
@@ -44,7 +43,7 @@ var _ = conformance.Assert(iso13, conformance.Conformance, func(ctx ginkgo.SpecC
 })
 
 var _ = conformance.Lint(iso13, conformance.Static{
-	Body: static.OfConfig(func(r *conformance.Case, start *nextstart.Start) error {
+	Body: nextstart.OfConfig(func(r *conformance.Case, start *nextstart.Start) error {
 		return start.CheckCredentials(nextstart.NotRunning(r.Traits)).RecordAll(r)
 	}),
 	Remaining: "addresses and variables from objects that are not in the manifests",

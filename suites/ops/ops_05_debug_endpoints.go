@@ -14,7 +14,6 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
-	"github.com/vaultproof/vaultproof/suites/internal/inspect/static"
 )
 
 var ops05 = conformance.Check{
@@ -74,7 +73,7 @@ var _ = conformance.Assert(ops05, conformance.Conformance, func(ctx ginkgo.SpecC
 })
 
 var _ = conformance.Lint(ops05, conformance.Static{
-	Body: static.OfConfig(staticEndpoints), Remaining: "the responses to requests without a token",
+	Body: nextstart.OfConfig(staticEndpoints), Remaining: "the responses to requests without a token",
 	Settings: append([]string{"raw_storage_endpoint", "introspection_endpoint"}, unauthenticatedSettings...),
 })
 

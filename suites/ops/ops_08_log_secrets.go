@@ -13,7 +13,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/judge"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
-	"github.com/vaultproof/vaultproof/suites/internal/inspect/static"
 )
 
 var ops08 = conformance.Check{
@@ -69,7 +68,7 @@ var _ = conformance.Assert(ops08, conformance.Conformance, func(ctx ginkgo.SpecC
 })
 
 var _ = conformance.Lint(ops08, conformance.Static{
-	Body: static.OfConfig(func(r *conformance.Case, start *nextstart.Start) error {
+	Body: nextstart.OfConfig(func(r *conformance.Case, start *nextstart.Start) error {
 		levels := configuredLevels(start.Spec, levelVariables(r.Target), start.ConfigTexts())
 		applyOverrides(levels, start)
 		return notVerbose(levels)

@@ -22,7 +22,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
-	"github.com/vaultproof/vaultproof/suites/internal/inspect/static"
 )
 
 var ops12 = conformance.Check{
@@ -63,7 +62,7 @@ var _ = conformance.Assert(ops12, conformance.Conformance, func(ctx ginkgo.SpecC
 })
 
 var _ = conformance.Lint(ops12, conformance.Static{
-	Body: static.UnlessHidden(checkDeclaredProbes), Decisive: true, Settings: []string{"livenessProbe", "startupProbe", "readinessProbe"},
+	Body: nextstart.UnlessHidden(checkDeclaredProbes), Decisive: true, Settings: []string{"livenessProbe", "startupProbe", "readinessProbe"},
 })
 
 // checkDeclaredProbes also warns about a short time for the start: Vault opens Raft's database before it listens.

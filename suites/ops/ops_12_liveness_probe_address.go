@@ -16,7 +16,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
 	"github.com/vaultproof/vaultproof/pkg/vault/vaulthcl"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
-	"github.com/vaultproof/vaultproof/suites/internal/inspect/podports"
 )
 
 var probeMissesVault = conformance.Cause{
@@ -50,7 +49,7 @@ func probeAddresses(ctx context.Context, r *conformance.Case, vault corev1.Conta
 		if start == nil {
 			start = conformance.Observe(nextstart.ReadManifests(ctx, r.Target))
 		}
-		ports := podports.Of(start, r.Traits.Mesh != "")
+		ports := nextstart.PortsOf(start, r.Traits.Mesh != "")
 		problem := ""
 		switch l, found := ports.Listener(port, to.local || r.Traits.Mesh != ""); {
 		case found:
@@ -59,12 +58,12 @@ func probeAddresses(ctx context.Context, r *conformance.Case, vault corev1.Conta
 			if err := start.Rejects(nextstart.Cluster{}, r.Traits, l, client); err != nil && to.scheme != "" {
 				problem = "fails: " + err.Error()
 			}
-		case ports.Use(port) == podports.Unknown:
+		case ports.Use(port) == nextstart.UnknownPort:
 			hidden = ports.Hidden
-		case ports.Use(port) == podports.Undeclared:
+		case ports.Use(port) == nextstart.UndeclaredPort:
 			r.WarnOf(conformance.Cause{Fix: probeMissesVault.Fix},
 				"the %s connects to port %d, which no sidecar declares, and Vault listens on %s: unless a sidecar listens there, %s", p.field, port, ports.Addresses(), p.effect)
-		case ports.Use(port) == podports.Closed, ports.Use(port) == podports.Cluster: // Vault opens the cluster port only after unsealing
+		case ports.Use(port) == nextstart.ClosedPort, ports.Use(port) == nextstart.ClusterPort: // Vault opens the cluster port only after unsealing
 			problem = fmt.Sprintf("connects to port %d, but Vault listens on %s", port, ports.Addresses())
 			if !to.local {
 				problem = fmt.Sprintf("connects to port %d of the pod's IP address, but Vault listens on %s", port, ports.Addresses())

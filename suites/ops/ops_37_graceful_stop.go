@@ -15,7 +15,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/shutdown"
-	"github.com/vaultproof/vaultproof/suites/internal/inspect/static"
 )
 
 var ops37 = conformance.Check{
@@ -54,7 +53,7 @@ var _ = conformance.Assert(ops37, conformance.Conformance, func(ctx ginkgo.SpecC
 })
 
 var _ = conformance.Lint(ops37, conformance.Static{
-	Body: static.UnlessHidden(checkStop), Remaining: "the entrypoint of the image",
+	Body: nextstart.UnlessHidden(checkStop), Remaining: "the entrypoint of the image",
 	Settings: []string{"terminationGracePeriodSeconds", "stopSignal", "args", "command", "preStop"},
 })
 

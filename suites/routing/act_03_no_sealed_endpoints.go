@@ -18,7 +18,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/readiness"
-	"github.com/vaultproof/vaultproof/suites/internal/inspect/static"
 )
 
 var act03 = conformance.Check{
@@ -60,7 +59,7 @@ var _ = conformance.Assert(act03, conformance.Conformance, func(ctx ginkgo.SpecC
 
 var _ = conformance.Lint(act03, conformance.Static{
 	Decisive: true, Settings: []string{"publishNotReadyAddresses", "readinessProbe", "targetPort", "protocol", "selector", "backend"},
-	Body: static.UnlessHidden(func(ctx context.Context, r *conformance.Case) (failure, hidden error) {
+	Body: nextstart.UnlessHidden(func(ctx context.Context, r *conformance.Case) (failure, hidden error) {
 		routing := r.Proven(errors.Join(declaredEndpoints(ctx, r), declaredClients(ctx, r)))
 		failure, hidden = checkServices(ctx, r)
 		return errors.Join(failure, routing), hidden

@@ -17,7 +17,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target/ingress"
 	"github.com/vaultproof/vaultproof/pkg/vault/vaulthcl"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
-	"github.com/vaultproof/vaultproof/suites/internal/inspect/podports"
 )
 
 // This file follows the Ingresses, the routes and the load balancers in front of Vault's Services to its listener.
@@ -37,7 +36,7 @@ var (
 type entrances struct {
 	*conformance.Case
 	start    *nextstart.Start
-	ports    podports.Pod
+	ports    nextstart.Ports
 	services []corev1.Service
 	routes   []ingress.Route
 }
@@ -51,7 +50,7 @@ func checkEntrances(ctx context.Context, r *conformance.Case, services []corev1.
 		return nil
 	}
 	e.start = conformance.Observe(nextstart.ReadManifests(ctx, r.Target))
-	e.ports = podports.Of(e.start, r.Traits.Mesh != "")
+	e.ports = nextstart.PortsOf(e.start, r.Traits.Mesh != "")
 	if failed := nextstart.RequestFailure(e.ports.Hidden); !target.Denied(failed) { // most roles may not read Secrets
 		r.Unchecked("the listener behind the routes", failed)
 	}
@@ -79,7 +78,7 @@ func (e entrances) checkBackendPorts() error {
 			switch port, found := b.PortIn(e.services[i]); {
 			case !found:
 				failures = append(failures, cause.Errorf(route.Object, text, route.Object, b.Port, "Service "+b.Service+" does not have"))
-			case e.ports.Use(e.podPort(port)) == podports.Cluster && e.hasAPIPort(e.services[i]):
+			case e.ports.Use(e.podPort(port)) == nextstart.ClusterPort && e.hasAPIPort(e.services[i]):
 				failures = append(failures, cause.Errorf(route.Object, text, route.Object, b.Port, "leads to Vault's cluster port"))
 			case route.ProxyProtocol != "":
 				e.warnOfProxyHeader(route.Object, route.ProxyProtocol, port)
@@ -91,7 +90,7 @@ func (e entrances) checkBackendPorts() error {
 
 // hasAPIPort reports whether a port of a Service leads to a listener. leadToAPIPort reports one without.
 func (e entrances) hasAPIPort(s corev1.Service) bool {
-	return slices.ContainsFunc(s.Spec.Ports, func(p corev1.ServicePort) bool { return e.ports.Use(e.podPort(p)) == podports.API })
+	return slices.ContainsFunc(s.Spec.Ports, func(p corev1.ServicePort) bool { return e.ports.Use(e.podPort(p)) == nextstart.APIPort })
 }
 
 // checkSchemes compares the protocol of each route with the listener's. On a cluster, it leaves those whose controller

@@ -17,7 +17,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
-	"github.com/vaultproof/vaultproof/suites/internal/inspect/podports"
 )
 
 var (
@@ -47,8 +46,8 @@ var (
 // hidden explains why a port could not be evaluated.
 func leadToAPIPort(ctx context.Context, r *conformance.Case, services []corev1.Service, spec corev1.PodSpec) (failure, hidden error) {
 	containers := slices.Concat(spec.Containers, spec.InitContainers)
-	ports := sync.OnceValue(func() podports.Pod {
-		return podports.Of(conformance.Observe(nextstart.ReadManifests(ctx, r.Target)), r.Traits.Mesh != "")
+	ports := sync.OnceValue(func() nextstart.Ports {
+		return nextstart.PortsOf(conformance.Observe(nextstart.ReadManifests(ctx, r.Target)), r.Traits.Mesh != "")
 	})
 	isTCP := func(p corev1.ServicePort) bool { return p.Protocol == "" || p.Protocol == corev1.ProtocolTCP }
 	broken := map[string][]string{} // a chart gives several Services the same ports
@@ -72,15 +71,15 @@ func leadToAPIPort(ctx context.Context, r *conformance.Case, services []corev1.S
 			case port == 0 && r.Traits.Mesh != "" && int(p.Port) != r.Target.Port(): // the proxy's ports are not in the template
 			case port == 0:
 				problem = fmt.Sprintf("port %d has the targetPort %q, which no container of the Vault pods declares", p.Port, to.StrVal)
-			case ports().Use(port) == podports.API:
+			case ports().Use(port) == nextstart.APIPort:
 				serves = true
-			case ports().Use(port) == podports.Unknown:
+			case ports().Use(port) == nextstart.UnknownPort:
 				hidden = ports().Hidden
 			case problem != "":
-			case ports().Use(port) == podports.Closed, ports().Use(port) == podports.Cluster && int(p.Port) == r.Target.Port():
+			case ports().Use(port) == nextstart.ClosedPort, ports().Use(port) == nextstart.ClusterPort && int(p.Port) == r.Target.Port():
 				problem = fmt.Sprintf("port %d has the targetPort %s, but Vault's API listens on %s",
 					p.Port, to.String(), ports().Addresses())
-			case ports().Use(port) == podports.Undeclared && s.Name == r.Target.ActiveService:
+			case ports().Use(port) == nextstart.UndeclaredPort && s.Name == r.Target.ActiveService:
 				r.WarnOf(conformance.Cause{ID: wrongTargetPort.ID, Fix: wrongTargetPort.Fix}, "Service %s has the targetPort %d, which no sidecar declares, and Vault listens on %s: "+
 					"unless a sidecar listens there, clients cannot connect", s.Name, port, ports().Addresses())
 			}

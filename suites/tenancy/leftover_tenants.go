@@ -160,7 +160,7 @@ func (l leftovers) states(t tenancy.Tenant) (string, error) {
 	var all strings.Builder
 	for _, run := range runs {
 		// Most runs have no such file, and one that cannot be read proves nothing.
-		state, _ := os.ReadFile(filepath.Join(l.artifacts, run.Name(), terraformDir, t.Name, terraform.StateFile))
+		state, _ := os.ReadFile(filepath.Join(l.artifacts, run.Name(), terraformDir, t.Name, runner.StateFile))
 		all.Write(state)
 	}
 	return all.String(), nil

@@ -8,7 +8,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/bootstrap/policies"
-	modules "github.com/vaultproof/vaultproof/deploy/terraform"
+	"github.com/vaultproof/vaultproof/deploy/terraform"
 	"github.com/vaultproof/vaultproof/deploy/terraform/runner"
 	"github.com/vaultproof/vaultproof/deploy/terraform/terraformtest"
 	"github.com/vaultproof/vaultproof/pkg/base/owned"
@@ -37,8 +37,8 @@ func TestATenantIsSweptOnlyWithProof(t *testing.T) {
 	}
 	artifacts, empty := t.TempDir(), t.TempDir()
 	killedRun := func(id string) {
-		w := terraformtest.Open(t, terraform.Config{
-			Tool: tool, Vault: terraformtest.Vault(t, v, provisioner.Token()), Module: terraformtest.Module(t, modules.Tenant),
+		w := terraformtest.Open(t, runner.Config{
+			Tool: tool, Vault: terraformtest.Vault(t, v, provisioner.Token()), Module: terraformtest.Module(t, terraform.Tenant),
 			Variables: variables, Dir: filepath.Join(artifacts, id, terraformDir, tenant.Name),
 		})
 		g.Expect(w.Apply(ctx)).To(Succeed())

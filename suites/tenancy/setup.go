@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/vault/api"
 
-	modules "github.com/vaultproof/vaultproof/deploy/terraform"
+	"github.com/vaultproof/vaultproof/deploy/terraform"
 	"github.com/vaultproof/vaultproof/deploy/terraform/runner"
 	"github.com/vaultproof/vaultproof/fixtures/tenant/workload"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
@@ -35,9 +35,9 @@ type Env struct {
 	Door *tenancy.IngressClient
 	A, B tenancy.Tenant
 	// Terraform returns the workspace that provisioned a tenant. Its state is kept until the run ends.
-	Terraform func(tenancy.Tenant) *terraform.Workspace
+	Terraform func(tenancy.Tenant) *runner.Workspace
 
-	tool      terraform.Tool
+	tool      runner.Tool
 	short     token
 	leftovers leftovers
 	// databases are the tenants' database engines as this run created them, by path.
@@ -59,7 +59,7 @@ func tenants(ctx context.Context, r *conformance.Case) (*Env, error) {
 	if r.Target.Plaintext {
 		return nil, r.Skip("TLS is disabled (see TLS-05), and tenants connect only over TLS")
 	}
-	tool, err := terraform.Find(r.Tenants.Terraform, r.Tenants.Mirror)
+	tool, err := runner.Find(r.Tenants.Terraform, r.Tenants.Mirror)
 	if err != nil {
 		return nil, r.Skip("setting up tenants requires Terraform: %v", err)
 	}
@@ -74,7 +74,7 @@ func tenants(ctx context.Context, r *conformance.Case) (*Env, error) {
 }
 
 // setUp removes the leftovers of earlier runs and recreates the tenants, in Vault and in the tenant cluster.
-func setUp(ctx context.Context, r *conformance.Case, tool terraform.Tool) (*Env, error) {
+func setUp(ctx context.Context, r *conformance.Case, tool runner.Tool) (*Env, error) {
 	cluster, err := tenancy.Open(ctx, r.Tenants.Kubeconfig)
 	if err != nil {
 		return nil, err
@@ -109,8 +109,8 @@ func setUp(ctx context.Context, r *conformance.Case, tool terraform.Tool) (*Env,
 	if e.short, err = shortest(ctx, cluster, e.A); err != nil {
 		return nil, err
 	}
-	workspaces := map[string]*terraform.Workspace{}
-	e.Terraform = func(t tenancy.Tenant) *terraform.Workspace { return workspaces[t.Name] }
+	workspaces := map[string]*runner.Workspace{}
+	e.Terraform = func(t tenancy.Tenant) *runner.Workspace { return workspaces[t.Name] }
 	for _, t := range e.both() {
 		w, err := e.workspace(ctx, r, t)
 		if err != nil {
@@ -126,7 +126,7 @@ func setUp(ctx context.Context, r *conformance.Case, tool terraform.Tool) (*Env,
 }
 
 // plan retries a Terraform plan that fails, as it does while Vault has no active pod.
-func plan(ctx context.Context, w *terraform.Workspace) (changes []terraform.Change, err error) {
+func plan(ctx context.Context, w *runner.Workspace) (changes []runner.Change, err error) {
 	err = retry(ctx, func() error {
 		changes, err = w.Plan(ctx)
 		return err
@@ -135,7 +135,7 @@ func plan(ctx context.Context, w *terraform.Workspace) (changes []terraform.Chan
 }
 
 // planTenant returns the changes in the plan of a tenant's workspace.
-func (e *Env) planTenant(ctx context.Context, t tenancy.Tenant) ([]terraform.Change, error) {
+func (e *Env) planTenant(ctx context.Context, t tenancy.Tenant) ([]runner.Change, error) {
 	changes, err := plan(ctx, e.Terraform(t))
 	return changes, withPrefix("tenant "+t.Name, err)
 }
@@ -152,8 +152,8 @@ func (e *Env) both() []tenancy.Tenant { return []tenancy.Tenant{e.A, e.B} }
 
 // workspace returns the Terraform workspace that provisions a tenant. It connects through the tenants' ingress, and
 // reads the target's provisioner token again for each command.
-func (e *Env) workspace(ctx context.Context, r *conformance.Case, t tenancy.Tenant) (*terraform.Workspace, error) {
-	module, err := modules.Module(modules.Tenant)
+func (e *Env) workspace(ctx context.Context, r *conformance.Case, t tenancy.Tenant) (*runner.Workspace, error) {
+	module, err := terraform.Module(terraform.Tenant)
 	if err != nil {
 		return nil, err
 	}
@@ -161,9 +161,9 @@ func (e *Env) workspace(ctx context.Context, r *conformance.Case, t tenancy.Tena
 	if err != nil {
 		return nil, err
 	}
-	return terraform.Open(terraform.Config{
+	return runner.Open(runner.Config{
 		Tool: e.tool,
-		Vault: terraform.Vault{
+		Vault: runner.Vault{
 			ServerName: e.Door.Host, CA: r.Target.CA, Dial: e.Door.Dial,
 			Token: r.Target.ProvisionerToken,
 		},

@@ -55,7 +55,7 @@ var _ = conformance.Assert(ten05, conformance.Conformance, func(ctx ginkgo.SpecC
 		conformance.Observe(env.planTenant(ctx, t))
 		seen, err := search.workspace(env.Terraform(t))
 		if err == nil {
-			err = seen.complete(terraform.StateFile, terraform.PlanFile, terraform.LockFile, terraform.LogFile)
+			err = seen.complete(runner.StateFile, runner.PlanFile, runner.LockFile, runner.LogFile)
 		}
 		conformance.Prepare(withPrefix("tenant "+t.Name, err))
 		r.Measure("searched_"+t.Name+"_bytes", float64(seen.bytes))
@@ -95,7 +95,7 @@ func (c canaries) search(needles []leak.Needle) (*search, error) {
 
 // control makes Terraform leak the canaries, using the same tool as a tenant's workspace, and verifies that the search
 // finds them in every kind of file.
-func (c canaries) control(ctx context.Context, like *terraform.Workspace, s *search) (err error) {
+func (c canaries) control(ctx context.Context, like *runner.Workspace, s *search) (err error) {
 	w, err := like.Another(leaky, map[string]any{"canaries": c})
 	if err != nil {
 		return fmt.Errorf("control module with deliberate leaks: %w", err)
@@ -116,7 +116,7 @@ func (c canaries) control(ctx context.Context, like *terraform.Workspace, s *sea
 
 // found returns an error if the search by value or by pattern missed a canary in a file that must contain it.
 func (c canaries) found(seen scanResult) error {
-	for _, file := range []string{terraform.StateFile, terraform.PlanFile, terraform.LogFile} {
+	for _, file := range []string{runner.StateFile, runner.PlanFile, runner.LogFile} {
 		for name := range c {
 			if !slices.Contains(seen.secrets[file], "canary: "+name) {
 				return fmt.Errorf("the search missed %s that the control module wrote to %s, so finding no secrets would prove nothing", name, file)
@@ -172,7 +172,7 @@ func containNoSecrets(t tenancy.Tenant) OmegaMatcher {
 type search struct{ scanner *leak.Scanner }
 
 // workspace searches every file of a workspace.
-func (s *search) workspace(w *terraform.Workspace) (scanResult, error) {
+func (s *search) workspace(w *runner.Workspace) (scanResult, error) {
 	l := scanResult{secrets: map[string][]string{}}
 	var err error
 	if l.files, err = w.Files(); err != nil {
@@ -204,7 +204,7 @@ func (s *search) file(path, name string, l *scanResult) error {
 			l.secrets[name] = append(l.secrets[name], f.Needle)
 		}
 	}
-	if strings.HasPrefix(name, terraform.ProvidersDir+"/") {
+	if strings.HasPrefix(name, runner.ProvidersDir+"/") {
 		return nil // unmodified provider binaries may contain example tokens
 	}
 	content, err := os.ReadFile(path)

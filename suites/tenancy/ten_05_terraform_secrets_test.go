@@ -26,11 +26,11 @@ const (
 )
 
 // left returns a workspace that contains the given files.
-func left(t *testing.T, files map[string][]byte) *terraform.Workspace {
+func left(t *testing.T, files map[string][]byte) *runner.Workspace {
 	t.Helper()
-	w := terraformtest.Open(t, terraform.Config{
+	w := terraformtest.Open(t, runner.Config{
 		Module: leaky,
-		Vault:  terraform.Vault{Address: "https://vault.example.com", Token: func(context.Context) ([]byte, error) { return nil, nil }},
+		Vault:  runner.Vault{Address: "https://vault.example.com", Token: func(context.Context) ([]byte, error) { return nil, nil }},
 	})
 	for name, content := range files {
 		path := filepath.Join(w.Dir(), name)
@@ -67,22 +67,22 @@ func TestSecretsInTerraformFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	clean := map[string][]byte{
-		terraform.StateFile: []byte(`{"version": 4, "resources": []}`), terraform.PlanFile: archive(t, `{"version": 4}`),
-		terraform.LockFile: []byte("# lock"), terraform.LogFile: []byte("== terraform plan\nNo changes."),
+		runner.StateFile: []byte(`{"version": 4, "resources": []}`), runner.PlanFile: archive(t, `{"version": 4}`),
+		runner.LockFile: []byte("# lock"), runner.LogFile: []byte("== terraform plan\nNo changes."),
 	}
 	for name, c := range map[string]struct {
 		file    string
 		content []byte
 		want    string
 	}{
-		"clean":                          {terraform.LogFile, []byte("No changes."), ""},
-		"token in the state":             {terraform.StateFile, []byte(`{"token": "` + provisionerToken + `"}`), "module/terraform.tfstate contains provisioner-token, what looks like a Vault token"},
-		"token in the backup, encoded":   {terraform.StateFile + ".backup", []byte(base64.StdEncoding.EncodeToString([]byte(provisionerToken))), "module/terraform.tfstate.backup contains provisioner-token"},
-		"reviewer's token in the plan":   {terraform.PlanFile, archive(t, `{"token_reviewer_jwt": "`+reviewerToken+`"}`), "module/last.tfplan contains what looks like a JSON web token"},
-		"child token in the log":         {terraform.LogFile, []byte("X-Vault-Token: hvs.CAESISomeOtherTokenThatIsNowhere"), "commands.log contains what looks like a Vault token"},
+		"clean":                          {runner.LogFile, []byte("No changes."), ""},
+		"token in the state":             {runner.StateFile, []byte(`{"token": "` + provisionerToken + `"}`), "module/terraform.tfstate contains provisioner-token, what looks like a Vault token"},
+		"token in the backup, encoded":   {runner.StateFile + ".backup", []byte(base64.StdEncoding.EncodeToString([]byte(provisionerToken))), "module/terraform.tfstate.backup contains provisioner-token"},
+		"reviewer's token in the plan":   {runner.PlanFile, archive(t, `{"token_reviewer_jwt": "`+reviewerToken+`"}`), "module/last.tfplan contains what looks like a JSON web token"},
+		"child token in the log":         {runner.LogFile, []byte("X-Vault-Token: hvs.CAESISomeOtherTokenThatIsNowhere"), "commands.log contains what looks like a Vault token"},
 		"key in .terraform":              {"module/.terraform/terraform.tfstate", []byte("-----BEGIN RSA PRIVATE KEY-----"), "module/.terraform/terraform.tfstate contains what looks like a private key"},
-		"an example in a provider":       {terraform.ProvidersDir + "/registry/provider", []byte("such as " + reviewerToken), ""},
-		"the token in a provider's file": {terraform.ProvidersDir + "/registry/provider", []byte(provisionerToken), "contains provisioner-token"},
+		"an example in a provider":       {runner.ProvidersDir + "/registry/provider", []byte("such as " + reviewerToken), ""},
+		"the token in a provider's file": {runner.ProvidersDir + "/registry/provider", []byte(provisionerToken), "contains provisioner-token"},
 	} {
 		files := map[string][]byte{}
 		for file, content := range clean {
@@ -91,7 +91,7 @@ func TestSecretsInTerraformFiles(t *testing.T) {
 		files[c.file] = c.content
 		seen, err := search.workspace(left(t, files))
 		if err == nil {
-			err = seen.complete(terraform.StateFile, terraform.PlanFile, terraform.LockFile, terraform.LogFile)
+			err = seen.complete(runner.StateFile, runner.PlanFile, runner.LockFile, runner.LogFile)
 		}
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
@@ -103,12 +103,12 @@ func TestSecretsInTerraformFiles(t *testing.T) {
 			t.Errorf("%s: the secret is in the message", name)
 		}
 	}
-	delete(clean, terraform.PlanFile)
+	delete(clean, runner.PlanFile)
 	seen, err := search.workspace(left(t, clean))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := seen.complete(terraform.StateFile, terraform.PlanFile); err == nil || !strings.Contains(err.Error(), "cannot search module/last.tfplan") {
+	if err := seen.complete(runner.StateFile, runner.PlanFile); err == nil || !strings.Contains(err.Error(), "cannot search module/last.tfplan") {
 		t.Errorf("without a plan to search: %v", err)
 	}
 }
@@ -120,7 +120,7 @@ func TestMissedCanaryIsReported(t *testing.T) {
 		t.Fatal(err)
 	}
 	all := c["a Vault token"] + " " + c["a JSON web token"] + " " + c["an unseal key"]
-	files := map[string][]byte{terraform.StateFile: []byte(all), terraform.PlanFile: archive(t, all), terraform.LogFile: []byte(all)}
+	files := map[string][]byte{runner.StateFile: []byte(all), runner.PlanFile: archive(t, all), runner.LogFile: []byte(all)}
 	seen, err := search.workspace(left(t, files))
 	if err != nil {
 		t.Fatal(err)
@@ -128,7 +128,7 @@ func TestMissedCanaryIsReported(t *testing.T) {
 	if err := c.found(seen); err != nil {
 		t.Errorf("all is there: %v", err)
 	}
-	files[terraform.PlanFile] = archive(t, c["a Vault token"]+" "+c["a JSON web token"])
+	files[runner.PlanFile] = archive(t, c["a Vault token"]+" "+c["a JSON web token"])
 	if seen, err = search.workspace(left(t, files)); err != nil {
 		t.Fatal(err)
 	}
@@ -141,9 +141,9 @@ func TestMissedCanaryIsReported(t *testing.T) {
 func TestTheControlLeaks(t *testing.T) {
 	vault := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, `{"data": {}}`) }))
 	t.Cleanup(vault.Close)
-	w := terraformtest.Open(t, terraform.Config{
+	w := terraformtest.Open(t, runner.Config{
 		Tool: terraformtest.Tool(t), Module: leaky, Variables: map[string]any{"canaries": map[string]string{}},
-		Vault: terraform.Vault{Address: vault.URL, Token: func(context.Context) ([]byte, error) { return []byte("none"), nil }},
+		Vault: runner.Vault{Address: vault.URL, Token: func(context.Context) ([]byte, error) { return []byte("none"), nil }},
 	})
 	c := newCanaries()
 	search, err := c.search(nil)

@@ -161,9 +161,9 @@ func (r round) String() string {
 
 // detectDrifts checks that a plan names every drift of the round, and nothing else.
 func detectDrifts(r round, at time.Time) OmegaMatcher {
-	return conformance.Matcher(func(changes []terraform.Change) error {
+	return conformance.Matcher(func(changes []runner.Change) error {
 		for _, d := range r {
-			own := slices.DeleteFunc(slices.Clone(changes), func(c terraform.Change) bool { return c.Address != d.resource && r.changes(c.Address) })
+			own := slices.DeleteFunc(slices.Clone(changes), func(c runner.Change) bool { return c.Address != d.resource && r.changes(c.Address) })
 			if err := d.found(at, own); err != nil {
 				return err
 			}
@@ -174,7 +174,7 @@ func detectDrifts(r round, at time.Time) OmegaMatcher {
 
 // beEmptyPlan fails unless the plan is empty.
 func beEmptyPlan(t tenancy.Tenant, when string) OmegaMatcher {
-	return conformance.Matcher(func(changes []terraform.Change) error {
+	return conformance.Matcher(func(changes []runner.Change) error {
 		if len(changes) == 0 {
 			return nil
 		}
@@ -183,7 +183,7 @@ func beEmptyPlan(t tenancy.Tenant, when string) OmegaMatcher {
 }
 
 // found checks that a plan names the drift, and nothing else.
-func (d drift) found(at time.Time, changes []terraform.Change) error {
+func (d drift) found(at time.Time, changes []runner.Change) error {
 	seen := false
 	var others []error
 	for _, c := range changes {

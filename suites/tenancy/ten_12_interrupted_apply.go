@@ -77,7 +77,7 @@ var _ = conformance.Assert(ten12, conformance.Chaos, func(ctx ginkgo.SpecContext
 })
 
 // newcomerWorkspace prepares the workspace of a tenant that does not exist yet. It is destroyed when the run ends.
-func (e *Env) newcomerWorkspace(ctx context.Context, r *conformance.Case) (*terraform.Workspace, error) {
+func (e *Env) newcomerWorkspace(ctx context.Context, r *conformance.Case) (*runner.Workspace, error) {
 	t := e.Cluster.Tenant(newcomer)
 	if err := e.sweepVault(ctx, r, t); err != nil {
 		return nil, err
@@ -91,7 +91,7 @@ func (e *Env) newcomerWorkspace(ctx context.Context, r *conformance.Case) (*terr
 }
 
 // rehearse provisions and removes the tenant without a fault, and returns how long the apply took.
-func rehearse(ctx context.Context, w *terraform.Workspace) (time.Duration, error) {
+func rehearse(ctx context.Context, w *runner.Workspace) (time.Duration, error) {
 	// The first command also runs init, which must not be timed. This one starts no provider.
 	if _, _, err := w.Versions(ctx); err != nil {
 		return 0, err
@@ -119,7 +119,7 @@ type apply struct {
 
 // interrupt starts an apply and kills the active Vault after a delay. It reports whether the apply was still running
 // when the outage began.
-func interrupt(ctx context.Context, r *conformance.Case, w *terraform.Workspace, n int, after time.Duration) (apply, bool, error) {
+func interrupt(ctx context.Context, r *conformance.Case, w *runner.Workspace, n int, after time.Duration) (apply, bool, error) {
 	states, err := r.WaitHealthy(ctx, trial.HealthyTimeout)
 	if err != nil {
 		return apply{}, false, r.Inconclusive("Vault was not healthy before the fault: %w", err)
@@ -177,7 +177,7 @@ func (a apply) notResumed(err error) error {
 
 // beEmptyPlanAfter checks the plan that follows an interrupted apply and a complete one.
 func beEmptyPlanAfter(interrupted apply) OmegaMatcher {
-	return conformance.Matcher(func(changes []terraform.Change) error {
+	return conformance.Matcher(func(changes []runner.Change) error {
 		if len(changes) == 0 {
 			return nil
 		}
@@ -186,7 +186,7 @@ func beEmptyPlanAfter(interrupted apply) OmegaMatcher {
 }
 
 // describeChanges formats changes for a message.
-func describeChanges(changes []terraform.Change) string {
+func describeChanges(changes []runner.Change) string {
 	var words []string
 	for _, c := range changes {
 		words = append(words, c.String())

@@ -34,11 +34,11 @@ func TestApplyOverlapsOutage(t *testing.T) {
 
 func TestConverged(t *testing.T) {
 	cut := apply{ended: time.Date(2026, 5, 1, 12, 0, 0, 0, time.UTC), err: errors.New("EOF")}
-	left := []terraform.Change{{Address: "vault_policy.app", Actions: []string{"create"}}}
+	left := []runner.Change{{Address: "vault_policy.app", Actions: []string{"create"}}}
 	for name, c := range map[string]struct {
 		cut   apply
 		again error
-		left  []terraform.Change
+		left  []runner.Change
 		want  string
 	}{
 		"completed":         {cut, nil, nil, ""},

@@ -19,7 +19,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/vault/vaulthcl"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
-	"github.com/vaultproof/vaultproof/suites/internal/inspect/static"
 )
 
 var tls05 = conformance.Check{
@@ -101,7 +100,7 @@ func staticPlaintext(ctx context.Context, r *conformance.Case) error {
 	if r.Target.Plaintext && r.Traits.Mesh != "" {
 		return withExposure(ctx, r, staticMesh(ctx, r))
 	}
-	return withExposure(ctx, r, static.OfConfig(staticListeners)(ctx, r))
+	return withExposure(ctx, r, nextstart.OfConfig(staticListeners)(ctx, r))
 }
 
 func staticListeners(r *conformance.Case, start *nextstart.Start) error {

@@ -14,7 +14,6 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
-	"github.com/vaultproof/vaultproof/suites/internal/inspect/static"
 )
 
 var tls06 = conformance.Check{
@@ -58,7 +57,7 @@ var _ = conformance.Assert(tls06, conformance.Conformance, func(ctx ginkgo.SpecC
 })
 
 var _ = conformance.Lint(tls06, conformance.Static{
-	Body: static.OfConfig(staticVersions), Remaining: "handshakes with the pods", Settings: []string{"tls_min_version", "tls_max_version", "tls_cipher_suites"},
+	Body: nextstart.OfConfig(staticVersions), Remaining: "handshakes with the pods", Settings: []string{"tls_min_version", "tls_max_version", "tls_cipher_suites"},
 })
 
 var versionsByName = map[string]uint16{"tls10": tls.VersionTLS10, "tls11": tls.VersionTLS11, "tls12": tls.VersionTLS12, "tls13": tls.VersionTLS13}
@@ -81,7 +80,7 @@ func staticVersions(r *conformance.Case, start *nextstart.Start) error {
 			m.weak, m.configured = suite.ID, append(m.configured, suite.Name)
 		}
 	}
-	return modern(static.FirstPod(r.Target), r.Target.Port(), m)
+	return modern(nextstart.FirstPod(r.Target), r.Target.Port(), m)
 }
 
 // matrix records the TLS versions and ciphers that a server accepted.

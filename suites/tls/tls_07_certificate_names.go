@@ -18,7 +18,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/vault/vaulthcl"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
-	"github.com/vaultproof/vaultproof/suites/internal/inspect/static"
 )
 
 var tls07 = conformance.Check{
@@ -89,7 +88,7 @@ var _ = conformance.Assert(tls07, conformance.Conformance, func(ctx ginkgo.SpecC
 })
 
 var _ = conformance.Lint(tls07, conformance.Static{
-	Body: static.OfConfig(staticJoins), Remaining: "the names in the certificates", Settings: []string{"leader_api_addr"},
+	Body: nextstart.OfConfig(staticJoins), Remaining: "the names in the certificates", Settings: []string{"leader_api_addr"},
 })
 
 func staticJoins(r *conformance.Case, start *nextstart.Start) error {

@@ -17,8 +17,8 @@ import (
 	"github.com/vaultproof/vaultproof/deploy/stack"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/kube"
-	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/record/history"
+	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/trial"
 )
 
@@ -58,7 +58,7 @@ var _ = conformance.Assert(tls10, conformance.Chaos, func(ctx ginkgo.SpecContext
 		return r.Inconclusive("Vault was not healthy before the renewal: %w", err)
 	}
 	before := conformance.Observe(r.Target.Pods(ctx))
-	span := probe.Span{Start: time.Now()}
+	span := timeline.Span{Start: time.Now()}
 	conformance.Prepare(r.Traffic.Flow(ctx, trial.Calm))
 	span.Fault = time.Now()
 	if err := trial.NoneFailed(r, during(r.Traffic.Ops(), span.Start, span.Fault)); err != nil {
@@ -190,10 +190,10 @@ func during(ops []history.Op, from, to time.Time) []history.Op {
 }
 
 // enough verifies that the load reached at least 90% of the requested rate.
-func enough(ops []history.Op, span probe.Span, rate float64) error {
+func enough(ops []history.Op, span timeline.Span, rate float64) error {
 	want := int(0.9 * rate * span.End.Sub(span.Fault).Seconds())
 	if len(ops) < want {
-		return fmt.Errorf("%w: %d operations during certificate renewal, expected at least %d", probe.ErrTraffic, len(ops), want)
+		return fmt.Errorf("%w: %d operations during certificate renewal, expected at least %d", timeline.ErrTraffic, len(ops), want)
 	}
 	return nil
 }

@@ -11,8 +11,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/vaultproof/vaultproof/pkg/base/issuer"
-	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/record/history"
+	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 )
 
@@ -65,8 +65,8 @@ func TestWhatCountsAsLoad(t *testing.T) {
 	if got := during(all, at, at.Add(2*time.Second)); len(got) != 2 {
 		t.Errorf("%d operations in between", len(got))
 	}
-	span := probe.Span{Fault: at, End: at.Add(10 * time.Second)}
-	if err := enough(all, span, 100); !errors.Is(err, probe.ErrTraffic) {
+	span := timeline.Span{Fault: at, End: at.Add(10 * time.Second)}
+	if err := enough(all, span, 100); !errors.Is(err, timeline.ErrTraffic) {
 		t.Errorf("four operations in ten seconds suffice: %v", err)
 	}
 	testutil.WantError(t, "a rate of none", enough(nil, span, 0), "")

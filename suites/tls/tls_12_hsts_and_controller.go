@@ -17,7 +17,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target/ingress"
 	"github.com/vaultproof/vaultproof/pkg/vault/vaulthcl"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
-	"github.com/vaultproof/vaultproof/suites/internal/inspect/static"
 )
 
 // hstsAtLeast is the minimum max-age: half a year, the least that browsers' preload lists require.
@@ -87,7 +86,7 @@ var _ = conformance.Assert(tls12, conformance.Conformance, func(ctx ginkgo.SpecC
 })
 
 var _ = conformance.Lint(tls12, conformance.Static{
-	Body: static.OfConfig(staticHSTS), Remaining: "the headers of the responses, and the ingress controller's version", Settings: []string{hstsHeader},
+	Body: nextstart.OfConfig(staticHSTS), Remaining: "the headers of the responses, and the ingress controller's version", Settings: []string{hstsHeader},
 })
 
 const hstsHeader = "Strict-Transport-Security"
@@ -99,7 +98,7 @@ func staticHSTS(r *conformance.Case, start *nextstart.Start) error {
 	}
 	for _, text := range start.ConfigTexts() {
 		if values := vaulthcl.Settings(text, hstsHeader); len(values) > 0 {
-			return strict(static.FirstPod(r.Target), http.Header{hstsHeader: {strings.Join(values, "; ")}})
+			return strict(nextstart.FirstPod(r.Target), http.Header{hstsHeader: {strings.Join(values, "; ")}})
 		}
 	}
 	return nil

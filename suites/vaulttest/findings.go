@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/vaultproof/vaultproof/pkg/probe"
+	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 )
 
 // Problem is a kind of failure that [Vault.Verify] detects.
@@ -144,7 +144,7 @@ func (a *App) evaluate(s step, request string, r Result) (findings []Finding) {
 	restarted := len(r.Restarts) > 0
 	late := r.Calls == 0 || r.Lag > a.ResumeWithin+s.grace
 	undecided := r.App.Open && !late // Vault never served for as long as the application may take
-	explainable := time.Duration(float64(a.ResumeWithin+s.grace) * probe.Slowdown(r.contention))
+	explainable := time.Duration(float64(a.ResumeWithin+s.grace) * timeline.Slowdown(r.contention))
 	overloaded := late && !r.unstable && r.Calls > 0 && !r.App.Open && r.Lag <= explainable
 	check(NotResumed, !r.unstable && late && !overloaded, s.hint)
 	check(NotTested, overloaded, overloadedMachine(r.contention))

@@ -18,7 +18,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	modules "github.com/vaultproof/vaultproof/deploy/terraform"
+	"github.com/vaultproof/vaultproof/deploy/terraform"
 	"github.com/vaultproof/vaultproof/pkg/base/issuer"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/tenancy"
@@ -188,7 +188,7 @@ func (o TenantOptions) apply(names *tenancy.Tenant, variables map[string]any) (m
 	if own := o.Variables["database"] != nil; own && o.PostgreSQL || !own && o.DatabasePassword != "" {
 		return nil, errors.New(`set either PostgreSQL, or Variables["database"] and its DatabasePassword`)
 	}
-	files, err := modules.Module(modules.Tenant)
+	files, err := terraform.Module(terraform.Tenant)
 	if err != nil {
 		return nil, err
 	}

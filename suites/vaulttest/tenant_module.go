@@ -16,7 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/deploy/images"
-	modules "github.com/vaultproof/vaultproof/deploy/terraform"
+	"github.com/vaultproof/vaultproof/deploy/terraform"
 	"github.com/vaultproof/vaultproof/deploy/terraform/runner"
 	"github.com/vaultproof/vaultproof/pkg/vault/vaultclient"
 )
@@ -28,7 +28,7 @@ const policiesPath = "sys/policies/acl/"
 
 // tenantModule manages a tenant's objects in Vault. Its Terraform state is the proof that a test created them.
 type tenantModule struct {
-	config          terraform.Config // without variables
+	config          runner.Config // without variables
 	withProvisioner provisioner
 	waitHealthy     func(context.Context)
 	// wrote reports whether this process has written a path with [Vault.Client].
@@ -40,15 +40,15 @@ func (v *Vault) tenantModule(ctx context.Context, name string) (*tenantModule, e
 	if err != nil {
 		return nil, err
 	}
-	files, moduleErr := modules.Module(modules.Tenant)
+	files, moduleErr := terraform.Module(terraform.Tenant)
 	dir, err := v.stateDir(ctx, name)
 	if err := errors.Join(moduleErr, err); err != nil {
 		return nil, err
 	}
 	return &tenantModule{
-		config: terraform.Config{
-			Tool: terraform.Tool{Binary: engine.Path, Mirror: engine.Mirror},
-			Vault: terraform.Vault{
+		config: runner.Config{
+			Tool: runner.Tool{Binary: engine.Path, Mirror: engine.Mirror},
+			Vault: runner.Vault{
 				Address: v.Target.Address(), ServerName: v.ServerName, CA: v.CA, Dial: v.dial, Token: v.Target.ProvisionerToken,
 			},
 			Module: files, Dir: dir,
@@ -71,7 +71,7 @@ func (v *Vault) stateDir(ctx context.Context, name string) (string, error) {
 
 // removeLeftover deletes the tenant of a killed test, unless another client has recreated or changed a part of it.
 func (m *tenantModule) removeLeftover(ctx context.Context) error {
-	_, err := os.Stat(filepath.Join(m.config.Dir, terraform.StateFile))
+	_, err := os.Stat(filepath.Join(m.config.Dir, runner.StateFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return os.RemoveAll(m.config.Dir)
 	}
@@ -81,7 +81,7 @@ func (m *tenantModule) removeLeftover(ctx context.Context) error {
 		limits := []string{"token_ttl", "token_max_ttl", "token_period", "default_ttl"}
 		return strings.HasSuffix(path, roleCopySuffix) || slices.Contains(limits, field)
 	}
-	workspace, err := terraform.Open(config)
+	workspace, err := runner.Open(config)
 	if err == nil {
 		err = m.destroy(ctx, workspace)
 	}
@@ -97,7 +97,7 @@ func (m *tenantModule) apply(ctx context.Context, state *tenantState, variables 
 	config := m.config
 	config.Variables = variables
 	config.CallerWrites = func(path, _ string) bool { return m.wrote(path) }
-	workspace, err := terraform.Open(config)
+	workspace, err := runner.Open(config)
 	if err != nil {
 		return err
 	}
@@ -116,7 +116,7 @@ func (m *tenantModule) apply(ctx context.Context, state *tenantState, variables 
 }
 
 // destroy deletes the tenant and its state. It changes nothing if any part is not as Terraform left it.
-func (m *tenantModule) destroy(ctx context.Context, workspace *terraform.Workspace) error {
+func (m *tenantModule) destroy(ctx context.Context, workspace *runner.Workspace) error {
 	// An interrupted fault may have left Vault without a leader. If it stays unhealthy, the next call reports the error.
 	recovery, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()

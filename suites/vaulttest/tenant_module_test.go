@@ -16,7 +16,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/bootstrap/policies"
-	modules "github.com/vaultproof/vaultproof/deploy/terraform"
+	"github.com/vaultproof/vaultproof/deploy/terraform"
 	"github.com/vaultproof/vaultproof/deploy/terraform/runner"
 	"github.com/vaultproof/vaultproof/deploy/terraform/terraformtest"
 	"github.com/vaultproof/vaultproof/pkg/base/owned"
@@ -52,9 +52,9 @@ func startShopVault(t *testing.T) *shopVault {
 	s.variables["kubernetes_host"] = "https://127.0.0.1:1"
 	s.variables["database"] = map[string]any{"host": "127.0.0.1", "port": 1, "name": "app", "username": "vault", "member_of": "app"}
 	s.module = &tenantModule{
-		config: terraform.Config{
+		config: runner.Config{
 			Tool: terraformtest.ToolWithProvider(t), Vault: terraformtest.Vault(t, v, login.Auth.ClientToken),
-			Module: terraformtest.Module(t, modules.Tenant), Dir: filepath.Join(t.TempDir(), "shop"),
+			Module: terraformtest.Module(t, terraform.Tenant), Dir: filepath.Join(t.TempDir(), "shop"),
 		},
 		withProvisioner: func(_ context.Context, do func(*api.Client) error) error { return do(v.Client(login.Auth.ClientToken)) },
 		waitHealthy:     func(context.Context) {},
@@ -178,7 +178,7 @@ func TestAKilledTestsStateDoesNotAdoptARealTenant(t *testing.T) {
 
 func TestTheNextTestDeletesAKilledTestsTenant(t *testing.T) {
 	for release, module := range map[string]fs.FS{
-		"2a22b93b": os.DirFS("../../deploy/terraform/runner/testdata/2a22b93b"), "current": terraformtest.Module(t, modules.Tenant),
+		"2a22b93b": os.DirFS("../../deploy/terraform/runner/testdata/2a22b93b"), "current": terraformtest.Module(t, terraform.Tenant),
 	} {
 		t.Run(release, func(t *testing.T) {
 			t.Parallel()

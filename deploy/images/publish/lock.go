@@ -9,9 +9,9 @@ import (
 
 	"github.com/vaultproof/vaultproof/deploy/chaosmesh"
 	"github.com/vaultproof/vaultproof/deploy/images"
+	"github.com/vaultproof/vaultproof/deploy/ingress/traefik"
 	"github.com/vaultproof/vaultproof/deploy/stack"
 	"github.com/vaultproof/vaultproof/pkg/kube"
-	"github.com/vaultproof/vaultproof/pkg/target/ingress"
 )
 
 // Lock records the images pushed to a registry.
@@ -39,7 +39,7 @@ func (l Lock) Digests() map[string]string {
 }
 
 // Pin configures a deployment to pull its images from the registry by digest. It ignores nil options.
-func (l Lock) Pin(vault *stack.Options, ingressOpts *ingress.Options, chaos *chaosmesh.Options) {
+func (l Lock) Pin(vault *stack.Options, ingressOpts *traefik.Options, chaos *chaosmesh.Options) {
 	if vault != nil {
 		vault.Registry, vault.Digests = l.Registry, l.Digests()
 	}

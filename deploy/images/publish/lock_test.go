@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/vaultproof/vaultproof/deploy/images"
-	"github.com/vaultproof/vaultproof/pkg/target/ingress"
+	"github.com/vaultproof/vaultproof/deploy/ingress/traefik"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 )
 
@@ -59,12 +59,12 @@ func TestLock(t *testing.T) {
 func TestTheIngressGetsTheFixedTraefikUnlessTheLockLacksIt(t *testing.T) {
 	fixed, built := "traefik:"+images.DefaultTraefik, "traefik:"+images.TraefikVersion
 	for want, pushed := range map[string][]string{fixed: {built, fixed}, built: {built}} {
-		lock, opts := Lock{Registry: "r.example", Images: map[string]Locked{}}, ingress.Options{Overlay: "gke"}
+		lock, opts := Lock{Registry: "r.example", Images: map[string]Locked{}}, traefik.Options{Overlay: "gke"}
 		for _, name := range pushed {
 			lock.Images[name] = Locked{Digest: "sha256:1"}
 		}
 		lock.Pin(nil, &opts, nil)
-		objects, err := ingress.Render(opts)
+		objects, err := traefik.Render(opts)
 		testutil.Must(t, err)
 		text, err := objects.YAML()
 		testutil.Must(t, err)

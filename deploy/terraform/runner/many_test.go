@@ -1,4 +1,4 @@
-package terraform_test
+package runner_test
 
 import (
 	"errors"
@@ -13,7 +13,7 @@ import (
 	"testing/fstest"
 	"time"
 
-	modules "github.com/vaultproof/vaultproof/deploy/terraform"
+	"github.com/vaultproof/vaultproof/deploy/terraform"
 	"github.com/vaultproof/vaultproof/deploy/terraform/runner"
 	"github.com/vaultproof/vaultproof/deploy/terraform/terraformtest"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testvault"
@@ -47,15 +47,15 @@ func TestManyTenants(t *testing.T) {
 	v := testvault.Start(t)
 	token := provisioner(t, v, "")
 	began := time.Now()
-	var all []*terraform.Workspace
+	var all []*runner.Workspace
 	for i := range *tenants {
-		all = append(all, terraformtest.Open(t, terraform.Config{
+		all = append(all, terraformtest.Open(t, runner.Config{
 			Tool: terraformtest.ToolWithProvider(t), Vault: terraformtest.Vault(t, v, token),
-			Module: terraformtest.Module(t, modules.Tenant), Variables: terraformtest.Tenant(t, fmt.Sprintf("%03d", i)),
+			Module: terraformtest.Module(t, terraform.Tenant), Variables: terraformtest.Tenant(t, fmt.Sprintf("%03d", i)),
 		}))
 	}
 	var quarters [4]quarter
-	each := func(do func(*terraform.Workspace) error, took func(*quarter) *time.Duration) {
+	each := func(do func(*runner.Workspace) error, took func(*quarter) *time.Duration) {
 		for n := range quarters {
 			part := all[len(all)*n/4 : len(all)*(n+1)/4]
 			start := time.Now()
@@ -66,16 +66,16 @@ func TestManyTenants(t *testing.T) {
 			quarters[n].vault = max(quarters[n].vault, vaultMemory(t))
 		}
 	}
-	each(func(w *terraform.Workspace) error { return w.Apply(t.Context()) }, func(q *quarter) *time.Duration { return &q.apply })
+	each(func(w *runner.Workspace) error { return w.Apply(t.Context()) }, func(q *quarter) *time.Duration { return &q.apply })
 	memory := quarters
-	each(func(w *terraform.Workspace) error {
+	each(func(w *runner.Workspace) error {
 		changes, err := w.Plan(t.Context())
 		if err == nil && len(changes) > 0 {
 			err = fmt.Errorf("the second plan is not empty: %v", changes)
 		}
 		return err
 	}, func(q *quarter) *time.Duration { return &q.plan })
-	each(func(w *terraform.Workspace) error { return w.Destroy(t.Context()) }, func(q *quarter) *time.Duration { return &q.destroy })
+	each(func(w *runner.Workspace) error { return w.Destroy(t.Context()) }, func(q *quarter) *time.Duration { return &q.destroy })
 	for n := range quarters {
 		quarters[n].vault = memory[n].vault
 		t.Logf("up to tenant %d, each: apply %s, plan %s, destroy %s; Vault had %d MB", len(all)*(n+1)/4, round(quarters[n].apply), round(quarters[n].plan), round(quarters[n].destroy), quarters[n].vault>>20)
@@ -175,7 +175,7 @@ func TestTenantModuleSupportsForEach(t *testing.T) {
 	v := testvault.Start(t)
 	variables := terraformtest.Tenant(t, "")
 	delete(variables, "name")
-	w := terraformtest.Open(t, terraform.Config{
+	w := terraformtest.Open(t, runner.Config{
 		Tool: terraformtest.ToolWithProvider(t), Vault: terraformtest.Vault(t, v, provisioner(t, v, "")),
 		Module: fleetModule(t), Variables: variables,
 	})
@@ -191,7 +191,7 @@ func TestTenantModuleSupportsForEach(t *testing.T) {
 func fleetModule(t *testing.T) fs.FS {
 	t.Helper()
 	module := fstest.MapFS{"main.tf": {Data: []byte(fleet)}}
-	tenant := terraformtest.Module(t, modules.Tenant)
+	tenant := terraformtest.Module(t, terraform.Tenant)
 	files, err := fs.Glob(tenant, "*.tf")
 	must(t, err)
 	for _, name := range files {

@@ -3,7 +3,7 @@
 // These tests are about what Terraform and Vault do in their own processes, which the race detector does not see.
 // `make unit` runs them without it.
 
-package terraform_test
+package runner_test
 
 import (
 	"maps"
@@ -17,7 +17,7 @@ import (
 	"github.com/hashicorp/vault/api"
 
 	"github.com/vaultproof/vaultproof/bootstrap/policies"
-	modules "github.com/vaultproof/vaultproof/deploy/terraform"
+	"github.com/vaultproof/vaultproof/deploy/terraform"
 	"github.com/vaultproof/vaultproof/deploy/terraform/runner"
 	"github.com/vaultproof/vaultproof/deploy/terraform/terraformtest"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testvault"
@@ -151,7 +151,7 @@ func TestInterruptedApplyIsCompleted(t *testing.T) {
 }
 
 // forget removes resources from the state.
-func forget(t *testing.T, w *terraform.Workspace, addresses ...string) {
+func forget(t *testing.T, w *runner.Workspace, addresses ...string) {
 	t.Helper()
 	command := exec.CommandContext(t.Context(), terraformtest.Tool(t).Binary, append([]string{"state", "rm"}, addresses...)...)
 	command.Dir = filepath.Join(w.Dir(), "module")
@@ -163,18 +163,18 @@ func forget(t *testing.T, w *terraform.Workspace, addresses ...string) {
 }
 
 // markInterrupted simulates an interrupted apply that started on a Vault without mounts.
-func markInterrupted(t *testing.T, w *terraform.Workspace) {
+func markInterrupted(t *testing.T, w *runner.Workspace) {
 	t.Helper()
 	must(t, os.WriteFile(filepath.Join(w.Dir(), "pending"), []byte("[]"), 0o600))
 }
 
 // Neither another apply nor a destroy may import or delete a foreign mount.
 func TestForeignMountsAreKept(t *testing.T) {
-	for name, make := range map[string]func(*testing.T, *testvault.Vault, *terraform.Workspace, string){
-		"an engine that was created manually": func(t *testing.T, v *testvault.Vault, _ *terraform.Workspace, _ string) {
+	for name, make := range map[string]func(*testing.T, *testvault.Vault, *runner.Workspace, string){
+		"an engine that was created manually": func(t *testing.T, v *testvault.Vault, _ *runner.Workspace, _ string) {
 			must(t, v.Root().Sys().Mount("tenant-a-kv", &api.MountInput{Type: "kv-v2", Description: "by hand"}))
 		},
-		"the tenant, applied at the same time with a state of its own": func(t *testing.T, v *testvault.Vault, w *terraform.Workspace, token string) {
+		"the tenant, applied at the same time with a state of its own": func(t *testing.T, v *testvault.Vault, w *runner.Workspace, token string) {
 			markInterrupted(t, w)
 			must(t, tenant(t, v, token, false).Apply(t.Context()))
 		},
@@ -211,13 +211,13 @@ func updateRelease(t *testing.T, release string) {
 	v := testvault.Start(t)
 	variables := tenantVariables(t, true)
 	delete(variables["database"].(map[string]any), "ca")
-	config := terraform.Config{
+	config := runner.Config{
 		Tool: terraformtest.ToolWithProvider(t), Vault: terraformtest.Vault(t, v, provisioner(t, v, withDatabase)), Dir: t.TempDir(),
 		Module: os.DirFS("testdata/" + release), Variables: variables,
 	}
 	must(t, terraformtest.Open(t, config).Apply(t.Context()))
 	keep(t, v)
-	config.Module = terraformtest.Module(t, modules.Tenant)
+	config.Module = terraformtest.Module(t, terraform.Tenant)
 	w := terraformtest.Open(t, config)
 	changes, err := w.Plan(t.Context())
 	must(t, err)
@@ -235,9 +235,9 @@ func updateRelease(t *testing.T, release string) {
 // Changing the mounts' descriptions or the tenant's name must not delete its data.
 func TestRenamingDoesNotDeleteATenant(t *testing.T) {
 	v := testvault.Start(t)
-	config := terraform.Config{
+	config := runner.Config{
 		Tool: terraformtest.ToolWithProvider(t), Vault: terraformtest.Vault(t, v, provisioner(t, v, withDatabase)), Dir: t.TempDir(),
-		Module: terraformtest.Module(t, modules.Tenant), Variables: tenantVariables(t, true),
+		Module: terraformtest.Module(t, terraform.Tenant), Variables: tenantVariables(t, true),
 	}
 	w := terraformtest.Open(t, config)
 	must(t, w.Apply(t.Context()))
@@ -271,9 +271,9 @@ func TestTheAdminModule(t *testing.T) {
 	must(t, v.Root().Sys().PutPolicy("admin", written["admin"]))
 	made, err := v.Root().Auth().Token().CreateOrphan(&api.TokenCreateRequest{Policies: []string{"admin"}, NoDefaultPolicy: true})
 	must(t, err)
-	config := func(token string) terraform.Config {
-		return terraform.Config{
-			Tool: terraformtest.ToolWithProvider(t), Vault: terraformtest.Vault(t, v, token), Module: terraformtest.Module(t, modules.Admin),
+	config := func(token string) runner.Config {
+		return runner.Config{
+			Tool: terraformtest.ToolWithProvider(t), Vault: terraformtest.Vault(t, v, token), Module: terraformtest.Module(t, terraform.Admin),
 			Variables: map[string]any{"service_accounts": []string{"vault-admin@example.iam.gserviceaccount.com", "another@example.iam.gserviceaccount.com"}},
 		}
 	}

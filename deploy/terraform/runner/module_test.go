@@ -1,4 +1,4 @@
-package terraform_test
+package runner_test
 
 import (
 	"maps"
@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/vault/api"
 
 	"github.com/vaultproof/vaultproof/bootstrap/policies"
-	modules "github.com/vaultproof/vaultproof/deploy/terraform"
+	"github.com/vaultproof/vaultproof/deploy/terraform"
 	"github.com/vaultproof/vaultproof/deploy/terraform/runner"
 	"github.com/vaultproof/vaultproof/deploy/terraform/terraformtest"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
@@ -35,11 +35,11 @@ path "tenant-database/+/roles/*" { capabilities = ["create", "read", "update", "
 `
 
 // tenant opens the module for tenant a, with a database or without.
-func tenant(t testing.TB, v *testvault.Vault, token string, database bool) *terraform.Workspace {
+func tenant(t testing.TB, v *testvault.Vault, token string, database bool) *runner.Workspace {
 	t.Helper()
-	return terraformtest.Open(t, terraform.Config{
+	return terraformtest.Open(t, runner.Config{
 		Tool: terraformtest.ToolWithProvider(t), Vault: terraformtest.Vault(t, v, token),
-		Module: terraformtest.Module(t, modules.Tenant), Variables: tenantVariables(t, database),
+		Module: terraformtest.Module(t, terraform.Tenant), Variables: tenantVariables(t, database),
 	})
 }
 
@@ -52,7 +52,7 @@ func tenantVariables(t testing.TB, database bool) map[string]any {
 	return variables
 }
 
-func unchanged(t *testing.T, w *terraform.Workspace, when string) {
+func unchanged(t *testing.T, w *runner.Workspace, when string) {
 	t.Helper()
 	changes, err := w.Plan(t.Context())
 	must(t, err)
@@ -134,9 +134,9 @@ func kept(t *testing.T, v *testvault.Vault) {
 // Two processes share a directory. One may fail, but nothing may be lost or left incomplete.
 func TestConcurrentApplies(t *testing.T) {
 	v := testvault.Start(t)
-	config := terraform.Config{
+	config := runner.Config{
 		Tool: terraformtest.ToolWithProvider(t), Vault: terraformtest.Vault(t, v, provisioner(t, v, "")), Dir: t.TempDir(),
-		Module: terraformtest.Module(t, modules.Tenant), Variables: tenantVariables(t, false),
+		Module: terraformtest.Module(t, terraform.Tenant), Variables: tenantVariables(t, false),
 	}
 	must(t, terraformtest.Open(t, config).Apply(t.Context()))
 	keep(t, v)

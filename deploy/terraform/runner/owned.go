@@ -1,4 +1,4 @@
-package terraform
+package runner
 
 // Terraform identifies a resource by its path, so it adopts whatever is at a path of its state. This file compares the
 // state with Vault first, by the rule of package owned.

@@ -1,6 +1,6 @@
 //go:build !race
 
-package terraform_test
+package runner_test
 
 import (
 	"os"

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	modules "github.com/vaultproof/vaultproof/deploy/terraform"
+	"github.com/vaultproof/vaultproof/deploy/terraform"
 	"github.com/vaultproof/vaultproof/deploy/terraform/runner"
 	"github.com/vaultproof/vaultproof/pkg/base/issuer"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testprogram"
@@ -23,9 +23,9 @@ const (
 )
 
 // Tool finds Terraform or OpenTofu. Without one the test is skipped, or fails in CI.
-func Tool(t testing.TB) terraform.Tool {
+func Tool(t testing.TB) runner.Tool {
 	t.Helper()
-	tool := terraform.Tool{Binary: testprogram.Terraform(t)}
+	tool := runner.Tool{Binary: testprogram.Terraform(t)}
 	if os.Getenv(MirrorEnv) != "" {
 		tool.Mirror = testprogram.ProviderMirror(t)
 	}
@@ -33,28 +33,28 @@ func Tool(t testing.TB) terraform.Tool {
 }
 
 // ToolWithProvider is like Tool, with a mirror that contains the Vault provider.
-func ToolWithProvider(t testing.TB) terraform.Tool {
+func ToolWithProvider(t testing.TB) runner.Tool {
 	t.Helper()
-	return terraform.Tool{Binary: testprogram.Terraform(t), Mirror: testprogram.ProviderMirror(t)}
+	return runner.Tool{Binary: testprogram.Terraform(t), Mirror: testprogram.ProviderMirror(t)}
 }
 
 // Vault returns the settings that connect a workspace to a test Vault with the given token.
-func Vault(t testing.TB, v *testvault.Vault, token string) terraform.Vault {
+func Vault(t testing.TB, v *testvault.Vault, token string) runner.Vault {
 	t.Helper()
 	ca, err := os.ReadFile(v.CAFile)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return terraform.Vault{
+	return runner.Vault{
 		Address: v.Address, CA: ca,
 		Token: func(context.Context) ([]byte, error) { return []byte(token), nil },
 	}
 }
 
 // Open opens a workspace and closes it when the test ends.
-func Open(t testing.TB, config terraform.Config) *terraform.Workspace {
+func Open(t testing.TB, config runner.Config) *runner.Workspace {
 	t.Helper()
-	w, err := terraform.Open(config)
+	w, err := runner.Open(config)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -69,7 +69,7 @@ func Open(t testing.TB, config terraform.Config) *terraform.Workspace {
 // Module returns one of the project's Terraform modules.
 func Module(t testing.TB, name string) fs.FS {
 	t.Helper()
-	module, err := modules.Module(name)
+	module, err := terraform.Module(name)
 	if err != nil {
 		t.Fatal(err)
 	}

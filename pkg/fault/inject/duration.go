@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
-	"github.com/vaultproof/vaultproof/pkg/fault/inject/datasafe"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -21,7 +20,7 @@ type autopilot interface {
 var _ autopilot = (*target.Target)(nil)
 
 // checkDuration refuses a fault that lasts until autopilot removes the pod, and warns about one that expires late.
-func checkDuration(ctx context.Context, v datasafe.Vault, traits target.Traits, f fault.Fault) error {
+func checkDuration(ctx context.Context, v DataHolder, traits target.Traits, f fault.Fault) error {
 	if duration := fault.DurationOf(f); duration > fault.LongestDuration {
 		slog.Warn("if this run is killed, its next fault lasts until it expires or you run `vaultproof recover`",
 			"fault", f.Kind(), "duration", duration.String())

@@ -10,13 +10,12 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
-	"github.com/vaultproof/vaultproof/pkg/fault/inject/datasafe"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
 // autopilotVault returns its error for an absence of a minute or more.
 type autopilotVault struct {
-	datasafe.Vault
+	DataHolder
 	err error
 }
 

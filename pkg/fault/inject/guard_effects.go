@@ -9,7 +9,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
-	"github.com/vaultproof/vaultproof/pkg/fault/inject/datasafe"
 )
 
 // statusLag is how long the consequences of a fault may take to appear in a pod's status and in the samples.
@@ -55,7 +54,7 @@ func (e *effects) begin(f fault.Fault) (end func()) {
 	e.supersede()
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	own := &effect{terminates: datasafe.MayTerminate(f), disturbs: func(p corev1.Pod) bool { return disturbs(f, p.Name) }}
+	own := &effect{terminates: mayTerminate(f), disturbs: func(p corev1.Pod) bool { return disturbs(f, p.Name) }}
 	_, inSteps := f.(stepwise)
 	if inSteps {
 		e.inSteps++

@@ -16,7 +16,7 @@ const SamplingDelay = 600 * time.Millisecond
 type Load interface {
 	Flow(context.Context, time.Duration) error
 	Rate() float64
-	RateDuring(probe.Span) float64
+	RateDuring(timeline.Span) float64
 }
 
 func (t *Trial) flowUntil(ctx context.Context, at time.Time) error {

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
-	"github.com/vaultproof/vaultproof/pkg/fault/inject/datasafe"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -21,7 +20,7 @@ const (
 	StablePeriod = 5 * time.Second
 	// maxUnstableAttempts is how often Vault may be unstable just before a fault until the trial is abandoned.
 	maxUnstableAttempts = 3
-	// stableRatio is the fraction of operations that must succeed before a fault. probe.CheckTraffic later requires
+	// stableRatio is the fraction of operations that must succeed before a fault. timeline.CheckTraffic later requires
 	// the same.
 	stableRatio = 0.99
 )
@@ -81,7 +80,7 @@ func (t *Trial) preflight(ctx context.Context, o *Outcome) error {
 			return err
 		}
 		earliest = time.Now()
-		why := checkStable(t.Log.Since(o.Span.Start), probe.Span{Start: o.Span.Start, Fault: earliest}, o.Active)
+		why := checkStable(t.Log.Since(o.Span.Start), timeline.Span{Start: o.Span.Start, Fault: earliest}, o.Active)
 		if why == nil {
 			return nil
 		}
@@ -114,8 +113,8 @@ func (t *Trial) choose(ctx context.Context, o *Outcome) error {
 }
 
 // CheckData returns fault.ErrUnavailable if a fault could destroy Vault's data, or make autopilot remove a Raft peer.
-func CheckData(ctx context.Context, v datasafe.Vault, traits target.Traits, f fault.Fault) error {
-	err := datasafe.Check(ctx, v, func(context.Context) (target.Traits, error) { return traits, nil }, f)
+func CheckData(ctx context.Context, v DataHolder, traits target.Traits, f fault.Fault) error {
+	err := checkDataSurvives(ctx, v, func(context.Context) (target.Traits, error) { return traits, nil }, f)
 	if err == nil {
 		err = checkDuration(ctx, v, traits, f)
 	}
@@ -140,7 +139,7 @@ func stableSince(events []timeline.Event, now time.Time) time.Time {
 }
 
 // checkStable returns an error if the leader changed or too many operations failed in a span before its fault.
-func checkStable(events []timeline.Event, span probe.Span, active string) error {
+func checkStable(events []timeline.Event, span timeline.Span, active string) error {
 	roles := map[string]string{}
 	leader := ""
 	for _, e := range events {

@@ -53,7 +53,7 @@ func TestCheckStable(t *testing.T) {
 			events = append(events, timeline.Event{Kind: timeline.Operation, At: at(float64(i) / 100), OK: i >= c.failed})
 		}
 		timeline.Sort(events)
-		err := checkStable(events, probe.Span{Start: at(0), Fault: at(3)}, "vault-1")
+		err := checkStable(events, timeline.Span{Start: at(0), Fault: at(3)}, "vault-1")
 		if (c.want == "") != (err == nil) || err != nil && err.Error() != c.want {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}

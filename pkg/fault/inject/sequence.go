@@ -13,7 +13,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
-	"github.com/vaultproof/vaultproof/pkg/fault/inject/datasafe"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
@@ -78,7 +77,7 @@ func (s *Sequence) decide(ctx context.Context) (err error) {
 	}
 	d := fault.Disruption{Others: all, KeepsPods: true, InTurn: true}
 	if _, inSteps := s.Fault.(stepwise); !inSteps {
-		terminates := datasafe.MayTerminate(s.Fault)
+		terminates := mayTerminate(s.Fault)
 		d.Pods = slices.DeleteFunc(slices.Clone(all), func(p corev1.Pod) bool { return !terminates(p) })
 		impaired, _ := fault.PodsOf(s.Fault)
 		d.Impaired = slices.DeleteFunc(slices.Clone(all), func(p corev1.Pod) bool { return !slices.Contains(impaired, p.Name) })
@@ -124,7 +123,7 @@ func (s *Sequence) start(ctx context.Context) (err error) {
 		end()
 	}
 	s.reach("injecting")
-	err = s.Env.RecordDeletion(ctx, datasafe.MayTerminate(s.Fault))
+	err = s.Env.RecordDeletion(ctx, mayTerminate(s.Fault))
 	s.At = time.Now()
 	if err == nil {
 		s.injected, err = s.Fault.Inject(ctx)

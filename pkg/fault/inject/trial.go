@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
-	"github.com/vaultproof/vaultproof/pkg/fault/inject/datasafe"
 	"github.com/vaultproof/vaultproof/pkg/judge"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
@@ -20,7 +19,7 @@ import (
 
 // Vault is the part of target.Target that a trial uses.
 type Vault interface {
-	datasafe.Vault
+	DataHolder
 	Unsealer(context.Context) (string, error)
 }
 
@@ -57,7 +56,7 @@ type Trial struct {
 type Outcome struct {
 	// Active is the pod that was active before the fault.
 	Active string
-	Span   probe.Span
+	Span   timeline.Span
 	// Events has all changes of state, and the operations since Span.Start.
 	Events   []timeline.Event
 	Outages  []probe.Window
@@ -157,7 +156,7 @@ func (t *Trial) record(ctx context.Context, o *Outcome) {
 	o.LoadErr = cmp.Or(o.LoadErr, probe.Settle(measure, flow))
 	o.Requests = probe.Measure(o.Events, t.At, o.Span.End)
 	o.Phases = probe.Phases(o.Events, probe.Hit{At: t.At, Until: o.Span.End, Active: o.Active, Service: t.Service})
-	o.TrafficErr = probe.CheckTraffic(o.Events, o.Span, t.Load.RateDuring(o.Span))
+	o.TrafficErr = timeline.CheckTraffic(o.Events, o.Span, t.Load.RateDuring(o.Span))
 }
 
 // AwaitRouting waits until the Services follow the leader or have exceeded their bound, so that the next fault neither

@@ -14,8 +14,14 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/vaultproof/vaultproof/pkg/internal/paged"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
+)
+
+// The IngressClass of a new ingress and its controller, as in deploy/ingress/own-class.
+const (
+	OwnClass      = "vaultproof-nginx"
+	OwnController = "traefik.io/vaultproof"
 )
 
 // dialTimeout limits a connection to a public address, and a TLS handshake through an ingress.
@@ -39,7 +45,7 @@ const nginxController = "k8s.io/ingress-nginx"
 // their public addresses.
 func (f *finder) findControllers(ctx context.Context) error {
 	names := slices.Sorted(maps.Keys(controllers))
-	pods, err := paged.List(ctx, f.client.CoreV1().Pods("").List, metav1.ListOptions{
+	pods, err := kube.ListPaged(ctx, f.client.CoreV1().Pods("").List, metav1.ListOptions{
 		LabelSelector: target.NameLabel + " in (" + strings.Join(names, ",") + ")",
 		FieldSelector: "status.phase=Running",
 	})
@@ -91,7 +97,7 @@ func serves(pod *corev1.Pod, controller string) bool {
 		}
 	}
 	// Only the argument gives a Traefik the name of vaultproof's controller.
-	return controller != ownController && isOf(controllers[appOf(pod)], controller)
+	return controller != OwnController && isOf(controllers[appOf(pod)], controller)
 }
 
 // traefikControllers returns the controller names of a Traefik's providers, if its arguments set a name for the NGINX

@@ -10,7 +10,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
-	"github.com/vaultproof/vaultproof/pkg/internal/paged"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
@@ -60,7 +59,7 @@ func (f *finder) readyPodsOf(ctx context.Context, s *corev1.Service) ([]corev1.P
 	if len(s.Spec.Selector) == 0 { // an empty label selector would list every pod
 		return nil, nil
 	}
-	pods, err := paged.List(ctx, f.client.CoreV1().Pods(s.Namespace).List, metav1.ListOptions{LabelSelector: labels.Set(s.Spec.Selector).String()})
+	pods, err := kube.ListPaged(ctx, f.client.CoreV1().Pods(s.Namespace).List, metav1.ListOptions{LabelSelector: labels.Set(s.Spec.Selector).String()})
 	if apierrors.IsForbidden(err) {
 		return nil, nil
 	}

@@ -1,3 +1,5 @@
+// Package ingress discovers the routes from outside the cluster to Vault: Ingresses, Gateways, OpenShift Routes and
+// load balancers.
 package ingress
 
 import (
@@ -19,7 +21,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
-	"github.com/vaultproof/vaultproof/pkg/internal/paged"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/target/internal/dialguard"
 )
@@ -159,7 +161,7 @@ func ToAnyPod(ctx context.Context, t *target.Target) (Ways, error) {
 	if err != nil {
 		return Ways{}, err
 	}
-	vault.moreKinds = []proxyKind{{gatewayGroup, "tcproutes", "backendRefs", "name"}}
+	vault.moreKinds = []proxyKind{{GatewayGroup, "tcproutes", "backendRefs", "name"}}
 	discovered, err := Find(ctx, t.Config, t.Client, vault)
 	discovered.Services = services
 	return discovered, err
@@ -261,7 +263,7 @@ func (f *finder) lacks(kind string, err error) error {
 
 // findAliases finds the Services in other namespaces that route to Vault's Services.
 func (f *finder) findAliases(ctx context.Context) error {
-	list, err := paged.List(ctx, f.client.CoreV1().Services("").List, metav1.ListOptions{})
+	list, err := kube.ListPaged(ctx, f.client.CoreV1().Services("").List, metav1.ListOptions{})
 	if apierrors.IsForbidden(err) {
 		return f.lacks("Service in another namespace", err)
 	}

@@ -32,7 +32,7 @@ func clusterOf(t *testing.T, objects []runtime.Object, gateways ...*unstructured
 	lists := map[schema.GroupVersionResource]string{}
 	for _, kind := range routeKinds {
 		for _, version := range kind.versions {
-			lists[schema.GroupVersionResource{Group: gatewayGroup, Version: version, Resource: kind.resource}] = kind.name + "List"
+			lists[schema.GroupVersionResource{Group: GatewayGroup, Version: version, Resource: kind.resource}] = kind.name + "List"
 		}
 	}
 	lists[openShiftRoutes] = "RouteList"
@@ -330,14 +330,14 @@ func TestTraefikServesOnlyTheControllersOfItsProviders(t *testing.T) {
 		return pod
 	}
 	installations := []runtime.Object{
-		traefik("stack", "--providers.kubernetesIngressNGINX.controllerClass="+ownController,
+		traefik("stack", "--providers.kubernetesIngressNGINX.controllerClass="+OwnController,
 			"--providers.kubernetesGateway.namespaces=ingress"),
 		traefik("reference", "--providers.kubernetesingressnginx.controllerclass=example.org/reference"),
 		traefik("mixed", "--providers.kubernetesingressnginx.controllerclass=traefik.io/mixed", "--providers.kubernetesingress"),
 		traefik("default"),
 	}
 	for controller, want := range map[string][]string{
-		ownController:                   {"stack"},
+		OwnController:                   {"stack"},
 		nginxController:                 {"default"},
 		"example.org/reference":         {"reference"},
 		"traefik.io/ingress-controller": {"default", "mixed"},

@@ -10,11 +10,11 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"github.com/vaultproof/vaultproof/pkg/internal/paged"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
-const gatewayGroup = "gateway.networking.k8s.io"
+// GatewayGroup is the API group of the Gateway API.
+const GatewayGroup = "gateway.networking.k8s.io"
 
 // routeKind is a kind of Gateway API route, which attaches to listeners of one protocol.
 type routeKind struct {
@@ -54,7 +54,7 @@ func (f *finder) routes(ctx context.Context, kind routeKind) ([]Route, error) {
 
 func (f *finder) listRoutes(ctx context.Context, kind routeKind) (list *unstructured.UnstructuredList, err error) {
 	for _, version := range kind.versions {
-		list, err = paged.List(ctx, f.dynamic.Resource(schema.GroupVersionResource{Group: gatewayGroup, Version: version, Resource: kind.resource}).List, metav1.ListOptions{})
+		list, err = kube.ListPaged(ctx, f.dynamic.Resource(schema.GroupVersionResource{Group: GatewayGroup, Version: version, Resource: kind.resource}).List, metav1.ListOptions{})
 		if err == nil {
 			return list, nil
 		}
@@ -62,7 +62,7 @@ func (f *finder) listRoutes(ctx context.Context, kind routeKind) (list *unstruct
 			return nil, fmt.Errorf("listing %ss: %w", kind.name, err)
 		}
 	}
-	return nil, fmt.Errorf("the cluster does not serve this resource (%s): %w", gatewayGroup, err)
+	return nil, fmt.Errorf("the cluster does not serve this resource (%s): %w", GatewayGroup, err)
 }
 
 // listener is a gateway listener to which a route is attached.
@@ -194,7 +194,7 @@ func (f *finder) gatewayAccess(ctx context.Context, gateway *unstructured.Unstru
 }
 
 func gatewayResource(kind string) schema.GroupVersionResource {
-	return schema.GroupVersionResource{Group: gatewayGroup, Version: "v1", Resource: kind}
+	return schema.GroupVersionResource{Group: GatewayGroup, Version: "v1", Resource: kind}
 }
 
 func orDefault(object map[string]any, key, otherwise string) string {

@@ -9,7 +9,6 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"github.com/vaultproof/vaultproof/pkg/internal/paged"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
@@ -18,7 +17,7 @@ var openShiftRoutes = schema.GroupVersionResource{Group: "route.openshift.io", V
 // openShift returns the OpenShift Routes to Vault, with and without TLS. The routers are dialed by the public host
 // name, as clients do. Only OpenShift has Routes, so a missing API is not recorded in Ways.Absent.
 func (f *finder) openShift(ctx context.Context) (routes, plain []Route, err error) {
-	list, err := paged.List(ctx, f.dynamic.Resource(openShiftRoutes).List, metav1.ListOptions{})
+	list, err := kube.ListPaged(ctx, f.dynamic.Resource(openShiftRoutes).List, metav1.ListOptions{})
 	if apierrors.IsNotFound(err) {
 		return nil, nil, nil
 	}

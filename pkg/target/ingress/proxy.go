@@ -13,7 +13,6 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"github.com/vaultproof/vaultproof/pkg/internal/paged"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
@@ -64,7 +63,7 @@ func (f *finder) proxies(ctx context.Context) ([]string, error) {
 				continue
 			}
 			resource := schema.GroupVersionResource{Group: kind.group, Version: group.PreferredVersion.Version, Resource: kind.resource}
-			list, err := paged.List(ctx, f.dynamic.Resource(resource).List, metav1.ListOptions{})
+			list, err := kube.ListPaged(ctx, f.dynamic.Resource(resource).List, metav1.ListOptions{})
 			if apierrors.IsNotFound(err) {
 				continue // an older release of the proxy
 			}

@@ -12,7 +12,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/vaultproof/vaultproof/pkg/internal/paged"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
 // PassthroughAnnotation enables TLS passthrough in ingress-nginx, and in Traefik when it replaces ingress-nginx.
@@ -37,7 +37,7 @@ func hasAnnotation(annotations map[string]string, pattern *regexp.Regexp) bool {
 
 // ingresses returns the Doors for the rules of Ingress objects.
 func (f *finder) ingresses(ctx context.Context) ([]Route, error) {
-	list, err := paged.List(ctx, f.client.NetworkingV1().Ingresses("").List, metav1.ListOptions{})
+	list, err := kube.ListPaged(ctx, f.client.NetworkingV1().Ingresses("").List, metav1.ListOptions{})
 	if err != nil {
 		return nil, fmt.Errorf("listing Ingresses: %w", err)
 	}
@@ -120,7 +120,7 @@ func (f *finder) hosts(ing *networkingv1.Ingress) (hosts []string, paths map[str
 func (f *finder) classes(ctx context.Context) (map[string]string, error) {
 	list, err := f.client.NetworkingV1().IngressClasses().List(ctx, metav1.ListOptions{})
 	if apierrors.IsForbidden(err) {
-		return map[string]string{"nginx": nginxController, "traefik": "traefik.io/ingress-controller", ownClass: ownController}, nil
+		return map[string]string{"nginx": nginxController, "traefik": "traefik.io/ingress-controller", OwnClass: OwnController}, nil
 	}
 	if err != nil {
 		return nil, fmt.Errorf("listing ingress classes: %w", err)

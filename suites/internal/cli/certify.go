@@ -167,7 +167,7 @@ func (c *Call) plan() (opts conformance.Options, n lifecycle.Needs, err error) {
 			return opts, n, fmt.Errorf("cannot read --%s: %w", name, err)
 		}
 	}
-	if _, err := terraform.Find(opts.Tenants.Terraform, opts.Tenants.Mirror); err != nil && !errors.Is(err, terraform.ErrNoTool) {
+	if _, err := runner.Find(opts.Tenants.Terraform, opts.Tenants.Mirror); err != nil && !errors.Is(err, runner.ErrNoTool) {
 		return opts, n, err
 	}
 	if c.onUserCluster() {

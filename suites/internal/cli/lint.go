@@ -12,9 +12,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/vaultproof/vaultproof/deploy/images"
+	"github.com/vaultproof/vaultproof/pkg/base/bounded"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/suites/internal/inspect/watchdog"
 	"github.com/vaultproof/vaultproof/suites/internal/lint"
 	"github.com/vaultproof/vaultproof/suites/internal/lint/helmchart"
 )
@@ -81,7 +81,7 @@ func (l *lintCall) run(cmd *cobra.Command, paths []string) error {
 		debug.SetMemoryLimit(lintMemory)
 		defer debug.SetMemoryLimit(previous)
 	}
-	result, err := watchdog.Run(cmd.Context(), inputTimeout, inputMemory, func() (*lint.Result, error) { return l.evaluate(cmd, paths) })
+	result, err := bounded.Work(cmd.Context(), inputTimeout, inputMemory, func() (*lint.Result, error) { return l.evaluate(cmd, paths) })
 	if _, isList := errors.AsType[*helmchart.CandidatesError](err); isList {
 		return coded{err, exitUsage}
 	}
@@ -89,7 +89,7 @@ func (l *lintCall) run(cmd *cobra.Command, paths []string) error {
 		return coded{asOneLine(err), exitUsage}
 	}
 	// A pager may block the output for any time, but must not block a signal.
-	if _, err := watchdog.Run(cmd.Context(), math.MaxInt64, inputMemory, func() (*lint.Result, error) { return result, l.print(result) }); err != nil {
+	if _, err := bounded.Work(cmd.Context(), math.MaxInt64, inputMemory, func() (*lint.Result, error) { return result, l.print(result) }); err != nil {
 		return coded{err, exitInconclusive}
 	}
 	if err := l.writeAccepted(result.Report()); err != nil {

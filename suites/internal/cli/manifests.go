@@ -15,7 +15,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/kube/manifest"
 	"github.com/vaultproof/vaultproof/suites/internal/cli/lifecycle"
-	"github.com/vaultproof/vaultproof/suites/internal/inspect/watchdog"
 )
 
 const manifestsFlag = "manifests"
@@ -46,7 +45,7 @@ func (c *Call) readManifests(m manifestFlags, flag, path string) (*manifest.Set,
 	if path == "" {
 		return nil, usageErrorf("--%s is empty: set a file, a directory, or - for standard input", flag)
 	}
-	set, err := watchdog.Run(c.cmd.Context(), inputTimeout, inputMemory, func() (*manifest.Set, error) { return c.read(m.chart, flag != manifestsFlag, path) })
+	set, err := bounded.Work(c.cmd.Context(), inputTimeout, inputMemory, func() (*manifest.Set, error) { return c.read(m.chart, flag != manifestsFlag, path) })
 	if err != nil {
 		return nil, usageErrorf("--%s: %w", flag, asOneLine(err))
 	}

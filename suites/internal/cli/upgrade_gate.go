@@ -10,10 +10,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/vaultproof/vaultproof/pkg/base/bounded"
 	"github.com/vaultproof/vaultproof/pkg/kube/manifest"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/suites/internal/inspect/watchdog"
 	"github.com/vaultproof/vaultproof/suites/internal/lint"
 	"github.com/vaultproof/vaultproof/suites/internal/lint/helmchart"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
@@ -155,7 +155,7 @@ func (g *gateCall) compareManifests(ctx context.Context) (*lint.Result, error) {
 		opts.Target.Namespace = g.options.Namespace
 	}
 	g.kind.Manifests, g.kind.Namespace = next, opts.Target.Namespace
-	result, err := watchdog.Run(ctx, inputTimeout, inputMemory, func() (*lint.Result, error) { return lint.Run(ctx, next, opts) })
+	result, err := bounded.Work(ctx, inputTimeout, inputMemory, func() (*lint.Result, error) { return lint.Run(ctx, next, opts) })
 	if errors.Is(err, lint.ErrBase) {
 		next = base
 	}

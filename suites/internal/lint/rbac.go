@@ -13,7 +13,7 @@ import (
 	"k8s.io/component-helpers/auth/rbac/validation"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
-	"github.com/vaultproof/vaultproof/suites/internal/inspect/static"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
 )
 
 // grant is a role together with one of its bindings.
@@ -59,7 +59,7 @@ func (s *store) readGrants() error {
 					return invalid(declared.source, err)
 				}
 			}
-			shared := role.Rules == nil && static.MayBeShared(binding.RoleRef)
+			shared := role.Rules == nil && nextstart.MayBeShared(binding.RoleRef)
 			s.grants = append(s.grants, grant{
 				namespace: binding.Namespace, subjects: binding.Subjects, rules: role.Rules, shared: shared,
 				role: binding.RoleRef.Kind + " " + binding.RoleRef.Name, binding: binding.Kind + " " + binding.Name,

@@ -11,7 +11,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 
-	"github.com/vaultproof/vaultproof/pkg/internal/paged"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
@@ -70,7 +69,7 @@ func (g *Guard) serviceRange(ctx context.Context, ip netip.Addr) (string, error)
 }
 
 func (g *Guard) podRange(ctx context.Context, ip netip.Addr) (string, error) {
-	nodes, err := paged.List(ctx, g.client.CoreV1().Nodes().List, metav1.ListOptions{})
+	nodes, err := kube.ListPaged(ctx, g.client.CoreV1().Nodes().List, metav1.ListOptions{})
 	if err != nil {
 		return "", err
 	}
@@ -83,9 +82,9 @@ func (g *Guard) podRange(ctx context.Context, ip netip.Addr) (string, error) {
 }
 
 func (g *Guard) service(ctx context.Context, ip netip.Addr) (string, error) {
-	services, err := paged.List(ctx, g.client.CoreV1().Services(metav1.NamespaceAll).List, metav1.ListOptions{})
+	services, err := kube.ListPaged(ctx, g.client.CoreV1().Services(metav1.NamespaceAll).List, metav1.ListOptions{})
 	if apierrors.IsForbidden(err) {
-		services, err = paged.List(ctx, g.client.CoreV1().Services(g.namespace).List, metav1.ListOptions{})
+		services, err = kube.ListPaged(ctx, g.client.CoreV1().Services(g.namespace).List, metav1.ListOptions{})
 	}
 	if err != nil {
 		return "", err
@@ -101,7 +100,7 @@ func (g *Guard) service(ctx context.Context, ip netip.Addr) (string, error) {
 func (g *Guard) pod(ctx context.Context, ip netip.Addr) (string, error) {
 	pods, err := g.client.CoreV1().Pods(metav1.NamespaceAll).List(ctx, metav1.ListOptions{FieldSelector: "status.podIP=" + ip.String()})
 	if apierrors.IsForbidden(err) {
-		pods, err = paged.List(ctx, g.client.CoreV1().Pods(g.namespace).List, metav1.ListOptions{})
+		pods, err = kube.ListPaged(ctx, g.client.CoreV1().Pods(g.namespace).List, metav1.ListOptions{})
 	}
 	if err != nil {
 		return "", err

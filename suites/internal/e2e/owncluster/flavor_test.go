@@ -13,8 +13,8 @@ import (
 	. "github.com/onsi/gomega"
 	"sigs.k8s.io/kind/pkg/apis/config/v1alpha4"
 
+	"github.com/vaultproof/vaultproof/deploy/ingress/traefik"
 	"github.com/vaultproof/vaultproof/fixtures/e2e/harness"
-	"github.com/vaultproof/vaultproof/pkg/target/ingress"
 )
 
 // flavor selects which behavior of a managed cluster the kind cluster imitates. Every flavor has DNS records that are
@@ -49,7 +49,7 @@ iptables:
 // new Service for up to 10 seconds after its pods are Ready.
 func (p *place) waitForIngress(t *testing.T) {
 	t.Helper()
-	ip := p.kubectl(t, "get", "service", "traefik", "-n", ingress.Namespace, "-o", "jsonpath={.spec.clusterIP}")
+	ip := p.kubectl(t, "get", "service", "traefik", "-n", traefik.Namespace, "-o", "jsonpath={.spec.clusterIP}")
 	connect := func() error {
 		return p.control.CommandContext(p.ctx, "timeout", "2", "bash", "-c", `: <>"/dev/tcp/$0/443"`, ip).Run()
 	}

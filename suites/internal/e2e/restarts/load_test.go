@@ -16,9 +16,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/vaultproof/vaultproof/deploy/ingress/traefik"
 	"github.com/vaultproof/vaultproof/fixtures/e2e/harness"
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/pkg/target/ingress"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/restarts/load"
 )
 
@@ -70,7 +70,7 @@ func (s *scene) routes(t *testing.T) ([]load.Route, []corev1.HostAlias) {
 	t.Helper()
 	address := fmt.Sprintf("https://%s.%s.svc:%d", s.vault.ActiveService, s.vault.Namespace, s.vault.Port())
 	routes := []load.Route{{Name: "Service", Address: address}}
-	backend, err := ingress.LeadsTo(s.ctx, s.client)
+	backend, err := traefik.LeadsTo(s.ctx, s.client)
 	harness.Must(t, err)
 	if backend != s.vault.Namespace {
 		if harness.Kubeconfig() == "" {
@@ -79,9 +79,9 @@ func (s *scene) routes(t *testing.T) ([]load.Route, []corev1.HostAlias) {
 		t.Log("the stack has no ingress, so only the Service is tested")
 		return routes, nil
 	}
-	rule, err := s.client.NetworkingV1().Ingresses(ingress.Namespace).Get(s.ctx, "vault", metav1.GetOptions{})
+	rule, err := s.client.NetworkingV1().Ingresses(traefik.Namespace).Get(s.ctx, "vault", metav1.GetOptions{})
 	harness.Must(t, err)
-	proxy, err := s.client.CoreV1().Services(ingress.Namespace).Get(s.ctx, "traefik", metav1.GetOptions{})
+	proxy, err := s.client.CoreV1().Services(traefik.Namespace).Get(s.ctx, "traefik", metav1.GetOptions{})
 	harness.Must(t, err)
 	host := rule.Spec.Rules[0].Host
 	routes = append(routes, load.Route{Name: "ingress", Address: "https://" + host, External: true, HTTP1: true})

@@ -35,7 +35,7 @@ spec: {template: {spec: {containers: [{name: vault, resources: {requests: {cpu: 
 `
 
 // secondVault grants the additional Vault access to the key store and returns its settings.
-func secondVault(t *testing.T) deployment.Settings {
+func secondVault(t *testing.T) installer.Settings {
 	t.Helper()
 	endpoint, err := container.Find(t.Context(), container.Options{})
 	harness.Must(t, err)
@@ -47,14 +47,14 @@ func secondVault(t *testing.T) deployment.Settings {
 	harness.Must(t, err)
 	ca := filepath.Join(t.TempDir(), "ca.pem")
 	harness.Must(t, os.WriteFile(ca, endpoint.CAPEM, 0o600))
-	return deployment.Settings{
+	return installer.Settings{
 		Host: "second.vaultproof.test", Namespace: second, Snapshots: stack.NoSnapshots,
-		Custody: deployment.Custody{Project: endpoint.Project, Prefix: second, Endpoint: endpoint.Address, Audience: endpoint.Audience, CAFile: ca},
+		Custody: installer.Custody{Project: endpoint.Project, Prefix: second, Endpoint: endpoint.Address, Audience: endpoint.Audience, CAFile: ca},
 	}
 }
 
 // secondDeployment returns the additional Vault's deployment. It is removed, with data and keys, when the test ends.
-func secondDeployment(t *testing.T, config *rest.Config) (kubernetes.Interface, deployment.Deployment) {
+func secondDeployment(t *testing.T, config *rest.Config) (kubernetes.Interface, installer.Deployment) {
 	t.Helper()
 	client, err := kubernetes.NewForConfig(config)
 	harness.Must(t, err)
@@ -64,7 +64,7 @@ func secondDeployment(t *testing.T, config *rest.Config) (kubernetes.Interface, 
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
 		defer cancel()
-		if _, err := deployment.Remove(ctx, config, deployment.Removal{Namespace: second, Data: true, Keys: true}); err != nil {
+		if _, err := installer.Remove(ctx, config, installer.Removal{Namespace: second, Data: true, Keys: true}); err != nil {
 			t.Error(err)
 		}
 	})
@@ -93,7 +93,7 @@ func TestASecondVaultIsDeployedAndRemoved(t *testing.T) {
 			t.Errorf("unexpected drift immediately after the deployment: %s", change)
 		}
 	}
-	notes, err := deployment.Remove(t.Context(), config, deployment.Removal{Namespace: second})
+	notes, err := installer.Remove(t.Context(), config, installer.Removal{Namespace: second})
 	if err != nil || !strings.Contains(strings.Join(notes, "\n"), "PersistentVolumeClaim data-vault-0") {
 		t.Fatalf("Remove reported %q (error: %v), want it to keep PVC data-vault-0", notes, err)
 	}
@@ -101,7 +101,7 @@ func TestASecondVaultIsDeployedAndRemoved(t *testing.T) {
 	if again := identity(t, client); again != originalID {
 		t.Errorf("the cluster ID after redeploying on the existing PVCs is %s, want %s", again, originalID)
 	}
-	if _, err := deployment.Remove(t.Context(), config, deployment.Removal{Namespace: second, Data: true, Keys: true}); err != nil {
+	if _, err := installer.Remove(t.Context(), config, installer.Removal{Namespace: second, Data: true, Keys: true}); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := client.CoreV1().Namespaces().Get(t.Context(), second, metav1.GetOptions{}); !apierrors.IsNotFound(err) {

@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/deploy/chaosmesh"
+	"github.com/vaultproof/vaultproof/deploy/ingress/traefik"
 	"github.com/vaultproof/vaultproof/deploy/stack"
 	"github.com/vaultproof/vaultproof/fixtures/cluster"
 	"github.com/vaultproof/vaultproof/fixtures/e2e/harness"
@@ -22,7 +23,6 @@ import (
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager/container"
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/pkg/target/ingress"
 )
 
 // TestNetworkPolicyIsEnforced compares every connection of a traffic matrix
@@ -70,7 +70,7 @@ func TestIngressRoutesToVault(t *testing.T) {
 	if len(vault.CA) == 0 {
 		t.Fatal("the stack publishes no CA")
 	}
-	harness.Must(t, ingress.Ready(t.Context(), vault.Config, ingress.Options{CA: vault.CA}))
+	harness.Must(t, traefik.Ready(t.Context(), vault.Config, traefik.Options{CA: vault.CA}))
 }
 
 // TestChaosMeshIsInstalled detects the installation as a run would.

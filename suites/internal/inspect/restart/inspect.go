@@ -14,7 +14,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/assess"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
-	"github.com/vaultproof/vaultproof/suites/internal/inspect/static"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/walk"
 )
 
@@ -161,7 +160,7 @@ func WithoutPods(ctx context.Context, r *conformance.Case, start *nextstart.Star
 // already states that a part requires a cluster.
 func OfNextStart(check func(context.Context, Next) nextstart.Report) func(context.Context, *conformance.Case) error {
 	return func(ctx context.Context, r *conformance.Case) error {
-		return static.OfConfig(func(r *conformance.Case, start *nextstart.Start) error {
+		return nextstart.OfConfig(func(r *conformance.Case, start *nextstart.Start) error {
 			found := check(ctx, WithoutPods(ctx, r, start))
 			live := r.Target.LiveTemplate() != nil
 			found.Gaps = slices.DeleteFunc(found.Gaps, func(g assess.Gap) bool { return !live || g.Err == nil })

@@ -15,7 +15,6 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/vaultproof/vaultproof/pkg/kube/manifest"
-	"github.com/vaultproof/vaultproof/suites/internal/lint/kustomization"
 )
 
 var productCharts = []string{"vault", "openbao"}
@@ -55,7 +54,7 @@ func Read(ctx context.Context, stdin io.Reader, opts Options, paths ...string) (
 
 // readBuilt builds the paths that are kustomizations, and reads the others.
 func readBuilt(ctx context.Context, stdin io.Reader, read func(io.Reader, ...string) (*manifest.Set, error), paths []string) (all *manifest.Set, err error) {
-	isFile := func(path string) bool { return path == "-" || kustomization.File(path) == "" }
+	isFile := func(path string) bool { return path == "-" || kustomizationFile(path) == "" }
 	all, others := &manifest.Set{}, slices.DeleteFunc(slices.Clone(paths), func(path string) bool { return !isFile(path) })
 	if len(others) > 0 || len(paths) == 0 {
 		if all, err = read(stdin, others...); err != nil {
@@ -63,7 +62,7 @@ func readBuilt(ctx context.Context, stdin io.Reader, read func(io.Reader, ...str
 		}
 	}
 	for _, dir := range slices.DeleteFunc(slices.Clone(paths), isFile) {
-		set, err := limited(ctx, func() (*manifest.Set, error) { return kustomization.Build(dir) })
+		set, err := limited(ctx, func() (*manifest.Set, error) { return buildKustomization(dir) })
 		if err != nil {
 			set, _ = manifest.Read(nil, dir)
 			if set == nil { // one that only lists resources is read as a directory

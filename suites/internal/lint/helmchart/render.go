@@ -24,7 +24,6 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/base/bounded"
 	"github.com/vaultproof/vaultproof/pkg/kube/manifest"
-	"github.com/vaultproof/vaultproof/suites/internal/inspect/watchdog"
 )
 
 // Charts evaluate values as templates, so the input can contain a loop.
@@ -81,7 +80,7 @@ func limited[T any](ctx context.Context, work func() (T, error)) (T, error) {
 	defer logOutput.Unlock()
 	defer log.SetOutput(log.Writer())
 	log.SetOutput(io.Discard)
-	return watchdog.Run(ctx, renderTimeout, renderMemory, work)
+	return bounded.Work(ctx, renderTimeout, renderMemory, work)
 }
 
 // render adds the objects of the release to the set.

@@ -13,7 +13,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/base/english"
 	"github.com/vaultproof/vaultproof/pkg/base/shell"
 	"github.com/vaultproof/vaultproof/pkg/kube/manifest"
-	"github.com/vaultproof/vaultproof/suites/internal/lint/kustomization"
 )
 
 // maxCommands limits the commands that are listed, because each one is rendered first.
@@ -49,7 +48,7 @@ func ReadRepository(ctx context.Context, opts Options, root string) (set *manife
 	}()
 	set, readErr := Read(ctx, nil, opts, opts.root)
 	err := requireVault(set, readErr, opts.Namespace)
-	if err == nil && len(set.Skipped) > 0 && kustomization.File(opts.root) == "" {
+	if err == nil && len(set.Skipped) > 0 && kustomizationFile(opts.root) == "" {
 		opts.repository.warnOfOverlays(set)
 		set.Elsewhere = opts.repository.objectsOutside(set)
 	}
@@ -131,7 +130,7 @@ type search struct {
 
 func (s *search) run(ctx context.Context) {
 	for _, file := range s.installers {
-		isKustomization := kustomization.File(filepath.Dir(file)) == file
+		isKustomization := kustomizationFile(filepath.Dir(file)) == file
 		if !s.tryOverlays(ctx, file, nil) && !isKustomization {
 			s.tryFile(ctx, file)
 		}
@@ -177,7 +176,7 @@ func (s *search) tryFile(ctx context.Context, file string) {
 	alone := !slices.ContainsFunc(s.installers, func(other string) bool {
 		return other != file && strings.HasPrefix(other, dir+string(filepath.Separator))
 	})
-	if dir == s.root || !alone || kustomization.File(dir) != "" || !s.tryPath(ctx, dir) {
+	if dir == s.root || !alone || kustomizationFile(dir) != "" || !s.tryPath(ctx, dir) {
 		s.tryPath(ctx, file)
 	}
 }
@@ -194,7 +193,7 @@ func (s *search) tryPath(ctx context.Context, path string) (found bool) {
 		return false
 	}
 	releases := releasesOf(set, s.charts...)
-	c := installation{opts: s.opts, paths: []string{path}, built: kustomization.File(path) != ""}
+	c := installation{opts: s.opts, paths: []string{path}, built: kustomizationFile(path) != ""}
 	if len(set.Vaults()) > 0 {
 		c.opts.Chart, c.opts.Release, releases = "", "", nil
 	}

@@ -14,7 +14,6 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/base/bounded"
 	"github.com/vaultproof/vaultproof/pkg/kube/manifest"
-	"github.com/vaultproof/vaultproof/suites/internal/lint/kustomization"
 )
 
 // repository is an index of the files in a directory that concern Vault. Its paths start with root.
@@ -111,7 +110,7 @@ func (r *repository) mentionsChart(text []byte) bool {
 
 func (r *repository) add(path string) {
 	r.files = append(r.files, path)
-	if kustomization.File(filepath.Dir(path)) == path {
+	if kustomizationFile(filepath.Dir(path)) == path {
 		r.addKustomization(path)
 		return
 	}

@@ -98,7 +98,7 @@ func checkTenants(t conformance.Tenants) error {
 	if _, err := os.Stat(t.Kubeconfig); err != nil {
 		return fmt.Errorf("cannot read the kubeconfig of the tenant cluster (%w): check --tenant-kubeconfig", err)
 	}
-	if _, err := terraform.Find(t.Terraform, t.Mirror); err != nil && !errors.Is(err, terraform.ErrNoTool) {
+	if _, err := runner.Find(t.Terraform, t.Mirror); err != nil && !errors.Is(err, runner.ErrNoTool) {
 		return err
 	}
 	return nil

@@ -21,7 +21,7 @@ locals {
 data "vault_kubernetes_auth_backend_role" "exists" {
   for_each  = toset(flatten([for name, path in local.written_before : ["sys/policies/acl/${name}", path]]))
   backend   = local.prefix
-  role_name = "../../../../../pkg/${each.key}"
+  role_name = "../../../${each.key}"
 }
 
 # The input keeps the result of the first plan, so that a later apply can recreate a mount that was
