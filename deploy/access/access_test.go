@@ -77,7 +77,7 @@ func TestRolesCoverTheCode(t *testing.T) {
 		"check":    {parts: UpgradeCheck.WithKeyStore(), sources: []string{upgrade, "pkg/target"}, without: []string{"/rehearse/", "/rollout/"}},
 		"rehearse": {parts: UpgradeRehearse.WithKeyStore(), sources: []string{upgrade + "/rehearse", upgrade + "/isolation", upgrade + "/runbook", "pkg/target", "pkg/fault/lease.go", "pkg/fault/rehearsalcopies.go"}},
 		"run": {
-			parts: UpgradeRun.WithKeyStore(), sources: []string{upgrade, "pkg/target", "pkg/faulttest", "pkg/probe", "pkg/kube", "suites/internal/inspect/clients"},
+			parts: UpgradeRun.WithKeyStore(), sources: []string{upgrade, "pkg/target", "suites/internal/measure", "pkg/probe", "pkg/kube", "suites/internal/inspect/clients"},
 			without: []string{"/rehearse/", "/eviction.go", "/apiserver.go", "/routing_delay.go"},
 			unused:  []apicalls.Call{"create namespaces", "patch namespaces", "delete namespaces"},
 		},

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/vaultproof/vaultproof/pkg/base/english"
-	"github.com/vaultproof/vaultproof/pkg/internal/prompt"
+	"github.com/vaultproof/vaultproof/pkg/prompt"
 )
 
 // ErrDeclined means that the user did not confirm a run that disrupts Vault. Nothing was changed.

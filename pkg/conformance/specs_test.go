@@ -20,7 +20,7 @@ import (
 	"github.com/onsi/ginkgo/v2/types"
 	"github.com/onsi/gomega"
 
-	"github.com/vaultproof/vaultproof/pkg/internal/prompt"
+	"github.com/vaultproof/vaultproof/pkg/prompt"
 	"github.com/vaultproof/vaultproof/pkg/record/leak"
 	"github.com/vaultproof/vaultproof/pkg/report"
 )

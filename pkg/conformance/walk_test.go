@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/vaultproof/vaultproof/pkg/internal/provision"
+	"github.com/vaultproof/vaultproof/pkg/provision"
 )
 
 func TestWalkIsForNightlyRuns(t *testing.T) {

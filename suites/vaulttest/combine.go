@@ -15,25 +15,26 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/pkg/probe"
+	"github.com/vaultproof/vaultproof/suites/internal/measure"
 )
 
 // Overlap injects each fault during the earlier ones, and undoes them together. The next one is chosen once Vault serves
 // despite the previous one, or after 20 s. A pod is excused from a promise only while a fault affects it.
-func Overlap(faults ...Fault) Fault { return unlessRefused(faulttest.Overlap(faults...), faults...) }
+func Overlap(faults ...Fault) Fault { return unlessRefused(measure.Overlap(faults...), faults...) }
 
 // Sequence injects the faults one after another. Each lasts as it would in [Vault.Inject], and the next one is chosen
 // when Vault is healthy again. The Hold and During of a [Scenario] apply to the last, except that During starts with a
 // [RollingRestart].
-func Sequence(faults ...Fault) Fault { return unlessRefused(faulttest.Sequence(faults...), faults...) }
+func Sequence(faults ...Fault) Fault { return unlessRefused(measure.Sequence(faults...), faults...) }
 
 // Repeat injects a fault up to 1000 times at a fixed interval, whether or not Vault has recovered. It keeps the pod or
 // node of the first injection, even if another pod becomes active. Each injection but the last is undone after half of
 // the interval. The witness and the restart preconditions of each can delay the next.
 func Repeat(f Fault, times int, interval time.Duration) Fault {
-	if err := faulttest.CheckRepeat(times, interval); err != nil {
+	if err := measure.CheckRepeat(times, interval); err != nil {
 		return refused(err)
 	}
-	return unlessRefused(faulttest.Repeat(f, times, interval), f)
+	return unlessRefused(measure.Repeat(f, times, interval), f)
 }
 
 // unlessRefused returns the first part with a known mistake instead of the combination, so that no load is started.
@@ -124,15 +125,15 @@ func chaos(source string, object v1alpha1.InnerObject) Fault {
 // withParts returns the state with which a combination keeps the measurement informed of its parts.
 func (m *measurement) withParts(now faulttest.State) faulttest.State {
 	now.IsApplication = m.isApplication
-	now.Pacing.Timeout = m.timeout
-	now.Pacing.Prepare = func(part fault.Fault) {
+	pacing := measure.Pacing{Timeout: m.timeout}
+	pacing.Prepare = func(part fault.Fault) {
 		m.parts = append(m.parts, part)
 		if rolling, ok := part.(*rollingRestart); ok {
 			rolling.podDeleted = m.startDuring
 		}
 	}
 	blocked := false // the application is then served only by its cache, which must not end the part
-	now.Pacing.Served = func(since time.Time) bool {
+	pacing.Served = func(since time.Time) bool {
 		for _, a := range m.apps {
 			if !a.served(since) {
 				return false
@@ -141,7 +142,7 @@ func (m *measurement) withParts(now faulttest.State) faulttest.State {
 		return !blocked
 	}
 	hold := m.Hold
-	now.Pacing.OnChange = func(parts faulttest.InEffect) {
+	pacing.OnChange = func(parts measure.InEffect) {
 		m.blocksAll = slices.ContainsFunc(parts.Faults, blocksAllClients)
 		m.unreachable.Store(m.blocksAll)
 		blocked = slices.ContainsFunc(parts.Faults, blocksOnlyApplication)
@@ -152,11 +153,11 @@ func (m *measurement) withParts(now faulttest.State) faulttest.State {
 			m.Hold = cmp.Or(hold, time.Until(parts.Expires))
 		}
 	}
-	return now
+	return measure.WithPacing(now, pacing)
 }
 
 // injected reports whether the fault, or one of its parts, has a kind.
-func (m *measurement) injected(i faulttest.Injection, kind string) bool {
+func (m *measurement) injected(i measure.Injection, kind string) bool {
 	return i.Kind == kind || slices.ContainsFunc(m.parts, func(part fault.Fault) bool { return part.Kind() == kind })
 }
 

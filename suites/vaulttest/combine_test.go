@@ -21,6 +21,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/measure"
 )
 
 func TestLoseStandbyZoneSparesTheActivePod(t *testing.T) {
@@ -39,17 +40,17 @@ func TestLoseStandbyZoneSparesTheActivePod(t *testing.T) {
 }
 
 // reporting is a combination that reports its parts when it is chosen.
-func reporting(parts func() faulttest.InEffect) Fault {
+func reporting(parts func() measure.InEffect) Fault {
 	return func(now faulttest.State) (fault.Fault, error) {
-		now.Pacing.OnChange(parts())
+		measure.PacingOf(now).OnChange(parts())
 		return &fault.PodDelete{}, nil
 	}
 }
 
 func TestAChaosObjectLastsForItsDuration(t *testing.T) {
 	inBubble(t, func(t *testing.T, g Gomega) {
-		timed := reporting(func() faulttest.InEffect {
-			return faulttest.InEffect{Expires: time.Now().Add(faulttest.Lead + 45*time.Second), Timed: true}
+		timed := reporting(func() measure.InEffect {
+			return measure.InEffect{Expires: time.Now().Add(measure.Lead + 45*time.Second), Timed: true}
 		})
 		result := (&simulated{}).run(t, Scenario{Fault: timed}, succeed)
 		g.Expect(result.Held).To(BeNumerically("~", 45*time.Second, pollInterval))
@@ -60,10 +61,10 @@ func TestAChaosObjectLastsForItsDuration(t *testing.T) {
 func TestTheMeasurementFollowsTheParts(t *testing.T) {
 	g, started := NewWithT(t), false
 	m := &measurement{unreachable: new(atomic.Bool), startDuring: func() { started = true }}
-	pacing := m.withParts(faulttest.State{}).Pacing
-	pacing.OnChange(faulttest.InEffect{Faults: []fault.Fault{&fault.ClientPartition{Clients: "app=shop"}}})
+	pacing := measure.PacingOf(m.withParts(faulttest.State{}))
+	pacing.OnChange(measure.InEffect{Faults: []fault.Fault{&fault.ClientPartition{Clients: "app=shop"}}})
 	g.Expect(pacing.Served(time.Now())).To(BeFalse(), "a cache must not end the partition")
-	pacing.OnChange(faulttest.InEffect{})
+	pacing.OnChange(measure.InEffect{})
 	g.Expect(pacing.Served(time.Now())).To(BeTrue())
 
 	rolling := &rollingRestart{}
@@ -71,7 +72,7 @@ func TestTheMeasurementFollowsTheParts(t *testing.T) {
 	rolling.podDeleted()
 	g.Expect(started).To(BeTrue())
 	pacing.Prepare(&fault.Func{Name: tokenRevocation})
-	g.Expect(m.injected(faulttest.Injection{Kind: "overlap"}, tokenRevocation)).To(BeTrue())
+	g.Expect(m.injected(measure.Injection{Kind: "overlap"}, tokenRevocation)).To(BeTrue())
 }
 
 func TestAResultWithoutAnApplicationDescribesVault(t *testing.T) {

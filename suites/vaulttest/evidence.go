@@ -16,10 +16,10 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/client-go/kubernetes"
 
-	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/suites/internal/measure"
 )
 
 // logLimit is how much of a container's log the evidence has, in bytes.
@@ -28,7 +28,7 @@ const logLimit = 1 << 20
 // saveEvidence stops the prober, saves its record, and completes the results. It returns the error of the measurement
 // with the violated promises, which are usually its cause, and the path of the page.
 func (v *Vault) saveEvidence(
-	ctx context.Context, t T, m *measurement, prober *faulttest.Load, results map[string]Result, err error,
+	ctx context.Context, t T, m *measurement, prober *measure.Load, results map[string]Result, err error,
 ) error {
 	t.Helper()
 	seen, stopErr := prober.Stop(ctx)
@@ -50,7 +50,7 @@ func (v *Vault) saveEvidence(
 
 // saveTenantEvidence is saveEvidence for a measurement without the prober. Its timeline has the applications' calls.
 func (v *Vault) saveTenantEvidence(
-	ctx context.Context, t T, m *measurement, i faulttest.Injection, results map[string]Result, err error,
+	ctx context.Context, t T, m *measurement, i measure.Injection, results map[string]Result, err error,
 ) error {
 	t.Helper()
 	var calls []timeline.Event
@@ -70,8 +70,8 @@ func (v *Vault) saveTenantEvidence(
 
 // describeTest includes the applications' logs only if the measurement can redact their secrets. It cannot in a
 // namespace that the test did not create, so it also removes the logs of the restarts there from the results.
-func (v *Vault) describeTest(ctx context.Context, t T, m *measurement, results map[string]Result, err error) faulttest.Test {
-	test := faulttest.Test{Name: cmp.Or(nameOf(t), ginkgo.CurrentSpecReport().FullText()), Err: err, Logs: map[string]string{}}
+func (v *Vault) describeTest(ctx context.Context, t T, m *measurement, results map[string]Result, err error) measure.Test {
+	test := measure.Test{Name: cmp.Or(nameOf(t), ginkgo.CurrentSpecReport().FullText()), Err: err, Logs: map[string]string{}}
 	for _, name := range slices.Sorted(maps.Keys(results)) {
 		if !results[name].noApp {
 			test.Notes = append(test.Notes, strings.TrimPrefix(name+": "+results[name].summary(), ": "))
@@ -120,7 +120,7 @@ func logsIn(ctx context.Context, client kubernetes.Interface, namespace string) 
 
 // attach adds saved evidence to the results, and returns its page, which fails if t does. Evidence that cannot be
 // saved changes no result.
-func attach(t T, results map[string]Result, evidence *faulttest.Evidence, saveErr error) (page string) {
+func attach(t T, results map[string]Result, evidence *measure.Evidence, saveErr error) (page string) {
 	t.Helper()
 	warnIfIncomplete(t, saveErr)
 	if evidence == nil {
@@ -141,14 +141,14 @@ func attach(t T, results map[string]Result, evidence *faulttest.Evidence, saveEr
 	return evidence.Page()
 }
 
-// openEvidence is the set of the *faulttest.Evidence whose tests have not ended.
+// openEvidence is the set of the *measure.Evidence whose tests have not ended.
 var openEvidence sync.Map
 
 // The specs that follow a BeforeAll or a BeforeSuite share its evidence, and its cleanup does not see their results.
 var _ = ginkgo.ReportAfterEach(func(spec ginkgo.SpecReport) {
 	for evidence := range openEvidence.Range {
 		if spec.Failed() {
-			warnIfIncomplete(ginkgo.GinkgoT(), evidence.(*faulttest.Evidence).Fail(spec.FullText()+" failed"))
+			warnIfIncomplete(ginkgo.GinkgoT(), evidence.(*measure.Evidence).Fail(spec.FullText()+" failed"))
 		}
 	}
 })

@@ -11,10 +11,10 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/kubernetes/fake"
 
-	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/tenancy"
+	"github.com/vaultproof/vaultproof/suites/internal/measure"
 )
 
 func TestEvidenceHasLogsOnlyFromNamespacesOfTheTest(t *testing.T) {
@@ -67,9 +67,9 @@ func TestEvidenceFailsWithItsTest(t *testing.T) {
 }
 
 func runTestsWithEvidence(t *testing.T) {
-	v := &Vault{faults: &faulttest.Vault{Target: &target.Target{}}}
+	v := &Vault{faults: &measure.Vault{Target: &target.Target{}}}
 	save := func(test T) {
-		err := v.saveTenantEvidence(t.Context(), test, &measurement{}, faulttest.Injection{}, nil, nil)
+		err := v.saveTenantEvidence(t.Context(), test, &measurement{}, measure.Injection{}, nil, nil)
 		if err != nil {
 			test.Fatalf("%v", err)
 		}
@@ -104,8 +104,8 @@ func runTestsWithEvidence(t *testing.T) {
 
 func TestALoggedSecretIsAnExposureWithAReadableTitle(t *testing.T) {
 	g := NewWithT(t)
-	vault := faulttest.On(&target.Target{}, faulttest.Options{Artifacts: t.TempDir()})
-	evidence, err := vault.Save(faulttest.Test{Name: t.Name()}, faulttest.Injection{}, nil)
+	vault := measure.On(&target.Target{}, measure.Options{Artifacts: t.TempDir()})
+	evidence, err := vault.Save(measure.Test{Name: t.Name()}, measure.Injection{}, nil)
 	g.Expect(err).NotTo(HaveOccurred())
 	Result{evidence: evidence}.addFinding(t, Finding{App: "logtoken", Problem: SecretLogged, Cause: "it is verbose"})
 

@@ -23,6 +23,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/vault/vaultclient"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/sidecar"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/standby"
+	"github.com/vaultproof/vaultproof/suites/internal/measure"
 )
 
 // Fault chooses a fault for the current state of Vault. Pass one to [Vault.Inject]:
@@ -53,11 +54,11 @@ const (
 )
 
 // KillActive sends SIGKILL to the active Vault process.
-func KillActive(now faulttest.State) (fault.Fault, error) { return faulttest.KillActive(now) }
+func KillActive(now faulttest.State) (fault.Fault, error) { return measure.KillActive(now) }
 
 // DeleteActive deletes the active pod, as a rollout does. A pod of the hardened stack then keeps forwarding requests
 // for a while, which lengthens the test.
-func DeleteActive(now faulttest.State) (fault.Fault, error) { return faulttest.DeleteActive(now) }
+func DeleteActive(now faulttest.State) (fault.Fault, error) { return measure.DeleteActive(now) }
 
 // DrainActive cordons the node of the active pod, and evicts only Vault's pods from it.
 func DrainActive(now faulttest.State) (fault.Fault, error) {

@@ -12,10 +12,10 @@ import (
 	"github.com/vaultproof/vaultproof/deploy/images"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
-	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/cli/lifecycle"
+	"github.com/vaultproof/vaultproof/suites/internal/measure"
 )
 
 // Scenario is a fault with its timing.
@@ -122,7 +122,7 @@ func (v *Vault) measure(t T, m *measurement) (results map[string]Result) {
 				return err
 			}
 		}
-		var prober *faulttest.Load
+		var prober *measure.Load
 		defer func() { // also if app panics or stops the test
 			if prober == nil {
 				return
@@ -181,12 +181,12 @@ func (v *Vault) checkLongHold(ctx context.Context, hold time.Duration) error {
 }
 
 // startProber waits for a run that is testing this Vault, and until Vault has recovered from an aborted fault.
-func (v *Vault) startProber(ctx context.Context, t T) (*faulttest.Load, error) {
+func (v *Vault) startProber(ctx context.Context, t T) (*measure.Load, error) {
 	for {
 		recovery, cancel := context.WithTimeout(ctx, 30*time.Second)
 		_, _ = v.Target.WaitHealthy(recovery) // StartLoad first undoes a killed run's faults, and reports the rest
 		cancel()
-		prober, err := faulttest.StartLoad(ctx, t, v.faults)
+		prober, err := measure.StartLoad(ctx, t, v.faults)
 		if !errors.Is(err, fault.ErrClaimed) {
 			return prober, err
 		}

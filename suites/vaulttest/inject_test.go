@@ -17,6 +17,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/suites/internal/measure"
 )
 
 const failoverTime, forever = 3 * time.Second, time.Hour
@@ -34,13 +35,13 @@ type simulated struct {
 	lateAt      time.Duration // if set, the prober's results are missing for a second around that time
 }
 
-func (s *simulated) Inject(ctx context.Context, choose Fault, during ...func(context.Context) error) (faulttest.Injection, error) {
+func (s *simulated) Inject(ctx context.Context, choose Fault, during ...func(context.Context) error) (measure.Injection, error) {
 	chosen, err := choose(faulttest.State{})
 	if chosen == nil {
-		return faulttest.Injection{}, cmp.Or(err, errors.New("no fault"))
+		return measure.Injection{}, cmp.Or(err, errors.New("no fault"))
 	}
-	time.Sleep(faulttest.Lead + time.Millisecond)
-	i := faulttest.Injection{Kind: "partition", Target: "zone-a", At: time.Now()}
+	time.Sleep(measure.Lead + time.Millisecond)
+	i := measure.Injection{Kind: "partition", Target: "zone-a", At: time.Now()}
 	s.at.Store(new(i.At))
 	if rolling, ok := chosen.(*rollingRestart); ok {
 		rolling.podDeleted()
@@ -156,7 +157,7 @@ func TestResultListsEachOutageOfVault(t *testing.T) {
 		{Start: at.Add(time.Second), End: at.Add(2 * time.Second)},
 		{Start: at.Add(9 * time.Second), End: at.Add(10 * time.Second)},
 	}
-	injection := faulttest.Injection{At: at, Outages: outages, Outage: probe.Total(outages)}
+	injection := measure.Injection{At: at, Outages: outages, Outage: probe.Total(outages)}
 	result := (&measurement{ended: at.Add(time.Minute)}).result(&application{}, injection)
 	NewWithT(t).Expect(result.String()).To(ContainSubstring("\n  1s to 2s: Vault was out\n  9s to 10s: Vault was out"))
 }
@@ -165,7 +166,7 @@ func TestLastErrorIsThatOfACompletedCall(t *testing.T) {
 	at := time.Now().Add(-time.Minute)
 	timedOut := timeline.Event{Kind: timeline.Operation, At: at, LatencyMS: 2000, Detail: "context deadline exceeded"}
 	app := &application{calls: []timeline.Event{timedOut}, pending: timedOut.End()}
-	result := (&measurement{ended: at}).result(app, faulttest.Injection{At: at, Recovered: at})
+	result := (&measurement{ended: at}).result(app, measure.Injection{At: at, Recovered: at})
 	NewWithT(t).Expect(result.String()).To(ContainSubstring("last error: context deadline exceeded"))
 }
 

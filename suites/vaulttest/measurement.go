@@ -17,13 +17,14 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
+	"github.com/vaultproof/vaultproof/suites/internal/measure"
 )
 
 const pollInterval = 250 * time.Millisecond
 
-// faultLoad is the part of faulttest.Load that a measurement uses.
+// faultLoad is the part of measure.Load that a measurement uses.
 type faultLoad interface {
-	Inject(context.Context, faulttest.Choose, ...func(context.Context) error) (faulttest.Injection, error)
+	Inject(context.Context, faulttest.Choose, ...func(context.Context) error) (measure.Injection, error)
 	Served(since time.Time) bool
 	Outages(since time.Time) []Outage
 	Contention(from, to time.Time) float64
@@ -144,7 +145,7 @@ func (m *measurement) calibrate(ctx context.Context) error {
 }
 
 // inject runs the scenario in ctx, which also ends if one of the user's functions stops the test.
-func (m *measurement) inject(parent, ctx context.Context, start startLoad) (i faulttest.Injection, err error) {
+func (m *measurement) inject(parent, ctx context.Context, start startLoad) (i measure.Injection, err error) {
 	prober, err := start(ctx)
 	if err != nil {
 		return i, err
@@ -227,7 +228,7 @@ func (m *measurement) choose(ctx context.Context, now faulttest.State) (fault.Fa
 		if m.Hold > duration {
 			return nil, fmt.Errorf("Scenario.Hold is %s, but %s ends by itself after %s", m.Hold, chosen.Kind(), duration)
 		}
-		m.expiry = time.Now().Add(faulttest.Lead + duration)
+		m.expiry = time.Now().Add(measure.Lead + duration)
 	}
 	return chosen, nil
 }

@@ -13,11 +13,11 @@ import (
 	"github.com/onsi/gomega/types"
 	"k8s.io/apimachinery/pkg/util/sets"
 
-	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/trial"
+	"github.com/vaultproof/vaultproof/suites/internal/measure"
 )
 
 // Outage is a period without service, from Start to End. Open means that it outlasted the observation.
@@ -60,7 +60,7 @@ type Result struct {
 	// only tenants, the client history and Vault's logs.
 	Report string
 
-	evidence     *faulttest.Evidence
+	evidence     *measure.Evidence
 	noApp        bool     // App is the prober's outage
 	lost         []string // the tokens and leases that were not replaced
 	stillUnready []string // replicas of workloads that kept a ready pod
@@ -74,7 +74,7 @@ type Result struct {
 	vaultOutages []Outage // the parts of Vault
 }
 
-func (m *measurement) result(a *application, i faulttest.Injection) Result {
+func (m *measurement) result(a *application, i measure.Injection) Result {
 	now := time.Now()
 	r := Result{
 		Fault: i.Kind + " of " + i.Target, Vault: i.Outage, At: i.At, Held: m.ended.Sub(i.At), Observed: now.Sub(m.ended),

@@ -20,7 +20,6 @@ import (
 	"github.com/vaultproof/vaultproof/fixtures/sandbox"
 	"github.com/vaultproof/vaultproof/pkg/base/owned"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/kube/manifest"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
@@ -29,6 +28,7 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/cli/console"
 	"github.com/vaultproof/vaultproof/suites/internal/cli/lifecycle"
 	"github.com/vaultproof/vaultproof/suites/internal/lint"
+	"github.com/vaultproof/vaultproof/suites/internal/measure"
 )
 
 // The time that `go test -timeout` must leave. Creating the kind cluster can include building its images.
@@ -67,7 +67,7 @@ type Vault struct {
 	env    *environment.Environment
 	kind   *lifecycle.Kind     // nil on the user's cluster
 	run    conformance.Options // selects this Vault
-	faults *faulttest.Vault
+	faults *measure.Vault
 }
 
 // Start deploys or finds the Vault that opts selects, and deletes what it created when t ends or is interrupted. It
@@ -270,9 +270,9 @@ func (v *Vault) discover(ctx context.Context) error {
 	}
 	if v.opts.Manifests != "" {
 		v.run.Unseal = v.kind.Sandbox.NeedsUnsealing()
-		v.faults, err = v.kind.Sandbox.Vault(ctx, v.run.Artifacts)
+		v.faults, err = measure.InSandbox(ctx, v.kind.Sandbox, v.run.Artifacts)
 	} else {
-		v.faults, err = faulttest.Find(ctx, config, faulttest.Options{
+		v.faults, err = measure.Find(ctx, config, measure.Options{
 			ClusterNamed: true, // Options never select a cluster implicitly
 			Disposable:   v.kind != nil || v.run.TestNamespace != "",
 			Namespace:    v.run.Namespace, File: v.run.TargetFile, Artifacts: v.run.Artifacts, Power: v.run.Power, Image: v.proberImage(),

@@ -14,9 +14,9 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/kube/portforward"
+	"github.com/vaultproof/vaultproof/suites/internal/measure"
 )
 
 // The defaults of Verify. Tokens and leases outlast an election, but not the longer faults.
@@ -169,7 +169,7 @@ func (v *Vault) withEvidence(t T, apps []*App, evaluate func(*App) outcome) func
 	save := sync.OnceValue(func() Result {
 		results := map[string]Result{"": {noApp: true}}
 		// It returns only the error that it was given.
-		_ = v.saveTenantEvidence(v.scope.ctx, t, step{}.measurement(apps), faulttest.Injection{}, results, nil)
+		_ = v.saveTenantEvidence(v.scope.ctx, t, step{}.measurement(apps), measure.Injection{}, results, nil)
 		return results[""]
 	})
 	return func(a *App) outcome {

@@ -11,6 +11,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/pkg/probe"
+	"github.com/vaultproof/vaultproof/suites/internal/measure"
 )
 
 // tenantLoad replaces the prober for a fault that affects only the test's tenants. Such a fault cannot harm Vault, so it
@@ -22,7 +23,7 @@ type tenantLoad struct {
 	// vault records Vault's own outages, for which the applications are not to blame.
 	vault *application
 
-	injection faulttest.Injection
+	injection measure.Injection
 }
 
 // measureTenants is measure for a fault that affects only the test's tenants.
@@ -65,12 +66,12 @@ func (v *Vault) measureTenants(t T, m *measurement, blocks bool) (results map[st
 
 func (l *tenantLoad) Inject(
 	ctx context.Context, choose faulttest.Choose, during ...func(context.Context) error,
-) (i faulttest.Injection, err error) {
+) (i measure.Injection, err error) {
 	chosen, err := choose(l.state)
 	if err != nil {
 		return i, err
 	}
-	i = faulttest.Injection{Kind: chosen.Kind(), Target: chosen.Target(), At: time.Now()}
+	i = measure.Injection{Kind: chosen.Kind(), Target: chosen.Target(), At: time.Now()}
 	injected, err := chosen.Inject(ctx)
 	if err != nil {
 		return i, fmt.Errorf("injecting %s of %s: %w", i.Kind, i.Target, err)

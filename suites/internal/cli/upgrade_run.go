@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/measure"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rollout"
 )
@@ -84,9 +84,9 @@ func (u *upgradeCall) addLoadFlags(cmd *cobra.Command, outage *time.Duration, te
 	u.use(cmd, "prober-image", "artifacts")
 }
 
-func (u *upgradeCall) underLoad(t *target.Target) *faulttest.Vault {
+func (u *upgradeCall) underLoad(t *target.Target) *measure.Vault {
 	// The command never uses the cluster of the environment, and is itself the consent to its restarts.
-	return faulttest.On(t, faulttest.Options{Image: u.options.ProberImage, Artifacts: u.Artifacts, Yes: true})
+	return measure.On(t, measure.Options{Image: u.options.ProberImage, Artifacts: u.Artifacts, Yes: true})
 }
 
 func logProgress(format string, args ...any) { slog.Info(fmt.Sprintf(format, args...)) }

@@ -11,8 +11,8 @@ import (
 
 	"github.com/vaultproof/vaultproof/fixtures/e2e/harness"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testterminal"
+	"github.com/vaultproof/vaultproof/suites/internal/measure"
 )
 
 // suitesCall is the value of --library-call that runs the suites, as `go test ./suites` does.
@@ -34,7 +34,7 @@ func (s *site) declinedPrompt(t *testing.T) {
 		t.Error("the prompt names a fault that the filter excludes")
 	}
 
-	s.decline(t, s.library(t, "delete-active"), faulttest.ErrDeclined)
+	s.decline(t, s.library(t, "delete-active"), measure.ErrDeclined)
 }
 
 // decline runs a test, requires that it names the cluster and fails, and returns the text on its terminal.

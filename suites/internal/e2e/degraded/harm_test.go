@@ -21,6 +21,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/degraded"
+	"github.com/vaultproof/vaultproof/suites/internal/measure"
 )
 
 const (
@@ -34,7 +35,7 @@ type loaded struct {
 	*WithT
 	t     *testing.T
 	vault *target.Target
-	load  *faulttest.Load
+	load  *measure.Load
 }
 
 func quiet(t *testing.T) loaded {
@@ -48,8 +49,8 @@ func quiet(t *testing.T) loaded {
 func startLoad(t *testing.T) loaded {
 	t.Helper()
 	l := quiet(t)
-	options := faulttest.Options{Artifacts: harness.Reports(t), Yes: true, Disposable: true}
-	load, err := faulttest.StartLoad(t.Context(), t, faulttest.On(l.vault, options).WithoutChecks())
+	options := measure.Options{Artifacts: harness.Reports(t), Yes: true, Disposable: true}
+	load, err := measure.StartLoad(t.Context(), t, measure.On(l.vault, options).WithoutChecks())
 	harness.Must(t, err)
 	harness.Cleanup(t, func(ctx context.Context) error {
 		result, err := load.Stop(ctx)
@@ -61,7 +62,7 @@ func startLoad(t *testing.T) loaded {
 }
 
 // hold injects a fault for a time, and then calls the assertions while it is still in effect.
-func (l loaded) hold(choose faulttest.Choose, duration time.Duration, assert ...func()) faulttest.Injection {
+func (l loaded) hold(choose faulttest.Choose, duration time.Duration, assert ...func()) measure.Injection {
 	l.t.Helper()
 	injection, err := l.load.Inject(l.t.Context(), choose, func(context.Context) error {
 		time.Sleep(duration)
@@ -104,7 +105,7 @@ func TestSlowDiskWhileAStandbyIsCutOffFromRaft(t *testing.T) {
 	slowDisk := func(now faulttest.State) (fault.Fault, error) {
 		return degraded.SlowDisk.Of(now.Faults, now.Vault, now.Active.Pod, fault.LongestDuration)
 	}
-	injection := l.hold(faulttest.Overlap(cutOff, slowDisk), 15*time.Second, func() {
+	injection := l.hold(measure.Overlap(cutOff, slowDisk), 15*time.Second, func() {
 		l.Eventually(l.mayEvict, "15s", "1s").WithArguments(healthy).Should(BeFalse(), "the quorum depends on "+healthy)
 	})
 	l.Expect(injection.LeaderChanges).To(BeZero())
@@ -197,7 +198,7 @@ func TestFrozenSidecarWhileTheStandbysAreCutOff(t *testing.T) {
 		rule := fmt.Sprintf("INPUT -s %s -p tcp --dport %d -j DROP", both[1].Pod.Status.PodIP, raftPort)
 		return nodeFault("one-way", "network iptables -I "+rule+"; network iptables -S", "network iptables -D "+rule, both[0].Pod), nil
 	}
-	l.Expect(l.hold(faulttest.Overlap(cutOff, freezeSidecar), 18*time.Second).LeaderChanges).To(BeZero())
+	l.Expect(l.hold(measure.Overlap(cutOff, freezeSidecar), 18*time.Second).LeaderChanges).To(BeZero())
 }
 
 // Heartbeats arrive, but no entry does.

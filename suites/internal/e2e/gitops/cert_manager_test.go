@@ -15,8 +15,8 @@ import (
 	"github.com/vaultproof/vaultproof/deploy/stack"
 	"github.com/vaultproof/vaultproof/fixtures/e2e/harness"
 	"github.com/vaultproof/vaultproof/pkg/base/issuer"
-	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/measure"
 )
 
 func TestCertManagerInstalledBeforeTheStack(t *testing.T) {
@@ -34,11 +34,11 @@ func TestCertManagerTakesOverAndRenewsUnderLoad(t *testing.T) {
 	settings := newSettings(t)
 	deploy(t, settings)
 	ca, pods := publishedCA(t), containers(t)
-	vault, err := faulttest.Find(t.Context(), harness.Config(t), faulttest.Options{
+	vault, err := measure.Find(t.Context(), harness.Config(t), measure.Options{
 		Namespace: namespace, Artifacts: harness.Reports(t, t.Name()),
 	})
 	harness.Must(t, err)
-	load, err := faulttest.StartLoad(t.Context(), t, vault.WithoutChecks())
+	load, err := measure.StartLoad(t.Context(), t, vault.WithoutChecks())
 	harness.Must(t, err)
 
 	install()

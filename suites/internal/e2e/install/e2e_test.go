@@ -20,6 +20,7 @@ import (
 	"github.com/vaultproof/vaultproof/fixtures/e2e/harness"
 	"github.com/vaultproof/vaultproof/fixtures/e2e/install"
 	"github.com/vaultproof/vaultproof/fixtures/environment"
+	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/expect"
 )
@@ -116,7 +117,7 @@ func TestLibraryOnKind(t *testing.T) {
 		t.Errorf("gate.sh succeeded, but the report has the verdict %s and these checks: %+v", r.Verdict, r.Checks)
 	}
 	run(t, dir, slices.Concat(from.Settings, []string{"CGO_ENABLED=0", "VAULT_TEST_KUBECONFIG=" + kubeconfig}), "go", "test", "-vet=off", "-p", "1", "-count=1", "-v", "./failover")
-	if left, err := filepath.Glob(filepath.Join(dir, "*", "artifacts")); err != nil || len(left) > 0 {
+	if left, err := filepath.Glob(filepath.Join(dir, "*", "artifacts", "test-*", fault.JournalFile)); err != nil || len(left) > 0 {
 		t.Errorf("fault journals were left behind: %v (error: %v)", left, err)
 	}
 }

@@ -16,9 +16,9 @@ import (
 	"github.com/vaultproof/vaultproof/fixtures/cluster"
 	"github.com/vaultproof/vaultproof/fixtures/e2e/harness"
 	"github.com/vaultproof/vaultproof/fixtures/sandbox"
-	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/kube/manifest"
+	"github.com/vaultproof/vaultproof/suites/internal/measure"
 )
 
 // listener stands for a team's real key service or database. It runs on this machine, outside the cluster.
@@ -58,7 +58,7 @@ func (l *listener) requireReachable(t *testing.T) {
 }
 
 // requireUnreachable tries the listener from Vault's container, and requires that nothing has ever reached it.
-func (l *listener) requireUnreachable(t *testing.T, vault *faulttest.Vault) {
+func (l *listener) requireUnreachable(t *testing.T, vault *measure.Vault) {
 	t.Helper()
 	// The gateway's address is also that of Docker's DNS server, which knows the names of the nodes without forwarding.
 	script := fmt.Sprintf(`nc -w 2 %[1]s %[2]d </dev/null && echo connected
@@ -76,7 +76,7 @@ nslookup -type=a -timeout=10 %[3]s-control-plane. %[1]s | grep -c ^Name:`, l.add
 }
 
 // inSandbox calls test while the manifests are deployed.
-func (l *listener) inSandbox(t *testing.T, v values, test func(*faulttest.Vault)) {
+func (l *listener) inSandbox(t *testing.T, v values, test func(*measure.Vault)) {
 	l.requireReachable(t)
 	v.Namespace, v.Listener = "manifests-egress", &l.address
 	ctx := t.Context()
@@ -90,7 +90,7 @@ func (l *listener) inSandbox(t *testing.T, v values, test func(*faulttest.Vault)
 		l.requireReachable(t)
 	}()
 	harness.Must(t, s.Deploy(ctx))
-	vault, err := s.Vault(ctx, "")
+	vault, err := measure.InSandbox(ctx, s, "")
 	harness.Must(t, err)
 	pods, err := vault.Pods(ctx)
 	harness.Must(t, err)
@@ -111,7 +111,7 @@ func TestEgressWithAnAllowAllPolicy(t *testing.T) {
 // Docker assigns new addresses when it restarts. Rules without the nodes' addresses have the same effect.
 func TestStaleEgressRulesAreUpdated(t *testing.T) {
 	l := listen(t)
-	l.inSandbox(t, values{}, func(vault *faulttest.Vault) {
+	l.inSandbox(t, values{}, func(vault *measure.Vault) {
 		onNode := func(script string) error {
 			return exec.Command("docker", "exec", harness.Cluster()+"-worker", "timeout", "5", "bash", "-c", script).Run()
 		}
@@ -128,7 +128,7 @@ func TestStaleEgressRulesAreUpdated(t *testing.T) {
 
 func TestEgressWithHostNetworkAndANodeRestart(t *testing.T) {
 	l := listen(t)
-	l.inSandbox(t, values{HostNetwork: true}, func(vault *faulttest.Vault) {
+	l.inSandbox(t, values{HostNetwork: true}, func(vault *measure.Vault) {
 		ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 		defer cancel()
 		pods, err := vault.Pods(ctx)

@@ -15,8 +15,8 @@ import (
 
 	"github.com/vaultproof/vaultproof/deploy/stack"
 	"github.com/vaultproof/vaultproof/fixtures/e2e/harness"
-	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/kindenv"
+	"github.com/vaultproof/vaultproof/suites/internal/measure"
 )
 
 // Each deployment is interrupted after its first change of a certificate, and then repeated.
@@ -59,7 +59,7 @@ func TestReplaceTheCA(t *testing.T) {
 
 // underLoad requires that no request fails. The clients keep the CA that find last read.
 func (s *site) underLoad(do func()) {
-	load, err := faulttest.StartLoad(s.t.Context(), s.t, s.vault.WithoutChecks())
+	load, err := measure.StartLoad(s.t.Context(), s.t, s.vault.WithoutChecks())
 	harness.Must(s.t, err)
 	do()
 	result, err := load.Stop(s.t.Context())

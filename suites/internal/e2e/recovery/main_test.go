@@ -15,7 +15,7 @@ import (
 	"github.com/vaultproof/vaultproof/deploy/stack"
 	"github.com/vaultproof/vaultproof/fixtures/e2e/harness"
 	"github.com/vaultproof/vaultproof/pkg/base/shell"
-	"github.com/vaultproof/vaultproof/pkg/faulttest"
+	"github.com/vaultproof/vaultproof/suites/internal/measure"
 )
 
 const timeout = 3 * time.Minute
@@ -43,7 +43,7 @@ func commands(t *testing.T, page, heading string) (all []string) {
 type site struct {
 	*WithT
 	t     *testing.T
-	vault *faulttest.Vault
+	vault *measure.Vault
 	env   []string
 }
 
@@ -61,7 +61,7 @@ func newSite(t *testing.T) *site {
 // find reads the stack's current CA.
 func (s *site) find() {
 	var err error
-	s.vault, err = faulttest.Find(s.t.Context(), harness.Config(s.t), faulttest.Options{
+	s.vault, err = measure.Find(s.t.Context(), harness.Config(s.t), measure.Options{
 		Namespace: stack.DefaultNamespace, Artifacts: harness.Reports(s.t, s.t.Name()),
 	})
 	harness.Must(s.t, err)

@@ -9,11 +9,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/trial"
+	"github.com/vaultproof/vaultproof/suites/internal/measure"
 )
 
 const (
@@ -34,7 +34,7 @@ const (
 type subject struct {
 	name  vaultName
 	vault *target.Target
-	load  *faulttest.Load
+	load  *measure.Load
 	// restored is the active pod, once it is known to have restored its leases.
 	restored string
 	// unsettled counts the consecutive trials before which Vault did not settle.
@@ -43,8 +43,8 @@ type subject struct {
 
 // startLoad omits the restart preconditions and the promises, which would take CPU time from Vault. The checks cover them.
 func (s *subject) startLoad(ctx context.Context, b *testing.B, journals string) (err error) {
-	vault := faulttest.On(s.vault, faulttest.Options{Rate: rate, Artifacts: journals})
-	s.load, err = faulttest.StartLoad(ctx, b, vault.WithoutChecks())
+	vault := measure.On(s.vault, measure.Options{Rate: rate, Artifacts: journals})
+	s.load, err = measure.StartLoad(ctx, b, vault.WithoutChecks())
 	return err
 }
 

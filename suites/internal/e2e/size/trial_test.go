@@ -12,6 +12,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/degraded"
+	"github.com/vaultproof/vaultproof/suites/internal/measure"
 )
 
 // maxUnsettled is how often in a row a Vault may fail to settle. After that, the trials no longer wait for it.
@@ -24,7 +25,7 @@ const degradedHold = 30 * time.Second
 type measurement struct {
 	cell
 	n int
-	faulttest.Injection
+	measure.Injection
 	// successor is the active pod after the trial.
 	successor string
 	// log has the lines of all pods, from shortly before the fault.
@@ -104,9 +105,9 @@ func (s *subject) inject(ctx context.Context, m *measurement) error {
 func (s *subject) plan(f faultName, notCrashed func(string)) (faulttest.Choose, []func(context.Context) error) {
 	switch f {
 	case deletion:
-		return faulttest.DeleteActive, nil
+		return measure.DeleteActive, nil
 	case kill:
-		return faulttest.KillActive, nil
+		return measure.KillActive, nil
 	case drain:
 		start := time.Now()
 		choose := func(now faulttest.State) (fault.Fault, error) {

@@ -23,12 +23,12 @@ import (
 	"github.com/vaultproof/vaultproof/deploy/access"
 	"github.com/vaultproof/vaultproof/deploy/images"
 	"github.com/vaultproof/vaultproof/fixtures/e2e/harness"
-	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/granted"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/kindenv"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/thirdparty"
+	"github.com/vaultproof/vaultproof/suites/internal/measure"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rollout"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/runbook"
@@ -45,9 +45,9 @@ const outage = 30 * time.Second
 // installed is a third-party Vault of the earlier version.
 type installed struct {
 	*thirdparty.Vault
-	found *faulttest.Vault
+	found *measure.Vault
 	// limited has only the permissions in deploy/access.
-	limited *faulttest.Vault
+	limited *measure.Vault
 }
 
 func install(t *testing.T) installed {
@@ -72,9 +72,9 @@ func installSetup(t *testing.T, setup thirdparty.Setup) installed {
 }
 
 // find discovers the Vault with its owner's credentials.
-func find(t *testing.T, config *rest.Config, path string) *faulttest.Vault {
+func find(t *testing.T, config *rest.Config, path string) *measure.Vault {
 	t.Helper()
-	found, err := faulttest.Find(t.Context(), config, faulttest.Options{File: path, Artifacts: t.TempDir()})
+	found, err := measure.Find(t.Context(), config, measure.Options{File: path, Artifacts: t.TempDir()})
 	harness.Must(t, err)
 	return found
 }

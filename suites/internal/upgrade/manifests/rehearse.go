@@ -12,6 +12,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/fixtures/sandbox"
 	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/suites/internal/measure"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rollout"
 )
@@ -51,7 +52,7 @@ func (r Rehearsal) run(ctx context.Context, result *rollout.Result, about *repor
 		return fmt.Errorf("creating a directory for the journal: %w", err)
 	}
 	defer os.RemoveAll(journal)
-	vault, err := r.Sandbox.Vault(ctx, journal)
+	vault, err := measure.InSandbox(ctx, r.Sandbox, journal)
 	if err != nil {
 		return err
 	}

@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 
-	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/clients"
+	"github.com/vaultproof/vaultproof/suites/internal/measure"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
@@ -17,7 +17,7 @@ type clientWatch interface {
 
 // watchClients records which of Vault's own clients work. Call the function that it returns after the upgrade, and
 // before the load stops: that removes what the tests created.
-func (r *Result) watchClients(ctx context.Context, v *faulttest.Vault, load *faulttest.Load, testLogins bool, logf func(string, ...any)) (verify func()) {
+func (r *Result) watchClients(ctx context.Context, v *measure.Vault, load *measure.Load, testLogins bool, logf func(string, ...any)) (verify func()) {
 	watch, err := clients.NewWatch(ctx, v.Target, load.Faults(), testLogins)
 	if err != nil {
 		r.Object(upgrade.Unsure,

@@ -12,8 +12,8 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 	"k8s.io/client-go/rest"
 
-	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/measure"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
@@ -39,7 +39,7 @@ func TestRunRefusesAControllerBeforeAnyChange(t *testing.T) {
 	live := statefulSet(oldImage, rolling)
 	live.OwnerReferences = []metav1.OwnerReference{{Kind: "Vault", Name: "safe", Controller: new(true)}}
 	vault, client := cluster(live)
-	r, err := Run(t.Context(), faulttest.On(vault, faulttest.Options{}), Options{Check: upgrade.Options{To: "2.0.1"}, Force: true, Logf: t.Logf})
+	r, err := Run(t.Context(), measure.On(vault, measure.Options{}), Options{Check: upgrade.Options{To: "2.0.1"}, Force: true, Logf: t.Logf})
 	if r != nil || err == nil || !strings.Contains(err.Error(), "controlled by Vault safe") || !strings.Contains(err.Error(), "upgrade watch") {
 		t.Errorf("got %v, %v; want a refusal that names the owner and upgrade watch", r, err)
 	}
@@ -118,7 +118,7 @@ func TestAMergedUpgradeNeverWritesTheStatefulSet(t *testing.T) {
 	if _, err := s.negotiate(&Options{Check: upgrade.Options{To: "2.0.1"}}); err != nil || len(s.pending) > 0 {
 		t.Fatalf("got %v, with pending changes of %v", err, s.pending)
 	}
-	u := &running{vault: faulttest.On(vault, faulttest.Options{}), set: s, old: oldImage, roller: &roller{}, result: &Result{Image: newImage}}
+	u := &running{vault: measure.On(vault, measure.Options{}), set: s, old: oldImage, roller: &roller{}, result: &Result{Image: newImage}}
 	if err := errors.Join(u.begin(t.Context()), s.verify(t.Context()), s.release(t.Context())); err != nil || u.roller.image != newImage {
 		t.Fatalf("got %v, with image %q", err, u.roller.image)
 	}

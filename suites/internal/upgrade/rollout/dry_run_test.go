@@ -8,7 +8,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/vaultproof/vaultproof/pkg/faulttest"
+	"github.com/vaultproof/vaultproof/suites/internal/measure"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
@@ -31,7 +31,7 @@ func TestDryRunWritesNothing(t *testing.T) {
 				Context: "staging", Server: "https://cluster.example", Namespace: "keeper", StatefulSet: "safe",
 			}}
 			u := &running{
-				vault: faulttest.On(found, faulttest.Options{Artifacts: dir}), live: &live{Target: found, raft: c.raft}, set: s, roller: replacer,
+				vault: measure.On(found, measure.Options{Artifacts: dir}), live: &live{Target: found, raft: c.raft}, set: s, roller: replacer,
 				old: oldImage, before: pods.pods, opts: Options{Snapshot: path, Logf: t.Logf}, result: r,
 			}
 

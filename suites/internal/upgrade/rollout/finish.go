@@ -10,7 +10,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/base/shell"
 	"github.com/vaultproof/vaultproof/pkg/fault"
-	"github.com/vaultproof/vaultproof/pkg/faulttest"
+	"github.com/vaultproof/vaultproof/suites/internal/measure"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/runbook"
 )
@@ -67,7 +67,7 @@ func (r *Result) judgeOrder(changes []Change, killed string) {
 }
 
 // judgeCluster returns ErrCluster if the Kubernetes API is unreachable at the end, which may have caused the results.
-func (r *Result) judgeCluster(ctx context.Context, v *faulttest.Vault) error {
+func (r *Result) judgeCluster(ctx context.Context, v *measure.Vault) error {
 	err := v.Reach(ctx)
 	if err == nil {
 		return nil

@@ -12,7 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/version"
 
-	"github.com/vaultproof/vaultproof/pkg/faulttest"
+	"github.com/vaultproof/vaultproof/suites/internal/measure"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
@@ -39,7 +39,7 @@ func NewRehearsal() *Result {
 
 // Replace calls apply under load and then replaces every pod, the active one last. It is for a Vault in a sandbox, so it
 // undoes nothing. It adds its findings to r, and reports whether all pods recovered.
-func Replace(ctx context.Context, v *faulttest.Vault, r *Result, apply func(context.Context) error, logf func(format string, args ...any)) (recovered bool, _ error) {
+func Replace(ctx context.Context, v *measure.Vault, r *Result, apply func(context.Context) error, logf func(format string, args ...any)) (recovered bool, _ error) {
 	traits, err := v.Traits(ctx)
 	if err != nil {
 		return false, err
@@ -55,7 +55,7 @@ func Replace(ctx context.Context, v *faulttest.Vault, r *Result, apply func(cont
 	logf("starting read and write clients")
 	var ends cleanups
 	defer ends.run(r)
-	load, err := faulttest.StartLoad(ctx, &ends, v.WithoutChecks())
+	load, err := measure.StartLoad(ctx, &ends, v.WithoutChecks())
 	if err != nil {
 		return false, err
 	}

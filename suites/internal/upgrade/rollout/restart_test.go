@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/measure"
 )
 
 func TestOutageBudget(t *testing.T) {
@@ -29,7 +29,7 @@ func TestOutageBudget(t *testing.T) {
 func TestAnInferredUnsealerIsAcceptedIfItRunsInTime(t *testing.T) {
 	for every, refused := range map[time.Duration]bool{0: false, time.Minute: false, time.Hour: true} {
 		vault, _ := cluster(statefulSet(oldImage, onDelete))
-		u := &running{vault: faulttest.On(vault, faulttest.Options{}), opts: Options{PodTimeout: 5 * time.Minute, Logf: t.Logf}}
+		u := &running{vault: measure.On(vault, measure.Options{}), opts: Options{PodTimeout: 5 * time.Minute, Logf: t.Logf}}
 		err := u.requireUnsealer(t.Context(), target.Traits{Replicas: 3, Unsealer: "CronJob keeper/unseal", Unsealing: target.UnsealInferred, UnsealEvery: every})
 		if (err != nil) != refused || refused && !strings.Contains(err.Error(), "--pod-timeout") {
 			t.Errorf("every %s: got %v, want refused: %t", every, err, refused)
@@ -44,7 +44,7 @@ func TestTheOnlyPodIsNotReplacedWithItsData(t *testing.T) {
 		"":              {Replicas: 1, Storage: "postgresql"},
 	} {
 		vault, _ := cluster(statefulSet(oldImage, onDelete))
-		u := &running{vault: faulttest.On(vault, faulttest.Options{}), opts: Options{Logf: t.Logf}}
+		u := &running{vault: measure.On(vault, measure.Options{}), opts: Options{Logf: t.Logf}}
 		if err := u.requireDurableData(t.Context(), traits); (err != nil) != (want != "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%s storage: got %v, want %q", traits.Storage, err, want)
 		}

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/suites/internal/measure"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/runbook"
 )
@@ -92,14 +92,14 @@ func (r *Result) Object(answer upgrade.Answer, reason string) {
 
 // judgeLoad stops the load and evaluates it. It first lets the load settle: clients reach a pod only some time after
 // it is Ready, so a single-pod upgrade would otherwise end with an open outage.
-func (r *Result) judgeLoad(ctx context.Context, load *faulttest.Load, budget time.Duration) {
+func (r *Result) judgeLoad(ctx context.Context, load *measure.Load, budget time.Duration) {
 	settled := load.Settle(ctx)
 	seen, err := load.Stop(ctx)
 	r.judgeClients(seen, errors.Join(settled, err), budget)
 }
 
 // judgeClients checks the clients' observations against the budget. err explains why they are incomplete.
-func (r *Result) judgeClients(seen faulttest.Result, err error, budget time.Duration) {
+func (r *Result) judgeClients(seen measure.Result, err error, budget time.Duration) {
 	c := &Clients{
 		Budget: budget.Seconds(), Operations: seen.Operations.Total, Failed: seen.Operations.Total - seen.Operations.OK,
 		Acknowledged: seen.Acknowledged,

@@ -6,10 +6,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/record/history"
 	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/suites/internal/measure"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
@@ -19,17 +19,17 @@ func TestClientsDecide(t *testing.T) {
 		return []probe.Window{{Start: start, End: start.Add(d), Open: open, FirstError: "read: timeout"}}
 	}
 	for name, c := range map[string]struct {
-		seen    faulttest.Result
+		seen    measure.Result
 		err     error
 		want    upgrade.Answer
 		message string
 	}{
-		"a short outage":      {faulttest.Result{Outages: outage(time.Second, false), Acknowledged: 9}, nil, upgrade.Go, "Vault unavailable for 1s (read: timeout)"},
-		"a long outage":       {faulttest.Result{Outages: outage(9*time.Second, false), Acknowledged: 9}, nil, upgrade.No, "for 9s; the budget is 8s"},
-		"an open outage":      {faulttest.Result{Outages: outage(time.Second, true)}, nil, upgrade.No, "until the end of the run"},
-		"a lost write":        {faulttest.Result{Acknowledged: 9, Lost: []history.Loss{{Key: "k", Version: 3, Reason: "gone"}}}, nil, upgrade.No, "Lost writes: 1 (of 9 acknowledged)"},
-		"no measurement":      {faulttest.Result{}, errors.New("the prober\nis gone"), upgrade.Unsure, "the prober is gone"},
-		"lost, and not known": {faulttest.Result{Lost: []history.Loss{{Key: "k"}}}, errors.New("x"), upgrade.No, "NO"},
+		"a short outage":      {measure.Result{Outages: outage(time.Second, false), Acknowledged: 9}, nil, upgrade.Go, "Vault unavailable for 1s (read: timeout)"},
+		"a long outage":       {measure.Result{Outages: outage(9*time.Second, false), Acknowledged: 9}, nil, upgrade.No, "for 9s; the budget is 8s"},
+		"an open outage":      {measure.Result{Outages: outage(time.Second, true)}, nil, upgrade.No, "until the end of the run"},
+		"a lost write":        {measure.Result{Acknowledged: 9, Lost: []history.Loss{{Key: "k", Version: 3, Reason: "gone"}}}, nil, upgrade.No, "Lost writes: 1 (of 9 acknowledged)"},
+		"no measurement":      {measure.Result{}, errors.New("the prober\nis gone"), upgrade.Unsure, "the prober is gone"},
+		"lost, and not known": {measure.Result{Lost: []history.Loss{{Key: "k"}}}, errors.New("x"), upgrade.No, "NO"},
 	} {
 		r := &Result{From: "1.20.4", To: "1.21.1", Answer: upgrade.Go}
 		r.judgeClients(c.seen, c.err, 8*time.Second)

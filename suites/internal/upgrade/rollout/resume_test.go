@@ -8,8 +8,8 @@ import (
 	. "github.com/onsi/gomega"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/measure"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/runbook"
 )
@@ -33,7 +33,7 @@ func TestResumeRefusesTheStateOfAnotherVault(t *testing.T) {
 		vault, client := cluster(live)
 
 		opts := Options{Check: upgrade.Options{To: "2.0.1"}, Force: true, Logf: t.Logf}
-		_, err := Run(t.Context(), faulttest.On(vault, faulttest.Options{}), opts)
+		_, err := Run(t.Context(), measure.On(vault, measure.Options{}), opts)
 		g.Expect(err).To(MatchError(ContainSubstring(want)))
 		requireOnlyReads(t, client)
 	}

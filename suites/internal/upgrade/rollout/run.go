@@ -17,6 +17,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/measure"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/runbook"
 )
@@ -61,7 +62,7 @@ type Options struct {
 
 // Run checks whether a Vault can be upgraded, and upgrades it under load. The result is nil if an error prevented
 // the upgrade from starting. The only error returned with a result is ErrCluster.
-func Run(ctx context.Context, v *faulttest.Vault, opts Options) (*Result, error) {
+func Run(ctx context.Context, v *measure.Vault, opts Options) (*Result, error) {
 	owners, err := dynamic.NewForConfig(v.Config)
 	if err != nil {
 		return nil, fmt.Errorf("creating a Kubernetes client: %w", err)
@@ -169,7 +170,7 @@ func objections(c *upgrade.Result) string {
 
 // running is an upgrade in progress.
 type running struct {
-	vault  *faulttest.Vault
+	vault  *measure.Vault
 	live   *live
 	set    *set
 	roller *roller
@@ -184,7 +185,7 @@ type running struct {
 
 // prepare verifies that the pods can be replaced, and changes nothing. It returns nil if all pods already have the
 // new image.
-func prepare(ctx context.Context, v *faulttest.Vault, r *Result, s *set, opts Options) (*running, error) {
+func prepare(ctx context.Context, v *measure.Vault, r *Result, s *set, opts Options) (*running, error) {
 	needed := []target.Permission{
 		{Verb: "delete", Resource: "pods", Namespace: v.Namespace},
 		{Verb: "watch", Resource: "pods", Namespace: v.Namespace},
@@ -272,7 +273,7 @@ func (u *running) run(ctx context.Context) (*Result, error) {
 	u.opts.Logf("starting read and write clients")
 	var ends cleanups
 	defer ends.run(u.result)
-	load, err := faulttest.StartLoad(ctx, &ends, u.vault.WithoutChecks())
+	load, err := measure.StartLoad(ctx, &ends, u.vault.WithoutChecks())
 	if err != nil {
 		return nil, err
 	}
@@ -315,7 +316,7 @@ func (u *running) run(ctx context.Context) (*Result, error) {
 }
 
 // plan selects a random fault and announces it.
-func (u *running) plan(load *faulttest.Load) {
+func (u *running) plan(load *measure.Load) {
 	random := rand.New(rand.NewPCG(u.opts.Seed, 0))
 	after, victim := 1+random.IntN(u.vault.Replicas-1), fmt.Sprintf("%s-%d", u.vault.StatefulSet, random.IntN(u.vault.Replicas))
 	u.opts.Logf("seed %d: %s will be killed when %d of %d pods run the new version", u.opts.Seed, victim, after, u.vault.Replicas)
@@ -356,10 +357,10 @@ type cleanups struct {
 	errorMessages []string
 }
 
-// Cleanup implements faulttest.T.
+// Cleanup implements measure.T.
 func (c *cleanups) Cleanup(f func()) { c.undo = append(c.undo, f) }
 
-// Errorf implements faulttest.T.
+// Errorf implements measure.T.
 func (c *cleanups) Errorf(format string, args ...any) {
 	c.errorMessages = append(c.errorMessages, fmt.Sprintf(format, args...))
 }

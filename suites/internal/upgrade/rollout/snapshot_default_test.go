@@ -9,7 +9,7 @@ import (
 
 	. "github.com/onsi/gomega"
 
-	"github.com/vaultproof/vaultproof/pkg/faulttest"
+	"github.com/vaultproof/vaultproof/suites/internal/measure"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
@@ -19,7 +19,7 @@ func withoutToken(t *testing.T, opts Options) *running {
 	pods, replacer, _ := three(1)
 	opts.Logf = t.Logf
 	u := &running{
-		vault: faulttest.On(found, faulttest.Options{}), live: &live{Target: found, raft: true}, roller: replacer,
+		vault: measure.On(found, measure.Options{}), live: &live{Target: found, raft: true}, roller: replacer,
 		set: &set{t: found, uid: "0a1b2c3d-4", image: oldImage, next: newImage}, before: pods.pods, opts: opts,
 		result: &Result{From: "1.21.1", To: "2.0.1", Answer: upgrade.Go},
 	}

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/suites/internal/measure"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
@@ -26,7 +26,7 @@ type WatchOptions struct {
 
 // Watch evaluates an upgrade that another tool performs, as Run does. It sends load to Vault until all pods have the
 // new version, the timeout expires, or ctx is canceled.
-func Watch(ctx context.Context, v *faulttest.Vault, opts WatchOptions) (*Result, error) {
+func Watch(ctx context.Context, v *measure.Vault, opts WatchOptions) (*Result, error) {
 	to := opts.To
 	if upgrade.NamesImage(to) {
 		to = versionOf(to)
@@ -61,7 +61,7 @@ func Watch(ctx context.Context, v *faulttest.Vault, opts WatchOptions) (*Result,
 	opts.Logf("starting read and write clients")
 	var ends cleanups
 	defer ends.run(r)
-	load, err := faulttest.StartLoad(ctx, &ends, v.WithoutChecks())
+	load, err := measure.StartLoad(ctx, &ends, v.WithoutChecks())
 	if err != nil {
 		return nil, err
 	}

@@ -1,4 +1,4 @@
-package faulttest
+package measure
 
 import (
 	"cmp"
@@ -10,6 +10,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/fault/inject"
+	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
@@ -30,7 +31,7 @@ const (
 // (fault.ErrUnavailable), has no witness (fault.ErrNoWitness), or there was too little load to detect an
 // outage (timeline.ErrTraffic). A restart precondition that has not passed makes every fault unavailable. After a stop
 // condition (fault.ErrStopped), the fault is undone, and further ones are refused.
-func (l *Load) Inject(ctx context.Context, choose Choose, during ...func(context.Context) error) (Injection, error) {
+func (l *Load) Inject(ctx context.Context, choose faulttest.Choose, during ...func(context.Context) error) (Injection, error) {
 	if l.confirm != nil {
 		if err := l.confirm(ctx); err != nil {
 			return Injection{}, err
@@ -81,7 +82,7 @@ func (l *Load) Inject(ctx context.Context, choose Choose, during ...func(context
 	return i, nil
 }
 
-func (l *Load) newTrial(choose Choose, during []func(context.Context) error) *inject.Trial {
+func (l *Load) newTrial(choose faulttest.Choose, during []func(context.Context) error) *inject.Trial {
 	t := &inject.Trial{
 		Sequence: inject.Sequence{ID: l.nextID(), Decider: l.decider, Log: l.log, UndoTimeout: undoTimeout},
 		Vault:    l.vault, Traits: l.traits, Service: l.service, Load: l.clients, OwnBaseline: true,
@@ -90,8 +91,9 @@ func (l *Load) newTrial(choose Choose, during []func(context.Context) error) *in
 	}
 	t.Guard = l.guard
 	t.Choose = func(_ context.Context, pods []target.PodState, active target.PodState) (fault.Fault, error) {
-		now := State{Faults: l.faults, Active: active, Pods: pods, Selector: l.selector, Vault: l.target, load: l}
-		chosen, err := now.choose(choose)
+		now := faulttest.State{Faults: l.faults, Active: active, Pods: pods, Selector: l.selector, Vault: l.target}
+		now.Load = pacedLoad{Load: l}
+		chosen, err := chooseFault(now, choose)
 		if err != nil {
 			return nil, fmt.Errorf("choosing a fault: %w", err)
 		}

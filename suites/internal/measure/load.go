@@ -1,4 +1,4 @@
-package faulttest
+package measure
 
 import (
 	"cmp"
@@ -18,8 +18,8 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/fault/inject"
-	"github.com/vaultproof/vaultproof/pkg/internal/provision"
 	"github.com/vaultproof/vaultproof/pkg/probe"
+	"github.com/vaultproof/vaultproof/pkg/provision"
 	"github.com/vaultproof/vaultproof/pkg/record/history"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
@@ -270,3 +270,6 @@ func (l *Load) finish(ctx context.Context) (Result, error) {
 	l.handle.keepViolations(result)
 	return result, errors.Join(finalErr, flowErr, result.enough(l.clients.Rate()), cleanupErr)
 }
+
+// Faults returns the environment whose journal is undone when the load stops.
+func (l *Load) Faults() *fault.Env { return l.faults }

@@ -1,4 +1,4 @@
-package faulttest
+package measure
 
 import (
 	"errors"
@@ -7,7 +7,7 @@ import (
 
 	"k8s.io/client-go/rest"
 
-	"github.com/vaultproof/vaultproof/pkg/internal/prompt"
+	"github.com/vaultproof/vaultproof/pkg/prompt"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 )

@@ -1,4 +1,4 @@
-package faulttest
+package measure
 
 import (
 	"cmp"
@@ -25,7 +25,8 @@ const (
 // combinationRun takes the parts of a combination, and of those within it, through the steps of a single fault.
 type combinationRun struct {
 	*combination
-	load *Load
+	load   *Load
+	pacing Pacing
 	// started has every part that was injected, and inEffect those that have not been undone.
 	started, inEffect []*inject.Sequence
 	due               time.Time // of the next repetition
@@ -33,10 +34,11 @@ type combinationRun struct {
 
 // Inject returns when the last part has its witness. After an error or a panic, it undoes all parts.
 func (c *combination) Inject(ctx context.Context) (injected fault.Injected, err error) {
-	if c.state.load == nil {
+	paced := pacedOf(c.state)
+	if paced.Load == nil {
 		return nil, fmt.Errorf("%w: Overlap and Sequence require the State that Inject passes", fault.ErrUnavailable)
 	}
-	r := &combinationRun{combination: c, load: c.state.load}
+	r := &combinationRun{combination: c, load: paced.Load, pacing: paced.pacing}
 	defer func() {
 		if injected == nil {
 			err = errors.Join(err, undoParts(ctx, r.inEffect))
@@ -97,7 +99,7 @@ func (r *combinationRun) chooseNext(ctx context.Context, c *combination, i, oute
 	if err := await(ctx); err != nil {
 		return nil, err
 	}
-	next, err := r.state.choose(c.choices[i])
+	next, err := chooseFault(r.state, c.choices[i])
 	if err != nil {
 		return nil, err
 	}
@@ -112,8 +114,8 @@ func (r *combinationRun) injectPart(ctx context.Context, f fault.Fault) error {
 	if !alone {
 		part.ID = fmt.Sprintf("%s.%d", l.nextID(), len(r.started)+1)
 	}
-	if r.state.Pacing.Prepare != nil {
-		r.state.Pacing.Prepare(f)
+	if r.pacing.Prepare != nil {
+		r.pacing.Prepare(f)
 	}
 	part.Cue = func(ctx context.Context) error { return timeline.Sleep(ctx, time.Until(r.due)) } // after the gates
 	err := part.Start(ctx)
@@ -201,14 +203,14 @@ func summarize(parts []*inject.Sequence) (all InEffect) {
 }
 
 func (r *combinationRun) notify() {
-	if r.state.Pacing.OnChange != nil {
-		r.state.Pacing.OnChange(summarize(r.inEffect))
+	if r.pacing.OnChange != nil {
+		r.pacing.OnChange(summarize(r.inEffect))
 	}
 }
 
 // holdAndUndo ends the parts from an index on, when a single fault would end.
 func (r *combinationRun) holdAndUndo(ctx context.Context, from int) error {
-	pacing, parts, since := r.state.Pacing, summarize(r.inEffect[from:]), time.Now()
+	pacing, parts, since := r.pacing, summarize(r.inEffect[from:]), time.Now()
 	limit := since.Add(cmp.Or(pacing.Timeout, time.Minute))
 	if parts.Timed || !parts.Expires.IsZero() && parts.Expires.Before(limit) {
 		limit = parts.Expires
@@ -264,7 +266,7 @@ func (r *combinationRun) awaitFailover(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("reading the state of Vault's pods: %w", err)
 		}
-		if r.state.update(pods) || !time.Now().Before(limit) {
+		if r.update(pods) || !time.Now().Before(limit) {
 			return nil
 		}
 	}
@@ -277,7 +279,7 @@ func (r *combinationRun) awaitRecovery(ctx context.Context) error {
 		return err
 	}
 	inject.AwaitRouting(ctx, r.load.log)
-	r.state.update(pods)
+	r.update(pods)
 	return r.awaitFailover(ctx) // clients may not have reached the new leader yet
 }
 
@@ -291,12 +293,12 @@ func (r *combinationRun) flowUntil(ctx context.Context, limit time.Time, done fu
 	}
 }
 
-// update replaces the pods, and reports whether exactly one is active. Otherwise the last active pod remains.
-func (s *State) update(pods []target.PodState) bool {
+// update replaces the pods of the state, and reports whether exactly one is active. Otherwise the last active pod remains.
+func (r *combinationRun) update(pods []target.PodState) bool {
 	active, err := target.OnlyActive(pods)
-	s.Pods = pods
+	r.state.Pods = pods
 	if err == nil {
-		s.Active = active
+		r.state.Active = active
 	}
 	return err == nil
 }

@@ -1,4 +1,4 @@
-package faulttest
+package measure
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
@@ -40,7 +41,7 @@ func TestAFaultIsProvedAndUndoneAndMeasured(t *testing.T) {
 
 func TestNilFaultIsRefused(t *testing.T) {
 	under(t, func(t *testing.T, l *Load, _ *simulated) {
-		_, err := l.Inject(t.Context(), func(State) (fault.Fault, error) { return nil, nil })
+		_, err := l.Inject(t.Context(), func(faulttest.State) (fault.Fault, error) { return nil, nil })
 		if err == nil || !strings.Contains(err.Error(), "neither a fault nor an error") {
 			t.Errorf("got %v, want it refused", err)
 		}

@@ -1,4 +1,4 @@
-package faulttest
+package measure
 
 import (
 	"cmp"
@@ -8,6 +8,7 @@ import (
 
 	"k8s.io/client-go/rest"
 
+	"github.com/vaultproof/vaultproof/fixtures/sandbox"
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/fault/inject"
 	"github.com/vaultproof/vaultproof/pkg/kube"
@@ -90,6 +91,19 @@ func Find(ctx context.Context, config *rest.Config, opts Options) (*Vault, error
 		return nil, err
 	}
 	return On(found, opts), nil
+}
+
+// InSandbox returns the Vault of a deployed sandbox; artifacts is as in [Options].
+func InSandbox(ctx context.Context, s *sandbox.Sandbox, artifacts string) (*Vault, error) {
+	found, err := s.Vault(ctx)
+	if err != nil {
+		return nil, err
+	}
+	power, err := s.Power(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return On(found, Options{Power: power, Artifacts: artifacts, Disposable: true, Yes: true}), nil
 }
 
 // On wraps a Vault that was already discovered. It ignores the options that select a Vault.

@@ -1,4 +1,4 @@
-package faulttest
+package measure
 
 import (
 	"context"
@@ -11,7 +11,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/record/leak"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
-	"github.com/vaultproof/vaultproof/suites/gates"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/restart"
 )
 
 // observe starts the record of the promises, and provides the restart preconditions.
@@ -21,7 +21,7 @@ func (l *Load) observe(ctx context.Context, v *Vault) error {
 		return nil
 	}
 	l.decider = l.faults
-	builtIn := slices.DeleteFunc(gates.BuiltIn(), func(g conformance.LibraryGate) bool {
+	builtIn := slices.DeleteFunc(restart.Gates(), func(g conformance.LibraryGate) bool {
 		return v.opts.Disposable && g.Gate == conformance.GateUnlessAccepted // it protects clients, and this Vault has none
 	})
 	observer, err := conformance.StartObserver(ctx, v.Target, l.faults, l.log, builtIn, v.opts.Accepted)

@@ -1,4 +1,4 @@
-package gates_test
+package restart_test
 
 import (
 	"maps"
@@ -6,17 +6,17 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	_ "github.com/vaultproof/vaultproof/suites" // all checks
-	"github.com/vaultproof/vaultproof/suites/gates"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/restart"
 )
 
-func TestBuiltInMatchesTheRegisteredGates(t *testing.T) {
+func TestGatesMatchTheRegisteredGates(t *testing.T) {
 	type conditions struct {
 		gate  conformance.Gate
 		needs conformance.Need
 		since string
 	}
 	got, want := map[string]conditions{}, map[string]conditions{}
-	for _, g := range gates.BuiltIn() {
+	for _, g := range restart.Gates() {
 		got[g.ID] = conditions{gate: g.Gate, needs: g.Needs}
 	}
 	for _, c := range conformance.Checks() {
@@ -26,6 +26,6 @@ func TestBuiltInMatchesTheRegisteredGates(t *testing.T) {
 		}
 	}
 	if len(got) == 0 || !maps.Equal(got, want) {
-		t.Errorf("the library has the gates %v, want %v: update Gates in suites/internal/inspect/restart", got, want)
+		t.Errorf("the library has the gates %v, want %v: update Gates", got, want)
 	}
 }

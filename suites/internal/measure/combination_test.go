@@ -1,4 +1,4 @@
-package faulttest
+package measure
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/pkg/judge"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
@@ -24,8 +25,8 @@ type expiring struct {
 }
 
 // part returns a harmless fault of the active pod, which notes its injection and its undo.
-func (s *simulated) part(name string, edit ...func(*expiring)) Choose {
-	return func(now State) (fault.Fault, error) {
+func (s *simulated) part(name string, edit ...func(*expiring)) faulttest.Choose {
+	return func(now faulttest.State) (fault.Fault, error) {
 		pod := now.Active.Pod.Name
 		f := &expiring{Func: fault.Func{Name: name, Of: pod, Undo: s.note("undo " + name)}}
 		f.Do = func(ctx context.Context) (string, error) { return "seen", s.note(name + " " + pod)(ctx) }
@@ -38,20 +39,20 @@ func (s *simulated) part(name string, edit ...func(*expiring)) Choose {
 
 func TestCombinationsInjectAndUndoTheirPartsInOrder(t *testing.T) {
 	for want, c := range map[string]struct {
-		choose func(a, b, c Choose) Choose
+		choose func(a, b, c faulttest.Choose) faulttest.Choose
 		did    []string
 	}{
 		"overlap of a of vault-0 and b of vault-1": {
-			func(a, b, _ Choose) Choose { return Overlap(a, b) }, []string{"a vault-0", "b vault-1", "undo b", "undo a"},
+			func(a, b, _ faulttest.Choose) faulttest.Choose { return Overlap(a, b) }, []string{"a vault-0", "b vault-1", "undo b", "undo a"},
 		},
 		"sequence of a of vault-0, then b of vault-1": {
-			func(a, b, _ Choose) Choose { return Sequence(a, b) }, []string{"a vault-0", "undo a", "b vault-1", "undo b"},
+			func(a, b, _ faulttest.Choose) faulttest.Choose { return Sequence(a, b) }, []string{"a vault-0", "undo a", "b vault-1", "undo b"},
 		},
 		"overlap of a of vault-0 and sequence of b of vault-1, then c of vault-1": {
-			func(a, b, c Choose) Choose { return Overlap(a, Sequence(b, c)) },
+			func(a, b, c faulttest.Choose) faulttest.Choose { return Overlap(a, Sequence(b, c)) },
 			[]string{"a vault-0", "b vault-1", "undo b", "c vault-1", "undo c", "undo a"},
 		},
-		"a of vault-0": {func(a, _, _ Choose) Choose { return Sequence(a) }, []string{"a vault-0", "undo a"}},
+		"a of vault-0": {func(a, _, _ faulttest.Choose) faulttest.Choose { return Sequence(a) }, []string{"a vault-0", "undo a"}},
 	} {
 		under(t, func(t *testing.T, l *Load, s *simulated) {
 			g := NewWithT(t)
@@ -116,12 +117,12 @@ func TestAnOverlapContinuesWhileVaultIsDown(t *testing.T) {
 func TestAMistakeInAnyPartChangesNothing(t *testing.T) {
 	under(t, func(t *testing.T, l *Load, s *simulated) {
 		l.faults, s.dataEnds = &fault.Env{}, "its data is in an emptyDir"
-		for want, choose := range map[string]Choose{
+		for want, choose := range map[string]faulttest.Choose{
 			"the fault is nil":         nil,
 			"fault 2 of the overlap":   Overlap(s.part("a"), nil),
 			"at least one fault":       Sequence(),
-			"neither a fault nor":      Sequence(s.part("a"), func(State) (fault.Fault, error) { return (*fault.PodDelete)(nil), nil }),
-			"has no Env":               Overlap(s.part("a"), func(State) (fault.Fault, error) { return &fault.PodDelete{}, nil }),
+			"neither a fault nor":      Sequence(s.part("a"), func(faulttest.State) (fault.Fault, error) { return (*fault.PodDelete)(nil), nil }),
+			"has no Env":               Overlap(s.part("a"), func(faulttest.State) (fault.Fault, error) { return &fault.PodDelete{}, nil }),
 			"destroy all of Vault's d": Overlap(s.part("a"), DeleteActive),
 		} {
 			_, err := l.Inject(t.Context(), choose)
@@ -148,11 +149,11 @@ func TestASequenceAppliesTheGatesToEachPart(t *testing.T) {
 func TestASequenceWaitsForTheCallersClients(t *testing.T) {
 	under(t, func(t *testing.T, l *Load, s *simulated) {
 		var changes []time.Time
-		_, err := l.Inject(t.Context(), func(now State) (fault.Fault, error) {
-			now.Pacing = Pacing{
+		_, err := l.Inject(t.Context(), func(now faulttest.State) (fault.Fault, error) {
+			now = WithPacing(now, Pacing{
 				Timeout: 30 * time.Second, Served: func(time.Time) bool { return false },
 				OnChange: func(InEffect) { changes = append(changes, time.Now()) },
-			}
+			})
 			return Sequence(s.part("a"), s.part("b"))(now)
 		})
 		g := NewWithT(t)
@@ -189,7 +190,7 @@ func (k keyStore) Calls(context.Context, time.Time) ([]fault.CustodyCall, error)
 	return []fault.CustodyCall{{Code: "Unavailable"}}, nil
 }
 
-func (k keyStore) outage(State) (fault.Fault, error) {
+func (k keyStore) outage(faulttest.State) (fault.Fault, error) {
 	return &fault.CustodyOutage{Switch: k, Fault: fault.CustodyFault{Mode: "unavailable"}}, nil
 }
 
@@ -204,8 +205,8 @@ func TestAKeyStoreOutageGetsItsWitnessFromALaterPart(t *testing.T) {
 }
 
 func TestAKeyStoreOutageNeverEndsWithoutAWitness(t *testing.T) {
-	for _, combine := range []func(...Choose) Choose{
-		Overlap, Sequence, func(parts ...Choose) Choose { return Repeat(parts[0], 2, time.Second) },
+	for _, combine := range []func(...faulttest.Choose) faulttest.Choose{
+		Overlap, Sequence, func(parts ...faulttest.Choose) faulttest.Choose { return Repeat(parts[0], 2, time.Second) },
 	} {
 		under(t, func(t *testing.T, l *Load, s *simulated) {
 			g := NewWithT(t)

@@ -1,4 +1,4 @@
-package faulttest
+package measure
 
 import (
 	"cmp"
@@ -15,7 +15,7 @@ import (
 	"k8s.io/client-go/util/homedir"
 
 	"github.com/vaultproof/vaultproof/pkg/base/bounded"
-	"github.com/vaultproof/vaultproof/pkg/internal/prompt"
+	"github.com/vaultproof/vaultproof/pkg/prompt"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 

@@ -1,4 +1,4 @@
-package faulttest
+package measure
 
 import (
 	"context"
@@ -15,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/record/history"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
@@ -155,7 +156,7 @@ func (o *downtime) Recover(ctx context.Context) error {
 	return nil
 }
 
-func (o *downtime) choose(State) (fault.Fault, error) { return o, nil }
+func (o *downtime) choose(faulttest.State) (fault.Fault, error) { return o, nil }
 
 // under calls f in a bubble with a load on a simulated Vault.
 func under(t *testing.T, f func(t *testing.T, l *Load, s *simulated)) {

@@ -1,4 +1,4 @@
-package faulttest
+package measure
 
 import (
 	"errors"
@@ -22,6 +22,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
@@ -66,7 +67,7 @@ func TestPendingUpgradeBlocksACustomFault(t *testing.T) {
 			Namespace: "vault", Selector: labels.Everything(), Replicas: 3,
 		}
 		l.decider = &fault.Env{Client: client, Namespace: "vault", Container: "vault", Target: vault}
-		_, err := l.Inject(t.Context(), func(State) (fault.Fault, error) { return harmless{&downtime{simulated: s}}, nil })
+		_, err := l.Inject(t.Context(), func(faulttest.State) (fault.Fault, error) { return harmless{&downtime{simulated: s}}, nil })
 		if !errors.Is(err, fault.ErrUnavailable) || !strings.Contains(err.Error(), "2.0.1") {
 			t.Errorf("got %v, want ErrUnavailable with the new image", err)
 		}

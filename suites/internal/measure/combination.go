@@ -1,4 +1,4 @@
-package faulttest
+package measure
 
 import (
 	"errors"
@@ -8,25 +8,26 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/faulttest"
 )
 
 // Overlap injects each fault while the earlier ones are in effect, and undoes them together. It chooses the next fault
 // once the previous one has its witness and Vault serves despite it. If Vault does not within 20 s, State.Active remains
 // the pod that was last active. A fault.CustodyOutage gets its witness last, because only another part causes one.
-func Overlap(faults ...Choose) Choose { return combine(overlap, faults) }
+func Overlap(faults ...faulttest.Choose) faulttest.Choose { return combine(overlap, faults) }
 
 // Sequence injects the faults one after another. Each but the last is undone once Vault serves despite it. The next is
 // chosen when Vault is healthy again and has passed the restart preconditions.
-func Sequence(faults ...Choose) Choose { return combine(sequence, faults) }
+func Sequence(faults ...faulttest.Choose) faulttest.Choose { return combine(sequence, faults) }
 
 // Repeat chooses a fault once, and injects it at a fixed interval, whether or not Vault has recovered. Each injection
 // but the last is undone after half of the interval. The witness and the restart preconditions of each can delay the next.
-func Repeat(f Choose, times int, interval time.Duration) Choose {
-	return func(now State) (fault.Fault, error) {
+func Repeat(f faulttest.Choose, times int, interval time.Duration) faulttest.Choose {
+	return func(now faulttest.State) (fault.Fault, error) {
 		if err := CheckRepeat(times, interval); err != nil {
 			return nil, err
 		}
-		part, err := now.choose(f)
+		part, err := chooseFault(now, f)
 		if err != nil {
 			return nil, err
 		}
@@ -56,6 +57,27 @@ type Pacing struct {
 	OnChange func(InEffect)
 }
 
+// pacedLoad is the Load of a state with a [Pacing].
+type pacedLoad struct {
+	*Load
+	pacing Pacing
+}
+
+// pacedOf returns the zero value for a state that [Load.Inject] did not pass.
+func pacedOf(now faulttest.State) pacedLoad {
+	paced, _ := now.Load.(pacedLoad)
+	return paced
+}
+
+// WithPacing returns the state with which a combination follows a pacing.
+func WithPacing(now faulttest.State, pacing Pacing) faulttest.State {
+	now.Load = pacedLoad{pacedOf(now).Load, pacing}
+	return now
+}
+
+// PacingOf returns what [WithPacing] set.
+func PacingOf(now faulttest.State) Pacing { return pacedOf(now).pacing }
+
 // InEffect describes the parts of a combination that have not been undone.
 type InEffect struct {
 	Faults []fault.Fault
@@ -77,8 +99,8 @@ type combination struct {
 	Duration time.Duration
 
 	kind     combinationKind
-	state    State
-	choices  []Choose
+	state    faulttest.State
+	choices  []faulttest.Choose
 	interval time.Duration // of a repetition
 	// parts are first chosen together, so that a mistake or a risk to the data is found before any change. Each is chosen
 	// again when it is due.
@@ -87,14 +109,14 @@ type combination struct {
 	witness fault.Witness
 }
 
-func combine(kind combinationKind, choices []Choose) Choose {
-	return func(now State) (fault.Fault, error) {
+func combine(kind combinationKind, choices []faulttest.Choose) faulttest.Choose {
+	return func(now faulttest.State) (fault.Fault, error) {
 		if len(choices) == 0 {
 			return nil, errors.New("Overlap and Sequence require at least one fault")
 		}
 		c := &combination{kind: kind, state: now, choices: choices}
 		for i, choose := range choices {
-			part, err := now.choose(choose)
+			part, err := chooseFault(now, choose)
 			if err != nil && len(choices) > 1 {
 				err = fmt.Errorf("fault %d of the %s: %w", i+1, kind, err)
 			}
