@@ -31,8 +31,8 @@ func (t *Target) CheckPeerRemoval(ctx context.Context, traits Traits, absence ti
 		return nil
 	}
 	var secret *api.Secret
-	denied := func(err error) bool { return errors.Is(err, ErrNoPrivilege) }
-	election := kube.Retry{Interval: time.Second, Timeout: 20 * time.Second, Permanent: denied}
+	final := func(err error) bool { return errors.Is(err, ErrNoPrivilege) || isCertificateError(err) }
+	election := kube.Retry{Interval: time.Second, Timeout: 20 * time.Second, Permanent: final}
 	err := election.Do(ctx, func(ctx context.Context) (err error) {
 		secret, err = t.ReadPrivileged(ctx, autopilotConfiguration)
 		return err

@@ -22,7 +22,7 @@ const (
 )
 
 // WaitHealthy waits until [Target.Healthy] reports a healthy Vault, and returns the pod states. If the context ends
-// first, it returns the last states and an error that describes what was unhealthy.
+// first, or at a certificate error, it returns the last states and an error that describes what was unhealthy.
 func (t *Target) WaitHealthy(ctx context.Context) ([]PodState, error) {
 	return waitHealthy(ctx, t.unready, func(ctx context.Context) ([]PodState, error) {
 		states, err := t.State(ctx)
@@ -80,6 +80,10 @@ func waitHealthy(
 		if err == nil || ctx.Err() == nil && !ending {
 			states, missing = seen, err
 			progress.Observe(err)
+		}
+		if rejected := certificateError(seen); rejected != nil {
+			states, missing = seen, rejected
+			return false, rejected
 		}
 		return err == nil, nil
 	})

@@ -150,7 +150,8 @@ func (t *Target) podState(ctx context.Context, pod corev1.Pod) PodState {
 var ErrNoActive = errors.New("there is not exactly one active Vault pod")
 
 // Active returns the pod that is active according to its own sys/leader. If there is not exactly one, it retries for
-// up to 20 seconds unless all pods are sealed, because an election may be in progress or the active pod may be slow.
+// up to 20 seconds, because an election may be in progress or the active pod may be slow. It does not retry if all pods
+// are sealed, or after a certificate error.
 func (t *Target) Active(ctx context.Context) (PodState, error) { return activeOf(ctx, t.State) }
 
 func activeOf(ctx context.Context, queryStatus func(context.Context) ([]PodState, error)) (PodState, error) {
@@ -161,7 +162,7 @@ func activeOf(ctx context.Context, queryStatus func(context.Context) ([]PodState
 		}
 		active, err := OnlyActive(states)
 		mayElect := slices.ContainsFunc(states, func(s PodState) bool { return s.Err != nil || s.Unsealed() })
-		if err == nil || !mayElect || !time.Now().Before(end) {
+		if err == nil || !mayElect || certificateError(states) != nil || !time.Now().Before(end) {
 			return active, err
 		}
 		if timeline.Sleep(ctx, time.Second) != nil {
@@ -190,7 +191,8 @@ func OnlyActive(states []PodState) (PodState, error) {
 	}
 	err := fmt.Errorf("%w: sys/leader reports is_self on %d of %d pods %v", ErrNoActive, len(active), len(states), names)
 	if noResponse != nil {
-		err = fmt.Errorf("%w, and %s did not respond: %w", err, strings.Join(unresponsive, ", "), noResponse)
+		err = fmt.Errorf("%w, and %s did not respond: %w", err, strings.Join(unresponsive, ", "),
+			cmp.Or(certificateError(states), noResponse))
 	}
 	return PodState{}, err
 }
