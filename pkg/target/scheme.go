@@ -1,6 +1,7 @@
 package target
 
 import (
+	"bufio"
 	"bytes"
 	"cmp"
 	"context"
@@ -24,7 +25,7 @@ const (
 	// queryTimeout limits one request to one pod during discovery.
 	queryTimeout = 5 * time.Second
 	// firstBytes is how much of a response is read to distinguish HTTP from TLS.
-	firstBytes = 4 << 10
+	firstBytes = 64 << 10
 )
 
 // Scheme returns "https", or "http" if TLS is disabled.
@@ -126,10 +127,8 @@ func isPlainHTTP(conn net.Conn) (bool, error) {
 	if len(got) == 0 && err != nil {
 		return false, fmt.Errorf("sending a plaintext request: %w", err)
 	}
-	line, _, _ := bytes.Cut(got, []byte("\r\n"))
-	version, status, _ := bytes.Cut(line, []byte(" "))
-	refused := strconv.Itoa(http.StatusBadRequest)
-	return bytes.HasPrefix(version, []byte("HTTP/")) && !bytes.HasPrefix(status, []byte(refused)), nil
+	response, err := http.ReadResponse(bufio.NewReader(bytes.NewReader(got)), nil)
+	return err == nil && response.StatusCode != http.StatusBadRequest, nil
 }
 
 // declaredPlain reports whether the Vault container is configured to reach Vault over plain HTTP.

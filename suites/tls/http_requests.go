@@ -1,6 +1,8 @@
 package tls
 
 import (
+	"bufio"
+	"bytes"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -9,7 +11,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"strconv"
 	"strings"
 	"time"
 )
@@ -19,7 +20,7 @@ const healthRequest = "GET /v1/sys/health HTTP/1.1\r\nHost: vault\r\nConnection:
 // maxResponse is the number of bytes of a response that are read.
 const maxResponse = 64 << 10
 
-// response is a leniently parsed HTTP response.
+// response is an HTTP response.
 type response struct {
 	status int // 0 if the connection was closed without an HTTP response
 	header http.Header
@@ -28,19 +29,12 @@ type response struct {
 
 // parseResponse parses data that may be an HTTP response, a TLS alert, or empty.
 func parseResponse(raw []byte) response {
-	head, body, _ := strings.Cut(string(raw), "\r\n\r\n")
-	lines := strings.Split(head, "\r\n")
-	a := response{body: body, header: http.Header{}}
-	if version, rest, ok := strings.Cut(lines[0], " "); ok && strings.HasPrefix(version, "HTTP/") {
-		code, _, _ := strings.Cut(rest, " ")
-		a.status, _ = strconv.Atoi(code)
+	parsed, err := http.ReadResponse(bufio.NewReader(bytes.NewReader(raw)), nil)
+	if err != nil {
+		return response{}
 	}
-	for _, line := range lines[1:] {
-		if name, value, ok := strings.Cut(line, ":"); ok {
-			a.header.Add(name, strings.TrimSpace(value))
-		}
-	}
-	return a
+	body, _ := io.ReadAll(parsed.Body) // the status is evidence even if the body is cut off
+	return response{parsed.StatusCode, parsed.Header, string(body)}
 }
 
 // ofVault reports whether the response came from Vault.

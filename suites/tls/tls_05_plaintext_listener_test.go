@@ -20,6 +20,7 @@ func TestRefusesPlaintext(t *testing.T) {
 		"a sealed Vault":     {"HTTP/1.1 503 Service Unavailable\r\n\r\n{\"initialized\":true,\"sealed\":true}", "status 503"},
 		"Vault that refuses": {"HTTP/1.1 400 Bad Request\r\n\r\n{\"errors\":[\"missing client token\"]}", "in plaintext"},
 		"Vault by header":    {"HTTP/1.1 400 Bad Request\r\nX-Vault-Hostname: vault-0\r\n\r\n", "in plaintext"},
+		"in chunks":          {"HTTP/1.1 400 Bad Request\r\nTransfer-Encoding: chunked\r\n\r\nd\r\n{\"errors\":[]}\r\n0\r\n\r\n", "in plaintext"},
 		"a proxy":            {"HTTP/1.1 301 Moved\r\nLocation: https://x\r\n\r\n", "port 8443 of pod vault-0 responded to plain HTTP with status 301"},
 	} {
 		err := mismatch(t, parseResponse([]byte(c.raw)), rejectPlaintext("vault-0", 8443))

@@ -1,16 +1,16 @@
 package bounded
 
 import (
-	"bytes"
-	"encoding/binary"
 	"fmt"
 	"log/slog"
 	"regexp"
 	"strings"
 	"sync"
 	"unicode"
-	"unicode/utf16"
 	"unicode/utf8"
+
+	encoding "golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
 // LargestText is the size limit of a file that a user writes, in bytes. The bundle of all public CAs has 220 KiB.
@@ -21,22 +21,11 @@ var lineEnds = strings.NewReplacer("\r\n", "\n", "\r", "\n")
 // Text converts the content of a text file to UTF-8 with LF line endings and no byte order mark. It accepts
 // UTF-16 with a byte order mark, which is what redirection writes in Windows PowerShell. Errors start with the line.
 func Text(content []byte) (string, error) {
-	var order binary.ByteOrder
-	switch {
-	case bytes.HasPrefix(content, []byte{0xff, 0xfe}):
-		order = binary.LittleEndian
-	case bytes.HasPrefix(content, []byte{0xfe, 0xff}):
-		order = binary.BigEndian
+	decoded, _, err := transform.Bytes(encoding.BOMOverride(transform.Nop), content)
+	if err != nil {
+		return "", fmt.Errorf("line 1: %w: save the file with the UTF-8 encoding", err)
 	}
-	text := string(content)
-	if order != nil && len(content)%2 == 0 {
-		units := make([]uint16, len(content)/2)
-		for i := range units {
-			units[i] = order.Uint16(content[2*i:])
-		}
-		text = string(utf16.Decode(units))
-	}
-	text = lineEnds.Replace(strings.TrimPrefix(text, "\ufeff"))
+	text := lineEnds.Replace(string(decoded))
 	text = strings.ReplaceAll(text, "\n\ufeff", "\n") // concatenated files keep their byte order marks
 	number := 0
 	for line := range strings.Lines(text) {
