@@ -120,14 +120,17 @@ func budgetsFormat(builtIn Budgets, own *Budgets) bounded.Format[map[string]stri
 		}
 		return nil
 	}
-	return bounded.Format[map[string]string]{Name: "budgets file", Example: "RES-01: 8s, median 2s", Check: check}
+	return bounded.Format[map[string]string]{
+		Name: "budgets file", Example: "RES-01: 8s, median 2s", IfEmpty: "the built-in budgets apply", Check: check,
+		Rewrite: func(text string) string { return medianColon.ReplaceAllString(text, "$1 ") },
+	}
 }
 
 var (
 	// budgetForm matches "8s", optionally followed by ", median 2s" and ", election 6s".
 	budgetForm = regexp.MustCompile(`^(.*?)(?:[,; ]+(median) ?(.*?))?(?:[,; ]+(election) ?(.*))?$`)
-	// spacedUnit matches the space in "8 s" and in "1m 30s".
-	spacedUnit = regexp.MustCompile(`([0-9]) ([a-z])|([a-z]) ([0-9])`)
+	// medianColon matches the colon in "8s, median: 2s", which YAML would refuse.
+	medianColon = regexp.MustCompile(`(?i)(\d ?[a-z]+[,; ]+median) ?[:=]`)
 )
 
 // parseBudget parses the value of a line in a budgets file. Case and spacing do not matter.
@@ -147,8 +150,8 @@ func parseBudget(text string) (budget Budget, err error) {
 }
 
 func parsePositiveDuration(text string) (time.Duration, error) {
-	d, err := time.ParseDuration(spacedUnit.ReplaceAllString(text, "$1$2$3$4"))
-	if err != nil || d <= 0 {
+	d, ok := bounded.ParseDuration(text)
+	if !ok {
 		return 0, fmt.Errorf(`%q is not a positive duration with a unit: write, for example, "1.5s" or "8s, median 2s"`, text)
 	}
 	return d, nil

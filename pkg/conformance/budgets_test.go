@@ -35,6 +35,9 @@ func TestBudgetsFile(t *testing.T) {
 	}{
 		"RES-01: 8s,median 2s":                {"RES-01", usual, ""},
 		"res-01: 8 s, Median 2 s":             {"RES-01", usual, ""},
+		"RES-01: 8 seconds, median: 2 sec":    {"RES-01", usual, ""},
+		"RES-01: 1min":                        {"RES-01", Budget{P95: time.Minute}, ""},
+		"# RES-01: 8s\n":                      {"RES-01", Budget{}, "the file is empty, so the built-in budgets apply"},
 		"RES-01: 8s median 2s":                {"RES-01", usual, ""},
 		"RES-02: 1s\n---\nRES-01: 1m 30s":     {"RES-01", Budget{P95: 90 * time.Second}, ""},
 		"RES-02: 1s\nTLS-04: 8s":              {"TLS-04", Budget{P95: 8 * time.Second}, "line 2: TLS-04 injects no fault"},

@@ -111,6 +111,7 @@ var fileFormat = bounded.Format[File]{
 	Name:     "target file",
 	Example:  "namespace: vault",
 	Identity: []string{"namespace", "statefulSet", "deployment", "services", "unsealer"},
+	IfEmpty:  "everything is discovered",
 	Check:    checkFile,
 }
 
@@ -133,6 +134,7 @@ var storageForm = regexp.MustCompile(`^[a-z0-9_-]+$`)
 
 // checkFile rejects invalid values and fields that contradict each other.
 func checkFile(s *bounded.Source, f *File) error {
+	f.Storage = strings.ToLower(f.Storage)
 	caSources := 0
 	for _, location := range []string{f.TLS.CAFile, f.TLS.CAConfigMap, f.TLS.CASecret} {
 		if location != "" {

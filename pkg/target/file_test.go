@@ -176,3 +176,14 @@ func TestNoMeansNoComponent(t *testing.T) {
 		}
 	}
 }
+
+func TestFileAsPeopleTypeIt(t *testing.T) {
+	f, warnings, err := fileFormat.Parse("target.yaml", []byte("storage: Raft\nbackup: {maxAge: 1 day}\n"))
+	if err != nil || len(warnings) > 0 || f.Storage != "raft" || f.Backup.MaxAge.Or(0).Hours() != 24 {
+		t.Errorf("got %+v, %q and %v", f, warnings, err)
+	}
+	_, warnings, err = fileFormat.Parse("target.yaml", []byte("# namespace: vault\n"))
+	if err != nil || len(warnings) != 1 {
+		t.Errorf("an empty file: got %q and %v, want one warning", warnings, err)
+	}
+}

@@ -28,6 +28,10 @@ type Format[T any] struct {
 	// Strict rejects a second document, and a repeated field, whatever they contain. Other formats have to keep
 	// loading such files, because released versions accepted them.
 	Strict bool
+	// IfEmpty says what applies if the file has no content, which is then a warning. It is optional.
+	IfEmpty string
+	// Rewrite turns a common spelling that is not valid YAML into one that is, within its line. It is optional.
+	Rewrite func(text string) string
 	// Check validates the decoded value, and may normalize it. It is optional.
 	Check func(*Source, *T) error
 }
@@ -52,6 +56,9 @@ func (f Format[T]) Parse(path string, content []byte) (value T, warnings []strin
 	text, err := Text(content)
 	if err != nil {
 		return value, nil, fmt.Errorf("%s: %w", name, err)
+	}
+	if f.Rewrite != nil {
+		text = f.Rewrite(text)
 	}
 	file := Source{name: name, text: strings.Split(text, "\n")}
 	documents, broken := file.documents(text)
@@ -127,6 +134,8 @@ func (f Format[T]) decode(s Source, documents []*yaml.Node) (value T, warnings [
 		if err := d.value(&all, reflect.ValueOf(&value).Elem(), ""); err != nil {
 			return none, nil, err
 		}
+	} else if f.IfEmpty != "" {
+		s.warnAt(0, "the file is empty, so %s: check that it is the right file", f.IfEmpty)
 	}
 	if f.Check != nil {
 		if err := f.Check(&s, &value); err != nil {

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// Vault accepts unseal keys of these lengths, in bytes.
-	shortestKey, longestKey = 16, 33
+	// wholeKey is the length of a Vault's only key, and keyShare that of one among several, in bytes.
+	wholeKey, keyShare = 32, 33
 	// shortestEncryptedKey is a lower bound for an unseal key that is encrypted with PGP, in bytes.
 	shortestEncryptedKey = 100
 	// maxIgnored limits the warnings about one key file.
@@ -22,10 +22,14 @@ const (
 )
 
 var (
-	// labeledKey matches a key in the output of vault operator init and vault operator rekey.
-	labeledKey = regexp.MustCompile(`^(?i:(?:unseal |recovery )?key \d+): *(.*)$`)
-	// keyList starts a list of keys in the output of vault operator init -format=yaml.
-	keyList = regexp.MustCompile(`(?m)^(unseal|recovery)_keys_b64:`)
+	// labeledKey matches the label of a key in the output of vault operator init and rekey, or in an environment file.
+	labeledKey = regexp.MustCompile(`(?i)^\W*(?:[a-z]+[ _-])*key[ _-]?\d+\W*[:=]`)
+	// keyList starts a list of keys in the YAML or JSON output of vault operator init.
+	keyList = regexp.MustCompile(`(unseal|recovery)_keys_(b64|hex)|keys_base64`)
+	// word includes the punctuation of a token, so that a part of one is not mistaken for a key.
+	word = regexp.MustCompile(`[\w+/][\w+/.-]*=*`)
+	// encoded matches a word that may be a key, or what is left of one.
+	encoded = regexp.MustCompile(`^[A-Za-z0-9+/]{22,}=*$`)
 )
 
 // keyFile collects the distinct keys of a file.
@@ -89,48 +93,60 @@ func (f *keyFile) readJSON(text string) error {
 }
 
 func (f *keyFile) readLines(text string) {
-	lines := strings.Split(text, "\n")
+	lines, words := strings.Split(text, "\n"), map[int][]string{}
+	// recognized means that the file has values that can only be keys.
+	recognized := false
 	for i, line := range lines {
-		lines[i] = strings.Join(strings.Fields(bounded.Trim(line)), " ")
+		lines[i], _, _ = strings.Cut(" "+strings.Join(strings.Fields(bounded.Trim(line)), " "), " #")
+		for _, w := range word.FindAllString(lines[i], -1) {
+			if w = strings.TrimSuffix(w, "."); encoded.MatchString(w) {
+				words[i] = append(words[i], w)
+				recognized = recognized || labeledKey.MatchString(lines[i]) || len(DecodeKey(w)) == keyShare
+			}
+		}
 	}
 	// Vault prints instructions and the root token next to the keys, and in YAML each key twice.
 	printed := keyList.MatchString(text) || slices.ContainsFunc(lines, labeledKey.MatchString)
 	for i, line := range lines {
-		where := fmt.Sprintf("line %d", i+1)
-		if match := labeledKey.FindStringSubmatch(line); match != nil {
-			f.add(where, unquoted(match[1]))
-			continue
+		where, labeled := fmt.Sprintf("line %d", i+1), labeledKey.MatchString(line)
+		if len(words[i]) == 0 && word.MatchString(line) && (labeled || !printed) {
+			f.ignore(where, notAKey)
 		}
-		line, _, _ = strings.Cut(" "+line, " #")
-		for _, word := range strings.FieldsFunc(line, func(r rune) bool { return r == ' ' || r == ',' }) {
-			word = unquoted(word)
-			key := DecodeKey(word)
-			isNew := isKey(key) && f.seen[string(key)] == ""
-			if isNew || (!printed && word != "-") {
-				f.add(where, word)
+		for _, w := range words[i] {
+			switch key := DecodeKey(w); {
+			case !labeled && printed && f.seen[string(key)] != "":
+			case !labeled && recognized && len(key) == wholeKey && len(w) == hex.EncodedLen(wholeKey):
+				f.ignore(where, "64 hex digits that appear to be a checksum, or a key that is cut off")
+			default:
+				f.add(where, w)
 			}
 		}
 	}
 }
 
+const notAKey = "text that is not an unseal key in hex or base64"
+
 // add records a key, or why the text is ignored.
 func (f *keyFile) add(where, text string) {
-	var problem string
 	switch key := DecodeKey(text); {
 	case len(key) >= shortestEncryptedKey:
-		problem = "ignoring a key that appears to be encrypted: decrypt it with `base64 -d | gpg -dq`"
+		f.ignore(where, "a key that appears to be encrypted: decrypt it with `base64 -d | gpg -dq`")
 	case isKey(DecodeKey(bounded.Trim(string(key)))) && !isKey(key):
-		problem = "ignoring a key that is encoded twice, as in a Kubernetes Secret: decode it with `base64 -d`"
+		f.ignore(where, "a key that is encoded twice, as in a Kubernetes Secret: decode it with `base64 -d`")
+	case !isKey(key) && encoded.MatchString(text):
+		f.ignore(where, fmt.Sprintf("%s: it has %d characters, and a key has 44 in base64, or 64 or 66 in hex", notAKey, len(text)))
 	case !isKey(key):
-		problem = "ignoring text that is not an unseal key in hex or base64"
+		f.ignore(where, notAKey)
 	case f.seen[string(key)] != "":
-		problem = "ignoring a duplicate of " + f.seen[string(key)]
+		f.ignore(where, "a duplicate of "+f.seen[string(key)])
 	default:
 		f.keys = append(f.keys, []byte(text))
 		f.seen[string(key)] = where
-		return
 	}
-	problem = where + ": " + problem
+}
+
+func (f *keyFile) ignore(where, what string) {
+	problem := where + ": ignoring " + what
 	switch {
 	case len(f.ignored) == maxIgnored:
 		f.ignored = append(f.ignored, where+": too many warnings: the rest are not shown")
@@ -141,7 +157,7 @@ func (f *keyFile) add(where, text string) {
 
 // DecodeKey decodes hex or base64, in the order that Vault tries them. It returns nil for any other text.
 func DecodeKey(text string) []byte {
-	if key, err := hex.DecodeString(text); err == nil && isKey(key) {
+	if key, err := hex.DecodeString(text); err == nil {
 		return key
 	}
 	if key, err := base64.StdEncoding.DecodeString(text); err == nil {
@@ -150,7 +166,7 @@ func DecodeKey(text string) []byte {
 	return nil
 }
 
-func isKey(key []byte) bool { return len(key) >= shortestKey && len(key) <= longestKey }
+func isKey(key []byte) bool { return len(key) == wholeKey || len(key) == keyShare }
 
 // KeyCount counts distinct unseal keys by their format.
 type KeyCount struct {
@@ -166,13 +182,13 @@ func CountKeys(texts ...[]byte) (count KeyCount) {
 	seen := map[string]bool{}
 	for _, text := range texts {
 		keys, _, _ := ParseKeys(text) // a text may be something else
-		for _, encoded := range keys {
-			key := DecodeKey(string(encoded))
+		for _, written := range keys {
+			key := DecodeKey(string(written))
 			switch {
 			case seen[string(key)]:
-			case len(key) == longestKey:
+			case len(key) == keyShare:
 				count.Shares++
-			case len(key) == longestKey-1:
+			default:
 				count.Whole++
 			}
 			seen[string(key)] = true

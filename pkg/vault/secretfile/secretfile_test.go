@@ -15,6 +15,8 @@ import (
 
 const sampleToken = "hvs.CAESIJ0123456789abcdefghijklmnop"
 
+const defaulted = "Defaulted container \"vault\" out of: vault, unsealer\n"
+
 var (
 	rawKey1, rawKey2 = bytes.Repeat([]byte{0xe2}, 33), bytes.Repeat([]byte{0x17}, 33)
 	key1, key2       = base64.StdEncoding.EncodeToString(rawKey1), base64.StdEncoding.EncodeToString(rawKey2)
@@ -36,6 +38,7 @@ func TestTokenFileFormats(t *testing.T) {
 	for _, content := range []string{
 		sampleToken, "\ufeff" + sampleToken + "\r\n", `"` + sampleToken + `"`, "# admin of prod\n" + sampleToken, "export VAULT_TOKEN='" + sampleToken + "'\n",
 		base64.StdEncoding.EncodeToString([]byte(sampleToken + "\n")), initText, initJSON, initYAML, initTerminal,
+		defaulted + initJSON, defaulted + sampleToken,
 		"```json\n" + initJSON + "\n```\n", "// prod\n" + initJSON, "root_token: " + sampleToken + "  # prod\n", sampleToken + " # prod",
 		"Key                  Value\n---                  -----\ntoken                " + sampleToken + "\ntoken_accessor       abc\ntoken_policies       [\"root\"]\n",
 		"{\n  \"data\": null,\n  \"auth\": {\"client_token\": \"" + sampleToken + "\", \"accessor\": \"abc\"}\n}\n",
@@ -76,20 +79,31 @@ func TestKeyFileFormats(t *testing.T) {
 	both := key1 + " " + key2
 	for content, c := range map[string]struct{ keys, warning string }{
 		initText: {both, ""}, initJSON: {both, ""}, initYAML: {both, ""}, initTerminal: {both, ""}, both: {both, ""},
-		"```json\n" + initJSON + "\n```\n":                              {both, ""},
-		"//" + key1[2:]:                                                 {"//" + key1[2:], ""},
-		strings.ReplaceAll(initText, "Unseal", "Recovery"):              {both, ""},
-		fmt.Sprintf(`{"recovery_keys_b64":[%q,%q]}`, key1, key2):        {both, ""},
-		fmt.Sprintf(`{"keys":[%q],"keys_base64":[%q]}`, hex1, key1):     {key1, ""},
-		fmt.Sprintf(`{"unseal_keys_hex":[%q]}`, hex1):                   {hex1, ""},
-		fmt.Sprintf(`{"keys":[%q]}`, hex1):                              {hex1, ""},
-		fmt.Sprintf("[\n %q,\n %q\n]", key1, key2):                      {both, ""},
-		"\ufeff# prod\r\n" + hex1 + " # jane\r\n\r\n\"" + key2 + "\"\n": {hex1 + " " + key2, ""},
-		key1 + "\nnot a key\n" + key2:                                   {both, "line 2: ignoring text that is not an unseal key in hex or base64"},
-		key1 + "\n" + key2[:43]:                                         {key1, "line 2: ignoring text that is not an unseal key"},
-		key1 + "\n" + hex1:                                              {key1, "line 2: ignoring a duplicate of line 1"},
-		"Unseal Key 1: " + strings.Repeat(key1, 8):                      {"", "line 1: ignoring a key that appears to be encrypted"},
-		base64.StdEncoding.EncodeToString([]byte(key1)):                 {"", "line 1: ignoring a key that is encoded twice"},
+		"```json\n" + initJSON + "\n```\n":                                                              {both, ""},
+		"//" + key1[2:]:                                                                                 {"//" + key1[2:], ""},
+		strings.ReplaceAll(initText, "Unseal", "Recovery"):                                              {both, ""},
+		fmt.Sprintf(`{"recovery_keys_b64":[%q,%q]}`, key1, key2):                                        {both, ""},
+		fmt.Sprintf(`{"keys":[%q],"keys_base64":[%q]}`, hex1, key1):                                     {key1, ""},
+		fmt.Sprintf(`{"unseal_keys_hex":[%q]}`, hex1):                                                   {hex1, ""},
+		fmt.Sprintf(`{"keys":[%q]}`, hex1):                                                              {hex1, ""},
+		fmt.Sprintf("[\n %q,\n %q\n]", key1, key2):                                                      {both, ""},
+		"\ufeff# prod\r\n" + hex1 + " # jane\r\n\r\n\"" + key2 + "\"\n":                                 {hex1 + " " + key2, ""},
+		"Unseal Key 1: " + key1 + " # Ann\nUnseal Key 2: " + key2 + " (Bo)":                             {both, ""},
+		"UNSEAL_KEY_1=" + key1 + "\nexport VAULT_UNSEAL_KEY2='" + key2 + "'\nROOT_TOKEN=" + sampleToken: {both, ""},
+		"Ann;" + key1 + "\n| Bo | " + key2 + " |":                                                       {both, ""},
+		defaulted + initJSON:                                                                            {both, ""},
+		"$ vault operator init -format=json\n" + initJSON:                                               {both, ""},
+		initText + hex1[:32]:                                                                            {both, "line 7: ignoring text that is not an unseal key"},
+		"sha256: " + strings.Repeat("ab", 32) + "\n" + initText:                                         {both, "line 1: ignoring 64 hex digits"},
+		hex1[:64]:                                       {hex1[:64], ""},
+		"Unseal Key 1: " + key1[:40]:                    {"", "line 1: ignoring text that is not an unseal key in hex or base64: it has 40 characters"},
+		hex1[:44]:                                       {"", "line 1: ignoring text that is not an unseal key"},
+		fmt.Sprintf("[%q]", key1[:40]):                  {"", "key 1: ignoring text that is not an unseal key"},
+		key1 + "\nnot a key\n" + key2:                   {both, "line 2: ignoring text that is not an unseal key in hex or base64"},
+		key1 + "\n" + key2[:43]:                         {key1, "line 2: ignoring text that is not an unseal key"},
+		key1 + "\n" + hex1:                              {key1, "line 2: ignoring a duplicate of line 1"},
+		"Unseal Key 1: " + strings.Repeat(key1, 8):      {"", "line 1: ignoring a key that appears to be encrypted"},
+		base64.StdEncoding.EncodeToString([]byte(key1)): {"", "line 1: ignoring a key that is encoded twice"},
 	} {
 		keys, ignored, err := ParseKeys([]byte(content))
 		if got := string(bytes.Join(keys, []byte(" "))); got != c.keys || (err == nil) != (c.keys != "") {

@@ -20,6 +20,8 @@ var (
 	colorCodes = regexp.MustCompile("\x1b\\[[0-9;]*m")
 	// annotation matches a Markdown code fence or a comment on a line of its own. A key in base64 may start with //.
 	annotation = regexp.MustCompile("(?m)^[ \t]*(?:```\\w* *|(?:#|//) .*)$")
+	// kubectlNotice matches what kubectl exec adds to the output of a command.
+	kubectlNotice = regexp.MustCompile(`(?m)^(?:Default(?:ed|ing) container |Use 'kubectl describe |Unable to use a TTY).*$`)
 	// labeledToken matches the token in the table and YAML output of the Vault CLI, and in a shell assignment.
 	labeledToken = regexp.MustCompile(
 		`^(?:(?i:(?:initial )?root token|root_token|client_token|token):\s+|token\s+|(?:export\s+)?(?:VAULT|BAO)_TOKEN=)(\S+)$`)
@@ -35,7 +37,7 @@ func secretText(content []byte) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("cannot be read (%w)", err)
 	}
-	text = colorCodes.ReplaceAllString(text, "")
+	text = kubectlNotice.ReplaceAllString(colorCodes.ReplaceAllString(text, ""), "")
 	if bounded.Trim(text) == "" {
 		return "", ErrEmpty
 	}
