@@ -279,7 +279,7 @@ docs: go ## Regenerate the check catalog, the command reference and the list of 
 
 QUESTION ?= matrix
 VAULT    ?= vault
-lab: go ## Crash the sidecar next to real Vaults, without a cluster (QUESTION=matrix|restore|race|idle|scan|admins, VAULT=binary)
+lab: go ## Crash the sidecar next to real Vaults, without a cluster (QUESTION=matrix|restore|race|scan|admins, VAULT=binary)
 	@command -v $(VAULT) >/dev/null || { echo "Vault is missing: set VAULT=/path/to/vault; see https://developer.hashicorp.com/vault/install" >&2; exit 1; }
 	@mkdir -p $(BIN)
 	$(BUILD) -o $(BIN)/lab ./fixtures/cmd/lab

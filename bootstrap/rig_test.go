@@ -19,6 +19,7 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/status"
 	"github.com/vaultproof/vaultproof/bootstrap/supervisortest"
+	"github.com/vaultproof/vaultproof/deploy"
 	"github.com/vaultproof/vaultproof/fixtures/realvault"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager/secretmanagertest"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testprogram"
@@ -112,7 +113,7 @@ func (p *pod) markers() string { return filepath.Join(p.Data(), "bootstrap") }
 // startVault runs what the StatefulSet runs in Vault's container.
 func (p *pod) startVault() {
 	p.rig.T.Helper()
-	must(p.rig.T, p.Run(p.container.Command(p.env...)))
+	must(p.rig.T, p.Run(p.container.Command(deploy.FS, p.env...)))
 }
 
 // kubelet restarts Vault's container whenever the storage is to be emptied, as

@@ -19,6 +19,7 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/internal/takeover"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/kube"
+	"github.com/vaultproof/vaultproof/deploy"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager/secretmanagertest"
 	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
@@ -166,7 +167,7 @@ func TestACopyChangesNothingOfTheOriginal(t *testing.T) {
 	must(t, err)
 	secretsBefore := r.versions()
 
-	command := copied.container.Command(copied.env...)
+	command := copied.container.Command(deploy.FS, copied.env...)
 	command.Args[2] = strings.Replace(command.Args[2], "exec ", "exec "+copied.container.Path(podspec.Supervisor)+" isolate ", 1)
 	must(t, copied.Run(command))
 	shared := append(slices.Clone(copied.extra), "-copy")

@@ -3,6 +3,7 @@
 package supervisortest
 
 import (
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -15,7 +16,6 @@ import (
 
 	"github.com/vaultproof/vaultproof/bootstrap/internal/control"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/supervisor"
-	"github.com/vaultproof/vaultproof/deploy"
 	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 )
@@ -25,6 +25,9 @@ func init() {
 		os.Exit(supervisor.Main(os.Args[1:]))
 	}
 }
+
+// ControlPath is where both containers mount the directory that they share.
+const ControlPath = string(control.DefaultDir)
 
 // absolutePath matches the start of each path in the container's script.
 var absolutePath = regexp.MustCompile(`([\s=])(/(vault|tmp|run|bin)/)`)
@@ -45,7 +48,7 @@ func New(t testing.TB, links map[string]string) Container {
 	for path, target := range links {
 		c.link(path, target)
 	}
-	for _, dir := range []string{"/vault/data", "/vault/config", "/vault/audit", "/tmp", string(control.DefaultDir)} {
+	for _, dir := range []string{"/vault/data", "/vault/config", "/vault/audit", "/tmp", ControlPath} {
 		testutil.Must(t, os.MkdirAll(c.Path(dir), 0o700))
 	}
 	return c
@@ -60,12 +63,12 @@ func (c Container) link(path, target string) {
 func (c Container) Path(path string) string { return filepath.Join(c.root, path) }
 
 // Control returns the directory that the container shares with the sidecar.
-func (c Container) Control() control.Dir { return control.Dir(c.Path(string(control.DefaultDir))) }
+func (c Container) Control() control.Dir { return control.Dir(c.Path(ControlPath)) }
 
-// Command returns the command that the StatefulSet starts the container with. env adds to the test's variables.
-func (c Container) Command(env ...string) *exec.Cmd {
+// Command returns the command with which the StatefulSet in manifests starts the container. env adds to the test's variables.
+func (c Container) Command(manifests fs.FS, env ...string) *exec.Cmd {
 	c.t.Helper()
-	manifest, err := deploy.FS.ReadFile("vault/base/statefulset.yaml")
+	manifest, err := fs.ReadFile(manifests, "vault/base/statefulset.yaml")
 	testutil.Must(c.t, err)
 	var set appsv1.StatefulSet
 	testutil.Must(c.t, yaml.Unmarshal(manifest, &set))

@@ -20,6 +20,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/bootstrap/supervisortest"
+	"github.com/vaultproof/vaultproof/deploy"
 	"github.com/vaultproof/vaultproof/pkg/base/child"
 	"github.com/vaultproof/vaultproof/pkg/base/issuer"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testprogram"
@@ -81,7 +82,7 @@ func startPodVault(t *testing.T, change ...func(*exec.Cmd)) *podVault {
 	if err := os.WriteFile(filepath.Join(dir, "config", "vault.hcl"), []byte(config), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	cmd := p.Command("VAULT_RAFT_NODE_ID=vault-0", "VAULT_API_ADDR=https://"+p.address, "VAULT_CLUSTER_ADDR=https://"+testprogram.Address(t))
+	cmd := p.Command(deploy.FS, "VAULT_RAFT_NODE_ID=vault-0", "VAULT_API_ADDR=https://"+p.address, "VAULT_CLUSTER_ADDR=https://"+testprogram.Address(t))
 	// Use a separate process group, so that all processes can be killed together, as in a container.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	for _, c := range change {

@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/bootstrap/supervisortest"
+	"github.com/vaultproof/vaultproof/deploy"
 )
 
 // Vault unpacks a snapshot of any size in $TMPDIR. The leftovers of an interrupted restore must not use the space that
@@ -33,7 +34,7 @@ func TestSnapshotIsUnpackedOnTheDataVolume(t *testing.T) {
 		write(t, filepath.Join(dir, name), content)
 	}
 	write(t, filepath.Join(unpacked, "snapshot123"), "of a restore that was cut short")
-	cmd := container.Command("TMPDIR=" + unpacked)
+	cmd := container.Command(deploy.FS, "TMPDIR="+unpacked)
 	if err := cmd.Run(); err != nil {
 		t.Fatal(err)
 	}

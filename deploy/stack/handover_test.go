@@ -8,7 +8,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/vaultproof/vaultproof/bootstrap/internal/control"
+	"github.com/vaultproof/vaultproof/bootstrap/supervisortest"
 	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
 )
 
@@ -24,10 +24,10 @@ func hookOf(t *testing.T, pod corev1.PodSpec, container string) (corev1.Containe
 		t.Fatalf("container %s has no preStop command", container)
 	}
 	mounted := slices.ContainsFunc(c.VolumeMounts, func(m corev1.VolumeMount) bool {
-		return m.Name == "control" && m.MountPath == string(control.DefaultDir) && !m.ReadOnly
+		return m.Name == "control" && m.MountPath == supervisortest.ControlPath && !m.ReadOnly
 	})
 	if !mounted {
-		t.Errorf("container %s does not mount volume control at %s for writing: %+v", container, control.DefaultDir, c.VolumeMounts)
+		t.Errorf("container %s does not mount volume control at %s for writing: %+v", container, supervisortest.ControlPath, c.VolumeMounts)
 	}
 	return c, c.Lifecycle.PreStop.Exec.Command
 }

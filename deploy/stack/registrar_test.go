@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/bootstrap/supervisortest"
+	"github.com/vaultproof/vaultproof/deploy"
 )
 
 // Without the registrar's certificate, Vault would exit on startup. The container must still stop normally while it
@@ -18,7 +19,7 @@ func TestVaultWaitsForTheRegistrar(t *testing.T) {
 		container := supervisortest.New(t, nil)
 		write(t, container.Path("/vault/config/vault.hcl"), "")
 		write(t, container.Path("/bin/vault"), "#!/bin/sh\necho Vault runs\n")
-		c := container.Command("KUBERNETES_SERVICE_HOST=127.0.0.1", "KUBERNETES_SERVICE_PORT=8211")
+		c := container.Command(deploy.FS, "KUBERNETES_SERVICE_HOST=127.0.0.1", "KUBERNETES_SERVICE_PORT=8211")
 		c.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 		asPID1(c)
 		var out bytes.Buffer

@@ -187,7 +187,7 @@ func TestCheckTraffic(t *testing.T) {
 	}
 	for name, test := range map[string]struct {
 		events []timeline.Event
-		span   Span
+		span   timeline.Span
 		rate   float64
 		want   string
 	}{

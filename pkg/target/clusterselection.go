@@ -2,6 +2,7 @@ package target
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -102,4 +103,12 @@ func (s ClusterSelection) Config() (*rest.Config, error) {
 		return nil, fmt.Errorf("kubeconfig %s cannot be used: %w", s, bounded.WithoutYAMLValues(err))
 	}
 	return config, nil
+}
+
+// ExplicitConfig is Config, but fails instead of falling back to the default kubeconfig.
+func (s ClusterSelection) ExplicitConfig() (*rest.Config, error) {
+	if !s.IsUserCluster() {
+		return nil, errors.New("no kubeconfig given: pass --kubeconfig FILE or --context NAME")
+	}
+	return s.Config()
 }

@@ -245,7 +245,7 @@ func (v *Vault) onUserCluster(ctx context.Context) error {
 	if err := v.env.Recover(ctx); err != nil { // a node that a killed test cordoned would block the deployment
 		return err
 	}
-	return v.env.Deploy(ctx, s.Deploy)
+	return v.env.DeployStack(ctx, s)
 }
 
 // reserve locks the cluster until the cleanup has ended.

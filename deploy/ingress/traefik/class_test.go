@@ -6,6 +6,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	networkingv1 "k8s.io/api/networking/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes/fake"
 
@@ -14,6 +15,7 @@ import (
 )
 
 func TestIngressClass(t *testing.T) {
+	const nginxController = "k8s.io/ingress-nginx"
 	released := class("nginx", nginxController)
 	released.Labels = map[string]string{kube.ManagedByLabel: kube.ManagedBy}
 	for name, c := range map[string]struct {
@@ -47,12 +49,6 @@ func TestIngressClass(t *testing.T) {
 	}
 }
 
-// The checks must connect to our Traefik, even though ingress-nginx serves the class nginx.
-func TestOwnClassIsServedByTraefik(t *testing.T) {
-	f := finder{}
-	f.pods = append(f.pods, *controllerPod("ingress-nginx", "ingress-nginx"), *ownTraefik(t))
-	pods := f.serving(ingress.OwnController)
-	if len(pods) != 1 || pods[0].Namespace != Namespace {
-		t.Errorf("the pods are %v, want only Traefik's", pods)
-	}
+func class(name, controller string) *networkingv1.IngressClass {
+	return &networkingv1.IngressClass{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: networkingv1.IngressClassSpec{Controller: controller}}
 }

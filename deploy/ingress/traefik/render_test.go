@@ -76,7 +76,7 @@ func TestEveryObjectIsValid(t *testing.T) {
 func TestTheIngressHoldsNoKeyAndCanReadNone(t *testing.T) {
 	objects := rendered(t, Options{})
 	ing := typed(t, objects, "Ingress", "vault", &networkingv1.Ingress{})
-	if len(ing.Spec.TLS) > 0 || ing.Annotations[PassthroughAnnotation] != "true" || ing.Spec.Rules[0].Host != DefaultHost || ing.Spec.Rules[0].HTTP.Paths[0].Path != "/" {
+	if len(ing.Spec.TLS) > 0 || ing.Annotations[ingress.PassthroughAnnotation] != "true" || ing.Spec.Rules[0].Host != DefaultHost || ing.Spec.Rules[0].HTTP.Paths[0].Path != "/" {
 		t.Errorf("the Ingress is %+v with annotations %v", ing.Spec, ing.Annotations)
 	}
 	for _, object := range objects {

@@ -262,17 +262,17 @@ func testPassthrough(t *testing.T, f facts) {
 
 	ctx, cancel := context.WithTimeout(t.Context(), 60*time.Second)
 	defer cancel()
-	route := Route{Host: DefaultHost}
+	route := ingress.Route{Host: DefaultHost}
 	passthrough := []int{at.secure}
 	if f.vault.IsValid() {
 		passthrough = append(passthrough, at.gateway)
 	}
 	for _, port := range passthrough {
-		route.Entries = append(route.Entries, Entry{Name: "traefik at " + local(port), DialTLS: func(ctx context.Context) (net.Conn, error) {
+		route.Entries = append(route.Entries, ingress.Entry{Name: "traefik at " + local(port), DialTLS: func(ctx context.Context) (net.Conn, error) {
 			return (&net.Dialer{}).DialContext(ctx, "tcp", local(port))
 		}})
 	}
-	testutil.Retry(t, "a route to the backend", func() error { return route.showsVault(ctx, ca.PEM()) })
+	testutil.Retry(t, "a route to the backend", func() error { return route.ShowsVault(ctx, ca.PEM()) })
 	for name, secure := range map[string]bool{"": true, "other.example.org": true, "vault": true, "x." + DefaultHost: true, DefaultHost: false} {
 		entryPorts := []int{at.web, at.health}
 		if secure {
@@ -305,7 +305,7 @@ func testPassthrough(t *testing.T, f facts) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := route.showsVault(ctx, other.PEM()); err == nil {
+	if err := route.ShowsVault(ctx, other.PEM()); err == nil {
 		t.Error("a certificate of another CA was accepted as Vault's")
 	}
 }

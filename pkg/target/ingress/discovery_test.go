@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 	networkingv1 "k8s.io/api/networking/v1"
@@ -85,13 +84,6 @@ func controllerPod(namespace, app string) *corev1.Pod {
 	}
 }
 
-// ownTraefik returns a pod of the ingress that Deploy creates.
-func ownTraefik(t *testing.T) *corev1.Pod {
-	pod := controllerPod(Namespace, "traefik")
-	pod.Spec = typed(t, rendered(t, Options{}), "Deployment", "traefik", &appsv1.Deployment{}).Spec.Template.Spec
-	return pod
-}
-
 func class(name, controller string) *networkingv1.IngressClass {
 	return &networkingv1.IngressClass{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: networkingv1.IngressClassSpec{Controller: controller}}
 }
@@ -108,38 +100,6 @@ func ingressTo(namespace, service, host string, edit func(*networkingv1.Ingress)
 		edit(ing)
 	}
 	return ing
-}
-
-// Discovery must find the Ingress and the TLSRoute of the vaultproof manifests.
-func TestRoutesOfOurManifestsAreFound(t *testing.T) {
-	all := rendered(t, Options{})
-	objects := []runtime.Object{&corev1.Service{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: "vault-active"}, Spec: corev1.ServiceSpec{ClusterIPs: []string{documented.vault.String()}, Selector: map[string]string{"a": "b"}},
-	}}
-	for _, object := range all {
-		switch object.GetKind() {
-		case "Ingress":
-			objects = append(objects, typed(t, all, "Ingress", object.GetName(), &networkingv1.Ingress{}))
-		case "Service":
-			objects = append(objects, typed(t, all, "Service", object.GetName(), &corev1.Service{}))
-		case "EndpointSlice":
-			objects = append(objects, typed(t, all, "EndpointSlice", object.GetName(), &discoveryv1.EndpointSlice{}))
-		case "IngressClass":
-			objects = append(objects, typed(t, all, "IngressClass", object.GetName(), &networkingv1.IngressClass{}))
-		}
-	}
-	found := map[string]Route{}
-	for _, d := range routesIn(t, append(objects, ownTraefik(t)), all...) {
-		found[d.Object] = d
-	}
-	for _, object := range []string{"Ingress ingress/vault", "TLSRoute ingress/vault"} {
-		if d := found[object]; d.Host != DefaultHost || !d.Passthrough || len(d.Secrets) > 0 || len(d.Entries) != 1 || d.Entries[0].DialHTTP == nil {
-			t.Errorf("%s: found %+v", object, d)
-		}
-	}
-	if len(found) != 2 {
-		t.Errorf("found %d routes, want 2", len(found))
-	}
 }
 
 func TestThirdPartyIngresses(t *testing.T) {

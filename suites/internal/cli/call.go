@@ -15,6 +15,7 @@ import (
 	"k8s.io/klog/v2"
 
 	"github.com/vaultproof/vaultproof/deploy/images"
+	"github.com/vaultproof/vaultproof/deploy/installer"
 	"github.com/vaultproof/vaultproof/deploy/stack"
 	"github.com/vaultproof/vaultproof/fixtures/cluster"
 	"github.com/vaultproof/vaultproof/fixtures/environment"
@@ -173,12 +174,12 @@ func (c *Call) setUp(do func(context.Context) error) func(context.Context) error
 	}
 }
 
-// withEnvironmentCode gives an error of package environment the exit code of its class.
-func withEnvironmentCode(err error) error {
+// withInstallerCode gives an error of package installer the exit code of its class.
+func withInstallerCode(err error) error {
 	switch {
-	case errors.Is(err, environment.ErrInvalid):
+	case errors.Is(err, installer.ErrInvalid):
 		return coded{err, exitUsage}
-	case errors.Is(err, environment.ErrCluster):
+	case errors.Is(err, installer.ErrCluster):
 		return coded{err, exitInfrastructure}
 	}
 	return err

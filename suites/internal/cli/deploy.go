@@ -7,14 +7,16 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/vaultproof/vaultproof/deploy/images"
+	"github.com/vaultproof/vaultproof/deploy/installer"
 	"github.com/vaultproof/vaultproof/deploy/stack"
-	"github.com/vaultproof/vaultproof/fixtures/environment"
+	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/suites/internal/lint"
 )
 
 const stackNamespaceUsage = "Vault's `NAMESPACE` (default: " + stack.DefaultNamespace + ")"
 
 func (c *Call) deployCommand() *cobra.Command {
-	opts := environment.DeployOptions{Out: c.Out, Flags: standardFlags(c.shared, "namespace", "registry", "vault-version", "seal", "custody-endpoint")}
+	opts := installer.DeployOptions{Out: c.Out, Flags: standardFlags(c.shared, "namespace", "registry", "vault-version", "seal", "custody-endpoint")}
 	var example, printObjects bool
 	cmd := &cobra.Command{
 		Use:   "deploy",
@@ -39,7 +41,7 @@ except with --print-objects.`,
 		Args: noArgs,
 		RunE: c.action(func(ctx context.Context) error {
 			if example {
-				_, err := fmt.Fprint(c.Out, environment.ExampleSettings())
+				_, err := fmt.Fprint(c.Out, installer.Example)
 				return err
 			}
 			markGiven(opts.Flags, c.cmd.Flags())
@@ -47,7 +49,7 @@ except with --print-objects.`,
 				opts.Objects, opts.Out = c.Out, c.stderr
 			}
 			if printObjects && !c.onUserCluster() {
-				return withEnvironmentCode(c.Env.PrintManifests(ctx, opts))
+				return withInstallerCode(c.installer().PrintManifests(ctx, opts))
 			}
 			if printObjects && !opts.DryRun {
 				return usageErrorf("--print-objects requires --dry-run if a cluster is selected")
@@ -55,7 +57,7 @@ except with --print-objects.`,
 			if err := c.requireUserCluster("up"); err != nil {
 				return err
 			}
-			return withEnvironmentCode(c.Env.Deploy(ctx, opts))
+			return withInstallerCode(c.installer().Deploy(ctx, opts))
 		}),
 	}
 	cmd.Flags().StringVar(&opts.Settings, "config", "", "YAML `FILE` with the settings; see --example")
@@ -69,9 +71,13 @@ except with --print-objects.`,
 	cmd.Flags().BoolVar(&printObjects, "print-objects", false,
 		"print Vault's objects as YAML, without Secrets, and all other output to standard error; "+
 			"requires --dry-run with a cluster, and the version and the seal without one")
-	addStandardFlags(cmd.Flags(), opts.Flags, environment.AddDeployFlags)
+	addStandardFlags(cmd.Flags(), opts.Flags, installer.AddFlags)
 	c.useAs(cmd, "namespace", stackNamespaceUsage)
 	c.useAs(cmd, "vault-version", "`VERSION` of a new Vault (default: "+images.DefaultVault+"); to change that of an existing one, use 'upgrade run'")
 	c.useAs(cmd, "custody-endpoint", "`HOST:PORT` at which the pods reach a server with the Secret Manager API (default: Google's)")
 	return c.use(cmd, "kubeconfig", "context", "registry", "seal")
+}
+
+func (c *Call) installer() installer.Installer {
+	return installer.Installer{Cluster: c.selection(), Startup: lint.Startup{}, Gates: conformance.LintGates{}}
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/vaultproof/vaultproof/deploy/images"
-	"github.com/vaultproof/vaultproof/fixtures/environment"
+	"github.com/vaultproof/vaultproof/deploy/installer"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
@@ -48,7 +48,7 @@ func (c *Call) listImages(context.Context) error {
 }
 
 func (c *Call) pushCommand() *cobra.Command {
-	opts := environment.PushOptions{Out: c.Out, Progress: c.stderr}
+	opts := installer.PushOptions{Digests: c.Out}
 	// Not pflag's slices, which append when a flag is repeated: the last value wins, as for every other flag.
 	var archs, only string
 	cmd := &cobra.Command{
@@ -64,7 +64,9 @@ func (c *Call) pushCommand() *cobra.Command {
 			if only != "" {
 				opts.Only = strings.Split(only, ",")
 			}
-			return withEnvironmentCode(c.Env.PushImages(ctx, opts))
+			opts.From, opts.VaultVersion, opts.Mode = c.Registry, c.vaultVersion, c.imageMode
+			opts.Builder, opts.Out = c.Env.Builder(), c.stderr
+			return withInstallerCode(installer.PushImages(ctx, opts))
 		}),
 	}
 	cmd.Flags().StringVar(&archs, "arch", strings.Join(images.Architectures, ","), "comma-separated `ARCHITECTURES` to push")

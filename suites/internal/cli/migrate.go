@@ -6,11 +6,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/vaultproof/vaultproof/fixtures/environment"
+	"github.com/vaultproof/vaultproof/deploy/installer"
 )
 
 func (c *Call) migrateCommand() *cobra.Command {
-	var opts environment.MigrateOptions
+	var opts installer.MigrateOptions
 	opts.Out, opts.Flags = c.Out, standardFlags(c.shared, "namespace", "registry")
 	cmd := &cobra.Command{
 		Use:   "migrate",
@@ -29,7 +29,7 @@ After an interruption, run the command again. Requires --context or --kubeconfig
 				return usageErrorf("migrate requires --context NAME or --kubeconfig FILE for the cluster of the new Vault")
 			}
 			markGiven(opts.Flags, c.cmd.Flags())
-			return withEnvironmentCode(c.Env.Migrate(ctx, opts))
+			return withInstallerCode(c.installer().Migrate(ctx, opts))
 		}),
 	}
 	flags := cmd.Flags()

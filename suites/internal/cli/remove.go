@@ -6,12 +6,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/vaultproof/vaultproof/deploy/installer"
 	"github.com/vaultproof/vaultproof/deploy/stack"
-	"github.com/vaultproof/vaultproof/fixtures/environment"
 )
 
 func (c *Call) removeCommand() *cobra.Command {
-	opts := environment.RemoveOptions{Out: c.Out}
+	opts := installer.RemoveOptions{Out: c.Out}
 	var confirm string
 	cmd := &cobra.Command{
 		Use:   "remove",
@@ -25,7 +25,7 @@ Its snapshots are deleted only together with the keys. Requires --context or --k
   vaultproof remove --context staging -n vault --data --keys --confirm vault`,
 		Args: noArgs,
 		RunE: c.action(func(ctx context.Context) error {
-			opts.Namespace, opts.CustodyEndpoint = cmp.Or(c.options.Namespace, stack.DefaultNamespace), c.options.CustodyEndpoint
+			opts.Namespace, opts.Custody = cmp.Or(c.options.Namespace, stack.DefaultNamespace), c.options.CustodyEndpoint
 			if (opts.Data || opts.Keys) && confirm != opts.Namespace {
 				what := "the data"
 				if opts.Keys {
@@ -44,7 +44,7 @@ Its snapshots are deleted only together with the keys. Requires --context or --k
 				return usageErrorf("kubeconfig %s has several contexts, and the current one may have changed: "+
 					"to delete data, add --context NAME", c.selection())
 			}
-			return withEnvironmentCode(c.Env.Remove(ctx, opts))
+			return withInstallerCode(c.installer().Remove(ctx, opts))
 		}),
 	}
 	cmd.Flags().BoolVar(&opts.Data, "data", false, "also delete Vault's PVCs, permanently; its snapshots are kept")

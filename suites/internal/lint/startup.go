@@ -13,7 +13,7 @@ import (
 // startupChecks fail if a new pod would not start, find its data or join its peers. A patch may weaken anything else.
 var startupChecks = []string{"OPS-11", "OPS-17", "OPS-18", "OPS-21", "OPS-23", "OPS-26", "OPS-34"}
 
-// Startup implements environment.StartupChecker.
+// Startup implements installer.StartupChecker.
 type Startup struct{}
 
 // CheckStartup returns the findings of the startup checks as one error.

@@ -49,7 +49,7 @@ type site struct {
 }
 
 func newSite(t *testing.T, w *workstation, name, kubeconfig, namespace string) *site {
-	config, err := cluster.NewExisting(kubeconfig, "").Config()
+	config, err := cluster.ReadConfig(kubeconfig)
 	harness.Must(t, err)
 	s := &site{workstation: w, name: name, kubeconfig: kubeconfig, namespace: namespace, config: kube.Fast(config)}
 	s.client, err = kubernetes.NewForConfig(s.config)

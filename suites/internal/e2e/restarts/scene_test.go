@@ -43,7 +43,7 @@ type scene struct {
 
 func newScene(ctx context.Context, t *testing.T, kubeconfig string) *scene {
 	t.Helper()
-	config, err := cluster.NewExisting(kubeconfig, "").Config()
+	config, err := cluster.ReadConfig(kubeconfig)
 	harness.Must(t, err)
 	s := &scene{ctx: ctx, config: kube.Fast(config), program: testprogram.Build(t, "load/cmd/load")}
 	s.client, err = kubernetes.NewForConfig(s.config)

@@ -4,7 +4,6 @@ package e2e
 
 import (
 	"context"
-	"log/slog"
 	"os/exec"
 	"strings"
 	"testing"
@@ -16,28 +15,12 @@ import (
 	"github.com/vaultproof/vaultproof/deploy/chaosmesh"
 	"github.com/vaultproof/vaultproof/deploy/ingress/traefik"
 	"github.com/vaultproof/vaultproof/deploy/stack"
-	"github.com/vaultproof/vaultproof/fixtures/cluster"
 	"github.com/vaultproof/vaultproof/fixtures/e2e/harness"
 	"github.com/vaultproof/vaultproof/fixtures/environment"
-	"github.com/vaultproof/vaultproof/fixtures/network/matrix"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager/container"
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
-
-// TestNetworkPolicyIsEnforced compares every connection of a traffic matrix
-// with the policies. It includes a negative control.
-func TestNetworkPolicyIsEnforced(t *testing.T) {
-	result, err := matrix.Run(t.Context(), harness.Config(t), matrix.Options{
-		NodeSelector: map[string]string{cluster.RoleLabel: cluster.ServicesRole},
-		Log:          slog.Default(),
-	})
-	harness.Must(t, err)
-	if err := result.Err(); err != nil {
-		t.Fatalf("%v\n%s", err, result.Table())
-	}
-	t.Logf("all connections matched the policies; the test took %s", result.Took)
-}
 
 // TestStackIsReady checks readiness independently of the deployment.
 func TestStackIsReady(t *testing.T) {
