@@ -190,7 +190,7 @@ WAITING := ./suites/internal/upgrade/rehearse ./suites/internal/inspect/expiry .
 # These tests only run other programs, read or compile the sources, render pages, or repeat the checks
 # thousands of times, which the race detector makes several times slower.
 UNRACED := ./deploy/nightly ./deploy/terraform ./fixtures/cmd/lint/... ./fixtures/e2e/install/... ./fixtures/setup \
-  ./fixtures/cmd/ci ./pkg/base/host ./fixtures/internal/names ./fixtures/internal/pages \
+  ./fixtures/cmd/ci ./fixtures/internal/names ./fixtures/internal/pages \
   ./pkg/report ./suites/cmd/vaultproof ./suites/internal/e2e/failedrequests ./suites/internal/lint
 # In these packages, only some tests omit the race detector.
 PARTLY_RACED := ./pkg/probe ./pkg/probe/internal/load ./deploy/terraform/runner

@@ -1,6 +1,5 @@
 // Package breakglass implements "bootstrap break-glass", which generates a root token from the unseal keys in the
 // key store and stores it there.
-// Not intended for use outside vaultproof.
 //
 // It runs in the sidecar's container of the active Vault, with the sidecar's own
 // environment:

@@ -1,5 +1,4 @@
 // Package catchup detects when a newly unsealed Vault has caught up with the active one.
-// Not intended for use outside vaultproof.
 //
 // A standby serves as soon as it is unsealed, but the Raft leader retries an unreachable follower with exponential
 // backoff of up to ten seconds. Until then the standby responds and counts as a voter, but lacks all recent writes.

@@ -1,6 +1,5 @@
 // Package connect defines the Vault and key store flags shared by the sidecar's subcommands, and lets environment
 // variables set any flag.
-// Not intended for use outside vaultproof.
 package connect
 
 import (

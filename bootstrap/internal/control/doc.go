@@ -1,5 +1,4 @@
 // Package control is the protocol between the sidecar and the supervisor in Vault's container.
-// Not intended for use outside vaultproof.
 //
 // Both containers mount one in-memory directory, the [Dir]. It has two entries:
 //

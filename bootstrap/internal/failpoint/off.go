@@ -1,7 +1,6 @@
 //go:build !failpoints
 
 // Package failpoint lets a test build kill or stop the sidecar at a named point. In other builds Hit does nothing.
-// Not intended for use outside vaultproof.
 package failpoint
 
 import "flag"

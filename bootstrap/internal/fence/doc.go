@@ -1,5 +1,4 @@
 // Package fence keeps the vault-active label correct on all Vault pods. The active pod does the work.
-// Not intended for use outside vaultproof.
 //
 // Vault's service registration labels only its own pod: true when it becomes active, false when it steps down, seals
 // or starts. A dead, paused or partitioned Vault cannot, so its pod keeps true and Services route to it until

@@ -1,5 +1,4 @@
 // Package handover makes an active Vault step down before it is stopped, while it can still vote.
-// Not intended for use outside vaultproof.
 //
 // Vault also transfers leadership on shutdown, but closes its Raft listener at the same time. If the chosen successor
 // then lacks a vote (for example, because its connection to the third pod is stale), another election timeout passes:

@@ -1,5 +1,4 @@
 // Package machine decides what the sidecar does next.
-// Not intended for use outside vaultproof.
 //
 // The machine keeps no essential state in memory. Each turn derives the state from Vault, the key store and two
 // marker files in Vault's data volume ([Facts]), using the first matching row of [Table]. A sidecar that is killed at

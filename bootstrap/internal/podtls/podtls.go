@@ -1,6 +1,5 @@
 // Package podtls serves HTTPS with the certificate of the pod, which is read
 // again when its file changes.
-// Not intended for use outside vaultproof.
 package podtls
 
 import (

@@ -1,7 +1,6 @@
 // Package provision reconciles an unsealed Vault's policies, token roles and audit devices, and the tokens in the key
 // store: two, plus a third if snapshots are enabled. It reads before it writes, so it changes nothing on a provisioned
 // Vault.
-// Not intended for use outside vaultproof.
 //
 // The root token is needed only initially. Once provisioning is complete, it is revoked and its version in the key
 // store is destroyed. The provisioner token then issues its own successor and the other tokens, each through a token

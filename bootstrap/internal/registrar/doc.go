@@ -1,6 +1,5 @@
 // Package registrar stands in for the Kubernetes API server in the local Vault's service registration, so that Vault
 // never blocks on the API server.
-// Not intended for use outside vaultproof.
 //
 // Vault labels its pod (active, sealed, initialized, version) synchronously while holding its state lock: just before
 // it becomes active, when it steps down, unseals or seals, and before it starts listening. A failed call is retried

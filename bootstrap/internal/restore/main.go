@@ -1,5 +1,4 @@
 // Package restore restores a snapshot into an empty cluster whose key store still holds the original unseal keys.
-// Not intended for use outside vaultproof.
 //
 // It runs in the sidecar container of ordinal 0, whose Vault is empty:
 //

@@ -1,6 +1,5 @@
 // Package seal unseals a Vault with keys from the key store. The keys are in memory only from shortly before they are
 // needed until Vault has accepted them, and are then overwritten.
-// Not intended for use outside vaultproof.
 package seal
 
 import (

@@ -1,5 +1,4 @@
 // Package sidecar performs the state machine's steps against Vault and the key store.
-// Not intended for use outside vaultproof.
 package sidecar
 
 import (

@@ -1,6 +1,5 @@
 // Package storage keeps two marker files on Vault's data volume, so that they are lost only with the data. They cover
 // the one case that the key store cannot: a sidecar that initialized Vault and died before storing the keys.
-// Not intended for use outside vaultproof.
 //
 //   - "fresh" is written before sys/init and removed before the first unseal key is submitted. While it exists, the
 //     storage was never unsealed and holds nothing of value. It records its purpose in one line of JSON, and

@@ -1,7 +1,6 @@
 // Package vault is the client for the Vault in the sidecar's pod. It uses one keep-alive loopback connection with TLS
 // verified against the cluster's CA, and neither retries nor follows redirects. All unseal keys pass through it, so New
 // rejects addresses outside the pod.
-// Not intended for use outside vaultproof.
 package vault
 
 import (

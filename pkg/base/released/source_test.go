@@ -94,7 +94,7 @@ func TestACompiledTestFindsItsCheckoutFromAnyDirectory(t *testing.T) {
 	replacedBy := func(path string) *debug.BuildInfo {
 		return &debug.BuildInfo{Deps: []*debug.Module{{Path: modulePath, Replace: &debug.Module{Path: path}}}}
 	}
-	const trimmed = modulePath + "@v0.0.0/pkg/released/source.go"
+	const trimmed = modulePath + "@v0.0.0/pkg/base/released/source.go"
 	for name, c := range map[string]struct{ got, want string }{
 		"by its source file":       {builtFrom(replacedBy("../vaultproof"), filepath.Join(checkout, "pkg/base/released/source.go")), checkout},
 		"by its replace directive": {builtFrom(replacedBy(checkout), trimmed), checkout},

@@ -1,6 +1,5 @@
 // Package cli is the command line of vaultproof. It imports no checks: a program imports those that certify
 // and explain should know, usually all of them with package suites.
-// Not intended for use outside vaultproof.
 package cli
 
 import (

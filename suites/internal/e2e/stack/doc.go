@@ -1,5 +1,4 @@
 // Package e2e tests the stack and the fixtures on a running cluster.
-// Not intended for use outside vaultproof.
 //
 // Its tests carry the build tag e2e and take -kubeconfig:
 //

@@ -1,6 +1,5 @@
 // Package labpod runs a lab experiment in a separate pod. The lab starts real Vault servers of the
 // target's version, which are independent of the target.
-// Not intended for use outside vaultproof.
 package labpod
 
 import (
