@@ -36,7 +36,7 @@ func TestEveryImageThatIsNamedIsPublished(t *testing.T) {
 			if path == filepath.FromSlash("../../suites/internal/e2e") || filepath.Base(path) == "testdata" { // test code, which users do not deploy
 				return fs.SkipDir
 			}
-			if err == nil && testutil.Generated(entry) || filepath.Base(path) == "tutorial" { // the tutorial runs only on kind
+			if err == nil && testutil.Generated(entry) || filepath.Base(path) == "tutorial" || path == "../images" { // only on kind
 				return fs.SkipDir
 			}
 			if err != nil || entry.IsDir() || strings.HasSuffix(path, "_test.go") || named[filepath.Ext(path)] == nil {

@@ -21,6 +21,9 @@ func TestManifestsHaveVaultVersion(t *testing.T) {
 	const tree, version = "..", DefaultVault
 	found := 0
 	err := filepath.WalkDir(tree, func(path string, entry fs.DirEntry, err error) error {
+		if path == "../images" || filepath.Base(path) == "testdata" { // the builder's inputs, and earlier releases
+			return fs.SkipDir
+		}
 		if err != nil || !entry.Type().IsRegular() || filepath.Ext(path) == ".go" {
 			return err
 		}
