@@ -39,9 +39,6 @@ type Builder struct {
 	// Cache is the directory finished components are kept in; by default
 	// vaultproof/images in the user's cache directory.
 	Cache string
-	// Source is the project's directory; by default the nearest directory
-	// above the working directory whose go.mod is the project's.
-	Source string
 	// Log receives log messages; by default slog's default logger.
 	Log *slog.Logger
 	// Progress receives a line for each component, and one every ten seconds while a component is being built. By
@@ -64,9 +61,6 @@ type Builder struct {
 type Set struct {
 	// Node is the tag of the node image, which Docker has.
 	Node string
-	// Built is true if the node image was built locally. It then uses vaultproof's network agent; a pulled node image
-	// uses kindnetd.
-	Built bool
 	// Images maps references to images, including those embedded in a locally built node image.
 	Images map[string]Image
 	// Load are the references to load into every node when a cluster is
@@ -184,14 +178,12 @@ func (b *Builder) start(ctx context.Context) (*run, error) {
 
 // startWithoutSource begins a call that needs those only if it has to compile something.
 func (b *Builder) startWithoutSource(ctx context.Context) (*run, error) {
-	r := &run{root: b.Source, omit: b.Omit, registry: b.Registry, log: b.Log, kubernetes: b.Kubernetes, running: b.RunningKubernetes}
+	r := &run{omit: b.Omit, registry: b.Registry, log: b.Log, kubernetes: b.Kubernetes, running: b.RunningKubernetes}
 	r.pullOnly = effectiveUser() != 0 || !child.HostIsLinux()
 	r.log = cmp.Or(r.log, slog.Default())
 	r.progress = &progress{w: b.Progress}
 	var err error
-	if r.root == "" {
-		r.root, r.cannotCompile = findSource()
-	}
+	r.root, r.cannotCompile = findSource()
 	if r.root, err = filepath.Abs(r.root); err != nil {
 		return nil, fmt.Errorf("finding the project: %w", err)
 	}

@@ -76,7 +76,7 @@ func (r *recovery) sweepRoles(ctx context.Context) error {
 		if _, marked := role.Annotations[rulesAnnotation]; !marked || r.keepsObjectsOf(ctx, role.Annotations[runLabel]) {
 			continue
 		}
-		ref := Ref{Kind: KindRole, Namespace: role.Namespace, Name: role.Name}
+		ref := Ref{Kind: kindRole, Namespace: role.Namespace, Name: role.Name}
 		if roleState(&role) == kube.Written && !lacksPatch(&role) {
 			r.fail(&owned.Kept{
 				Object: ref.String(), Command: kubectl(role.Namespace, "edit", "role", role.Name),

@@ -19,14 +19,14 @@ import (
 )
 
 const (
-	// KindAuditDevice is the journal kind of an audit device that [Env.DisableAuditDevice] disabled.
-	KindAuditDevice = "AuditDevice"
+	// kindAuditDevice is the journal kind of an audit device that [Env.DisableAuditDevice] disabled.
+	kindAuditDevice = "AuditDevice"
 
 	// auditDeviceTimeout allows for the election that follows the undoing of a fault.
 	auditDeviceTimeout = 45 * time.Second
 )
 
-var _ = registerUndo(KindAuditDevice, recoverAuditDevice)
+var _ = registerUndo(kindAuditDevice, recoverAuditDevice)
 
 // auditDeviceDetail is the Ref.Detail of an audit device: its settings, and how to find Vault and its token.
 type auditDeviceDetail struct {
@@ -55,7 +55,7 @@ func (e *Env) DisableAuditDevice(
 	if err != nil {
 		return enable, fmt.Errorf("encoding the journal entry of audit device %s: %w", path, err)
 	}
-	ref := Ref{Kind: KindAuditDevice, Namespace: e.Namespace, Name: path, Detail: string(detail)}
+	ref := Ref{Kind: kindAuditDevice, Namespace: e.Namespace, Name: path, Detail: string(detail)}
 	if err := e.Journal.Begin(ref); err != nil {
 		return enable, err
 	}

@@ -62,7 +62,7 @@ func TestRecoveryOfAnAuditDeviceIsOnlyForTheSameVault(t *testing.T) {
 	encoded, err := json.Marshal(detail)
 	g.Expect(err).NotTo(HaveOccurred())
 	for uid, wantOpen := range map[types.UID]int{"uid": 1, "another": 0} {
-		dir := leftBy(t, Ref{Kind: KindAuditDevice, Namespace: "vault", Name: "out", Detail: string(encoded)})
+		dir := leftBy(t, Ref{Kind: kindAuditDevice, Namespace: "vault", Name: "out", Detail: string(encoded)})
 		chaos := ctrlfake.NewClientBuilder().WithScheme(chaosScheme(t)).Build()
 		r := &recovery{config: &rest.Config{}, client: fake.NewClientset(vaultNamespace(uid)), chaos: chaos}
 		g.Expect(r.all(t.Context(), dir)).Error().NotTo(HaveOccurred())

@@ -95,7 +95,7 @@ func (o *chaosObject) Recover(ctx context.Context) error {
 // undone marks the object as done in the journal, unless err means that undoing it failed.
 func (o *chaosObject) undone(err error) error {
 	err = owned.Warn(err) // the name belongs to another client's object
-	if err != nil && !errors.Is(err, ErrStripped) {
+	if err != nil && !errors.Is(err, errStripped) {
 		return err
 	}
 	return errors.Join(err, o.done())
@@ -157,7 +157,7 @@ func (e *Env) refresh(ctx context.Context, object ctrl.Object) error {
 }
 
 // forceRemove replaces the pods that still have a fault which Chaos Mesh did not undo, removes the object's finalizers
-// and returns ErrStripped. If a pod cannot be replaced, it keeps the object, so that Chaos Mesh can undo the fault once
+// and returns errStripped. If a pod cannot be replaced, it keeps the object, so that Chaos Mesh can undo the fault once
 // it works again.
 func (e *Env) forceRemove(ctx context.Context, object ctrl.Object, ref Ref) error {
 	pods, err := e.replaceAffected(ctx, object)
@@ -172,7 +172,7 @@ func (e *Env) forceRemove(ctx context.Context, object ctrl.Object, ref Ref) erro
 		return fmt.Errorf("%s is stuck in deletion, and its finalizers cannot be removed: %w", ref, err)
 	}
 	return fmt.Errorf("%w from %s, which Chaos Mesh did not undo within %s; the affected pods were replaced: %v",
-		ErrStripped, ref, stripAfter, pods)
+		errStripped, ref, stripAfter, pods)
 }
 
 // errNoDaemon means that Chaos Mesh has no daemon on a node.

@@ -14,16 +14,16 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/vault/custody"
 )
 
-// KindSecretVersion is the journal kind of a secret version that was disabled and must be enabled again.
+// kindSecretVersion is the journal kind of a secret version that was disabled and must be enabled again.
 // The namespace in its Ref is the secret's ID, and the detail is the etag of the disabled version, if it is known.
-const KindSecretVersion = "SecretVersion"
+const kindSecretVersion = "SecretVersion"
 
-var _ = registerUndo(KindSecretVersion, func(ctx context.Context, r *recovery, ref Ref) (bool, error) {
+var _ = registerUndo(kindSecretVersion, func(ctx context.Context, r *recovery, ref Ref) (bool, error) {
 	if r.means.Versions == nil {
 		return false, fmt.Errorf("%s was disabled in the key store, which is unreachable from here: enable version %s of secret %s",
 			ref, ref.Name, ref.Namespace)
 	}
-	return EnableVersion(ctx, r.means.Versions, ref)
+	return enableVersion(ctx, r.means.Versions, ref)
 })
 
 // Versions is the part of the key store API that CustodyLoss uses. custody.Client implements it.
@@ -79,7 +79,7 @@ func (l *versionsDisabled) disable(ctx context.Context) error {
 			if v.State != custody.Enabled {
 				continue
 			}
-			ref := Ref{Kind: KindSecretVersion, Namespace: id, Name: v.Name}
+			ref := Ref{Kind: kindSecretVersion, Namespace: id, Name: v.Name}
 			if err := l.fault.Journal.Begin(ref); err != nil {
 				return err
 			}
@@ -134,16 +134,16 @@ func (l *versionsDisabled) Witness(ctx context.Context) (Witness, error) {
 func (l *versionsDisabled) Recover(ctx context.Context) error {
 	var errs []error
 	for _, ref := range l.disabled {
-		_, err := EnableVersion(ctx, l.fault.Custody, ref)
+		_, err := enableVersion(ctx, l.fault.Custody, ref)
 		errs = append(errs, l.fault.Journal.finish(ref, err))
 	}
 	return errors.Join(errs...)
 }
 
-// EnableVersion undoes a journal entry of KindSecretVersion and reports whether it changed anything. A
+// enableVersion undoes a journal entry of kindSecretVersion and reports whether it changed anything. A
 // version that is already enabled or no longer exists is left unchanged. So is one that an operator has disabled again,
 // with an error.
-func EnableVersion(ctx context.Context, store Versions, ref Ref) (enabled bool, err error) {
+func enableVersion(ctx context.Context, store Versions, ref Ref) (enabled bool, err error) {
 	versions, err := store.Versions(ctx, ref.Namespace)
 	if errors.Is(err, custody.ErrNotFound) {
 		return false, nil

@@ -137,7 +137,7 @@ func TestEnableVersionReportsWhetherItChangedAnything(t *testing.T) {
 		{Namespace: "share-0", Name: "9"}: false,
 		{Namespace: "share-1", Name: "1"}: false, // it is enabled
 	} {
-		if enabled, err := EnableVersion(t.Context(), twoShares(), ref); err != nil || enabled != want {
+		if enabled, err := enableVersion(t.Context(), twoShares(), ref); err != nil || enabled != want {
 			t.Errorf("%v: enabled %v (%v), want %v", ref, enabled, err, want)
 		}
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
 )
 
-// ErrOnlyPod means that a disruption lacks the consent of [Env.RestartOnlyPod].
-var ErrOnlyPod = errors.New("restarting the only pod of a Vault cannot be undone")
+// errOnlyPod means that a disruption lacks the consent of [Env.RestartOnlyPod].
+var errOnlyPod = errors.New("restarting the only pod of a Vault cannot be undone")
 
 // checkOnlyPod requires consent to stop the only pod. No standby can show beforehand that such a pod would return.
 func (e *Env) checkOnlyPod(ctx context.Context, d Disruption) error {
@@ -29,7 +29,7 @@ func (e *Env) checkOnlyPod(ctx context.Context, d Disruption) error {
 		}
 		if only {
 			return fmt.Errorf("%w, and this disruption can restart pod %s: back up its data and unseal keys, then pass "+
-				"--restart-only-pod, or set the option RestartOnlyPod in a Go program", ErrOnlyPod, pod.Name)
+				"--restart-only-pod, or set the option RestartOnlyPod in a Go program", errOnlyPod, pod.Name)
 		}
 	}
 	return nil

@@ -57,7 +57,7 @@ func TestTheWorkloadShowsTheOnlyPod(t *testing.T) {
 		g.Expect(err).NotTo(HaveOccurred())
 
 		_, err = (&PodDelete{Env: env, Pod: "vault-0"}).Inject(t.Context())
-		g.Expect(errors.Is(err, ErrOnlyPod)).To(BeTrue(), "got %v", err)
+		g.Expect(errors.Is(err, errOnlyPod)).To(BeTrue(), "got %v", err)
 		_, err = env.Client.CoreV1().Pods("vault").Get(t.Context(), "vault-0", metav1.GetOptions{})
 		g.Expect(err).NotTo(HaveOccurred())
 	}

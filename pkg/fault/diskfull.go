@@ -14,11 +14,11 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/base/bounded"
 )
 
-// KindFileLimit is the journal kind of a container whose processes may not write to files. Its name is
+// kindFileLimit is the journal kind of a container whose processes may not write to files. Its name is
 // POD/CONTAINER.
-const KindFileLimit = "FileLimit"
+const kindFileLimit = "FileLimit"
 
-var _ = registerUndo(KindFileLimit, undoByScript(emptyScript, endsWithProcess))
+var _ = registerUndo(kindFileLimit, undoByScript(emptyScript, endsWithProcess))
 
 // limitOf defines a shell function that sets a process's maximum file size, in bytes. It runs as the process's own
 // user, which requires no privileges.
@@ -106,7 +106,7 @@ func (f *DiskFull) Inject(ctx context.Context) (Injected, error) {
 		return nil, err
 	}
 	seconds := strconv.Itoa(int(f.Duration.Seconds()))
-	action, _, err := where.startAction(ctx, nodeAction{ref: Ref{Kind: KindFileLimit}, release: emptyScript}, f.Duration,
+	action, _, err := where.startAction(ctx, nodeAction{ref: Ref{Kind: kindFileLimit}, release: emptyScript}, f.Duration,
 		func(ctx context.Context) (string, error) {
 			return where.runDetached(ctx, 0, fillScript, where.otherContainers(), seconds, fillMarker+where.cgroup())
 		})

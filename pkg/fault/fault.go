@@ -62,9 +62,9 @@ var ErrNoWitness = errors.New("no witness that the fault took effect")
 // ErrUnavailable means that the fault cannot be injected into this target. Nothing was changed.
 var ErrUnavailable = errors.New("this fault cannot be injected here")
 
-// ErrStripped means that Chaos Mesh did not undo a fault, so the affected pods were replaced and the
+// errStripped means that Chaos Mesh did not undo a fault, so the affected pods were replaced and the
 // finalizers of the fault's object were removed.
-var ErrStripped = errors.New("finalizers were removed by force")
+var errStripped = errors.New("finalizers were removed by force")
 
 // Fault is a failure that can be injected.
 type Fault interface {

@@ -21,10 +21,10 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
-// KindLabel is the journal kind of a changed pod label. Its name is POD/LABEL, and its detail the pod's UID.
-const KindLabel = "Label"
+// kindLabel is the journal kind of a changed pod label. Its name is POD/LABEL, and its detail the pod's UID.
+const kindLabel = "Label"
 
-var _ = registerUndo(KindLabel, func(ctx context.Context, r *recovery, ref Ref) (bool, error) {
+var _ = registerUndo(kindLabel, func(ctx context.Context, r *recovery, ref Ref) (bool, error) {
 	return untamper(ctx, r.client, ref)
 })
 
@@ -69,7 +69,7 @@ func (f *LabelTamper) Inject(ctx context.Context) (Injected, error) {
 	if err != nil {
 		return nil, fmt.Errorf("watching pod %s/%s: %w", env.Namespace, f.Pod, err)
 	}
-	t := &tampered{fault: f, seen: seen, ref: Ref{Kind: KindLabel, Namespace: env.Namespace, Name: f.Pod + "/" + f.Label}}
+	t := &tampered{fault: f, seen: seen, ref: Ref{Kind: kindLabel, Namespace: env.Namespace, Name: f.Pod + "/" + f.Label}}
 	if i := slices.IndexFunc(list.Items, func(pod corev1.Pod) bool { return pod.Name == f.Pod }); i >= 0 {
 		t.ref.Detail = string(list.Items[i].UID)
 	}

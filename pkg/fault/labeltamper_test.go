@@ -155,7 +155,7 @@ func TestLabelIsUndoneAfterALostResponse(t *testing.T) {
 
 // If only one pod has the label, that pod keeps it.
 func TestUntamperKeepsTheOnlyLabeledPod(t *testing.T) {
-	ref := Ref{Kind: KindLabel, Namespace: "vault", Name: "vault-1/" + active}
+	ref := Ref{Kind: kindLabel, Namespace: "vault", Name: "vault-1/" + active}
 	client := labelledPods("false", "true")
 	if did, err := untamper(t.Context(), client, ref); did || err != nil || labelOf(t, client, "vault-1") != "true" {
 		t.Errorf("the only active pod lost its label (%v, %v)", did, err)

@@ -21,8 +21,8 @@ import (
 )
 
 const (
-	// KindLoginRole is the journal kind of a role that [Env.CreateLoginRole] created.
-	KindLoginRole = "LoginRole"
+	// kindLoginRole is the journal kind of a role that [Env.CreateLoginRole] created.
+	kindLoginRole = "LoginRole"
 	// LoginAccount is the name of the ServiceAccount in Vault's namespace that may log in with that role, and
 	// the audience that its tokens need. The API server accepts no token with that audience.
 	LoginAccount = "vaultproof-login"
@@ -31,7 +31,7 @@ const (
 	loginRoleTimeout = 45 * time.Second
 )
 
-var _ = registerUndo(KindLoginRole, removeLoginRole)
+var _ = registerUndo(kindLoginRole, removeLoginRole)
 
 // loginRoleDetail is the Ref.Detail of a login role: where it is, and how to find Vault and its token.
 type loginRoleDetail struct {
@@ -72,7 +72,7 @@ func (e *Env) CreateLoginRole(ctx context.Context, t *target.Target, admin *api.
 	if err != nil {
 		return "", fmt.Errorf("encoding the journal entry of role %s: %w", role, err)
 	}
-	if err := e.Journal.Begin(Ref{Kind: KindLoginRole, Namespace: e.Namespace, Name: role, Detail: string(detail)}); err != nil {
+	if err := e.Journal.Begin(Ref{Kind: kindLoginRole, Namespace: e.Namespace, Name: role, Detail: string(detail)}); err != nil {
 		return "", err
 	}
 	if err := e.createLoginAccount(ctx); err != nil {

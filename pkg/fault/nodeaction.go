@@ -150,7 +150,7 @@ func (e *Env) undoAction(ctx context.Context, entry Entry, release string, lifet
 	}
 	timerSurvived := a.Timer != "" && a.Daemon == p.daemon
 	expired := time.Now().After(a.Expires)
-	if timerSurvived && expired && ref.Kind == KindStoppedProcess {
+	if timerSurvived && expired && ref.Kind == kindStoppedProcess {
 		return false, a.keepStopped(ctx)
 	}
 	undone, err := a.undo(ctx)

@@ -100,11 +100,11 @@ func TestPlaceNeedsAContainerAndADaemonThatSeesIt(t *testing.T) {
 // The process may be gone by the time a dead run's journal is read.
 func TestNodeActionOnADeletedPodNeedsNoUndo(t *testing.T) {
 	r := &recovery{client: fake.NewClientset()}
-	undone, err := undoByScript(continueScript, endsWithProcess)(t.Context(), r, Ref{Kind: KindStoppedProcess, Namespace: "vault", Name: "vault-0/vault"})
+	undone, err := undoByScript(continueScript, endsWithProcess)(t.Context(), r, Ref{Kind: kindStoppedProcess, Namespace: "vault", Name: "vault-0/vault"})
 	if undone || err != nil {
 		t.Errorf("undone %v (%v)", undone, err)
 	}
-	if _, err := undoByScript(continueScript, endsWithProcess)(t.Context(), r, Ref{Kind: KindStoppedProcess, Namespace: "vault", Name: "vault-0"}); err == nil {
+	if _, err := undoByScript(continueScript, endsWithProcess)(t.Context(), r, Ref{Kind: kindStoppedProcess, Namespace: "vault", Name: "vault-0"}); err == nil {
 		t.Error("an entry without a container was accepted")
 	}
 }

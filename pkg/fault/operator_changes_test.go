@@ -30,7 +30,7 @@ var byKubectl = metav1.PatchOptions{FieldManager: "kubectl"}
 // killedRun returns the Env of a run that never undoes its faults, and its artifacts directory.
 func killedRun(t *testing.T, client kubernetes.Interface) (*Env, string) {
 	t.Helper()
-	dir := leftBy(t, Ref{Kind: KindPod, Name: "prober"})
+	dir := leftBy(t, Ref{Kind: kindPod, Name: "prober"})
 	journal, err := OpenJournal(filepath.Join(dir, "r1", JournalFile), "r1")
 	testutil.Must(t, err)
 	t.Cleanup(func() { journal.Close() })
@@ -170,7 +170,7 @@ func TestRecoverKeepsALabelThatVaultHasSetSince(t *testing.T) {
 	_, err := client.CoreV1().Pods("vault").Patch(t.Context(), "vault-1", types.MergePatchType,
 		[]byte(`{"metadata":{"labels":{"vault-active":"true"}}}`), metav1.PatchOptions{FieldManager: "vault"})
 	testutil.Must(t, err)
-	ref := Ref{Kind: KindLabel, Namespace: "vault", Name: "vault-1/" + active}
+	ref := Ref{Kind: kindLabel, Namespace: "vault", Name: "vault-1/" + active}
 	expectKept(t, client, leftBy(t, ref), Means{}, "kubectl --namespace vault label pod vault-1 vault-active=false --overwrite")
 	ref.Detail = "the UID of a deleted pod"
 	expectKept(t, labelledPods("true", "true"), leftBy(t, ref), Means{}, "")

@@ -10,10 +10,10 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// KindDropRule is the journal kind of an iptables rule in the network namespace of a pod. Its name is POD/CONTAINER.
-const KindDropRule = "DropRule"
+// kindDropRule is the journal kind of an iptables rule in the network namespace of a pod. Its name is POD/CONTAINER.
+const kindDropRule = "DropRule"
 
-var _ = registerUndo(KindDropRule, undoByScript(deleteRuleScript, endsWithPod))
+var _ = registerUndo(kindDropRule, undoByScript(deleteRuleScript, endsWithPod))
 
 const (
 	// inPodNetwork defines a shell function that runs a command in the pod's network namespace, or returns 9 if the pod
@@ -89,7 +89,7 @@ func (f *PacketDrop) Inject(ctx context.Context) (Injected, error) {
 		return nil, err
 	}
 	comment := "vaultproof-" + f.Kind() + "-" + f.Env.RunID
-	change := nodeAction{ref: Ref{Kind: KindDropRule}, release: deleteRuleScript}
+	change := nodeAction{ref: Ref{Kind: kindDropRule}, release: deleteRuleScript}
 	change.Args = append(strings.Fields("! -i lo "+match), "-m", "comment", "--comment", comment, "-j", "DROP")
 	_, err = f.Env.onNode(ctx, where.node, tryRuleScript, change.Args...)
 	if err != nil {

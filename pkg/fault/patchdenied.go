@@ -20,10 +20,10 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
-// KindRole is the journal kind of a Role whose rules were restricted.
-const KindRole = "Role"
+// kindRole is the journal kind of a Role whose rules were restricted.
+const kindRole = "Role"
 
-var _ = registerUndo(KindRole, func(ctx context.Context, r *recovery, ref Ref) (bool, error) {
+var _ = registerUndo(kindRole, func(ctx context.Context, r *recovery, ref Ref) (bool, error) {
 	return restoreRole(ctx, r.client, ref, func(ctx context.Context, run string) bool { return !r.keepsObjectsOf(ctx, run) })
 })
 
@@ -152,7 +152,7 @@ type denied struct {
 // restrict records a Role in the journal and removes its patch verb.
 func (d *denied) restrict(ctx context.Context, role *rbacv1.Role) error {
 	env := d.fault.Env
-	ref := Ref{Kind: KindRole, Namespace: role.Namespace, Name: role.Name}
+	ref := Ref{Kind: kindRole, Namespace: role.Namespace, Name: role.Name}
 	before, err := json.Marshal(role.Rules)
 	if err != nil {
 		return fmt.Errorf("encoding the rules of %s: %w", ref, err)

@@ -81,7 +81,7 @@ func TestPatchPermissionIsRevokedAndRestored(t *testing.T) {
 	if err != nil || !reflect.DeepEqual(now.Rules, []rbacv1.PolicyRule{rule("get", "patch")}) || len(now.Annotations) != 0 {
 		t.Errorf("the Role has rules %v and annotations %v (%v)", now.Rules, now.Annotations, err)
 	}
-	if restored, err := restoreRole(t.Context(), client, Ref{Kind: KindRole, Namespace: "vault", Name: "registration"}, ofRun); restored || err != nil {
+	if restored, err := restoreRole(t.Context(), client, Ref{Kind: kindRole, Namespace: "vault", Name: "registration"}, ofRun); restored || err != nil {
 		t.Errorf("an unrestricted Role was restored: %v (%v)", restored, err)
 	}
 }

@@ -12,11 +12,11 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/base/owned"
 )
 
-// KindStoppedProcess is the journal kind of a container whose processes were stopped. Its name is
+// kindStoppedProcess is the journal kind of a container whose processes were stopped. Its name is
 // POD/CONTAINER.
-const KindStoppedProcess = "StoppedProcess"
+const kindStoppedProcess = "StoppedProcess"
 
-var _ = registerUndo(KindStoppedProcess, undoByScript(continueScript, endsWithProcess))
+var _ = registerUndo(kindStoppedProcess, undoByScript(continueScript, endsWithProcess))
 
 const (
 	// stopScript sends SIGSTOP to all processes of the container, and prints their IDs as seen inside it. Some of them
@@ -69,7 +69,7 @@ func (f *ProcessStop) Inject(ctx context.Context) (Injected, error) {
 	if err != nil {
 		return nil, err
 	}
-	action, output, err := where.startAction(ctx, nodeAction{ref: Ref{Kind: KindStoppedProcess}, release: continueScript}, f.Duration,
+	action, output, err := where.startAction(ctx, nodeAction{ref: Ref{Kind: kindStoppedProcess}, release: continueScript}, f.Duration,
 		func(ctx context.Context) (string, error) { return where.run(ctx, stopScript) })
 	if err != nil {
 		return nil, fmt.Errorf("stopping the processes of pod %s: %w", f.Pod, err)

@@ -170,7 +170,7 @@ func (q *quorumLost) Recover(ctx context.Context) error {
 		}
 		if stuck[i] {
 			errs[i] = partition.env.forceRemove(ctx, partition.object, partition.ref)
-			missing = errs[i] != nil && !errors.Is(errs[i], ErrStripped)
+			missing = errs[i] != nil && !errors.Is(errs[i], errStripped)
 		}
 		errs[i] = partition.undone(errs[i])
 	}

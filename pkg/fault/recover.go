@@ -34,7 +34,7 @@ type Recovered struct {
 	// Removed lists the objects that were deleted or restored.
 	Removed []string
 	// Stripped lists those objects whose finalizers had to be removed and whose affected pods were replaced
-	// (ErrStripped).
+	// (errStripped).
 	Stripped []string
 	// Kept lists the objects that were left unchanged, because nothing proves that they are as a run left them. Their
 	// journal entries are closed, so only an operator can undo them.
@@ -214,9 +214,9 @@ func (r *recovery) journal(ctx context.Context, path string) (elsewhere bool, er
 	var faults, roles, unseal []Entry
 	for _, e := range entries {
 		switch e.Ref.Kind {
-		case KindLoginRole, KindAuditDevice:
+		case kindLoginRole, kindAuditDevice:
 			roles = append(roles, e)
-		case KindUnseal:
+		case kindUnseal:
 			unseal = append(unseal, e)
 		default:
 			faults = append(faults, e)
@@ -281,7 +281,7 @@ func removeChaos(ctx context.Context, r *recovery, ref Ref) (removed bool, err e
 	// The journal does not record whether the storage has a lock.
 	env := &Env{Config: r.config, Client: r.client, Chaos: r.chaos, DataElsewhere: r.dataElsewhere, NoStorageLock: true}
 	err = env.remove(ctx, object, ref)
-	return err == nil || errors.Is(err, ErrStripped), err
+	return err == nil || errors.Is(err, errStripped), err
 }
 
 // sweepChaos deletes all objects of a kind that have the label of a dead run.
@@ -321,7 +321,7 @@ func (r *recovery) sweepPods(ctx context.Context) error {
 			//lint:ignore disruption provePod has proved that a run created this helper pod
 			err = kube.DeleteOwned(ctx, r.client.CoreV1().Pods(p.Namespace), &p)
 		}
-		r.deleted(Ref{Kind: KindPod, Namespace: p.Namespace, Name: p.Name}, err)
+		r.deleted(Ref{Kind: kindPod, Namespace: p.Namespace, Name: p.Name}, err)
 	}
 	return nil
 }
@@ -376,7 +376,7 @@ func (r *recovery) sweepNamespaces(ctx context.Context, prefix string) error {
 		if !strings.HasPrefix(n.Name, prefix) || r.keepsObjectsOf(ctx, n.Labels[runLabel]) {
 			continue
 		}
-		r.deleted(Ref{Kind: KindNamespace, Name: n.Name}, r.deleteNamespace(ctx, &n))
+		r.deleted(Ref{Kind: kindNamespace, Name: n.Name}, r.deleteNamespace(ctx, &n))
 	}
 	return nil
 }

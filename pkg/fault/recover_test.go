@@ -209,7 +209,7 @@ func TestStuckFinalizerIsRemovedAndReported(t *testing.T) {
 	chaos := ctrlfake.NewClientBuilder().WithScheme(chaosScheme(t)).WithObjects(object, claimedPod("vault-0"), claimedPod("vault-1")).
 		WithInterceptorFuncs(replacing(corev1.ConditionTrue, &deleted)).Build()
 	err := sharingPods(t, &Env{Client: fake.NewClientset(), Chaos: chaos}).remove(t.Context(), object, refOf(object))
-	if !errors.Is(err, ErrStripped) {
+	if !errors.Is(err, errStripped) {
 		t.Errorf("error %v, want ErrStripped", err)
 	}
 	if !slices.Equal(deleted, []string{"vault-0"}) {
@@ -231,7 +231,7 @@ func TestRecoverReportsStrippedAndFailedSeparately(t *testing.T) {
 	t.Cleanup(func() { stripAfter = old })
 	r := &recovery{client: fake.NewClientset(), chaos: ctrlfake.NewClientBuilder().WithScheme(chaosScheme(t)).WithObjects(object).Build()}
 	done, err := r.all(t.Context(), dir)
-	if err == nil || errors.Is(err, ErrStripped) || !strings.Contains(err.Error(), "start its machine") {
+	if err == nil || errors.Is(err, errStripped) || !strings.Contains(err.Error(), "start its machine") {
 		t.Errorf("error %v, want only the node's", err)
 	}
 	if want := []string{"NetworkChaos vault/stuck"}; !slices.Equal(done.Stripped, want) || !slices.Equal(done.Removed, want) {
@@ -308,7 +308,7 @@ func leaveIn(t *testing.T, path, cluster string, ref Ref) {
 
 // Recovery enables disabled secret versions, or reports which ones to enable.
 func TestRecoverEnablesVersions(t *testing.T) {
-	dir := leftBy(t, Ref{Kind: KindSecretVersion, Namespace: "share-0", Name: "1"})
+	dir := leftBy(t, Ref{Kind: kindSecretVersion, Namespace: "share-0", Name: "1"})
 	chaos := ctrlfake.NewClientBuilder().WithScheme(chaosScheme(t)).Build()
 	r := &recovery{client: fake.NewClientset(), chaos: chaos}
 	if _, err := r.all(t.Context(), dir); err == nil || !strings.Contains(err.Error(), "enable version 1 of secret share-0") {

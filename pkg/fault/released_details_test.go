@@ -12,9 +12,9 @@ import (
 // placeholder in every field.
 func TestReleasedJournalDetailsLoseNoField(t *testing.T) {
 	decoders := map[string]func(string) error{
-		KindAuditDevice: decodeEveryField[auditDeviceDetail], KindLoginRole: decodeEveryField[loginRoleDetail],
-		KindUnseal: decodeEveryField[unsealDetail], KindFileLimit: decodeEveryField[nodeChange],
-		KindStoppedProcess: decodeEveryField[nodeChange], KindThrottledDisk: decodeEveryField[nodeChange],
+		kindAuditDevice: decodeEveryField[auditDeviceDetail], kindLoginRole: decodeEveryField[loginRoleDetail],
+		kindUnseal: decodeEveryField[unsealDetail], kindFileLimit: decodeEveryField[nodeChange],
+		kindStoppedProcess: decodeEveryField[nodeChange], kindThrottledDisk: decodeEveryField[nodeChange],
 	}
 	open, err := OpenIn("testdata/f58192fb/details.ndjson")
 	testutil.Must(t, err)
@@ -31,8 +31,8 @@ func TestReleasedJournalDetailsLoseNoField(t *testing.T) {
 // The journal has the entries that release fa104aa0 added. Recovery passes their arguments to its scripts.
 func TestReleasedNodeChangesCanBeUndone(t *testing.T) {
 	want := map[string]string{
-		KindDropRule: "! -i lo -p tcp --dport 8200 -m comment --comment vaultproof-blocked-port-20270105t141811-adfd -j DROP",
-		KindCPUQuota: "-1 1000", KindThrottledDisk: "254:0 1",
+		kindDropRule: "! -i lo -p tcp --dport 8200 -m comment --comment vaultproof-blocked-port-20270105t141811-adfd -j DROP",
+		kindCPUQuota: "-1 1000", kindThrottledDisk: "254:0 1",
 	}
 	open, err := OpenIn("testdata/fa104aa0/node-changes.ndjson")
 	testutil.Must(t, err)

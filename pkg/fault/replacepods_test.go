@@ -125,19 +125,19 @@ func TestPodsReplacedForAStuckPartition(t *testing.T) {
 			edit     func(*corev1.Pod)
 			ready    corev1.ConditionStatus
 			want     []string // deleted pods
-			wantText string   // part of the error; with ErrStripped the object is gone
+			wantText string   // part of the error; with errStripped the object is gone
 			other    bool     // Chaos Mesh has undone the side of the first pod
 			away     bool     // the data is stored outside the pods
 		}{
-			"cut off":                      {rules: hooked, ready: corev1.ConditionTrue, want: []string{"vault-0"}, wantText: ErrStripped.Error()},
-			"the node cannot be queried":   {rules: func(string, kube.Command) (string, error) { return "", errors.New("no daemon") }, ready: corev1.ConditionTrue, want: []string{"vault-0"}, wantText: ErrStripped.Error()},
-			"connected again":              {rules: none, ready: corev1.ConditionTrue, wantText: ErrStripped.Error()},
-			"undone on one side only":      {rules: hooked, ready: corev1.ConditionTrue, want: []string{"vault-0"}, wantText: ErrStripped.Error(), other: true},
-			"on neither":                   {rules: none, ready: corev1.ConditionTrue, wantText: ErrStripped.Error(), other: true},
+			"cut off":                      {rules: hooked, ready: corev1.ConditionTrue, want: []string{"vault-0"}, wantText: errStripped.Error()},
+			"the node cannot be queried":   {rules: func(string, kube.Command) (string, error) { return "", errors.New("no daemon") }, ready: corev1.ConditionTrue, want: []string{"vault-0"}, wantText: errStripped.Error()},
+			"connected again":              {rules: none, ready: corev1.ConditionTrue, wantText: errStripped.Error()},
+			"undone on one side only":      {rules: hooked, ready: corev1.ConditionTrue, want: []string{"vault-0"}, wantText: errStripped.Error(), other: true},
+			"on neither":                   {rules: none, ready: corev1.ConditionTrue, wantText: errStripped.Error(), other: true},
 			"the replacement is not Ready": {rules: hooked, ready: corev1.ConditionFalse, want: []string{"vault-0"}, wantText: "not Ready yet"},
 			"another pod is not Ready":     {rules: hooked, edit: justReplaced("vault-1"), ready: corev1.ConditionTrue, wantText: "until vault/vault-1 is Ready"},
 			"data in the pod":              {rules: hooked, edit: noVolume, ready: corev1.ConditionTrue, wantText: "has no PVC"},
-			"data elsewhere":               {rules: hooked, edit: noVolume, ready: corev1.ConditionTrue, want: []string{"vault-0"}, wantText: ErrStripped.Error(), away: true},
+			"data elsewhere":               {rules: hooked, edit: noVolume, ready: corev1.ConditionTrue, want: []string{"vault-0"}, wantText: errStripped.Error(), away: true},
 			"no controller":                {rules: hooked, edit: func(p *corev1.Pod) { p.OwnerReferences = nil }, ready: corev1.ConditionTrue, wantText: "no controller"},
 		} {
 			env, cut := aCluster(t, c.rules, runningVault("vault-1"), runningVault("vault-2")), partitionOf("cut", "vault-0", "vault-1", "vault-2")
@@ -160,7 +160,7 @@ func TestPodsReplacedForAStuckPartition(t *testing.T) {
 				t.Errorf("%s: %v with %v replaced, want %q with %v", name, err, deleted, c.wantText, c.want)
 			}
 			left := env.Chaos.Get(t.Context(), ctrl.ObjectKeyFromObject(cut), cut)
-			if errors.Is(err, ErrStripped) != apierrors.IsNotFound(left) {
+			if errors.Is(err, errStripped) != apierrors.IsNotFound(left) {
 				t.Errorf("%s: after %v reading the object returns %v; want it kept for Chaos Mesh, unless it was removed by force", name, err, left)
 			}
 		}
@@ -183,7 +183,7 @@ func TestAPIServerOutageReplacesNoPod(t *testing.T) {
 		}
 		chaos := ctrlfake.NewClientBuilder().WithScheme(chaosScheme(t)).WithObjects(cut, claimedPod("vault-0")).WithInterceptorFuncs(funcs).Build()
 		err := sharingPods(t, &Env{Client: fake.NewClientset(), Chaos: chaos}).remove(t.Context(), cut, refOf(cut))
-		if (err == nil) != back || errors.Is(err, ErrStripped) || len(deleted) > 0 {
+		if (err == nil) != back || errors.Is(err, errStripped) || len(deleted) > 0 {
 			t.Errorf("%s: %v with %v replaced, want none", name, err, deleted)
 		}
 	}

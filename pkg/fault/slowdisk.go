@@ -11,11 +11,11 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// KindThrottledDisk is the journal kind of a container whose disk writes are throttled. Its name is
+// kindThrottledDisk is the journal kind of a container whose disk writes are throttled. Its name is
 // POD/CONTAINER.
-const KindThrottledDisk = "ThrottledDisk"
+const kindThrottledDisk = "ThrottledDisk"
 
-var _ = registerUndo(KindThrottledDisk, undoByScript(unthrottleScript, endsWithPod))
+var _ = registerUndo(kindThrottledDisk, undoByScript(unthrottleScript, endsWithPod))
 
 // groupOf defines a shell function that prints the two files in the container's cgroup (v1 or v2) that hold its write
 // limits and its write counters. The Chaos Mesh daemon sees the node's /sys as /host-sys.
@@ -65,7 +65,7 @@ esac`
 
 // unthrottleScript removes the limit of $3 writes from device $2, and prints the device. It keeps any other limit,
 // which an operator has set. The journals of earlier releases name no limit, and then it removes all.
-var unthrottleScript = containerGroups + stopKeeper(KindThrottledDisk+"-of-") + `
+var unthrottleScript = containerGroups + stopKeeper(kindThrottledDisk+"-of-") + `
 disk=$2 writes=$3
 for group in $(groups); do
   for file in "${group}blkio.throttle.write_iops_device" "${group}io.max"; do
@@ -137,7 +137,7 @@ func (f *SlowDisk) Inject(ctx context.Context) (Injected, error) {
 	if limitFile == "io.max" {
 		limit = max(limit, lowestLimitV2)
 	}
-	throttle := nodeAction{ref: Ref{Kind: KindThrottledDisk}, release: unthrottleScript}
+	throttle := nodeAction{ref: Ref{Kind: kindThrottledDisk}, release: unthrottleScript}
 	throttle.Args = []string{device, strconv.Itoa(limit)}
 	action, err := where.startLimit(ctx, throttle, throttleScript, f.Duration)
 	if err != nil {

@@ -68,7 +68,7 @@ func TestLimitsOfACgroup(t *testing.T) {
 			first, sidecar := pod.add("original", c.limits, files), pod.add("sidecar", c.limits, files)
 			g.Expect(pod.run(unthrottleScript)).To(BeEmpty(), "a container without limits")
 
-			keeper := pod.keep(KindThrottledDisk, throttleScript, "8:0", "7")
+			keeper := pod.keep(kindThrottledDisk, throttleScript, "8:0", "7")
 			g.Eventually(first, "1m").Should(Equal(c.limited))
 			g.Expect(pod.run(countScript, "8:0")).To(Equal("7\n21"))
 			restarted := pod.add("restarted", c.limits, files)

@@ -8,10 +8,10 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// KindCPUQuota is the journal kind of a container whose CPU quota was lowered. Its name is POD/CONTAINER.
-const KindCPUQuota = "CPUQuota"
+// kindCPUQuota is the journal kind of a container whose CPU quota was lowered. Its name is POD/CONTAINER.
+const kindCPUQuota = "CPUQuota"
 
-var _ = registerUndo(KindCPUQuota, undoByScript(restoreQuotaScript, endsWithPod))
+var _ = registerUndo(kindCPUQuota, undoByScript(restoreQuotaScript, endsWithPod))
 
 const (
 	// starvedQuota is the smallest quota that the kernel accepts, in microseconds per period. A period is usually 100 ms.
@@ -35,7 +35,7 @@ limit() { if read_quota "$1" && [ "$quota" = "$original" ]; then echo "$starved"
 )
 
 // restoreQuotaScript replaces the quota $3 with $2. It keeps any other quota, which an operator has set.
-var restoreQuotaScript = quotaOf + stopKeeper(KindCPUQuota+"-of-") + `
+var restoreQuotaScript = quotaOf + stopKeeper(kindCPUQuota+"-of-") + `
 for group in $(groups); do read_quota "$group" && [ "$quota" = "$3" ] && echo "$2" > "$file" && echo "$file"; done
 true`
 
@@ -71,7 +71,7 @@ func (f *StarvedCPU) Inject(ctx context.Context) (Injected, error) {
 	if quota == starvedQuota {
 		return nil, fmt.Errorf("%w: pod %s already has the smallest CPU quota", ErrUnavailable, f.Pod)
 	}
-	starve := nodeAction{ref: Ref{Kind: KindCPUQuota}, release: restoreQuotaScript}
+	starve := nodeAction{ref: Ref{Kind: kindCPUQuota}, release: restoreQuotaScript}
 	starve.Args = []string{quota, starvedQuota}
 	action, err := where.startLimit(ctx, starve, starveScript, f.Duration)
 	if err != nil {

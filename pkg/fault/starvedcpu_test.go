@@ -22,7 +22,7 @@ func TestCPUQuotaOutlivesTheContainer(t *testing.T) {
 			first, sidecar := pod.add("original", c.file, files), pod.add("sidecar", c.file, files)
 			g.Expect(pod.run(quotaScript)).To(Equal(c.quota + " 4"))
 
-			keeper := pod.keep(KindCPUQuota, starveScript, c.quota, starvedQuota)
+			keeper := pod.keep(kindCPUQuota, starveScript, c.quota, starvedQuota)
 			g.Eventually(first, "1m").Should(Equal(starvedQuota))
 			resized := pod.add("resized", c.file, map[string]string{c.file: "50000\n"})
 			restarted := pod.add("restarted", c.file, files)

@@ -56,13 +56,13 @@ var (
 // Journal kinds of objects that a run creates for itself. Recovery finds them by label, so that a name in
 // a file is not enough to delete a pod.
 const (
-	KindPod       = "Pod"
-	KindNamespace = "Namespace"
+	kindPod       = "Pod"
+	kindNamespace = "Namespace"
 )
 
 var (
-	_ = registerUndo(KindPod, leaveToSweep)
-	_ = registerUndo(KindNamespace, leaveToSweep)
+	_ = registerUndo(kindPod, leaveToSweep)
+	_ = registerUndo(kindNamespace, leaveToSweep)
 )
 
 func leaveToSweep(context.Context, *recovery, Ref) (bool, error) { return false, nil }
@@ -78,7 +78,7 @@ func (r *recovery) undo(ctx context.Context, ref Ref) error {
 	if undone {
 		r.removed(ref)
 	}
-	if errors.Is(err, ErrStripped) {
+	if errors.Is(err, errStripped) {
 		r.done.Stripped = append(r.done.Stripped, ref.String())
 		slog.Warn("replaced the pods affected by a fault, because Chaos Mesh did not undo it", "object", ref.String(), "why", err.Error())
 		return nil

@@ -17,9 +17,9 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// KindUnseal is the journal kind of a Vault whose restarted pods a run was unsealing. Its name is the path
+// kindUnseal is the journal kind of a Vault whose restarted pods a run was unsealing. Its name is the path
 // of the target file, so that the journal contains no unseal key.
-const KindUnseal = "Unseal"
+const kindUnseal = "Unseal"
 
 // unsealDetail is the detail of such an entry. Earlier releases wrote none.
 type unsealDetail struct {
@@ -29,7 +29,7 @@ type unsealDetail struct {
 // unsealTimeout is how long pods may take to start after the other faults are undone.
 const unsealTimeout = 90 * time.Second
 
-var _ = registerUndo(KindUnseal, unsealPods)
+var _ = registerUndo(kindUnseal, unsealPods)
 
 // notePods records the pods that exist in a namespace before the faults are undone.
 func (r *recovery) notePods(ctx context.Context, namespace string) error {

@@ -183,7 +183,7 @@ func TestRecoverUnsealsForAnEarlierRelease(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			v := newManualVault(t, "info")
-			leaveIn(t, filepath.Join(v.artifacts, "r1", JournalFile), "", Ref{Kind: KindUnseal, Namespace: "vault", Name: v.targetFile})
+			leaveIn(t, filepath.Join(v.artifacts, "r1", JournalFile), "", Ref{Kind: kindUnseal, Namespace: "vault", Name: v.targetFile})
 			v.leases = []coordinationv1.Lease{{ObjectMeta: labelled(claimName, ofARun)}}
 			lease := &v.leases[0]
 			c.history(v)

@@ -56,7 +56,7 @@ func (e *Env) NewUnsealer(ctx context.Context, vault *target.Target, keys *targe
 			u.managed[pods[i].UID], u.served[status.ContainerID] = true, true
 		}
 	}
-	u.ref = Ref{Kind: KindUnseal, Namespace: vault.Namespace, Name: targetFile, Detail: detailOf(unsealDetail{})}
+	u.ref = Ref{Kind: kindUnseal, Namespace: vault.Namespace, Name: targetFile, Detail: detailOf(unsealDetail{})}
 	if err := e.Journal.Begin(u.ref); err != nil {
 		return nil, err
 	}

@@ -30,7 +30,7 @@ func TestRecoverSendsNothingToARecreatedVault(t *testing.T) {
 		journal, err := OpenJournal(path, "r1")
 		g.Expect(err).NotTo(HaveOccurred())
 		g.Expect(journal.SetTarget(t.Context(), vault)).To(Succeed())
-		for kind, name := range map[string]string{KindUnseal: "vault.yaml", KindLoginRole: LoginAccount, KindAuditDevice: "file"} {
+		for kind, name := range map[string]string{kindUnseal: "vault.yaml", kindLoginRole: LoginAccount, kindAuditDevice: "file"} {
 			g.Expect(journal.Begin(Ref{Kind: kind, Namespace: "vault", Name: name, Detail: "{}"})).To(Succeed())
 		}
 		g.Expect(journal.Close()).To(Succeed())

@@ -39,7 +39,7 @@ func (j *Judgement) grants(run Run, current []history.Op) {
 }
 
 // firstPerGrant counts a token or lease as one violation, however often the load looked it up.
-func firstPerGrant(found []history.Finding) (first []history.Finding) {
+func firstPerGrant(found []history.Anomaly) (first []history.Anomaly) {
 	seen := map[string]bool{}
 	for _, f := range found {
 		if !seen[f.Key] {

@@ -104,7 +104,7 @@ func (j *Judgement) gap(format string, args ...any) {
 	j.Gaps = append(j.Gaps, fmt.Sprintf(format, args...))
 }
 
-func (j *Judgement) promise(p Promise, found []history.Finding) {
+func (j *Judgement) promise(p Promise, found []history.Anomaly) {
 	for _, f := range found {
 		p.Broken = append(p.Broken, f.Text)
 	}

@@ -61,16 +61,6 @@ func (c Change) String() string {
 // Changes is a list of changes.
 type Changes []Change
 
-// Drift returns the changes to existing objects.
-func (c Changes) Drift() (drift Changes) {
-	for _, change := range c {
-		if change.Action == Update || change.Action == Remake {
-			drift = append(drift, change)
-		}
-	}
-	return drift
-}
-
 // String describes all changes.
 func (c Changes) String() string {
 	var text strings.Builder

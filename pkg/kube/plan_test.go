@@ -218,9 +218,6 @@ func TestPlanChangesNothing(t *testing.T) {
 	if got := changes.String(); !strings.Contains(got, "change PodDisruptionBudget shop/vault\n    spec.maxUnavailable: (none) -> 1\n    spec.minAvailable: 1 -> (none)") || !strings.Contains(got, "create PodDisruptionBudget shop/new") {
 		t.Errorf("got\n%s", got)
 	}
-	if drift := changes.Drift(); len(drift) != 1 {
-		t.Errorf("%d changes are to existing objects, want 1", len(drift))
-	}
 	if _, err := client.Plan(t.Context(), Objects{one(t, strings.Replace(budget, "name: vault", "name: theirs", 1))}); !errors.Is(err, ErrForeign) {
 		t.Errorf("got %v, want ErrForeign", err)
 	}

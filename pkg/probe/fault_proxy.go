@@ -74,7 +74,7 @@ func StartFaultProxy(
 	if err != nil {
 		return nil, err
 	}
-	selector, err := placement(ctx, client, opts)
+	selector, err := opts.Placement.ServicesNode(ctx, client)
 	if err != nil {
 		return nil, err
 	}

@@ -42,7 +42,7 @@ func (f *Fleet) run(ctx context.Context, size int) ([]string, error) {
 
 // jobManifest returns an indexed Job whose pods are identical to a standalone prober pod.
 func jobManifest(opts Options, size int) *batchv1.Job {
-	pod := podManifest(opts, maps.Clone(opts.NodeSelector))
+	pod := podManifest(opts, nil)
 	count, none := int32(size), int32(0)
 	remains := int32(jobTTL / time.Second)
 	indexed := batchv1.IndexedCompletion

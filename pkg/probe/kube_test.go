@@ -2,6 +2,7 @@ package probe
 
 import (
 	"context"
+	"maps"
 	"strings"
 	"sync"
 	"testing"
@@ -268,4 +269,11 @@ func testPodsThatNeverRun(t *testing.T) {
 			t.Errorf("%s: the pod is left behind (%v)", want, err)
 		}
 	}
+}
+
+// IPs returns the IPs of the pods that have one, by name.
+func (w *Watcher) IPs() map[string]string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return maps.Clone(w.ips)
 }

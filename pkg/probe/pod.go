@@ -3,7 +3,6 @@ package probe
 import (
 	"context"
 	"errors"
-	"maps"
 	"slices"
 	"strconv"
 	"time"
@@ -49,7 +48,8 @@ func runPod(ctx context.Context, client kubernetes.Interface, opts Options) (str
 	if err := opts.Placement.EnsureNamespace(ctx, client, opts.Namespace); err != nil {
 		return "", err
 	}
-	selector, err := placement(ctx, client, opts)
+	// On a services node, a fault on a Vault node does not also hit the prober.
+	selector, err := opts.Placement.ServicesNode(ctx, client)
 	if err != nil {
 		return "", err
 	}
@@ -61,15 +61,6 @@ func runPod(ctx context.Context, client kubernetes.Interface, opts Options) (str
 		return "", errors.Join(err, deletePod(ctx, client, opts.Namespace, pod.Name))
 	}
 	return pod.Name, nil
-}
-
-// placement returns the prober's node selector. It selects a services node if there is one, so that a fault on a
-// Vault node does not also hit the prober.
-func placement(ctx context.Context, client kubernetes.Interface, opts Options) (map[string]string, error) {
-	if opts.NodeSelector != nil {
-		return maps.Clone(opts.NodeSelector), nil
-	}
-	return opts.Placement.ServicesNode(ctx, client)
 }
 
 // PodLabels returns the labels of the prober's pod.

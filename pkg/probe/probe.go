@@ -58,9 +58,6 @@ type Options struct {
 	Placement kube.Placement
 	// RunID labels the created resources. It is required.
 	RunID string
-	// NodeSelector places the pod. Nil prefers a node labelled
-	// vaultproof.dev/role=services, and takes any if there is none.
-	NodeSelector map[string]string
 	// Avoid lists the nodes that faults will target. The prober prefers any other node.
 	Avoid []string
 	// Labels and Annotations are added to the pod, for example to make it part of a service mesh.

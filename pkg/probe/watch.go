@@ -119,13 +119,6 @@ func (w *Watcher) Stop() {
 	}
 }
 
-// IPs returns the IPs of the pods that have one, by name.
-func (w *Watcher) IPs() map[string]string {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return maps.Clone(w.ips)
-}
-
 // handler builds an event handler from two functions.
 func handler[T any](set, remove func(T)) cache.ResourceEventHandlerFuncs {
 	call := func(f func(T), object any) {

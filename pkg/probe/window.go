@@ -211,17 +211,6 @@ func TimedOut(e timeline.Event) bool {
 	return !e.OK && e.Value == "" && strings.Contains(e.Detail, "timeout")
 }
 
-// Only returns the operations with the given subject (read or write), for computing outages of that kind only.
-func Only(events []timeline.Event, subject string) []timeline.Event {
-	var picked []timeline.Event
-	for _, e := range events {
-		if e.Kind == timeline.Operation && e.Subject == subject {
-			picked = append(picked, e)
-		}
-	}
-	return picked
-}
-
 // Availability summarizes the operations due in a span.
 type Availability struct {
 	Total, OK int

@@ -208,3 +208,14 @@ func TestCheckTraffic(t *testing.T) {
 		}
 	}
 }
+
+// Only returns the operations with the given subject (read or write), for computing outages of that kind only.
+func Only(events []timeline.Event, subject string) []timeline.Event {
+	var picked []timeline.Event
+	for _, e := range events {
+		if e.Kind == timeline.Operation && e.Subject == subject {
+			picked = append(picked, e)
+		}
+	}
+	return picked
+}

@@ -218,3 +218,10 @@ func TestErrorTextIsShort(t *testing.T) {
 		t.Errorf("%d characters, want %d", len(got), maxErrorText)
 	}
 }
+
+func (s scale) ms(value byte) float64 {
+	if value == 0 {
+		return 0
+	}
+	return s.Least * math.Pow(s.Ratio, float64(value-1))
+}

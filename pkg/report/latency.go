@@ -19,13 +19,6 @@ func (s scale) of(ms float64) byte {
 	return byte(min(255, 1+math.Round(math.Log(ms/s.Least)/math.Log(s.Ratio))))
 }
 
-func (s scale) ms(value byte) float64 {
-	if value == 0 {
-		return 0
-	}
-	return s.Least * math.Pow(s.Ratio, float64(value-1))
-}
-
 // latencies holds the latency quantiles per time slice, one byte each on the scale. A slice without successful
 // operations has 0.
 type latencies struct {

@@ -22,7 +22,7 @@ func (o Options) CheckFiles() (err error) {
 		_, _, err = envToken()
 	case o.TokenFile != "":
 		file.TokenFile = ""
-		_, err = CheckTokenFile(o.TokenFile)
+		_, err = checkTokenFile(o.TokenFile)
 	}
 	if err != nil {
 		return err

@@ -21,10 +21,10 @@ const (
 	unsealKeys = "shares of the seal"
 )
 
-// CheckTokenFile verifies that the file given with --token-file contains a token, and returns its absolute path. The file
+// checkTokenFile verifies that the file given with --token-file contains a token, and returns its absolute path. The file
 // may contain only the token, or the output of vault token create, vault login or vault operator init in any format.
 // Errors do not repeat a path that does not exist, because that may be the token itself.
-func CheckTokenFile(path string) (string, error) {
+func checkTokenFile(path string) (string, error) {
 	token, err := secretfile.ReadToken("--token-file", path)
 	if err != nil {
 		return "", fmt.Errorf("%w: %s", err, createToken)

@@ -24,7 +24,7 @@ var meshes = map[string]string{"istio-proxy": "istio", "linkerd-proxy": "linkerd
 func (t *Target) detectPlacement(to *Traits, e evidence) {
 	to.Replicas = t.Replicas
 	to.Deployment = t.Deployment != ""
-	to.setSource(TraitReplicas, "%s", t.Workload())
+	to.setSource(traitReplicas, "%s", t.Workload())
 	if e.nodesErr != nil {
 		to.setUnknown(TraitZones, e.nodesErr.Error())
 	} else {
@@ -34,32 +34,32 @@ func (t *Target) detectPlacement(to *Traits, e evidence) {
 	}
 	to.IPFamilies = families(e.pods)
 	if len(to.IPFamilies) == 0 {
-		to.setUnknown(TraitIPFamilies, "no Vault pod has an address")
+		to.setUnknown(traitIPFamilies, "no Vault pod has an address")
 	}
 	detectPartitions(to, e)
 	for _, p := range e.pods {
 		for _, c := range containersOf(p.Spec) {
 			if mesh := meshes[c.Name]; mesh != "" {
 				to.Mesh = mesh
-				to.setSource(TraitMesh, "container %s of %s", c.Name, p.Name)
+				to.setSource(traitMesh, "container %s of %s", c.Name, p.Name)
 			}
 		}
 		if scc := p.Annotations[sccAnnotation]; scc != "" {
 			to.SCC = scc
-			to.setSource(TraitPodSecurity, "annotation %s of %s", sccAnnotation, p.Name)
+			to.setSource(traitPodSecurity, "annotation %s of %s", sccAnnotation, p.Name)
 		}
 	}
 	if to.Mesh == "" && e.namespace[ambientLabel] == "ambient" {
 		to.Mesh = "istio"
-		to.setSource(TraitMesh, "label %s of namespace %s", ambientLabel, t.Namespace)
+		to.setSource(traitMesh, "label %s of namespace %s", ambientLabel, t.Namespace)
 	}
 	to.PodSecurity = e.namespace[enforceLabel]
 	switch {
 	case to.SCC != "":
 	case e.namespace == nil:
-		to.setUnknown(TraitPodSecurity, "cannot read the labels of namespace "+t.Namespace)
+		to.setUnknown(traitPodSecurity, "cannot read the labels of namespace "+t.Namespace)
 	default:
-		to.setSource(TraitPodSecurity, "label %s of namespace %s", enforceLabel, t.Namespace)
+		to.setSource(traitPodSecurity, "label %s of namespace %s", enforceLabel, t.Namespace)
 	}
 }
 

@@ -213,7 +213,7 @@ func Find(ctx context.Context, config *rest.Config, opts Options) (*Target, erro
 	}
 	if opts.TokenFile != "" {
 		var err error
-		file.TokenFile, err = CheckTokenFile(opts.TokenFile)
+		file.TokenFile, err = checkTokenFile(opts.TokenFile)
 		if err != nil {
 			return nil, err
 		}

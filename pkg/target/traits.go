@@ -101,7 +101,7 @@ func IsEnterprise(version string) bool { return strings.Contains(version, "+ent"
 
 // The names of traits, in Traits.How, Traits.Unknown and the report.
 const (
-	TraitProduct      = "product"
+	traitProduct      = "product"
 	TraitVersion      = "version"
 	TraitStorage      = "storage"
 	TraitHA           = "high availability"
@@ -109,20 +109,20 @@ const (
 	TraitMultiplier   = "performance multiplier"
 	TraitSeal         = "seal"
 	TraitUnsealer     = "unsealer"
-	TraitBootstrap    = "bootstrap"
-	TraitReplicas     = "replicas"
+	traitBootstrap    = "bootstrap"
+	traitReplicas     = "replicas"
 	TraitZones        = "zones"
-	TraitActiveLabel  = "active label"
+	traitActiveLabel  = "active label"
 	TraitActiveRoute  = "route to the active pod"
 	TraitFence        = "fence"
 	TraitEntrance     = "entrance"
-	TraitStandbyReads = "standby reads"
-	TraitNamesPods    = "pod names in answers"
-	TraitPort         = "port"
-	TraitIPFamilies   = "address families"
+	traitStandbyReads = "standby reads"
+	traitNamesPods    = "pod names in answers"
+	traitPort         = "port"
+	traitIPFamilies   = "address families"
 	TraitPartitions   = "partitions"
-	TraitMesh         = "service mesh"
-	TraitPodSecurity  = "pod security"
+	traitMesh         = "service mesh"
+	traitPodSecurity  = "pod security"
 )
 
 // raftStorage is the type name of Vault's integrated storage.
@@ -154,7 +154,7 @@ type Trait struct {
 func (t Traits) List() []Trait {
 	var list []Trait
 	for _, one := range []Trait{
-		{Name: TraitProduct, Value: t.Product},
+		{Name: traitProduct, Value: t.Product},
 		{Name: TraitVersion, Value: t.Version},
 		{Name: TraitStorage, Value: t.Storage},
 		{Name: TraitHA, Value: t.availability()},
@@ -162,20 +162,20 @@ func (t Traits) List() []Trait {
 		{Name: TraitMultiplier, Value: count(t.PerformanceMultiplier)},
 		{Name: TraitSeal, Value: t.Seal},
 		{Name: TraitUnsealer, Value: t.Unsealer},
-		{Name: TraitBootstrap, Value: yesNo(t.Bootstrap)},
-		{Name: TraitReplicas, Value: strconv.Itoa(t.Replicas)},
+		{Name: traitBootstrap, Value: yesNo(t.Bootstrap)},
+		{Name: traitReplicas, Value: strconv.Itoa(t.Replicas)},
 		{Name: TraitZones, Value: strconv.Itoa(t.Zones)},
-		{Name: TraitActiveLabel, Value: cmp.Or(t.ActiveLabel, "none")},
+		{Name: traitActiveLabel, Value: cmp.Or(t.ActiveLabel, "none")},
 		{Name: TraitActiveRoute, Value: yesNo(t.ActiveRoute || t.ReadinessRoute)},
 		{Name: TraitFence, Value: yesNo(t.Fence)},
 		{Name: TraitEntrance, Value: yesNo(t.Entrance)},
-		{Name: TraitStandbyReads, Value: yesNo(t.StandbyReads)},
-		{Name: TraitNamesPods, Value: yesNo(t.NamesPods)},
-		{Name: TraitPort, Value: count(t.Port)},
-		{Name: TraitIPFamilies, Value: strings.Join(t.IPFamilies, ", ")},
+		{Name: traitStandbyReads, Value: yesNo(t.StandbyReads)},
+		{Name: traitNamesPods, Value: yesNo(t.NamesPods)},
+		{Name: traitPort, Value: count(t.Port)},
+		{Name: traitIPFamilies, Value: strings.Join(t.IPFamilies, ", ")},
 		{Name: TraitPartitions, Value: yesNo(t.NoPartition == "")},
-		{Name: TraitMesh, Value: cmp.Or(t.Mesh, "none")},
-		{Name: TraitPodSecurity, Value: t.admission()},
+		{Name: traitMesh, Value: cmp.Or(t.Mesh, "none")},
+		{Name: traitPodSecurity, Value: t.admission()},
 	} {
 		one.How = t.How[one.Name]
 		if why, unknown := t.Unknown[one.Name]; unknown {

@@ -40,7 +40,7 @@ func (t *Target) detectProduct(to *Traits, e evidence) {
 	for _, a := range e.podResponses {
 		if a.health.Version != "" {
 			to.Product, to.Version = productOf(a.health), a.health.Version
-			to.setSource(TraitProduct, "sys/health of %s", a.pod)
+			to.setSource(traitProduct, "sys/health of %s", a.pod)
 			to.setSource(TraitVersion, "sys/health of %s", a.pod)
 			return
 		}
@@ -51,11 +51,11 @@ func (t *Target) detectProduct(to *Traits, e evidence) {
 	for _, product := range []string{ProductOpenBao, ProductVault} {
 		if strings.HasPrefix(name, product) {
 			to.Product = product
-			to.setSource(TraitProduct, "the name of image %s; %s", c.Image, e.noResponse())
+			to.setSource(traitProduct, "the name of image %s; %s", c.Image, e.noResponse())
 			return
 		}
 	}
-	to.setUnknown(TraitProduct, e.noResponse())
+	to.setUnknown(traitProduct, e.noResponse())
 }
 
 // productOf distinguishes OpenBao from Vault. OpenBao's versions start at 2.0, and it lacks the enterprise field that
@@ -197,16 +197,16 @@ func (t *Target) detectBootstrap(to *Traits) {
 	switch {
 	case t.SidecarContainer != "":
 		to.Bootstrap = true
-		to.setSource(TraitBootstrap, "container %s", t.SidecarContainer)
+		to.setSource(traitBootstrap, "container %s", t.SidecarContainer)
 	case t.Custody != nil:
 		to.Bootstrap = true
-		to.setSource(TraitBootstrap, "the key store is available, with secrets %s-*", t.CustodyPrefix)
+		to.setSource(traitBootstrap, "the key store is available, with secrets %s-*", t.CustodyPrefix)
 	}
 }
 
 func (t *Target) detectRoutes(to *Traits, e evidence) {
 	to.Port, to.Plaintext = t.Port(), t.Plaintext
-	to.setSource(TraitPort, "%s", cmp.Or(t.listens.how, "Vault's default"))
+	to.setSource(traitPort, "%s", cmp.Or(t.listens.how, "Vault's default"))
 	to.ActiveLabel, to.ActiveRoute = t.ActiveLabel, t.activeRoute
 	to.OnlyActiveReady = t.standbys == podspec.StandbyNotReady && t.Replicas > 1
 	to.ReadinessRoute, to.ReadinessDelay = t.routesByReadiness(), t.readinessDelay
@@ -243,36 +243,36 @@ var firstStandbyReads = []int{2, 5}
 
 func (t *Target) detectReads(to *Traits, e evidence) {
 	if len(e.podResponses) == 0 {
-		to.setUnknown(TraitStandbyReads, e.noResponse())
-		to.setUnknown(TraitNamesPods, e.noResponse())
+		to.setUnknown(traitStandbyReads, e.noResponse())
+		to.setUnknown(traitNamesPods, e.noResponse())
 		return
 	}
 	to.NamesPods = slices.ContainsFunc(e.podResponses, func(a podResponse) bool { return a.named })
-	to.setSource(TraitNamesPods, "header %s of %s", hostnameHeader, e.podResponses[0].pod)
+	to.setSource(traitNamesPods, "header %s of %s", hostnameHeader, e.podResponses[0].pod)
 	for _, a := range e.podResponses {
 		if a.health.PerformanceStandby || a.health.PerformanceMode == "secondary" {
 			to.StandbyReads = true
-			to.setSource(TraitStandbyReads, "sys/health of %s", a.pod)
+			to.setSource(traitStandbyReads, "sys/health of %s", a.pod)
 			return
 		}
 	}
 	switch {
 	case to.Product == ProductVault || !atLeast(to.Version, firstStandbyReads):
-		to.setSource(TraitStandbyReads, "sys/health of %s", e.podResponses[0].pod)
+		to.setSource(traitStandbyReads, "sys/health of %s", e.podResponses[0].pod)
 	case e.running.standbyReads != nil:
 		to.StandbyReads = *e.running.standbyReads
-		to.setSource(TraitStandbyReads, "disable_standby_reads in sys/config/state/sanitized")
+		to.setSource(traitStandbyReads, "disable_standby_reads in sys/config/state/sanitized")
 	case t.explicit.StandbyReads != nil:
 		to.StandbyReads = *t.explicit.StandbyReads
-		to.setSource(TraitStandbyReads, "the target file")
+		to.setSource(traitStandbyReads, "the target file")
 	case e.settings.Has("disable_standby_reads"):
 		to.StandbyReads = !e.settings.Enabled("disable_standby_reads")
-		to.setSource(TraitStandbyReads, "disable_standby_reads in its configuration")
+		to.setSource(traitStandbyReads, "disable_standby_reads in its configuration")
 	case len(e.settings.Storage) > 0:
 		to.StandbyReads = true
-		to.setSource(TraitStandbyReads, "the default: its configuration does not set disable_standby_reads")
+		to.setSource(traitStandbyReads, "the default: its configuration does not set disable_standby_reads")
 	default:
-		to.setUnknown(TraitStandbyReads, e.settings.lacks("disable_standby_reads")+"; set standbyReads in a target file")
+		to.setUnknown(traitStandbyReads, e.settings.lacks("disable_standby_reads")+"; set standbyReads in a target file")
 	}
 }
 

@@ -148,7 +148,7 @@ func TestTraits(t *testing.T) {
 		}), []string{TraitServers}},
 		"another port": {elsewhere, but(func(t *Traits) { t.Port, t.PerformanceMultiplier, t.NamesPods = 8443, 1, true }), []string{TraitServers}},
 		"no pod responds": {silent, but(func(t *Traits) { t.Version, t.Seal, t.Plaintext = "", "", false }),
-			[]string{TraitServers, TraitVersion, TraitSeal, TraitStandbyReads, TraitNamesPods}},
+			[]string{TraitServers, TraitVersion, TraitSeal, traitStandbyReads, traitNamesPods}},
 		"all sealed":     {sealed, usual, []string{TraitServers}},
 		"our sidecar":    {fenced, but(func(t *Traits) { t.Fence, t.Bootstrap, t.Mesh, t.Unsealer = true, true, "istio", sidecarName }), []string{TraitServers}},
 		"fence disabled": {unfenced, but(func(t *Traits) { t.Bootstrap, t.Unsealer = true, sidecarName }), []string{TraitServers}},
@@ -162,7 +162,7 @@ func TestTraits(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			unknown := append([]string{TraitEntrance, TraitPodSecurity}, c.unknown...)
+			unknown := append([]string{TraitEntrance, traitPodSecurity}, c.unknown...)
 			if got.Unsealer == "" {
 				unknown = append(unknown, TraitUnsealer)
 			}

@@ -59,14 +59,6 @@ func Standby(r *conformance.Case, states []target.PodState) (corev1.Pod, error) 
 	return standbys[r.Rand.IntN(len(standbys))], nil
 }
 
-// WaitHealthy waits up to HealthyTimeout until [target.Target.Healthy] reports a healthy Vault, and returns the pod
-// states.
-func WaitHealthy(ctx context.Context, t *target.Target) ([]target.PodState, error) {
-	ctx, cancel := context.WithTimeout(ctx, HealthyTimeout)
-	defer cancel()
-	return t.WaitHealthy(ctx)
-}
-
 // CaughtUp waits until the timeline contains the pod states and the reads and writes through the Service up to now,
 // except for at most one operation. Unless several operations hang, it returns sooner than Traffic.Sync.
 func CaughtUp(ctx context.Context, r *conformance.Case) error {

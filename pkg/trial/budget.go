@@ -12,7 +12,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// HeldToBudget is like WithinBudget, but the result is inconclusive if the budget is exceeded only because
+// HeldToBudget is like withinBudget, but the result is inconclusive if the budget is exceeded only because
 // the machine was overloaded. It also checks the median, if the check has a budget for it.
 func HeldToBudget(r *conformance.Case, results []Result, budget time.Duration) error {
 	return heldToBudget(r, results, budget, r.MedianBudget)
@@ -20,7 +20,7 @@ func HeldToBudget(r *conformance.Case, results []Result, budget time.Duration) e
 
 func heldToBudget(r *conformance.Case, results []Result, budget, median time.Duration) error {
 	evaluate := func(results []Result, budget time.Duration) error {
-		return errors.Join(WithinBudget(results, budget), checkMedian(results, median, r.Noise))
+		return errors.Join(withinBudget(results, budget), checkMedian(results, median, r.Noise))
 	}
 	err := evaluate(results, budget)
 	if err == nil {
@@ -51,7 +51,7 @@ func checkMedian(results []Result, medianLimit, noise time.Duration) error {
 	}
 	part, rank := "half", 0.5
 	limit := medianLimit.String()
-	if v := results[0].Vault; noise > 0 || HasTraits(v) && !v.Fence && v.Lock() == (target.Lock{}) {
+	if v := results[0].Vault; noise > 0 || hasTraits(v) && !v.Fence && v.Lock() == (target.Lock{}) {
 		part, rank = "four fifths", 0.2
 	}
 	if noise > 0 {
@@ -66,9 +66,9 @@ func checkMedian(results []Result, medianLimit, noise time.Duration) error {
 		describeMilestones(ranked.Phases), ranked.slowRecoveryHint())
 }
 
-// WithinBudget checks the 95th percentile of the outages against budget. With fewer than twenty trials,
+// withinBudget checks the 95th percentile of the outages against budget. With fewer than twenty trials,
 // that is the longest outage. An outage that only the undo ended never meets a budget.
-func WithinBudget(results []Result, budget time.Duration) error {
+func withinBudget(results []Result, budget time.Duration) error {
 	if len(results) == 0 {
 		return errors.New("no trial was run")
 	}

@@ -79,8 +79,8 @@ func TestFaultsThatDestroyDataAreRefused(t *testing.T) {
 		"a crash of one in memory":       {vaultOn("inmem", 1, onClaim), crash, "in memory"},
 		"a node with two of three":       {vaultOn("raft", 3, onNode), &fault.NodeDrain{Node: "node-1"}, "leaves only 1 of 3"},
 		"a node with one of three":       {vaultOn("raft", 3, onNode), &fault.PowerOff{Node: "node-2"}, ""},
-		"two, one after the other":       {vaultOn("raft", 3, onNode), &schedule.Overlap{First: only, Second: &fault.CrashLoop{Pod: "vault-1"}}, "leaves only 1 of 3"},
-		"a crash during a partition":     {vaultOn("raft", 1, onNode), &schedule.Overlap{First: &fault.ZonePartition{}, Second: crash}, "leaves only 0 of 1"},
+		"two, one after the other":       {vaultOn("raft", 3, onNode), &schedule.Pair{First: only, Second: &fault.CrashLoop{Pod: "vault-1"}}, "leaves only 1 of 3"},
+		"a crash during a partition":     {vaultOn("raft", 1, onNode), &schedule.Pair{First: &fault.ZonePartition{}, Second: crash}, "leaves only 0 of 1"},
 		"the sidecar of the only one":    {vaultOn("file", 1, onNode), &fault.ContainerKill{Env: &fault.Env{Container: "vault"}, Pod: "vault-0", Container: "bootstrap"}, ""},
 		"a partition of all, which ends": {vaultOn("raft", 3, onNode), &fault.QuorumLoss{Pods: all.Pods}, ""},
 	} {
@@ -168,7 +168,7 @@ func TestUndeclaredFaultsAreRefusedWhereDataIsEphemeral(t *testing.T) {
 		"a user's type":            fakeInjected{},
 		"a wrapper of it":          wrappedFault{fakeInjected{}},
 		"a wrapper without Unwrap": struct{ fault.Fault }{deletion},
-		"a part of an overlap":     &schedule.Overlap{First: deletion, Second: fakeInjected{}},
+		"a part of an overlap":     &schedule.Pair{First: deletion, Second: fakeInjected{}},
 		"inside a declared fault":  partitionWith{&fault.ZonePartition{}, fakeInjected{}},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -42,7 +42,7 @@ func timedOutSince(ctx context.Context, r *conformance.Case, since time.Time, er
 	if err == nil || r.Traffic == nil || ctx.Err() != nil {
 		return err
 	}
-	return timedOut(r, err, Overload(r, since, time.Now()))
+	return timedOut(r, err, overload(r, since, time.Now()))
 }
 
 // timedOut adds the evidence of an overload, if any, to an inconclusive timeout.

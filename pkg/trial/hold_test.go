@@ -78,7 +78,7 @@ func TestFaultIsHeldUntilClientsAreServed(t *testing.T) {
 func TestPercentileDoesNotHideALowerBound(t *testing.T) {
 	results := slices.Repeat([]Result{outage(time.Second)}, 40)
 	results[7].Outage.CutShort = true
-	if err := WithinBudget(results, time.Hour); err == nil {
+	if err := withinBudget(results, time.Hour); err == nil {
 		t.Error("an outage that the undo ended met the budget")
 	}
 }

@@ -127,21 +127,3 @@ func (in *Injection) Report(ctx context.Context) {
 	}
 	in.r.Fault(in.entry())
 }
-
-// Note records a state change of a fault in the timeline.
-func Note(r *conformance.Case, id string, f fault.Fault, state string) {
-	inject.Note(r.Log, id, f, state)
-}
-
-// Undo returns a function that undoes a fault once. The fault is also undone when the check ends, whatever
-// its result.
-func Undo(r *conformance.Case, injected fault.Injected) func(context.Context) error {
-	undo := fault.Undo(injected)
-	r.DeferCleanup(undo)
-	return undo
-}
-
-// Witness waits for proof that a fault took effect, using the fault's own timeout.
-func Witness(ctx context.Context, injected fault.Injected) (fault.Witness, error) {
-	return fault.AwaitWitness(ctx, injected)
-}

@@ -14,7 +14,7 @@ import (
 // connection counts against Vault on any machine.
 func NoneFailed(r *conformance.Case, ops []history.Op) error {
 	return noneFailed(r, ops, func(op history.Op) bool {
-		return Overload(r, time.Unix(0, op.Call), time.Unix(0, op.Return)) != ""
+		return overload(r, time.Unix(0, op.Call), time.Unix(0, op.Return)) != ""
 	})
 }
 

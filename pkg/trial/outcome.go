@@ -62,7 +62,7 @@ func (t *checkTrial) measure(ctx context.Context, o inject.Outcome) {
 func (t *checkTrial) conclude(o inject.Outcome, faultErr error) error {
 	r, res := t.r, t.res
 	expired := r.Traffic.Expired(res.End)
-	slow := onlySlow(res, func(from time.Time) string { return Overload(r, from, res.End) })
+	slow := onlySlow(res, func(from time.Time) string { return overload(r, from, res.End) })
 	t.record.Unjudged = whyInconclusive(errors.Join(expired, o.LoadErr, o.TrafficErr, slow), res, t.plan.Outage, r.Unsure)
 	r.Fault(t.entry())
 	if slow != nil {

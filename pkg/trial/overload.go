@@ -55,13 +55,13 @@ func (r Result) atWorst(budget time.Duration) time.Duration {
 	return max(time.Duration(float64(budget)*r.slowdown()), budget+r.pause())
 }
 
-// Overload returns the evidence that the machine was overloaded during the trial, or "" if it was not.
+// overload returns the evidence that the machine was overloaded during the trial, or "" if it was not.
 func (r Result) Overload() string {
 	return conformance.Machine{Late: r.Late, Contention: r.Contention}.Overload()
 }
 
-// Overload is Result.Overload for any period while the load runs, such as that of one slow request.
-func Overload(r *conformance.Case, from, to time.Time) string {
+// overload is Result.Overload for any period while the load runs, such as that of one slow request.
+func overload(r *conformance.Case, from, to time.Time) string {
 	return r.Traffic.Machine(r.Log.Since(from), from, to).Overload()
 }
 

@@ -63,7 +63,7 @@ func TestStallExplainsOnlyABoundedDelay(t *testing.T) {
 		"standalone":                          {time.Second, 10 * time.Second, target.Traits{Standalone: true}, false, false},
 	} {
 		res := Result{ID: "RES-01#1", Late: c.late, Vault: c.vault, Apart: c.apart, Outage: probe.Window{Start: time.Unix(0, 0), End: time.Unix(0, 0).Add(c.outage)}}
-		inTime := InTime(r, res, budget, func(budget time.Duration) error { return WithinBudget([]Result{res}, budget) })
+		inTime := InTime(r, res, budget, func(budget time.Duration) error { return withinBudget([]Result{res}, budget) })
 		for by, err := range map[string]error{"HeldToBudget": HeldToBudget(r, []Result{res}, budget), "InTime": inTime} {
 			if err == nil || conformance.IsFailure(err) == c.excused {
 				t.Errorf("%s: %s reports %v, want it excused: %t", name, by, err, c.excused)

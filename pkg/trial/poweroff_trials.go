@@ -56,7 +56,7 @@ func Blackouts(ctx context.Context, r *conformance.Case) ([]Blackout, error) {
 				return PowerOff(ctx, r, active)
 			},
 			Hold: func(ctx context.Context, hit ActiveFault) error {
-				if HasTraits(r.Traits) && (!r.Traits.Fence || !r.Traits.ActiveRoute) {
+				if hasTraits(r.Traits) && (!r.Traits.Fence || !r.Traits.ActiveRoute) {
 					return FlowUntilBypassed(ctx, r, hit, hit.At.Add(unfencedPowerOffDuration))
 				}
 				return FlowUntilBypassed(ctx, r, hit, hit.At.Add(powerOffDuration+r.RoutingDelay))

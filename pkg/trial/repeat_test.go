@@ -45,10 +45,10 @@ func TestWithinBudget(t *testing.T) {
 		"never recovered": {[]Result{open}, "still failing"},
 		"no trial at all": {nil, "no trial"},
 	} {
-		err := WithinBudget(c.results, budget)
+		err := withinBudget(c.results, budget)
 		testutil.WantError(t, name, err, c.want)
 	}
-	if err := WithinBudget([]Result{outage(0)}, 0); err == nil {
+	if err := withinBudget([]Result{outage(0)}, 0); err == nil {
 		t.Error("without a budget every outage passes")
 	}
 }

@@ -73,7 +73,7 @@ func newCheckTrial(ctx context.Context, r *conformance.Case, n int, p Plan) *che
 	t.plan.Return = onCluster(r).keepingFailure(ctx, p.Return)
 	record := report.Fault{ID: id, Check: check, BudgetMS: float64(p.Outage.Milliseconds())}
 	t.Injection = Injection{r: r, steps: &t.engine.Sequence, record: record}
-	overload := func(from, to time.Time) string { return Overload(r, from, to) }
+	overload := func(from, to time.Time) string { return overload(r, from, to) }
 	machine := &admission{r: r, id: id, shed: r.Traffic.Shed, overload: overload}
 	t.engine = inject.Trial{
 		Sequence: inject.Sequence{ID: id, Env: r.Faults, Decider: r.Faults, Guard: r.Guard, Log: r.Log},

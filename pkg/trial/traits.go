@@ -19,17 +19,17 @@ func TraitsOf(ctx context.Context, r *conformance.Case) target.Traits {
 	return traits
 }
 
-// HasTraits reports whether any traits were detected. A Vault without detected traits is treated as a typical
+// hasTraits reports whether any traits were detected. A Vault without detected traits is treated as a typical
 // one.
-func HasTraits(t target.Traits) bool { return t.Product != "" }
+func hasTraits(t target.Traits) bool { return t.Product != "" }
 
 // LeadsToActive reports whether a Service routes only to the active pod.
-func LeadsToActive(t target.Traits) bool { return !HasTraits(t) || t.ActiveRoute || t.ReadinessRoute }
+func LeadsToActive(t target.Traits) bool { return !hasTraits(t) || t.ActiveRoute || t.ReadinessRoute }
 
 // ActiveLabel returns the label that the active Service selects on, or "" if none exists.
 func ActiveLabel(t target.Traits) string {
 	switch {
-	case !HasTraits(t):
+	case !hasTraits(t):
 		return target.ActiveLabel
 	case t.ActiveRoute:
 		return t.ActiveLabel
@@ -66,7 +66,7 @@ func (r Result) slowRecoveryHint() string {
 	if r.Vault.ReadinessRoute && r.routedLate() {
 		return text + "; the Service switched late, because it follows the readiness probe: lower its periodSeconds and failureThreshold"
 	}
-	if HasTraits(r.Vault) && r.Vault.ActiveRoute && !r.Vault.Fence && r.routedLate() {
+	if hasTraits(r.Vault) && r.Vault.ActiveRoute && !r.Vault.Fence && r.routedLate() {
 		if r.Phases.Routed == nil {
 			return text + "; the Service never switched to only the new active pod: check its selector, " +
 				"and that the pods can update their labels (hashicorp/vault#18117)"

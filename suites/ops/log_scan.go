@@ -20,9 +20,9 @@ import (
 type scanned struct {
 	name  string // pod/container, followed by "(previous)" for the previous container
 	bytes int64
-	found []leak.Finding
+	found []leak.Match
 	// unread lists the parts that could not be scanned and may therefore contain secrets.
-	unread []leak.Finding
+	unread []leak.Match
 	// tokens counts the lines that appear to contain a Vault token, and debug the sidecar's lines below level info.
 	tokens, debug int
 
@@ -67,7 +67,7 @@ func scan(scanner *leak.Scanner, name string, stream io.Reader, also ...func(lin
 	return scanWith(scanner.Scan, name, stream, also...)
 }
 
-func scanWith(search func(io.Reader) ([]leak.Finding, error), name string, stream io.Reader, also ...func(line []byte)) (scanned, error) {
+func scanWith(search func(io.Reader) ([]leak.Match, error), name string, stream io.Reader, also ...func(line []byte)) (scanned, error) {
 	s := scanned{name: name}
 	lines := &lineWriter{inspect: func(line []byte) {
 		s.look(line)

@@ -63,7 +63,7 @@ func TestCheckRecords(t *testing.T) {
 	file := with("file-audit", "vault-0", `{"path":"cubbyhole/vaultproof-audit-x","data":{"value":"hmac-sha256:aaaa"}}`)
 	out := with("file-stdout", "vault-0", `{"path":"cubbyhole/vaultproof-audit-x","data":{"value":"hmac-sha256:bbbb"}}`)
 	empty := recordsOf{device: "file-audit", pod: "vault-1"}
-	dirty := recordsOf{device: "file-audit", pod: "vault-1", scanned: scanned{found: []leak.Finding{{Needle: "unseal-share-0", Encoding: "hex"}}}}
+	dirty := recordsOf{device: "file-audit", pod: "vault-1", scanned: scanned{found: []leak.Match{{Needle: "unseal-share-0", Encoding: "hex"}}}}
 	for name, c := range map[string]struct {
 		records []recordsOf
 		want    string
@@ -110,7 +110,7 @@ func TestUnreadRecordsAreReported(t *testing.T) {
 	m := mark{name: "vaultproof-audit-x", hmac: map[string]string{"file-audit": "hmac-sha256:aaaa"}}
 	good := recordsOf{device: "file-audit", pod: "vault-0", marked: []string{"vaultproof-audit-x hmac-sha256:aaaa"}}
 	dirty := recordsOf{device: "file-audit", pod: "vault-1", scanned: scanned{tokens: 1}}
-	closed := recordsOf{device: "file-audit", pod: "vault-1", scanned: scanned{unread: []leak.Finding{{Encoding: "zstd needs too much memory", Offset: 7}}}}
+	closed := recordsOf{device: "file-audit", pod: "vault-1", scanned: scanned{unread: []leak.Match{{Encoding: "zstd needs too much memory", Offset: 7}}}}
 	for name, c := range map[string]struct {
 		found search
 		want  error

@@ -89,7 +89,7 @@ func (s logSource) logs() string {
 // the time of a line.
 func (f *logFollower) scan(s logSource, name string, stream io.Reader, stamp func(line []byte) time.Time) (scanned, error) {
 	lines, written := leak.Lines{HandlesKeys: s.role.handlesKeys()}, map[leak.Shape]time.Time{}
-	log, err := scanWith(func(r io.Reader) ([]leak.Finding, error) {
+	log, err := scanWith(func(r io.Reader) ([]leak.Match, error) {
 		found, shapes, err := f.scanner.RecognizeStream(r)
 		lines.Merge(shapes...)
 		return found, err

@@ -121,7 +121,7 @@ func TestUnscannedContentIsNotALeak(t *testing.T) {
 	if err := checkFullyScanned([]scanned{log}); err == nil || !strings.Contains(err.Error(), "not searched at byte 0 in vault-0/vault") {
 		t.Errorf("the unscanned part is not reported: %v", err)
 	}
-	if err := checkFullyScanned([]scanned{{name: "vault-0/vault", found: []leak.Finding{{Needle: "canary"}}}}); err != nil {
+	if err := checkFullyScanned([]scanned{{name: "vault-0/vault", found: []leak.Match{{Needle: "canary"}}}}); err != nil {
 		t.Errorf("all was searched: %v", err)
 	}
 }

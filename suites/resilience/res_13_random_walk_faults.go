@@ -136,7 +136,7 @@ func partitionInFailover(_ context.Context, m stepState) (fault.Fault, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &schedule.Overlap{
+	return &schedule.Pair{
 		Name:   "partition-in-failover",
 		First:  &fault.ProcessKill{Env: m.r.Faults, Pod: m.active.Pod.Name},
 		Moment: schedule.Hit,
@@ -147,7 +147,7 @@ func partitionInFailover(_ context.Context, m stepState) (fault.Fault, error) {
 // killInUnseal replaces a pod and kills Vault in the new pod while it is starting and being unsealed.
 func killInUnseal(_ context.Context, m stepState) (fault.Fault, error) {
 	pod := m.victim.Pod
-	return &schedule.Overlap{
+	return &schedule.Pair{
 		Name:   "kill-in-unseal",
 		First:  &fault.PodDelete{Env: m.r.Faults, Pod: pod.Name, Force: true},
 		Moment: schedule.Unsealing(m.r.Faults, pod.Name, pod.UID),

@@ -115,7 +115,7 @@ func withoutStandbyReads(strays []probe.Answer, traits target.Traits) []probe.An
 
 // haveNoStaleRead evaluates responses that do not name their pod. An inactive pod would reveal itself by stale data.
 func haveNoStaleRead() OmegaMatcher {
-	return conformance.Matcher(func(stale []history.Finding) error {
+	return conformance.Matcher(func(stale []history.Anomaly) error {
 		if len(stale) == 0 {
 			return nil
 		}

@@ -109,10 +109,10 @@ func TestResponsesWithoutPodNamesAreEvaluated(t *testing.T) {
 			t.Errorf("%s: %d responses name no pod, want 1", name, seen.Unnamed)
 		}
 	}
-	if err := mismatch(t, []history.Finding{}, haveNoStaleRead()); err != nil {
+	if err := mismatch(t, []history.Anomaly{}, haveNoStaleRead()); err != nil {
 		t.Error(err)
 	}
-	if err := mismatch(t, []history.Finding{{Text: "a read of k1 gave version 3"}}, haveNoStaleRead()); err == nil || !strings.Contains(err.Error(), "1 reads returned stale data") {
+	if err := mismatch(t, []history.Anomaly{{Text: "a read of k1 gave version 3"}}, haveNoStaleRead()); err == nil || !strings.Contains(err.Error(), "1 reads returned stale data") {
 		t.Errorf("a stale read: %v", err)
 	}
 }

@@ -23,7 +23,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/vault/vaultclient"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/sidecar"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/standby"
-	"github.com/vaultproof/vaultproof/suites/internal/measure"
 )
 
 // Fault chooses a fault for the current state of Vault. Pass one to [Vault.Inject]:
@@ -54,11 +53,15 @@ const (
 )
 
 // KillActive sends SIGKILL to the active Vault process.
-func KillActive(now faulttest.State) (fault.Fault, error) { return measure.KillActive(now) }
+func KillActive(now faulttest.State) (fault.Fault, error) {
+	return &fault.ProcessKill{Env: now.Faults, Pod: now.Active.Pod.Name}, nil
+}
 
 // DeleteActive deletes the active pod, as a rollout does. A pod of the hardened stack then keeps forwarding requests
 // for a while, which lengthens the test.
-func DeleteActive(now faulttest.State) (fault.Fault, error) { return measure.DeleteActive(now) }
+func DeleteActive(now faulttest.State) (fault.Fault, error) {
+	return &fault.PodDelete{Env: now.Faults, Pod: now.Active.Pod.Name}, nil
+}
 
 // DrainActive cordons the node of the active pod, and evicts only Vault's pods from it.
 func DrainActive(now faulttest.State) (fault.Fault, error) {

@@ -273,9 +273,8 @@ func (v *Vault) discover(ctx context.Context) error {
 		v.faults, err = measure.InSandbox(ctx, v.kind.Sandbox, v.run.Artifacts)
 	} else {
 		v.faults, err = measure.Find(ctx, config, measure.Options{
-			ClusterNamed: true, // Options never select a cluster implicitly
-			Disposable:   v.kind != nil || v.run.TestNamespace != "",
-			Namespace:    v.run.Namespace, File: v.run.TargetFile, Artifacts: v.run.Artifacts, Power: v.run.Power, Image: v.proberImage(),
+			Disposable: v.kind != nil || v.run.TestNamespace != "",
+			Namespace:  v.run.Namespace, File: v.run.TargetFile, Artifacts: v.run.Artifacts, Power: v.run.Power, Image: v.proberImage(),
 			TokenFile: v.run.TokenFile, TokenFromEnv: v.run.TokenFromEnv, Yes: v.run.Yes, ContextName: v.opts.contextName(),
 			RestartOnlyPod: v.run.RestartOnlyPod, Accepted: v.run.Accepted,
 		})

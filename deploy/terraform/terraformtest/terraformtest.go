@@ -18,7 +18,6 @@ import (
 
 // Environment variables that locate the binary and its providers. Tests never contact a registry.
 const (
-	BinaryEnv = testprogram.TerraformEnv
 	MirrorEnv = testprogram.MirrorEnv
 )
 

@@ -64,7 +64,7 @@ func TestEveryBuiltInFaultDeclaresWhatItTerminates(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for _, name := range []string{"pkg/fault.PodDelete", "pkg/fault/schedule.Overlap", "suites/isolation.sealedRestart"} {
+	for _, name := range []string{"pkg/fault.PodDelete", "pkg/fault/schedule.Pair", "suites/isolation.sealedRestart"} {
 		if !faults[name] {
 			t.Errorf("the search did not find the fault %s", name)
 		}

@@ -25,7 +25,7 @@ func TestFaultsSuspendOnlyThePromisesThatTheyMakeImpossible(t *testing.T) {
 		"freeze with a fence":      {fault: &fault.ProcessStop{}, fence: true, want: []string{"re-unseal"}},
 		"freeze without a fence":   {fault: &fault.ProcessStop{}, want: []string{"routing", "re-unseal"}},
 		"lost API server":          {fault: &fault.APIPartition{}, fence: true, want: []string{"routing", "re-unseal"}},
-		"overlap with a key store": {fault: &schedule.Overlap{First: &fault.PodDelete{}, Second: &fault.CustodyLoss{}}, want: []string{"re-unseal"}},
+		"overlap with a key store": {fault: &schedule.Pair{First: &fault.PodDelete{}, Second: &fault.CustodyLoss{}}, want: []string{"re-unseal"}},
 	} {
 		f := &fault.Func{Obstacle: fault.ObstaclesOf(c.fault), Do: func(context.Context) (string, error) { return "done", nil }}
 		s := Sequence{Fault: f, Log: timeline.New(nil), Fenced: c.fence}

@@ -3,14 +3,14 @@ package history
 import "fmt"
 
 // Undecryptable finds decryptions that returned the wrong plaintext, or that Vault definitively rejected.
-func Undecryptable(ops []Op) []Finding {
-	var found []Finding
+func Undecryptable(ops []Op) []Anomaly {
+	var found []Anomaly
 	for i := range ops {
 		op := &ops[i]
 		if op.Kind != Decrypt {
 			continue
 		}
-		f := Finding{Key: op.Key, At: instant(op.Return)}
+		f := Anomaly{Key: op.Key, At: instant(op.Return)}
 		switch {
 		case op.Outcome == OK && op.Value != op.Want:
 			f.Text = fmt.Sprintf("data encrypted with key %s was decrypted by %s at %s to digest %s, want %s",
@@ -23,5 +23,5 @@ func Undecryptable(ops []Op) []Finding {
 		}
 		found = append(found, f)
 	}
-	return sortFindings(found)
+	return sortAnomalies(found)
 }

@@ -9,8 +9,8 @@ import (
 // Gone finds tokens and leases that were lost early: Vault acknowledged the Issue, and then definitively reported them
 // missing before they expired and before any Revoke was called. A successful renewal extends the expiry and never
 // shortens it.
-func Gone(ops []Op) []Finding {
-	var found []Finding
+func Gone(ops []Op) []Anomaly {
+	var found []Anomaly
 	for _, g := range grants(ops) {
 		revoked := int64(0)
 		for _, op := range g {
@@ -28,19 +28,19 @@ func Gone(ops []Op) []Finding {
 				}
 				expires = max(expires, op.Expires)
 			case issue != nil && op.Denied && op.Call > issue.Return && op.Return < expires && (revoked == 0 || op.Return < revoked):
-				found = append(found, Finding{Key: op.Key, At: instant(op.Return), Text: fmt.Sprintf(
+				found = append(found, Anomaly{Key: op.Key, At: instant(op.Return), Text: fmt.Sprintf(
 					"%s, issued by %s at %s, was reported missing by %s at %s, %s before its expiry: %s", op.Key,
 					podName(issue.Pod), clock(issue.Return), podName(op.Pod), clock(op.Return), gap(expires-op.Return), op.Error)})
 			}
 		}
 	}
-	return sortFindings(found)
+	return sortAnomalies(found)
 }
 
 // SurvivedRevocation finds tokens and leases that survived their revocation: a Use that was called after Vault
 // acknowledged the Revoke succeeded.
-func SurvivedRevocation(ops []Op) []Finding {
-	var found []Finding
+func SurvivedRevocation(ops []Op) []Anomaly {
+	var found []Anomaly
 	for _, g := range grants(ops) {
 		var revoke *Op // the first that was acknowledged
 		for _, op := range g {
@@ -50,13 +50,13 @@ func SurvivedRevocation(ops []Op) []Finding {
 		}
 		for _, op := range g {
 			if revoke != nil && op.Kind == Use && op.Outcome == OK && op.Call > revoke.Return {
-				found = append(found, Finding{Key: op.Key, At: instant(op.Return), Text: fmt.Sprintf(
+				found = append(found, Anomaly{Key: op.Key, At: instant(op.Return), Text: fmt.Sprintf(
 					"%s was still valid on %s at %s, in a request sent %s after %s acknowledged its revocation", op.Key,
 					podName(op.Pod), clock(op.Return), gap(op.Call-revoke.Return), podName(revoke.Pod))})
 			}
 		}
 	}
-	return sortFindings(found)
+	return sortAnomalies(found)
 }
 
 // grants returns the operations on each token and lease, sorted by end time.

@@ -44,7 +44,7 @@ func TestGone(t *testing.T) {
 		"never acknowledged":                  {[]Op{on(Issue, 0, 1, Unknown), denied(10, 11)}, ""},
 		"denied while being issued":           {[]Op{issued(0, 5, 100), denied(1, 6)}, ""},
 	} {
-		checkFinding(t, name, Gone(c.ops), c.want)
+		checkAnomaly(t, name, Gone(c.ops), c.want)
 	}
 }
 
@@ -61,7 +61,7 @@ func TestUndead(t *testing.T) {
 		"a revoke that failed":    {[]Op{issued(0, 1, 100), on(Revoke, 5, 6, Fail), on(Use, 10, 11, OK)}, ""},
 		"no answer after revoked": {[]Op{issued(0, 1, 100), on(Revoke, 5, 6, OK), on(Use, 10, 11, Unknown)}, ""},
 	} {
-		checkFinding(t, name, SurvivedRevocation(c.ops), c.want)
+		checkAnomaly(t, name, SurvivedRevocation(c.ops), c.want)
 	}
 }
 
@@ -81,6 +81,6 @@ func TestUndecryptable(t *testing.T) {
 		"failed for a while":   {decrypt("", Fail), ""},
 		"definitively refused": {refused, "could not be decrypted by vault-1 at 00:00:00.011: HTTP 400"},
 	} {
-		checkFinding(t, name, Undecryptable([]Op{c.op}), c.want)
+		checkAnomaly(t, name, Undecryptable([]Op{c.op}), c.want)
 	}
 }

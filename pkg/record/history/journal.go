@@ -35,9 +35,9 @@ func lostEntries(ops []Op, final Final) []Loss {
 // Invented finds journal entries that no client can have written: they were never appended, their append was rejected, or
 // they appear twice. An entry whose append ended Unknown may or may not be present. An error means that the history
 // cannot be evaluated, because two appends have the same value.
-func Invented(ops []Op, journals map[string][]string) ([]Finding, error) {
+func Invented(ops []Op, journals map[string][]string) ([]Anomaly, error) {
 	appends := byKey(ops, func(op Op) bool { return op.Kind == Append })
-	var found []Finding
+	var found []Anomaly
 	for name, entries := range journals {
 		if err := distinct(ops, appends[name]); err != nil {
 			return nil, err
@@ -49,7 +49,7 @@ func Invented(ops []Op, journals map[string][]string) ([]Finding, error) {
 		entries = slices.Sorted(slices.Values(entries))
 		for i, entry := range entries {
 			op, known := by[entry]
-			f := Finding{Key: name}
+			f := Anomaly{Key: name}
 			switch {
 			case !known:
 				f.Text = fmt.Sprintf("journal %s contains entry %q, which no client appended", name, entry)
@@ -67,5 +67,5 @@ func Invented(ops []Op, journals map[string][]string) ([]Finding, error) {
 			found = append(found, f)
 		}
 	}
-	return sortFindings(found), nil
+	return sortAnomalies(found), nil
 }

@@ -31,7 +31,7 @@ func TestJournals(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		checkFinding(t, name, found, c.invented)
+		checkAnomaly(t, name, found, c.invented)
 	}
 	if losses := Lost(ops, Final{}); len(losses) != 2 || !strings.Contains(losses[0].String(), "could not be read") || !losses[0].At.Equal(instant(2*ms)) {
 		t.Errorf("without a journal: %v, want both acknowledged entries, with their time", losses)
@@ -41,8 +41,8 @@ func TestJournals(t *testing.T) {
 	}
 }
 
-// checkFinding expects exactly one finding that contains want, or none if want is empty.
-func checkFinding(t *testing.T, name string, found []Finding, want string) {
+// checkAnomaly expects exactly one anomaly that contains want, or none if want is empty.
+func checkAnomaly(t *testing.T, name string, found []Anomaly, want string) {
 	t.Helper()
 	if want == "" && len(found) != 0 || want != "" && (len(found) != 1 || !strings.Contains(found[0].String(), want)) {
 		t.Errorf("%s: found %v, want %q", name, found, want)

@@ -13,9 +13,9 @@ import (
 // Stale finds reads that returned a version older than one that had been acknowledged or read before they were called. An
 // active pod that is partitioned and has not noticed yet serves such reads. events is the run's timeline, from which a
 // finding states the role of the responding pod and which pod was active.
-func Stale(ops []Op, events []timeline.Event) []Finding {
+func Stale(ops []Op, events []timeline.Event) []Anomaly {
 	roles := rolesIn(events)
-	var found []Finding
+	var found []Anomaly
 	for name, positions := range byKey(ops, func(op Op) bool { return op.Outcome == OK && (op.Kind == Read || op.Kind == Write) }) {
 		byCall := make([]*Op, len(positions))
 		for i, p := range positions {
@@ -37,7 +37,7 @@ func Stale(ops []Op, events []timeline.Event) []Finding {
 				if op.Via != "" && op.Via != op.Pod {
 					pod += " through " + op.Via
 				}
-				found = append(found, Finding{Key: name, At: instant(op.Return), Text: fmt.Sprintf(
+				found = append(found, Anomaly{Key: name, At: instant(op.Return), Text: fmt.Sprintf(
 					"a read of %s served by %s at %s returned version %d, "+
 						"although %s had completed a %s with version %d %s before the read started; %s",
 					name, pod, clock(op.Return), op.Version, podName(newest.Pod), newest.Kind, newest.Version,
@@ -45,7 +45,7 @@ func Stale(ops []Op, events []timeline.Event) []Finding {
 			}
 		}
 	}
-	return sortFindings(found)
+	return sortAnomalies(found)
 }
 
 // roles holds the states that each pod reported, in order: active, standby, sealed or unreachable.

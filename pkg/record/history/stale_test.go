@@ -34,19 +34,19 @@ func TestStale(t *testing.T) {
 		"older than a read":     {append(with(read("b", 2, 21, 22)), read("a", 1, 30, 40))[2:], events, "vault-1 had completed a read with version 2"},
 		"gone":                  {with(read("", 0, 30, 40)), events, "returned version 0, although vault-0"},
 	} {
-		checkFinding(t, name, Stale(c.ops, c.events), c.want)
+		checkAnomaly(t, name, Stale(c.ops, c.events), c.want)
 	}
 }
 
 func TestOneCluster(t *testing.T) {
 	one := []timeline.Event{event(timeline.Cluster, "vault-0", "c1", 0), event(timeline.Cluster, "vault-1", "c1", 1), event(timeline.Cluster, "vault-1", "", 2)}
 	found, seen := Clusters(one)
-	checkFinding(t, "one cluster", found, "")
+	checkAnomaly(t, "one cluster", found, "")
 	if seen != 2 {
 		t.Errorf("seen %d answers, want 2", seen)
 	}
 	found, _ = Clusters(append(one, event(timeline.Cluster, "vault-2", "c2", 5)))
-	checkFinding(t, "two clusters", found, "reported 2 cluster IDs, want one for the whole run: c1 reported by vault-0 since 00:00:00.000, c2 reported by vault-2 since 00:00:00.005")
+	checkAnomaly(t, "two clusters", found, "reported 2 cluster IDs, want one for the whole run: c1 reported by vault-0 since 00:00:00.000, c2 reported by vault-2 since 00:00:00.005")
 	if _, seen := Clusters(nil); seen != 0 {
 		t.Errorf("got %d responses, want none", seen)
 	}
@@ -58,7 +58,7 @@ func TestRaftGoesForward(t *testing.T) {
 		event(timeline.Index, "vault-1", "none", 3), event(timeline.Index, "vault-1", "9", 4),
 	}
 	found, seen := Indexes(good)
-	checkFinding(t, "forward", found, "")
+	checkAnomaly(t, "forward", found, "")
 	if seen != 4 {
 		t.Errorf("seen %d answers, want 4", seen)
 	}
@@ -67,7 +67,7 @@ func TestRaftGoesForward(t *testing.T) {
 		t.Errorf("a Vault that has just taken a snapshot: %v", found)
 	}
 	found, _ = Indexes(append(back, event(timeline.Seal, "vault-1", "sealed", 5)))
-	checkFinding(t, "back", found, "the applied Raft index of vault-1 decreased from 9 (00:00:00.004) to 8 (00:00:00.006)")
+	checkAnomaly(t, "back", found, "the applied Raft index of vault-1 decreased from 9 (00:00:00.004) to 8 (00:00:00.006)")
 	found, _ = Terms([]timeline.Event{event(timeline.Term, "vault-0", "4", 9), event(timeline.Term, "vault-0", "5", 3), event(timeline.Term, "vault-1", "1", 10)})
-	checkFinding(t, "an earlier term", found, "the Raft term of vault-0 decreased from 5 (00:00:00.003) to 4 (00:00:00.009)")
+	checkAnomaly(t, "an earlier term", found, "the Raft term of vault-0 decreased from 5 (00:00:00.003) to 4 (00:00:00.009)")
 }

@@ -149,7 +149,7 @@ func (l *layer) descend(inner content, start int64) error {
 
 // unseen reports a part of the input that was not searched.
 func (l *layer) unseen(start int64, why string) {
-	l.add(Finding{Encoding: why, Within: l.within, Offset: l.place(int(start - l.base))})
+	l.add(Match{Encoding: why, Within: l.within, Offset: l.place(int(start - l.base))})
 }
 
 // metered counts decompressed bytes against the expansion limit.

@@ -157,7 +157,7 @@ func TestContainersAcrossReads(t *testing.T) {
 		for _, before := range []int{0, 1, 2*chunk - len(packed)/2, 2*chunk - 3, 2*chunk + lookahead - 1, 4 * chunk} {
 			text := slices.Concat(bytes.Repeat([]byte(". "), before/2), []byte("\n"), packed, []byte("\n\""), packed)
 			found := s.ScanBytes(text)
-			if !slices.ContainsFunc(found, func(f Finding) bool { return f.Needle == "root-token" && f.Within == p.within }) {
+			if !slices.ContainsFunc(found, func(f Match) bool { return f.Needle == "root-token" && f.Within == p.within }) {
 				t.Errorf("%s after %d bytes: found %v", p.name, before, found)
 			}
 		}

@@ -26,7 +26,7 @@ const (
 // search is one pass over one input, including all containers in it.
 type search struct {
 	*Scanner
-	found    []Finding
+	found    []Match
 	seen     map[key]bool
 	expanded int64              // decompressed bytes so far
 	free     []*layer           // released layers, for reuse
@@ -40,7 +40,7 @@ type key struct {
 	truncated                bool
 }
 
-func (s *search) add(f Finding) {
+func (s *search) add(f Match) {
 	k := key{f.Needle, f.Encoding, f.Within, f.Truncated}
 	if !s.seen[k] {
 		s.seen[k] = true
@@ -50,12 +50,12 @@ func (s *search) add(f Finding) {
 
 // scan is like Scan, but includes the findings of the positive control. It records complete matches in matched, unless
 // that is nil.
-func (s *Scanner) scan(r io.Reader, matched map[formMatch]bool) ([]Finding, error) {
+func (s *Scanner) scan(r io.Reader, matched map[formMatch]bool) ([]Match, error) {
 	return (&search{Scanner: s, seen: map[key]bool{}, matched: matched}).read(r)
 }
 
 // read performs the pass.
-func (s *search) read(r io.Reader) ([]Finding, error) {
+func (s *search) read(r io.Reader) ([]Match, error) {
 	l := newLayer(s, r)
 	err := l.run()
 	l.release()
@@ -63,7 +63,7 @@ func (s *search) read(r io.Reader) ([]Finding, error) {
 		done.search = nil
 		layers.Put(done)
 	}
-	slices.SortStableFunc(s.found, func(a, b Finding) int { return cmp.Compare(a.Offset, b.Offset) })
+	slices.SortStableFunc(s.found, func(a, b Match) int { return cmp.Compare(a.Offset, b.Offset) })
 	if err != nil {
 		return s.found, fmt.Errorf("reading the input to scan: %w", err)
 	}
@@ -221,7 +221,7 @@ func (l *layer) report(m match) {
 	default:
 		l.last[i] = m
 	}
-	l.add(Finding{
+	l.add(Match{
 		Needle: l.needles[m.needle].Name, Encoding: l.index.forms[m.form].name,
 		Truncated: m.truncated, Within: l.within, Offset: l.place(m.start),
 	})

@@ -31,9 +31,9 @@ type Needle struct {
 	Kind Kind
 }
 
-// Finding is an occurrence of a needle, or a part of the input that could not be searched. In the latter case Needle is
+// Match is an occurrence of a needle, or a part of the input that could not be searched. In the latter case Needle is
 // empty and Encoding is the reason.
-type Finding struct {
+type Match struct {
 	// Place names the input, when several inputs are searched.
 	Place string
 	// Needle is the name of the secret.
@@ -49,7 +49,7 @@ type Finding struct {
 }
 
 // String describes the finding without revealing the secret.
-func (f Finding) String() string {
+func (f Match) String() string {
 	var words bytes.Buffer
 	switch {
 	case f.Needle == "":
@@ -132,14 +132,14 @@ func (s *Scanner) Needles() int { return s.control }
 
 // Scan reads r to its end and returns the findings, ordered by offset. It keeps the first finding for each needle,
 // encoding and kind of container.
-func (s *Scanner) Scan(r io.Reader) ([]Finding, error) {
+func (s *Scanner) Scan(r io.Reader) ([]Match, error) {
 	found, err := s.scan(r, nil)
-	found = slices.DeleteFunc(found, func(f Finding) bool { return f.Needle == s.needles[s.control].Name })
+	found = slices.DeleteFunc(found, func(f Match) bool { return f.Needle == s.needles[s.control].Name })
 	return found, err
 }
 
 // ScanBytes is Scan over bytes in memory.
-func (s *Scanner) ScanBytes(b []byte) []Finding {
+func (s *Scanner) ScanBytes(b []byte) []Match {
 	found, _ := s.Scan(bytes.NewReader(b)) // a bytes.Reader does not fail
 	return found
 }

@@ -94,12 +94,12 @@ func TestScanReportsReadErrors(t *testing.T) {
 	}
 }
 
-func hasNeedle(found []Finding, name string) bool {
-	return slices.ContainsFunc(found, func(f Finding) bool { return f.Needle == name })
+func hasNeedle(found []Match, name string) bool {
+	return slices.ContainsFunc(found, func(f Match) bool { return f.Needle == name })
 }
 
 func TestFindingString(t *testing.T) {
-	f := Finding{Place: "the log of vault-0/vault", Needle: "share-0", Encoding: "hex", Truncated: true, Within: "gzip in base64", Offset: 12}
+	f := Match{Place: "the log of vault-0/vault", Needle: "share-0", Encoding: "hex", Truncated: true, Within: "gzip in base64", Offset: 12}
 	if got, want := f.String(), "share-0 (hex, truncated) in gzip in base64 at byte 12 of the log of vault-0/vault"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}

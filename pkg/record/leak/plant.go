@@ -16,7 +16,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// packing is a way in which the positive control wraps its needle. within is the expected Finding.Within.
+// packing is a way in which the positive control wraps its needle. within is the expected Match.Within.
 type packing struct {
 	name, within string
 	pack         func([]byte) ([]byte, error)

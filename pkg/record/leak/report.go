@@ -15,7 +15,7 @@ type Report struct {
 	// Places lists all places that were to be searched, in search order.
 	Places []Place
 	// Findings holds the findings of all places.
-	Findings []Finding
+	Findings []Match
 }
 
 // Place is one input, or one kind of input that was not accessible.

@@ -48,7 +48,7 @@ func (s *Scanner) SelfTest() error {
 
 // ScanPlace is like Scan, with a positive control: it prepends the text that SelfTest plants to r, and returns an error
 // if any of it is missed. It also returns the size of r.
-func (s *Scanner) ScanPlace(place string, r io.Reader) (found []Finding, size int64, err error) {
+func (s *Scanner) ScanPlace(place string, r io.Reader) (found []Match, size int64, err error) {
 	control, err := s.planted()
 	if err != nil {
 		return nil, 0, err
@@ -56,7 +56,7 @@ func (s *Scanner) ScanPlace(place string, r io.Reader) (found []Finding, size in
 	counted := &counter{Reader: r}
 	seen := map[formMatch]bool{}
 	found, err = s.scan(io.MultiReader(bytes.NewReader(control.text), counted), seen)
-	found = slices.DeleteFunc(found, func(f Finding) bool { return f.Needle == s.needles[s.control].Name })
+	found = slices.DeleteFunc(found, func(f Match) bool { return f.Needle == s.needles[s.control].Name })
 	for i := range found {
 		found[i].Place = place
 		found[i].Offset -= int64(len(control.text))

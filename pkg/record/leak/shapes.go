@@ -41,7 +41,7 @@ type Shape struct {
 // Recognize is like [Scanner.ScanBytes], and also returns the strongest shape of each kind in the value, including its
 // encoded and compressed parts. name is the value's name, such as an environment variable, and owner is the name of the
 // object that holds it. The scanner does not need any needles.
-func (s *Scanner) Recognize(owner, name string, value []byte) ([]Finding, []Shape) {
+func (s *Scanner) Recognize(owner, name string, value []byte) ([]Match, []Shape) {
 	shapes := namedShapes(owner, name, value)
 	pass := &search{Scanner: s, seen: map[key]bool{}, shapes: &shapes}
 	found, _ := pass.read(bytes.NewReader(value)) // a bytes.Reader does not fail
@@ -49,7 +49,7 @@ func (s *Scanner) Recognize(owner, name string, value []byte) ([]Finding, []Shap
 }
 
 // RecognizeStream is like [Scanner.Recognize] for a stream without a name. With an error, it returns what it found before.
-func (s *Scanner) RecognizeStream(r io.Reader) ([]Finding, []Shape, error) {
+func (s *Scanner) RecognizeStream(r io.Reader) ([]Match, []Shape, error) {
 	var shapes []Shape
 	found, err := (&search{Scanner: s, seen: map[key]bool{}, shapes: &shapes}).read(r)
 	return found, shapes, err

@@ -59,7 +59,7 @@ func newControl(opts Options) (*control, error) {
 	}
 	return &control{
 		needle: leak.Needle{Name: "positive control of the places", Value: value}, text: text,
-		target: t, client: t.Client, onDisks: opts.Disks != nil && len(opts.Paths) == 0, name: fmt.Sprintf("leak-control-%x", random[30:]),
+		target: t, client: t.Client, onDisks: opts.Disks != nil, name: fmt.Sprintf("leak-control-%x", random[30:]),
 	}, nil
 }
 
@@ -188,8 +188,8 @@ var ErrControl = errors.New("the search did not find its positive control")
 // evaluate removes the control's findings from the report, and returns an error if one is missing. On a disk, the control
 // is in etcd's files or in a log on the node where the pod ran.
 func (c *control) evaluate(report *leak.Report) error {
-	seen := map[string][]leak.Finding{}
-	report.Findings = slices.DeleteFunc(report.Findings, func(f leak.Finding) bool {
+	seen := map[string][]leak.Match{}
+	report.Findings = slices.DeleteFunc(report.Findings, func(f leak.Match) bool {
 		if f.Needle != c.needle.Name {
 			return false
 		}
@@ -236,9 +236,9 @@ func (c *control) evaluate(report *leak.Report) error {
 }
 
 // complete returns an error if an encoding in the planted text was not found in an object that holds the text as base64.
-func complete(item string, seen, wanted []leak.Finding) error {
+func complete(item string, seen, wanted []leak.Match) error {
 	for _, want := range wanted {
-		if !slices.ContainsFunc(seen, func(f leak.Finding) bool {
+		if !slices.ContainsFunc(seen, func(f leak.Match) bool {
 			return f.Encoding == want.Encoding && (f.Within == "base64" && want.Within == "" || f.Within == want.Within+" in base64")
 		}) {
 			return fmt.Errorf("the positive control in %s was not found in the encoding %s", item, strings.TrimSpace(want.Encoding+" "+want.Within))

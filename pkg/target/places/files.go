@@ -68,10 +68,6 @@ func disks(client kubernetes.Interface, opts Options) []Source {
 			return errors.New("no access to the nodes: etcd files, rotated logs and volumes were not searched")
 		}}}
 	}
-	paths := opts.Paths
-	if len(paths) == 0 {
-		paths = DefaultPaths
-	}
 	return []Source{{Name: DisksPlace, Each: func(ctx context.Context, visit Visit) error {
 		nodes, err := client.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
 		if err != nil {
@@ -79,7 +75,7 @@ func disks(client kubernetes.Interface, opts Options) []Source {
 		}
 		var errs []error
 		for _, node := range nodes.Items {
-			archive, err := opts.Disks.Archive(ctx, node.Name, paths...)
+			archive, err := opts.Disks.Archive(ctx, node.Name, DefaultPaths...)
 			if err != nil {
 				errs = append(errs, fmt.Errorf("the disk of node %s: %w", node.Name, err))
 				continue

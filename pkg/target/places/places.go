@@ -31,8 +31,6 @@ type Options struct {
 	Dirs []string
 	// Disks provides access to the disks of nodes; nil means no access.
 	Disks Disks
-	// Paths to search on the nodes' disks; empty means DefaultPaths.
-	Paths []string
 	// Sources are further places.
 	Sources []Source
 	// Plant puts a generated secret into objects, an event, and the log and termination message of a pod, and removes it
@@ -134,7 +132,7 @@ func search(ctx context.Context, report *leak.Report, scanner *leak.Scanner, s S
 	var missing []error
 	controlled := false
 	err := s.Each(ctx, func(item string, content io.Reader) error {
-		var found []leak.Finding
+		var found []leak.Match
 		var err error
 		counted := &counter{Reader: content}
 		if controlled {

@@ -48,8 +48,8 @@ func TestReleasedJournalOfEveryKind(t *testing.T) {
 		g.Expect(printJSON(&written, entry)).To(Succeed())
 	}
 	g.Expect(kinds).To(ConsistOf("PodChaos", "NetworkChaos",
-		fault.KindCordon, fault.KindNode, fault.KindSecretVersion, fault.KindFileLimit, fault.KindStoppedProcess,
-		fault.KindThrottledDisk, fault.KindLabel, fault.KindHold, fault.KindRole, fault.KindPod, fault.KindNamespace,
-		fault.KindExternalSecret, fault.KindLoginRole, fault.KindUnseal))
+		fault.KindCordon, fault.KindNode, "SecretVersion", "FileLimit", "StoppedProcess",
+		"ThrottledDisk", "Label", fault.KindHold, "Role", "Pod", "Namespace",
+		fault.KindExternalSecret, "LoginRole", "Unseal"))
 	g.Expect(holds(values(t, written.Bytes()), values(t, text))).To(BeTrue(), "an entry lost a field:\n%s", &written)
 }

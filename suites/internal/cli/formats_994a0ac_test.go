@@ -88,7 +88,7 @@ func TestReleasedEvidence(t *testing.T) {
 
 func TestReleasedJournal(t *testing.T) {
 	open, broken, err := fault.Open(bytes.NewReader(readFile(t, files994a0ac, fault.JournalFile)))
-	if err != nil || len(broken) > 0 || len(open) != 1 || open[0].Ref.Kind != fault.KindLoginRole || !strings.Contains(open[0].Ref.Detail, "kubernetes/") {
+	if err != nil || len(broken) > 0 || len(open) != 1 || open[0].Ref.Kind != "LoginRole" || !strings.Contains(open[0].Ref.Detail, "kubernetes/") {
 		t.Errorf("open is %+v, broken %q (%v); want one login role with its mount", open, broken, err)
 	}
 }

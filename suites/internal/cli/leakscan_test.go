@@ -14,8 +14,8 @@ import (
 
 func TestEvaluateScan(t *testing.T) {
 	searched := leak.Place{Name: "container logs", Bytes: 7, Control: true}
-	share := leak.Finding{Place: "the log of vault/vault-0/vault", Needle: "unseal-share-0", Encoding: "hex"}
-	unread := leak.Finding{Place: "x", Encoding: "gzip expands to more than 1 bytes"}
+	share := leak.Match{Place: "the log of vault/vault-0/vault", Needle: "unseal-share-0", Encoding: "hex"}
+	unread := leak.Match{Place: "x", Encoding: "gzip expands to more than 1 bytes"}
 	gone := leak.Place{Name: "Kubernetes objects", Unseen: "secrets: forbidden"}
 	noDisks := leak.Place{Name: places.DisksPlace, Unseen: "access is not granted"}
 	for name, c := range map[string]struct {
@@ -26,11 +26,11 @@ func TestEvaluateScan(t *testing.T) {
 		want   string
 	}{
 		"clean":                {leak.Report{Places: []leak.Place{searched}}, nil, true, 0, ""},
-		"a leak":               {leak.Report{Places: []leak.Place{searched, gone}, Findings: []leak.Finding{share, unread}}, nil, true, 1, "found (locations: 1)"},
-		"a leak, no control":   {leak.Report{Places: []leak.Place{searched}, Findings: []leak.Finding{share}}, places.ErrControl, true, 1, "found (locations: 1)"},
+		"a leak":               {leak.Report{Places: []leak.Place{searched, gone}, Findings: []leak.Match{share, unread}}, nil, true, 1, "found (locations: 1)"},
+		"a leak, no control":   {leak.Report{Places: []leak.Place{searched}, Findings: []leak.Match{share}}, places.ErrControl, true, 1, "found (locations: 1)"},
 		"no control":           {leak.Report{Places: []leak.Place{searched}}, places.ErrControl, true, 2, "did not find its positive control"},
 		"a place not searched": {leak.Report{Places: []leak.Place{searched, gone}}, nil, true, 2, "Kubernetes objects: secrets: forbidden"},
-		"a part not read":      {leak.Report{Places: []leak.Place{searched}, Findings: []leak.Finding{unread}}, nil, true, 2, "could not be read completely (items: 1)"},
+		"a part not read":      {leak.Report{Places: []leak.Place{searched}, Findings: []leak.Match{unread}}, nil, true, 2, "could not be read completely (items: 1)"},
 		"disks wanted":         {leak.Report{Places: []leak.Place{searched, noDisks}}, nil, true, 2, "access is not granted"},
 		"disks left out":       {leak.Report{Places: []leak.Place{searched, noDisks}}, nil, false, 0, ""},
 		"nothing":              {leak.Report{}, nil, true, 2, "no data to search"},
@@ -47,8 +47,8 @@ func TestEvaluateScan(t *testing.T) {
 
 func TestScanIsPrinted(t *testing.T) {
 	var out bytes.Buffer
-	share := leak.Finding{Place: "the log of vault/vault-0/vault", Needle: "unseal-share-0", Encoding: "hex", Within: "gzip", Offset: 5}
-	err := printScan(&out, leak.Report{Needles: 8, Findings: []leak.Finding{share, share, {Place: "y", Encoding: "zip nests too deep"}}, Places: []leak.Place{
+	share := leak.Match{Place: "the log of vault/vault-0/vault", Needle: "unseal-share-0", Encoding: "hex", Within: "gzip", Offset: 5}
+	err := printScan(&out, leak.Report{Needles: 8, Findings: []leak.Match{share, share, {Place: "y", Encoding: "zip nests too deep"}}, Places: []leak.Place{
 		{Name: "container logs", Bytes: 2_500_000, Control: true}, {Name: "disks of the nodes", Unseen: "access is not granted"},
 	}})
 	if err != nil {
@@ -89,7 +89,7 @@ func TestTheAccessLogIsSearched(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var found []leak.Finding
+	var found []leak.Match
 	err = accessLog(custody.Admin).Each(t.Context(), func(_ string, content io.Reader) error {
 		found, err = scanner.Scan(content)
 		return err

@@ -123,7 +123,7 @@ func TestAMistakeInAnyPartChangesNothing(t *testing.T) {
 			"at least one fault":       Sequence(),
 			"neither a fault nor":      Sequence(s.part("a"), func(faulttest.State) (fault.Fault, error) { return (*fault.PodDelete)(nil), nil }),
 			"has no Env":               Overlap(s.part("a"), func(faulttest.State) (fault.Fault, error) { return &fault.PodDelete{}, nil }),
-			"destroy all of Vault's d": Overlap(s.part("a"), DeleteActive),
+			"destroy all of Vault's d": Overlap(s.part("a"), deleteActive),
 		} {
 			_, err := l.Inject(t.Context(), choose)
 			NewWithT(t).Expect(err).To(MatchError(And(ContainSubstring(want), Not(ContainSubstring("\n")))))

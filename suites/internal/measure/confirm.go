@@ -4,19 +4,14 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
-	"net"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 
 	"k8s.io/client-go/tools/clientcmd"
-	"k8s.io/client-go/util/homedir"
 
 	"github.com/vaultproof/vaultproof/pkg/base/bounded"
 	"github.com/vaultproof/vaultproof/pkg/prompt"
-	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
 // ErrDeclined means that the user did not confirm the faults of a test.
@@ -25,8 +20,6 @@ var ErrDeclined = prompt.ErrDeclined
 // vaultID identifies a Vault across the handles of several tests.
 type vaultID struct {
 	server, namespace, workload string
-	// named keeps the consent of a handle for a named cluster from covering another handle.
-	named bool
 }
 
 // answers has the result of Confirm for each Vault.
@@ -39,13 +32,13 @@ var answers = struct {
 // inject a fault with package fault.
 //
 // Options.Yes, --yes and $VAULTPROOF_YES are consent. Otherwise, a test in the foreground of a terminal names the cluster
-// and prompts, once for each Vault. An unattended test is refused if its cluster is that of the current context or of
-// its pod, unless Options.ClusterNamed is set.
+// and prompts, once for each Vault. An unattended test continues, because the options of package vaulttest
+// never select a cluster implicitly.
 func (v *Vault) Confirm(ctx context.Context) error {
 	if v.opts.Yes {
 		return nil
 	}
-	id := vaultID{v.Config.Host, v.Namespace, v.Workload(), v.opts.ClusterNamed}
+	id := vaultID{v.Config.Host, v.Namespace, v.Workload()}
 	answers.Lock()
 	defer answers.Unlock()
 	if _, asked := answers.byVault[id]; !asked {
@@ -63,29 +56,13 @@ func confirm(ctx context.Context, id vaultID, contextName string) error {
 		contextName, id.server, id.workload, id.namespace)
 	description.WriteString("\nThe tests of this package inject faults into this Vault.\n")
 	err := prompt.Consent(ctx, prompt.Request{
-		Named:    id.named || !slices.Contains(serversOfEnvironment(), id.server),
+		Named:    true,
 		Describe: func() (string, error) { return description.String(), nil },
 	})
 	if err == nil {
 		slog.Info("this test injects faults into Vault", "context", contextName, "server", id.server, "namespace", id.namespace)
 	}
 	return err
-}
-
-// serversOfEnvironment returns the API servers that client libraries select by default. A rest.Config does not show how
-// it was selected, so one for any other server must have been named.
-func serversOfEnvironment() (servers []string) {
-	for _, file := range []string{"", filepath.Join(homedir.HomeDir(), clientcmd.RecommendedHomeDir, clientcmd.RecommendedFileName)} {
-		config, err := target.ClusterSelection{Kubeconfig: file}.Loader().RawConfig()
-		current := config.Contexts[config.CurrentContext]
-		if err == nil && current != nil && config.Clusters[current.Cluster] != nil {
-			servers = append(servers, config.Clusters[current.Cluster].Server)
-		}
-	}
-	if host := os.Getenv("KUBERNETES_SERVICE_HOST"); host != "" {
-		servers = append(servers, "https://"+net.JoinHostPort(host, os.Getenv("KUBERNETES_SERVICE_PORT")))
-	}
-	return servers
 }
 
 // contextsOf lists the contexts of the default kubeconfig that use an API server, whose address is often only an IP.

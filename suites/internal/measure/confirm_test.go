@@ -54,6 +54,6 @@ func requestFaults(t *testing.T, answer string) {
 			continue
 		}
 		g.Expect(v.Confirm(t.Context())).To(gomega.MatchError(ErrDeclined))
-		g.Expect((&Load{confirm: v.Confirm}).Inject(t.Context(), DeleteActive)).Error().To(gomega.MatchError(ErrDeclined))
+		g.Expect((&Load{confirm: v.Confirm}).Inject(t.Context(), deleteActive)).Error().To(gomega.MatchError(ErrDeclined))
 	}
 }

@@ -72,7 +72,6 @@ func (l *Load) Inject(ctx context.Context, choose faulttest.Choose, during ...fu
 	if o.Undo != nil {
 		o.Undo = fmt.Errorf("cannot undo the fault: %w", o.Undo)
 	} else {
-		i.Latency = probe.Latencies(l.clients.Between(o.Span.Start, o.Span.End), o.Span)
 		i.Lateness = l.clients.Lateness(t.At, o.Span.End)
 	}
 	l.injections = append(l.injections, i)

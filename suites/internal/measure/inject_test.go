@@ -122,7 +122,7 @@ func TestNothingIsInjectedIntoAVaultThatMayNotRecover(t *testing.T) {
 			t.Errorf("with a sealed Vault: %v, want an error about the sealed pod", err)
 		}
 		s.down, s.dataEnds = nil, "its data is in an emptyDir"
-		if _, err := l.Inject(t.Context(), DeleteActive); !errors.Is(err, fault.ErrUnavailable) || !strings.Contains(err.Error(), s.dataEnds) {
+		if _, err := l.Inject(t.Context(), deleteActive); !errors.Is(err, fault.ErrUnavailable) || !strings.Contains(err.Error(), s.dataEnds) {
 			t.Errorf("where Vault would lose its data: %v, want it refused", err)
 		}
 		did(t, s)

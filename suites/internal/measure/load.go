@@ -95,7 +95,6 @@ type vault interface {
 type clients interface {
 	inject.Load
 	Lateness(from, to time.Time) time.Duration
-	Between(from, to time.Time) []probe.Operation
 	AppendHistory([]history.Op) []history.Op
 	Final(context.Context) (history.Final, error)
 }
@@ -258,7 +257,7 @@ func (l *Load) finish(ctx context.Context) (Result, error) {
 	// Let all events reach the timeline.
 	flowErr := l.clients.Flow(ctx, probe.Lag)
 	result := Result{From: l.started, To: ended, Injections: slices.Clone(l.injections)}
-	result.measure(l.log.Since(l.started), l.clients.Between(l.started, ended))
+	result.measure(l.log.Since(l.started))
 	ops := l.clients.AppendHistory(nil)
 	if finalErr == nil {
 		result.judge(ops, final)

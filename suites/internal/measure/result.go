@@ -22,8 +22,6 @@ type Result struct {
 	Outages []probe.Window
 	// Operations summarizes the reads and writes through the Service, including their latency.
 	Operations probe.Availability
-	// Latency holds the latency of each kind of operation, including token and lease operations.
-	Latency map[probe.Series]probe.Quantiles
 	// Acknowledged is the number of writes that Vault acknowledged, and Lost lists those that were missing at
 	// the end. Both are empty if Stop could not read the final state.
 	Acknowledged int
@@ -54,8 +52,6 @@ type Injection struct {
 	Outages []probe.Window
 	// Operations summarizes the reads and writes since the injection.
 	Operations probe.Availability
-	// Latency holds the latency of each kind of operation before, during and after the fault.
-	Latency []probe.Around
 	// Phases are the milestones of the recovery, in milliseconds after At.
 	Phases report.Phases
 	// Lateness is the longest delay of the clients themselves, caused by a busy machine. The measurements may
@@ -124,10 +120,9 @@ func round(d time.Duration) time.Duration {
 	return d.Round(time.Millisecond)
 }
 
-func (r *Result) measure(events []timeline.Event, ops []probe.Operation) {
+func (r *Result) measure(events []timeline.Event) {
 	r.Outages = probe.Outages(events, r.From, r.To)
 	r.Operations = probe.Measure(events, r.From, r.To)
-	r.Latency = probe.Latency(ops, r.From, r.To)
 }
 
 // judge counts the acknowledged writes and finds those that are missing from the final state.

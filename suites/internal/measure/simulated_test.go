@@ -79,7 +79,6 @@ func (s *simulated) Flow(ctx context.Context, d time.Duration) error {
 }
 
 func (s *simulated) Lateness(_, _ time.Time) time.Duration       { return 0 }
-func (s *simulated) Between(_, _ time.Time) []probe.Operation    { return nil }
 func (s *simulated) AppendHistory(ops []history.Op) []history.Op { return append(ops, s.ops...) }
 func (s *simulated) Unsealer(context.Context) (string, error)    { return "a sidecar", s.unsealer }
 
@@ -175,4 +174,8 @@ func did(t *testing.T, s *simulated, want ...string) {
 	if !slices.Equal(s.did, want) {
 		t.Errorf("this was done: %s; want %s", strings.Join(s.did, ", "), strings.Join(want, ", "))
 	}
+}
+
+func deleteActive(now faulttest.State) (fault.Fault, error) {
+	return &fault.PodDelete{Env: now.Faults, Pod: now.Active.Pod.Name}, nil
 }

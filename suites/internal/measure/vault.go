@@ -24,9 +24,6 @@ type Options struct {
 	// TokenFile and TokenFromEnv provide an admin token instead of the target file. See target.Options.
 	TokenFile    string
 	TokenFromEnv bool
-	// CustodyEndpoint is the host:port at which this process reaches the key store. Empty means the address
-	// that the pods use.
-	CustodyEndpoint string
 
 	// Image is a prober image for the load. Without one, the prober is streamed into a pod with Vault's image.
 	Image string
@@ -50,9 +47,6 @@ type Options struct {
 
 	// Yes confirms the faults in advance; see [Vault.Confirm].
 	Yes bool
-	// ClusterNamed declares that the user named the cluster, as with --context, and that it is not merely the current
-	// context. An unattended test then needs no Yes.
-	ClusterNamed bool
 	// ContextName is the kubeconfig context that the prompt and the report show. It selects nothing. By default, the
 	// prompt shows the contexts of the default kubeconfig that have the same API server.
 	ContextName string
@@ -81,7 +75,7 @@ func (v *Vault) WithoutChecks() *Vault {
 func Find(ctx context.Context, config *rest.Config, opts Options) (*Vault, error) {
 	found, err := target.Find(ctx, kube.Fast(config), target.Options{
 		Cluster:   target.ClusterSelection{Context: cmp.Or(opts.ContextName, cmp.Or(contextsOf(config.Host)...))},
-		Namespace: opts.Namespace, File: opts.File, CustodyEndpoint: opts.CustodyEndpoint,
+		Namespace: opts.Namespace, File: opts.File,
 		TokenFile: opts.TokenFile, TokenFromEnv: opts.TokenFromEnv,
 	})
 	if err != nil {

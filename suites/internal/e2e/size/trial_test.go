@@ -13,6 +13,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/degraded"
 	"github.com/vaultproof/vaultproof/suites/internal/measure"
+	"github.com/vaultproof/vaultproof/suites/vaulttest"
 )
 
 // maxUnsettled is how often in a row a Vault may fail to settle. After that, the trials no longer wait for it.
@@ -105,9 +106,9 @@ func (s *subject) inject(ctx context.Context, m *measurement) error {
 func (s *subject) plan(f faultName, notCrashed func(string)) (faulttest.Choose, []func(context.Context) error) {
 	switch f {
 	case deletion:
-		return measure.DeleteActive, nil
+		return vaulttest.DeleteActive, nil
 	case kill:
-		return measure.KillActive, nil
+		return vaulttest.KillActive, nil
 	case drain:
 		start := time.Now()
 		choose := func(now faulttest.State) (fault.Fault, error) {

@@ -22,7 +22,7 @@ type Token struct {
 	// Path is where the token was created, such as auth/token/create or auth/kubernetes/login.
 	Path string
 	// Role is the token role, if the token was created with one.
-	Role, EntityID string
+	Role string
 	// Policies includes the policies from the token's identity.
 	Policies []string
 	Meta     map[string]string
@@ -129,7 +129,7 @@ func mayLookUp(ctx context.Context, c *api.Client) bool {
 func parseToken(data Fields) Token {
 	token := Token{
 		Accessor: data.Text("accessor"), DisplayName: data.Text("display_name"), Path: data.Text("path"),
-		Role: data.Text("role"), EntityID: data.Text("entity_id"),
+		Role:     data.Text("role"),
 		Policies: append(Strings(data["policies"]), Strings(data["identity_policies"])...),
 		Expires:  data.Date("expire_time"), LastRenewed: data.Date("last_renewal"),
 		CreationTTL: data.Seconds("creation_ttl"), ExplicitMaxTTL: data.Seconds("explicit_max_ttl"),

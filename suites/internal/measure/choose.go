@@ -33,14 +33,3 @@ func chooseFault(s faulttest.State, choose faulttest.Choose) (fault.Fault, error
 	}
 	return chosen, nil
 }
-
-// DeleteActive deletes the active pod with its own grace period, as an eviction or a rolling update
-// does.
-func DeleteActive(now faulttest.State) (fault.Fault, error) {
-	return &fault.PodDelete{Env: now.Faults, Pod: now.Active.Pod.Name}, nil
-}
-
-// KillActive kills the active Vault process, so that it cannot transfer leadership.
-func KillActive(now faulttest.State) (fault.Fault, error) {
-	return &fault.ProcessKill{Env: now.Faults, Pod: now.Active.Pod.Name}, nil
-}

@@ -42,7 +42,7 @@ func (n *noted) Recover(context.Context) error {
 
 func (n *noted) Patience() time.Duration { return time.Minute }
 
-func TestOverlap(t *testing.T) {
+func TestPair(t *testing.T) {
 	late := errors.New("too late")
 	for name, c := range map[string]struct {
 		first, second, moment, witness error
@@ -56,7 +56,7 @@ func TestOverlap(t *testing.T) {
 		"the second does not hit":  {witness: fault.ErrNoWitness, want: []string{"kill", "moment", "cut"}, err: "cut of vault-0: no witness"},
 	} {
 		var log []string
-		o := &Overlap{
+		o := &Pair{
 			Name: "cut-in-kill", First: &noted{name: "kill", log: &log, inject: c.first}, Second: &noted{name: "cut", log: &log, inject: c.second, witness: c.witness},
 			Moment: func(context.Context, fault.Injected) error { log = append(log, "moment"); return c.moment },
 		}

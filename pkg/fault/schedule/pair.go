@@ -23,9 +23,9 @@ const (
 	momentEvery = 50 * time.Millisecond
 )
 
-// Overlap injects a second fault while the first is in effect. It behaves as one fault: it has a witness when both
+// Pair injects a second fault while the first is in effect. It behaves as one fault: it has a witness when both
 // have one, and it undoes both in reverse order.
-type Overlap struct {
+type Pair struct {
 	// Name is the kind of the combined fault, such as partition-in-failover.
 	Name          string
 	First, Second fault.Fault
@@ -34,81 +34,81 @@ type Overlap struct {
 }
 
 // Kind returns Name.
-func (o *Overlap) Kind() string { return o.Name }
+func (p *Pair) Kind() string { return p.Name }
 
 // Target names both faults and their targets.
-func (o *Overlap) Target() string {
-	return fmt.Sprintf("%s (%s), then %s (%s)", o.First.Target(), o.First.Kind(), o.Second.Target(), o.Second.Kind())
+func (p *Pair) Target() string {
+	return fmt.Sprintf("%s (%s), then %s (%s)", p.First.Target(), p.First.Kind(), p.Second.Target(), p.Second.Kind())
 }
 
 // Obstacles returns those of both faults.
-func (o *Overlap) Obstacles() fault.Obstacle {
-	return fault.ObstaclesOf(o.First) | fault.ObstaclesOf(o.Second)
+func (p *Pair) Obstacles() fault.Obstacle {
+	return fault.ObstaclesOf(p.First) | fault.ObstaclesOf(p.Second)
 }
 
-// Unwrap returns both faults, whose declarations determine what the overlap terminates. See fault.Terminator.
-func (o *Overlap) Unwrap() []fault.Fault { return []fault.Fault{o.First, o.Second} }
+// Unwrap returns both faults, whose declarations determine what the pair terminates. See fault.Terminator.
+func (p *Pair) Unwrap() []fault.Fault { return []fault.Fault{p.First, p.Second} }
 
 // Inject injects the first fault, waits for Moment and injects the second. If either step fails, it undoes the first.
-func (o *Overlap) Inject(ctx context.Context) (fault.Injected, error) {
-	first, err := o.First.Inject(ctx)
+func (p *Pair) Inject(ctx context.Context) (fault.Injected, error) {
+	first, err := p.First.Inject(ctx)
 	if err != nil {
 		return nil, err
 	}
-	second, err := o.second(ctx, first)
+	second, err := p.second(ctx, first)
 	if err != nil {
 		return nil, errors.Join(err, first.Recover(context.WithoutCancel(ctx)))
 	}
-	return &overlapping{fault: o, first: first, second: second}, nil
+	return &injectedPair{fault: p, first: first, second: second}, nil
 }
 
-func (o *Overlap) second(ctx context.Context, first fault.Injected) (fault.Injected, error) {
-	if o.Moment != nil {
+func (p *Pair) second(ctx context.Context, first fault.Injected) (fault.Injected, error) {
+	if p.Moment != nil {
 		waiting, cancel := context.WithTimeout(ctx, momentTimeout)
 		defer cancel()
-		if err := o.Moment(waiting, first); err != nil {
-			return nil, fmt.Errorf("waiting for the time to inject %s of %s: %w", o.Second.Kind(), o.Second.Target(), err)
+		if err := p.Moment(waiting, first); err != nil {
+			return nil, fmt.Errorf("waiting for the time to inject %s of %s: %w", p.Second.Kind(), p.Second.Target(), err)
 		}
 	}
-	second, err := o.Second.Inject(ctx)
+	second, err := p.Second.Inject(ctx)
 	if errors.Is(err, fault.ErrUnavailable) { // ErrUnavailable would wrongly claim that nothing was changed
-		return nil, fmt.Errorf("after %s of %s, cannot inject %s: %s", o.First.Kind(), o.First.Target(), o.Second.Kind(), err.Error())
+		return nil, fmt.Errorf("after %s of %s, cannot inject %s: %s", p.First.Kind(), p.First.Target(), p.Second.Kind(), err.Error())
 	}
 	return second, err
 }
 
-type overlapping struct {
-	fault         *Overlap
+type injectedPair struct {
+	fault         *Pair
 	first, second fault.Injected
 }
 
 // Patience returns the sum of both faults' witness timeouts.
-func (o *overlapping) Patience() time.Duration {
+func (p *injectedPair) Patience() time.Duration {
 	var sum time.Duration
-	for _, one := range []fault.Injected{o.first, o.second} {
-		if p, ok := one.(fault.SlowWitness); ok {
-			sum += p.Patience()
+	for _, one := range []fault.Injected{p.first, p.second} {
+		if slow, ok := one.(fault.SlowWitness); ok {
+			sum += slow.Patience()
 		}
 	}
 	return sum
 }
 
 // Witness waits for the proof of both.
-func (o *overlapping) Witness(ctx context.Context) (fault.Witness, error) {
-	first, err := o.first.Witness(ctx)
+func (p *injectedPair) Witness(ctx context.Context) (fault.Witness, error) {
+	first, err := p.first.Witness(ctx)
 	if err != nil {
-		return fault.Witness{}, fmt.Errorf("%s of %s: %w", o.fault.First.Kind(), o.fault.First.Target(), err)
+		return fault.Witness{}, fmt.Errorf("%s of %s: %w", p.fault.First.Kind(), p.fault.First.Target(), err)
 	}
-	second, err := o.second.Witness(ctx)
+	second, err := p.second.Witness(ctx)
 	if err != nil {
-		return fault.Witness{}, fmt.Errorf("%s of %s: %w", o.fault.Second.Kind(), o.fault.Second.Target(), err)
+		return fault.Witness{}, fmt.Errorf("%s of %s: %w", p.fault.Second.Kind(), p.fault.Second.Target(), err)
 	}
 	return fault.Witness{Evidence: first.Evidence + "; then " + second.Evidence, At: timeline.Later(first.At, second.At)}, nil
 }
 
 // Recover undoes both faults, even if one of them fails.
-func (o *overlapping) Recover(ctx context.Context) error {
-	return errors.Join(o.second.Recover(ctx), o.first.Recover(ctx))
+func (p *injectedPair) Recover(ctx context.Context) error {
+	return errors.Join(p.second.Recover(ctx), p.first.Recover(ctx))
 }
 
 // Hit waits for the witness of the first fault.

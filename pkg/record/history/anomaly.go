@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// Finding is one violated guarantee, other than the loss of an acknowledged write.
-type Finding struct {
+// Anomaly is one violated guarantee, other than the loss of an acknowledged write.
+type Anomaly struct {
 	// Key is the affected key, journal, transit key, token, lease or pod.
 	Key string
 	// At is when the violation was observed.
@@ -17,10 +17,10 @@ type Finding struct {
 }
 
 // String returns the text.
-func (f Finding) String() string { return f.Text }
+func (f Anomaly) String() string { return f.Text }
 
-func sortFindings(found []Finding) []Finding {
-	slices.SortStableFunc(found, func(a, b Finding) int {
+func sortAnomalies(found []Anomaly) []Anomaly {
+	slices.SortStableFunc(found, func(a, b Anomaly) int {
 		return cmp.Or(a.At.Compare(b.At), cmp.Compare(a.Key, b.Key))
 	})
 	return found
