@@ -137,15 +137,15 @@ func (r *reader) note(verb string, h handle, n ast.Node) {
 	r.found[c] = r.files.Position(n.Pos()).String()
 }
 
-// optional matches the packages that a run can do without if it lacks their permissions, or that only wider profiles use.
-var optional = regexp.MustCompile(`pkg/(target/(ingress|places|internal/dialguard)|fault/watchdog)$`)
+// unchecked matches the packages that a run can do without if it lacks their permissions, or that only wider profiles use.
+var unchecked = regexp.MustCompile(`pkg/(target/(ingress|places|internal/dialguard)|fault/watchdog)$`)
 
-// Files returns the Go files other than tests at the given paths below root, except those of optional packages.
+// Files returns the Go files other than tests at the given paths below root, except those of unchecked packages.
 func Files(t testing.TB, root string, paths ...string) (all []string) {
 	t.Helper()
 	for _, start := range paths {
 		err := filepath.WalkDir(filepath.Join(root, start), func(path string, entry fs.DirEntry, err error) error {
-			if optional.MatchString(path) {
+			if unchecked.MatchString(path) {
 				return fs.SkipDir
 			}
 			if err == nil && !entry.IsDir() && strings.HasSuffix(path, ".go") && !strings.HasSuffix(path, "_test.go") {

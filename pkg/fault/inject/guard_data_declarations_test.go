@@ -19,7 +19,7 @@ var faultMethods = regexp.MustCompile(`Injected|Terminates\(|Unwrap\(`)
 
 // The test reads the sources, because package suites has unexported faults and cannot be imported here.
 func TestEveryBuiltInFaultDeclaresWhatItTerminates(t *testing.T) {
-	module := os.DirFS("../../../..")
+	module := os.DirFS("../../..")
 	faults, declared := map[string]bool{}, map[string]bool{}
 	embedded := map[string][]string{}
 	visit := func(name string, entry fs.DirEntry, err error) error {
