@@ -3,6 +3,7 @@ package snapshot
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"io"
 	"strings"
 	"testing"
@@ -34,7 +35,7 @@ func TestSnapshotFromTheFuture(t *testing.T) {
 			if b.vault.count() == 0 {
 				t.Error("no snapshot was taken within an hour")
 			}
-			if name, err := Latest(t.Context(), b.store); err != nil || name == future {
+			if name, err := latest(t.Context(), b.store); err != nil || name == future {
 				t.Errorf("the latest is %s (error %v), want one that is dated today", name, err)
 			}
 			// It is the first to go.
@@ -113,7 +114,7 @@ func TestNamedAheadOfTheServer(t *testing.T) {
 			}
 			time.Sleep(time.Hour)
 		}
-		if name, err := Latest(t.Context(), store); err != nil || name != right {
+		if name, err := latest(t.Context(), store); err != nil || name != right {
 			t.Errorf("the latest is %s (error %v), want %s, which was stored last", name, err, right)
 		}
 	})
@@ -157,4 +158,16 @@ func TestLateWithoutAStore(t *testing.T) {
 			t.Errorf("report %+v, want a snapshot that has been due since about %s", r, start)
 		}
 	})
+}
+
+// latest returns the name of the newest snapshot of any cluster, or ErrNone.
+func latest(ctx context.Context, store objectstore.Store) (string, error) {
+	all, err := List(ctx, store, "")
+	if err != nil {
+		return "", err
+	}
+	if len(all) == 0 {
+		return "", fmt.Errorf("finding the newest snapshot in %s: %w", store.URL(""), ErrNone)
+	}
+	return all[len(all)-1].Name, nil
 }

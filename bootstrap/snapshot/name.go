@@ -3,7 +3,6 @@ package snapshot
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -65,16 +64,4 @@ func list(ctx context.Context, store objectstore.Store, cluster string) ([]dated
 		_, of, ok := taken(o.Name)
 		return !ok || cluster != "" && of != short(cluster)
 	})), nil
-}
-
-// Latest returns the name of the newest snapshot of any cluster, or ErrNone.
-func Latest(ctx context.Context, store objectstore.Store) (string, error) {
-	all, err := List(ctx, store, "")
-	if err != nil {
-		return "", err
-	}
-	if len(all) == 0 {
-		return "", fmt.Errorf("finding the newest snapshot in %s: %w", store.URL(""), ErrNone)
-	}
-	return all[len(all)-1].Name, nil
 }

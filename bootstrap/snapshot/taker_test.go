@@ -402,14 +402,7 @@ func TestPruneIgnoresOtherObjects(t *testing.T) {
 	if got := b.names(); !slices.Equal(got, want) {
 		t.Errorf("%q remain, want %q", got, want)
 	}
-	if name, err := Latest(t.Context(), b.store); err != nil || name != done.Name {
+	if name, err := latest(t.Context(), b.store); err != nil || name != done.Name {
 		t.Errorf("the newest is %q, error %v", name, err)
-	}
-}
-
-func TestLatestWithoutSnapshots(t *testing.T) {
-	b := newBench(t, 1)
-	if _, err := Latest(t.Context(), b.store); !errors.Is(err, ErrNone) {
-		t.Errorf("error %v", err)
 	}
 }

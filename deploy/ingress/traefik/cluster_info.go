@@ -88,14 +88,8 @@ var (
 	alphaResources    = append([]string{"tcproutes.v1alpha2", "tlsroutes.v1alpha2"}, commonResources...)
 )
 
-// GatewayGap describes the missing parts of the Gateway API. If it returns "", Deploy creates a TLSRoute in addition
-// to the Ingress.
-func GatewayGap(client discovery.DiscoveryInterface) (string, error) {
-	_, gap, err := gatewaySupport(client)
-	return gap, err
-}
-
-// gatewaySupport is like GatewayGap, and also reports whether the TLSRoute must be a v1alpha2.
+// gatewaySupport describes the missing parts of the Gateway API. Without a gap, Deploy creates a TLSRoute in addition
+// to the Ingress, which must be a v1alpha2 if alpha is true.
 func gatewaySupport(client discovery.DiscoveryInterface) (alpha bool, gap string, err error) {
 	served := sets.New[string]()
 	for _, version := range []string{"v1", "v1beta1", "v1alpha2"} {
