@@ -6,11 +6,12 @@ import (
 	"testing"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/suites/internal/run"
 )
 
 // A changed budget changes the verdict of a scheduled run, so it must be deliberate.
 func TestReleasedBudgets(t *testing.T) {
-	loaded, err := conformance.LoadBudgets("")
+	loaded, err := run.LoadBudgets("")
 	if err != nil {
 		t.Fatal(err)
 	}

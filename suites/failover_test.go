@@ -11,6 +11,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/run"
 )
 
 // shapes are the ways in which teams run Vault. Those with TLS are here too, because more faults applied to them.
@@ -30,11 +31,11 @@ var shapes = map[string]target.Traits{
 	"the-hardened-stack": {Storage: "raft", Replicas: 3, ActiveRoute: true, Fence: true, Bootstrap: true, Seal: "shamir", Unsealing: target.UnsealDeclared},
 }
 
-func planOf(t *testing.T, o conformance.Options, shape string) (plan conformance.Plan, ids []string) {
+func planOf(t *testing.T, o conformance.Options, shape string) (plan run.Plan, ids []string) {
 	t.Helper()
 	traits, known := shapes[shape]
 	traits.Version, traits.Zones = "1.21.4", 3
-	plan, err := o.Plan(traits)
+	plan, err := run.PlanFor(o, run.Clients{}, traits)
 	if err != nil || !known {
 		t.Fatalf("shape %s, profile %s: %v", shape, o.Profile, err)
 	}
@@ -69,7 +70,7 @@ func TestDisruptionsOfEachProfile(t *testing.T) {
 }
 
 func TestAProfileInjectsTheSameFaultsInEveryCluster(t *testing.T) {
-	profiles, err := conformance.Profiles()
+	profiles, err := run.Profiles()
 	gomega.NewWithT(t).Expect(err).NotTo(gomega.HaveOccurred())
 	var exceptions []string
 	for _, c := range conformance.Checks() {
@@ -147,7 +148,7 @@ func TestOwnProfilesAndFailover(t *testing.T) {
 		o := conformance.Options{Profile: "failover", Profiles: file, RestartOnlyPod: true}
 		if strings.Contains(text, "mine") {
 			o.Profile = "mine"
-		} else if ids, err := o.Selected(); err != nil || strings.Join(ids, " ") != "RES-01 RES-08" {
+		} else if ids, err := run.Selected(o); err != nil || strings.Join(ids, " ") != "RES-01 RES-08" {
 			t.Errorf("%s selects %v (%v)", text, ids, err)
 		}
 		if _, got := planOf(t, o, "single"); strings.Join(got, " ") != want {
@@ -158,7 +159,7 @@ func TestOwnProfilesAndFailover(t *testing.T) {
 
 func TestSmokeRefusesEveryFault(t *testing.T) {
 	for _, c := range conformance.Checks() {
-		_, err := conformance.Options{Profile: "smoke", RunChecks: []string{c.ID}}.Selected()
+		_, err := run.Selected(conformance.Options{Profile: "smoke", RunChecks: []string{c.ID}})
 		if c.Breaks != "" && (err == nil || !strings.Contains(err.Error(), c.ID)) {
 			t.Errorf("-profile smoke -run-checks %s: %v, want it refused", c.ID, err)
 		}
@@ -201,7 +202,7 @@ func TestPlanListsOnlyTheLastingEffectsThatHappen(t *testing.T) {
 
 func TestPlanCountsTheSameChecksAsTheRun(t *testing.T) {
 	g, opts := gomega.NewWithT(t), conformance.Options{Profile: "failover"}
-	selected, err := opts.Selected()
+	selected, err := run.Selected(opts)
 	g.Expect(err).NotTo(gomega.HaveOccurred())
 	plan, _ := planOf(t, opts, "chart-kms")
 	g.Expect(plan.Checks).To(gomega.BeNumerically("<", len(selected)))

@@ -9,6 +9,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/run"
 )
 
 // inManual returns the first group of every match of an expression in a page of the manual.
@@ -39,10 +40,10 @@ func TestManualHasValidExampleFiles(t *testing.T) {
 	if _, err := target.LoadFile(example("configuration.md", "target.yaml")); err != nil {
 		t.Error(err)
 	}
-	if _, err := conformance.LoadBudgets(example("configuration.md", "budgets.yaml")); err != nil {
+	if _, err := run.LoadBudgets(example("configuration.md", "budgets.yaml")); err != nil {
 		t.Error(err)
 	}
-	if _, err := (conformance.Options{Profiles: example("profiles.md", "profiles.yaml"), Profile: "mine"}).Selected(); err != nil {
+	if _, err := run.Selected(conformance.Options{Profiles: example("profiles.md", "profiles.yaml"), Profile: "mine"}); err != nil {
 		t.Error(err)
 	}
 	var ids []string

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/suites/internal/run"
 )
 
 // readGolden reads a file whose lines have the form "key: value".
@@ -39,12 +40,12 @@ func releasedChecks(t *testing.T) (ids []string) {
 func TestReleasedProfiles(t *testing.T) {
 	const file = "testdata/profiles.txt"
 	golden, released := readGolden(t, file), releasedChecks(t)
-	profiles, err := conformance.Profiles()
+	profiles, err := run.Profiles()
 	if err != nil || len(profiles) != len(golden) {
 		t.Errorf("there are %d profiles (%v), but %s has %d", len(profiles), err, file, len(golden))
 	}
 	for name, members := range golden {
-		got, err := conformance.Options{Profile: name}.Selected()
+		got, err := run.Selected(conformance.Options{Profile: name})
 		if err != nil {
 			t.Error(err)
 		}
@@ -60,7 +61,7 @@ func TestReleasedProfiles(t *testing.T) {
 // A cluster without Chaos Mesh gets a subset of the checks, and no others.
 func TestUnprivilegedIsASubsetOfAny(t *testing.T) {
 	requiredChecks := func(profile string) []string {
-		ids, err := conformance.Options{Profile: profile}.Selected()
+		ids, err := run.Selected(conformance.Options{Profile: profile})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -19,9 +19,9 @@ import (
 	"k8s.io/streaming/pkg/httpstream"
 	"k8s.io/streaming/pkg/httpstream/spdy"
 
-	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testterminal"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
+	"github.com/vaultproof/vaultproof/suites/internal/run"
 )
 
 // deleteActivePod returns a test process for which only $KUBECONFIG selects the cluster.
@@ -54,7 +54,7 @@ func TestGoTestPromptsForTheClusterOfKubeconfig(t *testing.T) {
 	test := deleteActivePod(t, server)
 	screen := testterminal.Attach(t, test, "n\n")
 	out, err := test.CombinedOutput()
-	g.Expect(string(out)).To(ContainSubstring(conformance.ErrDeclined.Error()))
+	g.Expect(string(out)).To(ContainSubstring(run.ErrDeclined.Error()))
 	g.Expect(err).To(MatchError("exit status 2"))
 	shown := screen()
 	g.Expect(shown).To(MatchRegexp(`Context: +production\s+Server: +` + server))

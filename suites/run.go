@@ -14,6 +14,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/cli/gotest"
+	"github.com/vaultproof/vaultproof/suites/internal/run"
 	"github.com/vaultproof/vaultproof/suites/internal/run/switches"
 )
 
@@ -22,7 +23,7 @@ import (
 //
 //	func TestMain(m *testing.M) { os.Exit(suites.Main(m)) }
 func Main(m *testing.M) int {
-	code := conformance.Main(m)
+	code := run.Main(m)
 	if gotest.StartFailed && code != 0 {
 		// An invalid flag is not a verdict about Vault.
 		return report.ExitCode(report.Infrastructure)
@@ -46,9 +47,9 @@ func Main(m *testing.M) int {
 // pod its ServiceAccount, and disrupts that cluster only with --yes or after a prompt.
 func Run(t *testing.T) {
 	t.Helper()
-	opts, err := conformance.OptionsFromFlags()
+	opts, err := run.OptionsFromFlags()
 	config, _ := ginkgo.GinkgoConfiguration()
-	if errors.Is(err, conformance.ErrNotAsked) {
+	if errors.Is(err, run.ErrNotAsked) {
 		opts.RunChecks = []string{"*"} // a dry run prints the entire catalog
 		switch {
 		case config.DryRun:
@@ -65,8 +66,10 @@ func Run(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	var clients run.Clients
 	if !opts.List && !config.DryRun {
-		if err := Connect(t.Context(), &opts); err != nil {
+		clients, err = switches.Connect(t.Context(), opts)
+		if err != nil {
 			t.Fatal(err)
 		}
 		if warning := deadlineWarning(t.Deadline()); warning != "" {
@@ -74,7 +77,7 @@ func Run(t *testing.T) {
 		}
 	}
 	gotest.StartFailed = false
-	conformance.Run(t, opts)
+	run.Test(t, opts, clients)
 }
 
 // filtersSelectChecks is false for a filter that is meant for the other specs of a user's module.
@@ -82,11 +85,12 @@ func filtersSelectChecks(opts conformance.Options) bool {
 	if len(gotest.Filters()) == 0 {
 		return false
 	}
-	selected, err := opts.SelectedByFilters()
+	selected, err := run.SelectedByFilters(opts)
 	return err != nil || len(selected) > 0
 }
 
-// Specs adds all registered checks to your Ginkgo suite. It is [conformance.Specs], and also calls [Connect].
+// Specs adds all registered checks to your Ginkgo suite. Call it at the top level, or in a container
+// that is not Ordered. It calls options once, before the first check, so options can use the results of BeforeSuite.
 // As with [Run], a cluster other than kind requires a Profile, and one that the options do not name requires consent.
 // A Ginkgo filter on the labels or the description of your RunSpecs makes the checks run one at a time.
 //
@@ -102,21 +106,17 @@ func filtersSelectChecks(opts conformance.Options) bool {
 //     by default, does not apply to Run. A run also stops up to 5.5 minutes before the -timeout of go test.
 //   - --flake-attempts never repeats a check.
 func Specs(options func() conformance.Options) bool {
-	return conformance.Specs(func() conformance.Options {
+	return run.Specs(func() (conformance.Options, run.Clients) {
 		opts := options()
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
-		if err := Connect(ctx, &opts); err != nil {
+		clients, err := switches.Connect(ctx, opts)
+		if err != nil {
 			ginkgo.Fail(bounded.Printable(err.Error()))
 		}
-		return opts
+		return opts, clients
 	})
 }
-
-// Connect sets the Power and CustodySwitch of the options, if the cluster is vaultproof's kind cluster. Checks that
-// require a missing switch report that themselves, but it is an error if the options name one that does not exist.
-// Run and Specs call Connect. Call it yourself if you create the options and call conformance.Run.
-func Connect(ctx context.Context, o *conformance.Options) error { return switches.Connect(ctx, o) }
 
 // deadlineWarning warns about a deadline, which a run that injects faults is likely to miss.
 func deadlineWarning(deadline time.Time, limited bool) string {

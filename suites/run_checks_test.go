@@ -7,6 +7,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/suites/internal/run"
 )
 
 func TestASelectedFaultBringsTheCheckOfWrites(t *testing.T) {
@@ -17,7 +18,7 @@ func TestASelectedFaultBringsTheCheckOfWrites(t *testing.T) {
 		{"tenancy", "TEN-11", "TEN-11"},
 	} {
 		options := conformance.Options{Profile: c.profile, RunChecks: strings.Fields(c.globs)}
-		NewWithT(t).Expect(options.Selected()).To(ConsistOf(strings.Fields(c.want)), "%+v", c)
+		NewWithT(t).Expect(run.Selected(options)).To(ConsistOf(strings.Fields(c.want)), "%+v", c)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/suites"
+	"github.com/vaultproof/vaultproof/suites/internal/run"
 	"github.com/vaultproof/vaultproof/suites/vaulttest"
 )
 
@@ -31,7 +32,7 @@ func TestGinkgoListsEveryLabel(t *testing.T) {
 	for _, c := range conformance.Checks() {
 		used.Insert(c.Area, string(c.Level))
 	}
-	profiles, err := conformance.Profiles()
+	profiles, err := run.Profiles()
 	g.Expect(err).NotTo(HaveOccurred())
 	for name := range profiles {
 		used.Insert("profile:" + name)

@@ -14,8 +14,7 @@
 //
 // [Specs] adds the checks to your own Ginkgo suite instead.
 //
-// To add your own checks, see package conformance. To include fewer checks, import only the subpackages that
-// you need, and call conformance.Main and conformance.Run.
+// To add your own checks, see package conformance. To run fewer checks, define a profile.
 //
 // Importing this package does not conflict with the flags of your program. If it defines -namespace, for
 // example, it keeps that flag, and the suites use its value.

@@ -9,11 +9,12 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/suites/internal/run"
 )
 
 func TestEveryFaultOfFailoverHasAName(t *testing.T) {
 	g := NewWithT(t)
-	selected, err := conformance.Options{Profile: "failover"}.Selected()
+	selected, err := run.Selected(conformance.Options{Profile: "failover"})
 	g.Expect(err).NotTo(HaveOccurred())
 	for _, c := range conformance.Checks() {
 		if c.Breaks != "" && (c.ExactIDOnly || slices.Contains(selected, c.ID)) {

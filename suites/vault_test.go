@@ -6,9 +6,9 @@ import (
 	"os"
 	"testing"
 
-	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/suites"
 	"github.com/vaultproof/vaultproof/suites/internal/cli/gotest"
+	"github.com/vaultproof/vaultproof/suites/internal/run"
 	"github.com/vaultproof/vaultproof/suites/vaulttest"
 )
 
@@ -23,11 +23,11 @@ func TestVault(t *testing.T) { vaulttest.RunSuites(t) }
 // need a checkout and must not affect the exit code.
 func TestMain(m *testing.M) {
 	vaulttest.RegisterFlags()
-	conformance.RegisterFlags(flag.CommandLine)
+	run.RegisterFlags()
 	flag.Parse()
-	_, err := conformance.OptionsFromFlags()
+	_, err := run.OptionsFromFlags()
 	onKind := flag.Lookup("kind").Value.String() == "true"
-	requested := onKind || gotest.HasGinkgoFlags() || !errors.Is(err, conformance.ErrNotAsked)
+	requested := onKind || gotest.HasGinkgoFlags() || !errors.Is(err, run.ErrNotAsked)
 	if tests := flag.Lookup("test.run").Value; requested && tests.String() == "" {
 		if err := tests.Set("^TestVault$"); err != nil {
 			panic(err)

@@ -136,7 +136,7 @@ type Options struct {
 	// Timeout limits the wait for readiness. The default is 90 s.
 	Timeout time.Duration
 	// Gates adds the findings of lint to the decision that precedes the replacement of each pod. Set it to
-	// conformance.LintGates{}, and import package suites.
+	// run.LintGates{}, and import package suites.
 	Gates Gates
 
 	// existing is set by withExistingSizes.

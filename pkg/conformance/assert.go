@@ -8,6 +8,8 @@ import (
 
 	"github.com/onsi/ginkgo/v2"
 	"github.com/onsi/gomega"
+
+	"github.com/vaultproof/vaultproof/pkg/conformance/outcome"
 )
 
 const (
@@ -81,7 +83,7 @@ func (r *Case) runAssertions(ctx context.Context, body func(gomega.Gomega) error
 	go func() {
 		err := r.Inconclusive("the check exited without returning a result")
 		defer func() { ended <- err }()
-		err = r.session.guard(func() error { return body(g) })
+		err = outcome.Guard(func() error { return body(g) })
 	}()
 	err := <-ended
 	if first := failed.Load(); first != nil {
@@ -104,7 +106,7 @@ func Observe[T any](value T, err error) T {
 // Prepare is like [Observe] for a step that returns only an error, such as the creation of a test object.
 func Prepare(err error) {
 	if err != nil {
-		panic(inconclusive{err})
+		panic(outcome.Inconclusive{Cause: err})
 	}
 }
 

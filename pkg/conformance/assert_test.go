@@ -12,6 +12,7 @@ import (
 	"github.com/onsi/ginkgo/v2"
 	"github.com/onsi/gomega"
 
+	"github.com/vaultproof/vaultproof/pkg/conformance/outcome"
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
@@ -132,7 +133,7 @@ func TestAssertions(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				body := Assertions(func(ctx ginkgo.SpecContext, g gomega.Gomega, r *Case) error { return c.body(ctx, g, r) })
-				got, reason := outcome(body.evaluate(parallelSpec{t.Context()}, &Case{Check: good()}))
+				got, reason := outcome.Of(body.evaluate(specContext{Context: t.Context()}, &Case{Check: good()}))
 				if got != c.want || !strings.Contains(reason, c.says) {
 					t.Errorf("got %s with the reason %q, want %s with %q", got, reason, c.want, c.says)
 				}
@@ -151,9 +152,18 @@ func TestAssertionsEndBeforeTheirCheck(t *testing.T) {
 		err := Assertions(func(ctx ginkgo.SpecContext, g gomega.Gomega, _ *Case) error {
 			g.Eventually(ctx, func() int { return 1 }).Should(gomega.Equal(2))
 			return nil
-		}).evaluate(parallelSpec{ctx}, r)
+		}).evaluate(specContext{Context: ctx}, r)
 		if ctx.Err() != nil || !IsFailure(err) {
 			t.Errorf("got %v (context: %v), want a failure before the check's timeout", err, ctx.Err())
 		}
 	})
 }
+
+// specContext is a SpecContext outside of Ginkgo.
+type specContext struct{ context.Context }
+
+func (specContext) SpecReport() ginkgo.SpecReport { return ginkgo.SpecReport{} }
+
+func (specContext) AttachProgressReporter(func() string) func() { return func() {} }
+
+func (s specContext) WrappedContext() context.Context { return s.Context }

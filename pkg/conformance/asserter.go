@@ -9,6 +9,8 @@ import (
 
 	"github.com/onsi/gomega"
 	"github.com/onsi/gomega/types"
+
+	"github.com/vaultproof/vaultproof/pkg/conformance/outcome"
 )
 
 // asserter is a Gomega that records whether each assertion had a value to evaluate. Gomega itself passes only a
@@ -38,11 +40,11 @@ func (s *observation) verdict(message string) error {
 	case errors.As(cmp.Or(s.observationErr, s.nested, s.mismatch), &final):
 		return final.error
 	case s.observationErr != nil:
-		return inconclusive{s.observationErr}
+		return outcome.Inconclusive{Cause: s.observationErr}
 	case s.nested != nil, s.mismatch != nil:
 		return cmp.Or(s.nested, s.mismatch)
 	case s.until != nil && s.until.Err() != nil: // the assertion held until the context ended
-		return inconclusive{errors.New(message)}
+		return outcome.Inconclusive{Cause: errors.New(message)}
 	}
 	return cmp.Or(s.because, errors.New(message))
 }
@@ -180,5 +182,6 @@ func isCanceled(in reflect.Value) bool {
 // plainError is an error that Gomega prints as its text, without its fields.
 type plainError struct{ error }
 
-func (e plainError) Unwrap() error                { return e.error }
+func (e plainError) Unwrap() error { return e.error }
+
 func (e plainError) FormattedGomegaError() string { return e.Error() }

@@ -2,14 +2,12 @@ package conformance
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
-	"runtime/debug"
-	"slices"
 	"sync"
 	"time"
 
+	"github.com/vaultproof/vaultproof/pkg/conformance/outcome"
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/fault/inject"
 	"github.com/vaultproof/vaultproof/pkg/kube"
@@ -66,10 +64,7 @@ type Case struct {
 	// ID identifies the run, and is a label on every object that the run creates. Dir is the run's directory.
 	ID, Dir string
 
-	session *session
-	steps   *stepLog                          // nil outside of Ginkgo
-	audit   bool                              // the run is read-only
-	later   func(func(context.Context) error) // implements DeferCleanup
+	host Host // the zero value outside a run
 
 	mu             sync.Mutex
 	measurements   map[string]float64
@@ -85,34 +80,22 @@ type Case struct {
 	expiries       []report.Expiry
 }
 
-// These error types represent the results other than passed and failed.
-type (
-	skipped            struct{ reason string }
-	notApplicableError struct{ reason string }
-	inconclusive       struct{ cause error }
-)
-
-func (e skipped) Error() string            { return e.reason }
-func (e notApplicableError) Error() string { return e.reason }
-func (e inconclusive) Error() string       { return e.cause.Error() }
-func (e inconclusive) Unwrap() error       { return e.cause }
-
 // Skip returns the error that skips the check, for example because the target lacks the component under test. A
 // skipped check prevents certification if it is required.
 func (r *Case) Skip(format string, args ...any) error {
-	return skipped{fmt.Sprintf(format, args...)}
+	return outcome.Skipped{Reason: fmt.Sprintf(format, args...)}
 }
 
 // NotApplicable returns the error for a check that discovers at run time that it does not apply to this Vault. As
 // with an unmet Need, the verdict is not affected, and the report lists the check with the reason. Never use it after
 // a failed request.
 func (r *Case) NotApplicable(format string, args ...any) error {
-	return notApplicableError{fmt.Sprintf(format, args...)}
+	return outcome.NotApplicable{Reason: fmt.Sprintf(format, args...)}
 }
 
 // Inconclusive returns the error for a check that cannot determine its result.
 func (r *Case) Inconclusive(format string, args ...any) error {
-	return inconclusive{fmt.Errorf(format, args...)}
+	return outcome.Inconclusive{Cause: fmt.Errorf(format, args...)}
 }
 
 // ObservationError wraps an error that prevented an observation, so that the check is inconclusive instead of failed.
@@ -121,7 +104,7 @@ func (r *Case) ObservationError(err error) error {
 	if err == nil {
 		return nil
 	}
-	return inconclusive{err}
+	return outcome.Inconclusive{Cause: err}
 }
 
 // Measure records a value for the report. End the name with the unit, as in outage_ms.
@@ -153,22 +136,11 @@ func (r *Case) Waited(what report.Wait, began time.Time) {
 func (r *Case) Image(official string) string { return kube.InRegistry(r.Registry, official) }
 
 // Fault records a fault for the report.
-func (r *Case) Fault(f report.Fault) { r.session.addFault(f) }
+func (r *Case) Fault(f report.Fault) { r.host.AddFault(f) }
 
 // AmendFaults calls edit for each fault recorded so far. A check that evaluates the entire run uses it to add
 // results, such as the number of lost writes.
-func (r *Case) AmendFaults(edit func(*report.Fault)) { r.session.amendFaults(edit) }
-
-// Selected reports whether the run includes another check.
-func (r *Case) Selected(id string) bool { return slices.Contains(r.session.selected, id) }
-
-// BudgetOf returns the outage budget of another check, or 0 if that check has none.
-func (r *Case) BudgetOf(id string) time.Duration {
-	if r.session == nil { // outside a run
-		return 0
-	}
-	return r.session.budgets[id].P95
-}
+func (r *Case) AmendFaults(edit func(*report.Fault)) { r.host.AmendFaults(edit) }
 
 // Limits returns the limits that apply to a number of trials in addition to Budget. A median needs three trials.
 func (r *Case) Limits(trials int) report.Limits {
@@ -182,23 +154,21 @@ func (r *Case) Limits(trials int) report.Limits {
 
 // Note adds a message to the timeline.
 func (r *Case) Note(format string, args ...any) {
-	r.Log.Append(timeline.Event{Kind: timeline.Note, Subject: r.Check.ID, Value: r.session.redact(fmt.Sprintf(format, args...))})
+	r.Log.Append(timeline.Event{Kind: timeline.Note, Subject: r.Check.ID, Value: r.redact(fmt.Sprintf(format, args...))})
 }
 
 // Remark adds a note to the report. It does not affect the verdict.
 func (r *Case) Remark(format string, args ...any) {
-	r.session.mu.Lock()
-	defer r.session.mu.Unlock()
-	r.session.remarks = append(r.session.remarks, r.Check.ID+": "+r.session.redact(fmt.Sprintf(format, args...)))
+	r.host.Remark(r.Check.ID + ": " + r.redact(fmt.Sprintf(format, args...)))
 }
 
 // DeferCleanup runs f when the check ends, whatever its result, with a timeout of one minute. An error from f is
 // reported as an infrastructure failure.
 func (r *Case) DeferCleanup(f func(context.Context) error) {
-	r.later(func(ctx context.Context) error {
-		err := r.session.guard(func() error { return f(ctx) }) // a panic must not skip the other functions
+	r.host.Defer(func(ctx context.Context) error {
+		err := outcome.Guard(func() error { return f(ctx) }) // a panic must not skip the other functions
 		if err != nil {
-			r.session.recordInfraFailure(fmt.Sprintf("cleaning up after %s: %v", r.Check.ID, err))
+			r.host.InfraFailure(fmt.Sprintf("cleaning up after %s: %v", r.Check.ID, err))
 		}
 		return err
 	})
@@ -213,19 +183,12 @@ func (r *Case) Scanner(ctx context.Context) (*leak.Scanner, error) {
 	return leak.NewTested(needles...)
 }
 
-var errPanicked = errors.New("the check panicked")
-
-// guard converts a panic in a check to an inconclusive result. A bug in a check is no evidence about Vault, and must
-// not prevent the report.
-func (s *session) guard(f func() error) (err error) {
-	defer func() {
-		switch p := recover().(type) {
-		case nil:
-		case inconclusive: // from Observe
-			err = p
-		default:
-			err = inconclusive{fmt.Errorf("%w: %v\n%s", errPanicked, p, debug.Stack())}
-		}
-	}()
-	return f()
+// IsFailure reports whether err, returned by a check, means that the check failed, as opposed to being skipped, not
+// applicable or inconclusive. Among joined errors, a failure wins.
+func IsFailure(err error) bool {
+	status, _ := outcome.Of(err)
+	return status == report.Failed
 }
+
+// TimelineFile is the file in the run's directory that contains the raw events.
+const TimelineFile = "timeline.ndjson"

@@ -3,7 +3,8 @@ package conformance
 import (
 	"fmt"
 	"slices"
-	"strings"
+
+	"github.com/vaultproof/vaultproof/pkg/conformance/outcome"
 )
 
 // Cause is one reason for which a check can fail. An acceptance covers one cause on one object, so a check that can
@@ -29,20 +30,18 @@ type Cause struct {
 	Blocks Blocks
 }
 
-var otherProblems = map[string][]Cause{}
-
 // Explain registers the causes of a check that have their own Problem, so that `vaultproof explain` lists every title
 // under which the check reports a finding, and those that set Blocks. Call it from
 // a package-level variable: var _ = Explain(…).
 func Explain(check Check, causes ...Cause) bool {
-	otherProblems[check.ID] = append(otherProblems[check.ID], causes...)
+	registry.Causes[check.ID] = append(registry.Causes[check.ID], causes...)
 	return true
 }
 
 // OtherProblems returns the causes with a Problem that were registered with [Explain].
 func (c Check) OtherProblems() []Cause {
 	onlyBlocks := func(cause Cause) bool { return cause.Problem == "" && cause.Blocks != 0 }
-	return slices.DeleteFunc(slices.Clone(otherProblems[c.ID]), onlyBlocks)
+	return slices.DeleteFunc(slices.Clone(registry.Causes[c.ID]), onlyBlocks)
 }
 
 // Of returns the cause for one of several instances in an object, such as a listener's address or a variable's name.
@@ -99,19 +98,12 @@ func (all Causes) Wrap(object string, err error) error {
 	if !IsFailure(err) || len(all) == 0 {
 		return err
 	}
-	shared := sharedError{error: err}
+	shared := outcome.Shared{Err: err}
 	for _, c := range all {
-		shared.parts = append(shared.parts, c.Wrap(object, err))
+		shared.Parts = append(shared.Parts, c.Wrap(object, err))
 	}
 	return shared
 }
-
-type sharedError struct {
-	error
-	parts []error
-}
-
-func (e sharedError) Unwrap() []error { return e.parts }
 
 // causedError is a failure with its cause and its object.
 type causedError struct {
@@ -128,20 +120,5 @@ func Join(separator string, errs ...error) error {
 	if len(errs) == 0 {
 		return nil
 	}
-	return errorList{separator, errs}
+	return outcome.List{Separator: separator, Errs: errs}
 }
-
-type errorList struct {
-	separator string
-	errs      []error
-}
-
-func (l errorList) Error() string {
-	var texts []string
-	for _, err := range l.errs {
-		texts = append(texts, err.Error())
-	}
-	return strings.Join(texts, l.separator)
-}
-
-func (l errorList) Unwrap() []error { return l.errs }

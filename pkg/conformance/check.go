@@ -1,8 +1,8 @@
-// Package conformance runs checks against a Vault cluster on Kubernetes and writes a report with a verdict.
+// Package conformance is what the author of a check needs. A [Check] describes a requirement, [It] or [Assert] registers
+// it with a body, and the body gets a [Case] with the Vault and the load. A [Cause] names each reason for a failure.
+// Package suites runs the registered checks with [Options].
 //
-// A check is a Ginkgo spec in an ordinary .go file, registered with [It] or [Assert]. Any program can import the
-// checks that it needs and call [Run] or [Specs]. A profile selects the checks that must pass. This example adds a
-// check to a program that runs them, such as a test that calls suites.Run:
+// This example adds a check to a program that runs them, such as a test that calls suites.Run:
 //
 //	var _ = conformance.It(conformance.Check{
 //		ID: "OWN-01", Area: "own", Level: conformance.Must, Concurrency: conformance.ReadOnly,
@@ -139,18 +139,6 @@ const DefaultTimeout = 3 * time.Minute
 // [Case.NotApplicable] and [Case.Inconclusive] create the errors for the other results.
 type Body func(ctx ginkgo.SpecContext, r *Case) error
 
-// registered is a check with the arguments that were passed to It.
-type registered struct {
-	check    Check
-	kind     string
-	body     Body
-	location types.CodeLocation
-	// custom is true for a check that a user's program registered.
-	custom bool
-}
-
-var catalogue []registered
-
 const builtInPackages = "github.com/vaultproof/vaultproof/suites/"
 
 var (
@@ -158,7 +146,7 @@ var (
 	versionForm = regexp.MustCompile(`^[0-9]+\.[0-9]+$`)
 )
 
-// It registers a check of the kind Conformance or Chaos, for which [Run] and [Specs] create a Ginkgo spec. Call it
+// It registers a check of the kind Conformance or Chaos, for which a run creates a Ginkgo spec. Call it
 // from a package-level variable: var _ = It(…). It panics if the check is invalid or its ID is already registered.
 func It(check Check, kind string, body Body) bool { return register(check, kind, body) }
 
@@ -175,44 +163,15 @@ func register(check Check, kind string, body Body) bool {
 	runtime.Callers(3, callers)
 	caller, _ := runtime.CallersFrames(callers).Next()
 	custom := !strings.HasPrefix(caller.Function, builtInPackages)
-	catalogue = append(catalogue, registered{check, kind, withEvidence(body), types.NewCodeLocation(2), custom})
+	registry.Checks = append(registry.Checks, Entry{check, kind, withEvidence(body), types.NewCodeLocation(2), custom})
 	return true
 }
 
-// lookup returns the registered check with this ID, or the zero value.
-func lookup(id string) registered {
-	if i := slices.IndexFunc(catalogue, func(c registered) bool { return c.check.ID == id }); i >= 0 {
-		return catalogue[i]
-	}
-	return registered{}
-}
-
 // Kind returns Conformance or Chaos for a registered check, and otherwise "".
-func (c Check) Kind() string { return lookup(c.ID).kind }
+func (c Check) Kind() string { return registry.Lookup(c.ID).Kind }
 
 // checkTimeout returns the check's timeout.
 func (c Check) checkTimeout() time.Duration { return cmp.Or(c.Timeout, DefaultTimeout) }
-
-// specTimeout returns the timeout of the check's Ginkgo spec.
-func (c registered) specTimeout() time.Duration {
-	if c.kind == Chaos {
-		return loadTimeout + c.withClients()
-	}
-	return c.withClients()
-}
-
-// withClients returns the check's timeout plus the time for the client tests before and after it.
-func (c registered) withClients() time.Duration {
-	if c.mayDisrupt() {
-		return c.check.checkTimeout() + clientsTimeout
-	}
-	return c.check.checkTimeout()
-}
-
-// mayDisrupt reports whether the check restarts or breaks a Vault that has the traits for it.
-func (c registered) mayDisrupt() bool {
-	return c.check.Restarts != "" || c.check.Rehearsal || c.injectsFault()
-}
 
 func (c Check) validate(kind string) error {
 	switch {
@@ -253,9 +212,9 @@ func (c Check) validate(kind string) error {
 
 // Checks returns all registered checks, ordered by ID.
 func Checks() []Check {
-	checks := make([]Check, 0, len(catalogue))
-	for _, c := range catalogue {
-		checks = append(checks, c.check)
+	checks := make([]Check, 0, len(registry.Checks))
+	for _, c := range registry.Checks {
+		checks = append(checks, c.Check)
 	}
 	slices.SortFunc(checks, func(a, b Check) int { return cmp.Compare(a.ID, b.ID) })
 	return checks

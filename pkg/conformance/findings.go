@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/vaultproof/vaultproof/pkg/base/bounded"
+	"github.com/vaultproof/vaultproof/pkg/conformance/outcome"
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
@@ -22,12 +23,12 @@ func (r *Case) findingsOf(err error) (findings []report.Finding) {
 		if blocked, ok := errors.AsType[report.BlockedError](part.error); ok && blocked.By != r.Check.ID {
 			f.BlockedBy = blocked.By
 		}
-		i := slices.IndexFunc(findings, func(other report.Finding) bool { return sameCause(f, other) && f.BlockedBy == other.BlockedBy })
+		i := slices.IndexFunc(findings, func(other report.Finding) bool { return outcome.SameCause(f, other) && f.BlockedBy == other.BlockedBy })
 		if i < 0 {
 			i = len(findings)
 			findings = append(findings, f)
 		}
-		if message := r.session.redact(r.forProduct(part.message)); !slices.Contains(findings[i].Observed, message) {
+		if message := r.redact(r.forProduct(part.message)); !slices.Contains(findings[i].Observed, message) {
 			findings[i].Observed = append(findings[i].Observed, message)
 		}
 	}
@@ -40,10 +41,6 @@ func (r *Case) objectName(object string) string {
 		return object
 	}
 	return strings.Replace(cmp.Or(object, r.Target.Workload()), " "+r.Target.Namespace+"/", " ", 1)
-}
-
-func sameCause(a, b report.Finding) bool {
-	return a.Cause == b.Cause && a.Object == b.Object && a.Detail == b.Detail
 }
 
 // failurePart is an error that is not a list, with its innermost cause.
@@ -64,7 +61,7 @@ func split(err error, outer causedError) (parts []failurePart) {
 		return split(e.error, e)
 	case interface{ Unwrap() []error }:
 		// fmt.Errorf with several %w has the same method, but describes one error.
-		if _, isList := err.(errorList); isList || hasCause || len(joined(err)) > 1 {
+		if _, isList := err.(outcome.List); isList || hasCause || len(outcome.Joined(err)) > 1 {
 			for _, inner := range e.Unwrap() {
 				parts = append(parts, split(inner, outer)...)
 			}
@@ -88,63 +85,4 @@ func split(err error, outer causedError) (parts []failurePart) {
 	}
 	outer.error = err
 	return []failurePart{{outer, err.Error()}}
-}
-
-// linkCauses makes a cause that several checks report the finding of one, and a consequence in the others. Only the
-// chosen checks count, if there are any.
-func linkCauses(results []report.Check, chosen []string) {
-	type located struct {
-		check   *report.Check
-		finding *report.Finding
-	}
-	var all []located
-	for i, c := range results {
-		for j, f := range c.Findings {
-			if c.BlockedBy == "" && f.BlockedBy == "" && f.Cause != report.OtherCause &&
-				(len(chosen) == 0 || slices.Contains(chosen, c.ID)) {
-				all = append(all, located{&results[i], &c.Findings[j]})
-			}
-		}
-	}
-	// The first one keeps the finding. That must not be an optional check, nor escape an acceptance without a cause.
-	order := func(l located) (n int) {
-		if l.check.Level == report.Should {
-			n += 2
-		}
-		if !l.finding.Legacy {
-			n++
-		}
-		return n
-	}
-	slices.SortStableFunc(all, func(a, b located) int {
-		return cmp.Or(cmp.Compare(order(a), order(b)), cmp.Compare(a.finding.Rank(), b.finding.Rank()), cmp.Compare(a.check.ID, b.check.ID))
-	})
-	for _, l := range all {
-		first := all[slices.IndexFunc(all, func(other located) bool { return sameCause(*l.finding, *other.finding) })]
-		if first == l {
-			continue
-		}
-		l.finding.BlockedBy = first.check.ID
-		if !slices.ContainsFunc(l.check.Findings, func(f report.Finding) bool { return f.BlockedBy == "" }) {
-			l.check.BlockedBy = first.check.ID
-			redirect(results, l.check.ID, first.check.ID)
-		}
-	}
-}
-
-// redirect moves the consequences of a check that has become a consequence itself to the check that blocks it.
-func redirect(results []report.Check, from, to string) {
-	for i, c := range results {
-		if c.Status != report.Failed || c.ID == to {
-			continue
-		}
-		if c.BlockedBy == from {
-			results[i].BlockedBy = to
-		}
-		for j, f := range c.Findings {
-			if f.BlockedBy == from {
-				c.Findings[j].BlockedBy = to
-			}
-		}
-	}
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/vaultproof/vaultproof/pkg/conformance/outcome"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
@@ -36,7 +37,7 @@ func TestFindingsOfAnError(t *testing.T) {
 		},
 		"blocked":        {blocked, []string{"other, StatefulSet vault, true: no TLS"}, "TLS-05"},
 		"partly blocked": {errors.Join(blocked, added.Errorf("", "b")), []string{"other, StatefulSet vault, true: no TLS", "added, StatefulSet vault, false: b"}, ""},
-		"no failure":     {added.Wrap("", skipped{"later"}), nil, ""},
+		"no failure":     {added.Wrap("", outcome.Skipped{Reason: "later"}), nil, ""},
 	} {
 		result := resultOfError("OWN-01", c.err)
 		var got []string
@@ -46,29 +47,6 @@ func TestFindingsOfAnError(t *testing.T) {
 		if !slices.Equal(got, c.want) || result.BlockedBy != c.blockedBy {
 			t.Errorf("%s: got %q, blocked by %q", name, got, result.BlockedBy)
 		}
-	}
-}
-
-func TestOneCauseInTwoChecks(t *testing.T) {
-	shared := Cause{ID: "shared", Risk: RiskData, Problem: "its own headline"}
-	results := []report.Check{
-		resultOfError("OWN-01", shared.Errorf("", "a")), resultOfError("OWN-02", shared.Errorf("", "b")),
-		resultOfError("OWN-03", shared.Errorf("Service s", "c")), resultOfError("OWN-04", errors.New("d")), resultOfError("OWN-05", errors.New("e")),
-		resultOfError("OWN-06", report.BlockedError{By: "OWN-02", Reason: "f"}),
-	}
-	advise(results, []Check{{ID: "OWN-01", Remediation: Remediation{Risk: RiskOutage, Problem: "headline", Impact: "impact", Fix: "Fix it."}}})
-	linkCauses(results, nil)
-	for i, want := range []string{"", "OWN-01", "", "", "", "OWN-01"} {
-		if results[i].BlockedBy != want {
-			t.Errorf("%s is blocked by %q, want %q", results[i].ID, results[i].BlockedBy, want)
-		}
-	}
-	if got, want := *results[0].Findings[0].Advice, (report.Advice{Rank: 1, Problem: "its own headline", Mend: "Fix it."}); got != want {
-		t.Errorf("the advice is %+v, want %+v", got, want)
-	}
-	s := &session{accepted: []report.Acceptance{{Check: "OWN-01", Cause: "shared", Object: "StatefulSet vault", Until: "2999-01-01"}}}
-	if !s.accepts(resultOfError("OWN-02", shared.Errorf("", "b"))) || s.accepts(resultOfError("OWN-01", Cause{ID: "added"}.Errorf("", "b"))) {
-		t.Error("a restart precondition must be accepted for the same cause, and only for that")
 	}
 }
 

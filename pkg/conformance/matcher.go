@@ -7,6 +7,8 @@ import (
 
 	"github.com/onsi/gomega"
 	"github.com/onsi/gomega/types"
+
+	"github.com/vaultproof/vaultproof/pkg/conformance/outcome"
 )
 
 // Matcher returns a Gomega matcher for values of type T. The value matches if evaluate returns nil. In [Assert], any
@@ -15,7 +17,7 @@ func Matcher[T any](evaluate func(T) error) types.GomegaMatcher {
 	return &errorMatcher{evaluate: func(actual any) error {
 		value, ok := actual.(T)
 		if !ok && actual != nil {
-			return Violation(inconclusive{fmt.Errorf("the matcher expects a %s, but got a %T", reflect.TypeFor[T](), actual)})
+			return Violation(outcome.Inconclusive{Cause: fmt.Errorf("the matcher expects a %s, but got a %T", reflect.TypeFor[T](), actual)})
 		}
 		return evaluate(value)
 	}}
@@ -79,7 +81,7 @@ func (m recordedMatcher) Match(actual any) (bool, error) {
 	case !IsFailure(err), errors.As(err, new(violation)):
 		s.mismatch = err
 	case s.because != nil: // the description does not apply to a value that the matcher cannot evaluate
-		s.mismatch = inconclusive{fmt.Errorf("the check cannot evaluate a %T with a %T", actual, m.GomegaMatcher)}
+		s.mismatch = outcome.Inconclusive{Cause: fmt.Errorf("the check cannot evaluate a %T with a %T", actual, m.GomegaMatcher)}
 	}
 	return matches, err
 }

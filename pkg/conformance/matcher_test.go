@@ -9,6 +9,7 @@ import (
 
 	. "github.com/onsi/gomega"
 
+	"github.com/vaultproof/vaultproof/pkg/conformance/outcome"
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
@@ -68,7 +69,7 @@ func TestAssertionsKeepTheirResultAndReason(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				if status, reason := outcome(r.Intercept(t.Context(), c.assert)); status != c.status || reason != c.reason {
+				if status, reason := outcome.Of(r.Intercept(t.Context(), c.assert)); status != c.status || reason != c.reason {
 					t.Errorf("got %s (%q), want %s (%q)", status, reason, c.status, c.reason)
 				}
 			})

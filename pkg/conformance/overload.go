@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/vaultproof/vaultproof/pkg/conformance/outcome"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 )
 
@@ -45,7 +46,7 @@ func (m Machine) Overload() string {
 // Machine returns the state of the machine between from and to. t is nil if no load is running.
 func (t *Traffic) Machine(events []timeline.Event, from, to time.Time) Machine {
 	m := Machine{Contention: t.Contention(events, from, to)}
-	if t != nil && t.prober != nil {
+	if t != nil && t.Load != nil {
 		m.Late = t.Lateness(from, to)
 	}
 	return m
@@ -55,12 +56,13 @@ func (t *Traffic) Machine(events []timeline.Event, from, to time.Time) Machine {
 type overloadError struct{ cause error }
 
 func (e overloadError) Error() string { return e.cause.Error() }
+
 func (e overloadError) Unwrap() error { return e.cause }
 
 // Overloaded returns the error for a check that is inconclusive because the machine was overloaded. The run does not
 // retry the check.
 func (r *Case) Overloaded(format string, args ...any) error {
-	return inconclusive{overloadError{fmt.Errorf(format, args...)}}
+	return outcome.Inconclusive{Cause: overloadError{fmt.Errorf(format, args...)}}
 }
 
 // IsOverloaded reports whether err, returned by a check, is inconclusive only because the machine was overloaded.
@@ -72,8 +74,8 @@ func IsOverloaded(err error) bool {
 // for a reason that is independent of its result, such as the state of the machine before the injection.
 func (r *Case) Repeat(why error) {
 	r.Note("%v", why)
-	if r.session != nil {
-		r.session.progress.discarded(r.session.printable(why.Error()))
+	if r.host.Runner != nil {
+		r.host.Discard(why.Error())
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -12,6 +12,7 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 	clienttesting "k8s.io/client-go/testing"
 
+	"github.com/vaultproof/vaultproof/pkg/conformance/outcome"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
@@ -22,11 +23,11 @@ func TestMissingPodsFailAndListErrorsAreInconclusive(t *testing.T) {
 	verdicts := func(want report.Status) {
 		t.Helper()
 		_, err := r.Pods(t.Context())
-		if status, reason := outcome(err); status != want {
+		if status, reason := outcome.Of(err); status != want {
 			t.Errorf("listing the pods makes the check %s (%s), want %s", status, reason, want)
 		}
 		_, err = r.State(t.Context())
-		if status, reason := outcome(err); status != want {
+		if status, reason := outcome.Of(err); status != want {
 			t.Errorf("querying the pods makes the check %s (%s), want %s", status, reason, want)
 		}
 	}
@@ -44,7 +45,7 @@ func TestMissingPodsFailAndListErrorsAreInconclusive(t *testing.T) {
 func TestMissingPodsFailDespiteObserve(t *testing.T) {
 	r := &Case{Target: &target.Target{Client: fake.NewClientset(), Selector: labels.Everything()}}
 	_ = r.Intercept(t.Context(), func(gomega.Gomega) { Observe(r.Pods(t.Context())) })
-	if err := r.provenFailure(); !errors.Is(err, errNoPod) {
-		t.Errorf("got the proven failure %v, want %v", err, errNoPod)
+	if err := r.provenFailure(); !errors.Is(err, outcome.ErrNoPod) {
+		t.Errorf("got the proven failure %v, want %v", err, outcome.ErrNoPod)
 	}
 }

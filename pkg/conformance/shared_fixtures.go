@@ -13,11 +13,12 @@ import (
 // clearTimeout limits each cleanup function that runs after all checks.
 const clearTimeout = 3 * time.Minute
 
-// fixtureCache holds the fixtures that several checks of a run share.
-type fixtureCache struct {
+// Fixtures holds what the checks of a run share. The zero value is empty. Only the runner needs it.
+type Fixtures struct {
 	mu       sync.Mutex
 	fixtures map[string]*sharedFixture
 	undo     []func(context.Context) error
+	health   healthWaiter
 }
 
 // sharedFixture is built by the first check that requests it, while the others wait.
@@ -35,9 +36,9 @@ type decisionKey struct{}
 // from build is cached too, unless the calling check timed out or the machine was overloaded. build should register
 // its cleanup with [Case.AtEnd] before it creates anything. Gates build their fixtures again before each disruption.
 func Share[T any](ctx context.Context, r *Case, name string, build func(context.Context) (T, error)) (T, error) {
-	cache, deciding := ctx.Value(decisionKey{}).(*fixtureCache)
+	cache, deciding := ctx.Value(decisionKey{}).(*Fixtures)
 	if !deciding {
-		cache = &r.session.shared
+		cache = r.host.Fixtures
 	}
 	return share(ctx, cache.get(name), func(f *sharedFixture) bool { return f.built.IsZero() }, build)
 }
@@ -47,7 +48,7 @@ func Share[T any](ctx context.Context, r *Case, name string, build func(context.
 func Keep[T any](
 	ctx context.Context, r *Case, name string, lifetime time.Duration, build func(context.Context) (T, error),
 ) (T, error) {
-	return share(ctx, r.session.shared.get(name), func(f *sharedFixture) bool {
+	return share(ctx, r.host.Fixtures.get(name), func(f *sharedFixture) bool {
 		return time.Since(f.built) > lifetime || f.err != nil && !target.Denied(f.err)
 	}, build)
 }
@@ -70,9 +71,9 @@ func share[T any](
 
 // AtEnd runs f after the last check, however the run ends. The functions run in reverse order of registration. An
 // error from f is reported as an infrastructure failure.
-func (r *Case) AtEnd(f func(context.Context) error) { r.session.shared.add(f) }
+func (r *Case) AtEnd(f func(context.Context) error) { r.host.Fixtures.add(f) }
 
-func (s *fixtureCache) get(name string) *sharedFixture {
+func (s *Fixtures) get(name string) *sharedFixture {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.fixtures == nil {
@@ -84,14 +85,14 @@ func (s *fixtureCache) get(name string) *sharedFixture {
 	return s.fixtures[name]
 }
 
-func (s *fixtureCache) add(f func(context.Context) error) {
+func (s *Fixtures) add(f func(context.Context) error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.undo = append(s.undo, f)
 }
 
-// clear runs the cleanup functions in reverse order.
-func (s *fixtureCache) clear(ctx context.Context) error {
+// Clear runs the cleanup functions in reverse order.
+func (s *Fixtures) Clear(ctx context.Context) error {
 	s.mu.Lock()
 	undo := s.undo
 	s.undo = nil
@@ -103,4 +104,16 @@ func (s *fixtureCache) clear(ctx context.Context) error {
 		cancel()
 	}
 	return errors.Join(errs...)
+}
+
+// Forget makes the next checks build their fixtures again. The cleanup functions remain.
+func (s *Fixtures) Forget() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.fixtures = nil
+}
+
+// Override returns a context in which [Share] uses these fixtures instead of those of the run.
+func (s *Fixtures) Override(ctx context.Context) context.Context {
+	return context.WithValue(ctx, decisionKey{}, s)
 }

@@ -8,11 +8,11 @@ import (
 )
 
 func TestSharedFixtureIsBuiltOnce(t *testing.T) {
-	s := &session{}
+	shared := &Fixtures{}
 	made := 0
 	build := func(context.Context) (int, error) { made++; return 7, nil }
 	for range 2 {
-		if got, err := Share(t.Context(), &Case{session: s}, "seven", build); got != 7 || err != nil {
+		if got, err := Share(t.Context(), &Case{host: Host{Fixtures: shared}}, "seven", build); got != 7 || err != nil {
 			t.Errorf("got %d (%v), want 7", got, err)
 		}
 	}
@@ -22,7 +22,7 @@ func TestSharedFixtureIsBuiltOnce(t *testing.T) {
 }
 
 func TestFixtureErrorIsCachedUnlessTheContextEnded(t *testing.T) {
-	r := &Case{session: &session{}}
+	r := &Case{host: Host{Fixtures: &Fixtures{}}}
 	over, cancel := context.WithCancel(t.Context())
 	cancel()
 	built := 0
@@ -47,18 +47,18 @@ func TestFixtureErrorIsCachedUnlessTheContextEnded(t *testing.T) {
 }
 
 func TestSharedFixturesAreCleanedUpInReverseOrder(t *testing.T) {
-	r := &Case{session: &session{}}
+	r := &Case{host: Host{Fixtures: &Fixtures{}}}
 	order := ""
 	r.AtEnd(func(context.Context) error { order += "a"; return nil })
 	r.AtEnd(func(context.Context) error { order += "b"; return errors.New("b stays") })
-	err := r.session.shared.clear(t.Context())
+	err := r.host.Fixtures.Clear(t.Context())
 	if order != "ba" {
 		t.Errorf("cleaned up in the order %q, want ba", order)
 	}
 	if err == nil || !strings.Contains(err.Error(), "b stays") {
 		t.Errorf("got %v, want the error of b", err)
 	}
-	if err := r.session.shared.clear(t.Context()); err != nil || order != "ba" {
+	if err := r.host.Fixtures.Clear(t.Context()); err != nil || order != "ba" {
 		t.Errorf("a second cleanup ran: %q (%v)", order, err)
 	}
 }

@@ -3,20 +3,16 @@ package conformance
 import (
 	"context"
 	"errors"
-	"fmt"
-	"reflect"
 	"slices"
 	"strings"
 
 	"github.com/onsi/ginkgo/v2"
 
 	"github.com/vaultproof/vaultproof/pkg/base/bounded"
+	"github.com/vaultproof/vaultproof/pkg/conformance/outcome"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
-
-// maxUnchecked limits the failed requests that the reason of a check names.
-const maxUnchecked = 8
 
 // Unchecked records that a request failed, so that a part of the check, such as "the auth roles", was not evaluated.
 // The check continues. It can still fail, and is otherwise inconclusive, whatever it returns. In the profile audit, a
@@ -24,7 +20,7 @@ const maxUnchecked = 8
 //
 // Use [Case.NotTested] for something that cannot be known although no request failed.
 func (r *Case) Unchecked(what string, err error) {
-	for _, cause := range joined(err) {
+	for _, cause := range outcome.Joined(err) {
 		part := uncheckedPart{what, cause}
 		if r.excuse(part) {
 			continue
@@ -43,7 +39,7 @@ func (r *Case) Requires(ctx context.Context, what string, needed ...target.Permi
 	missing, err := r.Target.Missing(ctx, needed)
 	errs := []error{err}
 	for _, p := range missing {
-		errs = append(errs, uncheckedPart{what, missingPermission(p)})
+		errs = append(errs, uncheckedPart{what, outcome.MissingPermission(p)})
 	}
 	return r.ObservationError(errors.Join(errs...))
 }
@@ -75,24 +71,24 @@ func withEvidence(body Body) Body {
 // conclude combines the result of a check with what it has recorded since the last call.
 func (r *Case) conclude(err error) error {
 	r.mu.Lock()
-	unchecked := missingEvidence(r.unchecked)
+	unchecked := outcome.MissingEvidence(r.unchecked)
 	r.unchecked = nil
 	if len(unchecked) > 0 {
 		r.failedRequests = unchecked
 	}
 	r.mu.Unlock()
 	if proven := r.provenFailure(); proven != nil && !IsFailure(err) {
-		if status, reason := outcome(err); status == report.Inconclusive {
+		if status, reason := outcome.Of(err); status == report.Inconclusive {
 			r.failedRequests = err
 			r.NotTested("%s", reason)
 		}
 		err = proven
 	}
 	if IsFailure(err) {
-		for _, text := range unchecked.texts() {
+		for _, text := range unchecked.Texts() {
 			r.NotTested("%s", text)
 		}
-		for _, proven := range joined(r.provenFailure()) { // accepting the last cause must not hide an earlier one
+		for _, proven := range outcome.Joined(r.provenFailure()) { // accepting the last cause must not hide an earlier one
 			if errors.As(proven, new(causedError)) && !strings.Contains(err.Error(), proven.Error()) {
 				err = errors.Join(err, proven)
 			}
@@ -103,8 +99,8 @@ func (r *Case) conclude(err error) error {
 	if len(unchecked) == 0 {
 		return err
 	}
-	if errors.As(err, new(inconclusive)) || errors.As(err, new(skipped)) {
-		return append(missingEvidence{err}, unchecked...)
+	if errors.As(err, new(outcome.Inconclusive)) || errors.As(err, new(outcome.Skipped)) {
+		return append(outcome.MissingEvidence{err}, unchecked...)
 	}
 	return unchecked
 }
@@ -118,57 +114,5 @@ type uncheckedPart struct {
 func (e uncheckedPart) Error() string {
 	return "cannot check " + e.what + ": " + bounded.Sentence(e.cause)
 }
+
 func (e uncheckedPart) Unwrap() error { return e.cause }
-
-// missingPermission is a permission that an access review denied.
-type missingPermission target.Permission
-
-func (e missingPermission) Error() string {
-	return "the kubeconfig user lacks permission to " + target.Permission(e).String()
-}
-
-// missingEvidence makes a check inconclusive, whatever the types of its errors are.
-type missingEvidence []error
-
-func (e missingEvidence) Error() string   { return strings.Join(e.texts(), "; ") }
-func (e missingEvidence) Unwrap() []error { return e }
-
-func (e missingEvidence) texts() []string {
-	var texts []string
-	for _, err := range e[:min(len(e), maxUnchecked)] {
-		texts = append(texts, err.Error())
-	}
-	if more := len(e) - len(texts); more > 0 {
-		texts = append(texts, fmt.Sprintf("%d more requests failed", more))
-	}
-	return texts
-}
-
-// onlyDenied reports whether every cause of an error is a missing permission, so that a retry would not help.
-func onlyDenied(err error) bool {
-	causes := joined(err)
-	if unchecked, ok := errors.AsType[missingEvidence](err); ok {
-		causes = unchecked
-	}
-	return !slices.ContainsFunc(causes, func(cause error) bool { return !target.Denied(cause) && !errors.As(cause, new(missingPermission)) })
-}
-
-// joined splits the result of errors.Join, even if it is wrapped. Any other error is its own only part.
-func joined(err error) []error {
-	for inner := err; inner != nil; inner = errors.Unwrap(inner) {
-		if list, ok := inner.(interface{ Unwrap() []error }); ok && isJoin(inner) {
-			var parts []error
-			for _, part := range list.Unwrap() {
-				parts = append(parts, joined(part)...)
-			}
-			return parts
-		}
-	}
-	if err == nil {
-		return nil
-	}
-	return []error{err}
-}
-
-// isJoin distinguishes the result of errors.Join from that of fmt.Errorf with several %w, which describes one error.
-func isJoin(err error) bool { return reflect.TypeOf(err) == reflect.TypeOf(errors.Join(err, err)) }

@@ -12,7 +12,7 @@ import (
 // check's result, and change neither that result nor the verdict. A repeated warning is recorded once.
 func (r *Case) Warn(format string, args ...any) { r.WarnAbout("", format, args...) }
 
-// WarnAbout is like Warn for one object, such as "Secret vault/keys". See [StaticResult.WarningObjects].
+// WarnAbout is like Warn for one object, such as "Secret vault/keys". lint reports the warning at that object.
 func (r *Case) WarnAbout(object, format string, args ...any) {
 	advice := &report.Advice{Rank: int(r.Check.Remediation.Risk)}
 	r.warn(warning{Warning: report.Warning{Text: fmt.Sprintf(format, args...), Advice: advice}, object: object})
@@ -43,20 +43,11 @@ type warning struct {
 }
 
 func (r *Case) warn(w warning) {
-	w.Check, w.Text = r.Check.ID, r.session.redact(w.Text)
+	w.Check, w.Text = r.Check.ID, r.redact(w.Text)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !slices.ContainsFunc(r.warnings, func(other warning) bool { return other.Text == w.Text }) {
 		r.warnings = append(r.warnings, w)
-	}
-}
-
-// addWarning adds a warning to a result, unless the result already has it.
-func addWarning(result *report.Check, w report.Warning) {
-	if !slices.Contains(result.Warnings, w.Text) {
-		w.Check = result.ID
-		result.Warnings = append(result.Warnings, w.Text)
-		result.WarningDetails = append(result.WarningDetails, w)
 	}
 }
 
@@ -74,7 +65,7 @@ func (r *Case) Cover(c report.Coverage) {
 // Omit names an object that the check does not evaluate, such as "auth/prod/, which uses another cluster". The check's
 // result lists it. Unlike a warning, it calls for no action. For a failed request, use [Case.Unchecked].
 func (r *Case) Omit(format string, args ...any) {
-	object := r.session.redact(fmt.Sprintf(format, args...))
+	object := r.redact(fmt.Sprintf(format, args...))
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !slices.Contains(r.omitted, object) {

@@ -73,16 +73,6 @@ func TestWarningsQualifyTheTitleOfAPass(t *testing.T) {
 	}
 }
 
-func TestWarningOfAMonitorKeepsItsTypeAndQualifiesThePass(t *testing.T) {
-	check := Check{ID: "OWN-01", Title: "no log has a secret"}
-	atRest, monitor := &Case{Check: check}, &Case{Check: check}
-	monitor.NotTested("one log is lost")
-	got := withMonitorResult(atRest.result(nil, 0), monitor.result(nil, 0))
-	g := gomega.NewWithT(t)
-	g.Expect(got.TypedWarnings()).To(gomega.ConsistOf(gomega.HaveField("NotTested", true)))
-	g.Expect(got.Verified).To(gomega.Equal("no log has a secret, as far as the run could test"))
-}
-
 func TestNarrowerTitleAppliesOnlyToAPass(t *testing.T) {
 	r := &Case{Check: Check{ID: "OWN-01", Title: "a and b work"}}
 	r.PassesAs("a works")

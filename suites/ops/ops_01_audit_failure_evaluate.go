@@ -9,10 +9,10 @@ import (
 	"github.com/hashicorp/vault/api"
 	. "github.com/onsi/gomega"
 
-	"github.com/vaultproof/vaultproof/pkg/alert"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/record/history"
 	"github.com/vaultproof/vaultproof/pkg/trial"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/alert"
 )
 
 // haveSucceededSince verifies that no test request has failed since the given time.

@@ -20,10 +20,10 @@ import (
 	"github.com/hashicorp/vault/api"
 	. "github.com/onsi/gomega"
 
-	"github.com/vaultproof/vaultproof/pkg/alert"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/record/history"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/alert"
 )
 
 func fileDevice(path, file string) device {

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/vaultproof/vaultproof/pkg/alert"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/alert"
 )
 
 func stockRules(t *testing.T) alert.Rules {

@@ -19,11 +19,12 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 	"k8s.io/client-go/rest"
 
+	"github.com/vaultproof/vaultproof/fixtures/tenant/tenancy"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/target/ingress"
-	"github.com/vaultproof/vaultproof/pkg/tenancy"
+	"github.com/vaultproof/vaultproof/suites/internal/run"
 )
 
 // stepCheck runs stepUnderTest as a check, because the complete checks require Terraform and a tenant cluster.
@@ -99,7 +100,7 @@ func cancelAfterFirstResponse(t *testing.T, status int) (context.Context, *Env) 
 }
 
 // newEvaluator returns an evaluator for a fake cluster that has only Vault's StatefulSet.
-func newEvaluator(t *testing.T) *conformance.Evaluator {
+func newEvaluator(t *testing.T) *run.Evaluator {
 	mux := http.NewServeMux()
 	mux.HandleFunc("/version", func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = io.WriteString(w, `{"major": "1", "minor": "34", "gitVersion": "v1.34.0"}`)
@@ -108,10 +109,10 @@ func newEvaluator(t *testing.T) *conformance.Evaluator {
 	t.Cleanup(server.Close)
 	set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: "vault"}}
 	set.Spec.Template.Spec.Containers = []corev1.Container{{Name: "vault"}}
-	evaluator, err := conformance.NewEvaluator(t.Context(), &target.Target{
+	evaluator, err := run.NewEvaluator(t.Context(), &target.Target{
 		Config: &rest.Config{Host: server.URL}, Client: fake.NewClientset(set),
 		Namespace: set.Namespace, StatefulSet: set.Name, Container: "vault", Selector: labels.Everything(),
-	}, conformance.Options{})
+	}, conformance.Options{}, run.Clients{})
 	NewWithT(t).Expect(err).NotTo(HaveOccurred())
 	return evaluator
 }

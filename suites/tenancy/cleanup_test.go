@@ -12,8 +12,8 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 	clienttesting "k8s.io/client-go/testing"
 
+	"github.com/vaultproof/vaultproof/fixtures/tenant/tenancy"
 	"github.com/vaultproof/vaultproof/pkg/kube"
-	"github.com/vaultproof/vaultproof/pkg/tenancy"
 )
 
 func TestOnlyLeftoversOfRunsAreSweptFromTheCluster(t *testing.T) {

@@ -15,10 +15,10 @@ import (
 	"github.com/hashicorp/vault/api"
 
 	"github.com/vaultproof/vaultproof/deploy/terraform/runner"
+	"github.com/vaultproof/vaultproof/fixtures/tenant/tenancy"
 	"github.com/vaultproof/vaultproof/pkg/base/owned"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/kube"
-	"github.com/vaultproof/vaultproof/pkg/tenancy"
 	"github.com/vaultproof/vaultproof/pkg/vault/vaultclient"
 	"github.com/vaultproof/vaultproof/pkg/vault/vaulthcl"
 )

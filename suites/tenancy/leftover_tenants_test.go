@@ -11,8 +11,8 @@ import (
 	"github.com/vaultproof/vaultproof/deploy/terraform"
 	"github.com/vaultproof/vaultproof/deploy/terraform/runner"
 	"github.com/vaultproof/vaultproof/deploy/terraform/terraformtest"
+	"github.com/vaultproof/vaultproof/fixtures/tenant/tenancy"
 	"github.com/vaultproof/vaultproof/pkg/base/owned"
-	"github.com/vaultproof/vaultproof/pkg/tenancy"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testvault"
 	"github.com/vaultproof/vaultproof/pkg/vault/vaultclient"
 )

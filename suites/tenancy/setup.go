@@ -11,10 +11,10 @@ import (
 
 	"github.com/vaultproof/vaultproof/deploy/terraform"
 	"github.com/vaultproof/vaultproof/deploy/terraform/runner"
+	"github.com/vaultproof/vaultproof/fixtures/tenant/tenancy"
 	"github.com/vaultproof/vaultproof/fixtures/tenant/workload"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/kube"
-	"github.com/vaultproof/vaultproof/pkg/tenancy"
 	"github.com/vaultproof/vaultproof/pkg/trial"
 	"github.com/vaultproof/vaultproof/pkg/vault/vaultclient"
 )

@@ -11,7 +11,7 @@ import (
 
 	"github.com/hashicorp/vault/api"
 
-	"github.com/vaultproof/vaultproof/pkg/tenancy"
+	"github.com/vaultproof/vaultproof/fixtures/tenant/tenancy"
 )
 
 // answered returns the outcome of an attempt that got a status other than 200.

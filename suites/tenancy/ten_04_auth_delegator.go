@@ -16,11 +16,11 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
+	"github.com/vaultproof/vaultproof/fixtures/tenant/tenancy"
 	"github.com/vaultproof/vaultproof/fixtures/tenant/workload"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/pkg/tenancy"
 )
 
 var ten04 = conformance.Check{

@@ -10,7 +10,7 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 	kubetesting "k8s.io/client-go/testing"
 
-	"github.com/vaultproof/vaultproof/pkg/tenancy"
+	"github.com/vaultproof/vaultproof/fixtures/tenant/tenancy"
 )
 
 var pair = []tenancy.Tenant{tenancy.NewTenant("a"), tenancy.NewTenant("b")}

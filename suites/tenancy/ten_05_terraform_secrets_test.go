@@ -15,8 +15,8 @@ import (
 
 	"github.com/vaultproof/vaultproof/deploy/terraform/runner"
 	"github.com/vaultproof/vaultproof/deploy/terraform/terraformtest"
+	"github.com/vaultproof/vaultproof/fixtures/tenant/tenancy"
 	"github.com/vaultproof/vaultproof/pkg/record/leak"
-	"github.com/vaultproof/vaultproof/pkg/tenancy"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/vaultproof/vaultproof/deploy/terraform"
 	"github.com/vaultproof/vaultproof/deploy/terraform/runner"
 	"github.com/vaultproof/vaultproof/deploy/terraform/terraformtest"
-	"github.com/vaultproof/vaultproof/pkg/tenancy"
+	"github.com/vaultproof/vaultproof/fixtures/tenant/tenancy"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testvault"
 )

@@ -12,8 +12,8 @@ import (
 	"github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 
+	"github.com/vaultproof/vaultproof/fixtures/tenant/tenancy"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/pkg/tenancy"
 )
 
 var ten07 = conformance.Check{

@@ -11,9 +11,9 @@ import (
 	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/fixtures/tenant/journal"
+	"github.com/vaultproof/vaultproof/fixtures/tenant/tenancy"
 	"github.com/vaultproof/vaultproof/fixtures/tenant/workload"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/pkg/tenancy"
 	"github.com/vaultproof/vaultproof/pkg/trial"
 )
 

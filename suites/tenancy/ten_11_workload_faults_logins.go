@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"maps"
 
+	"github.com/vaultproof/vaultproof/fixtures/tenant/tenancy"
 	"github.com/vaultproof/vaultproof/fixtures/tenant/workload"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/probe"
-	"github.com/vaultproof/vaultproof/pkg/tenancy"
 )
 
 const (

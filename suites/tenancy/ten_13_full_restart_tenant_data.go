@@ -12,9 +12,9 @@ import (
 	"github.com/hashicorp/vault/api"
 	. "github.com/onsi/gomega"
 
+	"github.com/vaultproof/vaultproof/fixtures/tenant/tenancy"
 	"github.com/vaultproof/vaultproof/fixtures/tenant/workload"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/pkg/tenancy"
 )
 
 // samplePlaintext is the text that a tenant encrypts. It is not a secret.

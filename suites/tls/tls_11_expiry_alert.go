@@ -16,8 +16,8 @@ import (
 	. "github.com/onsi/gomega"
 	"github.com/prometheus/common/model"
 
-	"github.com/vaultproof/vaultproof/pkg/alert"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/alert"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/sidecar"
 )
 

@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/vaultproof/vaultproof/pkg/alert"
 	"github.com/vaultproof/vaultproof/pkg/base/issuer"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/alert"
 )
 
 func TestRenewedInTime(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/cli/lifecycle"
+	"github.com/vaultproof/vaultproof/suites/internal/run"
 )
 
 // Certify runs the checks of a profile, such as "smoke", "quick" or "failover", and fails the test unless the verdict
@@ -36,33 +37,35 @@ func (v *Vault) Report(t T, profile string, adjust ...func(*conformance.Options)
 		change(&opts)
 	}
 	v.disrupt(t, "running profile "+profile, func(ctx context.Context) error {
-		err := v.prepareRun(ctx, &opts, opts)
+		prepared, clients, err := v.prepareRun(ctx, opts, opts)
 		if err != nil {
 			return err
 		}
-		r, err = conformance.Evaluate(ctx, opts)
+		r, err = run.Evaluate(ctx, prepared, clients)
 		return err
 	})
 	return r
 }
 
 // prepareRun verifies that there is time for the checks of selection. On kind, it also creates what they need, and
-// points opts at it.
-func (v *Vault) prepareRun(ctx context.Context, opts *conformance.Options, selection conformance.Options) error {
-	selected, err := selection.Selected()
+// returns the options that select it.
+func (v *Vault) prepareRun(ctx context.Context, opts, selection conformance.Options) (conformance.Options, run.Clients, error) {
+	clients := v.clients
+	selected, err := run.Selected(selection)
 	if err != nil {
-		return err
+		return opts, clients, err
 	}
 	traits, _ := v.Target.Traits(ctx) // only for the estimate; the run reports the error
-	plan, err := selection.Plan(traits)
+	plan, err := run.PlanFor(selection, v.clients, traits)
 	if err != nil {
-		return err
+		return opts, clients, err
 	}
-	if err := requireTime(ctx, conformance.TimeoutFor(plan.Duration), "the profile"); err != nil {
-		return err
+	if err := requireTime(ctx, run.TimeoutFor(plan.Duration), "the profile"); err != nil {
+		return opts, clients, err
 	}
 	if v.kind == nil {
-		return nil
+		return opts, clients, nil
 	}
-	return v.kind.Prepare(ctx, opts, lifecycle.NeedsOf(*opts, selected))
+	opts, clients.Sleeper, err = v.kind.Prepare(ctx, opts, lifecycle.NeedsOf(opts, selected))
+	return opts, clients, err
 }

@@ -11,7 +11,7 @@ import (
 	"sigs.k8s.io/e2e-framework/pkg/env"
 	"sigs.k8s.io/e2e-framework/pkg/envconf"
 
-	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/suites/internal/run"
 )
 
 type contextKey struct{}
@@ -38,7 +38,7 @@ func Setup(opts Options) env.Func {
 // Finish deletes what [Setup] created. Pass it to Environment.Finish.
 func Finish() env.Func {
 	return func(ctx context.Context, _ *envconf.Config) (context.Context, error) {
-		conformance.DisableTestCache()
+		run.DisableTestCache()
 		if v, ok := ctx.Value(contextKey{}).(*Vault); ok {
 			return ctx, v.scope.close()
 		}
@@ -49,7 +49,7 @@ func Finish() env.Func {
 // FromContext returns the Vault of [Setup]. It also cleans up if t panics, when e2e-framework does not call [Finish].
 func FromContext(ctx context.Context, t T) *Vault {
 	t.Helper()
-	conformance.DisableTestCache() // Setup runs before the testing package opens its log
+	run.DisableTestCache() // Setup runs before the testing package opens its log
 	v, ok := ctx.Value(contextKey{}).(*Vault)
 	if !ok {
 		t.Fatalf("the context has no Vault: pass vaulttest.Setup to Environment.Setup")

@@ -13,6 +13,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/suites"
 	"github.com/vaultproof/vaultproof/suites/internal/cli/gotest"
+	"github.com/vaultproof/vaultproof/suites/internal/run"
+	"github.com/vaultproof/vaultproof/suites/internal/run/switches"
 )
 
 // kindFlag is nil until RegisterFlags is called.
@@ -32,15 +34,15 @@ func RegisterFlags() {
 // those that the ginkgo command passes, but none selects a cluster.
 func OptionsFromFlags(t testing.TB) Options {
 	t.Helper()
-	run, requested, err := readFlags()
+	given, requested, err := readFlags()
 	if err != nil {
 		t.Fatal(err)
 	}
-	opts := optionsOf(run)
+	opts := optionsOf(given)
 	config, _ := ginkgo.GinkgoConfiguration()
 	switch {
 	case config.DryRun:
-	case run.DryRun || run.List:
+	case given.DryRun || given.List:
 		t.Fatal("this test has no --dry-run or --list: print its specs with --ginkgo.dry-run --ginkgo.v")
 	case !requested:
 		t.Skip(errNoCluster())
@@ -62,7 +64,7 @@ func OptionsFromFlags(t testing.TB) Options {
 //	go test . -v -timeout 0 -args --kind --profile quick
 func RunSuites(t *testing.T) {
 	t.Helper()
-	run, requested, err := readFlags()
+	opts, requested, err := readFlags()
 	config, _ := ginkgo.GinkgoConfiguration()
 	if err == nil && !requested {
 		t.Skip(errNoCluster())
@@ -71,13 +73,13 @@ func RunSuites(t *testing.T) {
 	switch {
 	case err != nil:
 		t.Fatal(err)
-	case config.DryRun || run.List:
+	case config.DryRun || opts.List:
 		suites.Run(t)
 	case *kindFlag:
-		runOnKind(t, run)
+		runOnKind(t, opts)
 	case setupFlags != (Options{}):
 		t.Fatal("--vault-version, --seal, --manifests and --keep-cluster set up the kind cluster: add --kind, or omit them")
-	case optionsOf(run).selection().IsUserCluster() || selectsClusterImplicitly():
+	case optionsOf(opts).selection().IsUserCluster() || selectsClusterImplicitly():
 		suites.Run(t)
 	default:
 		t.Fatal(errNoCluster())
@@ -85,34 +87,34 @@ func RunSuites(t *testing.T) {
 }
 
 // readFlags returns the options of a run, and whether there is any flag that requests a test.
-func readFlags() (run conformance.Options, requested bool, err error) {
+func readFlags() (opts conformance.Options, requested bool, err error) {
 	if kindFlag == nil {
-		return run, false, errors.New("the flag --kind is not registered: call vaulttest.RegisterFlags in an init function")
+		return opts, false, errors.New("the flag --kind is not registered: call vaulttest.RegisterFlags in an init function")
 	}
-	run, err = conformance.OptionsFromFlags()
-	if errors.Is(err, conformance.ErrNotAsked) {
-		return run, *kindFlag || gotest.HasGinkgoFlags() || setupFlags != (Options{}), nil
+	opts, err = run.OptionsFromFlags()
+	if errors.Is(err, run.ErrNotAsked) {
+		return opts, *kindFlag || gotest.HasGinkgoFlags() || setupFlags != (Options{}), nil
 	}
-	selectsOwnVault := cmp.Or(run.Kubeconfig, run.Context, run.TargetFile, run.TokenFile) != "" || run.TokenFromEnv
+	selectsOwnVault := cmp.Or(opts.Kubeconfig, opts.Context, opts.TargetFile, opts.TokenFile) != "" || opts.TokenFromEnv
 	if err == nil && *kindFlag && selectsOwnVault {
 		err = errors.New("--kind deploys its own Vault: omit it, " +
 			"or omit --context, --kubeconfig, --target, --token-file and --token-from-env")
 	}
-	return run, true, err
+	return opts, true, err
 }
 
-func optionsOf(run conformance.Options) Options {
+func optionsOf(opts conformance.Options) Options {
 	return Options{
-		Kubeconfig: run.Kubeconfig, Context: run.Context, Namespace: run.Namespace, TargetFile: run.TargetFile,
-		TokenFile: run.TokenFile, TokenFromEnv: run.TokenFromEnv, Registry: run.Registry, Artifacts: run.Artifacts,
-		Yes: run.Yes, RestartOnlyPod: run.RestartOnlyPod, Accepted: run.Accepted,
+		Kubeconfig: opts.Kubeconfig, Context: opts.Context, Namespace: opts.Namespace, TargetFile: opts.TargetFile,
+		TokenFile: opts.TokenFile, TokenFromEnv: opts.TokenFromEnv, Registry: opts.Registry, Artifacts: opts.Artifacts,
+		Yes: opts.Yes, RestartOnlyPod: opts.RestartOnlyPod, Accepted: opts.Accepted,
 	}.withFlags()
 }
 
 // selectsClusterImplicitly reports whether suites.Run would use $KUBECONFIG or the service account of its pod. That
 // requires one of vaultproof's flags, so that a Ginkgo filter alone never injects a fault there.
 func selectsClusterImplicitly() bool {
-	_, err := conformance.OptionsFromFlags()
+	_, err := run.OptionsFromFlags()
 	return err == nil && cmp.Or(os.Getenv("KUBECONFIG"), os.Getenv("KUBERNETES_SERVICE_HOST")) != ""
 }
 
@@ -121,43 +123,46 @@ func errNoCluster() error {
 }
 
 // runOnKind validates the selection before it creates anything, and sets up only what the selected checks need.
-func runOnKind(t *testing.T, run conformance.Options) {
+func runOnKind(t *testing.T, opts conformance.Options) {
 	t.Helper()
-	if run.DryRun {
+	if opts.DryRun {
 		t.Fatal("--dry-run needs a running Vault: use `vaultproof certify --dry-run`, or --ginkgo.dry-run --ginkgo.v")
 	}
-	run.Profile = cmp.Or(run.Profile, conformance.DefaultProfile)
-	selected, err := run.SelectedByFilters()
+	opts.Profile = cmp.Or(opts.Profile, run.DefaultProfile)
+	selected, err := run.SelectedByFilters(opts)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if len(selected) == 0 {
 		t.Fatalf("Ginkgo's filters match no check of profile %s: list the checks with --ginkgo.dry-run --ginkgo.v",
-			run.Profile)
+			opts.Profile)
 	}
 	config, _ := ginkgo.GinkgoConfiguration()
 	if config.ParallelProcess > 1 { // the specs are serial, so this process of ginkgo -p only reports back
 		gotest.StartFailed = false
-		conformance.Run(t, run)
+		run.Test(t, opts, run.Clients{})
 		return
 	}
-	v := Start(t, optionsOf(run))
-	run.Namespace, run.Artifacts, run.Yes = v.run.Namespace, v.run.Artifacts, v.run.Yes
-	run.ClusterName = cmp.Or(run.ClusterName, v.run.ClusterName)
-	run.KindCluster = cmp.Or(run.KindCluster, v.kind.Cluster)
-	run.Unseal = run.Unseal || v.run.Unseal
-	run.Registry = "" // the nodes have the images under their official names
-	filtered := run
+	v := Start(t, optionsOf(opts))
+	opts.Namespace, opts.Artifacts, opts.Yes = v.run.Namespace, v.run.Artifacts, v.run.Yes
+	opts.ClusterName = cmp.Or(opts.ClusterName, v.run.ClusterName)
+	opts.KindCluster = cmp.Or(opts.KindCluster, v.kind.Cluster)
+	opts.Unseal = opts.Unseal || v.run.Unseal
+	opts.Registry = "" // the nodes have the images under their official names
+	filtered := opts
 	filtered.RunChecks = selected
 	v.disrupt(t, "starting the suites", func(ctx context.Context) error {
-		if err := v.prepareRun(ctx, &run, filtered); err != nil {
+		prepared, onKind, err := v.prepareRun(ctx, opts, filtered)
+		if err != nil {
 			return err
 		}
-		if err := suites.Connect(ctx, &run); err != nil {
+		clients, err := switches.Connect(ctx, prepared)
+		if err != nil {
 			return err
 		}
+		clients.Sleeper = onKind.Sleeper
 		gotest.StartFailed = false
-		conformance.Run(t, run) // within the operation, so that an interrupt deletes the cluster only after the report
+		run.Test(t, prepared, clients) // within the operation, so that an interrupt deletes the cluster only after the report
 		return nil
 	})
 }

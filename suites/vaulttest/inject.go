@@ -118,7 +118,8 @@ func (v *Vault) measure(t T, m *measurement) (results map[string]Result) {
 		}
 		m.isApplication = v.usage.applicationOf(t)
 		if v.kind != nil {
-			if err := v.kind.Prepare(ctx, new(conformance.Options), lifecycle.Needs{Unused: images.Lab}); err != nil {
+			_, _, err := v.kind.Prepare(ctx, conformance.Options{}, lifecycle.Needs{Unused: images.Lab})
+			if err != nil {
 				return err
 			}
 		}

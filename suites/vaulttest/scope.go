@@ -14,7 +14,7 @@ import (
 
 	"github.com/onsi/ginkgo/v2"
 
-	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/suites/internal/run"
 )
 
 const (
@@ -41,7 +41,7 @@ type scope struct {
 func newScope(parent context.Context) *scope {
 	ctx, cancel := context.WithCancelCause(parent)
 	stopTimer := context.CancelFunc(func() {})
-	if deadline, limited := conformance.TestDeadline(); limited {
+	if deadline, limited := run.TestDeadline(); limited {
 		ctx, stopTimer = context.WithDeadlineCause(ctx, deadline.Add(-cleanupReserve), errTimeout)
 	}
 	s := &scope{ctx: ctx}

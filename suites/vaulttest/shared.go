@@ -7,7 +7,7 @@ import (
 	"reflect"
 	"sync"
 
-	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/suites/internal/run"
 )
 
 // Main runs the tests of a package with one Vault, and returns the exit code. The first call of [Shared] starts it.
@@ -73,7 +73,7 @@ func findSession(t T, opts *Options) *session {
 
 func (s *session) join(t T, opts Options) *Vault {
 	t.Helper()
-	conformance.DisableTestCache()
+	run.DisableTestCache()
 	if !reflect.DeepEqual(opts.vault(), s.opts.vault()) {
 		t.Fatalf("starting Vault: %s already uses this cluster for another Vault: pass the same options, or move this test",
 			cmp.Or(s.test, "the test suite"))

@@ -24,11 +24,12 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube/manifest"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/suites"
 	"github.com/vaultproof/vaultproof/suites/internal/cli/console"
 	"github.com/vaultproof/vaultproof/suites/internal/cli/lifecycle"
 	"github.com/vaultproof/vaultproof/suites/internal/lint"
 	"github.com/vaultproof/vaultproof/suites/internal/measure"
+	"github.com/vaultproof/vaultproof/suites/internal/run"
+	"github.com/vaultproof/vaultproof/suites/internal/run/switches"
 )
 
 // The time that `go test -timeout` must leave. Creating the kind cluster can include building its images.
@@ -61,13 +62,14 @@ type Vault struct {
 	// Target has the cluster's client and configuration, and the pod states for package vaultmatch.
 	Target *target.Target
 
-	opts   Options
-	scope  *scope
-	usage  *usage
-	env    *environment.Environment
-	kind   *lifecycle.Kind     // nil on the user's cluster
-	run    conformance.Options // selects this Vault
-	faults *measure.Vault
+	opts    Options
+	scope   *scope
+	usage   *usage
+	env     *environment.Environment
+	kind    *lifecycle.Kind     // nil on the user's cluster
+	run     conformance.Options // selects this Vault
+	clients run.Clients
+	faults  *measure.Vault
 }
 
 // Start deploys or finds the Vault that opts selects, and deletes what it created when t ends or is interrupted. It
@@ -99,7 +101,7 @@ func start(ctx context.Context, opts Options) (*Vault, error) {
 	if err := opts.validate(); err != nil {
 		return nil, err
 	}
-	conformance.DisableTestCache()
+	run.DisableTestCache()
 	// Without a logger, controller-runtime prints a stack trace. It ignores this call if the test has set one.
 	ctrllog.SetLogger(logr.FromSlogHandler(slog.Default().Handler()))
 	v := &Vault{opts: opts, scope: newScope(ctx), usage: newUsage(), run: conformance.DefaultOptions()}
@@ -129,7 +131,7 @@ func (v *Vault) setUp(ctx context.Context) (err error) {
 		Images: images.Auto, VaultVersion: o.VaultVersion, Seal: o.Seal, Registry: o.Registry, Artifacts: v.run.Artifacts,
 		Kubeconfig: o.Kubeconfig, Context: o.Context, Namespace: stackOnKind, LeaveMachine: !o.SetUpMachine,
 		Log: out.Logger(), Progress: out.Progress(), Notices: out.Notices(), Phases: out,
-		Startup: lint.Startup{}, Gates: conformance.LintGates{},
+		Startup: lint.Startup{}, Gates: run.LintGates{},
 	})
 	if err != nil {
 		return err
@@ -203,7 +205,8 @@ func (v *Vault) onKind(ctx context.Context, out *console.Console) (err error) {
 	}
 	v.run.Namespace, v.run.ClusterName = v.env.Namespace(), v.kind.Cluster
 	v.run.Yes = true // this Vault has no real clients
-	return v.kind.Prepare(ctx, &v.run, lifecycle.Needs{Unused: unused})
+	v.run, _, err = v.kind.Prepare(ctx, v.run, lifecycle.Needs{Unused: unused})
+	return err
 }
 
 // newSandbox returns nil without manifests.
@@ -265,7 +268,8 @@ func (v *Vault) discover(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := suites.Connect(ctx, &v.run); err != nil {
+	v.clients, err = switches.Connect(ctx, v.run)
+	if err != nil {
 		return err
 	}
 	if v.opts.Manifests != "" {
@@ -274,7 +278,7 @@ func (v *Vault) discover(ctx context.Context) error {
 	} else {
 		v.faults, err = measure.Find(ctx, config, measure.Options{
 			Disposable: v.kind != nil || v.run.TestNamespace != "",
-			Namespace:  v.run.Namespace, File: v.run.TargetFile, Artifacts: v.run.Artifacts, Power: v.run.Power, Image: v.proberImage(),
+			Namespace:  v.run.Namespace, File: v.run.TargetFile, Artifacts: v.run.Artifacts, Power: v.clients.Power, Image: v.proberImage(),
 			TokenFile: v.run.TokenFile, TokenFromEnv: v.run.TokenFromEnv, Yes: v.run.Yes, ContextName: v.opts.contextName(),
 			RestartOnlyPod: v.run.RestartOnlyPod, Accepted: v.run.Accepted,
 		})

@@ -8,8 +8,8 @@ import (
 	"github.com/hashicorp/vault/api"
 	. "github.com/onsi/gomega"
 
+	"github.com/vaultproof/vaultproof/fixtures/tenant/tenancy"
 	"github.com/vaultproof/vaultproof/pkg/faulttest"
-	"github.com/vaultproof/vaultproof/pkg/tenancy"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testvault"
 	"github.com/vaultproof/vaultproof/pkg/vault/vaultclient"
 )

@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"errors"
-	"flag"
 	"io"
 	"log/slog"
 	"path/filepath"
@@ -11,7 +10,6 @@ import (
 	"github.com/go-logr/logr"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-	"k8s.io/cli-runtime/pkg/genericclioptions"
 	"k8s.io/klog/v2"
 
 	"github.com/vaultproof/vaultproof/deploy/images"
@@ -24,6 +22,7 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/cli/console"
 	"github.com/vaultproof/vaultproof/suites/internal/cli/fill"
 	"github.com/vaultproof/vaultproof/suites/internal/lint"
+	"github.com/vaultproof/vaultproof/suites/internal/run"
 )
 
 // Call is one invocation of a command.
@@ -49,10 +48,12 @@ type Call struct {
 	fill *fill.Plan
 	// found holds the results of findVault.
 	found []*target.Target
-	// shared holds the flags that several commands use. runFlags holds the flags from which options is read.
+	// shared holds the flags that several commands use, including runFlags. options is what those were set to.
 	shared   *pflag.FlagSet
-	runFlags *flag.FlagSet
+	runFlags *run.Flags
 	options  conformance.Options
+	// reportOut, if set, receives the report of a run that is a step of another command.
+	reportOut io.Writer
 
 	imageMode                       images.Mode
 	vaultVersion, kubernetesVersion string
@@ -65,19 +66,17 @@ type Call struct {
 	args []string
 }
 
-// newCall defines the shared flags, including the run flags of package conformance.
+// newCall defines the shared flags, including those of a run.
 func newCall(stdout, stderr io.Writer) *Call {
 	c := &Call{
 		Out: escaped(stdout), stderr: escaped(stderr), rawOut: stdout, Engine: images.HashiCorp, imageMode: images.Auto, output: formatText,
-		shared: pflag.NewFlagSet("", pflag.ContinueOnError),
+		shared: pflag.NewFlagSet("", pflag.ContinueOnError), runFlags: run.NewFlags(),
 	}
 	flags := c.shared
-	(&genericclioptions.ConfigFlags{KubeConfig: new(string), Context: new(string), Namespace: new(string)}).AddFlags(flags)
+	c.runFlags.AddTo(flags)
+	flags.Lookup("namespace").Shorthand = "n"
 	flags.Lookup("kubeconfig").Usage = "kubeconfig `FILE` of your cluster"
 	flags.Lookup("context").Usage = "`NAME` of your cluster's context in --kubeconfig, $KUBECONFIG or ~/.kube/config"
-	flags.Lookup("namespace").Usage = "Vault's `NAMESPACE` (default: search for the only Vault in the cluster)"
-	c.runFlags = standardFlags(flags, "kubeconfig", "context", "namespace")
-	addStandardFlags(flags, c.runFlags, conformance.RegisterFlags)
 
 	flags.StringVar(&c.Cluster, "cluster", cluster.DefaultName, "`NAME` of the kind cluster")
 	flags.Var(parsed(&c.imageMode, images.ParseMode), "images", "`SOURCE` of the images: auto, pull or build")
@@ -141,7 +140,7 @@ func (c *Call) newEnvironment() (*environment.Environment, error) {
 		Cluster: c.Cluster, Images: c.imageMode, VaultVersion: c.vaultVersion, KubernetesVersion: c.kubernetesVersion,
 		Registry: c.Registry, Artifacts: c.Artifacts, Kubeconfig: c.options.Kubeconfig, Context: c.options.Context,
 		Log: slog.Default(), Progress: c.console.Progress(), Notices: c.console.Notices(), Phases: c.console,
-		Startup: lint.Startup{}, Gates: conformance.LintGates{}, Seal: stack.Seal(c.seal),
+		Startup: lint.Startup{}, Gates: run.LintGates{}, Seal: stack.Seal(c.seal),
 	})
 }
 
@@ -150,8 +149,8 @@ func (c *Call) readFlags(cmd *cobra.Command, args []string) (err error) {
 	c.cmd, c.args = cmd, args
 	// client-go logs errors that it also returns, and some that are harmless, such as the end of a canceled stream.
 	klog.SetLogger(logr.Discard())
-	markGiven(c.runFlags, cmd.Flags())
-	if c.options, err = conformance.OptionsFrom(c.runFlags); err != nil {
+	c.options, err = c.runFlags.Options(cmd.Flags())
+	if err != nil {
 		return usageErrorf("%v", err)
 	}
 	if c.Artifacts, err = filepath.Abs(c.options.Artifacts); err != nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/cli/lifecycle"
+	"github.com/vaultproof/vaultproof/suites/internal/run"
 	"github.com/vaultproof/vaultproof/suites/internal/run/switches"
 )
 
@@ -86,23 +87,24 @@ Exit codes: 0 certified, 1 not certified, 2 inconclusive or invalid arguments, 3
 }
 
 func profileNames() []string {
-	profiles, _ := conformance.Profiles() // a run reports the error
+	profiles, _ := run.Profiles() // a run reports the error
 	return slices.Sorted(maps.Keys(profiles))
 }
 
 // certify runs the suites and returns the exit code of the verdict. On the kind cluster it first sets up what they need.
 func (c *Call) certify(ctx context.Context) error {
-	opts, n, err := c.plan()
+	opts, n, err := c.plan(c.options)
 	if err != nil {
 		return coded{err, exitUsage}
 	}
 	if opts.List {
 		return c.list(ctx, opts)
 	}
+	var tenants run.Sleeper
 	switch {
 	case c.onUserCluster():
 		// A scheduled run and a program that reads the report still get a result.
-		if cmp.Or(opts.Webhook, opts.Pushgateway, opts.MetricsFile) == "" && opts.ReportOut == nil {
+		if cmp.Or(opts.Webhook, opts.Pushgateway, opts.MetricsFile) == "" && c.output != formatJSON {
 			err = c.selection().CheckContext()
 		}
 	case c.cmd.Name() == auditName:
@@ -120,23 +122,28 @@ func (c *Call) certify(ctx context.Context) error {
 		var unlock func()
 		if unlock, err = c.Env.Lock(ctx); err == nil {
 			defer unlock()
-			err = c.localKind(nil).Prepare(ctx, &opts, n)
+			opts, tenants, err = c.localKind(nil).Prepare(ctx, opts, n)
 		}
 	}
 	if err != nil {
 		return coded{err, exitInfrastructure}
 	}
-	return c.runSuites(ctx, opts)
+	return c.runSuites(ctx, opts, tenants)
 }
 
 // runSuites runs the checks on a Vault that is ready, and returns the exit code of the verdict.
-func (c *Call) runSuites(ctx context.Context, opts conformance.Options) error {
+func (c *Call) runSuites(ctx context.Context, opts conformance.Options, tenants run.Sleeper) error {
 	defer c.console.HideLog()()
-	if err := switches.Connect(ctx, &opts); err != nil {
+	clients, err := switches.Connect(ctx, opts)
+	if err != nil {
 		return coded{err, exitInfrastructure}
 	}
-	verdict, err := conformance.RunContext(ctx, opts)
-	if err != nil && (opts.DryRun || errors.Is(err, conformance.ErrDeclined)) && verdict != "" { // nothing ran
+	clients.Sleeper, clients.ReportOut = tenants, c.reportOut
+	if c.output == formatJSON {
+		clients.ReportOut = c.Out
+	}
+	verdict, err := run.Command(ctx, opts, clients)
+	if err != nil && (opts.DryRun || errors.Is(err, run.ErrDeclined)) && verdict != "" { // nothing ran
 		return WithExitCode(err, report.ExitCode(verdict))
 	}
 	if err != nil && (verdict == "" || report.ExitCode(verdict) == 0) {
@@ -149,16 +156,16 @@ func (c *Call) runSuites(ctx context.Context, opts conformance.Options) error {
 }
 
 // plan validates the options and their files, and returns what the run requires.
-func (c *Call) plan() (opts conformance.Options, n lifecycle.Needs, err error) {
-	opts = c.options
+func (c *Call) plan(given conformance.Options) (opts conformance.Options, n lifecycle.Needs, err error) {
+	opts = given
 	opts.Out, opts.Artifacts, opts.Verbose = c.Out, c.Artifacts, c.verbose
 	if c.output == formatJSON && !opts.List {
 		if opts.DryRun {
 			return opts, n, errors.New("--dry-run prints only text: omit --output json, or use --list")
 		}
-		opts.Out, opts.ReportOut = c.stderr, c.Out
+		opts.Out = c.stderr
 	}
-	selected, err := opts.Selected()
+	selected, err := run.Selected(opts)
 	if err != nil {
 		return opts, n, err
 	}
@@ -171,9 +178,9 @@ func (c *Call) plan() (opts conformance.Options, n lifecycle.Needs, err error) {
 		return opts, n, err
 	}
 	if c.onUserCluster() {
-		return opts, n, opts.RequireProfile()
+		return opts, n, run.RequireProfile(opts)
 	}
-	opts.Profile = cmp.Or(opts.Profile, conformance.DefaultProfile)
+	opts.Profile = cmp.Or(opts.Profile, run.DefaultProfile)
 	opts.Login.Role = "" // the role is in the user's Vault
 	if opts.TargetFile == "" {
 		opts.Namespace = cmp.Or(opts.Namespace, stack.DefaultNamespace)

@@ -20,7 +20,7 @@ func planOf(t *testing.T, args string) (opts conformance.Options, n lifecycle.Ne
 	t.Helper()
 	c := callFor(t, "certify "+args)
 	c.Cluster = "vp"
-	return c.plan()
+	return c.plan(c.options)
 }
 
 func TestPlan(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/suites/internal/run"
 )
 
 // Exit codes.
@@ -56,7 +56,7 @@ func usageErrorf(format string, args ...any) error {
 
 // Main runs the command in args, prints its error, and returns the exit code.
 func Main(args []string, stdout, stderr io.Writer) int {
-	ctx, stop := conformance.NotifyContext(context.Background())
+	ctx, stop := run.NotifyContext(context.Background())
 	defer stop()
 	err := Run(ctx, args, stdout, stderr)
 	if err != nil && !brokenStdout(err) {

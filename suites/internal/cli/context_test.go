@@ -137,7 +137,8 @@ func callFor(t *testing.T, line string) *Call {
 
 func TestContextAloneKeepsThePromptAndThePrintedCluster(t *testing.T) {
 	mockContext(t)
-	if opts, _, err := callFor(t, "certify --context staging --profile any --registry registry.test").plan(); err != nil || opts.Yes || opts.ClusterName != "" || opts.Registry == "" {
+	call := callFor(t, "certify --context staging --profile any --registry registry.test")
+	if opts, _, err := call.plan(call.options); err != nil || opts.Yes || opts.ClusterName != "" || opts.Registry == "" {
 		t.Errorf("the options are those for the kind cluster: %+v (%v)", opts, err)
 	}
 	if got, err := callFor(t, "upgrade run --context staging").printedKubeconfig(); err != nil || got != os.Getenv("KUBECONFIG") {

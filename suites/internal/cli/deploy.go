@@ -9,8 +9,8 @@ import (
 	"github.com/vaultproof/vaultproof/deploy/images"
 	"github.com/vaultproof/vaultproof/deploy/installer"
 	"github.com/vaultproof/vaultproof/deploy/stack"
-	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/suites/internal/lint"
+	"github.com/vaultproof/vaultproof/suites/internal/run"
 )
 
 const stackNamespaceUsage = "Vault's `NAMESPACE` (default: " + stack.DefaultNamespace + ")"
@@ -79,5 +79,5 @@ except with --print-objects.`,
 }
 
 func (c *Call) installer() installer.Installer {
-	return installer.Installer{Cluster: c.selection(), Startup: lint.Startup{}, Gates: conformance.LintGates{}}
+	return installer.Installer{Cluster: c.selection(), Startup: lint.Startup{}, Gates: run.LintGates{}}
 }

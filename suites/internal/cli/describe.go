@@ -18,6 +18,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/run"
 )
 
 // described is the result of describe.
@@ -59,7 +60,7 @@ func (c *Call) describe(ctx context.Context, write string) error {
 	var stateErr error
 	var state sync.WaitGroup
 	state.Go(func() { d.pods, stateErr = t.State(ctx) })
-	d.traits, err = conformance.TraitsOf(ctx, t)
+	d.traits, err = run.TraitsOf(ctx, t)
 	state.Wait()
 	if err = cmp.Or(err, stateErr); err != nil {
 		return coded{err, exitInconclusive}

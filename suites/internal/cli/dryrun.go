@@ -7,13 +7,14 @@ import (
 	"github.com/vaultproof/vaultproof/deploy/images"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/run"
 )
 
 // printStackPlan is the dry run for the hardened stack on the kind cluster, neither of which has to exist yet.
 func (c *Call) printStackPlan(opts conformance.Options) error {
 	opts.KindCluster = c.Cluster
 	seal, _, _ := strings.Cut(cmp.Or(c.seal, "shamir"), ":")
-	plan, err := opts.Plan(target.Traits{
+	plan, err := run.PlanFor(opts, run.Clients{}, target.Traits{
 		Product: target.ProductVault, Version: images.KindVault, Storage: "raft", PerformanceMultiplier: 1, Replicas: 3, Zones: 3,
 		Seal: seal, Unsealer: "the bootstrap sidecar", Unsealing: target.UnsealDeclared, Bootstrap: true, ActiveRoute: true, Fence: true, Entrance: true,
 	})

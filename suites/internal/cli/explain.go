@@ -12,6 +12,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/judge"
+	"github.com/vaultproof/vaultproof/suites/internal/run"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
@@ -136,9 +137,9 @@ func explain(id string) (explanation, error) {
 
 // profilesOf returns the built-in profiles that require a check.
 func profilesOf(id string) ([]string, error) {
-	profiles, err := conformance.Profiles()
+	profiles, err := run.Profiles()
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(profiles)), func(name string) bool {
-		ids, _ := conformance.Options{Profile: name}.Selected() // fails if the program has no check of the profile
+		ids, _ := run.Selected(conformance.Options{Profile: name}) // fails if the program has no check of the profile
 		return !slices.Contains(ids, id)
 	}), err
 }

@@ -10,12 +10,13 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/pkg/evidence"
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 	"github.com/vaultproof/vaultproof/suites/internal/lint"
+	"github.com/vaultproof/vaultproof/suites/internal/run"
+	"github.com/vaultproof/vaultproof/suites/internal/run/evidence"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rehearse"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rollout"
@@ -117,7 +118,7 @@ func requireInputFiles(t *testing.T, dir string) {
 	testutil.Must(t, err)
 	requireFields(t, dir, "changes.yaml", changes[len(changes)-1:])
 
-	budgets, err := conformance.LoadBudgets(filepath.Join(dir, "budgets.yaml"))
+	budgets, err := run.LoadBudgets(filepath.Join(dir, "budgets.yaml"))
 	testutil.Must(t, err)
 	if a, b := budgets["RES-01"], budgets["RES-02"]; a.P95 != 8*time.Second || a.Median != 2*time.Second || b.P95 != 12*time.Second {
 		t.Errorf("the budgets of RES-01 and RES-02 are %+v and %+v", a, b)

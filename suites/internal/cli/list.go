@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/suites/internal/run"
 )
 
 // listing is the JSON output of `certify --list`.
@@ -15,7 +16,7 @@ type listing struct {
 }
 
 func (c *Call) list(ctx context.Context, opts conformance.Options) error {
-	checks, err := opts.Listed()
+	checks, err := run.Listed(opts)
 	if err != nil {
 		return err
 	}
@@ -29,7 +30,7 @@ func (c *Call) list(ctx context.Context, opts conformance.Options) error {
 	if c.output == formatJSON {
 		return printJSON(c.Out, l)
 	}
-	if _, err := conformance.RunContext(ctx, opts); err != nil {
+	if _, err := run.Command(ctx, opts, run.Clients{}); err != nil {
 		return err
 	}
 	_, err = fmt.Fprintln(c.stderr, l.totals())

@@ -114,10 +114,11 @@ func withSandboxCode(err error) error {
 
 // certifyManifests runs the suites on a Vault that it deploys from --manifests.
 func (c *Call) certifyManifests(ctx context.Context, m manifestFlags) error {
+	opts := c.options
 	if !c.cmd.Flags().Changed("profile") {
-		c.options.Profile = "any" // the default profile is for the hardened stack
+		opts.Profile = "any" // the default profile is for the hardened stack
 	}
-	plan, err := c.planSandbox()
+	plan, err := c.planSandbox(opts)
 	if err != nil {
 		return coded{err, exitUsage}
 	}
@@ -146,20 +147,21 @@ type sandboxPlan struct {
 	unseal bool
 }
 
-func (c *Call) planSandbox() (plan sandboxPlan, err error) {
-	plan.unseal = c.options.Unseal || !c.cmd.Flags().Changed("unseal")
-	c.options.Unseal = false
-	plan.opts, plan.needs, err = c.plan()
+func (c *Call) planSandbox(opts conformance.Options) (plan sandboxPlan, err error) {
+	plan.unseal = opts.Unseal || !c.cmd.Flags().Changed("unseal")
+	opts.Unseal = false
+	plan.opts, plan.needs, err = c.plan(opts)
 	return plan, err
 }
 
 // runInSandbox deploys a sandbox, runs the checks on it, and returns the exit code of the verdict.
 func (c *Call) runInSandbox(ctx context.Context, s *sandbox.Sandbox, m manifestFlags, plan sandboxPlan) error {
 	return c.inSandbox(ctx, s, m, func() error {
-		if err := c.localKind(s).Prepare(ctx, &plan.opts, plan.needs); err != nil {
+		opts, tenants, err := c.localKind(s).Prepare(ctx, plan.opts, plan.needs)
+		if err != nil {
 			return withSandboxCode(err)
 		}
-		plan.opts.Unseal = plan.unseal && s.NeedsUnsealing()
-		return c.runSuites(ctx, plan.opts)
+		opts.Unseal = plan.unseal && s.NeedsUnsealing()
+		return c.runSuites(ctx, opts, tenants)
 	})
 }

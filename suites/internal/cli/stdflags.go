@@ -3,12 +3,11 @@ package cli
 import (
 	"flag"
 	"io"
-	"strings"
 
 	"github.com/spf13/pflag"
 )
 
-// Packages conformance and environment define and read flags with package flag. These
+// Package installer defines and reads flags with package flag. These
 // functions let a flag.FlagSet and a pflag.FlagSet share their values.
 
 // standardFlags returns a set that shares the named flags, which must take a value, with from.
@@ -31,7 +30,6 @@ func addStandardFlags(flags *pflag.FlagSet, set *flag.FlagSet, define func(*flag
 		if !before[f.Name] {
 			added := pflag.PFlagFromGoFlag(f)
 			added.Shorthand = "" // normalize resolves names of one letter
-			added.Hidden = strings.HasPrefix(f.Name, "ginkgo.")
 			flags.AddFlag(added)
 		}
 	})

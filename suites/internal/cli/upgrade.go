@@ -11,9 +11,9 @@ import (
 	"github.com/secure-systems-lab/go-securesystemslib/dsse"
 	"github.com/spf13/cobra"
 
-	"github.com/vaultproof/vaultproof/pkg/evidence"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/run/evidence"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 

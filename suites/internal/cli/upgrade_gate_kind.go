@@ -16,6 +16,7 @@ import (
 	"github.com/vaultproof/vaultproof/fixtures/environment"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/suites/internal/run"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/gate"
 )
 
@@ -61,7 +62,7 @@ func (g *gateCall) validateKind() error {
 	if g.usesKind() {
 		opts := conformance.DefaultOptions()
 		opts.Budgets = g.options.Budgets
-		_, err := opts.Selected() // reads the file
+		_, err := run.Selected(opts) // reads the file
 		return err
 	}
 	for _, name := range gateKindFlags {
@@ -87,14 +88,14 @@ func (g *gateCall) runOnKind(ctx context.Context, request gate.KindRun) (tested 
 	local.options, local.output = g.kindOptions(request), formatText
 	local.Out, local.vaultVersion, local.kubernetesVersion = g.stderr, request.VaultVersion, g.kind.Kubernetes
 	var saved bytes.Buffer
-	local.options.ReportOut = &saved
+	local.reportOut = &saved
 	local.Env, err = local.newEnvironment()
 	if err != nil {
 		return nil, err
 	}
 	err = local.Env.WithoutRecreating(ctx, func(env *environment.Environment) error {
 		local.Env, local.Cluster = env, env.Name()
-		plan, err := local.planSandbox()
+		plan, err := local.planSandbox(local.options)
 		if err != nil {
 			return err
 		}

@@ -8,7 +8,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/pkg/evidence"
+	"github.com/vaultproof/vaultproof/suites/internal/run"
+	"github.com/vaultproof/vaultproof/suites/internal/run/evidence"
 )
 
 func (c *Call) verifyCommand() *cobra.Command {
@@ -47,8 +48,8 @@ func (c *Call) verify(ctx context.Context, path string, requirement evidence.Dem
 		return coded{err, exitUsage}
 	}
 	if requirement.Profile != "" {
-		checks, _ := conformance.Options{Profile: requirement.Profile}.Selected() // none unless the profile is built in
-		requirement.Faults = conformance.Faults(checks)
+		checks, _ := run.Selected(conformance.Options{Profile: requirement.Profile}) // none unless the profile is built in
+		requirement.Faults = run.Faults(checks)
 	}
 	key, err := evidence.PublicKey(c.options.Key)
 	if err != nil {

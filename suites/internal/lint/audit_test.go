@@ -18,6 +18,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testprogram"
+	runner "github.com/vaultproof/vaultproof/suites/internal/run"
 )
 
 // difference is an intended difference between lint and the audit, for one cause of a check.
@@ -36,7 +37,7 @@ const requiredByAudit = "the profile requires this SHOULD check, and a scheduled
 // TestAuditReportsWhatLintReports compares the causes, their objects and their severities in both directions.
 func TestAuditReportsWhatLintReports(t *testing.T) {
 	testprogram.Integration(t)
-	required, err := conformance.Options{Profile: "audit"}.Selected()
+	required, err := runner.Selected(conformance.Options{Profile: "audit"})
 	NewWithT(t).Expect(err).NotTo(HaveOccurred())
 	used, compared := map[difference]bool{}, 0
 	for _, d := range defects {
@@ -122,7 +123,7 @@ func auditOf(t *testing.T, text string, checks []Check) (results []report.Check)
 	vault, err := target.FindInManifests(t.Context(), config, target.File{Namespace: "vault", StatefulSet: "vault"},
 		func(t *target.Target) (target.Declared, error) { return s.start.Declared(t.Port()), nil })
 	g.Expect(err).NotTo(HaveOccurred())
-	audit, err := conformance.NewEvaluator(t.Context(), vault, conformance.Options{Profile: "audit"})
+	audit, err := runner.NewEvaluator(t.Context(), vault, conformance.Options{Profile: "audit"}, runner.Clients{})
 	g.Expect(err).NotTo(HaveOccurred())
 	for _, c := range checks {
 		if c.Status == NotChecked && c.Reason == "" || c.Status == NotApplicable {

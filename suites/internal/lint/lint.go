@@ -22,6 +22,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
+	runner "github.com/vaultproof/vaultproof/suites/internal/run"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
@@ -141,12 +142,12 @@ type builder struct {
 }
 
 // runChecks runs the static parts of the checks.
-func runChecks(ctx context.Context, set *manifest.Set, file target.File) (subject, []conformance.StaticResult, error) {
+func runChecks(ctx context.Context, set *manifest.Set, file target.File) (subject, []runner.StaticResult, error) {
 	s, err := find(ctx, set, file)
 	if err != nil {
 		return s, nil, err
 	}
-	results, err := conformance.RunStatic(nextstart.WithManifests(ctx, s.target, s.start), s.target)
+	results, err := runner.Manifests(nextstart.WithManifests(ctx, s.target, s.start), s.target)
 	limitToConfig(s.vault, results)
 	return s, results, err
 }
@@ -185,7 +186,7 @@ func evaluate(ctx context.Context, set *manifest.Set, file target.File) (*builde
 				return nil, err
 			}
 		}
-		if !slices.ContainsFunc(results, func(cause conformance.StaticResult) bool {
+		if !slices.ContainsFunc(results, func(cause runner.StaticResult) bool {
 			return cause.ID == result.BlockedBy && cause.Status == report.Failed
 		}) {
 			result.BlockedBy = ""

@@ -12,6 +12,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/readiness"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/storedkeys"
+	runner "github.com/vaultproof/vaultproof/suites/internal/run"
 )
 
 // keysCheck reports disclosed root tokens, unseal keys and recovery keys.
@@ -41,7 +42,7 @@ func dropStandbyFindings(c *report.Check) {
 
 // failDisclosedKeys turns warnings of keysCheck into findings. The check cannot verify that a key belongs to the
 // running Vault, but any key in manifests is disclosed. A Secret that was read from a cluster is not.
-func (b *builder) failDisclosedKeys(set *manifest.Set, r *conformance.StaticResult) error {
+func (b *builder) failDisclosedKeys(set *manifest.Set, r *runner.StaticResult) error {
 	finder, err := storedkeys.NewFinder()
 	if err != nil {
 		return err

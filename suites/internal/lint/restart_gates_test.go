@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	runner "github.com/vaultproof/vaultproof/suites/internal/run"
 )
 
 const apiService = `{apiVersion: v1, kind: Service, metadata: {name: kubernetes, namespace: default}, spec: {clusterIPs: [192.0.2.2], ports: [{port: 6443}]}}`
@@ -41,7 +41,7 @@ func decide(t *testing.T, existing, pending []string) error {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return conformance.LintGates{}.Of(vault)(t.Context(), fault.GateScope{})
+	return runner.LintGates{}.Of(vault)(t.Context(), fault.GateScope{})
 }
 
 func TestFindingsThatBlockARestart(t *testing.T) {

@@ -3,9 +3,9 @@ package lint
 import (
 	"slices"
 
-	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/kube/manifest"
 	"github.com/vaultproof/vaultproof/pkg/report"
+	runner "github.com/vaultproof/vaultproof/suites/internal/run"
 )
 
 // configChecks are the checks that Vault's configuration decides without the objects that an operator creates.
@@ -14,10 +14,10 @@ var configChecks = []string{"BOOT-01", "BOOT-09", "ISO-11", "ISO-13", "OPS-05", 
 const operatorNote = "Only the configuration in the bank-vaults resource was checked. To check what the operator creates from it, pass the output of kubectl get all,configmap,pdb,networkpolicy,ingress -o yaml"
 
 // limitToConfig skips the other checks if the workload was derived from an operator's resource.
-func limitToConfig(vault manifest.Vault, results []conformance.StaticResult) {
+func limitToConfig(vault manifest.Vault, results []runner.StaticResult) {
 	for i, r := range results {
 		if vault.Derived() && !slices.Contains(configChecks, r.ID) {
-			results[i] = conformance.StaticResult{Check: report.Check{ID: r.ID, Level: r.Level, Assertion: r.Assertion, Status: report.Skipped}}
+			results[i] = runner.StaticResult{Check: report.Check{ID: r.ID, Level: r.Level, Assertion: r.Assertion, Status: report.Skipped}}
 		}
 	}
 }

@@ -8,10 +8,10 @@ import (
 	"strings"
 
 	"github.com/vaultproof/vaultproof/pkg/base/english"
-	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/kube/manifest"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	runner "github.com/vaultproof/vaultproof/suites/internal/run"
 )
 
 const definedElsewhere = "other files of the repository may decide it"
@@ -45,7 +45,7 @@ func namesHosts(id string) bool {
 
 // withdraw removes the findings and warnings that lint cannot be sure of, and returns the IDs of their checks. The cause
 // of a warning is empty.
-func withdraw(results []conformance.StaticResult, reason string, unknown func(id, cause, message string) bool) (ids []string) {
+func withdraw(results []runner.StaticResult, reason string, unknown func(id, cause, message string) bool) (ids []string) {
 	for i := range results {
 		r := &results[i]
 		findings, warnings := len(r.Findings), len(r.Warnings)
@@ -67,7 +67,7 @@ func withdraw(results []conformance.StaticResult, reason string, unknown func(id
 }
 
 // withdrawSubstituted removes the findings that depend on a placeholder, and returns a note about the placeholders.
-func (p *placeholders) withdrawSubstituted(results []conformance.StaticResult) []string {
+func (p *placeholders) withdrawSubstituted(results []runner.StaticResult) []string {
 	if len(p.found) == 0 {
 		return nil
 	}
@@ -93,7 +93,7 @@ func (p *placeholders) withdrawSubstituted(results []conformance.StaticResult) [
 
 // withdrawDefinedElsewhere removes the findings that the repository's other objects would resolve, and returns a note
 // about them. Those objects are not simply added, because it is unknown whether and how they are deployed.
-func withdrawDefinedElsewhere(ctx context.Context, set *manifest.Set, file target.File, s subject, results []conformance.StaticResult) []string {
+func withdrawDefinedElsewhere(ctx context.Context, set *manifest.Set, file target.File, s subject, results []runner.StaticResult) []string {
 	others := slices.DeleteFunc(slices.Clone(set.Elsewhere), func(o manifest.Object) bool {
 		return s.store.owner.hides(o) || !s.store.owner.appliesFromElsewhere(o)
 	})
@@ -107,7 +107,7 @@ func withdrawDefinedElsewhere(ctx context.Context, set *manifest.Set, file targe
 		return nil
 	}
 	ids := withdraw(results, definedElsewhere, func(id, cause, message string) bool {
-		r := complete[slices.IndexFunc(complete, func(r conformance.StaticResult) bool { return r.ID == id })]
+		r := complete[slices.IndexFunc(complete, func(r runner.StaticResult) bool { return r.ID == id })]
 		if cause == "" {
 			return !slices.Contains(r.Warnings, message)
 		}

@@ -11,7 +11,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/vaultproof/vaultproof/pkg/base/bounded"
-	"github.com/vaultproof/vaultproof/pkg/prompt"
+	"github.com/vaultproof/vaultproof/suites/internal/run/prompt"
 )
 
 // ErrDeclined means that the user did not confirm the faults of a test.

@@ -12,6 +12,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/restart"
+	runner "github.com/vaultproof/vaultproof/suites/internal/run"
 )
 
 // observe starts the record of the promises, and provides the restart preconditions.
@@ -21,10 +22,10 @@ func (l *Load) observe(ctx context.Context, v *Vault) error {
 		return nil
 	}
 	l.decider = l.faults
-	builtIn := slices.DeleteFunc(restart.Gates(), func(g conformance.LibraryGate) bool {
-		return v.opts.Disposable && g.Gate == conformance.GateUnlessAccepted // it protects clients, and this Vault has none
+	builtIn := slices.DeleteFunc(restart.Gates(), func(g conformance.Entry) bool {
+		return v.opts.Disposable && g.Check.Gate == conformance.GateUnlessAccepted // it protects clients, and this Vault has none
 	})
-	observer, err := conformance.StartObserver(ctx, v.Target, l.faults, l.log, builtIn, v.opts.Accepted)
+	observer, err := runner.StartObserver(ctx, v.Target, l.faults, l.log, builtIn, v.opts.Accepted)
 	if err != nil {
 		return err
 	}

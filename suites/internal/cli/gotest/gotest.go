@@ -14,7 +14,7 @@ import (
 	"github.com/onsi/ginkgo/v2"
 
 	"github.com/vaultproof/vaultproof/pkg/base/shell"
-	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/suites/internal/run"
 )
 
 // StartFailed is true if a requested run could not start. suites.Main turns it into an exit code.
@@ -89,8 +89,8 @@ func packagePath(dir string) string {
 // user expects them here.
 func UnitTests(m *testing.M, area string) int {
 	flag.Parse()
-	_, err := conformance.OptionsFromFlags()
-	if errors.Is(err, conformance.ErrNotAsked) && !HasGinkgoFlags() {
+	_, err := run.OptionsFromFlags()
+	if errors.Is(err, run.ErrNotAsked) && !HasGinkgoFlags() {
 		return m.Run()
 	}
 	filters := Filters()

@@ -12,6 +12,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/suites/internal/cli/console"
 	"github.com/vaultproof/vaultproof/suites/internal/cli/fill"
+	"github.com/vaultproof/vaultproof/suites/internal/run"
 )
 
 // Kind is the kind cluster with the Vault under test. The caller holds the lock of Env.
@@ -30,10 +31,28 @@ type Kind struct {
 	omitted  images.Parts
 }
 
-// Prepare creates what a run needs, and points opts at it. Only the first call deploys Vault, so that a later one does
-// not revert what a test has changed.
-func (k *Kind) Prepare(ctx context.Context, opts *conformance.Options, n Needs) error {
-	return k.Console.Track(func() error { return k.prepare(ctx, opts, n) })
+// Prepare creates what a run needs. It returns the options that select it, and the tenant cluster if the run has to pause
+// that. Only the first call deploys Vault, so that a later one does not revert what a test has changed.
+func (k *Kind) Prepare(
+	ctx context.Context, opts conformance.Options, n Needs,
+) (_ conformance.Options, tenants run.Sleeper, err error) {
+	err = k.Console.Track(func() error {
+		err := k.prepare(ctx, &opts, n)
+		if err != nil {
+			return err
+		}
+		if k.Sandbox == nil && n.Tenants {
+			tenants = k.Env.Tenants()
+			return k.startTenants(ctx, &opts)
+		}
+		// A tenant cluster left by an earlier run must not use CPU time while faults are measured.
+		awake, err := k.Env.Tenants().Awake(ctx)
+		if awake {
+			tenants = unusedTenants{k.Env.Tenants()}
+		}
+		return err
+	})
+	return opts, tenants, err
 }
 
 func (k *Kind) prepare(ctx context.Context, opts *conformance.Options, n Needs) (err error) {
@@ -64,15 +83,8 @@ func (k *Kind) prepare(ctx context.Context, opts *conformance.Options, n Needs) 
 	if s := k.Sandbox; s != nil {
 		opts.Namespace, opts.TargetFile, opts.Substitutions = s.Namespace(), s.TargetFile(), s.Substitutions()
 		opts.KindCluster = k.Cluster
-	} else if n.Tenants {
-		return k.startTenants(ctx, opts)
 	}
-	// A tenant cluster left by an earlier run must not use CPU time while faults are measured.
-	awake, err := k.Env.Tenants().Awake(ctx)
-	if awake {
-		opts.Tenants.Sleeper = unusedTenants{k.Env.Tenants()}
-	}
-	return err
+	return nil
 }
 
 func (k *Kind) deploy(ctx context.Context, n Needs) (err error) {
@@ -111,7 +123,6 @@ func (k *Kind) startTenants(ctx context.Context, opts *conformance.Options) erro
 	if err := k.Env.Tenants().Up(ctx); err != nil {
 		return err
 	}
-	opts.Tenants.Sleeper = k.Env.Tenants()
 	opts.Tenants.Kubeconfig, err = k.Env.Tenants().Kubeconfig()
 	if err != nil || opts.Tenants.Terraform != "" {
 		return err

@@ -8,6 +8,7 @@ import (
 	"github.com/vaultproof/vaultproof/deploy/images"
 	"github.com/vaultproof/vaultproof/deploy/stack"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/suites/internal/run"
 )
 
 // Needs lists what a run requires in addition to the kind cluster and its Vault.
@@ -31,7 +32,7 @@ func NeedsOf(opts conformance.Options, selected []string) (n Needs) {
 	if uses&conformance.LabImage == 0 {
 		n.Unused |= images.Lab
 	}
-	if len(conformance.Faults(selected)) == 0 {
+	if len(run.Faults(selected)) == 0 {
 		n.Unused |= images.ChaosMesh
 	}
 	return n

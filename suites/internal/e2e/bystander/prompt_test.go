@@ -10,9 +10,9 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/vaultproof/vaultproof/fixtures/e2e/harness"
-	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testterminal"
 	"github.com/vaultproof/vaultproof/suites/internal/measure"
+	runner "github.com/vaultproof/vaultproof/suites/internal/run"
 )
 
 // suitesCall is the value of --library-call that runs the suites, as `go test ./suites` does.
@@ -26,7 +26,7 @@ func (s *site) declinedPrompt(t *testing.T) {
 	harness.Must(t, err)
 	run.Cmd.Path, run.Cmd.Args[0] = self, self
 	run.Cmd.Env = append(os.Environ(), "KUBECONFIG="+harness.Kubeconfig())
-	plan := s.decline(t, run, conformance.ErrDeclined)
+	plan := s.decline(t, run, runner.ErrDeclined)
 	if !strings.Contains(plan, "deletes the active pod") {
 		t.Error("the prompt does not name the fault")
 	}

@@ -19,7 +19,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/fixtures/e2e/harness"
-	"github.com/vaultproof/vaultproof/pkg/tenancy"
+	"github.com/vaultproof/vaultproof/fixtures/tenant/tenancy"
 	"github.com/vaultproof/vaultproof/pkg/vault/vaultclient"
 )
 

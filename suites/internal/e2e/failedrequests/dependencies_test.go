@@ -14,6 +14,7 @@ import (
 	"github.com/vaultproof/vaultproof/deploy/audit"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/report"
+	runner "github.com/vaultproof/vaultproof/suites/internal/run"
 )
 
 // These tests follow the dependencies of a running Vault, with the documented role of an audit.
@@ -265,7 +266,7 @@ func TestRunThatUnsealsDoesNotClaimAutomaticUnsealing(t *testing.T) {
 		withSharesFile(vault, unsealKey(1), unsealKey(2))
 		r := vault.start().mustSetUp(false)
 		r.target.RelyOn("this run")
-		r.Evaluator = must(conformance.NewEvaluator(t.Context(), r.target, conformance.Options{Unseal: true}))
+		r.Evaluator = must(runner.NewEvaluator(t.Context(), r.target, conformance.Options{Unseal: true}, runner.Clients{}))
 		result := r.evaluate("OPS-19", injection{})
 		if line := report.Line(result); strings.Contains(line, "automatic unsealing is configured") || result.Status == report.Failed {
 			t.Errorf("got %s", line)

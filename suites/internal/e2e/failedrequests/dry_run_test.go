@@ -24,6 +24,7 @@ import (
 	"github.com/vaultproof/vaultproof/deploy/access"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
+	runner "github.com/vaultproof/vaultproof/suites/internal/run"
 )
 
 // servePortForward connects a client with a real kubeconfig to a pod. It refuses other upgrades.
@@ -78,7 +79,7 @@ func (d *deployment) dryRun(t *testing.T, roles access.Parts) (string, error) {
 	opts.Profile, opts.Namespace, opts.DryRun, opts.Out, opts.Artifacts = "failover", namespace, true, &out, t.TempDir()
 	opts.Kubeconfig = testutil.WriteFile(t, filepath.Join(t.TempDir(), "kubeconfig"), fmt.Sprintf(
 		"current-context: a\ncontexts: [{name: a, context: {cluster: a}}]\nclusters: [{name: a, cluster: {server: %q}}]", server.URL))
-	_, err := conformance.RunContext(t.Context(), opts)
+	_, err := runner.Command(t.Context(), opts, runner.Clients{})
 	return out.String(), err
 }
 

@@ -26,6 +26,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testprogram"
 	_ "github.com/vaultproof/vaultproof/suites" // registers all checks
+	runner "github.com/vaultproof/vaultproof/suites/internal/run"
 )
 
 func TestMain(m *testing.M) {
@@ -183,11 +184,12 @@ func toleratedBySetup(t *testing.T) (tolerated []injection) {
 // run is a run of vaultproof after its setup.
 type run struct {
 	*cluster
-	*conformance.Evaluator
+	*runner.Evaluator
 	target *target.Target
 }
 
 func (c *cluster) setUp(audit bool) (r run, err error) {
+	var clients runner.Clients
 	opts, find := conformance.Options{ProberImage: "registry.test/prober"}, target.Options{Settings: c.file, RefuseWrites: audit}
 	if c.keyStore == nil {
 		find.TokenFile = filepath.Join(c.t.TempDir(), "token")
@@ -200,9 +202,9 @@ func (c *cluster) setUp(audit bool) (r run, err error) {
 		return r, err
 	}
 	if c.keyStore != nil {
-		r.target.Custody, r.target.CustodyPrefix, opts.CustodySwitch = keyStore{cluster: c}, "vault", keyStore{cluster: c}
+		r.target.Custody, r.target.CustodyPrefix, clients.CustodySwitch = keyStore{cluster: c}, "vault", keyStore{cluster: c}
 	}
-	r.Evaluator, err = conformance.NewEvaluator(c.t.Context(), r.target, opts)
+	r.Evaluator, err = runner.NewEvaluator(c.t.Context(), r.target, opts, clients)
 	return r, err
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
+	runner "github.com/vaultproof/vaultproof/suites/internal/run"
 )
 
 // auditCheck evaluates one check of an audit with a role.
@@ -100,7 +101,7 @@ func TestSlowElectionOnlyWarns(t *testing.T) {
 			got := vault.start().mustSetUp(isAudit).evaluate("OPS-21", injection{})
 			g.Expect(got.Status).To(Equal(report.Passed))
 			g.Expect(got.TypedWarnings()).To(ConsistOf(HaveField("Advice.Mend", ContainSubstring("performance_multiplier = 1"))))
-			g.Expect(conformance.Options{Profile: "failover"}.Selected()).To(ContainElement(got.ID))
+			g.Expect(runner.Selected(conformance.Options{Profile: "failover"})).To(ContainElement(got.ID))
 		})
 	}
 }
@@ -126,7 +127,7 @@ func TestFindingsOfLintExplainAPodThatDoesNotReturn(t *testing.T) {
 			}
 			v := vault.start().mustSetUp(false).target
 			faults := must(fault.NewEnv(v.Config, namespace, v.Container, "test", nil))
-			observer := must(conformance.StartObserver(t.Context(), v, faults, timeline.New(nil), nil, ""))
+			observer := must(runner.StartObserver(t.Context(), v, faults, timeline.New(nil), nil, ""))
 			defer func() { g.Expect(observer.Stop(t.Context())).To(Succeed()) }()
 			failure := errors.New("pod vault-2 is sealed")
 			got := observer.WithPossibleCauses(t.Context(), failure)

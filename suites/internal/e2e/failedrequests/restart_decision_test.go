@@ -9,12 +9,12 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/deploy/audit"
-	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/restart"
+	runner "github.com/vaultproof/vaultproof/suites/internal/run"
 )
 
 // evaluateGates returns why the library would refuse a fault, given the content of a file of accepted findings.
@@ -22,7 +22,7 @@ func evaluateGates(d *deployment, accepted string) error {
 	v := d.start().mustSetUp(false).target
 	faults := must(fault.NewEnv(v.Config, namespace, v.Container, "test", nil))
 	file := testutil.WriteFile(d.t, filepath.Join(d.t.TempDir(), "accepted.yaml"), accepted)
-	observer := must(conformance.StartObserver(d.t.Context(), v, faults, timeline.New(nil), restart.Gates(), file))
+	observer := must(runner.StartObserver(d.t.Context(), v, faults, timeline.New(nil), restart.Gates(), file))
 	defer func() { testutil.Must(d.t, observer.Stop(d.t.Context())) }()
 	return faults.Gates(d.t.Context(), fault.GateScope{})
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	runner "github.com/vaultproof/vaultproof/suites/internal/run"
 )
 
 // boundTo returns whether the roles of a manifest grant a permission. bindings has the namespace in which a ClusterRole
@@ -93,7 +94,7 @@ func TestKeyStoreWithoutAnAccessLogIsReported(t *testing.T) {
 		vault := healthy(t)
 		vault.withSidecar()
 		r := vault.start().mustSetUp(false)
-		r.Evaluator = must(conformance.NewEvaluator(t.Context(), r.target, conformance.Options{}))
+		r.Evaluator = must(runner.NewEvaluator(t.Context(), r.target, conformance.Options{}, runner.Clients{}))
 		got := r.evaluate("OPS-03", injection{})
 		if !got.Inapplicable || len(got.Warnings) != 1 || !strings.Contains(got.Warnings[0], "vault-unseal-share-*") {
 			t.Errorf("OPS-03 is %s (%s) with warnings %q, want not applicable with a warning that names the secrets", got.Outcome(), got.Reason, got.Warnings)
@@ -105,7 +106,7 @@ func TestKeyStoreWithoutAnAccessLogIsReported(t *testing.T) {
 func (r run) audit() *report.Report {
 	var all report.Report
 	var required []string
-	for _, id := range must(conformance.Options{Profile: "audit"}.Selected()) {
+	for _, id := range must(runner.Selected(conformance.Options{Profile: "audit"})) {
 		result := r.evaluate(id, injection{})
 		if all.Checks = append(all.Checks, result); !result.Inapplicable {
 			required = append(required, id)

@@ -16,14 +16,14 @@ import (
 
 // Gates returns the built-in gates that can block the fault of a library test. Package ops registers the same bodies,
 // with the checks' descriptions, except that of OPS-19, which is only a part of that check.
-func Gates() []conformance.LibraryGate {
-	return []conformance.LibraryGate{
-		{ID: "OPS-18", Gate: conformance.GateAlways, Body: ConfigLoads},
-		{ID: "OPS-19", Gate: conformance.GateUnsealer, Body: unsealerWorks},
-		{ID: "OPS-23", Gate: conformance.GateAlways, Body: FilesExist},
-		{ID: "OPS-25", Gate: conformance.GateAlways, Body: PodIsAdmitted},
-		{ID: "OPS-27", Gate: conformance.GateFaults, Needs: conformance.NeedStandby, Body: StandbysCanLead},
-		{ID: clients.ReviewerCheck, Gate: conformance.GateUnlessAccepted, Body: LoginsSurvive},
+func Gates() []conformance.Entry {
+	return []conformance.Entry{
+		conformance.Assertions(ConfigLoads).Gate("OPS-18", conformance.GateAlways, 0),
+		conformance.Assertions(unsealerWorks).Gate("OPS-19", conformance.GateUnsealer, 0),
+		conformance.Assertions(FilesExist).Gate("OPS-23", conformance.GateAlways, 0),
+		conformance.Assertions(PodIsAdmitted).Gate("OPS-25", conformance.GateAlways, 0),
+		conformance.Assertions(StandbysCanLead).Gate("OPS-27", conformance.GateFaults, conformance.NeedStandby),
+		conformance.Assertions(LoginsSurvive).Gate(clients.ReviewerCheck, conformance.GateUnlessAccepted, 0),
 	}
 }
 

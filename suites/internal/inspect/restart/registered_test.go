@@ -17,7 +17,7 @@ func TestGatesMatchTheRegisteredGates(t *testing.T) {
 	}
 	got, want := map[string]conditions{}, map[string]conditions{}
 	for _, g := range restart.Gates() {
-		got[g.ID] = conditions{gate: g.Gate, needs: g.Needs}
+		got[g.Check.ID] = conditions{gate: g.Check.Gate, needs: g.Check.Needs}
 	}
 	for _, c := range conformance.Checks() {
 		if c.Gate == conformance.GateAlways || c.Gate == conformance.GateFaults || c.Gate == conformance.GateUnsealer ||

@@ -16,6 +16,7 @@ import (
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager/container"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/run"
 )
 
 // adminTokenEnv holds the admin token of the key store that --custody-admin
@@ -28,16 +29,17 @@ const (
 	stackAccount   = "vault"
 )
 
-// Connect implements suites.Connect.
-func Connect(ctx context.Context, o *conformance.Options) error {
+// Connect returns the clients for the node power and the key store, if the cluster is vaultproof's kind cluster. Checks
+// that require a missing one report that themselves, but it is an error if the options name one that does not exist.
+func Connect(ctx context.Context, o conformance.Options) (clients run.Clients, err error) {
 	if err := checkTenants(o.Tenants); err != nil {
-		return err
+		return clients, err
 	}
 	name := o.KindCluster
 	if name == "" && o.ClusterName != "" {
 		owned, err := cluster.Owned(ctx, o.ClusterName)
 		if err != nil {
-			return fmt.Errorf("checking whether vaultproof created cluster %s: %w", o.ClusterName, err)
+			return clients, fmt.Errorf("checking whether vaultproof created cluster %s: %w", o.ClusterName, err)
 		}
 		if owned {
 			name = o.ClusterName
@@ -46,11 +48,12 @@ func Connect(ctx context.Context, o *conformance.Options) error {
 	if name != "" {
 		power, err := cluster.NewPower(ctx, name)
 		if err != nil {
-			return err
+			return clients, err
 		}
-		o.Power = power
+		clients.Power, clients.Outside = power, o.Outside
 		if o.Outside == "" {
-			if o.Outside, err = container.Outside(ctx, container.Options{}); err != nil {
+			clients.Outside, err = container.Outside(ctx, container.Options{})
+			if err != nil {
 				slog.Warn("cannot find the external test host of the kind cluster, so egress from Vault's pods is evaluated only from their NetworkPolicies", "reason", err.Error())
 			}
 		}
@@ -58,14 +61,14 @@ func Connect(ctx context.Context, o *conformance.Options) error {
 	namespace := cmp.Or(o.Namespace, stackNamespace)
 	// The key store of the kind cluster belongs to the stack, so its faults say nothing about another Vault.
 	if o.CustodyAdmin == "" && (namespace != stackNamespace || o.TargetFile != "") {
-		return nil
+		return clients, nil
 	}
 	admin, err := custodyAdmin(ctx, o.CustodyAdmin, name)
 	if err != nil || admin == nil {
-		return err
+		return clients, err
 	}
-	o.CustodySwitch = switchFor(*admin, namespace)
-	return nil
+	clients.CustodySwitch = switchFor(*admin, namespace)
+	return clients, nil
 }
 
 func switchFor(admin secretmanager.AdminClient, namespace string) *secretmanager.Switch {

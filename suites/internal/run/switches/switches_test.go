@@ -31,8 +31,9 @@ func fakeKindCluster(t *testing.T) {
 func TestUserClusterHasNoSwitches(t *testing.T) {
 	fakeKindCluster(t)
 	o := conformance.Options{ClusterName: "production"}
-	if err := Connect(t.Context(), &o); err != nil || o.Power != nil || o.CustodySwitch != nil {
-		t.Errorf("power %v, custody %v (%v); want none", o.Power, o.CustodySwitch, err)
+	clients, err := Connect(t.Context(), o)
+	if err != nil || clients.Power != nil || clients.CustodySwitch != nil {
+		t.Errorf("power %v, custody %v (%v); want none", clients.Power, clients.CustodySwitch, err)
 	}
 }
 
@@ -40,12 +41,13 @@ func TestKindClusterHasSwitches(t *testing.T) {
 	fakeKindCluster(t)
 	t.Setenv(adminTokenEnv, "s3cret")
 	o := conformance.Options{ClusterName: "vp", CustodyAdmin: "http://127.0.0.1:1"}
-	if err := Connect(t.Context(), &o); err != nil || o.Power == nil {
-		t.Fatalf("power %v (%v)", o.Power, err)
+	clients, err := Connect(t.Context(), o)
+	if err != nil || clients.Power == nil {
+		t.Fatalf("power %v (%v)", clients.Power, err)
 	}
-	s, ok := o.CustodySwitch.(*secretmanager.Switch)
+	s, ok := clients.CustodySwitch.(*secretmanager.Switch)
 	if !ok || s.Principal != "system:serviceaccount:vault:vault" || s.Admin.URL != "http://127.0.0.1:1" {
-		t.Errorf("custody switch %+v", o.CustodySwitch)
+		t.Errorf("custody switch %+v", clients.CustodySwitch)
 	}
 }
 
@@ -53,8 +55,9 @@ func TestKindClusterHasSwitches(t *testing.T) {
 func TestKindClusterOutsideAddress(t *testing.T) {
 	fakeKindCluster(t)
 	o := conformance.Options{ClusterName: "vp", Namespace: "vault-plain"}
-	if err := Connect(t.Context(), &o); err != nil || o.Outside != "" {
-		t.Errorf("without docker it is %q (%v), want none and no error", o.Outside, err)
+	clients, err := Connect(t.Context(), o)
+	if err != nil || clients.Outside != "" {
+		t.Errorf("without docker it is %q (%v), want none and no error", clients.Outside, err)
 	}
 	bin := t.TempDir()
 	script := `#!/bin/sh
@@ -67,21 +70,24 @@ echo '[{"State":{"Running":true},"NetworkSettings":{"Networks":{"kind":{"IPAddre
 	t.Setenv("PATH", bin)
 	for given, want := range map[string]string{"": "172.18.0.9:443", "10.1.2.3:443": "10.1.2.3:443"} {
 		o := conformance.Options{ClusterName: "vp", Namespace: "vault-plain", Outside: given}
-		if err := Connect(t.Context(), &o); err != nil || o.Outside != want {
-			t.Errorf("given %q it is %q (%v), want %q", given, o.Outside, err, want)
+		clients, err := Connect(t.Context(), o)
+		if err != nil || clients.Outside != want {
+			t.Errorf("given %q it is %q (%v), want %q", given, clients.Outside, err, want)
 		}
 	}
 	foreign := conformance.Options{ClusterName: "production"}
-	if err := Connect(t.Context(), &foreign); err != nil || foreign.Outside != "" {
-		t.Errorf("of a foreign cluster it is %q (%v), want none", foreign.Outside, err)
+	clients, err = Connect(t.Context(), foreign)
+	if err != nil || clients.Outside != "" {
+		t.Errorf("of a foreign cluster it is %q (%v), want none", clients.Outside, err)
 	}
 }
 
 func TestOtherVaultOnKindHasNoKeyStoreSwitch(t *testing.T) {
 	fakeKindCluster(t) // docker is not available to find the server
 	o := conformance.Options{ClusterName: "vp", Namespace: "vault-plain"}
-	if err := Connect(t.Context(), &o); err != nil || o.Power == nil || o.CustodySwitch != nil {
-		t.Errorf("power %v, custody %v (%v); want only power", o.Power, o.CustodySwitch, err)
+	clients, err := Connect(t.Context(), o)
+	if err != nil || clients.Power == nil || clients.CustodySwitch != nil {
+		t.Errorf("power %v, custody %v (%v); want only power", clients.Power, clients.CustodySwitch, err)
 	}
 }
 
@@ -93,7 +99,7 @@ func TestRequestedSwitchMustExist(t *testing.T) {
 		"$" + adminTokenEnv:                         {CustodyAdmin: "http://127.0.0.1:1"},
 		"finding the Secret Manager server":         {KindCluster: "vp"}, // docker is not available
 	} {
-		err := Connect(t.Context(), &o)
+		_, err := Connect(t.Context(), o)
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("-kind-cluster %q -custody-admin %q: %v, want %q", o.KindCluster, o.CustodyAdmin, err, want)
 		}

@@ -13,9 +13,9 @@ import (
 	"github.com/hashicorp/vault/api"
 
 	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
-	"github.com/vaultproof/vaultproof/pkg/evidence"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/vault/vaulthcl"
+	"github.com/vaultproof/vaultproof/suites/internal/run/evidence"
 )
 
 // saveBackup takes a snapshot as a nightly job does.

@@ -8,11 +8,11 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/run"
 )
 
 // errMayNotReturn stops an upgrade between two pods. It is not a finding about the new version.
@@ -33,7 +33,7 @@ func newRestartGate(v *target.Target, image string) (*restartGate, error) {
 	if err != nil {
 		return nil, err
 	}
-	faults.Target, faults.Upgrading, faults.Gates = v, true, conformance.LintGates{}.Of(v)
+	faults.Target, faults.Upgrading, faults.Gates = v, true, run.LintGates{}.Of(v)
 	return &restartGate{faults: faults, pods: v.Pods, image: image}, nil
 }
 

@@ -1,0 +1,154 @@
+package run
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/secure-systems-lab/go-securesystemslib/dsse"
+
+	"github.com/vaultproof/vaultproof/pkg/record/timeline"
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/suites/internal/run/baseline"
+)
+
+// archive is the artifacts directory. It provides the earlier runs, and saves and announces the report of this one.
+type archive struct {
+	plan    *planner
+	started time.Time
+
+	baseline *report.Report   // nil without a baseline
+	signer   dsse.Signer      // signs the evidence; nil if it is unsigned
+	earlier  []*report.Report // the earlier runs of this profile, oldest first
+}
+
+func newArchive(plan *planner, files inputs, started time.Time) *archive {
+	return &archive{plan: plan, started: started, baseline: files.baseline, signer: files.signer}
+}
+
+// compare adds the comparisons with the baseline and with the earlier runs.
+func (a *archive) compare(r *report.Report) {
+	if a.baseline != nil {
+		r.Baseline = baseline.Compare(r, a.baseline)
+	}
+	r.Trend = a.trend(r)
+}
+
+// save writes the report and the evidence. It revokes a passing verdict if that fails.
+func (a *archive) save(ctx context.Context, r *report.Report, dir string, events []timeline.Event) error {
+	artifacts := a.plan.opts.Artifacts
+	save := func() error {
+		return errors.Join(report.Write(dir, r, events), report.Link(artifacts, r.RunID))
+	}
+	var errs []error
+	for _, write := range []func() error{save, func() error { return a.certifyImages(ctx, r) }} {
+		err := write()
+		errs = append(errs, err)
+		revoked := revokeIfUnsaved(r, err)
+		if revoked {
+			_ = save() // the saved files must show the revoked verdict; the cause is already in errs
+		}
+	}
+	if err := report.WriteHistory(artifacts); err != nil { // the page has no result that the reports lack
+		slog.Warn("cannot write the history page", "reason", err.Error())
+	}
+	return errors.Join(errs...)
+}
+
+// announce prints the summary, writes the accepted findings and notifies the receivers of the result.
+func (a *archive) announce(ctx context.Context, r *report.Report, dir string) (err error) {
+	opts := a.plan.opts
+	switch {
+	case opts.NoSummary:
+	case a.plan.verbose():
+		err = report.VerboseSummary(opts.Out, r)
+	default:
+		err = report.Summary(opts.Out, r)
+	}
+	err = errors.Join(err, a.writeAccepted(r))
+	placesOf(opts).Notify(ctx, r, a.earlier, filepath.Join(dir, report.HTMLFile))
+	return err
+}
+
+// writeAccepted writes the findings of a run to the --write-accepted file. It writes nothing for an incomplete run,
+// which may have missed findings.
+func (a *archive) writeAccepted(r *report.Report) error {
+	if a.plan.opts.WriteAccepted == "" {
+		return nil
+	}
+	if r.Broken != "" || r.Interrupted != "" {
+		slog.Warn("--write-accepted: no file was written, because the run did not complete")
+		return nil
+	}
+	n, err := report.WriteAccepted(a.plan.opts.WriteAccepted, r, r.Ended)
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(a.plan.opts.Out, "Findings recorded in %s: %d. Pass that file with --accepted to fail only on new findings.\n",
+		a.plan.opts.WriteAccepted, n)
+	return err
+}
+
+// copyReport copies the stored report, which is already redacted, to out, unless that is nil.
+func copyReport(out io.Writer, dir string) error {
+	if out == nil {
+		return nil
+	}
+	text, err := os.ReadFile(filepath.Join(dir, report.JSONFile))
+	if err == nil {
+		_, err = out.Write(text)
+	}
+	if err != nil {
+		return fmt.Errorf("printing the report: %w", err)
+	}
+	return nil
+}
+
+// revokeIfUnsaved withdraws a passing verdict if part of the results could not be saved, and reports whether it did.
+// The evidence, metrics and webhook must agree with the exit code.
+func revokeIfUnsaved(r *report.Report, unwritten error) bool {
+	if unwritten == nil || report.ExitCode(r.Verdict) != 0 {
+		return false
+	}
+	r.Broken = "cannot save the results: " + unwritten.Error()
+	report.Judge(r, r.Required)
+	return true
+}
+
+// readEarlier reads the earlier runs of this profile. It must precede dropOld, which may delete all of them.
+func (a *archive) readEarlier() {
+	runs, _, err := report.ReadRuns(a.plan.opts.Artifacts) // the history page names the damaged reports
+	if err != nil {
+		slog.Warn("cannot compare this run with earlier ones", "reason", err.Error())
+	}
+	a.earlier = slices.DeleteFunc(runs, func(r *report.Report) bool { return r.Profile != a.plan.opts.Profile })
+}
+
+// trend compares the outages of r with those of the earlier runs.
+func (a *archive) trend(r *report.Report) *report.Trend {
+	earlier := a.earlier
+	// A pipeline starts with an empty artifacts directory, so its baseline carries the trend.
+	if a.baseline != nil && !slices.ContainsFunc(earlier, r.SameSeries) {
+		earlier = []*report.Report{a.baseline}
+	}
+	trend := baseline.Trend(r, earlier, a.plan.opts.TrendSince)
+	if trend != nil {
+		trend.Enforced = a.plan.opts.FailOnSlowdown
+	}
+	return trend
+}
+
+// runID returns the UTC time with a random suffix. The ID is sortable, unique and a valid label value.
+func runID(now time.Time) string {
+	var tail [2]byte
+	_, _ = rand.Read(tail[:]) // never fails
+	return now.UTC().Format("20060102t150405") + "-" + hex.EncodeToString(tail[:])
+}

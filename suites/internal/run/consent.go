@@ -1,0 +1,85 @@
+package run
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"testing"
+
+	"github.com/vaultproof/vaultproof/pkg/base/english"
+	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/suites/internal/run/prompt"
+)
+
+// ErrDeclined means that the user did not confirm a run that disrupts Vault. Nothing was changed.
+var ErrDeclined = prompt.ErrDeclined
+
+// consent returns nil if the run disrupts nothing, runs on vaultproof's own cluster, or has the user's consent.
+func (u *suite) consent(ctx context.Context, opts conformance.Options) error {
+	if testing.Testing() && !u.command && u.clients.Power == nil {
+		logCluster(opts)
+	}
+	return prompt.Consent(ctx, prompt.Request{
+		Yes: opts.Yes, Named: clusterOf(opts).IsUserCluster(), Command: u.command,
+		Describe: func() (string, error) {
+			p, onKind, err := u.inspect(ctx, opts)
+			if err != nil || onKind || len(p.Disruptions) == 0 {
+				return "", err // without a plan there is nothing to consent to
+			}
+			var description strings.Builder
+			err = p.Print(&description)
+			return description.String(), err
+		},
+	})
+}
+
+// logCluster names the cluster of a test, which $KUBECONFIG can select without any flag.
+func logCluster(opts conformance.Options) {
+	config, err := restConfig(opts)
+	if err == nil { // the setup reports the error
+		slog.Info("testing Vault in your cluster", "context", contextName(opts), "server", config.Host)
+	}
+}
+
+// RequireProfile guards a cluster other than vaultproof's own against the default profile, which injects every fault. It
+// returns an error unless the options have a profile, or select checks that inject no fault or are confirmed. A run
+// calls it; call it yourself to report the error before a long setup.
+func RequireProfile(o conformance.Options) error {
+	return requireProfile(o, func() ([]string, error) { return SelectedByFilters(o) })
+}
+
+// requireProfile gets the checks that would run from running.
+func requireProfile(o conformance.Options, running func() ([]string, error)) error {
+	if o.Profile != "" || o.List {
+		return nil
+	}
+	selected, err := Selected(o)
+	if err != nil {
+		return err
+	}
+	ids, err := running()
+	if err != nil {
+		return err
+	}
+	if len(o.RunChecks) == 0 && o.Tenants.Kubeconfig == "" && len(ids) == len(selected) {
+		return errors.New("choose what to test on your Vault: run `vaultproof audit` (read-only) or `vaultproof failover` " +
+			"(faults: all clients of this Vault see outages), or set --profile (Options.Profile in Go) to smoke (no faults) " +
+			"or any (faults and hardening)")
+	}
+	faults := Faults(ids)
+	if len(faults) == 0 || o.Yes || o.DryRun {
+		return nil
+	}
+	return fmt.Errorf("the selected checks inject faults (%s), so all clients of this Vault see outages: "+
+		"confirm that with --profile or --yes, or see the plan with --dry-run", english.ListFirst(faults, 1))
+}
+
+// missingProfile is [RequireProfile] for this suite. Only the filters of a suite that it starts are predictable.
+func (u *suite) missingProfile(opts conformance.Options) error {
+	if u.description == "" {
+		return requireProfile(opts, func() ([]string, error) { return Selected(opts) })
+	}
+	return RequireProfile(opts)
+}

@@ -1,0 +1,93 @@
+package run
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/client-go/rest"
+
+	"github.com/vaultproof/vaultproof/deploy"
+	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/target"
+)
+
+// requestedTarget returns what is known about the target before discovery. This identifies the target of a run that finds
+// no Vault, so that its result replaces the previous one.
+func requestedTarget(o conformance.Options, config *rest.Config) report.Target {
+	about := report.Target{Cluster: o.ClusterName, Namespace: o.Namespace}
+	if config != nil {
+		about.Cluster = cmp.Or(about.Cluster, config.Host)
+	}
+	if file, err := target.LoadFile(o.TargetFile); err == nil {
+		about.Namespace = cmp.Or(about.Namespace, file.Namespace)
+	}
+	return about
+}
+
+// describe collects the report's description of the target.
+func describe(ctx context.Context, t *target.Target) (report.Target, error) {
+	about := report.Target{Cluster: t.ClusterName, Namespace: t.Namespace, KubernetesVersion: t.Kubernetes.GitVersion}
+	versions, err := t.Versions(ctx)
+	if err != nil {
+		return about, err
+	}
+	about.VaultVersion, about.Images = versions.Vault, versions.Images
+	about.Found, about.Unseen = t.Found(), t.Unseen()
+	pods, err := t.Pods(ctx)
+	if err != nil {
+		return about, err
+	}
+	nodes, err := t.Nodes(ctx)
+	about.VaultBuild = vaultBuild(pods, t.Container, nodes)
+	if err != nil {
+		return about, err
+	}
+	for _, n := range nodes {
+		about.Nodes = append(about.Nodes, report.Node{Name: n.Name, Role: roleOf(n.Labels), Zone: n.Labels[target.ZoneLabel]})
+	}
+	return about, nil
+}
+
+// vaultBuild describes the builds that the Vault pods run, using the node annotations of the kind cluster or else the
+// image names.
+func vaultBuild(pods []corev1.Pod, container string, nodes []corev1.Node) string {
+	var builds []string
+	for _, pod := range pods {
+		for _, c := range pod.Spec.Containers {
+			if c.Name == container {
+				builds = append(builds, buildOf(c.Image, nodes))
+			}
+		}
+	}
+	slices.Sort(builds)
+	return strings.Join(slices.Compact(builds), " and ")
+}
+
+// buildOf describes one image of Vault.
+func buildOf(image string, nodes []corev1.Node) string {
+	if version, official := strings.CutPrefix(strings.TrimPrefix(image, "docker.io/"), "hashicorp/vault:"); official {
+		for _, node := range nodes {
+			if build := node.Annotations[deploy.VaultBuildAnnotation+version]; build != "" {
+				return build
+			}
+		}
+	}
+	return "image " + image
+}
+
+// roleOf derives a one-word role from a node's labels.
+func roleOf(labels map[string]string) string {
+	if role := cmp.Or(labels["dedicated"], labels["vaultproof.dev/role"]); role != "" {
+		return role
+	}
+	for label := range labels {
+		if role, ok := strings.CutPrefix(label, "node-role.kubernetes.io/"); ok && role != "" {
+			return role
+		}
+	}
+	return "worker"
+}

@@ -1,0 +1,93 @@
+package run
+
+import (
+	"context"
+	"errors"
+	"net"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/vaultproof/vaultproof/fixtures/tenant/tenancy"
+	"github.com/vaultproof/vaultproof/pkg/probe"
+	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/target/ingress"
+	"github.com/vaultproof/vaultproof/suites/internal/run/provision"
+)
+
+// outsideRate is the number of operations per second sent from outside the cluster.
+const outsideRate = 1
+
+// The names of the external routes in measurements.
+const (
+	routeIngress = "ingress"
+	routeForward = "port-forward"
+)
+
+// externalRoute is a route to Vault from the machine that runs the suite.
+type externalRoute struct {
+	route, address, serverName string
+	dial                       func(context.Context) (net.Conn, error)
+}
+
+// externalRouteTo returns the tenants' ingress or, if the run may use none, port-forwards to the Vault pods.
+func externalRouteTo(ctx context.Context, t *target.Target) (externalRoute, error) {
+	if !t.Plaintext { // that ingress passes TLS through to Vault
+		endpoint, err := tenancy.OpenIngress(ctx, t)
+		switch {
+		case err == nil && dialIsDenied(ctx, endpoint.Dial): // the documented roles cover only Vault's namespace
+		case err == nil:
+			return externalRoute{route: routeIngress, address: endpoint.Address, serverName: endpoint.Host, dial: endpoint.Dial}, nil
+		case !errors.Is(err, tenancy.ErrNoIngress) && !errors.Is(err, ingress.ErrNotDialed):
+			return externalRoute{}, err
+		}
+	}
+	dial := func(ctx context.Context) (net.Conn, error) {
+		pods, err := t.Pods(ctx) // list on every dial, because a Deployment's pod names change
+		errs := []error{err, errors.New("no Vault pod is reachable")}
+		for i := range pods {
+			if !target.PodReady(&pods[i]) {
+				continue
+			}
+			conn, err := t.DialPod(ctx, pods[i].Name, t.Port())
+			if err == nil {
+				return conn, nil
+			}
+			errs = append(errs, err)
+		}
+		return nil, errors.Join(errs...)
+	}
+	return externalRoute{route: routeForward, address: t.Address(), serverName: t.ServerName, dial: dial}, nil
+}
+
+// dialIsDenied reports whether the API server forbids a port-forward. Other errors may be temporary.
+func dialIsDenied(ctx context.Context, dial func(context.Context) (net.Conn, error)) bool {
+	if dial == nil {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	conn, err := dial(ctx)
+	if err == nil {
+		_ = conn.Close() // it carried no data
+	}
+	return apierrors.IsForbidden(err)
+}
+
+// startOutside starts the load from outside the cluster. An error disables only this load.
+func (t *traffic) startOutside(ctx context.Context, runID string, seed uint64) error {
+	e, err := externalRouteTo(ctx, t.target)
+	if err != nil {
+		return err
+	}
+	t.outside, err = probe.StartOutside(ctx, t.outsideOptions(e, runID, seed))
+	return err
+}
+
+// outsideOptions gives the load a prefix that is unique to the run, because the load assumes that its keys are new.
+func (t *traffic) outsideOptions(e externalRoute, runID string, seed uint64) probe.OutsideOptions {
+	return probe.OutsideOptions{
+		Route: e.route, Address: e.address, ServerName: e.serverName, CA: t.access.CA, Dial: e.dial,
+		Token: t.access.Token, Mount: provision.Name, Prefix: "outside/" + runID, Rate: outsideRate, Seed: seed,
+	}
+}

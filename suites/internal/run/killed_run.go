@@ -1,0 +1,80 @@
+package run
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/fault/watchdog"
+	"github.com/vaultproof/vaultproof/pkg/target"
+)
+
+// recoveryWarnings returns what could keep Vault from recovering by itself from the plan's disruptions.
+func (in *inspector) recoveryWarnings(ctx context.Context, p Plan) (warnings []string) {
+	if len(p.Disruptions) == 0 {
+		return nil
+	}
+	for _, c := range []struct {
+		change conformance.Untimed
+		effect string
+		// obstacle returns why nothing in the cluster undoes the change, or nil.
+		obstacle func() error
+	}{
+		{conformance.CordonedNode, "a node stays cordoned", func() error { return watchdog.CheckPermissions(ctx, in.vault.target, "") }},
+		{conformance.HeldPod, "a pod can stay sealed", func() error { return in.vault.checkHoldExpiry(ctx) }},
+		{conformance.RestrictedRole, "Vault cannot label its pods", func() error { return watchdog.CheckPermissions(ctx, in.vault.target, in.vault.target.Namespace) }},
+		{conformance.DisabledKeys, "restarted pods stay sealed", func() error { return errors.New("only the run enables the unseal keys again") }},
+		{conformance.PoweredOffNode, "a node stays powered off", in.plan.checkPowerExpiry},
+	} {
+		checks := p.disruptionsWhere(func(check conformance.Check) bool { return check.Untimed&c.change != 0 })
+		if checks == "" {
+			continue
+		}
+		if err := c.obstacle(); err != nil {
+			warnings = append(warnings, fmt.Sprintf("If the run is killed during %s, %s %s: %v.", checks, c.effect, untilRecover, err))
+		}
+	}
+	disableAudit := p.disruptionsWhere(func(check conformance.Check) bool { return check.Lasting&conformance.NewAuditSalt != 0 })
+	if disableAudit != "" && in.plan.permits(conformance.NewAuditSalt) {
+		warnings = append(warnings, "If the run is killed during "+disableAudit+", an audit device can stay disabled "+untilRecover+".")
+	}
+	if in.plan.unsealsItself() {
+		warnings = append(warnings, "If the run is killed, restarted pods stay sealed "+untilRecover+" or unseal them.")
+	}
+	if err := in.vault.target.CheckPeerRemoval(ctx, in.plan.traits, 0); errors.Is(err, target.ErrNoPrivilege) {
+		warnings = append(warnings, "The token may not read autopilot's configuration. If cleanup_dead_servers is enabled with "+
+			"a threshold of a few minutes, a fault can permanently remove a pod from the Raft cluster.")
+	}
+	return warnings
+}
+
+const untilRecover = "until you run `vaultproof recover`"
+
+// disruptionsWhere returns the IDs of the matching checks, separated by commas.
+func (p Plan) disruptionsWhere(matches func(conformance.Check) bool) string {
+	var ids []string
+	for _, d := range p.Disruptions {
+		if matches(lookup(d.Check).Check) {
+			ids = append(ids, d.Check)
+		}
+	}
+	return strings.Join(ids, ", ")
+}
+
+func (v *subject) checkHoldExpiry(ctx context.Context) error {
+	pods, err := v.target.Pods(ctx)
+	if err != nil {
+		return err
+	}
+	return fault.CheckHoldExpiry(v.target.SidecarContainer, pods...)
+}
+
+func (pl *planner) checkPowerExpiry() error {
+	if !pl.onKind && !pl.hasPower {
+		return nil // the run powers off no node
+	}
+	return errors.New("nothing in the cluster can start it")
+}

@@ -1,0 +1,136 @@
+package run
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/onsi/ginkgo/v2"
+	"github.com/onsi/ginkgo/v2/types"
+
+	"github.com/vaultproof/vaultproof/pkg/conformance"
+)
+
+// verdictSpec is the text of the last spec, and verdictLabel its label.
+const verdictSpec, verdictLabel = "has a passing verdict", "vaultproof-verdict"
+
+// container is the text and the label of the outermost container.
+const container = "vaultproof"
+
+// suiteDescription returns the description of the suite that [Test] starts.
+func suiteDescription(profile string) string { return "vaultproof, profile " + profile }
+
+// Specs adds the registered checks to the caller's Ginkgo suite. Call it at the top level, or in a container that is
+// not Ordered. It calls options once, before the first check, so options can use the results of BeforeSuite.
+//
+// A last spec writes the report and fails unless the verdict passes, even if a filter, an interrupt or a timeout
+// skips it. Loggers and signals are left to the caller. Ginkgo's seed determines the order of the checks.
+func Specs(options func() (conformance.Options, Clients)) bool {
+	return (&suite{options: options, limit: goTest{}, setUp: (*runner).setUp}).describe()
+}
+
+// spec is a check with the attributes that Ginkgo's filters match, including those of its containers.
+type spec struct {
+	registered
+	text      string
+	labels    []string
+	locations []types.CodeLocation
+}
+
+// describe builds the tree. An area has several containers, because its checks run in different phases.
+func (u *suite) describe() bool {
+	// After an interrupt, Ginkgo abandons a node when its grace period ends.
+	grace := ginkgo.GracePeriod(reserve)
+	return ginkgo.Describe(container, ginkgo.Label(container), ginkgo.Ordered, ginkgo.ContinueOnFailure, ginkgo.Serial, func() {
+		profiles, err := Profiles()
+		if err != nil {
+			panic(err)
+		}
+		u.specs = nil // PreviewSpecs builds the tree too
+		ginkgo.BeforeAll(u.start, grace)
+		for _, c := range inRunOrder(ginkgo.GinkgoRandomSeed()) {
+			ginkgo.Describe(c.Check.Area, func() {
+				text := specText(c)
+				labels := specLabels(c, profiles)
+				ginkgo.It(text, labels, c.Location, grace, func(ctx ginkgo.SpecContext) { u.runSpec(ctx, c) })
+				parents := ginkgo.CurrentTreeConstructionNodeReport()
+				u.specs = append(u.specs, spec{
+					c, u.description + " " + parents.FullText() + " " + text,
+					append(parents.Labels(), labels...), append(parents.ContainerHierarchyLocations, c.Location),
+				})
+			})
+		}
+		ginkgo.It(verdictSpec, ginkgo.Label(verdictLabel), grace, func(ginkgo.SpecContext) { u.requireVerdict() })
+		// Not AfterAll: with ContinueOnFailure, Ginkgo omits that after --fail-fast and timeouts, and ignores its
+		// failure if the last spec was skipped.
+		ginkgo.ReportAfterEach(u.afterSpec, ginkgo.NodeTimeout(longestRun), grace)
+	})
+}
+
+func specText(c registered) string { return c.Check.ID + " " + c.Check.Assertion }
+
+// specLabels returns the labels of the check's spec.
+func specLabels(c registered, profiles map[string][]string) ginkgo.Labels {
+	labels := ginkgo.Labels{c.Check.ID, c.Check.Area, string(c.Check.Level), c.Kind}
+	for _, name := range slices.Sorted(maps.Keys(profiles)) {
+		if ids, _ := match(profiles[name], []conformance.Check{c.Check}); len(ids) > 0 {
+			labels = append(labels, "profile:"+name)
+		}
+	}
+	return labels
+}
+
+// inRunOrder returns the checks by phase. Those that run alone are shuffled as Ginkgo shuffles top-level specs.
+func inRunOrder(seed int64) (checks []registered) {
+	sorted := slices.SortedStableFunc(slices.Values(registry.Checks), func(a, b registered) int {
+		return cmp.Compare(a.Location.FileName, b.Location.FileName)
+	})
+	for _, i := range rand.New(rand.NewSource(seed)).Perm(len(sorted)) {
+		checks = append(checks, sorted[i])
+	}
+	slices.SortStableFunc(checks, func(a, b registered) int {
+		if phase := priority(b) - priority(a); phase != 0 || exclusive(a) {
+			return phase
+		}
+		return cmp.Or(cmp.Compare(a.Check.Area, b.Check.Area), cmp.Compare(a.Check.ID, b.Check.ID))
+	})
+	return checks
+}
+
+// SelectedByFilters returns the IDs of [Selected] that Ginkgo's filter flags leave to [Test]. It does not contact a
+// cluster.
+func SelectedByFilters(o conformance.Options) ([]string, error) {
+	selected, selectionErr := Selected(o)
+	included, filterErr := specFilter()
+	profiles, profilesErr := Profiles()
+	if err := cmp.Or(selectionErr, filterErr, profilesErr); err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(slices.Clone(selected), func(id string) bool {
+		c := lookup(id)
+		text := strings.Join([]string{suiteDescription(profileOf(o)), container, c.Check.Area, specText(c)}, " ")
+		return !included(spec{c, text, append(specLabels(c, profiles), container), []types.CodeLocation{c.Location}})
+	}), nil
+}
+
+// specFilter predicts whether Ginkgo will run a spec. Concurrent checks start before Ginkgo reaches their specs.
+func specFilter() (func(spec) bool, error) {
+	config, _ := ginkgo.GinkgoConfiguration()
+	focus, focusErr := regexp.Compile(strings.Join(config.FocusStrings, "|"))
+	skip, skipErr := regexp.Compile(strings.Join(config.SkipStrings, "|"))
+	focusFiles, focusFilesErr := types.ParseFileFilters(config.FocusFiles)
+	skipFiles, skipFilesErr := types.ParseFileFilters(config.SkipFiles)
+	labeled, labelErr := types.ParseLabelFilter(config.LabelFilter)
+	if err := errors.Join(focusErr, skipErr, focusFilesErr, skipFilesErr, labelErr); err != nil {
+		return nil, fmt.Errorf("parsing Ginkgo's filter flags: %w", err)
+	}
+	return func(s spec) bool {
+		return labeled(s.labels) && focus.MatchString(s.text) && (skip.String() == "" || !skip.MatchString(s.text)) &&
+			(len(focusFiles) == 0 || focusFiles.Matches(s.locations)) && !skipFiles.Matches(s.locations)
+	}, nil
+}
