@@ -220,7 +220,7 @@ func (e *Env) unlessDenied(err error) error {
 }
 
 // InEffect announces a fault, whose effects the later decisions ignore until end is called. Packages trial and
-// faulttest call it.
+// vaulttest call it.
 func (e *Env) InEffect() (end func()) {
 	state := e.sharedState()
 	state.inEffect.Add(1)

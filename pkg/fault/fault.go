@@ -78,7 +78,7 @@ type Fault interface {
 }
 
 // Terminator is implemented by a Fault that declares which pods it terminates. Where Vault's data would not survive a
-// restart, packages trial and faulttest refuse a fault without this declaration. A fault that only wraps others
+// restart, packages trial and vaulttest refuse a fault without this declaration. A fault that only wraps others
 // implements Unwrap() Fault or Unwrap() []Fault instead.
 type Terminator interface {
 	// Terminates reports whether the fault can terminate a Vault pod or its Vault container.
@@ -152,7 +152,7 @@ type Env struct {
 	// replaced when a fault cannot be undone in any other way.
 	DataElsewhere bool
 	// NoStorageLock is true if two Vault processes could write to the storage at the same time. Faults then stop Vault
-	// before its replacement can start. Packages conformance and faulttest set it from target.Traits.HasStorageLock.
+	// before its replacement can start. Packages conformance and vaulttest set it from target.Traits.HasStorageLock.
 	NoStorageLock bool
 	// WithoutChaosMesh makes faults behave as if Chaos Mesh were not installed.
 	WithoutChaosMesh bool
@@ -163,7 +163,7 @@ type Env struct {
 	RestartOnlyPod bool
 	// Autoscaled means that the caller relies on a new node for a pod that fits on no existing one.
 	Autoscaled bool
-	// Gates, if set, is the part of [Env.Decide] that evaluates the restart preconditions. Packages conformance and faulttest
+	// Gates, if set, is the part of [Env.Decide] that evaluates the restart preconditions. Packages conformance and vaulttest
 	// set it.
 	Gates func(context.Context, GateScope) error
 	// OnRestart, if set, is called before a fault deletes the selected pods or may stop their Vault. The stop conditions

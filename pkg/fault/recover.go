@@ -34,7 +34,7 @@ type Recovered struct {
 	// Removed lists the objects that were deleted or restored.
 	Removed []string
 	// Stripped lists those objects whose finalizers had to be removed and whose affected pods were replaced
-	// (errStripped).
+	// because Chaos Mesh did not undo the fault.
 	Stripped []string
 	// Kept lists the objects that were left unchanged, because nothing proves that they are as a run left them. Their
 	// journal entries are closed, so only an operator can undo them.

@@ -210,7 +210,7 @@ func TestStuckFinalizerIsRemovedAndReported(t *testing.T) {
 		WithInterceptorFuncs(replacing(corev1.ConditionTrue, &deleted)).Build()
 	err := sharingPods(t, &Env{Client: fake.NewClientset(), Chaos: chaos}).remove(t.Context(), object, refOf(object))
 	if !errors.Is(err, errStripped) {
-		t.Errorf("error %v, want ErrStripped", err)
+		t.Errorf("error %v, want errStripped", err)
 	}
 	if !slices.Equal(deleted, []string{"vault-0"}) {
 		t.Errorf("replaced %v, want the pod where the fault was not undone", deleted)

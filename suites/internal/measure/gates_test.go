@@ -77,7 +77,7 @@ func TestPendingUpgradeBlocksACustomFault(t *testing.T) {
 
 func TestRestartGatesApplyWithoutTheSuites(t *testing.T) {
 	if checks := conformance.Checks(); len(checks) > 0 {
-		t.Fatalf("importing faulttest registers %d checks, which would join the runs of the importing program", len(checks))
+		t.Fatalf("importing measure registers %d checks, which would join the runs of the importing program", len(checks))
 	}
 	vault := vaultWithoutItsSecret(t, "vault-seal")
 	faults := &fault.Env{Client: vault.Client, Namespace: vault.Namespace, Container: vault.Container}
