@@ -31,7 +31,7 @@ var iso12 = conformance.Check{
 		"no bound subject or claims or only the glob * (JWT), bind_secret_id=false (AppRole), or * as the allowed name (certificates). " +
 		"A narrower wildcard is a warning, as are an oidc role without bound claims, whose provider may limit its users, and a CA without allowed names, which may exist only for this role. " +
 		"Policies are equivalent to root if they can write policies, auth roles or identities, create tokens with any policy, or use sudo on all of sys/. " +
-		"A rule with parameter constraints or a required approval is only a warning, as is an unparsable policy or access to every secrets engine. " +
+		"A rule with parameter constraints or a required approval is only a warning, as is an unparsable policy or access to all secrets: of any one secrets engine if the role accepts any client, and otherwise of every KV engine. " +
 		"Policies from identity entities and groups, templated paths, login MFA and other auth methods are not evaluated",
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskData,
@@ -86,6 +86,11 @@ func searchOpenRoles(ctx context.Context, c *api.Client, random *rand.Rand, hasN
 			coverage.What += suffix
 			result.Cover(coverage)
 		}
+		if walk.Denied(settings.mountsErr) { // that access is only a warning, and an existing policy may lack the path
+			result.Omitted = append(result.Omitted, "the access of open roles to the secrets engines"+suffix+", which requires read on sys/mounts")
+		} else {
+			result.Unchecked("the secrets engines"+suffix, settings.mountsErr)
+		}
 		if len(settings.unknown) > 0 {
 			result.Omitted = append(result.Omitted, "the roles of "+enumerate(settings.unknown)+suffix)
 		}
@@ -104,6 +109,9 @@ type accessSettings struct {
 	open    []openRole
 	// policies lacks those that could not be read. A policy that does not exist has no rules.
 	policies map[string][]aclRule
+	// mounts are the secrets engines. They are read only if a role is open, and mountsErr is why they could not be.
+	mounts    map[string]*api.MountOutput
+	mountsErr error
 
 	roles    int
 	failed   []error // requests
@@ -144,6 +152,9 @@ func readAccessSettings(ctx context.Context, c *api.Client, random *rand.Rand) a
 	s.roles = len(roles)
 	s.open = slices.DeleteFunc(roles, func(role openRole) bool { return role.accepts == "" })
 	s.readPolicies(ctx, c, random)
+	if len(s.open) > 0 {
+		s.mounts, s.mountsErr = c.Sys().ListMountsWithContext(ctx)
+	}
 	return s
 }
 
@@ -220,7 +231,7 @@ func (s accessSettings) evaluate(prefix string) (result assess.Result) {
 				unknown = append(unknown, name)
 			}
 		}
-		power, proven := newACL(rules).power(role, s.rolePaths)
+		power, proven := newACL(rules).power(role, s.rolePaths, s.mounts)
 		switch {
 		case slices.Contains(role.policies, "root"):
 			result.Warn("%s and has the root policy, so Vault refuses its logins: delete the role", subject)

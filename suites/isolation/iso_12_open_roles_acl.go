@@ -3,8 +3,11 @@ package isolation
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
+
+	"github.com/hashicorp/vault/api"
 
 	"github.com/vaultproof/vaultproof/pkg/vault/vaulthcl"
 )
@@ -86,6 +89,9 @@ func (a acl) grant(path string, capabilities ...string) (granting aclRule, ok bo
 // anyName stands for a name of the client's choice. Only a wildcard matches it.
 const anyName = "\x00"
 
+// anySecret stands for a path of the client's choice.
+const anySecret = anyName + "/" + anyName
+
 // escalation is a permission, and what a client can do with it.
 type escalation struct {
 	path         string
@@ -118,7 +124,7 @@ func escalations(role openRole, rolePaths []string) []escalation {
 
 // power describes the most dangerous permission of a role's tokens, or returns "" if they have none. proven means that
 // it is equivalent to root.
-func (a acl) power(role openRole, rolePaths []string) (description string, proven bool) {
+func (a acl) power(role openRole, rolePaths []string, mounts map[string]*api.MountOutput) (description string, proven bool) {
 	describe := func(e escalation, rule aclRule) string {
 		return fmt.Sprintf("policy %s lets the client %s (%s on %q)", rule.policy, e.effect, strings.Join(rule.Capabilities, ", "), rule.Path)
 	}
@@ -133,11 +139,40 @@ func (a acl) power(role openRole, rolePaths []string) (description string, prove
 	if description != "" {
 		return description, false
 	}
-	const anySecret = anyName + "/" + anyName
 	for _, e := range []escalation{{anySecret, []string{"update"}, "write to every secrets engine"}, {anySecret, []string{"read"}, "read every secrets engine"}} {
 		if rule, ok := a.grant(e.path, e.capabilities...); ok {
 			return describe(e, rule), false
 		}
 	}
-	return "", false
+	// A team may share its own engine among its clients, so a narrower role must reach all KV engines.
+	var kvDenied bool
+	for _, path := range slices.Sorted(maps.Keys(mounts)) {
+		isKV, granted := mounts[path].Type == "kv" || mounts[path].Type == "generic", false
+		for _, e := range entireMount(path, mounts[path]) {
+			if rule, ok := a.grant(e.path, e.capabilities...); ok && (isKV || role.anyone) {
+				description, granted = cmp.Or(description, describe(e, rule)), true
+			}
+		}
+		kvDenied = kvDenied || isKV && !granted
+	}
+	if kvDenied && !role.anyone {
+		return "", false
+	}
+	return description, false
+}
+
+// entireMount lists the permissions that give access to all secrets of a secrets engine.
+func entireMount(path string, mount *api.MountOutput) []escalation {
+	read, write := path+"creds/"+anyName, path+anySecret
+	switch {
+	case strings.HasSuffix(mount.Type, "cubbyhole"), strings.HasSuffix(mount.Type, "system"), strings.HasSuffix(mount.Type, "identity"):
+		return nil
+	case mount.Type == "kv" && mount.Options["version"] == "2":
+		read, write = path+"data/"+anySecret, path+"data/"+anySecret
+	case mount.Type == "kv", mount.Type == "generic":
+		read = write
+	case mount.Type == "pki", mount.Type == "transit": // reading them reveals no secret
+		return []escalation{{write, []string{"update"}, "use and change every key in " + path}}
+	}
+	return []escalation{{read, []string{"read"}, "read every secret in " + path}, {write, []string{"update"}, "write to every path in " + path}}
 }

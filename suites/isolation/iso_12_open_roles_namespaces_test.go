@@ -21,6 +21,7 @@ func TestOpenRoleInAChildNamespace(t *testing.T) {
 		"sys/namespaces":                {"keys": []string{"team/"}},
 		"sys/auth":                      {},
 		"team/sys/auth":                 {"k8s/": data{"type": "kubernetes"}},
+		"team/sys/mounts":               {},
 		"team/auth/k8s/role":            {"keys": []string{"app", "open"}},
 		"team/auth/k8s/role/app":        {"bound_service_account_names": []string{"app"}, "bound_service_account_namespaces": []string{"app"}},
 		"team/auth/k8s/role/open":       {"bound_service_account_names": []string{"*"}, "bound_service_account_namespaces": []string{"*"}, "token_policies": []string{"admin"}},
@@ -38,6 +39,8 @@ func TestOpenRoleInAChildNamespace(t *testing.T) {
 		{"sys/auth", http.StatusForbidden, open, "reading sys/auth", false},
 		{"team/auth/k8s/role/app", http.StatusInternalServerError, open, "reading auth/k8s/role/app", false},
 		{"sys/namespaces", http.StatusForbidden, "", "listing sys/namespaces", true},
+		{"team/sys/mounts", http.StatusForbidden, open, "", false},
+		{"team/sys/mounts", http.StatusInternalServerError, open, "sys/mounts", false},
 		{"team/sys/auth", http.StatusForbidden, "", "reading sys/auth", true},
 		{"team/sys/policies/acl/admin", http.StatusInternalServerError, "", "reading sys/policies/acl/admin", false},
 	} {

@@ -185,6 +185,12 @@ func TestOpenRolesWithARealVault(t *testing.T) {
 		}
 	})
 
+	t.Run("the policy is compared with the mounts", func(t *testing.T) {
+		testutil.Must(t, root.Sys().Mount("secret", &api.MountInput{Type: "kv"}))
+		write(k8s, accounts("*", "*", "app"))
+		wantOne(t, "warnings", read(root).evaluate("").Warnings, "read every secret in secret/")
+	})
+
 	t.Run("the default policy counts", func(t *testing.T) {
 		testutil.Must(t, root.Sys().PutPolicy("default", testPolicies["admin"]))
 		for omitted, want := range map[bool]string{false: "policy default", true: ""} {
@@ -193,4 +199,33 @@ func TestOpenRolesWithARealVault(t *testing.T) {
 			wantOne(t, fmt.Sprint("token_no_default_policy=", omitted), failures, want)
 		}
 	})
+}
+
+func TestOpenRolesAreComparedWithTheMounts(t *testing.T) {
+	mounts := map[string]*api.MountOutput{
+		"secret/": {Type: "kv", Options: map[string]string{"version": "2"}}, "team/old/": {Type: "kv"},
+		"db/": {Type: "database"}, "pki/": {Type: "pki"}, "cubbyhole/": {Type: "cubbyhole"},
+	}
+	for name, c := range map[string]struct {
+		policy string
+		anyone bool
+		want   string
+	}{
+		"an entire KV engine":     {allow("secret/*", allCapabilities...), true, "read every secret in secret/"},
+		"its data":                {allow("+/data/*", "read"), true, "read every secret in secret/"},
+		"version 1":               {allow("team/*", "update"), true, "write to every path in team/old/"},
+		"all credentials":         {allow("db/creds/+", "read"), true, "read every secret in db/"},
+		"a directory":             {allow("secret/data/public/*", "read"), true, ""},
+		"only metadata":           {allow("secret/metadata/*", "read", "list"), true, ""},
+		"denied data":             {allow("secret/*", "read") + allow("secret/data/*", "deny"), true, ""},
+		"no secrets":              {allow("cubbyhole/*", allCapabilities...) + allow("pki/*", "read"), true, ""},
+		"a team's own engine":     {allow("secret/*", "read") + allow("db/*", "read"), false, ""},
+		"a team with all engines": {allow("secret/*", "read") + allow("team/*", "read"), false, "read every secret in secret/"},
+	} {
+		rules, err := parseACL("p", c.policy)
+		testutil.Must(t, err)
+		role := openRole{path: "auth/kubernetes/role/r", accepts: "any client", anyone: c.anyone, policies: []string{"p"}}
+		got := accessSettings{open: []openRole{role}, policies: map[string][]aclRule{"p": rules}, mounts: mounts}.evaluate("")
+		wantOne(t, name, got.Warnings, c.want)
+	}
 }

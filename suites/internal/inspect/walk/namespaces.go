@@ -97,7 +97,7 @@ func nestedRules() string {
 		prefix, mounts := strings.Repeat("+/", depth), []string{"auth/+/+/+/"}
 		if depth > 0 {
 			mounts = append(mounts, "auth/+/", "auth/+/+/")
-			for _, path := range []string{namespaceList, "sys/auth", "sys/policies/acl/*"} {
+			for _, path := range []string{namespaceList, "sys/auth", "sys/mounts", "sys/policies/acl/*"} {
 				allow(prefix + path)
 			}
 		}
