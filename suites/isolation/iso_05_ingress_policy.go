@@ -45,6 +45,8 @@ spec:
       ports: [{port: 8200}, {port: 8201}]
     - from: [{namespaceSelector: {matchLabels: {vault-client: "true"}}}]
       ports: [{port: 8200}]
+    - from: [{namespaceSelector: {}, podSelector: {matchLabels: {vaultproof.dev/client: vault}}}] # for vaultproof failover
+      ports: [{port: 8200}]
 `,
 	},
 }

@@ -38,7 +38,7 @@ func TestContentOfChartFixes(t *testing.T) {
 		{`fsGroup: 5.*add: \[].*example/app`, edits{{": 1000", ": 5", "drop: [ALL]", "add: [IPC_LOCK]"}, withSidecar("a", "")}},
 		{`value: "yes".*podAntiAffinity.*maxSkew`,
 			edits{{poolSelector, "", antiAffinity, "", zoneSpread, "", "value: vault, effect", "value: 'yes', effect"}}},
-		{`publishNotReadyAddresses: false.*vault-client.*AlwaysAllow`,
+		{`publishNotReadyAddresses: false.*vault-client.*namespaceSelector: {}, podSelector: {matchLabels: {vaultproof.dev/client: vault.*AlwaysAllow`,
 			edits{{"Addresses: false", "Addresses: true", "AlwaysAllow", "IfHealthyBudget", `vault-client: "true"`, ""}}},
 		{`service_registration`, edits{{`service_registration "kubernetes" {}`, ""}}},
 		{`egress: .*raft:\s+# OPS-19.*awskms`, edits{noSeal}},
