@@ -220,7 +220,8 @@ var kustomizations = []string{"kustomization.yaml", "kustomization.yml", "Kustom
 // resources does not change them, so its directory can be read as it is.
 func unrendered(dir string) error {
 	if _, err := os.Stat(filepath.Join(dir, "Chart.yaml")); err == nil {
-		return fmt.Errorf("%s is a Helm chart that has not been rendered: pass the output of helm template", dir)
+		return fmt.Errorf("%s is a Helm chart that has not been rendered: pass it with --chart and a values file, "+
+			"or pass the output of helm template", dir)
 	}
 	for _, name := range kustomizations {
 		data, err := bounded.ReadFile(filepath.Join(dir, name), bounded.LargestText)

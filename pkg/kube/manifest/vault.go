@@ -79,13 +79,15 @@ func listed(vaults []Vault) string {
 func (s *Set) noVault() error {
 	var indirect error
 	var directories []string
+	// A release of another application explains less than a skipped path that is named after Vault.
+	skippedVault := slices.ContainsFunc(s.Skipped, func(text string) bool { return productName.MatchString(path.Base(strings.Fields(text)[0])) })
 	for _, o := range s.Objects {
 		switch kind := o.GroupVersionKind().GroupKind().String(); kind {
 		case "Kustomization.kustomize.toolkit.fluxcd.io":
 			directory, _, _ := unstructured.NestedString(o.Object, "spec", "path")
 			directories = append(directories, fmt.Sprintf("%.200q (%s)", path.Clean(directory), o.Position()))
 		case "HelmRelease.helm.toolkit.fluxcd.io", "Application.argoproj.io", "ApplicationSet.argoproj.io", "HelmChart.helm.cattle.io":
-			if indirect == nil || productName.MatchString(o.GetName()) {
+			if indirect == nil && !skippedVault || productName.MatchString(o.GetName()) {
 				indirect = fmt.Errorf("%w, because %s at %s only refers to a chart or a repository: "+
 					"pass the directory that it deploys, or the output of helm template with its values", ErrNoVault, o, o.Position())
 			}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -72,7 +73,7 @@ func ReadRepository(ctx context.Context, opts Options, root string) (set *manife
 	case len(s.found) == 0 && !slices.ContainsFunc(s.problems, func(problem string) bool { return problem != err.Error() }):
 		return set, readErr
 	}
-	if !isUnselected(err) {
+	if !isUnselected(err) && !slices.Contains(s.localCharts, s.root) {
 		s.addProblem(err)
 	}
 	return nil, s.list()
@@ -135,6 +136,9 @@ func (s *search) run(ctx context.Context) {
 			s.tryFile(ctx, file)
 		}
 	}
+	if s.opts.Chart == "" && len(s.found)+len(s.toolFiles) == 0 {
+		s.addLocalCharts(ctx)
+	}
 	if s.opts.Chart == "" && len(s.toolFiles) == 0 || len(s.found) > 0 && len(s.problems) == 0 {
 		return
 	}
@@ -155,6 +159,22 @@ func (s *search) run(ctx context.Context) {
 		s.addProblem(s.try(ctx, installation{opts: s.opts, paths: paths}))
 	}
 }
+
+// addLocalCharts adds a candidate for each values file in the repository's own charts, such as an umbrella chart.
+func (s *search) addLocalCharts(ctx context.Context) {
+	for _, dir := range s.localCharts {
+		_, err := limited(ctx, func() (*localChart, error) { return load(dir) })
+		s.addProblem(err) // it names the command that fetches a dependency
+		for _, file := range s.files {
+			isValues := filepath.Dir(file) == dir && valuesFile.MatchString(filepath.Base(file))
+			if isValues || slices.Contains(s.values, file) && isBelow(dir, file) && !isBelow(filepath.Join(dir, "charts"), file) {
+				s.found = append(s.found, installation{opts: Options{Chart: dir, Namespace: s.deployedTo[dir]}, paths: []string{file}})
+			}
+		}
+	}
+}
+
+var valuesFile = regexp.MustCompile(`values.*\.ya?ml$`)
 
 // tryOverlays tries the outermost kustomizations that include a path, and the inner ones only if those fail. It reports
 // whether any has a Vault. visited are the inner ones, because kustomizations can form a cycle.

@@ -27,6 +27,8 @@ type repository struct {
 	installers []string
 	// values are the values files that may be for the chart.
 	values []string
+	// localCharts are the directories of the outermost charts that are Vault's or depend on it.
+	localCharts []string
 	// toolFiles are the files of Terraform and Helmfile that concern Vault, and unsealers those that may unseal it.
 	toolFiles, unsealers []string
 	broken               bool // a manifest that mentions Vault cannot be parsed
@@ -114,6 +116,10 @@ func (r *repository) add(path string) {
 		r.addKustomization(path)
 		return
 	}
+	if filepath.Base(path) == "Chart.yaml" {
+		r.addChart(path)
+		return
+	}
 	data, err := bounded.ReadFile(path, manifest.MaxSize)
 	relative, _ := filepath.Rel(r.root, path) // it starts with the root
 	mentioned := r.mentionsChart(data) || r.mentionsChart([]byte(relative)) || serverValue.Match(data)
@@ -142,6 +148,23 @@ func (r *repository) add(path string) {
 	if wrapped || rootOf(values).at("server").value != nil && (r.mentionsChart([]byte(relative)) || serverValue.Match(data)) {
 		r.values = append(r.values, path)
 	}
+}
+
+func (r *repository) addChart(path string) {
+	dir, fields := filepath.Dir(path), readFields(path)
+	dependencies := fields.at("dependencies")
+	if dependencies.value == nil { // before Helm 3
+		dependencies = readFields(filepath.Join(dir, "requirements.yaml")).at("dependencies")
+	}
+	ofVault := listsChart(dependencies, r.charts...) || slices.Contains(r.charts, fields.at("name").text())
+	if ofVault && !slices.ContainsFunc(r.localCharts, func(outer string) bool { return isBelow(outer, dir) }) {
+		r.localCharts = append(r.localCharts, dir)
+	}
+}
+
+func isBelow(dir, path string) bool {
+	relative, err := filepath.Rel(dir, path)
+	return err == nil && filepath.IsLocal(relative)
 }
 
 func (r *repository) installs(set *manifest.Set) bool {

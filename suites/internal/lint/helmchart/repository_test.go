@@ -183,3 +183,21 @@ func TestCommandQuotesPaths(t *testing.T) {
 	command := installation{paths: []string{"-a", "it's $(b)"}}.command()
 	NewWithT(t).Expect(command).To(Equal(`vaultproof lint ./-a 'it'\''s $(b)'`))
 }
+
+func TestUmbrellaChartIsListedWithoutTheFlag(t *testing.T) {
+	g := NewWithT(t)
+	dir := overlayWith(t,
+		"app.yaml", "{apiVersion: argoproj.io/v1alpha1, kind: Application, metadata: {name: web}, spec: {source: {path: web}}}",
+		"store/Chart.yaml", "{apiVersion: v2, name: store, version: 1.0.0, dependencies: [{name: vault, alias: secrets}]}",
+		"store/values.yaml", "secrets: {}", "store/values-b.yaml", "secrets: {}")
+	store := dir + "/store"
+	for _, root := range []string{dir, store} {
+		_, err := ReadRepository(t.Context(), Options{}, root)
+		g.Expect(err).To(MatchError(And(
+			ContainSubstring("vaultproof lint --chart %s %[1]s/values.yaml\n", store),
+			ContainSubstring("vaultproof lint --chart %s %[1]s/values-b.yaml\n", store),
+			ContainSubstring("helm dependency build"),
+			Not(ContainSubstring("Application")), Not(ContainSubstring("helm template")),
+		)))
+	}
+}
