@@ -38,7 +38,7 @@ func TestADeniedSecretKeepsTheOtherNeedles(t *testing.T) {
 }
 
 func TestNeedlesIncludeSharesFile(t *testing.T) {
-	first, second := bytes.Repeat([]byte{1, 2, 250}, 11), bytes.Repeat([]byte{3, 251}, 16)
+	first, second := bytes.Repeat([]byte{1, 2, 250}, 11), bytes.Repeat([]byte{3, 251, 4}, 11)
 	given, _, err := secretfile.ParseKeys([]byte(base64.StdEncoding.EncodeToString(first) + "\n" + hex.EncodeToString(second)))
 	if err != nil {
 		t.Fatal(err)
