@@ -29,7 +29,7 @@ var ops11 = conformance.Check{
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "each pod's cluster address resolves to that pod, also after a restart, and its certificate is valid for the API address that it advertises to clients",
 	Source:    "hashicorp/vault-helm#491: clients were redirected to an address that no certificate covered",
-	Observe:   "compares the addresses in sys/storage/raft/configuration with Services, EndpointSlices and pods; follows the configured cluster_addr and api_addr to the listeners; verifies api_address from sys/ha-status (or leader_address from sys/leader) against the pod's certificate",
+	Observe:   "compares the addresses in sys/storage/raft/configuration with Services, EndpointSlices and pods; follows the configured cluster_addr and api_addr to the listeners, and accepts a cluster address that all pods share only without Raft and if it leads to the active pod; verifies api_address from sys/ha-status (or leader_address from sys/leader) against the pod's certificate",
 	Duration:  6 * time.Second,
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskOutage,

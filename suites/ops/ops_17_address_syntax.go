@@ -23,7 +23,7 @@ var ops17 = conformance.Check{
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "the addresses that Vault pods will use at their next start are URLs that every Vault version accepts",
 	Source:    "hashicorp/vault-helm#1193: an IPv6 address without brackets, which 1.21 accepts and 2.0 rejects at startup",
-	Observe:   "expands VAULT_API_ADDR and VAULT_CLUSTER_ADDR for each pod as the kubelet does, or reads api_addr and cluster_addr if they are not set",
+	Observe:   "expands VAULT_API_ADDR and VAULT_CLUSTER_ADDR for each pod as the kubelet does, or reads api_addr and cluster_addr if they are not set; lint also warns about settings that require IPv4 if a Service of the pods uses IPv6",
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskOutage,
 		Problem: "An address that the pods advertise is not a valid URL",
@@ -62,14 +62,23 @@ var _ = conformance.Assert(ops17, conformance.Conformance, func(ctx ginkgo.SpecC
 
 var _ = conformance.Lint(ops17, conformance.Static{
 	Remaining: "addresses that contain the IP address of a pod",
-	Settings:  []string{"VAULT_API_ADDR", "VAULT_CLUSTER_ADDR", "BAO_API_ADDR", "BAO_CLUSTER_ADDR", "api_addr", "cluster_addr"},
+	Settings:  []string{"VAULT_API_ADDR", "VAULT_CLUSTER_ADDR", "BAO_API_ADDR", "BAO_CLUSTER_ADDR", "api_addr", "cluster_addr", "listener"},
 	Body: func(ctx context.Context, r *conformance.Case) error {
 		start := conformance.Observe(nextstart.ReadManifests(ctx, r.Target))
 		pods, err := r.Pods(ctx)
 		if err != nil {
 			return err
 		}
-		return checkAddresses(start, pods, true)
+		family := start.CheckIPv6(nextstart.NewCluster(ctx, r.Target.Client, r.Target.Namespace))
+		invalid := checkAddresses(start, pods, true)
+		if invalid != nil && r.Target.LiveTemplate() == nil { // the pods' IPv4 addresses are only stand-ins
+			ipv6 := pods[0].DeepCopy()
+			ipv6.Status.PodIP = "2001:db8::1"
+			if checkAddresses(start, []corev1.Pod{*ipv6}, true) == nil {
+				invalid = nil
+			}
+		}
+		return errors.Join(invalid, family.RecordAll(r))
 	},
 })
 

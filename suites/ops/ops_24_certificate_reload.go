@@ -24,7 +24,7 @@ var ops24 = conformance.Check{
 		Risk:    conformance.RiskOutage,
 		Problem: "Vault has not loaded its renewed certificate",
 		Impact:  "All clients fail when the old certificate expires, although the Secret has a valid one.",
-		Fix:     "Send SIGHUP to Vault in each pod, which reloads the certificate without a restart. Automate that for the next renewal, for example with a sidecar.",
+		Fix:     "Send SIGHUP to Vault in each pod, which reloads the certificate without a restart. For the next renewal, set tls_reload_interval in the listener (Vault 2.2 and later), or automate the signal with a sidecar.",
 		Example: "kubectl exec -n NAMESPACE POD -c vault -- sh -c 'kill -HUP $(pidof vault)'\n",
 	},
 }

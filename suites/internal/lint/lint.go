@@ -201,6 +201,7 @@ func evaluate(ctx context.Context, set *manifest.Set, file target.File) (*builde
 			b.Findings = append(b.Findings, f)
 		}
 	}
+	b.warnAboutBlankKeys(ctx, set, traits)
 	b.addMaintenance(traits)
 	b.noteExemptions(traits)
 	return b, nil

@@ -1,7 +1,6 @@
 package lint
 
 import (
-	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -18,6 +17,7 @@ import (
 	"k8s.io/client-go/kubernetes/scheme"
 
 	"github.com/vaultproof/vaultproof/pkg/kube/manifest"
+	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
 )
 
 // stored is an object as the API server would store it.
@@ -37,6 +37,8 @@ type store struct {
 	owner     *ownership
 	// placeholders are the values that are substituted later.
 	placeholders *placeholders
+	// withheld are the Secrets that are not served, because their values are not those that the cluster will get.
+	withheld map[podspec.Object]bool
 	// warnings are about fields, names and duplicates that Kubernetes would ignore or reject.
 	warnings []Finding
 }
@@ -48,7 +50,7 @@ type objectKey struct {
 
 func newStore(set *manifest.Set, vault manifest.Vault, namespace string) (*store, error) {
 	s := &store{namespace: namespace, objects: map[schema.GroupResource][]*stored{}, index: map[objectKey]*stored{}}
-	s.owner = newOwnership(set, vault, namespace)
+	s.owner, s.withheld = newOwnership(set, vault, namespace), map[podspec.Object]bool{}
 	s.placeholders = newPlaceholders(set, s.owner)
 	for _, w := range set.Warnings {
 		s.warnAt(Location{File: w.File, Line: w.Line, Object: "Helm values"}, w.Message)
@@ -74,8 +76,12 @@ func newStore(set *manifest.Set, vault manifest.Vault, namespace string) (*store
 		} else if o.GetNamespace() == "" {
 			o.SetNamespace(namespace)
 		}
+		if o.GetAPIVersion() == "v1" && o.GetKind() == "Secret" && !resolveSecret(o) {
+			s.withheld[podspec.Object{Kind: podspec.Secret, Namespace: o.GetNamespace(), Name: o.GetName()}] = true
+			continue
+		}
 		// Pods are made from the template. Those in manifests are Helm tests, or were copied from a cluster.
-		if o.GetAPIVersion() == "v1" && (o.GetKind() == "Pod" || o.GetKind() == "Secret" && !resolveSecret(o)) {
+		if o.GetAPIVersion() == "v1" && o.GetKind() == "Pod" {
 			continue
 		}
 		if err := s.add(o, source); err != nil && isOwn && o.GetNamespace() == namespace {
@@ -104,9 +110,10 @@ func (s *store) add(o *unstructured.Unstructured, source manifest.Object) error 
 		if err := json.Unmarshal(text, typed); err != nil {
 			return invalid(source, err)
 		}
-		if _, removed := typed.(interface{ APILifecycleRemoved() (int, int) }); removed && s.owner.own[source.Unstructured] && servedAsV1.MatchString(o.GetKind()) {
-			s.warn(source, []string{"apiVersion"}, "%s has the apiVersion %s, which Kubernetes no longer serves and the checks may ignore: convert it to v1", source, o.GetAPIVersion())
-		}
+	}
+	if s.owner.own[source.Unstructured] && hasRemovedAPI(o) {
+		s.warn(source, []string{"apiVersion"}, "%s has the apiVersion %s, which Kubernetes no longer serves and the checks may ignore: "+
+			"convert it to the current version, or remove it", source, o.GetAPIVersion())
 	}
 	resource, _ := meta.UnsafeGuessKindToResource(o.GroupVersionKind())
 	if o.GetKind() == "Gateway" { // the guess is gatewaies
@@ -156,8 +163,15 @@ func invalid(o manifest.Object, err error) error {
 // kindsWithWarnings are the kinds, besides Vault's workload, whose misspelled fields would change a result.
 var kindsWithWarnings = []string{"Namespace", "Service", "PodDisruptionBudget", "NetworkPolicy", "Ingress", "Role", "RoleBinding", "ConfigMap"}
 
-// servedAsV1 matches the kinds that checks read, and whose beta versions were removed by Kubernetes 1.25.
-var servedAsV1 = regexp.MustCompile(`^(Ingress|NetworkPolicy|PodDisruptionBudget|CronJob|Deployment)$|Set$|Role|Webhook`)
+// removedAPI matches the group, version and kind of the objects that Kubernetes 1.26 and later does not serve.
+var removedAPI = regexp.MustCompile(`^([a-z]+|(rbac\.authorization|[a-z]+)\.k8s\.io)/v\d(alpha|beta)\d ` +
+	`(Ingress(Class)?|(Network|PodSecurity)Policy|PodDisruptionBudget|CronJob|Deployment|(Stateful|Daemon|Replica)Set|` +
+	`(Cluster)?Role(Binding)?|\w+WebhookConfiguration|HorizontalPodAutoscaler|(Priority|Storage|Runtime)Class|CSIDriver|` +
+	`CustomResourceDefinition|CertificateSigningRequest)$`)
+
+func hasRemovedAPI(o *unstructured.Unstructured) bool {
+	return removedAPI.MatchString(o.GetAPIVersion() + " " + o.GetKind())
+}
 
 var unknownField = regexp.MustCompile(`^unknown field "([\w.\[\]/-]{1,200})"$`)
 
@@ -190,33 +204,4 @@ func (s *store) warnAt(at Location, message string) {
 	if len(s.warnings) <= most {
 		s.warnings = append(s.warnings, Finding{Check: inputID, Severity: Warning, Location: at, Message: plain(message)})
 	}
-}
-
-// placeholder matches the values that SOPS, Argo CD's Vault plugin, vals and Flux replace before a Secret is applied.
-var placeholder = regexp.MustCompile(`^(ENC\[|<[\w:/#|. -]+>$|ref\+|\$\{)`)
-
-// resolveSecret merges stringData into data. It reports false if the values are not those that the cluster will get.
-func resolveSecret(o *unstructured.Unstructured) bool {
-	encoded, _ := o.Object["data"].(map[string]any)
-	plain, _ := o.Object["stringData"].(map[string]any)
-	values := map[string]any{}
-	for key, value := range encoded {
-		text, _ := value.(string)
-		decoded, err := base64.StdEncoding.DecodeString(text)
-		if err != nil {
-			return false
-		}
-		values[key] = string(decoded)
-	}
-	maps.Copy(values, plain)
-	for key, value := range values {
-		text, _ := value.(string)
-		if text == "" || placeholder.MatchString(text) {
-			return false
-		}
-		values[key] = base64.StdEncoding.EncodeToString([]byte(text))
-	}
-	delete(o.Object, "stringData")
-	o.Object["data"] = values
-	return len(values) > 0
 }

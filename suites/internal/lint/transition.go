@@ -96,6 +96,11 @@ func compareObjects(base, next subject, result *upgrade.ManifestResult) {
 	for _, name := range slices.Sorted(maps.Keys(objects)) {
 		old, now := base.store.index[objects[name]], next.store.index[objects[name]]
 		kept := neverPruned(old) || base.store.namespace != next.store.namespace
+		// The checks of the new manifests report an API that they still have.
+		if base.store.owner.own[old.source.Unstructured] && hasRemovedAPI(old.Unstructured) && (now == nil || !hasRemovedAPI(now.Unstructured)) {
+			result.Warnings = append(result.Warnings, fmt.Sprintf("%s is deployed with the apiVersion %s, which Kubernetes no longer serves: "+
+				"helm upgrade fails until helm mapkubeapis has rewritten the stored release", name, old.GetAPIVersion()))
+		}
 		switch warn := func(effect string) { result.Warnings = append(result.Warnings, name+" is removed: "+effect) }; {
 		case now != nil && now.source.Unstructured != nil:
 			if field := rejectedField(old, now); field != "" {

@@ -34,12 +34,17 @@ func (b *builder) addUnseen(start *nextstart.Start) {
 			Mend: "Mount the configuration from a ConfigMap or a Secret. Or check the running Vault with vaultproof audit, and accept this finding.",
 		}}
 		f.Detail = strings.Join(start.Config().Paths, ",") // the reason names only one unseen source
-		if unread, ok := errors.AsType[nextstart.AbsentError](reason); ok && slices.Contains(start.Absent(), unread.Object) {
+		unread, ok := errors.AsType[nextstart.AbsentError](reason)
+		if ok && slices.Contains(start.Absent(), unread.Object) {
 			f.Object = string(unread.Object.Kind) + " " + unread.Object.Name
 		}
 		if errors.Is(reason, podspec.ErrNotInManifests) {
 			f.Cause, f.Advice.Problem = configAbsent, "Vault's configuration is in an object that the input lacks, so it was not seen"
 			f.Advice.Mend = "Pass the manifest of that object as another argument, decrypted if it is encrypted. Or accept this finding."
+			if b.subject.store.withheld[unread.Object] {
+				f.Advice.Problem = "Vault's configuration is in a Secret whose values are encrypted or substituted later, so it was not seen"
+				f.Observed = []string{unread.Object.String() + " does not have its final values in the manifests"}
+			}
 		} else if i := slices.IndexFunc(start.Spec.InitContainers, func(c corev1.Container) bool { return strings.Contains(reason.Error(), "container "+c.Name+" ") }); i >= 0 {
 			f.Advice.Problem = fmt.Sprintf("Vault's configuration is written at run time by init container %s, so it was not seen", start.Spec.InitContainers[i].Name)
 		}
@@ -69,9 +74,17 @@ func notesOf(set *manifest.Set, s subject) (notes []string) {
 		notes = append(notes, plain(fmt.Sprintf("Not checked: the Pod Security label of Namespace %[1]s, which is not in the manifests. "+
 			"To check it, also pass its manifest or the output of kubectl get namespace %[1]s -o yaml.", namespace)))
 	}
-	var absent []string
+	var absent, withheld []string
 	for _, o := range s.start.Absent() {
-		absent = append(absent, o.String())
+		if s.store.withheld[o] {
+			withheld = append(withheld, o.String())
+		} else {
+			absent = append(absent, o.String())
+		}
+	}
+	if len(withheld) > 0 {
+		notes = append(notes, plain("Not checked: the contents of "+strings.Join(withheld, ", ")+", whose values in the manifests are "+
+			"encrypted, empty or substituted later. To check them, pass the final values, such as the output of sops --decrypt."))
 	}
 	if len(absent) > 0 {
 		notes = append(notes, plain("Not checked: the contents of "+strings.Join(absent, ", ")+", which Vault's pods require and the manifests lack. "+

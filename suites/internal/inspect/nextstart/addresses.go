@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
+	"github.com/vaultproof/vaultproof/pkg/vault/vaulthcl"
 )
 
 // Address is api_addr or cluster_addr as a pod would get it.
@@ -87,4 +88,38 @@ func (s *Start) isFinal(a *Address, values map[string]string, fromFile, inManife
 	}
 	a.Unexpanded = m[0]
 	return true
+}
+
+// bareIP matches a URL whose host is the pod's IP address without brackets, in an expanded value or in a script.
+var bareIP = regexp.MustCompile(`://(` + regexp.QuoteMeta(podIP) + `|[${(]*\w*(POD|HOST|NODE)_?IP[?})]*|\$\(hostname -i\)):`)
+
+// CheckIPv6 warns about what works only with IPv4, if a Service of the pods shows that they get IPv6 addresses.
+func (s *Start) CheckIPv6(c Cluster) (r Report) {
+	services, _ := c.services(s.Namespace) // without them, nothing shows the family
+	pods, next := s.pods(), s.stanzas()
+	i := slices.IndexFunc(services, func(service corev1.Service) bool {
+		return slices.Index(service.Spec.IPFamilies, corev1.IPv6Protocol) == 0 && len(pods) > 0 && selects(service.Spec.Selector, pods[0])
+	})
+	if i < 0 {
+		return r
+	}
+	for _, setting := range []string{"api_addr", "cluster_addr"} {
+		variable := overrides[setting].variables[0]
+		inFile, file := next.Setting(setting)
+		address := s.nextValue(pods[0], &running{err: errNotRunning}, variable, inFile, file)
+		if exported := regexp.MustCompile(strings.TrimPrefix(variable, "VAULT") + `=\S+( -i\S+)?`).FindString(s.Script(s.Vault())); exported != "" {
+			address = effective{value: exported, where: "variable " + variable}
+		}
+		if bareIP.MatchString(address.value) {
+			r.Warn("%s: %s has the pod's IP address without brackets, and Service %s uses IPv6, so Vault 2.0 and later fails to start: "+
+				"use the pod's DNS name, or https://[$(POD_IP)]:PORT", address.where, setting, services[i].Name)
+		}
+	}
+	listeners := slices.DeleteFunc(vaulthcl.TCPListeners(next.Listeners), func(l vaulthcl.Listener) bool { return l.Loopback })
+	onlyIPv4 := !slices.ContainsFunc(listeners, func(l vaulthcl.Listener) bool { return l.Host != "0.0.0.0" })
+	if len(listeners) > 0 && onlyIPv4 && next.incomplete == nil && !s.proxied(&Running{}) {
+		r.Warn("%s: the listener on %s accepts only IPv4, and Service %s uses IPv6: listen on [::]",
+			listeners[0].File.Name, listeners[0].Address, services[i].Name)
+	}
+	return r
 }

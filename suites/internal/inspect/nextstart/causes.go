@@ -52,7 +52,9 @@ var (
 		ID: "shared-cluster-address", Blocks: conformance.BlocksRestarts,
 		Problem: "The cluster address does not identify one pod", Fix: addressFix,
 	}
-	changingAddress = conformance.Cause{
+	// forwardsToStandby is sharedAddress without Raft, where a restart does not make it worse.
+	forwardsToStandby = conformance.Cause{ID: sharedAddress.ID, Problem: sharedAddress.Problem, Fix: addressFix}
+	changingAddress   = conformance.Cause{
 		ID: "changing-cluster-address", Blocks: conformance.BlocksRestarts,
 		Problem: "The Raft address changes at every restart", Fix: addressFix,
 	}
@@ -113,6 +115,7 @@ var forgedCertificate = conformance.Cause{
 var (
 	claimsDeletedByJob = conformance.Cause{ID: "pvc-deleted-by-job", Problem: "A Job deletes Vault's data", Fix: "Remove the Job, or restrict it to other PVCs."}
 	joinDenied         = conformance.Cause{ID: "join-denied-by-proxy-protocol", Fix: `Set proxy_protocol_behavior = "allow_authorized".`}
+	joinWithoutPEM     = conformance.Cause{ID: "join-with-invalid-pem", Fix: "In each retry_join block, put a path in the setting that ends in _file, and only PEM text in the one that does not."}
 	joinsUnknownPod    = conformance.Cause{ID: "join-to-unknown-pod", Fix: "Use the names of the StatefulSet's pods in leader_api_addr."}
 )
 

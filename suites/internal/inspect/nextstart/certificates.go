@@ -216,12 +216,12 @@ func (s *Start) reportStale(r *Report, l vaulthcl.Listener, pods []*running, fil
 	}
 	facts := fmt.Sprintf("has a certificate that expires on %s, but %s one that expires on %s",
 		file.leaf.NotAfter.UTC().Format(time.RFC3339), serve, served.NotAfter.UTC().Format(time.RFC3339))
-	reloader := s.reloader(pods[0].pod)
+	reloader, within := s.reloader(pods[0].pod, l), reloadWithin+s.reloadsEvery(l)
 	switch {
 	case file.leaf.NotAfter.Before(served.NotAfter) && file.leaf.NotBefore.Before(served.NotBefore):
 		r.Warn("%s %s; the next reload or restart returns to the older certificate", file.where, facts)
-	case reloader != "" && now.Sub(file.changed) < reloadWithin:
-		r.Warn("%s %s; it changed less than %d minutes ago, and %s is expected to reload it", file.where, facts, int(reloadWithin.Minutes()), reloader)
+	case reloader != "" && now.Sub(file.changed) < within:
+		r.Warn("%s %s; it changed less than %d minutes ago, and %s is expected to reload it", file.where, facts, int(within.Minutes()), reloader)
 	default:
 		r.fail("certificate-not-reloaded", TLS, file.where, "%s; %s", facts, s.howToReload(l, pods[0]))
 	}
@@ -250,7 +250,10 @@ var (
 )
 
 // reloader names what appears to make Vault load a new certificate; empty if there is nothing.
-func (s *Start) reloader(pod corev1.Pod) string {
+func (s *Start) reloader(pod corev1.Pod, l vaulthcl.Listener) string {
+	if s.reloadsEvery(l) > 0 {
+		return reloadInterval
+	}
 	shared := pod.Spec.HostPID || pod.Spec.ShareProcessNamespace != nil && *pod.Spec.ShareProcessNamespace
 	for _, c := range slices.Concat(pod.Spec.Containers, pod.Spec.InitContainers) {
 		if sendsHangup.MatchString(s.Script(c, podspec.PostStart)) || c.Name != s.Container && (shared || reloadAnnotation.MatchString(c.Name+c.Image)) {

@@ -92,8 +92,8 @@ type destination struct {
 	// pods are Vault's pods behind the address, and port is the port in them.
 	pods []string
 	port int
-	// active means that the address follows the active pod.
-	active bool
+	// active means that the address follows the active pod, and unready that it also leads to pods that are not Ready.
+	active, unready bool
 }
 
 // resolve follows an address as the cluster's DNS and Services would for a Vault pod.
@@ -111,7 +111,7 @@ func (s *Start) follow(service corev1.Service, podName string, port int) (destin
 	if service.Namespace != "" && service.Namespace != s.Namespace || len(service.Spec.Selector) == 0 && service.Name != s.workload.service {
 		return destination{}, fmt.Errorf("%w: it leads outside Vault's pods", errUnknown)
 	}
-	headless, to := service.Spec.ClusterIP == corev1.ClusterIPNone, destination{port: port}
+	headless, to := service.Spec.ClusterIP == corev1.ClusterIPNone, destination{port: port, unready: service.Spec.PublishNotReadyAddresses}
 	to.active = service.Spec.Selector["vault-active"] == "true" || service.Spec.Selector["openbao-active"] == "true"
 	for _, pod := range s.pods() {
 		if selects(service.Spec.Selector, pod) && (podName == "" || podName == pod.Name) {

@@ -15,6 +15,10 @@ var (
 		ID: "parallel-self-initialization", Risk: conformance.RiskData,
 		Fix: "Give the initialize stanza only to the first pod, or remove it once the cluster exists.",
 	}
+	raftOnlyLocks = conformance.Cause{
+		ID: "raft-as-ha-storage", Risk: conformance.RiskOutage,
+		Fix: "Use Raft as the storage, or a backend with its own lock. Until then, rehearse the recovery of Raft in recovery mode.",
+	}
 	waitsForItself = conformance.Cause{
 		ID: "init-container-needs-this-vault", Risk: conformance.RiskOutage,
 		Fix: "Let the init container succeed while Vault is down, or use a source that does not depend on this Vault.",
@@ -37,6 +41,21 @@ func (s *Start) CheckSelfInitialization() (r Report) {
 			stanza.File.Name, s.workload.replicas)
 	}
 	return r
+}
+
+// warnAboutRaftLock reports Raft as ha_storage. The storage keeps Raft's TLS keyring, so Vault refuses to bootstrap
+// Raft a second time (hashicorp/vault#14032).
+func (s *Start) warnAboutRaftLock(r *Report, next stanzas) {
+	lock, found := next.HAStorage.OfType(raft).Last()
+	if !found {
+		return
+	}
+	lost := "Raft's volumes are lost"
+	if at := s.dataPath(lock); at != "" && volatilePlace(&s.Pod, s.Vault(), at) != "" {
+		lost = "the pods restart, because " + at + " is not on a persistent volume"
+	}
+	r.WarnOf(raftOnlyLocks, "%s: Raft is only the ha_storage, so no pod becomes active after %s: the data remains, "+
+		"but Vault has no Raft snapshot to restore and refuses to bootstrap Raft again", lock.File.Name, lost)
 }
 
 // CheckInitContainers warns about an init container of Vault's pods that succeeds only while this Vault responds.

@@ -48,6 +48,7 @@ func (s *Start) CheckConfig(ctx context.Context, c Cluster, live *Running, rejec
 		}
 	}
 	s.checkProxy(&r, next)
+	s.warnAboutRaftLock(&r, next)
 	if len(live.pods) == 0 { // a running pod disproves these
 		s.checkClaimWritable(&r, c)
 		s.warnAboutIgnored(&r, next.Files)

@@ -133,6 +133,8 @@ func joinCause(err error, peers func() Report) conformance.Cause {
 	switch {
 	case errors.Is(err, errNoClientCert):
 		return noClientCert
+	case errors.Is(err, errNotPEM):
+		return joinWithoutPEM
 	case errors.Is(err, errProxyOnly):
 		return joinDenied
 	case errors.Is(err, errNoSuchPod):
@@ -151,6 +153,9 @@ var (
 	errNoClientCert = errors.New("it presents no client certificate, but the listener sets tls_require_and_verify_client_cert")
 	errProxyOnly    = errors.New("proxy_protocol_behavior is deny_unauthorized, and proxy_protocol_authorized_addrs has no network for the pods")
 	errNoSuchPod    = errors.New("no StatefulSet in the manifests has a pod with that name")
+	errNotPEM       = errors.New("must be PEM text")
+	// pathOrBase64 matches a path and the base64 of PEM text, whose capitals do not make them placeholders.
+	pathOrBase64 = regexp.MustCompile(`^(@?/[\w./-]+|LS0tLS1CRUdJTi[\w+/=\s]+)$`)
 	// singleHosts matches a list of IPv4 addresses, which cannot cover pods whose addresses change.
 	singleHosts = regexp.MustCompile(`^([\d.]+(/32)?[, ]*)+$`)
 	// podHost matches the DNS name of a pod, with its StatefulSet, its Service and its namespace.
@@ -176,7 +181,7 @@ func (s *Start) warnAboutFirstJoin(r *Report, next stanzas) {
 // tryJoin returns the pods that a retry_join block can connect to.
 func (s *Start) tryJoin(c Cluster, next stanzas, live *Running, join vaulthcl.RetryJoin, now time.Time) ([]string, error) {
 	u, to, err := s.joinDestination(c, live, join)
-	if err != nil {
+	if err = cmp.Or(s.invalidPEM(join), err); err != nil {
 		return nil, err
 	}
 	// The peers are the running pods, or else pods of the same template.
@@ -215,6 +220,22 @@ func (s *Start) tryJoin(c Cluster, next stanzas, live *Running, join vaulthcl.Re
 		return nil, err
 	}
 	return pods, nil
+}
+
+// invalidPEM reports a setting that takes PEM text and has something else. It omits the value, which may be a key.
+func (s *Start) invalidPEM(join vaulthcl.RetryJoin) error {
+	if strings.HasPrefix(join.LeaderAddress, "http:") || join.Attributes["auto_join_scheme"] == "http" {
+		return nil
+	}
+	for _, file := range []string{joinTLS.ca, joinTLS.cert, joinTLS.key} {
+		setting := strings.TrimSuffix(file, "_file")
+		value := join.Attributes[setting]
+		final := (podspec.Literal(value) || pathOrBase64.MatchString(value)) && !s.substitutes(value)
+		if value != "" && final && !strings.Contains(value, pemStart) && !join.Has(file) { // the file takes precedence
+			return fmt.Errorf("%s %w; for a path, use %s", setting, errNotPEM, file)
+		}
+	}
+	return nil
 }
 
 var autoJoinArgument = regexp.MustCompile(`(\w+)=("[^"]*"|\S+)`)

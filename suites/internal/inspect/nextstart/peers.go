@@ -3,6 +3,7 @@ package nextstart
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"net/url"
 	"regexp"
 	"slices"
@@ -30,6 +31,9 @@ func (s *Start) CheckPeers(c Cluster, live *Running) Report {
 	}
 	isRaft := cmp.Or(lock.Type, live.traits.Storage) == raft
 	s.checkPeerIdentity(&r, next, live, isRaft)
+	if provides, known := s.providesHA(lock); !isRaft && (provides || !known) {
+		s.checkSharedAddress(&r, c, next, live)
+	}
 	for _, pod := range s.pods() { // the pods share the template, so one pod per problem is enough
 		if len(r.Defects) == 0 {
 			s.checkPeerAddress(&r, c, next, live, pod, isRaft)
@@ -83,6 +87,43 @@ func (s *Start) checkPeerIdentity(r *Report, next stanzas, live *Running, isRaft
 	}
 }
 
+// namesActive matches a host name that suggests that it follows the active pod, such as active.vault.service.consul.
+var namesActive = regexp.MustCompile(`active|leader|primary`)
+
+// checkSharedAddress reports a cluster address that all pods advertise, with storage other than Raft. Standbys forward
+// requests to that address, so it must lead only to the active pod.
+func (s *Start) checkSharedAddress(r *Report, c Cluster, next stanzas, live *Running) {
+	pods, variable, setting := s.pods(), clusterAddrVariable, "cluster_addr"
+	lock, _ := next.lockStorage()
+	if own := s.advertised(next, pods[0], variable, setting); own.known && own.value == "" && next.incomplete == nil && !lock.Has(setting) {
+		variable, setting = apiAddrVariable, "api_addr"
+	}
+	address := s.advertised(next, pods[0], variable, setting)
+	u := ParseEndpoint(address.value)
+	if !address.known || u == nil || address != s.advertised(next, pods[1], variable, setting) ||
+		strings.Contains(address.value, podIP) || strings.Contains(address.value, generatedName) {
+		return
+	}
+	subject := fmt.Sprintf("cluster_addr is %q for every pod", u.Redacted())
+	if setting == "api_addr" {
+		subject = fmt.Sprintf("cluster_addr is not set, so every pod derives it from api_addr %q", u.Redacted())
+	}
+	const unless = "%s: %s, so standbys cannot forward requests unless it leads only to the active pod: use the pod's name or IP address"
+	to, _ := s.resolve(c, live, u.Hostname(), portOf(u.Host)) // the pods are known even if the port is wrong
+	standbys := podspec.ReadinessOfStandby(s.Spec, s.Container)
+	switch {
+	case to.active, len(to.pods) == 1: // checkPeerAddress reports the address of one pod
+	case len(to.pods) > 1 && (to.unready || standbys == podspec.StandbyReady):
+		r.failFor(forwardsToStandby, Settings, address.where, "%s, which leads to any of them, so a request that a standby forwards fails if it reaches a standby", subject)
+	case len(to.pods) > 1 && standbys == podspec.StandbyUnclear,
+		len(to.pods) == 0 && setting == "cluster_addr" && !namesActive.MatchString(u.Hostname()) && !isLocal(u.Hostname()):
+		r.Warn(unless, address.where, subject)
+	}
+}
+
+// isLocal reports whether a host leads every pod to itself.
+func isLocal(host string) bool { return vaulthcl.IsLoopback(host) || host == "0.0.0.0" || host == "::" }
+
 // legacyIfVariable marks the findings that predate causes: only the variable was evaluated then.
 func legacyIfVariable(cause conformance.Cause, address effective) conformance.Cause {
 	cause.Legacy = strings.HasPrefix(address.where, "variable ") && strings.HasSuffix(address.where, "_CLUSTER_ADDR")
@@ -129,7 +170,7 @@ func (s *Start) checkPeerAddress(r *Report, c Cluster, next stanzas, live *Runni
 	host := u.Hostname()
 	to, err := s.resolve(c, live, host, portOf(u.Host))
 	switch {
-	case vaulthcl.IsLoopback(host) || host == "0.0.0.0" || host == "::":
+	case isLocal(host):
 		err = errors.New("it leads every pod to itself")
 	case errors.Is(err, errUnknown), err != nil && !isRaft:
 		return
@@ -190,7 +231,7 @@ func (s *Start) checkAPIAddress(r *Report, c Cluster, next stanzas, live *Runnin
 		return
 	}
 	to := destination{pods: []string{pod.Name}, port: portOf(u.Host)}
-	if host := u.Hostname(); vaulthcl.IsLoopback(host) || host == "0.0.0.0" {
+	if host := u.Hostname(); isLocal(host) {
 		r.Warn("%s: api_addr is %q, so a standby that cannot forward a request redirects the client to the client's own host", address.where, u.Redacted())
 		return
 	} else if host != podIP {

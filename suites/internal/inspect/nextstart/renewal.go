@@ -5,7 +5,9 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
+	"github.com/hashicorp/go-secure-stdlib/parseutil"
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
@@ -17,6 +19,20 @@ import (
 
 var restartsPods = regexp.MustCompile(`rollout\s+restart|delete\s+pods?\b`)
 
+const reloadInterval = "tls_reload_interval"
+
+// withoutReloadInterval matches the images that ignore reloadInterval.
+var withoutReloadInterval = regexp.MustCompile(`(^|/)vault(-enterprise)?:([01]\.|2\.[01]\b)|bao\b`)
+
+// reloadsEvery returns how often Vault itself loads the certificate of a listener again, or 0 if it does not.
+func (s *Start) reloadsEvery(l vaulthcl.Listener) time.Duration {
+	if withoutReloadInterval.MatchString(s.Vault().Image) {
+		return 0
+	}
+	every, _ := parseutil.ParseDurationSecond(l.Attributes[reloadInterval]) // an invalid value reloads nothing
+	return every
+}
+
 // CheckRenewal warns about a certificate that cert-manager renews and that Vault would not load again.
 func (s *Start) CheckRenewal(ctx context.Context, t *target.Target, c Cluster) (r Report) {
 	byJob := slices.ContainsFunc(readHelpers(ctx, t, s.Namespace, "batch/cronjobs"), func(job helper) bool {
@@ -27,11 +43,11 @@ func (s *Start) CheckRenewal(ctx context.Context, t *target.Target, c Cluster) (
 	for _, l := range vaulthcl.TCPListeners(s.stanzas().Listeners) {
 		const stale = "Vault serves the old certificate until it expires, although cert-manager renews Certificate %s: %s"
 		mount, _ := podspec.MountOf(s.Vault(), l.Attributes[listenerTLS.cert])
-		switch name, reloader := s.requestedCertificate(c, l).Metadata.Name, s.reloader(s.pods()[0]); {
+		switch name, reloader := s.requestedCertificate(c, l).Metadata.Name, s.reloader(s.pods()[0], l); {
 		case name == "" || l.Plaintext || byJob || l.Enabled("tls_auto_reload"):
 		case reloader == "":
-			r.Warn(stale, name, "nothing sends SIGHUP or restarts the pods; add a loop that sends SIGHUP when the file changes")
-		case strings.HasPrefix(reloader, "container") && mount.SubPath != "":
+			r.Warn(stale, name, "nothing sends SIGHUP or restarts the pods; set "+reloadInterval+" from Vault 2.2, or add a loop that sends SIGHUP when the file changes")
+		case (reloader == reloadInterval || strings.HasPrefix(reloader, "container")) && mount.SubPath != "":
 			r.Warn(stale, name, "the kubelet does not update a file that is mounted with subPath; mount the directory")
 		case strings.HasPrefix(reloader, "the controller") && s.workload.onDelete:
 			r.Warn(stale, name, "with updateStrategy OnDelete, "+reloader+" restarts no pod; send SIGHUP when the file changes")

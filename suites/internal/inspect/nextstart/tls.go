@@ -23,7 +23,7 @@ var (
 	transitTLS  = tlsSettings{"tls_client_cert", "tls_client_key", "tls_ca_cert"}
 )
 
-const tlsFiles = "the TLS files"
+const tlsFiles, pemStart = "the TLS files", "-----BEGIN "
 
 // checkTLS loads the TLS files that Vault loads at startup.
 func (s *Start) checkTLS(r *Report, next stanzas, now time.Time) {
@@ -54,6 +54,10 @@ func (s *Start) checkTLS(r *Report, next stanzas, now time.Time) {
 // load returns the file that a setting names, and reports it if it is missing or cannot be read.
 func (s *Start) load(r *Report, b vaulthcl.Attributes, setting string) (podspec.File, bool) {
 	if b[setting] == "" {
+		return podspec.File{}, false
+	}
+	if strings.Contains(b[setting], pemStart) {
+		r.failFor(invalidValue.Of(setting), TLS, "Vault's configuration", "%s has PEM text, but must be the path of a file", setting)
 		return podspec.File{}, false
 	}
 	f, err := s.FileAt(b[setting])

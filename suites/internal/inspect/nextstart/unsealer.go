@@ -157,6 +157,7 @@ func (r *Report) optional(what, request string, err error) {
 func (all *Unsealers) Check(ctx context.Context) Report {
 	r := all.unread
 	all.checkVolatileKeys(ctx, &r)
+	all.warnAboutReplacedKeys(ctx, &r)
 	type finding struct {
 		obstacle
 		unsealer string

@@ -53,7 +53,8 @@ func (all *Unsealers) CheckKeys(seal *api.SealStatusResponse) (r Report, enough 
 		r.failFor(TooFewKeys, Seal, name, "it has %s, "+rest, english.Count(keys.Total(), "unseal key"), seal.T)
 	case submitted < seal.T:
 		r.failFor(TooFewKeys, Seal, name, "it submits %s, "+rest, english.Count(submitted, "unseal key"), seal.T)
-	case keys.Total() == 0: // they are encrypted, or stored elsewhere
+	case keys.Total() == 0: // they may be encrypted, or stored elsewhere
+		all.warnAboutBlankKeys(&r)
 	case keys.Total() < seal.T && all.keyOrigin(all.All[0]).volatile != "":
 		r.failFor(volatileKeys, Seal, name, "it has %s of the %d that are required, and the others are only in %s",
 			english.Count(keys.Total(), "unseal key"), seal.T, all.keyOrigin(all.All[0]).volatile)

@@ -95,7 +95,7 @@ func (all *Unsealers) keyOrigin(u *Unsealer) (origin keyOrigin) {
 				if mount, _ := podspec.MountOf(c, file); mount == nil && execsInPod.MatchString(statement) {
 					owner, container = &Unsealer{pod: all.start.Pod}, all.start.Vault()
 				}
-				place := owner.volatilePlace(container, file)
+				place := volatilePlace(&owner.pod, container, file)
 				switch {
 				case place == "":
 					origin.durable = origin.durable || owner.mayHoldKeys(container, file)
@@ -162,10 +162,16 @@ func keyStatements(script string, env map[string]podspec.Variable) (_ []string, 
 	return found, true
 }
 
-func runsInit(text string) bool {
-	return slices.ContainsFunc(initCall.FindAllString(text, -1), func(call string) bool {
-		return initializes.MatchString(call) && !onlyReads.MatchString(call)
-	})
+func runsInit(text string) bool { return firstInit(text) >= 0 }
+
+// firstInit returns the position of the first command that initializes Vault, or -1.
+func firstInit(text string) int {
+	for _, at := range initCall.FindAllStringIndex(text, -1) {
+		if call := text[at[0]:at[1]]; initializes.MatchString(call) && !onlyReads.MatchString(call) {
+			return at[0]
+		}
+	}
+	return -1
 }
 
 // fetches reports whether commands may get keys from outside the pods, or store them there.
@@ -183,18 +189,18 @@ func (u *Unsealer) hasKeyVariable(c corev1.Container, text string) bool {
 }
 
 // volatilePlace describes where a file is if a restart deletes it, and otherwise returns "".
-func (u *Unsealer) volatilePlace(c corev1.Container, file string) string {
+func volatilePlace(pod *podspec.Pod, c corev1.Container, file string) string {
 	mount, _ := podspec.MountOf(c, file)
 	if mount == nil && injectedFile.MatchString(file) && strings.Contains(file, "/secrets/") { // Vault Agent renders it in each pod
 		return ""
 	}
-	if mount == nil && u.pod.ReadOnly(c, file) != "" { // it is part of the image
+	if mount == nil && pod.ReadOnly(c, file) != "" { // it is part of the image
 		return ""
 	}
 	if mount == nil {
 		return "which is on no volume, so a restart of container " + c.Name + " deletes it"
 	}
-	if v := podspec.VolumeNamed(u.pod.Spec, mount.Name); v.EmptyDir != nil || v.Ephemeral != nil {
+	if v := podspec.VolumeNamed(pod.Spec, mount.Name); v.EmptyDir != nil || v.Ephemeral != nil {
 		return "whose volume " + v.Name + " is deleted with its pod"
 	}
 	return ""

@@ -218,6 +218,9 @@ func (s *Start) warnAboutIgnored(r *Report, blocks vaulthcl.Blocks) {
 			if len(known) > 0 && !s.isOpenBao() && !slices.ContainsFunc(known, matches) {
 				r.Warn("%s: Vault ignores the unknown setting %.60s at line %d: check its spelling and its stanza", b.File.Name, name, b.Lines[name])
 			}
+			if name == reloadInterval && withoutReloadInterval.MatchString(s.Vault().Image) {
+				r.Warn("%s: Vault ignores %s at line %d before version 2.2", b.File.Name, name, b.Lines[name])
+			}
 			reference := unexpanded.FindString(b.Attributes[name])
 			byKubelet := b.File.Path == "" && strings.HasPrefix(reference, "$(")
 			if reference != "" && !rendered && !byKubelet && !s.substitutes(reference) {
