@@ -57,7 +57,7 @@ type Options struct {
 	// Acceptances are accepted in addition to those in the file.
 	Acceptances []report.Acceptance
 	// Evidence is the path to which the run writes its attestation for the tested images, and Key the path of the
-	// private key that signs it; see package evidence. Without Key the attestation is unsigned.
+	// private key that signs it. Without Key the attestation is unsigned.
 	Evidence, Key string
 	// Baseline is the report.json of an earlier run, or its directory. This run must not be worse.
 	Baseline string

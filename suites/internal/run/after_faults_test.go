@@ -25,7 +25,7 @@ func TestRepeatAfterFaults(t *testing.T) {
 		"unreadable": {1, unreadable, report.Inconclusive, "after the faults: the log is unreadable"},
 	} {
 		withCatalogue(t)
-		s, check := newTestSession(t), checkOf("OPS-08", conformance.ReadOnly, c.second)
+		s, check := newTestRun(t), checkOf("OPS-08", conformance.ReadOnly, c.second)
 		check.Check.RepeatAfterFaults, s.results.injected = true, make([]report.Fault, c.faults)
 		s.results.store(report.Check{ID: "OPS-08", Status: report.Passed})
 		s.repeatAfterFaults([]registered{check})

@@ -1,12 +1,17 @@
 package run
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
+	"github.com/onsi/ginkgo/v2"
 	"k8s.io/apimachinery/pkg/util/version"
 
+	"github.com/vaultproof/vaultproof/pkg/base/bounded"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -39,11 +44,9 @@ func (pl *planner) inapplicable(c conformance.Check) (string, error) {
 	if !applies {
 		return fmt.Sprintf("requires Vault %s or later, and this is %s", c.Since, pl.version), nil
 	}
-	if c.ID == writesCheck && pl.writesImplied {
-		faults := slices.DeleteFunc(conformance.Checks(), func(other conformance.Check) bool { return !isLoadedFault(other.ID) })
-		if len(pl.applicableIDs(faults)) == 0 { // its pass would be the run's only result
-			return "no selected fault applies to this Vault", nil
-		}
+	// Without a fault, its pass would be the run's only result.
+	if c.ID == writesCheck && pl.writesImplied && len(pl.applicableFaults()) == 0 {
+		return "no selected fault applies to this Vault", nil
 	}
 	return pl.outOfScope(c), nil
 }
@@ -93,4 +96,106 @@ func (pl *planner) applicableIDs(checks []conformance.Check) []string {
 		}
 	}
 	return ids
+}
+
+// applicableFaults returns those of applicableIDs that inject a fault while the load runs.
+func (pl *planner) applicableFaults() []string {
+	return pl.applicableIDs(slices.DeleteFunc(conformance.Checks(), func(c conformance.Check) bool { return !isLoadedFault(c.ID) }))
+}
+
+// failoverProfile adapts to the cluster: it omits the faults whose capabilities are missing, and the verdict names them.
+const failoverProfile = "failover"
+
+// requested reports whether the user has selected a check with ExactIDOnly by its ID.
+func (pl *planner) requested(c conformance.Check) bool {
+	isID := func(glob string) bool { return strings.EqualFold(bounded.Trim(glob), c.ID) }
+	return c.ExactIDOnly && slices.ContainsFunc(slices.Concat(pl.opts.RunChecks, pl.globs), isID)
+}
+
+// outOfScope returns why a check does not apply to the target in this run, or "" if it applies.
+func (pl *planner) outOfScope(c conformance.Check) string {
+	measured := c
+	measured.Needs &^= c.MeasuredWithout
+	if why := measured.Lacks(pl.traits); why != "" {
+		return why
+	}
+	if c.ExactIDOnly && !pl.onKind && !pl.requested(c) {
+		return "outside the kind cluster, only --run-checks " + c.ID + " injects these faults"
+	}
+	if pl.failover {
+		return pl.lacking.reason(c.Uses)
+	}
+	return ""
+}
+
+// measuresOnly reports whether a check runs although the target lacks what its budget depends on.
+func (pl *planner) measuresOnly(c conformance.Check) bool {
+	_, own := pl.budgets.own[c.ID]
+	return !own && conformance.Check{Needs: c.MeasuredWithout}.Lacks(pl.traits) != ""
+}
+
+// needsUnsealer reports whether a check may leave a pod sealed, or evaluates the faults of other checks.
+func needsUnsealer(c registered) bool {
+	return c.Kind == conformance.Chaos && (c.Check.Breaks != "" || c.Check.Last) || c.Check.Rehearsal || c.Check.Area == rehearsalArea
+}
+
+// rehearsalArea is the area of the checks that restart standbys before any fault.
+const rehearsalArea = "rehearsal"
+
+// lacksUnsealer reports whether a check must not run because nothing would unseal a restarted pod.
+func (pl *planner) lacksUnsealer(c registered) bool {
+	none := pl.traits.Unsealing == target.UnsealManual || pl.traits.Unsealing == target.UnsealUnverified
+	return none && !pl.opts.Unseal && needsUnsealer(c)
+}
+
+// whyNoUnsealer returns why a restarted pod would not recover, and the check that reports it.
+func (pl *planner) whyNoUnsealer() (check, reason string) {
+	if pl.traits.DataInMemory() {
+		return cmp.Or(checksOfGate(conformance.GatePersistence)...), "Vault keeps its data in memory: use persistent storage"
+	}
+	return cmp.Or(checksOfGate(conformance.GateUnsealer)...), "no unsealer is known, so a restarted pod would stay sealed: " +
+		"set unsealer in the target file, or set sharesFile and pass --unseal"
+}
+
+// requiredOf returns the checks that the verdict depends on: those of the profile and of the user's requests, except the
+// ones that turned out not to be applicable. A request without any other check is required even then, so that the run
+// does not pass without it.
+func (pl *planner) requiredOf(results []report.Check) []string {
+	applicable := func(ids []string) []string {
+		return slices.DeleteFunc(slices.Clone(ids), func(id string) bool {
+			return slices.ContainsFunc(results, func(c report.Check) bool { return c.ID == id && c.Inapplicable })
+		})
+	}
+	required := applicable(pl.required)
+	for _, request := range pl.requests() {
+		ids := applicable(request)
+		if len(ids) == 0 {
+			ids = request
+		}
+		required = append(required, ids...)
+	}
+	slices.Sort(required)
+	return slices.Compact(required)
+}
+
+// requests returns the selected checks of each ID or pattern that the user asked for. At least one check of each must
+// run. A profile is no such request, because it serves Vaults of every architecture.
+func (pl *planner) requests() (requests [][]string) {
+	selected := slices.DeleteFunc(conformance.Checks(), func(c conformance.Check) bool { return !slices.Contains(pl.selected, c.ID) })
+	for _, glob := range pl.opts.RunChecks {
+		ids, _ := match([]string{glob}, selected) // readOptions has validated it
+		requests = append(requests, ids)
+	}
+	for _, c := range selected {
+		if strings.Contains(pl.filters, c.ID) || pl.requested(c) {
+			requests = append(requests, []string{c.ID})
+		}
+	}
+	return requests
+}
+
+// selectingFilters returns the text of Ginkgo's flags that select specs. Call it before RunSpecs, which replaces them.
+func selectingFilters() string {
+	config, _ := ginkgo.GinkgoConfiguration()
+	return strings.ToUpper(config.LabelFilter + " " + strings.Join(config.FocusStrings, " "))
 }

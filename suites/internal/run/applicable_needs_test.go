@@ -28,7 +28,7 @@ func TestInapplicableChecksAreNotStarted(t *testing.T) {
 		return nil
 	})
 	c.Kind, c.Check.Needs = conformance.Chaos, conformance.NeedRaft
-	s := newTestSession(t)
+	s := newTestRun(t)
 	s.plan.traits = target.Traits{Storage: "consul"}
 	got := s.checker.evaluate(parallelSpec{t.Context()}, c, s.prepareCheck, s.checker.newCase(c.Check, func(func(context.Context) error) {}))
 	if got.Status != report.Skipped || !got.Inapplicable || !strings.Contains(got.Reason, "not raft") {
@@ -55,7 +55,7 @@ func TestInapplicableChecksAreNotRequired(t *testing.T) {
 		"no fault is left": {func(t *target.Traits) { t.Storage, t.Zones = "consul", 1 }, []string{"ACT-01"}, report.VerdictInconclusive, "none of its fault checks (2) applies to this Vault, so resilience was not tested"},
 		"unknown storage":  {func(t *target.Traits) { t.Storage = "" }, []string{"ACT-01", "RES-05", "RES-07"}, report.Certified, ""},
 	} {
-		s := newTestSession(t)
+		s := newTestRun(t)
 		s.plan.required, s.plan.selected, s.plan.traits = []string{"ACT-01", "RES-05", "RES-07"}, []string{"ACT-01", "RES-05", "RES-07"}, whole
 		c.edit(&s.plan.traits)
 		if err := s.inspector.dropInapplicable(checks); err != nil || !slices.Equal(s.plan.required, c.required) {
@@ -94,7 +94,7 @@ func TestACheckCanReportItselfNotApplicable(t *testing.T) {
 		withCatalogue(t, checksNamed("ACT-01", "OPS-19")...)
 		registry.Checks[0].Body = passes
 		registry.Checks[1].Body = func(_ ginkgo.SpecContext, r *conformance.Case) error { return verdict(r) }
-		s := newTestSession(t)
+		s := newTestRun(t)
 		s.plan.required, s.plan.selected, s.plan.traits = []string{"ACT-01", "OPS-19"}, []string{"ACT-01", "OPS-19"}, whole
 		for _, c := range registry.Checks {
 			s.checker.keep(s.checker.evaluate(parallelSpec{t.Context()}, c, s.prepareCheck, s.checker.newCase(c.Check, func(func(context.Context) error) {})))
@@ -112,7 +112,7 @@ func TestACheckCanReportItselfNotApplicable(t *testing.T) {
 func TestRunsReportsSelectedApplicableChecks(t *testing.T) {
 	withCatalogue(t, checksNamed("REH-01", "REH-02")...)
 	registry.Checks[1].Check.Needs = conformance.NeedRaft
-	s := newTestSession(t)
+	s := newTestRun(t)
 	s.plan.selected, s.plan.traits = []string{"REH-01", "REH-02"}, target.Traits{Storage: "consul"}
 	r := s.checker.newCase(registry.Checks[0].Check, nil)
 	if !r.Runs("REH-01") {
@@ -132,7 +132,7 @@ func TestInterruptedRunMarksInapplicableChecks(t *testing.T) {
 	checks[1].Needs = conformance.NeedRaft
 	withCatalogue(t, checks...)
 	for _, learnt := range []bool{true, false} {
-		s := newTestSession(t)
+		s := newTestRun(t)
 		s.plan.selected, s.results.interrupted, s.plan.traits = []string{"ACT-01", "RES-07"}, "by a signal", target.Traits{Storage: "consul"}
 		if learnt {
 			s.plan.traits.How = map[string]string{}

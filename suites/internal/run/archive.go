@@ -7,17 +7,22 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/secure-systems-lab/go-securesystemslib/dsse"
 
+	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/run/baseline"
+	"github.com/vaultproof/vaultproof/suites/internal/run/evidence"
 )
 
 // archive is the artifacts directory. It provides the earlier runs, and saves and announces the report of this one.
@@ -151,4 +156,94 @@ func runID(now time.Time) string {
 	var tail [2]byte
 	_, _ = rand.Read(tail[:]) // never fails
 	return now.UTC().Format("20060102t150405") + "-" + hex.EncodeToString(tail[:])
+}
+
+// certifyImages writes the evidence file, if one was requested.
+func (a *archive) certifyImages(ctx context.Context, r *report.Report) error {
+	if a.plan.opts.Evidence == "" {
+		return nil
+	}
+	attested := *r
+	attested.Profile = profileInEvidence(r.Profile, a.plan.globs, conformance.Checks())
+	err := evidence.Write(ctx, a.plan.opts.Evidence, a.signer, &attested)
+	if errors.Is(err, evidence.ErrNoDigest) && r.Verdict != report.Certified {
+		// The run ended before it saw an image.
+		slog.Warn("no evidence file was written for this run", "reason", err.Error())
+		return nil
+	}
+	return err
+}
+
+// profileInEvidence returns the name of a profile with these globs. A custom profile that replaces a built-in one and
+// omits one of its checks gets another name, so that its evidence does not pass for that of the built-in profile.
+func profileInEvidence(name string, globs []string, checks []conformance.Check) string {
+	builtIn, _ := requiredByBuiltIn(name, checks) // none for any other name
+	own, _ := match(globs, checks)                // the run has validated the globs
+	if slices.ContainsFunc(builtIn, func(id string) bool { return !slices.Contains(own, id) }) {
+		return "custom " + name
+	}
+	return name
+}
+
+// dropOld deletes the oldest runs in the artifacts directory, so that Options.Keep runs remain, including this one. It
+// keeps runs that are still needed, and files that do not belong to a run.
+func (a *archive) dropOld() error {
+	if a.plan.opts.Keep == 0 {
+		return nil
+	}
+	runs, err := runsIn(a.plan.opts.Artifacts)
+	if err != nil {
+		return err
+	}
+	var errs []error
+	for _, id := range runs[:max(0, len(runs)+1-a.plan.opts.Keep)] {
+		needed, err := a.mustKeep(id)
+		if err == nil && !needed {
+			slog.Info("deleting an old run", "run", id, "keep", a.plan.opts.Keep)
+			err = os.RemoveAll(filepath.Join(a.plan.opts.Artifacts, id))
+		}
+		if err != nil {
+			errs = append(errs, fmt.Errorf("deleting run %s: %w", id, err))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// runsIn lists the IDs of the runs in a directory, oldest first.
+func runsIn(artifacts string) ([]string, error) {
+	entries, err := os.ReadDir(artifacts)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("listing earlier runs: %w", err)
+	}
+	var runs []string
+	for _, e := range entries {
+		_, timed := begunAt(e.Name())
+		if _, err := os.Stat(filepath.Join(artifacts, e.Name(), conformance.TimelineFile)); err == nil && timed && e.IsDir() {
+			runs = append(runs, e.Name())
+		}
+	}
+	return runs, nil
+}
+
+// mustKeep reports whether an earlier run must be kept: it is the baseline of this run, its journal has faults that were
+// not reverted, or it may still be running.
+func (a *archive) mustKeep(id string) (bool, error) {
+	if a.baseline != nil && a.baseline.RunID == id {
+		return true, nil
+	}
+	dir := filepath.Join(a.plan.opts.Artifacts, id)
+	open, err := fault.OpenIn(filepath.Join(dir, fault.JournalFile))
+	if err != nil || len(open) > 0 {
+		return true, err
+	}
+	_, err = os.Stat(filepath.Join(dir, report.JSONFile)) // written when the run ends
+	begun, _ := begunAt(id)
+	return err != nil && a.started.Sub(begun) < longestRun+finishTimeout, nil
+}
+
+// begunAt parses the start time from a run ID. It returns false if id is not a run ID.
+func begunAt(id string) (time.Time, bool) {
+	stamp, _, dashed := strings.Cut(id, "-")
+	begun, err := time.Parse("20060102t150405", stamp)
+	return begun, dashed && err == nil
 }

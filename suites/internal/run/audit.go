@@ -1,13 +1,21 @@
 package run
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"net/url"
 	"slices"
 	"strings"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/conformance/outcome"
 	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
 // auditProfile only reads. The target's clients enforce that: see target.Options.RefuseWrites.
@@ -56,4 +64,74 @@ func (in *inspector) inspectForAudit(ctx context.Context) (err error) {
 		in.results.secrets.read(ctx, in.vault.target)
 	}
 	return in.inspectTarget(ctx)
+}
+
+// An audit reports what lint would report for the same objects: it runs the static part of every check on them.
+
+// auditRemainingChecks runs the static parts of the checks that an audit cannot run, because they create or restart pods.
+func (ck *checker) auditRemainingChecks() {
+	if !ck.plan.audit || ck.parallel == nil || ck.plan.partial() || ck.results.interrupted != "" {
+		return
+	}
+	for _, c := range registry.Checks {
+		_, declared := registry.Statics[c.Check.ID]
+		if declared && !slices.Contains(ck.plan.selected, c.Check.ID) && !ck.plan.excludes(c.Check) {
+			ck.results.store(ck.auditStaticPart(ck.runContext(), c))
+		}
+	}
+}
+
+// withStaticPart adds the findings and warnings of a check's static part to its result in an audit.
+func (ck *checker) withStaticPart(ctx context.Context, c registered, own report.Check) report.Check {
+	static := registry.Statics[c.Check.ID]
+	decided := own.Status == report.Passed || own.Status == report.Failed || own.Inapplicable && len(own.Excused) == 0
+	if !ck.plan.audit || static.Body == nil || static.Superseded && decided {
+		return own
+	}
+	part := ck.auditStaticPart(ctx, c)
+	if own.Status == report.Failed && part.Status == report.Failed {
+		var observed []string
+		part.Findings = slices.DeleteFunc(part.Findings, func(f report.Finding) bool {
+			return slices.ContainsFunc(own.Findings, func(other report.Finding) bool { return outcome.SameCause(f, other) })
+		})
+		for _, f := range part.Findings {
+			observed = append(observed, f.Observed...)
+		}
+		part.Reason = strings.Join(slices.Compact(observed), "; ")
+	}
+	if part.Status == report.Skipped || part.Status == report.Failed && len(part.Findings) == 0 {
+		part.Status = report.Passed // only its warnings are new
+	}
+	return withMonitorResult(own, part)
+}
+
+// auditStaticPart evaluates the static part of a check on the live objects. What lint would leave unchecked is a warning,
+// and so is a missing permission, because the audit's roles do not cover every custom resource.
+func (ck *checker) auditStaticPart(ctx context.Context, c registered) report.Check {
+	ctx, cancel := context.WithTimeout(ctx, findingsTimeout)
+	defer cancel()
+	r := ck.newCase(c.Check, nil)
+	objects, err := conformance.Share(ctx, r, "live objects", func(ctx context.Context) (*checker, error) { return ck.forObjects(ctx, nil) })
+	if err == nil {
+		r, err = objects.evaluateStatic(ctx, c)
+	}
+	evaluation(r).Audit()
+	static, alone := registry.Statics[c.Check.ID], !slices.Contains(ck.plan.selected, c.Check.ID)
+	stopped := static.Body == nil && errors.Is(err, target.ErrNotRunning)
+	switch status, _ := outcome.Of(err); {
+	case status == report.Failed && !stopped:
+	case alone && (stopped || err == nil && !static.Decisive):
+		r.NotTested(outcome.NotEvaluated, cmp.Or(static.Remaining, "the running Vault"))
+		err = nil
+	case status == report.Inconclusive && !mayPassOnRetry(err),
+		status == report.Skipped && alone && !errors.As(err, new(outcome.NotApplicable)):
+		err = r.Undecidable("%v", err)
+	}
+	return evaluation(r).Result(err, 0)
+}
+
+// mayPassOnRetry reports whether a static part is inconclusive because of a failure, and not because of a limit.
+func mayPassOnRetry(err error) bool {
+	failed := errors.As(err, new(*apierrors.StatusError)) || errors.As(err, new(*url.Error)) || errors.Is(err, outcome.ErrPanicked)
+	return failed && !outcome.OnlyDenied(err) && !errors.Is(err, target.ErrNotRunning)
 }

@@ -15,7 +15,7 @@ func TestRegressionFromBaselinePreventsCertification(t *testing.T) {
 	passed := report.Check{ID: "ACT-01", Area: "routing", Level: report.Must, Status: report.Passed}
 	should := report.Check{ID: "ACT-02", Area: "routing", Level: report.Should, Status: report.Passed}
 	run := func(base *report.Report, status report.Status) *report.Report {
-		s := newTestSession(t)
+		s := newTestRun(t)
 		s.plan.required, s.plan.selected, s.archive.baseline = []string{"ACT-01"}, []string{"ACT-01", "ACT-02"}, base
 		s.checker.keep(passed)
 		now := should

@@ -14,6 +14,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/judge"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
 // newCase returns the Case for a check. later registers a function to run when the check ends.
@@ -85,3 +86,21 @@ func (c caseRunner) KeepExits(pod *corev1.Pod, isVault bool) {
 }
 
 func (c caseRunner) KeepHistory(j judge.Judgement) { c.ck.recorder.history.Store(&j) }
+
+// readSize adds Vault's size to the report. It never fails the run.
+func (ck *checker) readSize(ctx context.Context) {
+	ck.vault.about.Size = &report.Size{}
+	ctx, cancel := context.WithTimeout(ctx, sizeTimeout)
+	defer cancel()
+	states, _ := ck.vault.target.State(ctx) // after an error, no pod is active
+	if _, err := target.OnlyActive(states); err != nil || registry.ReadSize == nil {
+		return
+	}
+	*ck.vault.about.Size = registry.ReadSize(ctx, ck.newCase(conformance.Check{}, nil))
+	if ck.vault.about.Size.Synthetic != "" {
+		ck.results.condition(ck.vault.about.Size.Synthetic)
+	}
+}
+
+// sizeTimeout limits how long counting delays the checks. What is not counted by then is unknown.
+const sizeTimeout = 30 * time.Second

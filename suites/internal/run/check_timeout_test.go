@@ -13,7 +13,7 @@ import (
 func TestLoadStartupDoesNotCountAgainstTheCheckTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		withCatalogue(t)
-		s := newTestSession(t)
+		s := newTestRun(t)
 		pretendLoad(s)
 		c := checkOf("RES-01", conformance.Disturbs, hangs)
 		c.Kind, c.Check.Timeout = conformance.Chaos, time.Minute

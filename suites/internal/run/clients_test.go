@@ -69,7 +69,7 @@ func TestClientsAreVerifiedAfterADisruption(t *testing.T) {
 			return c.check
 		})
 		check.Check.Restarts = c.restarts
-		s := newTestSession(t)
+		s := newTestRun(t)
 		s.vault.target = &target.Target{Config: &rest.Config{Host: api.URL}, Client: fake.NewClientset(), Selector: labels.Everything()}
 		undo := &cleanUps{ctx: t.Context()}
 		results := []report.Check{s.checker.evaluate(parallelSpec{t.Context()}, check, s.prepareCheck, s.checker.newCase(check.Check, undo.add))}
@@ -113,7 +113,7 @@ func TestFailureStaysIfTheClusterIsLostWhileClientsAreVerified(t *testing.T) {
 			return errors.New("sealed")
 		})
 		check.Check.Restarts = "deletes a pod"
-		s := newTestSession(t)
+		s := newTestRun(t)
 		s.vault.target = &target.Target{Config: &rest.Config{Host: api.URL}, Client: fake.NewClientset(), Selector: labels.Everything()}
 		undo := &cleanUps{ctx: t.Context()}
 		got := s.checker.evaluate(parallelSpec{t.Context()}, check, s.prepareCheck, s.checker.newCase(check.Check, undo.add))

@@ -23,10 +23,10 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
 )
 
-// sessionWithTrial returns a session and a fault that was injected a minute ago, with one Kubernetes event.
-func sessionWithTrial(t *testing.T) (*runner, report.Fault) {
+// runWithTrial returns a run and a fault that was injected a minute ago, with one Kubernetes event.
+func runWithTrial(t *testing.T) (*runner, report.Fault) {
 	withCatalogue(t, checksNamed("RES-01")...)
-	s, at := newTestSession(t), time.Now().Add(-time.Minute)
+	s, at := newTestRun(t), time.Now().Add(-time.Minute)
 	s.recorder.started = at.Add(-time.Minute)
 	s.vault.target = &target.Target{Client: fake.NewClientset(&corev1.Event{Reason: "Killing", LastTimestamp: metav1.NewTime(at)})}
 	return s, report.Fault{ID: "RES-01#1", Check: "RES-01", InjectedAt: at}
@@ -34,7 +34,7 @@ func sessionWithTrial(t *testing.T) (*runner, report.Fault) {
 
 func TestAFailedTrialIsExplainedWithLateLines(t *testing.T) {
 	g := gomega.NewWithT(t)
-	s, f := sessionWithTrial(t)
+	s, f := runWithTrial(t)
 	for _, failure := range []string{
 		"HTTP 500 context timeout", "timeout: no response in time", "dial: timeout", "dial: connect: connection refused",
 		"HTTP 503 after the trial",
@@ -58,7 +58,7 @@ func TestEvidenceHasNoKeyInAnyEncoding(t *testing.T) {
 	for i, known := range []bool{true, false, false} {
 		g, random := gomega.NewWithT(t), sha512.Sum512([]byte{byte(i)})
 		key := leak.Needle{Name: "key", Value: random[:33], Kind: leak.UnsealKey}
-		s, f := sessionWithTrial(t)
+		s, f := runWithTrial(t)
 		if known {
 			s.results.secrets.add(key)
 		}
@@ -105,7 +105,7 @@ func TestEvidenceHasNoKeyInAnyEncoding(t *testing.T) {
 func TestReportHasNoCredentialOfAShellTrace(t *testing.T) {
 	g := gomega.NewWithT(t)
 	const secretID, password = "841771dc-11c9-bbc7-bcac-6a3945a69cd9", "hunter2"
-	s, f := sessionWithTrial(t)
+	s, f := runWithTrial(t)
 	lines := []string{
 		"+ vault write auth/approle/login secret_id=" + secretID,
 		"+ vault login -method=userpass password=" + password,

@@ -2,10 +2,16 @@ package run
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"log/slog"
+	"os"
+	"os/signal"
+	"slices"
 	"strings"
+	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -180,3 +186,86 @@ func timeFor(deadline time.Time, limited bool) time.Duration {
 type quiet struct{}
 
 func (quiet) Fail() {}
+
+// Evaluate runs the checks that opts selects, writes the report and returns it. Unlike [Test], it does not start Ginkgo,
+// so a process can call it several times, also from a Ginkgo spec. Canceling ctx undoes the faults and ends the run.
+//
+// In a test, use package vaulttest, which also deploys the Vault.
+func Evaluate(ctx context.Context, opts conformance.Options, clients Clients) (*report.Report, error) {
+	return (&suite{clients: clients, limit: ctx, setUp: (*runner).setUp}).evaluate(ctx, opts)
+}
+
+// TimeoutFor returns the shortest timeout with which a run can spend the given time on its checks and then clean up.
+func TimeoutFor(checks time.Duration) time.Duration { return checks + reserve }
+
+func (u *suite) evaluate(ctx context.Context, opts conformance.Options) (*report.Report, error) {
+	if opts.List || opts.DryRun {
+		return nil, errors.New("the options List and DryRun produce no report: use --list or --dry-run")
+	}
+	u.execute(ctx, opts, u.runInOrder)
+	if u.err != nil {
+		return nil, u.err
+	}
+	return report.Load(u.runner.recorder.dir)
+}
+
+// runInOrder runs the selected checks in the order of their specs.
+func (u *suite) runInOrder(ctx context.Context) {
+	if !u.ready {
+		return
+	}
+	s := u.runner
+	checks := slices.DeleteFunc(inRunOrder(s.plan.seed), func(c registered) bool { return !slices.Contains(s.plan.selected, c.Check.ID) })
+	s.schedule(checks)
+	spec, cancel := withSpecTimeout(parallelSpec{ctx}, time.Until(u.deadline))
+	defer cancel()
+	for _, c := range checks {
+		u.reached.Store(c.Check.ID, true)
+		undo := &cleanUps{ctx: context.WithoutCancel(ctx)}
+		s.runInSpec(spec, c, undo)
+		undo.run()
+		if spec.Err() != nil {
+			s.results.interrupt(context.Cause(spec).Error())
+			return
+		}
+	}
+}
+
+// forwardHangup ensures that only the first SIGHUP is forwarded.
+var forwardHangup sync.Once
+
+// NotifyContext returns a context that is canceled by SIGINT or SIGTERM, for a program that must clean up before it
+// exits. SIGHUP is treated as SIGTERM unless it is ignored, as under nohup. A write to a closed pipe returns an
+// error instead of killing the process, because an interrupt also stops the pipe's reader.
+func NotifyContext(parent context.Context) (ctx context.Context, stop context.CancelFunc) {
+	ctx, cancel := signal.NotifyContext(parent, os.Interrupt, syscall.SIGTERM)
+	brokenPipes, hangups := make(chan os.Signal, 1), make(chan os.Signal, 1)
+	signal.Notify(brokenPipes, syscall.SIGPIPE) // not signal.Ignore, which child processes would inherit
+	if !signal.Ignored(syscall.SIGHUP) {
+		signal.Notify(hangups, syscall.SIGHUP)
+	}
+	go func() {
+		select {
+		case <-hangups:
+			forwardHangup.Do(terminate)
+		case <-ctx.Done():
+		}
+	}()
+	return ctx, func() {
+		cancel()
+		signal.Stop(brokenPipes)
+		signal.Stop(hangups)
+	}
+}
+
+// terminate sends SIGTERM to this process, because Ginkgo does not handle SIGHUP. Call it only once: both the shell
+// and the kernel report a closed terminal, and a second signal makes Ginkgo skip the deferred cleanup.
+func terminate() {
+	self, err := os.FindProcess(os.Getpid())
+	if err == nil {
+		err = self.Signal(syscall.SIGTERM)
+	}
+	if err != nil {
+		slog.Warn("the terminal was closed, but the run could not be stopped", "reason", err.Error())
+	}
+}

@@ -37,7 +37,7 @@ func TestFinishRevertsRemainingFaults(t *testing.T) {
 		"a cordon":                         {fault.Ref{Kind: fault.KindCordon, Name: "n"}, report.Certified, 0},
 		"a node that cannot be powered on": {fault.Ref{Kind: fault.KindNode, Name: "n"}, report.Infrastructure, 1},
 	} {
-		s := newTestSession(t)
+		s := newTestRun(t)
 		s.plan.required, s.plan.selected = []string{"RES-01"}, []string{"RES-01"}
 		s.checker.keep(report.Check{ID: "RES-01", Area: "routing", Level: "MUST", Status: report.Passed})
 		client := fake.NewClientset(&corev1.Node{
@@ -110,7 +110,7 @@ func TestUnsavedResultsPreventCertification(t *testing.T) {
 		"no evidence":             {func(t *testing.T, s *runner) { block(t, s.plan.opts.Evidence) }, report.Passed, report.Infrastructure, "", true},
 		"a failure and no report": {func(t *testing.T, s *runner) { block(t, filepath.Join(s.recorder.dir, report.JSONFile)) }, report.Failed, report.NotCertified, "FAILED", false},
 	} {
-		s := newTestSession(t)
+		s := newTestRun(t)
 		s.plan.required, s.plan.selected = []string{"ACT-01"}, []string{"ACT-01"}
 		s.vault.about.Images = map[string]string{"hashicorp/vault:1.21.1": "sha256:" + strings.Repeat("ab", 32)}
 		s.plan.opts.Evidence = filepath.Join(t.TempDir(), "evidence.json")
@@ -153,7 +153,7 @@ func TestWebhookIdentifiesAVaultThatWasNotFound(t *testing.T) {
 		"a target file": {func(o *conformance.Options) { o.TargetFile = file }, gone.URL, "secrets"},
 		"no kubeconfig": {func(o *conformance.Options) { o.Kubeconfig, o.ClusterName, o.Namespace = dir, "prod", "vault" }, "prod", "vault"},
 	} {
-		s := newTestSession(t)
+		s := newTestRun(t)
 		s.plan.opts.Kubeconfig = kubeconfig
 		var received *announce.Message
 		s.plan.opts.Webhook, received = hook(t)
@@ -199,7 +199,7 @@ func TestImageChangeDuringTheRunIsInconclusive(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s := newTestSession(t)
+		s := newTestRun(t)
 		s.plan.required, s.plan.selected = []string{"ACT-01"}, []string{"ACT-01"}
 		s.checker.keep(report.Check{ID: "ACT-01", Area: "routing", Level: "MUST", Status: report.Passed})
 		s.vault.about.Images = map[string]string{"hashicorp/vault:1.21": "docker.io/hashicorp/vault@sha256:aa"}

@@ -60,7 +60,8 @@ func checksOfGate(g conformance.Gate) []string {
 
 // harmlessTo reports whether the gate's finding cannot turn a disruption into an outage.
 func harmlessTo(g conformance.Gate, next registered) bool {
-	return g == conformance.GateUnlessAccepted || g == conformance.GateVolumeReplacement && !next.Check.ReplacesVolume || g == conformance.GateFaults && !next.InjectsFault()
+	return g == conformance.GateUnlessAccepted || g == conformance.GateVolumeReplacement && !next.Check.ReplacesVolume ||
+		g == conformance.GateFaults && !next.InjectsFault()
 }
 
 // faultsFor returns the Env of a check, whose gates depend on what the check disrupts.

@@ -32,7 +32,7 @@ func TestPendingUpgradeBlocksEveryDisruption(t *testing.T) {
 	client.PrependReactor("create", "pods", func(k8stesting.Action) (bool, runtime.Object, error) {
 		return true, nil, errors.New("no dry run")
 	})
-	s := newTestSession(t)
+	s := newTestRun(t)
 	s.vault.faults = &fault.Env{Client: client, Container: "vault"}
 	s.vault.target = &target.Target{Client: client, Namespace: "vault", Container: "vault", Selector: labels.Everything()}
 	s.results.store(report.Check{ID: "OPS-18", Status: report.Inconclusive, Denied: true})

@@ -50,7 +50,7 @@ func TestRestartGates(t *testing.T) {
 		{"OPS-27", "", all}, {"OPS-27", "2999-01-01", "REH-02 RES-01"},
 	} {
 		withGates(t, nil, c.failed)
-		s := newTestSession(t)
+		s := newTestRun(t)
 		s.results.store(report.Check{ID: c.failed, Status: report.Failed})
 		s.results.accepted = []report.Acceptance{{Check: c.failed, Until: c.acceptedUntil}}
 		var blocked []string
@@ -70,7 +70,7 @@ func TestRestartGates(t *testing.T) {
 
 func TestRestartGatesLetTheRunUnsealPods(t *testing.T) {
 	withGates(t, nil, unsealCheck)
-	s := newTestSession(t)
+	s := newTestRun(t)
 	s.plan.traits.Unsealing, s.plan.opts.Unseal = target.UnsealManual, true
 	s.results.store(report.Check{ID: unsealCheck, Status: report.Failed})
 	if err := s.gates.disruptionBlocked(rehearsal(restartCheck)); err != nil {
@@ -82,7 +82,7 @@ func TestRestartGatesRunIfNotSelected(t *testing.T) {
 	for _, finding := range []error{nil, errors.New("another storage")} {
 		calls := 0
 		withGates(t, func(ginkgo.SpecContext, *conformance.Case) error { calls++; return finding }, "OPS-18")
-		s := newTestSession(t)
+		s := newTestRun(t)
 		for _, next := range disruptiveChecks()[2:] {
 			if err := s.gates.disruptionBlocked(next); (err != nil) != (finding != nil) {
 				t.Errorf("%s with finding %v: got %v", next.Check.ID, finding, err)
@@ -99,7 +99,7 @@ func TestDevServerIsBlockedByItsStorage(t *testing.T) {
 	fault := registered{Check: good(), Kind: conformance.Chaos}
 	fault.Check.Breaks = "deletes the pod"
 	for storage, want := range map[string]string{"inmem": persistenceCheck, "raft": unsealCheck} {
-		s := newTestSession(t)
+		s := newTestRun(t)
 		s.plan.traits = target.Traits{Storage: storage, Unsealing: target.UnsealManual}
 		var blocked report.BlockedError
 		if err := s.gates.disruptionBlocked(fault); !errors.As(err, &blocked) || blocked.By != want || !blocked.NotRun {
@@ -134,7 +134,7 @@ func TestRestartGatesRequireEvidence(t *testing.T) {
 	} {
 		for _, selected := range []bool{true, false} {
 			withGates(t, withEvidence(c.body), c.gate)
-			s := newTestSession(t)
+			s := newTestRun(t)
 			if c.accepted {
 				s.results.accepted = []report.Acceptance{{Check: c.gate, Until: "2999-01-01"}}
 			}
@@ -169,7 +169,7 @@ func TestGatesAreEvaluatedBeforeEachDisruption(t *testing.T) {
 		_, err := conformance.Share(ctx, r, "next restart", func(context.Context) (bool, error) { return true, finding })
 		return err
 	}, "OPS-23")
-	s := newTestSession(t)
+	s := newTestRun(t)
 	s.runParallel(t.Context(), registry.Checks[0])
 	next := registered{Kind: conformance.Chaos}
 	if err := s.gates.decide(t.Context(), next, fault.GateScope{}); err != nil {
@@ -194,7 +194,7 @@ func TestUntestedChangeBlocksOnlyAnOutage(t *testing.T) {
 		return nil
 	}, "OPS-18")
 	for _, outage := range []bool{false, true} {
-		err := newTestSession(t).gates.decide(t.Context(), registered{Kind: conformance.Chaos}, fault.GateScope{Outage: outage})
+		err := newTestRun(t).gates.decide(t.Context(), registered{Kind: conformance.Chaos}, fault.GateScope{Outage: outage})
 		if (err != nil) != outage {
 			t.Errorf("with an outage: %t: got %v", outage, err)
 		}

@@ -53,8 +53,9 @@ func newInspector(plan *planner, vault *subject, found *results) *inspector {
 
 // find discovers the target and verifies the RBAC permissions that a run needs. With readOnly it creates nothing.
 func (in *inspector) find(ctx context.Context, readOnly bool) error {
-	config, err := restConfig(in.plan.opts)
-	in.vault.about = requestedTarget(in.plan.opts, config)
+	opts := in.plan.opts
+	config, err := restConfig(opts)
+	in.vault.about = requestedTarget(opts, config)
 	if err != nil {
 		return err
 	}
@@ -63,10 +64,10 @@ func (in *inspector) find(ctx context.Context, readOnly bool) error {
 		return err
 	}
 	in.vault.target, err = target.Find(ctx, config, target.Options{
-		Namespace: in.plan.opts.Namespace, ClusterName: in.plan.opts.ClusterName, CustodyEndpoint: in.plan.opts.CustodyEndpoint,
-		Outside: cmp.Or(in.plan.opts.Outside, in.vault.clients.Outside), File: in.plan.opts.TargetFile, TokenFile: in.plan.opts.TokenFile,
-		TokenFromEnv: in.plan.opts.TokenFromEnv, Login: in.plan.opts.Login, ReadOnly: readOnly,
-		RefuseWrites: in.plan.audit, Cluster: target.ClusterSelection{Kubeconfig: in.plan.opts.Kubeconfig, Context: contextName(in.plan.opts)},
+		Namespace: opts.Namespace, ClusterName: opts.ClusterName, CustodyEndpoint: opts.CustodyEndpoint,
+		Outside: cmp.Or(opts.Outside, in.vault.clients.Outside), File: opts.TargetFile, TokenFile: opts.TokenFile,
+		TokenFromEnv: opts.TokenFromEnv, Login: opts.Login, ReadOnly: readOnly,
+		RefuseWrites: in.plan.audit, Cluster: target.ClusterSelection{Kubeconfig: opts.Kubeconfig, Context: contextName(opts)},
 	})
 	if err != nil {
 		return err
@@ -76,7 +77,7 @@ func (in *inspector) find(ctx context.Context, readOnly bool) error {
 		return in.vault.target.MustAllow(ctx, in.vault.target.ReadPermissions())
 	}
 	needed := slices.Concat(in.vault.target.ReadPermissions(), in.vault.target.ChangePermissions())
-	if in.plan.opts.Load > 0 {
+	if opts.Load > 0 {
 		needed = append(needed, target.Permission{
 			Verb: "create", Group: "batch", Resource: "jobs", Namespace: cmp.Or(in.vault.target.HelperNamespace(), probe.DefaultNamespace),
 		})

@@ -47,7 +47,7 @@ func TestPlanWarnsAboutWhatOutlivesAKilledRun(t *testing.T) {
 				}
 				return true, review, nil
 			})
-			s := newTestSession(t)
+			s := newTestRun(t)
 			s.vault.target = &target.Target{Client: client, SidecarContainer: "sidecar", Selector: labels.Everything()}
 			s.plan.opts.Unseal, s.plan.traits.Unsealing = c.unseal, target.UnsealManual
 			want := BeEmpty()

@@ -87,7 +87,7 @@ func TestAnIrreversibleCheckRequiresItsOwnFlag(t *testing.T) {
 				return nil
 			})
 			check.Check.Lasting = c.effect
-			s := newTestSession(t)
+			s := newTestRun(t)
 			s.plan.opts = c.opts
 			result := s.checker.runUnrecorded(check, s.prepareCheck)
 			g.Expect(ran).To(gomega.Equal(c.flag == ""))
@@ -128,7 +128,7 @@ func TestACustomCheckDoesNotDisruptTheOnlyPodWithoutItsFlag(t *testing.T) {
 			withCatalogue(t)
 			check := checkOf("OWN-01", conformance.Disturbs, func(ginkgo.SpecContext, *conformance.Case) error { return nil })
 			check.Check.Breaks, check.Check.KeepsVaultRunning = "deletes a pod", c.keepsRunning
-			s := newTestSession(t)
+			s := newTestRun(t)
 			s.plan.opts, s.plan.traits.Replicas = c.opts, 1
 			gomega.NewWithT(t).Expect(s.checker.runUnrecorded(check, s.prepareCheck).Status).To(gomega.Equal(c.want))
 		})

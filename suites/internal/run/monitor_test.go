@@ -45,7 +45,7 @@ func TestMonitorResults(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			withCatalogue(t)
-			s, check, starts := newTestSession(t), checkOf("OWN-08", conformance.ReadOnly, passes), 0
+			s, check, starts := newTestRun(t), checkOf("OWN-08", conformance.ReadOnly, passes), 0
 			registry.Checks = append(registry.Checks, check)
 			conformance.Monitor(check.Check, func(context.Context, *target.Target, []leak.Needle) conformance.MonitorResult {
 				starts++

@@ -38,7 +38,7 @@ func TestGatesOfALibraryTest(t *testing.T) {
 				_, err := conformance.Share(ctx, r, "next restart", func(context.Context) (bool, error) { return true, result })
 				return err
 			}})
-			s := newTestSession(t)
+			s := newTestRun(t)
 			s.gates.outsideRun, s.gates.library = true, libraryGates(nil)
 			if err := s.gates.gatesOfFault(t.Context(), fault.GateScope{}); err != nil {
 				t.Fatalf("before the change: %v", err)
@@ -78,7 +78,7 @@ func TestOnlyAProvenDefectOfTheUnsealerBlocksALibraryTest(t *testing.T) {
 			t.Fatalf("got %d gates, want only the built-in one", len(gates))
 		}
 		gates[0].Body = func(ginkgo.SpecContext, *conformance.Case) error { return c.result }
-		s := newTestSession(t)
+		s := newTestRun(t)
 		s.gates.outsideRun, s.gates.library = true, gates
 		if err := s.gates.gatesOfFault(t.Context(), fault.GateScope{}); (err != nil) != c.refused {
 			t.Errorf("%s: got %v, want a refusal: %t", name, err, c.refused)

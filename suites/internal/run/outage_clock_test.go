@@ -221,3 +221,35 @@ func daemonOn(ctx context.Context, vault *target.Target, node string) (*corev1.P
 	}
 	return nil, errors.New("no daemon of Chaos Mesh is ready on node " + node + ": install it, and let it tolerate the taints of the services node")
 }
+
+func TestDropsAreCompared(t *testing.T) {
+	d, err := parseDrop("1000000 1004000 2000000 2004000 \n")
+	if err != nil {
+		t.Fatal(err)
+	}
+	at := func(ms int64) time.Time { return time.UnixMilli(ms) }
+	for name, test := range map[string]struct {
+		window probe.Window
+		slow   time.Duration
+		start  time.Duration
+		wrong  bool
+	}{
+		"right":        {probe.Window{Start: at(1002), End: at(2002)}, 0, 0, false},
+		"late start":   {probe.Window{Start: at(1014), End: at(2002)}, 0, 10 * time.Millisecond, false},
+		"early":        {probe.Window{Start: at(970), End: at(2002)}, 0, 30 * time.Millisecond, true},
+		"late end":     {probe.Window{Start: at(1002), End: at(2025)}, 0, 0, true},
+		"slow machine": {probe.Window{Start: at(1002), End: at(2025)}, 2 * time.Millisecond, 0, false},
+		"open":         {probe.Window{Start: at(1002), End: at(2002), Open: true}, 0, 0, true},
+		"none":         {probe.Window{}, 0, 0, true},
+	} {
+		start, _, err := d.compare(test.window, test.slow)
+		if (err != nil) != test.wrong || test.start != 0 && start != test.start {
+			t.Errorf("%s: off by %s, %v", name, start, err)
+		}
+	}
+	for _, text := range []string{"", "1 2 3", "1 2 3 4N"} {
+		if _, err := parseDrop(text); err == nil {
+			t.Errorf("%q was read as a drop", text)
+		}
+	}
+}

@@ -22,7 +22,7 @@ func TestOverloadedCheckIsNotRetried(t *testing.T) {
 		r.Repeat(errors.New("discarded before the injection"))
 		return r.Overloaded("9s, budget 8s")
 	})
-	s := newTestSession(t)
+	s := newTestRun(t)
 	s.runParallel(t.Context(), check)
 	s.mustEnd(t, "RES-01", report.Inconclusive, "9s, budget 8s")
 	if got, _ := s.results.result("RES-01"); !slices.Equal(got.Repeated, []string{"discarded before the injection"}) {

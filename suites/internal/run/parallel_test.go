@@ -25,10 +25,10 @@ func checkOf(id string, m conformance.Concurrency, body conformance.Body) regist
 	return registered{Check: c, Kind: conformance.Conformance, Body: body}
 }
 
-// sessionWithRunner returns a session with a parallelRunner for these checks.
-func sessionWithRunner(t *testing.T, checks ...registered) *runner {
+// runWithParallel returns a run with a parallelRunner for these checks.
+func runWithParallel(t *testing.T, checks ...registered) *runner {
 	t.Helper()
-	s := newTestSession(t)
+	s := newTestRun(t)
 	s.checker.stopTimeout = time.Second
 	s.checker.parallel = newParallelRunner(t.Context(), checks, s.runParallel)
 	t.Cleanup(func() { s.checker.parallel.end(errors.New("the test is over")) })
@@ -68,7 +68,7 @@ func TestChecksThatOnlyReadOverlap(t *testing.T) {
 				return nil
 			}))
 		}
-		s := sessionWithRunner(t, checks...)
+		s := runWithParallel(t, checks...)
 		began := time.Now()
 		for _, c := range slices.Backward(checks) { // Ginkgo may run the specs in any order
 			if !s.checker.parallel.await(t.Context(), c) {
@@ -98,7 +98,7 @@ func TestTheLongestCheckBeginsFirst(t *testing.T) {
 		slow := checkOf("BOOT-02", conformance.OwnPods, lasts(longest))
 		slow.Check.Duration = longest
 		checks = append(checks, slow)
-		s := sessionWithRunner(t, checks...)
+		s := runWithParallel(t, checks...)
 		began := time.Now()
 		for _, c := range checks {
 			s.checker.parallel.await(t.Context(), c)
@@ -119,7 +119,7 @@ func TestABrokenParallelCheckDoesNotAffectOthers(t *testing.T) {
 			checkOf("ACT-01", conformance.ReadOnly, func(ginkgo.SpecContext, *conformance.Case) error { panic("index out of range") }),
 			checkOf("ACT-02", conformance.ReadOnly, passes), slow, deaf,
 		}
-		s := sessionWithRunner(t, checks...)
+		s := runWithParallel(t, checks...)
 		for _, c := range checks {
 			s.checker.parallel.await(t.Context(), c)
 		}
@@ -145,7 +145,7 @@ func TestDisruptiveChecksRunExclusively(t *testing.T) {
 		chaos := registered{Check: good(), Kind: conformance.Chaos}
 		last := checkOf("OPS-07", conformance.Disturbs, nil)
 		last.Check.Last = true
-		s := sessionWithRunner(t, read, own, lab)
+		s := runWithParallel(t, read, own, lab)
 		began := time.Now()
 		at := func(want time.Duration, what string) {
 			t.Helper()
@@ -173,7 +173,7 @@ func TestDisruptiveChecksRunExclusively(t *testing.T) {
 }
 
 func TestAFaultDoesNotStartTheLab(t *testing.T) {
-	s := sessionWithRunner(t, checkOf("BOOT-03", conformance.OwnVault, passes))
+	s := runWithParallel(t, checkOf("BOOT-03", conformance.OwnVault, passes))
 	s.checker.parallel.waitForConflicts(t.Context(), registered{Check: good(), Kind: conformance.Chaos})
 	if _, ended := s.results.result("BOOT-03"); ended {
 		t.Error("it ran")
@@ -196,7 +196,7 @@ func TestInterruptCancelsAllParallelChecks(t *testing.T) {
 		for i := range maxParallel + 3 {
 			checks = append(checks, checkOf(fmt.Sprintf("ACT-%02d", i), conformance.ReadOnly, body))
 		}
-		s := sessionWithRunner(t, checks...)
+		s := runWithParallel(t, checks...)
 		s.plan.selected = []string{"ACT-10"}
 		ctx, interrupt := context.WithCancelCause(t.Context())
 		time.AfterFunc(time.Second, func() { interrupt(errors.New("Interrupted by User")) })
@@ -229,7 +229,7 @@ func TestInterruptCancelsAllParallelChecks(t *testing.T) {
 
 func TestCloseRespectsItsDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := sessionWithRunner(t, checkOf("ACT-01", conformance.ReadOnly, func(_ ginkgo.SpecContext, r *conformance.Case) error {
+		s := runWithParallel(t, checkOf("ACT-01", conformance.ReadOnly, func(_ ginkgo.SpecContext, r *conformance.Case) error {
 			r.DeferCleanup(func(context.Context) error { time.Sleep(10 * time.Minute); return nil })
 			return nil
 		}))
@@ -263,7 +263,7 @@ func TestCleanUpsRunInReverseOrderAndAfterTheEnd(t *testing.T) {
 
 // The user's number of trials overrides the check's default.
 func TestTrialsOfACase(t *testing.T) {
-	s := newTestSession(t)
+	s := newTestRun(t)
 	common := good()
 	common.Trials = 5
 	for _, c := range []struct {
@@ -279,7 +279,7 @@ func TestTrialsOfACase(t *testing.T) {
 
 // TestCaseIsSafeForManyGoroutines is only meaningful with the race detector.
 func TestCaseIsSafeForManyGoroutines(t *testing.T) {
-	s := newTestSession(t)
+	s := newTestRun(t)
 	u := &cleanUps{ctx: t.Context()}
 	r := s.checker.newCase(good(), u.add)
 	var all sync.WaitGroup
@@ -335,7 +335,7 @@ func TestPhasesAreInOrder(t *testing.T) {
 }
 
 func TestAPanickingCleanupDoesNotSkipTheOthers(t *testing.T) {
-	s, undone := newTestSession(t), false
+	s, undone := newTestRun(t), false
 	s.runParallel(t.Context(), checkOf("ACT-01", conformance.ReadOnly, func(_ ginkgo.SpecContext, r *conformance.Case) error {
 		r.DeferCleanup(func(context.Context) error { undone = true; return nil })
 		r.DeferCleanup(func(context.Context) error { conformance.Prepare(errors.New("forbidden")); return nil })

@@ -138,3 +138,15 @@ func TestProberOnACluster(t *testing.T) {
 		t.Errorf("the prober may cost %.3f cores at %d operations a second, want less than 0.25", most, costRate)
 	}
 }
+
+func TestParseUse(t *testing.T) {
+	const summary = `{"pods":[{"podRef":{"name":"a","namespace":"x"},"cpu":{"time":"2026-05-01T12:00:00Z","usageCoreNanoSeconds":1500000000}}]}`
+	if got, err := parseUse([]byte(summary), "x", "a"); err != nil || got.cpu != 1500*time.Millisecond || got.at.Hour() != 12 {
+		t.Errorf("%+v (%v), want 1.5 s at noon", got, err)
+	}
+	for _, c := range [][2]string{{"x", "b"}, {"y", "a"}} {
+		if _, err := parseUse([]byte(summary), c[0], c[1]); err == nil {
+			t.Errorf("pod %s/%s was found", c[0], c[1])
+		}
+	}
+}

@@ -9,6 +9,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"text/tabwriter"
 
 	"github.com/vaultproof/vaultproof/pkg/base/bounded"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
@@ -21,9 +22,12 @@ var profilesYAML []byte
 const listHint = "`vaultproof certify --list` shows all check IDs"
 
 var profilesByName = map[string]conformance.Profile{
-	"smoke": conformance.ProfileSmoke, quickProfile: conformance.ProfileQuick, failoverProfile: conformance.ProfileFailover, auditProfile: conformance.ProfileAudit,
-	"certify": conformance.ProfileCertify, "vault": conformance.ProfileCertify, "any": conformance.ProfileAny, "unprivileged": conformance.ProfileAny,
-	"resilience": conformance.ProfileResilience, "cluster": conformance.ProfileCluster, "cluster-unprivileged": conformance.ProfileCluster, "tenancy": conformance.ProfileTenancy,
+	"smoke": conformance.ProfileSmoke, quickProfile: conformance.ProfileQuick,
+	failoverProfile: conformance.ProfileFailover, auditProfile: conformance.ProfileAudit,
+	"certify": conformance.ProfileCertify, "vault": conformance.ProfileCertify,
+	"any": conformance.ProfileAny, "unprivileged": conformance.ProfileAny,
+	"resilience": conformance.ProfileResilience, "cluster": conformance.ProfileCluster,
+	"cluster-unprivileged": conformance.ProfileCluster, "tenancy": conformance.ProfileTenancy,
 }
 
 // Profiles returns the checks that each built-in profile requires, as globs over check IDs. A glob that starts with
@@ -223,4 +227,35 @@ func refuseFaults(profile string, selected []string) error {
 	}
 	return fmt.Errorf("profile smoke injects no fault, but --run-checks selects %s: "+
 		"remove that from --run-checks, or use a profile with faults, as `vaultproof failover` does", strings.Join(faults, ", "))
+}
+
+// Listed returns the checks that List prints: those that RunChecks or an explicit --profile selects, or else all.
+func Listed(o conformance.Options) ([]conformance.Check, error) {
+	if err := checkFiles(o); err != nil {
+		return nil, err
+	}
+	ids, err := chosen(idsOf(conformance.Checks()), o.RunChecks, conformance.Checks())
+	if o.ListProfile && len(o.RunChecks) == 0 {
+		ids, err = Selected(o)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(conformance.Checks(), func(c conformance.Check) bool { return !slices.Contains(ids, c.ID) }), nil
+}
+
+func printList(o conformance.Options) error {
+	checks, err := Listed(o)
+	if err != nil {
+		return err
+	}
+	out := tabwriter.NewWriter(o.Out, 0, 4, 2, ' ', 0)
+	fmt.Fprintln(out, "ID\tLEVEL\tAREA\tEFFECT\tASSERTION")
+	for _, c := range checks {
+		fmt.Fprintf(out, "%s\t%s\t%s\t%s\t%s\n", c.ID, c.Level, c.Area, c.Effect(), c.Assertion)
+	}
+	if err := out.Flush(); err != nil {
+		return fmt.Errorf("listing the checks: %w", err)
+	}
+	return nil
 }

@@ -24,7 +24,7 @@ const maxSilence = 45 * time.Second
 // longStep is how long a step of a check must last before the status line names it.
 const longStep = 10 * time.Second
 
-// runningStep is what a check is doing; see [Case.By].
+// runningStep is what a check is doing; see [conformance.Case.By].
 type runningStep struct {
 	text  string
 	began time.Time

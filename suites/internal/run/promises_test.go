@@ -39,7 +39,7 @@ func TestAViolationIsNeverCertifiedUnlessAccepted(t *testing.T) {
 			if !c.unregistered {
 				registry.Checks = append(registry.Checks, checkOf("REH-06", conformance.ReadOnly, passes))
 			}
-			s, began := newTestSession(t), time.Now().Add(-30*time.Second)
+			s, began := newTestRun(t), time.Now().Add(-30*time.Second)
 			s.vault.target, s.results.accepted = &target.Target{Namespace: "vault", StatefulSet: "vault"}, c.accepted
 			s.plan.required, s.plan.selected = []string{"OWN-01"}, []string{"OWN-01"}
 			if c.partial {
@@ -71,7 +71,7 @@ func TestAnUnsealerThatADrainRemovesIsNotCertifiedUnlessAccepted(t *testing.T) {
 	for want, acceptances := range map[report.Verdict][]report.Acceptance{report.NotCertified: nil, report.Certified: accepted} {
 		withCatalogue(t)
 		registry.Checks = append(registry.Checks, checkOf("OWN-01", conformance.ReadOnly, passes), checkOf("OPS-19", conformance.ReadOnly, passes))
-		s := newTestSession(t)
+		s := newTestRun(t)
 		s.vault.target, s.results.accepted = &target.Target{Namespace: "vault", StatefulSet: "vault"}, acceptances
 		s.plan.required = []string{"OPS-19", "OWN-01"}
 		s.plan.selected = s.plan.required

@@ -19,7 +19,7 @@ func rehearsal(id string) registered {
 	return c
 }
 
-// judged runs several checks in sequence, starting with a rehearsal that returns err. It returns the session with their
+// judged runs several checks in sequence, starting with a rehearsal that returns err. It returns the run with their
 // results, and a fault check to run next.
 func judged(t *testing.T, err error) (*runner, registered) {
 	t.Helper()
@@ -32,7 +32,7 @@ func judged(t *testing.T, err error) (*runner, registered) {
 	before := registry.Checks
 	t.Cleanup(func() { registry.Checks = before })
 	registry.Checks = all
-	s := newTestSession(t)
+	s := newTestRun(t)
 	s.bundleOnce.Do(func() {}) // there is no cluster to collect one from
 	for _, c := range all {
 		s.checker.keep(s.checker.evaluate(parallelSpec{t.Context()}, c, s.prepareCheck, s.checker.newCase(c.Check, nil)))

@@ -43,37 +43,41 @@ func (rp *reporter) advise(r *report.Report) {
 	linkCauses(r.Checks, r.Chosen)
 }
 
-// assemble assembles the results. It includes every required or selected check, with the reason if it did not run.
+// assemble lists the results. It includes every required or selected check, with the reason if it did not run.
 func (rp *reporter) assemble(ended time.Time) *report.Report {
-	rp.results.mu.Lock()
-	defer rp.results.mu.Unlock()
+	pl, rs := rp.plan, rp.results
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
 	r := &report.Report{
-		Schema: report.Schema, RunID: rp.vault.runID, Seed: rp.plan.seed, Started: rp.recorder.started, Ended: ended,
-		Target: rp.vault.about, Profile: rp.plan.opts.Profile, Load: rp.plan.opts.Load, Capacity: rp.results.capacity, Faults: slices.Clone(rp.results.injected),
-		Accepted: rp.results.accepted, LongerBudgets: rp.plan.budgets.longer, Gaps: slices.Clone(rp.results.gaps), Remarks: slices.Clone(rp.results.remarks),
-		Broken: strings.Join(rp.results.infraFailures, "; "), Interrupted: rp.results.interrupted, Conditions: rp.results.conditions, LeftOut: rp.plan.leftOut(),
-		Substitutions: rp.plan.opts.Substitutions, RequirePromises: rp.plan.opts.RequirePromises,
+		Schema: report.Schema, RunID: rp.vault.runID, Seed: pl.seed, Started: rp.recorder.started, Ended: ended,
+		Target: rp.vault.about, Profile: pl.opts.Profile, Load: pl.opts.Load, Capacity: rs.capacity,
+		Faults:   slices.Clone(rs.injected),
+		Accepted: rs.accepted, LongerBudgets: pl.budgets.longer, Gaps: slices.Clone(rs.gaps),
+		Remarks: slices.Clone(rs.remarks),
+		Broken:  strings.Join(rs.infraFailures, "; "), Interrupted: rs.interrupted, Conditions: rs.conditions,
+		LeftOut:       pl.leftOut(),
+		Substitutions: pl.opts.Substitutions, RequirePromises: pl.opts.RequirePromises,
 	}
 	for _, c := range conformance.Checks() {
-		result, ran := rp.results.checks[c.ID]
-		selected := slices.Contains(rp.plan.selected, c.ID)
+		result, ran := rs.checks[c.ID]
+		selected := slices.Contains(pl.selected, c.ID)
 		switch {
 		case ran:
 			r.Checks = append(r.Checks, result)
-		case selected || slices.Contains(rp.plan.required, c.ID):
+		case selected || slices.Contains(pl.required, c.ID):
 			notRun := report.Check{
 				ID: c.ID, Area: c.Area, Level: string(c.Level), Title: c.Title, Assertion: c.Assertion, Source: c.Source,
-				Status: report.Skipped, Reason: rp.results.whyNoResult(selected),
+				Status: report.Skipped, Reason: rs.whyNoResult(selected),
 			}
 			// An incomplete run does not require the checks that would not have applied.
-			if why, err := rp.plan.inapplicable(c); rp.plan.traits.How != nil && err == nil && why != "" {
+			if why, err := pl.inapplicable(c); pl.traits.How != nil && err == nil && why != "" {
 				notRun.Reason, notRun.Inapplicable = why, true
 			}
 			r.Checks = append(r.Checks, notRun)
 		}
 	}
-	if rp.plan.partial() {
-		r.Chosen = slices.Sorted(slices.Values(rp.plan.selected))
+	if pl.partial() {
+		r.Chosen = slices.Sorted(slices.Values(pl.selected))
 	}
 	slices.SortStableFunc(r.Checks, func(a, b report.Check) int { return cmp.Compare(a.ID, b.ID) })
 	return r
@@ -142,4 +146,101 @@ func (rp *reporter) fitFixes(r *report.Report, checks []conformance.Check) []con
 		}
 	}
 	return checks
+}
+
+// advise attaches to each failed result the remediation of its check, if the check has one. A blocked check gets
+// the remediation of its cause, because its own headline would describe a problem that the run did not observe.
+func advise(results []report.Check, checks []conformance.Check) {
+	remediations := map[string]conformance.Remediation{}
+	for _, c := range checks {
+		remediations[c.ID] = c.Remediation
+	}
+	for i, result := range results {
+		if result.Status != report.Failed {
+			continue
+		}
+		cause := cmp.Or(result.BlockedBy, result.ID)
+		if r := remediations[cause]; result.Advice == nil && r != (conformance.Remediation{}) {
+			results[i].Advice = &report.Advice{Rank: int(r.Risk), Problem: r.Problem, Cost: r.Impact, Mend: r.Fix, Change: r.Example}
+		}
+		for j, f := range result.Findings {
+			result.Findings[j].Advice = withDefaults(f.Advice, results[i].Advice)
+		}
+	}
+}
+
+// withDefaults fills in what the advice of a cause lacks from that of its check. The check's impact belongs to its
+// headline, and its example to its fix.
+func withDefaults(own, ofCheck *report.Advice) *report.Advice {
+	if own == nil || ofCheck == nil {
+		return cmp.Or(own, ofCheck)
+	}
+	advice := *own
+	advice.Rank = cmp.Or(own.Rank, ofCheck.Rank)
+	if own.Problem == "" {
+		advice.Problem, advice.Cost = ofCheck.Problem, ofCheck.Cost
+	}
+	if own.Mend == "" {
+		advice.Mend, advice.Change = ofCheck.Mend, ofCheck.Change
+	}
+	return &advice
+}
+
+// linkCauses makes a cause that several checks report the finding of one, and a consequence in the others. Only the
+// chosen checks count, if there are any.
+func linkCauses(results []report.Check, chosen []string) {
+	type located struct {
+		check   *report.Check
+		finding *report.Finding
+	}
+	var all []located
+	for i, c := range results {
+		for j, f := range c.Findings {
+			if c.BlockedBy == "" && f.BlockedBy == "" && f.Cause != report.OtherCause &&
+				(len(chosen) == 0 || slices.Contains(chosen, c.ID)) {
+				all = append(all, located{&results[i], &c.Findings[j]})
+			}
+		}
+	}
+	// The first one keeps the finding. That must not be an optional check, nor escape an acceptance without a cause.
+	order := func(l located) (n int) {
+		if l.check.Level == report.Should {
+			n += 2
+		}
+		if !l.finding.Legacy {
+			n++
+		}
+		return n
+	}
+	slices.SortStableFunc(all, func(a, b located) int {
+		return cmp.Or(cmp.Compare(order(a), order(b)), cmp.Compare(a.finding.Rank(), b.finding.Rank()), cmp.Compare(a.check.ID, b.check.ID))
+	})
+	for _, l := range all {
+		first := all[slices.IndexFunc(all, func(other located) bool { return outcome.SameCause(*l.finding, *other.finding) })]
+		if first == l {
+			continue
+		}
+		l.finding.BlockedBy = first.check.ID
+		if !slices.ContainsFunc(l.check.Findings, func(f report.Finding) bool { return f.BlockedBy == "" }) {
+			l.check.BlockedBy = first.check.ID
+			redirect(results, l.check.ID, first.check.ID)
+		}
+	}
+}
+
+// redirect moves the consequences of a check that has become a consequence itself to the check that blocks it.
+func redirect(results []report.Check, from, to string) {
+	for i, c := range results {
+		if c.Status != report.Failed || c.ID == to {
+			continue
+		}
+		if c.BlockedBy == from {
+			results[i].BlockedBy = to
+		}
+		for j, f := range c.Findings {
+			if f.BlockedBy == from {
+				c.Findings[j].BlockedBy = to
+			}
+		}
+	}
 }

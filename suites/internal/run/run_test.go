@@ -233,8 +233,8 @@ func TestGuardTurnsPanicsIntoInconclusive(t *testing.T) {
 	}
 }
 
-// newTestSession is a session without a cluster.
-func newTestSession(t *testing.T) *runner {
+// newTestRun is a run without a cluster.
+func newTestRun(t *testing.T) *runner {
 	t.Helper()
 	dir := t.TempDir()
 	journal, err := fault.OpenJournal(filepath.Join(dir, fault.JournalFile), "r")
@@ -267,7 +267,7 @@ func TestReportIsWrittenForAnIncompleteRun(t *testing.T) {
 		"interrupted":   {func(s *runner) { s.results.interrupted = "Interrupted by User" }, report.VerdictInconclusive, "Interrupted by User"},
 		"hung":          {func(*runner) {}, report.VerdictInconclusive, "did not finish"},
 	} {
-		s := newTestSession(t)
+		s := newTestRun(t)
 		s.plan.required, s.plan.selected = []string{"ACT-01", "ACT-02", "ACT-03"}, []string{"ACT-01", "ACT-02"}
 		s.checker.keep(report.Check{ID: "ACT-01", Area: "routing", Level: "MUST", Status: report.Passed})
 		c.happen(s)
@@ -290,7 +290,7 @@ func TestReportIsWrittenForAnIncompleteRun(t *testing.T) {
 
 func TestSelectedChecksPassWithoutCertification(t *testing.T) {
 	withCatalogue(t, checksNamed("ACT-01", "ACT-02")...)
-	s := newTestSession(t)
+	s := newTestRun(t)
 	s.plan.required, s.plan.selected = []string{"ACT-01", "ACT-02"}, []string{"ACT-01"}
 	s.checker.keep(report.Check{ID: "ACT-01", Area: "routing", Level: "MUST", Status: report.Passed})
 	if verdict, err := s.finish(t.Context()); err != nil || verdict != report.VerdictPassed {

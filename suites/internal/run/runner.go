@@ -1,6 +1,7 @@
 package run
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -15,6 +16,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance/outcome"
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
+	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/run/evidence"
 )
 
@@ -150,5 +152,28 @@ func (rn *runner) prepareCheck(ctx context.Context, c registered, r *conformance
 // schedule prepares the concurrent checks and the progress output.
 func (rn *runner) schedule(checks []registered) {
 	rn.checker.parallel = newParallelRunner(context.Background(), checks, rn.runParallel)
-	rn.checker.progress = watch(rn.plan.opts.Out, checks, rn.plan.forecast(checks), progressOptions{verbose: rn.plan.verbose(), target: rn.vault.about})
+	shown := progressOptions{verbose: rn.plan.verbose(), target: rn.vault.about}
+	rn.checker.progress = watch(rn.plan.opts.Out, checks, rn.plan.forecast(checks), shown)
+}
+
+// repeatAfterFaults evaluates the passed checks with Check.RepeatAfterFaults again if the run injected a fault. The
+// second result replaces the first unless it passes too.
+func (rn *runner) repeatAfterFaults(checks []registered) {
+	injected, interrupted := rn.results.state()
+	due := injected && !interrupted
+	for _, c := range checks {
+		result, _ := rn.results.result(c.Check.ID)
+		if !due || !c.Check.RepeatAfterFaults || result.Status != report.Passed {
+			continue
+		}
+		second := rn.checker.runUnrecorded(c, rn.prepareCheck)
+		if second.Status != report.Passed {
+			result.Status, result.Reason = report.Inconclusive, "after the faults: "+cmp.Or(second.Reason, "the check did not finish")
+			result.Verified = ""
+			if second.Status == report.Failed {
+				result.Status, result.Findings = report.Failed, second.Findings
+			}
+			rn.results.store(result)
+		}
+	}
 }

@@ -288,7 +288,7 @@ func TestInvalidGinkgoFilterStopsTheSetup(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = flag.Set(name, "") }()
-	u := &suite{runner: newTestSession(t), limit: t}
+	u := &suite{runner: newTestRun(t), limit: t}
 	u.prepare(t.Context())
 	if u.ready || !strings.Contains(fmt.Sprint(u.runner.results.infraFailures), "parsing Ginkgo's filter flags") {
 		t.Errorf("ready: %t, failures: %q", u.ready, u.runner.results.infraFailures)
@@ -296,7 +296,7 @@ func TestInvalidGinkgoFilterStopsTheSetup(t *testing.T) {
 }
 
 func TestALaterResultNeverReplacesAFailure(t *testing.T) {
-	s := newTestSession(t)
+	s := newTestRun(t)
 	s.checker.keep(report.Check{ID: "RES-01", Status: report.Failed, Reason: "an outage of 9 s"})
 	s.checker.keep(report.Check{ID: "RES-01", Status: report.Passed})
 	s.mustEnd(t, "RES-01", report.Failed, "an outage of 9 s")

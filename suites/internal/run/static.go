@@ -19,9 +19,9 @@ type StaticResult struct {
 	Remaining string
 	// Defects are the parts of the reason of a failure, one for each joined error.
 	Defects []string
-	// Settings is copied from [Static].
+	// Settings is copied from [conformance.Static].
 	Settings []string
-	// WarningObjects has the object of each warning from [Case.WarnAbout].
+	// WarningObjects has the object of each warning from [conformance.Case.WarnAbout].
 	WarningObjects map[string]string
 }
 

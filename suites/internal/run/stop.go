@@ -44,7 +44,9 @@ func (rn *runner) startGuard(ctx context.Context) error {
 	if len(rn.plan.preview().Disruptions) == 0 {
 		return nil
 	}
-	opts := inject.GuardOptions{Vault: rn.vault.target, Env: rn.vault.faults, Claim: rn.changes.claim, Log: rn.recorder.log, OnStop: rn.recorder.onStop}
+	opts := inject.GuardOptions{
+		Vault: rn.vault.target, Env: rn.vault.faults, Claim: rn.changes.claim, Log: rn.recorder.log, OnStop: rn.recorder.onStop,
+	}
 	if !rn.plan.testVault {
 		opts.Promises = &inject.Promises{History: rn.recorder.operations, Accepted: rn.checker.acceptsViolations}
 	}

@@ -41,7 +41,7 @@ func TestVerdictAfterAStop(t *testing.T) {
 			r.Log.Append(timeline.Event{Kind: timeline.Seal, Subject: "vault-1", Value: "sealed"})
 			return nil
 		}, report.NotCertified, "vault-1 sealed during pod-delete of vault-0", "fault"},
-		// This session has no target, so the violation does not become a finding.
+		// This run has no target, so the violation does not become a finding.
 		"late unseal": {func(_ *fake.Clientset, r *conformance.Case) error {
 			since := time.Now().Add(-time.Minute)
 			r.Log.Append(timeline.Event{At: since, Kind: timeline.Bound, Subject: timeline.BoundSealed, Value: "20s"})

@@ -30,7 +30,7 @@ func TestExternalLoadUsesUniqueKeysForEachRun(t *testing.T) {
 // A certificate must not appear to cover load that no check could evaluate.
 func TestReportListsUnevaluatedLoad(t *testing.T) {
 	withCatalogue(t, checksNamed("ACT-01")...)
-	s := newTestSession(t)
+	s := newTestRun(t)
 	s.plan.required, s.plan.selected = []string{"ACT-01"}, []string{"ACT-01"}
 	s.checker.keep(report.Check{ID: "ACT-01", Area: "routing", Level: "MUST", Status: report.Passed})
 	server := httptest.NewTLSServer(nil)

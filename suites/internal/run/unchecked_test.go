@@ -41,7 +41,7 @@ func TestProvenFailureStaysAFailure(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			withCatalogue(t)
-			s := newTestSession(t)
+			s := newTestRun(t)
 			s.vault.target, s.checker.stopTimeout = &target.Target{Config: cluster}, time.Second
 			s.runParallel(t.Context(), checkOf("OWN-01", conformance.ReadOnly, withEvidence(func(ctx ginkgo.SpecContext, r *conformance.Case) error {
 				_ = r.Proven(errors.New("an open role"))

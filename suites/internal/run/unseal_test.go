@@ -52,7 +52,7 @@ func TestUnsealCoversThePodsThatACustomCheckDeletes(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			g := gomega.NewWithT(t)
 			withCatalogue(t)
-			s, client, keys := newTestSession(t), fake.NewClientset(podWith("original")), &target.KeyHolder{}
+			s, client, keys := newTestRun(t), fake.NewClientset(podWith("original")), &target.KeyHolder{}
 			s.vault.faults = &fault.Env{Client: client, Namespace: "vault", Container: "vault", Journal: s.changes.journal}
 			vault := &target.Target{
 				Config: &rest.Config{Transport: unreachablePods{}}, Client: client, Namespace: "vault", Selector: labels.Everything(),

@@ -23,7 +23,7 @@ func TestEveryOutputNamesTheUntestedFaults(t *testing.T) {
 		registry.Checks[i].Kind = conformance.Chaos
 	}
 	var summary, plan strings.Builder
-	s := newTestSession(t)
+	s := newTestRun(t)
 	s.plan.opts.Out, s.plan.failover = &summary, true
 	s.plan.traits = target.Traits{Replicas: 3, Unsealing: target.UnsealDeclared, How: map[string]string{}}
 	s.plan.lacking = missingCapabilities{conformance.KindCluster: needsKind, conformance.ChaosMesh: "there is no daemon"}

@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -49,7 +50,7 @@ func (pl *planner) lastingOf(c registered) conformance.Lasting {
 // lacksConsent returns why a check is skipped, or "" if the run may cause its effects.
 func (pl *planner) lacksConsent(c registered) string {
 	if c.Check.ID == writesCheck && !c.InjectsFault() { // without a fault, its load would prove nothing
-		faults := pl.applicableIDs(slices.DeleteFunc(conformance.Checks(), func(other conformance.Check) bool { return !isLoadedFault(other.ID) }))
+		faults := pl.applicableFaults()
 		if len(faults) > 0 && !slices.ContainsFunc(faults, func(id string) bool { return pl.lacksConsent(lookup(id)) == "" }) {
 			return pl.lacksConsent(lookup(faults[0]))
 		}
@@ -117,7 +118,9 @@ func (pl *planner) addLasting(p *Plan, running []registered) {
 			"another pod may be active")
 	}
 	if pl.access.writes {
-		startsPods := slices.ContainsFunc(running, func(c registered) bool { return c.Kind == conformance.Chaos || c.Check.Uses&conformance.LabImage != 0 })
+		startsPods := slices.ContainsFunc(running, func(c registered) bool {
+			return c.Kind == conformance.Chaos || c.Check.Uses&conformance.LabImage != 0
+		})
 		switch {
 		case pl.access.keyStore:
 			p.Lasting = append(p.Lasting, "namespace "+target.SystemNamespace+" and its ServiceAccount "+target.RunnerAccount+
@@ -148,4 +151,52 @@ func (pl *planner) forbidden() conformance.Lasting {
 		effects |= restartedOnlyPod
 	}
 	return effects
+}
+
+// untestedFaults groups the faults that can happen to this Vault and are not tested, by the step that adds them. It
+// returns nil if no fault is selected.
+func (pl *planner) untestedFaults(tested func(id string) bool) (groups []report.LeftOut) {
+	if !slices.ContainsFunc(pl.selected, isChaos) {
+		return nil
+	}
+	covered := map[string]bool{"": true} // by name, because checks can share a fault
+	for _, c := range conformance.Checks() {
+		covered[report.FaultName(c.ID)] = covered[report.FaultName(c.ID)] || tested(c.ID)
+	}
+	for _, c := range conformance.Checks() {
+		impossible := conformance.Check{Needs: c.Needs &^ (c.MeasuredWithout | needsToInject)}.Lacks(pl.traits) != ""
+		if !covered[report.FaultName(c.ID)] && !impossible {
+			groups = withLeftOut(groups, c.ID, pl.stepToInject(lookup(c.ID)))
+		}
+	}
+	return groups
+}
+
+// needsToInject are the needs without which a fault can still happen to a Vault, but a run cannot inject it.
+const needsToInject = conformance.NeedZones | conformance.NeedPartition
+
+// stepToInject returns how to add a fault that the run does not inject, or why that is not possible.
+func (pl *planner) stepToInject(c registered) string {
+	const failover = "`vaultproof failover"
+	id, obstacle := c.Check.ID, conformance.Check{Needs: c.Check.Needs & needsToInject}.Lacks(pl.traits)
+	switch {
+	case obstacle != "":
+		return obstacle
+	case c.Check.Uses&conformance.KindCluster != 0 && !pl.onKind:
+		return "Run " + failover + " --manifests FILE`, which uses kind"
+	case c.Check.ExactIDOnly && (!slices.Contains(pl.selected, id) || !pl.onKind && !pl.requested(c.Check)):
+		return "Run " + failover + " --run-checks " + id + "`"
+	case pl.lacking.reason(c.Check.Uses) != "", pl.lackedChaosMesh(id):
+		return "Install Chaos Mesh, and apply the roles that `vaultproof setup failover --chaos-mesh` prints"
+	case !slices.Contains(pl.selected, id) && len(pl.opts.RunChecks) > 0:
+		return "Run " + failover + "` without --run-checks"
+	case !slices.Contains(pl.selected, id), pl.outOfScope(c.Check) != "":
+		return "Run " + failover + "`"
+	case pl.lacksUnsealer(c):
+		_, why := pl.whyNoUnsealer()
+		return why
+	case pl.lastingOf(c)&restartedOnlyPod != 0 && !pl.permits(restartedOnlyPod):
+		return "Back up the data and the unseal keys, and pass --restart-only-pod"
+	}
+	return "Their checks were selected, but injected no fault: the page has the reasons"
 }

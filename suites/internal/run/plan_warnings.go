@@ -4,16 +4,82 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
+	"slices"
 	"strings"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/fault/watchdog"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/run/preflight"
 )
+
+func (p Plan) hasFaults() bool {
+	return slices.ContainsFunc(p.Disruptions, func(d Disruption) bool { return isChaos(d.Check) })
+}
+
+// addPreflight adds to the plan of a dry run what would keep the run from injecting its faults.
+func (in *inspector) addPreflight(ctx context.Context, p *Plan) {
+	if !in.plan.opts.DryRun || !p.hasFaults() {
+		return
+	}
+	found := in.missingPermissions(ctx, in.plan.unsealsItself() && withoutStandby(in.plan.traits) != "")
+	found.Add(preflight.Network(ctx, in.vault.target, in.plan.traits))
+	if in.plan.unsealsItself() {
+		keys, err := in.vault.target.KeyHolder()
+		if err == nil {
+			err = keys.Prepare(ctx)
+		}
+		if err != nil {
+			found.Blockers = append(found.Blockers, "--unseal: "+err.Error())
+		}
+	}
+	p.Notes, p.blocked = append(p.Notes, found.Notes...), found.Err()
+}
+
+// missingPermissions compares the credentials with the documented ones of the profile failover.
+func (in *inspector) missingPermissions(ctx context.Context, generatesRoot bool) (found preflight.Result) {
+	if !in.plan.failover {
+		return found
+	}
+	found.Add(preflight.Roles(ctx, in.vault.target))
+	if in.vault.target.Custody == nil { // the tokens in a key store have other policies
+		found.Add(preflight.Policy(ctx, in.vault.target, generatesRoot))
+	}
+	return found
+}
+
+// withOtherObstacles completes the error of a dry run that lacks the permissions to make a plan, so that the user can
+// fix everything at once.
+func (in *inspector) withOtherObstacles(ctx context.Context, err error) error {
+	if !in.plan.opts.DryRun || in.vault.target == nil {
+		return err
+	}
+	found := in.missingPermissions(ctx, false)
+	if in.plan.failover {
+		found.Add(preflight.Network(ctx, in.vault.target, in.plan.traits))
+	}
+	others := slices.Concat(found.Blockers, found.Notes)
+	if len(others) == 0 {
+		return err
+	}
+	return fmt.Errorf("%w\n%s", err, strings.Join(others, "\n"))
+}
+
+// warnOfBlockedProber does not stop the run, because the cluster may not enforce NetworkPolicies.
+func (in *inspector) warnOfBlockedProber(ctx context.Context) {
+	if !in.plan.preview().hasFaults() {
+		return
+	}
+	for _, blocked := range preflight.Network(ctx, in.vault.target, in.plan.traits).Blockers {
+		slog.Warn(blocked)
+	}
+}
 
 // recoveryWarnings returns what could keep Vault from recovering by itself from the plan's disruptions.
 func (in *inspector) recoveryWarnings(ctx context.Context, p Plan) (warnings []string) {
+	t := in.vault.target
 	if len(p.Disruptions) == 0 {
 		return nil
 	}
@@ -23,9 +89,9 @@ func (in *inspector) recoveryWarnings(ctx context.Context, p Plan) (warnings []s
 		// obstacle returns why nothing in the cluster undoes the change, or nil.
 		obstacle func() error
 	}{
-		{conformance.CordonedNode, "a node stays cordoned", func() error { return watchdog.CheckPermissions(ctx, in.vault.target, "") }},
+		{conformance.CordonedNode, "a node stays cordoned", func() error { return watchdog.CheckPermissions(ctx, t, "") }},
 		{conformance.HeldPod, "a pod can stay sealed", func() error { return in.vault.checkHoldExpiry(ctx) }},
-		{conformance.RestrictedRole, "Vault cannot label its pods", func() error { return watchdog.CheckPermissions(ctx, in.vault.target, in.vault.target.Namespace) }},
+		{conformance.RestrictedRole, "Vault cannot label its pods", func() error { return watchdog.CheckPermissions(ctx, t, t.Namespace) }},
 		{conformance.DisabledKeys, "restarted pods stay sealed", func() error { return errors.New("only the run enables the unseal keys again") }},
 		{conformance.PoweredOffNode, "a node stays powered off", in.plan.checkPowerExpiry},
 	} {
@@ -44,7 +110,7 @@ func (in *inspector) recoveryWarnings(ctx context.Context, p Plan) (warnings []s
 	if in.plan.unsealsItself() {
 		warnings = append(warnings, "If the run is killed, restarted pods stay sealed "+untilRecover+" or unseal them.")
 	}
-	if err := in.vault.target.CheckPeerRemoval(ctx, in.plan.traits, 0); errors.Is(err, target.ErrNoPrivilege) {
+	if err := t.CheckPeerRemoval(ctx, in.plan.traits, 0); errors.Is(err, target.ErrNoPrivilege) {
 		warnings = append(warnings, "The token may not read autopilot's configuration. If cleanup_dead_servers is enabled with "+
 			"a threshold of a few minutes, a fault can permanently remove a pod from the Raft cluster.")
 	}

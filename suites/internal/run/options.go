@@ -2,18 +2,43 @@ package run
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
+	"regexp"
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/run/announce"
 )
+
+// Clients are the live counterpart of a run's settings. Each one is optional.
+type Clients struct {
+	// Power and CustodySwitch inject node and key store faults.
+	Power         fault.NodePower
+	CustodySwitch fault.CustodySwitch
+	// Outside is the external test host of the kind cluster. Options.Outside takes precedence.
+	Outside string
+	// Sleeper pauses the tenant cluster during faults that do not involve tenants.
+	Sleeper Sleeper
+	// ReportOut receives a copy of report.json when the run ends.
+	ReportOut io.Writer
+}
+
+// Sleeper pauses a cluster while it is not needed, and resumes it.
+type Sleeper interface {
+	// Rest pauses the cluster. It keeps its state and stops responding.
+	Rest(ctx context.Context) error
+	// Wake resumes the cluster and waits until it responds.
+	Wake(ctx context.Context) error
+}
 
 // longestWalk leaves time for the other checks of a run.
 const longestWalk = longestRun - time.Hour
@@ -157,4 +182,16 @@ func seedOf(o conformance.Options, now time.Time) int64 {
 		return o.Seed
 	}
 	return now.UnixNano()%1_000_000 + 1
+}
+
+var quotedOrCommented = regexp.MustCompile(`^["']|(^|\s)#`)
+
+// warnAboutShellSyntax covers the settings of the nightly run's values.env that Kubernetes does not validate. It omits
+// the value, which can be a credential.
+func warnAboutShellSyntax(o conformance.Options, log *slog.Logger) {
+	for name, value := range map[string]string{"cluster-name": o.ClusterName, "pushgateway": o.Pushgateway, "webhook": o.Webhook} {
+		if quotedOrCommented.MatchString(value) {
+			log.Warn("the value of --" + name + " includes quotes or a comment: if it comes from values.env, remove them there")
+		}
+	}
 }
