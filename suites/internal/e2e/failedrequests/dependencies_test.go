@@ -144,9 +144,13 @@ func TestAuditFollowsTheUnsealer(t *testing.T) {
 			"warning none of its Jobs has succeeded",
 		},
 
-		"one key after a rekey":  {oneKey, "failed it has 1 unseal key, but the unseal threshold is 2"},
-		"it submits one key":     {replacing("$(cat $key)", "$(cat /keys/key1)"), "failed it submits 1 unseal key"},
-		"it fetches another":     {combined(oneKey, replacing("for i in 0 1 2", "gcloud secrets versions access 1; for i in 0 1 2")), "warning unless more come"},
+		"one key after a rekey": {oneKey, "failed it has 1 unseal key, but the unseal threshold is 2"},
+		"it submits one key":    {replacing("$(cat $key)", "$(cat /keys/key1)"), "failed it submits 1 unseal key"},
+		"it fetches another":    {combined(oneKey, replacing("for i in 0 1 2", "gcloud secrets versions access 1; for i in 0 1 2")), "warning unless more come"},
+		"the keys were emptied": {combined(oneKey, replacing(encode([]byte(unsealKey(1))), `""`)), "warning Secret vault/keys has no unseal key in key1"},
+		"it replaces the keys": {
+			replacing("for i in 0 1 2", "vault operator init >/tmp/new; kubectl delete secret keys; for i in 0 1 2"), "warning overwrites the stored keys",
+		},
 		"only sharesFile is old": {func(d *deployment) { withSharesFile(d, unsealKey(9)) }, "warning sharesFile has 1 key"},
 	})
 	declared := func(unsealer string) func(*deployment) { return func(d *deployment) { d.file.Unsealer = unsealer } }
