@@ -198,9 +198,9 @@ func TestCheckTraffic(t *testing.T) {
 		"half the rate":        {traffic(0, 8000, outage), span, 200, "want at least 540"},
 		"unhealthy before": {traffic(0, 8000, func(ms float64) (bool, float64) { return int(ms)%100 != 0, 3 }), span, 100,
 			"only 90.0 %"},
-		"an empty part": {traffic(0, 8000, outage), timeline.Span{at(0), at(3000), at(3000), at(8000)}, 100, "during the fault is empty"},
+		"an empty part": {traffic(0, 8000, outage), timeline.Span{Start: at(0), Fault: at(3000), Recovered: at(3000), End: at(8000)}, 100, "during the fault is empty"},
 		"no rate":       {traffic(0, 8000, outage), span, 0, "invalid rate"},
-		"a short part":  {traffic(0, 8000, outage), timeline.Span{at(0), at(50), at(5000), at(8000)}, 100, "want at least 10"},
+		"a short part":  {traffic(0, 8000, outage), timeline.Span{Start: at(0), Fault: at(50), Recovered: at(5000), End: at(8000)}, 100, "want at least 10"},
 	} {
 		err := timeline.CheckTraffic(test.events, test.span, test.rate)
 		if !errors.Is(err, timeline.ErrTraffic) || !strings.Contains(err.Error(), test.want) {
