@@ -14,7 +14,7 @@ import (
 func TestSuggestedDeletionsSelectTheirTarget(t *testing.T) {
 	g, tree, found := NewWithT(t), os.DirFS("../../.."), 0
 	suggestion := regexp.MustCompile("(?m)^[^/\n]*\".*?`(vaultproof remove|kubectl[^`\n]* delete)[^`\n]*`")
-	for _, dir := range []string{"bootstrap", "fixtures", "pkg", "suites"} {
+	for _, dir := range []string{"bootstrap", "deploy", "fixtures", "pkg", "suites"} {
 		g.Expect(fs.WalkDir(tree, dir, func(path string, _ fs.DirEntry, err error) error {
 			if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 				return err
