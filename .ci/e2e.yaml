@@ -313,8 +313,8 @@
     - {estimate: 2, run: (TestChartDefaults|TestNextStart)}
 
 - name: rehearse
-  purpose: The upgrade rehearsal detects a lost policy and missing isolation, and its rollback works.
-  measured: 15.3 min # on a busy machine
+  purpose: A rehearsal detects a lost policy and missing isolation, its rollback works, and a drill recovers a lost Vault.
+  measured: 15.3 min # on a busy machine, without TestDrill*
   timeout: 40
   needs: stack
   package: ./suites/internal/e2e/rehearse
@@ -324,8 +324,11 @@
     - {estimate: 2, run: TestADrillWithAWSKMS}
     - {estimate: 3.5, run: TestAnUpgradeFromABackupWithAnUnsealScript/backup}
     - {estimate: 3.5, run: TestHealthyVaultUpgradesAndRollsBack}
-    - {estimate: 1.5, run: TestARestoreDrillOfTheStack}
+    - {estimate: 1.5, run: TestDrillOfTheStack}
     - {estimate: 4.5, run: TestTransitSeal}
+    - {estimate: 3.5, run: TestDrillThatIsKilledKeepsEgressClosed}
+    - {estimate: 4, run: TestDrillOfTheReferenceVault}
+    - {estimate: 5, run: TestDrillOfALostVault}
 
 - name: deploy
   purpose: A second Vault is deployed and removed, a redeployment corrects drift, and patches apply on kind.

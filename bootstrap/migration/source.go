@@ -36,6 +36,9 @@ const (
 // otherProducts names the products whose version numbers resemble Vault's, by an entry that only they have.
 var otherProducts = map[string]string{"core/root-key": "OpenBao", "core/autoloaded-license": "Vault Enterprise"}
 
+// ErrKeys means that no combination of the keys decrypts a snapshot.
+var ErrKeys = errors.New("the keys do not unseal the snapshot: they are from another Vault, or from before or after a rekey")
+
 // Source is the Vault that took a snapshot.
 type Source struct {
 	// Version is the newest that has used the data.
@@ -85,8 +88,7 @@ func Inspect(archive io.ReaderAt, keys seal.Keys) (*Source, error) {
 		return json.Unmarshal(info.RootKey.Decrypt(key), &rootKeys) == nil && len(rootKeys) > 0
 	})}
 	if s.keys == nil {
-		return nil, errors.New("the keys in --keys-file do not unseal the snapshot: they are from another Vault, " +
-			"or from before or after a rekey")
+		return nil, ErrKeys
 	}
 	if err := s.read(rootKeys[0]); err != nil {
 		return nil, err
@@ -95,6 +97,18 @@ func Inspect(archive io.ReaderAt, keys seal.Keys) (*Source, error) {
 		return nil, errors.New("the snapshot does not record a version of Vault: upgrade the source, and save another")
 	}
 	return s, nil
+}
+
+// Keys returns a set of the keys that unseals the snapshot. It shares their memory.
+func (s *Source) Keys() [][]byte { return s.keys }
+
+// AuditOptions returns the options of each audit device, by its path.
+func (s *Source) AuditOptions() map[string]map[string]string {
+	all := map[string]map[string]string{}
+	for _, device := range s.auditDevices {
+		all[device.Path] = device.Options
+	}
+	return all
 }
 
 // read relies on the order of the entries, in which the keyring precedes the tokens.

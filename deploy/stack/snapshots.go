@@ -68,14 +68,21 @@ func checkSnapshotVolume(objects kube.Objects, location string) error {
 		"mount one with a patch, or set `snapshots: gs://BUCKET/PREFIX` or `snapshots: none`", location)
 }
 
+// SnapshotLocation returns where the stack in a namespace stores its snapshots, or "" if it takes none. isStack is false
+// for any other Vault.
+func SnapshotLocation(ctx context.Context, client kubernetes.Interface, namespace string) (location string, isStack bool, err error) {
+	settings, err := deployedSettings(ctx, client, namespace)
+	return settings[snapshotsField], settings != nil, err
+}
+
 // SnapshotClaims returns the names of the stack's own PVCs that may hold its snapshots, because their location is a
 // directory. It also works after the StatefulSet was deleted.
 func SnapshotClaims(ctx context.Context, client kubernetes.Interface, namespace string) (names []string, err error) {
-	settings, err := deployedSettings(ctx, client, namespace)
+	location, _, err := SnapshotLocation(ctx, client, namespace)
 	if err != nil {
 		return nil, err
 	}
-	directory, onVolume := strings.CutPrefix(settings[snapshotsField], "file://")
+	directory, onVolume := strings.CutPrefix(location, "file://")
 	if !onVolume {
 		return nil, nil
 	}

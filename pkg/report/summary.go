@@ -22,7 +22,7 @@ const leastDetailLines = 10
 // details that do not fit. Without a terminal, it wraps at 100 columns.
 func Summary(w io.Writer, r *Report) error {
 	if r.Upgrade != nil {
-		return upgradeSummary(w, r, PainterFor(w).Wrapping())
+		return upgradeSummary(w, upgradeViewOf(r).brief(), PainterFor(w).Wrapping())
 	}
 	s := summary{Report: r, explanation: explain(r)}
 	s.fit()
@@ -32,7 +32,7 @@ func Summary(w io.Writer, r *Report) error {
 // VerboseSummary is like [Summary], but omits nothing. It wraps only on a terminal, so that logs can be searched.
 func VerboseSummary(w io.Writer, r *Report) error {
 	if r.Upgrade != nil {
-		return upgradeSummary(w, r, PainterFor(w))
+		return upgradeSummary(w, upgradeViewOf(r), PainterFor(w))
 	}
 	s := summary{Report: r, explanation: explain(r), verbose: true}
 	s.findings = newFindingList(s.Findings, allObservations)

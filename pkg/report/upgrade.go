@@ -80,8 +80,8 @@ func (v Verdict) upgradeAnswer() string {
 	}
 }
 
-// WriteUpgrade writes a report that has an [Upgrade] to a directory in artifacts, and links latest-upgrade to that
-// directory. rollback is the text of the rollback script, and may be empty.
+// WriteUpgrade writes a report that has an [Upgrade] to a directory in artifacts, and links latest-upgrade or
+// latest-drill to that directory. rollback is the text of the rollback script, and may be empty.
 func WriteUpgrade(artifacts string, r *Report, rollback string) error {
 	dir := filepath.Join(artifacts, r.RunID)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -97,5 +97,9 @@ func WriteUpgrade(artifacts string, r *Report, rollback string) error {
 			r.Upgrade.RollbackScript = RollbackFile
 		}
 	}
-	return errors.Join(scriptErr, Write(dir, r, nil), link(artifacts, LatestUpgrade, r.RunID))
+	latest := LatestUpgrade
+	if r.Drill != nil {
+		latest = LatestDrill
+	}
+	return errors.Join(scriptErr, Write(dir, r, nil), link(artifacts, latest, r.RunID))
 }

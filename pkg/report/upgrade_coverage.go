@@ -25,10 +25,12 @@ type ComparedObjects struct {
 func (o ComparedObjects) total() int { return o.Compared + len(o.NotCompared) }
 
 // String returns a text such as "11 of 12 mounts and 38 of 40 roles compared".
-func (c UpgradeCoverage) String() string {
+func (c UpgradeCoverage) String() string { return c.counts() + " compared" }
+
+func (c UpgradeCoverage) counts() string {
 	text := fmt.Sprintf("%d of %s", c.Mounts.Compared, english.Count(c.Mounts.total(), "mount"))
 	if c.Roles.total() > 0 {
 		text += fmt.Sprintf(" and %d of %s", c.Roles.Compared, english.Count(c.Roles.total(), "role"))
 	}
-	return text + " compared"
+	return text
 }

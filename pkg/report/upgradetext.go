@@ -34,8 +34,8 @@ func (t tile) figure() string {
 }
 
 // upgradeSummary is [Summary] for the report of an upgrade.
-func upgradeSummary(w io.Writer, r *Report, paint Painter) error {
-	s, v := screen{paint: paint}, upgradeViewOf(r)
+func upgradeSummary(w io.Writer, v upgradeView, paint Painter) error {
+	s, r := screen{paint: paint}, v.Report
 	out := &s.text
 	line := func(indent int, text string) { s.line(indent+2, "%*s%s", indent, "", text) }
 	list := func(title string, items []string) {
@@ -74,6 +74,7 @@ func upgradeSummary(w io.Writer, r *Report, paint Painter) error {
 	for _, t := range v.Tiles {
 		line(2, t.figure())
 	}
+	list("Readable", v.Readable)
 	for _, l := range r.Upgrade.Text.Lists {
 		list(l.Title, l.Items)
 	}
@@ -131,6 +132,7 @@ func writeUpgradeMarkdown(b *bytes.Buffer, r *Report) error {
 	list("\n### Changed images and scripts\n", v.Changed)
 	list("\n### Verified on kind\n", v.Held)
 	list("\n### Impact\n", textsOf(v.Tiles, tile.figure))
+	list("\n### Readable\n", v.Readable)
 	if next := r.Upgrade.Next; len(next) > 0 {
 		b.WriteString("\n### Next steps\n\n")
 		for command := range strings.SplitSeq(strings.Join(next, "\n"), "\n") {

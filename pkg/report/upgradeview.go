@@ -20,7 +20,9 @@ type upgradeView struct {
 	Groups  []findingGroup
 	Changed []string
 	// Held has the promises that held on kind.
-	Held       []string
+	Held []string
+	// Readable has what a drill has read.
+	Readable   []string
 	NotChecked []string
 	Passed     []Check
 	Notes      []string
@@ -54,12 +56,15 @@ func upgradeViewOf(r *Report) upgradeView {
 		breaks, v.Held = append(breaks, unreported...), r.failoverLines()
 	}
 	breaksTitle := "What breaks"
-	if u.Performed {
+	if u.Performed || r.Drill != nil {
 		breaksTitle = "What failed"
 	}
 	groups := []findingGroup{{breaksTitle, "bad", breaks}, {"Accepted findings", "warn", accepted}, {"Warnings", "", warnings}}
 	v.Groups = without(groups, func(g findingGroup) bool { return len(g.Findings) == 0 })
 	v.Lead = cmp.Or(u.Text.Lead, upgradeLead(r, len(breaks), len(accepted)))
+	if r.Drill != nil {
+		v.describeDrill()
+	}
 
 	if r.Broken != "" {
 		v.Reasons = append(v.Reasons, r.Broken)
@@ -112,6 +117,9 @@ func (r *Report) observed(id string) bool {
 
 // Coverage returns the text that follows the title in one line.
 func (v upgradeView) Coverage() string {
+	if v.Report.Drill != nil {
+		return v.Report.drillCoverage()
+	}
 	var parts []string
 	if coverage := v.Report.Upgrade.Coverage; coverage != nil {
 		parts = append(parts, coverage.String())

@@ -37,6 +37,12 @@ func (s ClusterSelection) IsAmbiguous() bool {
 	return s.Context == "" && len(config.Contexts) > 1
 }
 
+// ContextName returns the name of the selected context, or "" if the kubeconfig selects none.
+func (s ClusterSelection) ContextName() string {
+	config, _ := s.Loader().RawConfig() // connecting to the cluster reports the error
+	return cmp.Or(s.Context, config.CurrentContext)
+}
+
 // Files returns the kubeconfig files in order of precedence, as kubectl selects them.
 func (s ClusterSelection) Files() []string {
 	if s.Kubeconfig != "" {

@@ -15,3 +15,13 @@ func ExampleRun() {
 		}
 	}
 }
+
+func ExampleDrill() {
+	// In your package, this is func TestVaultRecovery.
+	_ = func(t *testing.T) {
+		r := upgradetest.Drill(t, upgradetest.DrillOptions{Backup: "s3://backups/vault", Context: "staging", KeysFile: "unseal.keys"})
+		if r.Drill.RecoveryMS > 60_000 {
+			t.Errorf("the recovery takes %.0f ms", r.Drill.RecoveryMS)
+		}
+	}
+}

@@ -1,4 +1,4 @@
-// Package upgradetest runs `vaultproof upgrade gate` from a Go test. It does not upgrade Vault.
+// Package upgradetest runs `vaultproof upgrade gate` and `vaultproof drill` from a Go test. It does not change Vault.
 //
 //	func TestVaultUpgrade(t *testing.T) {
 //		upgradetest.Run(t, upgradetest.Options{To: "2.0.4", Context: "staging", TargetFile: "target.yaml"})
@@ -103,12 +103,19 @@ func (o Options) validate() error {
 	switch {
 	case o.To == "":
 		return errors.New("no version is selected: set Options.To, for example to 2.0.4")
+	case o.CheckOnly && o.Test != nil:
+		return errors.New("the option Test runs in the rehearsal, which CheckOnly omits")
+	}
+	return o.validateCluster()
+}
+
+// validateCluster checks the options that a drill has too.
+func (o Options) validateCluster() error {
+	switch {
 	case o.Kubeconfig == "" && o.Context == "": // the current context may be a production cluster
 		return errors.New("no cluster is selected: set Options.Context or Options.Kubeconfig")
 	case !o.AllowSealAccess && (o.SealSecret != "" || len(o.SealAddresses) > 0):
 		return errors.New("the options SealSecret and SealAddresses require AllowSealAccess")
-	case o.CheckOnly && o.Test != nil:
-		return errors.New("the option Test runs in the rehearsal, which CheckOnly omits")
 	case slices.ContainsFunc(o.SealAddresses, func(ip netip.Addr) bool { return !ip.IsGlobalUnicast() }):
 		return fmt.Errorf("invalid Options.SealAddresses %v: each must be a routable IP address", o.SealAddresses)
 	}

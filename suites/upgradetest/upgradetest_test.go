@@ -39,6 +39,22 @@ func TestInvalidOptions(t *testing.T) {
 	}
 }
 
+func TestInvalidDrillOptions(t *testing.T) {
+	missing := filepath.Join(t.TempDir(), "missing")
+	for want, opts := range map[string]DrillOptions{
+		"set Options.Context":   {},
+		"no standard input":     {Kubeconfig: missing, Backup: "-"},
+		missing + ".snap":       {Kubeconfig: missing, Backup: missing + ".snap"},
+		"cannot read KeysFile":  {Kubeconfig: missing, KeysFile: missing},
+		"kubeconfig " + missing: {Kubeconfig: missing},
+	} {
+		_, err := opts.run(t.Context(), io.Discard, time.Hour)
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want an error with %q", err, want)
+		}
+	}
+}
+
 func TestRunFailsTheTest(t *testing.T) {
 	const inner = "UPGRADETEST_INNER"
 	if os.Getenv(inner) != "" {

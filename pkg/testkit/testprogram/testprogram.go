@@ -26,6 +26,7 @@ const (
 
 	GoogleMirrorEnv = "TERRAFORM_GOOGLE_MIRROR"
 	ActionlintEnv   = "ACTIONLINT_BINARY"
+	SeaweedFSEnv    = "SEAWEEDFS_BINARY"
 )
 
 // Integration skips a test under -short, as `make test` runs them. It is for tests that start a real program, sweep
@@ -73,6 +74,12 @@ func Traefik(t testing.TB) string {
 func Actionlint(t testing.TB) string {
 	t.Helper()
 	return supplied(t, ActionlintEnv, os.Getenv("ACTIONLINT_BINARY"), "actionlint")
+}
+
+// SeaweedFS returns the path of an S3 server.
+func SeaweedFS(t testing.TB) string {
+	t.Helper()
+	return supplied(t, SeaweedFSEnv, os.Getenv("SEAWEEDFS_BINARY"), "weed")
 }
 
 // Pushgateway returns the path of the Prometheus Pushgateway.

@@ -59,7 +59,7 @@ var contextCommands = []string{
 	"migrate --config testdata/migrate/stack.yaml --keys-file testdata/migrate/init.txt --remove-audit-devices " +
 		"--admin-token-file testdata/migrate/init.txt --from-snapshot " +
 		"../../../bootstrap/internal/drill/testdata/86b15dfc/snapshots/vault-20270104T172751Z-56-4a0399df.snap",
-	"audit", "failover --dry-run", "gate --to 2.0.4", "upgrade gate --to 2.0.4",
+	"audit", "drill", "failover --dry-run", "gate --to 2.0.4", "upgrade gate --to 2.0.4",
 	"upgrade check --to 2.0.4", "upgrade rehearse --to 2.0.4", "upgrade run --to 2.0.4", "upgrade watch --to 2.0.4",
 }
 

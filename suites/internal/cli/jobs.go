@@ -10,9 +10,9 @@ import (
 
 const auditName, failoverName = "audit", "failover"
 
-// jobCommands returns the commands of the main jobs. Each one calls a more general command, and has a shorter help.
+// jobCommands returns the commands of the main jobs. Most call a more general command, and have a shorter help.
 func (c *Call) jobCommands() []*cobra.Command {
-	return []*cobra.Command{c.auditCommand(), c.failoverCommand(), c.gateCommand()}
+	return []*cobra.Command{c.auditCommand(), c.failoverCommand(), c.gateCommand(), c.drillCommand()}
 }
 
 func (c *Call) auditCommand() *cobra.Command {

@@ -9,7 +9,7 @@ import (
 )
 
 func TestHelpOfAJobFitsOnOneScreen(t *testing.T) {
-	for _, job := range []string{auditName, failoverName, gateName} {
+	for _, job := range []string{auditName, failoverName, gateName, "drill"} {
 		t.Run(job, func(t *testing.T) {
 			g := NewWithT(t)
 			var help strings.Builder

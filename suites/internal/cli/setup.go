@@ -22,7 +22,7 @@ func (c *Call) setupCommand() *cobra.Command {
 		Use:   "setup JOB",
 		Short: "Print the Kubernetes objects or the Vault policy that a job needs",
 		Long: `Print the least permissions for a job, and for nightly also the CronJob. This command changes nothing.
-JOB is audit, failover, nightly, gate, upgrade or rollback. The roles of gate require Kubernetes 1.30 or later.
+JOB is audit, failover, nightly, gate, drill, upgrade or rollback. The roles of gate and drill require Kubernetes 1.30 or later.
 The job nightly and --revoke read the cluster, by default that of kubectl's current context.`,
 		Example: `  vaultproof setup audit -n vault --user alice@example.com | kubectl apply -f -
   vaultproof setup audit --policy | vault policy write vaultproof-audit -`,
@@ -92,7 +92,7 @@ func (c *Call) setupForCluster(ctx context.Context, job setup.Job, opts setup.Op
 // jobFlags has the flags that apply to each job, in addition to those that apply to all.
 var jobFlags = map[setup.Job][]string{
 	setup.Audit: {"user", "no-secrets"}, setup.Failover: {"user", "chaos-mesh"}, setup.Gate: {"user"}, setup.Upgrade: {"user"},
-	setup.Rollback: {"user"}, setup.Nightly: {"chaos-mesh", "registry", "cluster-name", "trials"},
+	setup.Drill: {"user"}, setup.Rollback: {"user"}, setup.Nightly: {"chaos-mesh", "registry", "cluster-name", "trials"},
 }
 
 // checkSetupFlags refuses an unknown job, and the flags that would have no effect on a job.

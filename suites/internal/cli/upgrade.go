@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"path/filepath"
 	"time"
 
 	"github.com/secure-systems-lab/go-securesystemslib/dsse"
@@ -75,7 +76,7 @@ func (u *upgradeCall) subcommand(cmd *cobra.Command, validate func() error, do f
 	return cmd
 }
 
-func (u *upgradeCall) readOptions() (err error) {
+func (u *upgradeCall) readOptions() error {
 	// An empty --to most likely comes from an unset variable, and must not turn a rehearsal into a drill.
 	drill := u.cmd.Flags().Changed(fromSnapshotFlag) && !u.cmd.Flags().Changed("to")
 	upgradesKubernetes := uses(u.cmd, kubernetesVersionFlag) && u.cmd.Flags().Changed(kubernetesVersionFlag)
@@ -83,6 +84,10 @@ func (u *upgradeCall) readOptions() (err error) {
 		return usageErrorf("--to is required: for example, %s --to 2.0.4", u.cmd.CommandPath())
 	}
 	u.check.Registry, u.check.Accepted = u.Registry, u.options.Accepted
+	return u.readOutputOptions()
+}
+
+func (u *upgradeCall) readOutputOptions() (err error) {
 	u.json = u.json || u.output == formatJSON
 	u.signer, err = evidence.Signer(u.options.Evidence, u.options.Key)
 	if err == nil && u.options.Evidence != "" && !u.dryRun {
@@ -163,6 +168,37 @@ func (u *upgradeCall) record(ctx context.Context, r *report.Report) error {
 		errs = append(errs, evidence.Write(ctx, u.options.Evidence, u.signer, r))
 	}
 	return errors.Join(errs...)
+}
+
+// publish prints and records a report, which may have ended before it has tested an image.
+func (u *upgradeCall) publish(ctx context.Context, r *report.Report) error {
+	if u.options.Evidence != "" && len(r.Target.Images) == 0 {
+		slog.Warn("no evidence is written, because no image was tested")
+		u.options.Evidence = ""
+	}
+	return errors.Join(u.printReport(r), u.record(context.WithoutCancel(ctx), r))
+}
+
+// withVerdictCode gives the last line of a report, and any failure to write that report, their exit code.
+func withVerdictCode(r *report.Report, verdictErr, outputErr error) error {
+	switch {
+	case verdictErr != nil:
+		return coded{errors.Join(verdictErr, outputErr), report.ExitCode(r.Verdict)}
+	case outputErr != nil:
+		return coded{outputErr, exitInconclusive}
+	}
+	return nil
+}
+
+func (u *upgradeCall) printReport(r *report.Report) error {
+	if !u.json {
+		return u.printSummary(r)
+	}
+	saved, err := report.Load(filepath.Join(u.Artifacts, r.RunID)) // the file is sorted and redacted
+	if err != nil {
+		return err
+	}
+	return printJSON(u.Out, saved)
 }
 
 // recordStep is record for a step whose report still needs the description of the Vault.

@@ -5,8 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
-	"path/filepath"
 
 	"github.com/spf13/cobra"
 
@@ -132,15 +130,8 @@ func (g *gateCall) run(ctx context.Context) (err error) {
 	g.opts.Rehearsal.Context, g.opts.Rehearsal.ProberImage = g.options.Context, g.options.ProberImage
 
 	result := gate.Run(ctx, g.opts)
-	outputErr := errors.Join(g.show(result), g.recordGate(context.WithoutCancel(ctx), result.Report), g.writeAccepted(result.Report))
-	verdictErr := gateError(result.Report)
-	switch {
-	case verdictErr != nil:
-		return coded{errors.Join(verdictErr, outputErr), report.ExitCode(result.Report.Verdict)}
-	case outputErr != nil:
-		return coded{outputErr, exitInconclusive}
-	}
-	return nil
+	outputErr := errors.Join(result.Write(g.Artifacts), g.publish(ctx, result.Report), g.writeAccepted(result.Report))
+	return withVerdictCode(result.Report, gateError(result.Report), outputErr)
 }
 
 // compareManifests lints the new manifests against the deployed ones.
@@ -181,28 +172,6 @@ func (g *gateCall) find(ctx context.Context) (*target.Target, error) {
 		return nil, fmt.Errorf("%w: pass --context NAME or --kubeconfig FILE to test the new version", gate.ErrNoCluster)
 	}
 	return g.findTarget(ctx)
-}
-
-// show writes the report files and prints the result. It prints it even if the files cannot be written.
-func (g *gateCall) show(result gate.Result) error {
-	writeErr := result.Write(g.Artifacts)
-	if !g.json {
-		return errors.Join(writeErr, g.printSummary(result.Report))
-	}
-	saved, err := report.Load(filepath.Join(g.Artifacts, result.Report.RunID)) // the file is sorted and redacted
-	if err == nil {
-		err = printJSON(g.Out, saved)
-	}
-	return errors.Join(writeErr, err)
-}
-
-// recordGate is record for a gate, which may end before it has tested an image.
-func (g *gateCall) recordGate(ctx context.Context, r *report.Report) error {
-	if g.options.Evidence != "" && len(r.Target.Images) == 0 {
-		slog.Warn("no evidence is written, because no image was tested")
-		g.options.Evidence = ""
-	}
-	return g.record(ctx, r)
 }
 
 // gateError returns the last line of a gate that did not pass.

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,8 +31,8 @@ func (u *upgradeCall) rehearseCommand() *cobra.Command {
 Both versions receive the same probes, and one that works only on the current version is a finding.
 The copies are deleted afterward. Your Vault keeps running unchanged.
 
-With --from-snapshot, restore an existing backup instead. Without --to, that is a restore drill: it reports the
-age of the snapshot and the recovery time, and tests no upgrade.
+With --from-snapshot, restore an existing backup instead. Without --to, that is 'vaultproof drill' for a file
+of any age.
 
 With --manifests and --base, rehearse a change of your chart, values or image on a local kind cluster instead:
 deploy the old manifests, store test data, apply the new ones, and replace the pods under load.`,
@@ -39,9 +40,6 @@ deploy the old manifests, store test data, apply the new ones, and replace the p
 
   # Run your own test against the upgraded copy
   vaultproof upgrade rehearse --context staging --target target.yaml --to 2.0.4 --test-command ./smoke-test.sh
-
-  # Restore drill
-  vaultproof upgrade rehearse --context staging --target target.yaml --from-snapshot nightly.snap
 
   # Rehearse a pull request, without your cluster
   vaultproof upgrade rehearse --manifests new.yaml --base old.yaml`,
@@ -51,11 +49,8 @@ deploy the old manifests, store test data, apply the new ones, and replace the p
 	manifests.addTo(cmd, "rehearse the change to the rendered manifests in `PATH` (a file, a directory or -) on the kind cluster")
 	base := cmd.Flags().String("base", "", "with --manifests, the `PATH` of the manifests that are deployed now")
 	u.onManifests = func(ctx context.Context) error { return u.rehearseManifests(ctx, manifests, *base, opts.Timeout) }
-	validate := func() error {
-		changes, err := upgrade.Changes("")
-		if err == nil {
-			opts.Accepted, err = upgrade.LoadAccepted(u.check.Accepted, changes)
-		}
+	validate := func() (err error) {
+		opts.Accepted, err = upgrade.LoadOwnAccepted(u.check.Accepted)
 		return errors.Join(err, validateRehearsal())
 	}
 	u.step(cmd, validate, func(ctx context.Context, t *target.Target) error { return u.rehearse(ctx, t, opts) })
@@ -67,14 +62,31 @@ deploy the old manifests, store test data, apply the new ones, and replace the p
 // addRehearsalFlags adds the flags of the rehearsal, which upgrade gate performs too. It returns a function that
 // validates them and completes opts.
 func (u *upgradeCall) addRehearsalFlags(cmd *cobra.Command, opts *rehearse.Options) (validate func() error) {
-	durationVar(cmd.Flags(), &opts.Timeout, "timeout", 30*time.Minute, "maximum duration; the copies are deleted after it, even if this process is killed")
+	validateCopies := u.addCopyFlags(cmd, opts)
 	cmd.Flags().StringVar(&opts.Snapshot, fromSnapshotFlag, "", "restore the Raft snapshot in `FILE` instead of taking one")
-	cmd.Flags().BoolVar(&opts.AllowSealAccess, "allow-seal-access", false, "with auto-unseal, give the copies the seal's credentials and network access to the key service")
-	cmd.Flags().StringVar(&opts.SealSecret, "seal-secret", "", "`NAME` of a Secret in Vault's namespace with the seal's environment variables for the copies")
-	addresses := cmd.Flags().StringSlice("seal-address", nil, "`IP` addresses of a key service outside the cluster, separated by commas; they must serve nothing else")
 	cmd.Flags().Bool("require-keys", false, "")
 	cmd.Flags().Lookup("require-keys").Hidden = true // this is always on, but copies of the pipeline templates pass it
 	readTest := u.testCommand(cmd, opts)
+	return func() error {
+		if err := cmp.Or(validateCopies(), readTest()); err != nil || !cmd.Flags().Changed(fromSnapshotFlag) {
+			return err
+		}
+		if opts.Snapshot == "" {
+			return errors.New("--from-snapshot is empty: set a file or omit the flag")
+		}
+		if err := rehearse.CheckSnapshotFile(opts.Snapshot); err != nil {
+			return fmt.Errorf("invalid --from-snapshot: %w", err)
+		}
+		return nil
+	}
+}
+
+// addCopyFlags is addRehearsalFlags for the flags that a drill has too.
+func (u *upgradeCall) addCopyFlags(cmd *cobra.Command, opts *rehearse.Options) (validate func() error) {
+	durationVar(cmd.Flags(), &opts.Timeout, "timeout", 30*time.Minute, "maximum duration; the copies are deleted after it, even if this process is killed")
+	cmd.Flags().BoolVar(&opts.AllowSealAccess, "allow-seal-access", false, "with auto-unseal, give the copies the seal's credentials and network access to the key service")
+	cmd.Flags().StringVar(&opts.SealSecret, "seal-secret", "", "`NAME` of a Secret in Vault's namespace with the seal's environment variables for the copies")
+	addresses := cmd.Flags().StringSlice("seal-address", nil, "`IP` addresses of a key service outside the cluster, separated by commas; they must serve nothing else")
 	u.useAs(cmd, "prober-image", "`IMAGE` of the TokenReview stand-in and the key service proxy (default: the prober is streamed into Vault's image)")
 	return func() error {
 		if !opts.AllowSealAccess && (opts.SealSecret != "" || len(*addresses) > 0) {
@@ -89,18 +101,6 @@ func (u *upgradeCall) addRehearsalFlags(cmd *cobra.Command, opts *rehearse.Optio
 		}
 		if opts.Timeout < minRehearsalTimeout || opts.Timeout > maxRehearsalTimeout {
 			return fmt.Errorf("invalid --timeout %s: must be from %s to %s", opts.Timeout, minRehearsalTimeout, maxRehearsalTimeout)
-		}
-		if err := readTest(); err != nil {
-			return err
-		}
-		if !cmd.Flags().Changed(fromSnapshotFlag) {
-			return nil
-		}
-		if opts.Snapshot == "" {
-			return errors.New("--from-snapshot is empty: set a file or omit the flag")
-		}
-		if err := rehearse.CheckSnapshotFile(opts.Snapshot); err != nil {
-			return fmt.Errorf("invalid --from-snapshot: %w", err)
 		}
 		return nil
 	}
@@ -130,7 +130,7 @@ func (u *upgradeCall) rehearse(ctx context.Context, t *target.Target, opts rehea
 		return coded{err, exitInfrastructure}
 	}
 	opts.To, opts.Registry, opts.Kubeconfig, opts.Context = u.check.To, u.Registry, kubeconfig, u.options.Context
-	opts.ProberImage = u.options.ProberImage
+	opts.ProberImage, opts.AllowLimited = u.options.ProberImage, opts.To == ""
 	result, err := rehearse.Rehearse(ctx, t, opts)
 	switch {
 	case errors.Is(err, rehearse.ErrCluster):

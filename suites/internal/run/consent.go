@@ -1,7 +1,6 @@
 package run
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -132,9 +131,5 @@ func contextName(o conformance.Options) string {
 	if usesServiceAccount(o) {
 		return ""
 	}
-	config, err := clusterOf(o).Loader().RawConfig()
-	if err != nil {
-		return o.Context
-	}
-	return cmp.Or(o.Context, config.CurrentContext)
+	return clusterOf(o).ContextName()
 }

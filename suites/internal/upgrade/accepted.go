@@ -81,3 +81,12 @@ func (r *Result) undecided(c report.Check, reason string) report.Check {
 	}
 	return c
 }
+
+// LoadOwnAccepted is LoadAccepted with only the built-in changes.
+func LoadOwnAccepted(path string) ([]report.Acceptance, error) {
+	changes, err := Changes("")
+	if err != nil {
+		return nil, err
+	}
+	return LoadAccepted(path, changes)
+}

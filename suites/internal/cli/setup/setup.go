@@ -23,13 +23,14 @@ const (
 	Failover Job = "failover"
 	Nightly  Job = "nightly"
 	Gate     Job = "gate"
+	Drill    Job = "drill"
 	Upgrade  Job = "upgrade"
 	Rollback Job = "rollback"
 )
 
 var parts = map[Job]access.Parts{
 	Failover: access.Failover, Nightly: access.Failover,
-	Gate: access.UpgradeGate, Upgrade: access.UpgradeRun, Rollback: access.Rollback,
+	Gate: access.UpgradeGate, Drill: access.UpgradeRehearse, Upgrade: access.UpgradeRun, Rollback: access.Rollback,
 }
 
 // Options describe the user's cluster.

@@ -48,7 +48,7 @@ func startDatabase(t *testing.T, vault *target.Target, namespace string) *databa
 	db.pod, err = pods.Create(t.Context(), &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "postgres"}, Spec: corev1.PodSpec{
 		NodeSelector: map[string]string{"vaultproof.dev/role": "services"},
 		Containers: []corev1.Container{{
-			Name: "postgres", Image: images.PostgresRef, Args: []string{"postgres", "-c", "listen_addresses=*"},
+			Name: "postgres", Image: images.PostgresRef, Args: []string{"postgres", "-c", "listen_addresses=*", "-c", "log_connections=on"},
 			Env: []corev1.EnvVar{
 				{Name: "POSTGRES_USER", Value: "vault"}, {Name: "POSTGRES_PASSWORD", Value: db.password}, {Name: "PGPASSWORD", Value: db.password},
 				{Name: "PGDATA", Value: "/var/lib/postgresql/data/main"},

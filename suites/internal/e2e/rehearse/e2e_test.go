@@ -155,10 +155,3 @@ func TestEgressPolicyIsDetected(t *testing.T) {
 		t.Errorf("another policy allows egress, and the answer is %s, with a snapshot of %d bytes: %s", result.Answer, result.SnapshotBytes, result.New.Untried)
 	}
 }
-
-func TestARestoreDrillOfTheStack(t *testing.T) {
-	vault := find(t)
-	if result := requireGo(t, vault, rehearse.Options{Snapshot: saveSnapshot(t, vault)}); result.Compared["policies"] == 0 {
-		t.Errorf("got %+v, want the contents of the snapshot", result)
-	}
-}

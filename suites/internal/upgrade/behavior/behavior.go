@@ -16,6 +16,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -172,6 +173,30 @@ func (b *Baseline) Compare(ctx context.Context, client *api.Client, standIns Sta
 		return nil, s.err
 	}
 	return c.finish(), nil
+}
+
+// Result evaluates the recorded responses by themselves, for a restored backup. Compared counts the requests that
+// worked. Only a secret that Vault fails to read is Broken: other requests may have failed in the original too.
+func (b *Baseline) Result() *Result {
+	c := comparison{result: &Result{Compared: map[Area]int{}, Omitted: slices.Clone(b.omitted)}, checked: b.checklist.clone()}
+	for _, p := range b.probes {
+		worked := false
+		for _, o := range p.observed {
+			readsSecret := p.area == KV && !o.setup && !strings.HasPrefix(o.request, http.MethodPut)
+			switch {
+			case readsSecret && o.code == http.StatusInternalServerError:
+				c.result.Broken = append(c.result.Broken, Difference{Request: o.request, Change: "the copy " + o.outcome()})
+			case readsSecret && !o.definitive():
+				c.omit(p.scope, groupKey{area: p.area, text: "the copy " + o.outcome(), blocks: true}, o.request)
+			default:
+				worked = c.addRequest(p, o.request, o, o)
+			}
+		}
+		if worked {
+			c.checked.explain(p.scope, "")
+		}
+	}
+	return c.finish()
 }
 
 // repeat runs a probe on the new version. If invalid is not empty, it explains why the result proves nothing.

@@ -67,6 +67,11 @@ func TestChangesOfARealVaultAreFound(t *testing.T) {
 		g.Expect(same.Compared).To(HaveKey(area))
 	}
 
+	alone := baseline.Result()
+	g.Expect(alone.Broken).To(BeEmpty())
+	g.Expect(alone.Compared).To(Equal(same.Compared))
+	g.Expect(alone.Coverage).To(Equal(same.Coverage))
+
 	// These also happen by themselves, and are not differences.
 	write("auth/token/revoke-accessor", body{"accessor": expiring.Accessor})
 	write("kv-v2/delete/temporary", body{"versions": []int{1}})
@@ -264,4 +269,17 @@ func TestTheTimeLimitIsListed(t *testing.T) {
 	baseline, err := Record(t.Context(), client, nil, -time.Second)
 	testutil.Must(t, err)
 	NewWithT(t).Expect(baseline.omitted).To(ContainElement(HaveField("Why", ContainSubstring("time limit"))))
+}
+
+func TestAnUnreadableSecretFailsABackup(t *testing.T) {
+	resultOf := func(code int) *Result {
+		read := &observation{request: get("kv/app").String(), status: status{code: code}}
+		return (&Baseline{probes: []recordedProbe{{probe: probe{area: KV}, observed: []*observation{read}}}}).Result()
+	}
+	g := NewWithT(t)
+	g.Expect(resultOf(http.StatusInternalServerError).Broken).To(ConsistOf(HaveField("Request", "GET /v1/kv/app")))
+	g.Expect(resultOf(0).Omitted).To(ConsistOf(HaveField("Blocks", true)))
+	deleted := resultOf(http.StatusNotFound)
+	g.Expect(deleted.Broken).To(BeEmpty())
+	g.Expect(deleted.Compared).To(BeEmpty())
 }

@@ -1,19 +1,15 @@
 package rehearse
 
 import (
-	"archive/tar"
 	"bytes"
-	"compress/gzip"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"time"
 
 	"github.com/hashicorp/vault/api"
 
-	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
 	"github.com/vaultproof/vaultproof/pkg/vault/ceremony"
 	"github.com/vaultproof/vaultproof/pkg/vault/vaulthcl"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
@@ -26,6 +22,12 @@ type Backup struct {
 	Taken time.Time `json:"taken,omitzero"`
 	// AgeSeconds is its age at the start of the rehearsal.
 	AgeSeconds float64 `json:"ageSeconds"`
+	// MaxAgeSeconds is the age above which a drill fails; zero for any age.
+	MaxAgeSeconds float64 `json:"maxAgeSeconds,omitempty"`
+}
+
+func (b *Backup) outdated() bool {
+	return b != nil && b.MaxAgeSeconds > 0 && b.AgeSeconds > b.MaxAgeSeconds
 }
 
 // errNoAccess means that a backup was restored, but its contents could not be read.
@@ -45,40 +47,6 @@ func CheckSnapshotFile(path string) error {
 		return err
 	}
 	return file.Close()
-}
-
-// openBackup verifies the checksums of a snapshot file. It returns snapshot.ErrBad if the file is corrupt.
-func openBackup(path string) (*past, error) {
-	if err := CheckSnapshotFile(path); err != nil {
-		return nil, err
-	}
-	file, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	p := &past{snapshot: &spool{file: file}, backup: true}
-	if p.snapshot.size, err = file.Seek(0, io.SeekEnd); err == nil {
-		if _, err = snapshot.Check(p.snapshot.reader()); err == nil {
-			p.at, err = takenAt(p.snapshot.reader())
-		}
-	}
-	if err != nil {
-		return nil, errors.Join(fmt.Errorf("reading %s: %w", path, err), file.Close())
-	}
-	return p, nil
-}
-
-// takenAt reads the time from the archive, because a download resets the file's own.
-func takenAt(archive io.Reader) (time.Time, error) {
-	unpacked, err := gzip.NewReader(archive)
-	if err != nil {
-		return time.Time{}, err
-	}
-	first, err := tar.NewReader(unpacked).Next()
-	if err != nil {
-		return time.Time{}, err
-	}
-	return first.ModTime, nil
 }
 
 // allowRootGeneration is the setting with which Vault 2.0 and later generate a root token from the unseal keys
@@ -108,7 +76,7 @@ func (c *raftCopy) logIn(ctx context.Context, o *original) (token string, err er
 				failure = err
 			}
 		}
-		return fmt.Errorf("%w (%s): provide the unseal or recovery keys in sharesFile of the target file, or an admin token that is older than the snapshot and still valid", errNoAccess, upgrade.Why(failure))
+		return fmt.Errorf("%w (%s): provide the unseal or recovery keys, or an admin token that is older than the snapshot and still valid", errNoAccess, upgrade.Why(failure))
 	})
 	return token, err
 }

@@ -3,7 +3,6 @@ package rehearse
 import (
 	"bytes"
 	"encoding/json"
-	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -12,14 +11,13 @@ import (
 
 	"github.com/hashicorp/vault/api"
 
-	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/vault/vaulthcl"
 	"github.com/vaultproof/vaultproof/suites/internal/run/evidence"
 )
 
 // saveBackup takes a snapshot as a nightly job does.
-func saveBackup(t *testing.T, root *api.Client) (path string, content []byte) {
+func saveBackup(t testing.TB, root *api.Client) (path string, content []byte) {
 	t.Helper()
 	var saved bytes.Buffer
 	must(t, root.Sys().RaftSnapshot(&saved))
@@ -28,8 +26,16 @@ func saveBackup(t *testing.T, root *api.Client) (path string, content []byte) {
 	return path, saved.Bytes()
 }
 
+func openBackup(t testing.TB, path string) *Archive {
+	t.Helper()
+	a, err := OpenArchive(path)
+	must(t, err)
+	t.Cleanup(a.Close)
+	return a
+}
+
 // adding returns a function that adds settings to a configuration.
-func adding(t *testing.T, settings ...vaulthcl.Block) func(string) string {
+func adding(t testing.TB, settings ...vaulthcl.Block) func(string) string {
 	return func(config string) string {
 		files := map[string]string{"certificate": "-----BEGIN CERTIFICATE-----", "config": config}
 		for _, setting := range settings {
@@ -42,13 +48,11 @@ func adding(t *testing.T, settings ...vaulthcl.Block) func(string) string {
 func TestABackupIsRestoredWithOnlyTheUnsealKeys(t *testing.T) {
 	t.Parallel()
 	o, root := startOriginal(t, launch{binary: *oldVault})
-	path, content := saveBackup(t, root)
+	path, _ := saveBackup(t, root)
 	must(t, root.Sys().PutPolicy("later", `path "a" { capabilities = ["read"] }`))
 	must(t, os.Chtimes(path, time.Unix(0, 0), time.Unix(0, 0)))
-	p, err := openBackup(path)
-	must(t, err)
-	r := &rehearsal{original: o, past: p, result: &Result{Drill: true}}
-	defer r.closeSnapshot()
+	p := openBackup(t, path).past()
+	r := &rehearsal{original: o, past: p, result: &Result{}}
 	if age := time.Since(p.at); age.Abs() > time.Hour {
 		t.Errorf("the snapshot is dated %s, want the time at which it was taken", p.at)
 	}
@@ -61,14 +65,6 @@ func TestABackupIsRestoredWithOnlyTheUnsealKeys(t *testing.T) {
 				t.Errorf("got %+v with policies %v, want the contents of the snapshot", trial, p.has.has[partPolicies])
 			}
 		})
-	}
-
-	for _, size := range []int{0, len(content) / 2, len(content) - 1} {
-		truncated := filepath.Join(t.TempDir(), "truncated.snap")
-		must(t, os.WriteFile(truncated, content[:size], 0o600))
-		if _, err := openBackup(truncated); !errors.Is(err, snapshot.ErrBad) {
-			t.Errorf("%d of %d bytes: got %v, want %v", size, len(content), err, snapshot.ErrBad)
-		}
 	}
 }
 
@@ -95,7 +91,7 @@ func TestADrillIsNotEvidenceOfAnUpgrade(t *testing.T) {
 
 	var printed strings.Builder
 	must(t, report.VerboseSummary(&printed, r.Summary()))
-	for _, want := range []string{"Restore drill for Vault 1.21.4: GO", "9h0m0s old", "Recovery takes 12s"} {
+	for _, want := range []string{"Restore drill for Vault 1.21.4: GO", "Backup age: 9 h 0 min", "Recovery time: 12 s"} {
 		if !strings.Contains(printed.String(), want) {
 			t.Errorf("the answer lacks %q:\n%s", want, &printed)
 		}

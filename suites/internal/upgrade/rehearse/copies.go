@@ -83,7 +83,7 @@ func (p *rehearsalNamespace) newCopies(ctx context.Context, o *original, job, im
 			return nil, err
 		}
 	}
-	if p.seal != nil && p.seal.proxy != "" && p.standIns.wanted {
+	if p.seal != nil && p.seal.proxy != "" {
 		p.bypassProxy(ctx, &spec.Containers[0])
 	}
 	testpod.SetEnv(&spec.Containers[0], corev1.EnvVar{Name: mlockVariable, Value: "true"})

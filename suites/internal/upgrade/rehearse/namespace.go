@@ -76,7 +76,7 @@ type rehearsalNamespace struct {
 // newNamespace creates a namespace that deletes itself after until. Its NetworkPolicy exists before any copy does.
 // If this process is killed before the cleanup pod runs, the next rehearsal, suite run or `vaultproof recover` deletes
 // the namespace: its label identifies the run, and its claim shows whether that run is alive.
-func newNamespace(ctx context.Context, t *target.Target, template corev1.PodSpec, o *original, until time.Time) (*rehearsalNamespace, error) {
+func newNamespace(ctx context.Context, t *target.Target, template corev1.PodSpec, o *original, until time.Time, inSandbox bool) (*rehearsalNamespace, error) {
 	if err := fault.RecoverNamespaces(ctx, t.Client, NamePrefix); err != nil {
 		slog.Warn("cannot delete resources left by earlier rehearsals", "why", upgrade.Why(err))
 	}
@@ -90,9 +90,13 @@ func newNamespace(ctx context.Context, t *target.Target, template corev1.PodSpec
 	if p.scheduling, err = isolation.Scheduling(ctx, t); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrCluster, err)
 	}
+	labels := map[string]string{target.ManagedBy: target.ManagedByValue, target.RunLabel: p.name, roleLabel: "namespace", "pod-security.kubernetes.io/enforce": level}
+	if inSandbox { // keeps the cluster's egress closed while the copy exists, and removes it with the sandbox
+		labels[target.SandboxLabel] = t.Namespace
+	}
 	p.created, err = t.Client.CoreV1().Namespaces().Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{
 		Name:        p.name,
-		Labels:      map[string]string{target.ManagedBy: target.ManagedByValue, target.RunLabel: p.name, roleLabel: "namespace", "pod-security.kubernetes.io/enforce": level},
+		Labels:      labels,
 		Annotations: map[string]string{"vaultproof.dev/until": until.UTC().Format(time.RFC3339)},
 	}}, metav1.CreateOptions{})
 	if err != nil {

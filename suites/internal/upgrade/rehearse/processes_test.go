@@ -54,7 +54,7 @@ type launch struct {
 }
 
 // start runs empty Raft servers on the loopback address until the test ends.
-func (l launch) start(t *testing.T) *raftCopy {
+func (l launch) start(t testing.TB) *raftCopy {
 	t.Helper()
 	c := l.spawn(t)
 	for _, name := range c.names {
@@ -65,7 +65,7 @@ func (l launch) start(t *testing.T) *raftCopy {
 
 // use calls do with a new copy, and returns the copy. If Vault has logged its deadlock, use does what the error tells a
 // user to do, once. Any other error fails the test.
-func (l launch) use(t *testing.T, do func(*raftCopy) error) *raftCopy {
+func (l launch) use(t testing.TB, do func(*raftCopy) error) *raftCopy {
 	t.Helper()
 	c := l.start(t)
 	err := do(c)
@@ -79,7 +79,7 @@ func (l launch) use(t *testing.T, do func(*raftCopy) error) *raftCopy {
 }
 
 // spawn is start without waiting for a response.
-func (l launch) spawn(t *testing.T) *raftCopy {
+func (l launch) spawn(t testing.TB) *raftCopy {
 	t.Helper()
 	p := &processes{logs: map[string]string{}, done: map[string]<-chan struct{}{}}
 	c := &raftCopy{servers: p}
@@ -149,7 +149,7 @@ func (p *processes) reachable(context.Context) error { return nil }
 
 // startOriginal runs a Vault with data of every part of an inventory, and returns it with a root client. The
 // rehearsal gets only the shipped policy.
-func startOriginal(t *testing.T, l launch) (*original, *api.Client) {
+func startOriginal(t testing.TB, l launch) (*original, *api.Client) {
 	t.Helper()
 	l.count, l.isolated = 1, true
 	c := l.start(t)

@@ -1,7 +1,6 @@
 package rehearse
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,7 +13,6 @@ import (
 	"github.com/hashicorp/vault/api"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
@@ -25,10 +23,20 @@ import (
 // Options configure Rehearse.
 type Options struct {
 	// To is the new version, such as 2.0.4, or an image. If it is empty, the rehearsal is a restore drill, which
-	// requires Snapshot.
+	// requires Snapshot or Archive.
 	To string
 	// Snapshot is a file to restore instead of a new snapshot; empty for a new one.
 	Snapshot string
+	// Archive replaces Snapshot. The caller closes it.
+	Archive *Archive
+	// MaxAge is the age above which a backup fails a drill; zero for any age.
+	MaxAge time.Duration
+	// Keys replace the target's unseal or recovery keys. Rehearse overwrites them.
+	Keys [][]byte
+	// InSandbox means that the target is an empty Vault in a sandbox, which only supplies the configuration of a drill.
+	InSandbox bool
+	// AllowLimited lets a drill pass without a root token.
+	AllowLimited bool
 	// AllowSealAccess gives the copies of an auto-unsealed Vault the seal's credentials and egress to its key service.
 	AllowSealAccess bool
 	// SealSecret names a Secret in Vault's namespace whose keys override the seal's environment variables.
@@ -61,7 +69,7 @@ type rehearsal struct {
 	*rehearsalNamespace
 	original *original
 	past     *past // nil until the isolation of a copy is confirmed
-	backup   *past // nil unless Options.Snapshot is set
+	backup   *past // nil unless a backup is restored
 	result   *Result
 	tamper   func(context.Context, *api.Client) error
 	test     func(context.Context, Copy) error
@@ -83,7 +91,14 @@ const (
 // Rehearse tests a rollback to the current version on one copy of a Vault, and an upgrade on another. It takes a
 // snapshot of the Vault but does not change it. It returns ErrCluster if the cluster fails.
 func Rehearse(ctx context.Context, t *target.Target, opts Options) (result *Result, err error) {
-	if opts.To == "" && opts.Snapshot == "" {
+	if opts.Snapshot != "" {
+		opts.Archive, err = OpenArchive(opts.Snapshot)
+		if err != nil {
+			return nil, err
+		}
+		defer opts.Archive.Close()
+	}
+	if opts.To == "" && opts.Archive == nil {
 		return nil, errors.New("a rehearsal requires a version to upgrade to, or a snapshot file for a restore drill")
 	}
 	if opts.To == "" && opts.Test != nil {
@@ -112,31 +127,32 @@ func Rehearse(ctx context.Context, t *target.Target, opts Options) (result *Resu
 		}
 	}
 	r := &rehearsal{original: o, tamper: opts.Tamper, test: opts.Test}
-	r.result = &Result{From: o.version, Drill: opts.To == "", started: time.Now()}
-	r.result.Accept(opts.Accepted)
+	r.result = newResult(o.version, opts)
 	denied, err := r.resultIfDenied(ctx, opts, present, image)
 	if denied != nil || err != nil {
 		return denied, err
 	}
 	defer r.closeSnapshot()
-	if opts.Snapshot != "" {
-		r.result.Backup = &Backup{File: opts.Snapshot}
-		r.backup, err = openBackup(opts.Snapshot)
-		if errors.Is(err, snapshot.ErrBad) && r.result.Drill {
-			r.result.Back = Trial{Image: present, Refused: []Hit{{Where: "the snapshot", What: err.Error()}}}
+	if a := opts.Archive; a != nil {
+		if r.result.Drill && r.result.rejects(a.openWith(o)) {
+			r.result.Back.Image = present
 			return r.result.finish(), nil
 		}
-		if err != nil {
-			return nil, err
+		if a.defect != nil {
+			return nil, fmt.Errorf("reading %s: %w", a.name, a.defect)
 		}
-		r.result.Backup.Taken, r.result.Backup.AgeSeconds = r.backup.at.UTC(), max(0, r.result.started.Sub(r.backup.at).Seconds())
-		o.token, _ = t.ProvisionerToken(ctx) // optional if the keys are available
+		r.backup = a.past()
+		if opts.InSandbox {
+			o.clusterID = ""
+		} else {
+			o.token, _ = t.ProvisionerToken(ctx) // optional if the keys are available
+		}
 	}
 	until := time.Now().Add(opts.Timeout)
 	ctx, cancel := context.WithDeadline(ctx, until)
 	defer cancel()
 	slog.Info("creating a namespace for copies of this Vault", "until", until.Format(time.TimeOnly))
-	p, err := newNamespace(ctx, t, template.Spec, o, until)
+	p, err := newNamespace(ctx, t, template.Spec, o, until, opts.InSandbox)
 	if err != nil {
 		return nil, err
 	}
@@ -150,7 +166,7 @@ func Rehearse(ctx context.Context, t *target.Target, opts Options) (result *Resu
 		}
 	}()
 	r.rehearsalNamespace = p
-	p.standIns = standIns{wanted: !r.result.Drill, registry: opts.Registry, proberImage: opts.ProberImage}
+	p.standIns = standIns{registry: opts.Registry, proberImage: opts.ProberImage}
 	if o.seal != nil {
 		slog.Info("verifying the key service", "host", o.seal.service.host)
 		if err := p.grantSeal(ctx); err != nil {
@@ -222,8 +238,8 @@ func (r *rehearsal) tryBackup(ctx context.Context, present, next string) (err er
 }
 
 func (r *rehearsal) closeSnapshot() {
-	if p := cmp.Or(r.past, r.backup); p != nil {
-		_ = p.snapshot.Close()
+	if r.past != nil && r.backup == nil {
+		_ = r.past.snapshot.Close()
 	}
 }
 
@@ -266,7 +282,7 @@ func (r *rehearsal) tryCopy(ctx context.Context, p purpose, image string) (Trial
 	case errors.As(err, &refused):
 		trial.Stopped = true
 		trial.Refused = append(trial.Refused, Hit{Where: refused.Where, What: refused.What})
-	case errors.Is(err, ErrOpen), errors.Is(err, errNoAccess), errors.Is(err, errDeadlock):
+	case errors.Is(err, ErrOpen), errors.Is(err, errNoAccess), errors.Is(err, errRawAudit), errors.Is(err, errDeadlock):
 		trial.Untried = err.Error()
 	case err != nil:
 		return trial, err
@@ -347,14 +363,14 @@ func (r *rehearsal) exercise(ctx context.Context, vault *raftCopy, trial *Trial,
 			return err
 		}
 	}
+	if r.result.Drill {
+		return r.useBackup(ctx, vault, trial)
+	}
 	if err := r.compareData(ctx, vault, trial); err != nil {
 		return err
 	}
 	// The remaining steps write to the copy, so they come after the comparison of its data.
-	switch {
-	case r.result.Drill:
-		return nil
-	case p == forRollback:
+	if p == forRollback {
 		return r.recordBehavior(ctx, vault)
 	}
 	return r.testNewVersion(ctx, vault, trial)

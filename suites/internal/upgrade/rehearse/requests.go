@@ -125,7 +125,11 @@ func (r *rehearsal) compareBehavior(ctx context.Context, vault *raftCopy, admin 
 }
 
 func (r *Result) omitRequests(why string) {
-	r.Unread = append(r.Unread, Unread{Part: partRequests, Why: why, Blocks: true})
+	part := partRequests
+	if r.Drill {
+		part = "probes"
+	}
+	r.Unread = append(r.Unread, Unread{Part: part, Why: why, Blocks: true})
 }
 
 // standInsFor returns the stand-ins as one pod of the copy reaches them.

@@ -103,7 +103,7 @@ func (c *raftCopy) restore(ctx context.Context, o *original, p *past) (open time
 	}
 	open = time.Since(begin)
 	if p.backup {
-		if clusterID != o.clusterID {
+		if o.clusterID != "" && clusterID != o.clusterID {
 			return open, &refusal{"the snapshot", fmt.Sprintf("it belongs to the Vault with cluster ID %s, but this Vault has %s", clusterID, o.clusterID)}
 		}
 		if p.token, err = c.logIn(ctx, o); err != nil {

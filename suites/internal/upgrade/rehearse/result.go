@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"net"
 	"slices"
 	"strconv"
@@ -92,6 +93,20 @@ type Result struct {
 
 	started, ended time.Time
 	accepted       []report.Acceptance
+	allowLimited   bool
+}
+
+// newResult starts the result of a rehearsal on a Vault with the given version.
+func newResult(version string, opts Options) *Result {
+	r := &Result{From: version, Drill: opts.To == "", started: time.Now(), allowLimited: opts.AllowLimited}
+	r.Accept(opts.Accepted)
+	if a := opts.Archive; a != nil {
+		r.Backup = &Backup{File: a.name, Taken: a.taken.UTC(), MaxAgeSeconds: opts.MaxAge.Seconds()}
+		if !a.taken.IsZero() {
+			r.Backup.AgeSeconds = max(0, r.started.Sub(a.taken).Seconds())
+		}
+	}
+	return r
 }
 
 // Report converts the result to a report with a verdict.
@@ -121,13 +136,14 @@ func (r *Result) Report(of report.Target) *report.Report {
 	}
 	if r.Drill {
 		checks = checks[1:]
-		checks[0].ID, checks[0].Area = drillID, "restore"
+		checks[0].ID, checks[0].Area = DrillID, "restore"
 		if r.Back.Open > 0 {
 			checks[0].Assertion += ", and serves requests after " + seconds(r.Back.Open)
 		}
+		checks = append(checks, r.Backup.ageChecks()...)
 	}
 	for _, u := range r.Unread {
-		if u.Part == partRootProbes {
+		if u.Part == partRootProbes && !r.allowLimited {
 			checks = append(checks, rootProbesCheck(u))
 		} else if u.Blocks {
 			checks = append(checks, upgrade.Proof("rehearse-"+strings.ReplaceAll(u.Part, " ", "-"), "checked in the copies: "+u.Part, nil, u.Part+": "+u.Why))
@@ -139,7 +155,7 @@ func (r *Result) Report(of report.Target) *report.Report {
 	}.Report(of)
 	if r.Drill {
 		// A gate recognizes the evidence of an upgrade by its profile.
-		judged.Profile, judged.RunID = drillProfile, "restore-drill-"+r.started.UTC().Format("20060102t150405")
+		judged.Profile, judged.RunID = DrillProfile, DrillRunID(r.started)
 	}
 	return judged
 }
@@ -156,15 +172,11 @@ func (r *Result) dataClaim(reference string) string {
 // partDeniedEngines is the Unread.Part for the kv engines that the token may not read in the original.
 const partDeniedEngines = "some kv secrets"
 
-// The profile and the check in the report and evidence of a drill.
-const drillProfile, drillID = "restore drill", "restore-drill"
-
 func (b *Backup) describe() string {
 	if b.Taken.IsZero() {
 		return "the snapshot file"
 	}
-	age := time.Duration(b.AgeSeconds * float64(time.Second)).Round(time.Second)
-	return fmt.Sprintf("the snapshot of %s (%s old)", b.Taken.Format(time.RFC3339), age)
+	return fmt.Sprintf("the snapshot of %s (%s old)", b.Taken.Format(time.RFC3339), seconds(math.Round(b.AgeSeconds)))
 }
 
 // count records the size of the reference inventory, and the parts that it lacks.
@@ -220,7 +232,7 @@ func (r *Result) applyControl() {
 // answer derives the overall outcome from the findings.
 func (r *Result) answer() upgrade.Answer {
 	switch {
-	case len(r.New.Refused) > 0, len(r.Back.Refused) > 0:
+	case len(r.New.Refused) > 0, len(r.Back.Refused) > 0, r.Backup.outdated():
 		return upgrade.No
 	case r.New.Untried != "", r.Back.Untried != "", slices.ContainsFunc(r.Unread, func(u Unread) bool { return u.Blocks }):
 		return upgrade.Unsure

@@ -93,9 +93,7 @@ func TestACopyIsAutoUnsealed(t *testing.T) {
 		env := []string{"VAULT_RAFT_AUTOPILOT_DISABLE=true"}
 		return launch{binary: *newVault, count: 1, seal: s, env: env, edit: adding(t, allowRootGeneration)}.start(t)
 	}
-	p, err := openBackup(path)
-	must(t, err)
-	defer p.snapshot.Close()
+	p := openBackup(t, path).past()
 
 	t.Run("upgrade", func(t *testing.T) { restoreAndCompare(t, o, launch{binary: *newVault, seal: s}) })
 	t.Run("access to a backup", func(t *testing.T) {

@@ -28,8 +28,8 @@ var (
 		Mend:    "correct the cause and rehearse again, because a snapshot is the only way to revert an upgrade",
 	}
 	restoreFails = report.Advice{
-		Problem: "the snapshot cannot be restored",
-		Mend:    "correct the cause, take a new snapshot, and repeat the drill",
+		Problem: "Vault cannot be recovered from the backup",
+		Mend:    "correct the cause, and repeat the drill with a new backup or the matching keys",
 	}
 )
 
@@ -41,13 +41,16 @@ func (r *Result) AddTo(all *report.Report) {
 			all.Checks = append(all.Checks, r.checksOf(r.New, c, &newVersionFails)...)
 		case upgrade.RehearseBackID:
 			all.Checks = append(all.Checks, r.checksOf(r.Back, c, &rollbackFails)...)
-		case drillID:
+		case DrillID:
 			all.Checks = append(all.Checks, r.checksOf(r.Back, c, &restoreFails)...)
 		default:
 			all.Checks = append(all.Checks, c)
 		}
 	}
 	all.Upgrade.Coverage = r.Coverage
+	if r.Drill {
+		all.Drill = r.drillFigures()
+	}
 	if r.Limited {
 		all.Upgrade.Limited = LimitedNotice
 	}
@@ -84,7 +87,7 @@ func (r *Result) checksOf(trial Trial, c report.Check, advice *report.Advice) []
 	if untested == "" && trial.Stopped {
 		untested = "the failure ended the test of the copy, so the remaining steps did not run"
 	}
-	if c.Status == report.Failed && untested != "" {
+	if c.Status == report.Failed && untested != "" && !r.Drill { // the failure of a drill cannot be accepted
 		return []report.Check{c, upgrade.Proof(c.ID+"-complete", "the copy was fully tested", nil, untested)}
 	}
 	return []report.Check{c}
@@ -97,15 +100,21 @@ func (r *Result) Limits() (limits []string) {
 			limits = append(limits, u.Part+": "+u.Why)
 		}
 	}
+	if r.Drill && r.SnapshotBytes == 0 { // no copy has run
+		return limits
+	}
 	limits = append(limits, notRehearsed...)
 	if r.Drill {
-		return append(limits, "an upgrade: a drill uses only the current version")
+		return limits
 	}
 	return append(limits, "a cluster with mixed versions")
 }
 
 // Notes states how much the rehearsal compared.
 func (r *Result) Notes() (notes []string) {
+	if r.Drill { // report.Drill has these
+		return nil
+	}
 	if counts := r.counts(); len(counts) > 0 {
 		notes = append(notes, "compared in the copies: "+strings.Join(counts, ", "))
 	}

@@ -40,8 +40,6 @@ var standInPods = metav1.LabelSelector{MatchLabels: map[string]string{roleLabel:
 
 // standIns has the settings and the state of the stand-ins. Both copies use the same ones.
 type standIns struct {
-	// wanted is false in a restore drill, which compares no requests.
-	wanted                bool
 	registry, proberImage string
 	started               map[behavior.StandIn]startedStandIn
 }

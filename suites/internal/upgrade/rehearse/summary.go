@@ -8,7 +8,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/base/bounded"
 	"github.com/vaultproof/vaultproof/pkg/base/english"
 	"github.com/vaultproof/vaultproof/pkg/report"
-	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/runbook"
 )
 
@@ -17,15 +16,13 @@ func (r *Result) Summary() *report.Report {
 	s := &report.Report{Verdict: r.Answer.Verdict(), Upgrade: &report.Upgrade{}, Accepted: r.accepted, Ended: r.started}
 	r.AddTo(s)
 	s.Remarks = append(s.Remarks, r.copyNotes()...)
+	if r.Drill {
+		s.Upgrade.From = r.From
+		return s
+	}
 	text := &s.Upgrade.Text
 	text.Subject = fmt.Sprintf("Rehearsal of the upgrade from Vault %s to %s (%s)",
 		r.From, cmp.Or(r.To, "another version"), r.New.Image)
-	if r.Drill {
-		text.Subject = "Restore drill for Vault " + r.From
-	}
-	if r.Drill && r.Answer == upgrade.No {
-		text.Lead = "This Vault cannot be restored from the snapshot."
-	}
 	verified := report.TextList{Title: "Verified"}
 	for _, c := range s.Checks {
 		if c.Status == report.Passed {

@@ -51,7 +51,9 @@ func VerifyPermissions(ctx context.Context, t *target.Target, opts Options) erro
 }
 
 // needsVerification is false for the rehearsal of a backup, which uses a token only in its copies.
-func (o Options) needsVerification() bool { return o.Snapshot == "" && !o.PermissionsVerified }
+func (o Options) needsVerification() bool {
+	return o.Snapshot == "" && o.Archive == nil && !o.PermissionsVerified
+}
 
 // resultIfDenied returns the final result if a permission in Vault is missing, and otherwise nil. A missing permission
 // is not an error, because pipelines read it from the JSON and JUnit output.

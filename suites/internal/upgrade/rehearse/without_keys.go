@@ -28,7 +28,7 @@ func (r *Result) Accept(all []report.Acceptance) {
 func (r *Result) OmitRootProbes(cause error) {
 	r.Limited = true
 	r.Unread = append(r.Unread, Unread{
-		Part: partRootProbes, Why: "the copies have no root token: " + upgrade.Why(cause), Blocks: len(r.accepted) == 0,
+		Part: partRootProbes, Why: "the copies have no root token: " + upgrade.Why(cause), Blocks: len(r.accepted) == 0 && !r.allowLimited,
 	})
 }
 

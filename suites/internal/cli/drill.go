@@ -1,0 +1,171 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+
+	"github.com/vaultproof/vaultproof/deploy/images"
+	"github.com/vaultproof/vaultproof/fixtures/sandbox"
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/vault/secretfile"
+	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
+	"github.com/vaultproof/vaultproof/suites/internal/upgrade/drill"
+	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rehearse"
+)
+
+// drillCall is the state of the command drill.
+type drillCall struct {
+	*upgradeCall
+	opts      drill.Options
+	manifests manifestFlags
+	keysFile  string
+}
+
+func (c *Call) drillCommand() *cobra.Command {
+	d := &drillCall{upgradeCall: &upgradeCall{Call: c}}
+	job := &cobra.Command{
+		Use:   "drill [BACKUP]",
+		Short: "Restore a backup into an isolated copy, and answer GO or NO",
+		Long: `Restore a backup into an isolated copy, unseal it with your keys, and use it. Your Vault keeps running unchanged.
+The result has the backup's age, the recovery time and what was readable.
+'vaultproof setup drill' prints the permissions that the drill requires.
+
+BACKUP is a Raft snapshot file, - for standard input, or a gs:// or s3:// prefix, whose newest object is used.
+The hardened stack needs none. With --manifests, the drill runs on a local kind cluster, without your Vault.
+
+The report is written to latest-drill in the artifacts directory. The flags of 'upgrade gate' for seals, images,
+JUnit and evidence apply too.`,
+		Example: `  vaultproof drill s3://backups/vault --context production -n vault --keys-file unseal.keys
+  vaultproof drill nightly.snap --manifests vault.yaml --keys-file unseal.keys`,
+	}
+	cmd := &cobra.Command{}
+	flags := cmd.Flags()
+	flags.StringVar(&d.keysFile, "keys-file", "", "`FILE` with the unseal or recovery keys (default: the key store, or sharesFile of --target)")
+	durationVar(flags, &d.opts.Rehearsal.MaxAge, "max-age", 0, "maximum age of the backup (default: backup.maxAge of --target, or 48h)")
+	flags.StringVar(&d.junit, "junit", "", "write the results as JUnit XML to `FILE`")
+	d.manifests.addTo(cmd, "take Vault's configuration from the rendered manifests in `PATH`, and run the drill on kind")
+	validateCopies := d.addCopyFlags(cmd, &d.opts.Rehearsal)
+	d.useAs(cmd, "accepted", "YAML `FILE` of accepted findings, of which only "+upgrade.RehearseKeysID+" applies")
+	for _, group := range [][]string{clusterFlags, vaultFlags, tokenFlags, {"cluster-name", "evidence", "key", "images", "registry", "artifacts", "output"}} {
+		d.use(cmd, group...)
+	}
+	cmd.RunE = d.action(func(ctx context.Context) error {
+		defer d.console.ShowSteps()()
+		err := d.readOutputOptions()
+		if err == nil {
+			err = d.execute(ctx, func() error { return errors.Join(validateCopies(), d.validate()) }, d.run)
+		}
+		if err != nil && !d.recorded {
+			d.recordNoResult(err)
+		}
+		return err
+	})
+	callWithFlags(job, cmd, "context kubeconfig namespace keys-file max-age target manifests allow-seal-access timeout artifacts output")
+	job.Args = cobra.ArbitraryArgs
+	return job
+}
+
+// validate checks the arguments, and reads the files that they name.
+func (d *drillCall) validate() (err error) {
+	d.opts.Stdin = d.cmd.InOrStdin()
+	if len(d.args) > 0 {
+		d.opts.Backup = d.args[0]
+	}
+	file, isFile := d.opts.Stdin.(*os.File)
+	switch {
+	case len(d.args) > 1:
+		return fmt.Errorf("drill restores one backup, got %d", len(d.args))
+	case d.opts.Backup == "" && (len(d.args) > 0 || d.usesManifests()):
+		return errors.New("the backup is missing: pass a snapshot file, - for standard input, or a gs:// or s3:// prefix")
+	case d.opts.Backup == drill.Stdin && d.manifests.path == "-":
+		return errors.New("only one of the backup and --manifests can be standard input: write the other to a file")
+	case d.opts.Backup == drill.Stdin && isFile && term.IsTerminal(int(file.Fd())):
+		return errors.New("standard input is a terminal: pipe the backup into the command, or pass its file")
+	}
+	if err := drill.CheckBackup(d.opts.Backup); err != nil {
+		return err
+	}
+	copies := &d.opts.Rehearsal
+	copies.Registry, copies.ProberImage = d.Registry, d.options.ProberImage
+	if d.cmd.Flags().Changed("keys-file") {
+		copies.Keys, err = secretfile.ReadKeys("--keys-file", d.keysFile)
+		if err != nil {
+			return err
+		}
+	}
+	if _, err := d.targetOptions(); err != nil {
+		return err
+	}
+	copies.Accepted, err = upgrade.LoadOwnAccepted(d.options.Accepted)
+	return err
+}
+
+func (d *drillCall) run(ctx context.Context) error {
+	if d.usesManifests() {
+		return d.runFromManifests(ctx)
+	}
+	if err := d.requireCluster(); err != nil {
+		return err
+	}
+	cluster := report.Target{Context: "kind-" + d.Cluster, Namespace: d.options.Namespace}
+	d.opts.Disposable = !d.onUserCluster()
+	if d.onUserCluster() {
+		cluster.Context = d.selection().ContextName()
+	}
+	return d.conclude(ctx, drill.InCluster(ctx, d.opts, cluster, d.findTarget))
+}
+
+func (d *drillCall) runFromManifests(ctx context.Context) error {
+	set, err := d.readManifests(d.manifests, manifestsFlag, d.manifests.path)
+	if err != nil {
+		return err
+	}
+	s, err := d.newSandbox(ctx, set, d.manifests, "")
+	switch {
+	case err != nil:
+		return err
+	case s.AutoUnseals():
+		return coded{drill.ErrNeedsCluster, exitUsage}
+	case len(d.opts.Rehearsal.Keys) == 0:
+		return usageErrorf("--manifests requires --keys-file with the unseal keys of the backup")
+	}
+	d.Env.Omit(images.ChaosMesh | images.Lab)
+	about := report.Target{Cluster: d.Cluster, Context: "kind-" + d.Cluster, Namespace: s.Namespace()}
+	r := drill.FromManifests(ctx, d.opts, about, func(use func(*target.Target)) error {
+		err := d.inSandbox(ctx, s, d.manifests, func() error {
+			t, err := d.deploySandbox(ctx, s)
+			if err == nil {
+				use(t)
+			}
+			return err
+		})
+		if err != nil && !errors.Is(err, sandbox.ErrManifests) {
+			return fmt.Errorf("%w: %w", rehearse.ErrCluster, err)
+		}
+		return err
+	})
+	r.Substitutions = s.Substitutions()
+	return d.conclude(ctx, r)
+}
+
+func (d *drillCall) deploySandbox(ctx context.Context, s *sandbox.Sandbox) (*target.Target, error) {
+	if err := d.setUp(d.Env.UpWithoutStack)(ctx); err != nil {
+		return nil, err
+	}
+	if err := s.Deploy(ctx); err != nil {
+		return nil, err
+	}
+	d.options.TargetFile, d.options.Namespace = s.TargetFile(), s.Namespace()
+	return d.findTarget(ctx)
+}
+
+// conclude writes and prints the report, and returns the exit code of its verdict.
+func (d *drillCall) conclude(ctx context.Context, r *report.Report) error {
+	return withVerdictCode(r, drill.Err(r), errors.Join(report.WriteUpgrade(d.Artifacts, r, ""), d.publish(ctx, r)))
+}

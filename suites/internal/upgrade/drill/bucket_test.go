@@ -1,0 +1,142 @@
+package drill
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+	. "github.com/onsi/gomega"
+	"google.golang.org/api/storage/v1"
+
+	"github.com/vaultproof/vaultproof/pkg/base/child"
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testprogram"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testutil"
+)
+
+// withoutCloudSettings hides this machine's endpoints and credentials from a test.
+func withoutCloudSettings(t *testing.T) {
+	t.Setenv("HOME", t.TempDir())
+	for _, name := range strings.Fields(`AWS_REGION AWS_DEFAULT_REGION AWS_ENDPOINT_URL AWS_ENDPOINT_URL_S3 AWS_PROFILE
+		AWS_ACCESS_KEY_ID AWS_ACCESS_KEY AWS_SECRET_ACCESS_KEY AWS_SECRET_KEY AWS_SESSION_TOKEN AWS_CONFIG_FILE
+		AWS_SHARED_CREDENTIALS_FILE STORAGE_EMULATOR_HOST GOOGLE_APPLICATION_CREDENTIALS GCE_METADATA_HOST`) {
+		t.Setenv(name, "")
+	}
+}
+
+// startCloudStorage serves empty objects in the bucket backups. The first is the oldest.
+func startCloudStorage(t *testing.T, names ...string) {
+	mux := http.NewServeMux()
+	mux.HandleFunc("GET /storage/v1/b/backups/o/{name}", func(http.ResponseWriter, *http.Request) {})
+	mux.HandleFunc("GET /storage/v1/b/backups/o", func(w http.ResponseWriter, r *http.Request) {
+		var page storage.Objects
+		for i, name := range names {
+			if strings.HasPrefix(name, r.FormValue("prefix")) {
+				page.Items = append(page.Items, &storage.Object{Name: name, TimeCreated: time.Unix(int64(i), 0).Format(time.RFC3339)})
+			}
+		}
+		_ = json.NewEncoder(w).Encode(page)
+	})
+	server := httptest.NewServer(mux)
+	t.Cleanup(server.Close)
+	withoutCloudSettings(t)
+	t.Setenv("STORAGE_EMULATOR_HOST", server.URL)
+}
+
+// reasons returns the reason of each check that has not passed.
+func reasons(r *report.Report) (all string) {
+	for _, c := range r.Checks {
+		all += c.Reason
+	}
+	return all
+}
+
+func TestTheNewestBackupIsSelected(t *testing.T) {
+	startCloudStorage(t, "vault/z.snap", "vault/z.snap.1", "vault/2027/01/a 100%.snap", "vault/a.sha256", "vault/new/",
+		"vault-staging/b.snap", "raw/1", "raw/2")
+	for prefix, want := range map[string]string{
+		"vault": "vault/2027/01/a 100%.snap", "vault/": "vault/2027/01/a 100%.snap", "vault/z.snap": "vault/z.snap",
+		"vault-s": "vault-staging/b.snap", "": "vault-staging/b.snap", "raw": "raw/2",
+	} {
+		r := withoutCluster(t.Context(), t, "gs://backups/"+prefix, nil)
+		g := NewWithT(t)
+		g.Expect(r.Drill.Backup).To(Equal("gs://backups/"+want), "prefix %q", prefix)
+		g.Expect(reasons(r)).To(ContainSubstring("it is empty"))
+	}
+}
+
+func TestNoServerIsContactedUnlessTheUserNamesIt(t *testing.T) {
+	withoutCloudSettings(t)
+	g := NewWithT(t)
+	g.Expect(hasGoogleCredentials()).To(BeFalse())
+	g.Expect(listS3(t.Context(), location{}, nil)).To(MatchError(ContainSubstring("set $AWS_REGION")))
+	for _, invalid := range []string{"https://example.test/a.snap", "s3://", "s3://id:secret@backups/a", "s3://localhost:9000/backups"} {
+		g.Expect(CheckBackup(invalid)).To(MatchError(And(ContainSubstring("s3://BUCKET/PREFIX"), Not(ContainSubstring("secret")))))
+	}
+}
+
+// startS3 runs SeaweedFS on the loopback address, and sets the variables that select it.
+func startS3(t *testing.T) *minio.Client {
+	program, dir, port := testprogram.SeaweedFS(t), t.TempDir(), testprogram.Port(t)
+	identities := filepath.Join(dir, "s3.json")
+	testutil.WriteFile(t, identities,
+		`{"identities": [{"name": "test", "credentials": [{"accessKey": "id", "secretKey": "secret"}], "actions": ["Admin"]}]}`)
+	args := []string{
+		"server", "-ip=127.0.0.1", "-master.telemetry=false", "-dir=" + dir, "-master.volumeSizeLimitMB=16", "-volume.minFreeSpace=0",
+		"-s3", "-s3.config=" + identities, "-s3.port.iceberg=0", fmt.Sprint("-s3.port=", port),
+	}
+	for _, name := range strings.Fields("s3.port.grpc master.port master.port.grpc volume.port volume.port.grpc filer.port filer.port.grpc") {
+		args = append(args, fmt.Sprintf("-%s=%d", name, testprogram.Port(t)))
+	}
+	withoutCloudSettings(t)
+	command := exec.Command(program, args...)
+	command.Dir = dir
+	server, err := child.Start(command, filepath.Join(dir, "log"))
+	must(t, err)
+	t.Cleanup(func() {
+		must(t, server.Kill())
+		if t.Failed() {
+			t.Log(child.Tail(filepath.Join(dir, "log"), 4000))
+		}
+	})
+	address := fmt.Sprint("127.0.0.1:", port)
+	t.Setenv("AWS_ENDPOINT_URL", "http://"+address)
+	t.Setenv("AWS_ACCESS_KEY_ID", "id")
+	t.Setenv("AWS_SECRET_ACCESS_KEY", "secret")
+	client, err := minio.New(address, &minio.Options{Creds: credentials.NewEnvAWS(), MaxRetries: 1})
+	must(t, err)
+	NewWithT(t).Eventually(client.MakeBucket, "3m", "250ms").WithArguments(t.Context(), "backups", minio.MakeBucketOptions{}).Should(Succeed())
+	return client
+}
+
+func TestS3(t *testing.T) {
+	g, client := NewWithT(t), startS3(t)
+	// An archive that ends after its header shows how many bytes were downloaded.
+	header := []byte("\x1f\x8b\x08\x00\x00\x00\x00\x00\x00\xff")
+	for _, name := range []string{"vault/1.snap", "vault/2027/2 b.snap", "vault/3.sha256", "vault-staging/4.snap"} {
+		_, err := client.PutObject(t.Context(), "backups", name, bytes.NewReader(header), int64(len(header)), minio.PutObjectOptions{})
+		must(t, err)
+	}
+	drillOf := func(backup string) *report.Report { return withoutCluster(t.Context(), t, backup, nil) }
+	newest := drillOf("s3://backups/vault")
+	g.Expect(newest.Drill.Backup).To(Equal("s3://backups/vault/2027/2 b.snap"))
+	g.Expect(reasons(newest)).To(ContainSubstring("truncated after 10 bytes"))
+
+	none := drillOf("s3://backups/other")
+	g.Expect(none.Verdict).To(Equal(report.NotCertified))
+	g.Expect(reasons(none)).To(ContainSubstring("none exists"))
+
+	t.Setenv("AWS_SECRET_ACCESS_KEY", "wrong")
+	denied := drillOf("s3://backups/vault")
+	g.Expect(denied.Upgrade.Answer).To(Equal("cannot tell"))
+	g.Expect(reasons(denied)).To(ContainSubstring("AWS_ACCESS_KEY_ID"))
+}

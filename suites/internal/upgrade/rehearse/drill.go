@@ -1,0 +1,125 @@
+package rehearse
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/hashicorp/vault/api"
+
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
+)
+
+// The profile and the main check in the report and evidence of a drill.
+const DrillProfile, DrillID = "restore drill", "restore-drill"
+
+// DrillRunID names a drill and its start.
+func DrillRunID(started time.Time) string {
+	return DrillID + "-" + started.UTC().Format("20060102t150405")
+}
+
+// errRawAudit means that a copy would log what a drill sends and reads.
+var errRawAudit = errors.New("the backup was not used, because the copy would write keys and secrets to its node's disk")
+
+// refuseRawAudit takes the options of the audit devices, by path.
+func refuseRawAudit(devices map[string]map[string]string) error {
+	for _, path := range slices.Sorted(maps.Keys(devices)) {
+		if raw, _ := strconv.ParseBool(devices[path]["log_raw"]); raw {
+			return fmt.Errorf("%w: enable the audit device %s without log_raw, and take a new backup", errRawAudit, path)
+		}
+	}
+	return nil
+}
+
+// Precheck returns the result of a drill with a Shamir seal, if its archive and its keys decide it without a cluster.
+// Otherwise it returns nil.
+func Precheck(opts Options) *Result {
+	r := newResult("", opts)
+	if r.rejects(opts.Archive.openWith(&original{unseal: opts.Keys})) {
+		return r.finish()
+	}
+	return nil
+}
+
+// rejects records the error of [Archive.openWith], and reports whether there is one.
+func (r *Result) rejects(err error) bool {
+	if errors.Is(err, errRawAudit) {
+		r.Back.Untried = err.Error()
+	} else if err != nil {
+		r.Back.Refused = []Hit{{Where: "the snapshot", What: err.Error()}}
+	}
+	return err != nil
+}
+
+// useBackup reads the contents of a restored backup, and sends it the probes.
+func (r *rehearsal) useBackup(ctx context.Context, vault *raftCopy, trial *Trial) error {
+	// With auto-unseal, only the copy can decrypt the list of audit devices.
+	err := vault.withClient(vault.names[0], r.past.token, func(client *api.Client) error {
+		devices, err := client.Sys().ListAuditWithContext(ctx)
+		if err != nil && len(r.original.unseal) > 0 {
+			return fmt.Errorf("%w: %s", errNoAccess, upgrade.Why(err))
+		}
+		options := map[string]map[string]string{}
+		for path, device := range devices {
+			options[path] = device.Options
+		}
+		return refuseRawAudit(options)
+	})
+	if err == nil {
+		err = r.compareData(ctx, vault, trial)
+	}
+	if err == nil {
+		err = r.recordBehavior(ctx, vault)
+	}
+	switch {
+	case err != nil:
+		return err
+	case r.baseline == nil:
+		r.result.omitRequests(r.notRecorded)
+	default:
+		r.result.addRequests(r.baseline.Result(), !r.result.Limited, trial)
+		trial.KnownChanges = nil // no version has changed
+	}
+	return nil
+}
+
+// ageChecks returns the check of the backup's age, if it has an age and a limit.
+func (b *Backup) ageChecks() []report.Check {
+	if b.Taken.IsZero() || b.MaxAgeSeconds == 0 {
+		return nil
+	}
+	limit := seconds(b.MaxAgeSeconds)
+	c := upgrade.Proof("backup-age", "the backup is at most "+limit+" old", nil, "")
+	c.Area = "restore"
+	if b.outdated() {
+		c.Status, c.Reason = report.Failed, fmt.Sprintf("it is %s old, and the limit is %s", seconds(math.Ceil(b.AgeSeconds)), limit)
+		c.Advice = &report.Advice{
+			Problem: "the backup is outdated, so a recovery would lose all later writes",
+			Mend:    "repair the job that takes the backups, or set --max-age to the period that you can afford to lose",
+		}
+	}
+	return []report.Check{c}
+}
+
+func (r *Result) drillFigures() *report.Drill {
+	var contents []string
+	for _, p := range order {
+		switch n := r.Compared[string(p)]; {
+		case n > 0 && p == partVersions:
+			contents = append(contents, "a sample of "+countOf(n, p.label()))
+		case n > 0:
+			contents = append(contents, countOf(n, p.label()))
+		}
+	}
+	return &report.Drill{
+		Backup: r.Backup.File, Bytes: r.SnapshotBytes, Taken: r.Backup.Taken,
+		AgeMS: r.Backup.AgeSeconds * 1000, MaxAgeMS: r.Backup.MaxAgeSeconds * 1000, RecoveryMS: r.Back.Open * 1000,
+		Contents: contents, Probes: r.requestCounts(),
+	}
+}
