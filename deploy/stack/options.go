@@ -135,8 +135,8 @@ type Options struct {
 	SourceStopped bool
 	// Timeout limits the wait for readiness. The default is 90 s.
 	Timeout time.Duration
-	// Gates adds the findings of lint to the decision that precedes the replacement of each pod. Set it to
-	// run.LintGates{}, and import package suites.
+	// Gates adds the findings of lint to the decision that precedes the replacement of each pod. The caller passes
+	// them, because the rules are in suites/.
 	Gates Gates
 
 	// existing is set by withExistingSizes.
