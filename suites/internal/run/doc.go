@@ -1,0 +1,16 @@
+// Package run runs the registered checks against a Vault, and reports the verdict. run.go shows a whole run.
+//
+// A run consists of parts with one job each, which runner.go constructs:
+//
+//   - planner selects the checks, and derives their budgets. It contacts no cluster.
+//   - inspector finds the Vault under test, the subject.
+//   - gates decide whether Vault may be restarted.
+//   - checker evaluates each check, and monitors watch Vault meanwhile.
+//   - load sends the clients' requests.
+//   - changes holds the lock and the journal, and reverts the faults.
+//   - recorder keeps the timeline, the history and the evidence.
+//   - results collects what the checks found, and applies the accepted failures.
+//   - reporter builds the report, and archive compares, saves and announces it.
+//
+// [Manifests] needs only a checker. [StartObserver], for the library, adds the gates, the monitors and the reporter.
+package run
