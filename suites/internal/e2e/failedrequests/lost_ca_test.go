@@ -2,10 +2,13 @@ package failedrequests
 
 import (
 	"testing"
+	"time"
 
 	. "github.com/onsi/gomega"
 
+	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/report"
+	runner "github.com/vaultproof/vaultproof/suites/internal/run"
 )
 
 func TestAuditOfAVaultWhoseSecretLostItsCA(t *testing.T) {
@@ -28,4 +31,20 @@ func TestAuditOfAVaultWhoseSecretLostItsCA(t *testing.T) {
 			g.Expect(err).To(MatchError(ContainSubstring("certificate signed by unknown authority")))
 		})
 	}
+}
+
+func TestAuditWithoutACADoesNotWait(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		vault := healthy(t)
+		vault.replace("ca.crt: "+encode(certificatePEM(vault.ca))+", ", "")
+		r := vault.start().mustSetUp(true)
+		NewWithT(t).Expect(r.target.CA).To(BeEmpty())
+		for _, id := range must(runner.Selected(conformance.Options{Profile: "audit"})) {
+			began := time.Now() // the bubble's clock advances only while a check waits
+			r.evaluate(id, injection{})
+			if waited := time.Since(began); waited > 5*time.Second {
+				t.Errorf("%s waited %s for pods whose certificate is rejected", id, waited)
+			}
+		}
+	})
 }

@@ -2,6 +2,7 @@ package standby
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"time"
 
@@ -55,7 +56,7 @@ func awaitVotes(ctx context.Context, r *conformance.Case, read func(context.Cont
 		case err == nil:
 			servers, readErr, confirmed = now, nil, time.Since(started) >= stabilization
 			finding = evaluate(now) // once per response, because it may send requests of its own
-		case errors.Is(err, target.ErrNoPrivilege):
+		case errors.Is(err, target.ErrNoPrivilege), errors.As(err, new(*tls.CertificateVerificationError)):
 			return nil, conformance.Violation(r.ObservationError(err))
 		case ctx.Err() == nil && !confirmed:
 			readErr = err
