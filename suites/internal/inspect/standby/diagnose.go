@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -93,8 +94,8 @@ var remediations = []struct {
 }{
 	{[]string{"was already set"}, "remove the duplicate setting from Vault's configuration"},
 	{[]string{"error loading configuration"}, "fix Vault's configuration; the running pods loaded it before it was changed"},
-	{[]string{"seal configuration"}, sealed},
-	{[]string{"seal", "403"}, sealed},
+	{[]string{"error", "seal configuration"}, sealed},
+	{[]string{"seal", " 403"}, sealed},
 	{[]string{"seal", "permission denied"}, sealed},
 	{[]string{"panic", "page"}, damaged},
 	{[]string{"panic", "freelist"}, damaged},
@@ -103,15 +104,26 @@ var remediations = []struct {
 }
 
 const (
-	sealed  = "check that Vault can still reach its auto-unseal key, and renew the seal's credentials"
-	damaged = "the pod's data is corrupt; delete its PVC and the pod so that it replicates the data from the other servers"
+	cannotJoin = "check the address, the CA file and the server name in retry_join, and that the pods can reach each other"
+	sealed     = "check that Vault can still reach its auto-unseal key, and renew the seal's credentials"
+	damaged    = "the pod's data is corrupt; delete its PVC and the pod so that it replicates the data from the other servers"
 )
 
-// diagnoseLog returns the log line that explains why Vault exited, and the remediation if one is known.
+// routine matches the log levels that report no problem. Any empty pod logs "seal configuration missing" at one of them.
+var routine = regexp.MustCompile(`\[(info|debug|trace)\]|"@level":"(info|debug|trace)"`)
+
+// diagnoseLog returns the log line that explains why Vault exited or did not join, and the remediation if one is known.
 func diagnoseLog(log string) (line, remediation string) {
+	var join string // a pod that later exits for another reason can log this too
 	for text := range strings.Lines(log) {
 		text = strings.TrimSpace(text)
 		lower := strings.ToLower(text)
+		if routine.MatchString(lower) {
+			continue
+		}
+		if hasAll(lower, []string{"failed to", "raft", "join"}) || strings.Contains(lower, "raft challenge") {
+			join = cmp.Or(join, text)
+		}
 		for _, c := range remediations {
 			if hasAll(lower, c.words) {
 				return quote(text), c.remediation
@@ -120,6 +132,9 @@ func diagnoseLog(log string) (line, remediation string) {
 		if line == "" && (strings.HasPrefix(lower, "panic:") || strings.HasPrefix(lower, "fatal error:") || strings.HasPrefix(lower, "error ")) {
 			line = text
 		}
+	}
+	if line == "" && join != "" {
+		return quote(join), cannotJoin
 	}
 	if line == "" {
 		lines := strings.Split(strings.TrimSpace(log), "\n")

@@ -29,6 +29,13 @@ func TestDiagnoseLog(t *testing.T) {
 			"error loading configuration from /vault/config/vault.hcl: The argument \"disable_mlock\" at 3:1 was already set. Each argument can only be defined once\n",
 			"disable_mlock", "remove the duplicate setting",
 		},
+		"an empty pod with a Shamir seal cannot join": {
+			"2026-01-06T06:00:00.403Z [INFO]  core: seal configuration missing, not initialized\n" +
+				"2026-01-06T06:00:01.000Z [ERROR] core: failed to retry join raft cluster: err=\"failed to read CA file\"\n" +
+				"2026-01-06T06:00:02.000Z [INFO]  core: security barrier not initialized\n",
+			"failed to read CA file", "retry_join",
+		},
+		"an empty pod waits":  {"[INFO]  core: seal configuration missing, not initialized\n", "not initialized", ""},
 		"something else":      {"starting\npanic: runtime error: index out of range\ngoroutine 1\n", "index out of range", ""},
 		"no error in the log": {"starting\nlistening\n", "listening", ""},
 	} {
