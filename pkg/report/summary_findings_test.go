@@ -129,6 +129,13 @@ func TestSummaryExplainsAnExpiredAcceptance(t *testing.T) {
 	inThisOrder(t, summaryOf(t, r), "TLS-05 failed", "Its acceptance by jane expired after 2027-03-31.")
 }
 
+func TestAnUnseenBackupNamesTheDrill(t *testing.T) {
+	backup := warning("OPS-36", Warning{Text: "no backup was seen", NotTested: true})
+	backup.Status, backup.Inapplicable = Skipped, true
+	r := judgedRun(failing("TLS-05", Must, "tls_disable", nil), backup)
+	gomega.NewWithT(t).Expect(summaryOf(t, r)).To(gomega.ContainSubstring("Not tested: a restore from your backup. Run `vaultproof drill`."))
+}
+
 func TestWhatWasNotTestedIsOneLine(t *testing.T) {
 	g := gomega.NewWithT(t)
 	limit := Warning{Text: "an audit runs no command", NotTested: true}

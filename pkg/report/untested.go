@@ -16,6 +16,9 @@ var faultNames = map[string]string{
 	"ACT-07": "an isolated active pod", "ACT-08": "API server outages",
 }
 
+// backupCheck has no result for a backup that it has found and cannot read.
+const backupCheck = "OPS-36"
+
 // FaultName returns the name of a check's fault, such as "zone loss", if every verdict must state that it was not
 // tested. It returns "" for any other check.
 func FaultName(check string) string { return faultNames[check] }
@@ -49,6 +52,8 @@ func untestedOf(r *Report) (lines []string) {
 		limited := len(c.Excused) > 0 || slices.ContainsFunc(c.TypedWarnings(), func(w Warning) bool { return w.NotTested })
 		switch {
 		case includes(groups, c.ID):
+		case c.ID == backupCheck && !c.applicable() && (limited || len(c.Omitted) > 0):
+			lines = append(lines, "Not tested: a restore from your backup. Run `vaultproof drill`.")
 		case c.Status != Passed && c.Status != Failed:
 			if limited || c.applicable() || includes(r.LeftOut, c.ID) {
 				entirely = append(entirely, c.ID)

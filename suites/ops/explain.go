@@ -2,6 +2,7 @@ package ops
 
 import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/suites/internal/inspect/backup"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/nextstart"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/standby"
 )
@@ -22,8 +23,9 @@ var (
 	_ = conformance.Explain(ops21, append(nextstart.DataCauses, nextstart.SlowElection)...)
 	_ = conformance.Explain(ops23, nextstart.FileCauses...)
 	_ = conformance.Explain(ops26, nextstart.JoinCauses...)
-	_ = conformance.Explain(ops28, cannotReadNamespaces)
+	_ = conformance.Explain(ops28, cannotReadNamespaces, foreignReviewer)
 	_ = conformance.Explain(ops29, webhookDeadlock)
 	_ = conformance.Explain(ops34, tinyMemoryLimit)
+	_ = conformance.Explain(ops36, backup.StaysLocal)
 	_ = conformance.Explain(ops38, sealedByItself, noAuditDevice, webhookDeadlock)
 )

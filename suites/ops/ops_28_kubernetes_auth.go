@@ -20,7 +20,11 @@ var (
 	loginsFail      = conformance.Cause{ID: "logins-fail", Legacy: true}
 	unusedMount     = conformance.Cause{ID: "unused-auth-mount", Risk: conformance.RiskSafeguard, Fix: "Disable the mount, or correct it."}
 	foreignAudience = conformance.Cause{ID: "audience-cannot-review", Fix: "Let Vault review tokens with its own token, or remove the role's audience."}
-	unusableRole    = conformance.Cause{
+	foreignReviewer = conformance.Cause{
+		ID: "own-token-reviews-for-another-cluster", Problem: "Vault sends its own token to another cluster",
+		Fix: "Set token_reviewer_jwt to a token of that cluster, or disable_local_ca_jwt=true to review with each client's token.",
+	}
+	unusableRole = conformance.Cause{
 		ID: "unusable-auth-roles", Risk: conformance.RiskSafeguard, Fix: "Delete these roles, or create their ServiceAccounts.",
 	}
 )
@@ -33,7 +37,7 @@ var ops28 = conformance.Check{
 	Source:    "hashicorp/vault#11953: token_reviewer_jwt was bound to a Vault pod, and all logins failed after that pod was replaced",
 	Observe: "compares kubernetes_host, kubernetes_ca_cert, issuer and pem_keys of each mount with this cluster; " +
 		"checks that Vault can read the namespaces that a role selects by label, and review a token with its audience; " +
-		"warns about a stored token_reviewer_jwt and about roles whose ServiceAccounts do not exist. " +
+		"warns about a stored token_reviewer_jwt, a mount for another cluster without one, and roles whose ServiceAccounts do not exist. " +
 		"On the kind cluster or with --test-logins, it also logs in with a temporary role that grants nothing",
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskOutage,
@@ -67,6 +71,7 @@ var _ = conformance.Assert(ops28, conformance.Conformance, func(ctx ginkgo.SpecC
 	pods, err := r.Pods(ctx)
 	if err == nil {
 		own := ownReviewer(pods[0].Spec, r.Target.Container)
+		warnAboutForeignReviews(r, mounts, hasOwnToken(pods[0].Spec, r.Target.Container))
 		result = checkNamespaceSelectors(ctx, r, own, roles)
 		result.Add(checkAudiences(ctx, r, own, roles, signer.issuer))
 	}
@@ -110,6 +115,20 @@ var _ = conformance.Assert(ops28, conformance.Conformance, func(ctx ginkgo.SpecC
 	}
 	return nil
 })
+
+// warnAboutForeignReviews finds the mounts at which Vault presents its pod's token to the API server of another cluster.
+// That is no proof of a defect, because the host can be a proxy for this cluster, or trust its tokens.
+func warnAboutForeignReviews(r *conformance.Case, mounts clients.Mounts, ownToken bool) {
+	for _, m := range mounts.All {
+		usesOwnToken := ownToken && m.ReviewerKnown && !m.Reviewer && !m.NoLocalCredentials
+		// Without kubernetes_ca_cert, Vault trusts only this cluster's CA, and the host may be any address of this cluster.
+		if !usesOwnToken || m.Location != clients.Elsewhere || mounts.Cluster.Err != nil {
+			continue
+		}
+		r.WarnOf(foreignReviewer.Of("auth/"+m.Path), "auth/%s is for another cluster but has no reviewer token (token_reviewer_jwt), "+
+			"so Vault sends it the token of its own pod; that cluster rejects it, which fails every login, and could use it here", m.Path)
+	}
+}
 
 // failedLogins logs in at the mounts, and describes the candidates that provably reject a valid token.
 func failedLogins(ctx context.Context, r *conformance.Case, all, candidates []clients.Mount, unused map[string]bool) (result assess.Result) {

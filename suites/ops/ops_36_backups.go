@@ -13,8 +13,10 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/dynamic"
 
+	"github.com/vaultproof/vaultproof/pkg/base/english"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/target/ingress"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/backup"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/sidecar"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/walk"
@@ -29,7 +31,9 @@ var ops36 = conformance.Check{
 	Observe: "finds the CronJobs, Velero Schedules, sidecar snapshots and automated snapshots that back up this Vault, and reads their last results; warns if no backup is found, unless the target file sets backup.external, and fails if it sets only backup.maxAge. " +
 		"A CronJob counts if it takes a Raft snapshot from an address or pod of this Vault. In Vault's namespace, it also counts if that address cannot be read, or if it copies the data volume or dumps the storage database. " +
 		"Velero completes a Backup even if it skips every volume, so one of the 10 newest must have copied Vault's data. " +
-		"The sidecar's snapshots include their restore drill. The results of a snapshot agent cannot be read, which is a warning",
+		"The results of a snapshot agent cannot be read, which is a warning, and so are backups that never leave the cluster. " +
+		"Only the sidecar's snapshots can pass, because it verifies and restores them. A Job can succeed without a snapshot, " +
+		"so any other backup that has not failed is reported as not tested: `vaultproof drill` restores it",
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskData,
 		Problem: "Vault's backup is failing or too old",
@@ -73,7 +77,7 @@ var _ = conformance.Assert(ops36, conformance.Conformance, func(ctx ginkgo.SpecC
 		r.Note("%s backs up this Vault", source.Name)
 	}
 	if external := t.Backup().External; external != "" {
-		r.Remark("the target file declares an external backup, which was not verified: %s", external)
+		r.Remark("the target file declares an external backup, which only `vaultproof drill` can verify: %s", external)
 		r.Omit("the external backup that the target file declares")
 	}
 	r.By("evaluating their last results")
@@ -90,12 +94,39 @@ var _ = conformance.Assert(ops36, conformance.Conformance, func(ctx ginkgo.SpecC
 				"a hostPath or another server; elsewhere, use --snapshots")
 		}
 	}
-	g.Expect(search.Evaluate(t.Backup(), now)).To(haveNoDefects(r))
+	result := search.Evaluate(t.Backup(), now)
+	result.Add(search.Destinations(t.Backup()))
+	g.Expect(result).To(haveNoDefects(r))
 	if len(search.Sources) == 0 {
 		return r.NotApplicable("no backup was found whose results can be read")
 	}
+	if unseen := english.List(search.Unseen()); unseen != "" {
+		r.NotTested("no backup was seen, and a restore was not tested: run `vaultproof drill` on what %s wrote", unseen)
+		return r.NotApplicable("%s reported no failure, which does not prove that a backup exists", unseen)
+	}
+	if !slices.ContainsFunc(search.Sources, func(s backup.Source) bool { return s.Restored }) {
+		r.Omit("a restore, which `vaultproof drill` tests")
+	}
 	return nil
 })
+
+var _ = conformance.Lint(ops36, conformance.Static{
+	Body: checkBackupDestinations, Remaining: "whether a backup exists and succeeds", Superseded: true,
+	Settings: []string{"claimName", "hostPath", "schedule"},
+})
+
+func checkBackupDestinations(ctx context.Context, r *conformance.Case) error {
+	pods, err := r.Pods(ctx)
+	if err != nil {
+		return r.ObservationError(err)
+	}
+	claims, _ := dataClaims(ctx, r, pods) // without the data directory, it returns all of them
+	t := r.Target
+	vault := backup.Vault{Names: namesWithRoutes(t, ingress.Ways{}), Storage: r.Traits.Storage, Pods: pods, Claims: claims}
+	search := vault.CronJobs(ctx, t.Client)
+	search.Merge(vault.Agents(ctx, t.Client))
+	return search.Destinations(t.Backup()).RecordAll(r)
+}
 
 // disposableAnnotation marks the pods of the stack's kind overlay.
 const disposableAnnotation = "vaultproof.dev/disposable"

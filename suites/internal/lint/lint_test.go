@@ -196,7 +196,7 @@ func TestValidManifests(t *testing.T) {
 		t.Errorf("the absent Secret is not in the notes: %q", result.Notes)
 	}
 	for _, c := range slices.Concat(result.checksWith(Passed), result.checksWith(Partial)) {
-		covered := c.ID == "OPS-24" || c.ID == "OPS-32" // these only warn
+		covered := c.ID == "OPS-24" || c.ID == "OPS-32" || c.ID == "OPS-36" // these only warn
 		for _, d := range defects {
 			covered = covered || d.check == c.ID
 		}

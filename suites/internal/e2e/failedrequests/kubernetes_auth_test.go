@@ -64,6 +64,25 @@ func TestIssuerValidationWithoutAnIssuerIsNoWarning(t *testing.T) {
 	})
 }
 
+func TestMountForAnotherClusterNeedsAReviewer(t *testing.T) {
+	for settings, want := range map[string]bool{
+		`"token_reviewer_jwt_set":false`:                             true,
+		`"token_reviewer_jwt_set":true`:                              false,
+		`"token_reviewer_jwt_set":false,"disable_local_ca_jwt":true`: false,
+	} {
+		inBubble(t, func(t *testing.T) {
+			vault := healthy(t)
+			vault.withoutTLS()
+			vault.data[authConfig] = `{"kubernetes_host":"https://other.example.com",` + settings + `}`
+			authCA(vault, vault.otherCA)
+			got := vault.start().mustSetUp(false).evaluate("OPS-28", injection{})
+			if warned := strings.Contains(strings.Join(got.Warnings, " "), "has no reviewer token"); warned != want {
+				t.Errorf("%s: got the warnings %q, want one about the reviewer token: %t", settings, got.Warnings, want)
+			}
+		})
+	}
+}
+
 func TestOmittedAuthMountsAreNamed(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		vault := healthy(t)

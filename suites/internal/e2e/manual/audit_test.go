@@ -22,7 +22,9 @@ import (
 func audit(t *testing.T, term *terminal, _ *reference.Vault) {
 	output := term.run(auditPage.steps(t)...)
 	NewWithT(t).Expect(term.report("latest").Verdict).To(Equal(report.Certified))
-	expectToFit(t, output, 15)
+	// The reference Vault leaves its snapshots on a PVC.
+	NewWithT(t).Expect(unwrap(output)).To(And(ContainSubstring("never leave the cluster"), ContainSubstring("Run `vaultproof drill`")))
+	expectToFit(t, output, 19)
 }
 
 // TestAuditOfATypicalVault uses the chart's defaults, a transit seal and the initial root token. Its report is the source

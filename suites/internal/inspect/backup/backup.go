@@ -33,6 +33,11 @@ type Source struct {
 	AgeUnknown bool
 	// Overdue is when it will have missed its schedule. It is zero if the schedule is unknown.
 	Overdue time.Time
+	// Verified means that the source checks each snapshot that it stores, and Restored that it has restored one. Any other
+	// source only reports that it has run.
+	Verified, Restored bool
+	// Local describes where its backups stay if they never leave the cluster.
+	Local string
 }
 
 // Search is the result of looking for backups in one or more places.
@@ -67,7 +72,38 @@ func (s Search) Newest() (newest time.Time) {
 	return newest
 }
 
+// Unseen returns the names of the sources, unless one of them proves that a backup exists.
+func (s Search) Unseen() (names []string) {
+	for _, source := range s.Sources {
+		if source.Verified {
+			return nil
+		}
+		names = append(names, source.Name)
+	}
+	return names
+}
+
+// Destinations warns if all backups are lost together with the cluster.
+func (s Search) Destinations(settings target.FileBackup) (result assess.Result) {
+	mayLeave := func(source Source) bool { return source.Local == "" && !source.Suspended }
+	if settings.External != "" || s.incomplete() || slices.ContainsFunc(s.Sources, mayLeave) {
+		return result
+	}
+	for _, source := range s.Sources {
+		if source.Local != "" {
+			result.WarnOf(StaysLocal.Of(source.Name), "%s leaves its backups in %s, so they can be lost together with Vault",
+				source.Name, source.Local)
+		}
+	}
+	return result
+}
+
 var (
+	// StaysLocal is the cause of the warning of [Search.Destinations].
+	StaysLocal = conformance.Cause{
+		ID: "backup-stays-in-cluster", Problem: "Vault's backups never leave the cluster",
+		Fix: "Upload them to object storage, or set backup.external in the target file if something else copies them.",
+	}
 	noRecentBackup = conformance.Cause{ID: "no-recent-backup", Legacy: true}
 	backupFails    = conformance.Cause{ID: "backup-fails", Legacy: true}
 	backupOverdue  = conformance.Cause{ID: "backup-overdue", Legacy: true}

@@ -12,16 +12,23 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
 
+	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
 	"github.com/vaultproof/vaultproof/suites/internal/inspect/walk"
 )
 
 // CronJobs finds the CronJobs in all namespaces that back up the Vault.
 func (v Vault) CronJobs(ctx context.Context, client kubernetes.Interface) (search Search) {
 	var found []*batchv1.CronJob
+	pods := map[types.NamespacedName]podspec.Pod{} // of the CronJobs that have to do with Vault or with backups
 	visit := func(job *batchv1.CronJob) error {
-		if v.recognize(ctx, client, &search, "CronJob", job.ObjectMeta, job.Spec.JobTemplate.Spec.Template.Spec) {
+		pod, ours := v.recognize(ctx, client, &search, "CronJob", job.ObjectMeta, job.Spec.JobTemplate.Spec.Template.Spec)
+		if pod.Namespace != "" {
+			pods[types.NamespacedName{Namespace: job.Namespace, Name: job.Name}] = pod
+		}
+		if ours {
 			found = append(found, job)
 		}
 		return nil
@@ -43,6 +50,13 @@ func (v Vault) CronJobs(ctx context.Context, client kubernetes.Interface) (searc
 			return nil
 		})
 		source := cronJobSource(cronJob, jobs)
+		where, claims := localDestination(pods[types.NamespacedName{Namespace: cronJob.Namespace, Name: cronJob.Name}])
+		for _, other := range pods {
+			if other.Namespace == cronJob.Namespace && exports(other, claims) {
+				where = ""
+			}
+		}
+		source.Local = where
 		search.Unchecked("the Jobs of "+source.Name, err)
 		search.Cover(coverage)
 		search.Sources = append(search.Sources, source)
@@ -67,9 +81,14 @@ func (v Vault) Agents(ctx context.Context, client kubernetes.Interface) (search 
 	}
 	_, err := walk.List(ctx, "Deployments", client.AppsV1().Deployments(v.Namespace).List, metav1.ListOptions{}, func(d *appsv1.Deployment) error {
 		running := d.Spec.Replicas == nil || *d.Spec.Replicas > 0
-		if w := (workload{name: d.Name, spec: d.Spec.Template.Spec}); running && slices.ContainsFunc(w.names(), namesBackup.MatchString) &&
-			v.recognize(ctx, client, &search, "Deployment", d.ObjectMeta, w.spec) {
+		w := workload{name: d.Name, spec: d.Spec.Template.Spec}
+		if !running || !slices.ContainsFunc(w.names(), namesBackup.MatchString) {
+			return nil
+		}
+		pod, ours := v.recognize(ctx, client, &search, "Deployment", d.ObjectMeta, w.spec)
+		if ours {
 			add("Deployment " + d.Namespace + "/" + d.Name)
+			search.Sources[len(search.Sources)-1].Local, _ = localDestination(pod)
 		}
 		return nil
 	})
@@ -77,7 +96,10 @@ func (v Vault) Agents(ctx context.Context, client kubernetes.Interface) (search 
 	return search
 }
 
-func (v Vault) recognize(ctx context.Context, client kubernetes.Interface, search *Search, kind string, object metav1.ObjectMeta, spec corev1.PodSpec) bool {
+// recognize reports whether a workload backs up the Vault. It returns its pod, unless that is unrelated to Vault.
+func (v Vault) recognize(ctx context.Context, client kubernetes.Interface, search *Search, kind string, object metav1.ObjectMeta,
+	spec corev1.PodSpec,
+) (podspec.Pod, bool) {
 	w := workload{namespace: object.Namespace, name: object.Name, spec: spec}
 	err := w.load(ctx, client, v.Namespace)
 	ours, otherHost := v.backsUp(w)
@@ -86,7 +108,7 @@ func (v Vault) recognize(ctx context.Context, client kubernetes.Interface, searc
 	if otherHost != "" && w.namespace == v.Namespace {
 		search.Unrecognized = append(search.Unrecognized, fmt.Sprintf("%s backs up a Vault at %s: if that is this Vault, add the host to ingress in the target file", name, otherHost))
 	}
-	return ours
+	return w.pod, ours
 }
 
 // cronJobSource evaluates a CronJob and the Jobs that it still has.

@@ -42,6 +42,7 @@ func Sidecar(s sidecar.Status, every time.Duration, now time.Time) []Source {
 	snapshot := s.Snapshot
 	// The sidecar only reports its own snapshots. Another pod may have been active since.
 	source := Source{Name: "the sidecar of pod " + s.Pod, Succeeded: snapshot.At, AgeUnknown: snapshot.At.Before(s.Since) || snapshot.At.IsZero()}
+	source.Verified, source.Restored = true, snapshot.Stored.Drill.Snapshot != "" && snapshot.Stored.Drill.Error == ""
 	// The sidecar schedules the next snapshot one interval, plus up to a tenth, after the newest one in the store.
 	if earliest := snapshot.Due.Add(-every - every/10); source.AgeUnknown && every > 0 && snapshot.Due.After(now) && earliest.After(source.Succeeded) {
 		source.Succeeded = earliest

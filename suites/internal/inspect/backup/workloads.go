@@ -57,6 +57,8 @@ type workload struct {
 	spec            corev1.PodSpec
 	// commands includes the scripts that they run. settings has the variables as NAME=value, and the mounted files.
 	commands, settings string
+	// pod has the contents of the ConfigMaps, if they were read.
+	pod podspec.Pod
 }
 
 // containers includes init containers, which often take the snapshot that the main container uploads.
@@ -91,7 +93,8 @@ func (w *workload) load(ctx context.Context, client kubernetes.Interface, vaultN
 	if w.namespace != vaultNamespace && !mentionsVault.MatchString(own) && !namesBackup.MatchString(own) {
 		return nil
 	}
-	pod := podspec.Pod{Namespace: w.namespace, Spec: w.spec}
+	w.pod = podspec.Pod{Namespace: w.namespace, Spec: w.spec}
+	pod := &w.pod
 	err = pod.Read(ctx, client, podspec.ConfigMap, podspec.References(w.spec, w.namespace))
 	for _, c := range w.containers() {
 		for _, v := range pod.Variables(c) {

@@ -1,0 +1,71 @@
+package backup
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/vaultproof/vaultproof/pkg/base/english"
+	"github.com/vaultproof/vaultproof/pkg/kube/podspec"
+)
+
+var (
+	// localPrograms write only to their container's files and volumes.
+	localPrograms = strings.Fields(`: [ test true false set exit trap break continue wait sleep read cd echo printf date ls cat
+		cp mv rm ln find xargs mkdir touch chmod chown head tail sort wc cut tr tee du stat basename grep jq awk sed tar gzip
+		xz zstd sha256sum gpg age vault bao consul etcdctl pg_dump pg_basebackup mysqldump mariadb-dump mongodump curl wget`)
+	// sendsFile matches an upload with curl or wget, or with a program that find or xargs runs.
+	sendsFile = regexp.MustCompile(`\s(-T|--upload-file|-F|--form|--data-binary|--post-file|--body-file)\b|\b(s3|gs)://|\b(rclone|scp)\s`)
+)
+
+// localDestination describes where a pod leaves its backups if they provably stay in the cluster, and lists the PVCs among
+// those places. It returns "" if any program may upload them, or if a volume may be external storage.
+func localDestination(pod podspec.Pod) (where string, claims []string) {
+	if len(pod.Spec.Containers) == 0 {
+		return "", nil
+	}
+	var places []string
+	for _, c := range podspec.Containers(&pod.Spec) {
+		if len(c.Command) == 0 && len(c.Args) == 0 { // the image decides
+			return "", nil
+		}
+		for _, call := range pod.Calls(*c, podspec.Main.Command(*c)) {
+			known := slices.Contains(localPrograms, call.Program()) || call.Program() == ""
+			if !known || sendsFile.MatchString(call.Text) {
+				return "", nil
+			}
+		}
+		for _, mount := range c.VolumeMounts {
+			switch v := podspec.VolumeNamed(pod.Spec, mount.Name); {
+			case mount.ReadOnly, isTransient(v.VolumeSource):
+			case v.PersistentVolumeClaim != nil:
+				claims = append(claims, v.PersistentVolumeClaim.ClaimName)
+				places = append(places, "PersistentVolumeClaim "+v.PersistentVolumeClaim.ClaimName)
+			case v.HostPath != nil:
+				places = append(places, "directory "+v.HostPath.Path+" of its node")
+			default:
+				return "", nil
+			}
+		}
+	}
+	if len(places) == 0 {
+		return "its own pod", nil
+	}
+	return english.List(slices.Compact(slices.Sorted(slices.Values(places)))), claims
+}
+
+// isTransient reports whether a volume keeps nothing that its pod writes.
+func isTransient(v corev1.VolumeSource) bool {
+	return v.EmptyDir != nil || v.Ephemeral != nil || v.ConfigMap != nil || v.Secret != nil || v.Projected != nil || v.DownwardAPI != nil
+}
+
+// exports reports whether a pod mounts one of the claims, and may copy its files elsewhere.
+func exports(pod podspec.Pod, claims []string) bool {
+	mounts := slices.ContainsFunc(pod.Spec.Volumes, func(v corev1.Volume) bool {
+		return v.PersistentVolumeClaim != nil && slices.Contains(claims, v.PersistentVolumeClaim.ClaimName)
+	})
+	where, _ := localDestination(pod)
+	return mounts && where == ""
+}
