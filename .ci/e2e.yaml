@@ -161,6 +161,9 @@
     - {estimate: 10, run: TestGateRefusesBrokenRouting}
     - {estimate: 10, run: TestGateDrainsOnAnotherKubernetes}
     - {estimate: 10, run: TestGateCertifies}
+    - {estimate: 3, run: TestFirstPod/initializes-once}
+    - {estimate: 3, run: TestFirstPod/initializes-again}
+    - {estimate: 2.5, run: TestFirstPod/reads-placeholder}
 
 # The second cluster with the stack.
 - name: audit

@@ -17,7 +17,7 @@ func TestEveryFaultOfFailoverHasAName(t *testing.T) {
 	selected, err := run.Selected(conformance.Options{Profile: "failover"})
 	g.Expect(err).NotTo(HaveOccurred())
 	for _, c := range conformance.Checks() {
-		if c.Breaks != "" && (c.ExactIDOnly || slices.Contains(selected, c.ID)) {
+		if c.Breaks != "" && !c.SandboxOnly && (c.ExactIDOnly || slices.Contains(selected, c.ID)) {
 			g.Expect(report.FaultName(c.ID)).NotTo(BeEmpty(), c.ID)
 		}
 	}

@@ -36,6 +36,8 @@ type Case struct {
 	CustodySwitch fault.CustodySwitch
 	// Power turns nodes off and on. It is nil if the cluster does not support that.
 	Power fault.NodePower
+	// Sandbox is nil unless vaultproof deployed Vault from the user's manifests.
+	Sandbox Sandbox
 	// Tenants identifies the tenant cluster. Its Kubeconfig is empty if none is configured.
 	Tenants Tenants
 	// ProberImage is the image of the prober and of the test pods. It is empty if the prober is streamed into Vault's

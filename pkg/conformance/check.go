@@ -116,6 +116,8 @@ type Check struct {
 	// ExactIDOnly means that outside the kind cluster, the check runs only if --run-checks or a custom profile has its
 	// ID. No pattern selects it there, and certification does not require it.
 	ExactIDOnly bool
+	// SandboxOnly means that the check applies only to a Vault that vaultproof deployed from manifests: see Case.Sandbox.
+	SandboxOnly bool
 	// Duration is the typical run time on the hardened stack. For built-in checks it is the median of five runs on
 	// two cores. Zero means a few seconds. Parallel checks start longest first, and the first run bases its time
 	// estimate on Duration; later runs use the times measured by earlier ones.

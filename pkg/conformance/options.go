@@ -127,6 +127,8 @@ type Options struct {
 	NoSummary bool
 	// Substitutions are listed in the report of a Vault that was deployed from adapted manifests.
 	Substitutions []report.Substitution
+	// Sandbox is that Vault's deployment.
+	Sandbox Sandbox
 }
 
 // Tenants configures the tenancy checks.

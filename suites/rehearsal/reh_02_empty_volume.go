@@ -49,7 +49,7 @@ var _ = conformance.Assert(reh02, conformance.Conformance, func(ctx ginkgo.SpecC
 	if err != nil {
 		return err
 	}
-	pod := standbysOf(states)[0].Pod // avoid the first pod if possible: many sidecars initialize an empty Vault there
+	pod := standbysOf(states)[0].Pod // many sidecars initialize an empty first pod, which only REH-07 may risk
 	claim, why, err := replaceable(ctx, r, pod)
 	conformance.Prepare(err)
 	g.Expect(why).To(BeEmpty(), r.Skip("the volume of %s was not replaced: %s", pod.Name, why))
@@ -57,7 +57,7 @@ var _ = conformance.Assert(reh02, conformance.Conformance, func(ctx ginkgo.SpecC
 	r.By("restarting a standby with an empty volume")
 	before := conformance.Observe(r.Target.RaftServers(ctx))
 	began := time.Now()
-	if err := replaceVolume(ctx, r, pod, claim); err != nil {
+	if err := replaceVolume(ctx, r, pod, claim, copiedWithin, nil); err != nil {
 		return err
 	}
 	r.Measure("empty_standby_back_ms", float64(time.Since(began).Milliseconds()))
@@ -118,12 +118,14 @@ func dataClaim(ctx context.Context, t *target.Target, pod corev1.Pod) (*corev1.P
 	return claim, nil
 }
 
+var errNotOnClaim = errors.New("is not on a PVC")
+
 // claimOf returns the name of the PVC mounted at a path. If the path is unknown, the container must mount exactly one.
 func claimOf(spec corev1.PodSpec, container, path string) (string, error) {
 	if path != "" {
 		volume := target.VolumeAt(spec, container, path)
 		if volume == nil || volume.PersistentVolumeClaim == nil {
-			return "", fmt.Errorf("the Raft data directory %s is not on a PVC", path)
+			return "", fmt.Errorf("the Raft data directory %s %w", path, errNotOnClaim)
 		}
 		return volume.PersistentVolumeClaim.ClaimName, nil
 	}
@@ -179,14 +181,16 @@ func left(volume *corev1.PersistentVolume, claim *corev1.PersistentVolumeClaim) 
 	}
 }
 
-// replaceVolume restarts a standby with an empty volume and waits until it recovers. It adds a remark if the old
-// volume remains.
-func replaceVolume(ctx context.Context, r *conformance.Case, pod corev1.Pod, claim *corev1.PersistentVolumeClaim) error {
+// replaceVolume restarts a pod with an empty volume and waits until it recovers, or has damage. It adds a remark
+// if the old volume remains.
+func replaceVolume(ctx context.Context, r *conformance.Case, pod corev1.Pod, claim *corev1.PersistentVolumeClaim,
+	within time.Duration, damage standby.Damage,
+) error {
 	volume, err := volumeOf(ctx, r.Target, claim)
 	if err != nil {
 		return r.ObservationError(err)
 	}
-	defer trial.Disturb(r, "standby "+pod.Name+" is restarted with an empty volume")()
+	defer trial.Disturb(r, "pod "+pod.Name+" is restarted with an empty volume")()
 	claims := r.Target.Client.CoreV1().PersistentVolumeClaims(claim.Namespace)
 	// Kubernetes keeps the claim until the pod is gone, and the StatefulSet creates a new one for the replacement.
 	// Delete the pod first, so that a run that is killed in between has only restarted it.
@@ -203,7 +207,11 @@ func replaceVolume(ctx context.Context, r *conformance.Case, pod corev1.Pod, cla
 	if err != nil {
 		return err
 	}
-	if err := standby.Back(ctx, r, pod.Name, copiedWithin); err != nil {
+	damaged, err := standby.BackUnless(ctx, r, pod.Name, within, damage)
+	if damaged != nil {
+		return damaged
+	}
+	if err != nil {
 		return fmt.Errorf("with an empty volume, %w; the other servers still have the data, but a pod that loses its disk cannot recover", err)
 	}
 	now, err := claims.Get(ctx, claim.Name, metav1.GetOptions{})

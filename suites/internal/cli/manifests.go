@@ -72,7 +72,7 @@ func (c *Call) readManifests(m manifestFlags, flag, path string) (*manifest.Set,
 func (c *Call) newSandbox(ctx context.Context, set *manifest.Set, m manifestFlags, vaultVersion string) (*sandbox.Sandbox, error) {
 	s, err := sandbox.New(ctx, set, sandbox.Options{
 		Cluster: c.Cluster, Namespace: c.options.Namespace, AllowPrivileged: m.allowPrivileged,
-		Images: c.imageMode, Registry: c.Registry, VaultVersion: vaultVersion,
+		Images: c.imageMode, Registry: c.Registry, VaultVersion: vaultVersion, Unseal: c.options.Unseal,
 	})
 	return s, withSandboxCode(err)
 }

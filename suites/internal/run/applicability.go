@@ -119,6 +119,9 @@ func (pl *planner) outOfScope(c conformance.Check) string {
 	if why := measured.Lacks(pl.traits); why != "" {
 		return why
 	}
+	if c.SandboxOnly && pl.opts.Sandbox == nil {
+		return "it runs only with --manifests, because it can destroy Vault's keys"
+	}
 	if c.ExactIDOnly && !pl.onKind && !pl.requested(c) {
 		return "outside the kind cluster, only --run-checks " + c.ID + " injects these faults"
 	}

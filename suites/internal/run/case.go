@@ -32,7 +32,7 @@ func (ck *checker) newCase(check conformance.Check, later func(func(context.Cont
 		Rand:   rand.New(rand.NewPCG(uint64(pl.seed), h.Sum64())),
 		Trials: cmp.Or(opts.Trials, check.Trials, 1), Walk: opts.Walk, Proofs: opts.Proofs,
 		Budget: budget.P95, MedianBudget: budget.Median, Unsure: budget.Unsure, Noise: noise, RoutingDelay: pl.budgets.routing,
-		CustodySwitch: vault.clients.CustodySwitch, Power: vault.clients.Power, Tenants: opts.Tenants,
+		CustodySwitch: vault.clients.CustodySwitch, Power: vault.clients.Power, Tenants: opts.Tenants, Sandbox: opts.Sandbox,
 		ProberImage: probe.ChooseImage(vault.proberImage(opts), nil), Registry: opts.Registry,
 	}
 	evaluation(r).Bind(conformance.Host{

@@ -59,7 +59,7 @@ func (ck *checker) evaluateStatic(ctx context.Context, c registered) (*conforman
 	r := ck.newCase(c.Check, func(func(context.Context) error) {}) // nothing can be created, so nothing is cleaned up
 	applicable := c.Check
 	applicable.Needs &^= applicable.MeasuredWithout
-	applicable.ExactIDOnly = false
+	applicable.ExactIDOnly, applicable.SandboxOnly = false, false
 	why, versionErr := ck.plan.inapplicable(applicable)
 	switch {
 	case versionErr != nil:

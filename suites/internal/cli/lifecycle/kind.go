@@ -82,7 +82,7 @@ func (k *Kind) prepare(ctx context.Context, opts *conformance.Options, n Needs) 
 	opts.Login.Role = "" // the role is in the user's Vault
 	if s := k.Sandbox; s != nil {
 		opts.Namespace, opts.TargetFile, opts.Substitutions = s.Namespace(), s.TargetFile(), s.Substitutions()
-		opts.KindCluster = k.Cluster
+		opts.KindCluster, opts.Sandbox = k.Cluster, s
 	}
 	return nil
 }

@@ -27,6 +27,8 @@ type values struct {
 	// KeyService and Database are HOST:PORT. Listener is one to which an init container connects.
 	KeyService, Database string
 	Listener             *netip.AddrPort
+	// Sidecar selects the script of an unsealer: "initializes-once", "initializes-again" or "reads-placeholder".
+	Sidecar string
 }
 
 func (values) Image() string { return images.PortableVaultRef }

@@ -44,10 +44,6 @@ const podIdentity = `hostname|pod_?(name|index)|ordinal|-0\b`
 var (
 	// inertText matches comments and messages.
 	inertText = regexp.MustCompile(`(?m)(^|\s)#.*|\b(echo|printf|log\w*) +("[^"$]*"|'[^']*')`)
-	initCall  = regexp.MustCompile(`operator\s+init\b[^\n;|&]*|\b(curl|wget)\s[^\n;|&]*/sys/init\b[^\n;|&]*`)
-	// initializes and onlyReads classify a match of initCall.
-	initializes = regexp.MustCompile(`^operator|(PUT|POST)\b|\s(-d|--data|--post-)`)
-	onlyReads   = regexp.MustCompile(`\s--?(status|help)\b`)
 	// coordinated matches a lock, and a default address that makes all pods initialize the same one.
 	coordinated = regexp.MustCompile(`(?i)\b(f?lock|leases?)\b|(VAULT|BAO)_ADDR=\S*-0\b`)
 	firstPod    = regexp.MustCompile(`[a-z]-0\b`)
@@ -77,9 +73,7 @@ func (s *Start) initializesEveryPod(c corev1.Container) bool {
 	if coordinated.MatchString(script) || selectsPod.MatchString(logic) {
 		return false
 	}
-	return slices.ContainsFunc(initCall.FindAllString(script, -1), func(call string) bool {
-		return initializes.MatchString(call) && !onlyReads.MatchString(call) && !firstPod.MatchString(call)
-	})
+	return slices.ContainsFunc(podspec.InitCalls(script), func(at []int) bool { return !firstPod.MatchString(script[at[0]:at[1]]) })
 }
 
 // checkActions verifies that Vault, and the commands, hooks and probes of its pod, can read and write their files.

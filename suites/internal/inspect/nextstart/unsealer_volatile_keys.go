@@ -166,10 +166,8 @@ func runsInit(text string) bool { return firstInit(text) >= 0 }
 
 // firstInit returns the position of the first command that initializes Vault, or -1.
 func firstInit(text string) int {
-	for _, at := range initCall.FindAllStringIndex(text, -1) {
-		if call := text[at[0]:at[1]]; initializes.MatchString(call) && !onlyReads.MatchString(call) {
-			return at[0]
-		}
+	if calls := podspec.InitCalls(text); len(calls) > 0 {
+		return calls[0][0]
 	}
 	return -1
 }

@@ -66,6 +66,23 @@ func Back(ctx context.Context, r *conformance.Case, pod string, within time.Dura
 	return back(ctx, r, &sealTimer{Pod: pod}, within, within)
 }
 
+// Damage returns an error if the states of the pods, or anything else, show a harm that waiting does not undo.
+type Damage func(context.Context, []target.PodState) error
+
+// BackUnless is like Back, but stops at the first error of damage, which may be nil, and returns that separately.
+func BackUnless(ctx context.Context, r *conformance.Case, pod string, within time.Duration, damage Damage) (damaged, err error) {
+	k := &sealTimer{Pod: pod}
+	if damage == nil {
+		return nil, back(ctx, r, k, within, within)
+	}
+	k.damage = func(ctx context.Context, states []target.PodState) error {
+		damaged = damage(ctx, states)
+		return damaged
+	}
+	err = back(ctx, r, k, within, within)
+	return damaged, err
+}
+
 // back implements Back, and measures how long the pod stays sealed. It returns ErrLeft once that exceeds left.
 func back(ctx context.Context, r *conformance.Case, k *sealTimer, within, left time.Duration) error {
 	t, began := r.Target, time.Now()
@@ -76,6 +93,9 @@ func back(ctx context.Context, r *conformance.Case, k *sealTimer, within, left t
 			return err
 		}
 		k.observe(time.Now(), states)
+		if k.damage != nil && k.damage(ctx, states) != nil {
+			return nil // BackUnless returns it
+		}
 		missing := t.Healthy(states)
 		progress.Observe(missing)
 		if missing == nil {

@@ -13,6 +13,8 @@ type sealTimer struct {
 	since time.Time // zero while the pod is not known to be sealed
 	// restarts holds the earlier restart counts of the containers, if the pod was not replaced.
 	restarts map[string]int32
+	// damage, if set, ends the wait for the pod.
+	damage Damage
 }
 
 // observe updates the timer from the pod states. A pod that does not respond keeps its previous state.

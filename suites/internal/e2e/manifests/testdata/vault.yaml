@@ -20,6 +20,13 @@ data:
     storage "raft" {
       path                   = "/vault/data"
       performance_multiplier = 1
+      {{- if .Sidecar}}
+      retry_join { leader_api_addr = "http://vault-0.vault-internal:8200" }
+      {{- if ne .Sidecar "initializes-again"}}
+      retry_join { leader_api_addr = "http://vault-1.vault-internal:8200" }
+      retry_join { leader_api_addr = "http://vault-2.vault-internal:8200" }
+      {{- end}}
+      {{- end}}
     }
     {{- end}}
     {{- if .KeyService}}
@@ -93,7 +100,68 @@ spec:
             httpGet: {path: "/v1/sys/health?standbyok=true", port: http}
             periodSeconds: 1
           volumeMounts: [{name: config, mountPath: /vault/config}, {name: data, mountPath: /vault/data}]
-      volumes: [{name: config, configMap: {name: vault-config}}]
+        {{- if .Sidecar}}
+        - name: sidecar
+          image: {{.Image}}
+          env: [{name: VAULT_ADDR, value: "http://127.0.0.1:8200"}]
+          volumeMounts: [{name: keys, mountPath: /keys}]
+          command: [sh, -c]
+          args:
+            - |
+              trap 'exit 0' TERM
+              {{- if eq .Sidecar "reads-placeholder"}}
+              key() { cat /keys/key; }
+              {{- else}}
+              # The image has no kubectl, but Vault's CLI can send the same requests.
+              account=/var/run/secrets/kubernetes.io/serviceaccount
+              secret=namespaces/$(cat $account/namespace)/secrets/vault-keys
+              api() {
+                verb=$1; shift
+                vault $verb -address=https://kubernetes.default.svc/api -ca-cert=$account/ca.crt \
+                  -header="Authorization=Bearer $(cat $account/token)" "$@"
+              }
+              key() { api read -field=key $secret | base64 -d; }
+              initialize() {
+                output=$(vault operator init -key-shares=1 -key-threshold=1) || return
+                printf '{"metadata": {"name": "vault-keys"}, "stringData": {"key": "%s", "token": "%s"}}' \
+                  $(echo "$output" | awk '/^(Unseal Key|Initial Root Token)/ {print $NF}') | api write $secret - >/dev/null
+              }
+              {{- end}}
+              while true; do
+                case "$HOSTNAME $(wget -qO- $VAULT_ADDR/v1/sys/seal-status)" in
+                  {{- if eq .Sidecar "initializes-once"}}
+                  vault-0*'"initialized":false'*) if api read -field=key $secret 2>&1 | grep -qi 'no data\|not present'; then initialize; fi ;;
+                  {{- else if eq .Sidecar "initializes-again"}}
+                  vault-0*'"initialized":false'*) initialize ;;
+                  {{- end}}
+                  *'"initialized":true,"sealed":true'*) vault operator unseal "$(key)" >/dev/null; sleep 2 ;;
+                esac
+                sleep 1
+              done
+        {{- end}}
+      volumes:
+        - {name: config, configMap: {name: vault-config}}
+{{- if .Sidecar}}
+        - {name: keys, secret: {secretName: vault-keys}}
+---
+apiVersion: v1
+kind: Secret
+metadata: {name: vault-keys, namespace: {{.Namespace}}}
+{{- if eq .Sidecar "reads-placeholder"}}
+stringData: {key: ""}
+{{- end}}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata: {name: vault-keys, namespace: {{.Namespace}}}
+rules: [{apiGroups: [""], resources: [secrets], resourceNames: [vault-keys], verbs: [get, update]}]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata: {name: vault-keys, namespace: {{.Namespace}}}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: vault-keys}
+subjects: [{kind: ServiceAccount, name: default, namespace: {{.Namespace}}}]
+{{- end}}
 {{- if .Ingress}}
 ---
 apiVersion: networking.k8s.io/v1
