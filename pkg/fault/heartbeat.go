@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"strings"
+	"sync"
 	"time"
 
 	"k8s.io/apimachinery/pkg/labels"
@@ -69,7 +70,7 @@ func (e *Env) watchChange(ctx context.Context, ref Ref, change watchdog.Change, 
 	}
 	started, err := watchdog.Start(ctx, vault, e.RunID, change)
 	if err != nil {
-		warnNoExpiry(ref, err)
+		e.warnNoExpiry(ref, err)
 	}
 	return watchedChange{ref: ref, watchdog: started, stopHeartbeat: startHeartbeat(ctx, renew)}
 }
@@ -87,8 +88,15 @@ func (c watchedChange) finish(ctx context.Context, undoErr error) error {
 	return undoErr
 }
 
-func warnNoExpiry(ref Ref, reason error) {
-	slog.Warn("if this run is killed, its next change lasts until you run `vaultproof recover` with the same --context and --artifacts",
+// warnedNoExpiry has the runs and the kinds of changes that got a warning, because every trial has the same reason.
+var warnedNoExpiry sync.Map
+
+func (e *Env) warnNoExpiry(ref Ref, reason error) {
+	_, warned := warnedNoExpiry.LoadOrStore(fmt.Sprint(e.RunID, "/", ref.Kind), true)
+	if warned {
+		return
+	}
+	slog.Warn("if this run is killed, a change of this kind lasts until you run `vaultproof recover` with the same --context and --artifacts",
 		"change", ref.String(), "reason", reason.Error())
 }
 

@@ -70,7 +70,7 @@ func (f *HeldSeal) Inject(ctx context.Context) (Injected, error) {
 	}
 	if vault := f.Env.Target; vault != nil {
 		if err := CheckHoldExpiry(vault.SidecarContainer, *pod); err != nil {
-			warnNoExpiry(s.ref, err)
+			f.Env.warnNoExpiry(s.ref, err)
 		}
 	}
 	s.stopRenewing = RenewHold(ctx, f.Env.Client, s.ref, f.Env.RunID)

@@ -27,6 +27,9 @@ type Acceptance struct {
 	Object string `json:"object,omitempty"`
 	// Detail limits the acceptance to one [Finding.Detail].
 	Detail string `json:"detail,omitempty"`
+	// Unreviewed means that the entry accepts nothing, because it still has the owner or the reason that [WriteAccepted]
+	// generated. [LoadAccepted] sets it, so that the reports of earlier releases keep their verdicts.
+	Unreviewed bool `json:"unreviewed,omitempty"`
 }
 
 // String returns the owner, the last day and the reason.
@@ -46,6 +49,8 @@ func (a Acceptance) Subject() string {
 // is unknown, and its named cause on its object whichever check reports that.
 func (a Acceptance) covers(id string, f Finding) bool {
 	switch {
+	case a.Unreviewed:
+		return false
 	case a.Cause == "" || f.Cause == "":
 		return a.Check == id && f.Legacy
 	case a.Cause != f.Cause && a.Cause != f.Formerly, a.Detail != "" && f.Detail != "" && a.Detail != f.Detail:
@@ -157,10 +162,18 @@ func (r *Report) unaccepted(c Check) string {
 	return fmt.Sprintf("%s failed: %s", c.ID, reasonOf(c))
 }
 
-// AcceptanceHints returns a sentence for each accepted check that no longer fails, and one for the entries that name no
-// cause or no detail although the run has one.
+// AcceptanceHints returns a sentence for each accepted check that no longer fails, and one each for the entries that are
+// unreviewed, or name no cause or no detail although the run has one.
 func (r *Report) AcceptanceHints() (hints []string) {
-	var checkWide, broad []string
+	var checkWide, broad, unreviewed []string
+	for _, a := range r.Accepted {
+		if a.Unreviewed {
+			unreviewed = union(unreviewed, []string{a.Check})
+		}
+	}
+	if len(unreviewed) > 0 {
+		hints = append(hints, "Entries with the generated owner or reason accept nothing: replace both for "+english.List(unreviewed)+".")
+	}
 	for _, c := range inOrder(r.Checks) {
 		// The gate evaluates a change of Vault in the manifests and in the cluster, and one acceptance applies to both.
 		stillNeeded := slices.ContainsFunc(r.Checks, func(other Check) bool { return other.ID == c.ID && other.Status != Passed })

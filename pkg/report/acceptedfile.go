@@ -57,6 +57,7 @@ func checkAccepted(s *bounded.Source, accepted []Acceptance, ids []string, hint 
 		case badDate != nil:
 			return s.Errorf(entry+".until", "invalid until %q for %s: use a date in the form YYYY-MM-DD, such as 2027-03-31", a.Until, a.Check)
 		}
+		a.Unreviewed = strings.EqualFold(bounded.Trim(a.Owner), placeholderOwner) || strings.HasPrefix(bounded.Trim(a.Reason), placeholderReason)
 		seen[a.Subject()] = s.Line(entry + ".check")
 		// No-break spaces are replaced last, because a file may repeat such an entry with regular ones.
 		a.Until, a.Object = until.Format(time.DateOnly), oneLine(bounded.Trim(a.Object))

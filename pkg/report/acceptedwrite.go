@@ -15,12 +15,12 @@ import (
 const (
 	// acceptedDays is how long a recorded finding stays accepted.
 	acceptedDays = 90
-	// placeholderOwner is the owner of a recorded finding until a user assigns one.
-	placeholderOwner = "unassigned"
+	// placeholderOwner and the prefix placeholderReason mark a recorded finding that no user has reviewed.
+	placeholderOwner, placeholderReason = "unassigned", "existing finding: "
 )
 
 const acceptedHeader = `# Findings recorded by vaultproof --write-accepted. Pass this file with --accepted to fail only on new ones.
-# Review each entry and set its owner and reason. A finding counts again after its "until" date.
+# An entry accepts nothing until you replace its owner and its reason, or after its "until" date.
 # Lost writes and checks that did not run cannot be accepted.
 `
 
@@ -91,7 +91,10 @@ func acceptancesFor(r *Report, now time.Time) []Acceptance {
 			entries = append(entries, a)
 		}
 	}
-	today := &Report{Ended: now, Accepted: r.Accepted}
+	today := &Report{Ended: now, Accepted: slices.Clone(r.Accepted)}
+	for i := range today.Accepted {
+		today.Accepted[i].Unreviewed = false // so that a partly edited entry is carried over
+	}
 	for _, c := range inOrder(r.Checks) {
 		if c.Status != Failed || c.blocked() && r.has(c.BlockedBy, Failed) {
 			continue
@@ -101,7 +104,7 @@ func acceptancesFor(r *Report, now time.Time) []Acceptance {
 			if !found || today.Expired(a) {
 				c.Advice = cmp.Or(f.Advice, c.Advice)
 				a = Acceptance{
-					Check: c.findingID(), Reason: "existing finding: " + oneLine(problemOf(c)),
+					Check: c.findingID(), Reason: placeholderReason + oneLine(problemOf(c)),
 					Owner: placeholderOwner, Until: now.AddDate(0, 0, acceptedDays).Format(time.DateOnly),
 				}
 			}
@@ -112,7 +115,7 @@ func acceptancesFor(r *Report, now time.Time) []Acceptance {
 			add(a)
 		}
 	}
-	for _, a := range r.Accepted {
+	for _, a := range today.Accepted {
 		// An acceptance may still be needed if its check had no result in this run, or ended before that cause.
 		obsolete := slices.ContainsFunc(r.Checks, func(c Check) bool {
 			return a.broaderThan(c) || c.ID == a.Check && (c.Status == Passed || c.Status == Failed && (c.blocked() || a.Cause == ""))

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// recorded writes the findings of a run and reads them back.
+// recorded writes the findings of a run and reads them back, as if a user had reviewed them.
 func recorded(t *testing.T, r *Report) []Acceptance {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "accepted.yaml")
@@ -22,6 +22,9 @@ func recorded(t *testing.T, r *Report) []Acceptance {
 	got, err := LoadAccepted(path, []string{"ACT-01", "ISO-01", "ISO-02", "ISO-03", "OWN-01", "TLS-05", "TLS-06"}, "")
 	if err != nil || n != len(got) {
 		t.Fatalf("wrote %d entries and read %d: %v", n, len(got), err)
+	}
+	for i := range got {
+		got[i].Unreviewed = false
 	}
 	return got
 }

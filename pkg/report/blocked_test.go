@@ -78,7 +78,7 @@ func TestOneCauseIsOneFinding(t *testing.T) {
 		t.Errorf("findings %+v, want one", findings)
 	}
 	summary := summaryOf(t, r)
-	for _, want := range []string{"✕ TLS-05 failed: Vault speaks plain HTTP (blocks TLS-06, TLS-07, TLS-08 and TLS-12)\n", "1 passed, 1 failed, 4 blocked"} {
+	for _, want := range []string{"✕ TLS-05 failed: Vault speaks plain HTTP (blocks TLS-06, TLS-07, TLS-08 and TLS-12)\n", "1 of 6 passed, 1 failed, 4 blocked"} {
 		if !strings.Contains(summary, want) {
 			t.Errorf("the summary lacks %q:\n%s", want, summary)
 		}

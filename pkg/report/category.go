@@ -83,7 +83,7 @@ const (
 )
 
 // CategoryResult is the result of one category, determined by the same rules as the verdict. Each check is included
-// in exactly one of the counts.
+// in exactly one of the counts other than NotTested.
 type CategoryResult struct {
 	Category Category       `json:"category"`
 	Result   CategoryStatus `json:"result"`
@@ -100,6 +100,8 @@ type CategoryResult struct {
 	Inconclusive  int `json:"inconclusive"`
 	Skipped       int `json:"skipped"`
 	NotApplicable int `json:"notApplicable"`
+	// NotTested is the part of NotApplicable that does apply to the Vault, but that the run had no means to test.
+	NotTested int `json:"notTested,omitempty"`
 }
 
 // CategoryResults evaluates resilience, hardening and operations separately, and returns them in that order. It also
@@ -184,6 +186,9 @@ func (result *CategoryResult) add(r *Report, c Check) {
 		result.Passed++
 	case !c.applicable():
 		result.NotApplicable++
+		if r.leftUntested(c) {
+			result.NotTested++
+		}
 	case c.blocked():
 		result.Blocked++
 	case accepted:
@@ -209,12 +214,13 @@ func categoryViews(r *Report, findings []finding) []categoryView {
 		// Without the checks' own warnings, operations would simply pass on a Vault that has no backup.
 		c.Warnings += len(without(findings, func(f finding) bool { return !f.Warning || f.Category != c.Category }))
 		tone := tones[c.Result]
-		if c.Result == CategoryPassed && c.Warnings > 0 {
+		if c.Result == CategoryPassed && c.Warnings+c.Accepted > 0 {
 			tone = "warn"
 		}
 		counts := countsOf([]counted{
 			{c.Passed, "passed"}, {c.Failed, "failed"}, {c.Accepted, "accepted"}, {c.Warnings, english.Plural(c.Warnings, "warning", "warnings")},
-			{c.Blocked, Blocked}, {c.Inconclusive, "inconclusive"}, {c.Skipped, "skipped"}, {c.NotApplicable, NotApplicable},
+			{c.Blocked, Blocked}, {c.Inconclusive, "inconclusive"}, {c.Skipped, "skipped"},
+			{c.NotTested, Untested}, {c.NotApplicable - c.NotTested, NotApplicable},
 		})
 		// Without this, steady-state checks alone would read as a tested failover.
 		if c.Category == Resilience && c.Result == CategoryPassed && len(r.Faults) == 0 {

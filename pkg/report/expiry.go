@@ -22,6 +22,8 @@ type Expiry struct {
 	Used *float64 `json:"used,omitempty"`
 	// Detail adds what an operator needs to act, such as "not renewable" or "1.2 GiB free".
 	Detail string `json:"detail,omitempty"`
+	// OfRun marks the run's own token. Vault does not depend on it, so it is listed last and never highlighted.
+	OfRun bool `json:"ofRun,omitempty"`
 }
 
 const (
@@ -38,9 +40,11 @@ func (e Expiry) used() float64 {
 	return finite(*e.Used)
 }
 
-// rank is 0 for a nearly full capacity without a date, 1 for a date and 2 for any other capacity.
+// rank is 0 for a nearly full capacity without a date, 1 for a date, 2 for any other capacity and 3 for the run's token.
 func (e Expiry) rank() int {
 	switch {
+	case e.OfRun:
+		return 3
 	case !e.At.IsZero():
 		return 1
 	case e.used() >= nearlyFull:
@@ -66,7 +70,7 @@ func expiryRows(r *Report) []expiryRow {
 			row := expiryRow{Expiry: e, Check: c.ID, Urgent: e.used() >= nearlyFull}
 			if !e.At.IsZero() {
 				left := e.At.Sub(r.Ended)
-				row.Date, row.Left, row.Urgent = e.At.UTC().Format("2006-01-02 15:04"), timeLeft(left), row.Urgent || left < soon
+				row.Date, row.Left, row.Urgent = e.At.UTC().Format("2006-01-02 15:04"), timeLeft(left), row.Urgent || left < soon && !e.OfRun
 			}
 			if e.Used != nil {
 				row.Usage = fmt.Sprintf("%.0f %%", 100*e.used())
@@ -86,7 +90,6 @@ func (p page) UrgentExpiry() bool {
 }
 
 func timeLeft(d time.Duration) string {
-	const day = 24 * time.Hour
 	switch {
 	case d <= 0:
 		return "expired"

@@ -20,7 +20,7 @@ type explanation struct {
 	OOMKills  []string
 	// Conditions limit what the verdict covers.
 	Conditions []string
-	// Untested are the lines on what the run did not test, and Limits are the checks' own statements on that.
+	// Untested are the lines on what the run did not test, and Limits name each such check and give its own statements.
 	Untested, Limits []string
 	Categories       []categoryView
 	Promises         []promiseView
@@ -53,6 +53,11 @@ func explain(r *Report) explanation {
 // Risks returns the findings that are not accepted.
 func (e explanation) Risks() []finding {
 	return without(e.Findings, func(f finding) bool { return f.Accepted != "" })
+}
+
+// AcceptedFindings returns the other findings.
+func (e explanation) AcceptedFindings() []finding {
+	return without(e.Findings, func(f finding) bool { return f.Accepted == "" })
 }
 
 // blockingFindings returns the findings that prevent certification.

@@ -95,11 +95,11 @@ func inThisOrder(t *testing.T, text string, parts ...string) {
 func TestFindingsAreListedByRisk(t *testing.T) {
 	r := chartRun()
 	ranked := []string{
-		"Outage risk", "ISO-09", "Secrets at risk", "TLS-05", "BOOT-07", "OPS-02", "Hardening", "ISO-04", "ISO-08", "Other findings", "OWN-01",
+		"Secrets at risk", "TLS-05", "BOOT-07", "OPS-02", "Outage risk", "ISO-09", "Hardening", "ISO-04", "ISO-08", "Other findings", "OWN-01",
 	}
-	inThisOrder(t, summaryOf(t, r), append(ranked, "vaultproof explain ISO-09")...)
+	inThisOrder(t, summaryOf(t, r), append(ranked, "vaultproof explain TLS-05")...)
 	sections := elements(parsed(t, r, nil), "section")
-	inThisOrder(t, text(sections[0]), "7 findings prevent certification.", "ISO-09", "Fix: Fix ISO-09.", "TLS-05", "BOOT-07", "OPS-02", "ISO-04",
+	inThisOrder(t, text(sections[0]), "7 findings prevent certification.", "TLS-05", "BOOT-07", "OPS-02", "ISO-09", "Fix: Fix ISO-09.", "ISO-04",
 		"2 more under Findings, where ISO-08 and OWN-01 failed.")
 	inThisOrder(t, text(sections[1]), "resilience passed", "hardening failed")
 	inThisOrder(t, text(sections[2]), ranked...)

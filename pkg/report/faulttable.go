@@ -30,10 +30,15 @@ func faultTable(faults []Fault) (lines []string) {
 	if sum := failuresOf(faults); sum != nil && *sum != (Failures{}) {
 		lines = append(lines, "Failed requests: "+sum.String()+".")
 	}
-	if n := len(faults) - len(noticed); n > 0 {
+	if n := len(witnessed(faults)) - len(witnessed(noticed)); n > 0 {
 		lines = append(lines, fmt.Sprintf("No client recorded an outage in %d of %s.", n, english.Count(len(faults), "fault")))
 	}
 	return lines
+}
+
+// witnessed returns the faults that are known to have taken effect.
+func witnessed(faults []Fault) []Fault {
+	return without(faults, func(f Fault) bool { return !f.Witnessed() })
 }
 
 func (f Fault) noticed() bool {

@@ -117,6 +117,9 @@ func failureOf(r *Report, c Check, cause Finding) finding {
 	a, accepted := r.accepted(c)
 	switch {
 	case accepted:
+		if own, found := r.AcceptanceOf(c.ID, cause); found && !c.blocked() { // each cause may have another owner
+			a = own
+		}
 		f.Accepted, f.Tone = a.String(), ""
 	case !blocks(r, c):
 		f.Tone = "warn"
@@ -130,6 +133,9 @@ func failureOf(r *Report, c Check, cause Finding) finding {
 func (r *Report) whyNotAccepted(c Check, cause Finding) string {
 	if a, found := r.AcceptanceOf(c.ID, cause); found {
 		return fmt.Sprintf("Its acceptance by %s expired after %s.", a.Owner, a.Until)
+	}
+	if slices.ContainsFunc(r.Accepted, func(a Acceptance) bool { return a.Check == c.ID && a.Unreviewed }) {
+		return "Not accepted: replace the generated owner and reason of its entry."
 	}
 	if slices.ContainsFunc(r.Accepted, func(a Acceptance) bool { return a.Check == c.ID }) {
 		return fmt.Sprintf("This finding is not accepted (%s).", cause.Identity())
@@ -273,6 +279,14 @@ func (f finding) Headline() string {
 		line += " (warning)"
 	}
 	return line
+}
+
+// Acceptance returns the owner, the last day and the reason as a sentence, or "" if the finding is not accepted.
+func (f finding) Acceptance() string {
+	if f.Accepted == "" {
+		return ""
+	}
+	return sentence(Capitalized(f.Accepted))
 }
 
 // evidence returns the observations that the headline lacks, each as one line.

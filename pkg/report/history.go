@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/base/bounded"
 )
@@ -17,14 +19,15 @@ const HistoryFile = "history.html"
 // historyMarker distinguishes the page from a user's file of the same name.
 const historyMarker = `<meta name="generator" content="vaultproof">`
 
-// WriteHistory creates or replaces history.html in an artifacts directory, from the report.json of each run in it. The
-// page names the reports that cannot be read. If there is no run, WriteHistory removes the page. It never changes a
-// history.html that it did not create.
+// WriteHistory creates or replaces history.html in an artifacts directory, from the report.json of each run in it or
+// in its subdirectories. The page names the reports that cannot be read. If there is no run, WriteHistory removes the
+// page. It never changes a history.html that it did not create.
 func WriteHistory(artifacts string) error {
-	runs, skipped, err := ReadRuns(artifacts)
-	if err != nil {
+	reader := runReader{root: artifacts, limit: mostRunsInFolder, overview: true}
+	if err := reader.read(".", folderDepth); err != nil {
 		return err
 	}
+	runs, skipped := reader.sorted(), reader.skipped
 	path := filepath.Join(artifacts, HistoryFile)
 	old, err := bounded.ReadFile(path, largestReport)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -39,5 +42,17 @@ func WriteHistory(artifacts string) error {
 	case found && !generated:
 		return fmt.Errorf("%s was not written by vaultproof: move it, or use another directory", path)
 	}
-	return writeFile(path, func(b *bytes.Buffer) error { return render(b, "history.gohtml", historyOf(runs, skipped)) })
+	history := historyOf(artifacts, runs, skipped, time.Now())
+	return writeFile(path, func(b *bytes.Buffer) error { return render(b, "history.gohtml", history) })
+}
+
+// refreshHistory adds an upgrade or a drill to an existing page. The page has no result that the reports lack, so an
+// error is only a warning.
+func refreshHistory(artifacts string) {
+	if !exists(filepath.Join(artifacts, HistoryFile)) {
+		return
+	}
+	if err := WriteHistory(artifacts); err != nil {
+		slog.Warn("cannot write the history page", "reason", err.Error())
+	}
 }

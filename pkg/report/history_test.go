@@ -81,6 +81,9 @@ func historyIn(t *testing.T, dir string) *html.Node {
 func gridOf(doc *html.Node) (rows []string) {
 	for _, body := range elements(doc, "tbody") {
 		for _, row := range elements(body, "tr") {
+			if attribute(body.Parent, "class") != "grid" {
+				continue
+			}
 			head := elements(row, "th")[0]
 			line := text(head)
 			if spans := elements(head, "span"); len(spans) > 0 {
@@ -146,7 +149,7 @@ func TestHistoryShowsWhatChanged(t *testing.T) {
 		}
 	}
 	links := textsOf(elements(doc, "a"), func(n *html.Node) string { return attribute(n, "href") })
-	if want := []string{"./" + runs[6].RunID + "/report.html"}; !slices.Equal(slices.Compact(links), want) {
+	if want := []string{"#series-0", "./" + runs[6].RunID + "/report.html"}; !slices.Equal(slices.Compact(links), want) {
 		t.Errorf("got the links %q, want %q", links, want)
 	}
 }
@@ -229,7 +232,7 @@ func TestHistoryKeepsUsersTextAsText(t *testing.T) {
 	const token = "hvs.CAESIJlWh0123456789abcdefghij"
 	dir, runs := t.TempDir(), eventfulNights()
 	for i, r := range runs {
-		r.Profile, r.Target.Cluster, r.Target.Namespace = evil, evil, evil
+		r.Profile, r.Target.Cluster, r.Target.Context, r.Target.Namespace = evil, evil, evil, evil
 		r.Target.VaultVersion, r.Target.KubernetesVersion = fmt.Sprint(evil, i), fmt.Sprint(evil, i)
 		r.Checks[0] = Check{ID: evil, Title: evil, Status: []Status{Status(evil), Failed}[i%2], Reason: evil + " " + token}
 		r.Promises = []Promise{{Name: Routing, Status: PromiseStatus(evil), Text: evil}}
@@ -249,7 +252,7 @@ func TestHistoryKeepsUsersTextAsText(t *testing.T) {
 			t.Errorf("text became a <%s> with %v", n.Data, n.Attr)
 		}
 		href := attribute(n, "href")
-		if href != "" && href != "#skipped" && href != "./javascript:alert%281%29%23%22%3Cimg%3E/report.html" {
+		if href != "" && href != "#skipped" && href != "#series-0" && href != "./javascript:alert%281%29%23%22%3Cimg%3E/report.html" {
 			t.Errorf("the page links to %q", href)
 		}
 	}

@@ -2,23 +2,27 @@ package report
 
 import (
 	"cmp"
+	"fmt"
 	"net/url"
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 )
 
 // historyPage is the data of the history page's template.
 type historyPage struct {
+	Built   string
+	Vaults  []vaultRow
 	Series  []seriesView // the one with the latest run first
 	Skipped []SkippedRun
 }
 
 // seriesView shows the runs of one profile on one Vault.
 type seriesView struct {
-	Name   string
-	Runs   []runView // oldest first
-	Latest runView
+	Name, ID string
+	Runs     []runView // oldest first
+	Latest   runView
 	// Reasons explain the latest verdict, and Slowdowns are the latest run's warnings.
 	Reasons, Slowdowns []string
 	Promises, Checks   []gridRow
@@ -58,38 +62,41 @@ const flapRuns = 14
 // Flaps reports whether the result changed more often than one failure and its fix explain.
 func (row gridRow) Flaps() bool { return row.recentChanges > 2 }
 
-func historyOf(runs []*Report, skipped []SkippedRun) historyPage {
-	var groups [][]*Report
-	for _, r := range slices.Backward(runs) {
-		i := slices.IndexFunc(groups, func(group []*Report) bool {
-			return !slices.ContainsFunc(group, func(member *Report) bool { return !r.SameSeries(member) })
-		})
-		if i < 0 {
-			i, groups = len(groups), append(groups, nil)
+func historyOf(root string, runs []*Report, skipped []SkippedRun, now time.Time) historyPage {
+	p := historyPage{Skipped: skipped, Built: now.UTC().Format(historyTime)}
+	for _, vault := range vaultsOf(runs) {
+		row, profiles := vaultRowOf(root, vault, now), map[string]vaultRuns{}
+		for _, r := range vault {
+			profiles[r.Profile] = append(profiles[r.Profile], r)
 		}
-		groups[i] = append(groups[i], r)
+		for _, r := range vault {
+			if series := profiles[r.Profile]; r.Upgrade == nil && r == series.last() {
+				v := seriesViewOf(root, series[max(0, len(series)-mostRuns):])
+				v.Name, v.ID = row.Name+" · profile "+r.Profile, fmt.Sprint("series-", len(p.Series))
+				p.Series, row.Anchor = append(p.Series, v), v.ID
+			}
+		}
+		p.Vaults = append(p.Vaults, row)
 	}
-	p := historyPage{Skipped: skipped}
-	for _, group := range groups {
-		slices.Reverse(group)
-		p.Series = append(p.Series, seriesViewOf(group))
-	}
+	slices.SortStableFunc(p.Series, func(a, b seriesView) int { return byStart(b.Latest.Report, a.Latest.Report) })
+	slices.SortStableFunc(p.Vaults, func(a, b vaultRow) int {
+		return cmp.Or(compareStatuses(a.Status, b.Status), cmp.Compare(a.Name, b.Name))
+	})
 	return p
 }
 
-func seriesViewOf(runs []*Report) seriesView {
+const historyTime = "2 Jan 2006, 15:04 UTC"
+
+func seriesViewOf(root string, runs []*Report) seriesView {
 	latest := runs[len(runs)-1]
 	v := seriesView{
 		Slowdowns: latest.slowdownTexts(false), Plots: outagePlots(runs), Sizes: sizePlots(runs),
 		Promises: promiseRows(runs), Checks: changedChecks(runs), Versions: versionChanges(runs),
 	}
-	var cluster, namespace string
 	for _, r := range runs {
-		cluster, namespace = cmp.Or(cluster, r.Target.Cluster), cmp.Or(namespace, r.Target.Namespace)
-		v.Latest = runViewOf(r)
+		v.Latest = runViewOf(root, r)
 		v.Runs = append(v.Runs, v.Latest)
 	}
-	v.Name = strings.Join(nonEmpty(cluster, namespace, "profile "+latest.Profile), " · ")
 	if ExitCode(latest.Verdict) != 0 {
 		v.Reasons = textsOf(latest.Reasons[:min(len(latest.Reasons), 3)], first)
 	}
@@ -99,12 +106,20 @@ func seriesViewOf(runs []*Report) seriesView {
 // verdictStatuses gives each verdict the color and the symbol of a status. Any other verdict is inconclusive.
 var verdictStatuses = map[Verdict]Status{Certified: Passed, VerdictPassed: Passed, NotCertified: Failed}
 
-func runViewOf(r *Report) runView {
-	v := runView{Report: r, Title: r.Verdict.title(), Headline: r.headline()}
-	v.When = r.Started.UTC().Format("2 Jan 2006, 15:04 UTC")
-	v.Cell = cellOf(cmp.Or(verdictStatuses[r.Verdict], Inconclusive), r.WithScope(v.Title))
-	if exists(filepath.Join(r.dir, HTMLFile)) {
-		v.Link = "./" + url.PathEscape(filepath.Base(r.dir)) + "/" + HTMLFile
+func runViewOf(root string, r *Report) runView {
+	v := runView{Report: r, When: r.Started.UTC().Format(historyTime)}
+	if r.Upgrade != nil {
+		_, accepted, _ := r.upgradeFindings()
+		v.Title, v.Headline = r.upgradeTitle(accepted), r.Profile
+	} else {
+		v.Title, v.Headline = r.withAccepted(r.Verdict.title()), r.headline()
+	}
+	v.Cell = cellOf(cmp.Or(verdictStatuses[r.Verdict], Inconclusive), v.Title)
+	if v.Headline != "" {
+		v.Cell.Text += " (" + v.Headline + ")"
+	}
+	if dir, err := filepath.Rel(root, r.dir); err == nil && exists(filepath.Join(r.dir, HTMLFile)) {
+		v.Link = "./" + strings.Join(textsOf(strings.Split(filepath.ToSlash(dir), "/"), url.PathEscape), "/") + "/" + HTMLFile
 	}
 	return v
 }

@@ -40,6 +40,7 @@ type page struct {
 	Found, Unseen []fact
 	Traits        []Trait
 	Expiries      []expiryRow
+	Guide         []guideSection
 	Areas         []areaView
 	Faults        []trialsView
 	Trials        int // total
@@ -90,6 +91,7 @@ type checkView struct {
 	Check
 	Mark         string // the status as a symbol, so that it does not depend on color alone
 	Class        string // CSS class
+	Outcome      string
 	Accepted     string // owner, last day and reason of the acceptance
 	Took         string
 	Measurements []fact
@@ -107,7 +109,7 @@ func writeHTML(b *bytes.Buffer, r *Report, events []timeline.Event) error {
 // render executes a template of the directory page. Its functions style and script embed other files from there.
 func render[T any](b *bytes.Buffer, name string, data T) error {
 	parsed, err := template.New(name).Funcs(template.FuncMap{
-		"count": english.Count, "style": asset[template.CSS], "script": asset[template.JS],
+		"count": english.Count, "prose": prose, "style": asset[template.CSS], "script": asset[template.JS],
 		// The page has six colors for pods, and reuses them for more pods.
 		"colour": func(pod int) int { return pod % 6 },
 	}).ParseFS(pageFiles, "page/"+name)
@@ -117,6 +119,13 @@ func render[T any](b *bytes.Buffer, name string, data T) error {
 	return parsed.Execute(b, data)
 }
 
+var codeSpan = regexp.MustCompile("`([^`\n]+)`")
+
+// prose escapes text, and shows its code spans as code.
+func prose(text string) template.HTML {
+	return template.HTML(codeSpan.ReplaceAllString(template.HTMLEscapeString(text), "<code>$1</code>"))
+}
+
 func asset[T template.CSS | template.JS](name string) (T, error) {
 	text, err := pageFiles.ReadFile("page/" + name)
 	return T(text), err
@@ -124,14 +133,15 @@ func asset[T template.CSS | template.JS](name string) (T, error) {
 
 func pageOf(r *Report, events []timeline.Event) page {
 	p := page{
-		Report: r, Title: r.Verdict.title(), Headline: r.headline(), WritesVerified: r.writesVerified(),
-		Tally:    tallyOf(r.Checks),
+		Report: r, Title: r.withAccepted(r.Verdict.title()), Headline: r.headline(), WritesVerified: r.writesVerified(),
+		Tally:    r.tallyOf(r.Checks),
 		Chart:    chartOf(r, events),
 		Facts:    factsOf(r),
 		Nodes:    nodesOf(r.Target.Nodes),
 		Faults:   problemsFirst(trialViews(r.Faults), r.Checks),
 		Trials:   len(r.Faults),
 		Expiries: expiryRows(r),
+		Guide:    guideOf(r),
 		Baseline: baselineViewOf(r.Baseline),
 		Pictures: pictures(r.dir),
 		heading:  headingOf(r),
@@ -145,9 +155,10 @@ func pageOf(r *Report, events []timeline.Event) page {
 	p.Tiles = tilesOf(r, p.Tally, p.Chart)
 	p.Images, p.Found, p.Unseen, p.Traits = facts(r.Target.Images), facts(r.Target.Found), facts(r.Target.Unseen), r.Target.Traits
 	for _, g := range byArea(r.Checks) {
-		a := areaView{Name: areaTitle(g.Area), Tally: tallyOf(g.Checks)}
+		a := areaView{Name: areaTitle(g.Area), Tally: r.tallyOf(g.Checks)}
 		for _, c := range g.Checks {
 			view := checkViewOf(c)
+			view.Outcome = r.outcomeOf(view.Check)
 			if acceptance, ok := r.accepted(c); ok {
 				view.Accepted = acceptance.String()
 			}
@@ -180,7 +191,8 @@ func pictures(dir string) []string {
 func leadOf(r *Report, t tally, e explanation) string {
 	switch r.Verdict {
 	case Certified:
-		s := fmt.Sprintf("Profile %s: %d of %s passed", r.Profile, t.Passed, english.Count(t.Asked(), "check"))
+		s := fmt.Sprintf("Profile %s: %d of %s passed", r.Profile, t.Passed, english.Count(t.All, "check"))
+		s = strings.Join(nonEmpty(s, t.others()), ", ")
 		if n := len(r.Faults); n > 0 {
 			s += ". " + english.CountOf(n, "fault was", "faults were") + " injected and confirmed"
 			if r.writesVerified() {

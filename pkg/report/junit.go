@@ -144,6 +144,12 @@ func junitArea(r *Report, group areaGroup) junitSuite {
 		for _, warning := range c.Warnings {
 			testCase.Output += "warning: " + warning + "\n"
 		}
+		for _, a := range r.acceptancesOf(c) {
+			testCase.Output += a.Subject() + " is " + a.String() + "\n"
+		}
+		if r.leftUntested(c) {
+			properties = append(properties, junitProperty{"notTested", "true"})
+		}
 		testCase.Properties = &junitProperties{properties}
 		message := &junitMessage{Message: sentence(reasonOf(c)), Text: c.Reason}
 		acceptance, accepted := r.accepted(c)
@@ -175,7 +181,7 @@ func junitArea(r *Report, group areaGroup) junitSuite {
 				break
 			}
 			if !c.applicable() {
-				message.Type, message.Message = NotApplicable, NotApplicable+": "+message.Message
+				message.Type, message.Message = NotApplicable, r.outcomeOf(c)+": "+message.Message
 			}
 			testCase.Skipped = message
 			s.Skipped++

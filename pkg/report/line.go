@@ -32,7 +32,7 @@ func Line(c Check) string {
 		}
 		return line + budgetNote(c.BudgetMS, c.Limits) + bounded.Printable(qualifications(c))
 	}
-	outcome := c.Outcome()
+	outcome := c.DisplayOutcome()
 	if c.blocked() {
 		outcome += " by " + c.BlockedBy
 	}

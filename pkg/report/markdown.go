@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -16,9 +17,27 @@ var markdownEscapes = strings.NewReplacer(
 	`\`, `\\`, "`", "\\`", "*", `\*`, "_", `\_`, "[", `\[`, "]", `\]`, "~", `\~`, "#", `\#`, "$", `\$`,
 )
 
+// literal matches text that needs no escapes, so that it also reads well as plain text: a code span, a word that would
+// become a link or a mention, and a name with inner underscores. None can contain HTML or end a table's cell.
+var literal = regexp.MustCompile("`[^`<>&|]+`" + `|[\w.+-]*(?:://|www\.|@)[\w.:/@%=?~+-]*[\w/]|\w+://|\b[[:alnum:]]+(?:_[[:alnum:]]+)+\b`)
+
 // EscapeMarkdown returns text as one line. It redacts tokens first, because an escaped token would not be recognized.
 func EscapeMarkdown(text string) string {
-	return markdownEscapes.Replace(bounded.Printable(oneLine(string(Redact([]byte(text))))))
+	text = bounded.Printable(oneLine(string(Redact([]byte(text)))))
+	var out strings.Builder
+	end := 0
+	for _, at := range literal.FindAllStringIndex(text, -1) {
+		word, before := text[at[0]:at[1]], text[end:at[0]]
+		if before == "" && end > 0 { // adjacent code spans would merge
+			continue
+		}
+		if word[0] != '`' && strings.ContainsAny(word, ":.@") {
+			word = "`" + word + "`"
+		}
+		out.WriteString(markdownEscapes.Replace(before) + word)
+		end = at[1]
+	}
+	return out.String() + markdownEscapes.Replace(text[end:])
 }
 
 // markdownList writes a list under its heading, unless it is empty.
@@ -55,6 +74,9 @@ func writeMarkdown(b *bytes.Buffer, r *Report) error {
 			fmt.Fprintf(b, "\n### %s\n\n", group)
 		}
 		fmt.Fprintf(b, "- **%s**\n", EscapeMarkdown(f.Headline()))
+		for _, text := range nonEmpty(f.Acceptance(), f.NotAccepted) {
+			fmt.Fprintf(b, "  - %s\n", EscapeMarkdown(text))
+		}
 		for _, observed := range f.evidence() {
 			fmt.Fprintf(b, "  - Observed: %s\n", EscapeMarkdown(observed))
 		}
@@ -76,7 +98,8 @@ func writeMarkdown(b *bytes.Buffer, r *Report) error {
 		}
 		fmt.Fprintf(b, "| %s |\n", strings.Join(textsOf(cells, EscapeMarkdown), " | "))
 	}
+	markdownList(b, "\n### Not tested\n", slices.Concat(e.Limits, r.Samples()))
 	markdownList(b, "\n### Notes\n", textsOf(e.Notes, reasonText.full))
-	paragraph(fmt.Sprintf("Run %s, profile %s: %s.", r.RunID, r.Profile, tallyOf(r.Checks)))
+	paragraph(fmt.Sprintf("Run %s, profile %s: %s.", r.RunID, r.Profile, r.tallyOf(r.Checks)))
 	return nil
 }

@@ -78,13 +78,28 @@ func (r *Report) Scope() string {
 	return bounded.Printable(scope)
 }
 
-// WithScope returns the name of a verdict, followed by its [Report.Scope] if it passes, and otherwise by what failed.
-// For a report without promises, it returns only the name.
+// WithScope returns the name of a verdict and the number of accepted findings, followed by its [Report.Scope] if it
+// passes, and otherwise by what failed. For a report without promises, it omits the last part.
 func (r *Report) WithScope(verdict string) string {
 	if r.Scope() == "" {
+		return r.withAccepted(verdict)
+	}
+	return r.withAccepted(verdict) + " (" + r.headline() + ")"
+}
+
+// withAccepted adds the number of accepted findings to the name of a verdict.
+func (r *Report) withAccepted(verdict string) string {
+	if len(r.Accepted) == 0 {
 		return verdict
 	}
-	return verdict + " (" + r.headline() + ")"
+	switch n := len(explanation{Findings: findingsOf(r)}.AcceptedFindings()); {
+	case n == 0:
+		return verdict
+	case r.Verdict == NotCertified:
+		return verdict + " despite " + english.Count(n, "accepted finding")
+	default:
+		return verdict + " with " + english.Count(n, "accepted finding")
+	}
 }
 
 // longestHeadline leaves room for the verdict in a line.
@@ -110,6 +125,8 @@ func (r *Report) headline() string {
 	switch {
 	case len(findings) == 1 && len(violated) == 0 && len(findings[0].Headline()) <= longestHeadline:
 		parts = append(parts, findings[0].Headline())
+	case len(findings) > 0 && findings[0].exposes():
+		parts = exposuresFirst(findings)
 	case len(findings) > 0:
 		parts = append(parts, fewerIDs(english.List(blockingChecks(findings)))+" failed")
 	}
@@ -119,6 +136,25 @@ func (r *Report) headline() string {
 		parts = append(parts, "acknowledged writes were lost")
 	}
 	return bounded.Printable(string(Redact([]byte(cmp.Or(strings.Join(parts, "; "), "worse than earlier runs")))))
+}
+
+// exposes reports whether the finding has a headline that states how secrets are exposed.
+func (f finding) exposes() bool { return f.consequence == Exposure && !f.quotes }
+
+// exposuresFirst states the problems of the first findings while they expose secrets and fit, and counts the other checks.
+func exposuresFirst(findings []finding) (parts []string) {
+	const room = longestHeadline - len("; 10 other checks failed")
+	var named []string
+	for _, f := range findings {
+		if !f.exposes() || len(parts) > 0 && len(strings.Join(append(parts, f.Problem), "; ")) > room {
+			break
+		}
+		parts, named = append(parts, f.Problem), union(named, f.Checks)
+	}
+	if others := len(blockingChecks(findings)) - len(named); others > 0 {
+		parts = append(parts, english.Count(others, "other check")+" failed")
+	}
+	return parts
 }
 
 // writesVerified reports whether the run has evidence that no acknowledged write was lost. Older reports have no promises.

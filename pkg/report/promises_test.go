@@ -94,7 +94,7 @@ func TestTheVerdictStatesItsScope(t *testing.T) {
 	} {
 		Judge(r, nil)
 		var history bytes.Buffer
-		testutil.Must(t, render(&history, "history.gohtml", historyOf([]*Report{r}, nil)))
+		testutil.Must(t, render(&history, "history.gohtml", historyOf("", []*Report{r}, nil, r.Ended)))
 		g := gomega.NewWithT(t)
 		g.Expect(summaryOf(t, r)).To(gomega.ContainSubstring("  CERTIFIED (" + want + ")\n"))
 		g.Expect(text(parsed(t, r, nil))).To(gomega.MatchRegexp(`Certified\s+` + want))

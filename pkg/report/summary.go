@@ -162,7 +162,7 @@ func (s *summary) writeRun(out *screen) {
 		out.section("size", s.Target.Size.String())
 	}
 	took := span(s.Ended.Sub(s.Started).Seconds() * 1000)
-	out.section("checks", fmt.Sprintf("%s (profile %s, seed %d, %s)", tallyOf(s.Checks), s.Profile, s.Seed, took))
+	out.section("checks", fmt.Sprintf("%s (profile %s, seed %d, %s)", s.tallyOf(s.Checks), s.Profile, s.Seed, took))
 	if waits := waitsOf(s.Checks); waits != "" && s.detailed() {
 		out.section("waited", waits)
 	}

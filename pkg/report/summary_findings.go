@@ -40,8 +40,15 @@ func fitFindings(findings []finding, lines int) findingList {
 	}
 	firstFailure := slices.IndexFunc(findings, finding.denies)
 	for i, f := range findings {
+		if i == firstFailure {
+			show(i, firstObservation, true)
+		} else if f.consequence == Exposure {
+			show(i, problemAndFix, false)
+		}
+	}
+	for i, f := range findings {
 		if f.denies() { // its fix often refers to a name that only the observation has
-			show(i, firstObservation, i == firstFailure)
+			show(i, firstObservation, false)
 		} else if i == 0 {
 			show(i, problemAndFix, true)
 		}
@@ -87,8 +94,8 @@ func (f finding) write(s *screen, d detail) {
 		headline += " (" + english.ListFirst(f.objects, 3) + ")"
 	}
 	s.marked(mark, color, 6, headline)
-	if f.NotAccepted != "" {
-		s.line(6, "    %s", f.NotAccepted)
+	for _, text := range nonEmpty(f.Acceptance(), f.NotAccepted) {
+		s.line(6, "    %s", text)
 	}
 	evidence := f.evidence()
 	if d == firstObservation && !f.quotes && len(f.parts) > 0 {

@@ -39,7 +39,7 @@ func TestEveryOutputRanksWarningsWithFailures(t *testing.T) {
 	)
 	var ranked []string
 	for _, problem := range []string{
-		"the unseal keys", "the backup", "the disruption budget", "the listener", "the root token", "the audit device", "the namespace",
+		"the listener", "the root token", "the audit device", "the unseal keys", "the backup", "the disruption budget", "the namespace",
 	} {
 		ranked = append(ranked, problem, "Correct "+problem+".")
 	}
@@ -66,7 +66,7 @@ func TestEachCauseAppearsOnce(t *testing.T) {
 		warning("OPS-23", Warning{Text: "the same text"}), warning("OPS-26", Warning{Text: "the same text"}),
 	)
 	gomega.NewWithT(t).Expect(textsOf(findingsOf(r), finding.Headline)).To(gomega.Equal([]string{
-		"OPS-19 and OPS-32 warning: the renewal", "ISO-13 failed: the token", "ISO-13 failed: the address",
+		"ISO-13 failed: the token", "ISO-13 failed: the address", "OPS-19 and OPS-32 warning: the renewal",
 		"OPS-23 and OPS-26 warning: the same text",
 	}))
 }
@@ -142,11 +142,11 @@ func TestWhatWasNotTestedIsOneLine(t *testing.T) {
 	denied := Check{ID: "BOOT-08", Status: Inconclusive, Denied: true, Reason: "permission denied"}
 	r := judgedRun(failing("TLS-05", Must, "tls_disable", nil), denied, inapplicableCheck(Skipped), warning("OPS-15", limit))
 	g.Expect(summaryOf(t, r)).NotTo(gomega.ContainSubstring(denied.Reason))
-	g.Expect(summaryOf(t, r)).To(gomega.ContainSubstring("\n    Not tested: BOOT-08; parts of OPS-15.\n"))
+	g.Expect(summaryOf(t, r)).To(gomega.ContainSubstring("\n    Not tested: BOOT-08; parts of 1 check, which the report names.\n"))
 	for i := range 20 {
 		r.Checks = append(r.Checks, warning(fmt.Sprint("ISO-", 10+i), limit))
 	}
-	g.Expect(summaryOf(t, r)).To(gomega.ContainSubstring("\n    Not tested: BOOT-08; parts of 21 checks.\n"))
+	g.Expect(summaryOf(t, r)).To(gomega.ContainSubstring("\n    Not tested: BOOT-08; parts of 21 checks, which the report names.\n"))
 	g.Expect(summaryOf(t, r)).NotTo(gomega.ContainSubstring(limit.Text))
 	g.Expect(strings.Count(verboseSummaryOf(t, r), limit.Text)).To(gomega.Equal(1))
 }

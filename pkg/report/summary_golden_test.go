@@ -36,7 +36,7 @@ func goldenSummary(t *testing.T, name string) string {
 func TestAuditOfATypicalVault(t *testing.T) {
 	g, summary := gomega.NewWithT(t), goldenSummary(t, "audit-typical")
 	expectToFit(t, summary, 50-2) // the run also prints its number of checks, and its error
-	inThisOrder(t, summary, "backup", "root token", "audit device")
+	inThisOrder(t, summary, "plain HTTP", "root token", "vault token revoke", "audit device", "backup")
 
 	for _, path := range []string{"../../README.md", "../../suites/docs/audit.md"} {
 		page, err := os.ReadFile(path)
@@ -51,5 +51,5 @@ func TestAuditOfATypicalVault(t *testing.T) {
 }
 
 func TestAuditOfTheReferenceVault(t *testing.T) {
-	expectToFit(t, goldenSummary(t, "audit-reference"), 15-1) // the run also prints its number of checks
+	expectToFit(t, goldenSummary(t, "audit-reference"), 18-1) // five lines name what was not tested
 }

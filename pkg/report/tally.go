@@ -8,13 +8,14 @@ import (
 // tally counts checks by result.
 type tally struct {
 	Passed, Failed, Skipped, Inconclusive, All int
-	// Inapplicable counts the checks that do not apply to the target. They are not included in Skipped.
-	Inapplicable int
+	// Inapplicable counts the checks that do not apply to the target, and Untested those that apply but that the run
+	// had no means to test. They are not included in Skipped.
+	Inapplicable, Untested int
 	// Blocked counts the checks whose result follows from another check's. They are in no other count.
 	Blocked int
 }
 
-func tallyOf(checks []Check) tally {
+func (r *Report) tallyOf(checks []Check) tally {
 	var t tally
 	for _, c := range checks {
 		t.All++
@@ -25,6 +26,8 @@ func tallyOf(checks []Check) tally {
 			t.Blocked++
 		case c.Status == Failed:
 			t.Failed++
+		case r.leftUntested(c):
+			t.Untested++
 		case !c.applicable():
 			t.Inapplicable++
 		case c.Status == Skipped:
@@ -36,16 +39,19 @@ func tallyOf(checks []Check) tally {
 	return t
 }
 
-// Asked counts the checks that apply to the target.
-func (t tally) Asked() int { return t.All - t.Inapplicable }
-
-// String lists the nonzero counts, such as "12 passed, 1 failed".
+// String lists the total and the nonzero counts, such as "12 of 13 passed, 1 failed".
 func (t tally) String() string {
 	if t.All == 0 {
 		return "no check was run"
 	}
+	return strings.Join(nonEmpty(fmt.Sprintf("%d of %d passed", t.Passed, t.All), t.others()), ", ")
+}
+
+// others lists the counts of the checks that did not pass.
+func (t tally) others() string {
 	return countsOf([]counted{
-		{t.Passed, "passed"}, {t.Failed, "failed"}, {t.Blocked, Blocked}, {t.Inconclusive, "inconclusive"}, {t.Skipped, "skipped"}, {t.Inapplicable, NotApplicable},
+		{t.Failed, "failed"}, {t.Blocked, Blocked}, {t.Inconclusive, "inconclusive"}, {t.Skipped, "skipped"},
+		{t.Untested, Untested}, {t.Inapplicable, NotApplicable},
 	})
 }
 

@@ -12,13 +12,13 @@ import (
 type tile struct{ Name, Value, Note, Tone string }
 
 func tilesOf(r *Report, t tally, c *chart) []tile {
-	tiles := []tile{{Name: "Checks passed", Value: fmt.Sprintf("%d of %d", t.Passed, t.Asked()), Note: t.String()}}
+	tiles := []tile{{Name: "Checks passed", Value: fmt.Sprintf("%d of %d", t.Passed, t.All), Note: t.others()}}
 	switch {
 	case t.All == 0:
 		tiles[0].Value, tiles[0].Tone = "none", "bad"
 	case t.Failed+t.Blocked > 0:
 		tiles[0].Tone = "bad"
-	case t.Passed > 0 && t.Passed == t.Asked():
+	case t.Passed > 0 && t.Passed == t.All-t.Inapplicable:
 		tiles[0].Tone = "good"
 	}
 	if len(r.Faults) > 0 {

@@ -49,24 +49,23 @@ func untestedOf(r *Report) (lines []string) {
 	}
 	var entirely, partly, parts []string
 	for _, c := range inOrder(r.judged().Checks) {
-		limited := len(c.Excused) > 0 || slices.ContainsFunc(c.TypedWarnings(), func(w Warning) bool { return w.NotTested })
 		switch {
 		case includes(groups, c.ID):
-		case c.ID == backupCheck && !c.applicable() && (limited || len(c.Omitted) > 0):
+		case c.ID == backupCheck && r.leftUntested(c):
 			lines = append(lines, "Not tested: a restore from your backup. Run `vaultproof drill`.")
 		case c.Status != Passed && c.Status != Failed:
-			if limited || c.applicable() || includes(r.LeftOut, c.ID) {
-				entirely = append(entirely, c.ID)
+			if c.applicable() || r.leftUntested(c) {
+				entirely = append(entirely, c.subject())
 			}
-		case limited || len(c.Omitted) > 0 || len(c.Coverage) > 0:
+		case c.limited():
 			partly = append(partly, c.ID)
 		}
 	}
 	if len(entirely) > 0 {
-		parts = append(parts, listOrCount(entirely))
+		parts = append(parts, english.JoinFirst(entirely, "; ", mostNamed))
 	}
 	if len(partly) > 0 {
-		parts = append(parts, "parts of "+listOrCount(partly))
+		parts = append(parts, "parts of "+english.Count(len(partly), "check")+", which the report names")
 	}
 	if len(parts) > 0 {
 		lines = append(lines, "Not tested: "+strings.Join(parts, "; ")+".")
@@ -78,12 +77,40 @@ func includes(groups []LeftOut, id string) bool {
 	return slices.ContainsFunc(groups, func(l LeftOut) bool { return slices.Contains(l.Checks, id) })
 }
 
-// listOrCount lists the IDs of checks, or counts them if they would take more than half of a line.
-func listOrCount(ids []string) string {
-	if list := english.List(ids); len(list) <= referenceWidth/2 {
-		return list
+// mostNamed limits the untested checks that are named with the verdict.
+const mostNamed = 6
+
+// Untested replaces NotApplicable in texts, for a check that was left untested.
+const Untested = "not tested"
+
+// limited reports whether the check states that it did not examine everything.
+func (c Check) limited() bool {
+	return len(c.Excused)+len(c.Omitted)+len(c.Coverage) > 0 ||
+		slices.ContainsFunc(c.TypedWarnings(), func(w Warning) bool { return w.NotTested })
+}
+
+// leftUntested reports whether a check is Inapplicable only because the run had no means to test it.
+func (r *Report) leftUntested(c Check) bool {
+	return !c.applicable() && (c.limited() || includes(r.LeftOut, c.ID) || includes(r.Untested, c.ID))
+}
+
+// DisplayOutcome is [Check.Outcome] for people: it can also be Untested. Programs read Outcome, so that keeps its values.
+func (c Check) DisplayOutcome() string { return new(Report).outcomeOf(c) }
+
+// outcomeOf also knows the checks that the run left out.
+func (r *Report) outcomeOf(c Check) string {
+	if r.leftUntested(c) {
+		return Untested
 	}
-	return english.Count(len(ids), "check")
+	return c.Outcome()
+}
+
+// subject states what the check tests.
+func (c Check) subject() string {
+	if c.Title == "" {
+		return c.ID
+	}
+	return "whether " + c.Title + " (" + c.ID + ")"
 }
 
 // limitsOf returns why checks were left out, and the warnings and omissions with which checks state what they did not
@@ -96,12 +123,17 @@ func limitsOf(r *Report) []string {
 	for _, c := range inOrder(r.Checks) {
 		for _, w := range c.TypedWarnings() {
 			if w.NotTested {
-				limits.group(w.Text, c.ID)
+				limits.group(w.Text, c.subject())
 			}
 		}
+		if len(c.Excused) > 0 && len(c.Warnings) == 0 {
+			limits.group("an audit may not "+english.List(c.Excused), c.subject())
+		}
 		for _, omitted := range c.Omitted {
-			limits.group("not checked: "+omitted, c.ID)
+			limits.group("not checked: "+omitted, c.subject())
 		}
 	}
-	return textsOf(limits.reasons, func(text string) string { return sentence(english.List(limits.ids[text]) + ": " + text) })
+	return textsOf(limits.reasons, func(text string) string {
+		return sentence(Capitalized(strings.Join(limits.ids[text], "; ")) + ": " + text)
+	})
 }

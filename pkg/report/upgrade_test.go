@@ -70,7 +70,7 @@ func TestUpgradeReportEscapesNames(t *testing.T) {
 	token := "hvs." + strings.Repeat("a_B3", 24)
 	r.Checks[2].Findings[0].Observed = []string{"<script>x</script> @team [a](b)\n# heading " + token}
 	files := upgradeFiles(t, r)
-	g.Expect(files[MarkdownFile]).NotTo(MatchRegexp(`<script>|@team|\[a\]\(|\n# heading`))
+	g.Expect(files[MarkdownFile]).NotTo(MatchRegexp(`<script>| @team|\[a\]\(|\n# heading`))
 	g.Expect(files[HTMLFile]).NotTo(ContainSubstring("<script>x"))
 	for name, text := range files {
 		g.Expect(text).NotTo(ContainSubstring("B3a"), name)

@@ -213,12 +213,12 @@ func withoutResult(r *Report) []string {
 	return open.sentences("was", "were")
 }
 
-// inapplicable lists the checks that do not apply to the target, except those that LeftOut explains.
+// inapplicable lists the checks that do not apply to the target, except those that were only left untested.
 func inapplicable(r *Report) []string {
 	var notRequested gaps
 	for _, c := range inOrder(r.Checks) {
 		// A check that was left out for lack of access explains that in its warning.
-		if !c.applicable() && !blocks(r, c) && !includes(r.LeftOut, c.ID) && len(c.Excused) == 0 && !slices.Contains(c.Warnings, c.Reason) {
+		if !c.applicable() && !blocks(r, c) && !r.leftUntested(c) && !slices.Contains(c.Warnings, c.Reason) {
 			notRequested.group("not applicable to this Vault: "+reasonOf(c), c.ID)
 		}
 	}

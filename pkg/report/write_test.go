@@ -274,9 +274,9 @@ func TestInapplicableChecksAreShownAsNotApplicable(t *testing.T) {
 		text  string
 		wants []string
 	}{
-		"the terminal": {terminal.String(), []string{fmt.Sprintf("%d passed, 1 not applicable", all), "RES-07 is not applicable to this Vault: its storage is consul."}},
+		"the terminal": {terminal.String(), []string{fmt.Sprintf("%d of %d passed, 1 not applicable", all, all+1), "RES-07 is not applicable to this Vault: its storage is consul."}},
 		"the page": {page, []string{
-			fmt.Sprintf("%d of %d checks passed", all, all), "Not applicable 1", "· not applicable",
+			fmt.Sprintf("%d of %d checks passed", all, all+1), "Not applicable 1", "· not applicable",
 			"consul (sys/seal-status of vault-0)", "unknown (no pod responds)", "ingressyes",
 		}},
 	} {
@@ -314,7 +314,7 @@ func TestSummary(t *testing.T) {
 	if err := Summary(&b, r); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"NOT CERTIFIED", "RES-05 failed: the outage lasted 11.24 s", "10 passed, 2 failed, 1 inconclusive, 1 skipped",
+	for _, want := range []string{"NOT CERTIFIED", "RES-05 failed: the outage lasted 11.24 s", "10 of 14 passed, 2 failed, 1 inconclusive, 1 skipped",
 		"process-kill ×1", filepath.Join(dir, HTMLFile), "seed 20261123"} {
 		if !strings.Contains(b.String(), want) {
 			t.Errorf("the summary lacks %q:\n%s", want, b.String())

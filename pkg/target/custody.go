@@ -249,8 +249,8 @@ func (r *runnerTokens) Token() (*oauth2.Token, error) {
 	return &oauth2.Token{AccessToken: got.Status.Token, TokenType: "Bearer", Expiry: got.Status.ExpirationTimestamp.Time}, nil
 }
 
-// ErrNoCustody means that the target has no key store.
-var ErrNoCustody = errors.New("the target has no key store")
+// ErrNoCustody means that the target has no key store, or that the run cannot use it.
+var ErrNoCustody = errors.New("no key store is available to this run")
 
 // Secret reads the latest version of "<prefix>-<suffix>" from the key store. Never log the result; the error is safe
 // to log.

@@ -133,7 +133,7 @@ func containerViolation(template corev1.PodTemplateSpec, c corev1.Container) vio
 	// With the capability, the image starts. The capability is then the violation, whatever the version is.
 	canLock := slices.Contains(added, "IPC_LOCK") || slices.Contains(added, "ALL") || failed["privileged"] != nil
 	if err := target.Startable(c.Image); err != nil && !canLock {
-		add(err.Error(), common.Of("image"))
+		add("a newer image ("+err.Error()+")", common.Of("image"))
 	}
 	return v
 }

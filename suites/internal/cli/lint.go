@@ -164,6 +164,6 @@ func (c *Call) writeAccepted(r *report.Report) error {
 	if err != nil {
 		return coded{err, exitUsage}
 	}
-	_, _ = fmt.Fprintf(c.stderr, "Findings recorded in %s: %d. Pass that file with --accepted to fail only on new findings.\n", path, n)
+	_, _ = fmt.Fprintf(c.stderr, "Findings recorded in %s: %d. Set each owner and reason, then pass the file with --accepted.\n", path, n)
 	return nil
 }

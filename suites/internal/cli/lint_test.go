@@ -4,8 +4,11 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
+
+	"github.com/vaultproof/vaultproof/pkg/testkit/testaccepted"
 )
 
 func TestLint(t *testing.T) {
@@ -31,6 +34,7 @@ func TestLint(t *testing.T) {
 		{[]string{broken, "-o", "markdown"}, 1, "| error | OPS-10 |"},
 		{[]string{broken, "-o", "sarif"}, 1, `"ruleId": "OPS-10"`},
 		{[]string{broken, "--write-accepted", accepted}, 1, "FAILED"},
+		{[]string{broken, "--accepted", accepted}, 1, "generated owner or reason"},
 		{[]string{broken, "--accepted", accepted, "--base", validYAML, "-o", "json"}, 0, `"id": "immutable-fields"`},
 		{[]string{validYAML, "--to", "2.0.5"}, 0, "upgrade from 2.0.4 to 2.0.5"},
 		{[]string{broken, "--fail-on", "data"}, 0, "warning OPS-10"},
@@ -44,6 +48,9 @@ func TestLint(t *testing.T) {
 		{[]string{"-", "--base", "-"}, 2, "standard input cannot be both"},
 		{[]string{validYAML, "--base", "absent.yaml"}, 2, "--base: absent.yaml does not exist"},
 	} {
+		if c.code == 0 && slices.Contains(c.args, "--accepted") {
+			testaccepted.Review(t, accepted)
+		}
 		var stdout, stderr strings.Builder
 		err := Run(t.Context(), append([]string{"lint"}, c.args...), &stdout, &stderr)
 		got := stdout.String()

@@ -55,7 +55,7 @@ func (c *Call) commandTree() *cobra.Command {
 	addGroup(root, "Test a Vault:", append(c.jobCommands(), c.lintCommand(), c.certifyCommand())...)
 	addGroup(root, "Prepare, inspect and upgrade a Vault:", c.setupCommand(), c.describeCommand(), c.leakscanCommand(),
 		c.upgradeCommand(), c.recoverCommand())
-	addGroup(root, "Work with results:", c.explainCommand(), c.retrieveCommand(), c.rejudgeCommand(), c.verifyCommand())
+	addGroup(root, "Work with results:", c.explainCommand(), c.historyCommand(), c.retrieveCommand(), c.rejudgeCommand(), c.verifyCommand())
 	addGroup(root, "Deploy the hardened Vault to your cluster:", c.deployCommand(), c.migrateCommand(), c.removeCommand(), c.imagesCommand())
 	addGroup(root, "Manage the local kind cluster:", append(c.kindCommands(), c.plainCommands()...)...)
 	root.AddCommand(c.versionCommand())

@@ -113,6 +113,8 @@ func (b *builder) severityOf(f Finding) (severity Severity, acceptance string) {
 		return severity, plain(fmt.Sprintf("the acceptance by %s expired after %s", a.Owner, a.Until))
 	case found:
 		return Accepted, plain(a.String())
+	case slices.ContainsFunc(b.judged.Accepted, func(a report.Acceptance) bool { return a.Check == f.Check && a.Unreviewed }):
+		return severity, "its entry still has the generated owner or reason"
 	case slices.ContainsFunc(b.judged.Accepted, func(a report.Acceptance) bool { return a.Check == f.Check }):
 		return severity, fmt.Sprintf("no acceptance of %s covers this cause on this object", f.Check)
 	}

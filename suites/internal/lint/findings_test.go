@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testaccepted"
 )
 
 // recordedFindings writes the findings of manifests as --write-accepted does.
@@ -17,7 +18,7 @@ func recordedFindings(t *testing.T, text string) string {
 	if _, err := report.WriteAccepted(path, run(t, text, Options{}).Report(), time.Now()); err != nil {
 		t.Fatal(err)
 	}
-	return path
+	return testaccepted.Review(t, path)
 }
 
 // outline returns the severity and the check of each finding, and the checks of its related ones.

@@ -30,7 +30,7 @@ func TestFormats(t *testing.T) {
 			"vault.yaml:17: error TLS-05: Vault serves plain HTTP\n    ConfigMap vault-config, from example/templates/config.yaml\n",
 			"Blocks TLS-01, TLS-06", "warning ISO-03", "Accepted by platform", "ISO-06: whether the CNI", "RES-01", "FAILED: 1 error, 1 warning, 1 accepted",
 		}},
-		"markdown": {result.WriteMarkdown, []string{"## vaultproof lint: FAILED", "| error | TLS-05 | vault.yaml:17<br>", `tls\_disable`, "<summary>Not checked"}},
+		"markdown": {result.WriteMarkdown, []string{"## vaultproof lint: FAILED", "| error | TLS-05 | vault.yaml:17<br>", "tls_disable", "<summary>Not checked"}},
 		"github": {result.WriteGitHub, []string{
 			"::error file=vault.yaml,line=17,title=TLS-05%3A Vault serves plain HTTP::", "::warning file=", "\n::notice file=",
 		}},

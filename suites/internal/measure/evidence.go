@@ -22,9 +22,6 @@ import (
 )
 
 const (
-	// evidenceDir is the directory in the artifacts for the records of tests. They certify nothing, so they are kept apart
-	// from the runs, their history and the link "latest".
-	evidenceDir = "tests"
 	// testRow identifies the test among the checks of its report.
 	testRow = "TEST"
 	// evidenceTimeout limits reading Vault's logs, which also happens after an interrupt.
@@ -134,7 +131,7 @@ func fileName(text string) string {
 
 // createDirectory returns the absolute path of a new directory, whose name sorts by time and shows the test.
 func createDirectory(artifacts, runID, test string) (string, error) {
-	dir, err := filepath.Abs(filepath.Join(artifacts, evidenceDir, fileName(strings.TrimPrefix(runID, "test-")+"-"+test)))
+	dir, err := filepath.Abs(filepath.Join(artifacts, report.TestsDir, fileName(strings.TrimPrefix(runID, "test-")+"-"+test)))
 	if err == nil {
 		err = os.MkdirAll(dir, 0o700)
 	}

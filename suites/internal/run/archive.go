@@ -97,7 +97,7 @@ func (a *archive) writeAccepted(r *report.Report) error {
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(a.plan.opts.Out, "Findings recorded in %s: %d. Pass that file with --accepted to fail only on new findings.\n",
+	_, err = fmt.Fprintf(a.plan.opts.Out, "Findings recorded in %s: %d. Set each owner and reason, then pass the file with --accepted.\n",
 		a.plan.opts.WriteAccepted, n)
 	return err
 }

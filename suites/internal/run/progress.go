@@ -54,6 +54,8 @@ type progress struct {
 type progressOptions struct {
 	verbose bool // every check gets a line
 	target  report.Target
+	// selected is the total that the summary states.
+	selected int
 }
 
 // watch starts reporting the progress of the checks.
@@ -67,7 +69,11 @@ func watch(out io.Writer, checks []registered, takes map[string]time.Duration, o
 	if t := opts.target; t.Namespace != "" {
 		where = bounded.Printable(fmt.Sprintf(" (namespace %s, cluster %s)", t.Namespace, t.Cluster))
 	}
-	p.printLine("%s, about %s%s", english.Count(len(checks), "check"), minutes(p.remaining(time.Now())), where)
+	count := english.Count(len(checks), "check")
+	if opts.selected > len(checks) {
+		count = fmt.Sprintf("%d of %d checks", len(checks), opts.selected)
+	}
+	p.printLine("%s, about %s%s", count, minutes(p.remaining(time.Now())), where)
 	p.stopRefresh = every(time.Second, p.refresh)
 	return p
 }
@@ -269,11 +275,11 @@ func tally(checks []report.Check) string {
 		if c.Status == report.Passed {
 			passed++
 		} else {
-			others[c.Outcome()] = append(others[c.Outcome()], c.ID)
+			others[c.DisplayOutcome()] = append(others[c.DisplayOutcome()], c.ID)
 		}
 	}
 	text := fmt.Sprintf("%d of %s passed so far", passed, english.Count(len(checks), "check"))
-	order := []string{string(report.Failed), string(report.Inconclusive), string(report.Skipped), report.Blocked, report.NotApplicable}
+	order := []string{string(report.Failed), string(report.Inconclusive), string(report.Skipped), report.Blocked, report.Untested, report.NotApplicable}
 	for _, status := range order {
 		if ids := others[status]; len(ids) > 0 {
 			slices.Sort(ids)

@@ -42,7 +42,7 @@ func TestEveryOutputNamesTheUntestedFaults(t *testing.T) {
 	for _, name := range []string{report.HTMLFile, report.MarkdownFile} {
 		content, err := os.ReadFile(filepath.Join(s.recorder.dir, name))
 		g.Expect(err).NotTo(HaveOccurred())
-		outputs[name] = strings.ReplaceAll(string(content), "\\`", "`")
+		outputs[name] = strings.NewReplacer("<code>", "`", "</code>", "`").Replace(string(content))
 	}
 	for where, output := range outputs {
 		output = strings.Join(strings.Fields(output), " ")

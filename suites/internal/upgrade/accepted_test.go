@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testaccepted"
 )
 
 func TestAnAcceptanceCoversOnlyItsHit(t *testing.T) {
@@ -23,7 +24,7 @@ func TestAnAcceptanceCoversOnlyItsHit(t *testing.T) {
 	if _, err := report.WriteAccepted(path, result(known).Report(), time.Now()); err != nil {
 		t.Fatal(err)
 	}
-	written, err := report.LoadAccepted(path, []string{change.ID}, "")
+	written, err := report.LoadAccepted(testaccepted.Review(t, path), []string{change.ID}, "")
 	if err != nil {
 		t.Fatal(err)
 	}

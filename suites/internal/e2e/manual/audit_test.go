@@ -24,7 +24,7 @@ func audit(t *testing.T, term *terminal, _ *reference.Vault) {
 	NewWithT(t).Expect(term.report("latest").Verdict).To(Equal(report.Certified))
 	// The reference Vault leaves its snapshots on a PVC.
 	NewWithT(t).Expect(unwrap(output)).To(And(ContainSubstring("never leave the cluster"), ContainSubstring("Run `vaultproof drill`")))
-	expectToFit(t, output, 19)
+	expectToFit(t, output, 26) // five lines name what was not tested
 }
 
 // TestAuditOfATypicalVault uses the chart's defaults, a transit seal and the initial root token. Its report is the source
@@ -43,7 +43,7 @@ func TestAuditOfATypicalVault(t *testing.T) {
 	token := testutil.WriteFile(t, filepath.Join(t.TempDir(), "token"), vault.Token)
 
 	run := harness.Certify(t, harness.Reports(t, t.Name()), "--profile", "audit", "-n", vault.Namespace(), "--token-file", token).Run()
-	expectToFit(t, run.Output(), 50)
+	expectToFit(t, run.Output(), 54)
 	for _, risk := range []string{"audit device", "backup", "root token"} {
 		NewWithT(t).Expect(unwrap(run.Output())).To(ContainSubstring(risk))
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/vaultproof/vaultproof/fixtures/e2e/harness"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testaccepted"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/granted"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/shape"
 )
@@ -37,7 +38,7 @@ func gateAPullRequest(t *testing.T, deployed *shape.Vault, vault *target.Target,
 	if version == "2.0.1" {
 		accepted = filepath.Join(dir, "accepted.yaml")
 		harness.Command(t, "lint", "--base", base, "--write-accepted", accepted, next).Run()
-		g.Expect(accepted).To(BeARegularFile())
+		testaccepted.Review(t, accepted)
 	}
 	script, err := filepath.Abs("../../../../deploy/pull-request/run.sh")
 	harness.Must(t, err)

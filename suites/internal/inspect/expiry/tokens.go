@@ -78,7 +78,7 @@ func OwnToken(t walk.Token, status sidecar.Status, maxTTL time.Duration, now tim
 	if t.Expires.IsZero() {
 		return result
 	}
-	row := report.Expiry{Kind: "token", Name: describe(t) + ", the token of this run", At: t.Expires, Detail: unlessRenewed}
+	row := report.Expiry{Kind: "token", Name: describe(t) + ", the token of this run", At: t.Expires, Detail: unlessRenewed, OfRun: true}
 	switch end, why := lastValid(t, maxTTL); {
 	case end.IsZero():
 		row.At, row.Detail = renewal(t, status, now)

@@ -33,6 +33,11 @@ func chatText(m Message, verdict string, reasons []string) string {
 		section("Reasons:", reasons)
 	}
 	lines = append(lines, riskLines(m.Risks)...)
+	var accepted []string
+	for _, a := range m.Accepted {
+		accepted = append(accepted, a.Check+" is "+a.String())
+	}
+	section("Accepted:", accepted)
 	if m.Previous != "" && len(m.Changes) == 0 {
 		lines = append(lines, "No result or version has changed since the last run.")
 	}

@@ -44,6 +44,8 @@ type Message struct {
 	// Risks are the causes of failures and warnings, in the order of the summary. Failed and Warnings follow that order.
 	Risks  []report.Risk `json:"risks,omitempty"`
 	Failed []Failed      `json:"failed"`
+	// Accepted are the acceptances that the verdict depends on.
+	Accepted []report.Acceptance `json:"accepted,omitempty"`
 	// Warnings do not affect the verdict. Samples names the checks that examined only a sample.
 	Warnings []report.Warning `json:"warnings,omitempty"`
 	Samples  []string         `json:"samples,omitempty"`
@@ -76,6 +78,7 @@ func message(r *report.Report, earlier []*report.Report, page string) Message {
 		Reasons: append([]string{}, r.Reasons...), Failed: []Failed{}, Report: page,
 		VaultBuild: r.Target.VaultBuild, Categories: r.CategoryResults(), Conditions: r.Conditions, LeftOut: r.LeftOut,
 		Warnings: r.Warnings(), Samples: r.Samples(), Slowdowns: r.Slowdowns(), Scope: r.Scope(),
+		Accepted: r.Outcomes().Accepted,
 	}
 	for _, c := range r.Checks {
 		if c.Status == report.Failed {

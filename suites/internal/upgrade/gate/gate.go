@@ -167,7 +167,7 @@ func (g *gate) testCluster(ctx context.Context) {
 		g.report.Broken = upgrade.Why(err)
 		return
 	}
-	g.report.Target = report.Target{Cluster: vault.ClusterName, Namespace: vault.Namespace}
+	g.report.Target = report.Target{Cluster: vault.ClusterName, Context: vault.Cluster.Context, Namespace: vault.Namespace}
 	g.Rehearsal.To, g.Rehearsal.Registry = g.Check.To, g.Check.Registry
 
 	// The check is short and may answer NO, so it runs even if the rehearsal cannot.

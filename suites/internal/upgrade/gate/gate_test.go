@@ -16,6 +16,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/testkit/testaccepted"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rehearse"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/runbook"
@@ -276,7 +277,7 @@ func acceptAll(t *testing.T, r Result) []report.Acceptance {
 	g.Expect(report.WriteAccepted(path, r.Report, time.Now())).To(BeNumerically(">", 0))
 	changes, err := upgrade.Changes("")
 	g.Expect(err).NotTo(HaveOccurred())
-	accepted, err := upgrade.LoadAccepted(path, changes)
+	accepted, err := upgrade.LoadAccepted(testaccepted.Review(t, path), changes)
 	g.Expect(err).NotTo(HaveOccurred())
 	return accepted
 }

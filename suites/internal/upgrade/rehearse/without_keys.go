@@ -19,7 +19,7 @@ const LimitedNotice = "The comparison is limited to what your token may do. With
 func (r *Result) Accept(all []report.Acceptance) {
 	atStart := report.Report{Ended: r.started}
 	r.accepted = slices.DeleteFunc(slices.Clone(all), func(a report.Acceptance) bool {
-		return a.Check != upgrade.RehearseKeysID || atStart.Expired(a)
+		return a.Check != upgrade.RehearseKeysID || a.Unreviewed || atStart.Expired(a)
 	})
 }
 

@@ -240,7 +240,7 @@ func prepare(ctx context.Context, v *measure.Vault, r *Result, s *set, opts Opti
 		return nil, err
 	}
 	u.roller.gate = l.gate
-	acceptsStart := func(a report.Acceptance) bool { return a.Check == upgrade.NextStartID }
+	acceptsStart := func(a report.Acceptance) bool { return a.Check == upgrade.NextStartID && !a.Unreviewed }
 	override := opts.Force || slices.ContainsFunc(r.Check.Report().Accepted, acceptsStart)
 	overridden, err := l.gate.checkBeforeStart(ctx, members, override)
 	if err != nil {

@@ -1,0 +1,38 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"github.com/vaultproof/vaultproof/pkg/report"
+)
+
+func (c *Call) historyCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:   "history DIR",
+		Short: "Build one page from the reports of all your Vaults",
+		Long: `Build DIR/history.html, with one row for each Vault, from the runs in DIR and up to two levels of subdirectories.
+
+Exit codes: 0 the page was built, 2 DIR has no reports, 3 the page could not be written.`,
+		Example: "  vaultproof history reports",
+		Args:    oneArg("directory", "artifacts"),
+		RunE:    c.action(func(context.Context) error { return c.history(c.args[0]) }),
+	}
+}
+
+func (c *Call) history(dir string) error {
+	if err := report.WriteHistory(dir); err != nil {
+		return coded{err, exitInfrastructure}
+	}
+	page := filepath.Join(dir, report.HistoryFile)
+	if _, err := os.Stat(page); errors.Is(err, fs.ErrNotExist) {
+		return coded{fmt.Errorf("%s has no reports: name the directory that contains the directories of the runs", dir), exitInconclusive}
+	}
+	return c.printValue("History: "+page, nil)
+}
