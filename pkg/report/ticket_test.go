@@ -85,7 +85,7 @@ func TestMarkdownReadsAsPlainText(t *testing.T) {
 		"set VAULT_CACERT for https://vault:8200.": "set VAULT_CACERT for `https://vault:8200`.",
 		"run `vault token revoke -self`, @jane":    "run `vault token revoke -self`, `@jane`",
 		"_a_ `<b>` `a|b` [c](d)":                   "\\_a\\_ \\`&lt;b&gt;` `a&#124;b\\` \\[c\\](d)",
-		"with http://, which": "with `http://`, which",
+		"with http://, which":                      "with `http://`, which",
 		"`a``@b`":                                  "`a`\\`@<!-- -->b\\`",
 	} {
 		NewWithT(t).Expect(EscapeMarkdown(input)).To(Equal(want))
