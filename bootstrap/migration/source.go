@@ -17,6 +17,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hashicorp/vault/api"
 	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/vaultproof/vaultproof/bootstrap/internal/seal"
@@ -102,11 +103,11 @@ func Inspect(archive io.ReaderAt, keys seal.Keys) (*Source, error) {
 // Keys returns a set of the keys that unseals the snapshot. It shares their memory.
 func (s *Source) Keys() [][]byte { return s.keys }
 
-// AuditOptions returns the options of each audit device, by its path.
-func (s *Source) AuditOptions() map[string]map[string]string {
-	all := map[string]map[string]string{}
+// AuditDevices returns the audit devices by their paths, as Vault's API would.
+func (s *Source) AuditDevices() map[string]*api.Audit {
+	all := map[string]*api.Audit{}
 	for _, device := range s.auditDevices {
-		all[device.Path] = device.Options
+		all[device.Path] = &api.Audit{Type: device.Type, Options: device.Options}
 	}
 	return all
 }

@@ -17,7 +17,7 @@ var (
 		cp mv rm ln find xargs mkdir touch chmod chown head tail sort wc cut tr tee du stat basename grep jq awk sed tar gzip
 		xz zstd sha256sum gpg age vault bao consul etcdctl pg_dump pg_basebackup mysqldump mariadb-dump mongodump curl wget`)
 	// sendsFile matches an upload with curl or wget, or with a program that find or xargs runs.
-	sendsFile = regexp.MustCompile(`\s(-T|--upload-file|-F|--form|--data-binary|--post-file|--body-file)\b|\b(s3|gs)://|\b(rclone|scp)\s`)
+	sendsFile = regexp.MustCompile(`\s(-[a-zA-Z]*[TF]|--upload-file|--form|--data-binary|--post-file|--body-file)\b|\s["']?@|\b(s3|gs)://|\b(rclone|scp)\s`)
 )
 
 // localDestination describes where a pod leaves its backups if they provably stay in the cluster, and lists the PVCs among

@@ -24,6 +24,8 @@ func TestBackupsThatStayInTheCluster(t *testing.T) {
 		"a second local job":    {container: script(""), volumes: claim, other: "command: [ls]", want: "PersistentVolumeClaim snaps"},
 		"NFS":                   {container: script(""), volumes: "{name: d, nfs: {server: nas, path: /}}"},
 		"an upload":             {container: script("aws s3 sync /d $BUCKET"), volumes: claim},
+		"combined flags":        {container: script("curl -fsST /d/1 $URL"), volumes: claim},
+		"a file as data":        {container: script("curl -X PUT -d @/d/1 $URL"), volumes: claim},
 		"an upload with curl":   {container: script("curl -T /d/1 $URL"), volumes: claim},
 		"a script of the image": {container: script("/ship.sh"), volumes: claim},
 		"an uploading sidecar":  {container: script("") + "}, {image: uploader", volumes: claim},

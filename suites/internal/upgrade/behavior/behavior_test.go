@@ -283,3 +283,21 @@ func TestAnUnreadableSecretFailsABackup(t *testing.T) {
 	g.Expect(deleted.Broken).To(BeEmpty())
 	g.Expect(deleted.Compared).To(BeEmpty())
 }
+
+func TestSecretsBelowManyFoldersAreRead(t *testing.T) {
+	root := testvault.Start(t).Root()
+	testutil.Must(t, root.Sys().Mount("teams", &api.MountInput{Type: "kv"}))
+	for team := range 2 * maxFolders {
+		_, err := root.Logical().Write(fmt.Sprintf("teams/%d/app/db", team), body{"a": "b"})
+		testutil.Must(t, err)
+	}
+	baseline, err := Record(t.Context(), root, nil, time.Hour)
+	testutil.Must(t, err)
+	var requests []string
+	for _, p := range baseline.probes {
+		for _, o := range p.observed {
+			requests = append(requests, o.request)
+		}
+	}
+	NewWithT(t).Expect(requests).To(ContainElement(MatchRegexp(`^GET /v1/teams/\d+/app/db$`)))
+}

@@ -39,21 +39,29 @@ func (a *accessRecorder) kv(mount string, versioned bool) {
 	}})
 }
 
-// kvSecrets lists the secrets in the first maxFolders folders.
+// kvSecrets lists the secrets in maxFolders folders. It takes the oldest and the newest folder that it has seen in turn,
+// so that it reaches secrets even below hundreds of folders.
 func (r *recorder) kvSecrets(root string) (names []string) {
-	folders := []string{""}
-	for i := 0; i < min(len(folders), maxFolders) && !r.late(); i++ {
-		for _, key := range r.list(root + folders[i]) {
+	pending, listed := []string{""}, 0
+	for ; listed < maxFolders && len(pending) > 0 && !r.late(); listed++ {
+		next := listed % 2 * (len(pending) - 1)
+		folder := pending[next]
+		pending = slices.Delete(pending, next, next+1)
+		got := r.inspect(request{method: methodList, path: root + folder})
+		if got.code == http.StatusInternalServerError {
+			r.omitted = append(r.omitted, Omission{What: "the secrets in " + root + folder, Why: "Vault cannot list them", Blocks: true})
+		}
+		for _, key := range dataOf[struct{ Keys []string }](got).Keys {
 			switch {
 			case key == "/" || key == ownName:
 			case strings.HasSuffix(key, "/"):
-				folders = append(folders, folders[i]+key)
+				pending = append(pending, folder+key)
 			default:
-				names = append(names, folders[i]+key)
+				names = append(names, folder+key)
 			}
 		}
 	}
-	r.cover("kv folders", min(len(folders), maxFolders), len(folders))
+	r.cover("kv folders", listed, listed+len(pending))
 	return names
 }
 

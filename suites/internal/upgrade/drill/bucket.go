@@ -10,6 +10,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -57,7 +58,7 @@ func fromBucket(ctx context.Context, text string) (*rehearse.Archive, error) {
 	}
 	var newest object
 	err = list(ctx, l, func(o object) {
-		if !strings.HasSuffix(o.name, "/") && (newest.name == "" || l.compare(o, newest) > 0) { // a slash marks a folder
+		if l.selects(o) && (newest.name == "" || l.compare(o, newest) > 0) {
 			newest = o
 		}
 	})
@@ -70,12 +71,20 @@ func fromBucket(ctx context.Context, text string) (*rehearse.Archive, error) {
 	return receive(ctx, l.scheme+"://"+l.bucket+"/"+newest.name, newest.open)
 }
 
+// selects excludes folders, and other objects than the snapshot that the user has named.
+func (l location) selects(o object) bool {
+	return !strings.HasSuffix(o.name, "/") && (path.Ext(l.prefix) != ".snap" || o.name == l.prefix)
+}
+
+// companions are the extensions of the files that a backup job writes next to a snapshot.
+var companions = strings.Fields(".sha1 .sha256 .sha256sum .sha512 .md5 .sig .asc .json .txt .log .tmp .part .partial")
+
 // compare prefers the object that the prefix names, then those in the folder that it names, then snapshots to other
 // files such as checksums, and then the newest.
 func (l location) compare(a, b object) int {
 	rank := func(o object) (rank int) {
-		isSnapshot := slices.Contains([]string{".snap", ".snapshot"}, path.Ext(o.name))
-		for i, holds := range []bool{isSnapshot, strings.HasPrefix(o.name, l.prefix+"/"), o.name == l.prefix} {
+		isData, isSnapshot := !slices.Contains(companions, path.Ext(o.name)), strings.Contains(path.Base(o.name), ".snap")
+		for i, holds := range []bool{isSnapshot, isData, strings.HasPrefix(o.name, l.prefix+"/"), o.name == l.prefix} {
 			if holds {
 				rank += 1 << i
 			}
@@ -85,11 +94,14 @@ func (l location) compare(a, b object) int {
 	return cmp.Or(cmp.Compare(rank(a), rank(b)), a.created.Compare(b.created), cmp.Compare(a.name, b.name))
 }
 
+// amazonRegion excludes the regions of other providers, such as auto, for which the client would contact Amazon.
+var amazonRegion = regexp.MustCompile(`^[a-z]{2,4}(-[a-z]+)+-[0-9]+$`)
+
 // listS3 contacts only the endpoint or the region that the user has set, and takes no credentials from a metadata server.
 func listS3(ctx context.Context, l location, visit func(object)) error {
 	region := cmp.Or(os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"))
 	address := cmp.Or(os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"))
-	if address == "" && region == "" {
+	if address == "" && !amazonRegion.MatchString(region) {
 		return errors.New("set $AWS_REGION for Amazon S3, or $AWS_ENDPOINT_URL for another server")
 	}
 	endpoint, err := url.Parse(cmp.Or(address, "https://s3."+region+".amazonaws.com"))

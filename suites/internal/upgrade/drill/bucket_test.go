@@ -62,10 +62,10 @@ func reasons(r *report.Report) (all string) {
 
 func TestTheNewestBackupIsSelected(t *testing.T) {
 	startCloudStorage(t, "vault/z.snap", "vault/z.snap.1", "vault/2027/01/a 100%.snap", "vault/a.sha256", "vault/new/",
-		"vault-staging/b.snap", "raw/1", "raw/2")
+		"vault-staging/b.snap", "raw/1", "raw/2", "raw/2.sha256", "packed/1.snap", "packed/2.snap.gz", "packed/2.snap.md5")
 	for prefix, want := range map[string]string{
 		"vault": "vault/2027/01/a 100%.snap", "vault/": "vault/2027/01/a 100%.snap", "vault/z.snap": "vault/z.snap",
-		"vault-s": "vault-staging/b.snap", "": "vault-staging/b.snap", "raw": "raw/2",
+		"vault-s": "vault-staging/b.snap", "": "packed/2.snap.gz", "raw": "raw/2", "packed": "packed/2.snap.gz",
 	} {
 		r := withoutCluster(t.Context(), t, "gs://backups/"+prefix, nil)
 		g := NewWithT(t)
@@ -74,11 +74,18 @@ func TestTheNewestBackupIsSelected(t *testing.T) {
 	}
 }
 
+func TestAMissingSnapshotIsNotReplacedByASimilarOne(t *testing.T) {
+	startCloudStorage(t, "nightly.snap.bak")
+	NewWithT(t).Expect(reasons(withoutCluster(t.Context(), t, "gs://backups/nightly.snap", nil))).To(ContainSubstring("none exists"))
+}
+
 func TestNoServerIsContactedUnlessTheUserNamesIt(t *testing.T) {
 	withoutCloudSettings(t)
 	g := NewWithT(t)
 	g.Expect(hasGoogleCredentials()).To(BeFalse())
 	g.Expect(listS3(t.Context(), location{}, nil)).To(MatchError(ContainSubstring("set $AWS_REGION")))
+	g.Expect(amazonRegion.MatchString("auto")).To(BeFalse())
+	g.Expect(amazonRegion.MatchString("us-gov-west-1")).To(BeTrue())
 	for _, invalid := range []string{"https://example.test/a.snap", "s3://", "s3://id:secret@backups/a", "s3://localhost:9000/backups"} {
 		g.Expect(CheckBackup(invalid)).To(MatchError(And(ContainSubstring("s3://BUCKET/PREFIX"), Not(ContainSubstring("secret")))))
 	}

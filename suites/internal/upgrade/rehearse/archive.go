@@ -2,6 +2,7 @@ package rehearse
 
 import (
 	"archive/tar"
+	"bytes"
 	"compress/gzip"
 	"errors"
 	"fmt"
@@ -9,6 +10,8 @@ import (
 	"os"
 	"slices"
 	"time"
+
+	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/vaultproof/vaultproof/bootstrap/migration"
 	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
@@ -63,6 +66,8 @@ func verified(name string, data *spool, err error) (*Archive, error) {
 	switch {
 	case errors.Is(err, snapshot.ErrBad) && data.size == 0:
 		a.defect = fmt.Errorf("%w: it is empty", snapshot.ErrBad)
+	case errors.Is(err, snapshot.ErrBad) && isWrapped(data):
+		return nil, errors.Join(fmt.Errorf("%s is encrypted or compressed again: unpack it, and pipe it to `vaultproof drill -`", name), data.Close())
 	case errors.Is(err, snapshot.ErrBad) && errors.Is(err, io.ErrUnexpectedEOF):
 		a.defect = fmt.Errorf("%w: it is truncated after %d bytes", snapshot.ErrBad, data.size)
 	case errors.Is(err, snapshot.ErrBad):
@@ -71,6 +76,20 @@ func verified(name string, data *spool, err error) (*Archive, error) {
 		return nil, errors.Join(fmt.Errorf("reading %s: %w", name, err), data.Close())
 	}
 	return a, nil
+}
+
+// wrappers start the output of gzip, zstd, xz, zip, age, armored OpenPGP and OpenSSL.
+var wrappers = []string{"\x1f\x8b", "\x28\xb5\x2f\xfd", "\xfd7zXZ", "PK\x03\x04", "age-encryption", "-----BEGIN ", "Salted__"}
+
+// isWrapped reports whether a file that is no snapshot may contain one, and so is no proof of a bad backup.
+func isWrapped(data *spool) bool {
+	var content io.Reader = data.reader()
+	unpacked, err := gzip.NewReader(data.reader())
+	if err == nil { // a snapshot has one layer of gzip
+		content = unpacked
+	}
+	start, _ := io.ReadAll(io.LimitReader(content, 16)) // a truncated file is not wrapped
+	return len(start) == 16 && slices.ContainsFunc(wrappers, func(magic string) bool { return bytes.HasPrefix(start, []byte(magic)) })
 }
 
 // takenAt reads the time from the archive, because a download resets the file's own.
@@ -124,5 +143,10 @@ func (a *Archive) openWith(o *original) error {
 		return nil
 	}
 	o.unseal = slices.Concat(a.source.Keys(), o.unseal) // a copy gets the first keys, and wipe needs all
-	return refuseRawAudit(a.source.AuditOptions())
+	running, err := version.ParseGeneric(o.version)     // Precheck has none
+	if err == nil && running.LessThan(a.source.Version.WithPatch(0)) {
+		return fmt.Errorf("%w, because it is from Vault %s, and Vault %s does not support its data: drill with that version",
+			errUnusable, a.source.Version, o.version)
+	}
+	return checkCopyCanAudit(a.source.AuditDevices())
 }

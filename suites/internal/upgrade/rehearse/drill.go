@@ -24,15 +24,19 @@ func DrillRunID(started time.Time) string {
 	return DrillID + "-" + started.UTC().Format("20060102t150405")
 }
 
-// errRawAudit means that a copy would log what a drill sends and reads.
-var errRawAudit = errors.New("the backup was not used, because the copy would write keys and secrets to its node's disk")
+// errUnusable means that a copy must not or cannot use a backup, which may still be a good one.
+var errUnusable = errors.New("the backup was not used")
 
-// refuseRawAudit takes the options of the audit devices, by path.
-func refuseRawAudit(devices map[string]map[string]string) error {
+// checkCopyCanAudit returns errUnusable if a copy would log plaintext, or could not log at all.
+func checkCopyCanAudit(devices map[string]*api.Audit) error {
 	for _, path := range slices.Sorted(maps.Keys(devices)) {
-		if raw, _ := strconv.ParseBool(devices[path]["log_raw"]); raw {
-			return fmt.Errorf("%w: enable the audit device %s without log_raw, and take a new backup", errRawAudit, path)
+		if raw, _ := strconv.ParseBool(devices[path].Options["log_raw"]); raw {
+			return fmt.Errorf("%w, because the copy would write keys and secrets to its node's disk: "+
+				"enable the audit device %s without log_raw, and take a new backup", errUnusable, path)
 		}
+	}
+	if err := checkAuditDevices(devices); err != nil {
+		return fmt.Errorf("%w: %w, and take a new backup", errUnusable, err)
 	}
 	return nil
 }
@@ -49,7 +53,7 @@ func Precheck(opts Options) *Result {
 
 // rejects records the error of [Archive.openWith], and reports whether there is one.
 func (r *Result) rejects(err error) bool {
-	if errors.Is(err, errRawAudit) {
+	if errors.Is(err, errUnusable) {
 		r.Back.Untried = err.Error()
 	} else if err != nil {
 		r.Back.Refused = []Hit{{Where: "the snapshot", What: err.Error()}}
@@ -62,14 +66,10 @@ func (r *rehearsal) useBackup(ctx context.Context, vault *raftCopy, trial *Trial
 	// With auto-unseal, only the copy can decrypt the list of audit devices.
 	err := vault.withClient(vault.names[0], r.past.token, func(client *api.Client) error {
 		devices, err := client.Sys().ListAuditWithContext(ctx)
-		if err != nil && len(r.original.unseal) > 0 {
+		if err != nil {
 			return fmt.Errorf("%w: %s", errNoAccess, upgrade.Why(err))
 		}
-		options := map[string]map[string]string{}
-		for path, device := range devices {
-			options[path] = device.Options
-		}
-		return refuseRawAudit(options)
+		return checkCopyCanAudit(devices)
 	})
 	if err == nil {
 		err = r.compareData(ctx, vault, trial)

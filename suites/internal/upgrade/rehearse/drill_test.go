@@ -2,10 +2,12 @@ package rehearse
 
 import (
 	"bytes"
+	"compress/gzip"
 	"crypto/rand"
 	"encoding/base64"
 	"encoding/hex"
 	"encoding/json"
+	"errors"
 	"flag"
 	"fmt"
 	"io"
@@ -104,6 +106,24 @@ func TestDrill(t *testing.T) {
 	t.Run("another seal", func(t *testing.T) {
 		err := received(t, bytes.NewReader(content)).openWith(&original{seal: &sealAccess{}})
 		NewWithT(t).Expect(err).To(MatchError(ContainSubstring("belongs to another Vault")))
+	})
+
+	t.Run("a newer version", func(t *testing.T) {
+		err := received(t, bytes.NewReader(content)).openWith(&original{version: "1.12.0", unseal: o.unseal})
+		NewWithT(t).Expect(err).To(And(MatchError(errUnusable), MatchError(ContainSubstring("drill with that version"))))
+	})
+
+	t.Run("compressed again", func(t *testing.T) {
+		_, err := ReceiveArchive("a.snap.gz", func(w io.Writer) error {
+			packed := gzip.NewWriter(w)
+			_, err := packed.Write(content)
+			return errors.Join(err, packed.Close())
+		})
+		NewWithT(t).Expect(err).To(MatchError(ContainSubstring("unpack it")))
+	})
+
+	t.Run("only a remote audit device", func(t *testing.T) {
+		NewWithT(t).Expect(checkCopyCanAudit(map[string]*api.Audit{"siem/": {Type: "socket"}})).To(MatchError(errUnusable))
 	})
 
 	t.Run("an audit device that logs plaintext", func(t *testing.T) {

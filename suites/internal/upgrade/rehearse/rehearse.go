@@ -282,7 +282,7 @@ func (r *rehearsal) tryCopy(ctx context.Context, p purpose, image string) (Trial
 	case errors.As(err, &refused):
 		trial.Stopped = true
 		trial.Refused = append(trial.Refused, Hit{Where: refused.Where, What: refused.What})
-	case errors.Is(err, ErrOpen), errors.Is(err, errNoAccess), errors.Is(err, errRawAudit), errors.Is(err, errDeadlock):
+	case errors.Is(err, ErrOpen), errors.Is(err, errNoAccess), errors.Is(err, errUnusable), errors.Is(err, errDeadlock):
 		trial.Untried = err.Error()
 	case err != nil:
 		return trial, err
