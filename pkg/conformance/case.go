@@ -9,6 +9,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance/outcome"
 	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/fault/alerts"
 	"github.com/vaultproof/vaultproof/pkg/fault/inject"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/record/leak"
@@ -49,6 +50,10 @@ type Case struct {
 	Trials int
 	// Walk is the duration of the random sequence of faults.
 	Walk time.Duration
+	// GameDay replaces that sequence if it has faults.
+	GameDay GameDay
+	// Alerts is nil without Options.Prometheus. Not intended for use outside vaultproof.
+	Alerts *alerts.Watch
 	// Budget is the longest allowed outage, or 0 if the check has no budget.
 	Budget time.Duration
 	// MedianBudget is the longest allowed median outage, or 0 if the median is not limited.

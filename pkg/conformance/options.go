@@ -45,6 +45,11 @@ type Options struct {
 	Load int
 	// Walk is the duration of the random walk through all faults.
 	Walk time.Duration
+	// GameDay selects faults by name.
+	GameDay GameDay
+	// Prometheus is the URL of a Prometheus, whose alerts the report shows for each fault. StopIf is a PromQL expression
+	// that halts the run when it returns a series.
+	Prometheus, StopIf string
 	// CustodyEndpoint overrides the address of the key store (host:port).
 	CustodyEndpoint string
 	// Outside is an external HOST:PORT that other pods can reach and Vault's pods must not. The one in the

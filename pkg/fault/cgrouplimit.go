@@ -53,13 +53,16 @@ func (p nodeContainer) startLimit(
 		return nil, err
 	}
 	change.Args = append(change.Args, p.otherContainers())
+	change.keep = func(ctx context.Context) (string, error) {
+		seconds, marker := strconv.Itoa(int(lifetime.Seconds())), change.ref.Kind+"-of-"+p.cgroup()
+		return p.runDetached(ctx, 0, script+keepLimit, append(change.Args, seconds, marker)...)
+	}
 	action, _, err := p.startAction(ctx, change, lifetime, func(ctx context.Context) (string, error) {
 		_, err := p.run(ctx, script+setLimit, change.Args...) // a detached script cannot report an error
 		if err != nil {
 			return "", unavailable(err)
 		}
-		seconds, marker := strconv.Itoa(int(lifetime.Seconds())), change.ref.Kind+"-of-"+p.cgroup()
-		return p.runDetached(ctx, 0, script+keepLimit, append(change.Args, seconds, marker)...)
+		return change.keep(ctx)
 	})
 	return action, err
 }

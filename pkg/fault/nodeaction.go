@@ -22,6 +22,9 @@ type nodeAction struct {
 	// release is the script that undoes the change. It prints a line for each thing that it undid, so empty output
 	// means that nothing is left.
 	release string
+	// lifetime is the delay of the timer. keep, if set, maintains the change in new containers for that long.
+	lifetime time.Duration
+	keep     func(context.Context) (string, error)
 	nodeChange
 }
 
@@ -44,7 +47,7 @@ func (p nodeContainer) startAction(
 	if err := p.env.requireTools(ctx, p.node, "setsid"); err != nil {
 		return nil, "", err
 	}
-	a.nodeContainer = p
+	a.nodeContainer, a.lifetime = p, lifetime
 	a.ref.Namespace, a.ref.Name = p.pod.Namespace, p.pod.Name+"/"+p.env.Container
 	a.Pod, a.Daemon, a.Expires = p.pod.UID, p.daemon, time.Now().Add(lifetime+applyTimeout)
 	a.ref.Detail = detailOf(a.nodeChange)

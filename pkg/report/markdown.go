@@ -98,6 +98,7 @@ func writeMarkdown(b *bytes.Buffer, r *Report) error {
 		}
 		fmt.Fprintf(b, "| %s |\n", strings.Join(textsOf(cells, EscapeMarkdown), " | "))
 	}
+	markdownList(b, "\n### Alerts\n", r.AlertLines())
 	markdownList(b, "\n### Not tested\n", slices.Concat(e.Limits, r.Samples()))
 	markdownList(b, "\n### Notes\n", textsOf(e.Notes, reasonText.full))
 	paragraph(fmt.Sprintf("Run %s, profile %s: %s.", r.RunID, r.Profile, r.tallyOf(r.Checks)))

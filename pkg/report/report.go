@@ -311,6 +311,8 @@ type Fault struct {
 	ElectionMS *float64   `json:"electionMs,omitempty"`
 	LoadingMS  *float64   `json:"loadingMs,omitempty"`
 	Diagnosis  *Diagnosis `json:"diagnosis,omitempty"`
+	// Alerts is nil if the run had no Prometheus.
+	Alerts *Alerts `json:"alerts,omitempty"`
 	// AckedWritesLost counts the writes that Vault acknowledged and that
 	// could not be read afterwards.
 	AckedWritesLost int `json:"ackedWritesLost"`

@@ -140,7 +140,7 @@ func (s *summary) writeFaults(out *screen) {
 	for _, row := range faultTable(s.Faults) {
 		out.line(24, "  %s", row)
 	}
-	for _, row := range diagnosisLines(s.Report) {
+	for _, row := range slices.Concat(diagnosisLines(s.Report), s.AlertLines()) {
 		out.line(13, "  %s", row)
 	}
 }

@@ -45,6 +45,8 @@ type Plan struct {
 	// needs one. It is undone when Hold returns or, if the plan has a budget, as soon after that as clients are served
 	// or the budget has expired; see [Overtime].
 	Hold func(ctx context.Context, hit ActiveFault) error
+	// HeldFor, if set, is how long Hold takes. The fault is renewed meanwhile, so its Duration can be shorter.
+	HeldFor time.Duration
 	// UndoBegan, if set, returns when Hold began to undo another fault, which may have ended the outage.
 	UndoBegan func() time.Time
 	// Return, if set, is called after the fault is undone, to observe the recovery. Its context ends when

@@ -19,7 +19,7 @@ import (
 // result, if there was no witness, too little traffic or no recovery.
 func Run(ctx context.Context, r *conformance.Case, n int, p Plan) (Result, error) {
 	timeout := admissionTimeout + HealthyTimeout + faultTime + overtime(p.Outage+r.Unsure) + p.recoveryTimeout() + inject.RoutingTimeout
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	ctx, cancel := context.WithTimeout(ctx, timeout+p.HeldFor)
 	defer cancel()
 	t := newCheckTrial(ctx, r, n, p)
 	if err := r.Traffic.Expired(time.Now()); err != nil {
@@ -32,7 +32,7 @@ func Run(ctx context.Context, r *conformance.Case, n int, p Plan) (Result, error
 	if err != nil {
 		return t.res, t.notInjected(ctx, err)
 	}
-	faultErr := cmp.Or(timedOutSince(ctx, r, t.At(), outcome.Witness), outcome.During)
+	faultErr := cmp.Or(timedOutSince(ctx, r, t.At(), outcome.Witness), r.ObservationError(outcome.Renew), outcome.During)
 	if outcome.Undo != nil {
 		t.record.Unjudged = "the fault could not be undone"
 		r.Fault(t.entry())
@@ -76,7 +76,7 @@ func newCheckTrial(ctx context.Context, r *conformance.Case, n int, p Plan) *che
 	overload := func(from, to time.Time) string { return overload(r, from, to) }
 	machine := &admission{r: r, id: id, shed: r.Traffic.Shed, overload: overload}
 	t.engine = inject.Trial{
-		Sequence: inject.Sequence{ID: id, Env: r.Faults, Decider: r.Faults, Guard: r.Guard, Log: r.Log},
+		Sequence: inject.Sequence{ID: id, Env: r.Faults, Decider: r.Faults, Guard: r.Guard, Log: r.Log, HeldFor: p.HeldFor},
 		Vault:    r.Target, Traits: r.Traits, Service: r.Target.ActiveService, Load: r.Traffic,
 		Ready: func(ctx context.Context) ([]target.PodState, error) { return r.WaitHealthy(ctx, HealthyTimeout) },
 		Admit: machine.wait, Discarded: r.Repeat,

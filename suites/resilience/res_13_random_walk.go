@@ -27,12 +27,12 @@ const (
 
 var res13 = conformance.Check{
 	ID: "RES-13", Area: area, Level: conformance.Must,
-	Title:     "Vault recovers from a random sequence of faults",
+	Title:     "Vault recovers from a sequence of faults",
 	NotIn:     conformance.ProfileCertify | conformance.ProfileAny, // for nightly runs, because it lasts as long as --walk specifies
 	Estimate:  conformance.Estimate{Walk: true},
 	Assertion: "after each fault of a random walk, service resumes within the budget and Vault becomes healthy without manual intervention",
 	Source:    "a sequence of faults finds defects that a single fault does not",
-	Observe: "faults whose kinds, targets and times are chosen by the seed, for the duration of --walk; " +
+	Observe: "faults whose kinds, targets and times are chosen by the seed, for the duration of --walk, or those of --faults; " +
 		"load through the active Service; after each fault, all pods unsealed and Ready with one active",
 	Timeout: 24 * time.Hour, // covers a walk of any length; each fault has its own timeout
 	Untimed: conformance.CordonedNode | conformance.PoweredOffNode,
@@ -52,6 +52,9 @@ var res13 = conformance.Check{
 }
 
 var _ = conformance.Assert(res13, conformance.Chaos, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	if len(r.GameDay.Faults) > 0 {
+		return injectNamedFaults(ctx, r)
+	}
 	r.By("planning the walk")
 	walk := schedule.Walk{Kinds: kindsOf(walkFaults), Faults: int(r.Walk / walkPace), Length: r.Walk}
 	// A short walk may draw only faults that this cluster does not support. It then continues with the other kinds.

@@ -12,6 +12,7 @@ import (
 	"github.com/vaultproof/vaultproof/deploy/images"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/fault/alerts"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/cli/lifecycle"
@@ -30,6 +31,8 @@ type Scenario struct {
 	// During is called once the fault is in effect, for example to start a pod. Its context ends with the fault. It may
 	// continue after that, as [Vault.Apply] does for a pod that waits for Vault.
 	During func(context.Context)
+	// ExpectAlerts names the alerts of Options.Prometheus that must begin and fire during the fault.
+	ExpectAlerts []string
 }
 
 // Apps names the functions that [Vault.RunAll] calls concurrently.
@@ -74,18 +77,29 @@ func (v *Vault) RunAll(t T, s Scenario, apps Apps) map[string]Result {
 	if err := refusalOf(s.Fault); err != nil {
 		t.Fatalf("injecting a fault: %v", err)
 	}
+	if len(s.ExpectAlerts) > 0 && v.run.Prometheus == "" {
+		t.Fatalf("injecting a fault: Scenario.ExpectAlerts requires Options.Prometheus")
+	}
 	if len(apps) == 0 {
 		apps = Apps{"": nil}
 	}
 	results := v.measure(t, &measurement{Scenario: s, calls: apps, interval: callInterval})
 	var promises []report.Promise
+	var fired *report.Alerts
 	for _, name := range slices.Sorted(maps.Keys(results)) {
 		r, log := results[name], t.Logf
 		if r.missed != "" {
 			log = t.Errorf
 		}
 		log("%s", strings.TrimPrefix(name+": "+r.String(), ": "))
-		promises = r.Promises
+		promises, fired = r.Promises, r.Alerts
+	}
+	for _, line := range fired.Lines() {
+		t.Logf("%s", line)
+	}
+	err := alerts.Expect(fired, s.ExpectAlerts)
+	if err != nil {
+		t.Errorf("%v", err)
 	}
 	for _, p := range promises {
 		t.Logf("%s %s", p.Name, p)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/deploy/stack"
+	"github.com/vaultproof/vaultproof/pkg/fault/alerts"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -63,6 +64,10 @@ type Options struct {
 	// RecoveryTimeout is how long [Vault.Inject] holds a fault while Vault or your application is down, and how long it
 	// waits for the application before and after the fault. The default is one minute.
 	RecoveryTimeout time.Duration
+	// Prometheus is the URL of your Prometheus. Each result and report then has the alerts that fired during its fault.
+	// StopIf is a PromQL expression that ends the fault, and fails the test, when it returns a series. Tests that share a
+	// Vault use the values of the one that started it.
+	Prometheus, StopIf string
 }
 
 func (o Options) selection() target.ClusterSelection {
@@ -99,6 +104,10 @@ func (o Options) validate() error {
 		return errors.New("Options.Seal applies only to the hardened stack: omit it, or use kind without Manifests, or set Stack")
 	case o.Settings != nil && (existing || o.Manifests != ""):
 		return errors.New("Options.Settings apply only to the hardened stack: use kind without Manifests, or set Stack")
+	case o.StopIf != "" && o.Prometheus == "":
+		return errors.New("Options.StopIf requires Options.Prometheus")
+	case o.Prometheus != "" && alerts.CheckAddress(o.Prometheus) != nil:
+		return fmt.Errorf("Options.Prometheus %w", alerts.CheckAddress(o.Prometheus))
 	case o.RecoveryTimeout < 0 || o.RecoveryTimeout > maxRecoveryTimeout:
 		return fmt.Errorf("Options.RecoveryTimeout is %s: set a positive value of at most %s", o.RecoveryTimeout, maxRecoveryTimeout)
 	}

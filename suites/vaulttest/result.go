@@ -54,6 +54,8 @@ type Result struct {
 	Unready  []Outage
 	// ChangedSecrets lists the tenants' KV secrets that were overwritten or deleted.
 	ChangedSecrets []string
+	// Alerts is nil without Options.Prometheus.
+	Alerts *report.Alerts
 	// Untested explains what the result does not show, such as the renewal of a long-lived token.
 	Untested []string
 	// Report is the path of the report page. Its directory also has the timeline and, unless the fault of Verify affected
@@ -79,7 +81,7 @@ func (m *measurement) result(a *application, i measure.Injection) Result {
 	r := Result{
 		Fault: i.Kind + " of " + i.Target, Vault: i.Outage, At: i.At, Held: m.ended.Sub(i.At), Observed: now.Sub(m.ended),
 		Baseline: a.baseline, Latency: probe.Measure(a.events(false), i.At, m.ended).P50, total: !m.vaultServed || m.blocksSome,
-		vaultOutages: i.Outages, LeaderChanges: i.LeaderChanges, Sealed: i.Sealed,
+		vaultOutages: i.Outages, LeaderChanges: i.LeaderChanges, Sealed: i.Sealed, Alerts: i.Alerts,
 	}
 	calls := a.events(true)
 	// A call that was pending at the injection counts.

@@ -227,6 +227,7 @@ func (v *Vault) onUserCluster(ctx context.Context) error {
 	o := v.opts
 	v.run.Kubeconfig, v.run.Context = o.Kubeconfig, o.Context
 	v.run.Yes, v.run.RestartOnlyPod = o.Yes, o.RestartOnlyPod
+	v.run.Prometheus, v.run.StopIf = o.Prometheus, o.StopIf
 	if o.Stack == "" {
 		v.run.Namespace, v.run.TargetFile, v.run.Registry = o.Namespace, o.TargetFile, o.Registry
 		v.run.TokenFile, v.run.TokenFromEnv = o.TokenFile, o.TokenFromEnv
@@ -280,7 +281,7 @@ func (v *Vault) discover(ctx context.Context) error {
 			Disposable: v.kind != nil || v.run.TestNamespace != "",
 			Namespace:  v.run.Namespace, File: v.run.TargetFile, Artifacts: v.run.Artifacts, Power: v.clients.Power, Image: v.proberImage(),
 			TokenFile: v.run.TokenFile, TokenFromEnv: v.run.TokenFromEnv, Yes: v.run.Yes, ContextName: v.opts.contextName(),
-			RestartOnlyPod: v.run.RestartOnlyPod, Accepted: v.run.Accepted,
+			RestartOnlyPod: v.run.RestartOnlyPod, Accepted: v.run.Accepted, Prometheus: v.run.Prometheus, StopIf: v.run.StopIf,
 		})
 	}
 	if err != nil {

@@ -25,11 +25,15 @@ func checkDuration(ctx context.Context, v DataHolder, traits target.Traits, f fa
 		slog.Warn("if this run is killed, its next fault lasts until it expires or you run `vaultproof recover`",
 			"fault", f.Kind(), "duration", duration.String())
 	}
+	return checkAbsence(ctx, v, traits, fault.AbsenceOf(f))
+}
+
+func checkAbsence(ctx context.Context, v DataHolder, traits target.Traits, absence time.Duration) error {
 	vault, ok := v.(autopilot)
 	if !ok {
 		return nil
 	}
-	err := vault.CheckPeerRemoval(ctx, traits, fault.AbsenceOf(f))
+	err := vault.CheckPeerRemoval(ctx, traits, absence)
 	switch {
 	case errors.Is(err, target.ErrPeerRemoval):
 		return fmt.Errorf("%w: %w", fault.ErrUnavailable, err)

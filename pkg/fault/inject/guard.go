@@ -31,6 +31,8 @@ type GuardOptions struct {
 	Log   *timeline.Log
 	// Promises is nil for a Vault that was created for testing, which may continue after a violation.
 	Promises *Promises
+	// StopIf, if set, halts the run by returning an error. It must not block.
+	StopIf func() error
 	// OnStop, if set, is called once, before any fault is undone.
 	OnStop func(*Stop)
 }
@@ -193,6 +195,12 @@ func (g *Guard) evaluate(ctx context.Context, beforeFault bool) error {
 func (g *Guard) find(ctx context.Context, beforeFault bool) (*Stop, error) {
 	if g.opts.Claim.Lost() {
 		return newStop(LeaseLost, errors.New("its Lease was deleted or taken over")), nil
+	}
+	if g.opts.StopIf != nil {
+		why := g.opts.StopIf()
+		if why != nil {
+			return newStop(Halted, why), nil
+		}
 	}
 	haltErr := fault.CheckHalt(ctx, g.opts.Vault.Client, g.opts.Vault.Cluster, g.opts.Vault.Namespace)
 	if errors.Is(haltErr, fault.ErrStopped) {

@@ -38,6 +38,8 @@ type Sequence struct {
 	Fenced bool
 	// UndoTimeout, if set, lets Hold undo the fault even after its context has ended.
 	UndoTimeout time.Duration
+	// HeldFor, if set, is how long the fault is meant to last. Hold then renews it before its Duration expires.
+	HeldFor time.Duration
 
 	At      time.Time     // when the injection was requested
 	Witness fault.Witness // zero until it is found
@@ -184,7 +186,7 @@ func (s *Sequence) Over() {
 }
 
 // Errors holds the error of each step of Hold, because they mean different things for a verdict.
-type Errors struct{ Witness, During, Undo error }
+type Errors struct{ Witness, During, Renew, Undo error }
 
 // Hold waits for the witness, calls the during functions until one fails, and undoes the fault, even after a panic.
 func (s *Sequence) Hold(ctx context.Context, during ...func(context.Context) error) (errs Errors) {
@@ -201,8 +203,10 @@ func (s *Sequence) Hold(ctx context.Context, during ...func(context.Context) err
 	if errs.Witness != nil {
 		return errs
 	}
+	held, stopRenewing := s.keepRenewed(ctx)
+	defer func() { errs.Renew = stopRenewing() }()
 	for _, f := range during {
-		errs.During = f(ctx)
+		errs.During = f(held)
 		if errs.During != nil {
 			break
 		}

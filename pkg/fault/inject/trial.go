@@ -82,6 +82,12 @@ func (t *Trial) Run(ctx context.Context) (o Outcome, err error) {
 			err = NotReadyError{t.withStop(err, o.Stopped)}
 		}
 	}()
+	if t.HeldFor > 0 { // a run that is killed at the end leaves the fault until it expires
+		err = checkAbsence(ctx, t.Vault, t.Traits, t.HeldFor+fault.LongestDuration)
+	}
+	if err != nil {
+		return o, err
+	}
 	if err := t.preflight(ctx, &o); err != nil {
 		return o, err
 	}

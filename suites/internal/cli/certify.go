@@ -8,6 +8,7 @@ import (
 	"maps"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -83,7 +84,16 @@ Exit codes: 0 certified, 1 not certified, 2 inconclusive or invalid arguments, 3
 	cmd.Flags().AddFlagSet(c.shared)
 	// This fails only for a flag that does not exist.
 	_ = cmd.RegisterFlagCompletionFunc("profile", cobra.FixedCompletions(profileNames(), cobra.ShellCompDirectiveNoFileComp))
+	_ = cmd.RegisterFlagCompletionFunc("faults", completeFaults)
 	return cmd
+}
+
+// completeFaults completes the last name of a comma-separated list.
+func completeFaults(_ *cobra.Command, _ []string, typed string) (lists []cobra.Completion, _ cobra.ShellCompDirective) {
+	for _, name := range run.FaultNames() {
+		lists = append(lists, typed[:strings.LastIndex(typed, ",")+1]+name)
+	}
+	return lists, cobra.ShellCompDirectiveNoFileComp
 }
 
 func profileNames() []string {

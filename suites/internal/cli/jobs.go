@@ -38,8 +38,10 @@ All clients of the Vault see outages. 'vaultproof setup failover' prints the per
 This is 'certify --profile failover'. 'vaultproof certify --help' lists the less common flags.
 Without --context or --kubeconfig, it deploys and tests a Vault on a local kind cluster.`,
 		Example: `  vaultproof failover --context staging -n vault --token-file failover.token --dry-run
-  vaultproof failover --manifests new.yaml`,
-	}, "context kubeconfig namespace token-file target manifests dry-run yes trials run-checks unseal restart-only-pod accepted")
+  vaultproof failover --manifests new.yaml
+  vaultproof failover --context staging --token-file failover.token --faults zone-loss,stalled-disk --hold 10m`,
+	}, "context kubeconfig namespace token-file target manifests dry-run yes trials run-checks unseal restart-only-pod accepted "+
+		"faults hold prometheus expect-alerts stop-if")
 }
 
 func (c *Call) gateCommand() *cobra.Command {
@@ -75,6 +77,10 @@ func callWithFlags(job, general *cobra.Command, shown string) *cobra.Command {
 		own := *f // other commands share f
 		own.Hidden = !slices.Contains(strings.Fields(shown), f.Name)
 		job.Flags().AddFlag(&own)
+		complete, ok := general.GetFlagCompletionFunc(f.Name)
+		if ok {
+			_ = job.RegisterFlagCompletionFunc(f.Name, complete) // the flag exists
+		}
 	})
 	return job
 }

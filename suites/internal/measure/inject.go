@@ -12,6 +12,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/fault/inject"
 	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/pkg/probe"
+	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -51,7 +52,12 @@ func (l *Load) Inject(ctx context.Context, choose faulttest.Choose, during ...fu
 	if t.At.IsZero() {
 		return Injection{}, err
 	}
-	defer func() { l.attempts = append(l.attempts, attemptOf(t, o.Active)) }()
+	var fired *report.Alerts
+	defer func() {
+		attempt := attemptOf(t, o.Active)
+		attempt.Alerts = fired
+		l.attempts = append(l.attempts, attempt)
+	}()
 	_, elected := inject.Elections(o.Events, t.At, o.Active)
 	i := Injection{
 		Kind: t.Fault.Kind(), Target: t.Fault.Target(), Active: o.Active, LeaderChanges: len(elected), Witness: t.Witness,
@@ -67,12 +73,15 @@ func (l *Load) Inject(ctx context.Context, choose faulttest.Choose, during ...fu
 	}
 	if o.Stopped != nil && o.Undo == nil {
 		t.Over()
+		fired = l.alerts.During(ctx, t.At, t.Ended)
 		return i, fmt.Errorf("%s of %s was undone: %w", i.Kind, i.Target, o.Stopped)
 	}
 	if o.Undo != nil {
 		o.Undo = fmt.Errorf("cannot undo the fault: %w", o.Undo)
 	} else {
 		i.Lateness = l.clients.Lateness(t.At, o.Span.End)
+		fired = l.alerts.During(ctx, t.At, t.Ended)
+		i.Alerts, o.Stopped = fired, cmp.Or(o.Stopped, l.alerts.Err())
 	}
 	l.injections = append(l.injections, i)
 	if err := errors.Join(o.Stopped, o.Witness, o.During, o.Undo, cmp.Or(o.Unhealthy, o.LoadErr, o.TrafficErr)); err != nil {

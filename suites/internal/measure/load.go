@@ -17,6 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/fault/alerts"
 	"github.com/vaultproof/vaultproof/pkg/fault/inject"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/record/history"
@@ -70,9 +71,10 @@ type Load struct {
 	guard              *inject.Guard
 	watchBetweenFaults func()
 
-	injecting  sync.Mutex     // held while there is a fault
-	ended      bool           // guarded by injecting
-	injections []Injection    // guarded by injecting
+	injecting  sync.Mutex  // held while there is a fault
+	ended      bool        // guarded by injecting
+	injections []Injection // guarded by injecting
+	alerts     *alerts.Watch
 	attempts   []report.Fault // also those whose injection failed; guarded by injecting
 	record     record         // of stop
 	stop       sync.Once

@@ -57,6 +57,8 @@ type Injection struct {
 	// Lateness is the longest delay of the clients themselves, caused by a busy machine. The measurements may
 	// be off by that much.
 	Lateness time.Duration
+	// Alerts is nil without Options.Prometheus.
+	Alerts *report.Alerts
 }
 
 // Outage returns the longest outage. Its Length is 0 if there was none.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/base/bounded"
 	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/fault/alerts"
 	"github.com/vaultproof/vaultproof/pkg/fault/inject"
 	"github.com/vaultproof/vaultproof/pkg/record/history"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
@@ -16,7 +17,8 @@ import (
 // startGuard evaluates the stop conditions until the load is cleaned up.
 func (l *Load) startGuard(ctx context.Context, v *Vault, claim *fault.Claim) {
 	l.handle = v
-	opts := inject.GuardOptions{Vault: v.Target, Env: l.faults, Claim: claim, Log: l.log}
+	l.alerts = alerts.Start(ctx, v.opts.Prometheus, v.opts.StopIf)
+	opts := inject.GuardOptions{Vault: v.Target, Env: l.faults, Claim: claim, Log: l.log, StopIf: l.alerts.Err}
 	if !v.opts.Disposable {
 		opts.Promises = &inject.Promises{History: func() []history.Op { return l.clients.AppendHistory(nil) }}
 	}
@@ -28,7 +30,7 @@ func (l *Load) startGuard(ctx context.Context, v *Vault, claim *fault.Claim) {
 	}
 	l.guard = inject.StartGuard(ctx, opts)
 	l.watchBetweenFaults = l.guard.AllowDeletions() // a test may start a load to observe its own restarts
-	l.later(func(context.Context) error { l.guard.Close(); return nil })
+	l.later(func(context.Context) error { l.guard.Close(); l.alerts.Close(); return nil })
 }
 
 // keep makes a stop apply to the later loads on this Vault. Each load looks for a halt itself, so that it can be lifted.

@@ -45,6 +45,9 @@ type Options struct {
 	// Accepted is the path of a file of accepted findings, for the restart preconditions; see report.Acceptance.
 	Accepted string
 
+	// Prometheus and StopIf are those of conformance.Options.
+	Prometheus, StopIf string
+
 	// Yes confirms the faults in advance; see [Vault.Confirm].
 	Yes bool
 	// ContextName is the kubeconfig context that the prompt and the report show. It selects nothing. By default, the

@@ -125,7 +125,7 @@ func (pl *planner) outOfScope(c conformance.Check) string {
 	if c.ExactIDOnly && !pl.onKind && !pl.requested(c) {
 		return "outside the kind cluster, only --run-checks " + c.ID + " injects these faults"
 	}
-	if pl.failover {
+	if pl.failover && !pl.runsGameDay(c.ID) { // each named fault reports what it lacks
 		return pl.lacking.reason(c.Uses)
 	}
 	return ""

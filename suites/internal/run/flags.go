@@ -129,7 +129,8 @@ func optionsFrom(set *flag.FlagSet) (conformance.Options, error) {
 
 // selectingFlags select the cluster, the Vault, the checks or what a pass requires. Omitting one has a meaning of its own.
 var selectingFlags = strings.Fields(
-	"kubeconfig context namespace target tenant-kubeconfig profile profiles run-checks baseline budgets evidence key")
+	"kubeconfig context namespace target tenant-kubeconfig profile profiles run-checks baseline budgets evidence key " +
+		"faults prometheus expect-alerts stop-if")
 
 // commonFlags are flags that other libraries for Kubernetes have as well, with the same meaning.
 var commonFlags = []string{"kubeconfig", "context", "namespace"}

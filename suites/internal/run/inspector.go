@@ -9,6 +9,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/fault/alerts"
 	"github.com/vaultproof/vaultproof/pkg/fault/inject"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/report"
@@ -24,6 +25,7 @@ type subject struct {
 	about         report.Target
 	faults        *fault.Env
 	stops         *inject.Guard  // nil if the run disrupts nothing
+	alerts        *alerts.Watch  // nil without a Prometheus
 	ingress       *probe.Ingress // nil unless the load uses it
 	defaultProber string         // the prober image if the user specified none
 }

@@ -8,6 +8,7 @@ import (
 	"io"
 	"log/slog"
 	"regexp"
+	"strings"
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
@@ -64,6 +65,14 @@ func flagsOf(o *conformance.Options) []*runFlag {
 			"any, unprivileged, cluster, cluster-unprivileged, certify, vault, resilience or tenancy"),
 		stringFlag(&o.Profiles, "profiles", "YAML `FILE` of custom profiles, such as mine: [ACT-*, \"!ACT-05\"]"),
 		listFlag(&o.RunChecks, "run-checks", "run only the checks whose IDs match these comma-separated `GLOBS`, such as ACT-*,RES-01; a fault also selects RES-10"),
+		listFlag(&o.GameDay.Faults, "faults",
+			"inject only the faults with these comma-separated `NAMES`, in order: "+strings.Join(FaultNames(), ", ")).unshared(),
+		durationFlag(&o.GameDay.Hold, 0, longestWalk, "hold",
+			"how long each fault of --faults lasts, unless it is instantaneous (default or 0s: 20s)").unshared(),
+		stringFlag(&o.Prometheus, "prometheus", "report the alerts that the Prometheus at `URL` fires during each fault").unshared(),
+		listFlag(&o.GameDay.ExpectAlerts, "expect-alerts",
+			"fail unless these comma-separated `ALERTS` fire during each fault of --faults; FAULT=ALERT applies to one").unshared(),
+		stringFlag(&o.StopIf, "stop-if", "halt the run when the PromQL `EXPRESSION` returns a series").unshared(),
 		boolFlag(&o.List, "list", "list the checks and their effect on Vault, then exit; --profile and --run-checks filter the list"),
 		boolFlag(&o.DryRun, "dry-run",
 			"print the context, the Vault, each disruption, each lasting effect and the expected duration, and change nothing"),

@@ -132,6 +132,9 @@ func (pl *planner) preview() Plan {
 	for _, id := range pl.applicableIDs(conformance.Checks()) {
 		c := lookup(id)
 		what := c.Disruption(t)
+		if pl.runsGameDay(id) {
+			what = describeGameDay(pl.opts.GameDay)
+		}
 		why := pl.lacksConsent(c)
 		if pl.lacksUnsealer(c) {
 			_, why = pl.whyNoUnsealer()

@@ -161,7 +161,8 @@ func (pl *planner) untestedFaults(tested func(id string) bool) (groups []report.
 	}
 	covered := map[string]bool{"": true} // by name, because checks can share a fault
 	for _, c := range conformance.Checks() {
-		covered[report.FaultName(c.ID)] = covered[report.FaultName(c.ID)] || tested(c.ID)
+		covered[report.FaultName(c.ID)] = covered[report.FaultName(c.ID)] || tested(c.ID) ||
+			pl.namesFaultOf(c.ID) && tested(gameDayCheck)
 	}
 	for _, c := range conformance.Checks() {
 		impossible := conformance.Check{Needs: c.Needs &^ (c.MeasuredWithout | needsToInject)}.Lacks(pl.traits) != ""
@@ -188,6 +189,8 @@ func (pl *planner) stepToInject(c registered) string {
 		return "Run " + failover + " --run-checks " + id + "`"
 	case pl.lacking.reason(c.Check.Uses) != "", pl.lackedChaosMesh(id):
 		return "Install Chaos Mesh, and apply the roles that `vaultproof setup failover --chaos-mesh` prints"
+	case !slices.Contains(pl.selected, id) && pl.runsGameDay(gameDayCheck):
+		return "Run " + failover + "` without --faults"
 	case !slices.Contains(pl.selected, id) && len(pl.opts.RunChecks) > 0:
 		return "Run " + failover + "` without --run-checks"
 	case !slices.Contains(pl.selected, id), pl.outOfScope(c.Check) != "":

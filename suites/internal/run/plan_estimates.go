@@ -78,6 +78,9 @@ func (pl *planner) estimate(c registered) time.Duration {
 	if c.Disruption(pl.traits) == "" {
 		return takes
 	}
+	if day := pl.opts.GameDay; pl.runsGameDay(c.Check.ID) {
+		return day.Hold*time.Duration(heldFaults(day)) + time.Minute*time.Duration(len(day.Faults))
+	}
 	if c.Check.Estimate.Walk {
 		return pl.opts.Walk
 	}
@@ -129,6 +132,8 @@ func (pl *planner) maxInjections(c registered) int {
 	round := declared.Fixed + declared.PerStandby*standbys
 	undeclared := c.Custom && c.Kind == conformance.Chaos && declared == conformance.Injections{}
 	switch {
+	case pl.runsGameDay(c.Check.ID):
+		count = len(pl.opts.GameDay.Faults)
 	case c.Check.Estimate.Walk:
 		count = max(int(pl.opts.Walk/time.Minute), round)
 	case round > 0 && declared.Rounds:

@@ -66,6 +66,9 @@ func accessOf(t *target.Target) access {
 
 // newPlanner determines which checks the options select, and reads their budgets.
 func newPlanner(opts conformance.Options) (*planner, error) {
+	if err := checkGameDay(opts); err != nil {
+		return nil, err
+	}
 	checks := conformance.Checks()
 	profiles, err := loadProfiles(opts.Profiles, checks)
 	if err != nil {
@@ -88,6 +91,9 @@ func newPlanner(opts conformance.Options) (*planner, error) {
 	// A check selected with --run-checks runs even if the profile does not require it.
 	pl.selected, err = chosen(pl.required, opts.RunChecks, checks)
 	if err != nil {
+		return nil, err
+	}
+	if err := pl.selectGameDay(); err != nil {
 		return nil, err
 	}
 	pl.selectWritesCheck()

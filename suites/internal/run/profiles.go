@@ -169,7 +169,7 @@ const writesCheck = "RES-10"
 func (pl *planner) selectWritesCheck() {
 	if slices.Contains(pl.required, writesCheck) && !slices.Contains(pl.selected, writesCheck) &&
 		slices.ContainsFunc(pl.selected, isLoadedFault) {
-		pl.selected, _ = match(append(slices.Clone(pl.opts.RunChecks), writesCheck), conformance.Checks()) // the globs are valid
+		pl.selected, _ = match(append(slices.Clone(pl.selected), writesCheck), conformance.Checks()) // IDs are valid globs
 		pl.writesImplied = true
 	}
 }

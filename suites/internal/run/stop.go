@@ -13,6 +13,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/conformance/outcome"
 	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/fault/alerts"
 	"github.com/vaultproof/vaultproof/pkg/fault/inject"
 	"github.com/vaultproof/vaultproof/pkg/judge"
 	"github.com/vaultproof/vaultproof/pkg/record/timeline"
@@ -44,8 +45,10 @@ func (rn *runner) startGuard(ctx context.Context) error {
 	if len(rn.plan.preview().Disruptions) == 0 {
 		return nil
 	}
+	rn.vault.alerts = alerts.Start(ctx, rn.plan.opts.Prometheus, rn.plan.opts.StopIf)
 	opts := inject.GuardOptions{
 		Vault: rn.vault.target, Env: rn.vault.faults, Claim: rn.changes.claim, Log: rn.recorder.log, OnStop: rn.recorder.onStop,
+		StopIf: rn.vault.alerts.Err,
 	}
 	if !rn.plan.testVault {
 		opts.Promises = &inject.Promises{History: rn.recorder.operations, Accepted: rn.checker.acceptsViolations}
