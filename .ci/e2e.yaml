@@ -407,6 +407,18 @@
     - {estimate: 2, run: TestOverlapFailsIfTheUnsealerIsBroken}
     - *promises
 
+- name: gameday
+  purpose: A held zone loss fires its alert in a real Prometheus, ends on an expression, and expires after a kill.
+  timeout: 25
+  needs: stack
+  package: ./suites/internal/e2e/gameday
+  prepare: command -v prometheus || sudo apt-get install -y -qq --no-install-recommends prometheus
+  cases:
+    - {estimate: 4.5, run: TestHeldZoneLossFiresItsAlert}
+    - {estimate: 1, run: (TestDeletedRuleFailsTheRun|TestUnreachablePrometheusIsInconclusive)}
+    - {estimate: 4, run: TestKilledRunLeavesNoFault}
+    - {estimate: 1.5, run: TestExpressionEndsTheFault}
+
 - name: degraded
   purpose: The stack fails over from a degraded pod, but never needlessly. ARGS="--trials 1 --hold 20s" is shorter.
   timeout: 50

@@ -103,15 +103,20 @@ func describeGameDay(day conformance.GameDay) string {
 }
 
 // addAlerts ends the watch of Prometheus, and gives each fault its alerts.
-func (v *subject) addAlerts(ctx context.Context, faults []report.Fault) {
-	defer v.alerts.Close()
+func (rn *runner) addAlerts(ctx context.Context, faults []report.Fault) {
+	defer rn.vault.alerts.Close()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if rn.results.interrupted != "" { // do not wait for the alerts to resolve
+		cancel()
+	}
 	for i, f := range faults {
 		end := f.RecoveredAt
 		if end.IsZero() {
 			end = time.Now()
 		}
 		if !f.InjectedAt.IsZero() {
-			faults[i].Alerts = v.alerts.During(ctx, f.InjectedAt, end)
+			faults[i].Alerts = rn.vault.alerts.During(ctx, f.InjectedAt, end)
 		}
 	}
 }

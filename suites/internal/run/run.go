@@ -31,13 +31,13 @@ func (u *suite) execute(ctx context.Context, opts conformance.Options, runChecks
 }
 
 // finish ends a run, even an incomplete one: it reverts the faults, judges the record and reports the verdict.
-func (rn *runner) finish(run context.Context) (report.Verdict, error) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(run), finishTimeout)
+func (rn *runner) finish(ctx context.Context) (report.Verdict, error) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), finishTimeout)
 	defer cancel()
 	unsaved := rn.tearDown(ctx)
 
 	r := rn.judge()
-	rn.vault.addAlerts(run, r.Faults) // an interrupt ends its wait
+	rn.addAlerts(ctx, r.Faults)
 	revokeIfUnsaved(r, unsaved)
 
 	unsaved = errors.Join(unsaved, rn.archive.save(ctx, r, rn.recorder.dir, rn.recorder.log.Events()))
