@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	. "github.com/onsi/gomega"
+	"github.com/onsi/gomega"
 	v1 "github.com/prometheus/client_golang/api/prometheus/v1"
 	"github.com/prometheus/common/model"
 )
@@ -54,45 +54,45 @@ func duringFault(t *testing.T, s scripted) (w *Watch, from, to time.Time) {
 
 func TestOnlyAlertsThatBeginDuringTheFaultCount(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := NewWithT(t)
+		g := gomega.NewWithT(t)
 		w, from, to := duringFault(t, scripted{downFrom: 999, alerts: map[model.LabelValue][3]float64{
 			"Resolves": {20, 40, 100}, "Stays": {30, 50, 999}, "Firing": {0, 0, 999}, "Pending": {5, 30, 80},
 			"Past": {0, 0, 5}, "Late": {60, 90, 100},
 		}})
 		got := w.During(t.Context(), from, to)
-		g.Expect(got.Lines()).To(HaveExactElements(
-			MatchRegexp(`^Resolves{pod="vault-0"} fired after (29|30).*, and resolved$`),
-			MatchRegexp(`^Stays{pod="vault-0"} fired after (39|40).*, and did not resolve$`)))
-		g.Expect(Expect(got, []string{"Resolves", "Stays"})).To(Succeed())
+		g.Expect(got.Lines()).To(gomega.HaveExactElements(
+			gomega.MatchRegexp(`^Resolves{pod="vault-0"} fired after (29|30).*, and resolved$`),
+			gomega.MatchRegexp(`^Stays{pod="vault-0"} fired after (39|40).*, and did not resolve$`)))
+		g.Expect(Expect(got, []string{"Resolves", "Stays"})).To(gomega.Succeed())
 		for _, name := range []string{"Past", "Late", "Unknown"} {
-			g.Expect(Expect(got, []string{"Firing", name})).To(MatchError(ErrNotFired), name)
+			g.Expect(Expect(got, []string{"Firing", name})).To(gomega.MatchError(ErrNotFired), name)
 		}
 		for _, name := range []string{"Firing", "Pending"} {
 			err := Expect(got, []string{name})
-			g.Expect(err).To(MatchError(ContainSubstring("proves nothing")))
-			g.Expect(err).NotTo(MatchError(ErrNotFired))
+			g.Expect(err).To(gomega.MatchError(gomega.ContainSubstring("proves nothing")))
+			g.Expect(err).NotTo(gomega.MatchError(ErrNotFired))
 		}
 	})
 }
 
 func TestLostPrometheusStopsTheRunAndProvesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := NewWithT(t)
+		g := gomega.NewWithT(t)
 		w, from, to := duringFault(t, scripted{downFrom: 30})
-		g.Expect(w.Err()).To(MatchError(ContainSubstring("connection refused")))
+		g.Expect(w.Err()).To(gomega.MatchError(gomega.ContainSubstring("connection refused")))
 		err := Expect(w.During(t.Context(), from, to), []string{"Any"})
-		g.Expect(err).To(MatchError(ContainSubstring("cannot tell")))
-		g.Expect(err).NotTo(MatchError(ErrNotFired))
+		g.Expect(err).To(gomega.MatchError(gomega.ContainSubstring("cannot tell")))
+		g.Expect(err).NotTo(gomega.MatchError(ErrNotFired))
 	})
 }
 
 func TestStopExpression(t *testing.T) {
-	for result, want := range map[string]OmegaMatcher{
-		`"vector","result":[]`:                              Succeed(),
-		`"vector","result":[{"metric":{},"value":[1,"0"]}]`: MatchError(ContainSubstring("is true")),
-		`"scalar","result":[1,"0"]`:                         Succeed(),
-		`"scalar","result":[1,"1"]`:                         MatchError(ContainSubstring("is true")),
-		`"matrix","result":[]`:                              MatchError(ContainSubstring("instant vector")),
+	for result, want := range map[string]gomega.OmegaMatcher{
+		`"vector","result":[]`:                              gomega.Succeed(),
+		`"vector","result":[{"metric":{},"value":[1,"0"]}]`: gomega.MatchError(gomega.ContainSubstring("is true")),
+		`"scalar","result":[1,"0"]`:                         gomega.Succeed(),
+		`"scalar","result":[1,"1"]`:                         gomega.MatchError(gomega.ContainSubstring("is true")),
+		`"matrix","result":[]`:                              gomega.MatchError(gomega.ContainSubstring("instant vector")),
 	} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			_, _ = w.Write([]byte(`{"status":"success","data":{"alerts":[],"resultType":` + result + `}}`))
@@ -100,17 +100,17 @@ func TestStopExpression(t *testing.T) {
 		w := Start(t.Context(), server.URL, "up == 0")
 		w.Close()
 		server.Close()
-		NewWithT(t).Expect(w.Err()).To(want, result)
+		gomega.NewWithT(t).Expect(w.Err()).To(want, result)
 	}
 }
 
 func TestErrorsOmitCredentials(t *testing.T) {
-	g := NewWithT(t)
+	g := gomega.NewWithT(t)
 	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))
 	defer server.Close()
 	w := Start(t.Context(), strings.Replace(server.URL, "//", "//secret:secret@", 1)+"/secret?token=secret", "")
 	w.Close()
 	for _, err := range []error{w.Err(), CheckAddress("http://user:secret/@host"), CheckAddress("user:secret@host")} {
-		g.Expect(err).To(MatchError(Not(ContainSubstring("secret"))))
+		g.Expect(err).To(gomega.MatchError(gomega.Not(gomega.ContainSubstring("secret"))))
 	}
 }

@@ -69,7 +69,11 @@ func countFlag[T int | int64](field *T, name, usage string) *runFlag {
 }
 
 func durationFlag(field *time.Duration, shortest, longest time.Duration, name, usage string) *runFlag {
-	return &runFlag{name: name, usage: usage, kind: "duration", text: field.String(), parse: func(text string) (err error) {
+	initial := "0" // the help omits this default, but not 0s
+	if *field != 0 {
+		initial = field.String()
+	}
+	return &runFlag{name: name, usage: usage, kind: "duration", text: initial, parse: func(text string) (err error) {
 		*field, err = time.ParseDuration(text)
 		if err != nil || *field < shortest || *field > longest {
 			return fmt.Errorf("must be a duration such as 10m, from %s to %s", shortest, longest)

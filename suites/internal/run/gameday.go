@@ -93,6 +93,17 @@ func (pl *planner) namesFaultOf(id string) bool {
 	return slices.ContainsFunc(pl.opts.GameDay.Faults, func(name string) bool { return conformance.NamedFaults[name].Check == id })
 }
 
+// untimedOf returns the changes of a check that have no timer. Of the named faults, only a drain makes one.
+func (pl *planner) untimedOf(c conformance.Check) conformance.Untimed {
+	switch {
+	case !pl.runsGameDay(c.ID):
+		return c.Untimed
+	case slices.Contains(pl.opts.GameDay.Faults, "node-drain"):
+		return conformance.CordonedNode
+	}
+	return 0
+}
+
 // describeGameDay returns the disruption for the plan.
 func describeGameDay(day conformance.GameDay) string {
 	what := "injects " + strings.Join(day.Faults, ", ") + " at the active pod"

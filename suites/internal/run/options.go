@@ -68,7 +68,7 @@ func flagsOf(o *conformance.Options) []*runFlag {
 		listFlag(&o.GameDay.Faults, "faults",
 			"inject only the faults with these comma-separated `NAMES`, in order: "+strings.Join(FaultNames(), ", ")).unshared(),
 		durationFlag(&o.GameDay.Hold, 0, longestWalk, "hold",
-			"how long each fault of --faults lasts, unless it is instantaneous (default or 0s: 20s)").unshared(),
+			"how long each fault of --faults lasts, unless it is instantaneous (default: 20s)").unshared(),
 		stringFlag(&o.Prometheus, "prometheus", "report the alerts that the Prometheus at `URL` fires during each fault").unshared(),
 		listFlag(&o.GameDay.ExpectAlerts, "expect-alerts",
 			"fail unless these comma-separated `ALERTS` fire during each fault of --faults; FAULT=ALERT applies to one").unshared(),

@@ -41,6 +41,9 @@ func (pl *planner) permits(effects conformance.Lasting) bool { return effects&pl
 // lastingOf returns the effects of a check on this Vault. A custom check can delete a pod with its own client, so
 // fault.Env.Decide alone would not protect the only pod.
 func (pl *planner) lastingOf(c registered) conformance.Lasting {
+	if pl.runsGameDay(c.Check.ID) { // no named fault fills a disk
+		c.Check.Lasting &^= conformance.AuditGap
+	}
 	if pl.traits.Replicas == 1 && c.Disruption(pl.traits) != "" && !c.Check.KeepsVaultRunning {
 		return c.Check.Lasting | restartedOnlyPod
 	}

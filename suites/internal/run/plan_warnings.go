@@ -95,7 +95,7 @@ func (in *inspector) recoveryWarnings(ctx context.Context, p Plan) (warnings []s
 		{conformance.DisabledKeys, "restarted pods stay sealed", func() error { return errors.New("only the run enables the unseal keys again") }},
 		{conformance.PoweredOffNode, "a node stays powered off", in.plan.checkPowerExpiry},
 	} {
-		checks := p.disruptionsWhere(func(check conformance.Check) bool { return check.Untimed&c.change != 0 })
+		checks := p.disruptionsWhere(func(check conformance.Check) bool { return in.plan.untimedOf(check)&c.change != 0 })
 		if checks == "" {
 			continue
 		}
