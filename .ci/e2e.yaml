@@ -414,7 +414,7 @@
   package: ./suites/internal/e2e/gameday
   prepare: command -v prometheus || sudo apt-get install -y -qq --no-install-recommends prometheus
   cases:
-    - {estimate: 4.5, run: TestHeldZoneLossFiresItsAlert}
+    - {estimate: 4.7, run: TestHeldZoneLossFiresItsAlert}
     - {estimate: 1, run: (TestDeletedRuleFailsTheRun|TestUnreachablePrometheusIsInconclusive)}
     - {estimate: 4, run: TestKilledRunLeavesNoFault}
     - {estimate: 1.5, run: TestExpressionEndsTheFault}
