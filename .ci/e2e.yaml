@@ -31,7 +31,7 @@
 #   spoils    the next row needs a new cluster
 #
 # Cases at the same position run together, so order them to spread the long ones. `go test ./fixtures/cmd/ci`
-# verifies that the cases cover the tests, and that the estimates of every seed add up to at most 155 minutes.
+# verifies that the cases cover the tests, and that the estimates of every seed add up to at most 160 minutes.
 #
 # prepare, cleanup and args can use the variables that E2E in the Makefile sets.
 
