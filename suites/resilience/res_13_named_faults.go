@@ -27,6 +27,8 @@ var alertNotFired = conformance.Cause{
 		"plus the scrape and evaluation intervals.",
 }
 
+var _ = conformance.Explain(res13, alertNotFired)
+
 // injectNamedFaults runs a game day. Unlike a walk, it cannot pass without one of its faults.
 func injectNamedFaults(ctx context.Context, r *conformance.Case) error {
 	var steps []schedule.Step

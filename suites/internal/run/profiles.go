@@ -169,7 +169,7 @@ const writesCheck = "RES-10"
 func (pl *planner) selectWritesCheck() {
 	if slices.Contains(pl.required, writesCheck) && !slices.Contains(pl.selected, writesCheck) &&
 		slices.ContainsFunc(pl.selected, isLoadedFault) {
-		pl.selected, _ = match(append(slices.Clone(pl.selected), writesCheck), conformance.Checks()) // IDs are valid globs
+		pl.selected, _ = match(slices.Concat(pl.selected, pl.opts.RunChecks, []string{writesCheck}), conformance.Checks()) // all are valid
 		pl.writesImplied = true
 	}
 }
