@@ -10,6 +10,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/vaultproof/vaultproof/deploy/images"
+	"github.com/vaultproof/vaultproof/fixtures/environment"
 	"github.com/vaultproof/vaultproof/fixtures/sandbox"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -108,7 +109,10 @@ func (d *drillCall) validate() (err error) {
 
 func (d *drillCall) run(ctx context.Context) error {
 	if d.usesManifests() {
-		return d.runFromManifests(ctx)
+		return d.Env.WithoutRecreating(ctx, func(env *environment.Environment) error { // that would delete its stack
+			d.Env = env
+			return d.runFromManifests(ctx)
+		})
 	}
 	if err := d.requireCluster(); err != nil {
 		return err
