@@ -185,7 +185,7 @@ func TestDrillThatIsKilledKeepsEgressClosed(t *testing.T) {
 	}
 	g.Eventually(env.ReopenEgress, "3m", "1s").WithArguments(t.Context()).Should(ConsistOf(HavePrefix("vaultproof-rehearse-")))
 	g.Eventually(func() ([]string, error) {
-		harness.Command(t, "recover", "--cluster", harness.Cluster(), "-n", "vault", "--artifacts", t.TempDir()).Run()
+		harness.Command(t, "recover", "--cluster", harness.Cluster(), "--artifacts", t.TempDir()).Run()
 		return env.ReopenEgress(t.Context())
 	}, "3m", "5s").Should(BeEmpty())
 }
