@@ -173,7 +173,7 @@ func TestAReceivedArchiveIsEncryptedOnDisk(t *testing.T) {
 	g.Expect(string(part)).NotTo(ContainSubstring("0123456789"))
 }
 
-var backupMiB = flag.Int("backup-mib", 28, "size of the smaller backup in BenchmarkDrill")
+var backupMiB = flag.Int("backup-mib", 10, "size of the smaller backup in BenchmarkDrill")
 
 // BenchmarkDrill streams a backup, and one of ten times its size, into a copy with three Vault processes. live-MiB is the
 // peak of this process's live heap.
@@ -183,6 +183,11 @@ func BenchmarkDrill(b *testing.B) {
 	o, root := startOriginal(b, launch{})
 	must(b, root.Sys().Mount("large", &api.MountInput{Type: "kv"}))
 	root.SetClientTimeout(0)
+	asInACopy := func(config string) string {
+		files := map[string]string{"config": adding(b, allowRootGeneration)(config)}
+		must(b, setTimeouts(files))
+		return files["config"]
+	}
 	written := 0
 	for _, mib := range []int{*backupMiB, 10 * *backupMiB} {
 		for value := make([]byte, 192<<10); written < 4*mib; written++ { // 256 KiB in base64
@@ -199,7 +204,7 @@ func BenchmarkDrill(b *testing.B) {
 			for b.Loop() {
 				_, err := file.Seek(0, io.SeekStart)
 				must(b, err)
-				c := launch{count: copyReplicas, edit: adding(b, allowRootGeneration)}.start(b)
+				c := launch{count: copyReplicas, edit: asInACopy}.start(b)
 				result, err := drillOn(b, c, &original{unseal: o.unseal}, received(b, file))
 				must(b, err)
 				NewWithT(b).Expect(result.Answer).To(Equal(upgrade.Go))
