@@ -104,6 +104,8 @@ func loseVault(t *testing.T) lostVault {
 		lost.backup = saveSnapshot(t, vault)
 		return root.Sys().Seal() // the original must not revoke the lease while it terminates
 	}))
+	// A sandbox refuses a namespace whose service accounts already have permissions.
+	harness.Must(t, vault.Client.RbacV1().ClusterRoleBindings().Delete(t.Context(), vault.Namespace+"-server-binding", metav1.DeleteOptions{}))
 	namespaces := vault.Client.CoreV1().Namespaces()
 	harness.Must(t, namespaces.Delete(t.Context(), vault.Namespace, metav1.DeleteOptions{}))
 	NewWithT(t).Eventually(func() error {
