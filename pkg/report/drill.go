@@ -40,7 +40,9 @@ func (v *upgradeView) describeDrill() {
 	switch {
 	case r.Verdict == NotCertified:
 		v.Lead = "Do not rely on " + backup + "."
-	case !denied(r):
+	case denied(r):
+		v.Lead = "The drill has neither confirmed nor ruled out a recovery:"
+	default:
 		v.Lead = fmt.Sprintf("An isolated copy was restored from %s (%s), unsealed and used.", backup, bytesOf(float64(d.Bytes)))
 	}
 	if !d.Taken.IsZero() {
