@@ -19,7 +19,7 @@ jobs:
       - uses: actions/checkout@v7
         with: {persist-credentials: false}
       - uses: actions/setup-go@v7
-        with: {go-version: "1.26.x", cache: false} # compiling takes less time than restoring a cache
+        with: {go-version: "1.27.x", cache: false} # compiling takes less time than restoring a cache
       - id: read
         run: |
           rows=$(go run ./fixtures/cmd/ci --matrix)

@@ -11,7 +11,7 @@ permissions:
 
 env:
   # Pinned, so that builds are reproducible.
-  GO_VERSION: "1.26.8"
+  GO_VERSION: "1.27.5"
 
 jobs:
   version:

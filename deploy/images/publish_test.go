@@ -28,7 +28,7 @@ func TestEveryImageThatIsNamedIsPublished(t *testing.T) {
 	}
 	// These are used only on the kind cluster's machine, or in a pipeline.
 	elsewhere := []string{
-		kube.OfficialName(SecretManagerRef), kube.OfficialName(NodeRef), "golang:1.26", "checkout:test", "orders:test",
+		kube.OfficialName(SecretManagerRef), kube.OfficialName(NodeRef), "golang:1.27", "checkout:test", "orders:test",
 	}
 	found := map[string]bool{}
 	for _, tree := range []string{"..", "../../pkg", "../../suites"} {

@@ -16,7 +16,7 @@
 
 vaultproof-lint:
   extends: .vaultproof
-  image: golang:1.26
+  image: golang:1.27
   script:
     - bash .vaultproof/deploy/pull-request/run.sh lint
 

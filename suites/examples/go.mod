@@ -1,6 +1,6 @@
 module example.org/vault-tests
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/hashicorp/vault/api v1.23.0

@@ -20,7 +20,7 @@ runs:
     - id: go
       uses: actions/setup-go@v7
       with:
-        go-version: "1.26.x"
+        go-version: "1.27.x"
         cache: false # its key is the same for all jobs, so it would keep the cache of the one that ends first
     - id: date
       shell: bash

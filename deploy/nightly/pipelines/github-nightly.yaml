@@ -38,7 +38,7 @@ jobs:
 
       - uses: actions/setup-go@v7
         with:
-          go-version: "1.26.x"
+          go-version: "1.27.x"
 
       # Caches are immutable, so use a new key each night and restore the newest with this prefix.
       - uses: actions/cache/restore@v6

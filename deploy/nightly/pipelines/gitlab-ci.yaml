@@ -66,7 +66,7 @@ certify:
 gate:
   extends: .report
   stage: prove
-  image: golang:1.26
+  image: golang:1.27
   timeout: 2h 30m
   variables:
     # Without these two, GitLab skips after_script when the job times out.

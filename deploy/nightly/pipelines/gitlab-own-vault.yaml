@@ -17,7 +17,7 @@
 #     bound_subject=project_path:GROUP/PROJECT:ref_type:branch:ref:main token_policies=vaultproof-nightly token_ttl=1h
 vault-nightly:
   stage: test
-  image: golang:1.26
+  image: golang:1.27
   timeout: 5 hours
   interruptible: false
   # Concurrent runs would report each other's faults as Vault failures.

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 )
 
 // jsonDocuments reads a stream of JSON values as YAML nodes, and reports whether the text is one. The YAML parser

@@ -18,7 +18,7 @@ var unwanted = []string{
 	"github.com/prometheus/prometheus/config",
 	"github.com/prometheus/prometheus/tsdb",
 	"github.com/vishvananda/netlink",
-	"helm.sh/helm/v3/pkg/kube",
+	"helm.sh/helm/v4/pkg/kube",
 	"k8s.io/client-go/kubernetes/fake",
 	"sigs.k8s.io/controller-runtime/pkg/client/fake",
 }

@@ -9,9 +9,10 @@ import (
 	"strings"
 	"testing"
 
-	"helm.sh/helm/v3/pkg/chart"
-	"helm.sh/helm/v3/pkg/chartutil"
-	"helm.sh/helm/v3/pkg/engine"
+	"helm.sh/helm/v4/pkg/chart/common"
+	valuesutil "helm.sh/helm/v4/pkg/chart/common/util"
+	chart "helm.sh/helm/v4/pkg/chart/v2"
+	"helm.sh/helm/v4/pkg/engine"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
@@ -55,7 +56,7 @@ func (i Installation) Values(t testing.TB, image string) []byte {
 	var hardened, additions fields
 	harness.Must(t, yaml.Unmarshal([]byte(text), &hardened))
 	harness.Must(t, yaml.Unmarshal([]byte(i.expand(t, "values.yaml")), &additions))
-	values, err := yaml.Marshal(chartutil.CoalesceTables(additions, hardened))
+	values, err := yaml.Marshal(valuesutil.CoalesceTables(additions, hardened))
 	harness.Must(t, err)
 	return values
 }
@@ -121,11 +122,11 @@ func imitateChart(t testing.TB, text []byte) kube.Objects {
 	// The configuration is itself a Helm template.
 	config := &chart.Chart{
 		Metadata:  &chart.Metadata{Name: "vault"},
-		Templates: []*chart.File{{Name: "config", Data: []byte(values.Server.HA.Raft.Config)}},
+		Templates: []*common.File{{Name: "config", Data: []byte(values.Server.HA.Raft.Config)}},
 	}
-	all, err := chartutil.ReadValues(text)
+	all, err := common.ReadValues(text)
 	harness.Must(t, err)
-	files, err := engine.Render(config, chartutil.Values{"Values": all})
+	files, err := engine.Render(config, common.Values{"Values": all})
 	harness.Must(t, err)
 	harness.Must(t, objects.Set("ConfigMap", StatefulSet+"-config", files["vault/config"], "data", shape.ConfigKey()))
 	return objects

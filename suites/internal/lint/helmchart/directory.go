@@ -6,15 +6,15 @@ import (
 	"io/fs"
 	"os"
 
-	"helm.sh/helm/v3/pkg/chart/loader"
-	"helm.sh/helm/v3/pkg/ignore"
+	"helm.sh/helm/v4/pkg/chart/loader/archive"
+	"helm.sh/helm/v4/pkg/ignore"
 
 	"github.com/vaultproof/vaultproof/pkg/base/bounded"
 )
 
 // readDirectory returns the files of a chart. Helm's own loader follows symbolic links out of the directory, and blocks
 // on a named pipe.
-func readDirectory(dir string) (files []*loader.BufferedFile, err error) {
+func readDirectory(dir string) (files []*archive.BufferedFile, err error) {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
 		return nil, err
@@ -42,11 +42,11 @@ func readDirectory(dir string) (files []*loader.BufferedFile, err error) {
 			return fmt.Errorf("%s is a symbolic link that is absolute, is broken or leaves the chart: replace it with a copy", name)
 		case info.IsDir():
 			return fs.WalkDir(root.FS(), name, visit)
-		case !info.Mode().IsRegular() || info.Size() > loader.MaxDecompressedFileSize:
-			return fmt.Errorf("%s is not a regular file of at most %s: remove it", name, bounded.Size(loader.MaxDecompressedFileSize))
+		case !info.Mode().IsRegular() || info.Size() > archive.MaxDecompressedFileSize:
+			return fmt.Errorf("%s is not a regular file of at most %s: remove it", name, bounded.Size(archive.MaxDecompressedFileSize))
 		}
 		data, err := root.ReadFile(name)
-		files = append(files, &loader.BufferedFile{Name: name, Data: bytes.TrimPrefix(data, []byte("\ufeff"))})
+		files = append(files, &archive.BufferedFile{Name: name, Data: bytes.TrimPrefix(data, []byte("\ufeff"))})
 		return err
 	}
 	if fs.WalkDir(root.FS(), ignore.HelmIgnore, visit) == nil && len(files) > 0 { // the full walk reports the error

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"helm.sh/helm/v3/pkg/chart"
+	chart "helm.sh/helm/v4/pkg/chart/v2"
 )
 
 // maxSuspects limits the values whose effect is tested, because each test renders the chart up to twice.

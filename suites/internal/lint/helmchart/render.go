@@ -17,10 +17,12 @@ import (
 	"sync"
 	"time"
 
-	"helm.sh/helm/v3/pkg/chart"
-	"helm.sh/helm/v3/pkg/chart/loader"
-	"helm.sh/helm/v3/pkg/chartutil"
-	"helm.sh/helm/v3/pkg/engine"
+	"helm.sh/helm/v4/pkg/chart/common"
+	valuesutil "helm.sh/helm/v4/pkg/chart/common/util"
+	chart "helm.sh/helm/v4/pkg/chart/v2"
+	"helm.sh/helm/v4/pkg/chart/v2/loader"
+	chartutil "helm.sh/helm/v4/pkg/chart/v2/util"
+	"helm.sh/helm/v4/pkg/engine"
 
 	"github.com/vaultproof/vaultproof/pkg/base/bounded"
 	"github.com/vaultproof/vaultproof/pkg/kube/manifest"
@@ -33,7 +35,7 @@ const (
 )
 
 // kubernetes is the version that charts are rendered for. The SDK's default is too old for current API versions.
-var kubernetes = chartutil.KubeVersion{Version: "v1.34.0", Major: "1", Minor: "34"}
+var kubernetes = common.KubeVersion{Version: "v1.34.0", Major: "1", Minor: "34"}
 
 type localChart struct {
 	*chart.Chart
@@ -90,8 +92,8 @@ func (in *inputs) render(ctx context.Context, r *release) error {
 		return err
 	}
 	c := in.chart
-	err = chartutil.ProcessDependenciesWithMerge(c.Chart, values)
-	effective, invalid := chartutil.CoalesceValues(c.Chart, values)
+	err = chartutil.ProcessDependencies(c.Chart, values)
+	effective, invalid := valuesutil.CoalesceValues(c.Chart, values)
 	if err != nil || invalid != nil {
 		return c.renderError(errors.Join(err, invalid))
 	}
@@ -146,10 +148,10 @@ func (c *localChart) output() string { return "<output of chart " + c.Name() + "
 
 // text returns what helm template prints.
 func (c *localChart) text(r *release, values map[string]any) (string, error) {
-	capabilities := chartutil.DefaultCapabilities.Copy()
+	capabilities := common.DefaultCapabilities.Copy()
 	capabilities.KubeVersion = kubernetes
 	const skipSchema = true // see validate
-	all, err := chartutil.ToRenderValuesWithSchemaValidation(c.Chart, values, chartutil.ReleaseOptions{Name: r.name, Namespace: r.namespace, Revision: 1, IsInstall: true}, capabilities, skipSchema)
+	all, err := valuesutil.ToRenderValuesWithSchemaValidation(c.Chart, values, common.ReleaseOptions{Name: r.name, Namespace: r.namespace, Revision: 1, IsInstall: true}, capabilities, skipSchema)
 	if err != nil {
 		return "", c.renderError(err)
 	}

@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"strings"
 
-	"helm.sh/helm/v3/pkg/strvals"
+	"helm.sh/helm/v4/pkg/strvals"
 
 	"github.com/vaultproof/vaultproof/pkg/kube/manifest"
 )

@@ -1,6 +1,6 @@
 module vaultproof.test/cert-manager
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/Azure/go-ntlmssp v0.1.1 // indirect
