@@ -25,7 +25,7 @@ var (
 
 // quotesValue matches the messages of the YAML libraries that quote their input. An unknown anchor may be an unquoted
 // password that starts with *.
-var quotesValue = regexp.MustCompile(`(?s)(unknown anchor|cannot decode|invalid map key|unsupported map key).*`)
+var quotesValue = regexp.MustCompile(`(?s)(unknown anchor|cannot decode|cannot construct|cannot use|invalid map key|unsupported map key).*`)
 
 // WithoutYAMLValues removes the quoted input from an error of a YAML library.
 func WithoutYAMLValues(err error) error {

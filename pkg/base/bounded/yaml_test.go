@@ -109,7 +109,7 @@ func TestParseErrorsNameLineAndCause(t *testing.T) {
 		"port: 1\nowner: team: platform\n":    "line 2: invalid YAML: the value contains a colon: put it in quotes",
 		"port: 1\nowner: \"C:\\Users\"\n":     "line 2: invalid YAML: a backslash in double quotes",
 		"versions:\n- a\n- !ACT-05\n":         `line 3: versions[1] starts with !, which YAML reads as a tag: put it in quotes, as in "!ACT-05"`,
-		"port: 1\nversions: [a, !ACT-05]\n":   "line 2: invalid YAML: a value starts with !: put it in quotes",
+		"port: 1\nversions: [a, !ACT-05]\n":   `line 2: versions[1] starts with !, which YAML reads as a tag: put it in quotes, as in "!ACT-05"`,
 		"port: 1\nowner: J\xf6rg\n":           "line 2: the text is not UTF-8",
 		"port: 1\nowner: a\x00\n":             "line 2: the text is not UTF-8, or contains a NUL character",
 		"port: 1\nlabels: &a {<<: *a}\n":      "line 2: the merge key (<<) in labels must refer to another mapping",

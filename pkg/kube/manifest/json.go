@@ -41,11 +41,14 @@ func jsonDocuments(text string) ([]*yaml.Node, bool) {
 		case string:
 			node.Tag, node.Style, node.Value = "!!str", yaml.DoubleQuotedStyle, token
 		case json.Number:
-			node.Value = token.String()
+			node.Tag, node.Value = "!!int", token.String()
+			if _, err := token.Int64(); err != nil {
+				node.Tag = "!!float"
+			}
 		case bool:
-			node.Value = strconv.FormatBool(token)
+			node.Tag, node.Value = "!!bool", strconv.FormatBool(token)
 		default:
-			node.Value = "null"
+			node.Tag, node.Value = "!!null", "null"
 		}
 		parent.Content = append(parent.Content, node)
 	}
