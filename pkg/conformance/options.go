@@ -11,8 +11,18 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// Options configures a run. Start from DefaultOptions.
+// Options configures a run. Start from DefaultOptions. A literal can name the fields of the groups directly.
 type Options struct {
+	VaultOptions
+	CheckOptions
+	ConsentOptions
+	VerdictOptions
+	OutputOptions
+	FixtureOptions
+}
+
+// VaultOptions select the Vault, and the credentials for it.
+type VaultOptions struct {
 	// Kubeconfig is the path of the kubeconfig file. Empty means $KUBECONFIG. If that is empty too, the run
 	// uses ~/.kube/config if Context is set, and otherwise the service account of its pod.
 	Kubeconfig string
@@ -22,8 +32,19 @@ type Options struct {
 	Namespace string
 	// TargetFile is the path of a file with the target settings that cannot be discovered; see target.File.
 	TargetFile string
-	// ClusterName is the name of the cluster in the report.
-	ClusterName string
+	// CustodyEndpoint overrides the address of the key store (host:port).
+	CustodyEndpoint string
+	// TokenFile is the path of a file with an admin token. It replaces tokenFile of the target file.
+	TokenFile string
+	// TokenFromEnv reads the admin token from $VAULT_TOKEN, or else from ~/.vault-token.
+	TokenFromEnv bool
+	// Login gets the admin token from an auth method, if no other option specifies one. A run with flags reads it from the
+	// environment.
+	Login target.Login
+}
+
+// CheckOptions select the checks, their faults and their load.
+type CheckOptions struct {
 	// Profile selects the checks that the verdict requires. Empty means DefaultProfile on vaultproof's kind cluster, and
 	// is refused elsewhere.
 	Profile string
@@ -34,11 +55,6 @@ type Options struct {
 	RunChecks []string
 	// Seed determines the order, targets and timing of faults. Zero means a seed from the clock, which the run prints.
 	Seed int64
-	// Artifacts is the directory that gets one subdirectory per run.
-	Artifacts string
-	// Keep is the number of runs to keep in Artifacts, including this one. Older runs are deleted when
-	// this one starts. Zero keeps all runs.
-	Keep int
 	// Trials is how many times each fault is injected. Zero means the default of each check.
 	Trials int
 	// Load is additional load in operations per second. It is not used to measure outages.
@@ -50,31 +66,11 @@ type Options struct {
 	// Prometheus is the URL of a Prometheus, whose alerts the report shows for each fault. StopIf is a PromQL expression
 	// that halts the run when it returns a series.
 	Prometheus, StopIf string
-	// CustodyEndpoint overrides the address of the key store (host:port).
-	CustodyEndpoint string
+	// ViaIngress sends the load through the Ingress, Gateway or Route in front of Vault, instead of its Service.
+	ViaIngress bool
 	// Outside is an external HOST:PORT that other pods can reach and Vault's pods must not. The one in the
 	// target file takes precedence. Empty means that no outbound connection is attempted.
 	Outside string
-	// Budgets is the path of a file of outage budgets.
-	Budgets string
-	// Accepted is the path of a file of accepted findings; see report.Acceptance.
-	Accepted string
-	// Acceptances are accepted in addition to those in the file.
-	Acceptances []report.Acceptance
-	// Evidence is the path to which the run writes its attestation for the tested images, and Key the path of the
-	// private key that signs it. Without Key the attestation is unsigned.
-	Evidence, Key string
-	// Baseline is the report.json of an earlier run, or its directory. This run must not be worse.
-	Baseline string
-	// RequirePromises makes the run inconclusive if one of the four promises is not verified.
-	RequirePromises bool
-	// FailOnSlowdown makes a slowdown since the earlier runs in Artifacts prevent certification. Otherwise it only warns.
-	FailOnSlowdown bool
-	// TrendSince excludes the runs that started before it from that comparison. Zero includes all runs.
-	TrendSince time.Time
-	// CustodyAdmin and KindCluster identify the test key store and the kind cluster, which let checks inject the key
-	// store and node faults that the Kubernetes API cannot.
-	CustodyAdmin, KindCluster string
 	// Tenants configures the tenancy checks, which are skipped without its kubeconfig.
 	Tenants Tenants
 	// ProberImage is the image of the load generator and of every other pod that checks start. Without it
@@ -83,9 +79,13 @@ type Options struct {
 	// Registry is a registry, with an optional path, that mirrors the official images under their own names.
 	// ProberImage takes precedence.
 	Registry string
-	// Proofs is a directory of crash test results for builds of the sidecar, as `vaultproof certify` and the lab
-	// write them. Empty means that only the results of earlier runs are used.
-	Proofs string
+}
+
+// ConsentOptions permit what a run does not do by default.
+type ConsentOptions struct {
+	// DryRun prints the Plan instead of running it. Yes confirms the disruptions in a cluster other than vaultproof's own.
+	// Without it, a terminal gets a prompt, and an unattended run requires Kubeconfig or Context.
+	DryRun, Yes bool
 	// ReplaceVolume lets REH-02 delete the PVC of one standby, which then replicates its data from
 	// the other pods. It is implied for a Vault that vaultproof created for testing, unless the volume is retained.
 	ReplaceVolume bool
@@ -95,31 +95,48 @@ type Options struct {
 	// RestartOnlyPod lets checks restart a Vault that has one pod. It is implied for a Vault that vaultproof created for
 	// testing.
 	RestartOnlyPod bool
-	// TestNamespace is the UID of the namespace that package vaulttest created for its own stack. It proves that the
-	// Vault in that namespace was created for testing, which permits irreversible steps.
-	TestNamespace types.UID
-	// MetricsFile is a file for node-exporter's textfile collector, and Pushgateway and Webhook are URLs.
-	// Each one that is set receives the result when the report is written.
-	MetricsFile, Pushgateway, Webhook string
-	// TokenFile is the path of a file with an admin token. It replaces tokenFile of the target file.
-	TokenFile string
-	// TokenFromEnv reads the admin token from $VAULT_TOKEN, or else from ~/.vault-token.
-	TokenFromEnv bool
-	// Login gets the admin token from an auth method, if no other option specifies one. A run with flags reads it from the
-	// environment.
-	Login target.Login
 	// Unseal lets the run unseal restarted pods with the keys in sharesFile of the target file.
 	Unseal bool
-	// ViaIngress sends the load through the Ingress, Gateway or Route in front of Vault, instead of its Service.
-	ViaIngress bool
 	// TestLogins lets the run log in at each Kubernetes auth mount of this cluster, with a temporary role that grants
 	// nothing. It is implied on vaultproof's kind cluster.
 	TestLogins bool
+}
+
+// VerdictOptions decide what passes.
+type VerdictOptions struct {
+	// Budgets is the path of a file of outage budgets.
+	Budgets string
+	// Accepted is the path of a file of accepted findings; see report.Acceptance.
+	Accepted string
+	// Acceptances are accepted in addition to those in the file.
+	Acceptances []report.Acceptance
+	// Baseline is the report.json of an earlier run, or its directory. This run must not be worse.
+	Baseline string
+	// RequirePromises makes the run inconclusive if one of the four promises is not verified.
+	RequirePromises bool
+	// FailOnSlowdown makes a slowdown since the earlier runs in Artifacts prevent certification. Otherwise it only warns.
+	FailOnSlowdown bool
+	// TrendSince excludes the runs that started before it from that comparison. Zero includes all runs.
+	TrendSince time.Time
+}
+
+// OutputOptions select what a run writes, and where.
+type OutputOptions struct {
+	// Artifacts is the directory that gets one subdirectory per run.
+	Artifacts string
+	// Keep is the number of runs to keep in Artifacts, including this one. Older runs are deleted when
+	// this one starts. Zero keeps all runs.
+	Keep int
+	// ClusterName is the name of the cluster in the report.
+	ClusterName string
+	// Evidence is the path to which the run writes its attestation for the tested images, and Key the path of the
+	// private key that signs it. Without Key the attestation is unsigned.
+	Evidence, Key string
+	// MetricsFile is a file for node-exporter's textfile collector, and Pushgateway and Webhook are URLs.
+	// Each one that is set receives the result when the report is written.
+	MetricsFile, Pushgateway, Webhook string
 	// WriteAccepted is the path of a new file for the findings of this run, in the format of Accepted.
 	WriteAccepted string
-	// DryRun prints the Plan instead of running it. Yes confirms the disruptions in a cluster other than vaultproof's own.
-	// Without it, a terminal gets a prompt, and an unattended run requires Kubeconfig or Context.
-	DryRun, Yes bool
 	// List prints the checks instead of running them.
 	List bool
 	// ListProfile limits the list to the profile, because one was specified.
@@ -130,6 +147,19 @@ type Options struct {
 	Verbose bool
 	// NoSummary omits the summary, for a caller that makes the run part of its own verdict.
 	NoSummary bool
+}
+
+// FixtureOptions describe a Vault that vaultproof has created for the test. Its commands and its library set them.
+type FixtureOptions struct {
+	// CustodyAdmin and KindCluster identify the test key store and the kind cluster, which let checks inject the key
+	// store and node faults that the Kubernetes API cannot.
+	CustodyAdmin, KindCluster string
+	// Proofs is a directory of crash test results for builds of the sidecar, as `vaultproof certify` and the lab
+	// write them. Empty means that only the results of earlier runs are used.
+	Proofs string
+	// TestNamespace is the UID of the namespace that package vaulttest created for its own stack. It proves that the
+	// Vault in that namespace was created for testing, which permits irreversible steps.
+	TestNamespace types.UID
 	// Substitutions are listed in the report of a Vault that was deployed from adapted manifests.
 	Substitutions []report.Substitution
 	// Sandbox is that Vault's deployment.
