@@ -54,6 +54,10 @@ func (q *quorumLost) renew(ctx context.Context) error {
 func (a *nodeAction) renew(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), applyTimeout) // an interruption would orphan a timer
 	defer cancel()
+	err := a.env.recordKill(ctx, a.lifetime, a.pod.Name)
+	if err != nil {
+		return err
+	}
 	timer, err := a.runDetached(ctx, a.lifetime, a.release, a.Args...)
 	if err != nil {
 		return err

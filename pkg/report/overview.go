@@ -84,6 +84,16 @@ func (v vaultRuns) due() time.Time {
 	return v.last().Started.Add(min(max(pause+pause/2, 2*day), 100*day))
 }
 
+// decisive omits the runs of a few checks that did not fail, such as game days. They would hide a failed or overdue run
+// of the whole job.
+func (v vaultRuns) decisive() vaultRuns {
+	kept := slices.DeleteFunc(slices.Clone(v), func(r *Report) bool { return len(r.Chosen) > 0 && r.Verdict != NotCertified })
+	if len(kept) == 0 {
+		return v
+	}
+	return kept
+}
+
 // statusOrder lists the Vaults that need attention first.
 var statusOrder = []Status{Failed, Inconclusive, Passed}
 
@@ -97,7 +107,7 @@ func vaultRowOf(root string, v vaultRuns, now time.Time) vaultRow {
 	var statuses []Status
 	for _, j := range []job{auditJob, failoverJob, drillJob, gateJob} {
 		cell := jobCell{Job: j}
-		if runs := jobs[j]; len(runs) > 0 {
+		if runs := jobs[j].decisive(); len(runs) > 0 {
 			cell.Run, cell.Age = runViewOf(root, runs.last()), timeLeft(max(now.Sub(runs.last().Started), time.Minute))+" ago"
 			if j != gateJob || len(jobs) == 1 { // a gate is about a change, not about the running Vault
 				cell.Due = runs.due()

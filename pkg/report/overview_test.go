@@ -33,15 +33,18 @@ func TestOneRowForEachVault(t *testing.T) {
 	}
 	manifests := runOn(1, "", "", "")
 	manifests.Target.Namespace, manifests.Upgrade = "", &Upgrade{}
+	lostDrill := runOn(1, "", "prod", "")
+	lostDrill.Profile, lostDrill.Upgrade = drillProfile, &Upgrade{}
 	for name, c := range map[string]struct {
 		runs []*Report
 		want []string
 	}{
-		"an older report": {[]*Report{runOn(0, "a", "", "n"), runOn(1, "a", "prod", "n")}, []string{"prod / vault"}},
-		"two users":       {[]*Report{runOn(0, "a", "audit", "n"), runOn(1, "a", "prod", "n")}, []string{"prod / vault"}},
-		"replaced nodes":  {[]*Report{runOn(0, "a", "", "n"), runOn(1, "a", "", "m")}, []string{"a / vault"}},
-		"no nodes":        {[]*Report{runOn(0, "a", "prod", "n"), runOn(1, "a", "", "")}, []string{"prod / vault"}},
-		"manifests":       {[]*Report{runOn(0, "a", "", "n"), manifests}, []string{"a / vault", "unknown cluster"}},
+		"an older report":             {[]*Report{runOn(0, "a", "", "n"), runOn(1, "a", "prod", "n")}, []string{"prod / vault"}},
+		"two users":                   {[]*Report{runOn(0, "a", "audit", "n"), runOn(1, "a", "prod", "n")}, []string{"prod / vault"}},
+		"replaced nodes":              {[]*Report{runOn(0, "a", "", "n"), runOn(1, "a", "", "m")}, []string{"a / vault"}},
+		"no nodes":                    {[]*Report{runOn(0, "a", "prod", "n"), runOn(1, "a", "", "")}, []string{"prod / vault"}},
+		"manifests":                   {[]*Report{runOn(0, "a", "", "n"), manifests}, []string{"a / vault", "unknown cluster"}},
+		"a drill that found no Vault": {[]*Report{runOn(0, "a", "prod", "n"), lostDrill}, []string{"prod / vault"}},
 		"one context name": {
 			[]*Report{runOn(0, "a", "default", "n"), runOn(1, "b", "default", "n")}, []string{"default / vault", "default / vault"},
 		},
@@ -58,6 +61,13 @@ func TestOneRowForEachVault(t *testing.T) {
 		rows := historyOf(".", c.runs, nil, sampleStart).Vaults
 		NewWithT(t).Expect(textsOf(rows, func(row vaultRow) string { return row.Name })).To(ConsistOf(c.want), name)
 	}
+}
+
+func TestAGameDayDoesNotHideAFailedRun(t *testing.T) {
+	failed, gameDay := runOn(0, "a", "", "n"), runOn(1, "a", "", "n")
+	failed.Verdict = NotCertified
+	gameDay.Verdict, gameDay.Chosen = VerdictPassed, []string{"RES-13"}
+	NewWithT(t).Expect(vaultRowOf(".", vaultRuns{failed, gameDay}, gameDay.Started).Status).To(Equal(Failed))
 }
 
 func TestAVaultWhoseRunsStoppedIsNotGreen(t *testing.T) {

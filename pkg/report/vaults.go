@@ -66,7 +66,7 @@ func (r *Report) closestVault(vaults []vaultRuns) int {
 	for i, v := range vaults {
 		itsCluster, itsNamespace := v[0].location()
 		// A gate without a cluster has tested manifests, whereas any other run has failed to find its Vault.
-		if v[0].sameLocation(r) || r.Upgrade == nil && matches(cluster, itsCluster) && matches(namespace, itsNamespace) {
+		if v[0].sameLocation(r) || (r.Upgrade == nil || r.Profile == drillProfile) && matches(cluster, itsCluster) && matches(namespace, itsNamespace) {
 			candidates[i] = v
 		}
 	}

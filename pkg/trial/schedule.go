@@ -42,6 +42,7 @@ func (t runner) follow(
 	var f Followed
 	var errs []error
 	var budget time.Duration // the longest of any step
+	var budgeted []Result    // another step's budget does not apply to a step without one
 	err := schedule.Run(ctx, steps, func(ctx context.Context, s schedule.Step) error {
 		p := plan(s)
 		budget = max(budget, p.Outage)
@@ -59,6 +60,9 @@ func (t runner) follow(
 				t.keepFailure(ctx, err)
 			}
 			f.Results = append(f.Results, res.withoutEvents())
+			if p.Outage > 0 {
+				budgeted = append(budgeted, res.withoutEvents())
+			}
 		}
 		done := len(f.Results) + len(f.LeftOut)
 		// Spare steps run only while more than half of the steps were skipped.
@@ -71,8 +75,8 @@ func (t runner) follow(
 		t.r.Measure(name, ms)
 	}
 	if err != nil && !errors.Is(err, errFollowed) {
-		t.keepOverrun(f.Results, budget)
-		return f, orOverrun(t.r, JoinErrors(append(errs, err)), f.Results, budget)
+		t.keepOverrun(budgeted, budget)
+		return f, orOverrun(t.r, JoinErrors(append(errs, err)), budgeted, budget)
 	}
-	return f, orOverrun(t.r, summarizeTrials(errs, len(f.Results)+len(f.LeftOut)), f.Results, budget)
+	return f, orOverrun(t.r, summarizeTrials(errs, len(f.Results)+len(f.LeftOut)), budgeted, budget)
 }

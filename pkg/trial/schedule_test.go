@@ -53,6 +53,18 @@ func TestFollowSkipsOnlyStepsWithoutAnInjection(t *testing.T) {
 	}
 }
 
+func TestAStepWithoutABudgetIsNotHeldToAnother(t *testing.T) {
+	r := simulatedCase(2)
+	errs := map[int]error{2: r.Inconclusive("halted")}
+	_, err := simulatedRunner(r, func(_ context.Context, n int) (Result, error) { return outage(time.Minute), errs[n] }).follow(
+		t.Context(), []schedule.Step{{N: 1}, {N: 2}},
+		func(s schedule.Step) Plan { return Plan{Outage: time.Duration(s.N-1) * time.Second} },
+		func(schedule.Step, Result) error { return nil })
+	if statusOf(err) != report.Inconclusive {
+		t.Errorf("got %v, want an inconclusive result", err)
+	}
+}
+
 func statusOf(err error) report.Status {
 	switch {
 	case err == nil:

@@ -43,7 +43,10 @@ func injectNamedFaults(ctx context.Context, r *conformance.Case) error {
 		}
 		steps = append(steps, step)
 	}
-	plan := func(s schedule.Step) trial.Plan { return planNamedFault(r, s) }
+	plan := func(s schedule.Step) trial.Plan {
+		r.Alerts.AwaitQuiet(ctx, r.GameDay.AlertsOf(s.Kind))
+		return planNamedFault(r, s)
+	}
 	followed, err := trial.Follow(ctx, r, steps, plan, func(s schedule.Step, res trial.Result) error {
 		if r.Alerts != nil {
 			r.By("%s: waiting for the alerts to resolve", res.ID)

@@ -113,7 +113,7 @@ func start(ctx context.Context, opts Options) (*Vault, error) {
 
 func (v *Vault) setUp(ctx context.Context) (err error) {
 	o := v.opts
-	v.run.Accepted = o.Accepted
+	v.run.Accepted, v.run.Prometheus, v.run.StopIf = o.Accepted, o.Prometheus, o.StopIf
 	v.run.Artifacts, err = filepath.Abs(cmp.Or(o.Artifacts, v.run.Artifacts))
 	if err != nil {
 		return err
@@ -227,7 +227,6 @@ func (v *Vault) onUserCluster(ctx context.Context) error {
 	o := v.opts
 	v.run.Kubeconfig, v.run.Context = o.Kubeconfig, o.Context
 	v.run.Yes, v.run.RestartOnlyPod = o.Yes, o.RestartOnlyPod
-	v.run.Prometheus, v.run.StopIf = o.Prometheus, o.StopIf
 	if o.Stack == "" {
 		v.run.Namespace, v.run.TargetFile, v.run.Registry = o.Namespace, o.TargetFile, o.Registry
 		v.run.TokenFile, v.run.TokenFromEnv = o.TokenFile, o.TokenFromEnv
@@ -275,7 +274,8 @@ func (v *Vault) discover(ctx context.Context) error {
 	}
 	if v.opts.Manifests != "" {
 		v.run.Unseal = v.kind.Sandbox.NeedsUnsealing()
-		v.faults, err = measure.InSandbox(ctx, v.kind.Sandbox, v.run.Artifacts)
+		v.faults, err = measure.InSandbox(ctx, v.kind.Sandbox,
+			measure.Options{Artifacts: v.run.Artifacts, Prometheus: v.run.Prometheus, StopIf: v.run.StopIf})
 	} else {
 		v.faults, err = measure.Find(ctx, config, measure.Options{
 			Disposable: v.kind != nil || v.run.TestNamespace != "",

@@ -75,6 +75,17 @@ func TestOnlyAlertsThatBeginDuringTheFaultCount(t *testing.T) {
 	})
 }
 
+func TestAFaultWaitsUntilItsAlertHasResolved(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := scripted{start: time.Now(), downFrom: 999, alerts: map[model.LabelValue][3]float64{"Down": {0, 99, 20}, "Other": {0, 0, 999}}}
+		w := &Watch{api: s}
+		w.start(t.Context())
+		defer w.Close()
+		w.AwaitQuiet(t.Context(), []string{"Down"})
+		gomega.NewWithT(t).Expect(time.Since(s.start)).To(gomega.BeNumerically("~", 20*time.Second, pollInterval))
+	})
+}
+
 func TestLostPrometheusStopsTheRunAndProvesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := gomega.NewWithT(t)

@@ -36,6 +36,24 @@ func (w *Watch) During(ctx context.Context, from, to time.Time) *report.Alerts {
 	}
 }
 
+// AwaitQuiet waits up to two minutes while one of the named alerts is pending or firing, as it can be after an earlier
+// restart. It would prove nothing about the next fault.
+func (w *Watch) AwaitQuiet(ctx context.Context, names []string) {
+	for start := time.Now(); len(names) > 0 && w.Err() == nil && w.isActive(names) && time.Since(start) < resolveTimeout; {
+		if timeline.Sleep(ctx, pollInterval) != nil {
+			return
+		}
+	}
+}
+
+func (w *Watch) isActive(names []string) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.ContainsFunc(w.episodes, func(e *episode) bool {
+		return e.ended.IsZero() && slices.Contains(names, string(e.labels[model.AlertNameLabel]))
+	})
+}
+
 // during also reports whether Prometheus has answered since the end of the fault.
 func (w *Watch) during(from, to time.Time) (_ *report.Alerts, current bool) {
 	w.mu.Lock()
@@ -97,7 +115,8 @@ func (w *Watch) RequireRules(ctx context.Context, names []string) error {
 	return nil
 }
 
-// Expect returns an error unless each of the named alerts fired during a fault.
+// Expect returns an error unless each of the named alerts fired during a fault. It ignores their labels, because an
+// application's alert has another namespace than Vault.
 func Expect(alerts *report.Alerts, names []string) (inconclusive error) {
 	var missing []string
 	for _, name := range names {

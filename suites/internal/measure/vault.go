@@ -91,16 +91,17 @@ func Find(ctx context.Context, config *rest.Config, opts Options) (*Vault, error
 }
 
 // InSandbox returns the Vault of a deployed sandbox; artifacts is as in [Options].
-func InSandbox(ctx context.Context, s *sandbox.Sandbox, artifacts string) (*Vault, error) {
+func InSandbox(ctx context.Context, s *sandbox.Sandbox, opts Options) (*Vault, error) {
 	found, err := s.Vault(ctx)
 	if err != nil {
 		return nil, err
 	}
-	power, err := s.Power(ctx)
+	opts.Power, err = s.Power(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return On(found, Options{Power: power, Artifacts: artifacts, Disposable: true, Yes: true}), nil
+	opts.Disposable, opts.Yes = true, true
+	return On(found, opts), nil
 }
 
 // On wraps a Vault that was already discovered. It ignores the options that select a Vault.

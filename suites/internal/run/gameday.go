@@ -88,11 +88,6 @@ func (pl *planner) runsGameDay(id string) bool {
 	return id == gameDayCheck && len(pl.opts.GameDay.Faults) > 0
 }
 
-// namesFaultOf reports whether --faults has a fault that otherwise belongs to this check.
-func (pl *planner) namesFaultOf(id string) bool {
-	return slices.ContainsFunc(pl.opts.GameDay.Faults, func(name string) bool { return conformance.NamedFaults[name].Check == id })
-}
-
 // untimedOf returns the changes of a check that have no timer. Of the named faults, only a drain makes one.
 func (pl *planner) untimedOf(c conformance.Check) conformance.Untimed {
 	switch {

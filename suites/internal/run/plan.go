@@ -155,7 +155,7 @@ func (pl *planner) preview() Plan {
 			p.LeftOut = withLeftOut(p.LeftOut, c.Check.ID, why)
 		}
 	}
-	p.Untested = pl.untestedFaults(func(id string) bool {
+	p.Untested = pl.untestedFaults(func(id, _ string) bool {
 		return slices.ContainsFunc(p.Disruptions, func(d Disruption) bool { return d.Check == id })
 	})
 	p.Checks, p.selected = len(forecast.left), len(pl.selected)

@@ -157,15 +157,17 @@ func (pl *planner) forbidden() conformance.Lasting {
 }
 
 // untestedFaults groups the faults that can happen to this Vault and are not tested, by the step that adds them. It
-// returns nil if no fault is selected.
-func (pl *planner) untestedFaults(tested func(id string) bool) (groups []report.LeftOut) {
+// returns nil if no fault is selected. tested gets the name of a fault of --faults, or "" for any fault of the check.
+func (pl *planner) untestedFaults(tested func(id, named string) bool) (groups []report.LeftOut) {
 	if !slices.ContainsFunc(pl.selected, isChaos) {
 		return nil
 	}
 	covered := map[string]bool{"": true} // by name, because checks can share a fault
 	for _, c := range conformance.Checks() {
-		covered[report.FaultName(c.ID)] = covered[report.FaultName(c.ID)] || tested(c.ID) ||
-			pl.namesFaultOf(c.ID) && tested(gameDayCheck)
+		covered[report.FaultName(c.ID)] = covered[report.FaultName(c.ID)] || tested(c.ID, "") ||
+			slices.ContainsFunc(pl.opts.GameDay.Faults, func(name string) bool {
+				return conformance.NamedFaults[name].Check == c.ID && tested(gameDayCheck, name)
+			})
 	}
 	for _, c := range conformance.Checks() {
 		impossible := conformance.Check{Needs: c.Needs &^ (c.MeasuredWithout | needsToInject)}.Lacks(pl.traits) != ""

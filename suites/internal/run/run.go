@@ -54,8 +54,10 @@ func (rn *runner) judge() *report.Report {
 	r := rn.reporter.explained()
 	r.Target.Context = contextName(rn.plan.opts)
 	if rn.plan.traits.How != nil { // otherwise, the run has not inspected Vault
-		r.Untested = rn.plan.untestedFaults(func(id string) bool {
-			return slices.ContainsFunc(r.Faults, func(f report.Fault) bool { return f.Check == id && f.Witnessed() })
+		r.Untested = rn.plan.untestedFaults(func(id, named string) bool {
+			return slices.ContainsFunc(r.Faults, func(f report.Fault) bool {
+				return f.Check == id && f.Witnessed() && (named == "" || f.Kind == named)
+			})
 		})
 	}
 	rn.archive.compare(r)

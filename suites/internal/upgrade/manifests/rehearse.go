@@ -52,7 +52,7 @@ func (r Rehearsal) run(ctx context.Context, result *rollout.Result, about *repor
 		return fmt.Errorf("creating a directory for the journal: %w", err)
 	}
 	defer os.RemoveAll(journal)
-	vault, err := measure.InSandbox(ctx, r.Sandbox, journal)
+	vault, err := measure.InSandbox(ctx, r.Sandbox, measure.Options{Artifacts: journal})
 	if err != nil {
 		return err
 	}
