@@ -44,6 +44,11 @@ test pods and may restart a standby. 'failover' and 'any' inject faults, so all 
 
 Ginkgo's flags, such as --ginkgo.label-filter, are accepted too.
 
+--fill takes counts, such as 20000 or 20k, of these names. A report has them only if its run could count them:
+- mounts, a type such as pki or auth/approle, tokens and leases: with the audit's token.
+- policies, entities and aliases: with Vault's metrics or an admin token. groups: with an admin token.
+- data, a size such as 300MB or 1.5Gi: with Raft or file storage and pods/exec, which an audit never uses.
+
 Exit codes: 0 certified, 1 not certified, 2 inconclusive or invalid arguments, 3 infrastructure failure.`,
 		Example: `  # Test the hardened Vault on a local kind cluster, with three faults
   vaultproof certify --profile quick

@@ -23,7 +23,21 @@ func (c *Call) deployCommand() *cobra.Command {
 		Short: "Deploy the hardened Vault to your cluster, or update it",
 		Long: `Check the prerequisites of your cluster, print what will change, and deploy the hardened Vault.
 Settings come from the file in --config; flags override them. Requires --context or --kubeconfig,
-except with --print-objects.`,
+except with --print-objects.
+
+When it updates a stack:
+- It replaces changed pods one at a time. The active pod is last if you may delete pods, so that the leader changes
+  once. It stops if a new pod does not become ready, or would not return.
+- It refuses another version of Vault, another project or prefix for its keys, a Vault that was scaled to zero, a
+  running or incomplete upgrade, and an existing namespace that contains other pods or does not enforce Pod Security
+  restricted.
+
+Patches in the settings file:
+- Patches apply in order, after all other settings. 'target' has the fields group, version, kind, name, namespace
+  and labelSelector. Unlike in Kustomize, lists keep their order, and new items go last.
+- Nothing is deployed if a patch matches no object, breaks a startup rule, or leaves the pods unschedulable.
+- A patch cannot add, delete or rename objects, or change the replicas, the seal or Vault's image. It does not apply
+  to add-ons, Secrets, or the ConfigMaps vault-ca and vault-custody.`,
 		Example: `  # Create a settings file to edit
   test -e stack.yaml || vaultproof deploy --example > stack.yaml
 

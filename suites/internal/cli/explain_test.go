@@ -53,8 +53,11 @@ func TestHelpVersionAndCompletion(t *testing.T) {
 			t.Errorf("%s: %v, want %q in:\n%s", line, err, want, out)
 		}
 	}
-	if out, _, _ := execute(t, "--help"); strings.Contains(out, pauseDuringName) || strings.Contains(out, "tenant-up") {
-		t.Errorf("the help lists developer commands:\n%s", out)
+	help, _, _ := execute(t, "--help")
+	for _, name := range []string{pauseDuringName, "tenant-up", "up", "cluster-down", "plain"} {
+		if strings.Contains(help, "\n  "+name+" ") {
+			t.Errorf("the help lists %s, which maintains the kind cluster:\n%s", name, help)
+		}
 	}
 }
 

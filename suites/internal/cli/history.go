@@ -19,6 +19,13 @@ func (c *Call) historyCommand() *cobra.Command {
 		Short: "Build one page from the reports of all your Vaults",
 		Long: `Build DIR/history.html, with one row for each Vault, from the runs in DIR and up to two levels of subdirectories.
 
+A job is overdue, and its Vault is not green, after 1.5 times its longest recent pause: at least 2 days, or 8 days
+after a first run. This follows your browser's clock. Runs share a row if they have the same --cluster-name and
+namespace, unless their nodes show that the clusters differ.
+
+Below the rows, each profile has its latest 365 runs. A check flaps if it changes three or more times in 14 runs. V
+and K mark a new version of Vault or Kubernetes.
+
 Exit codes: 0 the page was built, 2 DIR has no reports, 3 the page could not be written.`,
 		Example: "  vaultproof history reports",
 		Args:    oneArg("directory", "artifacts"),

@@ -54,6 +54,12 @@ func (c *Call) pushCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "push REGISTRY",
 		Short: "Push the images to your registry and record their digests",
+		Long: `Compile vaultproof's own images, and copy the others with the same names and digests. This uses Docker's
+credentials.
+
+An archive from 'make release' can push vaultproof's images only for its own architecture, and lacks the suites'
+image; use 'make install' for the rest. Each image has a CycloneDX SBOM as an OCI referrer ('oras discover IMAGE
+--platform linux/amd64').`,
 		Example: `  vaultproof images push registry.example.com/vault --lock images.lock
 
   # Add another version of Vault, for an upgrade or a restore

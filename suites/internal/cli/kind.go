@@ -52,7 +52,13 @@ func (c *Call) recoverCommand() *cobra.Command {
 		Use:   "recover",
 		Short: "Undo the faults that an interrupted run left behind",
 		Long: `Undo what an interrupted run left behind, such as Chaos Mesh objects, cordoned nodes and test pods.
-Use the same --artifacts directory as the run, because it contains the journal of the faults.`,
+Use the same --artifacts directory as the run, because it contains the journal of the faults.
+
+'recover' keeps an operator's later change, such as a seal or an edited Role, and then reports 'recovered in part'.
+It unseals a pod only if the killed run restarted it, and Vault's log (at level 'info') or the readiness probe
+proves that it has been sealed ever since. That can restore the Raft quorum, even if an operator sealed other pods.
+
+To remove the role for test logins, 'recover' reads a Vault token from the same source as the killed run.`,
 		Example: "  vaultproof recover --context staging",
 		Args:    noArgs,
 		RunE:    c.action(func(ctx context.Context) error { return c.Env.Recover(ctx) }),

@@ -46,6 +46,44 @@ func (c *Call) lintCommand() *cobra.Command {
 		Long: `Run every check that manifests can decide, on the output of helm template or kubectl kustomize. This needs no
 cluster, Docker, token or network. Findings have a file and a line; -v adds details and the checks that require a cluster.
 
+The input is YAML or JSON:
+- Rendered manifests, including the output of 'kubectl get -o yaml'.
+- A directory of such files. Hidden and unrendered files, links to directories, and invalid files that are not
+  Vault's are skipped.
+- A kustomization's directory. If it has Helm charts, plugins or remote resources, pass the output of 'kubectl
+  kustomize --enable-helm'.
+- Helm values, with a local --chart.
+- A repository's root. 'lint' checks its only Vault or overlay, or lists a command for each, also for the values
+  files of an umbrella chart, Helmfile and Terraform. 'lint' applies a Flux Kustomization's targetNamespace and an
+  Application's destination, but no patches.
+
+Separate documents with '---': conflicting top-level keys are refused. Of a repeated object, the last is checked. Of
+a bank-vaults Vault resource, 'lint' checks only the 'config' and whether it stores the root token.
+
+--chart renders values files, a Flux HelmRelease, or an Argo CD Application or ApplicationSet. Also pass the values
+that it refers to, or the repository.
+- An umbrella chart's values and fixes go under the chart's name, or an alias that contains it.
+- '{}' selects the chart's defaults.
+- ${NAME:=default} gets its default as in Flux, except in an Application.
+- For a chart from a Helm repository, valuesFiles and valueFiles are read inside the chart, as by Flux and Argo CD,
+  unless the path starts with $REF.
+- values.schema.json is enforced, except in --base, if the release disables it, or if it refers to another document.
+- Post-renderers, plugins, k3s's HelmChart and parameters of generators other than 'list' are not supported.
+- A chart is untrusted: it cannot read the environment, the network or files outside its directory.
+
+What manifests do not show:
+- Absent objects. A NetworkPolicy, PodDisruptionBudget or Service counts as missing, unless the repository has it in
+  a directory that was not read. The Namespace, Secrets, ConfigMaps, PVCs, ServiceAccounts, StorageClasses and
+  Gateways may be created elsewhere. Declare an absent 'unsealer' in a target file.
+- Placeholders, such as ${domain} or the path references of Argo CD's Vault plugin. A note names them, and what
+  depends on them is not checked. A variable of Vault's container is not a placeholder; without Flux or Helm values,
+  neither is ${CAPITALS} in Vault's configuration.
+- Other applications are checked only as clients of Vault, and for its keys. An object without a namespace belongs
+  to the application in its directory.
+
+'-o sarif' is SARIF 2.1.0, with accepted findings as suppressed results, and fingerprints that do not depend on the
+file or line. Without --chart, lines refer to the rendered manifests, so render to a file for sarif and github.
+
 Exit codes: 0 no error, 1 an error, such as a configuration that was not seen, 2 invalid input or arguments.`,
 		Example: `  helm template vault hashicorp/vault -n vault -f values.yaml | vaultproof lint -
 

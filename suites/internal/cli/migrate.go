@@ -17,7 +17,14 @@ func (c *Call) migrateCommand() *cobra.Command {
 		Short: "Deploy the hardened Vault with the data of an existing Vault",
 		Long: `Deploy a new hardened Vault, restore the Raft snapshot of an existing Shamir Vault into it, and replace its keys.
 The source is not contacted. The new Vault reaches no backend until you run 'deploy --source-stopped'.
-After an interruption, run the command again. Requires --context or --kubeconfig.`,
+After an interruption, run the command again. Requires --context or --kubeconfig.
+
+What becomes of the source's settings:
+- Its unseal keys are never stored. After a rotation of the encryption key, which takes two minutes, five new keys
+  replace them.
+- Without --revoke-root-tokens, its root tokens stay valid, and 'certify' fails.
+- --remove-audit-devices is required unless they write only to stdout, without log_raw. The stack enables its own.
+- Its policies, token roles and autopilot settings are kept.`,
 		Example: `  # Verify the snapshot and the keys, and list the source's root tokens and audit devices
   vaultproof migrate --context staging --config stack.yaml --from-snapshot old.snap --keys-file old.keys --dry-run`,
 		Args: noArgs,

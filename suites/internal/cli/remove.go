@@ -17,7 +17,16 @@ func (c *Call) removeCommand() *cobra.Command {
 		Use:   "remove",
 		Short: "Remove a Vault that vaultproof deployed from your cluster",
 		Long: `Remove what 'vaultproof deploy' created. Vault's data and keys are kept unless you pass --data and --keys.
-Its snapshots are deleted only together with the keys. Requires --context or --kubeconfig.`,
+Its snapshots are deleted only together with the keys. Requires --context or --kubeconfig.
+
+- A later 'deploy' reuses data that was kept, with the image that last used it.
+- 'remove' never changes a Cloud KMS key.
+- With only --data, or if a key is kept, it keeps the snapshots and any PVC that holds them, and prints the command
+  that deletes them. You can then restore one, but a new Vault needs a different custody.prefix.
+- --keys keeps a secret that you added a version to, and prints the command that deletes it. 'remove' also keeps
+  what a restored Vault needs.
+- Volumes with the reclaim policy Retain are kept, as are objects that vaultproof did not create, a namespace that
+  may contain any, and Chaos Mesh while something depends on it.`,
 		Example: `  # Remove Vault, and keep its data and keys
   vaultproof remove --context staging
 

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -11,7 +12,7 @@ const rootHelp = `vaultproof tests whether HashiCorp Vault on Kubernetes is hard
 It runs checks, injects faults while clients write, and ends with a verdict and a report.
 
 Select your own cluster with --context or --kubeconfig. Without either flag, commands work on a
-local kind cluster that vaultproof creates, regardless of $KUBECONFIG.
+local kind cluster that vaultproof creates, regardless of $KUBECONFIG. 'vaultproof clean' deletes it.
 
 Exit codes: 0 success or certified, 1 failure or not certified, 2 inconclusive or invalid
 arguments, 3 infrastructure failure.`
@@ -26,11 +27,14 @@ func (c *Call) commandTree() *cobra.Command {
 		Example: `  # Audit your own Vault; only reads
   vaultproof audit --context production --token-file audit.token
 
-  # Check your Helm values without a cluster
-  helm template vault hashicorp/vault -f values.yaml | vaultproof lint -
+  # Show the faults that a failover test would inject
+  vaultproof failover --context staging --token-file failover.token --dry-run
 
-  # Deploy a hardened Vault to a local kind cluster, and inject three faults
-  vaultproof certify --profile quick`,
+  # Test an upgrade on a copy
+  vaultproof gate --context staging --target target.yaml --to 2.0.4
+
+  # Restore a backup into a copy
+  vaultproof drill nightly.snap --context production --keys-file unseal.keys`,
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -57,9 +61,8 @@ func (c *Call) commandTree() *cobra.Command {
 		c.upgradeCommand(), c.recoverCommand())
 	addGroup(root, "Work with results:", c.explainCommand(), c.historyCommand(), c.retrieveCommand(), c.rejudgeCommand(), c.verifyCommand())
 	addGroup(root, "Deploy the hardened Vault to your cluster:", c.deployCommand(), c.migrateCommand(), c.removeCommand(), c.imagesCommand())
-	addGroup(root, "Manage the local kind cluster:", append(c.kindCommands(), c.plainCommands()...)...)
 	root.AddCommand(c.versionCommand())
-	for _, cmd := range c.developerCommands() {
+	for _, cmd := range slices.Concat(c.kindCommands(), c.plainCommands(), c.developerCommands()) {
 		cmd.Hidden = true
 		root.AddCommand(cmd)
 	}

@@ -23,7 +23,11 @@ func (c *Call) setupCommand() *cobra.Command {
 		Short: "Print the Kubernetes objects or the Vault policy that a job needs",
 		Long: `Print the least permissions for a job, and for nightly also the CronJob. This command changes nothing.
 JOB is audit, failover, nightly, gate, drill, upgrade or rollback. The roles of gate and drill require Kubernetes 1.30 or later.
-The job nightly and --revoke read the cluster, by default that of kubectl's current context.`,
+The job nightly and --revoke read the cluster, by default that of kubectl's current context.
+
+--user takes the name that 'kubectl auth whoami' prints. Without it, the roles go to the service account
+vaultproof-system/vaultproof, or for an audit to vaultproof-audit in Vault's namespace; 'kubectl create token'
+issues its token.`,
 		Example: `  vaultproof setup audit -n vault --user alice@example.com | kubectl apply -f -
   vaultproof setup audit --policy | vault policy write vaultproof-audit -`,
 		Args: oneArg("job", "audit"),

@@ -18,7 +18,20 @@ func (u *upgradeCall) checkCommand() *cobra.Command {
 		Short: "Check a Vault for changes that would break an upgrade",
 		Long: `Compare the configuration, policies and mounts of a Vault with the known breaking changes between its
 version and the new one, and start a test pod with the new image. This takes about a minute and
-does not change Vault.`,
+does not change Vault.
+
+The check reads the pod's Secrets, and prints no credentials. A single pod without a persistent volume is NO.
+Conflicting storage stanzas give CANNOT TELL, because Vault loads its files in no defined order. Files that the
+check cannot read, such as those on CSI volumes, are listed under 'Not checked:' and do not change the result. The
+check can miss a changed seal key or external storage setting, unless the pod copies its configuration at startup,
+as HashiCorp's chart does.
+
+The test pod is the pod that the next restart would create, on the new image and without egress. If vaultproof is
+killed, Kubernetes deletes the pod after 8 minutes.
+
+Pass --test-pod=false for Vault Enterprise, whose license is a secret, or accept the finding new-version. The flag
+is also needed if the storage and seal cannot be removed, because a script writes them or a template is not valid
+HCL or JSON.`,
 		Example: "  vaultproof upgrade check --context staging --token-from-env --to 2.0.4",
 	}
 	u.addCheckFlags(cmd)

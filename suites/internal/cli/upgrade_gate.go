@@ -44,13 +44,13 @@ The report and the rollback script are written to latest-upgrade in the artifact
 		Example: `  vaultproof upgrade gate --context staging --target target.yaml --to 2.0.4
 
   # Take the new version from a pull request
-  vaultproof upgrade gate --context staging --target target.yaml --manifests new.yaml --base old.yaml
+  vaultproof gate --context staging --target target.yaml --manifests new.yaml --base old.yaml
 
   # Test new Helm values, including their failover on kind
-  vaultproof upgrade gate --manifests new.yaml --base old.yaml --certify
+  vaultproof gate --manifests new.yaml --base old.yaml --certify
 
   # Test an upgrade of Kubernetes
-  vaultproof upgrade gate --manifests old.yaml --kubernetes-version 1.34`,
+  vaultproof gate --manifests old.yaml --kubernetes-version 1.34`,
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&g.manifests.path, manifestsFlag, "", "`PATH` of the new rendered manifests (a file, a directory or -)")

@@ -35,7 +35,31 @@ With --from-snapshot, restore an existing backup instead. Without --to, that is 
 of any age.
 
 With --manifests and --base, rehearse a change of your chart, values or image on a local kind cluster instead:
-deploy the old manifests, store test data, apply the new ones, and replace the pods under load.`,
+deploy the old manifests, store test data, apply the new ones, and replace the pods under load.
+
+- The result is NO if the comparison fails, the API server rejects the change, a pod does not recover within 3
+  minutes, an outage exceeds 2 minutes, or data is lost. Any restart causes shorter outages; evaluate those with
+  'failover'.
+- Unlike 'lint --base', the rehearsal only notes a change of product or a removed client address.
+- It is CANNOT TELL if the old manifests do not start or keep no data, a new pod fails because of kind or its closed
+  egress, or the change affects the replicas or a substituted setting.
+
+With '--from-snapshot FILE', the two copies are compared with each other, because your Vault has changed since the
+backup. Your Vault must still be running, because the copies use its configuration. Without unseal or recovery keys,
+your token must be valid in the snapshot. The JSON has backup.ageSeconds and back.openSeconds.
+
+Differences from Vault's pods:
+- Copies keep Vault's node placement, and get no proxy variables. They run as non-root without capabilities, except
+  IPC_LOCK if Vault adds it, which makes the namespace's Pod Security level privileged.
+- 'Expected outage' can be 10 seconds too long, because a copy waits that long to revoke an expired lease.
+- On a busy node, a copy can deadlock. With the log level 'info', the rehearsal recognizes that and answers CANNOT
+  TELL.
+- Copies never lock memory. If your Vault does, the result is NO where that would keep the new version from
+  starting.
+
+--test-command gets a separate copy, and a failure is NO. The command inherits none of your VAULT_ variables. It can
+read all your secrets, and its output goes to standard error unredacted. The copy has your real keys: certificates
+and signatures that it issues are valid, and your Vault has no record of them.`,
 		Example: `  vaultproof upgrade rehearse --context staging --target target.yaml --to 2.0.4
 
   # Run your own test against the upgraded copy

@@ -25,7 +25,28 @@ the outages. This command changes your Vault. With Raft storage, it first saves 
 Pass --dry-run to see the plan.
 
 With self-healing GitOps (Argo CD, Flux), use updateStrategy OnDelete and merge the new image first: the
-command then only replaces the pods. If an operator controls the StatefulSet, use 'upgrade watch'.`,
+command then only replaces the pods. If an operator controls the StatefulSet, use 'upgrade watch'.
+
+Preconditions:
+- The StatefulSet has no other pending change, which the upgrade would apply too. --force permits one.
+- On Vault Enterprise, Autopilot's automated upgrades are disabled, because they can cause a loss of quorum.
+- Something unseals the pods. --pod-timeout must be longer than a CronJob's interval.
+- A Vault that cannot fail over has a persistent volume. If its data cannot be located, --force is required.
+
+If the upgrade stops:
+- A pod is not healthy within --pod-timeout. The other pods keep the old version. The StatefulSet is reset, unless
+  the new version has been active or the image came from your own tool.
+- vaultproof is killed. The StatefulSet uses OnDelete until all pods are upgraded, so it replaces no more. Run the
+  same command to resume.
+- Another tool changes the image or the update strategy. The command stops with NO and prints what to restore. It
+  cannot prevent a revert between a pod's deletion and its replacement.
+
+Until the new version has been active, a repeated run saves a new snapshot, because the earlier one lacks the latest
+writes. Afterward it keeps the earlier one, because a new one could not be used for a rollback. With --snapshot,
+pass a new file in the first case, and the same file in the second.
+
+A dry run does not test the helper pod, the token's permissions for the load, or the generation of a root token. It
+does not create the service account that reads the key store, so pass a token until a run has created it.`,
 		Example: "  vaultproof upgrade run --context staging --token-from-env --to 2.0.4",
 	}
 	u.addCheckFlags(cmd)

@@ -18,7 +18,14 @@ func (c *Call) verifyCommand() *cobra.Command {
 		Use:   "verify FILE --key PUBLIC.pem --profile NAME",
 		Short: "Verify the signed evidence of a run",
 		Long: `Verify the signature of a file that --evidence wrote, and print what it attests. The command fails unless
-the evidence certifies the images and meets the conditions in the flags. No cluster is required.`,
+the evidence certifies the images and meets the conditions in the flags. No cluster is required.
+
+With only --from or --to, any step of that upgrade counts. A run that tested less than the profile does not:
+- With --run-checks, or with a required check that was skipped, its evidence is FAILED.
+- Without any of its built-in profile's faults, it is refused.
+- A custom profile that replaces a built-in one and omits one of its checks has the name "custom NAME".
+- 'gate --check-only' with a new version has the profile "upgrade check".
+- A drill has the profile "restore drill", and never counts as an upgrade.`,
 		Example: `  # Require a certify run from the last 24 hours
   vaultproof verify evidence.json --key public.pem --profile certify --max-age 24h`,
 		Args: oneArg("evidence file", "evidence.json --key public.pem --profile certify"),
