@@ -40,8 +40,7 @@ Without --context or --kubeconfig, it deploys and tests a Vault on a local kind 
 		Example: `  vaultproof failover --context staging -n vault --token-file failover.token --dry-run
   vaultproof failover --manifests new.yaml
   vaultproof failover --context staging --token-file failover.token --faults zone-loss,stalled-disk --hold 10m`,
-	}, "context kubeconfig namespace token-file target manifests dry-run yes trials run-checks unseal restart-only-pod accepted "+
-		"faults hold prometheus expect-alerts stop-if")
+	}, "context kubeconfig namespace token-file target manifests dry-run yes trials unseal faults hold prometheus")
 }
 
 func (c *Call) gateCommand() *cobra.Command {

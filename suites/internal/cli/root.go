@@ -12,7 +12,7 @@ const rootHelp = `vaultproof tests whether HashiCorp Vault on Kubernetes is hard
 It runs checks, injects faults while clients write, and ends with a verdict and a report.
 
 Select your own cluster with --context or --kubeconfig. Without either flag, commands work on a
-local kind cluster that vaultproof creates, regardless of $KUBECONFIG. 'vaultproof clean' deletes it.
+local kind cluster that vaultproof creates, regardless of $KUBECONFIG. 'vaultproof cluster-down' deletes it.
 
 Exit codes: 0 success or certified, 1 failure or not certified, 2 inconclusive or invalid
 arguments, 3 infrastructure failure.`
